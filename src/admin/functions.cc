@@ -366,14 +366,14 @@ void FunctionChange(SessionContext& ctx) {
 
 namespace {
 
-using Running = std::optional<engine::Partition::RunningScript>;
+using Running = std::optional<engine::LongRuns::Script>;
 
 // The one that has run for the longest time.
 Running LongestOn(engine::Core& core) {
   Running longest;
   for (const auto& partition : core.partitions()) {
     if (partition->number() == core.engine().meta_partition()) continue;
-    Running running = partition->FindRunningScript();
+    Running running = partition->runs().FindScript();
     if (running && (!longest || running->duration_ms > longest->duration_ms)) {
       longest = std::move(running);
     }

@@ -67,8 +67,8 @@ void FcallRo(ExecContext& ctx) {
 namespace {
 
 void Kill(ExecContext& ctx, bool function) {
-  using Killed = engine::Partition::ScriptKilled;
-  switch (ctx.partition().KillScript(function)) {
+  using Killed = engine::LongRuns::Killed;
+  switch (ctx.partition().runs().KillScript(function)) {
     case Killed::kKilled:
       ctx.reply.Ok();
       return;

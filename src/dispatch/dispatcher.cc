@@ -230,7 +230,7 @@ bool MustWaitForReads(const Client& client, const Command& command) {
   return command.route != Route::kSession || command.name == "exec" || command.name == "watch";
 }
 
-// Whether the request runs a script that may come to keys of any partition (Partition::ReachAll),
+// Whether the request runs a script that may come to keys of any partition (LongRuns::ReachAll),
 // and would overtake what the client has sent to other cores before.
 bool MustWaitForOthers(const Client& client, const Command& command) {
   if (client.replies.pending_requests() == 0) return false;

@@ -170,7 +170,7 @@ void ReplyOutcome(Client* client, const TransactionRequest& transaction, size_t 
   }
 }
 
-// Answers a transaction that was suspended (partition/fiber_run.h).
+// Answers a transaction that was suspended (partition/long_runs.h).
 class TransactionReply final : public GateWaiter {
  public:
   TransactionReply(Core* there, Core* home, uint64_t client,
@@ -217,18 +217,19 @@ class TransactionReply final : public GateWaiter {
 void WaitForTransaction(Client* client, Partition* partition,
                         std::shared_ptr<TransactionRequest> transaction) {
   ++client->waiting;
-  partition->WhenOver([home = client->core, id = client->id, partition,
-                       transaction = std::move(transaction)](
-                          const ExecResult& result, std::vector<std::string> replies) mutable {
-    PeerReply outcome;
-    outcome.replies = std::move(replies);
-    outcome.executed = result.executed;
-    outcome.refused = !result.refusal.empty();
-    outcome.error = outcome.refused ? std::string(result.refusal) : result.guard_error;
-    partition->WaitAt(result.gate, std::make_unique<TransactionReply>(
-                                       partition->host()->core(), home, id, std::move(transaction),
-                                       result.is_write, std::move(outcome)));
-  });
+  partition->runs().WhenOver(
+      [home = client->core, id = client->id, partition, transaction = std::move(transaction)](
+          const ExecResult& result, std::vector<std::string> replies) mutable {
+        PeerReply outcome;
+        outcome.replies = std::move(replies);
+        outcome.executed = result.executed;
+        outcome.refused = !result.refusal.empty();
+        outcome.error = outcome.refused ? std::string(result.refusal) : result.guard_error;
+        partition->WaitAt(
+            result.gate, std::make_unique<TransactionReply>(partition->host()->core(), home, id,
+                                                            std::move(transaction), result.is_write,
+                                                            std::move(outcome)));
+      });
 }
 
 // MULTI, ONCE id, commands: the name under which the transaction runs once. False without ONCE, and

@@ -53,7 +53,7 @@ Partition* FindFreePartition(const Client& client, uint32_t number,
 void GiveUpReply(Client* client);
 // Puts the value that Partition::Execute has left behind the reply.
 void EndWithValue(Client* client, Partition* partition);
-// The request was suspended (partition/fiber_run.h). The client's next one is taken when the reply
+// The request was suspended (partition/long_runs.h). The client's next one is taken when the reply
 // is there.
 void WaitForRun(Client* client, Partition* partition, const Command& command, Args args);
 // If the request has published something (ExecContext::WhenCommitted), the client's next request

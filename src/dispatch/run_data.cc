@@ -148,9 +148,10 @@ void WaitForRun(Client* client, Partition* partition, const Command& command, Ar
   ++client->waiting;
   std::optional<Once> once;
   if (client->once != nullptr) once = *client->once;
-  partition->WhenOver([partition, address, &command, once, home = client->core,
-                       there = partition->host()->core(), args = std::make_shared<OwnedArgs>(args)](
-                          const ExecResult& result, std::vector<std::string> replies) {
+  partition->runs().WhenOver([partition, address, &command, once, home = client->core,
+                              there = partition->host()->core(),
+                              args = std::make_shared<OwnedArgs>(args)](
+                                 const ExecResult& result, std::vector<std::string> replies) {
     if (result.may_repeat) {
       // Later, when this partition has told that it doesn't lead any more.
       there->Post(home->number(),

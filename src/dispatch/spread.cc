@@ -491,8 +491,8 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     if (request_.once.has_value()) caller.once = &*request_.once;
     Partition* const first = HomeOf(partitions);
     std::vector<std::string> replies;
-    SpanResult result = Partition::ExecuteOn(std::make_unique<Span>(partitions, first), requests,
-                                             caller, request_.watched, &replies);
+    SpanResult result = Span::Execute(std::make_unique<Span>(partitions, first), requests, caller,
+                                      request_.watched, &replies);
     if (result.blocked.has_value()) {
       // When a key has another type than it takes, those behind it may be right for it.
       if (in_line_) {
@@ -510,8 +510,8 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
       return true;
     }
     Wait(client);
-    first->WhenSpanOver([self = shared_from_this(), first](const SpanResult& late,
-                                                           std::vector<std::string> late_replies) {
+    first->runs().WhenSpanOver([self = shared_from_this(), first](
+                                   const SpanResult& late, std::vector<std::string> late_replies) {
       Client* const owner = self->home_->FindClient(self->client_);
       if (owner == nullptr) return;
       if (late.may_repeat) {

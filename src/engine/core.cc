@@ -38,7 +38,7 @@ Core::Core(Engine* engine, uint32_t number, const Config& config)
 }
 
 Core::~Core() {
-  for (const auto& partition : partitions_) partition->AbandonRun(/*answer=*/false);
+  for (const auto& partition : partitions_) partition->runs().Abandon(/*answer=*/false);
   snapshots_->Stop();
   persister_->Stop();
 }
@@ -226,7 +226,7 @@ void Core::BringTogether() {
 void Core::NoteWideScript(const Request& request) { engine_->wide_scripts.Add(request.args[1]); }
 
 void Core::ContinueSoon(Partition* partition) {
-  RunAfter(1, [partition] { partition->ContinueRun(); });
+  RunAfter(1, [partition] { partition->runs().Continue(); });
 }
 
 void Core::WaitsForOthers(Partition* partition) {
@@ -247,7 +247,7 @@ void Core::SettleMore() {
 }
 
 void Core::ContinueLater(Partition* partition) {
-  Post(number_, [partition] { partition->ContinueRun(); });
+  Post(number_, [partition] { partition->runs().Continue(); });
 }
 
 void Core::NoteBusy(uint32_t partition, std::string_view why) { engine_->NoteBusy(partition, why); }

@@ -45,7 +45,7 @@ Engine::~Engine() {
 // what runs scripts.
 void Engine::AbandonRuns() {
   for (auto& core : cores_) {
-    for (const auto& partition : core->partitions()) partition->AbandonRun(/*answer=*/false);
+    for (const auto& partition : core->partitions()) partition->runs().Abandon(/*answer=*/false);
   }
 }
 

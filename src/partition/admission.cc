@@ -1,11 +1,11 @@
 #include "partition/admission.h"
 
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "base/check.h"
-#include "partition/fiber_run.h"
 #include "partition/partition.h"
 
 namespace holdfast::engine {
@@ -28,20 +28,13 @@ Admission Partition::Admit(const Origin& origin, std::span<const Request> reques
   // A request that waits for values has to run before its client's later ones. So these line up
   // behind it, also while a script keeps it from running.
   const bool behind_values = !loads_.empty() && loads_.Waits(origin.Name());
-  const bool script_holds = runs_alone() && !run_->busy;
-  if (script_holds && !passes_script && !behind_values) {
-    // If a run was set aside, the request may still wait when that one goes on.
-    return {Verdict::kAfterRun, own_run_ == nullptr ? std::string() : origin.Name()};
-  }
-  // What has waited for the end of a run goes first.
-  const bool is_kept = held_line_.kept_until_ns() != 0;
-  if ((is_kept || !held_line_.empty()) && !suspended() && !passes_script && !behind_values &&
-      !(is_kept && held_line_.IsKeptFor(origin))) {
-    return {Verdict::kAfterRun};
+  const bool may_have_to_wait = !passes_script && !behind_values;
+  if (may_have_to_wait) {
+    std::optional<std::string> name = runs_.WaitsInLine(origin);
+    if (name.has_value()) return {Verdict::kAfterRun, std::move(*name)};
   }
   if (!ready()) return {Verdict::kRefuse};
-  if (suspended() && run_->shares && !passes_script && !behind_values &&
-      !MayRunBeside(origin, requests)) {
+  if (may_have_to_wait && !runs_.MayRunBeside(origin, requests)) {
     return {Verdict::kAfterRun, origin.Name()};
   }
   Admission admission;
@@ -68,7 +61,7 @@ Admission Partition::Admit(const Origin& origin, std::span<const Request> reques
 void Partition::Hold(Admission admission, HeldRequest request) {
   CHECK(admission.waits());
   if (admission.verdict == Admission::Verdict::kAfterRun) {
-    return held_line_.Add(std::move(request), std::move(admission.origin));
+    return runs_.line().Add(std::move(request), std::move(admission.origin));
   }
   std::vector<ColdValue> fresh;
   if (admission.for_store) admission.missing = {{std::string(kRoomInStore), 0, 0}};

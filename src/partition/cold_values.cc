@@ -4,7 +4,6 @@
 
 #include "base/check.h"
 #include "base/log.h"
-#include "partition/fiber_run.h"
 #include "partition/key_use.h"
 #include "partition/partition.h"
 #include "partition/span.h"
@@ -142,42 +141,10 @@ void Partition::EndLoads() {
   for (ValueLoads::WaitedKey& key : loads_.TakeWaited()) ready_keys_.push_back(std::move(key));
 }
 
-std::string_view Partition::AwaitValues(const Request& request) {
-  // A script whose pcall has caught the end goes on for a moment, and must not change anything: one
-  // of its partitions may follow by now.
-  if (run_->abandoned) return run_->end_reason;
-  std::vector<Partition*> owners{this};
-  if (run_->span != nullptr) owners = run_->span->partitions();
-  for (size_t i = 0; i < owners.size();) {
-    std::vector<ColdValue> missing;
-    if (owners[i]->keyspace_->has_cold()) owners[i]->AddMissing(request, &missing);
-    if (missing.empty()) {
-      ++i;
-      continue;
-    }
-    const std::string_view end = AwaitLoads(owners[i], missing);
-    if (!end.empty()) return end;
-    i = 0;  // others may have gone meanwhile
-  }
-  return {};
-}
-
-std::string_view Partition::AwaitLoads(Partition* owner, const std::vector<ColdValue>& values) {
-  owner->WantValues(values, nullptr);
-  const auto is_loading = [owner](const ColdValue& value) {
-    return owner->loads_.IsLoading(value.record_key);
-  };
-  while (std::any_of(values.begin(), values.end(), is_loading)) {
-    const std::string_view end = AwaitOnFiber();
-    if (!end.empty()) return end;
-  }
-  return {};
-}
-
 void Partition::RunWithWanted(const Request& request, const Caller& caller,
                               const std::vector<ColdValue>& wanted, std::string* out,
                               Outcome* outcome) {
-  const bool may_wait = run_ != nullptr && run_->fiber.inside();
+  const bool may_wait = runs_.inside();
   std::string_view end;
   for (const ColdValue& value : wanted) {
     uint16_t slot;
@@ -186,7 +153,7 @@ void Partition::RunWithWanted(const Request& request, const Caller& caller,
     CHECK(data::ParseMetaKey(value.record_key, &slot, &database, &name));
     Partition* const owner = outcome->span == nullptr ? this : outcome->span->Of(slot);
     if (may_wait && end.empty()) {
-      end = AwaitLoads(owner, {value});
+      end = runs_.AwaitValues(owner, {value});
     } else {
       owner->WantValues({value}, nullptr);
     }
@@ -217,14 +184,14 @@ bool Partition::CancelBlocked(const ReplyAddress& address) {
     return true;
   }
   return TakeCopyWait(address).has_value() || loads_.Cancel(address) ||
-         held_line_.Cancel(address.client, &address.slot);
+         runs_.line().Cancel(address.client, &address.slot);
 }
 
 // ---- Dropping
 
 bool Partition::DropValues() {
   const uint64_t limit = host_->config().resident_memory_bytes;
-  if (limit == 0 || !evictable_ || rebuilding_ || suspended()) return false;
+  if (limit == 0 || !evictable_ || memory_ != Memory::kWhole || runs_.suspended()) return false;
   uint64_t dropped = 0;
   for (size_t i = 0; i < kDropWindowsPerTick && dropped < kDroppedPerTick; ++i) {
     if (host_->UsedMemory() <= limit) return false;

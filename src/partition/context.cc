@@ -127,9 +127,9 @@ std::string_view ExecContext::ReachAllKeys() {
   if (!home_->host_->MaySpan()) {
     return "Script attempted to access a non local key in a cluster node";
   }
-  const std::string_view end = home_->ReachAll();
+  const std::string_view end = home_->runs().ReachAll();
   if (!end.empty()) return end;
-  span_ = home_->span_of_run();
+  span_ = home_->runs().span();
   span_->NoteSeen(home_, gate_index_);
   return {};
 }
@@ -216,7 +216,7 @@ bool ExecContext::StillThere(const Key& key) {
   }
   // A suspended command may hold what a request beside it finds. It was there when the request was
   // admitted (Partition::MayRunBeside).
-  if (partition_->RunsBeside()) return true;
+  if (partition_->runs_.suspended()) return true;
   if (!partition_->IsExpired(*key.database, key.object, now_ms_)) {
     if (const data::LockHolders* holders = data::HoldersOf(key.object)) {
       if (holders->first_end_ms() < partition_->host_->clock().MonotonicMs()) {
@@ -486,11 +486,11 @@ void ExecContext::RunInside(const Command& inner, Args inner_args, uint32_t db, 
   inside.protocol = protocol;
   inside.once = nullptr;
   inside.now_ms = now_ms_;
-  Partition::Outcome outcome;
+  Outcome outcome;
   outcome.span = span_;
   const Request request{&inner, inner_args, db};
   if (span_ != nullptr) {
-    Partition::RunOnSpan(span_, request, inside, out, &outcome);
+    span_->Run(request, inside, out, &outcome);
   } else {
     partition_->Run(request, inside, {}, out, &outcome);
   }
@@ -501,7 +501,7 @@ void ExecContext::RunInside(const Command& inner, Args inner_args, uint32_t db, 
   if (!outcome.failure.empty()) {
     if ((command.acl & kAclScripting) == 0) throw Failure{outcome.failure};
     failure_ = outcome.failure;
-    home_->EndScript(failure_);
+    home_->runs().EndScript(failure_);
   }
   read_inside_ |= inner.has(kReadonly);
 }

@@ -27,6 +27,7 @@
 
 namespace holdfast::engine {
 
+class LongRuns;
 class Partition;
 class Span;
 struct Config;
@@ -334,7 +335,7 @@ class ExecContext {
   void Prefetch(size_t i, size_t step);
   data::HashedKey Hash(std::string_view name);
   void LetOthersIn();
-  Partition* runner() const;  // whose FiberRun it may be suspended on
+  LongRuns& runs() const;  // where it may be suspended
   // Thrown in the middle of a handler that can't go on, or whose outcome nobody wants any more.
   struct Failure {
     std::string_view error;  // static

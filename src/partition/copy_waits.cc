@@ -66,7 +66,7 @@ void Partition::CancelBlockedOf(uint64_t client) {
   for (const BlockedRequest& gone : blocked_.TakeAllOf(client)) LeftLine(gone);
   ServeReadyKeys();
   loads_.CancelAllOf(client);
-  held_line_.Cancel(client, nullptr);
+  runs_.line().Cancel(client, nullptr);
   std::erase_if(copy_waits_,
                 [client](const CopyWait& wait) { return wait.request.address.client == client; });
 }

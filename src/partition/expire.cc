@@ -71,9 +71,9 @@ int64_t Partition::Tick() {
   }
   if (!ready()) return more ? now_ms + 1 : 0;
   // While a request is suspended, everything has to stay as it left it.
-  misses_tick_ = suspended();
-  if (runs_alone()) return 0;
-  if (suspended()) {
+  runs_.NoteTick();
+  if (runs_.runs_alone()) return 0;
+  if (runs_.suspended()) {
     EndOverdueRequests();
     return blocked_.next_deadline_ms();
   }

@@ -1,21 +1,7 @@
-// A request that may take long, on a stack of its own: it is suspended now and then, so that the
-// loop serves others, and goes on in slices.
-//
-//     StartOnFiber ──▶ over within the first slice: like any other request
-//          └──▶ suspended ──slices──▶ over: the callers of WhenOver get what it answers
-//                   │
-//                   └─ leadership is lost: it ends with an error, and nothing of it was proposed
-//
-// A script or transaction has the partition for itself meanwhile (runs_alone): its effects are in
-// memory and in the open batch, which is not proposed, and no client sees them. Other requests are
-// held, or answered BUSY when a script has taken longer than busy-reply-threshold; expiry and
-// eviction pause. Beside a command that gives way others run: see partition/long_commands.cc.
-//
-// Loop thread of the partition's core only.
+// One request on a stack of its own, and how far it is. See partition/long_runs.h.
 #pragma once
 
-#include <absl/functional/any_invocable.h>
-
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -24,8 +10,12 @@
 #include <vector>
 
 #include "base/fiber.h"
-#include "partition/partition.h"
+#include "partition/exec_result.h"
+#include "partition/long_runs.h"
+#include "partition/outcome.h"
 #include "partition/span.h"
+#include "request/caller.h"
+#include "request/command.h"
 #include "request/once.h"
 #include "request/owned_args.h"
 
@@ -34,91 +24,114 @@ namespace holdfast::engine {
 // Lua allows 200 calls from C inside each other, which take up to 9 KB each (callbacks of gsub);
 // commands run on top of that.
 inline constexpr size_t kStackBytes = size_t{4} << 20;
-// How long it runs each time that it goes on.
-inline constexpr int64_t kSliceNs = 5'000'000;
 
 // A caller whose texts outlive the request. Stays where it is, since it points into itself.
 class OwnedCaller {
  public:
-  OwnedCaller() = default;
-  explicit OwnedCaller(const Caller& caller) { Set(caller); }
+  explicit OwnedCaller(const Caller& caller)
+      : caller_(caller),
+        address_(caller.address),
+        name_(caller.name),
+        acl_user_(caller.acl_user),
+        once_(caller.once == nullptr ? Once() : *caller.once) {
+    caller_.address = address_;
+    caller_.name = name_;
+    caller_.acl_user = acl_user_;
+    if (caller.once != nullptr) caller_.once = &once_;
+  }
   OwnedCaller(const OwnedCaller&) = delete;
   OwnedCaller& operator=(const OwnedCaller&) = delete;
 
-  void Set(const Caller& caller) {
-    caller_ = caller;
-    caller_.address = address_ = caller.address;
-    caller_.name = name_ = caller.name;
-    caller_.acl_user = acl_user_ = caller.acl_user;
-    if (caller.once == nullptr) return;
-    once_ = *caller.once;
-    caller_.once = &once_;
-  }
   const Caller& get() const { return caller_; }
 
  private:
   Caller caller_;
-  std::string address_;
-  std::string name_;
-  std::string acl_user_;
-  Once once_;
+  const std::string address_;
+  const std::string name_;
+  const std::string acl_user_;
+  const Once once_;
 };
 
-struct Partition::FiberRun {
-  FiberRun() : fiber(kStackBytes) {}
+// How far a run is. It may end in each of these phases, and goes on only as drawn:
+//
+//     kBegins ──▶ kGoesOn ──▶ kFailed ──▶ kAnew ──▶ kGoesOn
+//        │ └─────────────────────▲ ▲────────┘
+//        └─▶ kLent ──▶ kReturns
+class RunPhase {
+ public:
+  enum Name : uint8_t {
+    kBegins,   // its first slice runs
+    kGoesOn,   // it is suspended between two slices
+    kFailed,   // nothing that it still does matters, and what it has changed is taken back
+    kAnew,  // that is done, and it runs again when it has all partitions
+    kLent,     // the partition has no run of its own, but belongs to one of another partition
+    kReturns,  // which has failed: what it has changed here is taken back
+  };
+  static bool MayFollow(Name now, Name next);
 
-  Fiber fiber;
-  // Copies: what they came from doesn't outlive a suspension.
+  Name now() const { return now_; }
+  // REQUIRES: MayFollow.
+  void Become(Name next);
+
+ private:
+  Name now_ = kBegins;
+};
+
+struct FiberRun {
+  // Copies the requests: what they came from doesn't outlive a suspension.
+  FiberRun(std::unique_ptr<Fiber> stack, LongRuns::Task task);
+  // For a partition that is lent to `run`, whose span has it.
+  FiberRun(const FiberRun& run, const Partition* partition);
+
+  bool failed() const { return phase.now() == RunPhase::kFailed; }
+  // Whether the partition's run runs at this moment, and not something beside it.
+  bool is_inside() const {
+    const Fiber* const stack = lent_to == nullptr ? fiber.get() : lent_to->fiber.get();
+    return stack != nullptr && stack->inside();
+  }
+  const Request& request() const { return requests[current]; }
+
+  RunPhase phase;
+  std::unique_ptr<Fiber> fiber;  // null: the partition is lent
+  const FiberRun* lent_to = nullptr;
+
   std::vector<OwnedArgs> args;
   std::vector<Request> requests;
-  OwnedCaller caller;
-
+  const OwnedCaller caller;
+  size_t first = 0;    // the requests before it have run already
+  size_t current = 0;  // index of the request that runs
   std::vector<std::string> replies;
   Outcome outcome;
+  std::string_view end_reason;  // not empty: it has to end with this error
+  LongRuns::OnOver done;
+
   int64_t began_ns = 0;
   int64_t slice_end_ns = 0;
-  OpenBatch::Place batch_begin;  // where its effects begin in the open batch
-  size_t events_begin = 0;       // and its events
-  size_t first = 0;              // of a transaction: the requests before it have run already
-  size_t current = 0;            // index of the request that runs
-  bool suspended = false;
+  bool busy = false;  // a script that has taken longer than busy-reply-threshold
+
+  RequestBegin begin;
+  // The open batch has only its effects, and isn't proposed before it is over.
+  bool holds_batch = false;
   // Of a command that gives way: others run meanwhile, but for what would change these keys, by
   // their hashes (none: any key), or overtake a request that is held.
   bool shares = false;
   std::vector<uint64_t> pinned;
-  std::string origin;           // whose later requests wait for it; see Origin::Name
-  bool abandoned = false;       // nothing that it still does matters
-  bool killed = false;          // the script was killed; requests behind it still run
-  bool busy = false;            // for longer than busy-reply-threshold
-  std::string_view end_reason;  // not empty: it has to end with this error
-  OnOver done;
+  std::string origin;   // whose later requests wait for it; see Origin::Name
   bool closed = false;  // something has waited since before: nothing runs beside it
-  // Of a request over several partitions; see partition/span_run.cc.
-  std::unique_ptr<Span> span;
-  OnSpanOver span_done;
-  // Not null: the partition belongs to this run of another one, whose span has it.
-  const FiberRun* lent_to = nullptr;
-  bool keeps_memory = false;  // leadership was lost, and the keys are read again when it is over
-  bool undoes = false;        // the run is over, or begins again, and its effects are taken back
-  bool wants_all = false;     // it has come to a key of another partition: see ReachAll
-  bool starts_over = false;   // another run wants all partitions, and goes first
-  int64_t wants_until_ns = 0;
-  bool gives_up = false;  // not all partitions have come to this node in time
-  bool at_start = false;  // it has given way, and does nothing before it has all partitions
 
+  // Of a request over several partitions.
+  std::unique_ptr<Span> span;
+  LongRuns::OnSpanOver span_done;
+  // Not 0: it has come to a key of another partition, and waits until then for all of them.
+  int64_t wants_all_until_ns = 0;
   // Of a transaction that has given way: others have run since its conditions were looked at. What
-  // it has WATCHed, as AsFound said when it began.
+  // it has WATCHed, as LongRuns::AsFound said when it began.
   std::vector<WatchedKey> watched;
   std::optional<ExecResult> not_begun;  // set: they don't hold any more, and this is its outcome
-  // The keys with the revisions that they have in this partition; 0: there is no such key.
-  static std::vector<WatchedKey> AsFound(const Partition& partition,
-                                         std::vector<WatchedKey> watched);
-  // Looks at the conditions once more. REQUIRES: it has all partitions.
-  bool MayBeginAgain(Partition* partition);
 };
 
 // A command that takes long, and waits until the one before it is over. It has done nothing yet.
-struct Partition::Postponed {
+struct LongRuns::Postponed {
   Postponed(const Request& request, const Caller& the_caller)
       : command(request.command), args(request.args), db(request.db), caller(the_caller) {}
 

@@ -142,7 +142,7 @@ void Partition::ServeAsFollower(BlockedRequest request) {
 }
 
 std::optional<data::StreamId> Partition::StreamEndHere(uint32_t db, std::string_view key) const {
-  if (rebuilding_) return std::nullopt;
+  if (memory_ != Memory::kWhole) return std::nullopt;
   const data::HashedKey hashed = keyspace_->Hash(key);
   const data::Object* object = keyspace_->Logical(db)->table.Find(hashed);
   if (object == nullptr || object->type() != data::ObjectType::kStream) return data::StreamId();

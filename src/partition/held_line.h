@@ -1,4 +1,4 @@
-// Requests that wait until the one on the partition's fiber is over (partition/fiber_run.h), in
+// Requests that wait until the one on the partition's fiber is over (partition/long_runs.h), in
 // their order.
 //
 // A request that needs other partitions as well comes for this one a moment after it was called,

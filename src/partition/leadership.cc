@@ -8,7 +8,6 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "data/effect.h"
-#include "partition/fiber_run.h"
 #include "partition/partition.h"
 
 namespace holdfast::engine {
@@ -26,7 +25,7 @@ void Partition::OnStanding(const raft::Standing& standing) {
   if (ready_ && !transferring_) ++ready_period_;  // the transfer came to nothing
   if (standing.ready && leads_term_ == 0) {
     leads_term_ = standing.term;
-    if (!rebuilding_ && MayLead()) Lead(standing.term);
+    if (memory_ == Memory::kWhole && MayLead()) Lead(standing.term);
   }
   if (forgotten_ != standing.forgotten) {
     forgotten_ = standing.forgotten;
@@ -81,10 +80,8 @@ void Partition::StepDown() {
   open_needs_ = nullptr;
   round_used_ = false;
   round_refused_ = false;
-  // What runs over several partitions ends when they are all in one hand, and needs its memory
-  // until then: see Undo.
-  const bool ends_later = suspended() && !run_->undoes && (run_->lent_to || run_->span != nullptr);
-  if (!ends_later) AbandonRun(/*answer=*/true);
+  const bool ends_later = runs_.EndsOnSpan();
+  if (!ends_later) runs_.Abandon(/*answer=*/true);
   copies_.Clear();
   EndLoads();
   // EXEC takes keys that were watched here for modified: they may be changed under another leader.
@@ -100,7 +97,7 @@ void Partition::StepDown() {
   }
   GiveBlockedBack();
   if (ends_later) {
-    rebuilding_ = run_->keeps_memory = true;
+    memory_ = Memory::kKept;
   } else {
     ForgetUncommitted();
   }
@@ -122,8 +119,13 @@ void Partition::ForgetUncommitted() {
             host_->clock().MonotonicMs() - led_since_ms_, applied_index_,
             request.whole ? "all" : std::to_string(request.keys.size()));
   // A script that starts over may have asked for its keys already, and there are no others then.
-  if (rebuilding_ || (!request.whole && request.keys.empty())) return;
-  rebuilding_ = true;
+  if (memory_ == Memory::kReadAgain) return;
+  memory_ = Memory::kWhole;
+  if (request.whole || !request.keys.empty()) ReadAgain(std::move(request));
+}
+
+void Partition::ReadAgain(RebuildRequest request) {
+  memory_ = Memory::kReadAgain;
   host_->Rebuild(this, std::move(request));
 }
 
@@ -146,7 +148,7 @@ void Partition::GiveBlockedBack() {
 
 RebuildRequest Partition::UncommittedKeys() const {
   // More keys than this are not looked up one by one, unless a suspended command has the others.
-  const size_t most = own_run_ == nullptr ? 100'000 : SIZE_MAX;
+  const size_t most = !runs_.has_aside() ? 100'000 : SIZE_MAX;
   RebuildRequest request;
   absl::flat_hash_set<std::string_view> keys;
   const auto note = [&request, &keys, most](const data::Effect& effect) {
@@ -163,7 +165,7 @@ RebuildRequest Partition::UncommittedKeys() const {
 }
 
 void Partition::TakeRebuilt(Rebuilt* rebuilt) {
-  CHECK(rebuilding_);
+  CHECK(memory_ == Memory::kReadAgain);
   if (rebuilt->keyspace != nullptr) keyspace_.swap(rebuilt->keyspace);
   for (data::StoredRecord& record : rebuilt->records) {
     Status status = record.status;
@@ -177,9 +179,18 @@ void Partition::TakeRebuilt(Rebuilt* rebuilt) {
 }
 
 void Partition::EndRebuild() {
-  rebuilding_ = false;
+  memory_ = Memory::kWhole;
   TakeCommitted();
-  if (ready_) return Undone();
+  if (ready_) {
+    // The open batch was that of a request which is undone.
+    batch_.Clear();
+    ForgetKeyEvents(/*only_open=*/true);
+    copies_.Clear();
+    touched_ = TouchedKeys();
+    all_touched_ = 0;
+    open_index_ = replica_->last_index() + 1;
+    return runs_.Undone();
+  }
   if (leads_term_ != 0 && MayLead()) {
     Lead(leads_term_);
     host_->StandingChanged(this);

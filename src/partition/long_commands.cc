@@ -27,14 +27,14 @@ namespace holdfast::engine {
 // ---- For the handler
 
 // What looks at all keys runs on each partition by itself, on the stack of the span's home.
-Partition* ExecContext::runner() const { return span_ == nullptr ? home_ : span_->home(); }
+LongRuns& ExecContext::runs() const { return (span_ == nullptr ? home_ : span_->home())->runs(); }
 
 bool ExecContext::NeedsTime(uint64_t elements) {
-  if (elements < home_->long_elements_) return false;
-  const Partition::FiberRun* const run = runner()->run_.get();
-  if (run != nullptr && run->fiber.inside()) {
+  const uint64_t many = home_->runs().long_elements();
+  if (elements < many) return false;
+  if (runs().inside()) {
     gives_way_ = true;
-    steps_per_look_ = std::min(steps_per_look_, home_->long_elements_);
+    steps_per_look_ = std::min(steps_per_look_, many);
     return false;
   }
   postponed_ = may_postpone_;
@@ -43,30 +43,31 @@ bool ExecContext::NeedsTime(uint64_t elements) {
 
 void ExecContext::LetOthersIn() {
   steps_ = 0;
-  Partition::FiberRun& run = *runner()->run_;
-  if (!run.abandoned) {
-    // What it has done already must not be seen without the rest.
-    if (run.shares && emitted_) return;
-    const int64_t now_ns = partition_->host_->clock().MonotonicNs();
-    if (now_ns < run.slice_end_ns) return;
-    run.fiber.Pause();
-    paused_ns_ += partition_->host_->clock().MonotonicNs() - now_ns;
-  }
-  if (run.abandoned) throw Lost{};
+  if (!runs().LetOthersIn(emitted_, &paused_ns_)) throw Lost{};
 }
 
 // ---- For the partition
 
-ExecResult Partition::StartLong(const Request& request, const Caller& caller,
-                                std::vector<std::string>* replies) {
-  Outcome outcome;
-  outcome.runs_again = true;
-  Begin begin = BeginHere();
-  begin.shares = true;
-  return StartOnFiber({&request, 1}, caller, std::move(outcome), replies, begin);
+bool LongRuns::LetOthersIn(bool has_changed, int64_t* paused_ns) {
+  FiberRun& run = *run_;
+  if (run.failed()) return false;
+  // What it has done already must not be seen without the rest.
+  if (run.shares && has_changed) return true;
+  const int64_t now_ns = host_->clock().MonotonicNs();
+  if (now_ns < run.slice_end_ns) return true;
+  run.fiber->Pause();
+  *paused_ns += host_->clock().MonotonicNs() - now_ns;
+  return !run.failed();
 }
 
-ExecResult Partition::RunLong(const Request& request, const Caller& caller, std::string* out) {
+ExecResult LongRuns::StartLong(const Request& request, const Caller& caller,
+                               std::vector<std::string>* replies) {
+  Task task{.requests = {&request, 1}, .caller = caller, .begin = partition_->BeginHere()};
+  task.outcome.runs_again = true;
+  return Start(std::move(task), replies);
+}
+
+ExecResult LongRuns::RunLong(const Request& request, const Caller& caller, std::string* out) {
   if (suspended()) {
     auto postponed = std::make_unique<Postponed>(request, caller);
     unanswered_ = postponed.get();
@@ -82,20 +83,20 @@ ExecResult Partition::RunLong(const Request& request, const Caller& caller, std:
 }
 
 // In one line with the requests that are held, so that neither keep the others waiting for ever.
-void Partition::Postpone(std::unique_ptr<Postponed> postponed) {
+void LongRuns::Postpone(std::unique_ptr<Postponed> postponed) {
   std::string origin = postponed->origin;
-  held_line_.Add(
+  line_.Add(
       {{},
        [this, postponed = std::move(postponed)]() mutable { RunPostponed(std::move(postponed)); }},
       std::move(origin));
 }
 
-void Partition::RunPostponed(std::unique_ptr<Postponed> postponed) {
+void LongRuns::RunPostponed(std::unique_ptr<Postponed> postponed) {
   if (suspended() && !run_->busy) {
     Postpone(std::move(postponed));
     return;
   }
-  const std::string_view refusal = WhyRefused(postponed->command->flags);
+  const std::string_view refusal = partition_->WhyRefused(postponed->command->flags);
   ExecResult result;
   std::vector<std::string> replies;
   if (refusal.empty()) {
@@ -103,13 +104,14 @@ void Partition::RunPostponed(std::unique_ptr<Postponed> postponed) {
     const Caller& caller = postponed->caller.get();
     replies.resize(1);
     // The same request may have run meanwhile.
-    if (caller.once == nullptr || !AnswerOnce({&request, 1}, caller, replies, &result)) {
+    if (caller.once == nullptr ||
+        !partition_->AnswerOnce({&request, 1}, caller, replies, &result)) {
       result = StartLong(request, caller, &replies);
     }
   } else {
     result.executed = false;
     result.refusal = refusal;
-    result.may_repeat = !ready();
+    result.may_repeat = !partition_->ready();
   }
   if (result.suspended) {
     run_->done = std::move(postponed->done);
@@ -119,39 +121,42 @@ void Partition::RunPostponed(std::unique_ptr<Postponed> postponed) {
   }
 }
 
-void Partition::PinKeys() {
+void LongRuns::PinKeys() {
   const Request& request = run_->requests[0];
   std::vector<int> positions;
   if (request.command->reads_other_keys || !FindKeys(*request.command, request.args, &positions)) {
     return;
   }
   for (const int i : positions) {
-    run_->pinned.push_back(keyspace_->Hash(request.args[static_cast<size_t>(i)]).hash);
+    run_->pinned.push_back(partition_->keyspace_->Hash(request.args[static_cast<size_t>(i)]).hash);
   }
 }
 
-bool Partition::MayRunBeside(const Origin& origin, std::span<const Request> requests) const {
+bool LongRuns::MayRunBeside(const Origin& origin, std::span<const Request> requests) const {
+  if (!suspended() || !run_->shares) return true;
+  const Partition& partition = *partition_;
+  const int64_t now_ms = host_->NowMs();
   const FiberRun& run = *run_;
   if (run.closed) return false;
   const std::string client = origin.Name();
-  if (run.origin == client || held_line_.HasOrigin(client)) return false;
+  if (run.origin == client || line_.HasOrigin(client)) return false;
   bool writes = false;
   std::vector<int> positions;
   for (const Request& request : requests) {
     const Command& command = *request.command;
     positions.clear();
-    if (RunsOnFiber(command) || command.reads_other_keys) return false;
+    if (IsFor(command) || command.reads_other_keys) return false;
     if (!FindKeys(command, request.args, &positions) || positions.empty()) return false;
     writes |= command.may_write();
-    const data::Database* database = keyspace_->Logical(request.db);
+    const data::Database* database = partition.keyspace_->Logical(request.db);
     for (const int i : positions) {
       const std::string_view name = request.args[static_cast<size_t>(i)];
-      const data::HashedKey key = keyspace_->Hash(name);
-      if (!Owns(key.slot)) return false;
+      const data::HashedKey key = partition.keyspace_->Hash(name);
+      if (!partition.Owns(key.slot)) return false;
       const data::Object* object = database->table.Find(key);
       // Looking at it would delete it, or elements.
-      if (object != nullptr && (IsExpired(*database, object, host_->NowMs()) ||
-                                HasExpiredElements(*database, object, host_->NowMs()))) {
+      if (object != nullptr && (partition.IsExpired(*database, object, now_ms) ||
+                                partition.HasExpiredElements(*database, object, now_ms))) {
         return false;
       }
       // In a transaction it couldn't give way beside another one.
@@ -168,12 +173,12 @@ bool Partition::MayRunBeside(const Origin& origin, std::span<const Request> requ
       }
       const bool is_pinned = run.pinned.empty() || std::find(run.pinned.begin(), run.pinned.end(),
                                                              key.hash) != run.pinned.end();
-      // Whoever waits for the key would have to be served at once.
-      if (is_pinned || blocked_.Waiting(request.db, name) > 0) return false;
+      // A client that waits for the key would have to be served at once.
+      if (is_pinned || partition.blocked_.Waiting(request.db, name) > 0) return false;
     }
   }
   // A write that needs room evicts other keys.
-  return !writes || !OverMaxmemory();
+  return !writes || !partition.OverMaxmemory();
 }
 
 }  // namespace holdfast::engine

@@ -37,7 +37,7 @@ bool Partition::ReleaseCommits(uint64_t holder) {
 // The deletion of a key that nobody has.
 void Partition::MarkTime() {
   // 13e851b doesn't know the database: the entry would end its nodes.
-  if (!ready() || suspended() || !host_->WhyNoNewRecords().empty()) return;
+  if (!ready() || runs_.suspended() || !host_->WhyNoNewRecords().empty()) return;
   std::string name;
   AppendFixed16BE(&name, first_slot_);
   const data::HashedKey hashed = keyspace_->HashReceipt(name);

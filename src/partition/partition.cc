@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "base/log.h"
-#include "partition/fiber_run.h"
 #include "partition/gate_waiters.h"
 #include "partition/span.h"
 
@@ -17,8 +16,6 @@ Partition::Partition(Options options)
       last_slot_(options.last_slot),
       evictable_(options.evictable),
       smallest_dropped_(options.smallest_dropped),
-      long_elements_(options.long_elements),
-      long_slice_ns_(options.long_slice_ns),
       host_(options.host),
       new_keyspace_(std::move(options.new_keyspace)),
       keyspace_(std::move(options.keyspace)),
@@ -30,13 +27,14 @@ Partition::Partition(Options options)
       board_(options.board),
       open_round_(options.first_round),
       served_(host_->clock().MonotonicMs()),
-      stored_revision_(keyspace_->max_revision()) {
+      stored_revision_(keyspace_->max_revision()),
+      runs_(this, options.long_elements, options.long_slice_ns) {
   revisions_->RunAhead(keyspace_->ahead_ms());
   revisions_->Observe(keyspace_->max_revision());
   revisions_->Publish();
 }
 
-Partition::~Partition() { AbandonRun(/*answer=*/false); }
+Partition::~Partition() { runs_.Abandon(/*answer=*/false); }
 
 void Partition::Attach(replica::Replica* replica) {
   CHECK(replica_ == nullptr);
@@ -59,9 +57,7 @@ std::string Partition::Name() const {
 
 std::string_view Partition::WhyRefused(uint32_t flags) {
   if (!ready()) return kTryAgain;
-  if (run_ != nullptr && RefusesAsBusy(flags)) {
-    return RunsFunction() ? kBusyFunction : kBusy;
-  }
+  if (const std::string_view busy = runs_.WhyBusy(flags); !busy.empty()) return busy;
   if (keyspace_->has_source() && (flags & kInternal) == 0) {
     const std::string_view refusal = WhyRefusedByReplica(flags);
     if (!refusal.empty()) return refusal;
@@ -122,8 +118,8 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   const int64_t begin_ns = host_->clock().MonotonicNs();
   const size_t begin = out->size();
   resp::Writer writer(out, caller.reply_protocol());
-  if (run_ != nullptr && run_->fiber.inside() && (keyspace_->has_cold() || run_->span != nullptr)) {
-    const std::string_view end = AwaitValues(request);
+  if (runs_.inside() && (keyspace_->has_cold() || runs_.span() != nullptr)) {
+    const std::string_view end = runs_.AwaitValues(request);
     if (!end.empty()) {
       writer.Error("ERR " + std::string(end));
       return;
@@ -166,7 +162,7 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   if (!context.failure().empty()) {
     // What came before it in the same transaction or script counts, too.
     const bool has_changed = outcome->span != nullptr ? outcome->span->changes()
-                                                      : batch_.effects() != begin_.batch.effects;
+                                                      : batch_.effects() != begin_.effects.effects;
     if (has_changed) outcome->failure = context.failure();
   }
   outcome->saw_keys |= context.saw_keys_;
@@ -253,9 +249,10 @@ ExecResult Partition::ExecuteNow(const Request& request, const Caller& caller,
     }
     return {};
   }
-  if (RunsOnFiber(*request.command)) {
+  if (runs_.IsFor(*request.command)) {
     std::vector<std::string> replies;
-    const ExecResult result = StartOnFiber({&request, 1}, caller, {}, &replies, BeginHere());
+    const ExecResult result =
+        runs_.Start({.requests = {&request, 1}, .caller = caller, .begin = BeginHere()}, &replies);
     if (!result.suspended) out->append(replies[0]);
     return result;
   }
@@ -265,10 +262,10 @@ ExecResult Partition::ExecuteNow(const Request& request, const Caller& caller,
   const size_t begin = out->size();
   NoteBegin();
   Run(request, caller, address, out, &outcome);
-  if (outcome.postponed) return RunLong(request, caller, out);
+  if (outcome.postponed) return runs_.RunLong(request, caller, out);
   if (!outcome.failure.empty()) {
     out->resize(begin);
-    return UndoFailed(request, caller, std::move(outcome));
+    return runs_.UndoFailed(request, caller, std::move(outcome));
   }
   if (caller.once != nullptr && !outcome.blocked) KeepReplies(caller, {out, 1}, &outcome);
   return Finish(outcome, caller.unconfirmed || outcome.tells_no_state);
@@ -344,34 +341,35 @@ ExecResult Partition::ExecuteTransaction(const std::vector<Request>& requests, c
     inside.locks_held = true;
   }
   // Values were loaded before, but a SWAPDB in the transaction may put other keys under the names.
-  const auto on_fiber = [this](const Request& request) { return RunsOnFiber(*request.command); };
-  const bool may_miss = keyspace_->has_cold() && !suspended();
-  Begin begin = BeginHere();
+  const auto is_long = [this](const Request& one) { return runs_.IsFor(*one.command); };
+  const bool may_miss = keyspace_->has_cold() && !runs_.suspended();
+  LongRuns::Task task{.requests = requests, .caller = inside, .begin = BeginHere()};
   NoteBegin();
-  if (may_miss || std::any_of(requests.begin(), requests.end(), on_fiber)) {
-    std::vector<WatchedKey> found = FiberRun::AsFound(*this, watched);
-    ExecResult result = StartOnFiber(requests, inside, std::move(outcome), replies, begin);
-    if (result.suspended) run_->watched = std::move(found);
-    return result;
+  if (may_miss || std::any_of(requests.begin(), requests.end(), is_long)) {
+    task.outcome = std::move(outcome);
+    task.watched = runs_.AsFound(watched);
+    return runs_.Start(std::move(task), replies);
   }
   replies->resize(requests.size());
-  outcome.may_postpone = !suspended();
+  outcome.may_postpone = !runs_.suspended();
   for (size_t i = 0; i < requests.size(); ++i) {
     Run(requests[i], inside, {}, &(*replies)[i], &outcome);
-    if (!outcome.failure.empty()) return UndoFailed(requests[i], inside, std::move(outcome));
+    if (!outcome.failure.empty()) return runs_.UndoFailed(requests[i], inside, std::move(outcome));
     if (!outcome.postponed) continue;
     // The rest runs on a stack of its own.
     outcome.may_postpone = outcome.postponed = false;
     outcome.runs_again = true;
-    begin.first = i;
-    return StartOnFiber(requests, inside, std::move(outcome), replies, begin);
+    task.first = i;
+    task.outcome = std::move(outcome);
+    task.replies = std::move(*replies);
+    return runs_.Start(std::move(task), replies);
   }
   if (caller.once != nullptr) KeepReplies(caller, *replies, &outcome);
   return Finish(outcome, caller.unconfirmed);
 }
 
 void Partition::DeliverWhenOver(const ReplyAddress& address) {
-  WhenOver([this, address](const ExecResult& result, std::vector<std::string> replies) {
+  runs_.WhenOver([this, address](const ExecResult& result, std::vector<std::string> replies) {
     if (result.refusal.empty()) {
       DeliverAt(result.gate, result.is_write, address, std::move(replies[0]));
     } else {
@@ -436,13 +434,13 @@ bool Partition::Unblock(const ReplyAddress& address, bool with_error) {
     }
     // It may not have begun to wait, since something else keeps the partition busy.
     if (!with_error ||
-        !(loads_.Cancel(address) || held_line_.Cancel(address.client, &address.slot))) {
+        !(loads_.Cancel(address) || runs_.line().Cancel(address.client, &address.slot))) {
       return false;
     }
     host_->Deliver(address, "-" + std::string(kUnblocked) + "\r\n");
     return true;
   }
-  if (!with_error && request->once.has_value() && ready() && runs_alone()) {
+  if (!with_error && request->once.has_value() && ready() && runs_.runs_alone()) {
     // The answer has to be kept, and the log is the script's. It is as if the time were up.
     request->deadline_ms = host_->clock().MonotonicMs();
     blocked_.Add(std::move(*request));
@@ -467,7 +465,7 @@ void Partition::AnswerInVain(const BlockedRequest& request) {
   std::string reply;
   Caller caller = request.caller;
   // A script that is suspended has the batch for itself.
-  if (request.once.has_value() && ready() && !runs_alone()) caller.once = &*request.once;
+  if (request.once.has_value() && ready() && !runs_.runs_alone()) caller.once = &*request.once;
   resp::Writer writer(&reply, caller.reply_protocol());
   if (request.in_vain == InVain::kAskAgain) {
     writer.Error(kTryAgain);
@@ -486,213 +484,6 @@ void Partition::AnswerInVain(const BlockedRequest& request) {
   LeftLine(request);
   const ExecResult result = Finish(outcome);
   DeliverAt(result.gate, result.is_write, request.address, std::move(reply));
-}
-
-// ---- Effects
-
-bool Partition::IsExpired(const data::Database& database, const data::Object* object,
-                          int64_t now_ms) const {
-  if (object->heap_position == data::kNotInHeap) return false;
-  if (object->heap_position == data::kInSession) return false;
-  if (data::HasLease(object->type())) return LeaseIsOver(object);
-  return database.expiries.DeadlineOf(object) <= now_ms;
-}
-
-void Partition::Append(const data::Effect& effect, const data::Author& author,
-                       const std::shared_ptr<std::string>* buffer) {
-  CHECK_MSG(ready_, "an effect of a follower");
-  if (batch_.empty()) host_->NeedsTurnEnd(this);
-  if (batch_.Add(effect, author, buffer)) NoteAuthor(author);
-  ++host_->stats()->effects;
-}
-
-void Partition::NoteAuthor(const data::Author& author) {
-  if (IsMark(author)) served_.Add(author, host_->clock().MonotonicMs());
-}
-
-bool Partition::MayServeAgain(const data::Author& mark, int64_t waited_ms) {
-  const int64_t now_ms = host_->clock().MonotonicMs();
-  if (served_.MayHave(mark, now_ms - waited_ms, now_ms)) return false;
-  // The vanished leader may have been this node, where the request still waits: the link's end
-  // wasn't noticed here yet.
-  if (const std::optional<BlockedRequest> earlier = blocked_.RemoveMarked(mark)) LeftLine(*earlier);
-  return true;
-}
-
-void Partition::Emit(data::Effect* effect, Key* key, int64_t now_ms, const data::Author& author,
-                     uint64_t* session) noexcept {
-  const uint64_t fresh = revisions_->NextAt(now_ms);
-  uint64_t ended_session = 0;
-  if (effect->kind == data::EffectKind::kDelete) {
-    if (key->object->type() == data::ObjectType::kSession) {
-      ended_session = data::SessionId(number_, key->object->created());
-    }
-    effect->meta.revision = fresh;
-    if (data::HasElements(key->object->type())) {
-      effect->kind = data::EffectKind::kRemove;
-      effect->meta.created = key->object->created();
-      effect->has_expiries = key->object->elements_position() != data::kNotInHeap;
-    }
-  } else if (!effect->keep_revision) {
-    if (effect->meta.created == 0) effect->meta.created = fresh;
-    effect->meta.revision = fresh;
-    if (effect->meta.version < UINT32_MAX) ++effect->meta.version;
-  }
-  if (effect->kind == data::EffectKind::kPut && effect->value.size() >= data::kSharedFrom) {
-    key->object = EmitLarge(effect, key->object, author);
-  } else {
-    Append(*effect, author);
-    key->object = keyspace_->Apply(*effect, key->object);
-  }
-  touched_.Touch(effect->hash, open_index_, commit_index_);
-  // A longer time to live is no change for who watches the key.
-  if (!effect->keep_revision) KeyChanged(key->db, effect->key, fresh);
-  if (session != nullptr) {
-    *session = ended_session;
-  } else if (ended_session != 0) {
-    EndSession(ended_session, now_ms);
-  }
-}
-
-// A large value isn't copied: its payload is made where the client's bytes are, if possible, and
-// the key holds that.
-data::Object* Partition::EmitLarge(data::Effect* effect, data::Object* existing,
-                                   const data::Author& author) {
-  const std::shared_ptr<std::string> buffer = host_->BufferOf(effect->value);
-  Append(*effect, author, buffer == nullptr ? nullptr : &buffer);
-  const SharedBytes payload = batch_.Hold();
-  effect->value = payload->substr(payload->size() - effect->value.size());
-  effect->holder = &payload;
-  data::Object* const object = keyspace_->Apply(*effect, existing);
-  effect->holder = nullptr;
-  return object;
-}
-
-void Partition::KeyChanged(uint32_t logical, std::string_view key, uint64_t revision) {
-  watches_.Touch(logical, key, revision);
-  if (!blocked_.empty() && blocked_.Waiting(logical, key) > 0) {
-    ready_keys_.emplace_back(logical, std::string(key));
-  }
-}
-
-void Partition::EmitDelete(uint32_t logical, data::Database* database, data::Object* object,
-                           int64_t now_ms, uint64_t* session) {
-  // The object goes away with the effect; its name is needed after that.
-  const std::string name(object->key());
-  Key key;
-  key.hashed = keyspace_->Hash(name);
-  key.db = logical;
-  key.database = database;
-  key.object = object;
-  data::Effect effect;
-  effect.kind = data::EffectKind::kDelete;
-  effect.slot = key.hashed.slot;
-  effect.database = database->physical;
-  effect.key = name;
-  effect.hash = key.hashed.hash;
-  Emit(&effect, &key, now_ms, {}, session);
-}
-
-void Partition::EmitExpiry(uint32_t logical, data::Database* database, data::Object* object,
-                           int64_t now_ms, uint64_t* session) {
-  Notify(kExpiredEvents, "expired", logical, object->key());
-  EmitDelete(logical, database, object, now_ms, session);
-  ++host_->stats()->expired_keys;
-}
-
-void Partition::EmitDatabases(const data::DatabaseMap& map, uint32_t affected,
-                              int64_t now_ms) noexcept {
-  std::string encoded;
-  data::AppendDatabaseMap(&encoded, map);
-  data::Effect effect;
-  effect.kind = data::EffectKind::kDatabases;
-  effect.value = encoded;
-  effect.meta.revision = revisions_->NextAt(now_ms);
-  // An expired key counts as missing.
-  const auto exists = [this, now_ms](uint32_t db) {
-    return [this, db, now_ms](std::string_view key) {
-      const data::Database* database = keyspace_->Logical(db);
-      const data::Object* object = database->table.Find(keyspace_->Hash(key));
-      return object != nullptr && !IsExpired(*database, object, now_ms);
-    };
-  };
-  // A watched key is modified when it was there before or is there afterwards.
-  for (int pass = 0; pass < 2; ++pass) {
-    for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
-      if ((affected & (1u << db)) == 0) continue;
-      watches_.TouchAll(db, effect.meta.revision, exists(db));
-    }
-    if (pass == 1) break;
-    Append(effect, {});
-    keyspace_->Apply(effect, nullptr);
-    all_touched_ = open_index_;
-  }
-  const auto first = static_cast<std::ptrdiff_t>(ready_keys_.size());
-  blocked_.ForEachKey([this, affected](uint32_t db, std::string_view key, bool) {
-    if ((affected & (1u << db)) != 0) ready_keys_.emplace_back(db, std::string(key));
-  });
-  // Not in the order of a hash table: what is served first makes an effect first.
-  std::sort(ready_keys_.begin() + first, ready_keys_.end());
-  Partition* const self = this;
-  EndOrphans({&self, 1}, now_ms);
-}
-
-// ---- The log
-
-uint64_t Partition::memory_end() const {
-  if (!ready_) return std::max(memory_index_, handed_out_);
-  return batch_.empty() ? open_index_ - 1 : replica_->last_index() + 1;
-}
-
-void Partition::ProposeBatch() {
-  if (batch_.empty() || HoldsBatch()) return;
-  revisions_->Publish();
-  std::shared_ptr<const data::Needs> needs = batch_.TakeNeeds();
-  raft::Payload payload = batch_.Take();
-  load_.written_bytes += payload->size();
-  const uint64_t index = open_index_;
-  proposed_.emplace_back(index, payload);
-  const raft::Proposal proposal = replica_->Propose(std::move(payload));
-  // Commands run only while the partition is ready, and the limits on uncommitted bytes are kept by
-  // not reading from clients: a refusal here would lose effects that are in memory.
-  CHECK_MSG(proposal.accepted(), "raft refused an entry whose effects are applied");
-  CHECK(proposal.index == index);
-  if (needs != nullptr) settling_->Know(index, replica_->term(), std::move(needs));
-  key_events_.Close(index);
-  memory_index_ = proposal.index;
-  open_index_ = proposal.index + 1;
-}
-
-bool Partition::ProposeEarly() {
-  ProposeBatch();
-  return batch_.empty() && !HoldsBatch() && key_events_.empty() && announcements_.empty() &&
-         !round_used_ && !gives_up_ && !transferring_;
-}
-
-void Partition::TurnEnd() {
-  if (gives_up_ || transferring_) HandOver();
-  for (const auto& waiter : std::exchange(announcements_, {})) waiter->OnGateOpen();
-  ProposeBatch();
-  // Without effects the events only tell what was seen, perhaps in an entry that isn't committed.
-  if (batch_.empty() && !HoldsBatch()) key_events_.Close(open_index_ - 1);
-  PublishKeyEvents();
-  if (round_used_) {
-    // Only now: a round has to begin after the reads that wait for it have arrived.
-    round_used_ = false;
-    if (replica_->frozen()) {
-      GiveReadsBack();
-    } else {
-      replica_->ReadRound(open_round_++);
-    }
-  }
-}
-
-void Partition::OnCommit(uint64_t commit_index, uint64_t first, uint64_t last) {
-  CHECK(commit_index >= commit_index_);
-  if (!held_commits_.has_value()) return Advance(commit_index, first <= last ? last : 0);
-  held_commits_->commit_index = commit_index;
-  if (first <= last) held_commits_->last = last;
-  if (ready_ && batch_.empty()) open_index_ = replica_->last_index() + 1;
 }
 
 }  // namespace holdfast::engine

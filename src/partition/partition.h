@@ -38,10 +38,11 @@
 #include "partition/exec_result.h"
 #include "partition/follower_reads.h"
 #include "partition/gate.h"
-#include "partition/held_line.h"
 #include "partition/key_event_queue.h"
 #include "partition/key_use.h"
+#include "partition/long_runs.h"
 #include "partition/open_batch.h"
+#include "partition/outcome.h"
 #include "partition/partition_host.h"
 #include "partition/partition_options.h"
 #include "partition/served_requests.h"
@@ -61,7 +62,6 @@
 namespace holdfast::engine {
 
 class Span;
-struct SpanResult;
 
 class Partition : public replica::StateMachine {
  public:
@@ -85,7 +85,7 @@ class Partition : public replica::StateMachine {
   // Numbers the times for which it is ready without interruption; 0 = it isn't.
   uint64_t ready_period() const { return ready() ? ready_period_ : 0; }
   // Its memory contains exactly the entries up to applied_index(), which are all committed.
-  bool follows() const { return !ready_ && !rebuilding_; }
+  bool follows() const { return !ready_ && memory_ == Memory::kWhole; }
   // The last entry that was handed out by raft and is in memory.
   uint64_t applied_index() const { return applied_index_; }
 
@@ -107,48 +107,13 @@ class Partition : public replica::StateMachine {
   ExecResult ExecuteTransaction(const std::vector<Request>& requests, const Caller& caller,
                                 const std::vector<WatchedKey>& watched,
                                 std::vector<std::string>* replies);
-  // The same on several partitions, also for a single command. REQUIRES: all are in this thread's
-  // hands (engine/visit.h).
-  static SpanResult ExecuteOn(std::unique_ptr<Span> span, const std::vector<Request>& requests,
-                              const Caller& caller, const std::vector<WatchedKey>& watched,
-                              std::vector<std::string>* replies);
-  using OnSpanOver =
-      absl::AnyInvocable<void(const SpanResult& result, std::vector<std::string> replies)>;
-  // REQUIRES: ExecuteOn was suspended, and this is the home of its span. `done` is called with all
-  // of the partitions in this thread's hands.
-  void WhenSpanOver(OnSpanOver done);
   // Delivers `bytes` to `address` when the gate is open; INDOUBT/TRYAGAIN when it can't open.
   void DeliverAt(const Gate& gate, bool is_write, const ReplyAddress& address, std::string bytes);
 
-  // ---- Requests that take long; see partition/fiber_run.h.
-  // The replies of the request, one for each of its commands; or its refusal says why nothing of it
-  // happened.
-  using OnOver =
-      absl::AnyInvocable<void(const ExecResult& result, std::vector<std::string> replies)>;
-  // REQUIRES: the request that was executed last is suspended, and this is the first call for it.
-  // `origin`: whose later requests wait for it; null when they do so anyway.
-  void WhenOver(OnOver done, const Origin* origin = nullptr);
-  // The same, with the reply delivered to `address`.
+  // Requests that take long. Those that were suspended answer to its WhenOver.
+  LongRuns& runs() { return runs_; }
+  // The reply of the request that was executed last, which is suspended, goes to the address.
   void DeliverWhenOver(const ReplyAddress& address);
-  // Called by a script every now and then. Not empty: it has to end with this error.
-  std::string_view ScriptPoint();
-  // The same, but always lets other requests run: for a script that waits for something.
-  std::string_view AwaitOnFiber();
-  // Called once after ContinueLater.
-  void ContinueRun();
-  enum class ScriptKilled : uint8_t { kNoScript, kHasWritten, kOtherKind, kKilled };
-  // `function`: ends only FCALL; else only EVAL.
-  ScriptKilled KillScript(bool function);
-  // What a function that takes long was called with, and for how long it has run.
-  struct RunningScript {
-    bool function = false;
-    std::vector<std::string> request;
-    int64_t duration_ms = 0;
-  };
-  std::optional<RunningScript> FindRunningScript() const;
-  // Ends a suspended request and forgets its effects. With `answer` it and what waits behind it are
-  // told. REQUIRES: the partition doesn't lead any more, has nothing of it, or the core ends.
-  void AbandonRun(bool answer);
 
   // A read for a client that lets this node answer although another one leads. The reply goes to
   // the request's address, or the request goes back by PartitionHost::GiveBack. With `confirm` it
@@ -186,13 +151,6 @@ class Partition : public replica::StateMachine {
   uint64_t MemoryBytes() const { return keyspace_->MemoryBytes() + copies_.expected_bytes(); }
   // The store holds every effect up to this revision.
   void Stored(uint64_t revision);
-  // For a script: returns when the request's values are in memory. Not empty: the script has to end
-  // with this error.
-  std::string_view AwaitValues(const Request& request);
-  // For a script that comes to a key of another partition: returns when it has all of them. Not
-  // empty: it has to end with this error.
-  std::string_view ReachAll();
-  Span* span_of_run() const;
 
   // ---- Gates.
   bool IsOpen(const Gate& gate) const {
@@ -255,22 +213,8 @@ class Partition : public replica::StateMachine {
   // ---- Transactions over several partitions; see partition/settle.cc.
   // Other partitions have committed more (PartitionHost::WaitsForOthers).
   void SettleMore() { Settle(); }
-  // The entry that the next effect is in.
-  data::Place NextPlace() const;
-  // What whoever comes behind the transactions that aren't settled yet needs as well; may be null.
-  const data::Needs* OpenNeeds() const;
-  // A transaction begins here. With what this returned, NameNeeds says at its end which entries
-  // have to be kept for it to be in force, and for what comes behind it; one of them is
-  // NextPlace().
-  OpenBatch::Place BeginTransaction() {
-    NoteBegin();
-    return batch_.BeginPart();
-  }
-  size_t open_events() const { return key_events_.open(); }
-  void AddKeyEvent(KeyEvent event);
   // They are published; see PartitionHost::JoinKeyEvents.
   void EndJointEvents(const JointKeyEvents& joint);
-  void NameNeeds(const OpenBatch::Place& begin, std::shared_ptr<const data::Needs> needs);
 
   // Its leader is told what it has asked for. Tick has to follow.
   SessionsElsewhere& sessions_elsewhere() { return sessions_elsewhere_; }
@@ -323,37 +267,18 @@ class Partition : public replica::StateMachine {
   Rng* rng() { return &rng_; }
 
  private:
+  // They run commands on it, and see what these change.
   friend class ExecContext;
+  friend class LongRuns;
+  friend class Span;
 
-  // What one command, or all commands of a transaction, have seen and done.
-  struct Outcome {
-    uint64_t index = 0;  // the last entry that a reply depends on
-    bool wrote = false;
-    bool blocked = false;
-    bool too_long = false;
-    uint64_t reply_bytes = 0;
-    bool may_postpone = false;     // the command may ask for more time (ExecContext::NeedsTime)
-    bool postponed = false;        // it has, and has done nothing
-    bool runs_again = false;       // the next command is one that has asked for it
-    bool read_nothing = false;     // of one command: see ExecResult
-    bool tells_no_state = false;   // of one command: ExecContext::TellsNoState
-    bool may_leave_value = false;  // of one command: see Execute
-    bool leaves_value = false;
-    bool saw_keys = false;   // a handler has looked a key up
-    bool cut_short = false;  // a script was ended from outside
-    // Not empty: the request ends with this error, and what it has changed is taken back.
-    std::string_view failure;
-    Span* span = nullptr;  // the request has more partitions than this one
-    std::vector<absl::AnyInvocable<void()>> committed;  // ExecContext::WhenCommitted
-  };
   // Execute, for a request that has to run.
   ExecResult ExecuteNow(const Request& request, const Caller& caller, const ReplyAddress& address,
                         std::string* out, bool may_leave_value);
   // Of a partition that follows a Redis.
   std::string_view WhyRefusedByReplica(uint32_t flags) const;
   // Whether keys may go that no client deletes.
-  bool MayExpire() const { return !suspended() && !keyspace_->has_source(); }
-  bool RunsBeside() const;  // what runs now, beside a request that is suspended
+  bool MayExpire() const { return !runs_.suspended() && !keyspace_->has_source(); }
   // Runs one command, without admission checks, and adds to `outcome`.
   void Run(const Request& request, const Caller& caller, const ReplyAddress& address,
            std::string* out, Outcome* outcome);
@@ -383,55 +308,19 @@ class Partition : public replica::StateMachine {
   void PutReceipt(const Caller& caller, std::string_view value, Outcome* outcome);
   // Deletes at most `budget` receipts whose time has come; how many.
   size_t ExpireReceipts(size_t budget);
-  // Whether the command may have to be suspended: it runs a script, or reads keys that its
-  // arguments don't name, whose values may have to be loaded.
-  bool RunsOnFiber(const Command& command) const;
-  struct FiberRun;
-  // What was in the open batch before the requests that StartOnFiber gets.
-  struct Begin {
-    OpenBatch::Place batch;
-    size_t events = 0;
-    size_t first = 0;     // the requests before it have run already, and `replies` has theirs
-    bool shares = false;  // others may run while it is suspended
-  };
-  Begin BeginHere();
   void NoteBegin();  // a request is about to run
-  // The request that has just run has a failure: it is taken back, which takes a moment, as if it
-  // had been suspended.
-  ExecResult UndoFailed(const Request& request, const Caller& caller, Outcome outcome);
-  void EndScript(std::string_view error);  // from within a script: it has to end with this error
-  // Makes room for another run beside one that is suspended and lets others in.
-  void SetRunAside();
-  // `outcome`: what checking the watched keys, or earlier requests, have seen and done.
-  ExecResult StartOnFiber(std::span<const Request> requests, const Caller& caller, Outcome outcome,
-                          std::vector<std::string>* replies, const Begin& begin);
-  void SetUpRun(std::span<const Request> requests, const Caller& caller, Outcome outcome,
-                std::vector<std::string>* replies, const Begin& begin);
-  bool RunFirstSlice();  // whether it is over
-  // Whether a request is suspended, and whether it has the partition for itself: a script or
-  // transaction has, a command that gives way hasn't.
-  bool suspended() const;
-  bool runs_alone() const;
-  bool HoldsBatch() const;  // its effects are the open batch
-  // Commands that give way; see partition/long_commands.cc.
-  struct Postponed;
-  ExecResult RunLong(const Request& request, const Caller& caller, std::string* out);
-  ExecResult StartLong(const Request& request, const Caller& caller,
-                       std::vector<std::string>* replies);
-  void Postpone(std::unique_ptr<Postponed> postponed);
-  void RunPostponed(std::unique_ptr<Postponed> postponed);
-  void PinKeys();
-  bool MayRunBeside(const Origin& origin, std::span<const Request> requests) const;
-  bool RefusesAsBusy(uint32_t flags) const;
-  void SetBusy(bool busy);
-  // Whether the command that runs on the fiber is a script, and whether it is FCALL.
-  bool RunsScript() const;
-  bool RunsFunction() const;
-  void EndFiber();
-  void HoldEffects();
-  void ReleaseEffects();
-  void EndRun(const ExecResult& result);
-  void ServeHeld();
+  RequestBegin BeginHere() { return {batch_.BeginPart(), key_events_.open()}; }
+  // Proposes what is in front of the request, so that the open batch has only its effects.
+  void SeparateBatch(const RequestBegin& begin);
+  // The batch stood by itself while the group went on: only now it is known which index it gets.
+  uint64_t PlaceBatch();
+  // The entry that the next effect is in.
+  data::Place NextPlace() const;
+  // What those that come behind the transactions which aren't settled yet need as well; may be
+  // null.
+  const data::Needs* OpenNeeds() const;
+  void NameNeeds(const OpenBatch::Place& begin, std::shared_ptr<const data::Needs> needs);
+  void AddKeyEvent(KeyEvent event);
   // A command is over: counts it here and on the core.
   void Account(const Request& request, const Caller& caller, int64_t ns, std::string_view reply) {
     ++load_.commands;
@@ -446,31 +335,6 @@ class Partition : public replica::StateMachine {
                         Outcome* outcome);
   // Whether the key is as it was when WATCH returned `watch.revision`.
   bool Unmodified(const WatchedKey& watch, Outcome* outcome);
-  static bool AllUnmodified(Span* span, const std::vector<WatchedKey>& watched);
-  static std::string_view BeginOn(const Span& span, uint32_t flags);
-  static void RunOnSpan(Span* span, const Request& request, const Caller& caller,
-                        std::string* reply, Outcome* outcome);
-  static std::string ScanOn(Span* span, const Request& request, const Caller& caller,
-                            Outcome* outcome);
-  static void FinishOn(Span* span, Outcome* outcome, const Caller& caller, SpanResult* result);
-  static void EndSpan(Span* span, const Caller& caller, std::span<std::string> replies,
-                      Outcome* outcome, SpanResult* result);
-  SpanResult StartSpan(std::unique_ptr<Span> span, std::span<const Request> requests,
-                       const Caller& caller, Outcome outcome, std::vector<std::string>* replies,
-                       size_t first);
-  void ContinueSpan();
-  void TakeAll();
-  void StartOver();
-  void AbortSpan();
-  void Undo();
-  void Undone();
-  void EndUndo();
-  void RunAgain();
-  bool GoesBefore(const Partition& other) const;
-  // Closes the partition to others, since it belongs to a run of another one.
-  void LendTo(const FiberRun& run);
-  void TakeBack();
-  void HoldFailed(const Span& span);
   // Why a command with these flags can't be taken now; empty when it can.
   std::string_view WhyRefused(uint32_t flags);
   // A fault in the middle of a change ends the process: memory and log wouldn't agree.
@@ -478,7 +342,7 @@ class Partition : public replica::StateMachine {
             uint64_t* session = nullptr) noexcept;
   // Whether the request that runs may change so much more, and no more than `most` bytes in all.
   bool HasRoom(const data::Effect& effect, uint64_t most) const {
-    return batch_.HasRoom(effect, begin_.batch, most);
+    return batch_.HasRoom(effect, begin_.effects, most);
   }
   void Append(const data::Effect& effect, const data::Author& author,
               const std::shared_ptr<std::string>* buffer = nullptr);
@@ -520,6 +384,7 @@ class Partition : public replica::StateMachine {
   void Lead(uint64_t term);
   void StepDown();
   void ForgetUncommitted();
+  void ReadAgain(RebuildRequest request);
   void EndRebuild();
   void GiveBlockedBack();
   void ServeFollowerReads();
@@ -598,7 +463,6 @@ class Partition : public replica::StateMachine {
   // Has the store written at once if somebody waits for that.
   void FlushForCopies();
   void EndLoads();
-  std::string_view AwaitLoads(Partition* owner, const std::vector<ColdValue>& values);
   // A command that has found values missing runs again when they are there.
   void RunWithWanted(const Request& request, const Caller& caller,
                      const std::vector<ColdValue>& wanted, std::string* out, Outcome* outcome);
@@ -614,8 +478,6 @@ class Partition : public replica::StateMachine {
   const uint16_t last_slot_;
   const bool evictable_;
   const size_t smallest_dropped_;
-  const uint64_t long_elements_;
-  const int64_t long_slice_ns_;
   PartitionHost* const host_;
   const std::function<std::unique_ptr<data::Keyspace>()> new_keyspace_;
   std::unique_ptr<data::Keyspace> keyspace_;
@@ -630,7 +492,12 @@ class Partition : public replica::StateMachine {
   bool transferring_ = false;  // raft takes no proposals
   bool forgotten_ = false;     // raft::Standing
   uint64_t ready_period_ = 0;
-  bool rebuilding_ = false;  // PartitionHost::Rebuild is under way
+  enum class Memory : uint8_t {
+    kWhole,
+    kKept,       // it has effects that may be void, which a request needs until it has ended
+    kReadAgain,  // PartitionHost::Rebuild is under way
+  };
+  Memory memory_ = Memory::kWhole;
   uint64_t leads_term_ = 0;  // raft leads and is ready in this term; 0 = it doesn't
   uint64_t memory_index_;    // the last entry that the memory contains
   uint64_t applied_index_;   // of these, the last that raft has handed out
@@ -655,7 +522,7 @@ class Partition : public replica::StateMachine {
   uint64_t open_needs_index_ = 0;                  // and the entry that it is in
   uint64_t open_index_ = 1;                        // the index that the open batch will get
   OpenBatch batch_;
-  Begin begin_;             // where the effects and events of the request that runs begin
+  RequestBegin begin_;      // of the request that runs
   SharedBytes left_value_;  // see Execute
   KeyEventQueue key_events_;
 
@@ -680,7 +547,6 @@ class Partition : public replica::StateMachine {
   std::vector<CopyWait> copy_waits_;
   std::vector<std::pair<uint32_t, std::string>> ready_keys_;  // changed keys that are waited for
   bool serving_ = false;
-  bool misses_tick_ = false;  // something was suspended when it came
   ValueLoads loads_;
   uint64_t load_period_ = 1;  // changes when what is being loaded isn't wanted any more
   uint64_t stored_revision_;  // effects up to this one are in the store
@@ -690,10 +556,7 @@ class Partition : public replica::StateMachine {
   StoreCopies copies_;
   uint64_t drop_cursor_ = 0;
   uint32_t drop_db_ = 0;
-  HeldLine held_line_;                 // behind run_
-  std::unique_ptr<FiberRun> run_;      // made by the first script or long command
-  std::unique_ptr<FiberRun> own_run_;  // suspended, and set aside for run_; see SetRunAside
-  Postponed* unanswered_ = nullptr;    // was postponed, and WhenOver comes next
+  LongRuns runs_;
 };
 
 }  // namespace holdfast::engine

@@ -161,9 +161,9 @@ class PartitionHost {
                            std::span<const uint64_t> /*sessions*/) {}
   // The request runs a script that has used keys of partitions which it didn't declare.
   virtual void NoteWideScript(const Request&) {}
-  // Calls partition->ContinueRun on this loop in a millisecond.
+  // Calls partition->runs().Continue on this loop in a millisecond.
   virtual void ContinueSoon(class Partition* partition) { ContinueLater(partition); }
-  // Calls partition->ContinueRun on this loop, after whatever else has something to do.
+  // Calls partition->runs().Continue on this loop, after whatever else has something to do.
   virtual void ContinueLater(class Partition*) {}
   // A script keeps the partition busy: other requests are refused with this error. Empty: not any
   // more.

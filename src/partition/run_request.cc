@@ -65,7 +65,7 @@ void RunOne(Partition* partition, const PeerRequest& request, const Origin& orig
                                                request.MakeCaller(), origin.place, &bytes);
   if (result.blocked) return;
   if (result.suspended) {
-    partition->WhenOver(
+    partition->runs().WhenOver(
         [partition, may_write = one.command->may_write(), repeatable, done = std::move(done)](
             const ExecResult& ended, std::vector<std::string> replies) mutable {
           if (!ended.refusal.empty()) {
@@ -102,7 +102,7 @@ void RunAll(Partition* partition, const PeerRequest& request, const Origin& orig
                                                           request.watched, &reply.replies);
   for (const WatchedKey& key : request.watched) partition->Unwatch(key.db, key.key);
   if (result.suspended) {
-    partition->WhenOver(
+    partition->runs().WhenOver(
         [partition, may_write, repeatable = request.once.has_value(), done = std::move(done)](
             const ExecResult& ended, std::vector<std::string> replies) mutable {
           if (ended.may_repeat) {

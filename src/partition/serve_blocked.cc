@@ -36,7 +36,7 @@ int64_t Partition::NextForBlockedMs() const {
   const int64_t deadline_ms = blocked_.next_deadline_ms();
   const int64_t due_ms = blocked_.next_due_ms();
   // What is due is served only while commands may run.
-  if (due_ms == 0 || !ready() || suspended()) return deadline_ms;
+  if (due_ms == 0 || !ready() || runs_.suspended()) return deadline_ms;
   const int64_t wall_ms = host_->clock().WallMs();
   const int64_t left_ms = due_ms <= wall_ms ? 0 : due_ms - wall_ms;
   const int64_t wake_ms = host_->clock().MonotonicMs() + left_ms;
@@ -55,10 +55,10 @@ void Partition::NoteDue(uint32_t db, const std::vector<Wait::Due>& due) {
 
 void Partition::ServeReadyKeys() {
   // While leadership goes to another node nothing can be proposed.
-  if (serving_ || suspended() || !ready()) return;
+  if (serving_ || runs_.suspended() || !ready()) return;
   serving_ = true;
   size_t due_budget = kMostServedWhenDue;
-  while (!ready_keys_.empty() && !suspended()) {
+  while (!ready_keys_.empty() && !runs_.suspended()) {
     std::vector<std::pair<uint32_t, std::string>> keys;
     keys.swap(ready_keys_);
     // A script may have changed a key a million times.
@@ -78,7 +78,7 @@ void Partition::ServeBehind(const ReplyAddress& address, InLine in_line) {
   const std::set<std::string> keys = std::exchange(tried->spread->stopped, {});
   if (keys.empty() || in_line != InLine::kTogether) return;
   CHECK(!serving_);
-  if (suspended() || !ready()) {
+  if (runs_.suspended() || !ready()) {
     for (const std::string& key : keys) ready_keys_.emplace_back(db, key);
     return;
   }
@@ -101,7 +101,7 @@ void Partition::ServeReadyKey(uint32_t db, const std::string& key, const ReplyAd
   // Delivered after the line was served: a delivery may end a client, which takes requests out.
   std::vector<Answer> answers;
   blocked_.Serve(db, key, behind, [&](const BlockedRequest& request) {
-    if (suspended()) {
+    if (runs_.suspended()) {
       // One before it has failed, and is taken back first.
       ready_keys_.emplace_back(db, key);
       return Served::kInTurn;
@@ -147,7 +147,7 @@ void Partition::ServeReadyKey(uint32_t db, const std::string& key, const ReplyAd
     Account(request.request(), caller, host_->clock().MonotonicNs() - begin_ns, reply);
     if (outcome.wrote && !context.failure().empty()) {
       outcome.failure = context.failure();
-      CHECK(UndoFailed(request.request(), caller, std::move(outcome)).suspended);
+      CHECK(runs_.UndoFailed(request.request(), caller, std::move(outcome)).suspended);
       DeliverWhenOver(request.address);
       if (request.keys.size() > 1) LeftLine(request);
       return Served::kDone;

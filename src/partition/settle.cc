@@ -91,7 +91,7 @@ void Partition::Settle() {
   if (transferring_) host_->NeedsTurnEnd(this);
   const uint64_t last = std::min(committed_last_, settled_);
   Commit(settled_, last > handed_out_ ? last : 0);
-  if (leads_term_ != 0 && !ready_ && !rebuilding_ && MayLead()) {
+  if (leads_term_ != 0 && !ready_ && memory_ == Memory::kWhole && MayLead()) {
     Lead(leads_term_);
     host_->StandingChanged(this);
   }
@@ -143,7 +143,7 @@ void Partition::Commit(uint64_t commit_index, uint64_t last) {
   commit_index_ = commit_index;
   if (last != 0) {
     handed_out_ = last;
-    if (!rebuilding_) TakeCommitted();
+    if (memory_ == Memory::kWhole) TakeCommitted();
   }
   // The group may have appended an entry of its own; see BeforeOwnEntry.
   if (ready_ && batch_.empty()) open_index_ = replica_->last_index() + 1;

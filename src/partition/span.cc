@@ -41,16 +41,13 @@ Span::Span(std::vector<Partition*> partitions, Partition* home)
 
 void Span::BeginAnew() {
   for (Member& member : members_) {
-    member.begin = member.partition->BeginTransaction();
-    member.events = member.partition->open_events();
+    member.partition->NoteBegin();
+    member.begin = member.partition->BeginHere();
   }
 }
 
 void Span::Separate() {
-  for (Member& member : members_) {
-    member.begin = {};
-    member.events = 0;
-  }
+  for (Member& member : members_) member.begin = {};
 }
 
 Partition* Span::Of(uint16_t slot) const {
@@ -87,6 +84,7 @@ size_t Span::used_count() const {
                                            [](const Member& member) { return member.used; }));
 }
 
+// Queues the events: of one partition there, of several to be told together.
 void Span::PassOnEvents() {
   std::vector<Partition*> owners;
   for (const KeyEvent& event : events_) {
@@ -105,8 +103,8 @@ void Span::PassOnEvents() {
   for (Partition* const owner : owners) owner->AddKeyEvent({.joint = joint});
 }
 
-void Span::Finish() {
-  CHECK(changes_);
+// The request has changed something.
+void Span::NameNeeds() {
   if (used_count() < 2) return;
   std::vector<data::Place> places;
   places.reserve(members_.size());
@@ -125,7 +123,7 @@ void Span::Finish() {
   }
   const auto needs = std::make_shared<const data::Needs>(std::move(places));
   for (const Member& member : members_) {
-    if (member.used) member.partition->NameNeeds(member.begin, needs);
+    if (member.used) member.partition->NameNeeds(member.begin.effects, needs);
   }
 }
 

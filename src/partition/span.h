@@ -1,14 +1,15 @@
 // The partitions of a request whose keys are in several of them. All are led by this node, and all
 // are in this thread's hands until the request is over (engine/visit.h), so it runs as on one:
 //
-//     ExecContext::Find(key) ──▶ Span::Of(slot) ──▶ that partition's keyspace
-//     the request is over    ──▶ Span::Finish: the logs of all partitions that it has used name
-//                                each other's entries
+//     Span::Execute          ──▶ ExecContext::Find(key) ──▶ Span::Of(slot): that one's keyspace
+//     the request is over    ──▶ Span::End: the logs of all partitions that it has used name each
+//                                other's entries
 //
 // What it has changed is in force in all partitions or in none (txn/settling.h).
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -17,15 +18,24 @@
 #include <vector>
 
 #include "partition/gate.h"
-#include "partition/open_batch.h"
+#include "partition/outcome.h"
 #include "partition/partition.h"
 #include "request/caller.h"
 #include "request/command.h"
 
 namespace holdfast::engine {
 
+struct SpanResult;
+
 class Span {
  public:
+  // Runs the requests as one unit, as Partition::ExecuteTransaction does; also a single command.
+  // When they are suspended, the reply comes to LongRuns::WhenSpanOver of the span's home.
+  // REQUIRES: all partitions are in this thread's hands (engine/visit.h).
+  static SpanResult Execute(std::unique_ptr<Span> span, const std::vector<Request>& requests,
+                            const Caller& caller, const std::vector<WatchedKey>& watched,
+                            std::vector<std::string>* replies);
+
   // `home`: one of them, which runs the commands; it lives on this thread's core. REQUIRES: each
   // has ready(), and is there once.
   Span(std::vector<Partition*> partitions, Partition* home);
@@ -47,17 +57,18 @@ class Span {
   uint64_t SeenIn(const Partition* partition) const { return Find(partition)->seen; }
   void NoteSeen(const Partition* partition, uint64_t index);
   // Where the request's effects and events begin in what the partition has gathered.
-  OpenBatch::Place EffectsIn(const Partition* partition) const { return Find(partition)->begin; }
-  size_t EventsIn(const Partition* partition) const { return Find(partition)->events; }
+  const RequestBegin& BeginIn(const Partition* partition) const { return Find(partition)->begin; }
   void AddEvent(KeyEvent event) { events_.push_back(std::move(event)); }
-  // Queues the events: of one partition there, of several to be told together.
-  void PassOnEvents();
   // The request begins to change something only now, behind what others have done meanwhile.
   void BeginAnew();
   // From now on nothing of others is in front of them.
   void Separate();
-  // The request is over. REQUIRES: it has changed something.
-  void Finish();
+
+  // Runs one of the request's commands.
+  void Run(const Request& request, const Caller& caller, std::string* reply, Outcome* outcome);
+  // The request is over: keeps its replies if it is to run once, and finds what they wait for.
+  void End(const Caller& caller, std::span<std::string> replies, Outcome* outcome,
+           SpanResult* result);
 
   // It has found nothing, and is to wait for keys.
   struct Blocked {
@@ -70,8 +81,7 @@ class Span {
  private:
   struct Member {
     Partition* partition = nullptr;
-    OpenBatch::Place begin;
-    size_t events = 0;
+    RequestBegin begin;
     uint64_t seen = 0;
     bool used = false;
   };
@@ -80,6 +90,13 @@ class Span {
   Member* Find(const Partition* partition) {
     return const_cast<Member*>(std::as_const(*this).Find(partition));
   }
+
+  bool AllUnmodified(const std::vector<WatchedKey>& watched);
+  std::string_view WhyRefused(uint32_t flags) const;
+  std::string Scan(const Request& request, const Caller& caller, Outcome* outcome);
+  void PassOnEvents();
+  void NameNeeds();
+  void MakeGates(Outcome* outcome, const Caller& caller, SpanResult* result);
 
   std::vector<Partition*> partitions_;
   Partition* const home_;
@@ -97,7 +114,7 @@ struct SpanResult {
   };
 
   std::optional<Span::Blocked> blocked;  // it is to wait for keys, and there is no reply
-  bool suspended = false;                // see Partition::WhenSpanOver
+  bool suspended = false;                // see LongRuns::WhenSpanOver
   bool executed = true;                  // false: a watched key was modified, and nothing ran
   std::string_view refusal;              // not empty: why nothing ran
   bool may_repeat = false;               // with a refusal: see ExecResult

@@ -150,7 +150,7 @@ std::string_view ScriptCalls::Call(Args args, int protocol, std::string* reply) 
   Monitor(*command, args);
   if (command->route == Route::kSession) return RunSession(*command, args, protocol, reply);
   // Which keys a script touches is known for certain only now.
-  const std::string_view end = context_.partition().AwaitValues({command, args, db_});
+  const std::string_view end = context_.partition().runs().AwaitValues({command, args, db_});
   if (!end.empty()) return end;
   wrote_ |= command->has(engine::kWrite);
   context_.RunInside(*command, args, db_, protocol, reply);
@@ -234,12 +234,12 @@ bool ScriptCalls::RunDebug(const Command& command, Args args, resp::Writer& writ
     return false;
   }
   const int64_t until_ms = core->clock().MonotonicMs() + static_cast<int64_t>(seconds * 1000);
-  while (core->clock().MonotonicMs() <= until_ms && context_.partition().AwaitOnFiber().empty()) {
+  while (core->clock().MonotonicMs() <= until_ms && context_.partition().runs().Await().empty()) {
   }
   writer.Ok();
   return true;
 }
 
-std::string_view ScriptCalls::Interrupt() { return context_.partition().ScriptPoint(); }
+std::string_view ScriptCalls::Interrupt() { return context_.partition().runs().ScriptPoint(); }
 
 }  // namespace holdfast::script

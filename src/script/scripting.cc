@@ -173,7 +173,7 @@ std::string_view Scripting::AwaitLibraries(engine::ExecContext& ctx) {
     if (clock.MonotonicMs() >= until_ms) {
       return "TRYAGAIN this node has not learned of the newest functions yet; nothing was applied";
     }
-    const std::string_view end = ctx.partition().AwaitOnFiber();
+    const std::string_view end = ctx.partition().runs().Await();
     if (!end.empty()) return engine::kTryAgain;
   }
   return {};
@@ -187,7 +187,7 @@ std::string_view Scripting::AwaitUsers(engine::ExecContext& ctx) {
     if (host->clock().MonotonicMs() >= until_ms) {
       return "TRYAGAIN this node has not learned of the newest users yet; nothing was applied";
     }
-    const std::string_view end = ctx.partition().AwaitOnFiber();
+    const std::string_view end = ctx.partition().runs().Await();
     if (!end.empty()) return engine::kTryAgain;
   }
   return {};
@@ -245,7 +245,7 @@ class LoadingHost final : public ScriptHost {
   bool Knows(engine::Args) override { return false; }
   std::string_view Interrupt() override {
     if (Now() > until_ms_) return "FUNCTION LOAD timeout";
-    return partition_.ScriptPoint();
+    return partition_.runs().ScriptPoint();
   }
 
  private:

@@ -54,7 +54,7 @@ std::string_view RunForScript(engine::ExecContext& context, const engine::Comman
   client.protocol = protocol;
   engine::RunSession(&client, command, args, /*in_transaction=*/true);
   while (!client.TakeReply(reply)) {
-    const std::string_view end = context.partition().AwaitOnFiber();
+    const std::string_view end = context.partition().runs().Await();
     if (!end.empty()) return end;
   }
   return {};

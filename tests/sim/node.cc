@@ -365,7 +365,7 @@ void Node::NeedsTurnEnd(engine::Partition* partition) {
 void Node::ContinueLater(engine::Partition* partition) { continued_.push_back(partition); }
 
 void Node::TurnEnd() {
-  for (engine::Partition* partition : std::exchange(continued_, {})) partition->ContinueRun();
+  for (engine::Partition* partition : std::exchange(continued_, {})) partition->runs().Continue();
   SettleMore();
   for (size_t i = 0; i < turn_end_.size(); ++i) turn_end_[i]->TurnEnd();
   turn_end_.clear();
@@ -634,7 +634,7 @@ void Node::Serve(uint32_t number, uint32_t db,
     reply = JoinReplies(result, replies);
   }
   if (result.suspended) {
-    partition->WhenOver(
+    partition->runs().WhenOver(
         [this, partition, address, single = requests.size() == 1](
             const engine::ExecResult& ended, const std::vector<std::string>& replies) {
           const bool one = single && ended.refusal.empty();

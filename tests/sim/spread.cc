@@ -117,11 +117,11 @@ void Node::ServeSpread(const std::vector<std::vector<std::string>>& commands,
   caller.in_transaction = true;
   std::vector<std::string> replies;
   engine::Partition* const home = involved.front();
-  const engine::SpanResult result = engine::Partition::ExecuteOn(
+  const engine::SpanResult result = engine::Span::Execute(
       std::make_unique<engine::Span>(involved, home), requests, caller, {}, &replies);
   if (!result.suspended) return AnswerAll(this, address, result, replies);
-  home->WhenSpanOver([this, address](const engine::SpanResult& late,
-                                     const std::vector<std::string>& late_replies) {
+  home->runs().WhenSpanOver([this, address](const engine::SpanResult& late,
+                                            const std::vector<std::string>& late_replies) {
     AnswerAll(this, address, late, late_replies);
   });
 }

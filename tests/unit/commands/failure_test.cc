@@ -69,14 +69,14 @@ TEST_CASE("what a command has changed before it fails is taken back, and nobody 
   CHECK(result.suspended);
   CHECK(reply.empty());
   std::string answer;
-  partition.WhenOver([&](const engine::ExecResult& late, std::vector<std::string>) {
+  partition.runs().WhenOver([&](const engine::ExecResult& late, std::vector<std::string>) {
     CHECK(!late.may_repeat);
     answer = late.refusal;
   });
   const std::vector<std::string_view> read = {"get", "k"};
   const engine::Request request{&command, read, 0};
   CHECK(partition.Admit({{0, 2, 1}, {}}, {&request, 1}, false).waits());
-  partition.ContinueRun();
+  partition.runs().Continue();
   REQUIRE(bench.rebuild().keys.size() == 1);
   CHECK(answer.empty());
   // The store has no such key.
@@ -98,14 +98,14 @@ TEST_CASE("what others have written in the turn in which a long command fails st
   passing = &bench.manual_clock();
   REQUIRE(partition.Execute({&command, args, 0}, {}, {0, 1, 1}, &reply).suspended);
   std::string answer;
-  partition.WhenOver(
+  partition.runs().WhenOver(
       [&](const engine::ExecResult& late, std::vector<std::string>) { answer = late.refusal; });
   const engine::Command put = CommandOf(Put);
   const std::vector<std::string_view> beside = {"put", "beside"};
   CHECK(partition.Execute({&put, beside, 0}, {}, {0, 2, 1}, &reply).is_write);
-  partition.ContinueRun();
+  partition.runs().Continue();
   bench.Advance(1);
-  partition.ContinueRun();
+  partition.runs().Continue();
   REQUIRE(bench.rebuild().keys.size() == 1);
   engine::Rebuilt rebuilt;
   rebuilt.records.push_back({bench.rebuild().keys[0], std::nullopt, nullptr, Status::Ok()});

@@ -1,0 +1,44 @@
+// What a request, or several that run as one, have seen and done so far in a partition.
+#pragma once
+
+#include <absl/functional/any_invocable.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+#include <vector>
+
+#include "partition/open_batch.h"
+
+namespace holdfast::engine {
+
+class Span;
+
+struct Outcome {
+  uint64_t index = 0;  // the last entry that a reply depends on
+  bool wrote = false;
+  bool blocked = false;
+  bool too_long = false;
+  uint64_t reply_bytes = 0;
+  bool may_postpone = false;     // the command may ask for more time (ExecContext::NeedsTime)
+  bool postponed = false;        // it has, and has done nothing
+  bool runs_again = false;       // the next command is one that has asked for it
+  bool read_nothing = false;     // of one command: see ExecResult
+  bool tells_no_state = false;   // of one command: ExecContext::TellsNoState
+  bool may_leave_value = false;  // of one command: see Partition::Execute
+  bool leaves_value = false;
+  bool saw_keys = false;   // a handler has looked a key up
+  bool cut_short = false;  // a script was ended from outside
+  // Not empty: the request ends with this error, and what it has changed is taken back.
+  std::string_view failure;
+  Span* span = nullptr;                               // the request has more partitions than one
+  std::vector<absl::AnyInvocable<void()>> committed;  // ExecContext::WhenCommitted
+};
+
+// Where the effects and events of a request begin among those that the partition has gathered.
+struct RequestBegin {
+  OpenBatch::Place effects;
+  size_t events = 0;
+};
+
+}  // namespace holdfast::engine

@@ -1,0 +1,95 @@
+// A request that comes to nothing after it has changed something: its partition forgets the open
+// batch, in which nothing else is by then, and reads the keys again from the store.
+//
+//     fails, or gives way to another one ──▶ Undo ──▶ PartitionHost::Rebuild ──▶ Undone
+//                                                                                 │
+//                               runs again with all partitions, or is answered ◀──┘
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/check.h"
+#include "partition/fiber_run.h"
+#include "partition/long_runs.h"
+#include "partition/partition.h"
+
+namespace holdfast::engine {
+
+ExecResult LongRuns::UndoFailed(const Request& request, const Caller& caller, Outcome outcome) {
+  SetAside();
+  const Request bare{request.command, {}, request.db};
+  std::vector<std::string> replies;
+  // Nothing is left to run.
+  return Start({.requests = {&bare, 1},
+                .caller = caller,
+                .begin = partition_->begin_,
+                .first = 1,
+                .outcome = std::move(outcome)},
+               &replies);
+}
+
+void LongRuns::EndFiber() {
+  FiberRun& run = *run_;
+  if (run.failed()) return;
+  run.phase.Become(RunPhase::kFailed);
+  run.end_reason = "The partition lost its leadership";
+  // The hook raises that error after each instruction, which no script survives for long.
+  while (!run.fiber->Resume()) {
+  }
+}
+
+// No client has seen its effects, which are the open batch. The store has the keys as they were,
+// once it has everything from before.
+void LongRuns::Undo() {
+  using Memory = Partition::Memory;
+  Partition& partition = *partition_;
+  if (!partition.ready_) {
+    const bool was_kept = partition.memory_ == Memory::kKept;
+    if (was_kept) partition.ForgetUncommitted();
+    EndUndo();
+    if (was_kept && partition.memory_ == Memory::kWhole) partition.EndRebuild();
+    return;
+  }
+  if (partition.memory_ != Memory::kWhole) return;
+  if (!holds_batch() || partition.batch_.empty()) return EndUndo();
+  if (!partition.proposed_.empty()) return host_->ContinueSoon(partition_);
+  if (run_->fiber == nullptr || run_->outcome.failure.empty()) ++partition.load_.scripts_undone;
+  partition.ReadAgain(partition.UncommittedKeys());
+}
+
+void LongRuns::Undone() {
+  // What waits for values waits for the end of this run next. Beside a busy one it would ask for
+  // them again at once, which EndLoads doesn't allow.
+  SetBusy(false);
+  partition_->EndLoads();
+  EndUndo();
+}
+
+void LongRuns::EndUndo() {
+  FiberRun& run = *run_;
+  if (run.phase.now() == RunPhase::kReturns) {
+    (void)End();
+    host_->ContinueLater(partition_);  // serves those that have waited
+  } else if (partition_->ready_ && !run.span_done && run.outcome.failure.empty()) {
+    RunAgain();
+  } else {
+    Abandon(/*answer=*/true);
+  }
+}
+
+void LongRuns::RunAgain() {
+  FiberRun& run = *run_;
+  run.phase.Become(RunPhase::kAnew);
+  run.holds_batch = false;
+  run.end_reason = {};
+  run.first = 0;
+  for (std::string& reply : run.replies) reply.clear();
+  const uint64_t seen = run.outcome.index;
+  run.outcome = {};
+  if (seen < partition_->open_index_) run.outcome.index = seen;
+  CHECK(!RunFirstSlice());
+  host_->ContinueSoon(partition_);
+}
+
+}  // namespace holdfast::engine
