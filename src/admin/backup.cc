@@ -141,8 +141,8 @@ void ClusterMoment(ExecContext& ctx) {
   const bool fits = holds ? ctx.args.size() == 6 && ParseUint64(ctx.args[5], &ms)
                           : EqualsIgnoreCase(ctx.args[3], "release") && ctx.args.size() == 5;
   if (!fits || !ParseUint64(ctx.args[4], &holder)) return ctx.Error(engine::kSyntaxError);
-  if (!holds) return ctx.reply.Integer(ctx.partition().ReleaseCommits(holder) ? 1 : 0);
-  const raft::LogPosition end = ctx.partition().HoldCommits(holder, ms);
+  if (!holds) return ctx.reply.Integer(ctx.partition().settlement().ReleaseCommits(holder) ? 1 : 0);
+  const raft::LogPosition end = ctx.partition().settlement().HoldCommits(holder, ms);
   ctx.reply.Array(2);
   ctx.reply.Integer(static_cast<int64_t>(end.index));
   ctx.reply.Integer(static_cast<int64_t>(end.term));

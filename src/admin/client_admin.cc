@@ -270,7 +270,8 @@ void ClientUnblock(SessionContext& ctx) {
         const uint32_t home = deferred->home().number();
         deferred->home().Post(target, [engine, target, home, at = *place, deferred, with_error] {
           Core& core = engine->core(target);
-          const bool ended = core.FindPartition(at.partition)->Unblock(at.address, with_error);
+          const bool ended =
+              core.FindPartition(at.partition)->waits().Unblock(at.address, with_error);
           core.Post(home, [deferred, ended] {
             deferred->Finish([ended](resp::Writer& reply) { reply.Integer(ended ? 1 : 0); });
           });

@@ -150,8 +150,8 @@ CoreReport ReadCore(Core& core, bool with_commands) {
         partition->number() == 0 && source.Decode(partition->keyspace().source())) {
       report.source = std::move(source);
     }
-    report.blocked_with_deadline += partition->blocked().with_deadline();
-    partition->blocked().ForEachKey([&report](uint32_t, std::string_view, bool needed) {
+    report.blocked_with_deadline += partition->waits().blocked().with_deadline();
+    partition->waits().blocked().ForEachKey([&report](uint32_t, std::string_view, bool needed) {
       ++report.blocking_keys;
       report.blocking_needed_keys += needed ? 1 : 0;
     });

@@ -170,7 +170,7 @@ void ClusterWait(ExecContext& ctx) {
   if (ctx.args.size() == 6 && !ctx.ParseInt(5, &index)) return;
   if (copies < 0 || index < 0) return ctx.Error("ERR value is out of range, must be positive");
   const uint64_t wanted = index > 0 ? static_cast<uint64_t>(index) : ctx.LastIndex();
-  const uint64_t there = ctx.partition().CopiesOf(wanted);
+  const uint64_t there = ctx.partition().waits().CopiesOf(wanted);
   if (there < static_cast<uint64_t>(copies) && !ctx.caller.retry) {
     ctx.BlockForCopies(wanted, static_cast<uint64_t>(copies), timeout_ms);
     return;

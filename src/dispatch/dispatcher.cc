@@ -397,7 +397,7 @@ void CancelBlocked(Client* client) {
   client->blocked = false;
   if (core->router().Cancel(number, address)) return;
   core->AtPartition(number, [number, address](Core& there) {
-    there.FindPartition(number)->CancelBlocked(address);
+    there.FindPartition(number)->waits().CancelBlocked(address);
   });
 }
 

@@ -1,5 +1,5 @@
 // ONCE: what stands in front of a command is taken off, and the command runs under a name. The
-// partition knows by that whether it ran before (partition/once.cc).
+// partition knows by that whether it ran before (partition/receipts.h).
 #include <string>
 #include <vector>
 

@@ -64,7 +64,7 @@ void ReadAsFollower(Client* client, const Command& command, Args args, uint32_t 
   request.caller.no_touch = client->no_touch;
   const bool confirm = core->config().reads != Reads::kLocal;
   core->AtPartition(number, [number, confirm, request = std::move(request)](Core& there) mutable {
-    there.FindPartition(number)->ReadAsFollower(std::move(request), confirm);
+    there.FindPartition(number)->reads().ReadAsFollower(std::move(request), confirm);
   });
 }
 

@@ -318,7 +318,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
       }
       const std::vector<Wait::Due> due = DueIn(*partition, blocked.wait.due);
       if (request.keys.empty()) {
-        partition->NoteDue(one.db, due);
+        partition->waits().NoteDue(one.db, due);
         continue;
       }
       if (!std::exchange(in_line_, true)) {
@@ -346,7 +346,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
       request.in_vain = blocked.wait.in_vain;
       request.began_ms = now_ms;
       request.spread = std::make_shared<TriesAgain>(partition->host()->core(), shared_from_this());
-      partition->WaitHere(std::move(request), due);
+      partition->waits().WaitHere(std::move(request), due);
     }
   }
 
@@ -363,7 +363,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     home_->VisitFor(cores_);
     const std::vector<Partition*> partitions = Partitions();
     return std::any_of(partitions.begin(), partitions.end(), [this](Partition* partition) {
-      return partition->number() == timed_at_ && partition->IsWaiting(WaitingPlace());
+      return partition->number() == timed_at_ && partition->waits().IsWaiting(WaitingPlace());
     });
   }
 
@@ -379,7 +379,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
 
   void LeaveLines() {
     home_->VisitFor(cores_);
-    for (Partition* const partition : Partitions()) partition->EndWait(WaitingPlace());
+    for (Partition* const partition : Partitions()) partition->waits().EndWait(WaitingPlace());
   }
 
   // The request will not run here.
@@ -395,7 +395,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     // It may run once more, if a leader is lost meanwhile.
     const bool unwatched = std::exchange(unwatched_, true);
     for (Partition* const partition : Partitions()) {
-      if (in_line_) partition->EndWait(WaitingPlace());
+      if (in_line_) partition->waits().EndWait(WaitingPlace());
       if (unwatched) continue;
       for (const WatchedKey& key : request_.watched) {
         if (partition->Owns(KeySlot(key.key))) partition->Unwatch(key.db, key.key);
@@ -449,7 +449,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
         is_here ? MarkOf(home_->engine().author_node(), ReplyPlace()) : caller.author;
     const int64_t waited_ms = is_here ? home_->clock().MonotonicMs() - began_ms_ : caller.waited_ms;
     return std::any_of(partitions.begin(), partitions.end(), [&](Partition* partition) {
-      return !partition->MayServeAgain(mark, waited_ms);
+      return !partition->waits().MayServeAgain(mark, waited_ms);
     });
   }
 
@@ -473,7 +473,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
         return false;
       }
       // A backup is being taken, which has to see all of a transaction or nothing.
-      if (!admission.runs() || !partition->ready() || partition->holds_commits()) {
+      if (!admission.runs() || !partition->ready() || partition->settlement().holds_commits()) {
         WaitForLeaders(client);
         return false;
       }
@@ -498,7 +498,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
       if (in_line_) {
         const InLine in_line = result.blocked->wait.in_line;
         for (Partition* const partition : partitions) {
-          partition->ServeBehind(WaitingPlace(), in_line);
+          partition->waits().ServeBehind(WaitingPlace(), in_line);
         }
       }
       Block(client, partitions, std::move(*result.blocked));

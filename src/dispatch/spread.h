@@ -1,7 +1,7 @@
 // Requests whose keys are in several partitions that this node leads: they run at one moment on all
 // of them, as a transaction (partition/span.h).
 //
-//     RunSpread ──▶ Visit ──▶ Partition::ExecuteOn ──▶ answer
+//     RunSpread ──▶ Visit ──▶ Span::Execute ──▶ answer
 //         │ ▲
 //         └─┘ waits while an earlier request of the client is on its way to another core, while a
 //             script runs in one of the partitions, or until values are in memory

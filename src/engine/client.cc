@@ -47,7 +47,7 @@ void Client::EndWait() const {
   Engine* engine = &core->engine();
   const uint32_t target = engine->CoreOfPartition(number);
   core->Post(target, [engine, target, number, place] {
-    engine->core(target).FindPartition(number)->Unblock(place, /*with_error=*/true);
+    engine->core(target).FindPartition(number)->waits().Unblock(place, /*with_error=*/true);
   });
 }
 

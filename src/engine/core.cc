@@ -159,7 +159,7 @@ void Core::NeedsTurnEnd(Partition* partition) {
     turn_end_.push_back(partition);
   }
   // A deadline may have come closer.
-  const int64_t blocked_ms = partition->NextForBlockedMs();
+  const int64_t blocked_ms = partition->waits().NextForBlockedMs();
   if (blocked_ms != 0) ArmTick(blocked_ms);
 }
 
@@ -242,7 +242,7 @@ void Core::TellWaiting() { tells_waiting_ = true; }
 
 void Core::SettleMore() {
   // Each is entered anew if it still has to wait.
-  for (Partition* partition : std::exchange(settling_, {})) partition->SettleMore();
+  for (Partition* partition : std::exchange(settling_, {})) partition->settlement().Settle();
   if (settling_.empty()) wants_commits_.store(false);
 }
 
@@ -361,13 +361,14 @@ uint64_t Core::KeyspaceBytesNow() const {
 
 uint64_t Core::EvictableKeysNow() const {
   uint64_t keys = 0;
-  for (const auto& partition : partitions_) keys += partition->EvictableKeys();
+  for (const auto& partition : partitions_) keys += partition->eviction().EvictableKeys();
   return keys;
 }
 
 int64_t Core::NextVictimNow() const {
   int64_t least = kNoVictim;
-  for (const auto& partition : partitions_) least = std::min(least, partition->next_victim());
+  for (const auto& partition : partitions_)
+    least = std::min(least, partition->eviction().next_victim());
   return least;
 }
 

@@ -244,10 +244,10 @@ class Core final : public PartitionHost, public replica::MessageSink, public rep
   bool AllRead(uint16_t version) const override;
   // One of them can't read kProtocolWithNewRecords.
   void NoteOldNode() { old_nodes_ = true; }
-  bool EvictElsewhere(const Partition* asking, size_t max_keys) override {
+  bool EvictElsewhere(Partition* asking, size_t max_keys) override {
     return evictor_.EvictElsewhere(asking, max_keys);
   }
-  bool EvictLessUsed(const Partition* asking, size_t max_keys) override {
+  bool EvictLessUsed(Partition* asking, size_t max_keys) override {
     return evictor_.EvictLessUsed(asking, max_keys);
   }
   // As in Redis, keys don't expire in the background while clients are paused.

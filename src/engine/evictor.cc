@@ -29,7 +29,7 @@ void EvictionHelper::Answered(bool exhausted, uint64_t keys) {
   exhausted_keys_ = keys;
 }
 
-bool Evictor::EvictElsewhere(const Partition* asking, size_t max_keys) {
+bool Evictor::EvictElsewhere(Partition* asking, size_t max_keys) {
   const size_t evicted = EvictHere(asking, max_keys).keys;
   if (evicted == max_keys || !OverMaxmemory(*core_)) return true;
   return AskOthers();
@@ -48,7 +48,7 @@ bool Evictor::Tick() {
   // As long as there is much room nobody compares, and to look takes time beside many locks.
   if (limit == 0 || core_->UsedMemory() < limit - limit / 10) return false;
   // The other cores compare.
-  for (const auto& partition : core_->partitions()) partition->LookForVictim();
+  for (const auto& partition : core_->partitions()) partition->eviction().LookForVictim();
   if (!OverMaxmemory(*core_)) return false;
   // Who has keys that are used less evicts at its own tick.
   const int64_t own = core_->NextVictimNow();
@@ -78,11 +78,12 @@ Evicted Evictor::EvictHere(const Partition* except, size_t max_keys, int64_t lim
     if (partition.get() != except && !is_meta) partitions.push_back(partition.get());
   }
   while (all.keys < max_keys && !partitions.empty()) {
-    const auto least = std::min_element(
-        partitions.begin(), partitions.end(),
-        [](const Partition* a, const Partition* b) { return a->next_victim() < b->next_victim(); });
-    if (limit != kNoVictim && !GoesFirst((*least)->next_victim(), limit)) break;
-    const Evicted evicted = (*least)->Evict(std::min(kAtOnce, max_keys - all.keys));
+    const auto least =
+        std::min_element(partitions.begin(), partitions.end(), [](Partition* a, Partition* b) {
+          return a->eviction().next_victim() < b->eviction().next_victim();
+        });
+    if (limit != kNoVictim && !GoesFirst((*least)->eviction().next_victim(), limit)) break;
+    const Evicted evicted = (*least)->eviction().Evict(std::min(kAtOnce, max_keys - all.keys));
     all.keys += evicted.keys;
     if (evicted.exhausted) partitions.erase(least);
     if (!OverMaxmemory(*core_)) break;
@@ -91,8 +92,8 @@ Evicted Evictor::EvictHere(const Partition* except, size_t max_keys, int64_t lim
   return all;
 }
 
-bool Evictor::EvictLessUsed(const Partition* asking, size_t max_keys) {
-  const int64_t own = asking->next_victim();
+bool Evictor::EvictLessUsed(Partition* asking, size_t max_keys) {
+  const int64_t own = asking->eviction().next_victim();
   if (own == kNoVictim) return false;
   const size_t evicted = EvictHere(asking, max_keys, own).keys;
   if (evicted == max_keys || !OverMaxmemory(*core_)) return true;
@@ -145,7 +146,7 @@ void Evictor::Answered(uint32_t number, bool exhausted, uint64_t keys) {
 void Evictor::ConfigChanged() {
   for (EvictionHelper& helper : helpers_) helper.Forget();
   if (core_->config().maxmemory_bytes == 0) return;
-  for (const auto& partition : core_->partitions()) partition->LookForVictim();
+  for (const auto& partition : core_->partitions()) partition->eviction().LookForVictim();
 }
 
 }  // namespace holdfast::engine

@@ -48,8 +48,8 @@ class Evictor {
   explicit Evictor(Core* core) : core_(core) {}
 
   // See PartitionHost.
-  bool EvictElsewhere(const Partition* asking, size_t max_keys);
-  bool EvictLessUsed(const Partition* asking, size_t max_keys);
+  bool EvictElsewhere(Partition* asking, size_t max_keys);
+  bool EvictLessUsed(Partition* asking, size_t max_keys);
   // Evicts without a write that asks for it: clients' buffers may have grown, and maxmemory may
   // have been lowered. Called by the core's timer, and before commands that no partition runs. True
   // when there is more to do.

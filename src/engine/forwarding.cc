@@ -149,7 +149,7 @@ void Forwarding::RunFor(uint32_t home, std::unique_ptr<Routed> routed) {
   const bool admitted = home == core_->number()
                             ? partition->ready()
                             : guard_.Admit(CoreSource(home), request.partition, request.epoch,
-                                           partition->ready_period());
+                                           partition->leadership().period());
   if (!admitted) {
     Return(home, std::move(routed), NotLeader());
     return;
@@ -197,7 +197,7 @@ void Forwarding::RunForPeer(uint32_t home, uint64_t caller, PeerRequest request)
     partition->Hold(std::move(admission), {origin.place, std::move(again)});
     return;
   }
-  if (!guard_.Admit(caller, request.partition, request.epoch, partition->ready_period())) {
+  if (!guard_.Admit(caller, request.partition, request.epoch, partition->leadership().period())) {
     PeerReply refusal = NotLeader();
     refusal.id = id;
     ReplyToPeer(home, caller, std::move(refusal));
@@ -228,10 +228,10 @@ void Forwarding::ReplyToPeer(uint32_t home, uint64_t caller, PeerReply reply) {
 void Forwarding::CancelForPeer(const ReplyAddress& place, const PeerCancel& cancel) {
   Partition* partition = core_->FindPartition(cancel.partition);
   if (cancel.mode != PeerCancelMode::kGone) {
-    partition->Unblock(place, cancel.mode == PeerCancelMode::kError);
+    partition->waits().Unblock(place, cancel.mode == PeerCancelMode::kError);
     return;
   }
-  if (!partition->CancelBlocked(place)) return;
+  if (!partition->waits().CancelBlocked(place)) return;
   // The client is gone, but its node has to know that the request isn't outstanding any more.
   PeerReply reply;
   reply.id = cancel.id;
@@ -240,7 +240,7 @@ void Forwarding::CancelForPeer(const ReplyAddress& place, const PeerCancel& canc
 
 void Forwarding::PeerGone(uint64_t caller, const std::vector<WatchedKey>& watched) {
   guard_.Forget(caller);
-  for (const auto& partition : core_->partitions()) partition->CancelBlockedOf(caller);
+  for (const auto& partition : core_->partitions()) partition->waits().CancelBlockedOf(caller);
   for (const WatchedKey& key : watched) {
     core_->FindPartition(key.partition)->Unwatch(key.db, key.key);
   }
@@ -301,7 +301,7 @@ void Forwarding::CatchUp(uint32_t partition, absl::AnyInvocable<void()> then) {
   const uint32_t home = core_->number();
   const uint32_t target = engine->CoreOfPartition(partition);
   core_->Post(target, [engine, home, target, partition, then = std::move(then)]() mutable {
-    engine->core(target).FindPartition(partition)->CatchUp(
+    engine->core(target).FindPartition(partition)->reads().CatchUp(
         [engine, home, target, then = std::move(then)]() mutable {
           engine->core(target).Post(home, std::move(then));
         });

@@ -91,7 +91,7 @@ bool Persister::TakesMore(Partition* partition) const {
 
 void Persister::TellCaughtUp() {
   if (saturated()) return;
-  for (const auto& slot : slots_) slot->partition->StoreCaughtUp();
+  for (const auto& slot : slots_) slot->partition->values().StoreCaughtUp();
 }
 
 void Persister::Pump(bool force) {
@@ -156,7 +156,7 @@ void Persister::Written(Slot* slot, const data::PersistJob& job, uint64_t store_
   stats_.records_deleted += stats.records_deleted;
   stats_.records_skipped += stats.records_skipped;
   stats_.base_reads += stats.base_reads;
-  slot->partition->Stored(stats.max_revision);
+  slot->partition->values().Stored(stats.max_revision);
   if (stats.removed > 0) slot->has_garbage = true;
   stats_.bytes_written += stats.bytes_written;
   last_flush_unix_s_ = core_->clock().WallMs() / 1000;
@@ -275,7 +275,7 @@ void Persister::PumpReads() {
           store.reset();  // from then on the loop may lend it
           core_->PostFromAnyThread([this, slot = piece->slot, loaded] {
             --slot->reading;
-            slot->partition->TakeValues(std::move(*loaded));
+            slot->partition->values().TakeValues(std::move(*loaded));
             PumpReads();
           });
         });

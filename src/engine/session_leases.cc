@@ -45,7 +45,7 @@ void Core::AskSessions(Partition* asking, uint32_t partition, std::span<const ui
                     asked_ms = clock().MonotonicMs()](PeerReply reply) {
     const std::vector<int64_t> left_ms = ReadIntegers(reply.TakeBytes(), sessions.size());
     const int64_t now_ms = clock().MonotonicMs();
-    FindPartition(number)->sessions_elsewhere().Learn(sessions, left_ms, asked_ms, now_ms);
+    FindPartition(number)->sessions().elsewhere().Learn(sessions, left_ms, asked_ms, now_ms);
     WakeAt(now_ms);
   };
   router().Submit(std::move(routed));
@@ -56,7 +56,7 @@ void Core::SessionEnded(uint64_t session) {
   for (uint32_t core = 0; core < engine_->cores(); ++core) {
     Post(core, [there = &engine_->core(core), session] {
       for (const auto& partition : there->partitions()) {
-        if (partition->sessions_elsewhere().AskSoon(session)) there->WakeAt(1);
+        if (partition->sessions().elsewhere().AskSoon(session)) there->WakeAt(1);
       }
     });
   }

@@ -1,4 +1,5 @@
-// Values that leave memory and come back: what a partition does with partition/value_loads.h.
+#include "partition/cold_values.h"
+
 #include <algorithm>
 #include <utility>
 
@@ -6,7 +7,6 @@
 #include "base/log.h"
 #include "partition/key_use.h"
 #include "partition/partition.h"
-#include "partition/span.h"
 
 namespace holdfast::engine {
 namespace {
@@ -17,10 +17,12 @@ constexpr size_t kDropWindow = 256;
 constexpr size_t kDropWindowsPerTick = 16;
 // Freeing so many elements takes about a millisecond.
 constexpr uint64_t kDroppedPerTick = 10'000;
+// What requests are held by until the store has caught up. No record has this name.
+constexpr std::string_view kRoomInStore = "room";
 
 }  // namespace
 
-ColdValue Partition::ColdValueOf(const data::Database& database, const data::Object& object) {
+ColdValue ColdValues::ColdValueOf(const data::Database& database, const data::Object& object) {
   ColdValue value;
   data::AppendMetaKey(&value.record_key, KeySlot(object.key()), database.physical, object.key());
   value.created = object.created();
@@ -28,9 +30,9 @@ ColdValue Partition::ColdValueOf(const data::Database& database, const data::Obj
   return value;
 }
 
-void Partition::AddMissing(const Request& request, std::vector<ColdValue>* missing) const {
+void ColdValues::AddMissing(const Request& request, std::vector<ColdValue>* missing) const {
   std::vector<int> positions;
-  const data::Database* database = keyspace_->Logical(request.db);
+  const data::Database* database = partition_->keyspace().Logical(request.db);
   const bool needs_values = request.command->NeedsValues(request.args);
   if (!needs_values && database->element_expiries.empty()) return;
   if (!FindKeys(*request.command, request.args, &positions)) return;
@@ -38,24 +40,25 @@ void Partition::AddMissing(const Request& request, std::vector<ColdValue>* missi
                         : request.command->values == ValueUse::kOfFirstKey ? 1
                                                                            : positions.size();
   for (size_t i = 0; i < positions.size(); ++i) {
-    const data::HashedKey key = keyspace_->Hash(request.args[static_cast<size_t>(positions[i])]);
-    if (!Owns(key.slot)) continue;
+    const data::HashedKey key =
+        partition_->keyspace().Hash(request.args[static_cast<size_t>(positions[i])]);
+    if (!partition_->Owns(key.slot)) continue;
     const data::Object* object = database->table.Find(key);
     if (object == nullptr || !object->cold()) continue;
     // A collection whose elements have expired may not be there any more: its value tells.
-    if (i < needed || HasExpiredElements(*database, object, host_->NowMs())) {
+    if (i < needed || Expirer::HasExpiredElements(*database, object, host_->NowMs())) {
       missing->push_back(ColdValueOf(*database, *object));
     }
   }
 }
 
-void Partition::RequestValues(std::vector<ColdValue> values) {
+void ColdValues::RequestValues(std::vector<ColdValue> values) {
   if (values.empty()) return;
   ValueRequest request;
   request.period = load_period_;
   std::erase_if(values, [this](const ColdValue& value) {
     const uint64_t entry = copies_.EntryOf(value.created);
-    if (entry <= applied_index_) return false;
+    if (entry <= partition_->applied_index()) return false;
     copies_.Want(entry, value);
     return true;
   });
@@ -70,17 +73,17 @@ void Partition::RequestValues(std::vector<ColdValue> values) {
     request.after_flush |= value.created > stored_revision_;
   }
   request.values = std::move(values);
-  host_->LoadValues(this, std::move(request));
+  host_->LoadValues(partition_, std::move(request));
 }
 
-void Partition::NoteCopy(const Key& copy, bool moves, uint64_t bytes) {
-  copies_.Add(copy.object->created(), open_index_, bytes);
+void ColdValues::NoteCopy(const Key& copy, bool moves, uint64_t bytes) {
+  copies_.Add(copy.object->created(), partition_->open_index_, bytes);
   if (moves || host_->config().resident_memory_bytes != 0) return;
   copies_.Expect(copy.object->created(), bytes);
   WantValues({ColdValueOf(*copy.database, *copy.object)}, nullptr);
 }
 
-void Partition::Stored(uint64_t revision) {
+void ColdValues::Stored(uint64_t revision) {
   stored_revision_ = std::max(stored_revision_, revision);
   copies_.Stored(stored_revision_);
   copies_.Serve([this](const std::string& place) {
@@ -90,86 +93,60 @@ void Partition::Stored(uint64_t revision) {
   FlushForCopies();
 }
 
-uint64_t Partition::CopyWithoutRoom(const Request& request) const {
+uint64_t ColdValues::CopyWithoutRoom(const Request& request) const {
   if (request.command->values != ValueUse::kOfFirstKey || copies_.empty()) return 0;
   std::vector<int> positions;
   if (!FindKeys(*request.command, request.args, &positions)) return 0;
-  const data::HashedKey key = keyspace_->Hash(request.args[static_cast<size_t>(positions[0])]);
-  if (!Owns(key.slot)) return 0;
-  const data::Object* source = keyspace_->Logical(request.db)->table.Find(key);
+  const data::HashedKey key =
+      partition_->keyspace().Hash(request.args[static_cast<size_t>(positions[0])]);
+  if (!partition_->Owns(key.slot)) return 0;
+  const data::Object* source = partition_->keyspace().Logical(request.db)->table.Find(key);
   const data::Collection* collection = source == nullptr ? nullptr : source->collection();
   if (collection == nullptr || collection->records() <= kCopiedWhole) return 0;
   const uint64_t bytes = collection->MemoryBytes();
   return copies_.MustWait(bytes) ? bytes : 0;
 }
 
-void Partition::FlushForCopies() {
-  if (!copies_.TakeFlush(applied_index_)) return;
+void ColdValues::FlushForCopies() {
+  if (!copies_.TakeFlush(partition_->applied_index())) return;
   ValueRequest request;
   request.period = load_period_;
   request.after_flush = true;
-  host_->LoadValues(this, std::move(request));
+  host_->LoadValues(partition_, std::move(request));
 }
 
-void Partition::TakeValues(LoadedValues loaded) {
+void ColdValues::TakeValues(LoadedValues loaded) {
   if (loaded.period != load_period_) return;
   for (size_t i = 0; i < loaded.records.size(); ++i) {
     data::StoredRecord& record = loaded.records[i];
     copies_.Loaded(loaded.created[i]);
-    if (keyspace_->IsCold(record.key, loaded.created[i])) {
+    if (partition_->keyspace().IsCold(record.key, loaded.created[i])) {
       Status status = record.status;
       if (status.ok()) {
-        status = keyspace_->Fill(record.key, loaded.created[i],
-                                 record.value.has_value() ? &*record.value : nullptr,
-                                 std::move(record.collection));
+        status = partition_->keyspace().Fill(record.key, loaded.created[i],
+                                             record.value.has_value() ? &*record.value : nullptr,
+                                             std::move(record.collection));
       }
       if (!status.ok()) Fatal("a value that was dropped can't be read: " + status.message());
       ++host_->stats()->values_loaded;
     }
     if (loads_.CreatedOf(record.key) == loaded.created[i]) loads_.Loaded(record.key);
   }
-  for (ValueLoads::WaitedKey& key : loads_.TakeWaited()) ready_keys_.push_back(std::move(key));
-  ServeReadyKeys();
+  WakeWaited();
+  partition_->waits().ServeReadyKeys();
   loads_.Run();
 }
 
 // Requests that wait for values find that the partition doesn't lead, and go to the next leader.
-void Partition::EndLoads() {
+void ColdValues::EndLoads() {
   ++load_period_;
   copies_.ForgetLoads();
   loads_.RunAll();
-  for (ValueLoads::WaitedKey& key : loads_.TakeWaited()) ready_keys_.push_back(std::move(key));
+  WakeWaited();
 }
 
-void Partition::RunWithWanted(const Request& request, const Caller& caller,
-                              const std::vector<ColdValue>& wanted, std::string* out,
-                              Outcome* outcome) {
-  const bool may_wait = runs_.inside();
-  std::string_view end;
-  for (const ColdValue& value : wanted) {
-    uint16_t slot;
-    uint32_t database;
-    std::string_view name;
-    CHECK(data::ParseMetaKey(value.record_key, &slot, &database, &name));
-    Partition* const owner = outcome->span == nullptr ? this : outcome->span->Of(slot);
-    if (may_wait && end.empty()) {
-      end = runs_.AwaitValues(owner, {value});
-    } else {
-      owner->WantValues({value}, nullptr);
-    }
-  }
-  if (!end.empty()) {
-    resp::Writer(out, caller.protocol).Error("ERR " + std::string(end));
-  } else if (may_wait) {
-    Run(request, caller, {}, out, outcome);
-  } else {
-    // Only commands that look at keys which their specification doesn't name come here.
-    resp::Writer(out, caller.protocol).Error(kTryAgain);
-  }
-}
-
-void Partition::WantValues(const std::vector<ColdValue>& wanted,
-                           const ValueLoads::WaitedKey* waited) {
+void ColdValues::WantValues(const std::vector<ColdValue>& wanted,
+                            const ValueLoads::WaitedKey* waited) {
   std::vector<ColdValue> fresh;
   for (const ColdValue& value : wanted) {
     if (loads_.Want(value, waited)) fresh.push_back(value);
@@ -177,21 +154,42 @@ void Partition::WantValues(const std::vector<ColdValue>& wanted,
   RequestValues(std::move(fresh));
 }
 
-bool Partition::CancelBlocked(const ReplyAddress& address) {
-  if (const std::optional<BlockedRequest> gone = blocked_.Remove(address)) {
-    LeftLine(*gone);
-    ServeReadyKeys();
-    return true;
+void ColdValues::WakeWaited() {
+  for (const auto& [db, key] : loads_.TakeWaited()) partition_->waits().Wake(db, key);
+}
+
+void ColdValues::Hold(Admission admission, HeldRequest request) {
+  std::vector<ColdValue> fresh;
+  if (admission.for_store) admission.missing = {{std::string(kRoomInStore), 0, 0}};
+  const bool for_room = admission.copied_bytes != 0;
+  if (for_room) admission.missing = {{copies_.Join(admission.copied_bytes), 0, 0}};
+  loads_.Hold(std::move(admission.origin), std::move(request), std::move(admission.missing),
+              &fresh);
+  if (for_room) {
+    FlushForCopies();
+  } else if (!admission.for_store) {
+    RequestValues(std::move(fresh));
   }
-  return TakeCopyWait(address).has_value() || loads_.Cancel(address) ||
-         runs_.line().Cancel(address.client, &address.slot);
+}
+
+void ColdValues::NoteApplied() {
+  if (copies_.wants_any()) RequestValues(copies_.TakeWanted(partition_->applied_index()));
+  FlushForCopies();
+}
+
+void ColdValues::StoreCaughtUp() {
+  if (!loads_.IsLoading(std::string(kRoomInStore))) return;
+  loads_.Loaded(std::string(kRoomInStore));
+  loads_.Run();
 }
 
 // ---- Dropping
 
-bool Partition::DropValues() {
+bool ColdValues::DropValues() {
   const uint64_t limit = host_->config().resident_memory_bytes;
-  if (limit == 0 || !evictable_ || memory_ != Memory::kWhole || runs_.suspended()) return false;
+  if (limit == 0 || !partition_->evictable_ || partition_->memory_ != Partition::Memory::kWhole ||
+      partition_->runs().suspended())
+    return false;
   uint64_t dropped = 0;
   for (size_t i = 0; i < kDropWindowsPerTick && dropped < kDroppedPerTick; ++i) {
     if (host_->UsedMemory() <= limit) return false;
@@ -201,13 +199,13 @@ bool Partition::DropValues() {
   return dropped > 0;
 }
 
-uint64_t Partition::DropSome() {
+uint64_t ColdValues::DropSome() {
   // The next database that has keys.
   for (uint32_t i = 0; i < data::kLogicalDatabases && drop_cursor_ == 0; ++i) {
     drop_db_ = (drop_db_ + 1) % data::kLogicalDatabases;
-    if (keyspace_->Logical(drop_db_)->table.size() > 0) break;
+    if (partition_->keyspace().Logical(drop_db_)->table.size() > 0) break;
   }
-  data::Database* database = keyspace_->Logical(drop_db_);
+  data::Database* database = partition_->keyspace().Logical(drop_db_);
   std::vector<data::Object*> candidates;
   drop_cursor_ = database->table.Scan(drop_cursor_, kDropWindow, [&](data::Object* object) {
     if (MayBeDropped(*database, *object)) candidates.push_back(object);
@@ -228,13 +226,13 @@ uint64_t Partition::DropSome() {
   for (auto it = candidates.begin(); it != candidates.begin() + half; ++it) {
     const data::Collection* collection = (*it)->collection();
     records += collection == nullptr ? 1 : collection->records();
-    keyspace_->Drop(database, *it);
+    partition_->keyspace().Drop(database, *it);
     ++host_->stats()->values_dropped;
   }
   return records;
 }
 
-bool Partition::MayBeDropped(const data::Database& database, const data::Object& object) const {
+bool ColdValues::MayBeDropped(const data::Database& database, const data::Object& object) const {
   if (!data::MayBeCold(object.type()) || object.cold()) return false;
   if (object.revision() > stored_revision_) return false;
   const data::Collection* collection = object.collection();
@@ -242,7 +240,7 @@ bool Partition::MayBeDropped(const data::Database& database, const data::Object&
   if (bytes < smallest_dropped_) return false;
   // Its expired elements are about to be deleted, and it may have been loaded for that.
   if (object.elements_position() != data::kNotInHeap &&
-      HasExpiredElements(database, &object, host_->NowMs())) {
+      Expirer::HasExpiredElements(database, &object, host_->NowMs())) {
     return false;
   }
   // A value that is dropped while it is being loaded would come back as it was when it was read.

@@ -44,7 +44,7 @@ void ExecContext::RunHandler() {
     RunTrapped();
   }
   for (const auto& [owner, session] : ended_sessions_) {
-    if (owner->ready_) owner->EndSession(session, now_ms_);
+    if (owner->leadership().leads()) owner->sessions().EndSession(session, now_ms_);
   }
   ended_sessions_.clear();
   if (failure_.empty() && !too_long_ && !lost_) return;
@@ -164,7 +164,8 @@ Key ExecContext::Find(std::string_view name, uint32_t db, bool count, bool touch
     if (!runs_again_) {
       ++(key.object != nullptr ? stats->keyspace_hits : stats->keyspace_misses);
     }
-    if (key.object == nullptr && partition_->ready_) Notify(key, kKeyMissEvents, "keymiss");
+    if (key.object == nullptr && partition_->leadership().leads())
+      Notify(key, kKeyMissEvents, "keymiss");
   }
   // TOUCH is an access for clients with CLIENT NO-TOUCH, too: it has no other purpose.
   if (touch && key.object != nullptr && (!caller.no_touch || command.name == "touch")) {
@@ -202,45 +203,46 @@ void ExecContext::NoteUse(data::Object* object, bool is_new) {
 }
 
 bool ExecContext::StillThere(const Key& key) {
-  if (!partition_->ready_) {
+  if (!partition_->leadership().leads()) {
     // Only the leader ends keys, and only it knows what is left of a lease.
     needs_leader_ |= data::HasLease(key.object->type()) ||
                      key.object->heap_position == data::kInSession ||
-                     partition_->IsExpired(*key.database, key.object, now_ms_) ||
-                     partition_->HasExpiredElements(*key.database, key.object, now_ms_);
+                     partition_->expirer().IsExpired(*key.database, key.object, now_ms_) ||
+                     Expirer::HasExpiredElements(*key.database, key.object, now_ms_);
     return !needs_leader_;
   }
   if (partition_->keyspace_->has_source()) {
     // The Redis that is followed decides when keys end, and may have changed this one in time.
-    return caller.from_source || !partition_->IsExpired(*key.database, key.object, now_ms_);
+    return caller.from_source ||
+           !partition_->expirer().IsExpired(*key.database, key.object, now_ms_);
   }
   // A suspended command may hold what a request beside it finds. It was there when the request was
-  // admitted (Partition::MayRunBeside).
+  // admitted (LongRuns::MayRunBeside).
   if (partition_->runs_.suspended()) return true;
-  if (!partition_->IsExpired(*key.database, key.object, now_ms_)) {
+  if (!partition_->expirer().IsExpired(*key.database, key.object, now_ms_)) {
     if (const data::LockHolders* holders = data::HoldersOf(key.object)) {
       if (holders->first_end_ms() < partition_->host_->clock().MonotonicMs()) {
-        return partition_->EndHolders(key.db, key.database, key.object, now_ms_);
+        return partition_->expirer().EndHolders(key.db, key.database, key.object, now_ms_);
       }
     }
-    if (!partition_->HasExpiredElements(*key.database, key.object, now_ms_)) return true;
-    // One that isn't in memory was there when the request was admitted (Partition::AddMissing).
+    if (!Expirer::HasExpiredElements(*key.database, key.object, now_ms_)) return true;
+    // One that isn't in memory was there when the request was admitted (ColdValues::AddMissing).
     if (key.object->cold()) return true;
     Key left = key;
-    partition_->ExpireElements(&left, now_ms_);
+    partition_->expirer().ExpireElements(&left, now_ms_);
     return static_cast<bool>(left);
   }
   // The reply that shows it as gone waits for the deletion's commit (docs/pitfalls.md P34).
   const LatencyTimer timer(partition_->host_, "expire-del");
   // The handler may have found keys already that end with a session.
   uint64_t ended_session = 0;
-  partition_->EmitExpiry(key.db, key.database, key.object, now_ms_, &ended_session);
+  partition_->expirer().EmitExpiry(key.db, key.database, key.object, now_ms_, &ended_session);
   if (ended_session != 0) ended_sessions_.emplace_back(partition_, ended_session);
   return false;
 }
 
 void ExecContext::WantValue(Key* key) {
-  wanted_.push_back(Partition::ColdValueOf(*key->database, *key->object));
+  wanted_.push_back(ColdValues::ColdValueOf(*key->database, *key->object));
   key->object = nullptr;
 }
 
@@ -383,7 +385,7 @@ uint64_t ExecContext::Change(Key* key, data::ObjectType type, const data::Elemen
 
 bool ExecContext::MayCopy(const Key& source, const Key& target) const {
   if (OwnerOf(source) != OwnerOf(target)) return false;
-  return partition_->copies_.MayAdd(source.object->collection()->MemoryBytes());
+  return partition_->values().copies().MayAdd(source.object->collection()->MemoryBytes());
 }
 
 uint64_t ExecContext::Copy(Key* source, Key* target, bool moves) {
@@ -405,7 +407,7 @@ uint64_t ExecContext::Copy(Key* source, Key* target, bool moves) {
   Emit(&effect, target);
   if (!target->replaced) Notify(*target, kNewKeyEvents, "new");
   if (moves) source->object = source->database->table.Find(source->hashed);
-  partition_->NoteCopy(*target, moves, bytes);
+  partition_->values().NoteCopy(*target, moves, bytes);
   return effect.meta.revision;
 }
 
@@ -509,7 +511,7 @@ void ExecContext::RunInside(const Command& inner, Args inner_args, uint32_t db, 
 std::string_view ExecContext::WhyRefused(uint32_t flags) { return partition_->WhyRefused(flags); }
 
 bool ExecContext::IsDueToOthers(const Key& key) const {
-  const int64_t at_ms = OwnerOf(key)->blocked_.DueOf(key.db, key.hashed.key);
+  const int64_t at_ms = OwnerOf(key)->waits().blocked().DueOf(key.db, key.hashed.key);
   return at_ms != 0 && at_ms <= now_ms_;
 }
 

@@ -325,6 +325,7 @@ class ExecContext {
 
  private:
   friend class Partition;
+  friend class WaitingRequests;
   static constexpr size_t kLookAhead = 16;  // keys
 
   Key Find(std::string_view name, uint32_t db, bool count, bool touch, bool may_be_cold = false);

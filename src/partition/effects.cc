@@ -10,33 +10,12 @@
 
 namespace holdfast::engine {
 
-bool Partition::IsExpired(const data::Database& database, const data::Object* object,
-                          int64_t now_ms) const {
-  if (object->heap_position == data::kNotInHeap) return false;
-  if (object->heap_position == data::kInSession) return false;
-  if (data::HasLease(object->type())) return LeaseIsOver(object);
-  return database.expiries.DeadlineOf(object) <= now_ms;
-}
-
 void Partition::Append(const data::Effect& effect, const data::Author& author,
                        const std::shared_ptr<std::string>* buffer) {
-  CHECK_MSG(ready_, "an effect of a follower");
+  CHECK_MSG(leadership_.leads(), "an effect of a follower");
   if (batch_.empty()) host_->NeedsTurnEnd(this);
-  if (batch_.Add(effect, author, buffer)) NoteAuthor(author);
+  if (batch_.Add(effect, author, buffer)) waits_.NoteAuthor(author);
   ++host_->stats()->effects;
-}
-
-void Partition::NoteAuthor(const data::Author& author) {
-  if (IsMark(author)) served_.Add(author, host_->clock().MonotonicMs());
-}
-
-bool Partition::MayServeAgain(const data::Author& mark, int64_t waited_ms) {
-  const int64_t now_ms = host_->clock().MonotonicMs();
-  if (served_.MayHave(mark, now_ms - waited_ms, now_ms)) return false;
-  // The vanished leader may have been this node, where the request still waits: the link's end
-  // wasn't noticed here yet.
-  if (const std::optional<BlockedRequest> earlier = blocked_.RemoveMarked(mark)) LeftLine(*earlier);
-  return true;
 }
 
 void Partition::Emit(data::Effect* effect, Key* key, int64_t now_ms, const data::Author& author,
@@ -65,12 +44,15 @@ void Partition::Emit(data::Effect* effect, Key* key, int64_t now_ms, const data:
     key->object = keyspace_->Apply(*effect, key->object);
   }
   touched_.Touch(effect->hash, open_index_, commit_index_);
-  // A longer time to live is no change for who watches the key.
-  if (!effect->keep_revision) KeyChanged(key->db, effect->key, fresh);
+  // A longer time to live is no change for a client that watches the key.
+  if (!effect->keep_revision) {
+    watches_.Touch(key->db, effect->key, fresh);
+    waits_.Wake(key->db, effect->key);
+  }
   if (session != nullptr) {
     *session = ended_session;
   } else if (ended_session != 0) {
-    EndSession(ended_session, now_ms);
+    sessions_.EndSession(ended_session, now_ms);
   }
 }
 
@@ -86,13 +68,6 @@ data::Object* Partition::EmitLarge(data::Effect* effect, data::Object* existing,
   data::Object* const object = keyspace_->Apply(*effect, existing);
   effect->holder = nullptr;
   return object;
-}
-
-void Partition::KeyChanged(uint32_t logical, std::string_view key, uint64_t revision) {
-  watches_.Touch(logical, key, revision);
-  if (!blocked_.empty() && blocked_.Waiting(logical, key) > 0) {
-    ready_keys_.emplace_back(logical, std::string(key));
-  }
 }
 
 void Partition::EmitDelete(uint32_t logical, data::Database* database, data::Object* object,
@@ -113,13 +88,6 @@ void Partition::EmitDelete(uint32_t logical, data::Database* database, data::Obj
   Emit(&effect, &key, now_ms, {}, session);
 }
 
-void Partition::EmitExpiry(uint32_t logical, data::Database* database, data::Object* object,
-                           int64_t now_ms, uint64_t* session) {
-  Notify(kExpiredEvents, "expired", logical, object->key());
-  EmitDelete(logical, database, object, now_ms, session);
-  ++host_->stats()->expired_keys;
-}
-
 void Partition::EmitDatabases(const data::DatabaseMap& map, uint32_t affected,
                               int64_t now_ms) noexcept {
   std::string encoded;
@@ -133,7 +101,7 @@ void Partition::EmitDatabases(const data::DatabaseMap& map, uint32_t affected,
     return [this, db, now_ms](std::string_view key) {
       const data::Database* database = keyspace_->Logical(db);
       const data::Object* object = database->table.Find(keyspace_->Hash(key));
-      return object != nullptr && !IsExpired(*database, object, now_ms);
+      return object != nullptr && !expirer_.IsExpired(*database, object, now_ms);
     };
   };
   // A watched key is modified when it was there before or is there afterwards.
@@ -147,20 +115,15 @@ void Partition::EmitDatabases(const data::DatabaseMap& map, uint32_t affected,
     keyspace_->Apply(effect, nullptr);
     all_touched_ = open_index_;
   }
-  const auto first = static_cast<std::ptrdiff_t>(ready_keys_.size());
-  blocked_.ForEachKey([this, affected](uint32_t db, std::string_view key, bool) {
-    if ((affected & (1u << db)) != 0) ready_keys_.emplace_back(db, std::string(key));
-  });
-  // Not in the order of a hash table: what is served first makes an effect first.
-  std::sort(ready_keys_.begin() + first, ready_keys_.end());
+  waits_.WakeDatabases(affected);
   Partition* const self = this;
-  EndOrphans({&self, 1}, now_ms);
+  sessions_.EndOrphans({&self, 1}, now_ms);
 }
 
 // ---- The log
 
 uint64_t Partition::memory_end() const {
-  if (!ready_) return std::max(memory_index_, handed_out_);
+  if (!leadership_.leads()) return std::max(memory_index_, handed_out_);
   return batch_.empty() ? open_index_ - 1 : replica_->last_index() + 1;
 }
 
@@ -209,42 +172,10 @@ void Partition::ProposeBatch() {
   // not reading from clients: a refusal here would lose effects that are in memory.
   CHECK_MSG(proposal.accepted(), "raft refused an entry whose effects are applied");
   CHECK(proposal.index == index);
-  if (needs != nullptr) settling_->Know(index, replica_->term(), std::move(needs));
+  if (needs != nullptr) settlement_.NoteProposed(index, std::move(needs));
   key_events_.Close(index);
   memory_index_ = proposal.index;
   open_index_ = proposal.index + 1;
-}
-
-bool Partition::ProposeEarly() {
-  ProposeBatch();
-  return batch_.empty() && !runs_.holds_batch() && key_events_.empty() && announcements_.empty() &&
-         !round_used_ && !gives_up_ && !transferring_;
-}
-
-void Partition::TurnEnd() {
-  if (gives_up_ || transferring_) HandOver();
-  for (const auto& waiter : std::exchange(announcements_, {})) waiter->OnGateOpen();
-  ProposeBatch();
-  // Without effects the events only tell what was seen, perhaps in an entry that isn't committed.
-  if (batch_.empty() && !runs_.holds_batch()) key_events_.Close(open_index_ - 1);
-  PublishKeyEvents();
-  if (round_used_) {
-    // Only now: a round has to begin after the reads that wait for it have arrived.
-    round_used_ = false;
-    if (replica_->frozen()) {
-      GiveReadsBack();
-    } else {
-      replica_->ReadRound(open_round_++);
-    }
-  }
-}
-
-void Partition::OnCommit(uint64_t commit_index, uint64_t first, uint64_t last) {
-  CHECK(commit_index >= commit_index_);
-  if (!held_commits_.has_value()) return Advance(commit_index, first <= last ? last : 0);
-  held_commits_->commit_index = commit_index;
-  if (first <= last) held_commits_->last = last;
-  if (ready_ && batch_.empty()) open_index_ = replica_->last_index() + 1;
 }
 
 }  // namespace holdfast::engine

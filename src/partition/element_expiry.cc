@@ -19,7 +19,7 @@ constexpr size_t kMaxLoadedPerTick = 100;
 
 }  // namespace
 
-size_t Partition::ExpireElements(Key* key, int64_t now_ms, size_t most) {
+size_t Expirer::ExpireElements(Key* key, int64_t now_ms, size_t most) {
   const data::Collection& all = *key->object->collection();
   const bool is_set = key->object->type() == data::ObjectType::kSet;
   const uint32_t event_class = is_set ? kSetEvents : kHashEvents;
@@ -37,9 +37,9 @@ size_t Partition::ExpireElements(Key* key, int64_t now_ms, size_t most) {
         return true;
       });
     }
-    Notify(event_class, event, key->db, key->hashed.key, std::move(elements));
-    Notify(kGenericEvents, "del", key->db, key->hashed.key);
-    EmitDelete(key->db, key->database, key->object, now_ms);
+    partition_->Notify(event_class, event, key->db, key->hashed.key, std::move(elements));
+    partition_->Notify(kGenericEvents, "del", key->db, key->hashed.key);
+    partition_->EmitDelete(key->db, key->database, key->object, now_ms);
     key->object = nullptr;
     return std::min(count, most);
   }
@@ -52,7 +52,7 @@ size_t Partition::ExpireElements(Key* key, int64_t now_ms, size_t most) {
     if (names) AppendElement(&elements, element);
     return expired.size() < most;
   });
-  Notify(event_class, event, key->db, key->hashed.key, std::move(elements));
+  partition_->Notify(event_class, event, key->db, key->hashed.key, std::move(elements));
   const size_t count = expired.size();
   CHECK(count > 0);
   host_->stats()->expired_elements += count;
@@ -66,39 +66,34 @@ size_t Partition::ExpireElements(Key* key, int64_t now_ms, size_t most) {
   effect.meta = data::Keyspace::MetaOf(*key->database, key->object);
   effect.value = head;
   effect.changes = changes.bytes();
-  Emit(&effect, key, now_ms);
+  partition_->Emit(&effect, key, now_ms);
   return count;
 }
 
-bool Partition::HasExpiredElements(const data::Database& database, const data::Object* object,
-                                   int64_t now_ms) const {
-  return data::Keyspace::NextElementExpiry(database, object) <= now_ms;
-}
-
-bool Partition::ExpireElementsInBackground(size_t* budget) {
+bool Expirer::ExpireElementsInBackground(size_t* budget) {
   const int64_t now_ms = host_->NowMs();
   std::vector<ColdValue> cold;
   for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
-    data::Database* database = keyspace_->Logical(db);
+    data::Database* database = partition_->keyspace().Logical(db);
     if (database->element_expiries.empty()) continue;
     std::vector<data::Object*> due;
     database->element_expiries.VisitUntil(now_ms, [&](const auto& item) {
       if (!item.object->cold()) {
         due.push_back(item.object);
       } else if (cold.size() < kMaxLoadedPerTick) {
-        cold.push_back(ColdValueOf(*database, *item.object));
+        cold.push_back(ColdValues::ColdValueOf(*database, *item.object));
       }
       return due.size() < *budget && cold.size() < kMaxLoadedPerTick;
     });
     for (data::Object* object : due) {
       if (*budget == 0) break;
       const std::string name(object->key());
-      Key key{keyspace_->Hash(name), db, database, object};
+      Key key{partition_->keyspace().Hash(name), db, database, object};
       *budget -= ExpireElements(&key, now_ms, *budget);
     }
   }
   // When they are there, the next Tick finds them.
-  WantValues(cold, nullptr);
+  partition_->values().WantValues(cold, nullptr);
   return *budget == 0;
 }
 

@@ -2,8 +2,8 @@
 //
 //     Add ──▶ its round ──Confirm──▶ the index that the leader named ──TakeServable──▶ execute here
 //
-// Partition::CatchUp uses the queue without a request: its callback runs once this node has applied
-// everything that was committed before the call (tracking.h).
+// ReadRounds::CatchUp uses the queue without a request: its callback runs once this node has
+// applied everything that was committed before the call (tracking.h).
 //
 // The leader confirms the round after the read has arrived. So it led at that time, and every write
 // that was acknowledged before is in the log up to the index that it names. A state that contains

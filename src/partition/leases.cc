@@ -16,16 +16,16 @@ constexpr size_t kMaxEndedPerTick = 500;
 
 }  // namespace
 
-bool Partition::LeaseIsOver(const data::Object* lock) const {
+bool Expirer::LeaseIsOver(const data::Object* lock) const {
   const data::LockHolders* holders = data::HoldersOf(lock);
-  const int64_t end_ms =
-      holders != nullptr ? holders->last_end_ms() : keyspace_->leases()->DeadlineOf(lock);
+  const int64_t end_ms = holders != nullptr ? holders->last_end_ms()
+                                            : partition_->keyspace().leases()->DeadlineOf(lock);
   // The clock is cut to milliseconds: only when the last one is over has the lease ended.
   return end_ms < host_->clock().MonotonicMs();
 }
 
-bool Partition::EndHolders(uint32_t logical, data::Database* database, data::Object* lock,
-                           int64_t now_ms) {
+bool Expirer::EndHolders(uint32_t logical, data::Database* database, data::Object* lock,
+                         int64_t now_ms) {
   const data::LockHolders* holders = data::HoldersOf(lock);
   const int64_t monotonic_ms = host_->clock().MonotonicMs();
   data::ElementChanges changes;
@@ -45,7 +45,7 @@ bool Partition::EndHolders(uint32_t logical, data::Database* database, data::Obj
   }
   const std::string name(lock->key());
   const std::string head = data::EncodeCount(left);
-  Key key{keyspace_->Hash(name), logical, database, lock};
+  Key key{partition_->keyspace().Hash(name), logical, database, lock};
   data::Effect effect;
   effect.kind = data::EffectKind::kElements;
   effect.slot = key.hashed.slot;
@@ -55,19 +55,19 @@ bool Partition::EndHolders(uint32_t logical, data::Database* database, data::Obj
   effect.meta = data::Keyspace::MetaOf(*database, lock);
   effect.value = head;
   effect.changes = changes.bytes();
-  Notify(kGenericEvents, "unlock", logical, name);
-  Emit(&effect, &key, now_ms);
+  partition_->Notify(kGenericEvents, "unlock", logical, name);
+  partition_->Emit(&effect, &key, now_ms);
   return true;
 }
 
-void Partition::ExpireLeases() {
+void Expirer::ExpireLeases() {
   const int64_t monotonic_ms = host_->clock().MonotonicMs();
-  data::DeadlineHeap* leases = keyspace_->leases();
+  data::DeadlineHeap* leases = partition_->keyspace().leases();
   for (size_t i = 0; i < kMaxEndedPerTick; ++i) {
     if (leases->empty() || leases->top().deadline_ms >= monotonic_ms) return;
     data::Object* lock = leases->top().object;
-    data::Database* database = keyspace_->DatabaseOfLease(lock);
-    const uint32_t logical = keyspace_->LogicalOf(database->physical);
+    data::Database* database = partition_->keyspace().DatabaseOfLease(lock);
+    const uint32_t logical = partition_->keyspace().LogicalOf(database->physical);
     if (LeaseIsOver(lock)) {
       EmitExpiry(logical, database, lock, host_->NowMs());
     } else {
@@ -76,42 +76,15 @@ void Partition::ExpireLeases() {
   }
 }
 
-// Who waited in turn has held up those behind him, and they may get what he couldn't.
-void Partition::LeftLine(const BlockedRequest& request) {
-  if (request.spread != nullptr) request.spread->Look();
-  if (request.in_line != InLine::kInTurn || (request.command->acl & kAclLock) == 0) return;
-  for (const std::string& key : request.keys) {
-    if (blocked_.Waiting(request.db, key) > 0) ready_keys_.emplace_back(request.db, key);
-  }
-}
-
-std::string Partition::AskGuards(const std::vector<Request>& requests, const Caller& caller,
-                                 Outcome* outcome) {
-  for (const Request& request : requests) {
-    if (!request.command->has(kGuard)) continue;
-    std::string reply;
-    resp::Writer writer(&reply, caller.protocol);
-    ExecContext context(this, request, caller, &writer, host_->clock().MonotonicNs());
-    context.span_ = outcome->span;
-    context.RunHandler();
-    context.PassOnKeyEvents();
-    if (outcome->span != nullptr) outcome->span->NoteSeen(context.partition_, context.gate_index());
-    outcome->index = std::max(outcome->index, context.gate_index());
-    outcome->wrote |= context.emitted();
-    if (reply.starts_with('-')) return reply.substr(1, reply.size() - 3);
-  }
-  return {};
-}
-
 // ---- For the handlers
 
 int64_t ExecContext::LeaseRemainingMs(const Key& key, uint64_t token) const {
-  const Partition& owner = *OwnerOf(key);
+  Partition& owner = *OwnerOf(key);
   const data::Object* object = key.object;
   const data::LockHolders* holders = data::HoldersOf(object);
   int64_t end_ms;
   if (object->heap_position == data::kInSession) {
-    end_ms = owner.SessionEndMs(key.database->sessions.SessionOf(object));
+    end_ms = owner.sessions().SessionEndMs(key.database->sessions.SessionOf(object));
   } else if (holders == nullptr) {
     end_ms = owner.keyspace_->leases()->DeadlineOf(object);
   } else {
@@ -122,7 +95,7 @@ int64_t ExecContext::LeaseRemainingMs(const Key& key, uint64_t token) const {
 
 void ExecContext::RenewLease(const Key& key, uint64_t token, int64_t ms) {
   if (ends_in_vain()) return;
-  const Partition& owner = *OwnerOf(key);
+  Partition& owner = *OwnerOf(key);
   const int64_t end_ms = owner.host_->clock().MonotonicMs() + ms;
   data::DeadlineHeap* leases = owner.keyspace_->leases();
   if (data::LockHolders* holders = data::HoldersOf(key.object)) {
@@ -146,11 +119,11 @@ uint64_t ExecContext::NewToken() {
 }
 
 size_t ExecContext::Waiters(const Key& key) const {
-  return OwnerOf(key)->blocked_.Waiting(key.db, key.hashed.key);
+  return OwnerOf(key)->waits().blocked().Waiting(key.db, key.hashed.key);
 }
 
 size_t ExecContext::WaitersInTurn(const Key& key) const {
-  return OwnerOf(key)->blocked_.WaitingInTurn(key.db, key.hashed.key);
+  return OwnerOf(key)->waits().blocked().WaitingInTurn(key.db, key.hashed.key);
 }
 
 }  // namespace holdfast::engine

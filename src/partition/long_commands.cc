@@ -105,7 +105,7 @@ void LongRuns::RunPostponed(std::unique_ptr<Postponed> postponed) {
     replies.resize(1);
     // The same request may have run meanwhile.
     if (caller.once == nullptr ||
-        !partition_->AnswerOnce({&request, 1}, caller, replies, &result)) {
+        !partition_->receipts().AnswerOnce({&request, 1}, caller, replies, &result)) {
       result = StartLong(request, caller, &replies);
     }
   } else {
@@ -134,7 +134,7 @@ void LongRuns::PinKeys() {
 
 bool LongRuns::MayRunBeside(const Origin& origin, std::span<const Request> requests) const {
   if (!suspended() || !run_->shares) return true;
-  const Partition& partition = *partition_;
+  Partition& partition = *partition_;
   const int64_t now_ms = host_->NowMs();
   const FiberRun& run = *run_;
   if (run.closed) return false;
@@ -155,8 +155,8 @@ bool LongRuns::MayRunBeside(const Origin& origin, std::span<const Request> reque
       if (!partition.Owns(key.slot)) return false;
       const data::Object* object = database->table.Find(key);
       // Looking at it would delete it, or elements.
-      if (object != nullptr && (partition.IsExpired(*database, object, now_ms) ||
-                                partition.HasExpiredElements(*database, object, now_ms))) {
+      if (object != nullptr && (partition.expirer().IsExpired(*database, object, now_ms) ||
+                                Expirer::HasExpiredElements(*database, object, now_ms))) {
         return false;
       }
       // In a transaction it couldn't give way beside another one.
@@ -174,11 +174,11 @@ bool LongRuns::MayRunBeside(const Origin& origin, std::span<const Request> reque
       const bool is_pinned = run.pinned.empty() || std::find(run.pinned.begin(), run.pinned.end(),
                                                              key.hash) != run.pinned.end();
       // A client that waits for the key would have to be served at once.
-      if (is_pinned || partition.blocked_.Waiting(request.db, name) > 0) return false;
+      if (is_pinned || partition.waits().blocked().Waiting(request.db, name) > 0) return false;
     }
   }
   // A write that needs room evicts other keys.
-  return !writes || !partition.OverMaxmemory();
+  return !writes || !partition.eviction().OverMaxmemory();
 }
 
 }  // namespace holdfast::engine

@@ -148,7 +148,8 @@ ExecResult LongRuns::Start(Task task, std::vector<std::string>* replies) {
     // Finish serves others, and one of them may need the other stack.
     const std::unique_ptr<FiberRun> ended = End();
     const Caller& caller = ended->caller.get();
-    if (caller.once != nullptr) partition_->KeepReplies(caller, ended->replies, &ended->outcome);
+    if (caller.once != nullptr)
+      partition_->receipts().KeepReplies(caller, ended->replies, &ended->outcome);
     *replies = std::move(ended->replies);
     return partition_->Finish(ended->outcome, caller.unconfirmed);
   }
@@ -217,7 +218,7 @@ std::string_view LongRuns::AwaitValues(const Request& request) {
   if (run_->span != nullptr) owners = run_->span->partitions();
   for (size_t i = 0; i < owners.size();) {
     std::vector<ColdValue> missing;
-    if (owners[i]->keyspace_->has_cold()) owners[i]->AddMissing(request, &missing);
+    if (owners[i]->keyspace_->has_cold()) owners[i]->values().AddMissing(request, &missing);
     if (missing.empty()) {
       ++i;
       continue;
@@ -230,9 +231,9 @@ std::string_view LongRuns::AwaitValues(const Request& request) {
 }
 
 std::string_view LongRuns::AwaitValues(Partition* owner, const std::vector<ColdValue>& values) {
-  owner->WantValues(values, nullptr);
+  owner->values().WantValues(values, nullptr);
   const auto is_loading = [owner](const ColdValue& value) {
-    return owner->loads_.IsLoading(value.record_key);
+    return owner->values().loads().IsLoading(value.record_key);
   };
   while (std::any_of(values.begin(), values.end(), is_loading)) {
     const std::string_view end = Await();
@@ -320,17 +321,18 @@ bool LongRuns::BeginSlice() {
 
 void LongRuns::Answer() {
   const Caller& caller = run_->caller.get();
-  if (caller.once != nullptr) partition_->KeepReplies(caller, run_->replies, &run_->outcome);
+  if (caller.once != nullptr)
+    partition_->receipts().KeepReplies(caller, run_->replies, &run_->outcome);
   if (!run_->shares) SetBusy(false);
   ReleaseEffects();
   // Finish serves others, and one of them may need the other stack.
   const std::unique_ptr<FiberRun> ended = End();
-  if (partition_->key_events_.open() > 0 || partition_->blocked_.next_due_ms() != 0) {
+  if (partition_->key_events_.open() > 0 || partition_->waits().blocked().next_due_ms() != 0) {
     host_->NeedsTurnEnd(partition_);
   }
   const ExecResult result = partition_->Finish(ended->outcome, caller.unconfirmed);
   if (ended->done) ended->done(result, std::move(ended->replies));
-  partition_->ServeReadyKeys();
+  partition_->waits().ServeReadyKeys();
   ServeHeld();
 }
 
@@ -375,10 +377,10 @@ void LongRuns::Abandon(bool answer) {
   }
   if (has_other) {
     // What was held waits behind the one that was set aside.
-    if (!partition_->ready_) return Abandon(answer);
+    if (!partition_->leadership().leads()) return Abandon(answer);
     return host_->ContinueLater(partition_);
   }
-  partition_->ServeReadyKeys();
+  partition_->waits().ServeReadyKeys();
   ServeHeld();
 }
 

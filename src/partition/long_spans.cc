@@ -84,7 +84,8 @@ void LongRuns::ContinueSpan() {
   };
   if (std::any_of(all.begin(), all.end(), is_aside)) return host_->ContinueSoon(partition_);
   const auto is_lost = [this, &run](Partition* partition) {
-    return !partition->ready_ || (partition != partition_ && !partition->runs().IsLentTo(run));
+    return !partition->leadership().leads() ||
+           (partition != partition_ && !partition->runs().IsLentTo(run));
   };
   if (run.failed() || std::any_of(all.begin(), all.end(), is_lost)) return AbortSpan();
   if (!std::all_of(all.begin(), all.end(), [](const Partition* p) { return p->ready(); })) {
@@ -198,8 +199,8 @@ bool LongRuns::MayBeginAgain() {
     const data::Database& database = *keyspace.Logical(found[i].db);
     const data::Object* const object = database.table.Find(key);
     const bool has_expired =
-        object != nullptr && (partition_->IsExpired(database, object, now_ms) ||
-                              partition_->HasExpiredElements(database, object, now_ms));
+        object != nullptr && (partition_->expirer().IsExpired(database, object, now_ms) ||
+                              Expirer::HasExpiredElements(database, object, now_ms));
     verdict.executed = found[i].revision == run.watched[i].revision && !has_expired;
     run.span->NoteSeen(partition_, partition_->touched_.Find(key.hash, partition_->commit_index_));
   }
@@ -229,7 +230,7 @@ void LongRuns::TakeAll() {
   // What it does may lie behind positions that partitions have told already (moment.cc), and in
   // front of others. So that moment is given up. To wait until it is over would take long, since
   // this partition has to answer for it, too.
-  partition_->EndHold();
+  partition_->settlement().EndHold();
   const std::vector<Partition*> all = host_->AllPartitions();
   Reach reach = Reach::kWaits;
   if (!all.empty()) {
@@ -285,7 +286,7 @@ void LongRuns::Take(const std::vector<Partition*>& all) {
   run.span->NoteSeen(partition_, run.outcome.index);
   for (Partition* const partition : all) {
     if (partition == partition_) continue;
-    partition->EndHold();
+    partition->settlement().EndHold();
     partition->runs().LendTo(run);
   }
   run.span->Separate();

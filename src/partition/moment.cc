@@ -15,11 +15,12 @@
 
 namespace holdfast::engine {
 
-raft::LogPosition Partition::HoldCommits(uint64_t holder, uint64_t ms) {
+raft::LogPosition Settlement::HoldCommits(uint64_t holder, uint64_t ms) {
   EndHold();
-  const uint64_t index = memory_end();
-  const bool is_open = index > replica_->last_index();
-  const raft::LogPosition position{index, is_open ? replica_->term() : replica_->TermAt(index)};
+  const uint64_t index = partition_->memory_end();
+  const bool is_open = index > partition_->replica()->last_index();
+  const raft::LogPosition position{
+      index, is_open ? partition_->replica()->term() : partition_->replica()->TermAt(index)};
   if (ms > 0) {
     const int64_t until_ms = host_->clock().MonotonicMs() + static_cast<int64_t>(ms);
     held_commits_ = HeldCommits{holder, until_ms, 0, 0};
@@ -27,11 +28,18 @@ raft::LogPosition Partition::HoldCommits(uint64_t holder, uint64_t ms) {
   return position;
 }
 
-bool Partition::ReleaseCommits(uint64_t holder) {
+bool Settlement::ReleaseCommits(uint64_t holder) {
   const bool held = held_commits_.has_value() && held_commits_->holder == holder &&
                     host_->clock().MonotonicMs() < held_commits_->until_ms;
   if (held) EndHold();
   return held;
+}
+
+void Settlement::EndHold() {
+  if (!held_commits_.has_value()) return;
+  const HeldCommits held = *held_commits_;
+  held_commits_.reset();
+  if (held.commit_index != 0) Advance(held.commit_index, held.last);
 }
 
 // The deletion of a key that nobody has.
@@ -51,13 +59,6 @@ void Partition::MarkTime() {
   // Nothing changes, so it doesn't count as a change, of which `save` may want a snapshot (Append).
   if (batch_.empty()) host_->NeedsTurnEnd(this);
   (void)batch_.Add(effect, {}, nullptr);
-}
-
-void Partition::EndHold() {
-  if (!held_commits_.has_value()) return;
-  const HeldCommits held = *held_commits_;
-  held_commits_.reset();
-  if (held.commit_index != 0) Advance(held.commit_index, held.last);
 }
 
 }  // namespace holdfast::engine

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "data/stream_object.h"
 #include "partition/gate_waiters.h"
 #include "partition/span.h"
 
@@ -15,19 +16,17 @@ Partition::Partition(Options options)
       first_slot_(options.first_slot),
       last_slot_(options.last_slot),
       evictable_(options.evictable),
-      smallest_dropped_(options.smallest_dropped),
       host_(options.host),
-      new_keyspace_(std::move(options.new_keyspace)),
-      keyspace_(std::move(options.keyspace)),
       revisions_(options.revisions),
       rng_(options.seed),
-      memory_index_(options.applied_index),
+      new_keyspace_(std::move(options.new_keyspace)),
+      keyspace_(std::move(options.keyspace)),
       applied_index_(options.applied_index),
       handed_out_(options.applied_index),
-      board_(options.board),
-      open_round_(options.first_round),
-      served_(host_->clock().MonotonicMs()),
-      stored_revision_(keyspace_->max_revision()),
+      memory_index_(options.applied_index),
+      settlement_(this, host_, options.board),
+      reads_(this, host_, options.first_round),
+      values_(this, host_, keyspace_->max_revision(), options.smallest_dropped),
       runs_(this, options.long_elements, options.long_slice_ns) {
   revisions_->RunAhead(keyspace_->ahead_ms());
   revisions_->Observe(keyspace_->max_revision());
@@ -40,7 +39,7 @@ void Partition::Attach(replica::Replica* replica) {
   CHECK(replica_ == nullptr);
   replica_ = replica;
   commit_index_ = told_index_ = replica->commit_index();
-  BeginSettling();
+  settlement_.BeginSettling();
   open_index_ = replica->last_index() + 1;
 }
 
@@ -66,7 +65,7 @@ std::string_view Partition::WhyRefused(uint32_t flags) {
   // What may take room is refused; what gives it back always works.
   if ((flags & kDenyOom) == 0) return {};
   if (host_->DiskIsFull()) return kDiskFull;
-  if (!EnsureMemory()) return kOutOfMemory;
+  if (!eviction_.EnsureMemory()) return kOutOfMemory;
   return {};
 }
 
@@ -78,39 +77,6 @@ void Partition::BoundReplies(size_t begin, resp::Writer* writer, Outcome* outcom
     writer->Error(kReplyTooLong);
   }
   outcome->reply_bytes += out->size() - begin;
-}
-
-void Partition::KeepBlocked(ExecContext* context, const Request& request, const Caller& caller,
-                            const ReplyAddress& address) {
-  BlockedRequest blocked;
-  blocked.address = address;
-  blocked.command = request.command;
-  blocked.db = request.db;
-  const std::vector<std::string>& args = context->wait_.args;
-  blocked.args = args.empty() ? OwnedArgs(request.args)
-                              : OwnedArgs(std::vector<std::string_view>(args.begin(), args.end()));
-  blocked.caller = caller;
-  blocked.caller.acl_user = {};                       // its rights were checked
-  blocked.caller.address = blocked.caller.name = {};  // they don't outlive this call
-  if (caller.once != nullptr) blocked.once = *std::exchange(blocked.caller.once, nullptr);
-  blocked.needs_keys = context->wait_.needs_keys;
-  blocked.has_due = !context->wait_.due.empty();
-  blocked.began_ms = host_->clock().MonotonicMs();
-  if (context->wait_.timeout_ms > 0) {
-    const int64_t left_ms = context->wait_.timeout_ms - caller.waited_ms;
-    blocked.deadline_ms = blocked.began_ms + std::max<int64_t>(1, left_ms);
-  }
-  if (context->blocked_copies_ > 0) {
-    copy_waits_.push_back({std::move(blocked), context->blocked_index_, context->blocked_copies_});
-  } else {
-    blocked.keys = std::move(context->blocked_keys_);
-    blocked.in_line = context->wait_.in_line;
-    blocked.in_vain = context->wait_.in_vain;
-    blocked_.Add(std::move(blocked));
-    NoteDue(request.db, context->wait_.due);
-  }
-  // The core looks at the new deadline at the end of the turn.
-  host_->NeedsTurnEnd(this);
 }
 
 void Partition::Run(const Request& request, const Caller& caller, const ReplyAddress& address,
@@ -155,7 +121,7 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   // A script that reads at all may have read whatever it has declared.
   outcome->read_nothing = (request.command->acl & kAclScripting) != 0 && !context.read_inside_;
   if (caller.reader != 0 && !outcome->read_nothing) {
-    host_->NoteRead(caller.reader, request, {ready_period(), open_index_, batch_.effects()});
+    host_->NoteRead(caller.reader, request, {leadership_.period(), open_index_, batch_.effects()});
   }
   if (outcome->span == nullptr) outcome->index = std::max(outcome->index, context.gate_index());
   outcome->wrote |= context.emitted();
@@ -175,7 +141,7 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
     if (outcome->span != nullptr) {
       outcome->span->Block({std::move(context.blocked_keys_), std::move(context.wait_)});
     } else {
-      KeepBlocked(&context, request, caller, address);
+      waits_.KeepBlocked(&context, request, caller, address);
     }
     return;
   }
@@ -192,10 +158,31 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   }
 }
 
-void Partition::UseRound() {
-  if (round_used_) return;
-  round_used_ = true;
-  host_->NeedsTurnEnd(this);
+void Partition::RunWithWanted(const Request& request, const Caller& caller,
+                              const std::vector<ColdValue>& wanted, std::string* out,
+                              Outcome* outcome) {
+  const bool may_wait = runs_.inside();
+  std::string_view end;
+  for (const ColdValue& value : wanted) {
+    uint16_t slot;
+    uint32_t database;
+    std::string_view name;
+    CHECK(data::ParseMetaKey(value.record_key, &slot, &database, &name));
+    Partition* const owner = outcome->span == nullptr ? this : outcome->span->Of(slot);
+    if (may_wait && end.empty()) {
+      end = runs_.AwaitValues(owner, {value});
+    } else {
+      owner->values().WantValues({value}, nullptr);
+    }
+  }
+  if (!end.empty()) {
+    resp::Writer(out, caller.protocol).Error("ERR " + std::string(end));
+  } else if (may_wait) {
+    Run(request, caller, {}, out, outcome);
+  } else {
+    // Only commands that look at keys which their specification doesn't name come here.
+    resp::Writer(out, caller.protocol).Error(kTryAgain);
+  }
 }
 
 ExecResult Partition::Finish(Outcome& outcome, bool unconfirmed) {
@@ -210,13 +197,13 @@ ExecResult Partition::Finish(Outcome& outcome, bool unconfirmed) {
     // A read waits for a round that begins after now, and proves that this node still leads; also
     // when what it announces has to be out first. A write needs none: the commit of its entry
     // proves that.
-    result.gate.round = open_round_;
-    UseRound();
+    result.gate.round = reads_.open_round();
+    reads_.UseRound();
   }
   // By itself: with what others get of it, the entry might be longer than the log takes.
   if (batch_.full()) ProposeBatch();
   // Before another request runs: what has come to a key is for those that wait for it.
-  ServeReadyKeys();
+  waits_.ServeReadyKeys();
   if (!outcome.committed.empty()) {
     // Its index alone: what a read announces needs no proof that this node still leads.
     result.announces = true;
@@ -234,7 +221,7 @@ ExecResult Partition::Finish(Outcome& outcome, bool unconfirmed) {
 
 ExecResult Partition::Execute(const Request& request, const Caller& caller,
                               const ReplyAddress& address, std::string* out, bool may_leave_value) {
-  if (caller.once != nullptr) return ExecuteOnce(request, caller, address, out);
+  if (caller.once != nullptr) return receipts_.ExecuteOnce(request, caller, address, out);
   return ExecuteNow(request, caller, address, out, may_leave_value);
 }
 
@@ -267,7 +254,7 @@ ExecResult Partition::ExecuteNow(const Request& request, const Caller& caller,
     out->resize(begin);
     return runs_.UndoFailed(request, caller, std::move(outcome));
   }
-  if (caller.once != nullptr && !outcome.blocked) KeepReplies(caller, {out, 1}, &outcome);
+  if (caller.once != nullptr && !outcome.blocked) receipts_.KeepReplies(caller, {out, 1}, &outcome);
   return Finish(outcome, caller.unconfirmed || outcome.tells_no_state);
 }
 
@@ -278,13 +265,13 @@ bool Partition::Unmodified(const WatchedKey& watch, Outcome* outcome) {
   data::Database* database = keyspace_->Logical(watch.db);
   data::Object* object = database->table.Find(hashed);
   // While a command gives way, the keys that it may look at must stay.
-  if (object == nullptr || !MayExpire()) return true;
-  if (!IsExpired(*database, object, host_->NowMs())) {
-    if (!HasExpiredElements(*database, object, host_->NowMs())) return true;
+  if (object == nullptr || !expirer_.MayExpire()) return true;
+  if (!expirer_.IsExpired(*database, object, host_->NowMs())) {
+    if (!Expirer::HasExpiredElements(*database, object, host_->NowMs())) return true;
     // Of a value that isn't in memory they go soon.
     if (!object->cold()) {
       Key hash{hashed, watch.db, database, object};
-      ExpireElements(&hash, host_->NowMs());
+      expirer_.ExpireElements(&hash, host_->NowMs());
       outcome->index = open_index_;
     }
     return false;
@@ -292,9 +279,27 @@ bool Partition::Unmodified(const WatchedKey& watch, Outcome* outcome) {
   // The client watches a missing key, and SWAPDB has put an expired one there: still missing.
   if (object->revision() != watch.revision) return true;
   // It has expired since WATCH. The reply that shows this waits for the deletion.
-  EmitExpiry(watch.db, database, object, host_->NowMs());
+  expirer_.EmitExpiry(watch.db, database, object, host_->NowMs());
   outcome->index = open_index_;
   return false;
+}
+
+std::string Partition::AskGuards(const std::vector<Request>& requests, const Caller& caller,
+                                 Outcome* outcome) {
+  for (const Request& request : requests) {
+    if (!request.command->has(kGuard)) continue;
+    std::string reply;
+    resp::Writer writer(&reply, caller.protocol);
+    ExecContext context(this, request, caller, &writer, host_->clock().MonotonicNs());
+    context.span_ = outcome->span;
+    context.RunHandler();
+    context.PassOnKeyEvents();
+    if (outcome->span != nullptr) outcome->span->NoteSeen(context.partition_, context.gate_index());
+    outcome->index = std::max(outcome->index, context.gate_index());
+    outcome->wrote |= context.emitted();
+    if (reply.starts_with('-')) return reply.substr(1, reply.size() - 3);
+  }
+  return {};
 }
 
 ExecResult Partition::ExecuteTransaction(const std::vector<Request>& requests, const Caller& caller,
@@ -302,7 +307,7 @@ ExecResult Partition::ExecuteTransaction(const std::vector<Request>& requests, c
                                          std::vector<std::string>* replies) {
   if (caller.once != nullptr) {
     replies->resize(requests.size());
-    if (ExecResult known; AnswerOnce(requests, caller, *replies, &known)) return known;
+    if (ExecResult known; receipts_.AnswerOnce(requests, caller, *replies, &known)) return known;
   }
   uint32_t flags = 0;
   bool allow_busy = !requests.empty();
@@ -364,42 +369,8 @@ ExecResult Partition::ExecuteTransaction(const std::vector<Request>& requests, c
     task.replies = std::move(*replies);
     return runs_.Start(std::move(task), replies);
   }
-  if (caller.once != nullptr) KeepReplies(caller, *replies, &outcome);
+  if (caller.once != nullptr) receipts_.KeepReplies(caller, *replies, &outcome);
   return Finish(outcome, caller.unconfirmed);
-}
-
-void Partition::DeliverWhenOver(const ReplyAddress& address) {
-  runs_.WhenOver([this, address](const ExecResult& result, std::vector<std::string> replies) {
-    if (result.refusal.empty()) {
-      DeliverAt(result.gate, result.is_write, address, std::move(replies[0]));
-    } else {
-      host_->Deliver(address, "-" + std::string(result.refusal) + "\r\n");
-    }
-  });
-}
-
-void Partition::DeliverAt(const Gate& gate, bool is_write, const ReplyAddress& address,
-                          std::string bytes) {
-  WaitAt(gate, std::make_unique<RemoteReply>(host_, address, std::move(bytes), is_write));
-}
-
-void Partition::WaitAt(const Gate& gate, std::unique_ptr<GateWaiter> waiter) {
-  if (IsOpen(gate)) {
-    waiter->OnGateOpen();
-    return;
-  }
-  GateQueue::Item item;
-  item.gate = gate;
-  item.waiter = std::move(waiter);
-  gates_.Add(std::move(item), told_index_, confirmed_round_);
-}
-
-void Partition::WakeAt(const Gate& gate, uint64_t client) {
-  CHECK(!IsOpen(gate));
-  GateQueue::Item item;
-  item.gate = gate;
-  item.client = client;
-  gates_.Add(std::move(item), told_index_, confirmed_round_);
 }
 
 uint64_t Partition::Watch(uint32_t db, std::string_view key) {
@@ -407,14 +378,15 @@ uint64_t Partition::Watch(uint32_t db, std::string_view key) {
   data::Database* database = keyspace_->Logical(db);
   data::Object* object = database->table.Find(hashed);
   // While a request is suspended its time stands still: the key is there for it, and must stay.
-  if (object != nullptr && MayExpire() && IsExpired(*database, object, host_->NowMs())) {
-    EmitExpiry(db, database, object, host_->NowMs());
+  if (object != nullptr && expirer_.MayExpire() &&
+      expirer_.IsExpired(*database, object, host_->NowMs())) {
+    expirer_.EmitExpiry(db, database, object, host_->NowMs());
     object = nullptr;
   }
-  if (object != nullptr && MayExpire() && !object->cold() &&
-      HasExpiredElements(*database, object, host_->NowMs())) {
+  if (object != nullptr && expirer_.MayExpire() && !object->cold() &&
+      Expirer::HasExpiredElements(*database, object, host_->NowMs())) {
     Key hash{hashed, db, database, object};
-    ExpireElements(&hash, host_->NowMs());
+    expirer_.ExpireElements(&hash, host_->NowMs());
     object = hash.object;
   }
   if (object != nullptr) return watches_.Watch(db, key, object->revision());
@@ -424,66 +396,45 @@ uint64_t Partition::Watch(uint32_t db, std::string_view key) {
   return watches_.Watch(db, key, kMissing | revisions_->last());
 }
 
-bool Partition::Unblock(const ReplyAddress& address, bool with_error) {
-  std::optional<BlockedRequest> request = blocked_.Remove(address);
-  if (!request.has_value()) {
-    std::optional<CopyWait> wait = TakeCopyWait(address);
-    if (wait.has_value()) {
-      AnswerCopyWait(&*wait);
-      return true;
-    }
-    // It may not have begun to wait, since something else keeps the partition busy.
-    if (!with_error ||
-        !(loads_.Cancel(address) || runs_.line().Cancel(address.client, &address.slot))) {
-      return false;
-    }
-    host_->Deliver(address, "-" + std::string(kUnblocked) + "\r\n");
-    return true;
-  }
-  if (!with_error && request->once.has_value() && ready() && runs_.runs_alone()) {
-    // The answer has to be kept, and the log is the script's. It is as if the time were up.
-    request->deadline_ms = host_->clock().MonotonicMs();
-    blocked_.Add(std::move(*request));
-    return true;
-  }
-  if (with_error) {
-    std::string reply;
-    resp::Writer(&reply, request->caller.protocol).Error(kUnblocked);
-    Account(request->request(), request->caller, 0, reply);
-    host_->Deliver(request->address, std::move(reply));
-    LeftLine(*request);
-    ServeReadyKeys();
-  } else {
-    AnswerInVain(*request);
-  }
+bool Partition::AnswerNow(BlockedRequest* request) {
+  const int64_t begin_ns = host_->clock().MonotonicNs();
+  std::string reply;
+  resp::Writer writer(&reply, request->caller.protocol);
+  ExecContext context(this, request->request(), request->caller, &writer, begin_ns);
+  // The leader lets others run beside a long one. Where reads need no leader there may be none.
+  context.may_postpone_ = host_->config().reads != Reads::kLocal;
+  context.RunHandler();
+  CHECK(!context.blocked() && !context.emitted());
+  if (context.needs_leader() || context.postponed_ || !context.wanted().empty()) return false;
+  Account(request->request(), request->caller, host_->clock().MonotonicNs() - begin_ns, reply);
+  host_->Deliver(request->address, std::move(reply));
   return true;
 }
 
-// That it waited in vain tells the client that the keys held nothing for it. So the reply waits for
-// a gate, like that of a read.
-void Partition::AnswerInVain(const BlockedRequest& request) {
-  std::string reply;
-  Caller caller = request.caller;
-  // A script that is suspended has the batch for itself.
-  if (request.once.has_value() && ready() && !runs_.runs_alone()) caller.once = &*request.once;
-  resp::Writer writer(&reply, caller.reply_protocol());
-  if (request.in_vain == InVain::kAskAgain) {
-    writer.Error(kTryAgain);
-  } else {
-    request.in_vain == InVain::kNullArray ? writer.NullArray() : writer.Null();
+std::optional<data::StreamId> Partition::StreamEndHere(uint32_t db, std::string_view key) const {
+  if (memory_ != Memory::kWhole) return std::nullopt;
+  const data::HashedKey hashed = keyspace_->Hash(key);
+  const data::Object* object = keyspace_->Logical(db)->table.Find(hashed);
+  if (object == nullptr || object->type() != data::ObjectType::kStream) return data::StreamId();
+  if (object->cold()) return std::nullopt;
+  const auto& stream = static_cast<const data::StreamObject&>(*object->collection());
+  if (std::max(touched_.Find(hashed.hash, commit_index_), all_touched_) <= commit_index_) {
+    return stream.head().last_id;
   }
-  Outcome outcome;
-  outcome.index = all_touched_;
-  for (const std::string& key : request.keys) {
-    outcome.index =
-        std::max(outcome.index, touched_.Find(keyspace_->Hash(key).hash, commit_index_));
-  }
-  Account(request.request(), request.caller, 0, reply);
-  outcome.saw_keys = true;
-  if (caller.once != nullptr) KeepReplies(caller, {&reply, 1}, &outcome);
-  LeftLine(request);
-  const ExecResult result = Finish(outcome);
-  DeliverAt(result.gate, result.is_write, request.address, std::move(reply));
+  // An effect adds one entry at most, so the one before as many as aren't committed is.
+  uint64_t uncommitted = batch_.effects();
+  const auto count = [&uncommitted](const data::Effect&) {
+    ++uncommitted;
+    return Status::Ok();
+  };
+  for (const auto& [index, payload] : proposed_) CHECK(data::ForEachEffect(*payload, count).ok());
+  data::StreamId end;
+  stream.entries().Walk({}, data::StreamId::Max(), /*backwards=*/true, [&](const auto& entry) {
+    if (uncommitted-- > 0) return true;
+    end = entry.id;
+    return false;
+  });
+  return end;
 }
 
 }  // namespace holdfast::engine

@@ -85,14 +85,12 @@ class PartitionHost {
   // `asking` has nothing left to evict, and memory is above maxmemory: evicts at most `max_keys`
   // keys from the core's other partitions, and has other cores evict theirs. False when there is
   // nothing to evict anywhere.
-  virtual bool EvictElsewhere(const class Partition* asking, size_t max_keys) = 0;
+  virtual bool EvictElsewhere(class Partition* asking, size_t max_keys) = 0;
   // Memory is above maxmemory: the same, but only of keys that are worth clearly less than those of
   // `asking`. False when that doesn't make room.
-  virtual bool EvictLessUsed(const class Partition* /*asking*/, size_t /*max_keys*/) {
-    return false;
-  }
+  virtual bool EvictLessUsed(class Partition* /*asking*/, size_t /*max_keys*/) { return false; }
   virtual bool ActiveExpireEnabled() const = 0;
-  // Bytes of memory that receipts take on this node, all cores together (partition/once.cc).
+  // Bytes of memory that receipts take on this node, all cores together (partition/receipts.h).
   virtual uint64_t ReceiptBytes() const { return 0; }
   // Empty when all members can read what 13e851b can't (replica::kProtocolWithNewRecords);
   // otherwise the error for requests that need it.
@@ -134,7 +132,7 @@ class PartitionHost {
   // The buffer with the bytes of an argument, if they are in one that nobody else needs any more
   // and that holds little else.
   virtual std::shared_ptr<std::string> BufferOf(std::string_view /*argument*/) { return nullptr; }
-  // Calls partition->SettleMore when another partition has committed more. Asked anew each time.
+  // Calls Settlement::Settle when another partition has committed more. Asked anew each time.
   virtual void WaitsForOthers(class Partition*) {}
   // Another thread uses the partition at present (engine/visit.h).
   virtual bool visited() const { return false; }

@@ -52,7 +52,7 @@ PeerReply NotExecuted() {
 }
 
 void RunOne(Partition* partition, const PeerRequest& request, const Origin& origin, Done done) {
-  if (request.in_doubt && !partition->MayServeAgain(request.author, request.waited_ms)) {
+  if (request.in_doubt && !partition->waits().MayServeAgain(request.author, request.waited_ms)) {
     done(PeerReply::Error(kInDoubt));
     return;
   }

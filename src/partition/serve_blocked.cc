@@ -22,7 +22,21 @@ constexpr size_t kMostServedWhenDue = 500;
 
 }  // namespace
 
-bool Partition::FindDueKeys() {
+void WaitingRequests::WakeDatabases(uint32_t databases) {
+  const auto first = static_cast<std::ptrdiff_t>(ready_keys_.size());
+  blocked_.ForEachKey([this, databases](uint32_t db, std::string_view key, bool) {
+    if ((databases & (1u << db)) != 0) ready_keys_.emplace_back(db, std::string(key));
+  });
+  // Not in the order of a hash table: what is served first makes an effect first.
+  std::sort(ready_keys_.begin() + first, ready_keys_.end());
+}
+
+void WaitingRequests::ForgetUnwantedKeys() {
+  std::erase_if(ready_keys_,
+                [this](const auto& key) { return blocked_.Waiting(key.first, key.second) == 0; });
+}
+
+bool WaitingRequests::FindDueKeys() {
   const int64_t now_ms = host_->NowMs();
   for (size_t i = 0; i < kMaxDuePerTick; ++i) {
     std::optional<std::pair<uint32_t, std::string>> key = blocked_.PopDue(now_ms);
@@ -32,18 +46,18 @@ bool Partition::FindDueKeys() {
   return true;
 }
 
-int64_t Partition::NextForBlockedMs() const {
+int64_t WaitingRequests::NextForBlockedMs() const {
   const int64_t deadline_ms = blocked_.next_deadline_ms();
   const int64_t due_ms = blocked_.next_due_ms();
   // What is due is served only while commands may run.
-  if (due_ms == 0 || !ready() || runs_.suspended()) return deadline_ms;
+  if (due_ms == 0 || !partition_->ready() || partition_->runs().suspended()) return deadline_ms;
   const int64_t wall_ms = host_->clock().WallMs();
   const int64_t left_ms = due_ms <= wall_ms ? 0 : due_ms - wall_ms;
   const int64_t wake_ms = host_->clock().MonotonicMs() + left_ms;
   return deadline_ms == 0 ? wake_ms : std::min(deadline_ms, wake_ms);
 }
 
-void Partition::NoteDue(uint32_t db, const std::vector<Wait::Due>& due) {
+void WaitingRequests::NoteDue(uint32_t db, const std::vector<Wait::Due>& due) {
   // Requests may wait for different things in one key: the first of them counts.
   for (const Wait::Due& one : due) {
     const int64_t known_ms = blocked_.DueOf(db, one.key);
@@ -53,12 +67,12 @@ void Partition::NoteDue(uint32_t db, const std::vector<Wait::Due>& due) {
   }
 }
 
-void Partition::ServeReadyKeys() {
+void WaitingRequests::ServeReadyKeys() {
   // While leadership goes to another node nothing can be proposed.
-  if (serving_ || runs_.suspended() || !ready()) return;
+  if (serving_ || partition_->runs().suspended() || !partition_->ready()) return;
   serving_ = true;
   size_t due_budget = kMostServedWhenDue;
-  while (!ready_keys_.empty() && !runs_.suspended()) {
+  while (!ready_keys_.empty() && !partition_->runs().suspended()) {
     std::vector<std::pair<uint32_t, std::string>> keys;
     keys.swap(ready_keys_);
     // A script may have changed a key a million times.
@@ -70,7 +84,7 @@ void Partition::ServeReadyKeys() {
   serving_ = false;
 }
 
-void Partition::ServeBehind(const ReplyAddress& address, InLine in_line) {
+void WaitingRequests::ServeBehind(const ReplyAddress& address, InLine in_line) {
   const BlockedRequest* const tried = blocked_.Find(address);
   if (tried == nullptr) return;
   const uint32_t db = tried->db;
@@ -78,7 +92,7 @@ void Partition::ServeBehind(const ReplyAddress& address, InLine in_line) {
   const std::set<std::string> keys = std::exchange(tried->spread->stopped, {});
   if (keys.empty() || in_line != InLine::kTogether) return;
   CHECK(!serving_);
-  if (runs_.suspended() || !ready()) {
+  if (partition_->runs().suspended() || !partition_->ready()) {
     for (const std::string& key : keys) ready_keys_.emplace_back(db, key);
     return;
   }
@@ -89,8 +103,8 @@ void Partition::ServeBehind(const ReplyAddress& address, InLine in_line) {
   ServeReadyKeys();
 }
 
-void Partition::ServeReadyKey(uint32_t db, const std::string& key, const ReplyAddress* behind,
-                              size_t* due_budget) {
+void WaitingRequests::ServeReadyKey(uint32_t db, const std::string& key, const ReplyAddress* behind,
+                                    size_t* due_budget) {
   using Served = BlockedRequests::Outcome;
   struct Answer {
     Gate gate;
@@ -101,14 +115,14 @@ void Partition::ServeReadyKey(uint32_t db, const std::string& key, const ReplyAd
   // Delivered after the line was served: a delivery may end a client, which takes requests out.
   std::vector<Answer> answers;
   blocked_.Serve(db, key, behind, [&](const BlockedRequest& request) {
-    if (runs_.suspended()) {
+    if (partition_->runs().suspended()) {
       // One before it has failed, and is taken back first.
       ready_keys_.emplace_back(db, key);
       return Served::kInTurn;
     }
     if (request.in_line == InLine::kWhenDue && *due_budget == 0) {
       blocked_.SetDue(db, key, host_->NowMs());  // Tick goes on
-      host_->NeedsTurnEnd(this);
+      host_->NeedsTurnEnd(partition_);
       return Served::kWhenDue;
     }
     if (request.spread != nullptr) {
@@ -122,19 +136,19 @@ void Partition::ServeReadyKey(uint32_t db, const std::string& key, const ReplyAd
     if (request.once.has_value()) caller.once = &*request.once;
     resp::Writer writer(&reply, caller.reply_protocol());
     const int64_t begin_ns = host_->clock().MonotonicNs();
-    NoteBegin();
-    ExecContext context(this, request.request(), caller, &writer, begin_ns);
+    partition_->NoteBegin();
+    ExecContext context(partition_, request.request(), caller, &writer, begin_ns);
     context.RunHandler();
     if (!context.wanted().empty()) {
       CHECK(!context.emitted());
       const ValueLoads::WaitedKey again{db, key};
-      WantValues(context.wanted(), &again);
+      partition_->values().WantValues(context.wanted(), &again);
       return Served::kInTurn;
     }
     if (context.blocked()) {
       if (!context.wait_.due.empty()) {
         NoteDue(db, context.wait_.due);
-        host_->NeedsTurnEnd(this);  // the time may have come closer
+        host_->NeedsTurnEnd(partition_);  // the time may have come closer
       }
       return BlockedRequests::StaysAs(context.wait_.in_line);
     }
@@ -144,41 +158,24 @@ void Partition::ServeReadyKey(uint32_t db, const std::string& key, const ReplyAd
     outcome.index = context.gate_index();
     outcome.wrote = context.emitted();
     outcome.saw_keys = context.saw_keys_;
-    Account(request.request(), caller, host_->clock().MonotonicNs() - begin_ns, reply);
+    partition_->Account(request.request(), caller, host_->clock().MonotonicNs() - begin_ns, reply);
     if (outcome.wrote && !context.failure().empty()) {
       outcome.failure = context.failure();
-      CHECK(runs_.UndoFailed(request.request(), caller, std::move(outcome)).suspended);
-      DeliverWhenOver(request.address);
+      CHECK(partition_->runs().UndoFailed(request.request(), caller, std::move(outcome)).suspended);
+      partition_->DeliverWhenOver(request.address);
       if (request.keys.size() > 1) LeftLine(request);
       return Served::kDone;
     }
-    if (caller.once != nullptr) KeepReplies(caller, {&reply, 1}, &outcome);
-    const ExecResult result = Finish(outcome);
+    if (caller.once != nullptr) partition_->receipts().KeepReplies(caller, {&reply, 1}, &outcome);
+    const ExecResult result = partition_->Finish(outcome);
     answers.push_back({result.gate, result.is_write, request.address, std::move(reply)});
     // It leaves the lines of its other keys as well (LOCKM … ANY).
     if (request.keys.size() > 1) LeftLine(request);
     return Served::kDone;
   });
   for (Answer& answer : answers) {
-    DeliverAt(answer.gate, answer.is_write, answer.address, std::move(answer.reply));
+    partition_->DeliverAt(answer.gate, answer.is_write, answer.address, std::move(answer.reply));
   }
-}
-
-void Partition::WaitHere(BlockedRequest request, const std::vector<Wait::Due>& due) {
-  const uint32_t db = request.db;
-  blocked_.Add(std::move(request));
-  NoteDue(db, due);
-  host_->NeedsTurnEnd(this);
-}
-
-void Partition::EndWait(const ReplyAddress& address) {
-  const std::optional<BlockedRequest> request = blocked_.Remove(address);
-  if (!request.has_value()) return;
-  // There may be more in its keys than it has taken.
-  for (const std::string& key : request->keys) {
-    if (blocked_.Waiting(request->db, key) > 0) ready_keys_.emplace_back(request->db, key);
-  }
-  ServeReadyKeys();
 }
 
 }  // namespace holdfast::engine

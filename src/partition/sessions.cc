@@ -1,6 +1,5 @@
-// The keys that end with sessions. Those of a session's own partition end in the entry that deletes
-// it, and so do those of other partitions that the request has. Others learn of it soon; see
-// partition/sessions_elsewhere.h.
+#include "partition/sessions.h"
+
 #include <algorithm>
 #include <map>
 
@@ -15,29 +14,29 @@ constexpr size_t kMaxAskedPerTick = 1000;
 
 }  // namespace
 
-void Partition::EndKeysOf(uint64_t session, int64_t now_ms) {
+void Sessions::EndKeysOf(uint64_t session, int64_t now_ms) {
   for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
-    data::Database* database = keyspace_->Logical(db);
+    data::Database* database = partition_->keyspace().Logical(db);
     for (data::Object* object : database->sessions.KeysOf(session)) {
-      EmitExpiry(db, database, object, now_ms);
+      partition_->expirer().EmitExpiry(db, database, object, now_ms);
     }
   }
 }
 
-void Partition::EndSession(uint64_t session, int64_t now_ms) {
+void Sessions::EndSession(uint64_t session, int64_t now_ms) {
   EndKeysOf(session, now_ms);
   host_->SessionEnded(session);
 }
 
-size_t Partition::CountOfSession(uint64_t session) const {
+size_t Sessions::CountOfSession(uint64_t session) const {
   size_t count = 0;
   for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
-    count += keyspace_->Logical(db)->sessions.CountOf(session);
+    count += partition_->keyspace().Logical(db)->sessions.CountOf(session);
   }
   return count;
 }
 
-void Partition::EndOrphans(std::span<Partition* const> owners, int64_t now_ms) {
+void Sessions::EndOrphans(std::span<Partition* const> owners, int64_t now_ms) {
   const auto has_gone = [owners](uint64_t session) {
     return std::any_of(owners.begin(), owners.end(), [session](const Partition* owner) {
       return data::PartitionOfSession(session) == owner->number_ &&
@@ -45,37 +44,40 @@ void Partition::EndOrphans(std::span<Partition* const> owners, int64_t now_ms) {
     });
   };
   for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
-    for (const uint64_t session : keyspace_->Logical(db)->sessions.Sessions()) {
+    for (const uint64_t session : partition_->keyspace().Logical(db)->sessions.Sessions()) {
       if (has_gone(session)) EndKeysOf(session, now_ms);
     }
   }
 }
 
-int64_t Partition::SessionEndMs(uint64_t session) const {
-  if (data::PartitionOfSession(session) != number_) return sessions_elsewhere_.EndOf(session);
-  const data::Object* const object = keyspace_->Session(data::CreatedOfSession(session));
-  return object == nullptr ? 0 : std::as_const(*keyspace_).leases().DeadlineOf(object);
+int64_t Sessions::SessionEndMs(uint64_t session) const {
+  if (data::PartitionOfSession(session) != partition_->number())
+    return sessions_elsewhere_.EndOf(session);
+  const data::Object* const object =
+      partition_->keyspace().Session(data::CreatedOfSession(session));
+  return object == nullptr ? 0 : std::as_const(partition_->keyspace()).leases().DeadlineOf(object);
 }
 
-void Partition::FindSessionsElsewhere() {
+void Sessions::FindSessionsElsewhere() {
   sessions_elsewhere_.Clear();
   const int64_t now_ms = host_->clock().MonotonicMs();
   for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
-    for (const uint64_t session : keyspace_->Logical(db)->sessions.Sessions()) {
-      if (data::PartitionOfSession(session) != number_)
+    for (const uint64_t session : partition_->keyspace().Logical(db)->sessions.Sessions()) {
+      if (data::PartitionOfSession(session) != partition_->number())
         sessions_elsewhere_.Note(session, 0, now_ms);
     }
   }
 }
 
-void Partition::MindSessionsElsewhere() {
+void Sessions::MindSessionsElsewhere() {
   for (const uint64_t session : sessions_elsewhere_.TakeEnded()) {
     EndKeysOf(session, host_->NowMs());
   }
   for (const uint64_t session : sessions_elsewhere_.TakeAnswered()) {
     for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
-      for (const data::Object* object : keyspace_->Logical(db)->sessions.KeysOf(session)) {
-        if (blocked_.Waiting(db, object->key()) > 0) ready_keys_.emplace_back(db, object->key());
+      for (const data::Object* object :
+           partition_->keyspace().Logical(db)->sessions.KeysOf(session)) {
+        partition_->waits().Wake(db, object->key());
       }
     }
   }
@@ -89,7 +91,7 @@ void Partition::MindSessionsElsewhere() {
     }
   }
   for (const auto& [partition, sessions] : questions) {
-    host_->AskSessions(this, partition, sessions);
+    host_->AskSessions(partition_, partition, sessions);
   }
 }
 
@@ -105,7 +107,7 @@ std::vector<Key> ExecContext::KeysOfSession(const Key& session) {
   std::vector<Key> keys;
   for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
     const auto begin = static_cast<std::ptrdiff_t>(keys.size());
-    for (const Partition* partition : all) {
+    for (Partition* partition : all) {
       data::Database* database = partition->keyspace_->Logical(db);
       for (data::Object* object : database->sessions.KeysOf(id)) {
         keys.push_back({partition->keyspace_->Hash(object->key()), db, database, object});
@@ -124,8 +126,8 @@ std::vector<Key> ExecContext::KeysOfSession(const Key& session) {
 size_t ExecContext::CountOfSession(const Key& session) const {
   const uint64_t id = SessionIdOf(session);
   size_t most = 0;
-  for (const Partition* partition : partitions()) {
-    most = std::max(most, partition->CountOfSession(id));
+  for (Partition* partition : partitions()) {
+    most = std::max(most, partition->sessions().CountOfSession(id));
   }
   return most;
 }
@@ -135,9 +137,9 @@ bool ExecContext::MustAskSession(const Key& key) const {
   Partition* const owner = OwnerOf(key);
   const uint64_t session = key.database->sessions.SessionOf(key.object);
   if (data::PartitionOfSession(session) == owner->number_) return false;
-  if (!caller.retry) owner->sessions_elsewhere_.Await(session);
+  if (!caller.retry) owner->sessions().elsewhere().Await(session);
   owner->host_->NeedsTurnEnd(owner);
-  return owner->sessions_elsewhere_.IsAwaited(session);
+  return owner->sessions().elsewhere().IsAwaited(session);
 }
 
 int64_t ExecContext::SessionLeftMs(uint64_t created) {
@@ -158,18 +160,19 @@ void ExecContext::NoteSession(uint64_t session) {
   if (data::PartitionOfSession(session) == partition_->number_) return;
   int64_t end_ms = 0;
   if (span_ != nullptr) {
-    for (const Partition* partition : span_->partitions()) {
-      end_ms = std::max(end_ms, partition->SessionEndMs(session));
+    for (Partition* partition : span_->partitions()) {
+      end_ms = std::max(end_ms, partition->sessions().SessionEndMs(session));
     }
   }
-  partition_->sessions_elsewhere_.Note(session, end_ms, partition_->host_->clock().MonotonicMs());
+  partition_->sessions().elsewhere().Note(session, end_ms,
+                                          partition_->host_->clock().MonotonicMs());
 }
 
 void ExecContext::EndKeysElsewhere(const Partition* owner, uint64_t session) {
   for (Partition* const partition : span_->partitions()) {
-    if (partition == owner || partition->CountOfSession(session) == 0) continue;
+    if (partition == owner || partition->sessions().CountOfSession(session) == 0) continue;
     GoTo(partition);
-    partition->EndKeysOf(session, now_ms_);
+    partition->sessions().EndKeysOf(session, now_ms_);
     gate_index_ = partition->open_index_;
   }
 }

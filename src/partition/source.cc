@@ -1,8 +1,5 @@
 // Partitions that follow a Redis (data/source_record.h). Clients may only read, once there is a
 // whole copy. Nothing ends or is evicted by itself: what the Redis has deleted comes with the rest.
-#include <set>
-#include <tuple>
-
 #include "base/check.h"
 #include "data/source_record.h"
 #include "partition/partition.h"
@@ -16,22 +13,6 @@ std::string_view Partition::WhyRefusedByReplica(uint32_t flags) const {
   data::SourceRecord source;
   CHECK_MSG(source.Decode(keyspace_->source()), "a damaged record of the Redis that is followed");
   return source.state == data::SourceRecord::State::kCopying ? kLoadingData : std::string_view();
-}
-
-void Partition::UnblockAll(std::span<Partition* const> partitions) {
-  // One that waits in several is answered by the first.
-  std::set<std::tuple<uint32_t, uint64_t, uint64_t>> answered;
-  for (Partition* const partition : partitions) {
-    for (const BlockedRequest& request : partition->blocked_.TakeAll()) {
-      if (request.spread != nullptr) request.spread->Look();
-      const ReplyAddress& to = request.address;
-      if (!answered.emplace(to.core, to.client, to.slot).second) continue;
-      std::string reply;
-      resp::Writer(&reply, request.caller.protocol).Error(kUnblockedByReplicaof);
-      partition->Account(request.request(), request.caller, 0, reply);
-      partition->host_->Deliver(to, std::move(reply));
-    }
-  }
 }
 
 void Partition::PutSource(std::string_view record, int64_t now_ms) {

@@ -112,8 +112,8 @@ void Span::NameNeeds() {
   absl::InlinedVector<const data::Needs*, 8> known;
   for (const Member& member : members_) {
     if (!member.used) continue;
-    AddPlace(member.partition->NextPlace(), &places);
-    const data::Needs* const open = member.partition->OpenNeeds();
+    AddPlace(member.partition->settlement().NextPlace(), &places);
+    const data::Needs* const open = member.partition->settlement().OpenNeeds();
     if (open == nullptr || std::find(known.begin(), known.end(), open) != known.end()) continue;
     known.push_back(open);
     for (data::Place place : open->places) {
@@ -123,7 +123,7 @@ void Span::NameNeeds() {
   }
   const auto needs = std::make_shared<const data::Needs>(std::move(places));
   for (const Member& member : members_) {
-    if (member.used) member.partition->NameNeeds(member.begin.effects, needs);
+    if (member.used) member.partition->settlement().NameNeeds(member.begin.effects, needs);
   }
 }
 

@@ -58,7 +58,7 @@ void Span::Run(const Request& request, const Caller& caller, std::string* reply,
     // Only in a transaction: the deletions stand and fall with what was flushed.
     if (changes_) {
       for (Partition* const partition : partitions_) {
-        partition->EndOrphans(partitions_, caller.now_ms);
+        partition->sessions().EndOrphans(partitions_, caller.now_ms);
       }
     }
     const auto turn = static_cast<uint64_t>(caller.now_ms);
@@ -123,7 +123,7 @@ SpanResult Span::Execute(std::unique_ptr<Span> owned, const std::vector<Request>
   if (caller.once != nullptr) {
     Partition* const keeper = span.Of(SlotOf(*caller.once));
     ExecResult known;
-    if (keeper->AnswerOnce(requests, caller, *replies, &known)) {
+    if (keeper->receipts().AnswerOnce(requests, caller, *replies, &known)) {
       result.executed = known.executed;
       result.refusal = known.refusal;
       result.is_write = true;
@@ -187,7 +187,7 @@ SpanResult Span::Execute(std::unique_ptr<Span> owned, const std::vector<Request>
 void Span::End(const Caller& caller, std::span<std::string> replies, Outcome* outcome,
                SpanResult* result) {
   if (caller.once != nullptr) {
-    Of(SlotOf(*caller.once))->KeepReplies(caller, replies, outcome);
+    Of(SlotOf(*caller.once))->receipts().KeepReplies(caller, replies, outcome);
   }
   MakeGates(outcome, caller, result);
 }

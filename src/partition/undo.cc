@@ -44,7 +44,7 @@ void LongRuns::EndFiber() {
 void LongRuns::Undo() {
   using Memory = Partition::Memory;
   Partition& partition = *partition_;
-  if (!partition.ready_) {
+  if (!partition.leadership().leads()) {
     const bool was_kept = partition.memory_ == Memory::kKept;
     if (was_kept) partition.ForgetUncommitted();
     EndUndo();
@@ -62,7 +62,7 @@ void LongRuns::Undone() {
   // What waits for values waits for the end of this run next. Beside a busy one it would ask for
   // them again at once, which EndLoads doesn't allow.
   SetBusy(false);
-  partition_->EndLoads();
+  partition_->values().EndLoads();
   EndUndo();
 }
 
@@ -71,7 +71,7 @@ void LongRuns::EndUndo() {
   if (run.phase.now() == RunPhase::kReturns) {
     (void)End();
     host_->ContinueLater(partition_);  // serves those that have waited
-  } else if (partition_->ready_ && !run.span_done && run.outcome.failure.empty()) {
+  } else if (partition_->leadership().leads() && !run.span_done && run.outcome.failure.empty()) {
     RunAgain();
   } else {
     Abandon(/*answer=*/true);

@@ -203,7 +203,7 @@ class Change {
       const std::vector<engine::Partition*> all = ctx_.partitions();
       if (std::any_of(all.begin(), all.end(), HasKeys)) return ctx_.Error(kHasKeys);
       record_ = SourceRecord();
-      engine::Partition::UnblockAll(all);
+      engine::WaitingRequests::UnblockAll(all);
     }
     // Another Redis may go on with the same stream, if it was a replica of the first.
     record_.host = host;
@@ -227,7 +227,7 @@ class Change {
     if (!ctx_.partition().host()->AllRead(replica::kProtocolWithGiveBack)) {
       return ctx_.Error(engine::kOldNodes);
     }
-    engine::Partition::UnblockAll(ctx_.partitions());
+    engine::WaitingRequests::UnblockAll(ctx_.partitions());
     record_ = SourceRecord();
     record_.state = State::kGivingBack;
     record_.link = link;

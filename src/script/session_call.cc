@@ -77,7 +77,8 @@ void ReplyCopiesToScript(engine::ExecContext& context, const engine::Command& co
     return writer.Error("ERR timeout is not an integer or out of range");
   }
   if (timeout_ms < 0) return writer.Error("ERR timeout is negative");
-  const auto copies = static_cast<int64_t>(context.partition().CopiesOf(context.LastIndex()));
+  const auto copies =
+      static_cast<int64_t>(context.partition().waits().CopiesOf(context.LastIndex()));
   if (!of_log) return writer.Integer(copies);
   const bool on_disk = context.config().durability == engine::Durability::kFsync;
   writer.Array(2);

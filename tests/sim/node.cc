@@ -454,7 +454,7 @@ bool Node::ReadValues(Slot* slot, Rng* rng) {
   if (!slot->loaded.empty() && (slot->wanted.empty() || rng->Chance(1, 2))) {
     engine::LoadedValues loaded = std::move(slot->loaded.front());
     slot->loaded.pop_front();
-    slot->partition->TakeValues(std::move(loaded));
+    slot->partition->values().TakeValues(std::move(loaded));
     return true;
   }
   if (slot->wanted.empty()) return false;
@@ -503,7 +503,7 @@ void Node::WriteJobs(uint32_t number, Rng* rng) {
     dead_ = true;
     return;
   }
-  slot.partition->Stored(stats.max_revision);
+  slot.partition->values().Stored(stats.max_revision);
   if (mutant_ == Mutant::kRevisionNotStored) {
     storage::StoreBatch forget;
     forget.Delete(data::kRevisionRecord);
@@ -610,7 +610,7 @@ void Node::Serve(uint32_t number, uint32_t db,
     read.command = requests.front().command;
     read.args = engine::OwnedArgs(requests.front().args);
     read.db = db;
-    partition->ReadAsFollower(std::move(read), true);
+    partition->reads().ReadAsFollower(std::move(read), true);
     return;
   }
   const auto again = [this, number, db, commands, once, address] {

@@ -201,7 +201,7 @@ class Node final : public engine::PartitionHost {
   // Above resident-memory, when that is set, two times of three.
   uint64_t UsedMemory() const override { return ++memory_asked_ % 3 == 0 ? 0 : 2; }
   bool DiskIsFull() const override { return false; }
-  bool EvictElsewhere(const engine::Partition*, size_t) override { return false; }
+  bool EvictElsewhere(engine::Partition*, size_t) override { return false; }
   bool ActiveExpireEnabled() const override { return true; }
   void Deliver(const engine::ReplyAddress& address, std::string bytes) override;
   void WakeClient(uint64_t) override {}

@@ -82,7 +82,8 @@ void Node::SettleMore() {
     }
   }
   if (!std::exchange(tells_waiting_, false)) return;
-  for (engine::Partition* const partition : std::exchange(settling_, {})) partition->SettleMore();
+  for (engine::Partition* const partition : std::exchange(settling_, {}))
+    partition->settlement().Settle();
 }
 
 void Node::BringTogether() {

@@ -223,7 +223,7 @@ class Bench final : public engine::PartitionHost {
   uint64_t UsedMemory() const override { return used_memory; }
   bool DiskIsFull() const override { return false; }
   bool StoreIsBehind() const override { return store_is_behind; }
-  bool EvictElsewhere(const engine::Partition*, size_t) override { return false; }
+  bool EvictElsewhere(engine::Partition*, size_t) override { return false; }
   bool ActiveExpireEnabled() const override { return true; }
   void Deliver(const engine::ReplyAddress& address, std::string bytes) override {
     delivered_[address.slot] = std::move(bytes);

@@ -24,7 +24,7 @@ struct Jobs {
   }
   // The time of the next wake-up, from the beginning on; -1: none.
   int64_t NextWake() {
-    const int64_t next_ms = bench.partition().NextForBlockedMs();
+    const int64_t next_ms = bench.partition().waits().NextForBlockedMs();
     return next_ms == 0 ? -1
                         : next_ms - bench.clock().MonotonicMs() + bench.clock().WallMs() - now_ms;
   }
@@ -132,7 +132,7 @@ TEST_CASE("a timeout ends the wait, and the last one takes the time with it") {
   jobs.bench.Advance(100);
   CHECK(jobs.bench.Delivered(one) == "nil");
   CHECK(jobs.NextWake() == 5000);
-  CHECK(jobs.bench.partition().CancelBlocked(two));
+  CHECK(jobs.bench.partition().waits().CancelBlocked(two));
   CHECK(jobs.NextWake() == -1);
 }
 

@@ -18,10 +18,10 @@ TEST_CASE("writes of other nodes wait for a store that is behind, each client's 
   bench.Forward("GET k");
   bench.Forward("APPEND k 2");
   CHECK(bench.Do("STRLEN k") == "0");
-  bench.partition().StoreCaughtUp();  // too early: they wait again
+  bench.partition().values().StoreCaughtUp();  // too early: they wait again
   CHECK(bench.Do("STRLEN k") == "0");
   bench.store_is_behind = false;
-  bench.partition().StoreCaughtUp();
+  bench.partition().values().StoreCaughtUp();
   CHECK(bench.Do("INCR k") == "13");
   bench.Forward("APPEND k 4");
   CHECK(bench.Do("INCR k") == "135");

@@ -1,0 +1,103 @@
+// The values of a partition that are in its store only: which leave memory, how they come back, and
+// the requests that wait for that (partition/value_loads.h) or for room in the store
+// (partition/store_copies.h).
+//
+//     DropValues ──▶ cold ──Hold, WantValues──▶ PartitionHost::LoadValues ──▶ TakeValues
+//
+// A part of its partition, on that one's thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <vector>
+
+#include "data/keyspace.h"
+#include "partition/admission.h"
+#include "partition/cold_value.h"
+#include "partition/context.h"
+#include "partition/partition_host.h"
+#include "partition/store_copies.h"
+#include "partition/value_loads.h"
+
+namespace holdfast::engine {
+
+class Partition;
+
+class ColdValues {
+ public:
+  // `stored_revision`: see Stored. `smallest_dropped`: see PartitionOptions.
+  ColdValues(Partition* partition, PartitionHost* host, uint64_t stored_revision,
+             size_t smallest_dropped)
+      : partition_(partition),
+        host_(host),
+        smallest_dropped_(smallest_dropped),
+        stored_revision_(stored_revision) {}
+
+  ValueLoads& loads() { return loads_; }
+  const ValueLoads& loads() const { return loads_; }
+  const StoreCopies& copies() const { return copies_; }
+
+  // ---- Into memory.
+  static ColdValue ColdValueOf(const data::Database& database, const data::Object& object);
+  // Adds the values that the request needs and that aren't in memory.
+  void AddMissing(const Request& request, std::vector<ColdValue>* missing) const;
+  // See Partition::Hold. REQUIRES: the verdict is kWithValues.
+  void Hold(Admission admission, HeldRequest request);
+  // `waited`: a key whose waiting requests are tried when the values are there; may be null.
+  void WantValues(const std::vector<ColdValue>& wanted, const ValueLoads::WaitedKey* waited);
+  // The answer to PartitionHost::LoadValues.
+  void TakeValues(LoadedValues loaded);
+  // What is being loaded isn't wanted any more. Requests that wait for it ask again.
+  void EndLoads();
+
+  // ---- What the store has.
+  // It holds every effect up to this revision.
+  void Stored(uint64_t revision);
+  uint64_t stored_revision() const { return stored_revision_; }
+  // It was replaced by one that holds every effect up to this revision, which may be an earlier
+  // one.
+  void StoreReplaced(uint64_t revision) { stored_revision_ = revision; }
+  // The partition has followed up to this revision, and leads from now on.
+  void NoteFollowed(uint64_t revision) { followed_revision_ = revision; }
+  // It was given the entries up to the partition's applied index.
+  void NoteApplied();
+  // PartitionHost::StoreIsBehind is false again.
+  void StoreCaughtUp();
+
+  // ---- Copies that the store makes.
+  // The open batch has made this key by one. Its value is loaded when the store has it, or, with a
+  // limit on resident memory, when a request wants it.
+  void NoteCopy(const Key& copy, bool moves, uint64_t bytes);
+  // The bytes of a large collection that the request gives to another key while the store has no
+  // room for that; else 0. (Also when the other key turns out to be there, and stays.)
+  uint64_t CopyWithoutRoom(const Request& request) const;
+  // What isn't committed is forgotten.
+  void ForgetCopies() { copies_.Clear(); }
+
+  // Takes values out of memory while it is above resident-memory; bounded work. Whether there is
+  // more to do.
+  bool DropValues();
+
+ private:
+  void RequestValues(std::vector<ColdValue> values);
+  // Has the store written at once if a request waits for that.
+  void FlushForCopies();
+  void WakeWaited();
+  uint64_t DropSome();  // how many records less memory holds
+  bool MayBeDropped(const data::Database& database, const data::Object& object) const;
+
+  Partition* const partition_;
+  PartitionHost* const host_;
+  const size_t smallest_dropped_;
+  ValueLoads loads_;
+  uint64_t load_period_ = 1;  // changes when what is being loaded isn't wanted any more
+  uint64_t stored_revision_;
+  // Cold values up to this revision may exist only in the persister's jobs that aren't written yet.
+  uint64_t followed_revision_ = 0;
+  StoreCopies copies_;
+  uint64_t drop_cursor_ = 0;
+  uint32_t drop_db_ = 0;
+};
+
+}  // namespace holdfast::engine

@@ -1,0 +1,178 @@
+// What a partition does between requests: at the end of a turn, at a tick, and when entries come
+// into force, which opens the gates of replies.
+#include <algorithm>
+#include <utility>
+
+#include "base/check.h"
+#include "base/log.h"
+#include "partition/gate_waiters.h"
+#include "partition/partition.h"
+
+namespace holdfast::engine {
+
+bool Partition::ProposeEarly() {
+  ProposeBatch();
+  return batch_.empty() && !runs_.holds_batch() && key_events_.empty() && announcements_.empty() &&
+         !reads_.round_used() && !leadership_.leaves();
+}
+
+void Partition::TurnEnd() {
+  if (leadership_.leaves()) HandOver();
+  for (const auto& waiter : std::exchange(announcements_, {})) waiter->OnGateOpen();
+  ProposeBatch();
+  // Without effects the events only tell what was seen, perhaps in an entry that isn't committed.
+  if (batch_.empty() && !runs_.holds_batch()) key_events_.Close(open_index_ - 1);
+  PublishKeyEvents();
+  if (reads_.round_used()) reads_.BeginRound();
+}
+
+int64_t Partition::Tick() {
+  const int64_t now_ms = host_->clock().MonotonicMs();
+  settlement_.Tick(now_ms);
+  // No node could take over when it was tried last.
+  if (leadership_.gives_up()) host_->NeedsTurnEnd(this);
+  reads_.Tick(now_ms);
+  bool more = values_.DropValues();
+  if (!ready()) return more ? now_ms + 1 : 0;
+  // While a request is suspended, everything has to stay as it left it.
+  runs_.NoteTick();
+  if (runs_.runs_alone()) return 0;
+  if (runs_.suspended()) {
+    waits_.EndOverdueRequests();
+    return waits_.blocked().next_deadline_ms();
+  }
+  if (host_->ActiveExpireEnabled() && expirer_.MayExpire()) more |= expirer_.ExpireKeys();
+  expirer_.ExpireLeases();
+  sessions_.MindSessionsElsewhere();
+  more |= waits_.FindDueKeys();
+  waits_.ServeReadyKeys();
+  waits_.EndOverdueRequests();
+  if (more) return now_ms + 1;
+  int64_t next = waits_.NextForBlockedMs();
+  const auto not_after = [&next](int64_t at_ms) {
+    if (at_ms != 0 && (next == 0 || at_ms < next)) next = at_ms;
+  };
+  not_after(waits_.NextForCopiesMs());
+  // A lock has to be deleted on time only if a request may wait for it. Others are deleted when
+  // they are found, or at the next Tick.
+  if (!waits_.blocked().empty()) {
+    const data::DeadlineHeap& leases = std::as_const(*keyspace_).leases();
+    if (!leases.empty()) not_after(leases.top().deadline_ms + 1);
+    not_after(sessions_.elsewhere().next_ms());
+  }
+  return next;
+}
+
+// ---- What is in force
+
+void Partition::OnCommit(uint64_t commit_index, uint64_t first, uint64_t last) {
+  CHECK(commit_index >= commit_index_);
+  settlement_.TakeCommit(commit_index, first <= last ? last : 0);
+}
+
+void Partition::OnReads(const raft::ReadAnswer& answer) {
+  if (reads_.TakeAnswer(answer)) Commit(commit_index_, 0);
+}
+
+// The group may have appended an entry of its own; see BeforeOwnEntry.
+void Partition::PlaceEmptyBatch() {
+  if (leadership_.leads() && batch_.empty()) open_index_ = replica_->last_index() + 1;
+}
+
+// Also opens the gates of reads. `last`: of the entries that raft hands out; 0: none.
+void Partition::Commit(uint64_t commit_index, uint64_t last) {
+  commit_index_ = commit_index;
+  if (last != 0) {
+    handed_out_ = last;
+    if (memory_ == Memory::kWhole) TakeCommitted();
+  }
+  PlaceEmptyBatch();
+  // Before the requests that caused the events are answered.
+  PublishKeyEvents();
+  OpenGates();
+  reads_.ServeFollowerReads();
+  waits_.ServeCopyWaits(0);
+}
+
+void Partition::OpenGates() {
+  open_gates_.clear();
+  gates_.TakeOpen(told_index_, reads_.confirmed_round(), &open_gates_);
+  for (GateQueue::Item& item : open_gates_) {
+    if (item.waiter != nullptr) {
+      item.waiter->OnGateOpen();
+    } else {
+      host_->WakeClient(item.client);
+    }
+  }
+  open_gates_.clear();
+}
+
+// Applies what raft has handed out, where memory doesn't contain it already, and hands it to the
+// store.
+void Partition::TakeCommitted() {
+  if (applied_index_ == handed_out_) return;
+  data::PersistJob job;
+  for (uint64_t index = applied_index_ + 1; index <= handed_out_; ++index) {
+    const raft::Entry& entry = replica_->EntryAt(index);
+    if (entry.kind == raft::EntryKind::kConfiguration) job.membership = entry.payload;
+    if (entry.kind != raft::EntryKind::kData) continue;
+    const SharedBytes payload = settlement_.InForce(entry);
+    if (payload == nullptr) continue;
+    if (index > memory_index_) {
+      const Status status = keyspace_->ApplyPayload(
+          *payload, [this](const data::Author& author) { waits_.NoteAuthor(author); }, &payload);
+      if (!status.ok()) Fatal("a committed entry can't be applied: " + status.message());
+    }
+    for (CommitObserver* observer : observers_) observer->OnCommitted(*payload);
+    if (evictable_) host_->NoteCommitted(number_, {leadership_.period(), index, 0}, payload);
+    job.bytes += payload->size();
+    job.payloads.push_back(payload);
+    job.positions.push_back({entry.index, entry.term});
+  }
+  applied_index_ = handed_out_;
+  memory_index_ = std::max(memory_index_, applied_index_);
+  while (!proposed_.empty() && proposed_.front().first <= applied_index_) proposed_.pop_front();
+  job.applied_index = applied_index_;
+  job.applied_term = replica_->TermAt(applied_index_);
+  job.terms = settlement_.TakeChangedTerms();
+  host_->Persist(this, std::move(job));
+  values_.NoteApplied();
+}
+
+// ---- Gates
+
+void Partition::DeliverWhenOver(const ReplyAddress& address) {
+  runs_.WhenOver([this, address](const ExecResult& result, std::vector<std::string> replies) {
+    if (result.refusal.empty()) {
+      DeliverAt(result.gate, result.is_write, address, std::move(replies[0]));
+    } else {
+      host_->Deliver(address, "-" + std::string(result.refusal) + "\r\n");
+    }
+  });
+}
+
+void Partition::DeliverAt(const Gate& gate, bool is_write, const ReplyAddress& address,
+                          std::string bytes) {
+  WaitAt(gate, std::make_unique<RemoteReply>(host_, address, std::move(bytes), is_write));
+}
+
+void Partition::WaitAt(const Gate& gate, std::unique_ptr<GateWaiter> waiter) {
+  if (IsOpen(gate)) {
+    waiter->OnGateOpen();
+    return;
+  }
+  GateQueue::Item item;
+  item.gate = gate;
+  item.waiter = std::move(waiter);
+  gates_.Add(std::move(item), told_index_, reads_.confirmed_round());
+}
+
+void Partition::WakeAt(const Gate& gate, uint64_t client) {
+  CHECK(!IsOpen(gate));
+  GateQueue::Item item;
+  item.gate = gate;
+  item.client = client;
+  gates_.Add(std::move(item), told_index_, reads_.confirmed_round());
+}
+
+}  // namespace holdfast::engine

@@ -1,0 +1,48 @@
+#include "partition/expirer.h"
+
+#include "partition/latency_timer.h"
+#include "partition/partition.h"
+
+namespace holdfast::engine {
+namespace {
+
+// Keys that one Tick deletes at most, times active-expire-effort. The next Tick goes on.
+constexpr size_t kMaxExpiredPerTick = 500;
+
+}  // namespace
+
+bool Expirer::MayExpire() const {
+  return !partition_->runs().suspended() && !partition_->keyspace().has_source();
+}
+
+bool Expirer::IsExpired(const data::Database& database, const data::Object* object,
+                        int64_t now_ms) const {
+  if (object->heap_position == data::kNotInHeap) return false;
+  if (object->heap_position == data::kInSession) return false;
+  if (data::HasLease(object->type())) return LeaseIsOver(object);
+  return database.expiries.DeadlineOf(object) <= now_ms;
+}
+
+void Expirer::EmitExpiry(uint32_t logical, data::Database* database, data::Object* object,
+                         int64_t now_ms, uint64_t* session) {
+  partition_->Notify(kExpiredEvents, "expired", logical, object->key());
+  partition_->EmitDelete(logical, database, object, now_ms, session);
+  ++host_->stats()->expired_keys;
+}
+
+bool Expirer::ExpireKeys() {
+  const LatencyTimer timer(host_, "expire-cycle");
+  auto budget = kMaxExpiredPerTick * static_cast<size_t>(host_->config().active_expire_effort);
+  const int64_t now_ms = host_->NowMs();
+  for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
+    data::Database* database = partition_->keyspace().Logical(db);
+    while (!database->expiries.empty() && database->expiries.top().deadline_ms <= now_ms) {
+      if (budget-- == 0) return true;
+      EmitExpiry(db, database, database->expiries.top().object, now_ms);
+    }
+  }
+  if (ExpireElementsInBackground(&budget)) return true;
+  return partition_->receipts().ExpireReceipts(budget) == budget;
+}
+
+}  // namespace holdfast::engine
