@@ -266,7 +266,7 @@ void ClientUnblock(SessionContext& ctx) {
           deferred->Finish([ended](resp::Writer& reply) { reply.Integer(ended); });
           return;
         }
-        const uint32_t target = engine->CoreOfPartition(place->partition);
+        const uint32_t target = engine->map().Get(place->partition).core;
         const uint32_t home = deferred->home().number();
         deferred->home().Post(target, [engine, target, home, at = *place, deferred, with_error] {
           Core& core = engine->core(target);

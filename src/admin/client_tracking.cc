@@ -123,7 +123,7 @@ std::string CheckOptions(const Client& client, const TrackingOptions& options) {
 // made.
 std::vector<uint32_t> FollowedPartitions(const engine::Engine& engine) {
   std::vector<uint32_t> partitions;
-  for (uint32_t p = 0; p < engine.partitions(); ++p) {
+  for (const uint32_t p : engine.map().partition_ids()) {
     if (!engine.Leads(p)) partitions.push_back(p);
   }
   return partitions;

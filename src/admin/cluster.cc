@@ -87,7 +87,7 @@ std::string NodeLine(const ToldNode& node, raft::NodeId leader) {
   if (node.state == NodeState::kLeaving) line += ",noaddr";
   line += ' ' + (master ? "-" : FormatId(leader)) + " 0 0 0 ";
   line += node.connected ? "connected" : "disconnected";
-  for (const cluster::SlotRange& range : node.led) {
+  for (const SlotRange& range : node.led) {
     line += ' ' + std::to_string(range.first);
     if (range.last != range.first) line += '-' + std::to_string(range.last);
   }
@@ -307,7 +307,7 @@ void ClusterSetoption(ExecContext& ctx) {
 void ClusterTransfer(ExecContext& ctx) {
   uint64_t number;
   raft::NodeId id;
-  if (!ParseUint64(ctx.args[2], &number) || number != ctx.partition().number()) {
+  if (!ParseUint64(ctx.args[2], &number) || number != ctx.partition().id()) {
     return ctx.Error(kBadPartition);
   }
   if (!ParseNode(ctx, 3, &id)) return;
@@ -340,7 +340,7 @@ void ClusterNodes(SessionContext& ctx) {
   if (HidesCluster(ctx)) return;
   std::string text;
   for (const ToldNode& node : cluster::TellNodes(ctx.client)) {
-    text += NodeLine(node, ctx.core.engine().LeaderOf(0)) + '\n';
+    text += NodeLine(node, ctx.core.engine().map().first().standing->leader()) + '\n';
   }
   ctx.reply.Verbatim("txt", text);
 }
@@ -356,7 +356,7 @@ void ClusterReplicas(SessionContext& ctx) {
   std::vector<std::string> lines;
   for (const ToldNode& node : nodes) {
     if (found->led.empty() || node.id == wanted) continue;
-    lines.push_back(NodeLine(node, ctx.core.engine().LeaderOf(0)));
+    lines.push_back(NodeLine(node, ctx.core.engine().map().first().standing->leader()));
   }
   ctx.reply.Array(lines.size());
   for (const std::string& line : lines) ctx.reply.Bulk(line);
@@ -369,7 +369,7 @@ void ClusterInfo(SessionContext& ctx) {
   size_t leaders = 0;
   for (const ToldNode& node : nodes) {
     leaders += node.led.empty() ? 0 : 1;
-    for (const cluster::SlotRange& range : node.led) led += range.last - range.first + 1u;
+    for (const SlotRange& range : node.led) led += range.last - range.first + 1u;
   }
   uint64_t epoch = 0;
   if (engine.cluster != nullptr) {
@@ -392,7 +392,7 @@ void ClusterInfo(SessionContext& ctx) {
   line("cluster_my_epoch", std::to_string(epoch));
   line("cluster_enabled", "1");
   line("cluster_id", FormatId(engine.identity().cluster_id));
-  line("cluster_partitions", std::to_string(engine.partitions()));
+  line("cluster_partitions", std::to_string(engine.map().partitions().size()));
   ctx.reply.Verbatim("txt", text);
 }
 

@@ -99,7 +99,7 @@ void ReplyLink(resp::Writer& reply, const replica::LinkReport& link) {
 // The ranges that clients are sent to one node for.
 struct Shard {
   raft::NodeId server = raft::kNoNode;
-  std::vector<cluster::SlotRange> slots;
+  std::vector<SlotRange> slots;
 };
 
 std::vector<Shard> ShardsOf(const std::vector<ServedRange>& ranges) {
@@ -138,7 +138,7 @@ void ReplyShards(resp::Writer& reply, const ShardsReply& told, const CoreReport&
     reply.Map(2);
     reply.Bulk("slots");
     reply.Array(2 * shard.slots.size());
-    for (const cluster::SlotRange& slots : shard.slots) {
+    for (const SlotRange& slots : shard.slots) {
       reply.Integer(slots.first);
       reply.Integer(slots.last);
     }

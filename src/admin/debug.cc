@@ -101,7 +101,7 @@ void DebugObjectOfKey(SessionContext& ctx) {
     return object;
   }(ctx.command);
   ctx.accounts_itself = true;
-  engine::RunData(&ctx.client, row, ctx.args);
+  engine::RunOn(&ctx.client, row, ctx.args, ctx.core.engine().map().OfKey(ctx.args[2]).id);
 }
 
 void ThreeNumbers(SessionContext& ctx) {

@@ -372,7 +372,7 @@ using Running = std::optional<engine::LongRuns::Script>;
 Running LongestOn(engine::Core& core) {
   Running longest;
   for (const auto& partition : core.partitions()) {
-    if (partition->number() == core.engine().meta_partition()) continue;
+    if (partition->is_meta()) continue;
     Running running = partition->runs().FindScript();
     if (running && (!longest || running->duration_ms > longest->duration_ms)) {
       longest = std::move(running);

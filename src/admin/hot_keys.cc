@@ -62,7 +62,7 @@ std::string ParseSlots(SessionContext& ctx, size_t* i, HotKeys::Options* options
       return "ERR Invalid or out of range slot";
     }
     if (options->slots->test(static_cast<size_t>(slot))) return "ERR duplicate slot number";
-    if (!engine.Leads(engine.PartitionOfSlot(static_cast<uint16_t>(slot)))) {
+    if (!engine.map().OfSlot(static_cast<uint16_t>(slot)).standing->leads()) {
       return "ERR slot " + std::to_string(slot) + " not handled by this node";
     }
     options->slots->set(static_cast<size_t>(slot));
@@ -192,7 +192,7 @@ void WriteReport(const HotKeys::Report& report, const std::bitset<kSlots>& slots
 std::bitset<kSlots> ServedSlots(const engine::Engine& engine) {
   std::bitset<kSlots> slots;
   for (size_t slot = 0; slot < kSlots; ++slot) {
-    slots.set(slot, engine.Leads(engine.PartitionOfSlot(static_cast<uint16_t>(slot))));
+    slots.set(slot, engine.map().OfSlot(static_cast<uint16_t>(slot)).standing->leads());
   }
   return slots;
 }

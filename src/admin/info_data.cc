@@ -274,9 +274,9 @@ constexpr PartitionRow kRaftPartition[] = {
      "holdfast_partition_repairing", "1 while this node gets back what its disk has lost"},
 };
 
-// What follows `prefix` is the partition's number; the meta group's has none.
+// What follows `prefix` is the partition's id; the meta group's has none.
 std::string LineName(const InfoContext& info, std::string_view prefix, uint32_t partition) {
-  if (partition >= info.engine.partitions()) return "meta";
+  if (partition == info.engine.map().meta().id) return "meta";
   return std::string(prefix) + std::to_string(partition);
 }
 
@@ -447,7 +447,9 @@ constexpr InfoRow kHoldfast[] = {
     {"boot", [](const InfoContext& info) -> InfoValue { return info.engine.identity().boot; }},
     {"cores", [](const InfoContext& info) -> InfoValue { return uint64_t{info.engine.cores()}; }},
     {"partitions",
-     [](const InfoContext& info) -> InfoValue { return uint64_t{info.engine.partitions()}; }},
+     [](const InfoContext& info) -> InfoValue {
+       return uint64_t{info.engine.map().partitions().size()};
+     }},
     {"durability",
      [](const InfoContext& info) -> InfoValue {
        return std::string(info.config.durability == engine::Durability::kFsync ? "fsync" : "os");

@@ -43,10 +43,10 @@ void ReadDatabases(const Partition& partition, int64_t now_ms, CoreReport* repor
 
 PartitionReport ReadPartition(Core& core, Partition& partition) {
   PartitionReport report;
-  report.number = partition.number();
+  report.number = partition.id();
   report.core = core.number();
-  report.first_slot = partition.first_slot();
-  report.last_slot = partition.last_slot();
+  report.first_slot = partition.slots().first;
+  report.last_slot = partition.slots().last;
   report.leads = partition.ready();
   const raft::Group& group = partition.replica()->group();
   report.role = group.role();
@@ -68,7 +68,7 @@ PartitionReport ReadPartition(Core& core, Partition& partition) {
     }
   }
   report.stored_index = core.persister().stored_index(&partition);
-  report.snapshots = core.snapshots().LastOf(partition.number());
+  report.snapshots = core.snapshots().LastOf(partition.id());
   report.memory_bytes = partition.keyspace().MemoryBytes();
   report.revision = partition.keyspace().max_revision();
   for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
@@ -142,12 +142,12 @@ CoreReport ReadCore(Core& core, bool with_commands) {
   report.rates = core.rates().PerSecond();
   for (const auto& partition : core.partitions()) {
     // The meta group's records are in no database of SELECT's.
-    if (partition->number() < core.engine().partitions()) {
+    if (!partition->is_meta()) {
       ReadDatabases(*partition, core.NowMs(), &report);
     }
     report.partitions.push_back(ReadPartition(core, *partition));
-    if (data::SourceRecord source;
-        partition->number() == 0 && source.Decode(partition->keyspace().source())) {
+    if (data::SourceRecord source; partition->id() == core.engine().map().first().id &&
+                                   source.Decode(partition->keyspace().source())) {
       report.source = std::move(source);
     }
     report.blocked_with_deadline += partition->waits().blocked().with_deadline();

@@ -155,7 +155,8 @@ std::string Number(const InfoValue& value) {
 // Alerts want one master, and no more. All nodes take all commands, so it is who leads the first
 // partition.
 std::string_view RoleOf(const InfoContext& info) {
-  return !info.report.source.has_value() && info.engine.Leads(0) ? "master" : "slave";
+  return !info.report.source.has_value() && info.engine.map().first().standing->leads() ? "master"
+                                                                                        : "slave";
 }
 
 void WriteRow(const InfoContext& info, const InfoRow& row, MetricsWriter* out) {
@@ -186,11 +187,10 @@ void WriteAnswers(const InfoContext& info, MetricsWriter* out) {
         static_cast<double>(info.report.last_slow.us) / 1e6);
   uint64_t served = 0;
   std::set<raft::NodeId> leaders;
-  for (uint32_t slot = 0; slot < kSlots; ++slot) {
-    const raft::NodeId leader =
-        info.engine.LeaderOf(info.engine.PartitionOfSlot(static_cast<uint16_t>(slot)));
+  for (const engine::SlotMap::Row& row : info.engine.map().partitions()) {
+    const raft::NodeId leader = row.standing->leader();
     if (leader == raft::kNoNode) continue;
-    ++served;
+    served += row.slots.size();
     leaders.insert(leader);
   }
   const cluster::Cluster* const all = info.engine.cluster;
@@ -226,7 +226,7 @@ void WriteNode(const InfoContext& info, MetricsWriter* out) {
 
 void WritePartitions(const InfoContext& info, MetricsWriter* out) {
   const auto label = [&info](const PartitionReport& partition) {
-    return partition.number >= info.engine.partitions()
+    return partition.number == info.engine.map().meta().id
                ? std::string("partition=\"meta\"")
                : fmt::format("partition=\"{}\"", partition.number);
   };

@@ -28,14 +28,14 @@ class ReadyQuestion final : public std::enable_shared_from_this<ReadyQuestion> {
         asker_(std::make_unique<engine::InternalClient>(&home_)) {}
 
   void Ask() {
-    missing_ = home_.engine().partitions();
+    missing_ = home_.engine().map().partitions().size();
     home_.RunAfter(kReadyWaitMs, [weak = weak_from_this()] {
       if (const auto self = weak.lock()) {
         self->Answer("CLUSTERDOWN " + std::to_string(self->missing_) +
                      " partitions have a leader that doesn't answer");
       }
     });
-    for (uint32_t p = 0; p < home_.engine().partitions(); ++p) {
+    for (const uint32_t p : home_.engine().map().partition_ids()) {
       // Looks at no key, so that it waits for no write, which a full disk may hold up.
       asker_->Call({"cluster", "wait", std::to_string(p), "0", "1"},
                    [self = shared_from_this()](const resp::Reply& reply) { self->Take(reply); });
@@ -66,15 +66,15 @@ class ReadyQuestion final : public std::enable_shared_from_this<ReadyQuestion> {
   std::shared_ptr<Deferred> deferred_;  // null once it is answered
   Core& home_;
   const std::unique_ptr<engine::InternalClient> asker_;
-  uint32_t missing_ = 0;  // partitions without an answer
-  std::string fault_;     // the first error
+  size_t missing_ = 0;  // partitions without an answer
+  std::string fault_;   // the first error
 };
 
 }  // namespace
 
 void ClusterReady(SessionContext& ctx) {
   const engine::Engine& engine = ctx.core.engine();
-  for (uint32_t p = 0; p < engine.partitions(); ++p) {
+  for (const uint32_t p : engine.map().partition_ids()) {
     if (engine.LeaderOf(p) != raft::kNoNode) continue;
     return ctx.Error("CLUSTERDOWN partition " + std::to_string(p) + " has no known leader");
   }

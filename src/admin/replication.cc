@@ -54,8 +54,9 @@ class CopiesQuestion : public std::enable_shared_from_this<CopiesQuestion> {
     constexpr int64_t kSliceMs = 500;
     int64_t slice_ms = kSliceMs;
     if (deadline_ms_ != 0) slice_ms = std::clamp<int64_t>(deadline_ms_ - NowMs(), 1, kSliceMs);
-    std::vector<std::string> words = {"cluster", "wait", std::to_string(partition_),
-                                      std::to_string(wanted_), std::to_string(slice_ms)};
+    std::vector<std::string> words = {
+        "cluster", "wait", std::to_string(Home().engine().map().partitions()[position_].id),
+        std::to_string(wanted_), std::to_string(slice_ms)};
     if (index_ > 0) words.push_back(std::to_string(index_));
     asker_->Call(words, [self = shared_from_this()](const resp::Reply& reply) {
       self->Take(reply);
@@ -87,7 +88,7 @@ class CopiesQuestion : public std::enable_shared_from_this<CopiesQuestion> {
     }
     least_ = std::min(least_, copies_);
     index_ = 0;
-    if (++partition_ < Home().engine().partitions()) {
+    if (++position_ < Home().engine().map().partitions().size()) {
       Ask();
     } else {
       done_(least_);
@@ -99,8 +100,8 @@ class CopiesQuestion : public std::enable_shared_from_this<CopiesQuestion> {
   const int64_t deadline_ms_;
   const Done done_;
   const std::unique_ptr<engine::InternalClient> asker_;
-  uint32_t partition_ = 0;
-  uint64_t index_ = 0;  // the entry whose copies are counted; 0: not known yet
+  size_t position_ = 0;  // of the partition that is asked, in the map
+  uint64_t index_ = 0;   // the entry whose copies are counted; 0: not known yet
   int64_t copies_ = 0;
   int64_t least_ = INT64_MAX;
 };

@@ -30,11 +30,12 @@ constexpr uint64_t kCatchUpMs = 2000;
 // out.
 void CatchUp(Core& core, std::function<void(const Status&)> then) {
   struct State {
-    uint32_t missing;
+    size_t missing;
     std::function<void(const Status&)> then;
   };
-  auto state = std::make_shared<State>(State{core.engine().partitions(), std::move(then)});
-  for (uint32_t partition = 0; partition < core.engine().partitions(); ++partition) {
+  auto state =
+      std::make_shared<State>(State{core.engine().map().partitions().size(), std::move(then)});
+  for (const uint32_t partition : core.engine().map().partition_ids()) {
     core.forwarding().CatchUp(partition, [state] {
       if (state->missing > 0 && --state->missing == 0) state->then(Status::Ok());
     });

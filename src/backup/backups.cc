@@ -20,7 +20,7 @@ namespace {
 uint64_t ClientKeysOf(engine::Core& core) {
   uint64_t keys = 0;
   for (const auto& partition : core.partitions()) {
-    if (partition->number() == core.engine().meta_partition()) continue;
+    if (partition->is_meta()) continue;
     for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
       keys += partition->keyspace().Logical(db)->table.size();
     }
@@ -71,10 +71,10 @@ void Backups::Begin(std::optional<int64_t> since_ms,
   keys_ = 0;
   running_ = true;
   const auto views = std::make_shared<std::vector<std::unique_ptr<data::SnapshotReader>>>(
-      engine_->all_partitions());
-  const auto see = [views](uint32_t number, std::shared_ptr<storage::Store> store) {
+      engine_->map().groups().size());
+  const auto see = [views](size_t position, std::shared_ptr<storage::Store> store) {
     auto view = data::SnapshotReader::Open(std::move(store), data::kPieceBytes);
-    if (view.ok()) (*views)[number] = std::move(view).value();
+    if (view.ok()) (*views)[position] = std::move(view).value();
     return view.status();
   };
   auto seen = [this, run, since_ms, views, then = std::move(then)](const Status& found) mutable {

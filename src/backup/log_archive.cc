@@ -58,7 +58,9 @@ void LogArchive::Look() {
         },
         [](const std::vector<char>&) {});
     // An hour without a change looks different from one whose log is missing.
-    core->AtPartition(0, [](engine::Core& there) { there.FindPartition(0)->MarkTime(); });
+    const uint32_t first = core->engine().map().first().id;
+    core->AtPartition(first,
+                      [first](engine::Core& there) { there.FindPartition(first)->MarkTime(); });
   }
   if (thread_->pending() == 0) CHECK(thread_->TryPost([mover = mover_] { mover->MoveAll(); }));
   if (sweeper_->pending() == 0) {

@@ -78,7 +78,7 @@ class Mover {
   }
 
   size_t StoreOf(uint16_t slot) const {
-    return is_meta_ ? restored_->partitions : PartitionOfSlot(slot, restored_->partitions);
+    return is_meta_ ? restored_->partitions : node_->StoreOf(slot);
   }
 
   Status TakeReceipts(std::string_view key, std::string_view block) {

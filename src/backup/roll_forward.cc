@@ -7,6 +7,7 @@
 #include "base/hlc.h"
 #include "cluster/stopped_node.h"
 #include "data/value_pieces.h"
+#include "request/slot_map.h"
 #include "snapshot/snapshot.h"
 #include "txn/log_ends.h"
 
@@ -114,7 +115,8 @@ Status RolledForward::Judge(const storage::WalRecord& entry, const Goal& goal, P
 
 // A transaction is taken as a whole or not at all.
 Status RolledForward::LookAhead(const CommittedLog& log, const Goal& goal) {
-  board_ = std::make_unique<txn::CommitBoard>(static_cast<uint32_t>(parts_.size()));
+  board_ = std::make_unique<txn::CommitBoard>(
+      engine::SlotMap::Founded(manifest_.partitions()).group_ids());
   std::vector<Place> places = Begin(manifest_, goal);
   std::vector<uint64_t> applied;
   for (uint32_t i = 0; i < parts_.size(); ++i) {

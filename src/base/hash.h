@@ -27,9 +27,23 @@ inline uint16_t KeySlot(std::string_view key) {
   return static_cast<uint16_t>(Crc16(HashTag(key)) % kSlots);
 }
 
-// Which of so many partitions has the slot.
-inline uint32_t PartitionOfSlot(uint16_t slot, uint32_t partitions) {
-  return static_cast<uint32_t>((static_cast<uint64_t>(slot) * partitions) / kSlots);
+// Slots that follow each other; at least one.
+struct SlotRange {
+  uint16_t first = 0;
+  uint16_t last = kSlots - 1;
+
+  bool Has(uint16_t slot) const { return first <= slot && slot <= last; }
+  bool Has(const SlotRange& other) const { return Has(other.first) && Has(other.last); }
+  uint32_t size() const { return last - first + 1u; }
+  bool operator==(const SlotRange&) const = default;
+};
+
+// Of `count` ranges of equal size, as a new data directory has them: which one has the slot.
+inline uint32_t EqualRangeOf(uint16_t slot, uint32_t count) { return slot * count / kSlots; }
+// The slots of one of them. REQUIRES: range < count <= kSlots.
+inline SlotRange EqualRange(uint32_t range, uint32_t count) {
+  const auto first_of = [count](uint32_t i) { return (i * kSlots + count - 1) / count; };
+  return {static_cast<uint16_t>(first_of(range)), static_cast<uint16_t>(first_of(range + 1) - 1)};
 }
 
 }  // namespace holdfast

@@ -115,7 +115,7 @@ Cluster::Cluster(engine::Engine* engine, const engine::Config& config)
     };
     raw->timer.Start(kTickMs, kTickMs, [this, raw] { Tick(raw); });
   }
-  engine::Partition* meta = engine->core(0).FindPartition(engine->meta_partition());
+  engine::Partition* meta = engine->core(0).FindPartition(engine->map().meta().id);
   LearnFromLog(*meta);
   meta->Observe(this);
   engine->bring_together = [this](engine::Core& core, const std::vector<uint32_t>& partitions) {
@@ -178,7 +178,7 @@ bool Cluster::HandOver(engine::Core& core) {
     if (successor == raft::kNoNode) continue;
     // It came back in a later term, since the successor ends as well.
     const auto [given, first] =
-        sides_[core.number()]->handed_over.try_emplace(partition->number(), group.standing().term);
+        sides_[core.number()]->handed_over.try_emplace(partition->id(), group.standing().term);
     if (!first && given->second != group.standing().term) continue;
     done = false;
     if (group.standing().transferring_to == raft::kNoNode) Transfer(partition.get(), successor);
@@ -303,8 +303,8 @@ Status Cluster::Authorize(const Side& side, const replica::Hello& peer) const {
       peer.run() != 0) {
     return replica::AlreadyLinked(peer.node_id, present->peer().cluster_address);
   }
-  if (peer.cluster_id != 0 && peer.partitions != engine_->partitions()) {
-    return Status::Unsupported("the cluster has " + std::to_string(engine_->partitions()) +
+  if (peer.cluster_id != 0 && peer.partitions != engine_->map().founded()) {
+    return Status::Unsupported("the cluster has " + std::to_string(engine_->map().founded()) +
                                " partitions, node " + FormatId(peer.node_id) + " has " +
                                std::to_string(peer.partitions));
   }
@@ -403,7 +403,7 @@ void Cluster::OnJoin(Side* side, replica::PeerLink& link, std::string_view bytes
                      reply.reason = answer.string;
                      reply.entry.cluster_id = credentials_.self.cluster_id;
                      reply.entry.member = node_;
-                     reply.entry.partitions = engine_->partitions();
+                     reply.entry.partitions = engine_->map().founded();
                      reply.entry.hash_seed = engine_->identity().hash_seed;
                      back->Send(replica::ItemKind::kJoinReply, EncodeJoinReply(reply));
                    });
@@ -416,7 +416,7 @@ void Cluster::TellSigns(const Side& side) {
   for (const auto& partition : side.core->partitions()) {
     const raft::Group& group = partition->replica()->group();
     const bool leads = group.role() == raft::Role::kLeader;
-    groups.push_back({partition->number(), leads ? group.term() : 0});
+    groups.push_back({partition->id(), leads ? group.term() : 0});
   }
   std::vector<raft::NodeId> linked;
   for (const auto& [id, record] : side.view->nodes) {
@@ -429,7 +429,6 @@ void Cluster::TellSigns(const Side& side) {
 void Cluster::ExchangeSigns(const Side& side) {
   TellSigns(side);
   signs_.Take(side.core->number(), [&side](raft::NodeId from, const replica::GroupSign& sign) {
-    if (sign.group >= side.core->engine().all_partitions()) return;
     engine::Partition* const partition = side.core->FindPartition(sign.group);
     if (partition != nullptr) partition->replica()->NoteAlive(from, sign.leads);
   });
@@ -446,7 +445,7 @@ void Cluster::Tick(Side* side) {
       HandOn(side, partition.get());
       continue;
     }
-    side->unready_ms.erase(partition->number());
+    side->unready_ms.erase(partition->id());
     Reconcile(side, partition.get(), disk_hangs);
     Report(side, *partition);
   }
@@ -472,12 +471,10 @@ void Cluster::Reconcile(Side* side, engine::Partition* partition, bool disk_hang
   replica::Replica* replica = partition->replica();
   const raft::Group& group = replica->group();
   if (group.changing() || group.standing().transferring_to != raft::kNoNode) return;
-  const bool is_meta = partition->number() == engine_->meta_partition();
   const ReconcileStep step =
       disk_hangs ? ReconcileStep{{}, Successor(group.membership(), *side->view, StatusIn(group))}
-                 : NextStep(node_, partition->number(), engine_->all_partitions(),
-                            is_meta ? GroupKind::kMeta : GroupKind::kData, group.membership(),
-                            *side->view, StatusIn(group));
+                 : NextStep(node_, partition->id(), engine_->map(), group.membership(), *side->view,
+                            StatusIn(group));
   if (step.transfer_to != raft::kNoNode) {
     Transfer(partition, step.transfer_to);
   } else if (step.change.has_value()) {
@@ -492,10 +489,10 @@ void Cluster::HandOn(Side* side, engine::Partition* partition) {
   const raft::Group& group = partition->replica()->group();
   const raft::Standing standing = group.standing();
   if (standing.role != raft::Role::kLeader) {
-    side->unready_ms.erase(partition->number());
+    side->unready_ms.erase(partition->id());
     return;
   }
-  uint64_t& unready_ms = side->unready_ms[partition->number()];
+  uint64_t& unready_ms = side->unready_ms[partition->id()];
   unready_ms += kTickMs;
   if (unready_ms < kUnreadyMs || !standing.ready || standing.transferring_to != raft::kNoNode) {
     return;
@@ -511,7 +508,7 @@ void Cluster::Transfer(engine::Partition* partition, raft::NodeId to) {
 
 void Cluster::BringTogether(Side* side, const std::vector<uint32_t>& partitions) {
   const int64_t now_ms = side->core->clock().MonotonicMs();
-  const raft::NodeId to = engine_->LeaderOf(0);
+  const raft::NodeId to = engine_->map().first().standing->leader();
   if (now_ms < side->together_at_ms || to == raft::kNoNode) return;
   side->together_at_ms = now_ms + kTogetherMs;
   for (const uint32_t partition : partitions) {
@@ -529,7 +526,7 @@ void Cluster::Report(Side* side, engine::Partition& partition) {
   const raft::Group& group = partition.replica()->group();
   if (group.changing() || side->self->pending() >= kMaxCalls) return;
   const raft::Membership& members = group.membership();
-  const auto it = side->view->partitions.find(partition.number());
+  const auto it = side->view->partitions.find(partition.id());
   static const PartitionRecord nothing;
   const PartitionRecord& known = it == side->view->partitions.end() ? nothing : it->second;
   std::vector<raft::NodeId> ready;
@@ -545,7 +542,7 @@ void Cluster::Report(Side* side, engine::Partition& partition) {
   }
   std::vector<std::string> report = {"CLUSTER",
                                      "SETPARTITION",
-                                     std::to_string(partition.number()),
+                                     std::to_string(partition.id()),
                                      std::to_string(group.commit_index()),
                                      FormatIds(members.voters),
                                      FormatIds(members.learners)};
@@ -565,7 +562,7 @@ uint16_t Cluster::CommonVersion(const Side& side) const {
 }
 
 bool Cluster::IsVoterEverywhere(raft::NodeId node, const View& view) const {
-  for (uint32_t p = 0; p < engine_->all_partitions(); ++p) {
+  for (const uint32_t p : engine_->map().group_ids()) {
     const auto it = view.partitions.find(p);
     if (it == view.partitions.end() || !Contains(it->second.voters, node)) return false;
   }
@@ -573,7 +570,7 @@ bool Cluster::IsVoterEverywhere(raft::NodeId node, const View& view) const {
 }
 
 bool Cluster::IsNowhere(raft::NodeId node, const View& view) const {
-  for (uint32_t p = 0; p < engine_->all_partitions(); ++p) {
+  for (const uint32_t p : engine_->map().group_ids()) {
     const auto it = view.partitions.find(p);
     if (it == view.partitions.end() || Contains(it->second.voters, node) ||
         Contains(it->second.learners, node)) {
@@ -622,7 +619,7 @@ void Cluster::KeepRecords(Side* side) {
   const View& view = *side->view;
   const NodeRecord* own = view.Find(node_);
   if (own != nullptr && own->state == NodeState::kJoining) NameForerunner(side);
-  engine::Partition* meta = side->core->FindPartition(engine_->meta_partition());
+  engine::Partition* meta = side->core->FindPartition(engine_->map().meta().id);
   // The founder adds its own record. Every node corrects its address there when it has changed.
   const bool unknown = own == nullptr && meta->ready();
   NodeRecord wanted = OwnRecord(*side);

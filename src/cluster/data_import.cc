@@ -32,7 +32,7 @@ Result<std::unique_ptr<DataImport>> DataImport::Begin(storage::FileSystem* fs,
 DataImport::DataImport(std::unique_ptr<NewNode> node, const Clock* clock)
     : node_(std::move(node)), revisions_(clock) {
   // The meta group's stays as it is.
-  for (size_t i = 0; i + 1 < node_->stores().size(); ++i) {
+  for (size_t i = 0; i < node_->map().partitions().size(); ++i) {
     Part& part = parts_.emplace_back();
     part.store = node_->stores()[i].get();
     part.thread = std::make_unique<storage::IoThread>("hf-import");
@@ -54,7 +54,7 @@ Status DataImport::Put(uint32_t database, std::string_view key, const data::Dump
   effect.meta.expire_at_ms = expire_at_ms;
   effect.value = value.value;
   if (has_elements) effect.changes = value.elements.bytes();
-  Part& part = parts_[PartitionOfSlot(effect.slot, static_cast<uint32_t>(parts_.size()))];
+  Part& part = parts_[node_->StoreOf(effect.slot)];
   if (value.type == data::ObjectType::kString && effect.value.size() + key.size() < kLongestPlain) {
     PutString(effect, &part.chunk);
   } else {

@@ -34,7 +34,7 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
         number_(number),
         holder_(RandomSeed()),
         // One partition alone is at one moment anyway, whatever becomes of the meta group.
-        hold_ms_(engine_->partitions() == 1 ? 0 : kHoldMs),
+        hold_ms_(engine_->map().is_divided() ? kHoldMs : 0),
         see_(std::move(see)),
         done_(std::move(done)) {}
 
@@ -61,13 +61,13 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
     const engine::CommandTable& table = engine_->commands();
     const engine::Command& command = *table.FindSubcommand(*table.Find("cluster"), "moment");
     auto answers = std::make_shared<Answers>();
-    for (uint32_t partition = 0; partition < engine_->all_partitions(); ++partition) {
-      std::vector<std::string> request = {"CLUSTER", "MOMENT", std::to_string(partition)};
+    for (const engine::SlotMap::Row& row : engine_->map().groups()) {
+      std::vector<std::string> request = {"CLUSTER", "MOMENT", std::to_string(row.id)};
       request.insert(request.end(), words.begin(), words.end());
-      asker_->CallOn(partition, command, std::move(request),
+      asker_->CallOn(row.id, command, std::move(request),
                      [self = shared_from_this(), answers, then](const resp::Reply& reply) {
                        answers->push_back(reply);
-                       if (answers->size() < self->engine_->all_partitions()) return;
+                       if (answers->size() < self->engine_->map().groups().size()) return;
                        if (!self->over_) then(*answers);
                      });
     }
@@ -105,18 +105,19 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
 
   void See() {
     sees_ = true;
-    for (uint32_t number = 0; number < positions_.size(); ++number) {
-      core_->AtPartition(number, [self = shared_from_this(), number,
-                                  at = positions_[number]](engine::Core& there) {
-        there.persister().ShowAt(
-            there.FindPartition(number), self->holder_, at,
-            [self, number](std::shared_ptr<storage::Store> store) {
-              const bool is_there = store != nullptr;
-              const Status seen = is_there ? self->see_(number, std::move(store)) : Status::Ok();
-              self->core_->PostFromAnyThread(
-                  [self, is_there, seen] { self->Seen(is_there, seen); });
-            });
-      });
+    for (size_t i = 0; i < positions_.size(); ++i) {
+      const uint32_t id = engine_->map().groups()[i].id;
+      core_->AtPartition(
+          id, [self = shared_from_this(), id, i, at = positions_[i]](engine::Core& there) {
+            there.persister().ShowAt(
+                there.FindPartition(id), self->holder_, at,
+                [self, i](std::shared_ptr<storage::Store> store) {
+                  const bool is_there = store != nullptr;
+                  const Status seen = is_there ? self->see_(i, std::move(store)) : Status::Ok();
+                  self->core_->PostFromAnyThread(
+                      [self, is_there, seen] { self->Seen(is_there, seen); });
+                });
+          });
     }
   }
 
@@ -176,7 +177,7 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   Done done_;
   bool over_ = false;
   bool sees_ = false;                          // all positions are known
-  std::vector<data::AppliedState> positions_;  // by partition
+  std::vector<data::AppliedState> positions_;  // in the order of the groups
   size_t seen_ = 0;                            // stores
 };
 

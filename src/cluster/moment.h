@@ -21,10 +21,11 @@
 
 namespace holdfast::cluster {
 
-// Looks at a partition's store, on a thread of the partition's core; the meta group's is the last
-// one. What is opened there stays at that moment when the store goes on. An attempt that fails may
-// have looked at some stores: then they are looked at again, or `see` was called in vain.
-using SeeStore = std::function<Status(uint32_t partition, std::shared_ptr<storage::Store> store)>;
+// Looks at a partition's store, on a thread of the partition's core; `position`: in
+// SlotMap::groups. What is opened there stays at that moment when the store goes on. An attempt
+// that fails may have looked at some stores: then they are looked at again, or `see` was called in
+// vain.
+using SeeStore = std::function<Status(size_t position, std::shared_ptr<storage::Store> store)>;
 
 // `done` runs when `see` has looked at all stores, or gets why not. `asker` asks the leaders.
 void SeeOneMoment(engine::InternalClient* asker, SeeStore see,

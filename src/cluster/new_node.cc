@@ -31,9 +31,9 @@ Result<std::unique_ptr<NewNode>> NewNode::Begin(storage::FileSystem* fs,
   storage::LevelStoreOptions options;
   options.write_buffer_bytes = size_t{64} << 20;
   node->factory_ = storage::NewLevelStoreFactory(fs, options);
-  Result<engine::StoredGroups> stored =
-      engine::OpenStoredGroups(fs, node->directory_, node->directory_.identity().partitions,
-                               [&node](uint32_t) { return node->factory_.get(); });
+  Result<engine::StoredGroups> stored = engine::OpenStoredGroups(
+      fs, node->directory_, node->map_,
+      [&node](const engine::SlotMap::Row&) { return node->factory_.get(); });
   RETURN_IF_ERROR(stored.status());
   node->stores_ = std::move(stored.value().stores);
   return node;

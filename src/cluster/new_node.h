@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "request/slot_map.h"
 #include "storage/file_system.h"
 #include "storage/identity.h"
 #include "storage/store.h"
@@ -33,11 +34,18 @@ class NewNode {
   // A node may start when it returns OK. Nothing may follow. REQUIRES: all is durable.
   Status Finish();
 
+  const engine::SlotMap& map() const { return map_; }
+  // Which of stores() has the slot.
+  size_t StoreOf(uint16_t slot) const { return map_.PositionOf(map_.OfSlot(slot).id); }
+
  private:
   static Status Take(storage::FileSystem* fs, const std::string& directory);
-  explicit NewNode(storage::DataDirectory directory) : directory_(std::move(directory)) {}
+  explicit NewNode(storage::DataDirectory directory)
+      : directory_(std::move(directory)),
+        map_(engine::SlotMap::Founded(directory_.identity().partitions)) {}
 
   storage::DataDirectory directory_;
+  const engine::SlotMap map_;
   std::unique_ptr<storage::StoreFactory> factory_;
   std::vector<std::unique_ptr<storage::Store>> stores_;
 };

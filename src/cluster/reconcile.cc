@@ -25,10 +25,11 @@ bool IsElsewhere(const View& view, raft::NodeId id, uint32_t partition) {
 }
 
 // Whether the node has a vote in a partition of the keyspace other than `partition`, by its
-// leader's last report. The meta group is the last of `partitions`.
-bool VotesElsewhere(const View& view, raft::NodeId id, uint32_t partition, uint32_t partitions) {
+// leader's last report.
+bool VotesElsewhere(const View& view, raft::NodeId id, uint32_t partition,
+                    const engine::SlotMap& map) {
   return std::any_of(view.partitions.begin(), view.partitions.end(), [&](const auto& known) {
-    return known.first != partition && known.first + 1 < partitions &&
+    return known.first != partition && known.first != map.meta().id &&
            Contains(known.second.voters, id);
   });
 }
@@ -85,7 +86,7 @@ raft::NodeId NextInTurn(raft::NodeId self, const raft::Membership& members, cons
   return next;
 }
 
-ReconcileStep NextStep(raft::NodeId self, uint32_t partition, uint32_t partitions, GroupKind kind,
+ReconcileStep NextStep(raft::NodeId self, uint32_t partition, const engine::SlotMap& map,
                        const raft::Membership& members, const View& view,
                        const PeerStatusOf& status_of) {
   ReconcileStep step;
@@ -93,10 +94,9 @@ ReconcileStep NextStep(raft::NodeId self, uint32_t partition, uint32_t partition
     step.transfer_to = Successor(members, view, status_of);
     return step;
   }
-  const bool is_meta = kind == GroupKind::kMeta;
+  const bool is_meta = partition == map.meta().id;
   const auto waits = [&](raft::NodeId id) {
-    return is_meta ? IsElsewhere(view, id, partition)
-                   : VotesElsewhere(view, id, partition, partitions);
+    return is_meta ? IsElsewhere(view, id, partition) : VotesElsewhere(view, id, partition, map);
   };
   raft::ChangeMembership wanted;
   Ids learners;
@@ -129,7 +129,7 @@ ReconcileStep NextStep(raft::NodeId self, uint32_t partition, uint32_t partition
   for (const raft::NodeId id : members.learners) {
     const std::optional<raft::PeerStatus> status = status_of(id);
     if (!status.has_value() || !status->active || !status->promotable) continue;
-    if (HasToGo(view, id) || !view.HasAllData(id, partitions)) continue;
+    if (HasToGo(view, id) || !view.HasAllData(id, map)) continue;
     // It votes in place of the node that it was: else each such return would cost the cluster a
     // vote. Until that one is seen to be gone it has to wait.
     if (const raft::NodeId old = PredecessorOf(id, members.voters, view); old != raft::kNoNode) {

@@ -36,21 +36,20 @@ raft::NodeId Successor(const raft::Membership& members, const View& view,
 raft::NodeId NextInTurn(raft::NodeId self, const raft::Membership& members, const View& view,
                         const PeerStatusOf& status_of);
 
-// The meta group removes a leaving node last, when no other group has it any more. The reason: a
-// node learns through the meta group that it has to leave. If it led another group and didn't know,
-// it would go on leading, and no other node could remove it there.
-enum class GroupKind : uint8_t { kData, kMeta };
-
 // The order: leaving nodes are removed first, then new nodes become learners, then learners that
 // have caught up become voters, one by one.
 //   - A leaving leader hands its leadership over before it goes.
 //   - A leaving node keeps its vote as long as the others have no majority that is up.
-//   - A node votes in a group only while it has the data of all `partitions`. One that is lost
+//   - A node votes in a group only while it has the data of all groups. One that is lost
 //     while it copies costs no group its majority. And a leader has to know the logs of all
 //     partitions, or it never learns what is in force of a request over several, and can't even
 //     hand over. So a leaving node becomes a learner first, and goes when it has no vote elsewhere.
+//   - The meta group removes a leaving node last, when no other group has it any more. A node
+//   learns
+//     through the meta group that it has to leave. If it led another group and didn't know, it
+//     would go on leading, and no other node could remove it there.
 // `self` leads `partition`.
-ReconcileStep NextStep(raft::NodeId self, uint32_t partition, uint32_t partitions, GroupKind kind,
+ReconcileStep NextStep(raft::NodeId self, uint32_t partition, const engine::SlotMap& map,
                        const raft::Membership& members, const View& view,
                        const PeerStatusOf& status_of);
 

@@ -211,7 +211,7 @@ Result<std::vector<raft::LogPosition>> EndLogs(storage::FileSystem* fs, StoppedN
                                                std::unique_ptr<storage::WalWriter>* log) {
   engine::StoredGroups& stored = node->stored();
   const storage::Identity& identity = node->directory().identity();
-  txn::CommitBoard board(static_cast<uint32_t>(stored.groups.size()));
+  txn::CommitBoard board(node->map().group_ids());
   txn::LogEnds ends(&board, AppliedIndexes(stored));
   RETURN_IF_ERROR(FillBoard(stored, &board, &ends));
   std::vector<raft::LogPosition> kept;
@@ -244,8 +244,9 @@ Result<std::vector<raft::LogPosition>> EndLogs(storage::FileSystem* fs, StoppedN
 }
 
 // The stores get every entry of the logs that they lack, as far as it is in force.
-Status TakeWholeLogs(const engine::StoredGroups& stored) {
-  txn::CommitBoard board(static_cast<uint32_t>(stored.groups.size()));
+Status TakeWholeLogs(StoppedNode* node) {
+  const engine::StoredGroups& stored = node->stored();
+  txn::CommitBoard board(node->map().group_ids());
   txn::LogEnds ends(&board, AppliedIndexes(stored));
   RETURN_IF_ERROR(FillBoard(stored, &board, &ends));
   for (uint32_t p = 0; p < stored.groups.size(); ++p) {
@@ -306,9 +307,8 @@ int64_t AheadMs(uint64_t revision, int64_t clock_ms) {
   return std::max<int64_t>(0, HybridLogicalClock::WallMsOf(revision) - clock_ms);
 }
 
-std::string GroupName(const NodeSummary& node, uint32_t partition) {
-  return partition == node.identity.partitions ? "the group meta"
-                                               : "partition " + std::to_string(partition);
+std::string GroupName(const GroupState& group) {
+  return group.is_meta ? "the group meta" : "partition " + std::to_string(group.partition);
 }
 
 data::SequenceValue Leap(data::SequenceValue sequence, uint64_t numbers) {
@@ -337,7 +337,7 @@ Status CheckNeedsRecovery(const NodeSummary& node) {
   for (const GroupState& group : node.groups) {
     if (group.last.index == 0) {
       return Status::InvalidArgument("the node of " + node.directory + " has received nothing of " +
-                                     GroupName(node, group.partition) +
+                                     GroupName(group) +
                                      " yet: recover another one, or restore a backup");
     }
     is_alone &= group.members.voters == alone.voters && group.members.outgoing.empty();
@@ -369,17 +369,17 @@ Result<Recovery> Recover(storage::FileSystem* fs, const std::string& directory,
   const Result<std::vector<raft::LogPosition>> kept = EndLogs(fs, &node, &log);
   RETURN_IF_ERROR(kept.status());
   for (GroupState& group : recovery.before.groups) group.last = kept.value()[group.partition];
-  RETURN_IF_ERROR(TakeWholeLogs(node.stored()));
+  RETURN_IF_ERROR(TakeWholeLogs(&node));
   storage::WalBatch closing;
   for (const GroupState& group : recovery.before.groups) {
     storage::Store* const store = node.stored().stores[group.partition].get();
     const Result<data::DatabaseMap> databases = data::ReadDatabases(store);
     RETURN_IF_ERROR(databases.status());
     ClosingEntry entry(recovery.revision);
-    const bool is_meta = group.partition == recovery.before.identity.partitions;
-    RETURN_IF_ERROR(is_meta ? ForgetNodes(store, databases.value(), self, &entry, &recovery.removed)
-                            : LeapSequences(store, databases.value(), sequence_leap, &entry,
-                                            &recovery.sequences));
+    RETURN_IF_ERROR(
+        group.is_meta
+            ? ForgetNodes(store, databases.value(), self, &entry, &recovery.removed)
+            : LeapSequences(store, databases.value(), sequence_leap, &entry, &recovery.sequences));
     RETURN_IF_ERROR(EndGroup(store, node.stored().groups[group.partition], group.partition,
                              recovery, entry.Finish(databases.value()), &closing));
   }

@@ -60,7 +60,7 @@ uint64_t RevisionFloor(uint64_t known, const Clock& clock);
 int64_t AheadMs(uint64_t revision, int64_t clock_ms);
 
 // "partition 0" or "the group meta".
-std::string GroupName(const NodeSummary& node, uint32_t partition);
+std::string GroupName(const GroupState& group);
 
 // The sequence with `numbers` of its numbers left out. At the end of its range it is exhausted.
 data::SequenceValue Leap(data::SequenceValue sequence, uint64_t numbers);

@@ -16,7 +16,7 @@ std::string AddressFor(const engine::Client& client, const NodeRecord& record) {
 }  // namespace
 
 const ToldNode* MasterOf(engine::Core& core, const std::vector<ToldNode>& nodes) {
-  const raft::NodeId master = ServerOf(core, 0);
+  const raft::NodeId master = ServerOf(core, core.engine().map().first().id);
   for (const ToldNode& node : nodes) {
     if (node.id == master && !node.host.empty()) return &node;
   }
@@ -24,9 +24,9 @@ const ToldNode* MasterOf(engine::Core& core, const std::vector<ToldNode>& nodes)
 }
 
 void SwitchTeller::Tick(engine::Core& core, const View& view) {
-  const raft::NodeId leader = core.engine().LeaderOf(0);
+  const raft::NodeId leader = core.engine().map().first().standing->leader();
   const NodeRecord* record = view.Find(leader);
-  if (leader != ServerOf(core, 0) || record == nullptr) return;
+  if (leader != ServerOf(core, core.engine().map().first().id) || record == nullptr) return;
   const NodeRecord old = master_.value_or(*record);
   master_ = *record;
   if (old.client_address == record->client_address && old.tls_port == record->tls_port) return;

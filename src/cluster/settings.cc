@@ -61,7 +61,7 @@ Settings::Settings(engine::Engine* engine)
       own_(core_->config()),
       self_(std::make_unique<engine::InternalClient>(core_)),
       change_(engine->commands().FindSubcommand(*engine->commands().Find("cluster"), "setoption")) {
-  core_->FindPartition(engine->meta_partition())->Observe(this);
+  core_->FindPartition(engine->map().meta().id)->Observe(this);
   running_ = true;
 }
 
@@ -212,7 +212,7 @@ void Settings::Change(const std::vector<std::string>& words, Done done) {
   std::vector<std::string> args = {"CLUSTER", "SETOPTION"};
   args.insert(args.end(), words.begin(), words.end());
   // By an internal call, since CLIENT PAUSE would hold up a client's request.
-  self_->CallOn(engine_->meta_partition(), *change_, args,
+  self_->CallOn(engine_->map().meta().id, *change_, args,
                 [this, done = std::move(done)](const resp::Reply& reply) mutable {
                   if (reply.is_error()) {
                     done(reply.string);

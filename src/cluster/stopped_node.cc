@@ -71,9 +71,9 @@ Result<StoppedNode> StoppedNode::Open(storage::FileSystem* fs, const std::string
   RETURN_IF_ERROR(opened.status());
   StoppedNode node(fs, std::move(opened).value());
   node.factory_ = storage::NewLevelStoreFactory(fs, storage::LevelStoreOptions());
-  Result<engine::StoredGroups> stored =
-      engine::OpenStoredGroups(fs, node.directory_, node.directory_.identity().partitions,
-                               [&node](uint32_t) { return node.factory_.get(); });
+  Result<engine::StoredGroups> stored = engine::OpenStoredGroups(
+      fs, node.directory_, node.map_,
+      [&node](const engine::SlotMap::Row&) { return node.factory_.get(); });
   RETURN_IF_ERROR(stored.status());
   node.stored_ = std::move(stored).value();
   return node;
@@ -90,7 +90,8 @@ Result<NodeSummary> StoppedNode::Summarize() const {
   for (uint32_t p = 0; p < stored_.groups.size(); ++p) {
     const raft::Restored& restored = stored_.groups[p];
     GroupState group;
-    group.partition = p;
+    group.partition = map_.groups()[p].id;
+    group.is_meta = group.partition == map_.meta().id;
     group.hard_state = restored.hard_state;
     group.applied = group.last = restored.applied;
     if (!restored.entries.empty()) {
@@ -110,7 +111,7 @@ Result<NodeSummary> StoppedNode::Summarize() const {
       group.changed_ms = HybridLogicalClock::WallMsOf(group.revision) - ahead_ms.value();
     }
     const Result<uint64_t> bytes =
-        FileBytes(fs_, engine::StorePath(directory_, summary.identity.partitions, p));
+        FileBytes(fs_, engine::StorePath(directory_, map_, group.partition));
     RETURN_IF_ERROR(bytes.status());
     group.store_bytes = bytes.value();
     summary.groups.push_back(std::move(group));

@@ -19,6 +19,7 @@ namespace holdfast::cluster {
 // What the node has of one group.
 struct GroupState {
   uint32_t partition = 0;
+  bool is_meta = false;
   raft::HardState hard_state;
   raft::LogPosition last;     // the end of the log; 0, 0: nothing was ever received
   raft::LogPosition applied;  // what the store contains
@@ -49,12 +50,17 @@ class StoppedNode {
   storage::DataDirectory& directory() { return directory_; }
   engine::StoredGroups& stored() { return stored_; }
 
+  const engine::SlotMap& map() const { return map_; }
+
  private:
   StoppedNode(storage::FileSystem* fs, storage::DataDirectory directory)
-      : fs_(fs), directory_(std::move(directory)) {}
+      : fs_(fs),
+        directory_(std::move(directory)),
+        map_(engine::SlotMap::Founded(directory_.identity().partitions)) {}
 
   storage::FileSystem* fs_;
   storage::DataDirectory directory_;
+  engine::SlotMap map_;
   std::unique_ptr<storage::StoreFactory> factory_;
   engine::StoredGroups stored_;  // closed before its factory goes
 };

@@ -16,17 +16,11 @@ bool CanReach(engine::Core& core, raft::NodeId node) {
          (core.transport() != nullptr && core.transport()->Link(node) != nullptr);
 }
 
-SlotRange SlotsOf(const engine::Engine& engine, uint32_t partition) {
-  const bool is_last = partition + 1 == engine.partitions();
-  const uint32_t end = is_last ? kSlots : engine.FirstSlotOf(partition + 1);
-  return {engine.FirstSlotOf(partition), static_cast<uint16_t>(end - 1)};
-}
-
 std::vector<SlotRange> LedBy(const engine::Engine& engine, raft::NodeId node) {
   std::vector<SlotRange> led;
-  for (uint32_t p = 0; p < engine.partitions(); ++p) {
-    if (engine.LeaderOf(p) != node) continue;
-    const SlotRange slots = SlotsOf(engine, p);
+  for (const engine::SlotMap::Row& row : engine.map().partitions()) {
+    if (row.standing->leader() != node) continue;
+    const SlotRange slots = row.slots;
     if (!led.empty() && led.back().last + 1 == slots.first) {
       led.back().last = slots.last;
     } else {
@@ -105,9 +99,9 @@ raft::NodeId ServerOf(engine::Core& core, uint32_t partition) {
 
 std::vector<ServedRange> ServedRanges(engine::Core& core) {
   std::vector<ServedRange> ranges;
-  for (uint32_t p = 0; p < core.engine().partitions(); ++p) {
-    const SlotRange slots = SlotsOf(core.engine(), p);
-    const raft::NodeId server = ServerOf(core, p);
+  for (const engine::SlotMap::Row& row : core.engine().map().partitions()) {
+    const SlotRange slots = row.slots;
+    const raft::NodeId server = ServerOf(core, row.id);
     if (!ranges.empty() && ranges.back().server == server) {
       ranges.back().slots.last = slots.last;
     } else {

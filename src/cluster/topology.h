@@ -19,12 +19,6 @@
 
 namespace holdfast::cluster {
 
-struct SlotRange {
-  uint16_t first = 0;
-  uint16_t last = 0;
-  bool operator==(const SlotRange&) const = default;
-};
-
 // One node, for one client.
 struct ToldNode {
   raft::NodeId id = raft::kNoNode;

@@ -106,9 +106,9 @@ Users::Users(engine::Engine* engine, UserMap own)
       own_(std::move(own)),
       self_(std::make_unique<engine::InternalClient>(core_)),
       change_(engine->commands().FindSubcommand(*engine->commands().Find("cluster"), "setusers")),
-      is_new_(core_->FindPartition(engine->meta_partition())->applied_index() == 0) {
+      is_new_(core_->FindPartition(engine->map().meta().id)->applied_index() == 0) {
   CHECK(change_ != nullptr);
-  core_->FindPartition(engine->meta_partition())->Observe(this);
+  core_->FindPartition(engine->map().meta().id)->Observe(this);
   running_ = true;
   engine->users = this;
 }
@@ -245,7 +245,7 @@ void Users::Change(std::vector<std::string> args, Done done) {
     return;
   }
   args.insert(args.begin(), {"CLUSTER", "SETUSERS"});
-  self_->CallOn(engine_->meta_partition(), *change_, args,
+  self_->CallOn(engine_->map().meta().id, *change_, args,
                 [this, done = std::move(done)](const resp::Reply& reply) mutable {
                   if (reply.is_error()) {
                     done(reply);
@@ -293,7 +293,7 @@ void Users::Answer() {
 
 void Users::CatchUp(std::function<void()> done) {
   if (stopped_) return;
-  self_->CallOn(engine_->meta_partition(), *change_, {"CLUSTER", "SETUSERS", "ASK"},
+  self_->CallOn(engine_->map().meta().id, *change_, {"CLUSTER", "SETUSERS", "ASK"},
                 [this, done = std::move(done)](const resp::Reply& reply) mutable {
                   if (reply.type == resp::ReplyType::kInteger) {
                     AwaitIndex(static_cast<uint64_t>(reply.integer), std::move(done));
@@ -306,7 +306,7 @@ void Users::CatchUp(std::function<void()> done) {
 
 void Users::AwaitIndex(uint64_t index, std::function<void()> done) {
   if (stopped_) return;
-  if (core_->FindPartition(engine_->meta_partition())->applied_index() < index) {
+  if (core_->FindPartition(engine_->map().meta().id)->applied_index() < index) {
     core_->RunAfter(kCatchUpTickMs,
                     [this, index, done = std::move(done)] { AwaitIndex(index, done); });
     return;

@@ -189,10 +189,10 @@ size_t View::members() const {
   }));
 }
 
-bool View::HasAllData(raft::NodeId id, uint32_t count) const {
+bool View::HasAllData(raft::NodeId id, const engine::SlotMap& map) const {
   if (version < kVersionWithReady) return true;
-  for (uint32_t p = 0; p < count; ++p) {
-    const auto it = partitions.find(p);
+  for (const engine::SlotMap::Row& row : map.groups()) {
+    const auto it = partitions.find(row.id);
     if (it == partitions.end()) return false;
     if (!Contains(it->second.voters, id) && !Contains(it->second.ready, id)) return false;
   }

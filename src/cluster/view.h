@@ -26,6 +26,7 @@
 #include "data/keyspace.h"
 #include "partition/partition.h"
 #include "raft/types.h"
+#include "request/slot_map.h"
 
 namespace holdfast::cluster {
 
@@ -97,9 +98,9 @@ struct View {
   const NodeRecord* Find(raft::NodeId id) const;
   // How many nodes have a vote everywhere.
   size_t members() const;
-  // Whether a new node has the data of all `count` partitions, so that it may begin to vote. Before
+  // Whether a new node has the data of all groups, so that it may begin to vote. Before
   // kVersionWithReady nobody knows, and each group decides by itself.
-  bool HasAllData(raft::NodeId id, uint32_t count) const;
+  bool HasAllData(raft::NodeId id, const engine::SlotMap& map) const;
 };
 
 // Follows what the meta partition commits. Loop thread of the meta partition's core.

@@ -42,6 +42,7 @@ void AppendPutMeta(std::string* out, const Effect& effect) {
   const Meta& meta = effect.meta;
   size_t size = 3 + 8 + VarintSize(meta.revision - meta.created) + VarintSize(meta.version);
   if (meta.expire_at_ms != 0) size += VarintSize(EndNumber(meta));
+  if (HasSessionSlot(meta)) size += VarintSize(meta.session_slot);
   if (meta.fence != 0) size += VarintSize(meta.fence);
   AppendVarint(out, size + effect.value.size());
   const size_t before = out->size();

@@ -87,7 +87,7 @@ uint32_t Keyspace::LogicalOf(uint32_t physical) const {
 int64_t Keyspace::ExpireAt(const Database& database, const Object* object) {
   if (object->heap_position == kNotInHeap) return 0;
   if (object->heap_position == kInSession) {
-    return -static_cast<int64_t>(database.sessions.SessionOf(object));
+    return -static_cast<int64_t>(database.sessions.SessionOf(object).number);
   }
   return HasLease(object->type()) ? 0 : database.expiries.DeadlineOf(object);
 }
@@ -107,6 +107,7 @@ Meta Keyspace::MetaOf(const Database& database, const Object* object) {
   meta.revision = object->revision();
   meta.created = object->created();
   meta.expire_at_ms = ExpireAt(database, object);
+  if (meta.expire_at_ms < 0) meta.session_slot = database.sessions.SessionOf(object).slot;
   meta.fence = object->fence();
   return meta;
 }
@@ -114,7 +115,7 @@ Meta Keyspace::MetaOf(const Database& database, const Object* object) {
 void Keyspace::SetDeadline(Database* database, Object* object, const Meta& meta) {
   if (meta.expire_at_ms < 0) {
     if (object->heap_position != kInSession) DropDeadline(database, object);
-    database->sessions.Set(object, static_cast<uint64_t>(-meta.expire_at_ms));
+    database->sessions.Set(object, SessionId::Of(meta));
     return;
   }
   if (object->heap_position == kInSession) DropDeadline(database, object);
@@ -125,7 +126,8 @@ void Keyspace::SetDeadline(Database* database, Object* object, const Meta& meta)
     LockValue lock;
     CHECK(DecodeLock(object->value(), &lock));
     leases_.Set(object, options_.clock->MonotonicMs() + static_cast<int64_t>(lock.lease_ms));
-    if (object->type() == ObjectType::kSession) sessions_[object->created()] = object;
+    if (object->type() == ObjectType::kSession)
+      sessions_[{object->created(), KeySlot(object->key())}] = object;
   } else if (meta.expire_at_ms != 0) {
     const bool is_fresh = object->heap_position == kNotInHeap;
     if (is_fresh && !object->may_be_evicted()) ++database->kept_expiries;
@@ -157,7 +159,8 @@ void Keyspace::DropDeadline(Database* database, Object* object) {
     database->sessions.Remove(object);
   } else if (HasLease(object->type())) {
     leases_.Remove(object);
-    if (object->type() == ObjectType::kSession) sessions_.erase(object->created());
+    if (object->type() == ObjectType::kSession)
+      sessions_.erase({object->created(), KeySlot(object->key())});
   } else {
     RemoveExpiry(database, object);
   }

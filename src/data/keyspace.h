@@ -4,7 +4,6 @@
 // of the owning core only, except where a database that was flushed is freed.
 #pragma once
 
-#include <absl/container/flat_hash_map.h>
 #include <absl/functional/function_ref.h>
 
 #include <algorithm>
@@ -187,10 +186,11 @@ class Keyspace {
   // Every lease starts again at its full length: after a change of leadership (docs/pitfalls.md
   // P33).
   void RestartLeases();
-  // The session with this created revision; nullptr: it has ended.
-  Object* Session(uint64_t created) const {
-    const auto it = sessions_.find(created);
-    return it == sessions_.end() ? nullptr : it->second;
+  // The session with this created revision whose key is in these slots; nullptr: there is none.
+  Object* Session(uint64_t created, const SlotRange& slots) const {
+    const auto it = sessions_.lower_bound({created, slots.first});
+    return it != sessions_.end() && it->first <= std::pair(created, slots.last) ? it->second
+                                                                                : nullptr;
   }
   // The database whose table holds `object`, which is in the lease heap.
   Database* DatabaseOfLease(const Object* object) const;
@@ -243,7 +243,7 @@ class Keyspace {
   ReceiptClock receipt_clock_;
   const std::unique_ptr<Database> own_;
   DeadlineHeap leases_;
-  absl::flat_hash_map<uint64_t, Object*> sessions_;  // by created revision
+  std::map<std::pair<uint64_t, uint16_t>, Object*> sessions_;  // by created revision and slot
   uint64_t max_revision_ = 0;
   int64_t ahead_ms_ = 0;
   uint64_t cold_keys_ = 0;  // of all databases

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "data/collection.h"
+#include "data/session_keys.h"
 
 namespace holdfast::data {
 
@@ -27,8 +28,8 @@ struct LockHolder {
   // The lock has at most so many holders as long as this one is there.
   uint64_t limit = 0;
   std::string_view owner;
-  // The session that he holds it with, instead of a lease; 0: none. Only of a single holder.
-  uint64_t session = 0;
+  // The session that the lock is held with instead of a lease, if any. Only of a single holder.
+  SessionId session = {};
 };
 
 std::string EncodeToken(uint64_t token);

@@ -56,6 +56,8 @@ constexpr bool MayBeEmpty(ObjectType type) { return type == ObjectType::kStream;
 
 class Collection;
 
+inline constexpr uint16_t kUnknownSlot = UINT16_MAX;
+
 // What is known of a key besides its value.
 struct Meta {
   ObjectType type = ObjectType::kString;
@@ -66,10 +68,11 @@ struct Meta {
   uint32_t version = 0;   // modifications since the key was created; 1 for a new key
   uint64_t revision = 0;  // of the last modification
   uint64_t created = 0;   // revision that created the key: its generation
-  // Milliseconds since 1970 UTC; 0 = never. Negative: the key ends with a session, whose created
-  // revision this is, but for the sign.
+  // Milliseconds since 1970 UTC; 0 = never. Negative: the key ends with a session, whose
+  // SessionId::number this is, but for the sign.
   int64_t expire_at_ms = 0;
-  uint64_t fence = 0;  // highest fencing token that has written the key; 0 = none
+  uint64_t fence = 0;                    // highest fencing token that has written the key; 0 = none
+  uint16_t session_slot = kUnknownSlot;  // counts only with a session: SessionId::slot
 };
 
 inline constexpr uint32_t kNotInHeap = UINT32_MAX;

@@ -16,7 +16,8 @@ enum MetaFlags : uint8_t {
   kIsRaw = 4,
   kHasSession = 8,  // in the place of an expiry
   kIsBlessed = 16,
-  kKnownFlags = 31
+  kHasSessionSlot = 32,
+  kKnownFlags = 63
 };
 
 }  // namespace
@@ -124,7 +125,7 @@ void AppendMeta(std::string* out, const Meta& meta) {
   const uint8_t flags = static_cast<uint8_t>(
       (meta.expire_at_ms > 0 ? kHasExpiry : 0) | (meta.expire_at_ms < 0 ? kHasSession : 0) |
       (meta.fence != 0 ? kHasFence : 0) | (meta.raw ? kIsRaw : 0) |
-      (meta.blessed ? kIsBlessed : 0));
+      (meta.blessed ? kIsBlessed : 0) | (HasSessionSlot(meta) ? kHasSessionSlot : 0));
   char head[11] = {static_cast<char>(kRecordFormat), static_cast<char>(meta.type),
                    static_cast<char>(flags)};
   std::memcpy(head + 3, &meta.revision, sizeof meta.revision);
@@ -132,6 +133,7 @@ void AppendMeta(std::string* out, const Meta& meta) {
   AppendVarint(out, meta.revision - meta.created);
   AppendVarint(out, meta.version);
   if (meta.expire_at_ms != 0) AppendVarint(out, EndNumber(meta));
+  if (HasSessionSlot(meta)) AppendVarint(out, meta.session_slot);
   if (meta.fence != 0) AppendVarint(out, meta.fence);
 }
 
@@ -158,6 +160,7 @@ Status ParseMetaBehindFormat(std::string_view record, Meta* meta, std::string_vi
   meta->version = static_cast<uint32_t>(version);
   meta->expire_at_ms = 0;
   meta->fence = 0;
+  meta->session_slot = kUnknownSlot;
   if ((flags & (kHasExpiry | kHasSession)) != 0) {
     uint64_t at;
     if (!in.ReadVarint(&at) || at == 0 || at > INT64_MAX) {
@@ -168,6 +171,13 @@ Status ParseMetaBehindFormat(std::string_view record, Meta* meta, std::string_vi
       return Status::Corruption("meta record has an expiry that it can't have");
     }
     meta->expire_at_ms = in_session ? -static_cast<int64_t>(at) : static_cast<int64_t>(at);
+  }
+  if ((flags & kHasSessionSlot) != 0) {
+    uint64_t slot;
+    if ((flags & kHasSession) == 0 || !in.ReadVarint(&slot) || slot >= kSlots) {
+      return Status::Corruption("meta record has an impossible slot of its session");
+    }
+    meta->session_slot = static_cast<uint16_t>(slot);
   }
   if ((flags & kHasFence) != 0 && (!in.ReadVarint(&meta->fence) || meta->fence == 0)) {
     return Status::Corruption("meta record has an impossible fence");

@@ -17,7 +17,8 @@
 // numbers are mapped to physical ones by the system record "databases", so that FLUSHDB and
 // SWAPDB are one small record, and the dead database's records are collected later.
 // flags: 1 = expire-at follows, 2 = fence follows, 4 = raw, 8 = a session stands in the place of
-// expire-at, 16 = blessed, which 6e30b37 can't read.
+// expire-at, 16 = blessed, 32 = the session's slot (varint) follows the session
+// (data/session_keys.h). 6e30b37 can't read the last two.
 //
 // The value-bytes of a collection are its head (Collection::Head). Its elements have records of
 // their own, found by its generation: its created revision, which no other key of the same slot
@@ -114,6 +115,9 @@ void AppendMeta(std::string* out, const Meta& meta);
 // How it writes `expire_at_ms`; the sign is a flag.
 inline uint64_t EndNumber(const Meta& meta) {
   return static_cast<uint64_t>(meta.expire_at_ms < 0 ? -meta.expire_at_ms : meta.expire_at_ms);
+}
+inline bool HasSessionSlot(const Meta& meta) {
+  return meta.expire_at_ms < 0 && meta.session_slot != kUnknownSlot;
 }
 // Reads what AppendMeta wrote; `*value` is the rest. Corruption (damage) or Unsupported (newer, or
 // a value in pieces, which only stores have).

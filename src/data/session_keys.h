@@ -7,34 +7,64 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <map>
+#include <utility>
 #include <vector>
 
 #include "base/check.h"
+#include "base/hash.h"
 #include "data/object.h"
 
 namespace holdfast::data {
 
-// A session as its keys know it: its partition, and its created revision, which is below 2^53
-// (base/hlc.h). There are at most 1024 partitions, so that the number fits into a positive int64.
-inline constexpr int kSessionCreatedBits = 53;
+// A session as its keys know it: by the slot of its own key, and by the revision that created that.
+// Only the partition that has the slot may say that the session is over.
+//
+// Keys of release 0.2.0, and those that are written beside its nodes, lack the slot. They tell in
+// which of the equal ranges it is that the keyspace began with (SlotMap::founded), so that each
+// partition with slots of that range has to be asked.
+struct SessionId {
+  // A revision is below 2^53 (base/hlc.h), and there are at most 1024 of these ranges.
+  static constexpr int kCreatedBits = 53;
 
-constexpr uint64_t SessionId(uint32_t partition, uint64_t created) {
-  return uint64_t{partition} << kSessionCreatedBits | created;
-}
-constexpr uint32_t PartitionOfSession(uint64_t session) {
-  return static_cast<uint32_t>(session >> kSessionCreatedBits);
-}
-constexpr uint64_t CreatedOfSession(uint64_t session) {
-  return session & ((uint64_t{1} << kSessionCreatedBits) - 1);
-}
+  uint64_t number = 0;  // range << kCreatedBits | created revision; 0: no session
+  uint16_t slot = kUnknownSlot;
 
-// `session`: always a SessionId.
+  static SessionId Of(uint16_t slot, uint64_t created, uint32_t founded) {
+    return {uint64_t{EqualRangeOf(slot, founded)} << kCreatedBits | created, slot};
+  }
+  // REQUIRES: meta.expire_at_ms < 0.
+  static SessionId Of(const Meta& meta) {
+    return {static_cast<uint64_t>(-meta.expire_at_ms), meta.session_slot};
+  }
+
+  explicit operator bool() const { return number != 0; }
+  uint64_t created() const { return number & ((uint64_t{1} << kCreatedBits) - 1); }
+  // Where its key is, or was.
+  SlotRange Slots(uint32_t founded) const {
+    if (slot != kUnknownSlot) return {slot, slot};
+    const auto range = static_cast<uint32_t>(number >> kCreatedBits);
+    return range < founded ? EqualRange(range, founded) : SlotRange();
+  }
+  // Whether both mean the same session. Those of different partitions may have the same revision,
+  // but the slot was left out only while the whole range was one partition's.
+  bool Matches(const SessionId& other) const {
+    return number == other.number &&
+           (slot == other.slot || slot == kUnknownSlot || other.slot == kUnknownSlot);
+  }
+  auto operator<=>(const SessionId&) const = default;
+  template <typename Hash>
+  friend Hash AbslHashValue(Hash hash, const SessionId& id) {
+    return Hash::combine(std::move(hash), id.number, id.slot);
+  }
+};
+
 class SessionKeys {
  public:
   using Keys = absl::flat_hash_set<Object*>;
 
   // Adds the object, or gives it to another session. REQUIRES: it is in no heap.
-  void Set(Object* object, uint64_t session) {
+  void Set(Object* object, const SessionId& session) {
     if (object->heap_position == kInSession) Remove(object);
     CHECK(object->heap_position == kNotInHeap);
     object->heap_position = kInSession;
@@ -51,32 +81,43 @@ class SessionKeys {
     session_of_.erase(it);
     object->heap_position = kNotInHeap;
   }
-  uint64_t SessionOf(const Object* object) const { return session_of_.at(object); }
+  SessionId SessionOf(const Object* object) const { return session_of_.at(object); }
   size_t size() const { return session_of_.size(); }
 
-  size_t CountOf(uint64_t session) const {
-    const auto it = keys_.find(session);
-    return it == keys_.end() ? 0 : it->second.size();
+  // Of all whose ids match this one.
+  size_t CountOf(const SessionId& session) const {
+    size_t count = 0;
+    ForEachMatch(session, [&count](const Keys& some) { count += some.size(); });
+    return count;
   }
   // In the order of their names.
-  std::vector<Object*> KeysOf(uint64_t session) const {
-    const auto it = keys_.find(session);
-    if (it == keys_.end()) return {};
-    std::vector<Object*> keys(it->second.begin(), it->second.end());
+  std::vector<Object*> KeysOf(const SessionId& session) const {
+    std::vector<Object*> keys;
+    ForEachMatch(session,
+                 [&keys](const Keys& some) { keys.insert(keys.end(), some.begin(), some.end()); });
     std::sort(keys.begin(), keys.end(),
               [](const Object* a, const Object* b) { return a->key() < b->key(); });
     return keys;
   }
-  std::vector<uint64_t> Sessions() const {
-    std::vector<uint64_t> sessions;
+  // In their order.
+  std::vector<SessionId> Sessions() const {
+    std::vector<SessionId> sessions;
+    sessions.reserve(keys_.size());
     for (const auto& [session, keys] : keys_) sessions.push_back(session);
-    std::sort(sessions.begin(), sessions.end());
     return sessions;
   }
 
  private:
-  absl::flat_hash_map<const Object*, uint64_t> session_of_;
-  absl::flat_hash_map<uint64_t, Keys> keys_;  // by session
+  template <typename Visit>
+  void ForEachMatch(const SessionId& session, const Visit& visit) const {
+    for (auto it = keys_.lower_bound({session.number, 0});
+         it != keys_.end() && it->first.number == session.number; ++it) {
+      if (it->first.Matches(session)) visit(it->second);
+    }
+  }
+
+  absl::flat_hash_map<const Object*, SessionId> session_of_;
+  std::map<SessionId, Keys> keys_;
 };
 
 }  // namespace holdfast::data

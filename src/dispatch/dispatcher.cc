@@ -153,21 +153,16 @@ namespace {
 
 // Notes which partition the transaction runs on. False when it would need several that can't run it
 // together.
-bool NotePartition(Client* client, const Command& command, Args args) {
+bool NotePartition(Client* client, const Destination& where) {
   int64_t* const all = &client->multi_partition;
-  if (client->core->engine().partitions() == 1) {
-    *all = 0;
-    return true;
-  }
-  const std::vector<uint32_t> partitions = PartitionsOf(*client->core, command, args);
-  if (partitions.empty()) return true;
-  const bool same = *all == -1 || *all == partitions.front();
-  if (!client->core->WhyNoNewRecords().empty() && (partitions.size() > 1 || !same)) return false;
-  *all = partitions.size() == 1 && same ? int64_t{partitions.front()} : -2;
+  if (!where.is_spread() && where.of_keys.empty()) return true;
+  const bool same = !where.is_spread() && (*all == -1 || *all == where.of_keys.front());
+  if (!same && !client->core->WhyNoNewRecords().empty()) return false;
+  *all = same ? int64_t{where.of_keys.front()} : -2;
   return true;
 }
 
-void Queue(Client* client, const Command& command, Args args) {
+void Queue(Client* client, const Command& command, Args args, const Destination& where) {
   if (command.has(kNoMulti)) {
     Reject(client, &command, "ERR Command not allowed inside a transaction");
     return;
@@ -188,7 +183,7 @@ void Queue(Client* client, const Command& command, Args args) {
     Reject(client, &command, "ERR transaction is too large");
     return;
   }
-  if (command.route != Route::kSession && !NotePartition(client, command, args)) {
+  if (!NotePartition(client, where)) {
     Reject(client, &command, kCrossSlot);
     return;
   }
@@ -200,8 +195,7 @@ void Queue(Client* client, const Command& command, Args args) {
 }
 
 // Whether too much waits on the way of the request. Asked only when something waits at all.
-bool MustWait(const Client& client, const Command& command, Args args) {
-  const Engine& engine = client.core->engine();
+bool MustWait(const Client& client, const Command& command, Args args, const Destination& where) {
   Router& router = client.core->router();
   if (command.name == "exec") {
     return client.multi_partition >= 0 &&
@@ -210,17 +204,12 @@ bool MustWait(const Client& client, const Command& command, Args args) {
   if (command.route == Route::kSession) return false;
   size_t bytes = 0;
   for (const std::string_view arg : args) bytes += arg.size();
-  if (command.route == Route::kKeys || command.route == Route::kSpread) {
-    std::vector<int> positions;
-    if (!FindKeys(command, args, &positions)) return false;
-    return std::any_of(positions.begin(), positions.end(), [&](int i) {
-      return router.Full(engine.PartitionOfSlot(KeySlot(args[static_cast<size_t>(i)])), bytes);
-    });
-  }
-  for (uint32_t p = 0; p < engine.partitions(); ++p) {
-    if (router.Full(p, bytes)) return true;
-  }
-  return false;
+  const auto is_full = [&router, bytes](uint32_t partition) {
+    return router.Full(partition, bytes);
+  };
+  const bool has_keys = command.route == Route::kKeys || command.route == Route::kSpread;
+  return has_keys ? std::ranges::any_of(where.of_keys, is_full)
+                  : std::ranges::any_of(client.core->engine().map().partition_ids(), is_full);
 }
 
 // Whether the request is about keys and would overtake reads that this node is still answering as a
@@ -235,7 +224,7 @@ bool MustWaitForReads(const Client& client, const Command& command) {
 bool MustWaitForOthers(const Client& client, const Command& command) {
   if (client.replies.pending_requests() == 0) return false;
   const Engine& engine = client.core->engine();
-  if (engine.partitions() == 1 || !client.core->WhyNoNewRecords().empty()) return false;
+  if (!engine.map().is_divided() || !client.core->WhyNoNewRecords().empty()) return false;
   if (command.name != "exec") return RunsScript(command) && !client.in_multi;
   return std::any_of(client.queued.begin(), client.queued.end(),
                      [](const QueuedCommand& queued) { return RunsScript(*queued.command); });
@@ -244,18 +233,18 @@ bool MustWaitForOthers(const Client& client, const Command& command) {
 // The error for a request while a long script keeps partitions busy; empty: it goes on. Commands on
 // keys are refused by their partition. Refused here are queued commands on keys of a busy
 // partition, and, when all partitions are busy, also commands without keys, as in Redis.
-std::string_view WhyBusy(const Client& client, const Command& command, Args args, bool queued) {
+std::string_view WhyBusy(const Client& client, const Command& command, const Destination& where,
+                         bool queued) {
   const Engine& engine = client.core->engine();
   const uint32_t busy = engine.busy_partitions();
   if (busy == 0 || command.has(kAllowBusy)) return {};
-  if (busy == engine.partitions()) {
-    return queued || command.route == Route::kSession ? engine.WhyBusy(0) : std::string_view();
+  const SlotMap& map = engine.map();
+  if (busy == map.partitions().size()) {
+    return queued || command.route == Route::kSession ? map.first().standing->why_busy()
+                                                      : std::string_view();
   }
-  if (!queued || (command.route != Route::kKeys && command.route != Route::kSpread)) return {};
-  std::vector<int> positions;
-  if (!FindKeys(command, args, &positions)) return {};
-  const int64_t partition = PartitionOfKeys(client, args, positions);
-  return partition < 0 ? std::string_view() : engine.WhyBusy(static_cast<uint32_t>(partition));
+  if (!queued || where.of_keys.size() != 1) return {};
+  return map.Get(where.of_keys.front()).standing->why_busy();
 }
 
 // Gives a HIMPORT SET the names of its fields, which `named` holds. False: it was refused.
@@ -312,10 +301,6 @@ Dispatched DispatchTo(Client* client, const Command& row, Args args) {
     AfterRequest(client, command);
     return Dispatched::kDone;
   };
-  if (core->router().crowded() && MustWait(*client, *command, args)) {
-    core->WaitForRoom(client);
-    return later();
-  }
   if (MustWaitForReads(*client, *command)) {
     client->waits_for_reads = true;
     return later();
@@ -330,6 +315,14 @@ Dispatched DispatchTo(Client* client, const Command& row, Args args) {
     Refuse(client, *command,
            "ERR wrong number of arguments for '" + FullName(*command) + "' command");
     return done();
+  }
+  const Destination where =
+      command->route == Route::kSession
+          ? Destination()
+          : FindDestination(core->engine(), *command, args, &client->key_positions);
+  if (core->router().crowded() && MustWait(*client, *command, args, where)) {
+    core->WaitForRoom(client);
+    return later();
   }
   if (!client->unrestricted) {
     const std::string refusal = core->access().WhyRefused(client, *command, args);
@@ -346,7 +339,7 @@ Dispatched DispatchTo(Client* client, const Command& row, Args args) {
     return done();
   }
   const bool queued = client->in_multi && !RunsInsideMulti(*command);
-  if (const std::string_view busy = WhyBusy(*client, *command, args, queued); !busy.empty()) {
+  if (const std::string_view busy = WhyBusy(*client, *command, where, queued); !busy.empty()) {
     Refuse(client, *command, busy);
     return done();
   }
@@ -365,11 +358,11 @@ Dispatched DispatchTo(Client* client, const Command& row, Args args) {
   const bool shows_itself = early || queued || (client->in_multi && command->name == "exec");
   if (watched && early) FeedMonitors(core, client->db, client->address, *command, args);
   if (queued) {
-    Queue(client, *command, args);
+    Queue(client, *command, args, where);
   } else if (command->route == Route::kSession) {
     RunSession(client, *command, args);
   } else {
-    RunData(client, *command, args);
+    RunData(client, *command, args, where);
   }
   // After the command, as in Redis: a client in MONITOR that sends RESET isn't shown it.
   if (!shows_itself && core->engine().monitors.load(std::memory_order_relaxed) > 0) {

@@ -435,7 +435,7 @@ void RunTransaction(Client* client, const Command& exec) {
       ReplyTransaction(client, *transaction, nullptr, nullptr, {});
       return;
     }
-    number = 0;
+    number = client->core->engine().map().first().id;
   }
   const std::vector<Request> requests = transaction->DataRequests();
   Partition* partition = FindFreePartition(*client, static_cast<uint32_t>(number), requests,

@@ -1,11 +1,11 @@
 #include "dispatch/gather.h"
 
 #include <algorithm>
+#include <map>
 
 #include "base/check.h"
 #include "base/numbers.h"
 #include "data/table.h"
-#include "dispatch/spread.h"
 #include "engine/client_request.h"
 #include "engine/engine.h"
 #include "request/errors.h"
@@ -73,19 +73,21 @@ std::string MergeParts(const Spread& spread) {
 void SplitByKey(const Engine& engine, Args args, const std::vector<int>& positions,
                 Spread* spread) {
   const auto step = static_cast<size_t>(spread->command->keys.step);
-  std::vector<std::vector<std::string_view>> lists(engine.partitions());
-  std::vector<std::vector<size_t>> order(engine.partitions());
+  struct Share {
+    std::vector<std::string_view> args;
+    std::vector<size_t> order;
+  };
+  std::map<uint32_t, Share> shares;  // by partition
   for (size_t k = 0; k < positions.size(); ++k) {
     const auto at = static_cast<size_t>(positions[k]);
-    const uint32_t p = engine.PartitionOfSlot(KeySlot(args[at]));
-    if (lists[p].empty()) lists[p].push_back(args[0]);
-    for (size_t i = 0; i < step; ++i) lists[p].push_back(args[at + i]);
-    order[p].push_back(k);
+    Share& share = shares[engine.map().OfKey(args[at]).id];
+    if (share.args.empty()) share.args.push_back(args[0]);
+    for (size_t i = 0; i < step; ++i) share.args.push_back(args[at + i]);
+    share.order.push_back(k);
   }
   spread->keys = positions.size();
-  for (uint32_t p = 0; p < engine.partitions(); ++p) {
-    if (lists[p].empty()) continue;
-    spread->parts.push_back({p, OwnedArgs(lists[p]), std::move(order[p])});
+  for (auto& [partition, share] : shares) {
+    spread->parts.push_back({partition, OwnedArgs(share.args), std::move(share.order)});
   }
 }
 
@@ -130,7 +132,7 @@ uint32_t PartitionOfCursor(const Engine& engine, std::string_view text) {
   const bool is_number = ParseUint64(text, &cursor);
   const uint16_t slot = data::Table::CursorSlot(data::TableCursor(cursor));
   // A cursor that can't be read is for the handler to refuse.
-  return is_number && slot < kSlots ? engine.PartitionOfSlot(slot) : 0;
+  return engine.map().OfSlot(is_number && slot < kSlots ? slot : 0).id;
 }
 
 void ScanNext(const Client& client, const std::shared_ptr<ScanWalk>& walk) {
@@ -167,19 +169,11 @@ void Scan(Client* client, const Command& command, Args args) {
 
 void RunOnManyPartitions(Client* client, const Command& command, Args args) {
   const Engine& engine = client->core->engine();
-  if (engine.partitions() == 1) {
-    RunOn(client, command, args, 0);
-    return;
-  }
   if (command.route == Route::kByCursor) {
     Scan(client, command, args);
     return;
   }
-  std::vector<uint32_t> partitions = PartitionsOf(*client->core, command, args);
-  if (RunsAtOnce(*client->core, command, partitions)) {
-    RunSpreadCommand(client, command, args, std::move(partitions));
-    return;
-  }
+
   if (command.name == "swapdb") {
     // Would have to happen on all partitions at once.
     resp::Writer(client->replies.Begin(nullptr), client->protocol).Error(kCrossSlot);
@@ -195,8 +189,8 @@ void RunOnManyPartitions(Client* client, const Command& command, Args args) {
   if (command.route == Route::kSpread) {
     SplitByKey(engine, args, client->key_positions, spread.get());
   } else {
-    for (uint32_t p = 0; p < engine.partitions(); ++p) {
-      spread->parts.push_back({p, OwnedArgs(args), {}});
+    for (const SlotMap::Row& row : engine.map().partitions()) {
+      spread->parts.push_back({row.id, OwnedArgs(args), {}});
     }
   }
   spread->slot = client->replies.Reserve();

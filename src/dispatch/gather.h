@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "dispatch/destination.h"
 #include "dispatch/dispatcher.h"
 #include "dispatch/session_context.h"
 #include "engine/client.h"
@@ -15,7 +16,8 @@
 namespace holdfast::engine {
 
 // Runs a command whose keys span partitions, or that concerns the whole keyspace, and merges the
-// replies as command.merge says. Not atomic across partitions.
+// replies as command.merge says. Not atomic across partitions. REQUIRES: Client::key_positions are
+// those of FindDestination.
 void RunOnManyPartitions(Client* client, const Command& command, Args args);
 
 // ---- Parts of Dispatch that other files of this folder use.
@@ -67,12 +69,10 @@ void RunBlocking(Client* client, Partition* partition, const Request& request,
                  const Caller& caller);
 // Whether this is a read of keys, as a follower may answer it.
 bool IsKeyRead(const Command& command);
-// The one partition of all keys; -1: no keys; -2: several partitions.
-int64_t PartitionOfKeys(const Client& client, Args args, const std::vector<int>& positions);
 // Runs the whole request on one partition. The only place that decides how: at once, as a read that
 // this node answers as a follower, or through the router.
 void RunOn(Client* client, const Command& command, Args args, uint32_t partition);
 // Routes a data command by its keys.
-void RunData(Client* client, const Command& command, Args args);
+void RunData(Client* client, const Command& command, Args args, const Destination& where);
 
 }  // namespace holdfast::engine

@@ -26,20 +26,6 @@ bool IsKeyRead(const Command& command) {
          (command.route == Route::kKeys || command.route == Route::kSpread);
 }
 
-int64_t PartitionOfKeys(const Client& client, Args args, const std::vector<int>& positions) {
-  const Engine& engine = client.core->engine();
-  if (positions.empty()) return -1;
-  if (engine.partitions() == 1) return 0;
-  int64_t partition = -1;
-  for (const int i : positions) {
-    const auto p =
-        static_cast<int64_t>(engine.PartitionOfSlot(KeySlot(args[static_cast<size_t>(i)])));
-    if (partition >= 0 && p != partition) return -2;
-    partition = p;
-  }
-  return partition;
-}
-
 namespace {
 
 // Whether this node answers the client's read although it doesn't lead the partition. The read must
@@ -47,7 +33,7 @@ namespace {
 bool ReadsAsFollower(const Client& client, const Command& command, uint32_t partition) {
   const Engine& engine = client.core->engine();
   return (client.readonly || client.core->config().reads == Reads::kLocal) && IsKeyRead(command) &&
-         partition < engine.partitions() && !engine.Leads(partition) &&
+         partition != engine.map().meta().id && !engine.Leads(partition) &&
          client.replies.open_slots() == client.follower_slots.size();
 }
 
@@ -154,10 +140,9 @@ void WaitForRun(Client* client, Partition* partition, const Command& command, Ar
                                  const ExecResult& result, std::vector<std::string> replies) {
     if (result.may_repeat) {
       // Later, when this partition has told that it doesn't lead any more.
-      there->Post(home->number(),
-                  [home, &command, args, address, once, number = partition->number()] {
-                    Repeat(home, command, std::move(*args), number, address, once);
-                  });
+      there->Post(home->number(), [home, &command, args, address, once, number = partition->id()] {
+        Repeat(home, command, std::move(*args), number, address, once);
+      });
     } else if (!result.refusal.empty()) {
       partition->host()->Deliver(address, "-" + std::string(result.refusal) + "\r\n");
     } else if (result.too_long) {
@@ -195,7 +180,7 @@ void RunBlocking(Client* client, Partition* partition, const Request& request,
                  const Caller& caller) {
   const ReplyAddress reply{client->core->number(), client->id, client->replies.Reserve()};
   NoteReserved(client, reply.slot);
-  NoteBlocked(client, request.args, partition->number(), reply.slot);
+  NoteBlocked(client, request.args, partition->id(), reply.slot);
   std::string bytes;
   const ExecResult result = partition->Execute(request, caller, reply, &bytes);
   if (result.blocked) return;
@@ -287,7 +272,7 @@ void RunOn(Client* client, const Command& command, Args args, uint32_t number) {
   const ReplyAddress reply{core->number(), client->id, client->replies.Reserve()};
   NoteReserved(client, reply.slot);
   if (may_block) NoteBlocked(client, args, number, reply.slot);
-  if (RunsScript(command) && core->engine().partitions() > 1 && core->WhyNoNewRecords().empty()) {
+  if (RunsScript(command) && core->engine().map().is_divided() && core->WhyNoNewRecords().empty()) {
     // It may come to keys of other partitions, which later requests must not change before.
     client->deferred_slots.push_back(reply.slot);
     ++client->waiting;
@@ -308,9 +293,9 @@ void RunOnNamedPartition(Client* client, const Command& command, Args args) {
     Reject(client, &command, kNoCluster);
     return;
   }
-  uint64_t number = engine.meta_partition();
+  uint64_t number = engine.map().meta().id;
   if (command.route == Route::kPartition &&
-      (!ParseUint64(args[2], &number) || number >= engine.all_partitions())) {
+      (!ParseUint64(args[2], &number) || engine.map().Find(number) == nullptr)) {
     Reject(client, &command, "ERR Invalid partition number");
     return;
   }
@@ -319,52 +304,28 @@ void RunOnNamedPartition(Client* client, const Command& command, Args args) {
 
 }  // namespace
 
-void RunData(Client* client, const Command& command, Args args) {
-  uint64_t slot;
-  std::vector<int>& positions = client->key_positions;
-  positions.clear();
-  switch (command.route) {
-    case Route::kEveryPartition:
-    case Route::kByCursor:
-      RunOnManyPartitions(client, command, args);
-      return;
-    case Route::kMeta:
-    case Route::kPartition:
-      RunOnNamedPartition(client, command, args);
-      return;
-    case Route::kSlot:
-      // What is no slot is refused by the handler, wherever it runs.
-      if (!ParseUint64(args[2], &slot) || slot >= kSlots) slot = 0;
-      RunOn(client, command, args,
-            client->core->engine().PartitionOfSlot(static_cast<uint16_t>(slot)));
-      return;
-    case Route::kKeys:
-    case Route::kSpread:
-      break;
-    case Route::kSession:
-      CHECK_MSG(false, "a session command has no partition");
+void RunData(Client* client, const Command& command, Args args, const Destination& where) {
+  const SlotMap& map = client->core->engine().map();
+  if (command.route == Route::kMeta || command.route == Route::kPartition) {
+    return RunOnNamedPartition(client, command, args);
   }
-  if (!FindKeys(command, args, &positions)) {
-    // The handler words the error and touches no key, so any partition will do.
-    RunOn(client, command, args, 0);
-    return;
+  if (command.route == Route::kSlot) {
+    // What is no slot is refused by the handler, wherever it runs.
+    uint64_t slot;
+    if (!ParseUint64(args[2], &slot) || slot >= kSlots) slot = 0;
+    return RunOn(client, command, args, map.OfSlot(static_cast<uint16_t>(slot)).id);
   }
-  const int64_t partition = PartitionOfKeys(*client, args, positions);
-  const bool many = client->core->engine().partitions() > 1;
-  const bool any_key =
-      many && (UsesOtherKeys(command, args) || RunsWideScript(*client->core, command, args));
-  if (many && (partition == -2 || any_key)) {
-    std::vector<uint32_t> partitions = PartitionsOf(*client->core, command, args);
+  if (where.is_spread() && command.route != Route::kByCursor) {
+    std::vector<uint32_t> partitions = where.Partitions(map);
     if (RunsAtOnce(*client->core, command, partitions)) {
-      RunSpreadCommand(client, command, args, std::move(partitions));
-      return;
+      return RunSpreadCommand(client, command, args, std::move(partitions));
     }
   }
-  if (partition >= 0) {
-    RunOn(client, command, args, static_cast<uint32_t>(partition));
-  } else if (partition == -1) {
-    RunOn(client, command, args, 0);
-  } else if (command.route == Route::kSpread && client->once == nullptr) {
+  const bool has_keys = command.route == Route::kKeys || command.route == Route::kSpread;
+  if (!where.is_spread() || (has_keys && where.of_keys.size() < 2)) {
+    // Without keys any partition will do.
+    RunOn(client, command, args, where.of_keys.empty() ? map.first().id : where.of_keys.front());
+  } else if (!has_keys || (command.route == Route::kSpread && client->once == nullptr)) {
     RunOnManyPartitions(client, command, args);
   } else {
     Reject(client, &command, kCrossSlot);

@@ -36,7 +36,7 @@ Partition* VisitPartition(Client* client, uint32_t number, std::span<const Reque
                           bool passes_script) {
   Core* const home = client->core;
   Engine& engine = home->engine();
-  const uint32_t place = engine.CoreOfPartition(number);
+  const uint32_t place = engine.map().Get(number).core;
   if (place == home->number() || !engine.Leads(number) || client->replies.pending_requests() > 0 ||
       !std::all_of(requests.begin(), requests.end(),
                    [client](const Request& request) { return MayRunThere(*client, request); }) ||

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <iterator>
 #include <memory>
-#include <numeric>
 #include <utility>
 
 #include "base/check.h"
@@ -22,12 +21,6 @@ namespace {
 
 // Between two looks whether a partition has a leader again.
 constexpr uint64_t kRetryMs = 5;
-
-std::vector<uint32_t> AllPartitions(const Engine& engine) {
-  std::vector<uint32_t> partitions(engine.partitions());
-  std::iota(partitions.begin(), partitions.end(), 0);
-  return partitions;
-}
 
 // Adds `more` to `partitions`, which stay in order.
 void AddPartitions(const std::vector<uint32_t>& more, std::vector<uint32_t>* partitions) {
@@ -55,20 +48,23 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
         request_.of_peer.has_value() ? request_.of_peer->caller : CallerOf(client);
     user_ = caller.acl_user;
     rights_ = caller.acl_revision;
-    const Engine& engine = home_->engine();
-    const auto is_here = [this, &engine](uint32_t partition) {
-      return engine.CoreOfPartition(partition) == home_->number();
-    };
+    const SlotMap& map = home_->engine().map();
+    for (const uint32_t partition : request_.partitions) AddCore(map.Get(partition).core);
+    if (std::binary_search(cores_.begin(), cores_.end(), home_->number())) return;
     // One of this core's partitions runs the commands, if need be without having a key of them.
-    for (uint32_t p = 0; p < engine.partitions(); ++p) {
-      if (std::any_of(request_.partitions.begin(), request_.partitions.end(), is_here)) break;
-      if (is_here(p)) AddPartitions({p}, &request_.partitions);
+    for (const auto& partition : home_->partitions()) {
+      if (partition->is_meta()) continue;
+      AddPartitions({partition->id()}, &request_.partitions);
+      AddCore(home_->number());
+      break;
     }
-    for (const uint32_t partition : request_.partitions) {
-      const uint32_t core = engine.CoreOfPartition(partition);
-      const auto place = std::lower_bound(cores_.begin(), cores_.end(), core);
-      if (place == cores_.end() || *place != core) cores_.insert(place, core);
-    }
+  }
+
+  // The arguments of its one command are the client's bytes, which stay until Dispatch returns.
+  void Borrow(Args args) { borrowed_ = args; }
+  // Copies them: the request outlives that, or goes elsewhere.
+  void KeepArgs() {
+    if (!borrowed_.empty()) request_.commands[0].args = OwnedArgs(std::exchange(borrowed_, {}));
   }
 
   void WatchLeader() {
@@ -96,8 +92,11 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     // It may have waited since it was let through. A user who could do everything then had no name.
     const std::string_view user =
         request_.of_peer.has_value() ? std::string_view(user_) : CallerOf(*client).acl_user;
-    if (std::string why = home_->access().WhyRevoked(user, rights_, request_.commands);
-        !why.empty()) {
+    // One that still borrows its arguments hasn't.
+    const std::string why = borrowed_.empty()
+                                ? home_->access().WhyRevoked(user, rights_, request_.commands)
+                                : std::string();
+    if (!why.empty()) {
       EndEarly();
       return Finish(client, PeerReply::Error(why));
     }
@@ -105,6 +104,11 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   }
 
  private:
+  void AddCore(uint32_t core) {
+    const auto behind = std::lower_bound(cores_.begin(), cores_.end(), core);
+    if (behind == cores_.end() || *behind != core) cores_.insert(behind, core);
+  }
+
   void Wait(Client* client) {
     if (!std::exchange(waits_, true)) ++client->waiting;
   }
@@ -123,6 +127,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
 
   // Other nodes lead, or nobody does.
   void GoElsewhere(Client* client) {
+    KeepArgs();
     const Engine& engine = home_->engine();
     const std::vector<uint32_t>& all = request_.partitions;
     const raft::NodeId leader = engine.LeaderOf(all.front());
@@ -178,7 +183,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     partitions.pop_back();
     std::erase_if(ends, [&](const EndPlace& end) {
       const std::string_view key = one.args.args()[end.key];
-      return home_->engine().PartitionOfSlot(KeySlot(key)) != partition;
+      return home_->engine().map().OfKey(key).id != partition;
     });
     if (ends.empty()) return NameStreamEnds(client, std::move(partitions), std::move(then));
     ReplaceStreamEnds(client, partition, ReplyPlace(), std::move(one.args), std::move(ends),
@@ -264,6 +269,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
 
   // Has the request wait at the partition, which is on any core.
   void HoldAt(Partition* partition, Admission admission) {
+    KeepArgs();
     Core* const there = partition->host()->core();
     size_t bytes = 0;
     for (const PeerCommand& command : request_.commands) bytes += command.args.MemoryBytes();
@@ -298,6 +304,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   // when its time is up, or when the client wants that: the first, or with ONCE the one that keeps
   // the answer.
   void Block(Client* client, std::vector<Partition*> partitions, Span::Blocked blocked) {
+    KeepArgs();
     if (request_.once.has_value()) {
       std::stable_partition(partitions.begin(), partitions.end(), [this](Partition* partition) {
         return partition->Owns(SlotOf(*request_.once));
@@ -326,9 +333,9 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
         if (request_.of_peer.has_value()) {
           client->blocked = true;
         } else if (slot_ == 0) {
-          Reserve(client, partition->number());
+          Reserve(client, partition->id());
         }
-        client->blocked_partition = timed_at_ = partition->number();
+        client->blocked_partition = timed_at_ = partition->id();
         request.once = request_.once;
         if (blocked.wait.timeout_ms > 0) {
           request.deadline_ms = std::max(now_ms + 1, since_ms + blocked.wait.timeout_ms);
@@ -363,7 +370,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     home_->VisitFor(cores_);
     const std::vector<Partition*> partitions = Partitions();
     return std::any_of(partitions.begin(), partitions.end(), [this](Partition* partition) {
-      return partition->number() == timed_at_ && partition->waits().IsWaiting(WaitingPlace());
+      return partition->id() == timed_at_ && partition->waits().IsWaiting(WaitingPlace());
     });
   }
 
@@ -408,7 +415,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     partitions.reserve(request_.partitions.size());
     for (const uint32_t number : request_.partitions) {
       Engine& engine = home_->engine();
-      partitions.push_back(engine.core(engine.CoreOfPartition(number)).FindPartition(number));
+      partitions.push_back(engine.CoreOf(number).FindPartition(number));
     }
     return partitions;
   }
@@ -457,11 +464,11 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   bool Run(Client* client) {
     std::vector<Request> requests;
     for (const PeerCommand& one : request_.commands) {
-      requests.push_back({one.command, one.args.args(), one.db});
+      requests.push_back({one.command, borrowed_.empty() ? one.args.args() : borrowed_, one.db});
     }
     // From here until the visit ends, the partitions are in this thread's hands: what they answer
-    // below holds until ExecuteOn has run. What Try has found out may hold no longer, since other
-    // cores may have been let in here while this one waited for theirs.
+    // below holds until Span::Execute has run. What Try has found out may hold no longer, since
+    // other cores may have been let in here while this one waited for theirs.
     home_->VisitFor(cores_);
     const std::vector<Partition*> partitions = Partitions();
     const Origin origin{{home_->number(), client_, 0}, {}};
@@ -530,6 +537,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   std::string user_;     // of a client of another node; empty: everything is allowed
   uint64_t rights_ = 0;  // the revision of the rules by which it was let through
   SpreadRequest request_;
+  Args borrowed_;                // see Borrow
   std::vector<uint32_t> cores_;  // in rising order
   int64_t deadline_ms_ = 0;      // when a partition has to have a leader again; 0: all have
   bool waits_ = false;           // the client takes no other request
@@ -548,51 +556,17 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
 
 }  // namespace
 
-bool RunsScript(const Command& command) {
-  return (command.acl & kAclScripting) != 0 && command.route == Route::kKeys;
-}
-
-bool RunsWideScript(const Core& core, const Command& command, Args args) {
-  return RunsScript(command) && core.engine().wide_scripts.Has(args[1]);
-}
-
-bool UsesOtherKeys(const Command& command, Args args) {
-  if (command.needs_every_partition) return true;
-  const auto is_pattern = [](std::string_view arg) {
-    return arg.find('*') != std::string_view::npos;
-  };
-  return command.reads_other_keys && args.size() > 2 &&
-         std::any_of(args.begin() + 2, args.end(), is_pattern);
-}
-
-std::vector<uint32_t> PartitionsOf(const Core& core, const Command& command, Args args) {
-  const Engine& engine = core.engine();
-  std::vector<uint32_t> partitions;
-  const bool any_key = command.route == Route::kEveryPartition ||
-                       command.route == Route::kByCursor || UsesOtherKeys(command, args) ||
-                       RunsWideScript(core, command, args);
-  if (any_key) return AllPartitions(engine);
-  std::vector<int> positions;
-  if (!FindKeys(command, args, &positions)) return partitions;
-  for (const int i : positions) {
-    partitions.push_back(engine.PartitionOfSlot(KeySlot(args[static_cast<size_t>(i)])));
-  }
-  std::sort(partitions.begin(), partitions.end());
-  partitions.erase(std::unique(partitions.begin(), partitions.end()), partitions.end());
-  // A script that has several may want them all.
-  if (partitions.size() > 1 && RunsScript(command)) return AllPartitions(engine);
-  return partitions;
-}
-
 std::vector<uint32_t> PartitionsOf(const Core& core, const std::vector<PeerCommand>& commands,
                                    const std::vector<WatchedKey>& watched) {
+  const SlotMap& map = core.engine().map();
   std::vector<uint32_t> partitions;
-  for (const WatchedKey& key : watched) {
-    AddPartitions({core.engine().PartitionOfSlot(KeySlot(key.key))}, &partitions);
-  }
+  for (const WatchedKey& key : watched) AddPartitions({map.OfKey(key.key).id}, &partitions);
+  std::vector<int> positions;
   for (const PeerCommand& one : commands) {
-    if (RunsScript(*one.command)) return AllPartitions(core.engine());
-    AddPartitions(PartitionsOf(core, *one.command, one.args.args()), &partitions);
+    if (RunsScript(*one.command)) return map.partition_ids();
+    const Destination where =
+        FindDestination(core.engine(), *one.command, one.args.args(), &positions);
+    AddPartitions(where.Partitions(map), &partitions);
   }
   return partitions;
 }
@@ -624,7 +598,7 @@ void RunSpreadCommand(Client* client, const Command& command, Args args,
   if (Tracking::Remembers(*client)) client->core->tracking().Remember(client, command, args);
   SpreadRequest request;
   request.partitions = std::move(partitions);
-  request.commands.push_back({&command, client->db, OwnedArgs(args)});
+  request.commands.push_back({&command, client->db, {}});
   if (client->once != nullptr) request.once = *client->once;
   request.answer = [&command](Client* owner, const SpanResult& result,
                               std::vector<std::string> replies) {
@@ -638,7 +612,13 @@ void RunSpreadCommand(Client* client, const Command& command, Args args,
     owner->replies.Begin(nullptr)->append(reply.TakeBytes());
     FinishReply(owner);
   };
-  RunSpread(client, std::move(request));
+  const auto run = std::make_shared<SpreadRun>(*client, std::move(request));
+  run->Borrow(args);
+  // A partition would make its payload around such an argument, without room for the part.
+  if (client->core->large_argument.buffer != nullptr) run->KeepArgs();
+  run->Try();
+  // What will come back to the request holds it.
+  if (run.use_count() > 1) run->KeepArgs();
 }
 
 }  // namespace holdfast::engine

@@ -16,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "dispatch/destination.h"
 #include "engine/client.h"
 #include "partition/span.h"
 #include "request/once.h"
@@ -47,17 +48,9 @@ struct SpreadRequest {
   absl::AnyInvocable<void(Client* client, PeerReply reply)> answer_late;
 };
 
-// Whether the request concerns keys that it doesn't name, which may be anywhere: SORT … BY
-// weight_*, SESSION CLOSE.
-bool UsesOtherKeys(const Command& command, Args args);
-// The partitions of the request's keys, in rising order; all when it may look at any key.
-std::vector<uint32_t> PartitionsOf(const Core& core, const Command& command, Args args);
-// The same for commands that run together, of which a script may want any key.
+// The partitions of commands that run together, in rising order. A script may want any key.
 std::vector<uint32_t> PartitionsOf(const Core& core, const std::vector<PeerCommand>& commands,
                                    const std::vector<WatchedKey>& watched);
-bool RunsScript(const Command& command);
-// Whether the command runs a script that has used keys of partitions which it didn't declare.
-bool RunsWideScript(const Core& core, const Command& command, Args args);
 // Whether this node leads them all, and may run requests on all of them at once.
 bool LeadsAll(const Core& core, const std::vector<uint32_t>& partitions);
 // Whether the command is to run on all of them at one moment, here or at another node that leads
@@ -67,7 +60,8 @@ bool RunsAtOnce(const Core& core, const Command& command, const std::vector<uint
 // Runs the request, here or at the node that leads its partitions, once one does. The client's next
 // request is taken when this one has run.
 void RunSpread(Client* client, SpreadRequest request);
-// The same for one command, whose reply goes to the client.
+// The same for one command, whose reply goes to the client. Its arguments are copied only if it
+// has to wait.
 void RunSpreadCommand(Client* client, const Command& command, Args args,
                       std::vector<uint32_t> partitions);
 

@@ -105,11 +105,11 @@ void WatchKeys(Client* client, Args args, const Command& watch) {
   for (const WatchedKey& key : client->watched) known.emplace(key.db, key.key);
   for (size_t i = 1; i < args.size(); ++i) {
     if (!known.emplace(client->db, args[i]).second) continue;
-    const uint32_t partition = engine->PartitionOfSlot(KeySlot(args[i]));
+    const uint32_t partition = engine->map().OfKey(args[i]).id;
     wanted[partition].push_back({client->db, std::string(args[i]), partition, 0});
   }
   const uint32_t first = !client->watched.empty() ? client->watched[0].partition
-                         : wanted.empty()         ? 0
+                         : wanted.empty()         ? engine->map().first().id
                                                   : wanted.begin()->first;
   const auto is_another = [first](const auto& of_partition) { return of_partition.first != first; };
   if (!client->core->WhyNoNewRecords().empty() &&

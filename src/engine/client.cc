@@ -45,7 +45,7 @@ void Client::EndWait() const {
   const uint32_t number = blocked_partition;
   if (core->router().Unblock(number, place, /*with_error=*/true)) return;
   Engine* engine = &core->engine();
-  const uint32_t target = engine->CoreOfPartition(number);
+  const uint32_t target = engine->map().Get(number).core;
   core->Post(target, [engine, target, number, place] {
     engine->core(target).FindPartition(number)->waits().Unblock(place, /*with_error=*/true);
   });

@@ -1,7 +1,6 @@
 #include "engine/core.h"
 
 #include <algorithm>
-#include <numeric>
 #include <utility>
 
 #include "base/check.h"
@@ -30,7 +29,6 @@ Core::Core(Engine* engine, uint32_t number, const Config& config)
       tick_(&loop_),
       pause_timer_(&loop_) {
   stats_.commands.resize(engine->commands().size());
-  by_number_.resize(engine->all_partitions());
   persister_ = std::make_unique<Persister>(this);
   forwarding_ = std::make_unique<Forwarding>(this);
   snapshots_ = std::make_unique<Snapshots>(this);
@@ -52,12 +50,12 @@ Status Core::AddPartition(std::unique_ptr<Partition> partition, const raft::Grou
                           raft::Restored restored, std::unique_ptr<storage::Store> store) {
   const uint64_t applied = restored.applied.index;
   Result<replica::Replica*> replica =
-      replicas_->Add(partition->number(), config, std::move(restored), partition.get());
+      replicas_->Add(partition->id(), config, std::move(restored), partition.get());
   if (!replica.ok()) return replica.status();
   partition->Attach(replica.value());
   persister_->AddPartition(partition.get(), std::move(store), applied,
                            partition->keyspace().found_dead_records());
-  by_number_[partition->number()] = partition.get();
+  by_id_[partition->id()] = partition.get();
   partitions_.push_back(std::move(partition));
   return Status::Ok();
 }
@@ -209,8 +207,8 @@ void Core::EndUnwelcomeVisit() {
 
 std::vector<Partition*> Core::AllPartitions() {
   std::vector<Partition*> all;
-  if (engine_->partitions() == 1 || !WhyNoNewRecords().empty()) return all;
-  for (uint32_t p = 0; p < engine_->partitions(); ++p) {
+  if (!engine_->map().is_divided() || !WhyNoNewRecords().empty()) return all;
+  for (const uint32_t p : engine_->map().partition_ids()) {
     if (engine_->in_cluster() && !engine_->Leads(p)) return {};
     all.push_back(CoreOf(p).FindPartition(p));
   }
@@ -218,9 +216,7 @@ std::vector<Partition*> Core::AllPartitions() {
 }
 
 void Core::BringTogether() {
-  std::vector<uint32_t> all(engine_->partitions());
-  std::iota(all.begin(), all.end(), 0);
-  if (engine_->bring_together) engine_->bring_together(*this, all);
+  if (engine_->bring_together) engine_->bring_together(*this, engine_->map().partition_ids());
 }
 
 void Core::NoteWideScript(const Request& request) { engine_->wide_scripts.Add(request.args[1]); }
@@ -320,6 +316,8 @@ void Core::Tick() {
   int64_t next = now_ms + std::max<int64_t>(1, 1000 / config_.hz);
   if (replicas_->NeedsTicks()) next = now_ms + 10;
   for (auto& partition : partitions_) {
+    const raft::Membership& members = partition->replica()->group().membership();
+    engine_->map().Get(partition->id()).standing->NoteVoters(members.voters);
     const int64_t wish = partition->Tick();
     if (wish != 0) next = std::min(next, std::max(wish, now_ms + 1));
   }
@@ -479,9 +477,7 @@ void Core::OnDown(replica::PeerLink& link, const Status&) { forwarding_->OnLinkD
 
 // ---- Messages
 
-Core& Core::CoreOf(uint32_t partition) {
-  return engine_->core(engine_->CoreOfPartition(partition));
-}
+Core& Core::CoreOf(uint32_t partition) { return engine_->CoreOf(partition); }
 
 void Core::Post(uint32_t target, net::Task task) { outboxes_[target]->Post(std::move(task)); }
 
@@ -612,14 +608,12 @@ void Core::ResumeLater(Client* client) {
 
 // ---- Partitions
 
-Partition* Core::FindPartition(uint32_t number) const { return by_number_[number]; }
-
 void Core::Persist(Partition* partition, data::PersistJob job) {
   persister_->Add(partition, std::move(job));
 }
 
 void Core::GiveBack(Partition* partition, BlockedRequest request) {
-  const uint32_t number = partition->number();
+  const uint32_t number = partition->id();
   const uint32_t home = request.address.core;
   if (home == number_) {
     forwarding_->GiveBack(number, std::move(request));
@@ -632,9 +626,10 @@ void Core::GiveBack(Partition* partition, BlockedRequest request) {
 }
 
 void Core::StandingChanged(Partition* partition) {
-  const uint32_t number = partition->number();
+  const uint32_t number = partition->id();
   const bool had_leader = engine_->LeaderOf(number) != raft::kNoNode;
-  engine_->NoteStanding(number, partition->replica()->group().leader(), partition->ready());
+  engine_->map().Get(number).standing->NoteLeader(partition->replica()->group().leader(),
+                                                  partition->ready());
   if (peer_events.on_standing) peer_events.on_standing();
   // It may be this node that is cut off, and hears of no change any more.
   if (had_leader && engine_->LeaderOf(number) == raft::kNoNode) tracking_.EverythingChanged();
@@ -657,9 +652,9 @@ void Core::SendSnapshot(Partition* partition, raft::NodeId peer) {
   snapshots_->Send(partition, peer);
 }
 
-void Core::Retire(uint32_t number, std::unique_ptr<data::Database> database) {
+void Core::Retire(uint32_t id, std::unique_ptr<data::Database> database) {
   // While loading there is nothing to collect that loading doesn't find by itself.
-  if (Partition* partition = by_number_[number]) persister_->CollectDead(partition);
+  if (Partition* partition = FindPartition(id)) persister_->CollectDead(partition);
   const size_t keys = database->table.size();
   persister_->FreeLater(std::move(database), keys);
 }

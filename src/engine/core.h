@@ -180,7 +180,10 @@ class Core final : public PartitionHost, public replica::MessageSink, public rep
   // ---- Partitions.
   const std::vector<std::unique_ptr<Partition>>& partitions() const { return partitions_; }
   // nullptr when it lives on another core.
-  Partition* FindPartition(uint32_t number) const;
+  Partition* FindPartition(uint32_t id) const {
+    const auto it = by_id_.find(id);
+    return it == by_id_.end() ? nullptr : it->second;
+  }
   replica::Host& replicas() { return *replicas_; }
   storage::Log& log() { return *log_; }
   Persister& persister() { return *persister_; }
@@ -287,9 +290,8 @@ class Core final : public PartitionHost, public replica::MessageSink, public rep
   std::vector<Partition*> AllPartitions() override;
   bool MaySpan() const override { return WhyNoNewRecords().empty(); }
   void BringTogether() override;
-  void SessionEnded(uint64_t session) override;
-  void AskSessions(Partition* asking, uint32_t partition,
-                   std::span<const uint64_t> sessions) override;
+  void SessionEnded(const data::SessionId& session) override;
+  void AskSessions(Partition* asking, std::vector<data::SessionId> sessions) override;
   void NoteWideScript(const Request& request) override;
   void ContinueSoon(Partition* partition) override;
   void ContinueLater(Partition* partition) override;
@@ -342,9 +344,9 @@ class Core final : public PartitionHost, public replica::MessageSink, public rep
   std::atomic<uint64_t> client_bytes{0};
   // What the disk has yet to take: those entries, and LevelDB's next compaction. Any thread.
   uint64_t disk_claim() const { return disk_claim_.load(std::memory_order_relaxed); }
-  // Frees a flushed database of partition `number` on the persister thread, and has its records
+  // Frees a flushed database of a partition on the persister thread, and has its records
   // removed from the store.
-  void Retire(uint32_t number, std::unique_ptr<data::Database> database);
+  void Retire(uint32_t id, std::unique_ptr<data::Database> database);
   // Bytes of the keys of this core's partitions, as of the last turn. Any thread.
   uint64_t keyspace_bytes() const { return keyspace_bytes_.load(std::memory_order_relaxed); }
   // How many of them maxmemory-policy may take, when there is a limit. Any thread.
@@ -402,7 +404,7 @@ class Core final : public PartitionHost, public replica::MessageSink, public rep
   std::unique_ptr<Forwarding> forwarding_;
   std::unique_ptr<Snapshots> snapshots_;
   std::vector<std::unique_ptr<Partition>> partitions_;
-  std::vector<Partition*> by_number_;
+  absl::flat_hash_map<uint32_t, Partition*> by_id_;
   std::vector<Partition*> turn_end_;        // those that have something to do at the turn's end
   std::vector<Partition*> ending_;          // of this turn
   std::vector<Partition*> settling_;        // they wait for other partitions

@@ -86,11 +86,11 @@ Result<bool> ForgetEmptyNode(storage::FileSystem* fs, const std::string& directo
   const storage::DataDirectory& node = opened.value();
   if (node.identity().cluster_id != 0) return false;
 
-  const uint32_t partitions = node.identity().partitions;
+  const SlotMap map = SlotMap::Founded(node.identity().partitions);
   const auto factory = storage::NewLevelStoreFactory(fs, storage::LevelStoreOptions());
   {
     const Result<StoredGroups> stored =
-        OpenStoredGroups(fs, node, partitions, [&factory](uint32_t) { return factory.get(); });
+        OpenStoredGroups(fs, node, map, [&factory](const SlotMap::Row&) { return factory.get(); });
     RETURN_IF_ERROR(stored.status());
     if (!RanAlone(stored.value())) return false;
     const Result<bool> nothing = HoldsNothing(stored.value());
@@ -107,8 +107,8 @@ Result<bool> ForgetEmptyNode(storage::FileSystem* fs, const std::string& directo
     RETURN_IF_ERROR(fs->SyncDirectory(directory));
     RETURN_IF_ERROR(storage::RemoveTree(fs, doomed));
   }
-  for (uint32_t p = 0; p <= partitions; ++p) {
-    RETURN_IF_ERROR(factory->Destroy(StorePath(node, partitions, p)));
+  for (const SlotMap::Row& row : map.groups()) {
+    RETURN_IF_ERROR(factory->Destroy(StorePath(node, map, row.id)));
   }
   RETURN_IF_ERROR(storage::RemoveTree(fs, directory + "/partitions"));
   RETURN_IF_ERROR(fs->Remove(identity));

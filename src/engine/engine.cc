@@ -67,17 +67,11 @@ void Engine::CoreReady() {
   state_changed_.notify_all();
 }
 
-void Engine::NoteStanding(uint32_t partition, uint64_t leader, bool leads) {
-  standings_[partition].leader.store(leader);
-  standings_[partition].leads.store(leads);
-}
-
 void Engine::NoteBusy(uint32_t partition, std::string_view why) {
-  if (partition == meta_partition()) return;
-  const char* now = why.empty() ? nullptr : why.data();
-  const char* before = standings_[partition].busy.exchange(now);
-  if ((before == nullptr) == (now == nullptr)) return;
-  if (now != nullptr) {
+  if (partition == map().meta().id) return;
+  const bool was_busy = map().Get(partition).standing->NoteBusy(why);
+  if (was_busy != why.empty()) return;
+  if (!was_busy) {
     busy_partitions_.fetch_add(1);
   } else {
     busy_partitions_.fetch_sub(1);

@@ -29,6 +29,7 @@
 #include "engine/wide_scripts.h"
 #include "net/tls.h"
 #include "request/command.h"
+#include "request/slot_map.h"
 #include "storage/disk_room.h"
 #include "storage/file_system.h"
 #include "storage/identity.h"
@@ -144,8 +145,7 @@ class Engine {
 
   // ---- Any thread.
   const CommandTable& commands() const { return *table_; }
-  // Partitions of the keyspace.
-  uint32_t partitions() const { return identity_.partitions; }
+  const SlotMap& map() const { return *map_; }
   bool in_cluster() const { return identity_.cluster_id != 0; }
   // Bytes of requests of a core's clients that partitions hold (partition/value_loads.h). Any
   // thread.
@@ -154,13 +154,9 @@ class Engine {
   void ShareOptions(const Config& config);
   // Of this node and those that it hears from.
   PublishedRevision& published_revision() { return published_revision_; }
-  // How far the partitions are committed; null with only one.
+  // How far the partitions of the keyspace are committed.
   txn::CommitBoard* board() { return board_.get(); }
-  // The partition of the meta group comes behind those of the keyspace. A node that is alone has
-  // it, too: it keeps what belongs to no slot, and becomes the cluster's when the node founds one.
-  uint32_t meta_partition() const { return identity_.partitions; }
-  // The partitions of the keyspace and the meta partition.
-  uint32_t all_partitions() const { return partitions() + 1; }
+
   uint32_t cores() const { return static_cast<uint32_t>(cores_.size()); }
   Core& core(uint32_t number) { return *cores_[number]; }
   const storage::Identity& identity() const { return identity_; }
@@ -176,36 +172,23 @@ class Engine {
   // Where the partition's store is, and what opens it.
   std::string StorePath(uint32_t partition) const;
   storage::StoreFactory& store_factory(uint32_t core) { return *factories_[core]; }
-  uint32_t PartitionOfSlot(uint16_t slot) const {
-    return holdfast::PartitionOfSlot(slot, identity_.partitions);
-  }
-  uint16_t FirstSlotOf(uint32_t partition) const;
-  uint32_t CoreOfPartition(uint32_t partition) const {
-    return partition == meta_partition() ? 0 : partition % cores();
-  }
+  // The core on which a partition, or the meta group, lives.
+  Core& CoreOf(uint32_t partition) { return core(map().Get(partition).core); }
   // The first so many cores have clients. Most of a request's time goes into its connection, so
   // that cores without partitions take a share, and visit those that have some
   // (dispatch/run_visiting.h). With two cores the one that would help is busy with what the other's
   // log and store have to do.
   uint32_t client_cores() const {
     constexpr uint32_t kFew = 2;
-    return cores() > kFew ? cores() : std::min(cores(), partitions());
+    return cores() > kFew ? cores()
+                          : std::min(cores(), static_cast<uint32_t>(map().partitions().size()));
   }
-  // The id of the node that leads a partition, as far as this node knows; 0: unknown. Written by
-  // the partition's core.
-  uint64_t LeaderOf(uint32_t partition) const { return standings_[partition].leader.load(); }
-  // This node leads it and executes commands.
-  bool Leads(uint32_t partition) const { return standings_[partition].leads.load(); }
-  void NoteStanding(uint32_t partition, uint64_t leader, bool leads);
-  // The error for commands while a script keeps a partition busy that is led here: one of
-  // request/errors.h. Empty: it isn't busy. Written by the partition's core.
-  std::string_view WhyBusy(uint32_t partition) const {
-    const char* why = standings_[partition].busy.load();
-    return why == nullptr ? std::string_view() : std::string_view(why);
-  }
+  // See PartitionStanding.
+  uint64_t LeaderOf(uint32_t partition) const { return map().Get(partition).standing->leader(); }
+  bool Leads(uint32_t partition) const { return map().Get(partition).standing->leads(); }
   // How many partitions of the keyspace are busy.
   uint32_t busy_partitions() const { return busy_partitions_.load(std::memory_order_relaxed); }
-  // `why`: empty, or a text that is never freed and ends with a zero.
+  // See PartitionStanding::NoteBusy.
   void NoteBusy(uint32_t partition, std::string_view why);
   // Names this run of the node as author of changes (data/effect.h). Each run has another name,
   // since clients' ids begin anew.
@@ -277,19 +260,12 @@ class Engine {
   Status Enter(const ClusterEntry& entry,
                const std::vector<std::unique_ptr<storage::Store>>& stores,
                std::vector<raft::Restored>* restored);
-  Status LoadPartition(Core* core, uint32_t number, std::unique_ptr<storage::Store> store,
+  Status LoadPartition(const SlotMap::Row& row, std::unique_ptr<storage::Store> store,
                        raft::Restored restored, uint64_t* records);
   Status OpenLog();
   void AbandonRuns();
   Status LoadPartitions(std::vector<std::unique_ptr<storage::Store>> stores,
                         std::vector<raft::Restored> restored);
-
-  // What clients' cores may know of a partition without asking its core.
-  struct PartitionStanding {
-    std::atomic<uint64_t> leader{0};
-    std::atomic<bool> leads{false};
-    std::atomic<const char*> busy{nullptr};
-  };
 
   static constexpr uint64_t kBootStride = 0x9e3779b97f4a7c15;
 
@@ -299,7 +275,7 @@ class Engine {
   // By core. Freed after the cores.
   std::unique_ptr<std::atomic<size_t>[]> held_bytes_;
   const CommandTable* const table_;
-  std::vector<PartitionStanding> standings_;  // by partition; made before any core runs
+  std::optional<SlotMap> map_;  // made before any core
   std::atomic<uint32_t> busy_partitions_{0};
   PublishedRevision published_revision_;
   std::unique_ptr<txn::CommitBoard> board_;  // outlives the cores

@@ -53,7 +53,8 @@ bool Evictor::Tick() {
   // Who has keys that are used less evicts at its own tick.
   const int64_t own = core_->NextVictimNow();
   Engine& engine = core_->engine();
-  for (uint32_t i = 0; i < std::min(engine.cores(), engine.partitions()); ++i) {
+  for (uint32_t i = 0; i < engine.cores(); ++i) {
+    if (!engine.map().HasPartitionOn(i)) continue;
     const Core& other = engine.core(i);
     if (&other != core_ && GoesFirst(other.next_victim(), own)) return false;
   }
@@ -74,8 +75,7 @@ Evicted Evictor::EvictHere(const Partition* except, size_t max_keys, int64_t lim
   std::vector<Partition*> partitions;
   for (const auto& partition : core_->partitions()) {
     // The meta partition holds the cluster's own records, which must stay.
-    const bool is_meta = partition->number() == core_->engine().meta_partition();
-    if (partition.get() != except && !is_meta) partitions.push_back(partition.get());
+    if (partition.get() != except && !partition->is_meta()) partitions.push_back(partition.get());
   }
   while (all.keys < max_keys && !partitions.empty()) {
     const auto least =
@@ -99,7 +99,8 @@ bool Evictor::EvictLessUsed(Partition* asking, size_t max_keys) {
   if (evicted == max_keys || !OverMaxmemory(*core_)) return true;
   Engine& engine = core_->engine();
   helpers_.resize(engine.cores());
-  for (uint32_t i = 0; i < std::min(engine.cores(), engine.partitions()); ++i) {
+  for (uint32_t i = 0; i < engine.cores(); ++i) {
+    if (!engine.map().HasPartitionOn(i)) continue;
     const Core& other = engine.core(i);
     if (&other == core_ || !GoesFirst(other.next_victim(), own)) continue;
     if (!helpers_[i].MayHelp(other.evictable_keys())) continue;
@@ -114,7 +115,8 @@ bool Evictor::AskOthers() {
   Engine& engine = core_->engine();
   helpers_.resize(engine.cores());
   bool hope = false;
-  for (uint32_t i = 0; i < std::min(engine.cores(), engine.partitions()); ++i) {
+  for (uint32_t i = 0; i < engine.cores(); ++i) {
+    if (!engine.map().HasPartitionOn(i)) continue;
     if (i == core_->number()) continue;
     if (!helpers_[i].asked()) Ask(i);
     hope |= helpers_[i].MayHelp(engine.core(i).evictable_keys());

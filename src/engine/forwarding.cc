@@ -25,7 +25,7 @@ PeerReply NotLeader() {
 }  // namespace
 
 Forwarding::Forwarding(Core* core)
-    : core_(core), router_(this, core->engine().all_partitions()), server_(core) {}
+    : core_(core), router_(this, core->engine().map().group_ids()), server_(core) {}
 
 void Forwarding::SetLinks(PeerLinks* links) {
   links_ = links;
@@ -288,7 +288,7 @@ void Forwarding::RunHere(std::unique_ptr<Routed> routed) {
 void Forwarding::Fence(uint32_t partition) {
   Engine* engine = &core_->engine();
   const uint32_t home = core_->number();
-  const uint32_t target = engine->CoreOfPartition(partition);
+  const uint32_t target = engine->map().Get(partition).core;
   core_->Post(target, [engine, home, target, partition] {
     engine->core(target).Post(home, [engine, home, partition] {
       engine->core(home).forwarding().router().Fenced(partition);
@@ -299,7 +299,7 @@ void Forwarding::Fence(uint32_t partition) {
 void Forwarding::CatchUp(uint32_t partition, absl::AnyInvocable<void()> then) {
   Engine* engine = &core_->engine();
   const uint32_t home = core_->number();
-  const uint32_t target = engine->CoreOfPartition(partition);
+  const uint32_t target = engine->map().Get(partition).core;
   core_->Post(target, [engine, home, target, partition, then = std::move(then)]() mutable {
     engine->core(target).FindPartition(partition)->reads().CatchUp(
         [engine, home, target, then = std::move(then)]() mutable {

@@ -24,28 +24,26 @@ void NodeWatch::Look(int64_t now_ms) {
 void NodeWatch::LookForLeaders(int64_t now_ms) {
   const Engine& engine = core_->engine();
   uint32_t leaderless = 0;
-  for (uint32_t p = 0; p < engine.all_partitions(); ++p) {
-    leaderless += engine.LeaderOf(p) == raft::kNoNode ? 1 : 0;
+  for (const SlotMap::Row& row : engine.map().groups()) {
+    leaderless += row.standing->leader() == raft::kNoNode ? 1 : 0;
   }
   // A node that starts, or joins, may take a while to find the others.
   const bool counts = had_majority_ || now_ms - engine.start_monotonic_ms() >= kStartMs;
   const Episode::Change change = no_majority_.Note(leaderless > 0 && counts, now_ms);
   if (change == Episode::Change::kBegan) {
     // The meta group has all members of the cluster.
-    const raft::Membership& members =
-        core_->FindPartition(engine.meta_partition())->replica()->group().membership();
-    const auto reached =
-        std::count_if(members.voters.begin(), members.voters.end(), [this](raft::NodeId node) {
-          return node == core_->engine().identity().node_id || core_->IsLinkedTo(node);
-        });
+    const std::vector<raft::NodeId> voters = engine.map().meta().standing->voters();
+    const auto reached = std::count_if(voters.begin(), voters.end(), [this](raft::NodeId node) {
+      return node == core_->engine().identity().node_id || core_->IsLinkedTo(node);
+    });
     LogWarning(
         "majority {}: {} of {} groups have had no leader for {} ms; this node reaches {} of {} "
         "voters, itself included",
-        had_majority_ ? "lost" : "missing", leaderless, engine.all_partitions(),
-        no_majority_.lasted_ms(now_ms), reached, members.voters.size());
+        had_majority_ ? "lost" : "missing", leaderless, engine.map().groups().size(),
+        no_majority_.lasted_ms(now_ms), reached, voters.size());
   } else if (change == Episode::Change::kEnded) {
-    LogNotice("majority found: all {} groups have a leader, after {} ms", engine.all_partitions(),
-              no_majority_.lasted_ms(now_ms));
+    LogNotice("majority found: all {} groups have a leader, after {} ms",
+              engine.map().groups().size(), no_majority_.lasted_ms(now_ms));
   }
   had_majority_ |= leaderless == 0;
 }

@@ -50,7 +50,7 @@ void Core::OnLargeItem(replica::PeerLink& link, replica::ItemKind kind, std::str
 }
 
 Status Core::CheckPartition(uint32_t partition) const {
-  if (partition < engine_->all_partitions()) return Status::Ok();
+  if (engine_->map().Find(partition) != nullptr) return Status::Ok();
   return Status::Corruption("an item for partition " + std::to_string(partition) +
                             ", which isn't there");
 }

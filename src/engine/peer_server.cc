@@ -61,11 +61,11 @@ std::string PeerServer::Resolve(PeerRequest* request) const {
     if (!FindKeys(*command, args, &positions)) continue;
     for (const int i : positions) {
       const uint16_t slot = KeySlot(args[static_cast<size_t>(i)]);
-      if (engine.PartitionOfSlot(slot) != request->partition) return std::string(kCrossSlot);
+      if (engine.map().OfSlot(slot).id != request->partition) return std::string(kCrossSlot);
     }
   }
   for (const WatchedKey& key : request->watched) {
-    if (!request->IsSpread() && engine.PartitionOfSlot(KeySlot(key.key)) != request->partition) {
+    if (!request->IsSpread() && engine.map().OfKey(key.key).id != request->partition) {
       return std::string(kCrossSlot);
     }
   }
@@ -101,7 +101,7 @@ Status PeerServer::OnRequest(uint64_t link, std::string_view bytes) {
   PeerRequest request;
   RETURN_IF_ERROR(DecodePeerRequest(bytes, &request));
   Engine* engine = &core_->engine();
-  if (request.partition >= engine->all_partitions()) {
+  if (engine->map().Find(request.partition) == nullptr) {
     return Status::Corruption("forwarded request: there is no such partition");
   }
   ++core_->stats()->forwarded_received;
@@ -138,7 +138,7 @@ Status PeerServer::OnCancel(uint64_t link, std::string_view bytes) {
   PeerCancel cancel;
   RETURN_IF_ERROR(DecodePeerCancel(bytes, &cancel));
   Engine* engine = &core_->engine();
-  if (cancel.partition >= engine->all_partitions()) {
+  if (engine->map().Find(cancel.partition) == nullptr) {
     return Status::Corruption("forwarded cancel: there is no such partition");
   }
   const auto it = by_link_.find(link);
@@ -172,7 +172,7 @@ void PeerServer::LinkDown(uint64_t link) {
     std::vector<WatchedKey> watched;
     for (const auto& [name, count] : it->second.watches) {
       const uint32_t partition = PartitionOfName(name);
-      if (engine->CoreOfPartition(partition) != i) continue;
+      if (engine->map().Get(partition).core != i) continue;
       const WatchedKey key{DatabaseOfName(name), std::string(KeyOfName(name)), partition, 0};
       watched.insert(watched.end(), count, key);
     }

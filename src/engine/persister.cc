@@ -163,7 +163,7 @@ void Persister::Written(Slot* slot, const data::PersistJob& job, uint64_t store_
   core_->engine().last_save_s.store(last_flush_unix_s_, std::memory_order_relaxed);
   // The store is synced up to here: memory, log and old segments may forget it.
   slot->partition->replica()->Compact(index);
-  core_->log().RemoveObsolete({{slot->partition->number(), index}});
+  core_->log().RemoveObsolete({{slot->partition->id(), index}});
   CheckWaiters();
   if (slot->pending.bytes >= core_->config().flush_max_bytes || !waiters_.empty()) Write(slot);
   slot->gauge.Written(stats.bytes_written, slot->partition->keyspace().MemoryBytes());
@@ -303,7 +303,7 @@ void Persister::Collect(Slot* slot) {
   slot->writing = true;
   ++writing_;
   const bool posted = thread_.TryPost(
-      [this, slot, first = slot->partition->first_slot(), last = slot->partition->last_slot()] {
+      [this, slot, first = slot->partition->slots().first, last = slot->partition->slots().last] {
         if (slot->collector == nullptr) {
           // What is dead is what the store says is dead. The memory runs ahead of it: records of a
           // database whose flush is not stored yet are still needed.
@@ -391,7 +391,7 @@ bool Persister::CompactIsDue(Slot* slot) {
   slot->gauge.PassBegins(std::max(slot->shrunk->live_bytes, live));
   slot->shrunk.reset();
   slot->compactor =
-      std::make_unique<data::StoreCompactor>(partition.first_slot(), partition.last_slot());
+      std::make_unique<data::StoreCompactor>(partition.slots().first, partition.slots().last);
   return true;
 }
 

@@ -42,7 +42,9 @@ bool SamePlace(const ReplyAddress& a, const ReplyAddress& b) {
 
 // ---- Counting
 
-Router::Router(RouterHost* host, uint32_t partitions) : host_(host), lanes_(partitions) {}
+Router::Router(RouterHost* host, const std::vector<uint32_t>& partitions) : host_(host) {
+  for (const uint32_t id : partitions) lanes_[id];
+}
 Router::~Router() = default;
 
 void Router::Enter(Routed* routed) {
@@ -75,7 +77,7 @@ void Router::Update(Lane* lane) {
 bool Router::Full(uint32_t partition, size_t bytes) {
   const bool large = bytes > kLargeBytes;
   size_t Load::*const kind = large ? &Load::large_bytes : &Load::small_bytes;
-  const Lane& lane = lanes_[partition];
+  const Lane& lane = lanes_.at(partition);
   const bool full = lane.load.requests >= kMaxLaneRequests || lane.load.*kind >= kMaxLaneBytes ||
                     (lane.busy && (load_.requests >= kMaxRequests || load_.*kind >= kMaxBytes));
   if (full) (large ? large_waits_ : small_waits_) = true;
@@ -85,7 +87,8 @@ bool Router::Full(uint32_t partition, size_t bytes) {
 bool Router::HasRoom(size_t Load::*bytes) const {
   // So that clients don't come and go for each request. The lane that was full may be another one;
   // then its clients wait again.
-  const bool room = std::none_of(lanes_.begin(), lanes_.end(), [bytes](const Lane& lane) {
+  const bool room = std::none_of(lanes_.begin(), lanes_.end(), [bytes](const auto& of_partition) {
+    const Lane& lane = of_partition.second;
     return lane.load.requests > kMaxLaneRequests / 2 || lane.load.*bytes > kMaxLaneBytes / 2;
   });
   return room && load_.requests <= kMaxRequests / 4 * 3 && load_.*bytes <= kMaxBytes / 4 * 3;
@@ -103,7 +106,7 @@ bool Router::TakeRoom() {
 
 void Router::Submit(std::unique_ptr<Routed> routed) {
   const uint32_t partition = routed->request.partition;
-  Lane& lane = lanes_[partition];
+  Lane& lane = lanes_.at(partition);
   const int64_t now_ms = host_->NowMs();
   if (routed->began_ms == 0) routed->began_ms = now_ms;
   routed->deadline_ms = now_ms + (draining_ ? 0 : host_->RetryTimeoutMs());
@@ -157,7 +160,7 @@ void Router::WatchFormerLeader(Lane* lane, raft::NodeId leader) {
 }
 
 void Router::Pump(uint32_t partition) {
-  Lane& lane = lanes_[partition];
+  Lane& lane = lanes_.at(partition);
   // Requests can't overtake each other: all that are outstanding are at one place, this node or
   // another one, where they went by one link.
   while (true) {
@@ -238,7 +241,7 @@ bool Router::IsUnclear(const Routed& routed, const PeerReply& reply) {
 }
 
 void Router::BeginFence(uint32_t partition) {
-  Lane& lane = lanes_[partition];
+  Lane& lane = lanes_.at(partition);
   lane.fencing = true;
   Update(&lane);
   host_->Fence(partition);
@@ -246,7 +249,7 @@ void Router::BeginFence(uint32_t partition) {
 
 void Router::TakeBack(std::unique_ptr<Routed> routed) {
   const uint32_t partition = routed->request.partition;
-  Lane& lane = lanes_[partition];
+  Lane& lane = lanes_.at(partition);
   ++host_->stats()->forwarded_refused;
   BringBack(std::move(routed));
   if (lane.sent > 0) {
@@ -257,7 +260,7 @@ void Router::TakeBack(std::unique_ptr<Routed> routed) {
 }
 
 void Router::Fenced(uint32_t partition) {
-  Lane& lane = lanes_[partition];
+  Lane& lane = lanes_.at(partition);
   CHECK(lane.fencing);
   lane.fencing = false;
   lane.posted = false;
@@ -332,7 +335,7 @@ void Router::LoseAll(uint32_t partition) {
     if (routed->request.partition == partition) ids.push_back(id);
   }
   std::sort(ids.begin(), ids.end());
-  Lane& lane = lanes_[partition];
+  Lane& lane = lanes_.at(partition);
   // Answers may submit requests; they wait for the next epoch.
   lane.over = true;
   for (const uint64_t id : ids) Lose(TakeSent(id));
@@ -351,7 +354,7 @@ Status Router::OnReply(uint64_t link, std::string_view bytes) {
   if (it == sent_.end() || it->second->link != link) return Status::Ok();
   std::unique_ptr<Routed> routed = TakeSent(reply.id);
   const uint32_t partition = routed->request.partition;
-  Lane& lane = lanes_[partition];
+  Lane& lane = lanes_.at(partition);
   // It was only waiting there, whatever was in doubt before.
   if (reply.outcome == PeerOutcome::kLostRead) routed->request.in_doubt = false;
   if (reply.outcome != PeerOutcome::kDone && !MayGoOn(routed.get(), reply.outcome)) {
@@ -376,16 +379,15 @@ Status Router::OnReply(uint64_t link, std::string_view bytes) {
 
 void Router::LinkUp() {
   if (busy_lanes_ == 0) return;
-  for (uint32_t p = 0; p < lanes_.size(); ++p) {
-    if (!lanes_[p].busy) continue;
-    if (std::exchange(lanes_[p].link_lost, false)) lanes_[p].retry_at_ms = 0;
+  for (auto& [p, lane] : lanes_) {
+    if (!lane.busy) continue;
+    if (std::exchange(lane.link_lost, false)) lane.retry_at_ms = 0;
     Pump(p);
   }
 }
 
 void Router::LinkDown(uint64_t link) {
-  for (uint32_t p = 0; p < lanes_.size(); ++p) {
-    Lane& lane = lanes_[p];
+  for (auto& [p, lane] : lanes_) {
     if (lane.sent == 0 || lane.link != link) continue;
     // When the node has died, another link to it goes down in a moment, too.
     lane.refused_by = lane.node;
@@ -396,7 +398,7 @@ void Router::LinkDown(uint64_t link) {
 }
 
 void Router::LeaderChanged(uint32_t partition) {
-  if (lanes_[partition].busy) Pump(partition);
+  if (lanes_.at(partition).busy) Pump(partition);
 }
 
 int64_t Router::Tick() {
@@ -411,8 +413,7 @@ int64_t Router::Tick() {
     if (!SendCancel(*it->second, PeerCancelMode::kGone)) uncancelled_.push_back(id);
   }
   if (!uncancelled_.empty()) next = now_ms + kRetryMs;
-  for (uint32_t p = 0; p < lanes_.size(); ++p) {
-    Lane& lane = lanes_[p];
+  for (auto& [p, lane] : lanes_) {
     if (!lane.busy) continue;
     if (lane.abandon_at_ms != 0 && lane.abandon_at_ms <= now_ms) {
       // Unless it is the leader again.
@@ -428,7 +429,7 @@ int64_t Router::Tick() {
 }
 
 void Router::AnswerOverdue(uint32_t partition, int64_t now_ms) {
-  Lane& lane = lanes_[partition];
+  Lane& lane = lanes_.at(partition);
   const auto is_overdue = [now_ms](const auto& r) {
     const bool repeats = r->repeatable && r->lost;
     return r->deadline_ms <= now_ms || (r->request.in_doubt && r->doubt_ends_ms <= now_ms) ||
@@ -454,16 +455,16 @@ void Router::AnswerOverdue(uint32_t partition, int64_t now_ms) {
 
 void Router::Drain() {
   draining_ = true;
-  for (uint32_t p = 0; p < lanes_.size(); ++p) {
-    for (auto& routed : lanes_[p].held) routed->deadline_ms = 0;
-    if (lanes_[p].busy) AnswerOverdue(p, host_->NowMs());
+  for (auto& [p, lane] : lanes_) {
+    for (auto& routed : lane.held) routed->deadline_ms = 0;
+    if (lane.busy) AnswerOverdue(p, host_->NowMs());
   }
 }
 
 // ---- Cancelling
 
 std::unique_ptr<Routed> Router::TakeHeld(uint32_t partition, const ReplyAddress& reply) {
-  Lane& lane = lanes_[partition];
+  Lane& lane = lanes_.at(partition);
   for (Requests* requests : {&lane.held, &lane.back}) {
     const auto it = std::find_if(requests->begin(), requests->end(),
                                  [&](const auto& r) { return SamePlace(r->reply, reply); });
@@ -476,7 +477,7 @@ std::unique_ptr<Routed> Router::TakeHeld(uint32_t partition, const ReplyAddress&
 }
 
 Routed* Router::FindSent(uint32_t partition, const ReplyAddress& reply) {
-  if (lanes_[partition].sent == 0) return nullptr;
+  if (lanes_.at(partition).sent == 0) return nullptr;
   for (auto& [id, routed] : sent_) {
     if (routed->request.partition == partition && SamePlace(routed->reply, reply)) {
       return routed.get();
@@ -492,10 +493,10 @@ bool Router::SendCancel(const Routed& routed, PeerCancelMode mode) {
 }
 
 bool Router::Cancel(uint32_t partition, const ReplyAddress& reply) {
-  if (!lanes_[partition].busy) return false;
+  if (!lanes_.at(partition).busy) return false;
   if (const std::unique_ptr<Routed> held = TakeHeld(partition, reply)) {
     Leave(*held);
-    Update(&lanes_[partition]);
+    Update(&lanes_.at(partition));
     return true;
   }
   Routed* sent = FindSent(partition, reply);
@@ -508,16 +509,16 @@ bool Router::Cancel(uint32_t partition, const ReplyAddress& reply) {
 }
 
 bool Router::Unblock(uint32_t partition, const ReplyAddress& reply, bool with_error) {
-  if (!lanes_[partition].busy) return false;
+  if (!lanes_.at(partition).busy) return false;
   if (std::unique_ptr<Routed> held = TakeHeld(partition, reply)) {
     if (MayBeDone(*held)) {
       FinishInDoubt(std::move(held));
-      Update(&lanes_[partition]);
+      Update(&lanes_.at(partition));
       return true;
     }
     std::string bytes = UnblockedReply(held->request.protocol, with_error);
     Finish(std::move(held), PeerReply::Bytes(std::move(bytes)));
-    Update(&lanes_[partition]);
+    Update(&lanes_.at(partition));
     return true;
   }
   Routed* sent = FindSent(partition, reply);

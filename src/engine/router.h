@@ -34,6 +34,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -135,13 +136,14 @@ class Router {
   // link would be down.
   static constexpr int64_t kSettlesMs = 5000;
 
-  Router(RouterHost* host, uint32_t partitions);
+  // `partitions`: the ids of all that requests may be for.
+  Router(RouterHost* host, const std::vector<uint32_t>& partitions);
   ~Router();
 
   // Nothing of the partition is under way, and this node leads it: a request may run at once, if
   // it is on this core.
   bool Direct(uint32_t partition) const {
-    return !lanes_[partition].busy && host_->Leads(partition);
+    return (idle() || !busy(partition)) && host_->Leads(partition);
   }
   // Sends, holds or runs the request.
   void Submit(std::unique_ptr<Routed> routed);
@@ -192,10 +194,10 @@ class Router {
   void Drain();
 
   // ---- For RunHere's side, INFO and tests.
-  uint64_t epoch(uint32_t partition) const { return lanes_[partition].epoch; }
-  bool busy(uint32_t partition) const { return lanes_[partition].busy; }
+  uint64_t epoch(uint32_t partition) const { return lanes_.at(partition).epoch; }
+  bool busy(uint32_t partition) const { return lanes_.at(partition).busy; }
   bool idle() const { return busy_lanes_ == 0; }
-  size_t held(uint32_t partition) const { return lanes_[partition].held.size(); }
+  size_t held(uint32_t partition) const { return lanes_.at(partition).held.size(); }
   size_t requests() const { return load_.requests; }
   size_t bytes() const { return load_.small_bytes + load_.large_bytes; }
 
@@ -234,7 +236,7 @@ class Router {
     int64_t abandon_at_ms = 0;  // when what was sent is given up; 0: it is waited for
   };
 
-  Lane& LaneOf(const Routed& routed) { return lanes_[routed.request.partition]; }
+  Lane& LaneOf(const Routed& routed) { return lanes_.at(routed.request.partition); }
   // Whether all lanes are well below their limits.
   bool HasRoom(size_t Load::*bytes) const;
   // Counts what enters or has left a lane.
@@ -267,7 +269,7 @@ class Router {
   void Update(Lane* lane);
 
   RouterHost* const host_;
-  std::vector<Lane> lanes_;                                      // by partition
+  std::map<uint32_t, Lane> lanes_;                               // by partition
   absl::flat_hash_map<uint64_t, std::unique_ptr<Routed>> sent_;  // by id
   std::vector<uint64_t> uncancelled_;  // whose cancel has to be sent again, by id
   uint64_t next_id_ = 1;

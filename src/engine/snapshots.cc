@@ -18,7 +18,7 @@ constexpr uint64_t kTickMs = 10;
 // Before the partition goes on: others may ask what became of entries that the snapshot covers.
 void RestoreTerms(Engine* engine, uint32_t partition, const std::string& record,
                   const raft::LogPosition& last) {
-  if (engine->board() == nullptr || partition >= engine->partitions()) return;
+  if (partition == engine->map().meta().id) return;
   const Status status = engine->board()->Restore(partition, record, last.index, last.term);
   if (!status.ok()) Fatal("a snapshot can't be read, ending: " + status.message());
 }
@@ -37,7 +37,7 @@ Snapshots::~Snapshots() { Stop(); }
 void Snapshots::Stop() { thread_.Stop(); }
 
 void Snapshots::Send(Partition* partition, raft::NodeId peer) {
-  sender_.Start(partition->number(), peer, partition->replica()->term());
+  sender_.Start(partition->id(), peer, partition->replica()->term());
   Wake();
 }
 
@@ -157,7 +157,7 @@ SnapshotReceiver::Switching Snapshots::SwitchIn(std::shared_ptr<ReceivedSnapshot
   core_->WantStores();
   if (!core_->persister().CanLend(partition)) return SnapshotReceiver::Switching::kNotNow;
   // This node may have led a moment ago: its readers go before the store does.
-  sender_.Drop(partition->number());
+  sender_.Drop(partition->id());
   replica->Freeze();
   struct Opened {
     std::shared_ptr<storage::Store> store;
@@ -167,7 +167,7 @@ SnapshotReceiver::Switching Snapshots::SwitchIn(std::shared_ptr<ReceivedSnapshot
   auto opened = std::make_shared<Opened>();
   opened->store = core_->persister().Lend(partition);
   RunIo(
-      [snapshot, opened, path = core_->engine().StorePath(partition->number()),
+      [snapshot, opened, path = core_->engine().StorePath(partition->id()),
        factory = &core_->engine().store_factory(core_->number())] {
         CHECK_MSG(opened->store.use_count() == 1, "a store is read while its place is taken");
         opened->store.reset();

@@ -51,12 +51,6 @@ Result<std::unique_ptr<Engine>> Engine::Open(const Config& config, const Command
   return engine;
 }
 
-uint16_t Engine::FirstSlotOf(uint32_t partition) const {
-  // The smallest slot that PartitionOfSlot maps to it.
-  const uint64_t slots = static_cast<uint64_t>(partition) * kSlots;
-  return static_cast<uint16_t>((slots + identity_.partitions - 1) / identity_.partitions);
-}
-
 Status Engine::Load(const EnterCluster& enter) {
   disk_room_ = std::make_unique<storage::DiskRoom>(
       storage::PosixFileSystem(), config_.dir,
@@ -92,9 +86,8 @@ Status Engine::Load(const EnterCluster& enter) {
       identity_.hash_seed = entry->hash_seed;
     }
   }
-  standings_ = std::vector<PartitionStanding>(all_partitions());
-
   const int64_t core_count = config_.CoreCount();
+  map_ = SlotMap::Founded(identity_.partitions, static_cast<uint32_t>(core_count));
   held_bytes_ = std::make_unique<std::atomic<size_t>[]>(static_cast<size_t>(core_count));
   Config config = config_;
   config.partitions = identity_.partitions;  // for CONFIG GET
@@ -115,9 +108,9 @@ Status Engine::Load(const EnterCluster& enter) {
   for (size_t i = 0; i < cores_.size(); ++i) {
     factories_.push_back(storage::NewLevelStoreFactory(fs, store_options));
   }
-  Result<StoredGroups> stored = OpenStoredGroups(fs, *directory_, partitions(), [this](uint32_t p) {
-    return factories_[CoreOfPartition(p)].get();
-  });
+  Result<StoredGroups> stored =
+      OpenStoredGroups(fs, *directory_, map(),
+                       [this](const SlotMap::Row& row) { return factories_[row.core].get(); });
   if (!stored.ok()) return stored.status();
   // What reading a large entry took is free again, but of no use to the cores' threads, which have
   // memory of their own.
@@ -153,7 +146,7 @@ Status Engine::Enter(const ClusterEntry& entry,
 }
 
 std::string Engine::StorePath(uint32_t partition) const {
-  return engine::StorePath(*directory_, partitions(), partition);
+  return engine::StorePath(*directory_, map(), partition);
 }
 
 Status Engine::OpenLog() {
@@ -181,44 +174,40 @@ Status Engine::OpenLog() {
   return Status::Ok();
 }
 
-Status Engine::LoadPartition(Core* core, uint32_t number, std::unique_ptr<storage::Store> store,
+Status Engine::LoadPartition(const SlotMap::Row& row, std::unique_ptr<storage::Store> store,
                              raft::Restored restored, uint64_t* records) {
+  Core* const core = cores_[row.core].get();
   Partition::Options options;
-  options.number = number;
-  if (number < partitions()) {
-    options.first_slot = FirstSlotOf(number);
-    options.last_slot = static_cast<uint16_t>(
-        number + 1 == partitions() ? kSlots - 1 : FirstSlotOf(number + 1) - 1);
-  } else {
-    options.last_slot = kSlots - 1;
-    options.evictable = false;
-  }
+  options.id = row.id;
+  options.slots = row.slots;
+  options.is_meta = row.id == map().meta().id;
+  options.founded = map().founded();
   options.host = core;
   options.revisions = core->revisions();
-  if (board_ != nullptr && number < partitions()) {
+  if (!options.is_meta) {
     const Result<std::string> record = data::ReadTerms(store.get());
     RETURN_IF_ERROR(record.status());
     RETURN_IF_ERROR(
-        board_->Restore(number, record.value(), restored.applied.index, restored.applied.term));
+        board_->Restore(row.id, record.value(), restored.applied.index, restored.applied.term));
     options.board = board_.get();
   }
   options.applied_index = restored.applied.index;
   options.first_round = identity_.boot << 40;
   options.seed = RandomSeed();
   data::Keyspace::Options keyspace;
-  keyspace.first_slot = options.first_slot;
-  keyspace.last_slot = options.last_slot;
+  keyspace.first_slot = row.slots.first;
+  keyspace.last_slot = row.slots.last;
   keyspace.hash_seed = identity_.hash_seed;
   keyspace.clock = SystemClock();
-  keyspace.retire = [core, number](std::unique_ptr<data::Database> database) {
-    core->Retire(number, std::move(database));
+  keyspace.retire = [core, id = row.id](std::unique_ptr<data::Database> database) {
+    core->Retire(id, std::move(database));
   };
   keyspace.retire_collection = [core](std::unique_ptr<data::Collection> collection) {
     core->persister().FreeLater(std::move(collection), 1);
   };
   keyspace.limits = &encoding_limits_;
-  options.new_keyspace = [this, keyspace, evictable = options.evictable]() mutable {
-    keyspace.resident_bytes = evictable ? resident_memory_bytes_ / partitions() : 0;
+  options.new_keyspace = [this, keyspace, is_meta = options.is_meta]() mutable {
+    keyspace.resident_bytes = is_meta ? 0 : resident_memory_bytes_ / map().partitions().size();
     return std::make_unique<data::Keyspace>(keyspace);
   };
   options.keyspace = options.new_keyspace();
@@ -226,21 +215,22 @@ Status Engine::LoadPartition(Core* core, uint32_t number, std::unique_ptr<storag
   RETURN_IF_ERROR(data::LoadKeyspace(store.get(), options.keyspace.get(), &stats));
   *records += stats.records;
   return core->AddPartition(std::make_unique<Partition>(std::move(options)),
-                            GroupConfigFor(identity_, number, config_), std::move(restored),
+                            GroupConfigFor(identity_, row.id, config_), std::move(restored),
                             std::move(store));
 }
 
 Status Engine::LoadPartitions(std::vector<std::unique_ptr<storage::Store>> stores,
                               std::vector<raft::Restored> restored) {
   const int64_t begin_ms = SystemClock()->MonotonicMs();
-  if (partitions() > 1) board_ = std::make_unique<txn::CommitBoard>(partitions());
+  board_ = std::make_unique<txn::CommitBoard>(map().partition_ids());
   std::vector<Status> outcomes(cores_.size());
   std::vector<uint64_t> records(cores_.size());
   const auto load_core = [&](size_t core) -> Status {
-    for (uint32_t p = 0; p < all_partitions(); ++p) {
-      if (CoreOfPartition(p) != core) continue;
-      RETURN_IF_ERROR(LoadPartition(cores_[core].get(), p, std::move(stores[p]),
-                                    std::move(restored[p]), &records[core]));
+    for (size_t i = 0; i < stores.size(); ++i) {
+      const SlotMap::Row& row = map().groups()[i];
+      if (row.core != core) continue;
+      RETURN_IF_ERROR(
+          LoadPartition(row, std::move(stores[i]), std::move(restored[i]), &records[core]));
     }
     return Status::Ok();
   };
@@ -251,7 +241,7 @@ Status Engine::LoadPartitions(std::vector<std::unique_ptr<storage::Store>> store
   for (std::thread& loader : loaders) loader.join();
   for (const Status& outcome : outcomes) RETURN_IF_ERROR(outcome);
   LogNotice("loaded {} records of {} partitions in {} ms",
-            std::accumulate(records.begin(), records.end(), uint64_t{0}), partitions(),
+            std::accumulate(records.begin(), records.end(), uint64_t{0}), map().partitions().size(),
             SystemClock()->MonotonicMs() - begin_ms);
   return Status::Ok();
 }

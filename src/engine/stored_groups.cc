@@ -58,27 +58,28 @@ Status ReplayDamaged(storage::FileSystem* fs, const storage::Identity& identity,
 
 }  // namespace
 
-std::string StorePath(const storage::DataDirectory& directory, uint32_t partitions,
+std::string StorePath(const storage::DataDirectory& directory, const SlotMap& map,
                       uint32_t partition) {
-  return partition == partitions ? directory.meta_path() : directory.partition_path(partition);
+  return partition == map.meta().id ? directory.meta_path() : directory.partition_path(partition);
 }
 
 Result<StoredGroups> OpenStoredGroups(
-    storage::FileSystem* fs, const storage::DataDirectory& directory, uint32_t partitions,
-    absl::FunctionRef<storage::StoreFactory*(uint32_t partition)> factory_of) {
+    storage::FileSystem* fs, const storage::DataDirectory& directory, const SlotMap& map,
+    absl::FunctionRef<storage::StoreFactory*(const SlotMap::Row& row)> factory_of) {
   const storage::Identity& identity = directory.identity();
   RETURN_IF_ERROR(fs->CreateDirectory(directory.path() + "/partitions"));
   RETURN_IF_ERROR(fs->SyncDirectory(directory.path()));
   StoredGroups result;
   std::vector<replica::LogReplay::Stored> stored;
-  for (uint32_t p = 0; p <= partitions; ++p) {
-    storage::StoreFactory* const factory = factory_of(p);
-    const std::string path = StorePath(directory, partitions, p);
+  for (const SlotMap::Row& row : map.groups()) {
+    storage::StoreFactory* const factory = factory_of(row);
+    const std::string path = StorePath(directory, map, row.id);
     RETURN_IF_ERROR(storage::SettleSwitch(factory, path));
     Result<std::unique_ptr<storage::Store>> store = factory->Open(path);
     RETURN_IF_ERROR(store.status());
-    RETURN_IF_ERROR(data::CheckOrWriteIdentity(store.value().get(), identity.node_id, p));
-    Result<replica::LogReplay::Stored> group = ReadStored(store.value().get(), identity.node_id, p);
+    RETURN_IF_ERROR(data::CheckOrWriteIdentity(store.value().get(), identity.node_id, row.id));
+    Result<replica::LogReplay::Stored> group =
+        ReadStored(store.value().get(), identity.node_id, row.id);
     RETURN_IF_ERROR(group.status());
     stored.push_back(std::move(group).value());
     result.stores.push_back(std::move(store).value());

@@ -187,7 +187,7 @@ void ColdValues::StoreCaughtUp() {
 
 bool ColdValues::DropValues() {
   const uint64_t limit = host_->config().resident_memory_bytes;
-  if (limit == 0 || !partition_->evictable_ || partition_->memory_ != Partition::Memory::kWhole ||
+  if (limit == 0 || partition_->is_meta() || partition_->memory_ != Partition::Memory::kWhole ||
       partition_->runs().suspended())
     return false;
   uint64_t dropped = 0;

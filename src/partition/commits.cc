@@ -124,7 +124,7 @@ void Partition::TakeCommitted() {
       if (!status.ok()) Fatal("a committed entry can't be applied: " + status.message());
     }
     for (CommitObserver* observer : observers_) observer->OnCommitted(*payload);
-    if (evictable_) host_->NoteCommitted(number_, {leadership_.period(), index, 0}, payload);
+    if (!is_meta_) host_->NoteCommitted(id_, {leadership_.period(), index, 0}, payload);
     job.bytes += payload->size();
     job.payloads.push_back(payload);
     job.positions.push_back({entry.index, entry.term});

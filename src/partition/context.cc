@@ -120,7 +120,7 @@ std::vector<Partition*> ExecContext::partitions() const {
 
 bool ExecContext::HasAllKeys() const {
   if (span_ != nullptr) return span_->HasAll();
-  return partition_->first_slot() == 0 && partition_->last_slot() == kSlots - 1;
+  return partition_->slots().size() == kSlots;
 }
 
 std::string_view ExecContext::ReachAllKeys() {
@@ -140,7 +140,7 @@ bool ExecContext::OwnsNamesLike(std::string_view pattern) const {
   const std::string_view front = pattern.substr(0, pattern.find('*'));
   const uint16_t slot = KeySlot(front);
   const bool has_tag = HashTag(front).size() != front.size();
-  return has_tag && owner.first_slot() <= slot && slot <= owner.last_slot();
+  return has_tag && owner.Owns(slot);
 }
 
 Key ExecContext::Find(std::string_view name, uint32_t db, bool count, bool touch,
@@ -235,9 +235,9 @@ bool ExecContext::StillThere(const Key& key) {
   // The reply that shows it as gone waits for the deletion's commit (docs/pitfalls.md P34).
   const LatencyTimer timer(partition_->host_, "expire-del");
   // The handler may have found keys already that end with a session.
-  uint64_t ended_session = 0;
+  data::SessionId ended_session;
   partition_->expirer().EmitExpiry(key.db, key.database, key.object, now_ms_, &ended_session);
-  if (ended_session != 0) ended_sessions_.emplace_back(partition_, ended_session);
+  if (ended_session) ended_sessions_.emplace_back(partition_, ended_session);
   return false;
 }
 
@@ -291,6 +291,12 @@ int64_t ExecContext::ExpireAt(const Key& key) const {
   return data::Keyspace::ExpireAt(*key.database, key.object);
 }
 
+Expiry ExecContext::ExpiryOf(const Key& key) const {
+  const int64_t at_ms = ExpireAt(key);
+  if (at_ms < 0) return Expiry::WithSession(key.database->sessions.SessionOf(key.object));
+  return at_ms == 0 ? Expiry::Clear() : Expiry::At(at_ms);
+}
+
 uint64_t ExecContext::most_changes() const {
   return caller.from_source ? kMostRequestChanges : config().request_changes_limit_bytes;
 }
@@ -303,9 +309,7 @@ void ExecContext::Emit(data::Effect* effect, Key* key) {
   if (span_ != nullptr) span_->Change();
   // What happens as a request begins to wait serves nobody (served_requests.h).
   partition_->Emit(effect, key, now_ms_, blocked_ ? data::Author() : caller.author);
-  if (effect->meta.expire_at_ms < 0) {
-    NoteSession(static_cast<uint64_t>(-effect->meta.expire_at_ms));
-  }
+  if (effect->meta.expire_at_ms < 0) NoteSession(data::SessionId::Of(effect->meta));
   // A lookup notes the use of a key that exists. For a new key it is noted here.
   if (is_new && key->object != nullptr) NoteUse(key->object, true);
   emitted_ = true;
@@ -333,10 +337,7 @@ uint64_t ExecContext::Put(Key* key, data::ObjectType type, std::string_view valu
   if (key->object != nullptr && data::HasElements(key->object->type())) {
     // Its elements are deleted with it. The fence, and perhaps the expiry time, belong to the key
     // and stay.
-    if (expiry.kind == Expiry::Kind::kKeep) {
-      const int64_t at_ms = ExpireAt(*key);
-      expiry = at_ms == 0 ? Expiry::Clear() : Expiry::At(at_ms);
-    }
+    if (expiry.kind == Expiry::Kind::kKeep) expiry = ExpiryOf(*key);
     fence = std::max(fence, key->object->fence());
     Delete(key);
   }
@@ -352,11 +353,8 @@ uint64_t ExecContext::Put(Key* key, data::ObjectType type, std::string_view valu
   }
   effect.meta.type = type;
   effect.meta.raw = raw;
-  if (expiry.kind == Expiry::Kind::kClear) effect.meta.expire_at_ms = 0;
-  if (expiry.kind == Expiry::Kind::kAt) {
-    CHECK(expiry.at_ms != 0);
-    effect.meta.expire_at_ms = expiry.at_ms;
-  }
+  CHECK(expiry.kind != Expiry::Kind::kAt || expiry.at_ms != 0);
+  if (expiry.kind != Expiry::Kind::kKeep) expiry.WriteTo(&effect.meta);
   if (fence > effect.meta.fence) effect.meta.fence = fence;
   effect.value = value;
   Emit(&effect, key);
@@ -394,7 +392,7 @@ uint64_t ExecContext::Copy(Key* source, Key* target, bool moves) {
   CHECK(moves || !caller.in_transaction);
   data::Effect effect = EffectOn(data::EffectKind::kCopy, *target);
   effect.meta.type = source->object->type();
-  effect.meta.expire_at_ms = ExpireAt(*source);
+  ExpiryOf(*source).WriteTo(&effect.meta);
   const std::string head = source->object->collection()->Head();
   const uint64_t bytes = source->object->collection()->MemoryBytes();
   effect.value = head;
@@ -424,12 +422,12 @@ uint64_t ExecContext::Patch(Key* key, size_t offset, std::string_view bytes, siz
   return effect.meta.revision;
 }
 
-uint64_t ExecContext::SetExpiry(Key* key, int64_t at_ms, bool keep_revision) {
+uint64_t ExecContext::SetExpiry(Key* key, Expiry expiry, bool keep_revision) {
   if (ends_in_vain()) return 0;
   CHECK(key->object != nullptr && !data::HasLease(key->object->type()));
   data::Effect effect = EffectOn(data::EffectKind::kMeta, *key);
   effect.meta = data::Keyspace::MetaOf(*key->database, key->object);
-  effect.meta.expire_at_ms = at_ms;
+  expiry.WriteTo(&effect.meta);
   effect.keep_revision = keep_revision;
   Emit(&effect, key);
   return effect.meta.revision;
@@ -454,10 +452,10 @@ uint64_t ExecContext::Delete(Key* key) {
   key->replaced = true;
   key->blessed = key->object->blessed();
   const bool is_session = span_ != nullptr && key->Is(data::ObjectType::kSession);
-  const uint64_t session = is_session ? SessionIdOf(*key) : 0;
+  const data::SessionId session = is_session ? SessionIdOf(*key) : data::SessionId();
   data::Effect effect = EffectOn(data::EffectKind::kDelete, *key);
   Emit(&effect, key);
-  if (session != 0) EndKeysElsewhere(partition_, session);
+  if (session) EndKeysElsewhere(partition_, session);
   return effect.meta.revision;
 }
 

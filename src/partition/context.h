@@ -51,13 +51,18 @@ struct Expiry {
   enum class Kind : uint8_t { kClear, kKeep, kAt };
   Kind kind = Kind::kClear;
   int64_t at_ms = 0;  // kAt: see data::Meta::expire_at_ms; not 0
+  uint16_t session_slot = data::kUnknownSlot;
 
   static Expiry Clear() { return {}; }
   static Expiry Keep() { return {Kind::kKeep, 0}; }
   static Expiry At(int64_t ms) { return {Kind::kAt, ms}; }
-  // `session`: a data::SessionId.
-  static Expiry WithSession(uint64_t session) {
-    return {Kind::kAt, -static_cast<int64_t>(session)};
+  static Expiry WithSession(const data::SessionId& session) {
+    return {Kind::kAt, -static_cast<int64_t>(session.number), session.slot};
+  }
+  // REQUIRES: kind != kKeep.
+  void WriteTo(data::Meta* meta) const {
+    meta->expire_at_ms = at_ms;
+    meta->session_slot = session_slot;
   }
 };
 
@@ -164,6 +169,8 @@ class ExecContext {
   // The key's data::Meta::expire_at_ms: milliseconds since 1970 UTC, 0 = never, or a session. For
   // locks and sessions see LeaseRemainingMs. REQUIRES: key.
   int64_t ExpireAt(const Key& key) const;
+  // What lets another key end as this one does. REQUIRES: key.
+  Expiry ExpiryOf(const Key& key) const;
   // REQUIRES: key is a lock or session, or ends with one. `token`: of one of several holders; 0: of
   // the last one.
   int64_t LeaseRemainingMs(const Key& key, uint64_t token = 0) const;
@@ -171,15 +178,15 @@ class ExecContext {
   // that one is asked. True: the request has to wait for the key, and runs again with the answer.
   // Never in transactions. REQUIRES: key.
   [[nodiscard]] bool MustAskSession(const Key& key) const;
-  // A session as the keys that end with it know it (data::SessionId).
-  uint64_t SessionIdOf(const Key& session) const;
+  // A session as the keys that end with it are to know it.
+  data::SessionId SessionIdOf(const Key& session) const;
   // The locks and other keys that end with it, in all partitions that the request has.
   std::vector<Key> KeysOfSession(const Key& session);
   // How many one partition has of them at most.
   size_t CountOfSession(const Key& session) const;
   // What is left of the lease of a session of this partition, by its created revision; -1 when it
-  // is gone for ever.
-  int64_t SessionLeftMs(uint64_t created);
+  // is gone for ever. REQUIRES: the partition has these slots, where its key was.
+  int64_t SessionLeftMs(uint64_t created, const SlotRange& slots);
 
   // ---- Changing. Each gives the key a new revision and version and returns the revision.
 
@@ -212,7 +219,10 @@ class ExecContext {
   void Bless(Key* key, bool blessed);
   // Sets or removes (0) the expiry time, or the session, of an existing key that has no lease. With
   // `keep_revision`, revision and version stay.
-  uint64_t SetExpiry(Key* key, int64_t at_ms, bool keep_revision = false);
+  uint64_t SetExpiry(Key* key, Expiry expiry, bool keep_revision = false);
+  uint64_t SetExpiry(Key* key, int64_t at_ms, bool keep_revision = false) {
+    return SetExpiry(key, at_ms == 0 ? Expiry::Clear() : Expiry::At(at_ms), keep_revision);
+  }
   // Deletes an existing key.
   uint64_t Delete(Key* key);
   // Gives the lease of a lock or session a new end, `ms` from now, on the leader's monotonic clock,
@@ -355,9 +365,9 @@ class ExecContext {
   void GoTo(Partition* partition);
   Partition* OwnerOf(const Key& key) const;
   // The key ends with a session from now on, perhaps with one of another partition.
-  void NoteSession(uint64_t session);
+  void NoteSession(const data::SessionId& session);
   // The session is gone: so are its keys in the other partitions that the request has.
-  void EndKeysElsewhere(const Partition* owner, uint64_t session);
+  void EndKeysElsewhere(const Partition* owner, const data::SessionId& session);
 
   Partition* const home_;
   Partition* partition_;                // with several, that of the last key that was looked up
@@ -393,7 +403,7 @@ class ExecContext {
   std::string_view failure_;
   std::vector<absl::AnyInvocable<void()>> committed_;
   // That a lookup has ended, with their partitions; their keys go behind the handler.
-  std::vector<std::pair<Partition*, uint64_t>> ended_sessions_;
+  std::vector<std::pair<Partition*, data::SessionId>> ended_sessions_;
   std::vector<std::string> blocked_keys_;
   Wait wait_;
   uint64_t blocked_index_ = 0;

@@ -19,12 +19,12 @@ void Partition::Append(const data::Effect& effect, const data::Author& author,
 }
 
 void Partition::Emit(data::Effect* effect, Key* key, int64_t now_ms, const data::Author& author,
-                     uint64_t* session) noexcept {
+                     data::SessionId* session) noexcept {
   const uint64_t fresh = revisions_->NextAt(now_ms);
-  uint64_t ended_session = 0;
+  data::SessionId ended_session;
   if (effect->kind == data::EffectKind::kDelete) {
     if (key->object->type() == data::ObjectType::kSession) {
-      ended_session = data::SessionId(number_, key->object->created());
+      ended_session = sessions_.IdOf(effect->slot, *key->object);
     }
     effect->meta.revision = fresh;
     if (data::HasElements(key->object->type())) {
@@ -51,7 +51,7 @@ void Partition::Emit(data::Effect* effect, Key* key, int64_t now_ms, const data:
   }
   if (session != nullptr) {
     *session = ended_session;
-  } else if (ended_session != 0) {
+  } else if (ended_session) {
     sessions_.EndSession(ended_session, now_ms);
   }
 }
@@ -71,7 +71,7 @@ data::Object* Partition::EmitLarge(data::Effect* effect, data::Object* existing,
 }
 
 void Partition::EmitDelete(uint32_t logical, data::Database* database, data::Object* object,
-                           int64_t now_ms, uint64_t* session) {
+                           int64_t now_ms, data::SessionId* session) {
   // The object goes away with the effect; its name is needed after that.
   const std::string name(object->key());
   Key key;

@@ -24,7 +24,7 @@ bool Expirer::IsExpired(const data::Database& database, const data::Object* obje
 }
 
 void Expirer::EmitExpiry(uint32_t logical, data::Database* database, data::Object* object,
-                         int64_t now_ms, uint64_t* session) {
+                         int64_t now_ms, data::SessionId* session) {
   partition_->Notify(kExpiredEvents, "expired", logical, object->key());
   partition_->EmitDelete(logical, database, object, now_ms, session);
   ++host_->stats()->expired_keys;

@@ -25,7 +25,7 @@ class Expirer {
   bool IsExpired(const data::Database& database, const data::Object* object, int64_t now_ms) const;
   // The key's time has come. `session`: see Partition::Emit.
   void EmitExpiry(uint32_t logical, data::Database* database, data::Object* object, int64_t now_ms,
-                  uint64_t* session = nullptr);
+                  data::SessionId* session = nullptr);
   // Of keys, elements and receipts that no request has looked at; bounded work. Whether there may
   // be more.
   bool ExpireKeys();

@@ -95,7 +95,7 @@ void Partition::Notify(uint32_t event_class, std::string_view name, uint32_t log
 }
 
 void Partition::AddKeyEvent(KeyEvent event) {
-  if (!evictable_) return;
+  if (is_meta_) return;
   const std::shared_ptr<JointKeyEvents> joint = event.joint;
   if (key_events_.Add(std::move(event))) {
     host_->NeedsTurnEnd(this);

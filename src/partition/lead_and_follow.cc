@@ -225,7 +225,7 @@ std::unique_ptr<data::Keyspace> Partition::Replace(std::unique_ptr<data::Keyspac
   all_touched_ = 0;
   waits_.ForgetServed();
   for (CommitObserver* observer : observers_) observer->OnReplaced(*keyspace_);
-  if (evictable_) host_->NoteReplaced();
+  if (!is_meta_) host_->NoteReplaced();
   return keyspace;
 }
 

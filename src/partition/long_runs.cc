@@ -72,9 +72,9 @@ bool LongRuns::RunsFunction() const { return run_->request().command->name.start
 
 void LongRuns::SetBusy(bool busy) {
   run_->busy = busy;
-  host_->NoteBusy(partition_->number(), !busy            ? std::string_view()
-                                        : RunsFunction() ? kBusyFunction
-                                                         : kBusy);
+  host_->NoteBusy(partition_->id(), !busy            ? std::string_view()
+                                    : RunsFunction() ? kBusyFunction
+                                                     : kBusy);
 }
 
 std::optional<LongRuns::Script> LongRuns::FindScript() const {

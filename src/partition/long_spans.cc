@@ -221,8 +221,8 @@ bool LongRuns::GoesBefore(const LongRuns& other) const {
   const bool has_nothing = partition_->batch_.empty();
   const bool others_is_empty = other.partition_->batch_.empty();
   if (has_nothing != others_is_empty) return others_is_empty;
-  return std::pair(run_->began_ns, partition_->number()) <
-         std::pair(other.run_->began_ns, other.partition_->number());
+  return std::pair(run_->began_ns, partition_->id()) <
+         std::pair(other.run_->began_ns, other.partition_->id());
 }
 
 void LongRuns::TakeAll() {

@@ -47,7 +47,7 @@ void Partition::MarkTime() {
   // 13e851b doesn't know the database: the entry would end its nodes.
   if (!ready() || runs_.suspended() || !host_->WhyNoNewRecords().empty()) return;
   std::string name;
-  AppendFixed16BE(&name, first_slot_);
+  AppendFixed16BE(&name, slots_.first);
   const data::HashedKey hashed = keyspace_->HashReceipt(name);
   data::Effect effect;
   effect.kind = data::EffectKind::kDelete;

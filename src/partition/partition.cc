@@ -12,10 +12,9 @@
 namespace holdfast::engine {
 
 Partition::Partition(Options options)
-    : number_(options.number),
-      first_slot_(options.first_slot),
-      last_slot_(options.last_slot),
-      evictable_(options.evictable),
+    : id_(options.id),
+      slots_(options.slots),
+      is_meta_(options.is_meta),
       host_(options.host),
       revisions_(options.revisions),
       rng_(options.seed),
@@ -26,6 +25,7 @@ Partition::Partition(Options options)
       memory_index_(options.applied_index),
       settlement_(this, host_, options.board),
       reads_(this, host_, options.first_round),
+      sessions_(this, host_, options.founded),
       values_(this, host_, keyspace_->max_revision(), options.smallest_dropped),
       runs_(this, options.long_elements, options.long_slice_ns) {
   revisions_->RunAhead(keyspace_->ahead_ms());
@@ -49,7 +49,7 @@ void Partition::Observe(CommitObserver* observer) {
 }
 
 std::string Partition::Name() const {
-  return evictable_ ? "partition " + std::to_string(number_) : "group meta";
+  return is_meta_ ? "group meta" : "partition " + std::to_string(id_);
 }
 
 // ---- Executing

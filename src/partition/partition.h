@@ -72,11 +72,12 @@ class Partition : public replica::StateMachine {
   // Before the core runs; any number of observers. OnReplaced follows at once.
   void Observe(CommitObserver* observer);
 
-  uint32_t number() const { return number_; }
+  uint32_t id() const { return id_; }
   std::string Name() const;  // for the log
-  uint16_t first_slot() const { return first_slot_; }
-  uint16_t last_slot() const { return last_slot_; }
-  bool Owns(uint16_t slot) const { return first_slot_ <= slot && slot <= last_slot_; }
+  const SlotRange& slots() const { return slots_; }
+  bool Owns(uint16_t slot) const { return slots_.Has(slot); }
+  // It is the meta group's: its keys are the cluster's records, and no client's.
+  bool is_meta() const { return is_meta_; }
   // Leads, its memory contains every entry, and leadership isn't on its way to another node:
   // commands may be executed.
   bool ready() const { return leadership_.serves(); }
@@ -256,9 +257,9 @@ class Partition : public replica::StateMachine {
   // process: memory and log wouldn't agree. With `session`, the keys of a session that it deletes
   // are left to the caller, who gets its name.
   void Emit(data::Effect* effect, Key* key, int64_t now_ms, const data::Author& author = {},
-            uint64_t* session = nullptr) noexcept;
+            data::SessionId* session = nullptr) noexcept;
   void EmitDelete(uint32_t logical, data::Database* database, data::Object* object, int64_t now_ms,
-                  uint64_t* session = nullptr);
+                  data::SessionId* session = nullptr);
   void EmitDatabases(const data::DatabaseMap& map, uint32_t affected, int64_t now_ms) noexcept;
   data::Object* EmitLarge(data::Effect* effect, data::Object* existing, const data::Author& author);
   void Append(const data::Effect& effect, const data::Author& author,
@@ -307,10 +308,9 @@ class Partition : public replica::StateMachine {
   // Whether it knows the state that this record has.
   bool KnowsSource(std::string_view record) const;
 
-  const uint32_t number_;
-  const uint16_t first_slot_;
-  const uint16_t last_slot_;
-  const bool evictable_;
+  const uint32_t id_;
+  const SlotRange slots_;
+  const bool is_meta_;
   PartitionHost* const host_;
   HybridLogicalClock* const revisions_;
   replica::Replica* replica_ = nullptr;
@@ -359,7 +359,7 @@ class Partition : public replica::StateMachine {
   Eviction eviction_{this, host_};
   WaitingRequests waits_{this, host_};
   Receipts receipts_{this, host_};
-  Sessions sessions_{this, host_};
+  Sessions sessions_;
   ColdValues values_;
   LongRuns runs_;
 };

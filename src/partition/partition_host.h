@@ -152,11 +152,10 @@ class PartitionHost {
   virtual void BringTogether() {}
   // A session of this partition is gone, unless the deletion is lost: for those that have keys of
   // it.
-  virtual void SessionEnded(uint64_t /*session*/) {}
-  // Asks another partition what is left of sessions of its own, and has the asking one learn the
-  // answer (partition/sessions_elsewhere.h), later.
-  virtual void AskSessions(class Partition* /*asking*/, uint32_t /*partition*/,
-                           std::span<const uint64_t> /*sessions*/) {}
+  virtual void SessionEnded(const data::SessionId& /*session*/) {}
+  // Asks other partitions what is left of sessions, and has the asking one learn the answers
+  // (partition/sessions_elsewhere.h), later.
+  virtual void AskSessions(class Partition* /*asking*/, std::vector<data::SessionId>) {}
   // The request runs a script that has used keys of partitions which it didn't declare.
   virtual void NoteWideScript(const Request&) {}
   // Calls partition->runs().Continue on this loop in a millisecond.

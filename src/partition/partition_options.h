@@ -14,9 +14,11 @@
 namespace holdfast::engine {
 
 struct PartitionOptions {
-  uint32_t number = 0;
-  uint16_t first_slot = 0;
-  uint16_t last_slot = 0;
+  uint32_t id = 0;  // see request/slot_map.h
+  SlotRange slots;
+  // Its keys aren't clients' data: they have no events, and stay when memory is full.
+  bool is_meta = false;
+  uint32_t founded = 1;  // see SlotMap::founded
   PartitionHost* host = nullptr;
   // Of all partitions that live on the same thread.
   HybridLogicalClock* revisions = nullptr;
@@ -24,14 +26,11 @@ struct PartitionOptions {
   std::function<std::unique_ptr<data::Keyspace>()> new_keyspace;
   std::unique_ptr<data::Keyspace> keyspace;  // loaded up to applied_index
   uint64_t applied_index = 0;
-  // Where transactions over several partitions are possible. It has the partition's terms
-  // already.
+  // It has the partition's terms already. Null: it takes part in no transaction with others.
   txn::CommitBoard* board = nullptr;
   // Read rounds begin here: above those of every earlier process.
   uint64_t first_round = 1;
   uint64_t seed = 0;
-  // Its keys are clients' data: clients are told of changes, and keys may go when memory is full.
-  bool evictable = true;
   // Smaller values than this never leave memory: there is little to win.
   size_t smallest_dropped = 64;
   // A command that looks at so many elements may give way, each time after so long.

@@ -1,20 +1,30 @@
 #include "partition/sessions.h"
 
 #include <algorithm>
-#include <map>
+#include <utility>
+#include <vector>
 
 #include "partition/partition.h"
 #include "partition/span.h"
+#include "replica/hello.h"
 
 namespace holdfast::engine {
 namespace {
 
-// Sessions of one partition that one Tick asks for. The next Tick goes on.
+// Sessions that one Tick asks for. The next Tick goes on.
 constexpr size_t kMaxAskedPerTick = 1000;
 
 }  // namespace
 
-void Sessions::EndKeysOf(uint64_t session, int64_t now_ms) {
+bool Sessions::Judges(const data::SessionId& session) const {
+  return partition_->slots().Has(session.Slots(founded_));
+}
+
+const data::Object* Sessions::Find(const data::SessionId& session) const {
+  return partition_->keyspace().Session(session.created(), session.Slots(founded_));
+}
+
+void Sessions::EndKeysOf(const data::SessionId& session, int64_t now_ms) {
   for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
     data::Database* database = partition_->keyspace().Logical(db);
     for (data::Object* object : database->sessions.KeysOf(session)) {
@@ -23,12 +33,12 @@ void Sessions::EndKeysOf(uint64_t session, int64_t now_ms) {
   }
 }
 
-void Sessions::EndSession(uint64_t session, int64_t now_ms) {
+void Sessions::EndSession(const data::SessionId& session, int64_t now_ms) {
   EndKeysOf(session, now_ms);
   host_->SessionEnded(session);
 }
 
-size_t Sessions::CountOfSession(uint64_t session) const {
+size_t Sessions::CountOfSession(const data::SessionId& session) const {
   size_t count = 0;
   for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
     count += partition_->keyspace().Logical(db)->sessions.CountOf(session);
@@ -37,24 +47,21 @@ size_t Sessions::CountOfSession(uint64_t session) const {
 }
 
 void Sessions::EndOrphans(std::span<Partition* const> owners, int64_t now_ms) {
-  const auto has_gone = [owners](uint64_t session) {
-    return std::any_of(owners.begin(), owners.end(), [session](const Partition* owner) {
-      return data::PartitionOfSession(session) == owner->number_ &&
-             owner->keyspace_->Session(data::CreatedOfSession(session)) == nullptr;
+  const auto has_gone = [owners](const data::SessionId& session) {
+    return std::any_of(owners.begin(), owners.end(), [&session](Partition* owner) {
+      return owner->sessions().Judges(session) && owner->sessions().Find(session) == nullptr;
     });
   };
   for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
-    for (const uint64_t session : partition_->keyspace().Logical(db)->sessions.Sessions()) {
+    for (const data::SessionId& session : partition_->keyspace().Logical(db)->sessions.Sessions()) {
       if (has_gone(session)) EndKeysOf(session, now_ms);
     }
   }
 }
 
-int64_t Sessions::SessionEndMs(uint64_t session) const {
-  if (data::PartitionOfSession(session) != partition_->number())
-    return sessions_elsewhere_.EndOf(session);
-  const data::Object* const object =
-      partition_->keyspace().Session(data::CreatedOfSession(session));
+int64_t Sessions::SessionEndMs(const data::SessionId& session) const {
+  if (!Judges(session)) return sessions_elsewhere_.EndOf(session);
+  const data::Object* const object = Find(session);
   return object == nullptr ? 0 : std::as_const(partition_->keyspace()).leases().DeadlineOf(object);
 }
 
@@ -62,18 +69,17 @@ void Sessions::FindSessionsElsewhere() {
   sessions_elsewhere_.Clear();
   const int64_t now_ms = host_->clock().MonotonicMs();
   for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
-    for (const uint64_t session : partition_->keyspace().Logical(db)->sessions.Sessions()) {
-      if (data::PartitionOfSession(session) != partition_->number())
-        sessions_elsewhere_.Note(session, 0, now_ms);
+    for (const data::SessionId& session : partition_->keyspace().Logical(db)->sessions.Sessions()) {
+      if (!Judges(session)) sessions_elsewhere_.Note(session, 0, now_ms);
     }
   }
 }
 
 void Sessions::MindSessionsElsewhere() {
-  for (const uint64_t session : sessions_elsewhere_.TakeEnded()) {
+  for (const data::SessionId& session : sessions_elsewhere_.TakeEnded()) {
     EndKeysOf(session, host_->NowMs());
   }
-  for (const uint64_t session : sessions_elsewhere_.TakeAnswered()) {
+  for (const data::SessionId& session : sessions_elsewhere_.TakeAnswered()) {
     for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
       for (const data::Object* object :
            partition_->keyspace().Logical(db)->sessions.KeysOf(session)) {
@@ -82,27 +88,27 @@ void Sessions::MindSessionsElsewhere() {
     }
   }
   const int64_t now_ms = host_->clock().MonotonicMs();
-  std::map<uint32_t, std::vector<uint64_t>> questions;  // by partition
-  for (const uint64_t session : sessions_elsewhere_.TakeDue(now_ms, kMaxAskedPerTick)) {
+  std::vector<data::SessionId> wanted;
+  for (const data::SessionId& session : sessions_elsewhere_.TakeDue(now_ms, kMaxAskedPerTick)) {
     if (CountOfSession(session) == 0) {
       sessions_elsewhere_.Forget(session);
     } else {
-      questions[data::PartitionOfSession(session)].push_back(session);
+      wanted.push_back(session);
     }
   }
-  for (const auto& [partition, sessions] : questions) {
-    host_->AskSessions(partition_, partition, sessions);
-  }
+  if (!wanted.empty()) host_->AskSessions(partition_, std::move(wanted));
 }
 
 // ---- For the handlers
 
-uint64_t ExecContext::SessionIdOf(const Key& session) const {
-  return data::SessionId(OwnerOf(session)->number_, session.object->created());
+data::SessionId ExecContext::SessionIdOf(const Key& session) const {
+  data::SessionId id = OwnerOf(session)->sessions().IdOf(session.hashed.slot, *session.object);
+  if (!partition_->host_->AllRead(replica::kProtocolWithSessionSlots)) id.slot = data::kUnknownSlot;
+  return id;
 }
 
 std::vector<Key> ExecContext::KeysOfSession(const Key& session) {
-  const uint64_t id = SessionIdOf(session);
+  const data::SessionId id = SessionIdOf(session);
   const std::vector<Partition*> all = partitions();
   std::vector<Key> keys;
   for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
@@ -124,7 +130,7 @@ std::vector<Key> ExecContext::KeysOfSession(const Key& session) {
 }
 
 size_t ExecContext::CountOfSession(const Key& session) const {
-  const uint64_t id = SessionIdOf(session);
+  const data::SessionId id = SessionIdOf(session);
   size_t most = 0;
   for (Partition* partition : partitions()) {
     most = std::max(most, partition->sessions().CountOfSession(id));
@@ -135,17 +141,17 @@ size_t ExecContext::CountOfSession(const Key& session) const {
 bool ExecContext::MustAskSession(const Key& key) const {
   if (key.object->heap_position != data::kInSession || caller.in_transaction) return false;
   Partition* const owner = OwnerOf(key);
-  const uint64_t session = key.database->sessions.SessionOf(key.object);
-  if (data::PartitionOfSession(session) == owner->number_) return false;
+  const data::SessionId session = key.database->sessions.SessionOf(key.object);
+  if (owner->sessions().Judges(session)) return false;
   if (!caller.retry) owner->sessions().elsewhere().Await(session);
   owner->host_->NeedsTurnEnd(owner);
   return owner->sessions().elsewhere().IsAwaited(session);
 }
 
-int64_t ExecContext::SessionLeftMs(uint64_t created) {
+int64_t ExecContext::SessionLeftMs(uint64_t created, const SlotRange& slots) {
   data::Keyspace& keyspace = *partition_->keyspace_;
   int64_t left_ms = -1;
-  if (data::Object* const object = keyspace.Session(created)) {
+  if (data::Object* const object = keyspace.Session(created, slots)) {
     data::Database* const database = keyspace.DatabaseOfLease(object);
     const Key key{keyspace.Hash(object->key()), keyspace.LogicalOf(database->physical), database,
                   object};
@@ -156,8 +162,8 @@ int64_t ExecContext::SessionLeftMs(uint64_t created) {
   return left_ms;
 }
 
-void ExecContext::NoteSession(uint64_t session) {
-  if (data::PartitionOfSession(session) == partition_->number_) return;
+void ExecContext::NoteSession(const data::SessionId& session) {
+  if (partition_->sessions().Judges(session)) return;
   int64_t end_ms = 0;
   if (span_ != nullptr) {
     for (Partition* partition : span_->partitions()) {
@@ -168,7 +174,7 @@ void ExecContext::NoteSession(uint64_t session) {
                                           partition_->host_->clock().MonotonicMs());
 }
 
-void ExecContext::EndKeysElsewhere(const Partition* owner, uint64_t session) {
+void ExecContext::EndKeysElsewhere(const Partition* owner, const data::SessionId& session) {
   for (Partition* const partition : span_->partitions()) {
     if (partition == owner || partition->sessions().CountOfSession(session) == 0) continue;
     GoTo(partition);

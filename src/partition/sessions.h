@@ -18,16 +18,26 @@ class PartitionHost;
 
 class Sessions {
  public:
-  Sessions(Partition* partition, PartitionHost* host) : partition_(partition), host_(host) {}
+  // `founded`: see SlotMap::founded.
+  Sessions(Partition* partition, PartitionHost* host, uint32_t founded)
+      : partition_(partition), host_(host), founded_(founded) {}
+
+  // Of a session whose key is in this partition.
+  data::SessionId IdOf(uint16_t slot, const data::Object& session) const {
+    return data::SessionId::Of(slot, session.created(), founded_);
+  }
+  // Whether this partition has all slots where the session's key may be, and so knows whether it is
+  // over.
+  bool Judges(const data::SessionId& session) const;
 
   // The session is gone: so are the keys that end with it.
-  void EndKeysOf(uint64_t session, int64_t now_ms);
-  void EndSession(uint64_t session, int64_t now_ms);  // the same, and others are told
-  size_t CountOfSession(uint64_t session) const;      // in all databases
+  void EndKeysOf(const data::SessionId& session, int64_t now_ms);
+  void EndSession(const data::SessionId& session, int64_t now_ms);  // the same, and others are told
+  size_t CountOfSession(const data::SessionId& session) const;      // in all databases
   // Ends keys whose sessions were flushed in another database, of one of these partitions.
   void EndOrphans(std::span<Partition* const> owners, int64_t now_ms);
   // When the lease is over at the earliest, as far as is known here; monotonic. 0: unknown.
-  int64_t SessionEndMs(uint64_t session) const;
+  int64_t SessionEndMs(const data::SessionId& session) const;
 
   // ---- Sessions of other partitions.
   // The partition leads from now on.
@@ -38,8 +48,12 @@ class Sessions {
   SessionsElsewhere& elsewhere() { return sessions_elsewhere_; }
 
  private:
+  // Null: it isn't here.
+  const data::Object* Find(const data::SessionId& session) const;
+
   Partition* const partition_;
   PartitionHost* const host_;
+  const uint32_t founded_;
   SessionsElsewhere sessions_elsewhere_;
 };
 

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "base/check.h"
-
 namespace holdfast::engine {
 namespace {
 
@@ -23,25 +21,25 @@ int64_t NextQuestion(int64_t end_ms, int64_t now_ms) {
 
 }  // namespace
 
-void SessionsElsewhere::AskAt(uint64_t session, Lease* lease, int64_t at_ms) {
+void SessionsElsewhere::AskAt(const data::SessionId& session, Lease* lease, int64_t at_ms) {
   due_.erase({lease->ask_ms, session});
   lease->ask_ms = at_ms;
   due_.emplace(at_ms, session);
 }
 
-void SessionsElsewhere::Note(uint64_t session, int64_t end_ms, int64_t now_ms) {
+void SessionsElsewhere::Note(const data::SessionId& session, int64_t end_ms, int64_t now_ms) {
   Lease& lease = leases_[session];
   const bool is_new = lease.ask_ms == 0;
   lease.end_ms = std::max(lease.end_ms, end_ms);
   if (is_new) AskAt(session, &lease, end_ms == 0 ? now_ms : NextQuestion(end_ms, now_ms));
 }
 
-int64_t SessionsElsewhere::EndOf(uint64_t session) const {
+int64_t SessionsElsewhere::EndOf(const data::SessionId& session) const {
   const auto it = leases_.find(session);
   return it == leases_.end() ? 0 : it->second.end_ms;
 }
 
-bool SessionsElsewhere::AskSoon(uint64_t session) {
+bool SessionsElsewhere::AskSoon(const data::SessionId& session) {
   const auto it = leases_.find(session);
   if (it == leases_.end()) return false;
   if (it->second.is_asked) {
@@ -52,19 +50,19 @@ bool SessionsElsewhere::AskSoon(uint64_t session) {
   return true;
 }
 
-void SessionsElsewhere::Await(uint64_t session) {
+void SessionsElsewhere::Await(const data::SessionId& session) {
   if (AskSoon(session)) leases_.at(session).is_awaited = true;
 }
 
-bool SessionsElsewhere::IsAwaited(uint64_t session) const {
+bool SessionsElsewhere::IsAwaited(const data::SessionId& session) const {
   const auto it = leases_.find(session);
   return it != leases_.end() && it->second.is_awaited;
 }
 
-std::vector<uint64_t> SessionsElsewhere::TakeDue(int64_t now_ms, size_t most) {
-  std::vector<uint64_t> sessions;
+std::vector<data::SessionId> SessionsElsewhere::TakeDue(int64_t now_ms, size_t most) {
+  std::vector<data::SessionId> sessions;
   while (!due_.empty() && due_.begin()->first <= now_ms && sessions.size() < most) {
-    const uint64_t session = due_.begin()->second;
+    const data::SessionId session = due_.begin()->second;
     due_.erase(due_.begin());
     leases_.at(session).is_asked = true;
     sessions.push_back(session);
@@ -73,33 +71,27 @@ std::vector<uint64_t> SessionsElsewhere::TakeDue(int64_t now_ms, size_t most) {
   return sessions;
 }
 
-void SessionsElsewhere::Learn(std::span<const uint64_t> sessions, std::span<const int64_t> left_ms,
+void SessionsElsewhere::Learn(const data::SessionId& session, std::optional<int64_t> left_ms,
                               int64_t asked_ms, int64_t now_ms) {
-  CHECK(left_ms.empty() || left_ms.size() == sessions.size());
-  for (size_t i = 0; i < sessions.size(); ++i) {
-    const auto it = leases_.find(sessions[i]);
-    // It was forgotten meanwhile, perhaps with a leadership.
-    if (it == leases_.end() || !it->second.is_asked) continue;
-    Lease& lease = it->second;
-    lease.is_asked = false;
-    const bool asks_again = std::exchange(lease.asks_again, false);
-    if (!left_ms.empty() && left_ms[i] < 0) {
-      ended_.push_back(sessions[i]);
-      leases_.erase(it);
-      continue;
-    }
-    int64_t next_ms = now_ms + kShortestWaitMs;
-    if (!left_ms.empty()) {
-      lease.end_ms = std::max(lease.end_ms, asked_ms + left_ms[i]);
-      next_ms = asks_again ? now_ms : NextQuestion(lease.end_ms, now_ms);
-      // What was asked before somebody wanted to know may be out of date.
-      if (!asks_again && std::exchange(lease.is_awaited, false)) answered_.push_back(sessions[i]);
-    }
-    AskAt(sessions[i], &lease, next_ms);
+  const auto it = leases_.find(session);
+  // It was forgotten meanwhile, perhaps with a leadership.
+  if (it == leases_.end() || !it->second.is_asked) return;
+  Lease& lease = it->second;
+  lease.is_asked = false;
+  const bool asks_again = std::exchange(lease.asks_again, false);
+  if (!left_ms.has_value()) return AskAt(session, &lease, now_ms + kShortestWaitMs);
+  if (*left_ms < 0) {
+    ended_.push_back(session);
+    leases_.erase(it);
+    return;
   }
+  lease.end_ms = std::max(lease.end_ms, asked_ms + *left_ms);
+  // What was asked before a request wanted to know may be out of date.
+  if (!asks_again && std::exchange(lease.is_awaited, false)) answered_.push_back(session);
+  AskAt(session, &lease, asks_again ? now_ms : NextQuestion(lease.end_ms, now_ms));
 }
 
-void SessionsElsewhere::Forget(uint64_t session) {
+void SessionsElsewhere::Forget(const data::SessionId& session) {
   const auto it = leases_.find(session);
   if (it == leases_.end()) return;
   due_.erase({it->second.ask_ms, session});

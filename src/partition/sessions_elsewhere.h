@@ -1,7 +1,7 @@
 // What a leader knows of sessions in other partitions that keys of its own end with.
 //
-// It asks the session's partition how much is left of the lease, and later again, since the lease
-// may have been renewed or the session closed:
+// It asks the partition with the session's slot how much is left of the lease, and later again,
+// since the lease may have been renewed or the session closed:
 //
 //     Note ──▶ TakeDue ──▶ PartitionHost::AskSessions ──▶ Learn ──▶ TakeDue …
 //                                                           └─ it is gone ──▶ TakeEnded
@@ -13,10 +13,12 @@
 #include <absl/container/flat_hash_map.h>
 
 #include <cstdint>
+#include <optional>
 #include <set>
-#include <span>
 #include <utility>
 #include <vector>
+
+#include "data/session_keys.h"
 
 namespace holdfast::engine {
 
@@ -24,27 +26,27 @@ class SessionsElsewhere {
  public:
   // A key ends with the session, which lasts until `end_ms` at least; 0: for an unknown time.
   // All times are monotonic milliseconds.
-  void Note(uint64_t session, int64_t end_ms, int64_t now_ms);
+  void Note(const data::SessionId& session, int64_t end_ms, int64_t now_ms);
   // When the lease is over at the earliest; 0: unknown.
-  int64_t EndOf(uint64_t session) const;
+  int64_t EndOf(const data::SessionId& session) const;
   // The session may be gone: it is asked for at once. Whether there are keys of it.
-  bool AskSoon(uint64_t session);
+  bool AskSoon(const data::SessionId& session);
   // The same for a request that waits for the answer. TakeAnswered has the session when it is
   // there.
-  void Await(uint64_t session);
+  void Await(const data::SessionId& session);
   // Whether there is no answer yet.
-  bool IsAwaited(uint64_t session) const;
-  std::vector<uint64_t> TakeAnswered() { return std::exchange(answered_, {}); }
+  bool IsAwaited(const data::SessionId& session) const;
+  std::vector<data::SessionId> TakeAnswered() { return std::exchange(answered_, {}); }
   // At most `most` sessions that are to be asked for now, in the order of their numbers. Learn has
   // to follow for each.
-  std::vector<uint64_t> TakeDue(int64_t now_ms, size_t most);
-  // What was left of the leases at `asked_ms` or later; negative: the session is gone. Empty: there
-  // was no answer.
-  void Learn(std::span<const uint64_t> sessions, std::span<const int64_t> left_ms, int64_t asked_ms,
+  std::vector<data::SessionId> TakeDue(int64_t now_ms, size_t most);
+  // What was left of the lease at `asked_ms` or later; negative: the session is gone. Nothing:
+  // there was no answer.
+  void Learn(const data::SessionId& session, std::optional<int64_t> left_ms, int64_t asked_ms,
              int64_t now_ms);
-  std::vector<uint64_t> TakeEnded() { return std::exchange(ended_, {}); }
+  std::vector<data::SessionId> TakeEnded() { return std::exchange(ended_, {}); }
   // There are no keys of it any more.
-  void Forget(uint64_t session);
+  void Forget(const data::SessionId& session);
   void Clear();
 
   // When TakeDue, TakeEnded or TakeAnswered has something; 0: not in sight.
@@ -59,12 +61,12 @@ class SessionsElsewhere {
     bool is_awaited = false;
   };
 
-  void AskAt(uint64_t session, Lease* lease, int64_t at_ms);
+  void AskAt(const data::SessionId& session, Lease* lease, int64_t at_ms);
 
-  absl::flat_hash_map<uint64_t, Lease> leases_;
-  std::set<std::pair<int64_t, uint64_t>> due_;  // by time
-  std::vector<uint64_t> ended_;
-  std::vector<uint64_t> answered_;
+  absl::flat_hash_map<data::SessionId, Lease> leases_;
+  std::set<std::pair<int64_t, data::SessionId>> due_;  // by time
+  std::vector<data::SessionId> ended_;
+  std::vector<data::SessionId> answered_;
 };
 
 }  // namespace holdfast::engine

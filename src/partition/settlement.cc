@@ -21,8 +21,8 @@ void Settlement::BeginSettling() {
   terms_ahead_ = 0;
   committed_ = committed_last_ = settled_ = partition_->commit_index();
   if (board_ == nullptr) return;
-  settling_.emplace(board_, partition_->number());
-  noted_term_ = board_->TermsOf(partition_->number()).last_term();
+  settling_.emplace(board_, partition_->id());
+  noted_term_ = board_->TermsOf(partition_->id()).last_term();
 }
 
 void Settlement::TakeCommit(uint64_t commit_index, uint64_t last) {
@@ -51,12 +51,12 @@ void Settlement::NoteCommitted(uint64_t commit_index) {
         break;
       }
       ++terms_ahead_;
-      board_->AddTerm(partition_->number(), index, term);
+      board_->AddTerm(partition_->id(), index, term);
       noted_term_ = term;
       terms_changed_ = true;
     }
   }
-  board_->NoteCommit(partition_->number(), commit_index);
+  board_->NoteCommit(partition_->id(), commit_index);
   committed_ = commit_index;
   host_->TellWaiting();
 }
@@ -115,7 +115,7 @@ SharedBytes Settlement::InForce(const raft::Entry& entry) {
 SharedBytes Settlement::TakeChangedTerms() {
   if (!terms_changed_ || !host_->WhyNoNewRecords().empty()) return nullptr;
   terms_changed_ = false;
-  return std::make_shared<const std::string>(board_->TermsOf(partition_->number()).Encode());
+  return std::make_shared<const std::string>(board_->TermsOf(partition_->id()).Encode());
 }
 
 // ---- Transactions that begin here
@@ -125,7 +125,7 @@ void Settlement::NoteProposed(uint64_t index, std::shared_ptr<const data::Needs>
 }
 
 data::Place Settlement::NextPlace() const {
-  return {partition_->number(), partition_->replica()->term(), partition_->open_index_, true};
+  return {partition_->id(), partition_->replica()->term(), partition_->open_index_, true};
 }
 
 const data::Needs* Settlement::OpenNeeds() const {

@@ -16,7 +16,7 @@ std::string_view Partition::WhyRefusedByReplica(uint32_t flags) const {
 }
 
 void Partition::PutSource(std::string_view record, int64_t now_ms) {
-  const std::string name = data::SourceName(first_slot_);
+  const std::string name = data::SourceName(slots_.first);
   const data::HashedKey hashed = keyspace_->HashReceipt(name);
   data::Object* const existing = keyspace_->own()->table.Find(hashed);
   if (record.empty() && existing == nullptr) return;

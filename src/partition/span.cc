@@ -31,7 +31,7 @@ Span::Span(std::vector<Partition*> partitions, Partition* home)
     : partitions_(std::move(partitions)), home_(home) {
   CHECK(!partitions_.empty());
   std::sort(partitions_.begin(), partitions_.end(), [](const Partition* a, const Partition* b) {
-    return a->first_slot() < b->first_slot();
+    return a->slots().first < b->slots().first;
   });
   for (Partition* partition : partitions_) {
     members_.emplace_back().partition = partition;
@@ -53,15 +53,15 @@ void Span::Separate() {
 Partition* Span::Of(uint16_t slot) const {
   const auto behind = std::upper_bound(
       partitions_.begin(), partitions_.end(), slot,
-      [](uint16_t wanted, const Partition* p) { return wanted < p->first_slot(); });
+      [](uint16_t wanted, const Partition* p) { return wanted < p->slots().first; });
   return behind == partitions_.begin() ? partitions_.front() : *std::prev(behind);
 }
 
 bool Span::HasAll() const {
   uint32_t next = 0;
   for (const Partition* partition : partitions_) {
-    if (partition->first_slot() != next) return false;
-    next = partition->last_slot() + 1u;
+    if (partition->slots().first != next) return false;
+    next = partition->slots().last + 1u;
   }
   return next == kSlots;
 }
@@ -99,7 +99,7 @@ void Span::PassOnEvents() {
   auto joint = std::make_shared<JointKeyEvents>();
   joint->events.swap(events_);
   joint->missing = owners.size();
-  for (const Partition* const owner : owners) joint->partitions.push_back(owner->number());
+  for (const Partition* const owner : owners) joint->partitions.push_back(owner->id());
   for (Partition* const owner : owners) owner->AddKeyEvent({.joint = joint});
 }
 

@@ -80,13 +80,13 @@ class EffectRequests::Gathered {
   std::vector<std::string> words_;
 };
 
-EffectRequests::EffectRequests(const std::vector<data::DatabaseMap>& databases) {
-  for (const data::DatabaseMap& map : databases) partitions_.push_back({map, {}});
+EffectRequests::EffectRequests(const std::map<uint32_t, data::DatabaseMap>& databases) {
+  for (const auto& [id, map] : databases) partitions_[id].databases = map;
 }
 
 void EffectRequests::NoteList(uint32_t partition, uint32_t db, data::Generation generation,
                               const data::ListObject& list) {
-  Partition& there = partitions_[partition];
+  Partition& there = partitions_.at(partition);
   ListPositions& positions = there.lists[there.databases.physical[db]][generation] = {};
   if (list.size() == 0) return;
   list.Walk(0, false, [&positions](const data::ListObject::Item& item) {
@@ -112,7 +112,7 @@ Status EffectRequests::Append(const txn::MergedLog::Step& step, int64_t now_ms, 
   while (true) {
     std::vector<Switch> switches;
     for (size_t i = 0; i < step.size(); ++i) {
-      at_ = &partitions_[step[i].partition];
+      at_ = &partitions_.at(step[i].partition);
       for (; next[i] < effects[i].size(); ++next[i]) {
         const Effect& effect = effects[i][next[i]];
         if (effect.kind == EffectKind::kDatabases) {

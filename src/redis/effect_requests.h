@@ -14,6 +14,7 @@
 
 #include <cstdint>
 #include <initializer_list>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -30,7 +31,7 @@ namespace holdfast::redis {
 class EffectRequests {
  public:
   // Which databases each partition has where the stream begins.
-  explicit EffectRequests(const std::vector<data::DatabaseMap>& databases);
+  explicit EffectRequests(const std::map<uint32_t, data::DatabaseMap>& databases);
   // A list that is there where the stream begins, by the database's number.
   void NoteList(uint32_t partition, uint32_t db, data::Generation generation,
                 const data::ListObject& list);
@@ -70,9 +71,9 @@ class EffectRequests {
   void ChangeStream(const data::Effect& effect, const std::vector<data::ElementChange>& changes);
   void PutStreamElement(const data::Effect& effect, const data::ElementChange& change);
 
-  std::vector<Partition> partitions_;
-  Partition* at_ = nullptr;   // whose effects are taken
-  uint32_t db_ = UINT32_MAX;  // that the stream has selected
+  std::map<uint32_t, Partition> partitions_;  // by id
+  Partition* at_ = nullptr;                   // whose effects are taken
+  uint32_t db_ = UINT32_MAX;                  // that the stream has selected
   int64_t now_ms_ = 0;
   std::string body_;  // of the step
   size_t count_ = 0;  // its requests

@@ -28,8 +28,8 @@ data::SourceRecord RecordOf(const engine::Partition& partition) {
 
 // Whether nothing is written on this core any more, and all that was is committed.
 bool IsQuiet(engine::Core& core, uint64_t link) {
-  return std::ranges::all_of(core.partitions(), [&core, link](const auto& partition) {
-    if (partition->number() == core.engine().meta_partition()) return true;
+  return std::ranges::all_of(core.partitions(), [link](const auto& partition) {
+    if (partition->is_meta()) return true;
     const data::SourceRecord source = RecordOf(*partition);
     return source.state == State::kGivingBack && source.link == link &&
            partition->commit_index() >= partition->memory_end();
@@ -49,8 +49,8 @@ void GiveBack::Ask(std::vector<std::string> words,
                    absl::AnyInvocable<void(const resp::Reply&)> done) {
   const engine::CommandTable& table = engine_->commands();
   words.insert(words.begin(), {"CLUSTER", "SOURCE"});
-  self_->CallOn(0, *table.FindSubcommand(*table.Find("cluster"), "source"), std::move(words),
-                std::move(done));
+  self_->CallOn(engine_->map().first().id, *table.FindSubcommand(*table.Find("cluster"), "source"),
+                std::move(words), std::move(done));
 }
 
 void GiveBack::Begin(std::string host, uint16_t port, int64_t timeout_ms, Done done) {
@@ -83,7 +83,7 @@ void GiveBack::Abort(Done done) {
     CallOff("it was aborted");
     return done({});
   }
-  if (RecordOf(*core_->FindPartition(0)).state != State::kGivingBack) {
+  if (RecordOf(*core_->FindPartition(engine_->map().first().id)).state != State::kGivingBack) {
     return done("ERR No failover in progress.");
   }
   done(

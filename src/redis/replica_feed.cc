@@ -115,13 +115,13 @@ void ReplicaFeeds::Listen(bool on, absl::AnyInvocable<void()> then) {
 
 std::string_view ReplicaFeeds::WhyNot() const {
   // Beside old nodes FLUSHDB comes to each partition at another moment.
-  if (engine_->partitions() > 1 && !core_->WhyNoNewRecords().empty()) {
+  if (engine_->map().is_divided() && !core_->WhyNoNewRecords().empty()) {
     return core_->WhyNoNewRecords();
   }
   if (feeds_.size() >= kMostFeeds || (thread_ != nullptr && thread_->pending() >= kMostFeeds)) {
     return "NOMASTERLINK too many replicas are being served: try again later";
   }
-  engine::Partition* const first = core_->FindPartition(0);
+  engine::Partition* const first = core_->FindPartition(engine_->map().first().id);
   if (first->replica()->frozen()) {
     return "NOMASTERLINK this node gets its data from another one";
   }
@@ -145,7 +145,7 @@ std::string ReplicaFeeds::Start(engine::Client* client) {
   CHECK(client->core == core_ && WhyNot().empty());
   if (client->replica == nullptr) client->replica = std::make_unique<engine::ReplicaState>();
   client->replica->fed = true;
-  auto feed = std::make_shared<Feed>(engine_->partitions());
+  auto feed = std::make_shared<Feed>();
   feed->history = RandomMark();
   feed->client = client->id;
   if (client->replica->takes_mark) feed->mark = RandomMark();
@@ -217,16 +217,17 @@ void ReplicaFeeds::Open(const FeedPtr& feed, SnapshotParts parts) {
       parts.options.about.end(),
       {{"repl-stream-db", "0"}, {"repl-id", feed->history}, {"repl-offset", "0"}});
   // The lists are known before the first entry behind the snapshot comes.
-  parts.options.see_list = [source = feed->source.get()](size_t store, uint32_t db,
-                                                         data::Generation generation,
-                                                         const data::ListObject& list) {
-    source->requests->NoteList(static_cast<uint32_t>(store), db, generation, list);
+  parts.options.see_list = [source = feed->source.get(), &map = engine_->map()](
+                               size_t store, uint32_t db, data::Generation generation,
+                               const data::ListObject& list) {
+    source->requests->NoteList(map.partitions()[store].id, db, generation, list);
   };
   feed->source->writer =
       std::make_unique<data::RdbWriter>(std::move(parts.stores), std::move(parts.options));
-  std::vector<data::DatabaseMap> databases;
-  for (uint32_t i = 0; i < engine_->partitions(); ++i) {
-    databases.push_back(feed->source->writer->databases(i));
+  std::map<uint32_t, data::DatabaseMap> databases;
+  const engine::SlotMap& map = engine_->map();
+  for (const uint32_t id : map.partition_ids()) {
+    databases[id] = feed->source->writer->databases(map.PositionOf(id));
   }
   feed->source->requests = std::make_unique<EffectRequests>(databases);
   CHECK(thread_->TryPost([this, feed, source = feed->source, counts = feed->mark.empty()] {
@@ -248,8 +249,8 @@ void ReplicaFeeds::Open(const FeedPtr& feed, SnapshotParts parts) {
 void ReplicaFeeds::Opened(const FeedPtr& feed, const Status& status, uint64_t bytes) {
   if (feed->over || stopped_) return;
   if (!status.ok()) return Drop(feed, status.message());
-  for (uint32_t i = 0; i < engine_->partitions(); ++i) {
-    feed->log.Skip(i, feed->source->writer->applied(i).index);
+  for (const uint32_t id : engine_->map().partition_ids()) {
+    feed->log.Skip(id, feed->source->writer->applied(engine_->map().PositionOf(id)).index);
   }
   feed->phase = Phase::kSnapshot;
   feed->opened_ms = core_->clock().MonotonicMs();

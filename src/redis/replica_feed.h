@@ -100,8 +100,6 @@ class ReplicaFeeds {
     std::unique_ptr<EffectRequests> requests;
   };
   struct Feed {
-    explicit Feed(uint32_t partitions) : log(partitions) {}
-
     std::string history;  // names the stream, with 40 digits
     uint64_t client = 0;  // 0: its connection is lost
     bool over = false;

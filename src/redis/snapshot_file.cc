@@ -37,12 +37,12 @@ Status CheckReplaceable(storage::FileSystem* fs, const std::string& path) {
 void SeeStores(engine::InternalClient* self, data::RdbWriter::Options options,
                absl::AnyInvocable<void(Result<SnapshotParts>)> then) {
   using Part = data::RdbWriter::Part;
-  const auto seen =
-      std::make_shared<std::vector<std::optional<Part>>>(self->core->engine().partitions());
-  const auto see = [seen](uint32_t number, std::shared_ptr<storage::Store> store) {
-    if (number == seen->size()) return Status::Ok();  // that of the meta group
+  const auto seen = std::make_shared<std::vector<std::optional<Part>>>(
+      self->core->engine().map().partitions().size());
+  const auto see = [seen](size_t position, std::shared_ptr<storage::Store> store) {
+    if (position == seen->size()) return Status::Ok();  // that of the meta group
     Result<Part> part = Part::See(std::move(store));
-    if (part.ok()) (*seen)[number].emplace(std::move(part).value());
+    if (part.ok()) (*seen)[position].emplace(std::move(part).value());
     return part.status();
   };
   cluster::SeeOneMoment(

@@ -60,7 +60,7 @@ std::unique_ptr<net::TlsStream> EncryptionFor(const engine::Core& core) {
 SourceFollower::SourceFollower(engine::Engine* engine)
     : engine_(engine),
       core_(&engine->core(0)),
-      partition_(core_->FindPartition(0)),
+      partition_(core_->FindPartition(engine_->map().first().id)),
       command_(engine->commands().FindSubcommand(*engine->commands().Find("cluster"), "source")),
       self_(std::make_unique<engine::InternalClient>(core_)),
       timer_(&core_->loop()) {
@@ -175,7 +175,8 @@ void SourceFollower::Drop(const std::string& why, int64_t pause_ms) {
   if (!was_connected && record_.fault == why) return;
   LogWarning("replicaof: {}", why);
   record_.fault = why;
-  self_->CallOn(0, *command_, {"CLUSTER", "SOURCE", "DOWN", std::to_string(record_.link), why},
+  self_->CallOn(engine_->map().first().id, *command_,
+                {"CLUSTER", "SOURCE", "DOWN", std::to_string(record_.link), why},
                 [](const resp::Reply&) {});
 }
 
@@ -191,7 +192,7 @@ void SourceFollower::MindGiveBack() {
 
 void SourceFollower::CallOff(const std::string& why) {
   self_->CallOn(
-      0, *command_,
+      engine_->map().first().id, *command_,
       {"CLUSTER", "SOURCE", "KEEP", std::to_string(record_.link), std::string(record_.history)},
       [why](const resp::Reply& reply) {
         // Else it is tried again, or somebody has ended it meanwhile.
@@ -239,7 +240,7 @@ void SourceFollower::Ask(std::vector<std::string> words, Done done) {
   under_way_ += bytes;
   words.insert(words.begin(), {"CLUSTER", "SOURCE"});
   self_->CallOn(
-      0, *command_, std::move(words),
+      engine_->map().first().id, *command_, std::move(words),
       [this, bytes, attempt = attempt_, done = std::move(done)](const resp::Reply& reply) mutable {
         if (attempt != attempt_ || link_ == nullptr) return;
         under_way_ -= bytes;
@@ -478,8 +479,8 @@ void SourceFollower::TakeRole(const Result<std::vector<resp::Reply>>& replies) {
   LogNotice("replicaof: {} {}", Login().address,
             given_up ? "has handed over: clients may write here from now on"
                      : "didn't hand over after all, and is followed again");
-  self_->CallOn(0, *command_, {"CLUSTER", "SOURCE", "SETTLED", given_up ? "1" : "0"},
-                [](const resp::Reply&) {});
+  self_->CallOn(engine_->map().first().id, *command_,
+                {"CLUSTER", "SOURCE", "SETTLED", given_up ? "1" : "0"}, [](const resp::Reply&) {});
 }
 
 }  // namespace holdfast::redis

@@ -73,6 +73,9 @@ inline constexpr uint16_t kProtocolWithClientCursors = 5;
 // From this version on streams may have requests and settings, and keys may be blessed, which
 // 6e30b37 can't read.
 inline constexpr uint16_t kProtocolWithBlessings = 5;
+// From this version on keys name the slot of their session, and so do questions for its lease
+// (data/session_keys.h), which 6e30b37 can't read.
+inline constexpr uint16_t kProtocolWithSessionSlots = 5;
 // From this version on members of sets may expire, which 6e30b37 can't read.
 inline constexpr uint16_t kProtocolWithExpiringMembers = 5;
 // From this version on masteruser and masterauth are the whole cluster's. 6e30b37 refuses to share

@@ -88,8 +88,7 @@ bool ScriptCalls::IsHere(const Command& command, Args args) {
   // When keys are missing, or not where they should be, the handler refuses the command.
   if (!FindKeys(command, args, &positions_)) return true;
   for (const int i : positions_) {
-    const uint16_t slot = KeySlot(args[static_cast<size_t>(i)]);
-    if (slot < partition.first_slot() || slot > partition.last_slot()) return false;
+    if (!partition.Owns(KeySlot(args[static_cast<size_t>(i)]))) return false;
   }
   return true;
 }

@@ -59,8 +59,8 @@ Scripting::Scripting(engine::Engine* engine)
   for (uint32_t i = 0; i < engine->cores(); ++i) {
     sides_[i].self = std::make_unique<engine::InternalClient>(&engine->core(i));
   }
-  engine->core(engine->CoreOfPartition(engine->meta_partition()))
-      .FindPartition(engine->meta_partition())
+  engine->CoreOf(engine->map().meta().id)
+      .FindPartition(engine->map().meta().id)
       ->Observe(&libraries_);
   running_ = true;
   engine->scripting = this;
@@ -279,7 +279,7 @@ void Scripting::Change(engine::Core& core, const engine::Command& command,
     done(error("ERR too many changes of functions are under way"));
     return;
   }
-  self.CallOn(engine_->meta_partition(), command, args,
+  self.CallOn(engine_->map().meta().id, command, args,
               [this, &core, error, done = std::move(done)](const resp::Reply& reply) mutable {
                 if (reply.is_error()) {
                   done(reply);
@@ -325,7 +325,7 @@ void Scripting::ServeChanges(engine::Core& core) {
 // On the meta partition's core.
 void Scripting::OnLibrariesChanged() {
   if (!running_) return;
-  const uint32_t home = engine_->CoreOfPartition(engine_->meta_partition());
+  const uint32_t home = engine_->map().meta().core;
   for (uint32_t i = 0; i < engine_->cores(); ++i) {
     engine_->core(home).Post(i, [this, i] { ServeChanges(engine_->core(i)); });
   }

@@ -39,8 +39,8 @@ std::string MembersOf(const raft::Membership& members) {
   return text;
 }
 
-std::string ShortName(const NodeSummary& node, const GroupState& group) {
-  return group.partition == node.identity.partitions ? "meta" : std::to_string(group.partition);
+std::string ShortName(const GroupState& group) {
+  return group.is_meta ? "meta" : std::to_string(group.partition);
 }
 
 std::string DescribeSequences(const std::vector<cluster::LeaptSequence>& sequences) {
@@ -74,7 +74,7 @@ std::string DescribeNode(const NodeSummary& node) {
                                                  "voters"}};
   for (const GroupState& group : node.groups) {
     const raft::HardState& state = group.hard_state;
-    rows.push_back({ShortName(node, group), std::to_string(group.last.term),
+    rows.push_back({ShortName(group), std::to_string(group.last.term),
                     std::to_string(group.last.index), std::to_string(group.applied.index),
                     LastChange(group), std::to_string(state.term),
                     state.voted_for == raft::kNoNode ? "-" : cluster::FormatId(state.voted_for),
@@ -104,9 +104,8 @@ std::string CompareNodes(const std::vector<NodeSummary>& nodes) {
   }
   text += "None is the newest in every group:\n";
   for (size_t group = 0; group < newest.size(); ++group) {
-    text +=
-        fmt::format("  {}: {}\n", cluster::GroupName(nodes.front(), static_cast<uint32_t>(group)),
-                    nodes[newest[group].front()].directory);
+    text += fmt::format("  {}: {}\n", cluster::GroupName(nodes.front().groups[group]),
+                        nodes[newest[group].front()].directory);
   }
   return text;
 }
@@ -118,10 +117,9 @@ std::string DescribeRecovery(const cluster::Recovery& recovery, bool done) {
                           : "With --yes this node becomes the only member of a new cluster.\n";
   text += "\nIt keeps all that it has. What the old cluster acknowledged without it is lost:\n";
   for (const GroupState& group : node.groups) {
-    const bool is_meta = group.partition == node.identity.partitions;
     text += fmt::format("  {}: {} after index {}; the last change here is of {} UTC\n",
-                        cluster::GroupName(node, group.partition),
-                        is_meta ? "users, functions and settings changed" : "writes",
+                        cluster::GroupName(group),
+                        group.is_meta ? "users, functions and settings changed" : "writes",
                         group.last.index, LastChange(group));
   }
   text += fmt::format(

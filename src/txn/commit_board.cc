@@ -9,7 +9,7 @@ Status CommitBoard::Restore(uint32_t partition, std::string_view terms, uint64_t
                             uint64_t term) {
   TermHistory history;
   if (!terms.empty()) RETURN_IF_ERROR(TermHistory::Decode(terms, &history));
-  Line& line = lines_[partition];
+  Line& line = lines_.at(partition);
   const std::lock_guard lock(line.mutex);
   line.terms = std::move(history);
   if (committed > 0) line.terms.Add(committed, term);
@@ -18,32 +18,32 @@ Status CommitBoard::Restore(uint32_t partition, std::string_view terms, uint64_t
 }
 
 void CommitBoard::CutBehind(uint32_t partition, uint64_t index) {
-  Line& line = lines_[partition];
+  Line& line = lines_.at(partition);
   const std::lock_guard lock(line.mutex);
   line.terms.CutBehind(index);
 }
 
 void CommitBoard::AddTerm(uint32_t partition, uint64_t index, uint64_t term) {
-  Line& line = lines_[partition];
+  Line& line = lines_.at(partition);
   const std::lock_guard lock(line.mutex);
   line.terms.Add(index, term);
   line.committed = std::max(line.committed, index);
 }
 
 void CommitBoard::NoteCommit(uint32_t partition, uint64_t committed) {
-  Line& line = lines_[partition];
+  Line& line = lines_.at(partition);
   const std::lock_guard lock(line.mutex);
   line.committed = std::max(line.committed, committed);
 }
 
 void CommitBoard::MarkVoid(uint32_t partition, uint64_t index, uint64_t term) {
-  Line& line = lines_[partition];
+  Line& line = lines_.at(partition);
   const std::lock_guard lock(line.mutex);
   line.terms.MarkVoid(index, term);
 }
 
 Fate CommitBoard::FateOf(const data::Place& place) const {
-  const Line& line = lines_[place.partition];
+  const Line& line = lines_.at(place.partition);
   const std::lock_guard lock(line.mutex);
   return line.terms.FateOf(place.term, place.index, line.committed);
 }
@@ -59,7 +59,7 @@ Fate CommitBoard::FateOf(const std::vector<data::Place>& places) const {
 }
 
 TermHistory CommitBoard::TermsOf(uint32_t partition) const {
-  const Line& line = lines_[partition];
+  const Line& line = lines_.at(partition);
   const std::lock_guard lock(line.mutex);
   return line.terms;
 }

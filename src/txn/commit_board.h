@@ -6,6 +6,8 @@
 // entry of an earlier one will come.
 #pragma once
 
+#include <absl/container/node_hash_map.h>
+
 #include <cstdint>
 #include <memory>
 #include <mutex>
@@ -20,7 +22,10 @@ namespace holdfast::txn {
 
 class CommitBoard {
  public:
-  explicit CommitBoard(uint32_t partitions) : lines_(partitions) {}
+  // `partitions`: the ids of all that it is told of or asked about.
+  explicit CommitBoard(const std::vector<uint32_t>& partitions) {
+    for (const uint32_t id : partitions) lines_[id];
+  }
 
   // What the partition's store says, or a snapshot that takes its place: `terms` is its record of
   // them (TermHistory::Encode), and may be empty. Corruption when it can't be read. All entries up
@@ -45,7 +50,7 @@ class CommitBoard {
     uint64_t committed = 0;  // guarded by mutex
   };
 
-  std::vector<Line> lines_;
+  absl::node_hash_map<uint32_t, Line> lines_;  // by partition
 };
 
 }  // namespace holdfast::txn

@@ -49,12 +49,12 @@ bool MergedLog::Next(Step* step) {
   step->clear();
   const Waiting* first = nullptr;
   uint32_t partition = 0;
-  for (uint32_t i = 0; i < lines_.size(); ++i) {
-    if (lines_[i].waiting.empty()) continue;
-    const Waiting& next = lines_[i].waiting.front();
+  for (const auto& [id, line] : lines_) {
+    if (line.waiting.empty()) continue;
+    const Waiting& next = line.waiting.front();
     if ((first != nullptr && first->number < next.number) || !AreTogether(next.joined)) continue;
     first = &next;
-    partition = i;
+    partition = id;
   }
   if (first == nullptr) return false;
   const std::vector<data::Place> joined = first->joined;
@@ -67,7 +67,9 @@ bool MergedLog::Next(Step* step) {
 
 bool MergedLog::AreTogether(const std::vector<data::Place>& joined) const {
   return std::all_of(joined.begin(), joined.end(), [&](const data::Place& place) {
-    const Line& line = lines_[place.partition];
+    const auto it = lines_.find(place.partition);
+    if (it == lines_.end()) return false;
+    const Line& line = it->second;
     if (place.index <= line.skipped) return true;
     return !line.waiting.empty() && line.waiting.front().joined == joined;
   });

@@ -14,6 +14,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <string_view>
 #include <vector>
 
@@ -31,8 +32,6 @@ class MergedLog {
     SharedBytes payload;
   };
   using Step = std::vector<Piece>;  // of different partitions, at one moment
-
-  explicit MergedLog(uint32_t partitions) : lines_(partitions) {}
 
   // Takes an entry; those of a partition come in the order of its log. Corruption when it can't be
   // read.
@@ -60,7 +59,7 @@ class MergedLog {
   Piece Take(uint32_t partition);
   bool AreTogether(const std::vector<data::Place>& joined) const;
 
-  std::vector<Line> lines_;
+  std::map<uint32_t, Line> lines_;  // by partition
   uint64_t added_ = 0;
   size_t bytes_ = 0;
 };

@@ -73,7 +73,7 @@ class Walk {
 };
 
 bool HasSlot(ExecContext& ctx, int64_t slot) {
-  return slot >= ctx.partition().first_slot() && slot <= ctx.partition().last_slot();
+  return slot >= ctx.partition().slots().first && slot <= ctx.partition().slots().last;
 }
 
 void ReplyNames(ExecContext& ctx, const std::vector<std::string_view>& names) {
@@ -142,7 +142,7 @@ void ScanKeys(ExecContext& ctx, uint64_t cursor, int64_t count,
     left -= some;
   } while (cursor != 0 && left > 0);
   // The walk goes on in the partition of the next slot.
-  const uint32_t next_slot = ctx.partition().last_slot() + 1u;
+  const uint32_t next_slot = ctx.partition().slots().last + 1u;
   if (cursor == 0 && next_slot < kSlots) {
     cursor = Table::SlotCursor(static_cast<uint16_t>(next_slot));
   }

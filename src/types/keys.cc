@@ -39,7 +39,7 @@ bool IsHandedOver(const ExecContext& ctx, const Key& source, const Key& target, 
 // Collections have no fence: only a SET takes one. `moves`: the source is deleted next.
 void WriteDuplicate(ExecContext& ctx, Key* from, Key* target, bool moves) {
   const Key& source = *from;
-  const int64_t expire_at_ms = ctx.ExpireAt(source);
+  const Expiry expiry = ctx.ExpiryOf(source);
   if (const data::Collection* collection = source.object->collection()) {
     if (IsHandedOver(ctx, source, *target, moves)) {
       if (*target) ctx.Delete(target);
@@ -61,11 +61,10 @@ void WriteDuplicate(ExecContext& ctx, Key* from, Key* target, bool moves) {
     if (*target) *target = ctx.FindForWriteIn(target->db, target->hashed.key);
     if (*target) ctx.Delete(target);
     copy.Store(target, head);
-    if (expire_at_ms != 0) ctx.SetExpiry(target, expire_at_ms);
+    if (expiry.kind != Expiry::Kind::kClear) ctx.SetExpiry(target, expiry);
     return;
   }
-  ctx.Put(target, source.object->type(), source.object->value(),
-          expire_at_ms == 0 ? Expiry::Clear() : Expiry::At(expire_at_ms), source.object->raw(),
+  ctx.Put(target, source.object->type(), source.object->value(), expiry, source.object->raw(),
           source.object->fence());
 }
 

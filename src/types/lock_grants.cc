@@ -16,8 +16,10 @@ using engine::Key;
 LockHolder SingleHolder(const Key& key) {
   data::LockValue lock;
   CHECK(data::DecodeLock(key.object->value(), &lock));
-  const int64_t end = data::Keyspace::ExpireAt(*key.database, key.object);
-  return {key.object->created(), lock.lease_ms, 1, lock.owner, static_cast<uint64_t>(-end)};
+  LockHolder holder{key.object->created(), lock.lease_ms, 1, lock.owner};
+  if (key.object->heap_position == data::kInSession)
+    holder.session = key.database->sessions.SessionOf(key.object);
+  return holder;
 }
 
 void ChangeHolder(ExecContext& ctx, Key* key, const LockHolder& holder, uint64_t size,
@@ -65,9 +67,8 @@ bool HasPlace(const Key& key, uint64_t limit) {
 uint64_t Grant(ExecContext& ctx, Key* key, const LockHolder& holder) {
   CHECK(HasPlace(*key, holder.limit));
   if (holder.limit == 1) {
-    const bool has_session = holder.session != 0;
     ctx.Put(key, ObjectType::kLock, data::EncodeLock({holder.lease_ms, holder.owner}),
-            has_session ? Expiry::WithSession(holder.session) : Expiry::Clear());
+            holder.session ? Expiry::WithSession(holder.session) : Expiry::Clear());
     return *key ? key->object->created() : 0;
   }
   LockHolder granted = holder;
@@ -77,9 +78,10 @@ uint64_t Grant(ExecContext& ctx, Key* key, const LockHolder& holder) {
   return granted.token;
 }
 
-void JoinSession(ExecContext& ctx, Key* key, const LockHolder& holder, uint64_t session) {
+void JoinSession(ExecContext& ctx, Key* key, const LockHolder& holder,
+                 const data::SessionId& session) {
   CHECK(key->Is(ObjectType::kLock));
-  if (holder.session == session) return;
+  if (holder.session.Matches(session)) return;
   const std::string value = data::EncodeLock({0, holder.owner});
   ctx.Put(key, ObjectType::kLock, value, Expiry::WithSession(session), /*raw=*/false, /*fence=*/0,
           /*keep_revision=*/true);

@@ -26,7 +26,7 @@ bool HasPlace(const engine::Key& key, uint64_t limit);
 uint64_t Grant(engine::ExecContext& ctx, engine::Key* key, const data::LockHolder& holder);
 // He holds it as long as the session lasts. REQUIRES: he holds it alone.
 void JoinSession(engine::ExecContext& ctx, engine::Key* key, const data::LockHolder& holder,
-                 uint64_t session);
+                 const data::SessionId& session);
 // His lease ends `ms` from now.
 void SetLease(engine::ExecContext& ctx, engine::Key* key, const data::LockHolder& holder,
               int64_t ms);

@@ -113,7 +113,7 @@ bool ParseLock(ExecContext& ctx, size_t i, LockForm form, LockRequest* request) 
 // The owner asks again, perhaps because the first answer was lost: same token, and at least the
 // lease that is asked for, never less than is left.
 void Renew(ExecContext& ctx, Key* key, const LockHolder& holder, const LockHolder& wanted) {
-  if (wanted.session != 0) {
+  if (wanted.session) {
     JoinSession(ctx, key, holder, wanted.session);
     return;
   }
@@ -125,7 +125,7 @@ void Renew(ExecContext& ctx, Key* key, const LockHolder& holder, const LockHolde
 // that isn't long enough does the lock get a lease of its own.
 bool WaitsForSession(ExecContext& ctx, const Key& key, const LockHolder& holder,
                      const LockRequest& request) {
-  if (holder.session == 0 || request.holder.session != 0) return false;
+  if (!holder.session || request.holder.session) return false;
   const auto ms = static_cast<int64_t>(request.holder.lease_ms);
   return ms > ctx.LeaseRemainingMs(key, holder.token) && ctx.MustAskSession(key);
 }

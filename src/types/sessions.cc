@@ -6,6 +6,8 @@
 #include <string>
 
 #include "base/check.h"
+#include "partition/partition.h"
+#include "request/lease_questions.h"
 #include "types/handlers.h"
 #include "types/limits.h"
 #include "types/options.h"
@@ -23,7 +25,7 @@ constexpr size_t kMaxSessionKeys = 10'000;
 
 }  // namespace
 
-bool FindSession(ExecContext& ctx, std::string_view id, uint64_t* session) {
+bool FindSession(ExecContext& ctx, std::string_view id, data::SessionId* session) {
   if (!ctx.MayWriteNewRecords()) return false;
   const Key key = ctx.FindForRead(id);
   if (!ctx.IsOrMissing(key, ObjectType::kSession)) return false;
@@ -108,9 +110,11 @@ void SessionInfo(ExecContext& ctx) {
 void SessionLeases(ExecContext& ctx) {
   std::vector<int64_t> left;
   for (size_t i = 3; i < ctx.args.size(); ++i) {
-    int64_t created;
-    if (!ctx.ParseInt(i, &created)) return;
-    left.push_back(ctx.SessionLeftMs(static_cast<uint64_t>(created)));
+    engine::LeaseQuestion asked{.slots = ctx.partition().slots()};
+    if (!asked.Parse(ctx.args[i])) return ctx.Error(engine::kSyntaxError);
+    const bool is_here = ctx.partition().slots().Has(asked.slots);
+    left.push_back(is_here ? ctx.SessionLeftMs(asked.created, asked.slots)
+                           : engine::LeaseQuestion::kNotHere);
   }
   ctx.reply.Array(left.size());
   for (const int64_t ms : left) ctx.reply.Integer(ms);

@@ -8,8 +8,9 @@
 
 namespace holdfast::commands {
 
-// The session that a lock or key shall end with, as a data::SessionId. False, with the error
+// The session that a lock or key shall end with. False, with the error
 // replied, when there is none of this name, or it has as many keys as it may have.
-[[nodiscard]] bool FindSession(engine::ExecContext& ctx, std::string_view id, uint64_t* session);
+[[nodiscard]] bool FindSession(engine::ExecContext& ctx, std::string_view id,
+                               data::SessionId* session);
 
 }  // namespace holdfast::commands

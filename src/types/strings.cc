@@ -75,7 +75,7 @@ bool ParseSetOptions(ExecContext& ctx, SetOptions* options) {
 // The time or session that the key ends with.
 bool ResolveEnd(ExecContext& ctx, const SetOptions& options, Expiry* expiry) {
   if (options.session.empty()) return ResolveExpiry(ctx, options.expiry, expiry);
-  uint64_t session;
+  data::SessionId session;
   if (!FindSession(ctx, options.session, &session)) return false;
   *expiry = Expiry::WithSession(session);
   return true;

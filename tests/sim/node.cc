@@ -8,6 +8,7 @@
 #include "raft/membership.h"
 #include "replica/replay.h"
 #include "request/errors.h"
+#include "request/slot_map.h"
 #include "resp/writer.h"
 #include "snapshots.h"
 #include "storage/store_switch.h"
@@ -19,18 +20,12 @@ constexpr uint64_t kSegmentBytes = 4096;  // small, so that segments come and go
 
 }  // namespace
 
-uint16_t FirstSlotOf(uint32_t partition, uint32_t partitions) {
-  return static_cast<uint16_t>((static_cast<uint64_t>(partition) * kSlots + partitions - 1) /
-                               partitions);
-}
-
 std::unique_ptr<data::Keyspace> EmptyKeyspace(uint32_t partition, uint32_t partitions,
                                               const Clock* clock, size_t resident_bytes) {
   data::Keyspace::Options options;
   options.resident_bytes = resident_bytes;
-  options.first_slot = FirstSlotOf(partition, partitions);
-  options.last_slot = static_cast<uint16_t>(
-      partition + 1 == partitions ? kSlots - 1 : FirstSlotOf(partition + 1, partitions) - 1);
+  options.first_slot = EqualRange(partition, partitions).first;
+  options.last_slot = EqualRange(partition, partitions).last;
   options.hash_seed = kHashSeed;
   options.clock = clock;
   return std::make_unique<data::Keyspace>(std::move(options));
@@ -301,14 +296,15 @@ Status Node::OpenLog(const storage::WalRecovery& recovery) {
 }
 
 Status Node::MakePartitions(std::vector<raft::Restored> groups) {
-  if (options_.spreads) board_ = std::make_unique<txn::CommitBoard>(partitions());
+  if (options_.spreads)
+    board_ =
+        std::make_unique<txn::CommitBoard>(engine::SlotMap::Founded(partitions()).partition_ids());
   for (uint32_t p = 0; p < partitions(); ++p) {
     Slot& slot = slots_[p];
     engine::Partition::Options partition;
-    partition.number = p;
-    partition.first_slot = FirstSlotOf(p, partitions());
-    partition.last_slot = static_cast<uint16_t>(
-        p + 1 == partitions() ? kSlots - 1 : FirstSlotOf(p + 1, partitions()) - 1);
+    partition.id = p;
+    partition.slots = EqualRange(p, partitions());
+    partition.founded = partitions();
     partition.host = this;
     partition.revisions = &revisions_;
     partition.applied_index = slot.applied.index;
@@ -376,7 +372,7 @@ void Node::TurnEnd() {
 void Node::NoteProposals() {
   if (options_.journals == nullptr) return;
   for (const Slot& slot : slots_) {
-    Journal& journal = (*options_.journals)[slot.partition->number()];
+    Journal& journal = (*options_.journals)[slot.partition->id()];
     const replica::Replica* replica = slot.partition->replica();
     for (uint64_t i = std::max(journal.proposed + 1, replica->group().first_index());
          i <= replica->last_index(); ++i) {
@@ -399,7 +395,7 @@ void Node::Completions() {
   host_->OnDurable();
   if (options_.journals == nullptr) return;
   for (const Slot& slot : slots_) {
-    Journal& journal = (*options_.journals)[slot.partition->number()];
+    Journal& journal = (*options_.journals)[slot.partition->id()];
     journal.acknowledged = std::max(journal.acknowledged, slot.partition->commit_index());
   }
 }
@@ -419,7 +415,7 @@ void Node::Persist(engine::Partition* partition, data::PersistJob job) {
     job.positions.pop_back();
   }
   if (mutant_ == Mutant::kMembershipNotStored) job.membership = nullptr;
-  slots_[partition->number()].jobs.push_back(std::move(job));
+  slots_[partition->id()].jobs.push_back(std::move(job));
 }
 
 bool Node::HasPersistWork() const {
@@ -479,7 +475,7 @@ bool Node::ReadValues(Slot* slot, Rng* rng) {
 }
 
 void Node::LoadValues(engine::Partition* partition, engine::ValueRequest request) {
-  slots_[partition->number()].wanted.push_back(std::move(request));
+  slots_[partition->id()].wanted.push_back(std::move(request));
 }
 
 void Node::WriteJobs(uint32_t number, Rng* rng) {
@@ -518,7 +514,7 @@ void Node::WriteJobs(uint32_t number, Rng* rng) {
 }
 
 void Node::Rebuild(engine::Partition* partition, engine::RebuildRequest request) {
-  Slot& slot = slots_[partition->number()];
+  Slot& slot = slots_[partition->id()];
   CHECK(!slot.rebuild.has_value() && slot.rebuilt == nullptr);
   if (mutant_ == Mutant::kMemoryKept) request = engine::RebuildRequest();
   slot.rebuild = std::move(request);
@@ -550,7 +546,7 @@ void Node::CollectStep(Rng* rng) {
     }
     if (mutant_ == Mutant::kCollectByMemory) live = slot.partition->keyspace().map();
     slot.collector = std::make_unique<data::DeadRecordCollector>(
-        slot.partition->first_slot(), slot.partition->last_slot(), live.value());
+        slot.partition->slots().first, slot.partition->slots().last, live.value());
   }
   const Result<bool> done = slot.collector->Step(slot.store.get(), 1 + rng->Below(50));
   if (!done.ok()) dead_ = true;

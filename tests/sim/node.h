@@ -112,7 +112,7 @@ struct NodeOptions {
 };
 
 inline constexpr uint64_t kHashSeed = 12345;
-uint16_t FirstSlotOf(uint32_t partition, uint32_t partitions);
+
 // An empty keyspace of one of so many partitions.
 // `resident_bytes`: see data::Keyspace::Options.
 std::unique_ptr<data::Keyspace> EmptyKeyspace(uint32_t partition, uint32_t partitions,

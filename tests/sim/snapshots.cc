@@ -18,7 +18,7 @@ Snapshots::Snapshots(Node* node, uint64_t first_transfer)
       receiver_(this) {}
 
 void Snapshots::Send(engine::Partition* partition, raft::NodeId peer) {
-  sender_.Start(partition->number(), peer, partition->replica()->term());
+  sender_.Start(partition->id(), peer, partition->replica()->term());
 }
 
 void Snapshots::OnItem(raft::NodeId from, replica::SnapshotItem item) {

@@ -77,7 +77,7 @@ void Node::WaitsForOthers(engine::Partition* partition) {
 void Node::SettleMore() {
   if (mutant_ == Mutant::kPartsCountEarly && board_ != nullptr) {
     for (const Slot& slot : slots_) {
-      board_->NoteCommit(slot.partition->number(), slot.partition->replica()->last_index());
+      board_->NoteCommit(slot.partition->id(), slot.partition->replica()->last_index());
       tells_waiting_ = true;
     }
   }

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "data/effect.h"
 #include "raft/membership.h"
+#include "request/slot_map.h"
 
 namespace holdfast::sim {
 namespace {
@@ -20,7 +21,10 @@ std::string_view Bytes(const raft::Entry& entry) {
 }  // namespace
 
 Truth::Truth(uint32_t partitions, raft::Membership founding, Report* report)
-    : report_(report), clock_(kRevisionEpochMs), board_(partitions), groups_(partitions) {
+    : report_(report),
+      clock_(kRevisionEpochMs),
+      board_(engine::SlotMap::Founded(partitions).partition_ids()),
+      groups_(partitions) {
   for (uint32_t p = 0; p < partitions; ++p) {
     groups_[p].keyspace = EmptyKeyspace(p, partitions, &clock_);
     groups_[p].states.push_back(Hash64(Dump(*groups_[p].keyspace)));

@@ -34,9 +34,8 @@ struct World {
       return it->second;
     };
   }
-  ReconcileStep Next(GroupKind kind = GroupKind::kData) const {
-    return NextStep(1, kind == GroupKind::kMeta ? kMeta : 0, kMeta + 1, kind, members, view,
-                    StatusOf());
+  ReconcileStep Next(uint32_t partition = 0) const {
+    return NextStep(1, partition, engine::SlotMap::Founded(kMeta), members, view, StatusOf());
   }
 };
 
@@ -97,11 +96,11 @@ TEST_CASE("nobody votes before he has the data of all groups") {
   world.view.partitions[1] = {5, {1}, {2}, {}};
   world.view.partitions[kMeta] = {5, {1}, {2}, {2}};
   CHECK(world.Next().nothing());
-  CHECK(world.Next(GroupKind::kMeta).nothing());
+  CHECK(world.Next(kMeta).nothing());
   world.view.partitions[1].ready = {2};
   CHECK(world.Next().change->voters == Ids{1, 2});
   world.view.partitions[1] = {6, {1, 2}, {}, {}};  // votes there already
-  CHECK(world.Next(GroupKind::kMeta).change->voters == Ids{1, 2});
+  CHECK(world.Next(kMeta).change->voters == Ids{1, 2});
   world.Peer(2, 90, true, /*active=*/false);  // lost since
   CHECK(world.Next().nothing());
 }
@@ -176,13 +175,13 @@ TEST_CASE("the meta group keeps a node that leaves until every other group has l
   world.view.partitions[0].voters = {1, 2, 3};
   world.view.partitions[1].voters = {1, 3};
   world.view.partitions[kMeta].voters = {1, 2, 3};
-  CHECK(world.Next(GroupKind::kMeta).nothing());
-  REQUIRE(world.Next(GroupKind::kData).change.has_value());
+  CHECK(world.Next(kMeta).nothing());
+  REQUIRE(world.Next(0).change.has_value());
   world.view.partitions[0].voters = {1, 3};
   world.view.partitions[1].learners = {2};
-  CHECK(world.Next(GroupKind::kMeta).nothing());
+  CHECK(world.Next(kMeta).nothing());
   world.view.partitions[1].learners.clear();
-  const ReconcileStep step = world.Next(GroupKind::kMeta);
+  const ReconcileStep step = world.Next(kMeta);
   REQUIRE(step.change.has_value());
   CHECK(step.change->voters == Ids{1, 3});
 }

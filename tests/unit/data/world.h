@@ -193,6 +193,7 @@ class World {
     }
     if (meta->type != ObjectType::kSession && rng_.Chance(1, 5)) {
       meta->expire_at_ms = -static_cast<int64_t>(1 + rng_.Below(5));
+      if (rng_.Chance(1, 2)) meta->session_slot = static_cast<uint16_t>(rng_.Below(3) * 8000);
     } else if (!HasLease(meta->type) && rng_.Chance(1, 3)) {
       meta->expire_at_ms = static_cast<int64_t>(1 + rng_.Below(1'000'000));
     }

@@ -61,7 +61,7 @@ std::string Show(EffectRequests* requests, const std::vector<Effect>& effects) {
 }
 
 TEST_CASE("an entry is one request, or one transaction") {
-  EffectRequests requests({data::DatabaseMap::Initial()});
+  EffectRequests requests({{0, data::DatabaseMap::Initial()}});
   Effect put = Of(EffectKind::kPut, ObjectType::kString, "value");
   CHECK(Show(&requests, {put}) == "MULTI | SELECT 0 | SET key value | EXEC");
   put.meta.expire_at_ms = 77;
@@ -77,7 +77,7 @@ TEST_CASE("an entry is one request, or one transaction") {
 }
 
 TEST_CASE("what is no client's isn't told") {
-  EffectRequests requests({data::DatabaseMap::Initial()});
+  EffectRequests requests({{0, data::DatabaseMap::Initial()}});
   Effect receipt = Of(EffectKind::kPut, ObjectType::kString, "value");
   receipt.database = data::kReceiptsDatabase;
   receipt.key = std::string_view("\1\1 name", 7);
@@ -86,7 +86,7 @@ TEST_CASE("what is no client's isn't told") {
 }
 
 TEST_CASE("databases are exchanged and emptied") {
-  EffectRequests requests({data::DatabaseMap::Initial()});
+  EffectRequests requests({{0, data::DatabaseMap::Initial()}});
   data::DatabaseMap map = data::DatabaseMap::Initial();
   std::swap(map.physical[2], map.physical[7]);
   std::string encoded;
@@ -105,7 +105,7 @@ TEST_CASE("databases are exchanged and emptied") {
 
 TEST_CASE("databases of all partitions change at once") {
   const data::DatabaseMap initial = data::DatabaseMap::Initial();
-  EffectRequests requests({initial, initial});
+  EffectRequests requests({{0, initial}, {1, initial}});
   // The second partition has nothing in database 0, so its number stays.
   data::DatabaseMap map = initial;
   map.physical[0] = map.next++;
@@ -133,7 +133,7 @@ TEST_CASE("databases of all partitions change at once") {
 }
 
 TEST_CASE("a field that expires goes on doing so") {
-  EffectRequests requests({data::DatabaseMap::Initial()});
+  EffectRequests requests({{0, data::DatabaseMap::Initial()}});
   data::ElementChanges changes;
   changes.Put("a", "1");
   const std::string plain = data::EncodeElementsHead({3, 0, 0});
@@ -152,7 +152,7 @@ TEST_CASE("a field that expires goes on doing so") {
 }
 
 TEST_CASE("a member that expires is told by a script, and goes with its time") {
-  EffectRequests requests({data::DatabaseMap::Initial()});
+  EffectRequests requests({{0, data::DatabaseMap::Initial()}});
   data::ElementChanges changes;
   changes.Put("a", "");
   changes.SetExpiry("a", 500);
@@ -169,7 +169,7 @@ TEST_CASE("a member that expires is told by a script, and goes with its time") {
 }
 
 TEST_CASE("items in the middle of a list are found by their index") {
-  EffectRequests requests({data::DatabaseMap::Initial()});
+  EffectRequests requests({{0, data::DatabaseMap::Initial()}});
   const auto at = [](int64_t index) {
     return data::ListObject::EncodePosition(index * data::ListObject::kGap);
   };

@@ -54,7 +54,7 @@ std::string Steps(MergedLog* log) {
 }
 
 TEST_CASE("what has no parts comes as it is told") {
-  MergedLog log(2);
+  MergedLog log;
   REQUIRE(log.Add(1, 1, Entry("x")).ok());
   REQUIRE(log.Add(0, 1, Entry("ab")).ok());
   REQUIRE(log.Add(1, 2, Entry("y")).ok());
@@ -64,7 +64,7 @@ TEST_CASE("what has no parts comes as it is told") {
 }
 
 TEST_CASE("parts of a transaction come together, when all are there") {
-  MergedLog log(3);
+  MergedLog log;
   const std::vector<Place> both = {{0, 1, 5, true}, {1, 1, 9, true}, {2, 1, 3, false}};
   REQUIRE(log.Add(0, 5, Entry("a", {{both, "b"}})).ok());
   REQUIRE(log.Add(0, 6, Entry("c")).ok());
@@ -77,7 +77,7 @@ TEST_CASE("parts of a transaction come together, when all are there") {
 }
 
 TEST_CASE("transactions of the same entries keep apart") {
-  MergedLog log(3);
+  MergedLog log;
   // The first and the last have a part in each, the second only in two of them.
   const std::vector<Place> all = {{0, 1, 5, true}, {1, 1, 9, true}, {2, 1, 3, true}};
   const std::vector<Place> two = {{0, 1, 5, true}, {1, 1, 9, true}, {2, 1, 3, false}};
@@ -89,7 +89,7 @@ TEST_CASE("transactions of the same entries keep apart") {
 }
 
 TEST_CASE("parts that are known already aren't waited for") {
-  MergedLog log(2);
+  MergedLog log;
   const std::vector<Place> both = {{0, 1, 5, true}, {1, 1, 9, true}};
   REQUIRE(log.Add(0, 4, Entry("a")).ok());
   REQUIRE(log.Add(0, 5, Entry("", {{both, "b"}})).ok());
@@ -102,7 +102,7 @@ TEST_CASE("parts that are known already aren't waited for") {
 }
 
 TEST_CASE("a damaged entry is refused") {
-  MergedLog log(1);
+  MergedLog log;
   const SharedBytes entry = Entry("", {{{{0, 1, 5, true}}, "b"}});
   const auto damaged = std::make_shared<const std::string>(entry->substr(0, 3));
   CHECK_FALSE(log.Add(0, 5, damaged).ok());

@@ -43,7 +43,7 @@ struct TwoPartitions {
     REQUIRE(board.Restore(0, {}, 4, 1).ok());
     REQUIRE(board.Restore(1, {}, 9, 1).ok());
   }
-  CommitBoard board{2};
+  CommitBoard board{{0, 1}};
   Settling first{&board, 0};
 };
 

@@ -1,0 +1,117 @@
+// Which partition has which slots, and where it lives. Nothing else calculates that.
+//
+//     id      slots         core  epoch   standing
+//     0       0 - 8191      0     1       leader, voters
+//     1       8192 - 16383  1     1       …
+//     2       (meta group)  0     1       …
+//
+// An id is a name: it tells nothing of a partition's slots, neighbours or core, and is never given
+// to another one. Logs, stores and messages name partitions by it.
+//
+// Immutable, and so for any thread. Leaders and voters change far more often than the table, and
+// each core has to see a new leader before its next request: so a row only points to them.
+#pragma once
+
+#include <absl/container/flat_hash_map.h>
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <span>
+#include <string_view>
+#include <vector>
+
+#include "base/hash.h"
+#include "base/status.h"
+
+namespace holdfast::engine {
+
+// How a partition stands, as far as this node knows. Written by the partition's core; any thread.
+class PartitionStanding {
+ public:
+  // The id of the node that leads; 0: unknown.
+  uint64_t leader() const { return leader_.load(); }
+  // This node leads and executes commands.
+  bool leads() const { return leads_.load(); }
+  void NoteLeader(uint64_t leader, bool leads) {
+    leader_.store(leader);
+    leads_.store(leads);
+  }
+
+  // Ids of nodes, as of the core's last tick.
+  std::vector<uint64_t> voters() const;
+  void NoteVoters(const std::vector<uint64_t>& voters);
+
+  // The error for commands while a script keeps the partition busy here: one of request/errors.h.
+  // Empty: it isn't busy.
+  std::string_view why_busy() const;
+  // `why`: empty, or a text that is never freed and ends with a zero. Whether it was busy before.
+  bool NoteBusy(std::string_view why);
+
+ private:
+  std::atomic<uint64_t> leader_{0};
+  std::atomic<bool> leads_{false};
+  std::atomic<const char*> busy_{nullptr};
+  mutable std::mutex mutex_;
+  std::vector<uint64_t> voters_;  // guarded by mutex_
+};
+
+class SlotMap {
+ public:
+  struct Row {
+    uint32_t id = 0;
+    SlotRange slots = {};  // the meta group has all, in a keyspace of its own
+    uint32_t core = 0;     // of this node
+    uint64_t epoch = 1;    // rises when the partition's slots change
+    std::shared_ptr<PartitionStanding> standing = std::make_shared<PartitionStanding>();
+  };
+
+  // What a data directory begins with: equal ranges with the ids from 0 on, dealt out to the cores,
+  // and the meta group with the next id on core 0. REQUIRES: 0 < partitions <= kSlots.
+  static SlotMap Founded(uint32_t partitions, uint32_t cores = 1);
+  // `groups`: the partitions in the order of their slots, then the meta group. `next_id`: above all
+  // that were ever given. `founded`: see founded(). InvalidArgument unless each slot has one
+  // partition, and each group an id of its own.
+  static Result<SlotMap> Make(std::vector<Row> groups, uint32_t next_id, uint32_t founded);
+
+  // Those of the keyspace, in the order of their slots.
+  std::span<const Row> partitions() const { return groups().first(rows_.size() - 1); }
+  // The same, and behind them the meta group. A node that is alone has it, too: it keeps what
+  // belongs to no slot, and becomes the cluster's when the node founds one.
+  std::span<const Row> groups() const { return rows_; }
+  const Row& meta() const { return rows_.back(); }
+  // It has slot 0, lives on core 0, and does what any partition could.
+  const Row& first() const { return rows_.front(); }
+  // Whether keys may be in different partitions.
+  bool is_divided() const { return rows_.size() > 2; }
+  // The ids of partitions() and of groups(), in rising order.
+  const std::vector<uint32_t>& partition_ids() const { return partition_ids_; }
+  std::vector<uint32_t> group_ids() const;
+  // How many equal ranges the keyspace began with (data/session_keys.h).
+  uint32_t founded() const { return founded_; }
+
+  const Row& OfSlot(uint16_t slot) const { return rows_[by_slot_[slot]]; }
+  const Row& OfKey(std::string_view key) const { return OfSlot(KeySlot(key)); }
+  // The partitions that have some of these slots.
+  std::span<const Row> OfSlots(const SlotRange& slots) const;
+  // Null: there is no such group.
+  const Row* Find(uint64_t id) const;
+  // REQUIRES: there is one.
+  const Row& Get(uint32_t id) const { return rows_[PositionOf(id)]; }
+  size_t PositionOf(uint32_t id) const { return by_id_.at(id); }  // in groups()
+  // Whether a partition of the keyspace lives on this core.
+  bool HasPartitionOn(uint32_t core) const;
+
+ private:
+  SlotMap() = default;
+
+  std::vector<Row> rows_;
+  std::vector<uint16_t> by_slot_;  // positions in rows_
+  absl::flat_hash_map<uint32_t, uint16_t> by_id_;
+  std::vector<uint32_t> partition_ids_;
+  uint32_t founded_ = 0;
+};
+
+}  // namespace holdfast::engine
