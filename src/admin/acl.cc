@@ -15,6 +15,7 @@
 #include "admin/command_lookup.h"
 #include "admin/deferred.h"
 #include "admin/server_handlers.h"
+#include "admin/services.h"
 #include "base/log.h"
 #include "base/numbers.h"
 #include "base/rng.h"
@@ -85,14 +86,14 @@ void ChangeUsers(SessionContext& ctx, std::vector<std::string> args, std::vector
     Core& first = engine->core(0);
     const std::vector<std::string> sent(args.end() - static_cast<std::ptrdiff_t>(own.size()),
                                         args.end());
-    engine->users->Change(std::move(args),
-                          [&first, deferred, own = std::move(own), sent](const resp::Reply& reply) {
-                            if (reply.is_error()) {
-                              FailFromFirst(first, deferred, WithOwnWords(reply.string, own, sent));
-                            } else {
-                              FinishFromFirst(first, deferred, reply);
-                            }
-                          });
+    ServicesOf(*engine).users->Change(
+        std::move(args), [&first, deferred, own = std::move(own), sent](const resp::Reply& reply) {
+          if (reply.is_error()) {
+            FailFromFirst(first, deferred, WithOwnWords(reply.string, own, sent));
+          } else {
+            FinishFromFirst(first, deferred, reply);
+          }
+        });
   });
 }
 
@@ -168,7 +169,7 @@ void OnFile(SessionContext& ctx, std::function<void(Core&, FileWork*)> prepare,
     auto file = std::make_shared<FileWork>();
     file->path = first.config().aclfile;
     prepare(first, file.get());
-    const bool begun = engine->users->InBackground(
+    const bool begun = ServicesOf(*engine).users->InBackground(
         [file, work] { work(file.get()); },
         [&first, deferred, file, done] { done(first, deferred, file.get()); });
     if (!begun) {
@@ -391,9 +392,10 @@ void AclLoad(SessionContext& ctx) {
           args.push_back(user.name());
           args.push_back(user.Describe(table));
         }
-        first.engine().users->Change(std::move(args), [&first, deferred](const resp::Reply& reply) {
-          FinishFromFirst(first, deferred, reply);
-        });
+        ServicesOf(first).users->Change(std::move(args),
+                                        [&first, deferred](const resp::Reply& reply) {
+                                          FinishFromFirst(first, deferred, reply);
+                                        });
       });
 }
 

@@ -4,7 +4,9 @@
 #include <utility>
 #include <vector>
 
+#include "admin/client_list.h"
 #include "admin/deferred.h"
+#include "admin/services.h"
 #include "cluster/cluster.h"
 
 namespace holdfast::commands {
@@ -12,12 +14,16 @@ namespace holdfast::commands {
 using cluster::Audience;
 using engine::Core;
 
+Audience AudienceOn(Core& core, const cluster::AudienceQuery& query) {
+  return query.of_clients ? AskClients(core, query.names) : cluster::ListenersOn(core, query);
+}
+
 void ReplyAudience(engine::SessionContext& ctx, const cluster::AudienceQuery& query, bool whole,
                    std::function<void(const Audience&, resp::Writer&)> answer) {
-  cluster::Cluster* cluster = ctx.core.engine().cluster;
+  cluster::Cluster* cluster = ServicesOf(ctx.core).cluster;
   if (cluster == nullptr || ctx.client.user == nullptr) {
     GatherReply<Audience>(
-        ctx, [query](Core& core) { return cluster::ListenersOn(core, query); },
+        ctx, [query](Core& core) { return AudienceOn(core, query); },
         [answer = std::move(answer)](std::vector<Audience>& parts, resp::Writer& reply) {
           answer(cluster::Sum(std::move(parts)), reply);
         });

@@ -8,6 +8,7 @@
 #include "admin/deferred.h"
 #include "admin/meta_handlers.h"
 #include "admin/server_handlers.h"
+#include "admin/services.h"
 #include "base/numbers.h"
 #include "partition/context.h"
 #include "partition/partition.h"
@@ -24,10 +25,11 @@ using Answer = std::function<void(const std::function<void(resp::Writer&)>&)>;
 void AskBackups(SessionContext& ctx, std::function<void(Backups&, Answer)> ask) {
   engine::Engine* engine = &ctx.core.engine();
   ctx.core.Post(0, [engine, deferred = Deferred::Make(ctx), ask = std::move(ask)] {
-    ask(*engine->backups, [engine, deferred](const std::function<void(resp::Writer&)>& write) {
-      engine->core(0).Post(deferred->home().number(),
-                           [deferred, write] { deferred->Finish(write); });
-    });
+    ask(*ServicesOf(*engine).backups,
+        [engine, deferred](const std::function<void(resp::Writer&)>& write) {
+          engine->core(0).Post(deferred->home().number(),
+                               [deferred, write] { deferred->Finish(write); });
+        });
   });
 }
 
@@ -69,7 +71,7 @@ void BackupAbort(SessionContext& ctx) {
 
 // BACKUP STATUS
 void BackupStatus(SessionContext& ctx) {
-  const Backups::Report report = ctx.core.engine().backups->report();
+  const Backups::Report report = ServicesOf(ctx.core).backups->report();
   ctx.reply.Map(5);
   ctx.reply.Bulk("running");
   ctx.reply.Integer(report.running ? 1 : 0);

@@ -10,6 +10,7 @@
 #include "admin/library_habits.h"
 #include "admin/meta_handlers.h"
 #include "admin/server_handlers.h"
+#include "admin/services.h"
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/numbers.h"
@@ -339,7 +340,7 @@ void ClusterKeyslot(SessionContext& ctx) { ctx.reply.Integer(KeySlot(ctx.args[2]
 void ClusterNodes(SessionContext& ctx) {
   if (HidesCluster(ctx)) return;
   std::string text;
-  for (const ToldNode& node : cluster::TellNodes(ctx.client)) {
+  for (const ToldNode& node : cluster::TellNodes(ServicesOf(ctx.core).cluster, ctx.client)) {
     text += NodeLine(node, ctx.core.engine().map().first().standing->leader()) + '\n';
   }
   ctx.reply.Verbatim("txt", text);
@@ -349,7 +350,7 @@ void ClusterNodes(SessionContext& ctx) {
 void ClusterReplicas(SessionContext& ctx) {
   raft::NodeId wanted;
   if (!cluster::ParseId(ctx.args[2], &wanted)) return ctx.Error(kBadId);
-  const std::vector<ToldNode> nodes = cluster::TellNodes(ctx.client);
+  const std::vector<ToldNode> nodes = cluster::TellNodes(ServicesOf(ctx.core).cluster, ctx.client);
   const auto found = std::find_if(nodes.begin(), nodes.end(),
                                   [wanted](const ToldNode& node) { return node.id == wanted; });
   if (found == nodes.end()) return ctx.Error(std::string(kUnknownNode) + FormatId(wanted));
@@ -364,7 +365,7 @@ void ClusterReplicas(SessionContext& ctx) {
 
 void ClusterInfo(SessionContext& ctx) {
   const engine::Engine& engine = ctx.core.engine();
-  const std::vector<ToldNode> nodes = cluster::TellNodes(ctx.client);
+  const std::vector<ToldNode> nodes = cluster::TellNodes(ServicesOf(ctx.core).cluster, ctx.client);
   size_t led = 0;
   size_t leaders = 0;
   for (const ToldNode& node : nodes) {
@@ -372,8 +373,8 @@ void ClusterInfo(SessionContext& ctx) {
     for (const SlotRange& range : node.led) led += range.last - range.first + 1u;
   }
   uint64_t epoch = 0;
-  if (engine.cluster != nullptr) {
-    for (const auto& [number, record] : engine.cluster->view(ctx.core).partitions) {
+  if (ServicesOf(engine).cluster != nullptr) {
+    for (const auto& [number, record] : ServicesOf(engine).cluster->view(ctx.core).partitions) {
       epoch = std::max(epoch, record.epoch);
     }
   }

@@ -10,6 +10,7 @@
 #include "admin/info_report.h"
 #include "admin/library_habits.h"
 #include "admin/server_handlers.h"
+#include "admin/services.h"
 #include "cluster/cluster.h"
 #include "cluster/topology.h"
 #include "dispatch/session_context.h"
@@ -157,8 +158,8 @@ void ReplyShards(resp::Writer& reply, const ShardsReply& told, const CoreReport&
 
 void ClusterSlots(SessionContext& ctx) {
   if (HidesCluster(ctx)) return;
-  if (cluster::Cluster* cluster = ctx.core.engine().cluster) cluster->NoteProgram(ctx.client);
-  const std::vector<ToldNode> nodes = cluster::TellNodes(ctx.client);
+  if (cluster::Cluster* cluster = ServicesOf(ctx.core).cluster) cluster->NoteProgram(ctx.client);
+  const std::vector<ToldNode> nodes = cluster::TellNodes(ServicesOf(ctx.core).cluster, ctx.client);
   const std::vector<ServedRange> ranges = KnownRanges(ctx.core, nodes);
   ctx.reply.Array(ranges.size());
   for (const ServedRange& range : ranges) {
@@ -173,8 +174,9 @@ void ClusterSlots(SessionContext& ctx) {
 
 void ClusterShards(SessionContext& ctx) {
   if (HidesCluster(ctx)) return;
-  if (cluster::Cluster* cluster = ctx.core.engine().cluster) cluster->NoteProgram(ctx.client);
-  ShardsReply told{cluster::TellNodes(ctx.client), {}, ctx.client.encrypted};
+  if (cluster::Cluster* cluster = ServicesOf(ctx.core).cluster) cluster->NoteProgram(ctx.client);
+  ShardsReply told{
+      cluster::TellNodes(ServicesOf(ctx.core).cluster, ctx.client), {}, ctx.client.encrypted};
   told.shards = ShardsOf(KnownRanges(ctx.core, told.nodes));
   GatherReply<CoreReport>(
       ctx, [](engine::Core& core) { return ReadCore(core, false); },

@@ -10,6 +10,7 @@
 
 #include "access/acl_rules.h"
 #include "admin/meta_handlers.h"
+#include "admin/services.h"
 #include "base/check.h"
 #include "base/numbers.h"
 #include "cluster/users.h"
@@ -32,7 +33,7 @@ const engine::CommandTable& TableOf(ExecContext& ctx) {
 
 const UserMap& OwnUsers(ExecContext& ctx) {
   static const UserMap kNone;
-  const cluster::Users* users = ctx.partition().host()->core()->engine().users;
+  const cluster::Users* users = ServicesOf(*ctx.partition().host()->core()).users;
   return users == nullptr ? kNone : users->own();
 }
 

@@ -8,6 +8,7 @@
 #include "access/acl_rules.h"
 #include "admin/deferred.h"
 #include "admin/server_handlers.h"
+#include "admin/services.h"
 #include "base/log.h"
 #include "base/numbers.h"
 #include "cluster/cluster.h"
@@ -56,18 +57,16 @@ Result<Config> Change(Core& first, engine::Args pairs, const Certificates& certi
     }
   }
   const engine::Option* listener = ChangedListenerOption(pairs, before, after.value());
-  const Certificates replaced = first.engine().tls != nullptr ? first.engine().tls->Get() : nullptr;
-  if (certificates != nullptr) first.engine().tls->Set(certificates);
+  Process& process = ServicesOf(first).process;
+  const Certificates replaced = process.tls().Get();
+  if (certificates != nullptr) process.tls().Set(certificates);
   if (listener != nullptr) {
-    const auto& reopen = first.engine().change_listeners;
-    const Status status =
-        reopen ? reopen(first, after.value()) : Status::Unsupported("can't set immutable config");
+    const Status status = process.ChangeListeners(first, after.value());
     if (!status.ok()) {
-      if (certificates != nullptr) first.engine().tls->Set(replaced);
+      if (certificates != nullptr) process.tls().Set(replaced);
       LogWarning("CONFIG SET {}: {}", listener->name, status.message());
       return Status::InvalidArgument(engine::ConfigSetFailed(
-          listener->name, !reopen ? status.message()
-                          : listener->name == "port" || listener->name == "tls-port"
+          listener->name, listener->name == "port" || listener->name == "tls-port"
                               ? "Unable to listen on this port. Check server logs."
                               : "Failed to bind to specified addresses."));
     }
@@ -85,10 +84,9 @@ void Refuse(Core& first, const std::shared_ptr<Deferred>& deferred, const std::s
 // Whether requirepass is set and has to become the password in the default user's record: that user
 // has rules of its own, which win over requirepass, or other nodes have to know the password.
 bool ConcernsDefaultUser(Core& first, const std::vector<std::string_view>& pairs) {
-  if (first.engine().users == nullptr) return false;
   for (size_t i = 0; i < pairs.size(); i += 2) {
     if (!EqualsIgnoreCase(pairs[i], "requirepass")) continue;
-    return first.engine().cluster != nullptr || !first.access().users().default_is_implied();
+    return ServicesOf(first).cluster != nullptr || !first.access().users().default_is_implied();
   }
   return false;
 }
@@ -98,7 +96,7 @@ void ChangeDefaultUser(Core& first, const std::shared_ptr<Deferred>& deferred) {
   const std::string& password = first.config().requirepass;
   std::vector<std::string> args = {"SET", "default", "resetpass"};
   args.push_back(password.empty() ? "nopass" : engine::HideSecret(">" + password));
-  first.engine().users->Change(std::move(args), [&first, deferred](const resp::Reply& reply) {
+  ServicesOf(first).users->Change(std::move(args), [&first, deferred](const resp::Reply& reply) {
     first.Post(deferred->home().number(), [deferred, reply] {
       if (reply.is_error()) {
         deferred->FinishError(reply.string);
@@ -148,17 +146,19 @@ void ChangeHere(Core& first, const std::vector<std::string_view>& pairs,
   const Config before = first.config();
   const Result<Config> after = engine::ChangeOptions(before, pairs);
   if (!after.ok()) return Refuse(first, deferred, after.status().message());
-  const auto& read = first.engine().read_certificates;
-  if (!read || !after.value().UsesTls()) return ChangeNow(first, pairs, nullptr, deferred);
-  read(after.value(), [&first, before, option, pairs, deferred](Result<Certificates> certificates) {
-    // Another client has changed TLS options meanwhile: the certificates that were read may be old.
-    if (!engine::SameTlsOptions(before, first.config())) return ChangeHere(first, pairs, deferred);
-    if (certificates.ok()) return ChangeNow(first, pairs, certificates.value(), deferred);
-    LogWarning("CONFIG SET: {}", certificates.status().message());
-    Refuse(first, deferred,
-           engine::ConfigSetFailed(option->name,
-                                   "Unable to update TLS configuration. Check server logs."));
-  });
+  if (!after.value().UsesTls()) return ChangeNow(first, pairs, nullptr, deferred);
+  ServicesOf(first).process.LoadCertificates(
+      after.value(), [&first, before, option, pairs, deferred](Result<Certificates> certificates) {
+        // Another client has changed TLS options meanwhile: the certificates that were read may be
+        // old.
+        if (!engine::SameTlsOptions(before, first.config()))
+          return ChangeHere(first, pairs, deferred);
+        if (certificates.ok()) return ChangeNow(first, pairs, certificates.value(), deferred);
+        LogWarning("CONFIG SET: {}", certificates.status().message());
+        Refuse(first, deferred,
+               engine::ConfigSetFailed(option->name,
+                                       "Unable to update TLS configuration. Check server logs."));
+      });
 }
 
 // CONFIG SET's arguments, as views into them.
@@ -205,7 +205,7 @@ void ChangeInCluster(Core& first, const std::shared_ptr<Deferred>& deferred) {
     ChangeHere(first, pairs.own, deferred);
     return;
   }
-  first.engine().cluster->settings().Change(
+  ServicesOf(first).cluster->settings().Change(
       pairs.shared, [&first, deferred, own = pairs.own](const std::string& error) {
         if (error.empty()) {
           ChangeHere(first, own, deferred);
@@ -227,7 +227,7 @@ std::string WhyNotForget(Core& first, engine::Args names) {
              "the configuration file counts at the next start";
     }
   }
-  if (first.engine().cluster == nullptr) {
+  if (ServicesOf(first).cluster == nullptr) {
     return "ERR there is no cluster that remembers options: the configuration file counts at the "
            "next start";
   }
@@ -247,10 +247,11 @@ void ConfigForget(SessionContext& ctx) {
     if (!error.empty()) return Refuse(first, deferred, error);
     std::vector<std::string> words = {std::string(cluster::kForget)};
     words.insert(words.end(), names.begin(), names.end());
-    engine->cluster->settings().Change(words, [&first, deferred](const std::string& wrong) {
-      if (!wrong.empty()) return Refuse(first, deferred, wrong);
-      first.Post(deferred->home().number(), [deferred] { deferred->FinishOk(); });
-    });
+    ServicesOf(*engine).cluster->settings().Change(
+        words, [&first, deferred](const std::string& wrong) {
+          if (!wrong.empty()) return Refuse(first, deferred, wrong);
+          first.Post(deferred->home().number(), [deferred] { deferred->FinishOk(); });
+        });
   });
 }
 
@@ -271,7 +272,7 @@ void ConfigSet(SessionContext& ctx) {
   std::shared_ptr<Deferred> deferred = Deferred::Make(ctx);
   engine::Engine* engine = &ctx.core.engine();
   ctx.core.Post(0, [engine, deferred] {
-    if (engine->cluster != nullptr) {
+    if (ServicesOf(*engine).cluster != nullptr) {
       ChangeInCluster(engine->core(0), deferred);
       return;
     }
@@ -289,7 +290,7 @@ void ConfigResetstat(SessionContext& ctx) {
 }
 
 void ConfigRewrite(SessionContext& ctx) {
-  if (!ctx.core.engine().rewrite_config || ctx.core.engine().config_file.empty()) {
+  if (ServicesOf(ctx.core).process.config_file().empty()) {
     ctx.Error("ERR The server is running without a config file");
     return;
   }
@@ -298,7 +299,7 @@ void ConfigRewrite(SessionContext& ctx) {
   engine::Engine* engine = &ctx.core.engine();
   ctx.core.Post(0, [engine, deferred] {
     Core& first = engine->core(0);
-    const Status status = engine->rewrite_config(first.config());
+    const Status status = ServicesOf(first).process.RewriteConfig(first.config());
     if (!status.ok()) LogWarning("CONFIG REWRITE failed: {}", status.message());
     first.Post(deferred->home().number(), [deferred, status] {
       if (status.ok()) {

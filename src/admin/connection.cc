@@ -167,7 +167,7 @@ void Reset(SessionContext& ctx) {
   ctx.core.tracking().Disable(&client);
   if (client.monitor) {
     client.monitor = false;
-    ctx.core.engine().monitors.fetch_sub(1);
+    ctx.core.engine().counters().monitors.fetch_sub(1);
   }
   client.db = 0;
   client.protocol = 2;

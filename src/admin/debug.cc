@@ -5,6 +5,7 @@
 
 #include "admin/deferred.h"
 #include "admin/server_handlers.h"
+#include "admin/services.h"
 #include "base/log.h"
 #include "base/numbers.h"
 #include "dispatch/gather.h"
@@ -79,7 +80,7 @@ void SetActiveExpire(SessionContext& ctx) {
 void SetDisableDenyScripts(SessionContext& ctx) {
   int64_t on;
   if (!ctx.ParseInt(2, &on)) return;
-  ctx.core.engine().scripting->allow_debug.store(on != 0);
+  ServicesOf(ctx.core).scripting->allow_debug.store(on != 0);
   ctx.reply.Ok();
 }
 

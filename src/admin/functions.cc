@@ -17,6 +17,7 @@
 #include "admin/deferred.h"
 #include "admin/meta_handlers.h"
 #include "admin/server_handlers.h"
+#include "admin/services.h"
 #include "base/check.h"
 #include "base/glob.h"
 #include "base/numbers.h"
@@ -38,7 +39,7 @@ using script::Library;
 using LibraryMap = std::map<std::string, Library, std::less<>>;
 
 script::Scripting& ScriptingOf(ExecContext& ctx) {
-  return *ctx.partition().host()->core()->engine().scripting;
+  return *ServicesOf(*ctx.partition().host()->core()).scripting;
 }
 
 // What follows sees uncommitted changes as well. A command that looks for more than the libraries
@@ -350,18 +351,18 @@ void FunctionChange(SessionContext& ctx) {
   if (!CheckChange(ctx)) return;
   const std::vector<std::string> args(ctx.args.begin(), ctx.args.end());
   std::shared_ptr<Deferred> deferred = Deferred::Make(ctx);
-  ctx.core.engine().scripting->Change(ctx.core, ctx.command, args,
-                                      [deferred](const resp::Reply& reply) {
-                                        deferred->Finish([&reply](resp::Writer& writer) {
-                                          if (reply.is_error()) {
-                                            writer.Error(reply.string);
-                                          } else if (reply.type == resp::ReplyType::kBulk) {
-                                            writer.Bulk(reply.string);
-                                          } else {
-                                            writer.Ok();
-                                          }
-                                        });
-                                      });
+  ServicesOf(ctx.core).scripting->Change(ctx.core, ctx.command, args,
+                                         [deferred](const resp::Reply& reply) {
+                                           deferred->Finish([&reply](resp::Writer& writer) {
+                                             if (reply.is_error()) {
+                                               writer.Error(reply.string);
+                                             } else if (reply.type == resp::ReplyType::kBulk) {
+                                               writer.Bulk(reply.string);
+                                             } else {
+                                               writer.Ok();
+                                             }
+                                           });
+                                         });
 }
 
 namespace {
@@ -413,7 +414,7 @@ void WriteRunning(const script::Libraries& libraries, const Running& running, re
 
 // The script that this node runs, and the libraries that it knows.
 void FunctionStats(SessionContext& ctx) {
-  const script::Libraries* libraries = &ctx.core.engine().scripting->libraries();
+  const script::Libraries* libraries = &ServicesOf(ctx.core).scripting->libraries();
   GatherReply<Running>(ctx, LongestOn, [libraries](std::vector<Running>& all, resp::Writer& reply) {
     Running longest;
     for (Running& one : all) {

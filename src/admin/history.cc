@@ -6,6 +6,7 @@
 
 #include "admin/info_rows.h"
 #include "admin/info_sections.h"
+#include "admin/services.h"
 #include "base/durations.h"
 #include "engine/core.h"
 #include "engine/engine.h"
@@ -14,8 +15,6 @@ namespace holdfast::commands {
 namespace {
 
 using engine::Core;
-using engine::LoadHistory;
-using engine::LoadSample;
 
 // The counters of one core, or of all, since the start.
 struct LoadReading {
@@ -76,7 +75,7 @@ void Compare(Core& first, const LoadReading& before, const LoadReading& now) {
   sample.sync_p99_us = static_cast<uint64_t>(now.syncs.Since(before.syncs).PercentileNs(99)) / 1000;
   sample.clients = static_cast<uint64_t>(first.engine().clients());
   sample.memory_bytes = first.engine().UsedMemory(first);
-  first.engine().load_history.Add(sample);
+  ServicesOf(first).load_history.Add(sample);
 }
 
 void WatchLoadSince(Core* first, std::shared_ptr<const LoadReading> before) {
@@ -94,7 +93,7 @@ void WatchLoadSince(Core* first, std::shared_ptr<const LoadReading> before) {
 InfoValue HistoryLines(const InfoContext& info) {
   Lines lines;
   size_t number = 0;
-  for (const LoadSample& sample : info.engine.load_history.All()) {
+  for (const LoadSample& sample : info.services.load_history.All()) {
     Add(&lines.text,
         "sample{}:time={},commands={},input_bytes={},output_bytes={},busy_percent={},p50_us={},"
         "p99_us={},sync_p99_us={},clients={},memory={}",

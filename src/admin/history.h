@@ -7,7 +7,7 @@ class Core;
 
 namespace holdfast::commands {
 
-// Has engine::LoadHistory filled from now on. Core 0's loop thread.
+// Has LoadHistory filled from now on. Core 0's loop thread.
 void WatchLoad(engine::Core* first);
 
 }  // namespace holdfast::commands

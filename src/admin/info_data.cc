@@ -32,7 +32,7 @@ InfoValue LogHealth(const InfoContext& info) {
 }
 
 InfoValue ArchiveLines(const InfoContext& info) {
-  const backup::LogArchive::Report archive = info.engine.log_archive->report();
+  const backup::LogArchive::Report archive = info.services.log_archive->report();
   if (!archive.on) return Lines{};
   Lines lines;
   Add(&lines.text, "log_archive_waiting:{}", archive.waiting);
@@ -49,7 +49,7 @@ constexpr InfoRow kPersistence[] = {
     {"current_fork_perc", [](const InfoContext&) -> InfoValue { return Decimal{0}; }},
     {"current_save_keys_processed",
      [](const InfoContext& info) -> InfoValue {
-       return uint64_t{info.engine.saving ? info.engine.snapshot_file->keys() : 0};
+       return uint64_t{info.services.save.saving ? info.services.snapshot_file->keys() : 0};
      }},
     {"current_save_keys_total", Zero},
     // All of them are durable; the stores get them without a SAVE, too.
@@ -60,27 +60,28 @@ constexpr InfoRow kPersistence[] = {
      },
      kGauge, "redis_rdb_changes_since_last_save", "Changes since the last SAVE or BGSAVE"},
     {"rdb_bgsave_in_progress",
-     [](const InfoContext& info) -> InfoValue { return Flag(info.engine.saving); }, kGauge,
+     [](const InfoContext& info) -> InfoValue { return Flag(info.services.save.saving); }, kGauge,
      "redis_rdb_bgsave_in_progress", "1 while a SAVE or BGSAVE is under way"},
     {"rdb_last_save_time",
      [](const InfoContext& info) -> InfoValue { return LastSaveSeconds(info.core); }, kGauge,
      "redis_rdb_last_save_timestamp_seconds", "When the last one ended, in Unix time"},
     {"rdb_last_bgsave_status",
      [](const InfoContext& info) -> InfoValue {
-       return Health(info.engine.store_writes_without_room() > 0 || info.engine.file_failed);
+       return Health(info.engine.store_writes_without_room() > 0 || info.services.save.file_failed);
      },
      kGauge, "redis_rdb_last_bgsave_status", "1 when it succeeded"},
     {"rdb_last_bgsave_time_sec",
      [](const InfoContext& info) -> InfoValue {
-       const int64_t took_ms = info.engine.last_save_took_ms;
+       const int64_t took_ms = info.services.save.last_save_took_ms;
        return took_ms < 0 ? int64_t{-1} : took_ms / 1000;
      }},
     {"rdb_current_bgsave_time_sec",
      [](const InfoContext& info) -> InfoValue {
-       const int64_t since_ms = info.core.clock().MonotonicMs() - info.engine.save_begin_ms;
-       return info.engine.saving ? since_ms / 1000 : int64_t{-1};
+       const int64_t since_ms = info.core.clock().MonotonicMs() - info.services.save.save_begin_ms;
+       return info.services.save.saving ? since_ms / 1000 : int64_t{-1};
      }},
-    {"rdb_saves", [](const InfoContext& info) -> InfoValue { return info.engine.saves.load(); }},
+    {"rdb_saves",
+     [](const InfoContext& info) -> InfoValue { return info.services.save.saves.load(); }},
     {"rdb_last_cow_size", Zero},
     {"rdb_last_load_keys_expired", Zero},
     {"rdb_last_load_keys_loaded", Zero},
@@ -108,25 +109,27 @@ constexpr InfoRow kPersistence[] = {
     {"aof_delayed_fsync", Zero},
     {"backup_in_progress",
      [](const InfoContext& info) -> InfoValue {
-       return Flag(info.engine.backups->report().running);
+       return Flag(info.services.backups->report().running);
      },
      kGauge, "holdfast_backup_in_progress", "1 while BACKUP TO writes one"},
     {"backup_last_time",
-     [](const InfoContext& info) -> InfoValue { return info.engine.backups->report().last_s; },
+     [](const InfoContext& info) -> InfoValue { return info.services.backups->report().last_s; },
      kGauge, "holdfast_backup_last_timestamp_seconds",
      "The moment of the last backup, in Unix time; 0: there is none"},
     {"backup_last_status",
      [](const InfoContext& info) -> InfoValue {
-       return Health(info.engine.backups->report().failed);
+       return Health(info.services.backups->report().failed);
      },
      kGauge, "holdfast_backup_last_status", "0 when the last BACKUP TO failed"},
     {"", ArchiveLines},
     {"",
-     [](const InfoContext& info) -> InfoValue { return info.engine.log_archive->report().waiting; },
+     [](const InfoContext& info) -> InfoValue {
+       return info.services.log_archive->report().waiting;
+     },
      kGauge, "holdfast_log_archive_waiting", "Files of the log that aren't in the archive yet"},
     {"",
      [](const InfoContext& info) -> InfoValue {
-       return Health(info.engine.log_archive->report().failed);
+       return Health(info.services.log_archive->report().failed);
      },
      kGauge, "holdfast_log_archive_status", "0 when the archive can't be written"},
 };
@@ -306,7 +309,7 @@ constexpr InfoRow kRaft[] = {
      }},
     {"cluster_version",
      [](const InfoContext& info) -> InfoValue {
-       const cluster::Cluster* cluster = info.engine.cluster;
+       const cluster::Cluster* cluster = info.services.cluster;
        return uint64_t{cluster == nullptr ? replica::kProtocolMax
                                           : cluster->view(info.core).version};
      }},

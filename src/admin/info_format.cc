@@ -2,6 +2,7 @@
 
 #include "admin/info_rows.h"
 #include "admin/info_sections.h"
+#include "admin/services.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/numbers.h"
@@ -30,7 +31,8 @@ int64_t LastSaveSeconds(engine::Core& core) {
   const engine::Engine& engine = core.engine();
   // Who waits for it to change wants the file then, if there is to be one.
   const bool has_file = !core.config().SnapshotName().empty();
-  const int64_t last_s = has_file ? engine.last_file_s.load() : engine.last_save_s.load();
+  const int64_t last_s =
+      has_file ? ServicesOf(engine).save.last_file_s.load() : engine.counters().last_flush_s.load();
   return std::max(last_s, engine.start_s());
 }
 

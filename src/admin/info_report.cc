@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "admin/client_list.h"
+#include "admin/services.h"
 #include "base/hash.h"
 #include "cluster/cluster.h"
 #include "cluster/topology.h"
@@ -250,7 +251,7 @@ std::vector<ReplicaReport> ReadReplicas(Core& core, const CoreReport& report) {
   std::vector<ReplicaReport> replicas;
   const engine::Engine& engine = core.engine();
   if (!engine.in_cluster()) return replicas;
-  for (const auto& [id, record] : engine.cluster->view(core).nodes) {
+  for (const auto& [id, record] : ServicesOf(engine).cluster->view(core).nodes) {
     if (!record.present() || core.transport()->Link(id) == nullptr) continue;
     const cluster::ToldNode node = cluster::TellAddress(record, /*encrypted=*/false);
     ReplicaReport replica{id, node.host, std::to_string(node.port), 0};

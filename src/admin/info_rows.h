@@ -13,6 +13,7 @@
 #include <variant>
 
 #include "admin/info_report.h"
+#include "admin/services.h"
 #include "base/memory.h"
 #include "engine/engine.h"
 
@@ -31,10 +32,15 @@ struct MemoryReport {
 class InfoContext {
  public:
   InfoContext(engine::Core& the_core, const CoreReport& the_report)
-      : core(the_core), engine(the_core.engine()), config(the_core.config()), report(the_report) {}
+      : core(the_core),
+        engine(the_core.engine()),
+        services(ServicesOf(the_core)),
+        config(the_core.config()),
+        report(the_report) {}
 
   engine::Core& core;
   engine::Engine& engine;
+  const Services& services;
   const engine::Config& config;
   const CoreReport& report;
   bool as_sentinel = false;  // see TakesForSentinel

@@ -105,7 +105,8 @@ constexpr InfoRow kServer[] = {
        return (info.core.clock().WallUs() / 1'000'000) & 0xffffff;
      }},
     {"executable", [](const InfoContext&) -> InfoValue { return ExecutablePath(); }},
-    {"config_file", [](const InfoContext& info) -> InfoValue { return info.engine.config_file; }},
+    {"config_file",
+     [](const InfoContext& info) -> InfoValue { return info.services.process.config_file(); }},
     {"io_threads_active", Zero},
     {"", Listeners},
 };
@@ -124,10 +125,14 @@ constexpr InfoRow kClients[] = {
     {"client_recent_max_output_buffer", Report<&CoreReport::max_output_bytes>, kGauge,
      "redis_client_recent_max_output_buffer_bytes", "The largest output buffer of a client"},
     {"blocked_clients",
-     [](const InfoContext& info) -> InfoValue { return info.engine.blocked_clients.load(); },
+     [](const InfoContext& info) -> InfoValue {
+       return info.engine.counters().blocked_clients.load();
+     },
      kGauge, "redis_blocked_clients", "Clients in BLPOP, LOCK … WAIT and the like"},
     {"throttled_clients",
-     [](const InfoContext& info) -> InfoValue { return info.engine.throttled_clients.load(); },
+     [](const InfoContext& info) -> InfoValue {
+       return info.engine.counters().throttled_clients.load();
+     },
      kGauge, "holdfast_throttled_clients",
      "Clients that wait because their users have taken more than they may"},
     {"tracking_clients", Report<&CoreReport::tracking_clients>, kGauge, "redis_tracking_clients",
@@ -153,10 +158,10 @@ uint64_t SystemMemory() {
          static_cast<uint64_t>(::sysconf(_SC_PAGESIZE));
 }
 
-uint64_t LuaBytes(const InfoContext& info) { return info.engine.scripting->lua_bytes(); }
-uint64_t ScriptBytes(const InfoContext& info) { return info.engine.scripting->cache().bytes(); }
+uint64_t LuaBytes(const InfoContext& info) { return info.services.scripting->lua_bytes(); }
+uint64_t ScriptBytes(const InfoContext& info) { return info.services.scripting->cache().bytes(); }
 uint64_t FunctionBytes(const InfoContext& info) {
-  return info.engine.scripting->libraries().bytes();
+  return info.services.scripting->libraries().bytes();
 }
 uint64_t AllScriptBytes(const InfoContext& info) { return ScriptBytes(info) + FunctionBytes(info); }
 uint64_t SystemBytes(const InfoContext&) { return SystemMemory(); }
@@ -245,16 +250,18 @@ constexpr InfoRow kMemory[] = {
     {"used_memory_scripts_eval", Bytes<ScriptBytes>, kGauge, "redis_memory_used_scripts_eval_bytes",
      "Memory of scripts that EVALSHA can run"},
     {"number_of_cached_scripts",
-     [](const InfoContext& info) -> InfoValue { return info.engine.scripting->cache().scripts(); },
+     [](const InfoContext& info) -> InfoValue {
+       return info.services.scripting->cache().scripts();
+     },
      kGauge, "redis_number_of_cached_scripts", "How many there are"},
     {"number_of_functions",
      [](const InfoContext& info) -> InfoValue {
-       return info.engine.scripting->libraries().functions();
+       return info.services.scripting->libraries().functions();
      },
      kGauge, "redis_number_of_functions", "Functions that FCALL can run"},
     {"number_of_libraries",
      [](const InfoContext& info) -> InfoValue {
-       return info.engine.scripting->libraries().count();
+       return info.services.scripting->libraries().count();
      },
      kGauge, "redis_number_of_libraries", "Their libraries"},
     {"used_memory_vm_functions", Zero},
@@ -339,8 +346,8 @@ const MemoryReport& InfoContext::memory() const {
   MemoryReport memory;
   memory.used = engine.UsedMemory(core);
   memory.rss = ResidentBytes();
-  memory.peak = std::max(memory.used, engine.peak_memory.load());
-  memory.startup = engine.startup_memory;
+  memory.peak = std::max(memory.used, engine.counters().peak_memory.load());
+  memory.startup = engine.startup_memory();
   memory.allocator = ReadAllocatorStats();
   for (const DatabaseReport& database : report.databases) memory.dataset += database.object_bytes;
   memory.dataset = std::min(memory.dataset, memory.used);

@@ -53,7 +53,10 @@ constexpr InfoRow kStats[] = {
     {"instantaneous_output_repl_kbps", NoKbps},
     {"rejected_connections", Stat<&CoreStats::connections_rejected>, kCounter,
      "redis_rejected_connections_total", "Connections that were refused"},
-    {"", [](const InfoContext& info) -> InfoValue { return info.engine.http_rejected.load(); },
+    {"",
+     [](const InfoContext& info) -> InfoValue {
+       return info.engine.counters().http_rejected.load();
+     },
      kCounter, "holdfast_http_rejected_connections_total",
      "Connections of the HTTP port for which there was no room"},
     {"tls_connections", Stat<&CoreStats::tls_connections>, kCounter,

@@ -56,8 +56,8 @@ MemoryNumbers ReadMemory(const engine::Engine& engine, const CoreReport& report)
   MemoryNumbers numbers;
   numbers.used = AllocatedBytes();
   numbers.rss = ResidentBytes();
-  numbers.peak = std::max(numbers.used, engine.peak_memory.load());
-  numbers.startup = engine.startup_memory;
+  numbers.peak = std::max(numbers.used, engine.counters().peak_memory.load());
+  numbers.startup = engine.startup_memory();
   numbers.allocator = ReadAllocatorStats();
   for (const DatabaseReport& database : report.databases) {
     numbers.keys += database.keys;

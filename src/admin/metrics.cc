@@ -193,7 +193,7 @@ void WriteAnswers(const InfoContext& info, MetricsWriter* out) {
     served += row.slots.size();
     leaders.insert(leader);
   }
-  const cluster::Cluster* const all = info.engine.cluster;
+  const cluster::Cluster* const all = info.services.cluster;
   write("redis_cluster_enabled", "Always 1", 1);
   write("redis_cluster_state", "1 when each slot has a leader", served == kSlots ? 1 : 0);
   write("redis_cluster_slots_assigned", "All slots", kSlots);
@@ -247,10 +247,10 @@ void WritePartitions(const InfoContext& info, MetricsWriter* out) {
                partition.last_index - std::min(partition.last_index, peer.match));
     }
   }
-  if (info.engine.cluster == nullptr) return;
+  if (info.services.cluster == nullptr) return;
   out->Begin("holdfast_network_peer_round_trip_time_seconds", "histogram",
              "How long a message took to another node and back");
-  for (const auto& [id, counts] : info.engine.cluster->RoundTrips()) {
+  for (const auto& [id, counts] : info.services.cluster->RoundTrips()) {
     out->Add(fmt::format("To=\"{:016x}\"", id), counts);
   }
 }

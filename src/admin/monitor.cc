@@ -8,7 +8,7 @@ namespace holdfast::commands {
 void Monitor(engine::SessionContext& ctx) {
   if (!ctx.client.monitor) {
     ctx.client.monitor = true;
-    ctx.core.engine().monitors.fetch_add(1);
+    ctx.core.engine().counters().monitors.fetch_add(1);
   }
   ctx.reply.Ok();
 }

@@ -8,6 +8,7 @@
 #include "admin/client_name.h"
 #include "admin/deferred.h"
 #include "admin/server_handlers.h"
+#include "admin/services.h"
 #include "base/numbers.h"
 #include "dispatch/internal_client.h"
 #include "redis/give_back.h"
@@ -134,7 +135,7 @@ void Failover(SessionContext& ctx) {
         error.empty() ? deferred->FinishOk() : deferred->FinishError(error);
       });
     };
-    redis::GiveBack& give_back = first.engine().replica_feeds->give_back();
+    redis::GiveBack& give_back = ServicesOf(first).replica_feeds->give_back();
     if (call.aborts) return give_back.Abort(done);
     give_back.Begin(call.host, call.port, call.timeout_ms, done);
   });
@@ -152,7 +153,7 @@ void Replconf(SessionContext& ctx) {
     const bool is_number = ParseUint64(value, &number);
     if (EqualsIgnoreCase(option, "ack")) {
       // The one request without a reply.
-      if (is_number) redis::ReplicaFeeds::Acknowledge(&ctx.client, number);
+      if (is_number) ServicesOf(ctx.core).replica_feeds->Acknowledge(&ctx.client, number);
       return;
     } else if (EqualsIgnoreCase(option, "listening-port")) {
       if (!is_number || number > UINT16_MAX) return ctx.Error(engine::kNotInteger);
@@ -194,7 +195,7 @@ bool IsAtFirstCore(SessionContext& ctx) {
 // PSYNC history offset [FAILOVER]
 void Psync(SessionContext& ctx) {
   if (ctx.client.is_fed() || !IsAtFirstCore(ctx)) return;
-  redis::ReplicaFeeds& feeds = *ctx.core.engine().replica_feeds;
+  redis::ReplicaFeeds& feeds = *ServicesOf(ctx.core).replica_feeds;
   if (ctx.args.size() < 4 || !EqualsIgnoreCase(ctx.args[3], "FAILOVER")) {
     if (const std::string_view why = feeds.WhyNot(); !why.empty()) return ctx.Error(why);
     uint64_t next_byte;
@@ -220,7 +221,7 @@ void Psync(SessionContext& ctx) {
 // As PSYNC, for tools that only want the data: nothing stands in front of the snapshot.
 void Sync(SessionContext& ctx) {
   if (ctx.client.is_fed() || !IsAtFirstCore(ctx)) return;
-  redis::ReplicaFeeds& feeds = *ctx.core.engine().replica_feeds;
+  redis::ReplicaFeeds& feeds = *ServicesOf(ctx.core).replica_feeds;
   if (const std::string_view why = feeds.WhyNot(); !why.empty()) return ctx.Error(why);
   feeds.Start(&ctx.client);
 }

@@ -10,6 +10,7 @@
 #include "admin/deferred.h"
 #include "admin/info_sections.h"
 #include "admin/server_handlers.h"
+#include "admin/services.h"
 #include "base/log.h"
 #include "base/numbers.h"
 #include "redis/snapshot_file.h"
@@ -49,11 +50,11 @@ void CatchUp(Core& core, std::function<void(const Status&)> then) {
 // The last step, on core 0. `effects`: what is saved, by core.
 void EndSave(Core& core, std::vector<uint64_t> effects, const Status& status,
              const std::function<void(const Status&)>& done) {
-  Engine* engine = &core.engine();
-  engine->file_failed.store(!status.ok());
+  SaveState& state = ServicesOf(core).save;
+  state.file_failed.store(!status.ok());
   if (!status.ok()) {
     LogWarning("not saved: {}", status.message());
-    engine->saving.store(false);
+    state.saving.store(false);
     return done(status);
   }
   OnAllCores(
@@ -61,28 +62,30 @@ void EndSave(Core& core, std::vector<uint64_t> effects, const Status& status,
       [effects = std::move(effects)](Core& each) {
         each.stats()->effects_at_save = effects[each.number()];
       },
-      [engine, &core, done] {
-        engine->last_save_took_ms.store(core.clock().MonotonicMs() - engine->save_begin_ms.load());
-        engine->saves.fetch_add(1);
-        engine->saving.store(false);
+      [&state, &core, done] {
+        state.last_save_took_ms.store(core.clock().MonotonicMs() - state.save_begin_ms.load());
+        state.saves.fetch_add(1);
+        state.saving.store(false);
         done(Status::Ok());
       });
 }
 
-// On core 0, with Engine::saving set by the caller. A store that can't be written ends the process
-// (docs/pitfalls.md P52): only the file can fail.
+// On core 0, with SaveState::saving set by the caller. A store that can't be written ends the
+// process (docs/pitfalls.md P52): only the file can fail.
 void RunSave(Core& core, std::function<void(const Status&)> done) {
   Engine* engine = &core.engine();
-  engine->save_begin_ms.store(core.clock().MonotonicMs());
+  ServicesOf(*engine).save.save_begin_ms.store(core.clock().MonotonicMs());
   const std::string name = core.config().SnapshotName();
   // `effects`: what the stores have then, by core.
   const auto flush = [engine, &core, name, done](std::vector<uint64_t> effects) {
     engine->FlushStores(core, [engine, &core, name, done, effects = std::move(effects)] {
       if (name.empty()) return EndSave(core, effects, Status::Ok(), done);
-      engine->snapshot_file->Write(name, [engine, &core, effects, done](const Status& status) {
-        if (status.ok()) engine->last_file_s.store(core.clock().WallMs() / 1000);
-        EndSave(core, effects, status, done);
-      });
+      ServicesOf(*engine).snapshot_file->Write(
+          name, [engine, &core, effects, done](const Status& status) {
+            if (status.ok())
+              ServicesOf(*engine).save.last_file_s.store(core.clock().WallMs() / 1000);
+            EndSave(core, effects, status, done);
+          });
     });
   };
   const auto begin = [engine, &core, done, flush](const Status& status) {
@@ -95,16 +98,16 @@ void RunSave(Core& core, std::function<void(const Status&)> done) {
 
 // As Redis: the first point that has enough changes and seconds.
 void SaveWhenDue(Core* first, const std::vector<uint64_t>& changes) {
-  Engine& engine = first->engine();
+  SaveState& state = ServicesOf(*first).save;
   uint64_t sum = 0;
   for (const uint64_t each : changes) sum += each;
   const int64_t now_ms = first->clock().MonotonicMs();
-  if (engine.file_failed && now_ms - engine.save_begin_ms < kRetryMs) return;
+  if (state.file_failed && now_ms - state.save_begin_ms < kRetryMs) return;
   const int64_t passed_s = first->clock().WallMs() / 1000 - LastSaveSeconds(*first);
   for (const auto& [seconds, least] : first->config().save) {
     if (sum < static_cast<uint64_t>(least) || passed_s <= seconds) continue;
     LogNotice("{} changes in {} seconds: saving", sum, passed_s);
-    if (!engine.saving.exchange(true)) RunSave(*first, [](const Status&) {});
+    if (!state.saving.exchange(true)) RunSave(*first, [](const Status&) {});
     return;
   }
 }
@@ -113,7 +116,7 @@ void SaveWhenDue(Core* first, const std::vector<uint64_t>& changes) {
 
 void SaveThen(SessionContext& ctx, std::function<void(Deferred&)> then) {
   Engine* engine = &ctx.core.engine();
-  if (engine->saving.exchange(true)) return ctx.Error(kSaveInProgress);
+  if (ServicesOf(*engine).save.saving.exchange(true)) return ctx.Error(kSaveInProgress);
   ctx.core.Post(0, [engine, deferred = Deferred::Make(ctx), then = std::move(then)] {
     RunSave(engine->core(0), [engine, deferred, then](const Status& status) {
       engine->core(0).Post(deferred->home().number(), [deferred, then, status] {
@@ -126,7 +129,7 @@ void SaveThen(SessionContext& ctx, std::function<void(Deferred&)> then) {
 
 void WatchSavePoints(Core* first) {
   first->RunAfter(kCheckMs, [first] {
-    if (!first->config().save.empty() && !first->engine().saving) {
+    if (!first->config().save.empty() && !ServicesOf(*first).save.saving) {
       first->engine().Gather<uint64_t>(
           *first,
           [](Core& core) {
@@ -149,7 +152,7 @@ void Bgsave(SessionContext& ctx) {
   const bool schedule = ctx.args.size() == 2 && EqualsIgnoreCase(ctx.args[1], "schedule");
   if (ctx.args.size() > 1 && !schedule) return ctx.Error(engine::kSyntaxError);
   Engine* engine = &ctx.core.engine();
-  if (engine->saving.exchange(true)) return ctx.Error(kSaveInProgress);
+  if (ServicesOf(*engine).save.saving.exchange(true)) return ctx.Error(kSaveInProgress);
   ctx.core.Post(0, [engine] { RunSave(engine->core(0), [](const Status&) {}); });
   // Clients look for these words at the beginning.
   ctx.reply.Simple(ctx.core.config().SnapshotName().empty()

@@ -4,6 +4,7 @@
 #include "admin/meta_handlers.h"
 #include "admin/scripting.h"
 #include "admin/server_handlers.h"
+#include "admin/services.h"
 #include "base/numbers.h"
 #include "dispatch/session_context.h"
 #include "engine/engine.h"
@@ -17,7 +18,7 @@ using engine::SessionContext;
 
 namespace {
 
-script::Scripting& ScriptingOf(engine::Core& core) { return *core.engine().scripting; }
+script::Scripting& ScriptingOf(const engine::LentCore& core) { return *ServicesOf(core).scripting; }
 
 void RunScript(ExecContext& ctx, bool by_sha, bool read_only) {
   ScriptingOf(*ctx.partition().host()->core()).Run(ctx, by_sha, read_only);

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "admin/server_handlers.h"
+#include "admin/services.h"
 #include "base/check.h"
 #include "cluster/topology.h"
 #include "dispatch/session_context.h"
@@ -25,7 +26,8 @@ constexpr std::string_view kNoSuchMaster = "ERR No such master with that name";
 // What one request sees of the nodes.
 struct Watched {
   explicit Watched(SessionContext& ctx)
-      : nodes(cluster::TellNodes(ctx.client)), master(cluster::MasterOf(ctx.core, nodes)) {}
+      : nodes(cluster::TellNodes(ServicesOf(ctx.core).cluster, ctx.client)),
+        master(cluster::MasterOf(ctx.core, nodes)) {}
   Watched(const Watched&) = delete;
   Watched& operator=(const Watched&) = delete;
 
@@ -156,7 +158,7 @@ void SentinelReplicas(SessionContext& ctx) {
 // The other nodes.
 void SentinelSentinels(SessionContext& ctx) {
   if (!IsMasterName(ctx, ctx.args[2])) return ctx.Error(kNoSuchMaster);
-  const std::vector<ToldNode> nodes = cluster::TellNodes(ctx.client);
+  const std::vector<ToldNode> nodes = cluster::TellNodes(ServicesOf(ctx.core).cluster, ctx.client);
   const auto others =
       std::count_if(nodes.begin(), nodes.end(), [](const ToldNode& node) { return !node.myself; });
   ctx.reply.Array(static_cast<size_t>(others));

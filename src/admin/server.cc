@@ -4,6 +4,7 @@
 #include "admin/lolwut.h"
 #include "admin/save.h"
 #include "admin/server_handlers.h"
+#include "admin/services.h"
 #include "base/numbers.h"
 
 namespace holdfast::commands {
@@ -55,12 +56,12 @@ void Shutdown(SessionContext& ctx) {
   if (save && !ctx.core.config().SnapshotName().empty()) {
     return SaveThen(ctx, [](Deferred& deferred) {
       if (engine::Client* client = deferred.client()) client->Close("the server is shutting down");
-      deferred.home().engine().RequestShutdown();
+      ServicesOf(deferred.home()).process.RequestShutdown();
     });
   }
   ctx.client.close_after_reply = true;
   ctx.client.MarkDirty();
-  ctx.core.engine().RequestShutdown();
+  ServicesOf(ctx.core).process.RequestShutdown();
 }
 
 void Lolwut(SessionContext& ctx) {

@@ -49,7 +49,8 @@ void Exec(SessionContext& ctx) {
     ctx.Error("ERR EXEC without MULTI");
     return;
   }
-  if (ctx.core.engine().monitors.load(std::memory_order_relaxed) > 0) ShowTransaction(ctx);
+  if (ctx.core.engine().counters().monitors.load(std::memory_order_relaxed) > 0)
+    ShowTransaction(ctx);
   if (client.multi_failed) {
     engine::ResetTransaction(&client);
     engine::UnwatchAll(&client);

@@ -33,11 +33,11 @@ uint64_t ClientKeysOf(engine::Core& core) {
 Backups::Backups(engine::Engine* engine)
     : engine_(engine),
       core_(&engine->core(0)),
-      self_(std::make_unique<engine::InternalClient>(core_)) {
-  engine_->on_stores_wanted = [this] {
-    if (!running_) return;
+      self_(std::make_unique<engine::InternalClient>(core_)) {}
+
+void Backups::OnStoresWanted() {
+  if (running_)
     core_->PostFromAnyThread([this] { Abort("this node gets its data from another one"); });
-  };
 }
 
 Backups::~Backups() {

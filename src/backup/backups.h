@@ -66,6 +66,9 @@ class Backups {
   // And after this already when somebody wants the next one.
   static constexpr int64_t kLeftMs = 5000;
 
+  // See engine::EngineHost. Any thread.
+  void OnStoresWanted();
+
  private:
   struct Run {
     uint64_t number = 0;

@@ -96,15 +96,15 @@ bool CommittedLog::IsVoid(const storage::WalRecord& record) const {
 }
 
 Status CommittedLog::Walk(
-    std::vector<Place>* places,
-    absl::FunctionRef<Status(const storage::WalRecord& entry, Place* place)> take,
+    std::vector<Progress>* places,
+    absl::FunctionRef<Status(const storage::WalRecord& entry, Progress* place)> take,
     std::vector<std::string>* idle) const {
   std::vector<char> used(segments_.size());
   size_t segment = 0;
   bool skipped = false;
   bool moved = false;
   const auto next = [&](const storage::WalRecord& record) {
-    Place& place = (*places)[record.partition];
+    Progress& place = (*places)[record.partition];
     if (!IsEntry(record) || place.arrived || record.index <= place.at.index ||
         record.term < place.at.term || IsVoid(record)) {
       return Status::Ok();
@@ -123,7 +123,7 @@ Status CommittedLog::Walk(
   // What one log lacks may be in another one that is read after it.
   do {
     skipped = moved = false;
-    for (Place& place : *places) place.has_gap = false;
+    for (Progress& place : *places) place.has_gap = false;
     for (segment = 0; segment < segments_.size(); ++segment) {
       bool is_whole;
       RETURN_IF_ERROR(storage::ReadSegment(fs_, segments_[segment], next, &is_whole).status());

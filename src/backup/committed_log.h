@@ -32,7 +32,7 @@ class CommittedLog {
                                    const Manifest& manifest);
 
   // Where a group is, and how it came there.
-  struct Place {
+  struct Progress {
     data::AppliedState at;
     bool arrived = false;  // it needs nothing more
     bool has_gap = false;  // the log goes on, but lacks the next entry
@@ -40,8 +40,8 @@ class CommittedLog {
   // Calls `take` for the entry behind each group's place, in order, as long as there are any; then
   // the group is there. `take` may say instead that the group had arrived before it. `idle`: gets
   // the segments that had nothing for it; may be null.
-  Status Walk(std::vector<Place>* places,
-              absl::FunctionRef<Status(const storage::WalRecord& entry, Place* place)> take,
+  Status Walk(std::vector<Progress>* places,
+              absl::FunctionRef<Status(const storage::WalRecord& entry, Progress* place)> take,
               std::vector<std::string>* idle = nullptr) const;
 
   bool empty() const { return segments_.empty(); }

@@ -14,7 +14,7 @@
 namespace holdfast::backup {
 namespace {
 
-using Place = CommittedLog::Place;
+using Progress = CommittedLog::Progress;
 
 // Entries are written to the stores in jobs of this size.
 constexpr size_t kJobBytes = size_t{8} << 20;
@@ -86,8 +86,8 @@ Status RolledForward::Fill(const Contents& backup) {
 
 namespace {
 
-std::vector<Place> Begin(const Manifest& manifest, const Goal& goal) {
-  std::vector<Place> places;
+std::vector<Progress> Begin(const Manifest& manifest, const Goal& goal) {
+  std::vector<Progress> places;
   for (uint32_t i = 0; i < manifest.groups.size(); ++i) {
     const data::AppliedState& at = manifest.groups[i].applied;
     places.push_back({at, !goal.positions.empty() && at.index >= goal.positions[i].index, false});
@@ -97,7 +97,7 @@ std::vector<Place> Begin(const Manifest& manifest, const Goal& goal) {
 
 }  // namespace
 
-Status RolledForward::Judge(const storage::WalRecord& entry, const Goal& goal, Place* place,
+Status RolledForward::Judge(const storage::WalRecord& entry, const Goal& goal, Progress* place,
                             int64_t* changed_ms) const {
   if (!goal.positions.empty() && place->at.index == goal.positions[entry.partition].index) {
     place->arrived = true;
@@ -117,7 +117,7 @@ Status RolledForward::Judge(const storage::WalRecord& entry, const Goal& goal, P
 Status RolledForward::LookAhead(const CommittedLog& log, const Goal& goal) {
   board_ = std::make_unique<txn::CommitBoard>(
       engine::SlotMap::Founded(manifest_.partitions()).group_ids());
-  std::vector<Place> places = Begin(manifest_, goal);
+  std::vector<Progress> places = Begin(manifest_, goal);
   std::vector<uint64_t> applied;
   for (uint32_t i = 0; i < parts_.size(); ++i) {
     const Result<std::string> record = data::ReadTerms(parts_[i].store.get());
@@ -126,7 +126,7 @@ Status RolledForward::LookAhead(const CommittedLog& log, const Goal& goal) {
     applied.push_back(places[i].at.index);
   }
   txn::LogEnds ends(board_.get(), std::move(applied));
-  const Status walked = log.Walk(&places, [&](const storage::WalRecord& entry, Place* place) {
+  const Status walked = log.Walk(&places, [&](const storage::WalRecord& entry, Progress* place) {
     int64_t changed_ms = 0;
     RETURN_IF_ERROR(Judge(entry, goal, place, &changed_ms));
     if (place->arrived) return Status::Ok();
@@ -144,9 +144,9 @@ Status RolledForward::LookAhead(const CommittedLog& log, const Goal& goal) {
 
 Status RolledForward::Apply(const CommittedLog& log, const Goal& goal) {
   RETURN_IF_ERROR(LookAhead(log, goal));
-  std::vector<Place> places = Begin(manifest_, goal);
+  std::vector<Progress> places = Begin(manifest_, goal);
   const int64_t backup_ms = manifest_.moment_ms;
-  RETURN_IF_ERROR(log.Walk(&places, [&](const storage::WalRecord& entry, Place* place) {
+  RETURN_IF_ERROR(log.Walk(&places, [&](const storage::WalRecord& entry, Progress* place) {
     return Take(entry, goal, place);
   }));
   Status arrived = CheckArrived(manifest_, log, goal, places);
@@ -170,9 +170,9 @@ Status RolledForward::Apply(const CommittedLog& log, const Goal& goal) {
 
 // A node writes what all partitions do into one log. So it is whole up to a time when any of them
 // has done something later, be it to write down the time (Partition::MarkTime).
-Status RolledForward::CheckReaches(const Goal& goal, const std::vector<Place>& places) const {
-  const bool goes_on =
-      std::any_of(places.begin(), places.end(), [](const Place& place) { return place.arrived; });
+Status RolledForward::CheckReaches(const Goal& goal, const std::vector<Progress>& places) const {
+  const bool goes_on = std::any_of(places.begin(), places.end(),
+                                   [](const Progress& place) { return place.arrived; });
   const int64_t known_ms = std::max(goal.known_ms, manifest_.moment_ms);
   // Times are told to the second.
   if (!goal.until_ms.has_value() || goes_on || *goal.until_ms / 1000 <= known_ms / 1000) {
@@ -183,7 +183,7 @@ Status RolledForward::CheckReaches(const Goal& goal, const std::vector<Place>& p
                           "missing. Find the rest of it, or take what there is by --until latest");
 }
 
-Status RolledForward::Take(const storage::WalRecord& entry, const Goal& goal, Place* place) {
+Status RolledForward::Take(const storage::WalRecord& entry, const Goal& goal, Progress* place) {
   Part& part = parts_[entry.partition];
   int64_t changed_ms = 0;
   RETURN_IF_ERROR(Judge(entry, goal, place, &changed_ms));
@@ -246,9 +246,9 @@ Status RolledForward::ForEachBlock(uint32_t group, Visit visit) const {
 }
 
 Status CheckArrived(const Manifest& manifest, const CommittedLog& log, const Goal& goal,
-                    const std::vector<Place>& places) {
+                    const std::vector<Progress>& places) {
   for (uint32_t i = 0; i < places.size(); ++i) {
-    const Place& place = places[i];
+    const Progress& place = places[i];
     const bool is_there = goal.positions.empty() ? place.arrived || !place.has_gap
                                                  : place.at.index >= goal.positions[i].index;
     if (is_there) continue;

@@ -63,10 +63,10 @@ class RolledForward final : public Contents {
   Status LookAhead(const CommittedLog& log, const Goal& goal);
   // Sets place->arrived when the entry lies behind the goal. `changed_ms`: of an entry with
   // effects.
-  Status Judge(const storage::WalRecord& entry, const Goal& goal, CommittedLog::Place* place,
+  Status Judge(const storage::WalRecord& entry, const Goal& goal, CommittedLog::Progress* place,
                int64_t* changed_ms) const;
-  Status Take(const storage::WalRecord& entry, const Goal& goal, CommittedLog::Place* place);
-  Status CheckReaches(const Goal& goal, const std::vector<CommittedLog::Place>& places) const;
+  Status Take(const storage::WalRecord& entry, const Goal& goal, CommittedLog::Progress* place);
+  Status CheckReaches(const Goal& goal, const std::vector<CommittedLog::Progress>& places) const;
   static Status Write(Part* part);
   Status Finish();
 
@@ -81,6 +81,6 @@ class RolledForward final : public Contents {
 
 // OK when each group is where it was to go. `places`: after CommittedLog::Walk.
 Status CheckArrived(const Manifest& manifest, const CommittedLog& log, const Goal& goal,
-                    const std::vector<CommittedLog::Place>& places);
+                    const std::vector<CommittedLog::Progress>& places);
 
 }  // namespace holdfast::backup

@@ -49,7 +49,6 @@ Status Malformed() { return Status::Corruption("a question about subscribers, or
 }  // namespace
 
 Audience ListenersOn(engine::Core& core, const AudienceQuery& query) {
-  if (query.of_clients) return core.engine().ask_clients(core, query.names);
   Audience audience;
   const auto add = [&](std::string_view name) {
     if (query.pattern && !GlobMatch(*query.pattern, name)) return;
@@ -164,7 +163,7 @@ Status Audiences::Answer(const replica::PeerLink& link, std::string_view bytes) 
   const bool adds_up = programs_->Has(std::string(program), core_->clock().MonotonicMs(),
                                       static_cast<int64_t>(connected_ms));
   core_->engine().Gather<Audience>(
-      *core_, [query](engine::Core& core) { return ListenersOn(core, query); },
+      *core_, [query, ask = ask_core_](engine::Core& core) { return ask(core, query); },
       [this, id, adds_up, from = link.id()](std::vector<Audience> parts) {
         replica::PeerLink* back = core_->transport()->FindLink(from);
         if (back == nullptr) return;

@@ -55,7 +55,9 @@ struct Asker {
 // By name: how many clients listen.
 using Audience = std::map<std::string, int64_t>;
 
-// What core's clients listen to.
+// Answers a query for the clients of one core, on that core.
+using AskCore = Audience (*)(engine::Core& core, const AudienceQuery& query);
+// What they listen to. REQUIRES: !query.of_clients.
 Audience ListenersOn(engine::Core& core, const AudienceQuery& query);
 // Adds the parts up.
 Audience Sum(std::vector<Audience> parts);
@@ -86,7 +88,8 @@ class Audiences {
   // Other nodes' answers are waited for so long.
   static constexpr int64_t kPatienceMs = 1000;
 
-  Audiences(engine::Core* core, ClusterPrograms* programs) : core_(core), programs_(programs) {}
+  Audiences(engine::Core* core, ClusterPrograms* programs, AskCore ask_core)
+      : core_(core), programs_(programs), ask_core_(ask_core) {}
 
   // Asks `nodes`, as far as they are linked. `done` gets the sum of those that answer, and whether
   // the client adds nodes up by itself.
@@ -114,6 +117,7 @@ class Audiences {
 
   engine::Core* const core_;
   ClusterPrograms* const programs_;
+  const AskCore ask_core_;
   std::map<uint64_t, Question> questions_;  // by id, which grows with time
   uint64_t last_id_ = 0;
 };

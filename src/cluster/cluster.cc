@@ -76,10 +76,12 @@ replica::Credentials Cluster::CredentialsOf(const engine::Config& config,
   return credentials;
 }
 
-Cluster::Cluster(engine::Engine* engine, const engine::Config& config)
+Cluster::Cluster(engine::Engine* engine, const engine::Config& config, const net::TlsSlot* tls,
+                 AskCore ask_core)
     : engine_(engine),
       node_(engine->identity().node_id),
-      credentials_(CredentialsOf(config, engine->identity(), engine->tls)),
+      ask_core_(ask_core),
+      credentials_(CredentialsOf(config, engine->identity(), tls)),
       seeds_(config.cluster_nodes),
       signs_(engine->cores(), config.loop_stall_limit_ms) {
   seeds_.insert(seeds_.end(), config.join.begin(), config.join.end());
@@ -89,7 +91,7 @@ Cluster::Cluster(engine::Engine* engine, const engine::Config& config)
                                             static_cast<uint64_t>(config.heartbeat_interval_ms));
   for (uint32_t i = 0; i < engine->cores(); ++i) {
     engine::Core* core = &engine->core(i);
-    auto side = std::make_unique<Side>(core, &programs_);
+    auto side = std::make_unique<Side>(core, &programs_, ask_core);
     side->view = std::make_shared<const View>();
     side->self = std::make_unique<engine::InternalClient>(core);
     Side* raw = side.get();
@@ -115,14 +117,14 @@ Cluster::Cluster(engine::Engine* engine, const engine::Config& config)
     };
     raw->timer.Start(kTickMs, kTickMs, [this, raw] { Tick(raw); });
   }
-  engine::Partition* meta = engine->core(0).FindPartition(engine->map().meta().id);
-  LearnFromLog(*meta);
-  meta->Observe(this);
-  engine->bring_together = [this](engine::Core& core, const std::vector<uint32_t>& partitions) {
-    BringTogether(sides_[core.number()].get(), partitions);
-  };
-  settings_ = std::make_unique<Settings>(engine);
-  engine->cluster = this;
+  engine::Partition& meta = engine->meta();
+  LearnFromLog(meta);
+  meta.Listen(this);
+  if (const Status read = builder_.Reset(meta.keyspace()); !read.ok()) Fatal(read.message());
+  // No core runs yet.
+  const auto view = std::make_shared<const View>(builder_.view());
+  for (auto& side : sides_) TakeView(side.get(), view);
+  settings_ = std::make_unique<Settings>(engine, this);
 }
 
 // Entries of the log aren't known to be committed before there is a leader, and no leader can be
@@ -143,10 +145,7 @@ void Cluster::LearnFromLog(engine::Partition& meta) {
   }
 }
 
-Cluster::~Cluster() {
-  engine_->cluster = nullptr;
-  engine_->bring_together = nullptr;
-}
+Cluster::~Cluster() = default;
 
 void Cluster::Listen(net::Socket socket) {
   Side* first = sides_[0].get();
@@ -196,8 +195,8 @@ void Cluster::Stop(engine::Core& core) {
 
 // ---- What the meta group knows
 
-void Cluster::OnCommitted(std::string_view payload) {
-  const Status status = builder_.Apply(payload);
+void Cluster::OnCommitted(const engine::Committed& entry) {
+  const Status status = builder_.Apply(*entry.payload);
   if (!status.ok()) Fatal(status.message());
   Publish();
 }
@@ -205,13 +204,7 @@ void Cluster::OnCommitted(std::string_view payload) {
 void Cluster::OnReplaced(const data::Keyspace& keyspace) {
   const Status status = builder_.Reset(keyspace);
   if (!status.ok()) Fatal(status.message());
-  if (engine_->cluster != nullptr) {
-    Publish();
-    return;
-  }
-  // No core runs yet.
-  const auto view = std::make_shared<const View>(builder_.view());
-  for (auto& side : sides_) TakeView(side.get(), view);
+  Publish();
 }
 
 void Cluster::Publish() {
@@ -363,10 +356,11 @@ void Cluster::TellAudience(const engine::Client& client, const AudienceQuery& qu
     }
   }
   const Asker asker{ClusterPrograms::ProgramOf(client), client.created_ms};
-  absl::AnyInvocable<void(Audience, bool)> add_own = [side, query, whole, done = std::move(done)](
+  absl::AnyInvocable<void(Audience, bool)> add_own = [side, query, whole, ask = ask_core_,
+                                                      done = std::move(done)](
                                                          Audience elsewhere, bool adds_up) mutable {
     side->core->engine().Gather<Audience>(
-        *side->core, [query](engine::Core& core) { return ListenersOn(core, query); },
+        *side->core, [query, ask](engine::Core& core) { return ask(core, query); },
         [whole, adds_up, elsewhere = std::move(elsewhere),
          done = std::move(done)](std::vector<Audience> parts) mutable {
           if (whole || !adds_up) parts.push_back(std::move(elsewhere));
@@ -506,7 +500,8 @@ void Cluster::Transfer(engine::Partition* partition, raft::NodeId to) {
   LogNotice("{}: hands leadership over to node {}", partition->Name(), FormatId(to));
 }
 
-void Cluster::BringTogether(Side* side, const std::vector<uint32_t>& partitions) {
+void Cluster::BringTogether(const engine::Core& core, const std::vector<uint32_t>& partitions) {
+  Side* const side = sides_[core.number()].get();
   const int64_t now_ms = side->core->clock().MonotonicMs();
   const raft::NodeId to = engine_->map().first().standing->leader();
   if (now_ms < side->together_at_ms || to == raft::kNoNode) return;
@@ -619,7 +614,7 @@ void Cluster::KeepRecords(Side* side) {
   const View& view = *side->view;
   const NodeRecord* own = view.Find(node_);
   if (own != nullptr && own->state == NodeState::kJoining) NameForerunner(side);
-  engine::Partition* meta = side->core->FindPartition(engine_->map().meta().id);
+  engine::Partition* meta = &engine_->meta();
   // The founder adds its own record. Every node corrects its address there when it has changed.
   const bool unknown = own == nullptr && meta->ready();
   NodeRecord wanted = OwnRecord(*side);

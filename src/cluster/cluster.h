@@ -30,11 +30,12 @@
 
 namespace holdfast::cluster {
 
-class Cluster final : private engine::CommitObserver {
+class Cluster final : private engine::CommitListener {
  public:
   // REQUIRES: engine->in_cluster(), and its cores don't run yet.
-  Cluster(engine::Engine* engine, const engine::Config& config);
-  ~Cluster();
+  Cluster(engine::Engine* engine, const engine::Config& config, const net::TlsSlot* tls,
+          AskCore ask_core);
+  ~Cluster() override;
   Cluster(const Cluster&) = delete;
   Cluster& operator=(const Cluster&) = delete;
 
@@ -57,6 +58,9 @@ class Cluster final : private engine::CommitObserver {
   // the others itself. Not for `whole`: a list of names is the same from each node.
   void TellAudience(const engine::Client& client, const AudienceQuery& query, bool whole,
                     absl::AnyInvocable<void(Audience)> done);
+  // Has the partitions come to the node that leads the first one of all. So requests that want
+  // different partitions don't pull them to and fro.
+  void BringTogether(const engine::Core& core, const std::vector<uint32_t>& partitions);
   // The client has asked where the slots are.
   void NoteProgram(const engine::Client& client) { programs_.Note(client); }
   // Options that all nodes share. Core 0.
@@ -73,8 +77,8 @@ class Cluster final : private engine::CommitObserver {
  private:
   // The state of one core.
   struct Side {
-    Side(engine::Core* the_core, ClusterPrograms* programs)
-        : core(the_core), audiences(the_core, programs), timer(&the_core->loop()) {}
+    Side(engine::Core* the_core, ClusterPrograms* programs, AskCore ask_core)
+        : core(the_core), audiences(the_core, programs, ask_core), timer(&the_core->loop()) {}
     engine::Core* const core;
     std::shared_ptr<const View> view;
     std::vector<replica::Peer> learned;  // nodes that aren't in the view yet
@@ -95,8 +99,8 @@ class Cluster final : private engine::CommitObserver {
     std::unique_ptr<engine::InternalClient> self;
   };
 
-  // ---- engine::CommitObserver, of the meta partition
-  void OnCommitted(std::string_view payload) override;
+  // ---- engine::CommitListener, of the meta partition
+  void OnCommitted(const engine::Committed& entry) override;
   void OnReplaced(const data::Keyspace& keyspace) override;
   void Publish();
 
@@ -124,9 +128,6 @@ class Cluster final : private engine::CommitObserver {
   void HandOn(Side* side, engine::Partition* partition);
   // A refused transfer is tried again by a later Tick, if it is still needed.
   void Transfer(engine::Partition* partition, raft::NodeId to);
-  // Has the partitions come to who leads the first one of all. So requests that want different
-  // partitions don't pull them to and fro.
-  void BringTogether(Side* side, const std::vector<uint32_t>& partitions);
   void Report(Side* side, engine::Partition& partition);
   // Core 0: what this node's record is to say, but for its state.
   NodeRecord OwnRecord(const Side& side) const;
@@ -145,6 +146,7 @@ class Cluster final : private engine::CommitObserver {
 
   engine::Engine* const engine_;
   const raft::NodeId node_;
+  const AskCore ask_core_;
   replica::Credentials credentials_;         // without `authorize`
   std::vector<std::string> seeds_;           // where nodes of the cluster may be
   ViewBuilder builder_;                      // core 0

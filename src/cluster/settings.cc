@@ -55,13 +55,15 @@ Status DecodeSetting(std::string_view record, std::string_view* value) {
   return Status::Ok();
 }
 
-Settings::Settings(engine::Engine* engine)
+Settings::Settings(engine::Engine* engine, const Cluster* cluster)
     : engine_(engine),
+      cluster_(cluster),
       core_(&engine->core(0)),
       own_(core_->config()),
       self_(std::make_unique<engine::InternalClient>(core_)),
       change_(engine->commands().FindSubcommand(*engine->commands().Find("cluster"), "setoption")) {
-  core_->FindPartition(engine->map().meta().id)->Observe(this);
+  engine->meta().Listen(this);
+  OnReplaced(engine->meta().keyspace());
   running_ = true;
 }
 
@@ -94,11 +96,11 @@ void Settings::Forget(std::string_view name, engine::Config* config) const {
   LogNotice("{} is '{}' again, as this node's configuration says", name, Shown(*option, own));
 }
 
-void Settings::OnCommitted(std::string_view payload) {
+void Settings::OnCommitted(const engine::Committed& entry) {
   engine::Config config = core_->config();
   uint64_t revision = 0;
   bool forgets_password = false;
-  const Status status = data::ForEachEffect(payload, [&](const data::Effect& effect) {
+  const Status status = data::ForEachEffect(*entry.payload, [&](const data::Effect& effect) {
     const bool is_deleted = effect.kind == data::EffectKind::kDelete;
     if (is_deleted && effect.key == kDefaultUserKey) {
       // Users says when all cores have this change.
@@ -193,7 +195,7 @@ void Settings::OnItem(replica::PeerLink& link, std::string_view bytes) {
 bool Settings::IsEverywhere(uint64_t revision) const {
   if (applied_ < revision) return false;
   for (const replica::PeerStats& peer : core_->transport()->Stats()) {
-    if (engine_->cluster->view(*core_).Find(peer.id) == nullptr) continue;  // it is about to join
+    if (cluster_->view(*core_).Find(peer.id) == nullptr) continue;  // it is about to join
     const replica::PeerLink* link = core_->transport()->Link(peer.id);
     if (link == nullptr) continue;
     const auto it = others_.find(peer.id);

@@ -37,6 +37,8 @@
 
 namespace holdfast::cluster {
 
+class Cluster;
+
 inline constexpr std::string_view kSettingPrefix = "setting/";
 // In front of names, CLUSTER SETOPTION deletes their records.
 inline constexpr std::string_view kForget = "FORGET";
@@ -46,13 +48,13 @@ std::string EncodeSetting(std::string_view value);
 // Corruption for anything that EncodeSetting doesn't write, Unsupported for another version.
 Status DecodeSetting(std::string_view record, std::string_view* value);
 
-class Settings final : public engine::CommitObserver {
+class Settings final : public engine::CommitListener {
  public:
   // Gets the whole error reply, empty when the change is made.
   using Done = absl::AnyInvocable<void(const std::string& error)>;
 
   // REQUIRES: core 0's transport is there.
-  explicit Settings(engine::Engine* engine);
+  Settings(engine::Engine* engine, const Cluster* cluster);
 
   // Changes options of the whole cluster: names and values in turn, as the client gave them, or
   // kForget and names.
@@ -75,8 +77,8 @@ class Settings final : public engine::CommitObserver {
   // Answers all that wait, since the core is about to end.
   void Stop();
 
-  // ---- engine::CommitObserver, of the meta partition
-  void OnCommitted(std::string_view payload) override;
+  // ---- engine::CommitListener, of the meta partition
+  void OnCommitted(const engine::Committed& entry) override;
   void OnReplaced(const data::Keyspace& keyspace) override;
 
  private:
@@ -96,6 +98,7 @@ class Settings final : public engine::CommitObserver {
   void Answer();
 
   engine::Engine* const engine_;
+  const Cluster* const cluster_;
   engine::Core* const core_;
   const engine::Config own_;  // without what the cluster remembers
   std::unique_ptr<engine::InternalClient> self_;

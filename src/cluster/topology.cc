@@ -71,11 +71,11 @@ ToldNode TellAddress(const NodeRecord& record, bool encrypted) {
   return node;
 }
 
-std::vector<ToldNode> TellNodes(const engine::Client& client) {
+std::vector<ToldNode> TellNodes(const Cluster* cluster, const engine::Client& client) {
   engine::Core& core = *client.core;
   const engine::Engine& engine = core.engine();
-  if (engine.cluster == nullptr) return {TellSelf(client)};
-  const View& view = engine.cluster->view(core);
+  if (cluster == nullptr) return {TellSelf(client)};
+  const View& view = cluster->view(core);
   std::vector<ToldNode> nodes;
   // It has only just founded the cluster.
   if (view.nodes.empty()) nodes.push_back(TellSelf(client));

@@ -19,6 +19,8 @@
 
 namespace holdfast::cluster {
 
+class Cluster;
+
 // One node, for one client.
 struct ToldNode {
   raft::NodeId id = raft::kNoNode;
@@ -38,8 +40,8 @@ struct ToldNode {
 // told that it listens on every address.
 ToldNode TellAddress(const NodeRecord& record, bool encrypted);
 
-// All nodes that weren't removed, by id. `client`: who is told.
-std::vector<ToldNode> TellNodes(const engine::Client& client);
+// All nodes that weren't removed, by id. `cluster`: null when the node is alone.
+std::vector<ToldNode> TellNodes(const Cluster* cluster, const engine::Client& client);
 
 // The node to which a client is sent for a partition: its leader. The node that is asked, while
 // there is none that it can reach: it holds requests until there is.

@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "base/sha256.h"
 #include "cluster/acl_file.h"
-#include "cluster/cluster.h"
+#include "cluster/settings.h"
 #include "config/config.h"
 #include "data/effect.h"
 
@@ -100,22 +100,22 @@ Status ReadOwnUsers(const engine::CommandTable& table, const engine::Config& con
   return Status::Ok();
 }
 
-Users::Users(engine::Engine* engine, UserMap own)
+Users::Users(engine::Engine* engine, UserMap own, Settings* settings)
     : engine_(engine),
+      settings_(settings),
       core_(&engine->core(0)),
       own_(std::move(own)),
       self_(std::make_unique<engine::InternalClient>(core_)),
       change_(engine->commands().FindSubcommand(*engine->commands().Find("cluster"), "setusers")),
-      is_new_(core_->FindPartition(engine->map().meta().id)->applied_index() == 0) {
+      is_new_(engine->meta().applied_index() == 0) {
   CHECK(change_ != nullptr);
-  core_->FindPartition(engine->map().meta().id)->Observe(this);
+  engine->meta().Listen(this);
+  OnReplaced(engine->meta().keyspace());
   running_ = true;
-  engine->users = this;
 }
 
 Users::~Users() {
   if (worker_.joinable()) worker_.join();
-  engine_->users = nullptr;
 }
 
 // ---- What the meta group knows
@@ -132,9 +132,9 @@ void Users::Take(std::string_view key, std::string_view record) {
                             std::make_shared<const engine::AclUser>(std::move(user).value()));
 }
 
-void Users::OnCommitted(std::string_view payload) {
+void Users::OnCommitted(const engine::Committed& entry) {
   uint64_t revision = 0;
-  const Status status = data::ForEachEffect(payload, [&](const data::Effect& effect) {
+  const Status status = data::ForEachEffect(*entry.payload, [&](const data::Effect& effect) {
     if (!effect.key.starts_with(kUserPrefix) && effect.key != kUsersMark) return Status::Ok();
     if (effect.kind == data::EffectKind::kPut) {
       Take(effect.key, effect.value);
@@ -189,7 +189,7 @@ void Users::Publish(uint64_t revision) {
 
 void Users::Applied(uint64_t revision) {
   applied_ = std::max(applied_, revision);
-  if (engine_->cluster != nullptr) engine_->cluster->settings().Applied(revision);
+  if (settings_ != nullptr) settings_->Applied(revision);
   Answer();
 }
 
@@ -275,13 +275,13 @@ void Users::Answer() {
     if (applied_ < change.revision) {
       change.done(
           ErrorReply("INDOUBT users were changed, but this node has not learned of it yet"));
-    } else if (engine_->cluster == nullptr) {
+    } else if (settings_ == nullptr) {
       change.done(change.reply);
     } else {
       // The change is in force here. Now wait for the other nodes.
-      engine_->cluster->settings().Await(
-          change.revision, [reply = std::move(change.reply), done = std::move(change.done)](
-                               const std::string&) mutable { done(reply); });
+      settings_->Await(change.revision,
+                       [reply = std::move(change.reply), done = std::move(change.done)](
+                           const std::string&) mutable { done(reply); });
     }
   }
   if (waiting_.empty() || std::exchange(checking_, true)) return;
@@ -306,7 +306,7 @@ void Users::CatchUp(std::function<void()> done) {
 
 void Users::AwaitIndex(uint64_t index, std::function<void()> done) {
   if (stopped_) return;
-  if (core_->FindPartition(engine_->map().meta().id)->applied_index() < index) {
+  if (engine_->meta().applied_index() < index) {
     core_->RunAfter(kCatchUpTickMs,
                     [this, index, done = std::move(done)] { AwaitIndex(index, done); });
     return;
@@ -316,7 +316,7 @@ void Users::AwaitIndex(uint64_t index, std::function<void()> done) {
       *core_, [](engine::Core&) { return '\0'; },
       [this, done = std::move(done)](const std::vector<char>&) {
         WarnOfOwn();
-        if (engine_->cluster != nullptr) engine_->cluster->settings().WarnOfOwn();
+        if (settings_ != nullptr) settings_->WarnOfOwn();
         done();
       });
 }

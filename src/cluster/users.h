@@ -45,6 +45,8 @@
 
 namespace holdfast::cluster {
 
+class Settings;
+
 inline constexpr std::string_view kUserPrefix = "user/";
 inline constexpr std::string_view kDefaultUserKey = "user/default";
 inline constexpr std::string_view kUsersMark = "users";
@@ -67,12 +69,12 @@ Result<engine::AclUser> DecodeUser(const engine::CommandTable& table, std::strin
 Status ReadOwnUsers(const engine::CommandTable& table, const engine::Config& config,
                     UserMap* users);
 
-class Users final : public engine::CommitObserver {
+class Users final : public engine::CommitListener {
  public:
   using Done = absl::AnyInvocable<void(const resp::Reply& reply)>;
 
-  // `own`: the users of this node's files. REQUIRES: engine->cluster is set, if it will be.
-  Users(engine::Engine* engine, UserMap own);
+  // `own`: the users of this node's files. `settings`: of the cluster; null when the node is alone.
+  Users(engine::Engine* engine, UserMap own, Settings* settings);
   ~Users();
 
   // The users of this node's files, which count while there are no records.
@@ -91,8 +93,8 @@ class Users final : public engine::CommitObserver {
   // Answers all that wait, since the core is about to end.
   void Stop();
 
-  // ---- engine::CommitObserver, of the meta partition
-  void OnCommitted(std::string_view payload) override;
+  // ---- engine::CommitListener, of the meta partition
+  void OnCommitted(const engine::Committed& entry) override;
   void OnReplaced(const data::Keyspace& keyspace) override;
 
  private:
@@ -116,6 +118,7 @@ class Users final : public engine::CommitObserver {
   void WarnOfPassword() const;
 
   engine::Engine* const engine_;
+  Settings* const settings_;
   engine::Core* const core_;
   const UserMap own_;
   std::unique_ptr<engine::InternalClient> self_;

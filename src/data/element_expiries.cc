@@ -70,8 +70,8 @@ size_t ElementExpiries::MemoryBytes() const {
   return bytes;
 }
 
-ElementExpiries::Place ElementExpiries::At(size_t begin) const {
-  Place place;
+ElementExpiries::PackedExpiry ElementExpiries::At(size_t begin) const {
+  PackedExpiry place;
   place.begin = begin;
   ByteReader in(std::string_view(small_).substr(begin));
   uint64_t at_ms;
@@ -81,7 +81,7 @@ ElementExpiries::Place ElementExpiries::At(size_t begin) const {
   return place;
 }
 
-bool ElementExpiries::FindSmall(std::string_view element, Place* place) const {
+bool ElementExpiries::FindSmall(std::string_view element, PackedExpiry* place) const {
   for (size_t i = 0; i < small_.size(); i = place->end) {
     *place = At(i);
     if (place->element == element) return true;
@@ -94,7 +94,7 @@ int64_t ElementExpiries::Of(std::string_view element) const {
     const Element* node = large_->Find(element);
     return node == nullptr ? 0 : large_->times.DeadlineOf(node);
   }
-  Place place;
+  PackedExpiry place;
   return FindSmall(element, &place) ? place.at_ms : 0;
 }
 
@@ -105,7 +105,7 @@ void ElementExpiries::FindNext() {
 void ElementExpiries::Set(std::string_view element, int64_t at_ms) {
   CHECK(at_ms > 0);
   const bool fits = count_ < kMostInARun && small_.size() + element.size() < kMostBytesInARun;
-  Place place;
+  PackedExpiry place;
   const bool found = large_ == nullptr && FindSmall(element, &place);
   if (large_ == nullptr && !found && !fits) BecomeLarge();
   if (large_ != nullptr) {
@@ -125,7 +125,7 @@ void ElementExpiries::Set(std::string_view element, int64_t at_ms) {
 void ElementExpiries::BecomeLarge() {
   large_ = std::make_unique<Large>(hash_seed_);
   for (size_t i = 0; i < small_.size();) {
-    const Place place = At(i);
+    const PackedExpiry place = At(i);
     large_->Set(place.element, place.at_ms);
     i = place.end;
   }
@@ -144,7 +144,7 @@ bool ElementExpiries::Remove(std::string_view element) {
     next_ms_ = large_->times.empty() ? 0 : large_->times.top().deadline_ms;
     return true;
   }
-  Place place;
+  PackedExpiry place;
   if (!FindSmall(element, &place)) return false;
   ReplaceTight(&small_, place.begin, place.end - place.begin, "");
   --count_;
@@ -160,7 +160,7 @@ void ElementExpiries::VisitUntil(int64_t until_ms, Visit visit) const {
     return;
   }
   for (size_t i = 0; i < small_.size();) {
-    const Place place = At(i);
+    const PackedExpiry place = At(i);
     if (place.at_ms <= until_ms && !visit(place.element, place.at_ms)) return;
     i = place.end;
   }
@@ -187,7 +187,7 @@ int64_t ElementExpiries::NextWithout(
         next_ms, [is_left_out](const auto& item) { return !is_left_out(item.object->key()); });
   }
   for (size_t i = 0; i < small_.size();) {
-    const Place place = At(i);
+    const PackedExpiry place = At(i);
     if (place.at_ms < next_ms && !is_left_out(place.element)) next_ms = place.at_ms;
     i = place.end;
   }

@@ -52,14 +52,14 @@ class ElementExpiries {
 
  private:
   struct Large;
-  struct Place {
+  struct PackedExpiry {
     size_t begin = 0;
     size_t end = 0;
     int64_t at_ms = 0;
     std::string_view element;
   };
-  Place At(size_t begin) const;
-  bool FindSmall(std::string_view element, Place* place) const;
+  PackedExpiry At(size_t begin) const;
+  bool FindSmall(std::string_view element, PackedExpiry* place) const;
   void BecomeLarge();
   void FindNext();
 

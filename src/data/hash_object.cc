@@ -21,8 +21,8 @@ size_t HashObject::MemoryBytes() const {
   return bytes;
 }
 
-HashObject::Place HashObject::At(size_t begin) const {
-  Place place;
+HashObject::PackedField HashObject::At(size_t begin) const {
+  PackedField place;
   place.begin = begin;
   ByteReader in(std::string_view(small_).substr(begin));
   CHECK(in.ReadLengthPrefixed(&place.field) && in.ReadLengthPrefixed(&place.value));
@@ -30,7 +30,7 @@ HashObject::Place HashObject::At(size_t begin) const {
   return place;
 }
 
-bool HashObject::FindSmall(std::string_view field, Place* place) const {
+bool HashObject::FindSmall(std::string_view field, PackedField* place) const {
   for (size_t i = 0; i < small_.size(); i = place->end) {
     *place = At(i);
     if (place->field == field) return true;
@@ -44,7 +44,7 @@ std::optional<std::string_view> HashObject::Find(std::string_view field) const {
     if (element == nullptr) return std::nullopt;
     return element->value();
   }
-  Place place;
+  PackedField place;
   if (!FindSmall(field, &place)) return std::nullopt;
   return place.value;
 }
@@ -65,7 +65,7 @@ void HashObject::Put(std::string_view field, std::string_view value) {
 }
 
 void HashObject::PutSmall(std::string_view field, std::string_view value) {
-  Place place;
+  PackedField place;
   const bool found = FindSmall(field, &place);
   if (!FitsSmall(field, value, !found)) {
     BecomeLarge();
@@ -86,7 +86,7 @@ void HashObject::PutSmall(std::string_view field, std::string_view value) {
 void HashObject::BecomeLarge() {
   table_ = std::make_unique<ElementTable>(options_.hash_seed);
   for (size_t i = 0; i < small_.size();) {
-    const Place place = At(i);
+    const PackedField place = At(i);
     table_->Put(place.field, place.value);
     i = place.end;
   }
@@ -96,7 +96,7 @@ void HashObject::BecomeLarge() {
 
 bool HashObject::Delete(std::string_view field) {
   if (table_ != nullptr) return table_->Delete(field);
-  Place place;
+  PackedField place;
   if (!FindSmall(field, &place)) return false;
   ReplaceTight(&small_, place.begin, place.end - place.begin, "");
   --count_;
@@ -117,7 +117,7 @@ uint64_t HashObject::Scan(
         cursor, count, [&visit](const Element& element) { visit(element.key(), element.value()); });
   }
   for (size_t i = 0; i < small_.size();) {
-    const Place place = At(i);
+    const PackedField place = At(i);
     visit(place.field, place.value);
     i = place.end;
   }
@@ -130,7 +130,7 @@ std::pair<std::string_view, std::string_view> HashObject::Random(Rng* rng) const
     const Element& element = table_->Random(rng);
     return {element.key(), element.value()};
   }
-  Place place = At(0);
+  PackedField place = At(0);
   for (uint64_t left = rng->Below(count_); left > 0; --left) place = At(place.end);
   return {place.field, place.value};
 }

@@ -50,15 +50,15 @@ class HashObject final : public Collection {
   std::pair<std::string_view, std::string_view> Random(Rng* rng) const;
 
  private:
-  struct Place {
+  struct PackedField {
     size_t begin = 0;  // where the field's length begins
     size_t end = 0;
     std::string_view field;
     std::string_view value;
   };
   // The field that begins at `begin` of the small form.
-  Place At(size_t begin) const;
-  bool FindSmall(std::string_view field, Place* place) const;
+  PackedField At(size_t begin) const;
+  bool FindSmall(std::string_view field, PackedField* place) const;
   bool FitsSmall(std::string_view field, std::string_view value, bool is_new) const;
   void PutSmall(std::string_view field, std::string_view value);
   void BecomeLarge();

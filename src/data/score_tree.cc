@@ -272,7 +272,7 @@ uint64_t ScoreTree::CountBefore(absl::FunctionRef<bool(const Entry& entry)> is_b
   return before + static_cast<uint64_t>(end - leaf->entries);
 }
 
-ScoreTree::Place ScoreTree::PlaceOf(uint64_t rank) const {
+ScoreTree::InLeaf ScoreTree::PlaceOf(uint64_t rank) const {
   CHECK(rank < size_);
   const Node* node = root_;
   while (!node->is_leaf) {
@@ -285,7 +285,7 @@ ScoreTree::Place ScoreTree::PlaceOf(uint64_t rank) const {
 }
 
 const ScoreTree::Entry& ScoreTree::At(uint64_t rank) const {
-  const Place place = PlaceOf(rank);
+  const InLeaf place = PlaceOf(rank);
   return place.leaf->entries[place.at];
 }
 

@@ -63,7 +63,7 @@ class ScoreTree {
   struct Node;
   struct Leaf;
   struct Inner;
-  struct Place {
+  struct InLeaf {
     const Leaf* leaf = nullptr;
     size_t at = 0;
   };
@@ -80,7 +80,7 @@ class ScoreTree {
   Inner* NewInner();
   void FreeNode(Node* node);
   void FreeBelow(Node* node);
-  Place PlaceOf(uint64_t rank) const;
+  InLeaf PlaceOf(uint64_t rank) const;
 
   Node* root_;
   uint64_t size_ = 0;

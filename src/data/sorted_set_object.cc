@@ -75,8 +75,8 @@ size_t SortedSetObject::MemoryBytes() const {
   return bytes;
 }
 
-SortedSetObject::Place SortedSetObject::At(size_t begin) const {
-  Place place;
+SortedSetObject::PackedMember SortedSetObject::At(size_t begin) const {
+  PackedMember place;
   place.begin = begin;
   ByteReader in(std::string_view(small_).substr(begin));
   place.member.score = ReadSmallScore(&in);
@@ -85,7 +85,7 @@ SortedSetObject::Place SortedSetObject::At(size_t begin) const {
   return place;
 }
 
-bool SortedSetObject::FindSmall(std::string_view member, Place* place) const {
+bool SortedSetObject::FindSmall(std::string_view member, PackedMember* place) const {
   for (size_t i = 0; i < small_.size(); i = place->end) {
     *place = At(i);
     if (place->member.name == member) return true;
@@ -99,7 +99,7 @@ std::optional<double> SortedSetObject::Score(std::string_view member) const {
     if (element == nullptr) return std::nullopt;
     return ScoreOf(*element);
   }
-  Place place;
+  PackedMember place;
   if (!FindSmall(member, &place)) return std::nullopt;
   return place.member.score;
 }
@@ -114,7 +114,7 @@ std::optional<uint64_t> SortedSetObject::Rank(std::string_view member) const {
   }
   uint64_t rank = 0;
   for (size_t i = 0; i < small_.size(); ++rank) {
-    const Place place = At(i);
+    const PackedMember place = At(i);
     if (place.member.name == member) return rank;
     i = place.end;
   }
@@ -133,11 +133,11 @@ void SortedSetObject::Put(std::string_view member, std::string_view score) {
 
 void SortedSetObject::PutSmall(std::string_view member, double score) {
   // One walk finds the old entry, and where the new one belongs.
-  Place old;
+  PackedMember old;
   bool found = false;
   size_t at = small_.size();
   for (size_t i = 0; i < small_.size();) {
-    const Place place = At(i);
+    const PackedMember place = At(i);
     if (place.member.name == member) {
       old = place;
       found = true;
@@ -177,7 +177,7 @@ void SortedSetObject::PutLarge(std::string_view member, double score) {
 void SortedSetObject::BecomeLarge() {
   large_ = std::make_unique<Large>(options_.hash_seed);
   for (size_t i = 0; i < small_.size();) {
-    const Place place = At(i);
+    const PackedMember place = At(i);
     PutLarge(place.member.name, place.member.score);
     i = place.end;
   }
@@ -192,7 +192,7 @@ bool SortedSetObject::Delete(std::string_view member) {
     large_->tree.Erase({ScoreOf(*element), element});
     return large_->table.Delete(member);
   }
-  Place place;
+  PackedMember place;
   if (!FindSmall(member, &place)) return false;
   ReplaceTight(&small_, place.begin, place.end - place.begin, "");
   --count_;
@@ -216,7 +216,7 @@ uint64_t SortedSetObject::CountBefore(
   }
   uint64_t before = 0;
   for (size_t i = 0; i < small_.size(); ++before) {
-    const Place place = At(i);
+    const PackedMember place = At(i);
     if (!is_before(place.member)) break;
     i = place.end;
   }
@@ -237,7 +237,7 @@ void SortedSetObject::Walk(uint64_t rank, bool backwards,
   if (backwards) passed.reserve(rank + 1);
   size_t at = 0;
   for (uint64_t i = 0; i < count_; ++i) {
-    const Place place = At(at);
+    const PackedMember place = At(at);
     at = place.end;
     if (backwards) {
       passed.push_back(place.member);

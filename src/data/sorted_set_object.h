@@ -73,14 +73,14 @@ class SortedSetObject final : public Collection {
     ScoreTree tree;
   };
   // An entry of the small form.
-  struct Place {
+  struct PackedMember {
     size_t begin = 0;
     size_t end = 0;
     Member member;
   };
 
-  Place At(size_t begin) const;
-  bool FindSmall(std::string_view member, Place* place) const;
+  PackedMember At(size_t begin) const;
+  bool FindSmall(std::string_view member, PackedMember* place) const;
   void PutSmall(std::string_view member, double score);
   void PutLarge(std::string_view member, double score);
   void BecomeLarge();

@@ -23,8 +23,9 @@ Destination FindDestination(const Engine& engine, const Command& command, Args a
     if (behind == where.of_keys.end() || *behind != id) where.of_keys.insert(behind, id);
   }
   // A script that has several partitions may want them all, and so may one that did before.
-  where.any_key = RunsScript(command) ? where.of_keys.size() > 1 || engine.wide_scripts.Has(args[1])
-                                      : UsesOtherKeys(command, args);
+  where.any_key = RunsScript(command)
+                      ? where.of_keys.size() > 1 || engine.wide_scripts().Has(args[1])
+                      : UsesOtherKeys(command, args);
   return where;
 }
 

@@ -353,7 +353,7 @@ Dispatched DispatchTo(Client* client, const Command& row, Args args) {
   client->last_command = command;
   ++client->commands;
   // Queued commands are shown when EXEC runs them, and EXEC behind them.
-  const bool watched = core->engine().monitors.load(std::memory_order_relaxed) > 0;
+  const bool watched = core->engine().counters().monitors.load(std::memory_order_relaxed) > 0;
   const bool early = ShowsItselfEarly(*command) && !queued;
   const bool shows_itself = early || queued || (client->in_multi && command->name == "exec");
   if (watched && early) FeedMonitors(core, client->db, client->address, *command, args);
@@ -365,7 +365,7 @@ Dispatched DispatchTo(Client* client, const Command& row, Args args) {
     RunData(client, *command, args, where);
   }
   // After the command, as in Redis: a client in MONITOR that sends RESET isn't shown it.
-  if (!shows_itself && core->engine().monitors.load(std::memory_order_relaxed) > 0) {
+  if (!shows_itself && core->engine().counters().monitors.load(std::memory_order_relaxed) > 0) {
     FeedMonitors(core, client->db, client->address, *command, args);
   }
   return done();
@@ -386,7 +386,7 @@ void CancelBlocked(Client* client) {
   Engine* engine = &core->engine();
   const ReplyAddress address{core->number(), client->id, client->blocked_slot};
   const uint32_t number = client->blocked_partition;
-  engine->blocked_clients.fetch_sub(1, std::memory_order_relaxed);
+  engine->counters().blocked_clients.fetch_sub(1, std::memory_order_relaxed);
   client->blocked = false;
   if (core->router().Cancel(number, address)) return;
   core->AtPartition(number, [number, address](Core& there) {

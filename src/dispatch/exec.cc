@@ -173,7 +173,7 @@ void ReplyOutcome(Client* client, const TransactionRequest& transaction, size_t 
 // Answers a transaction that was suspended (partition/long_runs.h).
 class TransactionReply final : public GateWaiter {
  public:
-  TransactionReply(Core* there, Core* home, uint64_t client,
+  TransactionReply(LentCore* there, Core* home, uint64_t client,
                    std::shared_ptr<TransactionRequest> transaction, bool is_write,
                    PeerReply outcome)
       : there_(there),
@@ -206,7 +206,7 @@ class TransactionReply final : public GateWaiter {
     if (owner->waiting == 0) home->ResumeLater(owner);
   }
 
-  Core* const there_;  // with the partition
+  LentCore* const there_;  // with the partition
   Core* const home_;
   const uint64_t client_;
   const std::shared_ptr<TransactionRequest> transaction_;
@@ -316,7 +316,7 @@ void RouteTransaction(Client* client, std::shared_ptr<TransactionRequest> transa
     const Command* sent = queued.command;
     if (sent->forward != nullptr) (void)sent->forward(*home, &sent, &queued.args);
     if ((sent->acl & kAclScripting) != 0) {
-      routed->request.functions_revision = home->engine().functions_revision.load();
+      routed->request.functions_revision = home->engine().counters().functions_revision.load();
     }
     routed->request.commands.push_back({sent, transaction->dbs[i], std::move(queued.args)});
   }

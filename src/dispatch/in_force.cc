@@ -30,7 +30,8 @@ struct Gates {
 
 class SpreadGate final : public GateWaiter {
  public:
-  SpreadGate(Core* core, std::shared_ptr<Gates> gates) : core_(core), gates_(std::move(gates)) {}
+  SpreadGate(LentCore* core, std::shared_ptr<Gates> gates)
+      : core_(core), gates_(std::move(gates)) {}
 
   void OnGateOpen() override { Tell({}); }
   void OnGateLost(bool proposed) override { Tell(LostReply(gates_->is_write, proposed)); }
@@ -41,7 +42,7 @@ class SpreadGate final : public GateWaiter {
     core_->Post(home, [gates = std::move(gates_), error] { gates->Opened(error); });
   }
 
-  Core* const core_;  // of the partition
+  LentCore* const core_;  // of the partition
   std::shared_ptr<Gates> gates_;
 };
 
@@ -63,7 +64,8 @@ void WaitForGates(Client* client, const std::vector<SpanResult::Wait>& waits, bo
 // changes has to hear of all of them before the client does.
 std::vector<SpanResult::Wait> WaitsOf(const Client& client, const SpanResult& result) {
   const Engine& engine = client.core->engine();
-  if (!result.is_write || result.waits.size() < 2 || engine.tracking_clients.load() > 0 ||
+  if (!result.is_write || result.waits.size() < 2 ||
+      engine.counters().tracking_clients.load() > 0 ||
       client.core->config().notify_key_events != 0) {
     return result.waits;
   }

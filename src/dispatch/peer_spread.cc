@@ -72,7 +72,8 @@ void ForwardSpread(Client* client, const SpreadRequest& request, const ReplyAddr
       // In a transaction it is left to that node: a script may be known there.
       if (!error.empty() && !request.in_transaction) return done(PeerReply::Error(error));
     }
-    if (RunsScript(*command)) sent.functions_revision = core->engine().functions_revision.load();
+    if (RunsScript(*command))
+      sent.functions_revision = core->engine().counters().functions_revision.load();
     routed->is_write |= command->may_write();
     sent.commands.push_back({command, one.db, std::move(args)});
   }
@@ -91,7 +92,8 @@ void ForwardSpread(Client* client, const SpreadRequest& request, const ReplyAddr
     }
   }
   // See Forwarding::Answer, which knows of the first partition only.
-  const bool tells_caches = routed->is_write && core->engine().tracking_clients.load() > 0;
+  const bool tells_caches =
+      routed->is_write && core->engine().counters().tracking_clients.load() > 0;
   if (tells_caches) done = BehindCaches(core, request.partitions, std::move(done));
   routed->answer = std::move(done);
   core->router().Submit(std::move(routed));

@@ -61,7 +61,7 @@ void Forward(Client* client, const Command& command, const Command* sent, OwnedA
   Core* core = client->core;
   std::unique_ptr<Routed> routed = MakeRouted(*client, number, PeerRequestType::kCommand);
   if ((command.acl & kAclScripting) != 0) {
-    routed->request.functions_revision = core->engine().functions_revision.load();
+    routed->request.functions_revision = core->engine().counters().functions_revision.load();
     routed->request.asks_reads = Tracking::Remembers(*client);
     if (routed->request.asks_reads) core->tracking().RememberScript(reply, *sent, args.args());
   }
@@ -105,7 +105,7 @@ void Repeat(Core* home, const Command& command, OwnedArgs args, uint32_t number,
 
 class Announced final : public GateWaiter {
  public:
-  Announced(Core* there, const Client& client)
+  Announced(LentCore* there, const Client& client)
       : there_(there), home_(client.core), client_(client.id) {}
 
   void OnGateOpen() override {
@@ -120,7 +120,7 @@ class Announced final : public GateWaiter {
     if (owner != nullptr && --owner->waiting == 0) home->ResumeLater(owner);
   }
 
-  Core* const there_;  // of the partition
+  LentCore* const there_;  // of the partition
   Core* const home_;
   const uint64_t client_;
 };
@@ -173,7 +173,7 @@ void NoteBlocked(Client* client, Args args, uint32_t partition, uint64_t slot) {
   client->blocked_partition = partition;
   client->blocked_args = OwnedArgs(args);
   client->revoked.clear();
-  client->core->engine().blocked_clients.fetch_add(1, std::memory_order_relaxed);
+  client->core->engine().counters().blocked_clients.fetch_add(1, std::memory_order_relaxed);
 }
 
 void RunBlocking(Client* client, Partition* partition, const Request& request,
@@ -194,7 +194,7 @@ void WaitForAnnouncement(Client* client, Partition* partition, const ExecResult&
   if (!result.announces) return;
   ++client->waiting;
   Core* const core = client->core;
-  Core* const there = partition->host()->core();
+  LentCore* const there = partition->host()->core();
   auto waiter = std::make_unique<Announced>(there, *client);
   // On another core it is out when the reply may leave.
   const Gate gate = there == core ? result.AnnounceGate() : result.gate;

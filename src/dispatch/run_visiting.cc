@@ -39,17 +39,17 @@ Partition* VisitPartition(Client* client, uint32_t number, std::span<const Reque
   const uint32_t place = engine.map().Get(number).core;
   if (place == home->number() || !engine.Leads(number) || client->replies.pending_requests() > 0 ||
       !std::all_of(requests.begin(), requests.end(),
-                   [client](const Request& request) { return MayRunThere(*client, request); }) ||
-      !home->TryVisit(place)) {
+                   [client](const Request& request) { return MayRunThere(*client, request); })) {
     return nullptr;
   }
-  Core& there = engine.core(place);
+  LentCore* const there = home->TryVisit(place);
+  if (there == nullptr) return nullptr;
   // What is sent there is held back when too much is.
   const auto may_write = [](const Request& request) { return request.command->may_write(); };
-  if (std::any_of(requests.begin(), requests.end(), may_write) && there.Overloaded()) {
+  if (std::any_of(requests.begin(), requests.end(), may_write) && there->Overloaded()) {
     return nullptr;
   }
-  Partition* const partition = there.FindPartition(number);
+  Partition* const partition = there->FindPartition(number);
   const Origin origin{{home->number(), client->id, 0}, {}};
   return partition->Admit(origin, requests, passes_script).runs() ? partition : nullptr;
 }
@@ -73,7 +73,7 @@ bool RunVisiting(Client* client, const Command& command, Args args, uint32_t num
     RunBlocking(client, partition, request, caller);
     return true;
   }
-  const Core& there = *partition->host()->core();
+  const LentCore& there = *partition->host()->core();
   std::string* const out = client->replies.Begin(nullptr);
   const size_t begin = out->size();
   const int64_t before_ns = there.command_ns();

@@ -134,7 +134,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     const bool together = std::all_of(all.begin(), all.end(), [&](uint32_t partition) {
       return engine.LeaderOf(partition) == leader;
     });
-    if (!together && engine.bring_together) engine.bring_together(*home_, all);
+    if (!together) engine.host().BringTogether(*home_, all);
     const bool is_away = together && leader != raft::kNoNode && leader != engine.identity().node_id;
     if (!is_away || !engine.in_cluster()) return WaitForLeaders(client);
     if (request_.of_peer.has_value()) return GiveBack();
@@ -270,7 +270,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   // Has the request wait at the partition, which is on any core.
   void HoldAt(Partition* partition, Admission admission) {
     KeepArgs();
-    Core* const there = partition->host()->core();
+    LentCore* const there = partition->host()->core();
     size_t bytes = 0;
     for (const PeerCommand& command : request_.commands) bytes += command.args.MemoryBytes();
     HeldCharge charge(&home_->engine().held_bytes(home_->number()), bytes);
@@ -284,13 +284,14 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   // A partition where the request waits for some of its keys.
   class TriesAgain final : public KeyWaiter {
    public:
-    TriesAgain(Core* there, std::shared_ptr<SpreadRun> run) : there_(there), run_(std::move(run)) {}
+    TriesAgain(LentCore* there, std::shared_ptr<SpreadRun> run)
+        : there_(there), run_(std::move(run)) {}
     void Look() override {
       there_->Post(run_->home_->number(), [run = run_] { run->Try(); });
     }
 
    private:
-    Core* const there_;
+    LentCore* const there_;
     const std::shared_ptr<SpreadRun> run_;
   };
 

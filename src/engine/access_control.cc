@@ -36,10 +36,7 @@ bool MayStillSee(const Client& client) {
   return !client.is_fed() || may_run("psync") || may_run("sync");
 }
 
-std::string LineOf(Core* core, const Client& client) {
-  const auto& describe = core->engine().describe_client;
-  return describe ? describe(client) : std::string();
-}
+std::string LineOf(const Client& client) { return client.core->engine().host().Describe(client); }
 
 }  // namespace
 
@@ -74,7 +71,7 @@ void AccessControl::SetUsers(std::shared_ptr<const AclTable> table) {
   std::vector<Client*> clients;
   for (const auto& [id, client] : core_->clients()) clients.push_back(client);
   for (Client* client : clients) Refresh(client);
-  ++core_->engine().users_version;
+  ++core_->engine().counters().users_version;
 }
 
 void AccessControl::ConfigChanged() {
@@ -82,7 +79,7 @@ void AccessControl::ConfigChanged() {
   users_.SetPassword(core_->config().requirepass, core_->config().disabled_commands);
   if (users_.default_user() == before) return;
   for (const auto& [id, client] : core_->clients()) Refresh(client);
-  ++core_->engine().users_version;
+  ++core_->engine().counters().users_version;
 }
 
 void AccessControl::Refresh(Client* client) {
@@ -174,7 +171,7 @@ AclUserPtr AccessControl::Verify(const Client& client, std::string_view name,
   entry.context = client.in_multi ? "multi" : "toplevel";
   entry.object = command;
   entry.username = name;
-  entry.client = LineOf(core_, client);
+  entry.client = LineOf(client);
   Log(std::move(entry));
   return nullptr;
 }
@@ -228,13 +225,13 @@ std::string AccessControl::WhyRevoked(std::string_view user, uint64_t revision,
 // ---- Scripts
 
 std::string AccessControl::WhyRefusedInScript(const Caller& caller, const Command& command,
-                                              Args args) {
+                                              Args args, Core& at_work) const {
   if (caller.acl_user.empty()) return {};
   const AclUserPtr user = users_.Find(caller.acl_user);
   const AclVerdict verdict =
       user == nullptr ? AclVerdict{AclDenial::kCommand, 0} : CheckAcl(*user, command, args);
   if (!verdict.allowed()) {
-    LogDenialInScript(verdict, command, args, caller);
+    at_work.access().LogDenialInScript(verdict, command, args, caller);
     return NoPermissionInScript(verdict, command, caller.acl_user);
   }
   if (!command.reads_other_keys) return {};
@@ -274,7 +271,7 @@ AclLogEntry AccessControl::Denial(const AclVerdict& verdict, std::string_view co
 void AccessControl::LogDenial(const AclVerdict& verdict, std::string_view context,
                               const Command& command, Args args, const Client& client) {
   AclLogEntry entry = Denial(verdict, context, command, args, client.user->name());
-  entry.client = LineOf(core_, client);
+  entry.client = LineOf(client);
   Log(std::move(entry));
 }
 
@@ -288,11 +285,11 @@ void AccessControl::LogDenialInScript(const AclVerdict& verdict, const Command& 
   Core* home = &core_->engine().core(caller.client_core);
   auto log = [home, id = caller.client, entry = std::move(entry)]() mutable {
     const Client* client = home->FindClient(id);
-    if (client != nullptr) entry.client = LineOf(home, *client);
+    if (client != nullptr) entry.client = LineOf(*client);
     home->access().Log(std::move(entry));
   };
   // At once, if possible: the client's next request changes what is told of it.
-  if (core_->at_work() == home) return log();
+  if (core_ == home) return log();
   core_->Post(caller.client_core, std::move(log));
 }
 

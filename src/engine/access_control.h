@@ -80,7 +80,9 @@ class AccessControl {
 
   // ---- Scripts
   // Why `caller`'s script may not call this command: the error for the script. Empty: it may.
-  std::string WhyRefusedInScript(const Caller& caller, const Command& command, Args args);
+  // `at_work`: the core whose thread runs the script, which notes the refusal.
+  std::string WhyRefusedInScript(const Caller& caller, const Command& command, Args args,
+                                 Core& at_work) const;
   // Whether it may, without an entry in ACL LOG.
   bool AllowsInScript(const Caller& caller, const Command& command, Args args) const;
 

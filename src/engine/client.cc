@@ -20,7 +20,7 @@ bool Take(std::vector<uint64_t>* slots, uint64_t slot) {
 void EndBlocked(Client* client) {
   client->blocked = client->reply_is_late = false;
   client->blocked_args = OwnedArgs();
-  client->core->engine().blocked_clients.fetch_sub(1, std::memory_order_relaxed);
+  client->core->engine().counters().blocked_clients.fetch_sub(1, std::memory_order_relaxed);
 }
 
 }  // namespace

@@ -20,15 +20,10 @@ constexpr int64_t kLongestTickMs = 1000;
 }  // namespace
 
 Core::Core(Engine* engine, uint32_t number, const Config& config)
-    : engine_(engine),
-      number_(number),
-      config_(config),
-      revisions_(SystemClock(), &engine->published_revision()),
-      mailbox_(&loop_),
+    : LentCore(this, engine, number, config),
       watch_(this, config.election_timeout_ms),
       tick_(&loop_),
       pause_timer_(&loop_) {
-  stats_.commands.resize(engine->commands().size());
   persister_ = std::make_unique<Persister>(this);
   forwarding_ = std::make_unique<Forwarding>(this);
   snapshots_ = std::make_unique<Snapshots>(this);
@@ -36,7 +31,7 @@ Core::Core(Engine* engine, uint32_t number, const Config& config)
 }
 
 Core::~Core() {
-  for (const auto& partition : partitions_) partition->runs().Abandon(/*answer=*/false);
+  for (const auto& partition : partitions()) partition->runs().Abandon(/*answer=*/false);
   snapshots_->Stop();
   persister_->Stop();
 }
@@ -55,8 +50,8 @@ Status Core::AddPartition(std::unique_ptr<Partition> partition, const raft::Grou
   partition->Attach(replica.value());
   persister_->AddPartition(partition.get(), std::move(store), applied,
                            partition->keyspace().found_dead_records());
-  by_id_[partition->id()] = partition.get();
-  partitions_.push_back(std::move(partition));
+  if (!partition->is_meta()) partition->Listen(&tracking_);
+  Adopt(std::move(partition));
   return Status::Ok();
 }
 
@@ -72,55 +67,34 @@ void Core::Run() {
 // ---- The turn
 
 bool Core::TurnEnd() {
-  if (visit_tick_ms_ != 0) ArmTick(std::exchange(visit_tick_ms_, 0));
+  if (const int64_t at_ms = TakeVisitTickMs(); at_ms != 0) ArmTick(at_ms);
   if (!to_resume_.empty()) ResumeAll(&to_resume_);
   // To other nodes only the core itself can send.
   if (visit_.has_value() && transport_ == nullptr) visit_->Propose();
   EndVisitHere();
-  // Commits from here on are told in the next turn, which begins at once.
-  const bool tells_waiting = std::exchange(tells_waiting_, false);
-  if (tells_waiting && !settling_.empty()) SettleMore();
-  // A reply may give a partition something to do that has ended its turn: that is the next one's.
-  ending_.swap(turn_end_);
-  for (Partition* partition : ending_) partition->TurnEnd();
-  ending_.clear();
-  replicas_->EndTurn();
+  const bool tells_waiting = EndPartitionTurns();
   forwarding_->TurnEnd();
   tracking_.TurnEnd();
   if (!waiting_for_room_.empty() && router().TakeRoom()) ResumeAll(&waiting_for_room_);
-  if (tells_waiting) {
-    for (uint32_t i = 0; i < engine_->cores(); ++i) {
-      Core* there = &engine_->core(i);
-      if (there != this && there->wants_commits_) Post(i, [there] { there->SettleMore(); });
-    }
-  }
+  if (tells_waiting) TellWaitingCores();
   // To the other nodes, while the log thread writes.
   if (transport_ != nullptr) transport_->Flush();
   // Messages leave before replies: whatever a client does after its answer, on any core, comes
   // behind what the answered command had to tell that core.
-  for (auto& outbox : outboxes_) outbox->Flush();
+  FlushOutboxes();
   EndVisitHere();  // others come in while clients are written to, and may want that core as well
   WakeVisited();
   FlushClients();
-  for (auto& outbox : outboxes_) outbox->Flush();
+  FlushOutboxes();
   if (transport_ != nullptr) transport_->Flush();
-  keyspace_bytes_.store(KeyspaceBytesNow(), std::memory_order_relaxed);
-  if (config().maxmemory_bytes != 0) {
-    evictable_keys_.store(EvictableKeysNow(), std::memory_order_relaxed);
-    next_victim_.store(NextVictimNow(), std::memory_order_relaxed);
-  }
-  receipt_bytes_.store(ReceiptBytesNow(), std::memory_order_relaxed);
-  const uint64_t log_bytes = log_->pending_bytes() + persister_->pending_bytes();
-  log_bytes_.store(log_bytes, std::memory_order_relaxed);
-  disk_claim_.store(log_bytes + persister_->CompactionBytes(), std::memory_order_relaxed);
-  all_disk_claims_ = engine_->DiskClaims();
+  PublishFigures();
   if (!waiting_for_calm_.empty()) ResumeWaiting();
   loop_.Linger(LingerNs());
   if (drained_) CheckDrained();
   if (!ready()) CheckReady();
   EndVisitHere();
   WakeVisited();
-  return !turn_end_.empty() || !dirty_.empty() || !to_resume_.empty() || tells_waiting_;
+  return WantsTurn() || !dirty_.empty() || !to_resume_.empty();
 }
 
 int64_t Core::LingerNs() {
@@ -133,46 +107,20 @@ int64_t Core::LingerNs() {
   // In a cluster writes wait for other nodes, whose answers come by sockets: no thread notifies.
   if (transport_ != nullptr || log_->pending_bytes() == 0) return 0;
   size_t waiting = 0;
-  for (const auto& partition : partitions_) waiting += partition->waiting();
+  for (const auto& partition : partitions()) waiting += partition->waiting();
   return waiting < kManyWaiting ? 0 : kLingerNs;
 }
 
 void Core::CheckReady() {
   // In a cluster clients may come at once: leaders serve them, or their requests wait for one.
-  for (const auto& partition : partitions_) {
+  for (const auto& partition : partitions()) {
     if (!partition->ready() && !engine_->in_cluster()) return;
   }
   ready_.store(true, std::memory_order_release);
   engine_->CoreReady();
 }
 
-std::shared_ptr<std::string> Core::BufferOf(std::string_view argument) {
-  const std::string_view large = large_argument.bytes;
-  const bool is_it = argument.data() == large.data() && argument.size() == large.size();
-  return is_it ? large_argument.buffer : nullptr;
-}
-
-void Core::NeedsTurnEnd(Partition* partition) {
-  if (std::find(turn_end_.begin(), turn_end_.end(), partition) == turn_end_.end()) {
-    turn_end_.push_back(partition);
-  }
-  // A deadline may have come closer.
-  const int64_t blocked_ms = partition->waits().NextForBlockedMs();
-  if (blocked_ms != 0) ArmTick(blocked_ms);
-}
-
-void Core::Visit(const std::vector<Partition*>& partitions, absl::FunctionRef<void()> work) {
-  std::vector<uint32_t> cores;
-  cores.reserve(partitions.size());
-  for (Partition* partition : partitions) {
-    cores.push_back(partition->host()->core()->number());
-  }
-  std::sort(cores.begin(), cores.end());
-  cores.erase(std::unique(cores.begin(), cores.end()), cores.end());
-  VisitFor(cores);
-  work();
-  EndVisitHere();  // it may have taken long
-}
+// ---- Visits
 
 void Core::VisitFor(std::span<const uint32_t> cores) {
   brief_visit_ = false;
@@ -182,14 +130,15 @@ void Core::VisitFor(std::span<const uint32_t> cores) {
   requests_of_visit_ = 0;
 }
 
-bool Core::TryVisit(uint32_t core) {
-  if (visit_.has_value() && visit_->Has({&core, 1})) return true;
+LentCore* Core::TryVisit(uint32_t core) {
+  Core& there = engine_->core(core);
+  if (visit_.has_value() && visit_->Has({&core, 1})) return &there;
   EndVisitHere();
-  if (!engine_->core(core).loop().turn_lock().TryLockSoon()) return false;
+  if (!there.loop_.turn_lock().TryLockSoon()) return nullptr;
   visit_.emplace(this, core);
   brief_visit_ = true;
   requests_of_visit_ = 0;
-  return true;
+  return &there;
 }
 
 void Core::WakeLater(uint32_t core) {
@@ -205,53 +154,7 @@ void Core::EndUnwelcomeVisit() {
   if (loop_.turn_lock().wanted() || visit_->unwelcome()) EndVisitHere();
 }
 
-std::vector<Partition*> Core::AllPartitions() {
-  std::vector<Partition*> all;
-  if (!engine_->map().is_divided() || !WhyNoNewRecords().empty()) return all;
-  for (const uint32_t p : engine_->map().partition_ids()) {
-    if (engine_->in_cluster() && !engine_->Leads(p)) return {};
-    all.push_back(CoreOf(p).FindPartition(p));
-  }
-  return all;
-}
-
-void Core::BringTogether() {
-  if (engine_->bring_together) engine_->bring_together(*this, engine_->map().partition_ids());
-}
-
-void Core::NoteWideScript(const Request& request) { engine_->wide_scripts.Add(request.args[1]); }
-
-void Core::ContinueSoon(Partition* partition) {
-  RunAfter(1, [partition] { partition->runs().Continue(); });
-}
-
-void Core::WaitsForOthers(Partition* partition) {
-  if (std::find(settling_.begin(), settling_.end(), partition) != settling_.end()) return;
-  settling_.push_back(partition);
-  // Others look at this after they have told the board. Who was told that too early looks again.
-  if (!wants_commits_.exchange(true) || visited()) {
-    Post(number_, [this] { SettleMore(); });
-  }
-}
-
-void Core::TellWaiting() { tells_waiting_ = true; }
-
-void Core::SettleMore() {
-  // Each is entered anew if it still has to wait.
-  for (Partition* partition : std::exchange(settling_, {})) partition->settlement().Settle();
-  if (settling_.empty()) wants_commits_.store(false);
-}
-
-void Core::ContinueLater(Partition* partition) {
-  Post(number_, [partition] { partition->runs().Continue(); });
-}
-
-void Core::NoteBusy(uint32_t partition, std::string_view why) { engine_->NoteBusy(partition, why); }
-
-void Core::WantStores() {
-  if (tap_ != nullptr) tap_->OnStoresWanted();
-  if (engine_->on_stores_wanted) engine_->on_stores_wanted();
-}
+// ---- Replies and time
 
 void Core::FlushClients() {
   flushing_.swap(dirty_);
@@ -269,40 +172,14 @@ void Core::FlushEarly(Client* client) {
   // which a replica or subscriber is told of.
   loop_.BeginNoBreaks();
   if (transport_ != nullptr) transport_->Flush();
-  for (auto& outbox : outboxes_) outbox->Flush();
+  FlushOutboxes();
   client->Flush();
   loop_.EndNoBreaks();
 }
 
-void Core::BeginVisit(Core* visitor) {
-  visitor_ = visitor;
-  // What either of them changes now is later than what the other one has changed.
-  visitor->revisions_.Publish();
-  revisions_.Publish();
-  wall_turn_ = UINT64_MAX;  // the last turn may be long ago
-}
-
-void Core::ProposeForVisitor() {
-  std::erase_if(turn_end_, [](Partition* partition) { return partition->ProposeEarly(); });
-  replicas_->EndTurn();
-}
-
-bool Core::EndVisit() {
-  visitor_ = nullptr;
-  revisions_.Publish();
-  const bool has_posted = std::any_of(outboxes_.begin(), outboxes_.end(),
-                                      [](const auto& outbox) { return outbox->size() > 0; });
-  return has_posted || !turn_end_.empty() || !to_resume_.empty() || tells_waiting_ ||
-         visit_tick_ms_ != 0;
-}
-
 void Core::ArmTick(int64_t at_ms) {
-  if (visited()) {
-    visit_tick_ms_ = visit_tick_ms_ == 0 ? at_ms : std::min(visit_tick_ms_, at_ms);
-    return;
-  }
   if (tick_at_ms_ != 0 && tick_at_ms_ <= at_ms && tick_.active()) return;
-  // No time that somebody asks for may keep the next Tick away: everything on this core that waits
+  // No time that is asked for may keep the next Tick away: everything on this core that waits
   // for a time depends on it.
   const int64_t now_ms = clock().MonotonicMs();
   tick_at_ms_ = std::clamp(at_ms, now_ms, now_ms + kLongestTickMs);
@@ -315,7 +192,7 @@ void Core::Tick() {
   const int64_t now_ms = clock().MonotonicMs();
   int64_t next = now_ms + std::max<int64_t>(1, 1000 / config_.hz);
   if (replicas_->NeedsTicks()) next = now_ms + 10;
-  for (auto& partition : partitions_) {
+  for (auto& partition : partitions()) {
     const raft::Membership& members = partition->replica()->group().membership();
     engine_->map().Get(partition->id()).standing->NoteVoters(members.voters);
     const int64_t wish = partition->Tick();
@@ -324,7 +201,7 @@ void Core::Tick() {
   const int64_t forwarding_wish = forwarding_->Tick();
   if (forwarding_wish != 0) next = std::min(next, std::max(forwarding_wish, now_ms + 1));
   tracking_.Tick();
-  if (evictor_.Tick()) next = std::min(next, now_ms + 1);
+  if (evictor().Tick()) next = std::min(next, now_ms + 1);
   // On a full disk the log gives room back as soon as the stores have what is in it.
   persister_->Pump(/*force=*/DiskIsFull());
   persister_->TellCaughtUp();
@@ -341,99 +218,8 @@ void Core::Tick() {
   ArmTick(next);
 }
 
-int64_t Core::NowMs() {
-  // One reading of the clock per turn is exact enough for expiry times, but not in a long turn.
-  if (wall_turn_ != loop_.turns() || ++wall_uses_ >= 64) {
-    wall_turn_ = loop_.turns();
-    wall_uses_ = 0;
-    wall_ms_ = clock().WallMs();
-  }
-  return wall_ms_;
-}
-
-uint64_t Core::KeyspaceBytesNow() const {
-  uint64_t bytes = 0;
-  for (const auto& partition : partitions_) bytes += partition->MemoryBytes();
-  return bytes;
-}
-
-uint64_t Core::EvictableKeysNow() const {
-  uint64_t keys = 0;
-  for (const auto& partition : partitions_) keys += partition->eviction().EvictableKeys();
-  return keys;
-}
-
-int64_t Core::NextVictimNow() const {
-  int64_t least = kNoVictim;
-  for (const auto& partition : partitions_)
-    least = std::min(least, partition->eviction().next_victim());
-  return least;
-}
-
-uint64_t Core::ReceiptBytesNow() const {
-  // In the table and the expiry heap.
-  constexpr uint64_t kPlaceBytes = 8 + sizeof(data::DeadlineHeap::Item);
-  uint64_t bytes = 0;
-  for (const auto& partition : partitions_) {
-    const data::Database& receipts = *partition->keyspace().receipts();
-    bytes += receipts.object_bytes + receipts.table.size() * kPlaceBytes;
-  }
-  return bytes;
-}
-
-uint64_t Core::ReceiptBytes() const {
-  uint64_t bytes = 0;
-  for (uint32_t i = 0; i < engine_->cores(); ++i) {
-    bytes += i == number_ ? ReceiptBytesNow() : engine_->core(i).receipt_bytes();
-  }
-  return bytes;
-}
-
-uint64_t Core::UsedMemory() const { return engine_->UsedMemory(*this); }
-
-bool Core::DiskIsFull() const {
-  return log_->free_bytes() < config_.disk_reserve_bytes + all_disk_claims_;
-}
-
-bool Core::StoreIsBehind() const { return persister_->saturated(); }
-
 bool Core::MayConfirm(uint32_t partition) {
   return persister_->TakesMore(FindPartition(partition));
-}
-
-void Core::CommandDone(const Request& request, const Caller& caller, int64_t ns,
-                       std::string_view reply) {
-  CommandStats& stats = stats_.commands[request.command->id];
-  ++stats.calls;
-  ++stats_.commands_processed;
-  stats.ns += static_cast<uint64_t>(ns);
-  stats_.command_ns += static_cast<uint64_t>(ns);
-  command_ns_ += ns;
-  if (config_.latency_tracking) stats.latency.Add(static_cast<uint64_t>(ns));
-  if (hot_keys_ != nullptr && hot_keys_->active()) hot_keys_->Note(request, ns, reply.size());
-  if (!reply.empty() && reply[0] == '-') {
-    ++stats.failed;
-    if (!caller.error_counted) stats_.CountError(reply.substr(1, reply.find('\r') - 1));
-  }
-  const int64_t us = ns / 1000;
-  NoteLatency(request.command->has(kFast) ? "fast-command" : "command", ns);
-  if (config_.slowlog_slower_than_us < 0 || us < config_.slowlog_slower_than_us ||
-      request.command->has(kSkipSlowlog)) {
-    return;
-  }
-  slowlog_.Add(engine_->NextSlowId(), clock().WallMs() / 1000, us, *request.command, request.args,
-               caller.address, caller.name, static_cast<size_t>(config_.slowlog_max_len));
-}
-
-void Core::NoteLatency(std::string_view event, int64_t ns) {
-  const int64_t threshold_ms = config_.latency_monitor_threshold_ms;
-  if (threshold_ms == 0 || ns / 1'000'000 < threshold_ms) return;
-  latency_.Add(event, clock().WallMs() / 1000, ns / 1'000'000);
-}
-
-void Core::CommandRejected(const Command& command, std::string_view error) {
-  ++stats_.commands[command.id].rejected;
-  stats_.CountError(error);
 }
 
 void Core::RunAfter(uint64_t ms, absl::AnyInvocable<void()> task) {
@@ -446,6 +232,8 @@ void Core::RunAfter(uint64_t ms, absl::AnyInvocable<void()> task) {
   });
   delayed_.emplace(number, std::move(timer));
 }
+
+Core& Core::CoreOf(uint32_t partition) { return engine_->CoreOf(partition); }
 
 // ---- Other nodes
 
@@ -474,27 +262,6 @@ void Core::OnClock(replica::PeerLink&, uint64_t clock) {
 }
 
 void Core::OnDown(replica::PeerLink& link, const Status&) { forwarding_->OnLinkDown(link.id()); }
-
-// ---- Messages
-
-Core& Core::CoreOf(uint32_t partition) { return engine_->CoreOf(partition); }
-
-void Core::Post(uint32_t target, net::Task task) { outboxes_[target]->Post(std::move(task)); }
-
-void Core::Deliver(const ReplyAddress& address, std::string bytes) {
-  if (address.core == number_ && !visited()) {
-    if (Client* client = FindClient(address.client)) {
-      client->ReplyArrived(address.slot, bytes);
-    } else {
-      forwarding_->Deliver(address, std::move(bytes));
-    }
-    return;
-  }
-  Core* target = &engine_->core(address.core);
-  Post(address.core, [target, address, bytes = std::move(bytes)]() mutable {
-    target->Deliver(address, std::move(bytes));
-  });
-}
 
 // ---- Clients
 
@@ -545,19 +312,7 @@ Client* Core::FindClient(uint64_t id) const {
   return it == internal_clients_.end() ? nullptr : it->second;
 }
 
-void Core::WakeClient(uint64_t client) {
-  if (visited()) return Post(number_, [this, client] { WakeClient(client); });
-  if (Client* found = FindClient(client)) found->GateOpened();
-}
-
-void Core::NoteRead(uint64_t reader, const Request& request, const ChangePosition& seen) {
-  if (visited()) return visitor_->NoteRead(reader, request, seen);
-  if (Client* client = FindClient(reader)) {
-    tracking_.Remember(client, *request.command, request.args, seen);
-  }
-}
-
-void Core::GatesLost(Partition* partition) {
+void Core::LoseGates(Partition* partition) {
   // Also clients that aren't registered with the partition yet, because their turn has not ended.
   for (const auto* clients : {&clients_, &internal_clients_}) {
     for (const auto& [id, client] : *clients) {
@@ -569,15 +324,6 @@ void Core::GatesLost(Partition* partition) {
 
 bool Core::MayAnswerReadsEarly() const {
   return !engine_->in_cluster() && config_.notify_key_events == 0;
-}
-
-bool Core::Overloaded() const {
-  if (log_->saturated() || StoreIsBehind() || evictor_.on_credit()) return true;
-  if (engine_->held_bytes(number_).load(std::memory_order_relaxed) > kMaxHeldBytes) return true;
-  for (const auto& outbox : outboxes_) {
-    if (outbox->congested()) return true;
-  }
-  return false;
 }
 
 void Core::WaitUntilCalm(Client* client) { waiting_for_calm_.push_back(client->id); }
@@ -606,66 +352,15 @@ void Core::ResumeLater(Client* client) {
   loop_.RequestTurn();
 }
 
-// ---- Partitions
-
-void Core::Persist(Partition* partition, data::PersistJob job) {
-  persister_->Add(partition, std::move(job));
-}
-
-void Core::GiveBack(Partition* partition, BlockedRequest request) {
-  const uint32_t number = partition->id();
-  const uint32_t home = request.address.core;
-  if (home == number_) {
-    forwarding_->GiveBack(number, std::move(request));
-    return;
-  }
-  Forwarding* there = &engine_->core(home).forwarding();
-  Post(home, [there, number, request = std::move(request)]() mutable {
-    there->GiveBack(number, std::move(request));
-  });
-}
-
-void Core::StandingChanged(Partition* partition) {
-  const uint32_t number = partition->id();
-  const bool had_leader = engine_->LeaderOf(number) != raft::kNoNode;
-  engine_->map().Get(number).standing->NoteLeader(partition->replica()->group().leader(),
-                                                  partition->ready());
-  if (peer_events.on_standing) peer_events.on_standing();
-  // It may be this node that is cut off, and hears of no change any more.
-  if (had_leader && engine_->LeaderOf(number) == raft::kNoNode) tracking_.EverythingChanged();
-  // Before the cores run there is nothing to tell them.
-  for (uint32_t i = 0; i < outboxes_.size(); ++i) {
-    Forwarding* there = &engine_->core(i).forwarding();
-    Post(i, [there, number, leads = partition->ready()] { there->LeaderChanged(number, leads); });
-  }
-}
-
-void Core::Rebuild(Partition* partition, RebuildRequest request) {
-  persister_->Rebuild(partition, std::move(request));
-}
-
-void Core::LoadValues(Partition* partition, ValueRequest request) {
-  persister_->LoadValues(partition, std::move(request));
-}
-
-void Core::SendSnapshot(Partition* partition, raft::NodeId peer) {
-  snapshots_->Send(partition, peer);
-}
-
-void Core::Retire(uint32_t id, std::unique_ptr<data::Database> database) {
-  // While loading there is nothing to collect that loading doesn't find by itself.
-  if (Partition* partition = FindPartition(id)) persister_->CollectDead(partition);
-  const size_t keys = database->table.size();
-  persister_->FreeLater(std::move(database), keys);
-}
+// ---- The rest
 
 void Core::SetConfig(const Config& config) {
   config_ = config;
   engine_->ShareOptions(config);
-  evictor_.ConfigChanged();
+  evictor().ConfigChanged();
   tracking_.Tick();
   access_.ConfigChanged();
-  slowlog_.Trim(static_cast<size_t>(config.slowlog_max_len));
+  slowlog().Trim(static_cast<size_t>(config.slowlog_max_len));
 }
 
 void Core::Drain(absl::AnyInvocable<void()> done) {

@@ -8,8 +8,11 @@
 
 namespace holdfast::engine {
 
-Engine::Engine(const Config& config, const CommandTable* table)
-    : config_(config), table_(table), start_monotonic_ms_(SystemClock()->MonotonicMs()) {
+Engine::Engine(const Config& config, const CommandTable* table, EngineHost* host)
+    : config_(config),
+      table_(table),
+      host_(host),
+      start_monotonic_ms_(SystemClock()->MonotonicMs()) {
   ShareOptions(config);
 }
 
@@ -78,11 +81,6 @@ void Engine::NoteBusy(uint32_t partition, std::string_view why) {
   }
 }
 
-void Engine::RequestShutdown() {
-  if (shutdown_requested_.exchange(true)) return;
-  if (on_shutdown_requested) on_shutdown_requested();
-}
-
 Engine::Ended Engine::Shutdown(int64_t timeout_ms) {
   for (auto& core : cores_) {
     core->PostFromAnyThread([this, &core] {
@@ -147,19 +145,19 @@ void Engine::FlushStores(Core& home, absl::AnyInvocable<void()> done) {
 
 void Engine::SampleMemory() {
   const uint64_t used = UsedMemory(*cores_[0]);
-  if (used > peak_memory.load(std::memory_order_relaxed)) {
-    peak_memory.store(used, std::memory_order_relaxed);
+  if (used > counters_.peak_memory.load(std::memory_order_relaxed)) {
+    counters_.peak_memory.store(used, std::memory_order_relaxed);
   }
 }
 
 // What evicting keys can change, and nothing else: entries that wait for the disk and LevelDB's
 // buffers have limits of their own and come and go with the write rate.
-uint64_t Engine::UsedMemory(const Core& asking) const {
+uint64_t Engine::UsedMemory(const LentCore& asking) const {
   uint64_t keyspace = 0;
   for (const auto& core : cores_) {
     keyspace += core.get() == &asking ? core->KeyspaceBytesNow() : core->keyspace_bytes();
   }
-  return startup_memory + keyspace + ClientBytes();
+  return startup_memory_ + keyspace + ClientBytes();
 }
 
 }  // namespace holdfast::engine

@@ -12,7 +12,6 @@
 #include <condition_variable>
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -25,9 +24,9 @@
 #include "base/status.h"
 #include "config/config.h"
 #include "engine/core.h"
-#include "engine/load_history.h"
+#include "engine/engine_host.h"
+#include "engine/node_counters.h"
 #include "engine/wide_scripts.h"
-#include "net/tls.h"
 #include "request/command.h"
 #include "request/slot_map.h"
 #include "storage/disk_room.h"
@@ -36,22 +35,6 @@
 #include "storage/store.h"
 #include "storage/wal.h"
 #include "txn/commit_board.h"
-
-namespace holdfast::backup {
-class Backups;
-class LogArchive;
-}  // namespace holdfast::backup
-namespace holdfast::cluster {
-class Users;
-class Cluster;
-}  // namespace holdfast::cluster
-namespace holdfast::redis {
-class ReplicaFeeds;
-class SnapshotFile;
-}  // namespace holdfast::redis
-namespace holdfast::script {
-class Scripting;
-}
 
 namespace holdfast::engine {
 
@@ -78,9 +61,9 @@ class Engine {
 
   // Opens the data directory, loads every partition and replays the log above what the stores hold.
   // Errors have one clear line; nothing was changed in the directory then, except that it was
-  // created or a torn tail was cut. `table` outlives the engine. `enter` may be empty.
+  // created or a torn tail was cut. `table` and `host` outlive the engine.
   static Result<std::unique_ptr<Engine>> Open(const Config& config, const CommandTable* table,
-                                              EnterCluster enter = nullptr);
+                                              EngineHost* host, const EnterCluster& enter);
   ~Engine();
   Engine(const Engine&) = delete;
   Engine& operator=(const Engine&) = delete;
@@ -96,54 +79,11 @@ class Engine {
     bool flushed = true;
   };
   Ended Shutdown(int64_t timeout_ms);
-  // Asks the owner of the engine to shut down: sets what ShutdownRequested says and wakes it. Any
-  // thread.
-  void RequestShutdown();
-  bool shutdown_requested() const { return shutdown_requested_.load(); }
-  // Called on the requesting thread by RequestShutdown.
-  std::function<void()> on_shutdown_requested;
-
-  // ---- Set by the server before Start, for what only it can do. On a core's loop thread.
-  // Listens on config's addresses and port instead of the present ones.
-  std::function<Status(Core& core, const Config& config)> change_listeners;
-  // Reads the certificates that `config` names, on a thread that may block, and hands what came of
-  // it to `done` on core 0. Null: nothing is encrypted.
-  using CertificatesRead = absl::AnyInvocable<void(Result<std::shared_ptr<const net::TlsContext>>)>;
-  std::function<void(const Config& config, CertificatesRead done)> read_certificates;
-  // What new connections of the tls-port and of other nodes are encrypted with.
-  net::TlsSlot* tls = nullptr;
-  // CONFIG REWRITE.
-  std::function<Status(const Config& config)> rewrite_config;
-  std::string config_file;  // absolute path; empty without one
-  // A snapshot of another node waits until nobody holds a store (Persister::HoldStore). Called on
-  // any core, again and again.
-  std::function<void()> on_stores_wanted;
-  // Runs a request over several partitions that another node has sent to this core, where it is
-  // known as `place` (dispatch/peer_spread.h).
-  std::function<void(Core& core, const ReplyAddress& place, PeerRequest request,
-                     absl::AnyInvocable<void(PeerReply)> done)>
-      run_spread;
-  // Has these partitions come to one leader. Takes its time, and is to be called until they have.
-  // Null when this node is alone.
-  std::function<void(Core& core, const std::vector<uint32_t>& partitions)> bring_together;
-  // What keeps this node in its cluster; null when it is alone.
-  cluster::Cluster* cluster = nullptr;
-  // What makes this node's users those of the cluster; null in tests.
-  cluster::Users* users = nullptr;
-  // What makes this node the master of a Redis; null in tests.
-  redis::ReplicaFeeds* replica_feeds = nullptr;
-  redis::SnapshotFile* snapshot_file = nullptr;
-  backup::Backups* backups = nullptr;
-  backup::LogArchive* log_archive = nullptr;
-  // A client as CLIENT LIST shows it, without the newline.
-  std::function<std::string(const Client& client)> describe_client;
-  // Lists or closes clients of a core: see commands::AskClients.
-  std::function<std::map<std::string, int64_t>(Core& core, const std::vector<std::string>& words)>
-      ask_clients;
-  // What runs scripts.
-  script::Scripting* scripting = nullptr;
 
   // ---- Any thread.
+  EngineHost& host() const { return *host_; }
+  NodeCounters& counters() const { return counters_; }
+  WideScripts& wide_scripts() const { return wide_scripts_; }
   const CommandTable& commands() const { return *table_; }
   const SlotMap& map() const { return *map_; }
   bool in_cluster() const { return identity_.cluster_id != 0; }
@@ -206,7 +146,7 @@ class Engine {
   int64_t clients() const { return clients_.load(); }
   // Memory of keys and clients, with what the process had before it loaded anything: what maxmemory
   // is compared with.
-  uint64_t UsedMemory(const Core& asking) const;
+  uint64_t UsedMemory(const LentCore& asking) const;
   // What the disk has yet to take of what was accepted, all cores together.
   uint64_t DiskClaims() const;
   const storage::LogThread& log() const { return *log_; }
@@ -214,29 +154,8 @@ class Engine {
   uint32_t writes_without_room() const { return disk_room_->waiting(); }
   uint32_t store_writes_without_room() const { return disk_room_->waiting_stores(); }
   int64_t start_monotonic_ms() const { return start_monotonic_ms_; }
-  int64_t start_s() const { return start_s_; }  // Unix time
-  // This node has the function libraries that were committed up to this revision of the meta
-  // partition; see script/libraries.h.
-  std::atomic<uint64_t> functions_revision{0};
-  WideScripts wide_scripts;
-  // Grows with each core that has got other users, or another requirepass.
-  std::atomic<uint64_t> users_version{0};
-  // Connections of the HTTP port for which there was no room.
-  std::atomic<uint64_t> http_rejected{0};
-  std::atomic<int64_t> monitors{0};  // clients in MONITOR, all cores
-  std::atomic<int64_t> blocked_clients{0};
-  std::atomic<int64_t> throttled_clients{0};  // that have taken more than their users may
-  std::atomic<int64_t> tracking_clients{0};   // in CLIENT TRACKING, all cores
-  std::atomic<int64_t> tracked_keys{0};       // that they have read (engine/tracking.h)
-  std::atomic<int64_t> last_save_s{0};        // unix time of the last flush to LevelDB
-  std::atomic<bool> saving{false};            // a SAVE or BGSAVE is under way
-  std::atomic<uint64_t> saves{0};             // finished ones
-  std::atomic<int64_t> save_begin_ms{0};      // of the one under way or the last one; monotonic
-  std::atomic<int64_t> last_save_took_ms{-1};
-  std::atomic<int64_t> last_file_s{0};   // unix time of the last snapshot file
-  std::atomic<bool> file_failed{false};  // the last one wasn't written
-  std::atomic<uint64_t> peak_memory{0};
-  const uint64_t startup_memory = AllocatedBytes();  // before anything was loaded
+  int64_t start_s() const { return start_s_; }                 // Unix time
+  uint64_t startup_memory() const { return startup_memory_; }  // before anything was loaded
 
   // ---- From a core's loop thread.
 
@@ -249,13 +168,14 @@ class Engine {
   // `home`, whose thread this is.
   void FlushStores(Core& home, absl::AnyInvocable<void()> done);
 
-  LoadHistory load_history;  // filled by admin/history.h
+  // On core 0, or before it runs.
+  Partition& meta() { return *core(0).FindPartition(map().meta().id); }
 
-  // Updates peak_memory; called by core 0's timer.
+  // Updates NodeCounters::peak_memory; called by core 0's timer.
   void SampleMemory();
 
  private:
-  Engine(const Config& config, const CommandTable* table);
+  Engine(const Config& config, const CommandTable* table, EngineHost* host);
   Status Load(const EnterCluster& enter);
   Status Enter(const ClusterEntry& entry,
                const std::vector<std::unique_ptr<storage::Store>>& stores,
@@ -269,12 +189,16 @@ class Engine {
 
   static constexpr uint64_t kBootStride = 0x9e3779b97f4a7c15;
 
+  const uint64_t startup_memory_ = AllocatedBytes();
   const Config config_;
   data::EncodingLimits encoding_limits_;
   std::atomic<size_t> resident_memory_bytes_{0};
   // By core. Freed after the cores.
   std::unique_ptr<std::atomic<size_t>[]> held_bytes_;
   const CommandTable* const table_;
+  EngineHost* const host_;
+  mutable NodeCounters counters_;
+  mutable WideScripts wide_scripts_;
   std::optional<SlotMap> map_;  // made before any core
   std::atomic<uint32_t> busy_partitions_{0};
   PublishedRevision published_revision_;
@@ -291,7 +215,6 @@ class Engine {
   std::atomic<uint64_t> next_client_id_{0};
   std::atomic<uint64_t> next_slow_id_{0};
   std::atomic<int64_t> clients_{0};
-  std::atomic<bool> shutdown_requested_{false};
   int64_t start_monotonic_ms_ = 0;
   const int64_t start_s_ = SystemClock()->WallMs() / 1000;
   std::mutex state_mutex_;

@@ -15,7 +15,7 @@ namespace {
 constexpr size_t kMaxEvictedPerRequest = 5000;
 constexpr size_t kMaxEvictedPerTick = 500;
 
-bool OverMaxmemory(const Core& core) {
+bool OverMaxmemory(const LentCore& core) {
   const uint64_t limit = core.config().maxmemory_bytes;
   return limit != 0 && core.UsedMemory() > limit;
 }
@@ -43,19 +43,19 @@ bool Evictor::MayWrite() {
 
 bool Evictor::Tick() {
   // As in Redis, not while clients are paused.
-  if (core_->pause().until_ms != 0) return false;
+  if (core_->paused()) return false;
   const uint64_t limit = core_->config().maxmemory_bytes;
   // As long as there is much room nobody compares, and to look takes time beside many locks.
   if (limit == 0 || core_->UsedMemory() < limit - limit / 10) return false;
   // The other cores compare.
   for (const auto& partition : core_->partitions()) partition->eviction().LookForVictim();
   if (!OverMaxmemory(*core_)) return false;
-  // Who has keys that are used less evicts at its own tick.
+  // A core with keys that are used less evicts at its own tick.
   const int64_t own = core_->NextVictimNow();
   Engine& engine = core_->engine();
   for (uint32_t i = 0; i < engine.cores(); ++i) {
     if (!engine.map().HasPartitionOn(i)) continue;
-    const Core& other = engine.core(i);
+    const LentCore& other = engine.core(i);
     if (&other != core_ && GoesFirst(other.next_victim(), own)) return false;
   }
   return EvictHere(nullptr, kMaxEvictedPerTick).keys == kMaxEvictedPerTick;
@@ -101,7 +101,7 @@ bool Evictor::EvictLessUsed(Partition* asking, size_t max_keys) {
   helpers_.resize(engine.cores());
   for (uint32_t i = 0; i < engine.cores(); ++i) {
     if (!engine.map().HasPartitionOn(i)) continue;
-    const Core& other = engine.core(i);
+    const LentCore& other = engine.core(i);
     if (&other == core_ || !GoesFirst(other.next_victim(), own)) continue;
     if (!helpers_[i].MayHelp(other.evictable_keys())) continue;
     if (!helpers_[i].asked()) Ask(i);
@@ -128,8 +128,8 @@ bool Evictor::AskOthers() {
 void Evictor::Ask(uint32_t number) {
   helpers_[number].Ask();
   ++outstanding_;
-  Core* const home = core_;
-  Core* const other = &core_->engine().core(number);
+  LentCore* const home = core_;
+  LentCore* const other = &core_->engine().core(number);
   core_->Post(number, [home, other] {
     const bool exhausted = other->evictor().EvictHere(nullptr, kMaxEvictedPerRequest).exhausted;
     other->Post(home->number(),

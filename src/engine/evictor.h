@@ -8,7 +8,7 @@
 // Another core needs a turn to answer. The write doesn't wait for it: it is let through, and this
 // core takes nothing more from its clients until the answers are there (Core::Overloaded).
 //
-// Loop thread of the owning core only.
+// Of what a core lends (engine/lent_core.h).
 #pragma once
 
 #include <cstddef>
@@ -19,7 +19,7 @@
 
 namespace holdfast::engine {
 
-class Core;
+class LentCore;
 class Partition;
 struct Evicted;
 
@@ -45,7 +45,7 @@ class EvictionHelper {
 
 class Evictor {
  public:
-  explicit Evictor(Core* core) : core_(core) {}
+  explicit Evictor(LentCore* core) : core_(core) {}
 
   // See PartitionHost.
   bool EvictElsewhere(Partition* asking, size_t max_keys);
@@ -70,7 +70,7 @@ class Evictor {
   void Ask(uint32_t number);
   void Answered(uint32_t number, bool exhausted, uint64_t keys);
 
-  Core* const core_;
+  LentCore* const core_;
   std::vector<EvictionHelper> helpers_;  // by core; made when first needed
   uint32_t outstanding_ = 0;             // requests under way
   bool on_credit_ = false;

@@ -315,7 +315,8 @@ void Forwarding::Answer(std::unique_ptr<Routed> routed, PeerReply reply) {
   const uint32_t partition = routed->request.partition;
   if (Router::IsUnclear(*routed, reply)) reply = PeerReply::Error(kInDoubt);
   reply.may_be_done = routed->is_write && Router::MayBeDone(*routed);
-  if (!routed->is_write || Leads(partition) || core_->engine().tracking_clients.load() == 0) {
+  if (!routed->is_write || Leads(partition) ||
+      core_->engine().counters().tracking_clients.load() == 0) {
     GiveAnswer(routed.get(), std::move(reply));
     return;
   }

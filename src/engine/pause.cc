@@ -27,8 +27,8 @@ void Core::SetPause(const Pause& pause) {
     client->pause_ticket = 0;
     ResumeLater(client);
   }
-  engine_->blocked_clients.fetch_sub(static_cast<int64_t>(paused_clients_.size()),
-                                     std::memory_order_relaxed);
+  engine_->counters().blocked_clients.fetch_sub(static_cast<int64_t>(paused_clients_.size()),
+                                                std::memory_order_relaxed);
   paused_clients_.clear();
 }
 
@@ -46,14 +46,14 @@ void Core::WaitForPause(Client* client) {
   if (client->pause_ticket != 0) return;
   client->pause_ticket = ++last_pause_ticket_;
   paused_clients_.emplace(client->pause_ticket, client->id);
-  engine_->blocked_clients.fetch_add(1, std::memory_order_relaxed);
+  engine_->counters().blocked_clients.fetch_add(1, std::memory_order_relaxed);
 }
 
 void Core::LeavePause(Client* client) {
   if (client->pause_ticket == 0) return;
   paused_clients_.erase(client->pause_ticket);
   client->pause_ticket = 0;
-  engine_->blocked_clients.fetch_sub(1, std::memory_order_relaxed);
+  engine_->counters().blocked_clients.fetch_sub(1, std::memory_order_relaxed);
 }
 
 }  // namespace holdfast::engine

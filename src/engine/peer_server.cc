@@ -123,7 +123,7 @@ Status PeerServer::OnRequest(uint64_t link, std::string_view bytes) {
       Reply(id, std::move(reply));
     };
     const ReplyAddress place{core_->number(), id, request.id};
-    engine->run_spread(*core_, place, std::move(request), std::move(answer));
+    engine->host().RunSpread(*core_, place, std::move(request), std::move(answer));
     return Status::Ok();
   }
   const uint32_t partition = request.partition;

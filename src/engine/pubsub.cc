@@ -415,10 +415,11 @@ void PubSub::PublishBehind(Partition* partition, const Gate& gate, const Publica
 }
 
 void PubSub::PublishWhenCommitted(ExecContext* context, const Publication& publication) {
-  context->WhenCommitted([this, sharded = publication.sharded,
+  context->WhenCommitted([core = context->partition().host()->core(), sharded = publication.sharded,
                           channel = std::string(publication.channel),
                           message = std::string(publication.message)] {
-    (void)Publish({sharded, channel, message}, [] { return Done([](int64_t) {}); });
+    (void)core->own().pubsub().Publish({sharded, channel, message},
+                                       [] { return Done([](int64_t) {}); });
   });
 }
 

@@ -77,7 +77,7 @@ class PubSub {
   void PublishBehind(Partition* partition, const Gate& gate, const Publication& publication,
                      Done done, absl::AnyInvocable<void(bool proposed)> lost);
   // For a command on keys of this core: publishes when what it has done is committed.
-  void PublishWhenCommitted(ExecContext* context, const Publication& publication);
+  static void PublishWhenCommitted(ExecContext* context, const Publication& publication);
   // An event of a key that is committed, as messages on the channels that the configuration names.
   void PublishKeyEvent(const KeyEvent& event);
   // A partition of this core has published what comes before these events, or, not `in_force`,

@@ -11,7 +11,7 @@
 
 namespace holdfast::engine {
 
-void Core::AskSessions(Partition* asking, std::vector<data::SessionId> sessions) {
+void LentCore::AskSessions(Partition* asking, std::vector<data::SessionId> sessions) {
   const CommandTable& table = engine_->commands();
   const Command* const command = table.FindSubcommand(*table.Find("session"), "leases");
   const auto questions = std::make_shared<LeaseQuestions>(
@@ -32,11 +32,11 @@ void Core::AskSessions(Partition* asking, std::vector<data::SessionId> sessions)
       }
       WakeAt(now_ms);
     };
-    router().Submit(std::move(routed));
+    own().router().Submit(std::move(routed));
   }
 }
 
-void Core::SessionEnded(const data::SessionId& session) {
+void LentCore::SessionEnded(const data::SessionId& session) {
   if (!engine_->map().is_divided()) return;
   for (uint32_t core = 0; core < engine_->cores(); ++core) {
     Post(core, [there = &engine_->core(core), session] {

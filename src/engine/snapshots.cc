@@ -154,7 +154,7 @@ SnapshotReceiver::Switching Snapshots::SwitchIn(std::shared_ptr<ReceivedSnapshot
     return SnapshotReceiver::Switching::kNoNews;
   }
   if (!partition->follows()) return SnapshotReceiver::Switching::kNotNow;
-  core_->WantStores();
+  core_->engine().host().OnStoresWanted(*core_);
   if (!core_->persister().CanLend(partition)) return SnapshotReceiver::Switching::kNotNow;
   // This node may have led a moment ago: its readers go before the store does.
   sender_.Drop(partition->id());

@@ -41,8 +41,8 @@ raft::GroupConfig GroupConfigFor(const storage::Identity& identity, uint32_t par
 }  // namespace
 
 Result<std::unique_ptr<Engine>> Engine::Open(const Config& config, const CommandTable* table,
-                                             EnterCluster enter) {
-  std::unique_ptr<Engine> engine(new Engine(config, table));
+                                             EngineHost* host, const EnterCluster& enter) {
+  std::unique_ptr<Engine> engine(new Engine(config, table, host));
   const Status loaded = engine->Load(enter);
   if (loaded.code() == Code::kNoSpace) {
     return Status::NoSpace(loaded.message() + "; make room on that disk, and start again");
@@ -74,7 +74,7 @@ Status Engine::Load(const EnterCluster& enter) {
   identity_ = directory_->identity();
   directory_path_ = directory_->path();
   std::optional<ClusterEntry> entry;
-  if (!in_cluster() && enter) {
+  if (!in_cluster()) {
     Result<std::optional<ClusterEntry>> entered = enter(identity_, directory_->used());
     if (!entered.ok()) return entered.status();
     entry = entered.value();

@@ -71,7 +71,7 @@ void Tracking::Enable(Client* client, TrackingOptions options) {
     clients_.emplace(client->id, client);
     if (options.broadcast) broadcasting_.fetch_add(1);
     // Before anything is read: partitions look at it when they commit.
-    core_->engine().tracking_clients.fetch_add(1);
+    core_->engine().counters().tracking_clients.fetch_add(1);
   }
   ClientTracking& tracking = *client->tracking;
   tracking.broken_redirect = false;
@@ -101,7 +101,7 @@ void Tracking::Disable(Client* client) {
   if (tracking->options.broadcast) broadcasting_.fetch_sub(1);
   // What the table has of it goes when the keys change.
   CHECK(clients_.erase(client->id) == 1);
-  core_->engine().tracking_clients.fetch_sub(1);
+  core_->engine().counters().tracking_clients.fetch_sub(1);
 }
 
 bool Tracking::Remembers(const Client& client) {
@@ -198,7 +198,7 @@ void Tracking::Add(std::string_view key, const Reader& reader) {
   entries_.push_back(std::move(added));
   ++items_;
   Interest(name).fetch_add(1);
-  core_->engine().tracked_keys.fetch_add(1, std::memory_order_relaxed);
+  core_->engine().counters().tracked_keys.fetch_add(1, std::memory_order_relaxed);
   ++added_;
 }
 
@@ -211,7 +211,7 @@ void Tracking::RemoveReader(std::string_view key, uint64_t client) {
 
 void Tracking::Erase(Entry* entry) {
   Interest(entry->key).fetch_sub(1);
-  core_->engine().tracked_keys.fetch_sub(1, std::memory_order_relaxed);
+  core_->engine().counters().tracked_keys.fetch_sub(1, std::memory_order_relaxed);
   items_ -= entry->readers.size();
   table_.erase(entry->key);
   const size_t place = entry->place;
@@ -221,8 +221,8 @@ void Tracking::Erase(Entry* entry) {
 }
 
 void Tracking::Clear() {
-  core_->engine().tracked_keys.fetch_sub(static_cast<int64_t>(entries_.size()),
-                                         std::memory_order_relaxed);
+  core_->engine().counters().tracked_keys.fetch_sub(static_cast<int64_t>(entries_.size()),
+                                                    std::memory_order_relaxed);
   for (std::atomic<uint32_t>& bucket : *interest_) bucket.store(0);
   table_ = {};
   items_ = 0;
@@ -242,7 +242,8 @@ void Tracking::FreeSome(size_t keys) {
 void Tracking::Shrink(size_t effort) {
   const int64_t limit = core_->config().tracking_table_max_keys;
   const auto full = [this, limit] {
-    return limit > 0 && core_->engine().tracked_keys.load(std::memory_order_relaxed) > limit;
+    return limit > 0 &&
+           core_->engine().counters().tracked_keys.load(std::memory_order_relaxed) > limit;
   };
   while (full() && !entries_.empty() && effort > 0) {
     --effort;
@@ -263,12 +264,14 @@ void Tracking::Tick() {
 // Whether there is nothing to do. When no client tracks any more, the table may still have keys,
 // which leave it as they change.
 bool Tracking::IsIdle() const {
-  return core_->engine().tracking_clients.load() == 0 && core_->engine().tracked_keys.load() == 0;
+  return core_->engine().counters().tracking_clients.load() == 0 &&
+         core_->engine().counters().tracked_keys.load() == 0;
 }
 
-void Tracking::OnCommitted(ChangePosition position, std::string_view payload) {
+void Tracking::OnCommitted(const Committed& entry) {
   Engine& engine = core_->engine();
   if (IsIdle()) return;
+  ChangePosition position = entry.position;
   queued_.resize(engine.cores());
   const auto note = [this, &position, &engine](const data::Effect& effect) {
     // A lock whose lease was renewed is still held as before (ExecContext::Put, Change).
@@ -296,7 +299,7 @@ void Tracking::OnCommitted(ChangePosition position, std::string_view payload) {
     ++position.change;
     return Status::Ok();
   };
-  CHECK(data::ForEachEffect(payload, note).ok());
+  CHECK(data::ForEachEffect(*entry.payload, note).ok());
   Distribute();
 }
 

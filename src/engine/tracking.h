@@ -49,6 +49,7 @@
 
 #include "base/hash.h"
 #include "data/effect.h"
+#include "partition/commit_listener.h"
 #include "request/caller.h"
 #include "request/command.h"
 
@@ -80,10 +81,10 @@ struct ClientTracking {
   uint64_t flushed_at = UINT64_MAX;
 };
 
-class Tracking {
+class Tracking final : public CommitListener {
  public:
   explicit Tracking(Core* core);
-  ~Tracking();
+  ~Tracking() override;
   Tracking(const Tracking&) = delete;
   Tracking& operator=(const Tracking&) = delete;
 
@@ -108,8 +109,9 @@ class Tracking {
 
   // ---- What has happened to keys.
 
-  // An entry of one of this core's partitions is committed. `position`: of its first change.
-  void OnCommitted(ChangePosition position, std::string_view payload);
+  // Of this core's partitions.
+  void OnCommitted(const Committed& entry) override;
+  void OnReplaced(const data::Keyspace&) override { EverythingChanged(); }
   // Any key may have changed, without this node knowing it.
   void EverythingChanged();
   // Bounded work, every now and then.

@@ -17,8 +17,10 @@ Visit::Visit(Core* home, std::span<const uint32_t> cores) : home_(home) {
   size_t taken = 0;
   while (taken < cores_.size() && engine.core(cores_[taken]).loop().turn_lock().TryLock()) ++taken;
   if (taken < cores_.size() && cores_[taken] < home->number()) {
-    // The visitor that has that core may wait for this one, so it is let in: what lives at home may
-    // change until the lock is back.
+    // Held: the home's turn lock, and those of the first `taken` cores. The next one has a lower
+    // number
+    // than the home, so its visitor may be waiting for the home: all locks are given up, and taken
+    // in rising order. What lives at home may change until its lock is back.
     for (size_t i = 0; i < taken; ++i) engine.core(cores_[i]).loop().turn_lock().Unlock();
     home->loop().turn_lock().Unlock();
     taken = 0;
@@ -27,6 +29,7 @@ Visit::Visit(Core* home, std::span<const uint32_t> cores) : home_(home) {
     }
     home->loop().turn_lock().Lock();
   }
+  // All that are left have higher numbers than any that is held: no circle of waiting is possible.
   while (taken < cores_.size()) engine.core(cores_[taken++]).loop().turn_lock().Lock();
   Begin();
 }
@@ -60,6 +63,7 @@ Visit::~Visit() {
     Core& core = engine.core(number);
     const bool has_work = core.EndVisit();
     core.loop().turn_lock().Unlock();
+    // That core's thread may run from here on: `has_work` was read while the lock was held.
     if (has_work) home_->WakeLater(number);
   }
   home_->loop().EndNoBreaks();

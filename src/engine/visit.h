@@ -9,7 +9,7 @@
 // in a turn is one visit, as long as these don't mind (Core::VisitFor); a visit to a single core
 // ends with the client's requests (Core::TryVisit). Cores are taken in the order of their numbers,
 // so that visitors can't wait for each other in a circle; for the same reason the visiting core
-// lets nobody in until the visit ends. A visitor doesn't touch what libuv has; see Core::visited.
+// lets nobody in until the visit ends. A visitor has only what a core lends (engine/lent_core.h).
 //
 // Loop thread of the visiting core only.
 #pragma once

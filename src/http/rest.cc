@@ -235,7 +235,7 @@ bool Rest::Admit(const httplib::Request& request, Stream* stream,
   login.local_address = stream->LocalAddress();
   login.encrypted = stream->encrypted();
   // With another password the token is worth nothing any more.
-  login.users_version = engine->users_version;
+  login.users_version = engine->counters().users_version;
   // His user may have been deleted, or he has been killed.
   const bool stays =
       thread_link != nullptr && thread_link->login() == login && thread_link->IsOpen();

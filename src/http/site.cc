@@ -66,7 +66,7 @@ Site::~Site() {
 void Site::Accept(net::Socket socket, const net::TlsSlot* tls) {
   const std::string address = net::PeerAddress(socket.fd());
   if (connections_.Add(std::move(socket), tls == nullptr ? nullptr : tls->Get()->Accept())) return;
-  if (engine::Engine* const engine = engine_; engine != nullptr) ++engine->http_rejected;
+  if (engine::Engine* const engine = engine_; engine != nullptr) ++engine->counters().http_rejected;
   LogAlike(
       LogLevel::kWarning, "http-port",
       "http-port: {} was turned away: {} connections are there already, or the system allows no "

@@ -15,7 +15,7 @@ std::string BlockedRequests::Name(uint32_t db, std::string_view key) {
   return name;
 }
 
-BlockedRequests::Place BlockedRequests::PlaceOf(const BlockedRequest& request) {
+BlockedRequests::ReplyKey BlockedRequests::PlaceOf(const BlockedRequest& request) {
   return {request.address.client, request.address.slot};
 }
 
@@ -44,7 +44,7 @@ std::list<BlockedRequests::Waiter*>::iterator BlockedRequests::LineUp(Waiter* wa
 
 void BlockedRequests::Add(BlockedRequest request) {
   CHECK(!request.keys.empty());
-  const Place place = PlaceOf(request);
+  const ReplyKey place = PlaceOf(request);
   if (request.deadline_ms != 0) deadlines_.emplace(request.deadline_ms, place);
   const data::Author& author = request.caller.author;
   if (IsMark(author)) marked_[{author.node, author.client}] = place;
@@ -126,7 +126,7 @@ void BlockedRequests::Serve(uint32_t db, std::string_view key, const ReplyAddres
 BlockedRequest BlockedRequests::Take(Places::iterator it) {
   CHECK(it != places_.end());
   const std::unique_ptr<Waiter> waiter = std::move(it->second);
-  const Place place = it->first;
+  const ReplyKey place = it->first;
   places_.erase(it);
   BlockedRequest& request = waiter->request;
   for (size_t i = 0; i < request.keys.size(); ++i) {

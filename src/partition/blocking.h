@@ -120,7 +120,7 @@ class BlockedRequests {
   bool empty() const { return places_.empty(); }
 
  private:
-  using Place = std::pair<uint64_t, uint64_t>;  // client, slot
+  using ReplyKey = std::pair<uint64_t, uint64_t>;  // client, slot
   struct Waiter;
   struct Line {
     std::list<Waiter*> waiters;
@@ -136,7 +136,7 @@ class BlockedRequests {
     uint64_t arrival = 0;
     std::vector<std::list<Waiter*>::iterator> stands;
   };
-  using Places = std::map<Place, std::unique_ptr<Waiter>>;
+  using Places = std::map<ReplyKey, std::unique_ptr<Waiter>>;
 
   // Puts it into a line, and says where.
   static std::list<Waiter*>::iterator LineUp(Waiter* waiter, std::list<Waiter*>* line);
@@ -145,16 +145,16 @@ class BlockedRequests {
   std::list<Waiter*>::iterator Behind(const ReplyAddress& address, std::string_view key,
                                       Line* line) const;
   void SetDue(const std::string& name, Line* line, int64_t at_ms);
-  static Place PlaceOf(const BlockedRequest& request);
+  static ReplyKey PlaceOf(const BlockedRequest& request);
   BlockedRequest Take(Places::iterator it);
 
   using Mark = std::pair<uint64_t, uint64_t>;
 
   absl::flat_hash_map<std::string, std::unique_ptr<Line>> lines_;
-  absl::flat_hash_map<Mark, Place> marked_;                // places of requests that have a mark
-  absl::flat_hash_map<std::array<char, 16>, Place> once_;  // and of those that may come again
+  absl::flat_hash_map<Mark, ReplyKey> marked_;                // places of requests that have a mark
+  absl::flat_hash_map<std::array<char, 16>, ReplyKey> once_;  // and of those that may come again
   Places places_;
-  std::multimap<int64_t, Place> deadlines_;
+  std::multimap<int64_t, ReplyKey> deadlines_;
   std::set<std::pair<int64_t, std::string>> due_;  // with names of lines
   uint64_t arrivals_ = 0;
 };

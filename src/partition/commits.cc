@@ -123,8 +123,8 @@ void Partition::TakeCommitted() {
           *payload, [this](const data::Author& author) { waits_.NoteAuthor(author); }, &payload);
       if (!status.ok()) Fatal("a committed entry can't be applied: " + status.message());
     }
-    for (CommitObserver* observer : observers_) observer->OnCommitted(*payload);
-    if (!is_meta_) host_->NoteCommitted(id_, {leadership_.period(), index, 0}, payload);
+    const Committed committed{id_, {leadership_.period(), index, 0}, payload};
+    for (CommitListener* listener : listeners_) listener->OnCommitted(committed);
     job.bytes += payload->size();
     job.payloads.push_back(payload);
     job.positions.push_back({entry.index, entry.term});

@@ -224,8 +224,7 @@ std::unique_ptr<data::Keyspace> Partition::Replace(std::unique_ptr<data::Keyspac
   touched_ = TouchedKeys();
   all_touched_ = 0;
   waits_.ForgetServed();
-  for (CommitObserver* observer : observers_) observer->OnReplaced(*keyspace_);
-  if (!is_meta_) host_->NoteReplaced();
+  for (CommitListener* listener : listeners_) listener->OnReplaced(*keyspace_);
   return keyspace;
 }
 

@@ -38,7 +38,7 @@ void OpenBatch::Begin() {
   author_ = {};
 }
 
-void OpenBatch::NameNeeds(const Place& begin, std::shared_ptr<const data::Needs> needs) {
+void OpenBatch::NameNeeds(const Extent& begin, std::shared_ptr<const data::Needs> needs) {
   if (empty()) Begin();
   // A batch that was empty had no header yet.
   const size_t place = std::max<size_t>(begin.bytes, 1);
@@ -101,13 +101,13 @@ void OpenBatch::Clear() {
   effects_ = 0;
 }
 
-OpenBatch::Place OpenBatch::BeginPart() {
+OpenBatch::Extent OpenBatch::BeginPart() {
   // No author is called this: the next effect has another one.
   if (author_ != data::Author()) author_ = {UINT64_MAX, UINT64_MAX};
   return {size(), effects_};
 }
 
-OpenBatch OpenBatch::SplitOff(const Place& begin) {
+OpenBatch OpenBatch::SplitOff(const Extent& begin) {
   CHECK(begin.bytes <= size());
   OpenBatch part;
   if (begin.bytes == size()) return part;

@@ -38,23 +38,23 @@ class OpenBatch {
   SharedBytes Take();
   void Clear();
 
-  struct Place {
+  struct Extent {
     size_t bytes = 0;
     uint32_t effects = 0;
   };
-  Place end() const { return {size(), effects_}; }
+  Extent end() const { return {size(), effects_}; }
   // Whether what was added since then is at most so long with this effect.
-  bool HasRoom(const data::Effect& effect, const Place& begin, uint64_t most) const {
+  bool HasRoom(const data::Effect& effect, const Extent& begin, uint64_t most) const {
     return size() - begin.bytes + SizeOf(effect) <= most;
   }
   // A part that may have to stand by itself begins now, and names its author again.
-  Place BeginPart();
+  Extent BeginPart();
   // What was added since then, or will be, is in force only when these entries are kept.
-  void NameNeeds(const Place& begin, std::shared_ptr<const data::Needs> needs);
+  void NameNeeds(const Extent& begin, std::shared_ptr<const data::Needs> needs);
   // What the last part needs; null without one. Before Take.
   std::shared_ptr<const data::Needs> TakeNeeds() { return std::move(needs_); }
   // Takes out what was added since then, as a batch of its own.
-  OpenBatch SplitOff(const Place& begin);
+  OpenBatch SplitOff(const Extent& begin);
 
  private:
   static constexpr size_t kMaxBytes = size_t{4} << 20;

@@ -37,7 +37,7 @@ struct Outcome {
 
 // Where the effects and events of a request begin among those that the partition has gathered.
 struct RequestBegin {
-  OpenBatch::Place effects;
+  OpenBatch::Extent effects;
   size_t events = 0;
 };
 

@@ -43,11 +43,6 @@ void Partition::Attach(replica::Replica* replica) {
   open_index_ = replica->last_index() + 1;
 }
 
-void Partition::Observe(CommitObserver* observer) {
-  observers_.push_back(observer);
-  observer->OnReplaced(*keyspace_);
-}
-
 std::string Partition::Name() const {
   return is_meta_ ? "group meta" : "partition " + std::to_string(id_);
 }

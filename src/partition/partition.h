@@ -37,6 +37,7 @@
 #include "data/stream_id.h"
 #include "partition/admission.h"
 #include "partition/cold_values.h"
+#include "partition/commit_listener.h"
 #include "partition/context.h"
 #include "partition/eviction.h"
 #include "partition/exec_result.h"
@@ -69,8 +70,9 @@ class Partition : public replica::StateMachine {
 
   // REQUIRES: before anything else is called; `replica` outlives the partition's use.
   void Attach(replica::Replica* replica);
-  // Before the core runs; any number of observers. OnReplaced follows at once.
-  void Observe(CommitObserver* observer);
+  // The listener hears of what is committed from now on. Not inside a call of a listener.
+  void Listen(CommitListener* listener) { listeners_.push_back(listener); }
+  void StopListening(CommitListener* listener) { std::erase(listeners_, listener); }
 
   uint32_t id() const { return id_; }
   std::string Name() const;  // for the log
@@ -314,7 +316,7 @@ class Partition : public replica::StateMachine {
   PartitionHost* const host_;
   HybridLogicalClock* const revisions_;
   replica::Replica* replica_ = nullptr;
-  std::vector<CommitObserver*> observers_;
+  std::vector<CommitListener*> listeners_;
   Rng rng_;
   PartitionLoad load_;
 

@@ -49,21 +49,12 @@ struct LoadedValues {
   std::vector<data::StoredRecord> records;  // in the order of the request
 };
 
-// Learns what the group has committed, and nothing else. Loop thread only.
-class CommitObserver {
- public:
-  virtual ~CommitObserver() = default;
-  virtual void OnCommitted(std::string_view payload) = 0;
-  // The state was replaced: this is all of it, and all is committed.
-  virtual void OnReplaced(const data::Keyspace& keyspace) = 0;
-};
-
-// What a partition needs of the core it lives on. Loop thread only.
+// Called by the thread that has the partition in its hands: the core's own, or a visitor's.
 class PartitionHost {
  public:
   virtual ~PartitionHost() = default;
   // nullptr in a simulation.
-  virtual class Core* core() { return nullptr; }
+  virtual class LentCore* core() { return nullptr; }
   virtual const Config& config() const = 0;
   virtual const Clock& clock() const = 0;
   virtual CoreStats* stats() = 0;
@@ -104,11 +95,7 @@ class PartitionHost {
   // This partition has published what comes before them, or, not `in_force`, never will.
   // Partition::EndJointEvents follows.
   virtual void JoinKeyEvents(const std::shared_ptr<JointKeyEvents>&, bool /*in_force*/) {}
-  // An entry is committed, whose first change is at `position`.
-  virtual void NoteCommitted(uint32_t /*partition*/, const ChangePosition& /*position*/,
-                             const SharedBytes& /*payload*/) {}
-  // What the partition holds was replaced: any key may be another one now.
-  virtual void NoteReplaced() {}
+
   // The client `reader` of this core has read the request's keys, and seen all changes up to
   // `seen`.
   virtual void NoteRead(uint64_t /*reader*/, const Request&, const ChangePosition& /*seen*/) {}

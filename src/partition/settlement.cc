@@ -132,7 +132,7 @@ const data::Needs* Settlement::OpenNeeds() const {
   return open_needs_index_ > partition_->commit_index() ? open_needs_.get() : nullptr;
 }
 
-void Settlement::NameNeeds(const OpenBatch::Place& begin,
+void Settlement::NameNeeds(const OpenBatch::Extent& begin,
                            std::shared_ptr<const data::Needs> needs) {
   CHECK(partition_->leadership().leads() && board_ != nullptr);
   if (partition_->batch_.empty()) host_->NeedsTurnEnd(partition_);

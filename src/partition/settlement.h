@@ -52,7 +52,7 @@ class Settlement {
   // What a transaction needs as well that comes behind those which aren't settled; may be null.
   const data::Needs* OpenNeeds() const;
   // A part begins at this place of the open batch.
-  void NameNeeds(const OpenBatch::Place& begin, std::shared_ptr<const data::Needs> needs);
+  void NameNeeds(const OpenBatch::Extent& begin, std::shared_ptr<const data::Needs> needs);
   // The last part of this entry has these needs.
   void NoteProposed(uint64_t index, std::shared_ptr<const data::Needs> needs);
   // The partition leads no more.

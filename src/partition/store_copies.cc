@@ -45,7 +45,7 @@ std::string StoreCopies::Join(uint64_t bytes) {
 
 void StoreCopies::Serve(absl::FunctionRef<void(const std::string& place)> run) {
   while (!line_.empty() && MayAdd(line_.front().bytes)) {
-    const Place place = std::move(line_.front());
+    const Ticket place = std::move(line_.front());
     line_.pop_front();
     serving_ = true;
     run(place.name);

@@ -81,11 +81,11 @@ class StoreCopies {
   absl::flat_hash_map<uint64_t, uint64_t> expected_;  // bytes by generation
   uint64_t expected_bytes_ = 0;
   std::vector<std::pair<uint64_t, ColdValue>> wanted_;  // by entry
-  struct Place {
+  struct Ticket {
     std::string name;
     uint64_t bytes;
   };
-  std::deque<Place> line_;
+  std::deque<Ticket> line_;
   uint64_t joined_ = 0;  // places given so far
   bool serving_ = false;
   uint64_t flushed_ = 0;  // the last entry for which TakeFlush was true

@@ -362,7 +362,7 @@ void EffectRequests::ChangeList(const Effect& effect, const std::vector<ElementC
   for (const ElementChange& change : changes) {
     int64_t position;
     CHECK(data::ListObject::DecodePosition(change.element, &position));
-    const ListPositions::Place place = list.Find(position);
+    const ListPositions::Rank place = list.Find(position);
     const std::string index = std::to_string(place.index);
     if (change.is_delete) {
       CHECK(place.taken);

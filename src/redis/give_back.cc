@@ -38,8 +38,9 @@ bool IsQuiet(engine::Core& core, uint64_t link) {
 
 }  // namespace
 
-GiveBack::GiveBack(engine::Engine* engine, ReplicaFeeds* feeds)
+GiveBack::GiveBack(engine::Engine* engine, ReplicaFeeds* feeds, const net::TlsSlot* tls)
     : engine_(engine),
+      tls_(tls),
       core_(&engine->core(0)),
       feeds_(feeds),
       self_(std::make_unique<engine::InternalClient>(core_)),
@@ -112,7 +113,7 @@ void GiveBack::SaySign() {
 void GiveBack::TryLogin(uint64_t patience_ms) {
   may_take_over_ = false;
   query_ = std::make_unique<ServerQuery>(
-      &core_->loop(), LoginAt(*core_, host_, port_), EncryptionFor(*core_),
+      &core_->loop(), LoginAt(*core_, host_, port_), EncryptionFor(*core_, *tls_),
       std::vector<std::vector<std::string>>{{"INFO", "replication"}},
       [this, link = link_](const Result<std::vector<resp::Reply>>& replies) {
         // Not here, since it is what calls.

@@ -39,7 +39,7 @@ class GiveBack {
   // Gets an error, or an empty text when writes are refused and the rest goes on by itself.
   using Done = absl::AnyInvocable<void(std::string_view error)>;
 
-  GiveBack(engine::Engine* engine, ReplicaFeeds* feeds);
+  GiveBack(engine::Engine* engine, ReplicaFeeds* feeds, const net::TlsSlot* tls);
 
   // No host: the only replica. `timeout_ms` 0: it has all the time that it needs.
   void Begin(std::string host, uint16_t port, int64_t timeout_ms, Done done);
@@ -59,6 +59,7 @@ class GiveBack {
   void CallOff(std::string_view why);
 
   engine::Engine* const engine_;
+  const net::TlsSlot* const tls_;
   engine::Core* const core_;
   ReplicaFeeds* const feeds_;
   const std::unique_ptr<engine::InternalClient> self_;

@@ -20,10 +20,10 @@ size_t ListPositions::RunOf(int64_t position) const {
   return behind == runs_.begin() ? runs_.size() : static_cast<size_t>(behind - runs_.begin()) - 1;
 }
 
-ListPositions::Place ListPositions::Find(int64_t position) const {
+ListPositions::Rank ListPositions::Find(int64_t position) const {
   const size_t at = RunOf(position);
   if (at == runs_.size()) return {};
-  Place place;
+  Rank place;
   if (at + 1 == runs_.size()) {
     place.index = size_ - runs_[at].count;
   } else {

@@ -13,11 +13,11 @@ class ListPositions {
  public:
   uint64_t size() const { return size_; }
   // How many items are before this position, and whether one is at it.
-  struct Place {
+  struct Rank {
     uint64_t index = 0;
     bool taken = false;
   };
-  Place Find(int64_t position) const;
+  Rank Find(int64_t position) const;
   // REQUIRES: no item is there.
   void Insert(int64_t position);
   // REQUIRES: an item is there.

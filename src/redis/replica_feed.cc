@@ -51,11 +51,11 @@ uint64_t MostWaiting(const engine::Core& core) {
 
 }  // namespace
 
-ReplicaFeeds::ReplicaFeeds(engine::Engine* engine)
+ReplicaFeeds::ReplicaFeeds(engine::Engine* engine, const net::TlsSlot* tls)
     : engine_(engine),
       core_(&engine->core(0)),
       self_(std::make_unique<engine::InternalClient>(core_)),
-      give_back_(std::make_unique<GiveBack>(engine, this)),
+      give_back_(std::make_unique<GiveBack>(engine, this, tls)),
       timer_(&core_->loop()) {
   for (uint32_t i = 0; i < engine->cores(); ++i) {
     taps_.push_back(std::make_unique<Tap>(this, &engine->core(i)));
@@ -76,38 +76,44 @@ void ReplicaFeeds::Tap::Tell(absl::AnyInvocable<void()> task) {
   core_->Post(feeds_->core_->number(), std::move(task));
 }
 
-void ReplicaFeeds::Tap::OnCommitted(uint32_t partition, uint64_t entry,
-                                    const SharedBytes& payload) {
-  if (core_ == feeds_->core_) return feeds_->OnCommitted(partition, entry, payload);
+void ReplicaFeeds::Tap::OnCommitted(const engine::Committed& entry) {
+  if (core_ == feeds_->core_) return feeds_->OnCommitted(entry);
   if (behind_) return;
-  const size_t bytes = payload->size() + kMessageBytes;
+  const size_t bytes = entry.payload->size() + kMessageBytes;
   if (feeds_->on_the_way_.fetch_add(bytes) + bytes > MostWaiting(*core_)) {
     feeds_->on_the_way_.fetch_sub(bytes);
     behind_ = true;
     return Tell([feeds = feeds_] { feeds->DropAll(kTooMuchWritten); });
   }
-  Tell([feeds = feeds_, partition, entry, payload, bytes] {
+  Tell([feeds = feeds_, entry, bytes] {
     feeds->on_the_way_.fetch_sub(bytes);
-    feeds->OnCommitted(partition, entry, payload);
+    feeds->OnCommitted(entry);
   });
 }
 
-void ReplicaFeeds::Tap::OnReplaced() {
+void ReplicaFeeds::Tap::OnReplaced(const data::Keyspace&) {
   Tell([feeds = feeds_] { feeds->OnReplaced(); });
 }
 
 void ReplicaFeeds::Tap::OnStoresWanted() {
-  Tell([feeds = feeds_] { feeds->OnStoresWanted(); });
+  if (listens_) Tell([feeds = feeds_] { feeds->DropSnapshots(); });
+}
+
+void ReplicaFeeds::Tap::Listen(bool on) {
+  // Other replicas may be fed already, and have to hear of what was left out.
+  if (std::exchange(listens_, on) == on) return;
+  behind_ = false;
+  for (const auto& partition : core_->partitions()) {
+    if (partition->is_meta()) continue;
+    on ? partition->Listen(this) : partition->StopListening(this);
+  }
 }
 
 void ReplicaFeeds::Listen(bool on, absl::AnyInvocable<void()> then) {
   engine_->Gather<bool>(
       *core_,
       [this, on](engine::Core& there) {
-        Tap* const tap = taps_[there.number()].get();
-        // Others may listen already, and must hear of what was left out.
-        if (on && there.tap() == nullptr) tap->Begin();
-        there.set_tap(on ? tap : nullptr);
+        taps_[there.number()]->Listen(on);
         return on;
       },
       [then = std::move(then)](const std::vector<bool>&) mutable { then(); });
@@ -308,12 +314,11 @@ void ReplicaFeeds::EndSnapshot(const FeedPtr& feed) {
 // The replica finds the mark only when nothing follows it, and says when it has it all.
 void ReplicaFeeds::Acknowledge(engine::Client* client, uint64_t offset) {
   if (client->replica == nullptr || !client->replica->fed) return;
-  ReplicaFeeds& feeds = *client->core->engine().replica_feeds;
   client->replica->acknowledged_ms = client->core->clock().MonotonicMs();
-  for (const FeedPtr& feed : std::vector<FeedPtr>(feeds.feeds_)) {
+  for (const FeedPtr& feed : std::vector<FeedPtr>(feeds_)) {
     if (feed->client != client->id) continue;
     // If the stream can't go on behind the snapshot, this takes the feed out of the list.
-    if (feed->phase == Phase::kSent) feeds.BeginStream(feed);
+    if (feed->phase == Phase::kSent) BeginStream(feed);
     feed->held = offset;
     while (!feed->unanswered.empty() && feed->unanswered.front() <= offset) {
       feed->unanswered.pop_front();
@@ -335,9 +340,9 @@ void ReplicaFeeds::BeginStream(const FeedPtr& feed) {
   Pass(feed);
 }
 
-void ReplicaFeeds::OnCommitted(uint32_t partition, uint64_t entry, const SharedBytes& payload) {
+void ReplicaFeeds::OnCommitted(const engine::Committed& entry) {
   for (const FeedPtr& feed : std::vector<FeedPtr>(feeds_)) {
-    const Status status = feed->log.Add(partition, entry, payload);
+    const Status status = feed->log.Add(entry.partition, entry.position.entry, entry.payload);
     CHECK_MSG(status.ok(), "a committed entry can't be read");
     if (feed->phase == Phase::kStream || feed->phase == Phase::kLeft) Pass(feed);
     if (feed->log.bytes() > MostWaiting(*core_)) Drop(feed, kTooMuchWritten);
@@ -421,7 +426,7 @@ void ReplicaFeeds::DropAll(std::string_view why) {
   for (const FeedPtr& feed : std::vector<FeedPtr>(feeds_)) Drop(feed, why);
 }
 
-void ReplicaFeeds::OnStoresWanted() {
+void ReplicaFeeds::DropSnapshots() {
   for (const FeedPtr& feed : std::vector<FeedPtr>(feeds_)) {
     if (feed->phase < Phase::kStream) Drop(feed, "this node gets its data from another one");
   }

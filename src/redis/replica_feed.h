@@ -42,7 +42,7 @@ class GiveBack;
 class ReplicaFeeds {
  public:
   // Constructed and destroyed while the cores don't run.
-  explicit ReplicaFeeds(engine::Engine* engine);
+  ReplicaFeeds(engine::Engine* engine, const net::TlsSlot* tls);
   ~ReplicaFeeds();
 
   // Why no replica can be fed now; empty when one can.
@@ -54,7 +54,7 @@ class ReplicaFeeds {
   // anew.
   std::string Resume(engine::Client* client, std::string_view history, uint64_t next_byte);
   // REPLCONF ACK offset
-  static void Acknowledge(engine::Client* client, uint64_t offset);
+  void Acknowledge(engine::Client* client, uint64_t offset);
   // A Redis that follows, and gets the stream.
   struct Replica {
     std::string host;
@@ -70,19 +70,21 @@ class ReplicaFeeds {
   // FAILOVER.
   GiveBack& give_back() { return *give_back_; }
 
+  // See engine::EngineHost. On that core.
+  void OnStoresWanted(const engine::Core& core) { taps_[core.number()]->OnStoresWanted(); }
   // The core is about to end.
   void Stop();
 
  private:
   // What a core commits, for as long as there are replicas.
-  class Tap final : public engine::CommitTap {
+  class Tap final : public engine::CommitListener {
    public:
     Tap(ReplicaFeeds* feeds, engine::Core* core) : feeds_(feeds), core_(core) {}
-    void OnCommitted(uint32_t partition, uint64_t entry, const SharedBytes& payload) override;
-    void OnReplaced() override;
-    void OnStoresWanted() override;
-    // Somebody listens from now on.
-    void Begin() { behind_ = false; }
+    void OnCommitted(const engine::Committed& entry) override;
+    void OnReplaced(const data::Keyspace&) override;
+    void OnStoresWanted();
+    // Begins or ends to listen to the core's partitions.
+    void Listen(bool on);
 
    private:
     // Has core 0 do it, in the order of these calls.
@@ -90,6 +92,7 @@ class ReplicaFeeds {
 
     ReplicaFeeds* const feeds_;
     engine::Core* const core_;
+    bool listens_ = false;
     bool behind_ = false;  // something was left out, so that no stream can go on
   };
   // kLeft: nobody reads the stream; or somebody will, in the next turn.
@@ -126,9 +129,9 @@ class ReplicaFeeds {
   void TakeChunk(const FeedPtr& feed, const Status& status, const std::string& chunk, bool more);
   void EndSnapshot(const FeedPtr& feed);
   void BeginStream(const FeedPtr& feed);
-  void OnCommitted(uint32_t partition, uint64_t entry, const SharedBytes& payload);
+  void OnCommitted(const engine::Committed& entry);
   void OnReplaced();
-  void OnStoresWanted();
+  void DropSnapshots();
   void DropAll(std::string_view why);
   // Puts what is in the log into the stream.
   void Pass(const FeedPtr& feed);

@@ -126,13 +126,13 @@ class Replay {
       }
       db_ = static_cast<uint32_t>(db);
     } else if (command.name == "publish" || command.name == "spublish") {
-      core_.pubsub().PublishWhenCommitted(&ctx_, {command.name == "spublish", args[1], args[2]});
+      engine::PubSub::PublishWhenCommitted(&ctx_, {command.name == "spublish", args[1], args[2]});
     }
     return {};
   }
 
   ExecContext& ctx_;
-  engine::Core& core_;
+  const engine::LentCore& core_;
   uint32_t db_;
   resp::RequestParser parser_;
   std::string reply_;

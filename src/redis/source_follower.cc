@@ -52,13 +52,14 @@ ServerLogin LoginAt(const engine::Core& core, const std::string& host, uint16_t 
           config.masterauth};
 }
 
-std::unique_ptr<net::TlsStream> EncryptionFor(const engine::Core& core) {
+std::unique_ptr<net::TlsStream> EncryptionFor(const engine::Core& core, const net::TlsSlot& tls) {
   if (!core.config().tls_replication) return nullptr;
-  return core.engine().tls->Get()->DialPeer();
+  return tls.Get()->DialPeer();
 }
 
-SourceFollower::SourceFollower(engine::Engine* engine)
+SourceFollower::SourceFollower(engine::Engine* engine, const net::TlsSlot* tls)
     : engine_(engine),
+      tls_(tls),
       core_(&engine->core(0)),
       partition_(core_->FindPartition(engine_->map().first().id)),
       command_(engine->commands().FindSubcommand(*engine->commands().Find("cluster"), "source")),
@@ -80,7 +81,9 @@ void SourceFollower::Stop() {
 
 ServerLogin SourceFollower::Login() const { return LoginAt(*core_, record_.host, record_.port); }
 
-std::unique_ptr<net::TlsStream> SourceFollower::Encryption() const { return EncryptionFor(*core_); }
+std::unique_ptr<net::TlsStream> SourceFollower::Encryption() const {
+  return EncryptionFor(*core_, *tls_);
+}
 
 void SourceFollower::Tick() {
   old_link_.reset();

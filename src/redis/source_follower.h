@@ -24,6 +24,7 @@
 #include "dispatch/internal_client.h"
 #include "engine/engine.h"
 #include "net/event_loop.h"
+#include "net/tls.h"
 #include "rdb/rdb_file.h"
 #include "redis/server_query.h"
 #include "redis/source_link.h"
@@ -33,11 +34,11 @@ namespace holdfast::redis {
 
 // How this server connects to a Redis as its replica.
 ServerLogin LoginAt(const engine::Core& core, const std::string& host, uint16_t port);
-std::unique_ptr<net::TlsStream> EncryptionFor(const engine::Core& core);
+std::unique_ptr<net::TlsStream> EncryptionFor(const engine::Core& core, const net::TlsSlot& tls);
 
 class SourceFollower final : public SourceLink::Handler {
  public:
-  explicit SourceFollower(engine::Engine* engine);
+  SourceFollower(engine::Engine* engine, const net::TlsSlot* tls);
   ~SourceFollower() override;
 
   engine::Core& core() const { return *core_; }
@@ -97,6 +98,7 @@ class SourceFollower final : public SourceLink::Handler {
   std::unique_ptr<net::TlsStream> Encryption() const;
 
   engine::Engine* const engine_;
+  const net::TlsSlot* const tls_;
   engine::Core* core_ = nullptr;
   engine::Partition* partition_ = nullptr;
   const engine::Command* const command_;

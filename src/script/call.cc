@@ -28,14 +28,12 @@ const engine::CommandTable& TableOf(engine::ExecContext& context) {
   return context.partition().host()->core()->engine().commands();
 }
 
-Scripting& ScriptingOf(engine::ExecContext& context) {
-  return *context.partition().host()->core()->engine().scripting;
-}
-
 }  // namespace
 
-ScriptCalls::ScriptCalls(engine::ExecContext* context, uint32_t flags, bool read_only)
-    : context_(*context),
+ScriptCalls::ScriptCalls(Scripting* scripting, engine::ExecContext* context, uint32_t flags,
+                         bool read_only)
+    : scripting_(*scripting),
+      context_(*context),
       flags_(flags),
       read_only_(read_only || (flags & kNoWrites) != 0),
       db_(context->db()) {}
@@ -94,14 +92,14 @@ bool ScriptCalls::IsHere(const Command& command, Args args) {
 }
 
 std::string_view ScriptCalls::Judge(const Command& command, Args args) {
-  const bool debugs = command.name == "debug" && ScriptingOf(context_).allow_debug.load();
+  const bool debugs = command.name == "debug" && scripting_.allow_debug.load();
   if ((command.has(engine::kNoscript) && !debugs) || command.route == Route::kMeta ||
       command.route == Route::kPartition) {
     return kNotAllowed;
   }
   if (!context_.caller.acl_user.empty()) {
-    engine::AccessControl& access = context_.partition().host()->core()->access();
-    refusal_ = access.WhyRefusedInScript(context_.caller, command, args);
+    engine::LentCore& core = *context_.partition().host()->core();
+    refusal_ = core.access().WhyRefusedInScript(context_.caller, command, args, core.at_work());
     if (!refusal_.empty()) return refusal_;
   }
   if (read_only_ && command.may_write()) {
@@ -157,8 +155,8 @@ std::string_view ScriptCalls::Call(Args args, int protocol, std::string* reply) 
 }
 
 void ScriptCalls::Monitor(const Command& command, Args args) {
-  engine::Core* core = context_.partition().host()->core();
-  if (core->engine().monitors.load(std::memory_order_relaxed) == 0) return;
+  engine::Core* core = &context_.partition().host()->core()->at_work();
+  if (core->engine().counters().monitors.load(std::memory_order_relaxed) == 0) return;
   engine::FeedMonitors(core, db_, "lua", command, args);
 }
 
@@ -168,10 +166,10 @@ void ScriptCalls::Publish(bool sharded, Args args, resp::Writer& writer) {
     writer.Error("ERR the script publishes too much");
     return;
   }
-  engine::Core* core = context_.partition().host()->core();
+  const engine::LentCore* core = context_.partition().host()->core();
   const engine::PubSub::Publication publication{sharded, args[1], args[2]};
   writer.Integer(core->pubsub().ReceiversOf(publication));
-  core->pubsub().PublishWhenCommitted(&context_, publication);
+  engine::PubSub::PublishWhenCommitted(&context_, publication);
 }
 
 std::string_view ScriptCalls::RunSession(const Command& command, Args args, int protocol,
@@ -221,9 +219,9 @@ std::string_view ScriptCalls::RunSession(const Command& command, Args args, int 
 }
 
 bool ScriptCalls::RunDebug(const Command& command, Args args, resp::Writer& writer) {
-  engine::Core* core = context_.partition().host()->core();
+  engine::Core* core = &context_.partition().host()->core()->at_work();
   if (args.size() == 3 && EqualsIgnoreCase(args[1], "protocol")) {
-    engine::SessionContext session(ScriptingOf(context_).ClientOf(*core), command, args, &writer);
+    engine::SessionContext session(scripting_.ClientOf(*core), command, args, &writer);
     command.session(session);
     return true;
   }

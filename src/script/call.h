@@ -13,10 +13,12 @@
 
 namespace holdfast::script {
 
+class Scripting;
+
 class ScriptCalls final : public ScriptHost {
  public:
   // `flags`: the script's ScriptFlag; `read_only`: it is called by EVAL_RO, EVALSHA_RO or FCALL_RO.
-  ScriptCalls(engine::ExecContext* context, uint32_t flags, bool read_only);
+  ScriptCalls(Scripting* scripting, engine::ExecContext* context, uint32_t flags, bool read_only);
 
   // Why the script can't run at all; empty when it can.
   std::string_view WhyRefused();
@@ -47,6 +49,7 @@ class ScriptCalls final : public ScriptHost {
   // PUBLISH and SPUBLISH: sent when the script's effects are committed.
   void Publish(bool sharded, engine::Args args, resp::Writer& writer);
 
+  Scripting& scripting_;
   engine::ExecContext& context_;
   const uint32_t flags_;
   const bool read_only_;

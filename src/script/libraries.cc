@@ -33,10 +33,10 @@ std::shared_ptr<const LibrarySet> Libraries::Present() const {
   return present_;
 }
 
-void Libraries::OnCommitted(std::string_view payload) {
+void Libraries::OnCommitted(const engine::Committed& entry) {
   bool touched = false;
   uint64_t revision = 0;
-  const Status status = data::ForEachEffect(payload, [&](const data::Effect& effect) {
+  const Status status = data::ForEachEffect(*entry.payload, [&](const data::Effect& effect) {
     revision = std::max(revision, effect.meta.revision);
     if (!effect.key.starts_with(kLibraryPrefix)) return Status::Ok();
     touched = true;
@@ -50,7 +50,7 @@ void Libraries::OnCommitted(std::string_view payload) {
   if (!status.ok()) Fatal(status.message());
   // What is older and wasn't committed never will be: another node has led since.
   absl::erase_if(uncommitted_,
-                 [revision](const auto& entry) { return entry.second.revision <= revision; });
+                 [revision](const auto& known) { return known.second.revision <= revision; });
   if (touched) Publish();
   RaiseRevision(revision);
 }

@@ -45,15 +45,15 @@ struct LibrarySet {
   bool Has(const Library& library) const;
 };
 
-class Libraries final : public engine::CommitObserver {
+class Libraries final : public engine::CommitListener {
  public:
   // `revision` is the revision of the meta partition up to which the present set goes; it is raised
   // once the set is there, and then `changed` is called. Both happen on the meta partition's core,
   // also before that runs.
   Libraries(std::atomic<uint64_t>* revision, std::function<void()> changed);
 
-  // ---- engine::CommitObserver
-  void OnCommitted(std::string_view payload) override;
+  // ---- engine::CommitListener
+  void OnCommitted(const engine::Committed& entry) override;
   void OnReplaced(const data::Keyspace& keyspace) override;
 
   // ---- For changes, on the meta partition's core.

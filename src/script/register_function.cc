@@ -11,7 +11,7 @@ namespace holdfast::script {
 namespace {
 
 // Where the arguments are kept on the stack, whatever their form.
-enum Place : int { kName = 2, kCallback = 3, kDescription = 4, kTop = 4 };
+enum StackIndex : int { kName = 2, kCallback = 3, kDescription = 4, kTop = 4 };
 
 // The text of the value at `index`, which becomes a string if it is a number.
 std::string_view ArgumentText(lua_State* lua, int index) {

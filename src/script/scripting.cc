@@ -54,21 +54,19 @@ bool ReadInvocation(engine::ExecContext& ctx, std::string_view not_a_number,
 
 Scripting::Scripting(engine::Engine* engine)
     : engine_(engine),
-      libraries_(&engine->functions_revision, [this] { OnLibrariesChanged(); }),
+      libraries_(&engine->counters().functions_revision, [this] { OnLibrariesChanged(); }),
       sides_(engine->cores()) {
   for (uint32_t i = 0; i < engine->cores(); ++i) {
     sides_[i].self = std::make_unique<engine::InternalClient>(&engine->core(i));
   }
-  engine->CoreOf(engine->map().meta().id)
-      .FindPartition(engine->map().meta().id)
-      ->Observe(&libraries_);
+  engine->meta().Listen(&libraries_);
+  libraries_.OnReplaced(engine->meta().keyspace());
   running_ = true;
-  engine->scripting = this;
 }
 
-Scripting::~Scripting() { engine_->scripting = nullptr; }
+Scripting::~Scripting() = default;
 
-Machine* Scripting::FreeMachine(engine::Core& core) {
+Machine* Scripting::FreeMachine(const engine::LentCore& core) {
   CoreSide& side = sides_[core.number()];
   if (side.generation != cache_.generation()) {
     side.generation = cache_.generation();
@@ -102,8 +100,8 @@ void Scripting::CountBytes(CoreSide* side) {
   side->counted = bytes;
 }
 
-std::string Scripting::Prepare(engine::Core& core, Machine* machine, std::string_view body,
-                               std::shared_ptr<Script>* script) {
+std::string Scripting::Prepare(const engine::LentCore& core, Machine* machine,
+                               std::string_view body, std::shared_ptr<Script>* script) {
   const std::string sha = Sha1Hex(body);
   const int64_t now_ms = core.clock().MonotonicMs();
   *script = machine->Find(sha);
@@ -121,8 +119,8 @@ std::string Scripting::Prepare(engine::Core& core, Machine* machine, std::string
   return wrong.empty() ? "" : "ERR Error compiling script (new function): " + wrong;
 }
 
-std::string Scripting::PrepareSha(engine::Core& core, Machine* machine, std::string_view sha,
-                                  std::shared_ptr<Script>* script) {
+std::string Scripting::PrepareSha(const engine::LentCore& core, Machine* machine,
+                                  std::string_view sha, std::shared_ptr<Script>* script) {
   const std::string name = LowerSha(sha);
   *script = machine->Find(name);
   if (*script == nullptr) *script = cache_.Find(name);
@@ -140,7 +138,7 @@ void Scripting::Run(engine::ExecContext& ctx, bool by_sha, bool read_only) {
   }
   Invocation invocation;
   if (!ReadInvocation(ctx, engine::kNotInteger, &invocation)) return;
-  engine::Core& core = *ctx.partition().host()->core();
+  const engine::LentCore& core = *ctx.partition().host()->core();
   Machine* machine = FreeMachine(core);
   std::shared_ptr<Script> script;
   const std::string error = by_sha ? PrepareSha(core, machine, ctx.args[1], &script)
@@ -149,7 +147,7 @@ void Scripting::Run(engine::ExecContext& ctx, bool by_sha, bool read_only) {
     ctx.Error(error);
     return;
   }
-  ScriptCalls call(&ctx, script->shebang.flags, read_only);
+  ScriptCalls call(this, &ctx, script->shebang.flags, read_only);
   const std::string_view refusal = call.WhyRefused();
   if (!refusal.empty()) {
     ctx.Error(refusal);
@@ -200,7 +198,7 @@ void Scripting::RunFunction(engine::ExecContext& ctx, bool read_only) {
     ctx.Error(late);
     return;
   }
-  engine::Core& core = *ctx.partition().host()->core();
+  const engine::LentCore& core = *ctx.partition().host()->core();
   Machine* machine = FreeMachine(core);
   CoreSide& side = sides_[core.number()];
   const LibrarySet::Found* found = side.libraries->Find(ctx.args[1]);
@@ -213,7 +211,7 @@ void Scripting::RunFunction(engine::ExecContext& ctx, bool read_only) {
   // The set may be replaced while the function is suspended.
   const std::shared_ptr<const Library> library = found->library;
   const size_t number = found->function;
-  ScriptCalls call(&ctx, library->functions[number].flags, read_only);
+  ScriptCalls call(this, &ctx, library->functions[number].flags, read_only);
   const std::string_view refusal = call.WhyRefused();
   if (!refusal.empty()) {
     ctx.Error(refusal);
@@ -259,7 +257,7 @@ class LoadingHost final : public ScriptHost {
 
 std::string Scripting::CheckLibrary(engine::ExecContext& ctx, std::string_view body,
                                     std::vector<Function>* functions) {
-  engine::Core& core = *ctx.partition().host()->core();
+  const engine::LentCore& core = *ctx.partition().host()->core();
   LoadingHost host(&ctx.partition());
   std::string wrong = FreeMachine(core)->CheckLibrary(body, &host, functions);
   CountBytes(&sides_[core.number()]);

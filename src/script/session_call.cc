@@ -47,7 +47,13 @@ class ScriptClient final : public engine::Client {
 
 std::string_view RunForScript(engine::ExecContext& context, const engine::Command& command,
                               engine::Args args, uint32_t db, int protocol, std::string* reply) {
-  ScriptClient client(context.partition().host()->core());
+  // Clients aren't lent. A script that was suspended goes on in the core's own thread.
+  engine::LentCore& core = *context.partition().host()->core();
+  while (core.visited()) {
+    const std::string_view end = context.partition().runs().Await();
+    if (!end.empty()) return end;
+  }
+  ScriptClient client(&core.own());
   client.address = context.caller.address;
   client.name = context.caller.name;
   client.db = db;

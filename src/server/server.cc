@@ -14,14 +14,13 @@
 #include <thread>
 #include <utility>
 
-#include "admin/client_list.h"
+#include "admin/all_nodes.h"
 #include "admin/history.h"
 #include "admin/save.h"
 #include "base/log.h"
 #include "base/rng.h"
 #include "cluster/entrance.h"
 #include "commands/table.h"
-#include "dispatch/peer_spread.h"
 #include "engine/version.h"
 #include "http/ask.h"
 #include "net/address.h"
@@ -85,7 +84,7 @@ Server::~Server() {
   cluster_.reset();
 }
 
-void Server::Place(uint32_t core, net::Socket socket, const net::TlsSlot* tls) {
+void Server::Assign(uint32_t core, net::Socket socket, const net::TlsSlot* tls) {
   uint32_t target = core;
   for (uint32_t i = 0; i < engine_->client_cores(); ++i) {
     if (sides_[i].sessions->expected() < sides_[target].sessions->expected()) target = i;
@@ -156,15 +155,15 @@ Status Server::Start() {
   RETURN_IF_ERROR(BindCluster(config));
   RETURN_IF_ERROR(OpenSite(config));
   LogNotice("holdfast {} starts, pid {}", engine::kVersion, getpid());
-  Result<std::unique_ptr<engine::Engine>> engine = engine::Engine::Open(
-      config, &commands::Table(), [this](const storage::Identity& identity, bool has_data) {
-        return EnterCluster(identity, has_data);
-      });
+  Result<std::unique_ptr<engine::Engine>> engine =
+      engine::Engine::Open(config, &commands::Table(), &services_,
+                           [this](const storage::Identity& identity, bool has_data) {
+                             return EnterCluster(identity, has_data);
+                           });
   if (!engine.ok()) return engine.status();
   engine_ = std::move(engine).value();
-  engine_->config_file = loaded_.file;
   scripting_ = std::make_unique<script::Scripting>(engine_.get());
-  ServeEngine();
+  services_.scripting = scripting_.get();
   Result<std::vector<BoundDoor>> doors = Bind(config, false);
   if (!doors.ok()) return doors.status();
   if (const Status written = WritePidFile(); !written.ok()) {
@@ -180,12 +179,12 @@ Status Server::Start() {
       LogWarning(
           "whoever reaches the cluster port may join and read everything: set cluster-secret");
     }
-    cluster_ = std::make_unique<cluster::Cluster>(engine_.get(), config);
+    cluster_ =
+        std::make_unique<cluster::Cluster>(engine_.get(), config, &tls_, commands::AudienceOn);
+    services_.cluster = cluster_.get();
     cluster_->Listen(std::move(cluster_socket_));
   }
   MakeServices(std::move(own_users));
-  engine_->describe_client = commands::DescribeClient;
-  engine_->ask_clients = commands::AskClients;
   engine_->Start();
   sides_.resize(engine_->cores());
   OnEveryCore([this](engine::Core& core, CoreSide& side) {
@@ -222,16 +221,18 @@ void Server::TellOfDoors(const engine::Config& config, const std::vector<Door>& 
 }
 
 void Server::MakeServices(cluster::UserMap own_users) {
-  users_ = std::make_unique<cluster::Users>(engine_.get(), std::move(own_users));
-  follower_ = std::make_unique<redis::SourceFollower>(engine_.get());
-  replica_feeds_ = std::make_unique<redis::ReplicaFeeds>(engine_.get());
-  engine_->replica_feeds = replica_feeds_.get();
+  users_ = std::make_unique<cluster::Users>(engine_.get(), std::move(own_users),
+                                            cluster_ == nullptr ? nullptr : &cluster_->settings());
+  services_.users = users_.get();
+  follower_ = std::make_unique<redis::SourceFollower>(engine_.get(), &tls_);
+  replica_feeds_ = std::make_unique<redis::ReplicaFeeds>(engine_.get(), &tls_);
+  services_.replica_feeds = replica_feeds_.get();
   snapshot_file_ = std::make_unique<redis::SnapshotFile>(engine_.get());
-  engine_->snapshot_file = snapshot_file_.get();
+  services_.snapshot_file = snapshot_file_.get();
   backups_ = std::make_unique<backup::Backups>(engine_.get());
-  engine_->backups = backups_.get();
+  services_.backups = backups_.get();
   log_archive_ = std::make_unique<backup::LogArchive>(engine_.get());
-  engine_->log_archive = log_archive_.get();
+  services_.log_archive = log_archive_.get();
   engine::Core* first = &engine_->core(0);
   first->PostFromAnyThread([this, first] {
     commands::WatchSavePoints(first);
@@ -240,32 +241,25 @@ void Server::MakeServices(cluster::UserMap own_users) {
   });
 }
 
-void Server::ServeEngine() {
-  engine_->on_shutdown_requested = [this] { loop_.Stop(); };
-  engine_->change_listeners = [this](engine::Core& core, const engine::Config& changed) {
-    return ChangeListeners(core, changed);
-  };
-  engine_->tls = &tls_;
-  engine_->read_certificates = [this](const engine::Config& changed,
-                                      engine::Engine::CertificatesRead done) {
-    jobs_.PostFromAnyThread([this, changed, done = std::move(done)]() mutable {
-      engine_->core(0).PostFromAnyThread(
-          [done = std::move(done), read = ReadCertificates(changed)]() mutable {
-            done(std::move(read));
-          });
-    });
-  };
-  engine_->run_spread = engine::RunSpreadForPeer;
-  engine_->rewrite_config = [this](const engine::Config& present) {
-    if (loaded_.file.empty()) {
-      return Status::InvalidArgument("The server is running without a config file");
-    }
-    engine::Config config = present;
-    // What is in force follows from the data directory. The file keeps what it says.
-    config.partitions = loaded_.config.partitions;
-    config.durability = loaded_.config.durability;
-    return RewriteFile(loaded_.file, config);
-  };
+void Server::RequestShutdown() {
+  if (!shutdown_requested_.exchange(true)) loop_.Stop();
+}
+
+void Server::LoadCertificates(const engine::Config& config, CertificatesRead done) {
+  jobs_.PostFromAnyThread([this, config, done = std::move(done)]() mutable {
+    engine_->core(0).PostFromAnyThread(
+        [done = std::move(done), read = ReadCertificates(config)]() mutable {
+          done(std::move(read));
+        });
+  });
+}
+
+Status Server::RewriteConfig(const engine::Config& present) {
+  engine::Config config = present;
+  // What is in force follows from the data directory. The file keeps what it says.
+  config.partitions = loaded_.config.partitions;
+  config.durability = loaded_.config.durability;
+  return RewriteFile(loaded_.file, config);
 }
 
 void Server::Reload() {
@@ -279,7 +273,7 @@ void Server::RenewCertificates() {
   engine_->core(0).PostFromAnyThread([this] {
     const engine::Config& config = engine_->core(0).config();
     if (!config.UsesTls()) return;
-    engine_->read_certificates(config, [this, before = config](auto certificates) {
+    LoadCertificates(config, [this, before = config](auto certificates) {
       if (!engine::SameTlsOptions(before, engine_->core(0).config())) {
         RenewCertificates();  // what was read may be out of date
       } else if (certificates.ok()) {
@@ -436,7 +430,7 @@ void Server::OpenDoor(uint32_t core, const Door& door, net::Socket socket) {
   sides_[core].listeners.emplace_back(
       door, std::make_unique<net::Listener>(
                 &engine_->core(core).loop(), std::move(socket),
-                [this, core, tls](net::Socket s) { Place(core, std::move(s), tls); }));
+                [this, core, tls](net::Socket s) { Assign(core, std::move(s), tls); }));
 }
 
 void Server::OnEveryCore(const std::function<void(engine::Core&, CoreSide&)>& work) {

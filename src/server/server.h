@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "admin/services.h"
 #include "backup/backups.h"
 #include "backup/log_archive.h"
 #include "base/status.h"
@@ -32,10 +33,10 @@
 
 namespace holdfast::server {
 
-class Server {
+class Server final : private commands::Process {
  public:
   explicit Server(LoadedConfig loaded);
-  ~Server();
+  ~Server() override;
 
   // Binds, loads, listens. One clear line on failure.
   Status Start();
@@ -63,7 +64,7 @@ class Server {
 
   // Gives a connection that `core` has accepted to the core with the fewest clients. That core's
   // thread.
-  void Place(uint32_t core, net::Socket socket, const net::TlsSlot* tls);
+  void Assign(uint32_t core, net::Socket socket, const net::TlsSlot* tls);
   // The addresses of `config` with its ports.
   static std::vector<Door> DoorsOf(const engine::Config& config);
   // Binds the doors of `config` that aren't open yet, and listens on them if `listen` is set.
@@ -81,12 +82,17 @@ class Server {
   void LetGo();
   // Waits until the users of the cluster are known here; except on a new node, only for a while.
   void LearnUsers();
-  // CONFIG SET port/tls-port/bind, on a core's loop.
-  Status ChangeListeners(engine::Core& core, const engine::Config& config);
+  // ---- commands::Process
+  void RequestShutdown() override;
+  Status ChangeListeners(engine::Core& core, const engine::Config& config) override;
+  void LoadCertificates(const engine::Config& config, CertificatesRead done) override;
+  net::TlsSlot& tls() override { return tls_; }
+  const std::string& config_file() const override { return loaded_.file; }
+  Status RewriteConfig(const engine::Config& present) override;
+
   // Makes what lives on the cores besides clients. `own_users`: those of this node's files.
   void MakeServices(cluster::UserMap own_users);
-  // Sets the functions by which the engine uses this server.
-  void ServeEngine();
+
   // SIGHUP: opens the log anew, and renews certificates.
   void Reload();
   // Reads the certificates that the present options name, and uses them from then on.
@@ -112,6 +118,8 @@ class Server {
   net::Mailbox jobs_{&loop_};
   std::deque<net::SignalWatcher> signals_;  // signals that come during the start wait for Run
   net::TlsSlot tls_;
+  commands::Services services_{this};
+  std::atomic<bool> shutdown_requested_{false};
   // Outlives the engine, whose cores use it.
   std::unique_ptr<script::Scripting> scripting_;
   std::unique_ptr<engine::Engine> engine_;

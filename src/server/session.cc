@@ -93,11 +93,12 @@ void Session::StandFor(const http::Login& login) {
 
 Session::~Session() {
   Note(0);
-  if (throttled_) core->engine().throttled_clients.fetch_sub(1, std::memory_order_relaxed);
+  if (throttled_)
+    core->engine().counters().throttled_clients.fetch_sub(1, std::memory_order_relaxed);
   engine::CancelBlocked(this);
   engine::UnwatchAll(this);
   core->pubsub().UnsubscribeAll(this);
-  if (monitor) core->engine().monitors.fetch_sub(1);
+  if (monitor) core->engine().counters().monitors.fetch_sub(1);
   core->RemoveClient(this);
   core->engine().ReleaseClient();
 }
@@ -329,14 +330,14 @@ bool Session::MustWaitForShare(engine::Args args) {
   throttled_ = true;
   connection_.PauseReading();
   ++core->stats()->throttled;
-  core->engine().throttled_clients.fetch_add(1, std::memory_order_relaxed);
+  core->engine().counters().throttled_clients.fetch_add(1, std::memory_order_relaxed);
   return true;
 }
 
 void Session::EndThrottle(bool may_run) {
   may_run_ = may_run;
   throttled_ = false;
-  core->engine().throttled_clients.fetch_sub(1, std::memory_order_relaxed);
+  core->engine().counters().throttled_clients.fetch_sub(1, std::memory_order_relaxed);
   connection_.ResumeReading();
   Resume();
 }

@@ -169,7 +169,7 @@ Status CheckGoesOn(const backup::Manifest& base, const backup::Writer& writer) {
         "--since");
   }
   backup::Goal goal;
-  std::vector<backup::CommittedLog::Place> places;
+  std::vector<backup::CommittedLog::Progress> places;
   for (size_t i = 0; i < manifest.groups.size(); ++i) {
     goal.positions.push_back(manifest.groups[i].applied);
     places.push_back({base.groups[i].applied, false, false});
@@ -179,7 +179,7 @@ Status CheckGoesOn(const backup::Manifest& base, const backup::Writer& writer) {
   RETURN_IF_ERROR(log.status());
   std::vector<std::string> idle;
   RETURN_IF_ERROR(log.value().Walk(
-      &places, [](const auto&, backup::CommittedLog::Place*) { return Status::Ok(); }, &idle));
+      &places, [](const auto&, backup::CommittedLog::Progress*) { return Status::Ok(); }, &idle));
   if (!backup::CheckArrived(manifest, log.value(), goal, places).ok()) {
     return Status::NotFound(
         "the server no longer has the whole log since then. Make a backup without --since; with "

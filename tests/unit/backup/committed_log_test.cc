@@ -50,9 +50,9 @@ class Logs {
   std::string Read(uint64_t from, bool* has_gap = nullptr) {
     const Result<CommittedLog> log = CommittedLog::Open(&fs_, {"/logs"}, manifest_);
     REQUIRE(log.status().message() == "");
-    std::vector<CommittedLog::Place> places = {{{from, 1}, false, false}, {}};
+    std::vector<CommittedLog::Progress> places = {{{from, 1}, false, false}, {}};
     std::string names;
-    const auto take = [&names](const storage::WalRecord& entry, CommittedLog::Place*) {
+    const auto take = [&names](const storage::WalRecord& entry, CommittedLog::Progress*) {
       names.append(entry.payload).append(" ");
       return Status::Ok();
     };

@@ -49,8 +49,9 @@ raft::NodeId MakeNode(storage::FileSystem* fs, uint32_t partitions,
   REQUIRE(directory.value().JoinCluster(kOldCluster, partitions, 5).ok());
   const storage::Identity& identity = directory.value().identity();
   const auto factory = storage::NewLevelStoreFactory(fs, storage::LevelStoreOptions());
-  auto stored = engine::OpenStoredGroups(fs, directory.value(), partitions,
-                                         [&factory](uint32_t) { return factory.get(); });
+  auto stored =
+      engine::OpenStoredGroups(fs, directory.value(), engine::SlotMap::Founded(partitions),
+                               [&factory](const engine::SlotMap::Row&) { return factory.get(); });
   REQUIRE(stored.ok());
   for (const auto& store : stored.value().stores) {
     storage::StoreBatch batch;

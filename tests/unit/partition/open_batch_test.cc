@@ -43,7 +43,7 @@ TEST_CASE("a part of a batch stands by itself and keeps its author") {
   CHECK_FALSE(batch.Add(PutOf("a"), {}));
   CHECK(batch.Add(PutOf("b"), author));
   CHECK_FALSE(batch.Add(PutOf("c"), author));
-  const OpenBatch::Place begin = batch.BeginPart();
+  const OpenBatch::Extent begin = batch.BeginPart();
   CHECK(batch.Add(PutOf("d"), author));
   CHECK(batch.effects() == 4);
 
@@ -58,7 +58,7 @@ TEST_CASE("a part of a batch stands by itself and keeps its author") {
 
 TEST_CASE("a part may be empty, or the whole batch") {
   OpenBatch batch;
-  const OpenBatch::Place begin = batch.BeginPart();
+  const OpenBatch::Extent begin = batch.BeginPart();
   CHECK(batch.SplitOff(begin).empty());
   batch.Add(PutOf("a"), {});
   CHECK(batch.SplitOff(batch.BeginPart()).empty());
@@ -91,7 +91,7 @@ TEST_CASE("bytes that somebody holds stay as they are") {
   const std::string before(*held);
 
   // There is room for a little more, in the same payload.
-  const OpenBatch::Place begin = batch.BeginPart();
+  const OpenBatch::Extent begin = batch.BeginPart();
   batch.Add(PutOf("a"), {});
   CHECK(batch.payload().data() == place);
   CHECK(held->substr(0, before.size()) == before);
@@ -141,7 +141,7 @@ TEST_CASE("a payload is made around a value that lies in a buffer") {
   SUBCASE("others follow") {
     CHECK_FALSE(batch.Add(PutOf("a"), author));
     CHECK(Contents(batch) == "large@7 a@7");
-    const OpenBatch::Place begin = batch.BeginPart();
+    const OpenBatch::Extent begin = batch.BeginPart();
     batch.Add(PutOf("b"), author);
     CHECK(Contents(batch.SplitOff(begin)) == "b@7");
     CHECK(Contents(batch) == "large@7 a@7");
@@ -212,11 +212,11 @@ std::string WithNeeds(const OpenBatch& batch) {
 
 TEST_CASE("a transaction names what it needs in front of its effects") {
   OpenBatch batch;
-  const OpenBatch::Place first = batch.BeginPart();
+  const OpenBatch::Extent first = batch.BeginPart();
   batch.NameNeeds(first, MakeNeeds({{0, 2, 7}}));  // it has only read here
   CHECK(WithNeeds(batch) == " [0:2:7]");
   batch.Add(PutOf("a"), {});
-  const OpenBatch::Place second = batch.BeginPart();
+  const OpenBatch::Extent second = batch.BeginPart();
   batch.Add(PutOf("b"), {});
   batch.Add(PutOf("c"), {});
   batch.NameNeeds(second, MakeNeeds({{0, 2, 7}, {1, 3, 900}}));
@@ -228,7 +228,7 @@ TEST_CASE("a transaction names what it needs in front of its effects") {
 TEST_CASE("bytes that somebody holds stay as they are when a transaction names its needs") {
   OpenBatch batch;
   batch.Add(PutOf("a"), {});
-  const OpenBatch::Place begin = batch.BeginPart();
+  const OpenBatch::Extent begin = batch.BeginPart();
   batch.Add(PutOf("b"), {});
   const SharedBytes held = batch.Hold();
   const std::string before(held->substr(1));  // the first byte is the format

@@ -36,7 +36,7 @@ TEST_CASE("positions of a list are found at the right index, whatever came and w
         }
         const auto place = std::lower_bound(expected.begin(), expected.end(), position);
         if (place != expected.end() && *place == position) continue;
-        const ListPositions::Place found = positions.Find(position);
+        const ListPositions::Rank found = positions.Find(position);
         CHECK_FALSE(found.taken);
         CHECK(found.index == static_cast<uint64_t>(place - expected.begin()));
         expected.insert(place, position);
@@ -44,7 +44,7 @@ TEST_CASE("positions of a list are found at the right index, whatever came and w
       } else {
         const size_t at =
             kind < 8 ? (kind == 6 ? 0 : expected.size() - 1) : rng.Below(expected.size());
-        const ListPositions::Place found = positions.Find(expected[at]);
+        const ListPositions::Rank found = positions.Find(expected[at]);
         CHECK(found.taken);
         CHECK(found.index == at);
         positions.Erase(expected[at]);

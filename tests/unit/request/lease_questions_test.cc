@@ -6,7 +6,7 @@ namespace holdfast::engine {
 namespace {
 
 using Answers = std::vector<LeaseQuestions::Answer>;
-using Words = std::vector<std::string>;
+using Asked = std::vector<std::string>;
 
 // Began with two partitions, of which the first has been split since.
 SlotMap AfterSplit() {
@@ -17,7 +17,7 @@ TEST_CASE("for a session the partition is asked that has its slot now") {
   const auto session = data::SessionId::Of(5000, 42, 2);
   LeaseQuestions questions(AfterSplit(), {session}, /*with_slots=*/true);
   REQUIRE(questions.parts().size() == 1);
-  CHECK(questions.parts()[0].words == Words{"SESSION", "LEASES", "3", "42:5000:5000"});
+  CHECK(questions.parts()[0].words == Asked{"SESSION", "LEASES", "3", "42:5000:5000"});
   SUBCASE("it is gone") { CHECK(questions.Take(0, "*1\r\n:-1\r\n") == Answers{{session, -1}}); }
   SUBCASE("it lasts") { CHECK(questions.Take(0, "*1\r\n:0\r\n") == Answers{{session, 0}}); }
   SUBCASE("that one has lost the slot") {
@@ -32,8 +32,8 @@ TEST_CASE("the session of an old key is over when no heir of its partition has i
   const data::SessionId old{42};
   LeaseQuestions questions(AfterSplit(), {old}, /*with_slots=*/true);
   REQUIRE(questions.parts().size() == 2);
-  CHECK(questions.parts()[0].words == Words{"SESSION", "LEASES", "0", "42:0:999"});
-  CHECK(questions.parts()[1].words == Words{"SESSION", "LEASES", "3", "42:1000:8191"});
+  CHECK(questions.parts()[0].words == Asked{"SESSION", "LEASES", "0", "42:0:999"});
+  CHECK(questions.parts()[1].words == Asked{"SESSION", "LEASES", "3", "42:1000:8191"});
   CHECK(questions.Take(0, "*1\r\n:-1\r\n").empty());
   SUBCASE("the other has it") { CHECK(questions.Take(1, "*1\r\n:70\r\n") == Answers{{old, 70}}); }
   SUBCASE("it hasn't") { CHECK(questions.Take(1, "*1\r\n:-1\r\n") == Answers{{old, -1}}); }
@@ -46,7 +46,7 @@ TEST_CASE("a partition without a leader keeps back no answer of another one") {
   const auto here = data::SessionId::Of(1, 7, 2);
   const auto there = data::SessionId::Of(9000, 7, 2);
   LeaseQuestions questions(SlotMap::Founded(2), {here, there}, /*with_slots=*/false);
-  CHECK(questions.parts()[1].words == Words{"SESSION", "LEASES", "1", "7"});  // as 6e30b37 takes it
+  CHECK(questions.parts()[1].words == Asked{"SESSION", "LEASES", "1", "7"});  // as 6e30b37 takes it
   CHECK(questions.Take(1, "*1\r\n:5\r\n") == Answers{{there, 5}});
 }
 

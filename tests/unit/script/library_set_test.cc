@@ -121,7 +121,8 @@ TEST_CASE("what is committed is known, and whoever has a function is found") {
     uint64_t revision = 0;
     for (int step = 0; step < 400; ++step) {
       if (!entries.empty() && rng.Chance(1, 2)) {
-        known.libraries.OnCommitted(PayloadOf(entries.front()));
+        known.libraries.OnCommitted(
+            {.payload = std::make_shared<const std::string>(PayloadOf(entries.front()))});
         for (const LibraryChange& change : entries.front()) Make(change, &committed);
         REQUIRE(known.revision == entries.front().back().revision);
         entries.pop_front();
@@ -167,7 +168,8 @@ TEST_CASE("a state that replaces all others") {
   const std::vector<LibraryChange> changes = {{"a", {"f0", "f1"}, 5}, {"b", {"f2"}, 6}};
   REQUIRE(keyspace.ApplyPayload(PayloadOf(changes)).ok());
   KnownLibraries known;
-  known.libraries.OnCommitted(PayloadOf({{"a", {"f2"}, 1}, {"c", {"f3"}, 2}}));
+  known.libraries.OnCommitted({.payload = std::make_shared<const std::string>(
+                                   PayloadOf({{"a", {"f2"}, 1}, {"c", {"f3"}, 2}}))});
   const auto before = known.libraries.Present();
   const uint64_t generation = known.libraries.generation();
   known.libraries.OnReplaced(keyspace);

@@ -7,7 +7,7 @@
 #include <mutex>
 #include <vector>
 
-namespace holdfast::engine {
+namespace holdfast::commands {
 
 // What happened in the time before a moment. Rates are by second.
 struct LoadSample {
@@ -45,4 +45,4 @@ class LoadHistory {
   std::deque<LoadSample> samples_;
 };
 
-}  // namespace holdfast::engine
+}  // namespace holdfast::commands

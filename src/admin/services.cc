@@ -1,0 +1,30 @@
+#include "admin/services.h"
+
+#include <utility>
+
+#include "admin/client_list.h"
+#include "backup/backups.h"
+#include "cluster/cluster.h"
+#include "dispatch/peer_spread.h"
+#include "redis/replica_feed.h"
+
+namespace holdfast::commands {
+
+void Services::RunSpread(engine::Core& core, const engine::ReplyAddress& place,
+                         engine::PeerRequest request,
+                         absl::AnyInvocable<void(engine::PeerReply)> done) {
+  engine::RunSpreadForPeer(core, place, std::move(request), std::move(done));
+}
+
+void Services::BringTogether(engine::Core& core, const std::vector<uint32_t>& partitions) {
+  if (cluster != nullptr) cluster->BringTogether(core, partitions);
+}
+
+void Services::OnStoresWanted(engine::Core& core) {
+  replica_feeds->OnStoresWanted(core);
+  backups->OnStoresWanted();
+}
+
+std::string Services::Describe(const engine::Client& client) { return DescribeClient(client); }
+
+}  // namespace holdfast::commands

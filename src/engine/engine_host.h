@@ -1,0 +1,35 @@
+// What the engine needs of the layers above it (admin/services.h). Each is called on the thread of
+// the core that it names.
+#pragma once
+
+#include <absl/functional/any_invocable.h>
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "request/caller.h"
+#include "request/peer_request.h"
+
+namespace holdfast::engine {
+
+class Client;
+class Core;
+
+class EngineHost {
+ public:
+  virtual ~EngineHost() = default;
+  // Runs a request over several partitions that another node has sent to this core, where it is
+  // known as `place` (dispatch/peer_spread.h).
+  virtual void RunSpread(Core& core, const ReplyAddress& place, PeerRequest request,
+                         absl::AnyInvocable<void(PeerReply)> done) = 0;
+  // Has these partitions come to one leader. Takes its time, and is to be called until they have.
+  virtual void BringTogether(Core& core, const std::vector<uint32_t>& partitions) = 0;
+  // A snapshot of another node waits until no store is held (Persister::HoldStores). Called again
+  // and again.
+  virtual void OnStoresWanted(Core& core) = 0;
+  // A client as CLIENT LIST shows it, without the newline.
+  virtual std::string Describe(const Client& client) = 0;
+};
+
+}  // namespace holdfast::engine

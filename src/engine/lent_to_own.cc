@@ -1,0 +1,110 @@
+// What partitions want of clients, timers and links, which their core doesn't lend
+// (engine/lent_core.h).
+#include <algorithm>
+#include <utility>
+
+#include "engine/core.h"
+#include "engine/engine.h"
+#include "engine/lent_core.h"
+
+namespace holdfast::engine {
+
+const AccessControl& LentCore::access() const { return owner_->access(); }
+
+const PubSub& LentCore::pubsub() const { return owner_->pubsub(); }
+
+bool LentCore::paused() const { return owner_->pause().until_ms != 0; }
+
+void LentCore::WakeAt(int64_t at_ms) {
+  if (!visited()) return owner_->ArmTick(at_ms);
+  // Not a message each time: any write may ask for it.
+  visit_tick_ms_ = visit_tick_ms_ == 0 ? at_ms : std::min(visit_tick_ms_, at_ms);
+}
+
+// ---- Also during a visit
+
+void LentCore::Deliver(const ReplyAddress& address, std::string bytes) {
+  auto deliver = [address, bytes = std::move(bytes)](Core& core) mutable {
+    if (Client* client = core.FindClient(address.client)) {
+      client->ReplyArrived(address.slot, bytes);
+    } else {
+      core.forwarding().Deliver(address, std::move(bytes));
+    }
+  };
+  if (address.core == number_) return AtOwner(std::move(deliver));
+  Post(address.core, [there = &engine_->core(address.core),
+                      deliver = std::move(deliver)]() mutable { deliver(*there); });
+}
+
+void LentCore::WakeClient(uint64_t client) {
+  AtOwner([client](Core& core) {
+    if (Client* found = core.FindClient(client)) found->GateOpened();
+  });
+}
+
+void LentCore::NoteRead(uint64_t reader, const Request& request, const ChangePosition& seen) {
+  if (Client* client = at_work_->FindClient(reader)) {
+    at_work_->tracking().Remember(client, *request.command, request.args, seen);
+  }
+}
+
+void LentCore::JoinKeyEvents(const std::shared_ptr<JointKeyEvents>& joint, bool in_force) {
+  AtOwner([joint, in_force](Core& core) { core.pubsub().JoinKeyEvents(joint, in_force); });
+}
+
+void LentCore::GiveBack(Partition* partition, BlockedRequest request) {
+  const uint32_t home = request.address.core;
+  auto give = [id = partition->id(), request = std::move(request)](Core& core) mutable {
+    core.forwarding().GiveBack(id, std::move(request));
+  };
+  if (home == number_) return AtOwner(std::move(give));
+  Post(home, [there = &engine_->core(home), give = std::move(give)]() mutable { give(*there); });
+}
+
+void LentCore::ContinueSoon(Partition* partition) {
+  AtOwner(
+      [partition](Core& core) { core.RunAfter(1, [partition] { partition->runs().Continue(); }); });
+}
+
+// ---- In steps of raft, ticks and the ends of turns
+
+void LentCore::PublishKeyEvent(const KeyEvent& event) { own().pubsub().PublishKeyEvent(event); }
+
+void LentCore::GatesLost(Partition* partition) { own().LoseGates(partition); }
+
+void LentCore::StandingChanged(Partition* partition) {
+  Core& core = own();
+  const uint32_t id = partition->id();
+  PartitionStanding& standing = *engine_->map().Get(id).standing;
+  const bool had_leader = standing.leader() != raft::kNoNode;
+  standing.NoteLeader(partition->replica()->group().leader(), partition->ready());
+  if (core.peer_events.on_standing) core.peer_events.on_standing();
+  // It may be this node that is cut off, and hears of no change any more.
+  if (had_leader && standing.leader() == raft::kNoNode) core.tracking().EverythingChanged();
+  // Before the cores run there is nothing to tell them.
+  for (uint32_t i = 0; i < outboxes_.size(); ++i) {
+    Forwarding* there = &engine_->core(i).forwarding();
+    Post(i, [there, id, leads = partition->ready()] { there->LeaderChanged(id, leads); });
+  }
+}
+
+void LentCore::Visit(const std::vector<Partition*>& partitions, absl::FunctionRef<void()> work) {
+  std::vector<uint32_t> cores;
+  cores.reserve(partitions.size());
+  for (Partition* partition : partitions) cores.push_back(partition->host()->core()->number());
+  std::sort(cores.begin(), cores.end());
+  cores.erase(std::unique(cores.begin(), cores.end()), cores.end());
+  own().VisitFor(cores);
+  work();
+  own().EndVisitHere();  // it may have taken long
+}
+
+void LentCore::BringTogether() {
+  engine_->host().BringTogether(own(), engine_->map().partition_ids());
+}
+
+void LentCore::SendSnapshot(Partition* partition, raft::NodeId peer) {
+  own().snapshots().Send(partition, peer);
+}
+
+}  // namespace holdfast::engine

@@ -1,0 +1,28 @@
+// Numbers that all cores of a node keep together. Any thread.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+
+namespace holdfast::engine {
+
+struct NodeCounters {
+  // Clients.
+  std::atomic<int64_t> monitors{0};  // in MONITOR
+  std::atomic<int64_t> blocked_clients{0};
+  std::atomic<int64_t> throttled_clients{0};  // that have taken more than their users may
+  std::atomic<int64_t> tracking_clients{0};   // in CLIENT TRACKING
+  std::atomic<int64_t> tracked_keys{0};       // that they have read (engine/tracking.h)
+  std::atomic<uint64_t> http_rejected{0};     // connections for which the HTTP port had no room
+
+  // This node has the function libraries that were committed up to this revision of the meta
+  // partition; see script/libraries.h.
+  std::atomic<uint64_t> functions_revision{0};
+  // Grows with each core that has got other users, or another requirepass.
+  std::atomic<uint64_t> users_version{0};
+
+  std::atomic<int64_t> last_flush_s{0};  // to LevelDB; Unix time
+  std::atomic<uint64_t> peak_memory{0};
+};
+
+}  // namespace holdfast::engine
