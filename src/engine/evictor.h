@@ -6,7 +6,7 @@
 //         ─▶ its partition ─▶ the core's other partitions ─▶ a message to each other core
 //
 // Another core needs a turn to answer. The write doesn't wait for it: it is let through, and this
-// core takes nothing more from its clients until the answers are there (Core::Overloaded).
+// core takes nothing more from its clients until the answers are there (LentCore::Overloaded).
 //
 // Of what a core lends (engine/lent_core.h).
 #pragma once

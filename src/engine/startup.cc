@@ -32,7 +32,7 @@ raft::GroupConfig GroupConfigFor(const storage::Identity& identity, uint32_t par
   group.lease_promises = identity.cluster_id != 0;
   group.lease_reads = group.lease_promises && config.reads == Reads::kLease;
   group.lease_drift_ms = group.election_timeout_ms / 10;
-  // Clients are kept from sending more long before this; see Core::Overloaded.
+  // Clients are kept from sending more long before this; see LentCore::Overloaded.
   group.max_uncommitted_bytes = UINT64_MAX / 2;
   group.seed = identity.node_id ^ (static_cast<uint64_t>(partition) << 32);
   return group;

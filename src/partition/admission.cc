@@ -34,8 +34,8 @@ Admission Partition::Admit(const Origin& origin, std::span<const Request> reques
     return {Verdict::kAfterRun, origin.Name()};
   }
   Admission admission;
-  // Clients of this core wait in their sessions (Core::Overloaded); here wait those of other cores
-  // and nodes. The meta group's few writes may be what helps.
+  // Clients of this core wait in their sessions (LentCore::Overloaded); here wait those of other
+  // cores and nodes. The meta group's few writes may be what helps.
   if (!behind_values && !passes_script && !is_meta_ && host_->StoreIsBehind() &&
       MayWrite(requests)) {
     return {.verdict = Verdict::kWithValues, .origin = origin.Name(), .for_store = true};

@@ -34,7 +34,7 @@ struct ExecResult {
   }
 };
 
-// What Partition::Evict did.
+// What Eviction::Evict did.
 struct Evicted {
   size_t keys = 0;
   bool exhausted = false;  // it ended because there was nothing left to evict

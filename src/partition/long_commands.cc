@@ -13,7 +13,7 @@
 // It changes something only in its last slice, so that it counts as run then, and what it has read
 // is as it was when it read it. Keys don't expire meanwhile and none is evicted, since deleting
 // them would change what it looks at. In a transaction or script everybody else waits
-// (partition/fiber_run.h).
+// (partition/long_runs.h).
 #include <algorithm>
 #include <utility>
 
