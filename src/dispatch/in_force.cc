@@ -60,8 +60,8 @@ void WaitForGates(Client* client, const std::vector<SpanResult::Wait>& waits, bo
   }
 }
 
-// A transaction that writes is in force everywhere when it is in one partition. Whoever listens to
-// changes has to hear of all of them before the client does.
+// A transaction that writes is in force everywhere when it is in one partition. A client that
+// listens to changes has to hear of all of them before the one that wrote does.
 std::vector<SpanResult::Wait> WaitsOf(const Client& client, const SpanResult& result) {
   const Engine& engine = client.core->engine();
   if (!result.is_write || result.waits.size() < 2 ||

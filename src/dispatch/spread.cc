@@ -89,7 +89,8 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
       // Only what went to this node's cores has run when the fence is back.
       return router.idle() ? Fence(client) : WaitForOthers(client);
     }
-    // It may have waited since it was let through. A user who could do everything then had no name.
+    // It may have waited since it was let through. A user that could do everything then had no
+    // name.
     const std::string_view user =
         request_.of_peer.has_value() ? std::string_view(user_) : CallerOf(*client).acl_user;
     // One that still borrows its arguments hasn't.
@@ -125,7 +126,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     client->when_others_ran = [self = shared_from_this()] { self->Try(); };
   }
 
-  // Other nodes lead, or nobody does.
+  // Other nodes lead, or none does.
   void GoElsewhere(Client* client) {
     KeepArgs();
     const Engine& engine = home_->engine();
@@ -364,9 +365,9 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     return due;
   }
 
-  // Whether the request still waits for keys: its time may be up, or somebody may have unblocked
-  // it. The client may have gone on to its next request, so its own state doesn't tell. Begins a
-  // Visit.
+  // Whether the request still waits for keys: its time may be up, or another client may have
+  // unblocked it. The client may have gone on to its next request, so its own state doesn't tell.
+  // Begins a Visit.
   bool IsWaiting() const {
     home_->VisitFor(cores_);
     const std::vector<Partition*> partitions = Partitions();

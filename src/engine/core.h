@@ -40,7 +40,7 @@ namespace holdfast::engine {
 // Whether the request may write or publish, as far as can be told before it runs.
 [[nodiscard]] bool RequestMayWrite(Core* core, const Command& command, Args args);
 
-// In front of all else of a core, which has handles of the loop and has to go before it.
+// A base of its own, so that the loop outlives what is lent, which has handles of it.
 struct CoreLoop {
   net::EventLoop loop_;
   net::Mailbox mailbox_{&loop_};
@@ -173,7 +173,7 @@ class Core final : private CoreLoop,
   }
   // A visit has left something to do there: the core's thread is woken when this turn ends.
   void WakeLater(uint32_t core);
-  // Between two requests: lets in the cores that wait for this core, or for one that it visits.
+  // Between two requests: lets in the cores that wait for this one, or for one that it visits.
   void LetVisitorsIn() {
     if (visit_.has_value() && ++requests_of_visit_ >= kRequestsOfVisit) EndUnwelcomeVisit();
     if (!visit_.has_value()) loop_.LetVisitorsIn();

@@ -141,7 +141,7 @@ class BlockedRequests {
   // Puts it into a line, and says where.
   static std::list<Waiter*>::iterator LineUp(Waiter* waiter, std::list<Waiter*>* line);
   static std::string Name(uint32_t db, std::string_view key);
-  // Who stands behind it in the line of a key.
+  // The request that stands behind it in the line of a key.
   std::list<Waiter*>::iterator Behind(const ReplyAddress& address, std::string_view key,
                                       Line* line) const;
   void SetDue(const std::string& name, Line* line, int64_t at_ms);

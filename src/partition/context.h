@@ -242,7 +242,7 @@ class ExecContext {
   // Tells clients that want events of this class (KeyEventClass) what this command has done to the
   // key, once that is committed. `event` is static. As a rule a command that takes the last element
   // tells of that and then of a "del".
-  // `elements` are those of the key that it is about (AppendElement), when somebody wants to know.
+  // `elements` are those of the key that it is about (AppendElement), when a client wants to know.
   void Notify(const Key& key, uint32_t event_class, std::string_view event,
               std::string_view elements = {});
   bool WantsElements(uint32_t event_class) const;

@@ -13,7 +13,7 @@ bool RunPhase::MayFollow(Name now, Name next) {
   constexpr std::array<uint32_t, 6> kNext = {
       kBit(kGoesOn) | kBit(kFailed) | kBit(kLent),  // kBegins
       kBit(kFailed),                                // kGoesOn
-      kBit(kAnew),                               // kFailed
+      kBit(kAnew),                                  // kFailed
       kBit(kGoesOn) | kBit(kFailed),                // kAnew
       kBit(kReturns),                               // kLent
       0,                                            // kReturns

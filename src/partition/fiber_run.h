@@ -63,7 +63,7 @@ class RunPhase {
     kBegins,   // its first slice runs
     kGoesOn,   // it is suspended between two slices
     kFailed,   // nothing that it still does matters, and what it has changed is taken back
-    kAnew,  // that is done, and it runs again when it has all partitions
+    kAnew,     // that is done, and it runs again when it has all partitions
     kLent,     // the partition has no run of its own, but belongs to one of another partition
     kReturns,  // which has failed: what it has changed here is taken back
   };

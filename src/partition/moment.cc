@@ -1,15 +1,15 @@
 // How several partitions are seen at one moment, while their clients go on (cluster/moment.h).
 //
 //   each leader:  HoldCommits ─▶ its position     all have told it     ReleaseCommits
-//                     └────────── nobody hears of a commit ─────────────────┘
+//                     └────────── no client hears of a commit ──────────────┘
 //
 // A write that lies behind its partition's position is acknowledged only when all positions are
-// known. So whoever waits for it before he writes elsewhere does that behind that partition's
+// known. So a client that waits for it before it writes elsewhere does that behind that partition's
 // position, too: the positions together hold nothing without what came before it. A transaction
 // over several partitions doesn't begin meanwhile (dispatch/spread.cc), so it lies in front of all
 // positions or behind them. A script that comes to an undeclared key of another partition can't
-// wait: it ends the holding, and the positions are asked for again. (Who reads at a follower may
-// learn of such a write some milliseconds earlier.)
+// wait: it ends the holding, and the positions are asked for again. (A client that reads at a
+// follower may learn of such a write some milliseconds earlier.)
 #include "base/bytes.h"
 #include "partition/partition.h"
 

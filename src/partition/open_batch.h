@@ -18,7 +18,7 @@ namespace holdfast::engine {
 class OpenBatch {
  public:
   bool empty() const { return payload_ == nullptr || payload_->empty(); }
-  // It should be proposed before the end of the turn: it is large, or somebody holds it, so that
+  // It should be proposed before the end of the turn: it is large, or a key holds it, so that
   // little more can be added without a copy.
   bool full() const { return size() > kMaxBytes || is_held(); }
   std::string_view payload() const {
@@ -31,8 +31,8 @@ class OpenBatch {
   // the value.
   bool Add(const data::Effect& effect, const data::Author& author,
            const std::shared_ptr<std::string>* buffer = nullptr);
-  // The payload so far, for who wants to go on using bytes that were added to it: they stay where
-  // they are and as they are. REQUIRES: it isn't empty.
+  // The payload so far, for a caller that goes on using bytes that were added to it: they stay
+  // where they are and as they are. REQUIRES: it isn't empty.
   SharedBytes Hold() const { return {payload_, payload()}; }
   // What was added. The batch is empty then. REQUIRES: it isn't already.
   SharedBytes Take();

@@ -257,7 +257,7 @@ class Partition : public replica::StateMachine {
   // ---- effects.cc
   // Applies the effect and adds it to the open batch. A fault in the middle of that ends the
   // process: memory and log wouldn't agree. With `session`, the keys of a session that it deletes
-  // are left to the caller, who gets its name.
+  // are left to the caller, which gets its id.
   void Emit(data::Effect* effect, Key* key, int64_t now_ms, const data::Author& author = {},
             data::SessionId* session = nullptr) noexcept;
   void EmitDelete(uint32_t logical, data::Database* database, data::Object* object, int64_t now_ms,

@@ -17,7 +17,8 @@ namespace {
 
 // Keys in which something is due, and which one Tick looks at.
 constexpr size_t kMaxDuePerTick = 500;
-// So that thousands who wait for what is due at the same moment don't hold up everybody else.
+// So that thousands of requests that wait for what is due at the same moment don't hold up all
+// others.
 constexpr size_t kMostServedWhenDue = 500;
 
 }  // namespace

@@ -17,7 +17,7 @@ namespace {
 void AddPlace(const data::Place& place, std::vector<data::Place>* places) {
   for (data::Place& known : *places) {
     if (known.partition != place.partition || known.term != place.term) continue;
-    // Who has the later entry of a term has the earlier one, too.
+    // A log that has the later entry of a term has the earlier one, too.
     known.index = std::max(known.index, place.index);
     known.joined |= place.joined;
     return;

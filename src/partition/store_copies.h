@@ -49,11 +49,12 @@ class StoreCopies {
   // Whether a request to copy so many bytes has to wait, since there is no room or others were
   // before it.
   bool MustWait(uint64_t bytes) const { return !MayAdd(bytes) || (!line_.empty() && !serving_); }
-  // Takes the last place; returns its name, which no record has. Whoever leaves the line keeps it.
+  // Takes the last place; returns its name, which no record has. A request that leaves the line
+  // keeps it.
   std::string Join(uint64_t bytes);
   // Calls `run` with the places whose turn it is, one after the other, while there is room.
   void Serve(absl::FunctionRef<void(const std::string& place)> run);
-  // Whether the store should be written now, instead of when it is due, because somebody waits for
+  // Whether the store should be written now, instead of when it is due, because a request waits for
   // a copy of the entries up to `applied`. True once for each of them.
   bool TakeFlush(uint64_t applied);
 

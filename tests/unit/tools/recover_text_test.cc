@@ -19,6 +19,7 @@ NodeSummary NodeAt(const std::string& directory, raft::LogPosition data, raft::L
   node.groups[0].last = data;
   node.groups[1].last = meta;
   node.groups[1].partition = 1;
+  node.groups[1].is_meta = true;
   return node;
 }
 
