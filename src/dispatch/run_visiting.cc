@@ -13,8 +13,11 @@
 namespace holdfast::engine {
 namespace {
 
-// What a script comes to read when this thread has left is noted for clients of that core only.
 bool MayRunThere(const Client& client, const Request& request) {
+  // These are about a group, and may have it hand over or commit: that is for its own thread.
+  const Route route = request.command->route;
+  if (route == Route::kPartition || route == Route::kMeta) return false;
+  // What a script comes to read when this thread has left is noted for clients of that core only.
   return !RunsScript(*request.command) || !Tracking::Remembers(client);
 }
 

@@ -6,7 +6,7 @@
 //
 //     at_work()      the core whose thread runs this: its own, or the visitor
 //     AtOwner(task)  its own: at once, or by a message during a visit
-//     own()          its own, for what no visitor gets to: steps of raft, ticks, ends of turns
+//     own()          its own, for what no visitor gets to: commits, elections, ticks
 //
 // The thread that holds the core's turn lock only, unless a function says otherwise.
 #pragma once

@@ -66,7 +66,14 @@ void LentCore::ContinueSoon(Partition* partition) {
       [partition](Core& core) { core.RunAfter(1, [partition] { partition->runs().Continue(); }); });
 }
 
-// ---- In steps of raft, ticks and the ends of turns
+// A visitor may propose, and raft may find then that a follower lacks too much.
+void LentCore::SendSnapshot(Partition* partition, raft::NodeId peer) {
+  AtOwner([partition, peer, term = partition->replica()->term()](Core& core) {
+    if (partition->replica()->term() == term) core.snapshots().Send(partition, peer);
+  });
+}
+
+// ---- At commits, elections and ticks, which no visitor causes
 
 void LentCore::PublishKeyEvent(const KeyEvent& event) { own().pubsub().PublishKeyEvent(event); }
 
@@ -101,10 +108,6 @@ void LentCore::Visit(const std::vector<Partition*>& partitions, absl::FunctionRe
 
 void LentCore::BringTogether() {
   engine_->host().BringTogether(own(), engine_->map().partition_ids());
-}
-
-void LentCore::SendSnapshot(Partition* partition, raft::NodeId peer) {
-  own().snapshots().Send(partition, peer);
 }
 
 }  // namespace holdfast::engine
