@@ -45,9 +45,8 @@ raft::NodeId NextInTurn(raft::NodeId self, const raft::Membership& members, cons
 //     partitions, or it never learns what is in force of a request over several, and can't even
 //     hand over. So a leaving node becomes a learner first, and goes when it has no vote elsewhere.
 //   - The meta group removes a leaving node last, when no other group has it any more. A node
-//   learns
-//     through the meta group that it has to leave. If it led another group and didn't know, it
-//     would go on leading, and no other node could remove it there.
+//     learns through the meta group that it has to leave. If it led another group and didn't know,
+//     it would go on leading, and no other node could remove it there.
 // `self` leads `partition`.
 ReconcileStep NextStep(raft::NodeId self, uint32_t partition, const engine::SlotMap& map,
                        const raft::Membership& members, const View& view,

@@ -19,8 +19,12 @@ Destination FindDestination(const Engine& engine, const Command& command, Args a
   if (where.any_key || !FindKeys(command, args, positions)) return where;
   for (const int i : *positions) {
     const uint32_t id = map.OfKey(args[static_cast<size_t>(i)]).id;
+    if (where.of_keys.empty() || where.of_keys.back() < id) {
+      where.of_keys.push_back(id);
+      continue;
+    }
     const auto behind = std::lower_bound(where.of_keys.begin(), where.of_keys.end(), id);
-    if (behind == where.of_keys.end() || *behind != id) where.of_keys.insert(behind, id);
+    if (*behind != id) where.of_keys.insert(behind, id);
   }
   // A script that has several partitions may want them all, and so may one that did before.
   where.any_key = RunsScript(command)

@@ -19,7 +19,7 @@ struct Gates {
   bool is_write = false;
   size_t missing = 0;  // on the home core only, as all below
   std::string_view error = {};
-  absl::AnyInvocable<void(Client* client, std::string_view error)> then;
+  AfterGates then;
 
   void Opened(std::string_view lost) {
     if (!lost.empty()) error = lost;
@@ -46,11 +46,11 @@ class SpreadGate final : public GateWaiter {
   std::shared_ptr<Gates> gates_;
 };
 
-void WaitForGates(Client* client, const std::vector<SpanResult::Wait>& waits, bool is_write,
-                  absl::AnyInvocable<void(Client* client, std::string_view error)> then) {
+void WaitForGates(Core* home, uint64_t client, const std::vector<SpanResult::Wait>& waits,
+                  bool is_write, AfterGates then) {
   auto gates = std::make_shared<Gates>();
-  gates->home = client->core;
-  gates->client = client->id;
+  gates->home = home;
+  gates->client = client;
   gates->is_write = is_write;
   gates->missing = waits.size();
   gates->then = std::move(then);
@@ -77,7 +77,7 @@ std::vector<SpanResult::Wait> WaitsOf(const Client& client, const SpanResult& re
 
 void FillWhenInForce(Client* client, uint64_t slot, const std::vector<SpanResult::Wait>& waits,
                      bool is_write, std::string bytes) {
-  WaitForGates(client, waits, is_write,
+  WaitForGates(client->core, client->id, waits, is_write,
                [slot, bytes = std::move(bytes)](Client* owner, std::string_view error) {
                  owner->ReplyArrived(slot,
                                      error.empty() ? bytes : "-" + std::string(error) + "\r\n");
@@ -112,18 +112,26 @@ void AnswerSpreadAt(Client* client, uint64_t slot, const SpanResult& result, std
   FillWhenInForce(client, slot, waits, result.is_write, std::move(bytes));
 }
 
-void WhenInForce(Client* client, const SpanResult& result,
-                 absl::AnyInvocable<void(Client* client, std::string_view error)> then) {
+void WhenInForce(Client* client, const SpanResult& result, AfterGates then) {
   const std::vector<SpanResult::Wait> waits = WaitsOf(*client, result);
   if (waits.empty()) return then(client, {});
   ++client->waiting;
-  WaitForGates(client, waits, result.is_write,
+  WaitForGates(client->core, client->id, waits, result.is_write,
                [then = std::move(then)](Client* owner, std::string_view error) mutable {
                  --owner->waiting;
                  then(owner, error);
                  owner->GateOpened();
                  if (owner->waiting == 0) owner->core->ResumeLater(owner);
                });
+}
+
+void WhenInForceAt(LentCore* here, Core* home, uint64_t client, const SpanResult& result,
+                   AfterGates then) {
+  if (!result.waits.empty())
+    return WaitForGates(home, client, result.waits, result.is_write, std::move(then));
+  here->Post(home->number(), [home, client, then = std::move(then)]() mutable {
+    if (Client* const owner = home->FindClient(client)) then(owner, {});
+  });
 }
 
 }  // namespace holdfast::engine

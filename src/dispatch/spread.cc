@@ -521,17 +521,38 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     Wait(client);
     first->runs().WhenSpanOver([self = shared_from_this(), first](
                                    const SpanResult& late, std::vector<std::string> late_replies) {
-      Client* const owner = self->home_->FindClient(self->client_);
-      if (owner == nullptr) return;
-      if (late.may_repeat) {
-        // A leader was lost meanwhile, and nothing of it is left.
-        self->has_run_ = false;
-        return self->request_.of_peer.has_value() ? self->GiveBack() : self->WaitForLeaders(owner);
-      }
-      self->Answer(owner, first, late, std::move(late_replies));
-      self->GoOn(owner);
+      self->TakeLate(first, late, std::move(late_replies));
     });
     return false;
+  }
+
+  // The request was suspended, and is over. On the thread of `first`, which has all its partitions.
+  void TakeLate(Partition* first, SpanResult result, std::vector<std::string> replies) {
+    LentCore* const here = first->host()->core();
+    if (here == home_) return AnswerLate(first, result, std::move(replies));
+    // The client's core has no partition, and goes on meanwhile. It gets a result that waits for
+    // nothing, since it couldn't look at gates.
+    const SpanResult gated = result;
+    result.waits.clear();
+    result.announced = {};
+    WhenInForceAt(here, home_, client_, gated,
+                  [self = shared_from_this(), first, result, replies = std::move(replies)](
+                      Client* client, std::string_view error) mutable {
+                    if (!error.empty()) return self->Finish(client, PeerReply::Error(error));
+                    self->AnswerLate(first, result, std::move(replies));
+                  });
+  }
+
+  void AnswerLate(Partition* first, const SpanResult& result, std::vector<std::string> replies) {
+    Client* const client = home_->FindClient(client_);
+    if (client == nullptr) return;
+    if (result.may_repeat) {
+      // A leader was lost meanwhile, and nothing of it is left.
+      has_run_ = false;
+      return request_.of_peer.has_value() ? GiveBack() : WaitForLeaders(client);
+    }
+    Answer(client, first, result, std::move(replies));
+    GoOn(client);
   }
 
   Core* const home_;

@@ -40,7 +40,8 @@ struct SpreadRequest {
   std::optional<OfPeer> of_peer;
   // A leader that vanished may have run it.
   bool may_be_done = false;
-  // Gets one reply for each command. Called while the partitions are in this thread's hands.
+  // Gets one reply for each command. The partitions that the result waits for are in this
+  // thread's hands.
   absl::AnyInvocable<void(Client* client, const SpanResult& result,
                           std::vector<std::string> replies)>
       answer;

@@ -26,6 +26,7 @@ LentCore::LentCore(Core* owner, Engine* engine, uint32_t number, const Config& c
 LentCore::~LentCore() = default;
 
 void LentCore::Adopt(std::unique_ptr<Partition> partition) {
+  if (partition->id() >= by_id_.size()) by_id_.resize(partition->id() + 1);
   by_id_[partition->id()] = partition.get();
   partitions_.push_back(std::move(partition));
 }

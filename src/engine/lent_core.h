@@ -11,8 +11,6 @@
 // The thread that holds the core's turn lock only, unless a function says otherwise.
 #pragma once
 
-#include <absl/container/flat_hash_map.h>
-
 #include <atomic>
 #include <cstdint>
 #include <memory>
@@ -80,10 +78,7 @@ class LentCore : public PartitionHost {
   // ---- Partitions.
   const std::vector<std::unique_ptr<Partition>>& partitions() const { return partitions_; }
   // nullptr when it lives on another core.
-  Partition* FindPartition(uint32_t id) const {
-    const auto it = by_id_.find(id);
-    return it == by_id_.end() ? nullptr : it->second;
-  }
+  Partition* FindPartition(uint32_t id) const { return id < by_id_.size() ? by_id_[id] : nullptr; }
   storage::Log& log() { return *log_; }
   Persister& persister() { return *persister_; }
   Evictor& evictor() { return evictor_; }
@@ -226,7 +221,7 @@ class LentCore : public PartitionHost {
   int64_t visit_tick_ms_ = 0;
   HybridLogicalClock revisions_;
   std::vector<std::unique_ptr<Partition>> partitions_;
-  absl::flat_hash_map<uint32_t, Partition*> by_id_;
+  std::vector<Partition*> by_id_;           // null: not here; see SlotMap::by_id_
   std::vector<Partition*> turn_end_;        // those that have something to do at the turn's end
   std::vector<Partition*> ending_;          // of this turn
   std::vector<Partition*> settling_;        // they wait for other partitions

@@ -24,7 +24,7 @@ Admission Partition::Admit(const Origin& origin, std::span<const Request> reques
   // A request that waits for values has to run before its client's later ones. So these line up
   // behind it, also while a script keeps it from running.
   const bool behind_values = !values_.loads().empty() && values_.loads().Waits(origin.Name());
-  const bool may_have_to_wait = !passes_script && !behind_values;
+  const bool may_have_to_wait = !runs_.idle() && !passes_script && !behind_values;
   if (may_have_to_wait) {
     std::optional<std::string> name = runs_.WaitsInLine(origin);
     if (name.has_value()) return {Verdict::kAfterRun, std::move(*name)};

@@ -46,7 +46,7 @@ FiberRun::FiberRun(std::unique_ptr<Fiber> stack, LongRuns::Task task)
 
 FiberRun::FiberRun(const FiberRun& run, const Partition* partition)
     : lent_to(&run),
-      requests({run.request()}),  // its texts stay as long as the run
+      requests({run.request()}),  // its arguments are that run's: only for kLent
       caller(Caller()),
       begin(run.span->BeginIn(partition)),
       shares(run.shares) {}

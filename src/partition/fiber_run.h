@@ -83,6 +83,8 @@ struct FiberRun {
   // For a partition that is lent to `run`, whose span has it.
   FiberRun(const FiberRun& run, const Partition* partition);
 
+  // It stands for a run of another partition, which may be over by now.
+  bool is_lent() const { return fiber == nullptr; }
   bool failed() const { return phase.now() == RunPhase::kFailed; }
   // Whether the partition's run runs at this moment, and not something beside it.
   bool is_inside() const {
@@ -92,8 +94,8 @@ struct FiberRun {
   const Request& request() const { return requests[current]; }
 
   RunPhase phase;
-  std::unique_ptr<Fiber> fiber;  // null: the partition is lent
-  const FiberRun* lent_to = nullptr;
+  std::unique_ptr<Fiber> fiber;
+  const FiberRun* lent_to = nullptr;  // in kLent
 
   std::vector<OwnedArgs> args;
   std::vector<Request> requests;

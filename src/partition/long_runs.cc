@@ -44,7 +44,7 @@ bool LongRuns::IsAlone() const { return IsSuspended() && !run_->shares; }
 
 bool LongRuns::HoldsBatch() const { return run_->holds_batch; }
 
-bool LongRuns::IsInside() const { return run_->fiber != nullptr && run_->fiber->inside(); }
+bool LongRuns::IsInside() const { return !run_->is_lent() && run_->fiber->inside(); }
 
 std::string_view LongRuns::WhyBusyWith(uint32_t flags) const {
   if (!IsAlone() || (flags & kAllowBusy) != 0) return {};
@@ -78,7 +78,7 @@ void LongRuns::SetBusy(bool busy) {
 }
 
 std::optional<LongRuns::Script> LongRuns::FindScript() const {
-  if (!runs_alone() || run_->lent_to != nullptr || !RunsScript()) return std::nullopt;
+  if (!runs_alone() || run_->is_lent() || !RunsScript()) return std::nullopt;
   Script script;
   script.function = RunsFunction();
   for (const std::string_view arg : run_->request().args) script.request.emplace_back(arg);
@@ -88,7 +88,7 @@ std::optional<LongRuns::Script> LongRuns::FindScript() const {
 
 LongRuns::Killed LongRuns::KillScript(bool function) {
   // A suspended transaction may be waiting for values, without a script.
-  if (!runs_alone() || run_->lent_to != nullptr || !RunsScript()) return Killed::kNoScript;
+  if (!runs_alone() || run_->is_lent() || !RunsScript()) return Killed::kNoScript;
   if (HasWritten()) return Killed::kHasWritten;
   if (RunsFunction() != function) return Killed::kOtherKind;
   run_->end_reason = kKilled;
@@ -340,7 +340,7 @@ void LongRuns::Abandon(bool answer) {
   if (!answer) {
     line_.Clear();
     for (; run_ != nullptr; (void)End()) {
-      if (run_->lent_to == nullptr) EndFiber();
+      if (!run_->is_lent()) EndFiber();
     }
     return;
   }
@@ -351,7 +351,7 @@ void LongRuns::Abandon(bool answer) {
     EndFiber();
     return host_->ContinueLater(partition_);
   }
-  if (run.fiber == nullptr) {
+  if (run.is_lent()) {
     (void)End();
     if (run_ != nullptr) return Abandon(answer);
     if (!line_.empty()) ServeHeld();

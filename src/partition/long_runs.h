@@ -8,8 +8,9 @@
 //
 // A script or transaction has the partition for itself meanwhile (runs_alone): its effects are in
 // memory and in the open batch, which is not proposed, and no client sees them. Other requests are
-// held, or answered BUSY when a script has taken longer than busy-reply-threshold; expiry and
-// eviction pause. Beside a command that gives way others run: see partition/long_commands.cc.
+// held, or answered BUSY when a script has taken longer than busy-reply-threshold; no key
+// expires or is evicted between its slices. Beside a command that gives way others run: see
+// partition/long_commands.cc.
 //
 // What has several partitions runs at one of them, to which the others are lent
 // (partition/long_spans.cc). What fails is taken back (partition/undo.cc).
@@ -65,6 +66,8 @@ class LongRuns {
   std::string_view WhyBusy(uint32_t flags) const {
     return run_ == nullptr ? std::string_view() : WhyBusyWith(flags);
   }
+  // No request has to wait for a run: then neither of the next two has anything to say.
+  bool idle() const { return run_ == nullptr && line_.empty() && line_.kept_until_ns() == 0; }
   // Whether a request of this client has to wait in line, and under which name; that may be empty.
   std::optional<std::string> WaitsInLine(const Origin& origin) const;
   // The same for what could run beside a command that gives way, if it were about other keys.

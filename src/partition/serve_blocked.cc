@@ -68,7 +68,7 @@ void WaitingRequests::NoteDue(uint32_t db, const std::vector<Wait::Due>& due) {
   }
 }
 
-void WaitingRequests::ServeReadyKeys() {
+void WaitingRequests::ServeWoken() {
   // While leadership goes to another node nothing can be proposed.
   if (serving_ || partition_->runs().suspended() || !partition_->ready()) return;
   serving_ = true;

@@ -13,6 +13,7 @@
 #include "partition/fiber_run.h"
 #include "partition/long_runs.h"
 #include "partition/partition.h"
+#include "request/errors.h"
 
 namespace holdfast::engine {
 
@@ -54,7 +55,8 @@ void LongRuns::Undo() {
   if (partition.memory_ != Memory::kWhole) return;
   if (!holds_batch() || partition.batch_.empty()) return EndUndo();
   if (!partition.proposed_.empty()) return host_->ContinueSoon(partition_);
-  if (run_->fiber == nullptr || run_->outcome.failure.empty()) ++partition.load_.scripts_undone;
+  const std::string_view failure = run_->outcome.failure;
+  if (run_->is_lent() || failure.empty() || failure == kTryAgain) ++partition.load_.scripts_undone;
   partition.ReadAgain(partition.UncommittedKeys());
 }
 
@@ -70,6 +72,8 @@ void LongRuns::EndUndo() {
   FiberRun& run = *run_;
   if (run.phase.now() == RunPhase::kReturns) {
     (void)End();
+    // What was set aside for it is back, and has missed the loss of leadership.
+    if (!partition_->leadership().leads()) Abandon(/*answer=*/true);
     host_->ContinueLater(partition_);  // serves those that have waited
   } else if (partition_->leadership().leads() && !run.span_done && run.outcome.failure.empty()) {
     RunAgain();

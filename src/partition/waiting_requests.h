@@ -51,7 +51,9 @@ class WaitingRequests {
   void WakeDatabases(uint32_t databases);
   // Wakes keys in which something is due; bounded work. Whether there may be more.
   bool FindDueKeys();
-  void ServeReadyKeys();
+  void ServeReadyKeys() {
+    if (!ready_keys_.empty()) ServeWoken();
+  }
   // A request over several partitions was tried and goes on waiting, as `in_line` says. Where that
   // lets others pass, those behind it are tried in the lines that have stopped at it.
   void ServeBehind(const ReplyAddress& address, InLine in_line);
@@ -98,6 +100,7 @@ class WaitingRequests {
     uint64_t copies = 0;
   };
 
+  void ServeWoken();
   // `due_budget`: how many of those that wait for what is due may still be served.
   void ServeReadyKey(uint32_t db, const std::string& key, const ReplyAddress* behind,
                      size_t* due_budget);

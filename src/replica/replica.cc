@@ -106,7 +106,7 @@ void Replica::Install(raft::InstallSnapshot snapshot) {
 
 // Records go into the batch before anything else, so that what waits for them waits for the right
 // frame; then messages leave, then entries are applied.
-void Replica::Step(const raft::Event& event) {
+void Replica::Step(const raft::Event& event) noexcept {
   CHECK_MSG(!stepping_, "a state machine called back into its group");
   CHECK_MSG(!frozen_, "an event while a snapshot is switched in");
   if (group_->changing() && !std::holds_alternative<raft::Propose>(event)) {

@@ -116,7 +116,8 @@ class Replica {
  private:
   friend class Host;
   // Feeds one event and carries out the update, except for what waits for the disk.
-  void Step(const raft::Event& event);
+  // A fault in it ends the process, also when a command has caused the step.
+  void Step(const raft::Event& event) noexcept;
   void Persist(const raft::Update& update);
   void Send(raft::Update* update);
   // This request, and all before it, are durable.

@@ -45,12 +45,14 @@ Result<SlotMap> SlotMap::Make(std::vector<Row> groups, uint32_t next_id, uint32_
   SlotMap map;
   map.rows_ = std::move(groups);
   map.founded_ = founded;
+  map.by_id_.resize(next_id, kNoRow);
   for (size_t i = 0; i < map.rows_.size(); ++i) {
     const Row& row = map.rows_[i];
     const auto position = static_cast<uint16_t>(i);
-    if (row.id >= next_id || !map.by_id_.emplace(row.id, position).second) {
+    if (row.id >= next_id || map.Has(row.id)) {
       return Status::InvalidArgument("id " + std::to_string(row.id) + " isn't one group's own");
     }
+    map.by_id_[row.id] = position;
     if (&row == &map.meta()) break;
     if (row.slots.first != map.by_slot_.size() || row.slots.last < row.slots.first) {
       return Status::InvalidArgument("the slots of partition " + std::to_string(row.id) +
@@ -75,11 +77,6 @@ std::vector<uint32_t> SlotMap::group_ids() const {
 std::span<const SlotMap::Row> SlotMap::OfSlots(const SlotRange& slots) const {
   const size_t begin = by_slot_[slots.first];
   return groups().subspan(begin, by_slot_[slots.last] + 1 - begin);
-}
-
-const SlotMap::Row* SlotMap::Find(uint64_t id) const {
-  const auto it = id > UINT32_MAX ? by_id_.end() : by_id_.find(static_cast<uint32_t>(id));
-  return it == by_id_.end() ? nullptr : &rows_[it->second];
 }
 
 bool SlotMap::HasPartitionOn(uint32_t core) const {

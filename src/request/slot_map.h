@@ -12,8 +12,6 @@
 // each core has to see a new leader before its next request: so a row only points to them.
 #pragma once
 
-#include <absl/container/flat_hash_map.h>
-
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -23,6 +21,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/check.h"
 #include "base/hash.h"
 #include "base/status.h"
 
@@ -97,19 +96,29 @@ class SlotMap {
   // The partitions that have some of these slots.
   std::span<const Row> OfSlots(const SlotRange& slots) const;
   // Null: there is no such group.
-  const Row* Find(uint64_t id) const;
+  const Row* Find(uint64_t id) const { return Has(id) ? &rows_[by_id_[id]] : nullptr; }
   // REQUIRES: there is one.
   const Row& Get(uint32_t id) const { return rows_[PositionOf(id)]; }
-  size_t PositionOf(uint32_t id) const { return by_id_.at(id); }  // in groups()
+  // In groups().
+  size_t PositionOf(uint32_t id) const {
+    CHECK(Has(id));
+    return by_id_[id];
+  }
   // Whether a partition of the keyspace lives on this core.
   bool HasPartitionOn(uint32_t core) const;
 
  private:
+  static constexpr uint16_t kNoRow = UINT16_MAX;
+
   SlotMap() = default;
+  bool Has(uint64_t id) const { return id < by_id_.size() && by_id_[id] != kNoRow; }
 
   std::vector<Row> rows_;
   std::vector<uint16_t> by_slot_;  // positions in rows_
-  absl::flat_hash_map<uint32_t, uint16_t> by_id_;
+  // The same for each id that was ever given. Every request looks here, and a hash map would add 2
+  // %
+  // to it.
+  std::vector<uint16_t> by_id_;
   std::vector<uint32_t> partition_ids_;
   uint32_t founded_ = 0;
 };

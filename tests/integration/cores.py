@@ -8,6 +8,7 @@ import random
 import socket
 import struct
 import threading
+import time
 from collections import Counter
 from pathlib import Path
 
@@ -143,6 +144,20 @@ def large_values_and_long_commands():
     for client in clients:
         client.send_raw(encode("SMEMBERS", "set") + encode("SCARD", "set") + encode("SREM", "set", "none"))
         equal([len(client.read()), client.read(), client.read()], [len(members), len(members), 0])
+
+
+@test
+def cores_without_partitions_answer_suspended_requests_over_several():
+    """With so few ticks, a core that isn't woken for a reply would sit on it."""
+    s = server(partitions=2, hz=1)
+    script = "redis.call('INFO', 'server') redis.call('INCR', KEYS[1]) return redis.call('INCR', KEYS[2])"
+    clients = [s.client() for _ in range(CORES)]
+    began = time.monotonic()
+    for number, c in enumerate(clients * 20, 1):
+        equal(c("EVAL", script, 2, "a", "b"), number)
+    assert time.monotonic() - began < 10, "replies wait for ticks"
+    for c in clients:
+        c.close()
 
 
 @test

@@ -13,7 +13,7 @@ import threading
 import time
 
 from harness import Server, equal, long, main, scaled, test, wait_for
-from nodes import cluster, node_id
+from nodes import cluster, node_id, raft
 from resp import ReplyError
 from slots import key_of
 
@@ -165,6 +165,69 @@ def over_partitions():
         refused(c.ask("MSET", far, 2, near, HALF, near, HALF), "MSET")
         equal(c("GET", far), b"1")
         equal(c("LLEN", near), 15)
+
+
+def fail_with_a_large_set_elsewhere(c) -> None:
+    """A script is answered while the other partition that it has changed still reads the set again."""
+    far = "{%s}" % key_of(3, 4)
+    if not c("EXISTS", far):
+        for begin in range(0, scaled(200_000), 2000):
+            c("SADD", far, *range(begin, begin + 2000))
+    script = "redis.call('SADD', ARGV[1], 'x') for i = 1, 9 do redis.call('SET', ARGV[1] .. i, ARGV[2]) end"
+    refused(c.ask("EVAL", script, 1, key_of(0, 4), far, HALF), "the script")
+
+
+@test
+def a_partition_takes_back_what_a_script_of_another_one_did():
+    s = server(partitions=4, cores=2)
+    with s.client() as c:
+        for _ in range(3):
+            fail_with_a_large_set_elsewhere(c)
+            equal(c("FUNCTION", "STATS")[:2], [b"running_script", None])
+            assert c.error("SCRIPT", "KILL").startswith("NOTBUSY")
+            equal(c("SISMEMBER", "{%s}" % key_of(3, 4), "x"), 0)
+        fail_with_a_large_set_elsewhere(c)
+    equal(s.terminate(), 0, "exit code")
+
+
+@long
+@test
+def a_script_that_has_given_way_goes_to_the_next_leader():
+    nodes = cluster(3, partitions=2, cores=1, busy_reply_threshold=60_000)
+    old, a, b = nodes[0], key_of(0, 2), key_of(1, 2)
+
+    def leads(node: Server, partition: int) -> bool:
+        with node.client() as c:
+            c.ask("CLUSTER", "TRANSFER", partition, node_id(node))
+        return raft(node, f"partition_{partition}")["role"] == "leader"
+
+    def a_script_runs() -> bool:
+        with old.client() as c:
+            return c("FUNCTION", "STATS")[1] is not None
+
+    for partition in (0, 1):
+        wait_for("one node leads both", lambda partition=partition: leads(old, partition))
+    # Each comes to the other's partition. The one that has changed nothing gives way.
+    spin = "local function spin(ms) for i = 1, ms * 40000 do end end "
+    wins = spin + "redis.call('INCR', KEYS[1]) spin(1000) redis.call('GET', ARGV[1]) spin(9000) return 1"
+    count = "{%s}count" % a
+    gives_way = ("ONCE", "id", "EVAL", spin + "spin(1200) return redis.call('INCR', ARGV[1])", 1, b, count)
+    with old.client(timeout=60) as winner, old.client(timeout=60) as giver:
+        winner.send("EVAL", wins, 1, a, b)
+        giver.send(*gives_way)
+        wait_for("they run", a_script_runs)
+        giver.is_silent(1.5)
+        os.kill(old.pid, signal.SIGSTOP)
+        try:
+            for partition in (0, 1):
+                roles = lambda p=partition: [raft(node, f"partition_{p}")["role"] for node in nodes[1:]]
+                wait_for("another node leads", lambda roles=roles: "leader" in roles())
+        finally:
+            os.kill(old.pid, signal.SIGCONT)
+        reply = giver.read()
+        assert reply == 1 or isinstance(reply, ReplyError), reply
+        wait_for("it is done once", lambda: giver.ask(*gives_way) == 1, 60)
+        equal(giver("GET", count), b"1")
 
 
 @test
