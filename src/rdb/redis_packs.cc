@@ -92,7 +92,7 @@ bool ReadIntset(std::string_view bytes, TakeElement take) {
 }
 
 bool ReadZiplist(std::string_view bytes, TakeElement take) {
-  constexpr uint16_t kUnknownCount = UINT16_MAX;
+  constexpr uint16_t kUncounted = UINT16_MAX;
   ByteReader in(bytes);
   uint32_t size;
   uint32_t last;
@@ -112,7 +112,7 @@ bool ReadZiplist(std::string_view bytes, TakeElement take) {
     }
     ++taken;
   }
-  return in.rest().size() == 1 && (count == kUnknownCount || count == taken);
+  return in.rest().size() == 1 && (count == kUncounted || count == taken);
 }
 
 bool ReadZipmap(std::string_view bytes, TakeElement take) {
