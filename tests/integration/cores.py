@@ -13,7 +13,7 @@ from collections import Counter
 from pathlib import Path
 
 from encrypted import TlsServer, certificates
-from harness import Server, equal, main, scaled, test, wait_for
+from harness import PATIENCE, Server, equal, main, scaled, test, wait_for
 from resp import Client, encode
 
 CORES = 4
@@ -150,12 +150,14 @@ def large_values_and_long_commands():
 def cores_without_partitions_answer_suspended_requests_over_several():
     """With so few ticks, a core that isn't woken for a reply would sit on it."""
     s = server(partitions=2, hz=1)
-    script = "redis.call('INFO', 'server') redis.call('INCR', KEYS[1]) return redis.call('INCR', KEYS[2])"
+    writes = "redis.call('INFO', 'server') redis.call('INCR', KEYS[1]) return redis.call('INCR', KEYS[2])"
+    reads = "redis.call('INFO', 'server') return redis.call('EXISTS', KEYS[1], KEYS[2])"
     clients = [s.client() for _ in range(CORES)]
     began = time.monotonic()
-    for number, c in enumerate(clients * 20, 1):
-        equal(c("EVAL", script, 2, "a", "b"), number)
-    assert time.monotonic() - began < 10, "replies wait for ticks"
+    for number, c in enumerate(clients * 30, 1):
+        equal(c("EVAL", writes, 2, "a", "b"), number)
+        equal(c("EVAL", reads, 2, "a", "b"), 2)
+    assert time.monotonic() - began < 4 * PATIENCE, "replies wait for ticks"
     for c in clients:
         c.close()
 

@@ -203,7 +203,7 @@ def a_script_that_has_given_way_goes_to_the_next_leader():
 
     def a_script_runs() -> bool:
         with old.client() as c:
-            return c("FUNCTION", "STATS")[1] is not None
+            return str(c.ask("FUNCTION", "STATS")).startswith("BUSY")
 
     for partition in (0, 1):
         wait_for("one node leads both", lambda partition=partition: leads(old, partition))
