@@ -298,11 +298,16 @@ def leaders_of_several_nodes_have_the_keys():
         names = [f"k{i}" for i in range(20)]
         c.pipeline(("SET", name, "x", "SESSION", "s") for name in names)
         nodes[0].kill()
-        began = time.monotonic()
-        while time.monotonic() - began < 3:  # longer than the lease
+
+        def keep():
             equal(c("SESSION", "KEEP", "s"), 1)
             # One by one, so that the leaders stay where they are.
             equal(c.pipeline(("EXISTS", name) for name in names), [1] * len(names))
+
+        keep()  # waits for the elections, however long they take
+        began = time.monotonic()
+        while time.monotonic() - began < 3:  # longer than the lease
+            keep()
         # Only leaders know what is left, whoever is asked.
         equal(c("READONLY"), "OK")
         left = [c("PTTL", name) for name in names]
