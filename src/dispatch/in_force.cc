@@ -127,8 +127,9 @@ void WhenInForce(Client* client, const SpanResult& result, AfterGates then) {
 
 void WhenInForceAt(LentCore* here, Core* home, uint64_t client, const SpanResult& result,
                    AfterGates then) {
-  if (!result.waits.empty())
+  if (!result.waits.empty()) {
     return WaitForGates(home, client, result.waits, result.is_write, std::move(then));
+  }
   here->Post(home->number(), [home, client, then = std::move(then)]() mutable {
     if (Client* const owner = home->FindClient(client)) then(owner, {});
   });

@@ -72,8 +72,9 @@ void ForwardSpread(Client* client, const SpreadRequest& request, const ReplyAddr
       // In a transaction it is left to that node: a script may be known there.
       if (!error.empty() && !request.in_transaction) return done(PeerReply::Error(error));
     }
-    if (RunsScript(*command))
+    if (RunsScript(*command)) {
       sent.functions_revision = core->engine().counters().functions_revision.load();
+    }
     routed->is_write |= command->may_write();
     sent.commands.push_back({command, one.db, std::move(args)});
   }

@@ -45,6 +45,16 @@ bool ReadReceipt(std::string_view value, uint64_t digest, std::span<const Reques
   return stored == digest || stored == DigestOf(requests);
 }
 
+data::Effect EffectOnReceipt(data::EffectKind kind, const data::HashedKey& name) {
+  data::Effect effect;
+  effect.kind = kind;
+  effect.slot = name.slot;
+  effect.database = data::kReceiptsDatabase;
+  effect.key = name.key;
+  effect.hash = name.hash;
+  return effect;
+}
+
 }  // namespace
 
 ExecResult Receipts::ExecuteOnce(const Request& request, const Caller& caller,
@@ -130,12 +140,7 @@ void Receipts::PutReceipt(const Caller& caller, std::string_view value, Outcome*
   }
   const data::HashedKey name = partition_->keyspace().HashReceipt(caller.once->Name());
   const int64_t now_ms = partition_->keyspace().ReceiptsMs(host_->NowMs());
-  data::Effect effect;
-  effect.kind = data::EffectKind::kPut;
-  effect.slot = name.slot;
-  effect.database = data::kReceiptsDatabase;
-  effect.key = name.key;
-  effect.hash = name.hash;
+  data::Effect effect = EffectOnReceipt(data::EffectKind::kPut, name);
   effect.meta.version = 1;
   effect.meta.revision = partition_->revisions_->NextAt(host_->NowMs());
   effect.meta.created = std::min(effect.meta.revision, HybridLogicalClock::FirstAt(now_ms));
@@ -158,12 +163,7 @@ size_t Receipts::ExpireReceipts(size_t budget) {
     if (next.deadline_ms > now_ms) break;
     const std::string bytes(next.object->key());
     const data::HashedKey name = partition_->keyspace().HashReceipt(bytes);
-    data::Effect effect;
-    effect.kind = data::EffectKind::kDelete;
-    effect.slot = name.slot;
-    effect.database = data::kReceiptsDatabase;
-    effect.key = name.key;
-    effect.hash = name.hash;
+    data::Effect effect = EffectOnReceipt(data::EffectKind::kDelete, name);
     effect.meta.revision = std::min(partition_->revisions_->NextAt(host_->NowMs()), now);
     partition_->Append(effect, {});
     partition_->keyspace().Apply(effect, next.object);

@@ -115,9 +115,8 @@ class SlotMap {
 
   std::vector<Row> rows_;
   std::vector<uint16_t> by_slot_;  // positions in rows_
-  // The same for each id that was ever given. Every request looks here, and a hash map would add 2
-  // %
-  // to it.
+  // The same for each id that was ever given. No hash map, since every request looks here
+  // (docs/design.md#partitions-have-ids).
   std::vector<uint16_t> by_id_;
   std::vector<uint32_t> partition_ids_;
   uint32_t founded_ = 0;
