@@ -199,6 +199,8 @@ class Group::Core {
 
   // --- loss.cc: when the disk has lost what was promised
   bool HasForgotten() const;
+  // Whether it would have, if it started again now with what is on its disk.
+  bool DiskHasForgotten() const;
   void AdmitLoss();
 
   // --- snapshot.cc

@@ -1,6 +1,8 @@
 // A node that has forgotten what it had promised; the rules are in loss.h.
 #include "raft/loss.h"
 
+#include <algorithm>
+
 #include "base/check.h"
 #include "raft/core.h"
 #include "raft/quorum.h"
@@ -19,6 +21,11 @@ bool CanDoWithout(const Membership& membership, NodeId node) {
 
 bool Group::Core::HasForgotten() const {
   return hard_state_.voted_for == kForgotten && log_.last().term < hard_state_.term;
+}
+
+bool Group::Core::DiskHasForgotten() const {
+  if (durable_hard_state_.voted_for != kForgotten) return false;
+  return log_.TermAt(std::max(durable_index_, log_.base().index)) < durable_hard_state_.term;
 }
 
 // The leader of this term counts on entries that aren't here. It hears of the new term by the

@@ -285,7 +285,7 @@ Standing Group::Core::standing() const {
           .leader = leader_,
           .ready = ready(),
           .transferring_to = transfer_to_,
-          .forgotten = HasForgotten()};
+          .forgotten = HasForgotten() || DiskHasForgotten()};
 }
 
 Fate Group::Core::FateOf(uint64_t term, uint64_t index) const {

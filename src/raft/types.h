@@ -336,6 +336,7 @@ struct Standing {
   // A leader that takes no proposals, because this node is to lead.
   NodeId transferring_to = kNoNode;
   // Its disk has lost what it had promised; it has no vote until its log is whole again (loss.h).
+  // Whole on the disk: until then a power loss would take the vote away once more.
   bool forgotten = false;
   bool operator==(const Standing&) const = default;
 };
