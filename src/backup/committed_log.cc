@@ -3,6 +3,8 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
+#include <iterator>
+#include <tuple>
 
 #include "backup/log_files.h"
 #include "raft/membership.h"
@@ -21,7 +23,36 @@ bool IsOfCluster(storage::FileSystem* fs, const std::string& segment, uint64_t c
   return told.ok() && told.value() == fmt::format("{:016x}", cluster_id);
 }
 
+auto NameOf(const storage::SegmentFile& segment) {
+  return std::tie(segment.node_id, segment.boot, segment.core, segment.seq);
+}
+
 }  // namespace
+
+// The terms of one group's entries in one node's log.
+class CommittedLog::TermsOfLog {
+ public:
+  // The log ends with this entry now. Returns the term of the one before it, if that is known.
+  std::optional<uint64_t> EndWith(uint64_t index, uint64_t term) {
+    if (index > last_ + 1) from_.clear();
+    from_.erase(from_.lower_bound(index), from_.end());
+    last_ = index;
+    std::optional<uint64_t> before;
+    if (!from_.empty()) before = from_.rbegin()->second;
+    if (before != term) from_[index] = term;
+    return before;
+  }
+
+ private:
+  std::map<uint64_t, uint64_t> from_;  // by the index from which on entries have it
+  uint64_t last_ = 0;
+};
+
+struct CommittedLog::Reading {
+  std::map<uint32_t, TermsOfLog> groups;
+  storage::SegmentFile segment;  // the last one
+  uint64_t records = 0;          // of it: there may be several copies, some of them shorter
+};
 
 Result<CommittedLog> CommittedLog::Open(storage::FileSystem* fs,
                                         const std::vector<std::string>& directories,
@@ -43,43 +74,64 @@ Result<CommittedLog> CommittedLog::Open(storage::FileSystem* fs,
   for (const storage::SegmentFile& segment : all) {
     if (IsOfCluster(fs, segment.path, manifest.cluster_id)) nodes.insert(segment.node_id);
   }
+  std::ranges::stable_sort(all, {}, NameOf);
+  Reading reading;
   std::set<uint64_t> read;
   while (read != nodes) {
     const std::set<uint64_t> present = nodes;
     for (const storage::SegmentFile& segment : all) {
       const bool is_new = present.contains(segment.node_id) && !read.contains(segment.node_id);
-      if (is_new) RETURN_IF_ERROR(log.NoteSegment(segment, &nodes));
+      if (is_new) RETURN_IF_ERROR(log.NoteSegment(segment, &reading, &nodes));
     }
     read = present;
   }
   for (const storage::SegmentFile& segment : all) {
     if (nodes.contains(segment.node_id)) log.segments_.push_back(segment);
   }
+  log.DropOverruledTerms();
   return log;
 }
 
-Status CommittedLog::NoteSegment(const storage::SegmentFile& segment, std::set<uint64_t>* nodes) {
+Status CommittedLog::NoteSegment(const storage::SegmentFile& segment, Reading* reading,
+                                 std::set<uint64_t>* nodes) {
+  const storage::SegmentFile& last = reading->segment;
+  if (NameOf(segment) != NameOf(last)) reading->records = 0;
+  // A segment that is missing may have replaced entries.
+  const bool lacks_one =
+      segment.boot == last.boot && segment.core == last.core && segment.seq > last.seq + 1;
+  if (segment.node_id != last.node_id || lacks_one) reading->groups.clear();
+  reading->segment = segment;
+  uint64_t records = 0;
+  const auto note = [&](const storage::WalRecord& record) {
+    if (++records <= reading->records) return Status::Ok();
+    reading->records = records;
+    return Note(record, reading, nodes);
+  };
   bool is_whole = true;
-  const Result<uint64_t> end = storage::ReadSegment(
-      fs_, segment, [&](const storage::WalRecord& record) { return Note(record, nodes); },
-      &is_whole);
+  const Result<uint64_t> end = storage::ReadSegment(fs_, segment, note, &is_whole);
   if (!end.ok()) return Status(end.status().code(), segment.path + ": " + end.status().message());
-  if (!is_whole && damage_.empty()) {
-    damage_ = segment.path + " can't be read from byte " + std::to_string(end.value()) + " on";
-  }
+  if (!is_whole) torn_.push_back({segment.path, end.value()});
   return Status::Ok();
 }
 
-// Terms never go down within a log. So an entry of a later term, at an index or before it, shows
-// that what an earlier term had there is void.
-Status CommittedLog::Note(const storage::WalRecord& record, std::set<uint64_t>* nodes) {
+std::string CommittedLog::damage() const {
+  if (torn_.empty()) return {};
+  return fmt::format("{} can't be read from byte {} on", torn_[0].path, torn_[0].end);
+}
+
+Status CommittedLog::Note(const storage::WalRecord& record, Reading* reading,
+                          std::set<uint64_t>* nodes) {
   if (record.partition >= terms_.size()) {
     return Status::InvalidArgument("it is of a cluster with more partitions than the backup");
   }
+  if (record.index == 0) return Status::Ok();
+  TermsOfLog& log = reading->groups[record.partition];
+  if (record.kind == storage::WalKind::kReset) log = {};
+  const std::optional<uint64_t> before = log.EndWith(record.index, record.term);
   if (!IsEntry(record)) return Status::Ok();
-  std::map<uint64_t, uint64_t>& terms = terms_[record.partition];
-  uint64_t& first = terms.try_emplace(record.term, record.index).first->second;
-  first = std::min(first, record.index);
+  const Begin here{record.index, before < record.term ? before : std::nullopt};
+  Begin& begin = terms_[record.partition].try_emplace(record.term, here).first->second;
+  if (here.index < begin.index || (here.index == begin.index && !begin.term_before)) begin = here;
   if (record.kind != storage::WalKind::kConfiguration) return Status::Ok();
   const Result<raft::Membership> members = raft::DecodeMembership(std::string(record.payload));
   RETURN_IF_ERROR(members.status());
@@ -89,10 +141,23 @@ Status CommittedLog::Note(const storage::WalRecord& record, std::set<uint64_t>* 
   return Status::Ok();
 }
 
+void CommittedLog::DropOverruledTerms() {
+  for (std::map<uint64_t, Begin>& terms : terms_) {
+    for (auto term = terms.end(); term != terms.begin();) {
+      const std::optional<uint64_t> before = (--term)->second.term_before;
+      if (before.has_value()) terms.erase(terms.upper_bound(*before), term);
+    }
+  }
+}
+
+// Terms never go down within a log. So an entry of a later term, at an index or before it, shows
+// that what an earlier term had there is void.
 bool CommittedLog::IsVoid(const storage::WalRecord& record) const {
-  const std::map<uint64_t, uint64_t>& terms = terms_[record.partition];
-  return std::any_of(terms.upper_bound(record.term), terms.end(),
-                     [&record](const auto& term) { return term.second <= record.index; });
+  const std::map<uint64_t, Begin>& terms = terms_[record.partition];
+  const auto own = terms.find(record.term);
+  return own == terms.end() ||
+         std::any_of(std::next(own), terms.end(),
+                     [&record](const auto& term) { return term.second.index <= record.index; });
 }
 
 Status CommittedLog::Walk(

@@ -2,15 +2,18 @@
 // (log_archive.h, or a backup --since). Blocks on the disk: tools only, one thread.
 //
 // The log of one node or of several: what one lacks, since it was away and got a snapshot, another
-// one may have. An entry counts unless some log has one of a later term at its place or before it:
-// then it was never committed. (The last entries of a log may not have been, either. Nobody was
-// told that they would stay, nor that they wouldn't.)
+// one may have. What counts is the log of the leader with the highest term, which has everything
+// that was committed. (Its last entries may not have been. Nobody was told that they would stay,
+// nor that they wouldn't.) That log is found backwards: the first entry of a term stands behind the
+// same entry in all logs. A term in between doesn't count, though it is later than that entry: its
+// leader was overruled before a majority had anything of it (docs/pitfalls.md P01).
 #pragma once
 
 #include <absl/functional/function_ref.h>
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -45,19 +48,35 @@ class CommittedLog {
               std::vector<std::string>* idle = nullptr) const;
 
   bool empty() const { return segments_.empty(); }
-  // The first place in a segment that couldn't be read; empty: there is none.
-  const std::string& damage() const { return damage_; }
+  // A segment that has something behind its last valid frame.
+  struct Torn {
+    std::string path;
+    uint64_t end = 0;  // of that frame
+  };
+  const std::vector<Torn>& torn() const { return torn_; }
+  // The first of those, in words; empty: there is none.
+  std::string damage() const;
 
  private:
-  Status NoteSegment(const storage::SegmentFile& segment, std::set<uint64_t>* nodes);
-  Status Note(const storage::WalRecord& record, std::set<uint64_t>* nodes);
+  // Where a term begins, as far as any log shows.
+  struct Begin {
+    uint64_t index = 0;
+    std::optional<uint64_t> term_before;
+  };
+  // What is known of one node's log while its segments are read.
+  struct Reading;
+  class TermsOfLog;
+
+  Status NoteSegment(const storage::SegmentFile& segment, Reading* reading,
+                     std::set<uint64_t>* nodes);
+  Status Note(const storage::WalRecord& record, Reading* reading, std::set<uint64_t>* nodes);
+  void DropOverruledTerms();
   bool IsVoid(const storage::WalRecord& record) const;
 
   storage::FileSystem* fs_ = nullptr;
   std::vector<storage::SegmentFile> segments_;
-  // For each group and term, the first index at which any log has an entry of that term.
-  std::vector<std::map<uint64_t, uint64_t>> terms_;
-  std::string damage_;
+  std::vector<std::map<uint64_t, Begin>> terms_;  // by group and term
+  std::vector<Torn> torn_;
 };
 
 }  // namespace holdfast::backup

@@ -54,13 +54,12 @@ void LogArchive::Look() {
         *core,
         [](engine::Core& each) {
           each.persister().Pump(/*force=*/true);
+          // An hour without a change looks different from one whose log is missing; in each group,
+          // since only a later entry of a group shows that one of it is missing.
+          for (const auto& partition : each.partitions()) partition->MarkTime();
           return '\0';
         },
         [](const std::vector<char>&) {});
-    // An hour without a change looks different from one whose log is missing.
-    const uint32_t first = core->engine().map().first().id;
-    core->AtPartition(first,
-                      [first](engine::Core& there) { there.FindPartition(first)->MarkTime(); });
   }
   if (thread_->pending() == 0) CHECK(thread_->TryPost([mover = mover_] { mover->MoveAll(); }));
   if (sweeper_->pending() == 0) {

@@ -38,6 +38,17 @@ Status CopyDurably(storage::FileSystem* fs, const std::string& from, const std::
   return fs->Rename(temporary, to);
 }
 
+Result<bool> AreEqual(storage::FileSystem* fs, const std::string& a, const std::string& b) {
+  for (uint64_t at = 0;; at += kCopyBytes) {
+    const Result<std::string> of_a = storage::ReadFileRange(fs, a, at, kCopyBytes);
+    RETURN_IF_ERROR(of_a.status());
+    const Result<std::string> of_b = storage::ReadFileRange(fs, b, at, kCopyBytes);
+    RETURN_IF_ERROR(of_b.status());
+    if (of_a.value() != of_b.value()) return false;
+    if (of_a.value().empty()) return true;
+  }
+}
+
 }  // namespace
 
 LogMover::LogMover(std::string outbox, std::string archive, std::string own,
@@ -85,7 +96,10 @@ Status LogMover::CheckIsSuccessor() const {
   const bool is_there = std::ranges::any_of(archived.value(), [&boot](const std::string& name) {
     return name.ends_with(".wal") && name >= boot;
   });
-  if (!is_there) return Status::Ok();
+  return is_there ? PutBack() : Status::Ok();
+}
+
+Status LogMover::PutBack() const {
   return Status::InvalidArgument(
       own_ +
       " has the log of a later state of this node, whose data directory seems to have been "
@@ -109,6 +123,15 @@ Status LogMover::Move(const std::string& name) const {
   storage::FileSystem* fs = storage::PosixFileSystem();
   const std::string from = outbox_ + "/" + name;
   const std::string to = own_ + "/" + name;
+  // Restarts hide from CheckIsSuccessor that the directory was put back. But both histories begin
+  // with a segment of the same name.
+  const Result<bool> is_taken = fs->Exists(to);
+  RETURN_IF_ERROR(is_taken.status());
+  if (is_taken.value()) {
+    const Result<bool> is_same = AreEqual(fs, from, to);
+    RETURN_IF_ERROR(is_same.status());
+    if (!is_same.value()) return PutBack();
+  }
   if (!fs->Rename(from, to).ok()) {
     const Result<bool> is_left = fs->Exists(from);
     if (is_left.ok() && !is_left.value()) return Status::Ok();  // swept

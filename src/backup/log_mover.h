@@ -30,6 +30,7 @@ class LogMover {
   // Makes this node's directory in the archive.
   Status TakePlace();
   Status CheckIsSuccessor() const;
+  Status PutBack() const;  // the error of that
 
   const std::string outbox_;
   const std::string archive_;

@@ -43,12 +43,14 @@ class Mover {
     }));
     return Write();
   }
+  // How far the old cluster's revisions ran ahead of the clock. REQUIRES: all records are moved.
+  int64_t ahead_ms() const { return ahead_ms_; }
 
  private:
   Status Take(std::string_view key, std::string_view value) {
     switch (key[0]) {
-      case 's':
-        return Status::Ok();  // each store has its own
+      case 's':  // each store has its own
+        return key == data::kAheadRecord ? data::DecodeAhead(value, &ahead_ms_) : Status::Ok();
       case 'o':
         return TakeReceipts(key, value);
       case 'e':
@@ -196,6 +198,7 @@ class Mover {
   Restored* const restored_;
   std::vector<storage::StoreBatch> batches_;  // by new partition
   std::vector<data::ReceiptBlocks> receipts_;
+  int64_t ahead_ms_ = 0;
 };
 
 // What every store needs beside the keys, durably with all before it.
@@ -248,7 +251,7 @@ Result<Restored> Restore(const Contents& backup, const RestoreOptions& options,
   restored.sequence_leap = options.sequence_leap.value_or(LeapSince(manifest.moment_ms, now_ms));
   uint64_t known = 0;
   for (const Group& group : manifest.groups) known = std::max(known, group.revision);
-  restored.revision = cluster::RevisionFloor(known, clock);
+  restored.revision = cluster::RevisionFloor(known, 0, clock);
 
   Result<std::unique_ptr<cluster::NewNode>> node =
       cluster::NewNode::Begin(fs, options.directory, restored.partitions);
@@ -259,6 +262,8 @@ Result<Restored> Restore(const Contents& backup, const RestoreOptions& options,
       if (options.progress) options.progress(restored.keys, manifest.keys());
       return mover.Move(records);
     }));
+    restored.revision =
+        std::max(restored.revision, cluster::RevisionFloor(known, mover.ahead_ms(), clock));
   }
   ++restored.revision;
   restored.ahead_ms = cluster::AheadMs(restored.revision, now_ms);

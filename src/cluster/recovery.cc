@@ -297,8 +297,9 @@ Status EndGroup(storage::Store* store, const raft::Restored& group, uint32_t par
 
 }  // namespace
 
-uint64_t RevisionFloor(uint64_t known, const Clock& clock) {
+uint64_t RevisionFloor(uint64_t known, int64_t ahead_ms, const Clock& clock) {
   HybridLogicalClock revisions(&clock);
+  revisions.RunAhead(ahead_ms);
   revisions.Observe(known);
   return revisions.Next() + (static_cast<uint64_t>(kRevisionLeadMs) << kRevisionLogicalBits);
 }
@@ -362,8 +363,12 @@ Result<Recovery> Recover(storage::FileSystem* fs, const std::string& directory,
   RETURN_IF_ERROR(node.directory().BeginRecovery(recovery.cluster_id));
   recovery.clock_ms = clock.WallMs();
   uint64_t known = 0;
-  for (const GroupState& group : recovery.before.groups) known = std::max(known, group.revision);
-  recovery.revision = RevisionFloor(known, clock);
+  int64_t ahead_ms = 0;
+  for (const GroupState& group : recovery.before.groups) {
+    known = std::max(known, group.revision);
+    ahead_ms = std::max(ahead_ms, group.ahead_ms);
+  }
+  recovery.revision = RevisionFloor(known, ahead_ms, clock);
   const raft::NodeId self = recovery.before.identity.node_id;
   std::unique_ptr<storage::WalWriter> log;
   const Result<std::vector<raft::LogPosition>> kept = EndLogs(fs, &node, &log);

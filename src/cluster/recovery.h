@@ -54,8 +54,9 @@ struct Recovery {
   std::vector<LeaptSequence> sequences;
 };
 
-// New revisions begin above this, where `known` is the largest that is known.
-uint64_t RevisionFloor(uint64_t known, const Clock& clock);
+// New revisions begin above this, where `known` is the largest that is known, and the old cluster's
+// ran `ahead_ms` ahead of the clock, since it was restored or recovered itself.
+uint64_t RevisionFloor(uint64_t known, int64_t ahead_ms, const Clock& clock);
 // How far a revision is ahead of the clock.
 int64_t AheadMs(uint64_t revision, int64_t clock_ms);
 

@@ -107,8 +107,9 @@ Result<NodeSummary> StoppedNode::Summarize() const {
     group.revision = std::max(stored.value(), logged.value());
     const Result<int64_t> ahead_ms = data::ReadAhead(stored_.stores[p].get());
     RETURN_IF_ERROR(ahead_ms.status());
+    group.ahead_ms = ahead_ms.value();
     if (group.revision != 0) {
-      group.changed_ms = HybridLogicalClock::WallMsOf(group.revision) - ahead_ms.value();
+      group.changed_ms = HybridLogicalClock::WallMsOf(group.revision) - group.ahead_ms;
     }
     const Result<uint64_t> bytes =
         FileBytes(fs_, engine::StorePath(directory_, map_, group.partition));

@@ -26,6 +26,7 @@ struct GroupState {
   raft::Membership members;   // as of the last entry
   uint64_t revision = 0;      // the largest of any change that the node has; 0 without one
   int64_t changed_ms = 0;     // when that was, since 1970; 0 without one
+  int64_t ahead_ms = 0;       // how far revisions run ahead of the clock
   uint64_t store_bytes = 0;   // of the store's files
 };
 

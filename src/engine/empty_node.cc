@@ -10,6 +10,7 @@
 #include "engine/stored_groups.h"
 #include "storage/identity.h"
 #include "storage/store.h"
+#include "storage/wal_reader.h"
 
 namespace holdfast::engine {
 namespace {
@@ -34,15 +35,40 @@ Result<bool> HasData(storage::Store* store) {
   return found;
 }
 
+// Sets `*found` when the entry does more than delete.
+Status LookForEffects(std::string_view payload, bool* found) {
+  return data::ForEachEffect(payload, [found](const data::Effect& effect) {
+    *found |= effect.kind != data::EffectKind::kDelete;
+    return Status::Ok();
+  });
+}
+
 // Whether the log has something that the stores haven't. They are empty, so nothing is deleted.
 Result<bool> HasEffects(const raft::Restored& group) {
   bool found = false;
   for (const raft::Entry& entry : group.entries) {
     if (entry.kind != raft::EntryKind::kData) continue;
-    RETURN_IF_ERROR(data::ForEachEffect(*entry.payload, [&found](const data::Effect& effect) {
-      found |= effect.kind != data::EffectKind::kDelete;
-      return Status::Ok();
-    }));
+    RETURN_IF_ERROR(LookForEffects(*entry.payload, &found));
+  }
+  return found;
+}
+
+// Whether changes wait for log-archive-dir. After a FLUSHALL by accident they are the only copy of
+// what was written last.
+Result<bool> OwesToArchive(storage::FileSystem* fs, const storage::DataDirectory& node) {
+  const Result<bool> archives = fs->Exists(node.outbox_path());
+  if (!archives.ok() || !archives.value()) return archives;
+  const Result<std::vector<storage::SegmentFile>> segments =
+      storage::FindSegments(fs, node.wal_path());
+  RETURN_IF_ERROR(segments.status());
+  bool found = false;
+  const auto look = [&found](const storage::WalRecord& record) {
+    if (found || record.kind != storage::WalKind::kData) return Status::Ok();
+    return LookForEffects(record.payload, &found);
+  };
+  for (size_t i = 0; i < segments.value().size() && !found; ++i) {
+    bool is_whole;
+    RETURN_IF_ERROR(storage::ReadSegment(fs, segments.value()[i], look, &is_whole).status());
   }
   return found;
 }
@@ -96,6 +122,8 @@ Result<bool> ForgetEmptyNode(storage::FileSystem* fs, const std::string& directo
     const Result<bool> nothing = HoldsNothing(stored.value());
     if (!nothing.ok() || !nothing.value()) return nothing;
   }
+  const Result<bool> owes = OwesToArchive(fs, node);
+  if (!owes.ok() || owes.value()) return owes.ok() ? false : owes;
   // The log goes first and as a whole, since a part of it, or one without its stores, looks like
   // damage. The identity goes last: nothing may be left that belongs to it.
   const std::string doomed = node.wal_path() + ".empty";

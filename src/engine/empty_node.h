@@ -13,8 +13,9 @@ namespace holdfast::engine {
 
 // Removes such a node's log, stores and identity, so that the next one to use the directory is a
 // new node. True: the directory holds nothing now, or never did. False: there is a key, a user, a
-// function or a receipt of ONCE, or the node belongs to a cluster, or is about to; nothing has
-// changed then. What a crash leaves is a node without data as well.
+// function or a receipt of ONCE, or a change that isn't in the log's archive yet, or the node
+// belongs to a cluster, or is about to; nothing has changed then. What a crash leaves is a node
+// without data as well.
 Result<bool> ForgetEmptyNode(storage::FileSystem* fs, const std::string& directory);
 
 }  // namespace holdfast::engine

@@ -108,7 +108,7 @@ class Engine {
   // Keeps this directory from being used again, since it is a copy. Blocks.
   Status MarkCopied(const std::string& why) { return directory_->MarkCopied(why); }
   // Where segments of the log go that are to be archived (backup/log_archive.h).
-  std::string outbox_path() const { return directory_path_ + "/wal/outbox"; }
+  std::string outbox_path() const { return directory_->outbox_path(); }
   // Where the partition's store is, and what opens it.
   std::string StorePath(uint32_t partition) const;
   storage::StoreFactory& store_factory(uint32_t core) { return *factories_[core]; }

@@ -53,6 +53,8 @@ class DataDirectory {
   // A server has used it before, if only for a moment: there is a log.
   bool used() const { return used_; }
   std::string wal_path() const { return path_ + "/wal"; }
+  // Where segments wait for log-archive-dir.
+  std::string outbox_path() const { return wal_path() + "/outbox"; }
   // `<dir>/partitions/<nnnn>`.
   std::string partition_path(uint32_t partition) const;
   // `<dir>/meta`: the store of the meta group.

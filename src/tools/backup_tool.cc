@@ -185,6 +185,10 @@ Status CheckGoesOn(const backup::Manifest& base, const backup::Writer& writer) {
         "the server no longer has the whole log since then. Make a backup without --since; with "
         "log-archive-dir it keeps the log for the next one");
   }
+  // The server was writing there while it was read. Nothing that is needed stands behind it.
+  for (const backup::CommittedLog::Torn& torn : log.value().torn()) {
+    RETURN_IF_ERROR(storage::PosixFileSystem()->Truncate(torn.path, torn.end));
+  }
   for (const std::string& path : idle) {
     RETURN_IF_ERROR(storage::PosixFileSystem()->Remove(path));
   }

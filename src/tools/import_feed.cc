@@ -4,6 +4,7 @@
 #include <deque>
 #include <iterator>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string_view>
 #include <utility>
@@ -35,8 +36,7 @@ constexpr size_t kMostUnsent = size_t{4} << 20;
 constexpr size_t kWriteAtOnce = size_t{64} << 10;
 constexpr std::string_view kKeysAtOnce = "5000";
 // What a command does in whatever database is selected.
-constexpr std::string_view kForAllDatabases[] = {"multi",  "exec",     "flushall",
-                                                 "swapdb", "function", "script"};
+constexpr std::string_view kForAllDatabases[] = {"flushall", "swapdb", "function", "script"};
 constexpr std::string_view kOtherDatabase =
     "commands for databases above 15, which Holdfast doesn't have";
 
@@ -133,15 +133,20 @@ class Feed final : public net::ConnectionHandler {
   void Fill() {
     if (!welcome_ && !under_way_.empty()) return;
     welcome_ = true;
-    while (!over_ && !read_all_ && under_way_.size() < kMostUnderWay &&
-           connection_->pending_bytes() < kMostUnsent) {
+    const auto has_room = [this] {
+      return under_way_.size() < kMostUnderWay && connection_->pending_bytes() < kMostUnsent;
+    };
+    while (!over_ && !read_all_ && (transaction_.has_value() || has_room())) {
       const Result<Part> part = source_.Next();
       if (!part.ok()) return End(part.status());
       read_all_ = part.value() == Part::kEnd;
       if (part.value() == Part::kKey) AskForKey();
       if (part.value() == Part::kLibrary) AskForLibrary();
       if (part.value() == Part::kCommand) PassOn();
-      if (output_.size() >= kWriteAtOnce) connection_->WriteOwned(std::exchange(output_, {}));
+      if (read_all_ && transaction_.has_value()) DropTransaction();
+      if (output_.size() >= kWriteAtOnce && !transaction_.has_value()) {
+        connection_->WriteOwned(std::exchange(output_, {}));
+      }
     }
     if (over_) return;
     if (read_all_ && under_way_.empty() && !AskForTimes()) return End(Status::Ok());
@@ -156,12 +161,12 @@ class Feed final : public net::ConnectionHandler {
     if (!IsWanted(part, puts_off ? 0 : started_ms_, report_)) return;
     Select(part.database());
     const Asked asked{Asked::kKey, part.key(), data::TypeOfDump(part.type())};
-    bool has_element_times = false;
-    const std::string payload =
-        puts_off ? PayloadWithTimesPutOff(part, &has_element_times) : part.Payload();
-    has_times_ |= puts_off && (part.expire_at_ms() != 0 || has_element_times);
-    const bool is_set = data::TypeOfDump(part.type()) == data::ObjectType::kSet;
-    (is_set ? has_member_times_ : has_field_times_) |= has_element_times;
+    std::string payload;
+    if (puts_off) {
+      payload = PayloadWithTimesPutOff(part.type(), part.version(), part.value(), &put_off_);
+      put_off_.any |= part.expire_at_ms() != 0;
+    }
+    if (payload.empty()) payload = part.Payload();
     const std::string end =
         std::to_string(puts_off ? PutOff(part.expire_at_ms()) : part.expire_at_ms());
     if (target_.replace) {
@@ -186,7 +191,7 @@ class Feed final : public net::ConnectionHandler {
     if (words.empty()) return;
     // In whatever database the snapshot has ended.
     if (!std::exchange(has_commands_, true)) Select(0);
-    if (!IsForUs(words)) return;
+    if (FollowTransaction(words[0]) || !IsForUs(words)) return;
     uint64_t to;
     if (EqualsIgnoreCase(words[0], "move") && words.size() == 3 && ParseUint64(words[2], &to) &&
         to >= data::kLogicalDatabases) {
@@ -200,15 +205,33 @@ class Feed final : public net::ConnectionHandler {
       }
       return;
     }
-    if (AppendWithTimesPutOff(words, &output_)) {
-      has_times_ = true;
-      has_field_times_ |= words[0].starts_with('h') || words[0].starts_with('H');
-      has_member_times_ |= (words[0].starts_with('s') || words[0].starts_with('S')) &&
-                           !EqualsIgnoreCase(words[0], "set");
-    } else {
-      output_.append(source_.command());
-    }
+    if (!AppendWithTimesPutOff(words, &output_, &put_off_)) output_.append(source_.command());
     under_way_.push_back({Asked::kCommand, std::string(words[0])});
+  }
+
+  // True for MULTI and EXEC. The server gets neither, so that a command which it refuses takes no
+  // others along. The commands in between are kept back until EXEC is read.
+  bool FollowTransaction(std::string_view name) {
+    if (EqualsIgnoreCase(name, "multi")) {
+      transaction_ = {output_.size(), under_way_.size()};
+    } else if (EqualsIgnoreCase(name, "exec")) {
+      transaction_.reset();
+    } else {
+      return false;
+    }
+    report_->TakenCommand();
+    return true;
+  }
+
+  // As Redis does when it loads the file: a crash has cut it off before EXEC was answered.
+  void DropTransaction() {
+    output_.resize(transaction_->output);
+    while (under_way_.size() > transaction_->under_way) {
+      report_->LeftOut("commands of a transaction that the file doesn't end",
+                       under_way_.back().name);
+      under_way_.pop_back();
+    }
+    transaction_.reset();
   }
 
   // Follows SELECT: what is done in a database that Holdfast lacks must not be done in another one.
@@ -229,7 +252,7 @@ class Feed final : public net::ConnectionHandler {
 
   // Everything has run: gives the next keys the times that were put off. False when all have them.
   bool AskForTimes() {
-    if (!has_times_ || times_of_ == data::kLogicalDatabases) return false;
+    if (!put_off_.any || times_of_ == data::kLogicalDatabases) return false;
     // Commands have selected others since.
     if (cursor_ == "0") Ask({"SELECT", std::to_string(times_of_)}, {Asked::kLogin, "SELECT"});
     Ask({"SCAN", cursor_, "COUNT", kKeysAtOnce}, {Asked::kPage, "SCAN"});
@@ -237,12 +260,13 @@ class Feed final : public net::ConnectionHandler {
   }
 
   void TakePage(const resp::Reply& page) {
+    if (page.elements.size() != 2) return End(Failed("its answer to SCAN is no page of keys"));
     cursor_ = page.elements[0].string;
     if (cursor_ == "0") ++times_of_;
     for (const resp::Reply& key : page.elements[1].elements) {
       Ask({"PEXPIRETIME", key.string}, {Asked::kTime, key.string});
-      if (has_field_times_) AskForElements(kOfHashes, key.string);
-      if (has_member_times_) AskForElements(kOfSets, key.string);
+      if (put_off_.of_fields) AskForElements(kOfHashes, key.string);
+      if (put_off_.of_members) AskForElements(kOfSets, key.string);
     }
   }
 
@@ -290,7 +314,7 @@ class Feed final : public net::ConnectionHandler {
       case Asked::kKey:
         return report_->Taken(asked.type);
       case Asked::kCommand:
-        return TakeOutcome(reply, asked);
+        return report_->TakenCommand();
       case Asked::kPage:
         return TakePage(reply);
       case Asked::kTime:
@@ -303,20 +327,6 @@ class Feed final : public net::ConnectionHandler {
       case Asked::kLibrary:
       case Asked::kSetRight:
         return;
-    }
-  }
-
-  // What fails in a transaction is told by EXEC.
-  void TakeOutcome(const resp::Reply& reply, const Asked& asked) {
-    report_->TakenCommand();
-    if (reply.type == resp::ReplyType::kSimple && reply.string == "QUEUED") {
-      queued_.push_back(asked.name);
-    } else if (EqualsIgnoreCase(asked.name, "exec")) {
-      const std::vector<std::string> queued = std::exchange(queued_, {});
-      for (size_t i = 0; i < std::min(reply.elements.size(), queued.size()); ++i) {
-        const resp::Reply& one = reply.elements[i];
-        if (one.is_error()) TakeError(one.string, {Asked::kCommand, queued[i]});
-      }
     }
   }
 
@@ -359,13 +369,16 @@ class Feed final : public net::ConnectionHandler {
   std::string input_;
   std::string output_;
   std::deque<Asked> under_way_;
-  uint32_t database_ = 0;            // of the snapshot's keys
-  bool has_commands_ = false;        // some were sent
-  bool is_elsewhere_ = false;        // they are for a database that Holdfast lacks
-  std::vector<std::string> queued_;  // the present transaction's
-  bool has_times_ = false;           // something has a time that was put off:
-  bool has_field_times_ = false;     // fields of hashes
-  bool has_member_times_ = false;    // members of sets
+  uint32_t database_ = 0;      // of the snapshot's keys
+  bool has_commands_ = false;  // some were sent
+  bool is_elsewhere_ = false;  // they are for a database that Holdfast lacks
+  // The sizes of output_ and under_way_ at a MULTI whose EXEC hasn't been read. Only during Fill.
+  struct Sizes {
+    size_t output;
+    size_t under_way;
+  };
+  std::optional<Sizes> transaction_;
+  TimesPutOff put_off_;
   uint32_t times_of_ = 0;  // the database whose times are set right, and SCAN's cursor there
   std::string cursor_ = "0";
   bool welcome_ = false;  // the server has taken the login

@@ -125,7 +125,7 @@ std::string DescribeRecovery(const cluster::Recovery& recovery, bool done) {
   text += fmt::format(
       "\nNumbers that the old cluster may have given out don't come again:\n"
       "  revisions and fencing tokens begin above {}, which is {} hours ahead\n"
-      "  of this machine's clock or of the last change here, whichever is later.\n"
+      "  of where the old cluster's would be by now, or of the last change here.\n"
       "  The clock has to be right; it says {} UTC\n",
       recovery.revision, cluster::kRevisionLeadMs / 3'600'000, UtcTime(recovery.clock_ms));
   text += DescribeSequences(recovery.sequences);

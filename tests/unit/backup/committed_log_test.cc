@@ -89,6 +89,21 @@ TEST_CASE("what one node never had committed shows in the log of another one") {
   CHECK(logs.Read(0) == "1/1 2/2 ");
 }
 
+TEST_CASE(
+    "P01 entries stay that a leader has committed although an overruled one had replaced them") {
+  Logs logs;
+  logs.Write(2, {{1, 1}, {2, 2}, {3, 2}});
+  SUBCASE("the leader's log shows it") { logs.Write(1, {{1, 1}, {2, 1}, {3, 1}, {4, 3}, {5, 3}}); }
+  SUBCASE("the overruled one's own log shows it") {
+    logs.Write(2, {{2, 1}, {3, 1}, {4, 3}, {5, 3}});
+  }
+  SUBCASE("a node that got the rest by a snapshot shows it") {
+    logs.Write(1, {{1, 1}, {2, 1}, {3, 1}});
+    logs.Write(3, {{4, 3}, {5, 3}}, /*reset=*/3);
+  }
+  CHECK(logs.Read(0) == "1/1 2/1 3/1 4/3 5/3 ");
+}
+
 TEST_CASE("what one node lacks comes from another one, whichever is read first") {
   for (const bool swap : {false, true}) {
     Logs logs;
