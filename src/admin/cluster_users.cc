@@ -153,6 +153,18 @@ void DeleteSome(ExecContext& ctx) {
   ctx.reply.Integer(deleted);
 }
 
+// The default user after a file without a line for it. As in Redis it may do everything again, but
+// a file that doesn't name its passwords takes none away.
+AclUser WithoutRules(ExecContext& ctx, const AclUser& present) {
+  AclUser user = AclUser::Default(TableOf(ctx), {}, ctx.config().disabled_commands);
+  for (const std::string& hash : present.passwords()) {
+    const std::string rule = "#" + hash;
+    const std::string_view rules[] = {rule};
+    CHECK(engine::ApplyRules(TableOf(ctx), rules, /*all_channels=*/true, &user).empty());
+  }
+  return user;
+}
+
 // LOAD [name rules […]]: these and no others, each with its canonical text.
 void Replace(ExecContext& ctx) {
   if (ctx.args.size() % 2 == 0) return ctx.Error(engine::kSyntaxError);
@@ -168,8 +180,10 @@ void Replace(ExecContext& ctx) {
     users.insert_or_assign(std::string(ctx.args[i]), std::move(user));
   }
   if (users.size() > cluster::kMaxUsers) return ctx.Error("ERR There are too many users");
-  // As in Redis: without rules the default user may do everything, whatever it was before.
-  users.emplace("default", AclUser::Default(TableOf(ctx), {}));
+  // One that has no record goes by the configuration, and stays so.
+  if (const std::optional<AclUser> present = FindUser(ctx, "default")) {
+    users.emplace("default", WithoutRules(ctx, *present));
+  }
   uint64_t revision = PutRecord(ctx, cluster::kUsersMark, cluster::kUsersMarkValue);
   for (const std::string& name : NamesOfRecords(ctx)) {
     if (!users.contains(name)) revision = std::max(revision, DeleteUser(ctx, name));

@@ -88,7 +88,9 @@ class CopiesQuestion : public std::enable_shared_from_this<CopiesQuestion> {
     }
     least_ = std::min(least_, copies_);
     index_ = 0;
-    if (++position_ < Home().engine().map().partitions().size()) {
+    // Each partition without a leader would take its time, and the answer can't get smaller.
+    const bool is_known = over && least_ == 0;
+    if (!is_known && ++position_ < Home().engine().map().partitions().size()) {
       Ask();
     } else {
       done_(least_);

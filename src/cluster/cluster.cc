@@ -15,7 +15,7 @@ namespace {
 
 constexpr uint64_t kTickMs = 50;
 // Other addresses are asked when a node can't be reached for so long.
-constexpr uint64_t kSeekAfterMs = 1000;
+constexpr uint64_t kSeekAfterMs = 20 * kTickMs;
 // A process that died is unlinked after two seconds of silence. Who says for longer than that that
 // it runs has heard from it meanwhile.
 constexpr uint64_t kCopiedMs = 5000;
@@ -252,7 +252,9 @@ void Cluster::UpdatePeers(Side* side) {
     for (const std::string& seed : seeds_) {
       const auto is_there = [&seed](const replica::Peer& peer) { return peer.address == seed; };
       if (seed == credentials_.self.cluster_address) continue;
-      if (std::any_of(peers.begin(), peers.end(), is_there)) continue;
+      // Unless the node there refuses to be taken for that one: they may have swapped addresses.
+      const bool is_known = std::any_of(peers.begin(), peers.end(), is_there);
+      if (is_known && !side->core->transport()->IsRefusedAt(seed)) continue;
       peers.push_back({raft::kNoNode, seed});
     }
   }
@@ -271,6 +273,8 @@ void Cluster::SeekPeers(Side* side) {
   };
   const View& view = *side->view;
   const bool missing =
+      // It has joined, and no other node has reached it since: it may have told a wrong address.
+      (view.Find(node_) == nullptr && side->learned.empty()) ||
       std::any_of(view.nodes.begin(), view.nodes.end(),
                   [&](const auto& node) {
                     return node.first != node_ && node.second.state != NodeState::kRemoved &&
@@ -281,7 +285,7 @@ void Cluster::SeekPeers(Side* side) {
         return view.Find(peer.id) == nullptr && is_missing(peer.id);
       });
   side->missing_ms = missing ? side->missing_ms + kTickMs : 0;
-  if (sought != (side->missing_ms >= kSeekAfterMs)) UpdatePeers(side);
+  if (missing ? side->missing_ms % kSeekAfterMs == 0 : sought) UpdatePeers(side);
 }
 
 Status Cluster::Authorize(const Side& side, const replica::Hello& peer) const {
@@ -436,7 +440,7 @@ void Cluster::Tick(Side* side) {
   const bool disk_hangs = DiskHangs(side);
   for (const auto& partition : side->core->partitions()) {
     if (!partition->ready()) {
-      HandOn(side, partition.get());
+      HandOn(side, partition.get(), disk_hangs);
       continue;
     }
     side->unready_ms.erase(partition->id());
@@ -479,7 +483,7 @@ void Cluster::Reconcile(Side* side, engine::Partition* partition, bool disk_hang
   }
 }
 
-void Cluster::HandOn(Side* side, engine::Partition* partition) {
+void Cluster::HandOn(Side* side, engine::Partition* partition, bool disk_hangs) {
   const raft::Group& group = partition->replica()->group();
   const raft::Standing standing = group.standing();
   if (standing.role != raft::Role::kLeader) {
@@ -488,9 +492,8 @@ void Cluster::HandOn(Side* side, engine::Partition* partition) {
   }
   uint64_t& unready_ms = side->unready_ms[partition->id()];
   unready_ms += kTickMs;
-  if (unready_ms < kUnreadyMs || !standing.ready || standing.transferring_to != raft::kNoNode) {
-    return;
-  }
+  const bool is_stuck = disk_hangs || (unready_ms >= kUnreadyMs && standing.ready);
+  if (!is_stuck || standing.transferring_to != raft::kNoNode) return;
   const raft::NodeId next = NextInTurn(node_, group.membership(), *side->view, StatusIn(group));
   if (next != raft::kNoNode) Transfer(partition, next);
 }

@@ -124,8 +124,9 @@ class Cluster final : private engine::CommitListener {
   static bool DiskHangs(Side* side);
   void Reconcile(Side* side, engine::Partition* partition, bool disk_hangs);
   // Hands on what this node leads and can't serve, since it lacks the log of another partition and
-  // doesn't learn what is in force. It may need a snapshot of that one, which takes long.
-  void HandOn(Side* side, engine::Partition* partition);
+  // doesn't learn what is in force. It may need a snapshot of that one, which takes long. Or its
+  // disk has hung since its election.
+  void HandOn(Side* side, engine::Partition* partition, bool disk_hangs);
   // A refused transfer is tried again by a later Tick, if it is still needed.
   void Transfer(engine::Partition* partition, raft::NodeId to);
   void Report(Side* side, engine::Partition& partition);

@@ -52,6 +52,24 @@ Status ReadConfiguredUsers(const engine::CommandTable& table, const engine::Conf
   return Status::Ok();
 }
 
+bool IsOfUsers(std::string_view key) { return key == kUsersMark || key.starts_with(kUserPrefix); }
+
+// By entries that aren't applied yet.
+bool LogChangesUsers(engine::Partition& meta) {
+  const raft::Group& group = meta.replica()->group();
+  bool found = false;
+  for (uint64_t i = group.applied_index() + 1; i <= group.last_index(); ++i) {
+    const raft::Entry& entry = group.EntryAt(i);
+    if (entry.kind != raft::EntryKind::kData) continue;
+    const Status status = data::ForEachEffect(*entry.payload, [&found](const data::Effect& effect) {
+      found |= IsOfUsers(effect.key);
+      return Status::Ok();
+    });
+    if (!status.ok()) Fatal(status.message());
+  }
+  return found;
+}
+
 }  // namespace
 
 std::string UserKey(std::string_view name) { return std::string(kUserPrefix) + std::string(name); }
@@ -107,7 +125,7 @@ Users::Users(engine::Engine* engine, UserMap own, Settings* settings)
       own_(std::move(own)),
       self_(std::make_unique<engine::InternalClient>(core_)),
       change_(engine->commands().FindSubcommand(*engine->commands().Find("cluster"), "setusers")),
-      is_new_(engine->meta().applied_index() == 0) {
+      began_with_last_(engine->meta().applied_index() != 0 && !LogChangesUsers(engine->meta())) {
   CHECK(change_ != nullptr);
   engine->meta().Listen(this);
   OnReplaced(engine->meta().keyspace());
@@ -135,7 +153,7 @@ void Users::Take(std::string_view key, std::string_view record) {
 void Users::OnCommitted(const engine::Committed& entry) {
   uint64_t revision = 0;
   const Status status = data::ForEachEffect(*entry.payload, [&](const data::Effect& effect) {
-    if (!effect.key.starts_with(kUserPrefix) && effect.key != kUsersMark) return Status::Ok();
+    if (!IsOfUsers(effect.key)) return Status::Ok();
     if (effect.kind == data::EffectKind::kPut) {
       Take(effect.key, effect.value);
     } else if (effect.kind == data::EffectKind::kDelete) {
@@ -156,7 +174,7 @@ void Users::OnReplaced(const data::Keyspace& keyspace) {
   uint64_t cursor = 0;
   do {
     cursor = keyspace.Logical(0)->table.Scan(cursor, 1000, [this](data::Object* object) {
-      if (object->key() == kUsersMark || object->key().starts_with(kUserPrefix)) {
+      if (IsOfUsers(object->key())) {
         Take(object->key(), object->value());
         changed_ = std::max(changed_, object->revision());
       }

@@ -86,8 +86,9 @@ class Users final : public engine::CommitListener {
   // before. That takes a leader of the meta partition. Warns when the users of this node's files
   // are others.
   void CatchUp(std::function<void()> done);
-  // Whether this node has never had any record of the meta group: it is new in its cluster.
-  bool is_new() const { return is_new_; }
+  // Whether the users that this node began with are those that it knew when it ended. They aren't
+  // when it is new in its cluster, or when its log has changes of them that its store lacks.
+  bool began_with_last() const { return began_with_last_; }
   // Runs `work` on a thread of its own, then `done` on core 0. False: other work runs there.
   [[nodiscard]] bool InBackground(absl::AnyInvocable<void()> work, absl::AnyInvocable<void()> done);
   // Answers all that wait, since the core is about to end.
@@ -123,7 +124,7 @@ class Users final : public engine::CommitListener {
   const UserMap own_;
   std::unique_ptr<engine::InternalClient> self_;
   const engine::Command* const change_;  // CLUSTER SETUSERS
-  const bool is_new_;
+  const bool began_with_last_;
   bool running_ = false;
   bool stopped_ = false;
   bool checking_ = false;  // a check of waiting_ is on its way

@@ -29,6 +29,10 @@ std::string WithoutCommas(std::string_view value) {
 }
 
 Status SetAnnounced(std::string* address, std::string_view value) {
+  constexpr size_t kMostBytes = 256;  // what nodes can tell each other (replica/hello.h)
+  if (value.size() > kMostBytes) {
+    return Status::InvalidArgument("host and port may have 256 bytes together: name a shorter one");
+  }
   if (!value.empty()) RETURN_IF_ERROR(net::SplitAddress(std::string(value)).status());
   *address = value;
   return Status::Ok();

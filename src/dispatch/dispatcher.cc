@@ -118,6 +118,8 @@ void Reject(Client* client, const Command* command, std::string_view error) {
 }
 
 void Refuse(Client* client, const Command& command, std::string_view error) {
+  // The HTTP port has sent the transaction's commands behind it, and says that none of them ran.
+  if (client->by_http && command.name == "multi") client->in_multi = true;
   if (!command.parent.empty() || command.name != "exec") {
     Reject(client, &command, error);
     return;
@@ -167,12 +169,14 @@ void Queue(Client* client, const Command& command, Args args, const Destination&
     Reject(client, &command, "ERR Command not allowed inside a transaction");
     return;
   }
-  if (!client->queued.empty() && client->queued[0].command->has(kPrefix) && !MayRunOnce(command)) {
+  const bool runs_once = !client->queued.empty() && client->queued[0].command->has(kPrefix);
+  if (runs_once && !MayRunOnce(command)) {
     Reject(client, &command, kOnceOnKeys);
     return;
   }
   const Config& config = client->core->config();
-  if (command.has(kDenyOom) && config.maxmemory_bytes != 0 &&
+  // With ONCE it may have been done before, which only EXEC finds out.
+  if (command.has(kDenyOom) && !runs_once && config.maxmemory_bytes != 0 &&
       config.maxmemory_policy == MaxmemoryPolicy::kNoEviction &&
       client->core->UsedMemory() > config.maxmemory_bytes) {
     Reject(client, &command, kOutOfMemory);

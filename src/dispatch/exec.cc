@@ -17,6 +17,7 @@
 #include "dispatch/spread.h"
 #include "engine/client_request.h"
 #include "engine/engine.h"
+#include "partition/run_request.h"
 #include "request/errors.h"
 #include "request/once.h"
 #include "resp/writer.h"
@@ -220,11 +221,7 @@ void WaitForTransaction(Client* client, Partition* partition,
   partition->runs().WhenOver(
       [home = client->core, id = client->id, partition, transaction = std::move(transaction)](
           const ExecResult& result, std::vector<std::string> replies) mutable {
-        PeerReply outcome;
-        outcome.replies = std::move(replies);
-        outcome.executed = result.executed;
-        outcome.refused = !result.refusal.empty();
-        outcome.error = outcome.refused ? std::string(result.refusal) : result.guard_error;
+        PeerReply outcome = TransactionOutcome(result, std::move(replies));
         partition->WaitAt(
             result.gate, std::make_unique<TransactionReply>(partition->host()->core(), home, id,
                                                             std::move(transaction), result.is_write,

@@ -149,6 +149,10 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     }
     if (std::exchange(in_line_, false)) LeaveLines();
     if (slot_ == 0) Reserve(client, request_.partitions.front());
+    // The router has it in that partition's lane: there it is found when it is to end.
+    client->blocked_partition = request_.partitions.front();
+    // It may wait there for long, and the next change of leaders gets its own time.
+    if (std::exchange(sent_to_, leader) != leader) deadline_ms_ = 0;
     GoOn(client);  // it waits for its reply
     NameStreamEnds(client, request_.partitions,
                    [self = shared_from_this()](Client* owner) { self->Send(owner); });
@@ -196,6 +200,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   }
 
   void Send(Client* client) {
+    sent_ms_ = home_->clock().MonotonicMs();
     ForwardSpread(client, request_, ReplyPlace(), began_ms_,
                   [self = shared_from_this()](PeerReply reply) { self->Return(std::move(reply)); });
   }
@@ -206,8 +211,14 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     Client* const client = home_->FindClient(client_);
     if (client == nullptr) return EndEarly();
     request_.may_be_done |= reply.may_be_done;
-    if (reply.IsNotTogether()) return WaitForLeaders(client);
-    if (request_.may_be_done && reply.refused) reply = PeerReply::Error(kInDoubt);
+    if (reply.IsNotTogether()) {
+      // No node keeps a request for so long unless it waits for keys.
+      const int64_t away_ms = home_->clock().MonotonicMs() - sent_ms_;
+      if (MayBlock() && away_ms > 2 * home_->config().cluster_retry_timeout_ms) deadline_ms_ = 0;
+      return WaitForLeaders(client);
+    }
+    const bool is_undone = reply.refused || reply.error == kTryAgain || reply.error == kClusterDown;
+    if (request_.may_be_done && is_undone) reply = PeerReply::Error(kInDoubt);
     EndEarly();
     Finish(client, std::move(reply));
   }
@@ -222,14 +233,21 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     GoOn(client);
   }
 
+  bool AllHaveLeaders() const {
+    return std::all_of(request_.partitions.begin(), request_.partitions.end(),
+                       [this](uint32_t p) { return home_->engine().LeaderOf(p) != raft::kNoNode; });
+  }
+
   void WaitForLeaders(Client* client) {
     if (std::exchange(looks_again_, true)) return;
     Wait(client);
     fenced_ = false;
     const int64_t now_ms = home_->clock().MonotonicMs();
-    if (deadline_ms_ == 0) deadline_ms_ = now_ms + home_->config().cluster_retry_timeout_ms;
-    // One that waits for keys may wait for this as well.
-    if (in_line_ || (now_ms < deadline_ms_ && !home_->draining())) {
+    // One that waits for keys may wait for this as well, as long as its partitions have leaders.
+    if (deadline_ms_ == 0 || (in_line_ && AllHaveLeaders())) {
+      deadline_ms_ = now_ms + home_->config().cluster_retry_timeout_ms;
+    }
+    if (now_ms < deadline_ms_ && (in_line_ || !home_->draining())) {
       home_->RunAfter(kRetryMs, [self = shared_from_this()] {
         self->looks_again_ = false;
         self->Try();
@@ -249,7 +267,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     // A key that has called meanwhile had it run, or sent it to another node.
     if (has_run_ || is_away_) return;
     Client* const client = home_->FindClient(client_);
-    if (client == nullptr) return Try();
+    if (client == nullptr || (in_line_ && !IsWaiting())) return Try();
     EndEarly();
     if (request_.may_be_done) why = kInDoubt;
     Finish(client, request_.of_peer.has_value() ? PeerReply::NotTogether() : PeerReply::Error(why));
@@ -569,7 +587,9 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   bool has_run_ = false;
   // Its watches have ended. Those of another node's client end when that node says so.
   bool unwatched_ = request_.of_peer.has_value();
-  bool is_away_ = false;  // another node has it
+  bool is_away_ = false;                  // another node has it
+  int64_t sent_ms_ = 0;                   // since then; monotonic
+  raft::NodeId sent_to_ = raft::kNoNode;  // the last such node, if it may wait for keys there
   bool looks_again_ = false;
   bool in_line_ = false;    // waits for keys here
   uint32_t timed_at_ = 0;   // in_line_: the partition that ends the wait

@@ -289,6 +289,13 @@ void Core::EndPeerClient(const ReplyAddress& place) {
   peer_clients_.erase(it);
 }
 
+void Core::EndPeerClientsOf(uint64_t caller) {
+  absl::erase_if(peer_clients_, [this, caller](const auto& one) {
+    if (one.first.first == caller) RemoveClient(one.second.client.get());
+    return one.first.first == caller;
+  });
+}
+
 void Core::GivePeersBack(uint32_t partition) {
   // None of them ends before a later task.
   for (auto& [place, peer] : peer_clients_) {

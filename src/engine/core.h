@@ -201,6 +201,8 @@ class Core final : private CoreLoop,
   void KeepPeerClient(const ReplyAddress& place, PeerClient client);
   PeerClient* FindPeerClient(const ReplyAddress& place);
   void EndPeerClient(const ReplyAddress& place);
+  // Those of a link that is gone; `caller`: the client of their places.
+  void EndPeerClientsOf(uint64_t caller);
   void GivePeersBack(uint32_t partition);
   const RateMeter& rates() const { return rates_; }
 

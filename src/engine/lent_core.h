@@ -178,6 +178,7 @@ class LentCore : public PartitionHost {
   void GatesLost(Partition* partition) final;
   void GiveBack(Partition* partition, BlockedRequest request) final;
   void StandingChanged(Partition* partition) final;
+  void FellBehind() final;
   void Visit(const std::vector<Partition*>& partitions, absl::FunctionRef<void()> work) final;
   void BringTogether() final;
   void AskSessions(Partition* asking, std::vector<data::SessionId> sessions) final;

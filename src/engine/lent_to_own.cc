@@ -95,6 +95,10 @@ void LentCore::StandingChanged(Partition* partition) {
   }
 }
 
+void LentCore::FellBehind() {
+  AtOwner([](Core& core) { core.tracking().EverythingChanged(); });
+}
+
 void LentCore::Visit(const std::vector<Partition*>& partitions, absl::FunctionRef<void()> work) {
   std::vector<uint32_t> cores;
   cores.reserve(partitions.size());

@@ -148,13 +148,14 @@ Status PeerServer::OnCancel(uint64_t link, std::string_view bytes) {
     // Over several partitions: it waits in the line of one of them, or of none yet.
     const bool is_blocked = peer->client->blocked;
     if (is_blocked) cancel.partition = peer->client->blocked_partition;
-    if (cancel.mode == PeerCancelMode::kGone) core_->EndPeerClient(place);
-    if (!is_blocked) {
+    if (cancel.mode == PeerCancelMode::kGone) {
+      core_->EndPeerClient(place);
+      // Also when it is in no line any more: it may have been served, and wait for the commit.
       PeerReply reply;
       reply.id = cancel.id;
-      if (cancel.mode == PeerCancelMode::kGone) Reply(place.client, std::move(reply));
-      return Status::Ok();
+      Reply(place.client, std::move(reply));
     }
+    if (!is_blocked) return Status::Ok();
   }
   // It goes the same way as the request, and so arrives after it.
   core_->AtPartition(cancel.partition, [place, cancel](Core& there) {
@@ -168,6 +169,8 @@ void PeerServer::LinkDown(uint64_t link) {
   if (it == by_link_.end()) return;
   Engine* engine = &core_->engine();
   const uint64_t id = it->second.id;
+  // Else a request over several partitions that is held now would begin to wait for keys later.
+  core_->EndPeerClientsOf(id);
   for (uint32_t i = 0; i < engine->cores(); ++i) {
     std::vector<WatchedKey> watched;
     for (const auto& [name, count] : it->second.watches) {

@@ -38,6 +38,18 @@ bool SamePlace(const ReplyAddress& a, const ReplyAddress& b) {
   return a.core == b.core && a.client == b.client && a.slot == b.slot;
 }
 
+// Whether the answer is an error that would tell the client that nothing was done, although it says
+// nothing of an earlier attempt. With ONCE the receipt is looked at before the room.
+bool RefusesOnlyThisAttempt(const Routed& routed, const PeerReply& reply) {
+  std::string_view error = reply.error;
+  const bool is_one = routed.request.type == PeerRequestType::kCommand && reply.replies.size() == 1;
+  if (is_one && reply.replies[0].starts_with('-'))
+    error = std::string_view(reply.replies[0]).substr(1);
+  if (error.starts_with("BUSY ") || error.starts_with("NOPERM ")) return true;
+  const bool lacks_room = error.starts_with("OOM ") || error.starts_with("MISCONF ");
+  return lacks_room && !routed.request.once.has_value();
+}
+
 }  // namespace
 
 // ---- Counting
@@ -54,7 +66,7 @@ void Router::Enter(Routed* routed) {
     ++load->requests;
     load->BytesOf(*routed) += routed->bytes;
   }
-  host_->stats()->forwarded_waiting = load_.requests;
+  host_->stats()->forwarded_waiting = requests();
 }
 
 void Router::Leave(const Routed& routed) {
@@ -64,11 +76,11 @@ void Router::Leave(const Routed& routed) {
     --load->requests;
     load->BytesOf(routed) -= routed.bytes;
   }
-  host_->stats()->forwarded_waiting = load_.requests;
+  host_->stats()->forwarded_waiting = requests();
 }
 
 void Router::Update(Lane* lane) {
-  const bool busy = lane->load.requests > 0 || lane->fencing;
+  const bool busy = lane->load.requests > 0 || lane->sent > 0 || lane->fencing;
   if (busy == lane->busy) return;
   lane->busy = busy;
   busy ? ++busy_lanes_ : --busy_lanes_;
@@ -147,6 +159,11 @@ std::unique_ptr<Routed> Router::TakeSent(uint64_t id) {
   Lane& lane = LaneOf(*routed);
   CHECK(lane.sent > 0);
   if (--lane.sent == 0) lane.abandon_at_ms = 0;
+  if (routed->blocking) {
+    --lane.sent_blocking;
+    --sent_blocking_;
+    Enter(routed.get());
+  }
   return routed;
 }
 
@@ -222,6 +239,11 @@ bool Router::SendFront(Lane* lane, raft::NodeId leader) {
   lane->link = link;
   lane->node = leader;
   ++lane->sent;
+  if (front->blocking) {
+    ++lane->sent_blocking;
+    ++sent_blocking_;
+    Leave(*front);
+  }
   sent_.emplace(front->request.id, std::move(lane->held.front()));
   lane->held.pop_front();
   return true;
@@ -235,6 +257,7 @@ bool Router::MayGoOn(Routed* routed, PeerOutcome outcome) {
 }
 
 bool Router::IsUnclear(const Routed& routed, const PeerReply& reply) {
+  if (routed.is_write && MayBeDone(routed) && RefusesOnlyThisAttempt(routed, reply)) return true;
   if (!routed.lost || !routed.repeatable || routed.request.once.has_value()) return false;
   return reply.replies.size() == 1 &&
          MayComeFromFirst(*routed.request.commands[0].command, reply.replies[0]);
@@ -274,13 +297,14 @@ void Router::BringBack(std::unique_ptr<Routed> routed) {
   if (draining_) routed->deadline_ms = host_->NowMs();
   routed->link = 0;
   Enter(routed.get());
-  host_->WakeAt(routed->deadline_ms);
+  lane.back_ms = host_->NowMs();
+  host_->WakeAt(std::min(routed->deadline_ms, lane.back_ms + kAbandonMs));
   lane.back.push_back(std::move(routed));
   Update(&lane);
 }
 
 void Router::NextEpoch(Lane* lane) {
-  CHECK(lane->sent == 0 && !lane->fencing);
+  CHECK(lane->sent == lane->sent_blocking && !lane->fencing);
   SortById(&lane->back);
   while (!lane->back.empty()) {
     lane->held.push_front(std::move(lane->back.back()));
@@ -415,15 +439,19 @@ int64_t Router::Tick() {
   if (!uncancelled_.empty()) next = now_ms + kRetryMs;
   for (auto& [p, lane] : lanes_) {
     if (!lane.busy) continue;
+    const bool led_there = !host_->Leads(p) && host_->LeaderOf(p) == lane.node;
     if (lane.abandon_at_ms != 0 && lane.abandon_at_ms <= now_ms) {
-      // Unless it is the leader again.
-      const bool led_there = !host_->Leads(p) && host_->LeaderOf(p) == lane.node;
       lane.abandon_at_ms = 0;
-      if (!led_there) LoseAll(p);
+      if (!led_there) LoseAll(p);  // else it is the leader again
+    }
+    // Not at once: a leader that is leaving gives them back in a moment, and they keep their order.
+    if (lane.over && led_there && lane.sent == lane.sent_blocking && !lane.fencing &&
+        now_ms - lane.back_ms >= kAbandonMs) {
+      NextEpoch(&lane);
     }
     Pump(p);
     AnswerOverdue(p, now_ms);
-    if (!lane.held.empty() || lane.abandon_at_ms != 0) next = now_ms + kRetryMs;
+    if (!lane.held.empty() || lane.over || lane.abandon_at_ms != 0) next = now_ms + kRetryMs;
   }
   return next;
 }

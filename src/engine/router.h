@@ -11,7 +11,8 @@
 // refuse all behind it: those of an epoch run under one leadership only (EpochGuard). What comes
 // back is held again, in front, when nothing of the epoch is outstanding any more, and goes out in
 // the next epoch. The same goes for what was handed to another core of this node, where a fence (a
-// message there and back) shows that nothing is outstanding.
+// message there and back) shows that nothing is outstanding. Blocking requests that a leader keeps
+// although it has refused others aren't waited for: their clients have sent nothing behind them.
 //
 //     lane         node B (leads until *)
 //      1,2,3 ────▶ 1 done, 2 done, * 3 not leader
@@ -117,7 +118,8 @@ class Router {
  public:
   // Larger requests have limits of their own, so that nobody waits for what takes long on its way.
   static constexpr size_t kLargeBytes = size_t{64} << 10;
-  // Limits of one lane. A client whose next request is for a full lane has to wait.
+  // Limits of one lane. A client whose next request is for a full lane has to wait. Blocking
+  // requests don't count once they are sent: what would serve them has to get through.
   static constexpr size_t kMaxLaneRequests = 8192;
   static constexpr size_t kMaxLaneBytes = size_t{8} << 20;
   // Limits of all lanes together.
@@ -198,7 +200,7 @@ class Router {
   bool busy(uint32_t partition) const { return lanes_.at(partition).busy; }
   bool idle() const { return busy_lanes_ == 0; }
   size_t held(uint32_t partition) const { return lanes_.at(partition).held.size(); }
-  size_t requests() const { return load_.requests; }
+  size_t requests() const { return load_.requests + sent_blocking_; }
   size_t bytes() const { return load_.small_bytes + load_.large_bytes; }
 
  private:
@@ -221,15 +223,17 @@ class Router {
     // How many are outstanding at another node (they are in sent_), the link that they went by, and
     // the node.
     size_t sent = 0;
+    size_t sent_blocking = 0;  // of those
     uint64_t link = 0;
     raft::NodeId node = raft::kNoNode;
     // `over`: a request of this epoch has come back, so no more are sent in it. `back` has what
     // came back, to be held again when nothing is outstanding.
     bool over = false;
     Requests back;
+    int64_t back_ms = 0;   // when the last one came
     bool posted = false;   // RunHere was used in this epoch
     bool fencing = false;  // a fence behind those requests is under way
-    Load load;             // held, outstanding and back
+    Load load;             // held, back, and outstanding unless they are blocking
     raft::NodeId refused_by = raft::kNoNode;
     int64_t retry_at_ms = 0;    // not before that, unless another node leads
     bool link_lost = false;     // that is because its link went down: a new one ends the pause
@@ -257,7 +261,7 @@ class Router {
   void FinishInDoubt(std::unique_ptr<Routed> routed);
   void LoseAll(uint32_t partition);
   void BringBack(std::unique_ptr<Routed> routed);
-  // The epoch is over and nothing of it is outstanding: the next one.
+  // The epoch is over and nothing of it is outstanding, but for blocking requests: the next one.
   void NextEpoch(Lane* lane);
   void AnswerOverdue(uint32_t partition, int64_t now_ms);
   // Limits how long the answers of a node that leads no more are waited for.
@@ -274,6 +278,7 @@ class Router {
   std::vector<uint64_t> uncancelled_;  // whose cancel has to be sent again, by id
   uint64_t next_id_ = 1;
   Load load_;  // of all lanes
+  size_t sent_blocking_ = 0;
   size_t busy_lanes_ = 0;
   bool small_waits_ = false;  // clients were told that their lane is full
   bool large_waits_ = false;

@@ -113,7 +113,7 @@ void Connection::OnPoll(int status, int events) {
 
 void Connection::HandleReadable() {
   // Paused since the loop began to wait; OnPoll's UpdateWatch now tells the kernel.
-  if (paused_) return;
+  if (paused_ || input_ended_) return;
   // One read an event, so that a busy connection can't keep the others waiting: what it leaves in
   // the kernel makes the next turn's event.
   std::span<char> into = handler_->OnReadBuffer();
@@ -124,7 +124,7 @@ void Connection::HandleReadable() {
     if (tls_ != nullptr) ReadAgainIfTlsHasMore();
     handler_->OnData({into.data(), got.bytes});  // may have destroyed this object
   } else if (got.eof) {
-    CloseWith(CloseReason::kPeer, 0);
+    EndInput();
   } else if (!got.would_block()) {
     CloseWith(CloseReason::kError, got.error);
   }
@@ -157,9 +157,15 @@ void Connection::HandleDisconnect() {
   if (!paused_) return;
   int unread = tls_ != nullptr && tls_->stream->input_waits() ? 1 : 0;
   if (unread == 0 && ioctl(socket_.fd(), FIONREAD, &unread) == 0 && unread == 0) {
-    CloseWith(CloseReason::kPeer, 0);
+    EndInput();
   } else {
     peer_left_ = true;
+  }
+}
+
+void Connection::EndInput() {
+  if (!std::exchange(input_ended_, true) && !handler_->OnInputEnded()) {
+    CloseWith(CloseReason::kPeer, 0);
   }
 }
 
@@ -186,7 +192,7 @@ void Connection::UpdateWatch() {
     wanted = tls_->speaks_first ? UV_WRITABLE : UV_READABLE | writes;
   } else if (tls_ != nullptr && tls_->stream->congested()) {
     // Nothing is read before some of the stream's unsent output is gone.
-  } else if (!close_after_write_) {
+  } else if (!close_after_write_ && !input_ended_) {
     if (!paused_) {
       wanted |= UV_READABLE;
     } else if (!peer_left_) {

@@ -30,7 +30,7 @@ struct uv_poll_s;
 namespace holdfast::net {
 
 enum class CloseReason : uint8_t {
-  kPeer,      // the peer closed or half-closed: like Redis, EOF means that the client is gone
+  kPeer,      // the peer closed or half-closed, and the handler had nothing to finish
   kError,     // reset, timed out, …: see close_error()
   kLocal,     // Close() or the end of CloseAfterWrite()
   kDeadline,  // CloseAfterWrite()'s time ran out with output pending, or the TLS handshake's
@@ -53,6 +53,9 @@ class ConnectionHandler {
   virtual std::span<char> OnReadBuffer() { return {}; }
   // All output that had to be queued was handed to the kernel.
   virtual void OnDrained() {}
+  // The peer sends no more; it may still read. True: the connection stays open for output, and the
+  // handler closes it. Like OnReadBuffer, it may not touch the connection.
+  virtual bool OnInputEnded() { return false; }
   // The TLS handshake is over; bytes may follow.
   virtual void OnEncrypted() {}
   // The connection is closed; the last call, exactly once for a connection that isn't destroyed or
@@ -176,6 +179,7 @@ class Connection {
   void HandleReadable();
   void HandleWritable();
   void HandleDisconnect();
+  void EndInput();
   void HandleSocketError();
   // Brings what the loop watches in line with the state; no system call when it is already.
   void UpdateWatch();
@@ -198,6 +202,7 @@ class Connection {
   int close_error_ = 0;
   CloseReason close_reason_ = CloseReason::kLocal;
   bool paused_ = false;
+  bool input_ended_ = false;
   bool peer_left_ = false;  // seen while paused, with bytes still unread
   bool close_after_write_ = false;
   bool closed_ = false;

@@ -25,14 +25,19 @@ Admission Partition::Admit(const Origin& origin, std::span<const Request> reques
   // behind it, also while a script keeps it from running.
   const bool behind_values = !values_.loads().empty() && values_.loads().Waits(origin.Name());
   const bool may_have_to_wait = !runs_.idle() && !passes_script && !behind_values;
+  // What a client has among the loads is earlier than what it has in the line. Two rules keep that
+  // so: no request leaves the loads for the line, and none passes the line to get to the loads.
+  const auto after_run = [&](std::string name) -> Admission {
+    if (!values_.loads().Runs(origin)) return {Verdict::kAfterRun, std::move(name)};
+    return {.verdict = Verdict::kAfterRun, .origin = origin.Name(), .keeps_place = true};
+  };
   if (may_have_to_wait) {
     std::optional<std::string> name = runs_.WaitsInLine(origin);
-    if (name.has_value()) return {Verdict::kAfterRun, std::move(*name)};
+    if (name.has_value()) return after_run(std::move(*name));
   }
   if (!ready()) return {Verdict::kRefuse};
-  if (may_have_to_wait && !runs_.MayRunBeside(origin, requests)) {
-    return {Verdict::kAfterRun, origin.Name()};
-  }
+  if (may_have_to_wait && !runs_.MayRunBeside(origin, requests)) return after_run(origin.Name());
+  if (behind_values && !passes_script && !runs_.line().empty()) return after_run(origin.Name());
   Admission admission;
   // Clients of this core wait in their sessions (LentCore::Overloaded); here wait those of other
   // cores and nodes. The meta group's few writes may be what helps.
@@ -56,10 +61,11 @@ Admission Partition::Admit(const Origin& origin, std::span<const Request> reques
 
 void Partition::Hold(Admission admission, HeldRequest request) {
   CHECK(admission.waits());
-  if (admission.verdict == Admission::Verdict::kAfterRun) {
-    return runs_.line().Add(std::move(request), std::move(admission.origin));
+  if (admission.verdict == Admission::Verdict::kWithValues) {
+    return values_.Hold(std::move(admission), std::move(request));
   }
-  values_.Hold(std::move(admission), std::move(request));
+  if (admission.keeps_place) request = values_.HoldForTurn(admission.origin, std::move(request));
+  runs_.line().Add(std::move(request), std::move(admission.origin));
 }
 
 }  // namespace holdfast::engine

@@ -25,6 +25,8 @@ struct Admission {
   // bytes.
   uint64_t copied_bytes = 0;
   bool for_store = false;  // kWithValues: until the store has caught up
+  // kAfterRun: it has waited for values, and stays ahead of what its client has asked since.
+  bool keeps_place = false;
 
   bool runs() const { return verdict == Verdict::kRun; }
   bool waits() const { return verdict == Verdict::kAfterRun || verdict == Verdict::kWithValues; }

@@ -172,6 +172,16 @@ void ColdValues::Hold(Admission admission, HeldRequest request) {
   }
 }
 
+HeldRequest ColdValues::HoldForTurn(const std::string& origin, HeldRequest request) {
+  const std::string turn = "turn of " + origin;
+  std::vector<ColdValue> fresh;
+  loads_.Hold(origin, std::move(request), {{turn, 0, 0}}, &fresh);
+  return {{}, [this, turn] {
+            loads_.Loaded(turn);
+            loads_.Run();
+          }};
+}
+
 void ColdValues::NoteApplied() {
   if (copies_.wants_any()) RequestValues(copies_.TakeWanted(partition_->applied_index()));
   FlushForCopies();

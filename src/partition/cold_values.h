@@ -44,6 +44,9 @@ class ColdValues {
   void AddMissing(const Request& request, std::vector<ColdValue>* missing) const;
   // See Partition::Hold. REQUIRES: the verdict is kWithValues.
   void Hold(Admission admission, HeldRequest request);
+  // Holds the request as if it waited for a value. Returns what stands for it in the line of a long
+  // run, and lets it go on.
+  HeldRequest HoldForTurn(const std::string& origin, HeldRequest request);
   // `waited`: a key whose waiting requests are tried when the values are there; may be null.
   void WantValues(const std::vector<ColdValue>& wanted, const ValueLoads::WaitedKey* waited);
   // The answer to PartitionHost::LoadValues.

@@ -93,6 +93,7 @@ void ExecContext::NoteInternalError(std::string_view what, std::string_view stac
 bool ExecContext::ReplyTooLong(uint64_t most) {
   const uint64_t limit = std::min(most, config().MostReplyBytes());
   too_long_ = reply.out()->size() - reply_begin_ > limit;
+  if (too_long_ && emitted_) throw Failure{kReplyTooLong};
   return too_long_;
 }
 
@@ -301,6 +302,10 @@ uint64_t ExecContext::most_changes() const {
   return caller.from_source ? kMostRequestChanges : config().request_changes_limit_bytes;
 }
 
+void ExecContext::CheckChanges(const data::ElementChanges& changes) const {
+  if (changes.bytes().size() > most_changes()) throw Failure{kTooManyChanges};
+}
+
 void ExecContext::Emit(data::Effect* effect, Key* key) {
   const bool is_new = key->object == nullptr;
   if (is_new) effect->meta.blessed = key->blessed;
@@ -500,10 +505,14 @@ void ExecContext::RunInside(const Command& inner, Args inner_args, uint32_t db, 
   saw_keys_ |= outcome.saw_keys;
   if (!outcome.failure.empty()) {
     if ((command.acl & kAclScripting) == 0) throw Failure{outcome.failure};
-    failure_ = outcome.failure;
-    home_->runs().EndScript(failure_);
+    FailScript(outcome.failure);
   }
   read_inside_ |= inner.has(kReadonly);
+}
+
+void ExecContext::FailScript(std::string_view error) {
+  failure_ = error;
+  home_->runs().EndScript(error);
 }
 
 std::string_view ExecContext::WhyRefused(uint32_t flags) { return partition_->WhyRefused(flags); }

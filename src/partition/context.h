@@ -128,6 +128,12 @@ class ExecContext {
   const Config& config() const;
   // How many bytes a request may write in a partition. A Redis that is followed has done so.
   uint64_t most_changes() const;
+  // Ends the script that this command runs. What it has changed is taken back, and `error`, which
+  // is static, is the answer.
+  void FailScript(std::string_view error);
+  // Ends the command with the error of that limit when changes that it is collecting are beyond it.
+  // For commands whose changes may be far larger than their arguments and what is stored.
+  void CheckChanges(const data::ElementChanges& changes) const;
   // With several partitions, the one that runs the command.
   Partition& partition() { return *home_; }
 
@@ -300,8 +306,9 @@ class ExecContext {
   void Error(std::string_view text) { reply.Error(text); }
   void ErrorArity();
   // Whether the reply is longer than a client may have waiting, or than `most`. Then the handler
-  // has to return, and an error replaces what it has written. For commands that may repeat the same
-  // data many times: what is stored doesn't bound their replies.
+  // has to return, and an error replaces what it has written; what it has changed is taken back.
+  // For commands that may repeat the same data many times: what is stored doesn't bound their
+  // replies.
   [[nodiscard]] bool ReplyTooLong(uint64_t most = kMaxRepeatedBytes);
   // False, with an error replied, while a member can't read what this version has, by default what
   // 13e851b can't (replica/hello.h).

@@ -109,7 +109,8 @@ struct FiberRun {
 
   int64_t began_ns = 0;
   int64_t slice_end_ns = 0;
-  bool busy = false;  // a script that has taken longer than busy-reply-threshold
+  bool busy = false;           // a script that has taken longer than busy-reply-threshold
+  bool script_writes = false;  // see LongRuns::NoteScriptWrites
 
   RequestBegin begin;
   // The open batch has only its effects, and isn't proposed before it is over.

@@ -1,7 +1,5 @@
 #include "partition/follower_reads.h"
 
-#include <algorithm>
-
 #include <utility>
 
 #include "base/check.h"
@@ -31,13 +29,13 @@ std::optional<FollowerRead> FollowerReads::TakeServable(uint64_t applied) {
   return read;
 }
 
-template <typename Predicate>
-std::vector<BlockedRequest> FollowerReads::TakeIf(const Predicate& wanted) {
+std::vector<BlockedRequest> FollowerReads::TakeAllOf(const ReplyAddress& client) {
   std::vector<BlockedRequest> taken;
   std::deque<Waiting> kept;
   for (Waiting& waiting : waiting_) {
     BlockedRequest& request = waiting.read.request;
-    if (!waiting.read.then && wanted(request)) {
+    const ReplyAddress& address = request.address;
+    if (!waiting.read.then && address.core == client.core && address.client == client.client) {
       bytes_ -= request.args.MemoryBytes();
       taken.push_back(std::move(request));
     } else {
@@ -48,21 +46,12 @@ std::vector<BlockedRequest> FollowerReads::TakeIf(const Predicate& wanted) {
   return taken;
 }
 
-std::vector<BlockedRequest> FollowerReads::TakeAllOf(const ReplyAddress& client) {
-  return TakeIf([&client](const BlockedRequest& request) {
-    return request.address.core == client.core && request.address.client == client.client;
-  });
-}
-
-std::vector<BlockedRequest> FollowerReads::TakeLate(int64_t since_ms) {
-  const auto first = std::find_if(waiting_.begin(), waiting_.end(),
-                                  [](const Waiting& waiting) { return !waiting.read.then; });
-  if (first == waiting_.end() || !first->index.has_value() ||
-      first->read.request.began_ms >= since_ms) {
-    return {};
-  }
-  missed_ = *first->index;
-  return TakeIf([](const BlockedRequest&) { return true; });
+std::vector<FollowerRead> FollowerReads::TakeLate(int64_t since_ms) {
+  if (waiting_.empty()) return {};
+  const Waiting& first = waiting_.front();
+  if (!first.index.has_value() || first.read.request.began_ms >= since_ms) return {};
+  missed_ = *first.index;
+  return TakeAll();
 }
 
 std::vector<FollowerRead> FollowerReads::TakeAll() {

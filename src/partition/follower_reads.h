@@ -3,7 +3,7 @@
 //     Add ──▶ its round ──Confirm──▶ the index that the leader named ──TakeServable──▶ execute here
 //
 // ReadRounds::CatchUp uses the queue without a request: its callback runs once this node has
-// applied everything that was committed before the call (tracking.h).
+// applied everything that was committed before the call (tracking.h), or is late.
 //
 // The leader confirms the round after the read has arrived. So it led at that time, and every write
 // that was acknowledged before is in the log up to the index that it names. A state that contains
@@ -52,9 +52,9 @@ class FollowerReads {
   // Takes out what this client still waits for.
   std::vector<BlockedRequest> TakeAllOf(const ReplyAddress& client);
   std::vector<FollowerRead> TakeAll();
-  // When the first request whose round is confirmed began before `since_ms`, takes out all
-  // requests: this node lacks more than the next messages bring.
-  std::vector<BlockedRequest> TakeLate(int64_t since_ms);
+  // When the round of the first one is confirmed, and it began before `since_ms`, takes out all:
+  // this node lacks more than the next messages bring.
+  std::vector<FollowerRead> TakeLate(int64_t since_ms);
   // Whether a state with all entries up to `applied` still lacks what late ones had waited for.
   bool Lags(uint64_t applied) const { return applied < missed_; }
 
@@ -64,9 +64,6 @@ class FollowerReads {
     std::optional<uint64_t> index;
     FollowerRead read;
   };
-  // Takes out the requests for which `wanted(request)`.
-  template <typename Predicate>
-  std::vector<BlockedRequest> TakeIf(const Predicate& wanted);
 
   std::deque<Waiting> waiting_;
   size_t bytes_ = 0;     // of arguments

@@ -176,7 +176,11 @@ RebuildRequest Partition::UncommittedKeys() const {
 
 void Partition::TakeRebuilt(Rebuilt* rebuilt) {
   CHECK(memory_ == Memory::kReadAgain);
-  if (rebuilt->keyspace != nullptr) keyspace_.swap(rebuilt->keyspace);
+  if (rebuilt->keyspace != nullptr) {
+    keyspace_.swap(rebuilt->keyspace);
+    // A request was undone. Leases of shared locks don't run in a keyspace that was just loaded.
+    if (leadership_.leads()) keyspace_->RestartLeases();
+  }
   for (data::StoredRecord& record : rebuilt->records) {
     Status status = record.status;
     if (status.ok()) {

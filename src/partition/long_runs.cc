@@ -95,7 +95,11 @@ LongRuns::Killed LongRuns::KillScript(bool function) {
   return Killed::kKilled;
 }
 
+// Keys that were evicted for it, or that it has found expired, are no writes of its own.
 bool LongRuns::HasWritten() const {
+  const auto before = std::span(run_->requests).first(run_->current);
+  const auto writes = [](const Request& one) { return one.command->has(kWrite); };
+  if (!run_->script_writes && std::ranges::none_of(before, writes)) return false;
   if (run_->span != nullptr) return run_->span->changes();
   return run_->holds_batch && !partition_->batch_.empty();
 }
@@ -205,14 +209,17 @@ std::string_view LongRuns::Await() {
   return run_->end_reason;
 }
 
+std::string_view LongRuns::end_reason() const { return run_->end_reason; }
+
+void LongRuns::NoteScriptWrites() { run_->script_writes = true; }
+
 void LongRuns::EndScript(std::string_view error) {
   CHECK(inside());
   run_->end_reason = error;
 }
 
 std::string_view LongRuns::AwaitValues(const Request& request) {
-  // A script whose pcall has caught the end goes on for a moment, and must not change anything: one
-  // of its partitions may follow by now.
+  // One of its partitions may follow by now.
   if (run_->failed()) return run_->end_reason;
   std::vector<Partition*> owners{partition_};
   if (run_->span != nullptr) owners = run_->span->partitions();

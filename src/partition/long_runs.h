@@ -74,6 +74,7 @@ class LongRuns {
   bool MayRunBeside(const Origin& origin, std::span<const Request> requests) const;
   // Requests that wait until nothing is suspended.
   HeldLine& line() { return line_; }
+  const HeldLine& line() const { return line_; }
   // A tick comes. It has to come again when what is suspended now is over.
   void NoteTick() { misses_tick_ = suspended(); }
   // A suspended command has been set aside for another request, and goes on behind it.
@@ -141,6 +142,10 @@ class LongRuns {
   bool LetOthersIn(bool has_changed, int64_t* paused_ns);
   uint64_t long_elements() const { return long_elements_; }
   void EndScript(std::string_view error);
+  // Not empty: the script has to end with this error.
+  std::string_view end_reason() const;
+  // It calls a command that writes: when that changes something, it can't be killed any more.
+  void NoteScriptWrites();
 
   // ---- Scripts, for administrators.
   enum class Killed : uint8_t { kNoScript, kHasWritten, kOtherKind, kKilled };

@@ -262,6 +262,11 @@ LongRuns::Reach LongRuns::LookAt(const std::vector<Partition*>& all) {
     const bool is_free = run == nullptr || run->phase.now() == RunPhase::kAnew;
     if (reach == Reach::kAll && !(is_free && partition->ready())) reach = Reach::kWaits;
     if (is_free) continue;
+    if (run->busy) {
+      // Its own partition would stand still for as long, and tell nobody why.
+      run_->outcome.failure = other.WhyBusyWith(0);
+      if (!run_->outcome.failure.empty()) return Reach::kGivesWay;
+    }
     other.line_.WantForScript();
     const bool has_begun = run_->phase.now() != RunPhase::kAnew;
     if (has_begun && run->wants_all_until_ns != 0 && other.GoesBefore(*this)) {

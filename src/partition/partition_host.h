@@ -109,6 +109,8 @@ class PartitionHost {
   virtual void GiveBack(class Partition* partition, BlockedRequest request) = 0;
   // The partition leads from now on, or follows another node.
   virtual void StandingChanged(class Partition* partition) = 0;
+  // A partition follows, and lacks changes that were acknowledged a while ago.
+  virtual void FellBehind() {}
   // Reads the state as of the last entry handed to Persist from the store, and then calls
   // partition->TakeRebuilt, on this loop, later.
   virtual void Rebuild(class Partition* partition, RebuildRequest request) = 0;

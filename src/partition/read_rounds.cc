@@ -34,7 +34,9 @@ void ReadRounds::CatchUp(absl::AnyInvocable<void()> then) {
     then();
     return;
   }
-  follower_reads_.Add(open_round_, {{}, std::move(then)});
+  FollowerRead read{{}, std::move(then)};
+  read.request.began_ms = host_->clock().MonotonicMs();
+  follower_reads_.Add(open_round_, std::move(read));
   UseRound();
 }
 
@@ -96,8 +98,10 @@ bool ReadRounds::TakeAnswer(const raft::ReadAnswer& answer) {
 }
 
 void ReadRounds::Tick(int64_t now_ms) {
-  for (BlockedRequest& read : follower_reads_.TakeLate(now_ms - FollowerReads::kMostLagMs)) {
-    host_->GiveBack(partition_, std::move(read));
+  std::vector<FollowerRead> late = follower_reads_.TakeLate(now_ms - FollowerReads::kMostLagMs);
+  if (!late.empty()) host_->FellBehind();
+  for (FollowerRead& read : late) {
+    read.then ? read.then() : host_->GiveBack(partition_, std::move(read.request));
   }
   if (std::exchange(round_refused_, false)) UseRound();
 }

@@ -97,9 +97,9 @@ void RunAll(Partition* partition, const PeerRequest& request, const Origin& orig
     requests.push_back({one.command, one.args.args(), one.db});
     may_write |= one.command->may_write();
   }
-  PeerReply reply;
-  const ExecResult result = partition->ExecuteTransaction(requests, request.MakeCaller(),
-                                                          request.watched, &reply.replies);
+  std::vector<std::string> answers;
+  const ExecResult result =
+      partition->ExecuteTransaction(requests, request.MakeCaller(), request.watched, &answers);
   for (const WatchedKey& key : request.watched) partition->Unwatch(key.db, key.key);
   if (result.suspended) {
     partition->runs().WhenOver(
@@ -109,11 +109,7 @@ void RunAll(Partition* partition, const PeerRequest& request, const Origin& orig
             done(NotExecuted());
             return;
           }
-          PeerReply late;
-          late.replies = std::move(replies);
-          late.executed = ended.executed;
-          late.refused = !ended.refusal.empty();
-          late.error = late.refused ? std::string(ended.refusal) : ended.guard_error;
+          PeerReply late = TransactionOutcome(ended, std::move(replies));
           partition->WaitAt(
               ended.gate, std::make_unique<ReplyWaiter>(std::move(late), ended.is_write, may_write,
                                                         repeatable, std::move(done)));
@@ -121,15 +117,22 @@ void RunAll(Partition* partition, const PeerRequest& request, const Origin& orig
         &origin);
     return;
   }
-  reply.executed = result.executed;
-  reply.refused = !result.refusal.empty();
-  reply.error = reply.refused ? std::string(result.refusal) : result.guard_error;
+  PeerReply reply = TransactionOutcome(result, std::move(answers));
   partition->WaitAt(result.gate,
                     std::make_unique<ReplyWaiter>(std::move(reply), result.is_write, may_write,
                                                   request.once.has_value(), std::move(done)));
 }
 
 }  // namespace
+
+PeerReply TransactionOutcome(const ExecResult& result, std::vector<std::string> replies) {
+  PeerReply outcome;
+  outcome.replies = std::move(replies);
+  outcome.executed = result.executed;
+  outcome.refused = !result.refusal.empty();
+  outcome.error = outcome.refused ? std::string(result.refusal) : result.guard_error;
+  return outcome;
+}
 
 void RunRequest(Partition* partition, const PeerRequest& request, const Origin& origin, Done done) {
   CHECK(partition->ready());

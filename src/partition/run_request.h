@@ -3,6 +3,9 @@
 
 #include <absl/functional/any_invocable.h>
 
+#include <string>
+#include <vector>
+
 #include "partition/partition.h"
 #include "request/peer_request.h"
 
@@ -14,5 +17,8 @@ namespace holdfast::engine {
 // REQUIRES: the partition is ready.
 void RunRequest(Partition* partition, const PeerRequest& request, const Origin& origin,
                 absl::AnyInvocable<void(PeerReply)> done);
+
+// The outcome of a transaction, as it travels to the core of its client.
+PeerReply TransactionOutcome(const ExecResult& result, std::vector<std::string> replies);
 
 }  // namespace holdfast::engine

@@ -91,6 +91,7 @@ std::string Span::Scan(const Request& request, const Caller& caller, Outcome* ou
     Use(owner);
     std::string page;
     owner->Run({request.command, args, request.db}, caller, {}, &page, outcome);
+    if (outcome->postponed) return {};  // it begins anew
     if (!pages.Add(std::move(page))) return pages.TakeReply();
     cursor = pages.cursor();
     cursor_text = std::to_string(cursor);
@@ -115,9 +116,13 @@ SpanResult Span::Execute(std::unique_ptr<Span> owned, const std::vector<Request>
   SpanResult result;
   uint32_t flags = 0;
   for (const Request& request : requests) flags |= request.command->flags;
-  result.refusal = span.WhyRefused(flags & ~uint32_t{kAllowBusy});
-  result.executed = result.refusal.empty();
-  if (!result.executed) return result;
+  const auto is_refused = [&](uint32_t by) {
+    result.refusal = span.WhyRefused(by & ~uint32_t{kAllowBusy});
+    result.executed = result.refusal.empty();
+    return !result.executed;
+  };
+  // What was done before gets its answer, also when there is no room to do it now.
+  if (is_refused(caller.once != nullptr ? 0 : flags)) return result;
   replies->resize(requests.size());
   for (Partition* const partition : all) partition->runs_.line().EndTurn();
   if (caller.once != nullptr) {
@@ -130,6 +135,7 @@ SpanResult Span::Execute(std::unique_ptr<Span> owned, const std::vector<Request>
       if (!keeper->IsOpen(known.gate)) result.waits.push_back({keeper, known.gate});
       return result;
     }
+    if (is_refused(flags)) return result;
   }
   Outcome outcome;
   outcome.span = &span;
@@ -148,7 +154,10 @@ SpanResult Span::Execute(std::unique_ptr<Span> owned, const std::vector<Request>
     return result;
   }
   ++home->load_.transactions_spread;
-  const auto is_long = [home](const Request& one) { return home->runs_.IsFor(*one.command); };
+  const auto is_long = [&all](const Request& one) {
+    const auto is_for = [&one](Partition* p) { return p->runs_.IsFor(*one.command); };
+    return std::any_of(all.begin(), all.end(), is_for);
+  };
   // What runs beside a long command is never suspended itself.
   const bool may_postpone =
       std::none_of(all.begin(), all.end(), [](Partition* p) { return p->runs_.suspended(); });

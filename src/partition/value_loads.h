@@ -77,6 +77,10 @@ class ValueLoads {
   size_t held() const { return held_; }
   // Whether requests of `origin` have to wait behind an earlier one.
   bool Waits(const std::string& origin) const;
+  // Whether the request that has just stopped waiting here is of `origin`.
+  bool Runs(const Origin& origin) const {
+    return running_ != nullptr && *running_ == origin.Name();
+  }
   // Whether the value is on its way into memory, or wanted there.
   bool Pins(const std::string& record_key) const { return loads_.contains(record_key); }
   bool IsLoading(const std::string& record_key) const;

@@ -173,6 +173,10 @@ void WaitingRequests::AnswerInVain(const BlockedRequest& request) {
         std::max(outcome.index, partition_->touched_.Find(partition_->keyspace().Hash(key).hash,
                                                           partition_->commit_index()));
   }
+  // What a suspended script has done isn't seen here, and may never be proposed.
+  if (partition_->runs().holds_batch()) {
+    outcome.index = std::min(outcome.index, partition_->proposed_index());
+  }
   partition_->Account(request.request(), request.caller, 0, reply);
   outcome.saw_keys = true;
   if (caller.once != nullptr) partition_->receipts().KeepReplies(caller, {&reply, 1}, &outcome);

@@ -46,7 +46,8 @@ void Group::Core::ContinueTransfer() {
   CHECK(role_ == Role::kLeader);
   const Peer* const peer = FindPeer(transfer_to_);
   CHECK(peer != nullptr);
-  const bool reads_wait = !reads_.empty() && reads_.front().round <= last_own_round_;
+  // A leader that isn't ready has served no reads, and may never be: its disk may hang.
+  const bool reads_wait = ready() && !reads_.empty() && reads_.front().round <= last_own_round_;
   if (peer->progress.match() != log_.last_index() || commit_index_ != log_.last_index() ||
       reads_wait || timeout_now_ms_ == transfer_elapsed_ms_) {
     return;

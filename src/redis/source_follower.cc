@@ -112,7 +112,7 @@ void SourceFollower::Tick() {
     return;
   }
   // REPLICAOF has named another one.
-  if (number_ != 0 && number_ != record_.link) {
+  if ((number_ != 0 && number_ != record_.link) || Login().address != link_address_) {
     CloseLink();
     next_attempt_ms_ = 0;
     return;
@@ -134,6 +134,7 @@ void SourceFollower::Tick() {
 void SourceFollower::Connect() {
   SourceLink::Options options;
   options.login = Login();
+  link_address_ = options.login.address;
   options.tls = Encryption();
   const engine::Config& config = core_->config();
   options.own_port = static_cast<uint16_t>(config.port != 0 ? config.port : config.tls_port);

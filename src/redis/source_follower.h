@@ -115,6 +115,7 @@ class SourceFollower final : public SourceLink::Handler {
   int64_t next_attempt_ms_ = 0;           // monotonic
   int64_t pause_ms_ = 0;                  // after a fault; it grows
   uint64_t number_ = 0;                   // the link's; 0: not known yet
+  std::string link_address_;              // where it leads
   // The databases are what the Redis had at some offset, which a majority has on disk.
   bool follows_ = false;
   bool waits_ = false;        // for an answer, before anything else

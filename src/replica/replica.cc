@@ -74,7 +74,19 @@ void Replica::EndTransferWait() {
   if (!frozen_) Step(raft::EndTransferWait{});
 }
 
-void Replica::Compact(uint64_t index) { Step(raft::Compact{group_->CompactionIndex(index)}); }
+void Replica::Compact(uint64_t index) {
+  stored_index_ = index;
+  Step(raft::Compact{group_->CompactionIndex(index)});
+}
+
+void Replica::Tick(uint64_t now_ms) {
+  Step(raft::Tick{now_ms});
+  // What was kept for other members goes when they have it, also when nothing is written any more.
+  const uint64_t first = group_->first_index();
+  if (stored_index_ >= first && group_->CompactionIndex(stored_index_) >= first) {
+    Compact(stored_index_);
+  }
+}
 
 void Replica::Deliver(raft::Message message) {
   if (!frozen_) Step(raft::Event(std::move(message)));
@@ -214,7 +226,7 @@ Result<Replica*> Host::Add(uint32_t partition, const raft::GroupConfig& config,
 void Host::Tick() {
   const auto now_ms = static_cast<uint64_t>(clock_->MonotonicMs());
   for (const auto& replica : replicas_) {
-    if (replica->group_->needs_ticks() && !replica->frozen()) replica->Step(raft::Tick{now_ms});
+    if (replica->group_->needs_ticks() && !replica->frozen()) replica->Tick(now_ms);
   }
 }
 

@@ -118,6 +118,7 @@ class Replica {
   // Feeds one event and carries out the update, except for what waits for the disk.
   // A fault in it ends the process, also when a command has caused the step.
   void Step(const raft::Event& event) noexcept;
+  void Tick(uint64_t now_ms);
   void Persist(const raft::Update& update);
   void Send(raft::Update* update);
   // This request, and all before it, are durable.
@@ -131,6 +132,7 @@ class Replica {
   StateMachine* machine_;
   raft::Update update_;
   bool stepping_ = false;
+  uint64_t stored_index_ = 0;  // see Compact
   uint64_t elections_won_ = 0;
   uint64_t leader_changes_ = 0;
   raft::NodeId last_leader_ = raft::kNoNode;

@@ -121,6 +121,12 @@ void Transport::RetryLater(Dial* dial) {
                     [this, dial] { IsAtHand(dial->reached) ? RetryLater(dial) : StartDial(dial); });
 }
 
+bool Transport::IsRefusedAt(const std::string& address) const {
+  return std::any_of(dials_.begin(), dials_.end(), [&address](const auto& dial) {
+    return dial->refused && dial->peer.id != raft::kNoNode && dial->peer.address == address;
+  });
+}
+
 bool Transport::IsAtHand(raft::NodeId node) const {
   return node == credentials_.self.node_id || Link(node) != nullptr;
 }
@@ -144,6 +150,7 @@ void Transport::OnUp(PeerLink& link) {
                                  [&](const auto& d) { return d->link.get() == &link; });
   if (dial != dials_.end()) {
     (*dial)->backoff_ms = 0;
+    (*dial)->refused = false;
     ++(*dial)->connects;
     // After a warning the notice that it is over belongs in the log, too.
     Log((*dial)->logged.empty() ? LogLevel::kVerbose : At(LogLevel::kNotice), "{}: linked to {}",
@@ -189,7 +196,9 @@ void Transport::OnDown(PeerLink& link, const Status& why) {
 
 void Transport::DialDown(Dial* dial, const PeerLink& link, const Status& why) {
   dial->past += link.counters();
+  if (dial->last_error == copied_) copied_.clear();
   dial->last_error = why.message();
+  dial->refused = why.code() == Code::kUnsupported;
   if (why.code() == Code::kDuplicate) copied_ = why.message();
   if (dial->removed) {
     std::erase_if(dials_, [&](const auto& d) { return d.get() == dial; });

@@ -119,8 +119,10 @@ class Transport {
   void Flush();
 
   // Why a peer has refused this node as a copy of one that it is linked with; empty when none has
-  // since the last link came up.
+  // since the last link came up, or when that peer doesn't say so any more.
   const std::string& copied() const { return copied_; }
+  // Whether a node answers at the address of a peer, and refuses the link: it may be another one.
+  bool IsRefusedAt(const std::string& address) const;
   // The statistics of every peer, and of every other node that has a link here; by id.
   std::vector<PeerStats> Stats() const;
   // All links that are up.
@@ -139,6 +141,7 @@ class Transport {
     std::string last_error;  // for INFO
     std::string logged;      // the error that was logged last; empty: none since it was up
     raft::NodeId reached = raft::kNoNode;  // who answered there, when the peer is any node
+    bool refused = false;                  // by the node that answered there last
     bool removed = false;                  // deleted when its link is down
   };
   // A node that has dialed this one.

@@ -111,6 +111,8 @@ std::string_view ScriptCalls::Judge(const Command& command, Args args) {
     if (refusal.empty() && command.has(engine::kDenyOom) &&
         context_.partition().host()->DiskIsFull()) {
       refusal = engine::kDiskFull;
+      // The error says that nothing was applied.
+      if (wrote_) context_.FailScript(refusal);
     }
     if (!refusal.empty()) {
       refusal_ = "-" + std::string(refusal);
@@ -137,6 +139,9 @@ std::string_view ScriptCalls::Refuse(const Command* command, std::string_view wh
 }
 
 std::string_view ScriptCalls::Call(Args args, int protocol, std::string* reply) {
+  engine::LongRuns& runs = context_.partition().runs();
+  // A script whose pcall has caught its end goes on for a moment, and must not change anything.
+  if (!runs.end_reason().empty()) return runs.end_reason();
   const Command* command = Find(args);
   if (command == nullptr) return Refuse(nullptr, "Unknown Redis command called from script");
   if (!ArityFits(*command, args.size())) {
@@ -147,9 +152,10 @@ std::string_view ScriptCalls::Call(Args args, int protocol, std::string* reply) 
   Monitor(*command, args);
   if (command->route == Route::kSession) return RunSession(*command, args, protocol, reply);
   // Which keys a script touches is known for certain only now.
-  const std::string_view end = context_.partition().runs().AwaitValues({command, args, db_});
+  const std::string_view end = runs.AwaitValues({command, args, db_});
   if (!end.empty()) return end;
   wrote_ |= command->has(engine::kWrite);
+  if (wrote_) runs.NoteScriptWrites();
   context_.RunInside(*command, args, db_, protocol, reply);
   return {};
 }

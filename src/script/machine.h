@@ -110,7 +110,7 @@ class Machine {
   // Counts such work; a step is about what an instruction of Lua is. Calls Point when it is due.
   void Spend(lua_State* lua, size_t steps) {
     constexpr size_t kStepsPerPoint = 1000;
-    if ((spent_ += steps) < kStepsPerPoint) return;
+    if ((spent_ += steps) < kStepsPerPoint && !ended_by_host_) return;
     spent_ = 0;
     Point(lua);
   }

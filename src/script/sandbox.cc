@@ -67,6 +67,13 @@ int GuardFirst(lua_State* lua) {
   return lua_tocfunction(lua, lua_upvalueindex(1))(lua);
 }
 
+// A new coroutine begins to count its instructions anew: short ones would never come to the hook.
+int GuardCoroutine(lua_State* lua) {
+  constexpr size_t kSteps = 100;
+  Machine::Of(lua)->Spend(lua, kSteps);
+  return lua_tocfunction(lua, lua_upvalueindex(1))(lua);
+}
+
 // Lua moves everything from a position on, however far before the first element that is.
 int GuardInsert(lua_State* lua) {
   if (lua_gettop(lua) == 3) {
@@ -348,6 +355,9 @@ void ChangeLibraries(lua_State* lua) {
   lua_getglobal(lua, "math");
   Set(lua, "random", Random);
   Set(lua, "randomseed", RandomSeed);
+  lua_pop(lua, 1);
+  lua_getglobal(lua, "coroutine");
+  for (const char* name : {"create", "wrap"}) Wrap(lua, name, GuardCoroutine);
   lua_pop(lua, 1);
   lua_getglobal(lua, "table");
   Wrap(lua, "insert", GuardInsert);

@@ -158,7 +158,14 @@ void RemarkOnUnused(const engine::Config& config, Faults* faults) {
   if (!config.UsesTls() && !config.tls_cert_file.empty()) {
     faults->Remark("tls-cert-file has no effect without a tls-port: clients aren't encrypted");
   }
-  if (config.cluster_port != 0) return;
+  if (config.cluster_port != 0) {
+    const std::string& host = config.bind.front();
+    if (config.cluster_announce.empty() && (host == "0.0.0.0" || host == "::")) {
+      faults->Remark("nodes on other machines can't reach this one at " + host +
+                     ": name its address by cluster-announce");
+    }
+    return;
+  }
   const std::pair<const char*, bool> given[] = {
       {"cluster-secret", !config.cluster_secret.empty()},
       {"cluster-announce", !config.cluster_announce.empty()},

@@ -474,14 +474,14 @@ Status Server::ChangeListeners(engine::Core& core, const engine::Config& config)
 void Server::LearnUsers() {
   const auto learned = std::make_shared<std::promise<void>>();
   std::future<void> known = learned->get_future();
-  // A new node knows no passwords at all, so it must wait. One that was a member before may go on:
-  // without the other nodes it can't serve anything that needs them.
-  const bool is_new = cluster_ != nullptr && users_->is_new();
+  // A node must wait that knows no passwords at all, or some that it has seen replaced. Any other
+  // may go on: without the other nodes it can't serve anything that needs them.
+  const bool must_wait = cluster_ != nullptr && !users_->began_with_last();
   engine_->core(0).PostFromAnyThread(
       [this, learned] { users_->CatchUp([learned] { learned->set_value(); }); });
   const std::chrono::milliseconds wait(kLearnUsersMs);
   if (known.wait_for(wait) != std::future_status::timeout) return;
-  if (!is_new) {
+  if (!must_wait) {
     LogWarning("nobody leads the cluster: users are those that this node knew last");
     return;
   }

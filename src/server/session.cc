@@ -128,6 +128,25 @@ void Session::OnData(std::string_view bytes) {
   NoteMemory();
 }
 
+bool Session::WaitsForOthers() const {
+  // One over several partitions may be held before it counts as blocked.
+  const bool may_block =
+      waiting > 0 && last_command != nullptr && last_command->has(engine::kBlocking);
+  return blocked || may_block || throttled_ || pause_ticket != 0;
+}
+
+// As `nc -N` does it: what the client has sent is run and answered, then the connection is closed.
+bool Session::OnInputEnded() {
+  TakeOfferBack();
+  const bool is_due = !MayProcess() || input_bytes() > 0 || !replies.empty() || output_bytes() > 0;
+  // The HTTP port closes its side when it gives a request up.
+  if (!is_due || WaitsForOthers() || by_http || is_replica()) return false;
+  input_ended_ = true;
+  last_interaction_ms = core->clock().MonotonicMs();
+  core->ResumeLater(this);
+  return true;
+}
+
 void Session::PaceInput() {
   if (closing || throttled_) return;
   const bool waits_for_node = stalled_ || (waiting > 0 && !blocked);
@@ -208,6 +227,8 @@ void Session::ProcessBuffered() {
     }
     consumed_ = 0;
   }
+  if (input_ended_ && WaitsForOthers()) return Close("it has closed its side");
+  if (input_ended_ && MayProcess()) close_after_reply = true;
   MarkDirty();
 }
 
@@ -508,6 +529,9 @@ void Session::Check(int64_t now_ms) {
   if (const size_t output = output_bytes(); output != seen_output_bytes_) {
     seen_output_bytes_ = output;
     last_interaction_ms = now_ms;
+  }
+  if (input_ended_ && now_ms - last_interaction_ms > static_cast<int64_t>(kCloseDeadlineMs)) {
+    return Close("it has closed its side");
   }
   const int64_t timeout_ms = core->config().timeout_s * 1000;
   const bool waits = waiting > 0 || throttled_ || pause_ticket != 0;

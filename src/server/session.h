@@ -45,6 +45,7 @@ class Session final : public engine::Client, public net::ConnectionHandler {
   void OnData(std::string_view bytes) override;
   std::span<char> OnReadBuffer() override;
   void OnDrained() override;
+  bool OnInputEnded() override;
   void OnEncrypted() override;
   void OnClosed(net::CloseReason reason) override;
 
@@ -114,6 +115,8 @@ class Session final : public engine::Client, public net::ConnectionHandler {
   void NoteMemory();
   void Note(size_t bytes);
   void ProtocolError();
+  // For as long as others like, so that a client which has closed its side must count as gone.
+  bool WaitsForOthers() const;
   bool MayProcess() const {
     return waiting == 0 && !stalled_ && !unread_ && !throttled_ && !closing && !close_after_reply;
   }
@@ -128,11 +131,12 @@ class Session final : public engine::Client, public net::ConnectionHandler {
   bool gave_input_ = false;  // DispatchLarge has given the buffer away
   bool offered_ = false;  // OnReadBuffer has grown input_: only bytes before offer_begin_ are there
   size_t offer_begin_ = 0;
-  bool stalled_ = false;    // the engine is overloaded or paused: Resume will come
-  bool unread_ = false;     // the client has to read first: see MayReply
-  bool throttled_ = false;  // EndThrottle will come
-  bool may_run_ = false;    // the next request, whatever its user has taken
-  bool moves_ = false;      // once its replies are out
+  bool stalled_ = false;      // the engine is overloaded or paused: Resume will come
+  bool unread_ = false;       // the client has to read first: see MayReply
+  bool throttled_ = false;    // EndThrottle will come
+  bool input_ended_ = false;  // the client has closed its side; see OnInputEnded
+  bool may_run_ = false;      // the next request, whatever its user has taken
+  bool moves_ = false;        // once its replies are out
   bool processing_ = false;
   size_t checked_bytes_ = 0;  // OutputAhead() when MayReply last checked the limits
   std::string out_;

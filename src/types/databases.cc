@@ -7,6 +7,7 @@
 
 #include "base/hash.h"
 #include "base/numbers.h"
+#include "base/text_arena.h"
 #include "partition/context.h"
 #include "partition/partition.h"
 #include "replica/hello.h"
@@ -27,7 +28,8 @@ using engine::Key;
 // Keys that KEYS and SCAN look at between two chances for others to run.
 constexpr size_t kKeysAtOnce = 64;
 
-// Looks at objects on the way through a table. Views of names stay valid until a key is deleted.
+// Looks at objects on the way through a table. An object, with its name, is valid only until the
+// command gives way: a read beside it may load the value, which replaces the object.
 class Walk {
  public:
   explicit Walk(ExecContext& ctx)
@@ -132,12 +134,13 @@ void ScanKeys(ExecContext& ctx, uint64_t cursor, int64_t count,
   Walk walk(ctx);
   auto left = static_cast<uint64_t>(count);
   if (ctx.NeedsTime(std::min<uint64_t>(left, walk.table().size()))) return;
+  TextArena copies;
   std::vector<std::string_view> names;
   do {
     const size_t some = std::min<uint64_t>(left, kKeysAtOnce);
     ctx.GiveWay(some);
     cursor = walk.table().Scan(cursor, some, [&](Object* object) {
-      if (walk.IsAlive(object) && wanted(*object)) names.push_back(object->key());
+      if (walk.IsAlive(object) && wanted(*object)) names.push_back(copies.Add(object->key()));
     });
     left -= some;
   } while (cursor != 0 && left > 0);

@@ -40,6 +40,7 @@ struct Sortable {
   std::string element;
   double score = 0;                // without ALPHA
   std::optional<std::string> key;  // ALPHA with BY: nullopt when there is no such key
+  size_t position = 0;             // before the sort
 };
 
 // The keys that a pattern names may be in other partitions, which can't be asked here.
@@ -242,9 +243,12 @@ void SortKey(ExecContext& ctx, bool may_store) {
       ctx.Error("ERR One or more scores can't be converted into double");
       return;
     }
+    for (size_t i = 0; i < elements.size(); ++i) elements[i].position = i;
+    const bool may_tie = options.alpha && options.by.has_value();
     // Only what is asked for has to be in order.
     const auto before = [&](const Sortable& a, const Sortable& b) {
       ctx.GiveWay();
+      if (may_tie && a.key == b.key) return a.position < b.position;
       return options.descending ? ComesBefore(options, b, a) : ComesBefore(options, a, b);
     };
     std::partial_sort(elements.begin(), elements.begin() + static_cast<ptrdiff_t>(end),

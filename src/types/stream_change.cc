@@ -106,7 +106,7 @@ void StreamChange::DeleteReferences(StreamId id) {
     if (group.get() == group_) {
       DeletePending(id);
     } else if (group->pending.contains(id)) {
-      changes_.Delete(data::EncodeStreamElement({StreamKind::kPending, id, name, {}}));
+      DeleteOfGroup({StreamKind::kPending, id, name, {}});
       --head_.pending;
     }
   }
@@ -171,8 +171,13 @@ void StreamChange::DeleteConsumer(std::string_view name) {
 }
 
 void StreamChange::DropConsumer(std::string_view name) {
-  changes_.Delete(data::EncodeStreamElement({StreamKind::kConsumer, {}, group_name_, name}));
+  DeleteOfGroup({StreamKind::kConsumer, {}, group_name_, name});
   --head_.consumers;
+}
+
+void StreamChange::DeleteOfGroup(const StreamElement& element) {
+  changes_.Delete(data::EncodeStreamElement(element));
+  ctx_.CheckChanges(changes_);
 }
 
 std::optional<StreamChange::Pending> StreamChange::FindPending(StreamId id) const {
@@ -181,22 +186,22 @@ std::optional<StreamChange::Pending> StreamChange::FindPending(StreamId id) cons
   if (group_ == nullptr) return std::nullopt;
   const auto it = group_->pending.find(id);
   if (it == group_->pending.end()) return std::nullopt;
-  return Pending{it->second.consumer->name, it->second.delivered_ms, it->second.deliveries};
+  return Pending{it->second.delivered_ms, it->second.deliveries};
 }
 
-void StreamChange::PutPending(StreamId id, const Pending& pending) {
+void StreamChange::PutPending(StreamId id, std::string_view consumer, const Pending& pending) {
   if (!FindPending(id).has_value()) ++head_.pending;
   pending_[id] = pending;
-  changes_.Put(
-      data::EncodeStreamElement({StreamKind::kPending, id, group_name_, {}}),
-      data::EncodeStreamPending({pending.delivered_ms, pending.deliveries, pending.consumer}));
+  changes_.Put(data::EncodeStreamElement({StreamKind::kPending, id, group_name_, {}}),
+               data::EncodeStreamPending({pending.delivered_ms, pending.deliveries, consumer}));
+  ctx_.CheckChanges(changes_);
 }
 
 bool StreamChange::DeletePending(StreamId id) {
   if (!FindPending(id).has_value()) return false;
   --head_.pending;
   pending_[id] = std::nullopt;
-  changes_.Delete(data::EncodeStreamElement({StreamKind::kPending, id, group_name_, {}}));
+  DeleteOfGroup({StreamKind::kPending, id, group_name_, {}});
   return true;
 }
 

@@ -28,7 +28,6 @@ class StreamChange {
  public:
   // A pending entry, as it is after the changes so far.
   struct Pending {
-    std::string consumer;
     int64_t delivered_ms = 0;
     int64_t deliveries = 0;
   };
@@ -74,7 +73,7 @@ class StreamChange {
   void DeleteConsumer(std::string_view name);
   std::optional<Pending> FindPending(data::StreamId id) const;
   // REQUIRES: the consumer exists.
-  void PutPending(data::StreamId id, const Pending& pending);
+  void PutPending(data::StreamId id, std::string_view consumer, const Pending& pending);
   // True when it was pending.
   bool DeletePending(data::StreamId id);
 
@@ -89,6 +88,8 @@ class StreamChange {
 
  private:
   void DropConsumer(std::string_view name);
+  // Each such record repeats the name of its group.
+  void DeleteOfGroup(const data::StreamElement& element);
 
   engine::ExecContext& ctx_;
   engine::Key* const key_;

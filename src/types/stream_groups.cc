@@ -230,7 +230,7 @@ class Claim {
     }
     // In 1970 it would be nobody's (data/stream_record.h).
     const int64_t delivered_ms = std::max<int64_t>(options_.delivered_ms, name_.empty() ? 1 : 0);
-    change_->PutPending(id, {std::string(name_), delivered_ms, deliveries});
+    change_->PutPending(id, name_, {delivered_ms, deliveries});
     if (options_.only_ids) {
       ReplyStreamId(ctx_, id);
     } else {

@@ -75,8 +75,8 @@ void Xnack(ExecContext& ctx) {
     const std::optional<StreamChange::Pending> pending = change.FindPending(id);
     if (!pending.has_value() && !(options.force && StreamAt(key)->entries().Contains(id))) continue;
     if (released++ == 0) change.PutNobody();
-    change.PutPending(
-        id, {{}, 0, DeliveriesAfter(options, pending.has_value() ? pending->deliveries : 0)});
+    change.PutPending(id, {},
+                      {0, DeliveriesAfter(options, pending.has_value() ? pending->deliveries : 0)});
   }
   change.Emit({});
   ctx.reply.Integer(released);

@@ -317,7 +317,7 @@ void TakeOver(ExecContext& ctx, const ReadOptions& options, const StreamRead& re
     });
     if (!is_there) continue;  // deleted
     const int64_t deliveries = std::min(before, INT64_MAX - 1) + 1;
-    change->PutPending(id, {std::string(options.consumer), ctx.now_ms(), deliveries});
+    change->PutPending(id, options.consumer, {ctx.now_ms(), deliveries});
     room->Take();
   }
 }
@@ -343,7 +343,7 @@ void DeliverNew(ExecContext& ctx, const ReadOptions& options, StreamRead* read, 
     }
     value.last_id = id;
     // Another consumer may have it, when the group was set back.
-    if (!options.no_ack) change.PutPending(id, {std::string(options.consumer), ctx.now_ms(), 1});
+    if (!options.no_ack) change.PutPending(id, options.consumer, {ctx.now_ms(), 1});
   };
   ReplyBehind(stream, value.last_id, room, deliver);
   ctx.reply.ArrayAt(mark, room->of_stream());
@@ -364,7 +364,7 @@ void DeliverHistory(ExecContext& ctx, const ReadOptions& options, StreamRead* re
       if (ReplyStreamEntryAt(ctx, stream, *it)) {
         const data::StreamPending& pending = read->group->pending.at(*it);
         const int64_t deliveries = std::min(pending.deliveries, INT64_MAX - 1) + 1;
-        change.PutPending(*it, {consumer->name, ctx.now_ms(), deliveries});
+        change.PutPending(*it, consumer->name, {ctx.now_ms(), deliveries});
       } else {
         ctx.reply.Array(2);
         ReplyStreamId(ctx, *it);

@@ -36,6 +36,7 @@ void WholeCollection::Put(std::string_view element, std::string_view value) {
   ctx_.GiveWay();
   collection_->Put(element, value);
   changes_.Put(element, value);
+  ctx_.CheckChanges(changes_);
 }
 
 void WholeCollection::SetExpiry(std::string_view element, int64_t at_ms) {

@@ -19,6 +19,22 @@ TEST_CASE("a leader that can't tell what became of it counts as lost") {
   for (int i = 0; i < 3; ++i) CHECK(Router::MayGoOn(&read, PeerOutcome::kLostRead));
 }
 
+TEST_CASE("a write that is refused when it is sent again is in doubt") {
+  const Command set;
+  Routed routed;
+  routed.is_write = routed.repeatable = true;
+  routed.request.commands.push_back({&set, 0, OwnedArgs()});
+  const PeerReply busy = PeerReply::Bytes("-BUSY a script runs\r\n");
+  const PeerReply full = PeerReply::Bytes("-OOM no memory\r\n");
+  CHECK_FALSE(Router::IsUnclear(routed, busy));
+  routed.lost = true;
+  CHECK(Router::IsUnclear(routed, busy));
+  CHECK(Router::IsUnclear(routed, full));
+  routed.request.once = Once{};  // its receipt would have answered
+  CHECK(Router::IsUnclear(routed, busy));
+  CHECK_FALSE(Router::IsUnclear(routed, full));
+}
+
 TEST_CASE("an unlock that finds nothing when it is sent again is in doubt") {
   Command unlock;
   unlock.name = "unlock";

@@ -64,20 +64,20 @@ TEST_CASE("reads are taken out in their order, a client's or all") {
 
 TEST_CASE("late reads are taken out, and others don't wait for the same") {
   FollowerReads reads;
-  reads.Add(1, {{}, [] {}});
   for (const uint64_t slot : {1, 2}) {
     FollowerRead read = Read(1, slot);
     read.request.began_ms = static_cast<int64_t>(100 * slot);
     reads.Add(1, std::move(read));
   }
+  reads.Add(1, {{}, [] {}});
   CHECK(reads.TakeLate(INT64_MAX).empty());  // the round may be refused yet
   reads.Confirm(1, 9);
   CHECK(reads.TakeLate(100).empty());
   CHECK_FALSE(reads.Lags(0));
-  CHECK(reads.TakeLate(101).size() == 2);
+  CHECK(reads.TakeLate(101).size() == 3);
   CHECK(reads.Lags(8));
   CHECK_FALSE(reads.Lags(9));
-  CHECK(reads.TakeAll().size() == 1);
+  CHECK(reads.empty());
 }
 
 TEST_CASE("who only wants to be told waits among the reads, and is nobody's request") {
