@@ -170,6 +170,30 @@ def the_redis_decides_what_has_expired():
 
 
 @test
+def a_second_replicaof_counts_before_the_first_copy_begins():
+    first, second, server = Redis(**{"repl-diskless-sync-delay": 60}), source(), Server()
+    with first.client() as a, second.client() as b, server.client() as c:
+        b("SET", "who", "second")
+        follow(server, first)
+        wait_for("the first has a replica", lambda: a.info("replication")["connected_slaves"] == "1")
+        follow(server, second)
+        wait_for("it is level with the second", lambda: is_level(server, second))
+        equal(c("GET", "who"), b"second")
+
+
+@test
+def a_list_that_is_sorted_by_equal_weights_keeps_its_order():
+    redis, server = source(), Server()
+    follow(server, redis)
+    wait_for("it is level", lambda: is_level(server, redis))
+    with redis.client() as r, server.client() as c:
+        r("RPUSH", "l", 3, 1, 2, 10)
+        r("SORT", "l", "BY", "weight:*", "ALPHA", "STORE", "sorted")
+        wait_for("it is there", lambda: c("EXISTS", "sorted"))
+        equal(c("LRANGE", "sorted", 0, -1), [b"3", b"1", b"2", b"10"])
+
+
+@test
 def refusals_say_what_to_do():
     redis = source(requirepass="secret", databases=20)
     redis.login = {"password": "secret"}

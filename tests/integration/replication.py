@@ -281,5 +281,16 @@ def alone_there_is_nothing_to_wait_for():
         assert node_id(founder)
 
 
+@test
+def wait_ends_without_a_leader_however_many_partitions_there_are():
+    nodes = cluster(2, partitions=8, cores=2, cluster_retry_timeout=1000)
+    leader = leader_of(nodes)
+    with others(nodes, leader)[0].client() as c:
+        leader.kill()
+        begun = time.monotonic()
+        equal(c("WAIT", 1, 100), 0)
+        assert time.monotonic() - begun < 6, "each partition has taken its second"
+
+
 if __name__ == "__main__":
     main()

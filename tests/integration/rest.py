@@ -356,6 +356,14 @@ def subscribers_and_shutdown():
 
 
 @test
+def a_transaction_of_a_user_who_may_not_begin_one_does_nothing():
+    server = RestServer("~* +@read +@write")
+    status, answer = server.post([["INCR", "a"], ["RPUSH", "l", "x"]], "/multi-exec")
+    assert status >= 400 and "NOPERM" in answer["error"], answer
+    equal(server.post(["EXISTS", "a", "l"]), (200, {"result": 0}))
+
+
+@test
 def a_subscriber_who_leaves_is_noticed():
     server = RestServer()
     with server.client() as c:
