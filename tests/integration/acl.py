@@ -399,6 +399,29 @@ def an_acl_file_is_loaded_and_saved():
 
 
 @test
+def an_acl_file_without_the_default_user_opens_nothing():
+    path = temp_dir() / "users.acl"
+    path.write_text("user alice on >pw ~a* +@read\n")
+    server = Server(aclfile=path, requirepass="first", disabled_commands="flushall")
+
+    def check(password: str) -> None:
+        with server.client() as c:
+            assert refusal(c, "GET", "k").startswith("NOAUTH")
+            equal(c("AUTH", password), "OK")
+            equal(refusal(c, "FLUSHALL"), NO_COMMAND.format("default", "flushall"))
+
+    with server.client(password="first") as c:
+        equal(c("ACL", "LOAD"), "OK")
+        check("first")
+        c("CONFIG", "SET", "requirepass", "second")
+        equal(c("ACL", "LOAD"), "OK")
+        check("second")
+    # On a single node the configuration counts again.
+    server.restart()
+    check("first")
+
+
+@test
 def users_of_the_configuration():
     file = temp_dir() / "holdfast.yaml"
     file.write_text("users:\n  - user alice on >pw ~a* +@all (+get ~b*)\n  - user default on >top ~* &* +@all\n")
@@ -726,6 +749,29 @@ def a_new_node_lets_nobody_in_before_it_knows_the_users():
         for each in (*nodes, new):
             each.wait_ready()
     equal(refusal(new.client(), "PING"), "NOAUTH Authentication required.")
+
+
+@test
+def a_node_lets_nobody_in_by_a_password_that_its_log_replaces():
+    first, *rest = nodes = cluster(3, flush_interval_ms=600_000)
+    with first.client() as c:
+        c("ACL", "SETUSER", "default", "resetpass", ">old")
+        c("SAVE")
+        c("ACL", "SETUSER", "default", "resetpass", ">new")
+    for each in nodes:
+        each.kill()
+    first.launch()
+    try:
+        wait_for("it says so", lambda: "clients have to wait" in first.log_text() or is_open(first))
+        assert not is_open(first), "who connects now gets in by the old password"
+    finally:
+        for each in rest:
+            each.launch()
+        for each in nodes:
+            each.wait_ready()
+    with first.client() as c:
+        assert refusal(c, "AUTH", "old").startswith("WRONGPASS")
+        equal(c("AUTH", "new"), "OK")
 
 
 @test

@@ -594,5 +594,21 @@ def who_may_and_what_is_refused():
         assert isinstance(c.ask("BACKUP", "OPEN"), ReplyError)
 
 
+@test
+def each_restore_puts_tokens_a_day_further_ahead():
+    """Ahead of where the old cluster is by now, which the backup's revisions don't tell."""
+    day = 24 * 3_600_000 << 12  # as a difference of tokens
+    server = Server()
+    for hours in (24, 48, 72):
+        backup = take(server)
+        with server.client() as c:
+            last = c("LOCK", "lock", "me", 1000)
+        data, text = restore(backup)
+        floor = int(text.split("begin above ")[1].split(",")[0])
+        assert floor > last + day, f"{last} was given out; {text}"
+        assert f"{hours} hours ahead" in text, text
+        server = Server(data)
+
+
 if __name__ == "__main__":
     main()

@@ -8,6 +8,7 @@ import random
 import shutil
 import signal
 import subprocess
+import threading
 import time
 from datetime import datetime, timezone
 from pathlib import Path
@@ -17,6 +18,7 @@ from harness import Server, equal, long, main, scaled, temp_dir, test, wait_for
 from nodes import cluster, leader_of, node, node_id, others, raft, voters
 from redis_servers import content, fill
 from resp import Client
+from slots import key_of
 from small_disk import SHIM
 
 ARCHIVE = {"log_archive_interval": 1, "flush_interval_ms": 100}
@@ -153,6 +155,28 @@ def what_changed_since():
     shutil.rmtree(elsewhere / "tuesday")
     code, text = run("--restore", elsewhere / "wednesday", "--dir", temp_dir() / "data")
     assert code == 1 and "goes on from the backup" in text and "tuesday" in text, text
+
+
+@long
+@test
+def what_changed_since_is_whole_while_a_client_writes():
+    server = Server(partitions=1, cores=1, log_archive_dir=temp_dir() / "archive")
+
+    def write(stop: threading.Event) -> None:
+        with server.client() as c:
+            while not stop.is_set():
+                c("SET", "k", "x" * 8000)
+
+    base = take(server)
+    for _ in range(scaled(12)):
+        since, stop = temp_dir() / "since", threading.Event()
+        writer = threading.Thread(target=write, args=[stop])
+        writer.start()
+        code, text = run("--backup", f"127.0.0.1:{server.port}", since, "--since", base)
+        stop.set()
+        writer.join()
+        equal(code, 0, text)
+        restore(since)
 
 
 @test
@@ -306,6 +330,59 @@ def a_log_that_does_not_go_on_from_the_backup():
     archived(server)
     with Server(restore(backup, "--until", "latest", "--log-archive-dir", archive)[0]).client() as c:
         equal(c("GET", "k"), b"after the backup")
+
+
+@test
+def restarts_do_not_hide_that_a_directory_was_put_back():
+    archive = temp_dir() / "archive"
+    server = Server(partitions=1, cores=1, log_archive_dir=archive, **ARCHIVE)
+    archived(server)
+    equal(server.terminate(), 0)
+    copy = shutil.copytree(server.directory, temp_dir() / "copy", ignore=shutil.ignore_patterns("ballast"))
+    archived(server.start().restart())
+    equal(server.terminate(), 0)
+    given_up = {path: path.read_bytes() for path in archive.rglob("*.wal")}
+    shutil.rmtree(server.directory)
+    shutil.copytree(copy, server.directory)
+    with server.start().client() as c:
+        c("SET", "k", "after the copy")
+    with server.restart().restart().client() as c:
+        wait_for("it says so", lambda: c.info("persistence")["log_archive_status"] == "err", 5)
+    assert {path: path.read_bytes() for path in archive.rglob("*.wal")} == given_up, "two histories are mixed"
+
+
+def segments_with(directory: Path, text: str) -> list[Path]:
+    return [path for path in directory.rglob("*.wal") if text.encode() in path.read_bytes()]
+
+
+@test
+def a_missing_segment_is_noticed_in_a_partition_that_is_quiet_since():
+    archive = temp_dir() / "archive"
+    server = Server(partitions=2, cores=1, wal_segment_bytes="64kb", log_archive_dir=archive, **ARCHIVE)
+    backup = take(server)
+    with server.client() as c:
+        for i in range(10):
+            c("SET", key_of(1, 2), f"value {i}" + "x" * 70_000)  # a segment each
+        for value in ("later on", "still later"):
+            c("SET", key_of(0, 2), value)
+            wait_for("it is archived", lambda value=value: segments_with(archive, value))
+    segments_with(archive, "value 9")[0].unlink()
+    code, text = run("--restore", backup, "--until", "latest", "--log-archive-dir", archive, "--dir", temp_dir() / "d")
+    equal(code, 1, text)
+
+
+@test
+def a_restore_does_not_replace_a_log_that_is_not_archived():
+    """After FLUSHALL the node has no keys, and its log is the only copy of what was written last."""
+    server = Server(partitions=1, cores=1, log_archive_dir=temp_dir() / "archive")
+    backup = take(server)
+    with server.client() as c:
+        c("SET", "k", "only in the log")
+        c("FLUSHALL")
+    equal(server.terminate(), 0)
+    code, text = run("--restore", backup, "--dir", server.directory)
+    equal(code, 1, text)
+    assert segments_with(server.directory, "only in the log")
 
 
 @test

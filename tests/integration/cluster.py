@@ -1,12 +1,16 @@
 #!/usr/bin/env python3
 """Three nodes as one server: any node takes any command, and one may go away at any time."""
 
+import contextlib
+import os
+import resource
+import signal
 import subprocess
 import time
 from pathlib import Path
 
 from harness import PATIENCE, SANITIZER, ReplyError, Server, equal, long, main, ports, refused_start, scaled, temp_dir, test, wait_for
-from nodes import cluster, leader_of, members, node, node_id, others, raft, voters
+from nodes import cluster, lead_all, leader_of, members, node, node_id, others, raft, voters
 
 # How long a failover may take from kill -9 to the next acknowledged write, with default settings.
 FAILOVER_S = 1.0
@@ -191,6 +195,42 @@ def a_transfer_is_answered_although_leadership_is_gone_by_then():
             reply = wait_for("an answer", lambda: refused_for_now(c.ask("CLUSTER", "TRANSFER", 0, node_id(target))))
             equal(reply, "OK")
         wait_for("the other one leads", lambda: raft(target)["role"] == "leader")
+
+
+@test
+def a_transfer_that_fails_holds_up_nobody_behind_a_client_that_waits():
+    leader, stopped, follower = cluster(cores=1, partitions=1)
+    lead_all(leader, 1)
+    target = node_id(stopped)
+    with leader.client() as admin, follower.client() as waits, follower.client(timeout=2 * PATIENCE) as c:
+        waits.send("BLPOP", "jobs", 0)
+        wait_for("it waits", lambda: c.info("clients")["blocked_clients"] == "1")
+        equal(c("INCR", "n"), 1)
+        os.kill(stopped.pid, signal.SIGSTOP)
+        try:
+            admin("SET", "what it", "lacks")
+            admin.ask("CLUSTER", "TRANSFER", 0, target)
+            wait_for("the leader goes on", lambda: admin.ask("SET", "k", "v") == "OK")
+        finally:
+            os.kill(stopped.pid, signal.SIGCONT)
+        equal(c("RPUSH", "jobs", "job"), 1)
+        equal(waits.read(), [b"jobs", b"job"])
+
+
+@test
+def thousands_that_wait_at_a_follower_leave_room_for_others():
+    count = 8192  # as many requests as a node has under way for one partition
+    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    leader, follower = cluster(2, cores=1, partitions=1)
+    lead_all(leader, 1)
+    with contextlib.ExitStack() as stack, follower.client(timeout=2 * PATIENCE) as c:
+        workers = [stack.enter_context(follower.client()) for _ in range(count)]
+        for worker in workers:
+            worker.send("BLPOP", "jobs", 0)
+        wait_for("all wait", lambda: c.info("clients")["blocked_clients"] == str(count))
+        equal(c("RPUSH", "jobs", *["job"] * count), count)
+        equal([worker.read() for worker in workers], [[b"jobs", b"job"]] * count)
 
 
 def refused_for_now(reply):
@@ -449,6 +489,14 @@ def senseless_options_are_refused():
     assert "not an address with a port" in refused_start([*common, *cluster_port, "--join", "localhost"])
     assert "set it, too" in refused_start([*common, *cluster_port, "--bootstrap", "--cluster-secret-previous", "x"])
     assert "half" in refused_start([*common, *cluster_port, "--bootstrap", "--cluster-heartbeat-interval", "300"])
+
+
+@test
+def an_address_that_is_too_long_to_tell_is_refused():
+    common = ["--port", str(ports.take()), "--dir", str(temp_dir()), "--cluster-port", str(ports.take())]
+    address = f":{ports.take()}".rjust(257, "n")
+    line = refused_start([*common, "--bind", "127.0.0.1", "--bootstrap", "--cluster-announce", address])
+    assert "cluster-announce" in line and "256 bytes" in line, line
 
 
 main()

@@ -12,7 +12,7 @@ import nodes
 import slots
 from harness import Server, equal, long, main, scaled, test, wait_for
 from models import Model, check_cold
-from resp import Client
+from resp import Client, encode
 
 COLD = {"resident-memory": 1, "flush-interval-ms": 20}
 PATIENT = {"cluster-retry-timeout": 20_000}  # however slow the machine is
@@ -337,6 +337,49 @@ def a_script_beside_a_load_changes_no_order():
             client.send("EXEC")
             equal([client.read() for _ in range(6)], [1, b"1", "OK", "OK", "QUEUED", [b"1"]])
             equal(other.read(), 1)
+
+
+@test
+def a_long_scan_beside_loads_finds_the_names_of_keys():
+    server = Server(partitions=1, cores=1, **COLD)
+    names = [b"key:%06d" % i for i in range(30_000)]
+    with server.client() as c, server.client() as reader:
+        for first in range(0, len(names), 2000):
+            c("MSET", *[word for name in names[first : first + 2000] for word in (name, "v" * 72)])
+        wait_cold(c, len(names))
+        for first in range(0, 15_000, 3000):
+            c.send("SCAN", 0, "COUNT", 2 * len(names))
+            reader.pipeline(("GET", name) for name in names[first : first + 3000])
+            equal(set(c.read()[1]) ^ set(names), set(), "names that are wrong or missing")
+
+
+@test
+def sort_gets_values_of_a_partition_that_does_not_run_it():
+    key = slots.key_of(1, 2)
+    items = "{" + key + "}items"
+    with Server(partitions=2, cores=1, **COLD).client() as c:
+        c("SET", key, "v" * 100)
+        wait_cold(c, 1)
+        equal(c.pipeline([("RPUSH", items, key.removeprefix("key")), ("SORT", items, "GET", "key*")]), [1, [b"v" * 100]])
+
+
+@test
+def who_waits_for_a_value_and_then_for_a_script_stays_first():
+    server = Server(partitions=1, cores=1, **COLD)
+    spin = "redis.log(redis.LOG_WARNING, ARGV[2]) local t = os.clock() while os.clock() - t < tonumber(ARGV[1]) do end"
+    with server.client() as c, server.client() as first, server.client() as second:
+        fill_hash(c, "big", scaled(300_000))
+        for round_ in range(3):
+            c("SET", "k", "x" * 100)
+            wait_cold(c, 2)
+            # Behind the first script, the pipeline and the second one are taken in one turn.
+            first.send("EVAL", spin, 0, 0.2, f"round {round_}")
+            wait_for("the script runs", lambda round_=round_: f"round {round_}" in server.log_text())
+            c.send_raw(encode("APPEND", "k", "x") + encode("HEXISTS", "big", "none") + encode("SET", "k", "last"))
+            second("PING")  # the pipeline has been read
+            second.send("EVAL", spin, 0, 0.04, "second")
+            equal([*c.read_n(3), first.read(), second.read()], [101, 0, "OK", None, None])
+            equal(c("GET", "k"), b"last")
 
 
 @test

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import harness
 from harness import Server, equal, long, ports, temp_dir, test, wait_for
-from nodes import members, node, node_id, raft, voters
+from nodes import cluster, lead_all, members, node, node_id, raft, voters
 from small_disk import MIB, SHIM, SmallDisk
 
 
@@ -143,6 +143,23 @@ def a_full_follower_holds_up_nobody():
         wait_for("it catches up", lambda: int(raft(full)["applied"]) >= committed)
 
 
+@test
+def a_script_that_meets_a_full_disk_is_taken_back():
+    move = "redis.call('rpush', KEYS[2], redis.call('lpop', KEYS[1]))"
+    server = Server(partitions=1)
+    with server.client() as c:
+        c("RPUSH", "todo", "job")
+        c("FUNCTION", "LOAD", f"#!lua name=jobs\nredis.register_function('move', function(KEYS) {move} end)")
+    with server.restart(disk_reserve_bytes="1000000gb").client() as c:
+        wait_for("writes are refused", lambda: not accepts(c))
+        for request in (("EVAL", move), ("EVAL", "#!lua\n" + move), ("FCALL", "move"), ("ONCE", "id", "EVAL", move)):
+            assert c.error(*request, 2, "todo", "doing").startswith("MISCONF "), request
+            equal((c("LLEN", "todo"), c("LLEN", "doing")), (1, 0), str(request))
+    with server.restart().client() as c:
+        c("ONCE", "id", "EVAL", move, 2, "todo", "doing")
+        equal((c("LLEN", "todo"), c("LLEN", "doing")), (0, 1))
+
+
 def start_on_stalling_disk(server: Server) -> Path:
     """Nothing more gets to its disk while the file exists that this returns."""
     stall = temp_dir() / "stall"
@@ -171,6 +188,36 @@ def a_leader_whose_disk_hangs_lets_another_one_lead():
         stall.unlink()
     with third.client() as c:
         equal(c("GET", "k"), b"later")
+
+
+@long
+@test
+def a_leader_whose_disk_hangs_since_its_election_lets_another_one_lead():
+    first, second, third = nodes = cluster(partitions=1, loop_stall_limit=1000, cluster_election_timeout=1500)
+    stalls = []
+    for each in nodes:
+        equal(each.terminate(), 0)
+        stalls.append(start_on_stalling_disk(each))
+    lead_all(first, 1)
+    with first.client() as c, first.client() as transfers:
+        equal(c("SET", "k", "before"), "OK")
+        wait_for("all have it", lambda: len({raft(each)["applied"] for each in nodes}) == 1)
+        term = raft(first)["term"]
+        try:
+            # The votes wait for the voters' disks until the candidate's own hangs.
+            for stall in stalls[:2]:
+                stall.touch()
+            transfers.send("CLUSTER", "TRANSFER", 0, node_id(third))
+            wait_for("it asks for votes", lambda: raft(first)["term"] != term)
+            stalls[2].touch()
+            for stall in stalls[:2]:
+                stall.unlink()
+            wait_for("it is elected", lambda: raft(third)["role"] == "leader", 5)
+            wait_for("another one leads", lambda: "leader" in (raft(first)["role"], raft(second)["role"]), 5)
+            equal(c("SET", "k", "later"), "OK")
+        finally:
+            for stall in stalls:
+                stall.unlink(missing_ok=True)
 
 
 @test

@@ -260,6 +260,41 @@ def a_node_that_is_ended_as_it_joins_comes_once():
 
 
 @test
+def a_node_that_has_joined_with_a_wrong_address_comes_with_the_right_one():
+    nodes = cluster()
+    join = f"127.0.0.1:{nodes[0].options['cluster_port']}"
+    late = Server(start=False, cluster_port=ports.take(), cluster_secret="secret", join=join)
+    late.launch(cluster_announce=f"127.0.0.1:{ports.take()}")
+    wait_for("it has joined", lambda: re.search("clients have to wait|ready to accept", late.log_text()))
+    late.terminate()
+    late.launch()
+    wait_for("it arrives", lambda: members(nodes[0], 4), 5)
+    come_together([*nodes, late])
+
+
+@test
+def nodes_that_have_swapped_addresses_find_each_other():
+    nodes = founders(4)
+    for each in nodes:
+        each.launch()
+    come_together(nodes)
+    with nodes[0].client() as c:
+        c("SET", "k", "v")
+    for each in nodes:
+        each.process.terminate()
+    for each in nodes:
+        equal(each.wait_exit(), 0)
+    for a, b in (nodes[:2], nodes[2:]):
+        a.options["cluster_port"], b.options["cluster_port"] = b.options["cluster_port"], a.options["cluster_port"]
+    for each in nodes:
+        each.launch()
+    for each in nodes:
+        each.wait_ready()
+        with each.client() as c:
+            wait_for("it answers again", lambda c=c: c.ask("GET", "k") == b"v", 5)
+
+
+@test
 def what_makes_a_node_count():
     code = "#!lua name=l\nredis.register_function('f', function() return 1 end)"
     for request in (

@@ -205,6 +205,44 @@ def nor_does_what_the_snapshot_in_front_has():
 
 
 @test
+def nor_does_what_msetex_increx_and_restore_write():
+    server = Server()
+    with server.client() as c:
+        ends = int(time.time() * 1000) + 250 * PATIENCE
+        c("HSETEX", "hash", "PXAT", ends, "FIELDS", 2, "stays", 1, "goes", 2)
+        dumped = c("DUMP", "hash")
+        equal(c("DEL", "hash"), 1)
+        wait_for("the time is over", lambda: time.time() * 1000 > ends)
+        code, text = import_commands(
+            server,
+            ("MSETEX", 1, "a", 1, "PXAT", ends), ("PERSIST", "a"),
+            ("INCREX", "b", "PXAT", ends), ("PERSIST", "b"),
+            ("RESTORE", "hash", 0, dumped), ("HPERSIST", "hash", "FIELDS", 1, "stays"),
+        )  # fmt: skip
+        equal((code, c("MGET", "a", "b"), c("HGETALL", "hash")), (0, [b"1", b"1"], [b"stays", b"1"]), text)
+        equal(c("HPEXPIRETIME", "hash", "FIELDS", 1, "stays"), [-1])
+
+
+@test
+def a_transaction_that_the_file_does_not_end_is_left_out():
+    server = Server()
+    later = int(time.time() * 1000) + 3_600_000
+    code, text = import_commands(server, ("SET", "session", 1, "PXAT", later), ("MULTI",), ("INCR", "n"))
+    assert code == 2 and "a transaction that the file doesn't end" in text and '"INCR"' in text, (code, text)
+    with server.client() as c:
+        equal((c("KEYS", "*"), c("PEXPIRETIME", "session")), ([b"session"], later))
+
+
+@test
+def an_unknown_command_in_a_transaction_takes_no_others_along():
+    server = Server()
+    code, text = import_commands(server, ("MULTI",), ("MODULE.SET", "m", 1), ("SET", "a", 1), ("EXEC",))
+    assert code == 2 and "left out 1" in text and "MODULE.SET" in text, (code, text)
+    with server.client() as c:
+        equal(c("GET", "a"), b"1")
+
+
+@test
 def streams_as_a_redis_notes_them():
     """What clients may not send: a limit of a trimming that is over, and requests with their entries."""
     server = Server()

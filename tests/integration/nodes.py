@@ -25,6 +25,20 @@ def hand_over(client: Client, to: Server) -> None:
     equal(client("CLUSTER", "TRANSFER", 0, node_id(to)), "OK")
 
 
+def lead_all(server: Server, partitions: int) -> None:
+    """Makes it the leader of the first so many partitions."""
+    own = node_id(server)
+    with server.client() as c:
+
+        def leads() -> bool:
+            elsewhere = [p for p in range(partitions) if raft(server, f"partition_{p}")["role"] != "leader"]
+            for partition in elsewhere:
+                c.ask("CLUSTER", "TRANSFER", partition, own)
+            return not elsewhere
+
+        wait_for("it leads them all", leads)
+
+
 def node_id(server: Server) -> str:
     with server.client() as c:
         return c("CLUSTER", "MYID").decode()

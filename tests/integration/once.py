@@ -7,6 +7,7 @@ import time
 
 from harness import SLOWNESS, Client, Server, equal, main, test, wait_for
 from nodes import cluster, leader_of, node, others, raft
+from slots import key_of
 
 MISMATCH = "ONCEMISMATCH another command on these keys had this id: give each request one of its own"
 ON_KEYS = "ERR ONCE is for commands that name the keys that they change or read; send this one without it"
@@ -106,6 +107,20 @@ def full_receipts():
         equal(c("ONCE", "new", "INCR", "n"), done + 1)
         c("CONFIG", "SET", "once-max-memory", "1kb")
         wait_for("there is room again", lambda: c.ask("ONCE", "newer", "INCR", "n") == done + 2)
+
+
+@test
+def what_was_done_is_answered_when_memory_is_full():
+    a, b = key_of(0, 2), key_of(1, 2)
+    with Server(partitions=2, cores=2).client() as c:
+        c("RPUSH", a, "x", "y")
+        for maxmemory in (0, 1):
+            c("CONFIG", "SET", "maxmemory", maxmemory)
+            equal(c.ask("ONCE", "move", "LMOVE", a, b, "LEFT", "LEFT"), b"x")
+            equal(transaction(c, ("ONCE", "push"), ("RPUSH", a, "z"))[-1], 2)
+        assert c.error("ONCE", "new", "LMOVE", a, b, "LEFT", "LEFT").startswith("OOM")
+        assert "OOM" in str(transaction(c, ("ONCE", "newer"), ("RPUSH", a, "z")))
+        equal(c("LRANGE", a, 0, -1), [b"y", b"z"])
 
 
 @test

@@ -9,7 +9,7 @@ import re
 import threading
 import time
 
-from harness import SLOWNESS, Server, equal, main, scaled, test, wait_for
+from harness import PATIENCE, SLOWNESS, Server, equal, main, scaled, test, wait_for
 from nodes import cluster, leader_of, others
 from slots import key_of
 
@@ -552,6 +552,56 @@ def who_has_only_read_is_killed_after_others_have_watched():
         d("MULTI")
         d("SET", "other", "v")
         equal(d("EXEC"), None)
+
+
+@test
+def a_key_that_has_expired_is_no_write_of_a_script():
+    server = busy_server(partitions=1)
+    with server.client() as c, server.client() as d:
+        d("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+        d("SET", "k", "v", "PX", 5)
+        ends = time.time() + 0.01
+        wait_for("its time is up", lambda: time.time() > ends)
+        c.send("EVAL_RO", "while not redis.call('get', KEYS[1]) do end", 1, "k")
+        wait_for_busy(d, "other")
+        equal(d("SCRIPT", "KILL"), "OK")
+        assert str(c.read()).startswith("ERR Script killed by user")
+
+
+@test
+def a_script_that_was_killed_writes_nothing():
+    """The kill ends a coroutine, and the script goes on for a moment."""
+    script = "coroutine.resume(coroutine.create(function() while true do end end)) for i = 1, 1000 do redis.call('incr', KEYS[1]) end"
+    server = busy_server(partitions=1)
+    with server.client() as c, server.client() as d:
+        c.send("EVAL", script, 1, "n")
+        wait_for_busy(d, "n")
+        equal(d("SCRIPT", "KILL"), "OK")
+        assert str(c.read()).startswith("ERR Script killed by user")
+        equal(d("GET", "n"), None)
+
+
+@test
+def short_coroutines_without_end_are_killed():
+    script = "local function f(n) if n > 0 then coroutine.wrap(f)(n - 1) coroutine.wrap(f)(n - 1) end end f(40)"
+    server = busy_server(partitions=1)
+    with server.client() as c, server.client(timeout=2 * PATIENCE) as d:
+        c.send("EVAL", script, 0)
+        wait_for_busy(d, "k")
+        equal(d("SCRIPT", "KILL"), "OK")
+        assert "Script killed by user" in str(c.read())
+
+
+@test
+def a_script_that_needs_all_partitions_does_not_wait_for_a_busy_one():
+    server = busy_server(cores=2, partitions=4)
+    busy, own, undeclared = (key_of(partition, 4) for partition in (0, 3, 1))
+    with server.client() as c, server.client(timeout=2 * PATIENCE) as d:
+        c.send("EVAL", "while true do end", 1, busy)
+        wait_for_busy(d, busy)
+        equal(d.error("EVAL", "return redis.call('get', ARGV[1])", 1, own, undeclared), BUSY)
+        equal(d("GET", own), None)
+        equal(d("SCRIPT", "KILL"), "OK")
 
 
 @test

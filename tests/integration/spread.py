@@ -161,6 +161,16 @@ def scan_goes_on_in_the_next_partition():
 
 
 @test
+def a_long_scan_in_a_transaction():
+    keys = names(12_000)
+    with server(partitions=2).client() as c:
+        c("MSET", *[word for key in keys for word in (key, 1)])
+        _, _, ((cursor, found),), pong = c.pipeline([("MULTI",), ("SCAN", 0, "COUNT", 5000), ("EXEC",), ("PING",)])
+        assert int(cursor) != 0 and found and {key.decode() for key in found} <= set(keys), cursor
+        equal(pong, "PONG")
+
+
+@test
 def scan_does_not_see_what_is_asked_for_after_it():
     with server().client() as c:
         for i in range(scaled(100)):

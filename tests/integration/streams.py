@@ -500,6 +500,27 @@ def errors_change_nothing():
 
 
 @test
+def a_group_read_whose_reply_is_too_long_changes_nothing():
+    server = Server(partitions=1, client_output_buffer_limit="normal 1mb 0 0")
+    group, streams = ("XREADGROUP", "GROUP", "g", "me", "NOACK"), ("STREAMS", "a", "b", ">", ">")
+    with server.client() as c, server.client() as reader:
+        for key in "ab":
+            c("XGROUP", "CREATE", key, "g", 0, "MKSTREAM")
+        reader.send(*group, "BLOCK", 0, *streams)
+        wait_for("it waits", lambda: c.info("clients")["blocked_clients"] == "1")
+        c.pipeline([("MULTI",), *[("XADD", "a", "*", "f", "v" * 600_000)] * 2, ("XADD", "b", "*", "f", "v"), ("EXEC",)])
+        for how, ask in {
+            "after waiting": reader.read,
+            "at once": lambda: reader.ask(*group, *streams),
+            "in a transaction": lambda: reader.pipeline([("MULTI",), group + streams, ("EXEC",)])[-1],
+            "in a script": lambda: reader.ask("EVAL", "return redis.call(unpack(ARGV))", 0, *group, *streams),
+        }.items():
+            reply = ask()
+            assert isinstance(reply, ReplyError), f"{how}: {str(reply)[:200]}"
+            equal([mapped(c("XINFO", "GROUPS", key)[0])[b"last-delivered-id"] for key in "ab"], [b"0-0"] * 2, how)
+
+
+@test
 def blocked_readers_are_served_in_order_and_keep_what_dollar_meant():
     server = Server()
     with server.client() as client, server.client() as one, server.client() as two, server.client(resp=3) as three:

@@ -11,8 +11,9 @@ import random
 import signal
 import threading
 import time
+from pathlib import Path
 
-from harness import Server, equal, long, main, scaled, test, wait_for
+from harness import PATIENCE, Server, equal, long, main, scaled, test, wait_for
 from nodes import cluster, node_id, raft
 from resp import ReplyError
 from slots import key_of
@@ -281,6 +282,57 @@ def a_client_that_waits_for_a_script():
             equal(next_one.read(), [line.encode(), HALF[:24_000].encode()], what)
             equal(reader.read(), [b"message", b"news", b"told"], what)
             equal(c("EXISTS", line, to), 0, what)
+
+
+@test
+def long_names_in_streams_are_refused_before_they_take_memory():
+    """The change of each pending entry has the names of its group and its consumer."""
+    name, count = "n" * 100_000, 1500
+    s = server(request_changes_limit="1mb")
+    peak_kb = lambda: int(Path(f"/proc/{s.pid}/status").read_text().split("VmHWM:")[1].split()[0])
+    with s.client() as c:
+        c.pipeline(("XADD", "x", f"1-{i + 1}", "f", "v") for i in range(count))
+        for group in ("g", name):
+            c("XGROUP", "CREATE", "x", group, 0)
+        for request in (
+            ("XREADGROUP", "GROUP", "g", name, "STREAMS", "x", ">"),
+            ("XCLAIM", "x", "g", name, 0, *["1-1"] * count, "FORCE", "JUSTID"),
+            ("XNACK", "x", name, "FAIL", "IDS", count, *["1-1"] * count, "FORCE"),
+        ):
+            before = peak_kb()
+            refused(c.ask(*request), request[0])
+            assert peak_kb() - before < 50_000, f"{request[0]} took {peak_kb() - before} kB"
+
+
+@test
+def leases_of_shared_locks_go_on():
+    """To take FLUSHALL back, the whole partition is read again."""
+    with server().client() as c:
+        c("LOCK", "long", "me", 60_000, "LIMIT", 2)
+        c("LOCK", "short", "me", 1000, "SHARED")
+        refused(c.ask("EVAL", "redis.call('FLUSHALL') redis.call('SET', 'x', ARGV[1])", 0, "x" * LIMIT), "a script")
+        assert 0 < c("PTTL", "long") <= 60_000, c("PTTL", "long")
+        wait_for("the short lease ends", lambda: c("LOCK", "short", "writer", 1000), 5)
+
+
+@test
+def a_client_that_is_unblocked_beside_a_script_is_answered():
+    code = """
+        redis.call('RPUSH', 'line', 1)
+        redis.log(redis.LOG_WARNING, 'it runs')
+        local t = os.clock() while os.clock() - t < 0.5 do end
+        redis.call('SET', 'x', ARGV[1])
+    """
+    s = server(cores=1)
+    with s.client() as c, s.client() as waits, s.client() as runs:
+        number = waits("CLIENT", "ID")
+        waits.send("BLPOP", "line", 0)
+        wait_for("it waits", lambda: c.info("clients")["blocked_clients"] == "1")
+        runs.send("EVAL", code, 0, "x" * LIMIT)
+        wait_for("the script runs", lambda: "it runs" in s.log_text())
+        equal(c("CLIENT", "UNBLOCK", number), 1)
+        refused(runs.read(), "a script")
+        equal(waits.read(2 * PATIENCE), None)
 
 
 @test

@@ -10,8 +10,8 @@ import random
 import signal
 import threading
 
-from harness import Closed, ReplyError, Server, equal, main, scaled, test, wait_for
-from nodes import cluster, node_id, raft
+from harness import PATIENCE, SLOWNESS, Client, Closed, ReplyError, Server, equal, long, main, scaled, test, wait_for
+from nodes import cluster, lead_all, node_id, raft
 from slots import key_of
 
 PARTITIONS = 4
@@ -169,6 +169,95 @@ def a_client_is_unblocked_while_nobody_leads():
         equal(c("CLIENT", "UNBLOCK", number), 1)
         os.kill(second.pid, signal.SIGCONT)
         equal(waits.read(), None)
+
+
+def wait_blocked(client: Client, count: int) -> None:
+    wait_for(f"{count} clients wait", lambda: client.info("clients")["blocked_clients"] == str(count))
+
+
+@test
+def who_waits_at_a_follower_holds_up_nobody_after_an_election():
+    leader, other, follower = cluster(partitions=PARTITIONS, cores=1)
+    lead_all(leader, PARTITIONS)
+    with follower.client() as waits, follower.client(timeout=2 * PATIENCE) as c:
+        equal(c("DEL", KEYS[0]), 0)
+        for each in (other, leader):
+            lead_all(each, PARTITIONS)
+        waits.send("BLPOP", KEYS[0], KEYS[1], 0)
+        wait_blocked(c, 1)
+        equal(c("RPUSH", KEYS[0], "job"), 1)
+        equal(waits.read(), [KEYS[0].encode(), b"job"])
+
+
+@test
+def a_wait_that_has_moved_to_the_next_leader_can_be_ended():
+    first, second, _ = cluster(partitions=PARTITIONS, cores=1)
+    lead_all(first, PARTITIONS)
+    with first.client() as c:
+        c("ACL", "SETUSER", "alice", "on", ">pw", "~*", "+@all")
+        leaves, unblocked, alice = first.client(), first.client(), first.client(user="alice", password="pw")
+        number = unblocked("CLIENT", "ID")
+        for i, each in enumerate((leaves, unblocked, alice)):
+            each.send("ONCE", i, "BLPOP", KEYS[1], KEYS[0], 0)
+        wait_blocked(c, 3)
+        lead_all(second, PARTITIONS)
+        wait_for("they wait there", lambda: c.info("stats")["forwarded_requests_waiting"] == "3")
+        leaves.close()
+        equal(c("CLIENT", "UNBLOCK", number), 1)
+        equal(unblocked.read(2 * PATIENCE), None)
+        c("ACL", "SETUSER", "alice", "resetkeys")
+        assert str(alice.read(2 * PATIENCE)).startswith("NOPERM")
+        wait_for("none is left", lambda: c.info("stats")["forwarded_requests_waiting"] == "0", 5)
+        equal(c("RPUSH", KEYS[1], "job"), 1)
+        equal(c("LPOP", KEYS[1]), b"job")
+
+
+@long
+@test
+def a_wait_outlasts_one_change_of_leaders_after_another():
+    retry_s = 2 * SLOWNESS
+    first, second, third = cluster(partitions=2, cores=2, cluster_retry_timeout=1000 * retry_s)
+    a, b = key_of(0, 2), key_of(1, 2)
+    lead_all(first, 2)
+    with third.client() as waits, third.client() as c:
+        waits.send("BLPOP", a, b, 0)
+        wait_blocked(c, 1)
+        for each in (second, first, second):
+            lead_all(each, 2)
+            assert waits.is_silent(1.1 * retry_s)
+        equal(c("RPUSH", b, "job"), 1)
+        equal(waits.read(), [b.encode(), b"job"])
+
+
+@test
+def a_wait_with_a_timeout_ends_without_a_majority():
+    first, second = cluster(2, partitions=PARTITIONS)
+    lead_all(first, PARTITIONS)
+    with first.client() as waits, first.client() as c:
+        wait_for("both know the version", lambda: waits.ask("BLPOP", KEYS[0], KEYS[1], 0.01) is None)
+        waits.send("BLPOP", KEYS[0], KEYS[1], 2)
+        wait_blocked(c, 1)
+        second.kill()
+        reply = waits.read(4 * PATIENCE)
+        assert reply is None or str(reply).startswith(("CLUSTERDOWN", "TRYAGAIN")), reply
+
+
+@test
+def a_client_of_a_node_that_is_lost_before_the_wait_begins_takes_nothing():
+    leader, _, lost = cluster(partitions=PARTITIONS, cores=1, busy_reply_threshold=60_000)
+    lead_all(leader, PARTITIONS)
+    with leader.client() as c, leader.client() as runs, lost.client() as waits, lost.client() as beside:
+        runs.send("EVAL", "redis.log(redis.LOG_WARNING, 'it runs') while true do end", 1, KEYS[0])
+        wait_for("the script runs", lambda: "it runs" in leader.log_text())
+        waits.send("BLPOP", KEYS[0], KEYS[1], 0)
+        wait_for("it is sent", lambda: beside.info("stats")["forwarded_requests_waiting"] == "1")
+        beside("DEL", KEYS[3])  # by the same link, so the leader has both now
+        lost.kill()
+        wait_for("the leader knows", lambda: b"disconnected" in c("CLUSTER", "NODES"))
+        equal(c("SCRIPT", "KILL"), "OK")
+        assert "killed" in str(runs.read())
+        equal(c("RPUSH", KEYS[0], "job"), 1)
+        equal(c("LPOP", KEYS[0]), b"job")
 
 
 @test

@@ -5,11 +5,13 @@ core or node has the key, whoever leads, and what each mode of CLIENT TRACKING t
 
 # also under: asan tsan
 
+import os
 import random
+import signal
 import time
 
-from harness import PATIENCE, ReplyError, Server, equal, main, scaled, test, wait_for
-from nodes import cluster, hand_over, leader_of, others
+from harness import PATIENCE, ReplyError, Server, equal, long, main, scaled, test, wait_for
+from nodes import cluster, hand_over, lead_all, leader_of, others, raft
 from resp import Client, Closed, Push, encode
 
 # Keys of a group are in one partition.
@@ -268,6 +270,31 @@ def a_node_without_a_leader_says_that_anything_may_have_changed():
         return not cache.values and not broadcast.values
 
     wait_for("empty caches", forgotten)
+
+
+@long
+@test
+def a_follower_that_waits_for_a_snapshot_holds_up_no_writes():
+    leader, _, behind = cluster(cores=1, partitions=1, flush_interval_ms=20, cluster_snapshot_rate="1mb")
+    lead_all(leader, 1)
+    with leader.client() as c, behind.client() as writer:
+        c("SET", "n", 0)
+        cache = Cache(behind)
+        os.kill(behind.pid, signal.SIGSTOP)
+        try:
+            for i in range(70):
+                c("SET", f"large:{i % 40}", random.randbytes(1_000_000))
+            c("SAVE")
+        finally:
+            os.kill(behind.pid, signal.SIGCONT)
+        written = int(raft(leader)["applied"])
+        wait_for("it reads by way of the leader", lambda: writer.ask("GET", "n") == b"0")
+        cache.ask(["n"])
+        cache.take()
+        equal(writer("INCR", "n", timeout=2 * PATIENCE), 1)
+        assert int(raft(behind)["applied"]) < written, "it has caught up too soon to show anything"
+        cache.hear()
+        equal(cache.values, {})
 
 
 def pair(**options) -> tuple[Server, Client, Client]:
