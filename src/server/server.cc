@@ -486,7 +486,7 @@ void Server::LearnUsers() {
     return;
   }
   // Clients that were accepted now would stay logged in when the users become known.
-  LogWarning("nobody leads the cluster: clients have to wait, since this node knows no users yet");
+  LogWarning("nobody leads the cluster: clients have to wait until this node knows the users");
   TellThatOthersAreMissing();
   known.wait();
 }

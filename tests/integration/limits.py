@@ -563,8 +563,18 @@ def half_closed_connection_gets_its_replies():
             replies = c.wait_closed()
         except TimeoutError:
             raise AssertionError("the connection stayed open") from None
-        # Redis doesn't promise the replies, but those that come are right.
-        equal(replies, list(range(1, len(replies) + 1)))
+        equal(replies, list(range(1, 501)))
+
+
+@test
+def all_that_a_client_has_sent_before_it_closes_is_run():
+    server = Server(partitions=4, cores=2)
+    with server.client() as c:
+        c.send_raw(encode("CLIENT", "REPLY", "OFF") + encode("CONFIG", "SET", "hz", 10))
+        c.send_raw(b"".join(encode("SET", i, i) for i in range(10_000)))
+    with server.client() as c:
+        wait_for("all keys", lambda: c("DBSIZE") == 10_000)
+        wait_for("the client is gone", lambda: c.info("clients")["connected_clients"] == "1")
 
 
 @test
