@@ -15,6 +15,21 @@
 #include "request/scan_pages.h"
 
 namespace holdfast::engine {
+namespace {
+
+// False when the request with ONCE has to run. `keeper`: the partition that would have its receipt.
+bool AnswerByReceipt(Partition* keeper, const std::vector<Request>& requests, const Caller& caller,
+                     std::span<std::string> replies, SpanResult* result) {
+  ExecResult known;
+  if (!keeper->receipts().AnswerOnce(requests, caller, replies, &known)) return false;
+  result->executed = known.executed;
+  result->refusal = known.refusal;
+  result->is_write = true;
+  if (!keeper->IsOpen(known.gate)) result->waits.push_back({keeper, known.gate});
+  return true;
+}
+
+}  // namespace
 
 bool Span::AllUnmodified(const std::vector<WatchedKey>& watched) {
   return std::all_of(watched.begin(), watched.end(), [this](const WatchedKey& watch) {
@@ -127,15 +142,9 @@ SpanResult Span::Execute(std::unique_ptr<Span> owned, const std::vector<Request>
   for (Partition* const partition : all) partition->runs_.line().EndTurn();
   if (caller.once != nullptr) {
     Partition* const keeper = span.Of(SlotOf(*caller.once));
-    ExecResult known;
-    if (keeper->receipts().AnswerOnce(requests, caller, *replies, &known)) {
-      result.executed = known.executed;
-      result.refusal = known.refusal;
-      result.is_write = true;
-      if (!keeper->IsOpen(known.gate)) result.waits.push_back({keeper, known.gate});
+    if (AnswerByReceipt(keeper, requests, caller, *replies, &result) || is_refused(flags)) {
       return result;
     }
-    if (is_refused(flags)) return result;
   }
   Outcome outcome;
   outcome.span = &span;

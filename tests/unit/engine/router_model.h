@@ -344,4 +344,15 @@ class RouterModel final : public RouterHost {
   std::set<std::string> served_;  // the log's marks
 };
 
+// Node 2 leads, is known to, and has a link.
+struct Led {
+  Led() {
+    model.Lead(2);
+    model.Hint(2);
+    link = model.Connect(2);
+  }
+  RouterModel model;
+  uint64_t link;
+};
+
 }  // namespace holdfast::engine

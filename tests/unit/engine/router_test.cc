@@ -10,17 +10,6 @@ namespace {
 
 using Names = std::vector<std::string>;
 
-// Node 2 leads, is known to, and has a link.
-struct Led {
-  Led() {
-    model.Lead(2);
-    model.Hint(2);
-    link = model.Connect(2);
-  }
-  RouterModel model;
-  uint64_t link;
-};
-
 TEST_CASE("requests go to the leader without waiting for each other") {
   Led led;
   RouterModel& model = led.model;
@@ -202,56 +191,6 @@ TEST_CASE("leadership comes here when nothing is outstanding elsewhere, and goes
   model.Commit(2);
   model.Settle();
   CHECK(model.executed == Names{"w1", "w2", "w3", "w4", "w5"});
-}
-
-TEST_CASE("a blocked request waits on at the next leader, for the rest of its time") {
-  Led led;
-  RouterModel& model = led.model;
-  model.Submit("b1");
-  model.Settle();
-  model.Advance(60'000);
-  CHECK(model.AnswerOf("b1").empty());
-  model.StepDown(2);
-  model.Settle();
-  CHECK(model.router.held(0) == 1);
-  model.Connect(3);
-  model.Lead(3);
-  model.Advance(1500);
-  model.Hint(3);
-  model.Settle();
-  CHECK(model.nodes[3].pending.size() == 1);
-  CHECK(model.last_waited_ms == 61'500);
-  CHECK(model.AnswerOf("b1").empty());
-}
-
-TEST_CASE("a request that a leader keeps waiting holds up none that it has refused") {
-  Led led;
-  RouterModel& model = led.model;
-  model.Submit("b1");
-  model.Settle();
-  model.Lead(2);  // after a transfer that has failed
-  model.Submit("w1");
-  model.Settle();
-  CHECK(model.nodes[2].pending.size() == 1);
-  model.Advance(Router::kAbandonMs + Router::kRetryMs);
-  model.Settle();
-  model.Commit(2);
-  model.Settle();
-  CHECK(model.AnswerOf("w1") == "+0");
-  model.Serve(2);
-  model.Commit(2);
-  model.Settle();
-  CHECK(model.AnswerOf("b1") == "+1");
-  CHECK(model.router.idle());
-}
-
-TEST_CASE("requests that wait at the leader don't fill their lane") {
-  Led led;
-  RouterModel& model = led.model;
-  for (size_t i = 0; i < Router::kMaxLaneRequests; ++i) model.Submit("b" + std::to_string(i));
-  CHECK(model.router.requests() == Router::kMaxLaneRequests);
-  CHECK_FALSE(model.router.Full(0, 1));
-  CHECK(model.router.busy(0));
 }
 
 TEST_CASE("a read whose leader vanished is repeated once at most") {

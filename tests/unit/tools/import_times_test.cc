@@ -19,7 +19,9 @@ std::string PutOffIn(const std::string& command) {
   const std::vector<std::string> split = absl::StrSplit(command, ' ');
   const std::vector<std::string_view> words(split.begin(), split.end());
   std::string out;
-  if (!AppendWithTimesPutOff(words, &out)) return out;
+  TimesPutOff put_off;
+  if (!AppendWithTimesPutOff(words, &out, &put_off)) return out;
+  CHECK(put_off.any);
   resp::RequestParser parser;
   REQUIRE(parser.Next(out, resp::ParserLimits()) == resp::ParseOutcome::kRequest);
   std::string line;
