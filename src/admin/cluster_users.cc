@@ -180,8 +180,9 @@ void Replace(ExecContext& ctx) {
     users.insert_or_assign(std::string(ctx.args[i]), std::move(user));
   }
   if (users.size() > cluster::kMaxUsers) return ctx.Error("ERR There are too many users");
-  // One that has no record goes by the configuration, and stays so.
-  if (const std::optional<AclUser> present = FindUser(ctx, "default")) {
+  // Without a record it goes by the configuration.
+  const std::optional<AclUser> present = FindUser(ctx, "default");
+  if (present.has_value() && !present->passwords().empty()) {
     users.emplace("default", WithoutRules(ctx, *present));
   }
   uint64_t revision = PutRecord(ctx, cluster::kUsersMark, cluster::kUsersMarkValue);

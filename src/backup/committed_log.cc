@@ -60,6 +60,7 @@ Result<CommittedLog> CommittedLog::Open(storage::FileSystem* fs,
   CommittedLog log;
   log.fs_ = fs;
   log.terms_.resize(manifest.groups.size());
+  for (const Group& group : manifest.groups) log.backup_at_.push_back(group.applied);
   std::vector<storage::SegmentFile> all;
   for (const std::string& directory : directories) {
     const Result<std::vector<storage::SegmentFile>> found = storage::FindSegments(fs, directory);
@@ -133,6 +134,9 @@ Status CommittedLog::Note(const storage::WalRecord& record, Reading* reading,
   Begin& begin = terms_[record.partition].try_emplace(record.term, here).first->second;
   if (here.index < begin.index || (here.index == begin.index && !begin.term_before)) begin = here;
   if (record.kind != storage::WalKind::kConfiguration) return Status::Ok();
+  // Earlier members may have gone on without this cluster, which was recovered from one of them.
+  const data::AppliedState& backup_at = backup_at_[record.partition];
+  if (record.index <= backup_at.index || record.term < backup_at.term) return Status::Ok();
   const Result<raft::Membership> members = raft::DecodeMembership(std::string(record.payload));
   RETURN_IF_ERROR(members.status());
   for (const auto* ids : {&members.value().voters, &members.value().learners}) {

@@ -76,6 +76,7 @@ class CommittedLog {
   storage::FileSystem* fs_ = nullptr;
   std::vector<storage::SegmentFile> segments_;
   std::vector<std::map<uint64_t, Begin>> terms_;  // by group and term
+  std::vector<data::AppliedState> backup_at_;     // by group
   std::vector<Torn> torn_;
 };
 

@@ -18,7 +18,8 @@ Status NewNode::Take(storage::FileSystem* fs, const std::string& directory) {
   RETURN_IF_ERROR(is_free.status());
   if (is_free.value()) return Status::Ok();
   return Status::InvalidArgument("data directory " + directory +
-                                 " is that of a node with data: name a new one by --dir");
+                                 " is that of a node with data, or with a log that isn't archived "
+                                 "yet: name a new one by --dir");
 }
 
 Result<std::unique_ptr<NewNode>> NewNode::Begin(storage::FileSystem* fs,

@@ -131,8 +131,9 @@ Status Engine::Enter(const ClusterEntry& entry,
   members.voters = {entry.joins ? entry.member : identity_.node_id};
   for (raft::Restored& group : *restored) {
     if (entry.joins && (group.applied.index != 0 || !group.entries.empty())) {
-      return Status::InvalidArgument("data directory " + directory_path_ +
-                                     " holds data of its own: join with an empty one");
+      return Status::InvalidArgument(
+          "data directory " + directory_path_ +
+          " holds data of its own, or a log that isn't archived yet: join with an empty one");
     }
     group.membership = members;
   }

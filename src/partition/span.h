@@ -93,6 +93,9 @@ class Span {
 
   bool AllUnmodified(const std::vector<WatchedKey>& watched);
   std::string_view WhyRefused(uint32_t flags) const;
+  // For a request with ONCE. False: it has to run.
+  bool AnswerByReceipt(const std::vector<Request>& requests, const Caller& caller,
+                       std::span<std::string> replies, SpanResult* result);
   std::string Scan(const Request& request, const Caller& caller, Outcome* outcome);
   void PassOnEvents();
   void NameNeeds();

@@ -15,21 +15,6 @@
 #include "request/scan_pages.h"
 
 namespace holdfast::engine {
-namespace {
-
-// False when the request with ONCE has to run. `keeper`: the partition that would have its receipt.
-bool AnswerByReceipt(Partition* keeper, const std::vector<Request>& requests, const Caller& caller,
-                     std::span<std::string> replies, SpanResult* result) {
-  ExecResult known;
-  if (!keeper->receipts().AnswerOnce(requests, caller, replies, &known)) return false;
-  result->executed = known.executed;
-  result->refusal = known.refusal;
-  result->is_write = true;
-  if (!keeper->IsOpen(known.gate)) result->waits.push_back({keeper, known.gate});
-  return true;
-}
-
-}  // namespace
 
 bool Span::AllUnmodified(const std::vector<WatchedKey>& watched) {
   return std::all_of(watched.begin(), watched.end(), [this](const WatchedKey& watch) {
@@ -122,6 +107,18 @@ std::string_view Span::WhyRefused(uint32_t flags) const {
   return {};
 }
 
+bool Span::AnswerByReceipt(const std::vector<Request>& requests, const Caller& caller,
+                           std::span<std::string> replies, SpanResult* result) {
+  Partition* const keeper = Of(SlotOf(*caller.once));
+  ExecResult known;
+  if (!keeper->receipts().AnswerOnce(requests, caller, replies, &known)) return false;
+  result->executed = known.executed;
+  result->refusal = known.refusal;
+  result->is_write = true;
+  if (!keeper->IsOpen(known.gate)) result->waits.push_back({keeper, known.gate});
+  return true;
+}
+
 SpanResult Span::Execute(std::unique_ptr<Span> owned, const std::vector<Request>& requests,
                          const Caller& caller, const std::vector<WatchedKey>& watched,
                          std::vector<std::string>* replies) {
@@ -141,10 +138,8 @@ SpanResult Span::Execute(std::unique_ptr<Span> owned, const std::vector<Request>
   replies->resize(requests.size());
   for (Partition* const partition : all) partition->runs_.line().EndTurn();
   if (caller.once != nullptr) {
-    Partition* const keeper = span.Of(SlotOf(*caller.once));
-    if (AnswerByReceipt(keeper, requests, caller, *replies, &result) || is_refused(flags)) {
-      return result;
-    }
+    if (span.AnswerByReceipt(requests, caller, *replies, &result)) return result;
+    if (is_refused(flags)) return result;
   }
   Outcome outcome;
   outcome.span = &span;

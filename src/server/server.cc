@@ -353,8 +353,9 @@ Result<std::optional<engine::ClusterEntry>> Server::EnterCluster(const storage::
   const bool may_found = config.bootstrap || !config.cluster_nodes.empty();
   if (!may_found && config.join.empty()) return std::optional<engine::ClusterEntry>();
   if (!may_found && has_data) {
-    return Status::InvalidArgument("data directory " + config.dir +
-                                   " holds data of its own: join with an empty one");
+    return Status::InvalidArgument(
+        "data directory " + config.dir +
+        " holds data of its own, or a log that isn't archived yet: join with an empty one");
   }
   cluster::EntranceOptions options;
   options.nodes = config.cluster_nodes;

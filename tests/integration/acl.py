@@ -419,6 +419,10 @@ def an_acl_file_without_the_default_user_opens_nothing():
     # On a single node the configuration counts again.
     server.restart()
     check("first")
+    with server.client(password="first") as c:
+        c("ACL", "SETUSER", "default", "resetpass")
+        equal(c("ACL", "LOAD"), "OK")
+    check("first")
 
 
 @test

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from backups import restore, run, take
 from harness import Server, equal, long, main, scaled, temp_dir, test, wait_for
-from nodes import cluster, leader_of, node, node_id, others, raft, voters
+from nodes import cluster, hand_over, leader_of, node, node_id, others, raft, voters
 from redis_servers import content, fill
 from resp import Client
 from slots import key_of
@@ -473,6 +473,36 @@ def a_moment_from_before_a_recovery():
     data, _ = restore(backup, "--until", before, "--log-archive-dir", archive)
     with Server(data).client() as c:
         equal(c("GET", "k"), b"2")
+
+
+@long
+@test
+def what_the_lost_nodes_did_is_no_part_of_a_recovered_cluster():
+    archive = temp_dir() / "archive"
+    survivor, *lost = cluster(log_archive_dir=archive, partitions=1, **ARCHIVE)
+    archived(survivor)
+    survivor.kill()
+    for _ in range(3):
+        leader = leader_of(lost)
+        with leader.client() as c:
+            for i in range(20):
+                wait_for("a write", lambda i=i: c.ask("SET", "old", i) == "OK")
+            hand_over(c, others(lost, leader)[0])
+        wait_for("the other one leads", lambda leader=leader: leader_of(lost) is not leader)
+    archived(*lost)
+    for each in lost:
+        each.kill()
+    code, text = run("--recover", survivor.directory, "--yes")
+    equal(code, 0, text)
+    survivor.options.pop("bootstrap", None)
+    survivor.start()
+    wait_for("it leads itself", lambda: voters(survivor, 1))
+    backup = take(survivor)
+    with survivor.client() as c:
+        c("SET", "new", 1)
+    archived(survivor)
+    with Server(restore(backup, "--until", "latest", "--log-archive-dir", archive)[0]).client() as c:
+        equal(c("MGET", "old", "new"), [None, b"1"])
 
 
 @long
