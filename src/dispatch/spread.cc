@@ -79,6 +79,10 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     Client* const client = home_->FindClient(client_);
     if (client == nullptr) return EndEarly();
     if (in_line_ && !IsWaiting()) return EndAnswered(client);
+    if (const std::string why = WhyRevoked(*client); !why.empty()) {
+      EndEarly();
+      return Finish(client, PeerReply::Error(request_.may_be_done ? kInDoubt : why));
+    }
     if (!LeadsAll(*home_, request_.partitions)) return GoElsewhere(client);
     const Router& router = home_->router();
     const auto is_busy = [&router](uint32_t partition) { return router.busy(partition); };
@@ -89,22 +93,19 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
       // Only what went to this node's cores has run when the fence is back.
       return router.idle() ? Fence(client) : WaitForOthers(client);
     }
-    // It may have waited since it was let through. A user that could do everything then had no
-    // name.
-    const std::string_view user =
-        request_.of_peer.has_value() ? std::string_view(user_) : CallerOf(*client).acl_user;
-    // One that still borrows its arguments hasn't.
-    const std::string why = borrowed_.empty()
-                                ? home_->access().WhyRevoked(user, rights_, request_.commands)
-                                : std::string();
-    if (!why.empty()) {
-      EndEarly();
-      return Finish(client, PeerReply::Error(why));
-    }
     if (Run(client)) GoOn(client);
   }
 
  private:
+  // It may have waited since it was let through.
+  std::string WhyRevoked(const Client& client) const {
+    if (!borrowed_.empty()) return {};  // it hasn't
+    // A user that could do everything then had no name.
+    const std::string_view user =
+        request_.of_peer.has_value() ? std::string_view(user_) : CallerOf(client).acl_user;
+    return home_->access().WhyRevoked(user, rights_, request_.commands);
+  }
+
   void AddCore(uint32_t core) {
     const auto behind = std::lower_bound(cores_.begin(), cores_.end(), core);
     if (behind == cores_.end() || *behind != core) cores_.insert(behind, core);
@@ -151,8 +152,6 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     if (slot_ == 0) Reserve(client, request_.partitions.front());
     // The router has it in that partition's lane: there it is found when it is to end.
     client->blocked_partition = request_.partitions.front();
-    // It may wait there for long, and the next change of leaders gets its own time.
-    if (std::exchange(sent_to_, leader) != leader) deadline_ms_ = 0;
     GoOn(client);  // it waits for its reply
     NameStreamEnds(client, request_.partitions,
                    [self = shared_from_this()](Client* owner) { self->Send(owner); });
@@ -212,15 +211,22 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     if (client == nullptr) return EndEarly();
     request_.may_be_done |= reply.may_be_done;
     if (reply.IsNotTogether()) {
-      // No node keeps a request for so long unless it waits for keys.
-      const int64_t away_ms = home_->clock().MonotonicMs() - sent_ms_;
-      if (MayBlock() && away_ms > 2 * home_->config().cluster_retry_timeout_ms) deadline_ms_ = 0;
+      if (HasWaitedForKeysThere()) deadline_ms_ = 0;  // this change of leaders gets its own time
       return WaitForLeaders(client);
     }
-    const bool is_undone = reply.refused || reply.error == kTryAgain || reply.error == kClusterDown;
+    const bool is_undone = reply.refused || reply.error == kTryAgain ||
+                           reply.error == kClusterDown || reply.error.starts_with("NOPERM ");
     if (request_.may_be_done && is_undone) reply = PeerReply::Error(kInDoubt);
     EndEarly();
     Finish(client, std::move(reply));
+  }
+
+  // A node that can't run a request gives it back at once, or when its own deadline has passed.
+  bool HasWaitedForKeysThere() const {
+    const int64_t away_ms = home_->clock().MonotonicMs() - sent_ms_;
+    const int64_t late_ms = away_ms - home_->config().cluster_retry_timeout_ms;
+    return MayBlock() && away_ms > Router::kOnlyWaitsMs &&
+           (late_ms < 0 || late_ms > Router::kOnlyWaitsMs);
   }
 
   // What isn't the result of a run here.
@@ -520,6 +526,10 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     std::vector<std::string> replies;
     SpanResult result = Span::Execute(std::make_unique<Span>(partitions, first), requests, caller,
                                       request_.watched, &replies);
+    if (request_.may_be_done && !result.refusal.empty()) {
+      EndWithError(client, std::string(kInDoubt));
+      return false;
+    }
     if (result.blocked.has_value()) {
       // When a key has another type than it takes, those behind it may be right for it.
       if (in_line_) {
@@ -587,9 +597,8 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   bool has_run_ = false;
   // Its watches have ended. Those of another node's client end when that node says so.
   bool unwatched_ = request_.of_peer.has_value();
-  bool is_away_ = false;                  // another node has it
-  int64_t sent_ms_ = 0;                   // since then; monotonic
-  raft::NodeId sent_to_ = raft::kNoNode;  // the last such node, if it may wait for keys there
+  bool is_away_ = false;  // another node has it
+  int64_t sent_ms_ = 0;   // since then; monotonic
   bool looks_again_ = false;
   bool in_line_ = false;    // waits for keys here
   uint32_t timed_at_ = 0;   // in_line_: the partition that ends the wait

@@ -93,6 +93,10 @@ void Forwarding::GiveBack(uint32_t partition, BlockedRequest request) {
   }
   const bool blocking = client->blocked && client->blocked_slot == place.slot;
   if (!blocking && !client->TakeFollowerSlot(place.slot)) return;
+  // Its user has lost the right while it was on its way here: Client::ReplyArrived knows the words.
+  if (blocking && !client->revoked.empty()) {
+    return client->ReplyArrived(place.slot, PeerReply::Error(kUnblocked).TakeBytes());
+  }
   std::unique_ptr<Routed> routed = MakeRouted(*client, partition, PeerRequestType::kCommand);
   routed->request.no_touch = request.caller.no_touch;
   routed->request.protocol = request.caller.protocol;
@@ -178,6 +182,9 @@ void Forwarding::Return(uint32_t home, std::unique_ptr<Routed> routed, PeerReply
 void Forwarding::Conclude(std::unique_ptr<Routed> routed, PeerReply reply) {
   if (reply.outcome == PeerOutcome::kDone) {
     Answer(std::move(routed), std::move(reply));
+  } else if (routed->blocking && core_->FindClient(routed->reply.client) == nullptr) {
+    // Its client has left while it was between two cores, where nothing could cancel it.
+    Answer(std::move(routed), PeerReply());
   } else if (!Router::MayGoOn(routed.get(), reply.outcome)) {
     Answer(std::move(routed), PeerReply::Error(kInDoubt));
   } else {

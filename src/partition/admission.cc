@@ -35,9 +35,13 @@ Admission Partition::Admit(const Origin& origin, std::span<const Request> reques
     std::optional<std::string> name = runs_.WaitsInLine(origin);
     if (name.has_value()) return after_run(std::move(*name));
   }
-  if (!ready()) return {Verdict::kRefuse};
-  if (may_have_to_wait && !runs_.MayRunBeside(origin, requests)) return after_run(origin.Name());
   if (behind_values && !passes_script && !runs_.line().empty()) return after_run(origin.Name());
+  if (!ready()) {
+    // An earlier request that waits for its turn is refused first.
+    return behind_values ? Admission{Verdict::kWithValues, origin.Name()}
+                         : Admission{Verdict::kRefuse};
+  }
+  if (may_have_to_wait && !runs_.MayRunBeside(origin, requests)) return after_run(origin.Name());
   Admission admission;
   // Clients of this core wait in their sessions (LentCore::Overloaded); here wait those of other
   // cores and nodes. The meta group's few writes may be what helps.

@@ -126,11 +126,15 @@ void ValueLoads::RunAll() {
   }
   std::sort(waited_.begin(), waited_.end());
   loads_.clear();
-  for (const auto& [origin, queue] : origins_) ready_.push_back(origin);
+  for (auto& [origin, queue] : origins_) {
+    for (Held& held : queue) held.keys.clear();
+    ready_.push_back(origin);
+  }
   // Not in the order of a hash table.
   std::sort(ready_.begin(), ready_.end());
   Run();
-  CHECK(origins_.empty() || running_ != nullptr);
+  const auto is_no_value = [](const auto& load) { return load.second.created == 0; };
+  CHECK(running_ != nullptr || std::all_of(loads_.begin(), loads_.end(), is_no_value));
 }
 
 template <typename Predicate>

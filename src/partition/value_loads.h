@@ -100,7 +100,8 @@ class ValueLoads {
   std::vector<WaitedKey> TakeWaited() { return std::exchange(waited_, {}); }
   // Runs the requests whose values are all there.
   void Run();
-  // Forgets all loads and runs all requests, in order. REQUIRES: none of them is held again.
+  // Forgets all loads and runs all requests, in order. REQUIRES: none waits for a value again. One
+  // may wait for its turn (ColdValues::HoldForTurn), and those behind it stay.
   void RunAll();
   // Takes out the request of a client that is gone, without running it. False when there is none.
   bool Cancel(const ReplyAddress& place);

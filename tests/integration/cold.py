@@ -383,6 +383,22 @@ def who_waits_for_a_value_and_then_for_a_script_stays_first():
 
 
 @test
+def who_waits_for_a_value_outlasts_a_script_that_is_taken_back():
+    server = Server(partitions=1, cores=1, request_changes_limit="1mb", **COLD)
+    with server.client() as c, server.client() as other:
+        c("SET", "k", "x" * 1000)
+        wait_cold(c, 1)
+        other("PING")
+        os.kill(server.pid, signal.SIGSTOP)  # so that both are taken in one turn
+        c.send_raw(encode("APPEND", "k", "x") + encode("STRLEN", "k"))
+        other.send("EVAL", "for i = 1, 30 do redis.call('SET', i, string.rep('x', 100000)) end", 0)
+        os.kill(server.pid, signal.SIGCONT)
+        equal(c.read_n(2), [1001, 1001])
+        assert "request-changes-limit" in str(other.read())
+        equal(c("DBSIZE"), 1)
+
+
+@test
 def a_transaction_goes_on_behind_a_script_that_was_killed():
     server = Server(**COLD, **{"busy-reply-threshold": 50})
     with server.client() as client, server.client() as other:

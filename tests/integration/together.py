@@ -230,6 +230,23 @@ def a_wait_outlasts_one_change_of_leaders_after_another():
 
 
 @test
+def a_wait_that_begins_during_an_election_goes_by_the_rights_after_it():
+    first, second, third = cluster(partitions=2, cluster_election_timeout=1500, cluster_retry_timeout=20_000 * SLOWNESS)
+    with first.client() as c:
+        c("ACL", "SETUSER", "worker", "on", ">pw", "~*", "+@all")
+        lead_all(second, 2)
+        lead_all(first, 1)
+        with third.client(user="worker", password="pw") as waits:
+            wait_for("all know the version", lambda: waits.ask("BLPOP", key_of(0, 2), key_of(1, 2), 0.01) is None)
+            lead_all(second, 2)
+            lead_all(first, 1)
+            second.kill()
+            waits.send("BLPOP", key_of(0, 2), key_of(1, 2), 0)
+            wait_for("the change", lambda: c.ask("ACL", "SETUSER", "worker", "resetkeys") == "OK")
+            assert str(waits.read()).startswith("NOPERM")
+
+
+@test
 def a_wait_with_a_timeout_ends_without_a_majority():
     first, second = cluster(2, partitions=PARTITIONS)
     lead_all(first, PARTITIONS)
