@@ -403,6 +403,7 @@ def clients_that_leave():
             time.sleep(0.005)
             for each in gone:
                 each.close()
+            wait_for("they are gone", lambda: c.info("clients")["connected_clients"] == "1")
             assert c("SCARD", "a") in (MEMBERS, MEMBERS + 1)
             c("SREM", "a", "never")
         equal(c("SUNIONSTORE", "t", "a", "b"), MEMBERS * 3 // 2)
