@@ -175,8 +175,8 @@ TEST_CASE("blocks go in time also when revisions are ahead of the clock, as behi
   std::string payload;
   AppendPayloadHeader(&payload);
   for (const int64_t kept_ms : {int64_t{60'000}, kDayMs / 2}) {
-    Effect receipt =
-        ReceiptOf("\1\1 " + std::to_string(kept_ms), "v", ++revision, kBeginMs + kept_ms);
+    const std::string name = "\1\1 " + std::to_string(kept_ms);
+    Effect receipt = ReceiptOf(name, "v", ++revision, kBeginMs + kept_ms);
     receipt.meta.created = RevisionAt(kBeginMs);
     AppendEffect(&payload, receipt);
   }
