@@ -133,8 +133,13 @@ void ValueLoads::RunAll() {
   // Not in the order of a hash table.
   std::sort(ready_.begin(), ready_.end());
   Run();
-  const auto is_no_value = [](const auto& load) { return load.second.created == 0; };
-  CHECK(running_ != nullptr || std::all_of(loads_.begin(), loads_.end(), is_no_value));
+  // A turn is named after its origin; no value is, nor room in the store.
+  const auto waits_for_turn = [](const auto& of_origin) {
+    const auto& [origin, queue] = of_origin;
+    return !queue.empty() && queue.front().keys.size() == 1 &&
+           queue.front().keys[0].ends_with(origin);
+  };
+  CHECK(running_ != nullptr || std::all_of(origins_.begin(), origins_.end(), waits_for_turn));
 }
 
 template <typename Predicate>

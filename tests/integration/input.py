@@ -28,6 +28,14 @@ def lines_with(server: Server, text: str) -> list[str]:
 
 
 @test
+def a_node_that_would_announce_every_address_is_warned():
+    flags = ["--bind", "0.0.0.0", "--cluster-port", str(ports.take()), "--cluster-secret", "s", "--dir", str(temp_dir())]
+    for more, warnings in (([], 1), (["--cluster-announce", "127.0.0.1:17001"], 0)):
+        code, lines = check(*flags, "--bootstrap", *more)
+        equal((code, sum("cluster-announce" in line for line in lines)), (0, warnings), str(lines))
+
+
+@test
 def flags_as_people_type_them():
     server = Server(start=False, maxmemory="1.5 GiB", timeout="2min", bind="localhost,::1")
     words = [*server.command(), "--latency_tracking", "off", "--client-output-buffer-limit", "pubsub", "32mb", "8mb", "60"]

@@ -234,8 +234,6 @@ def a_wait_that_begins_during_an_election_goes_by_the_rights_after_it():
     first, second, third = cluster(partitions=2, cluster_election_timeout=1500, cluster_retry_timeout=20_000 * SLOWNESS)
     with first.client() as c:
         c("ACL", "SETUSER", "worker", "on", ">pw", "~*", "+@all")
-        lead_all(second, 2)
-        lead_all(first, 1)
         with third.client(user="worker", password="pw") as waits:
             wait_for("all know the version", lambda: waits.ask("BLPOP", key_of(0, 2), key_of(1, 2), 0.01) is None)
             lead_all(second, 2)
