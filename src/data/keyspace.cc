@@ -170,7 +170,10 @@ void Keyspace::DropDeadline(Database* database, Object* object) {
 // of its elements stays as it is.
 void Keyspace::Swap(Database* database, const HashedKey& key, Object* old, Object* fresh) {
   DropDeadline(database, old);
-  if (old->elements_position() != kNotInHeap) database->element_expiries.Replace(old, fresh);
+  if (old->elements_position() != kNotInHeap) {
+    CHECK(fresh->type() == old->type());
+    database->element_expiries.Replace(old, fresh);
+  }
   database->table.Replace(key, old, fresh);
   Count(database, fresh);
   Uncount(database, old);

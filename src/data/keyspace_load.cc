@@ -183,7 +183,9 @@ Status Keyspace::Restore(std::string_view record_key, const std::string* record_
   if (database == nullptr) return Status::Ok();
   effect.hash = Hash64(effect.key, options_.hash_seed);
   Object* existing = database->table.Find({effect.key, effect.hash, effect.slot});
-  const bool replaced = existing != nullptr && existing->collection() != nullptr;
+  // A put would inherit the times of elements, cold or not, and a session's generation.
+  const bool replaced = existing != nullptr &&
+                        (HasElements(existing->type()) || existing->type() == ObjectType::kSession);
   if (collection == nullptr && !replaced) {
     Apply(effect, existing);
     return Status::Ok();

@@ -25,10 +25,10 @@ constexpr std::string_view kSharesIt =
 
 struct LockRequest {
   LockHolder holder;
-  std::string_view session;  // SESSION id; empty: it has a lease
-  int64_t wait_ms = 0;       // 0: no waiting
-  bool only_renew = false;   // XX
-  bool any = false;          // of several
+  std::optional<std::string_view> session;  // SESSION id; none: it has a lease
+  int64_t wait_ms = 0;                      // 0: no waiting
+  bool only_renew = false;                  // XX
+  bool any = false;                         // of several
 };
 
 enum class LockForm : uint8_t { kOne, kSeveral };  // LOCK, LOCKM
@@ -154,8 +154,8 @@ bool MayJoin(ExecContext& ctx, const Key& key, uint64_t limit) {
 void Lock(ExecContext& ctx) {
   LockRequest request;
   if (!ParseLock(ctx, 2, LockForm::kOne, &request)) return;
-  const bool has_session = !request.session.empty();
-  if (has_session && !FindSession(ctx, request.session, &request.holder.session)) return;
+  const bool has_session = request.session.has_value();
+  if (has_session && !FindSession(ctx, *request.session, &request.holder.session)) return;
   Key key = ctx.FindForWrite(ctx.args[1]);
   if (!IsLockOrMissing(ctx, key)) return;
   const LockHolder mine = HolderOf(key, request.holder.owner);

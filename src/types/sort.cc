@@ -1,5 +1,8 @@
 // SORT and SORT_RO.
+#include <absl/container/flat_hash_map.h>
+
 #include <algorithm>
+#include <deque>
 #include <optional>
 #include <span>
 #include <string>
@@ -38,9 +41,9 @@ struct SortOptions {
 // An element, and what it is sorted by.
 struct Sortable {
   std::string element;
-  double score = 0;                // without ALPHA
-  std::optional<std::string> key;  // ALPHA with BY: nullopt when there is no such key
-  size_t position = 0;             // before the sort
+  double score = 0;                     // without ALPHA
+  std::optional<std::string_view> key;  // ALPHA with BY: nullopt when there is no such key
+  size_t position = 0;                  // before the sort
 };
 
 // The keys that a pattern names may be in other partitions, which can't be asked here.
@@ -144,19 +147,31 @@ std::vector<Sortable> ElementsOf(ExecContext& ctx, const Key& key, const SortOpt
   return elements;
 }
 
-// False when an element's score isn't a number.
-bool FindSortKeys(ExecContext& ctx, const SortOptions& options, std::vector<Sortable>* elements) {
+// Without ALPHA. False when an element's score isn't a number.
+bool FindScores(ExecContext& ctx, const SortOptions& options, std::vector<Sortable>* elements) {
   for (Sortable& sortable : *elements) {
     ctx.GiveWay();
     std::optional<std::string> by = sortable.element;
     if (options.by.has_value()) by = LookUp(ctx, *options.by, sortable.element);
-    if (options.alpha) {
-      if (options.by.has_value()) sortable.key = std::move(by);
-    } else if (by.has_value() && !ParseScore(*by, &sortable.score)) {
-      return false;
-    }
+    if (by.has_value() && !ParseScore(*by, &sortable.score)) return false;
   }
   return true;
+}
+
+// ALPHA with BY. Returns what the keys point into. A list may have an element many times, whose
+// key is copied once: so what is stored bounds the copies.
+std::deque<std::string> FindSortKeys(ExecContext& ctx, std::string_view by,
+                                     std::vector<Sortable>* elements) {
+  std::deque<std::string> copies;
+  absl::flat_hash_map<std::string_view, std::optional<std::string_view>> key_of(elements->size());
+  for (Sortable& sortable : *elements) {
+    ctx.GiveWay();
+    const auto [known, is_new] = key_of.try_emplace(sortable.element);
+    std::optional<std::string> found = is_new ? LookUp(ctx, by, sortable.element) : std::nullopt;
+    if (found.has_value()) known->second = copies.emplace_back(std::move(*found));
+    sortable.key = known->second;
+  }
+  return copies;
 }
 
 // Elements of the same score are in the order of their bytes.
@@ -239,12 +254,14 @@ void SortKey(ExecContext& ctx, bool may_store) {
   std::vector<Sortable> elements = ElementsOf(ctx, key, options);
   const auto [first, end] = PartOfSort(options, elements.size());
   if (!options.keeps_order()) {
-    if (!FindSortKeys(ctx, options, &elements)) {
+    if (!options.alpha && !FindScores(ctx, options, &elements)) {
       ctx.Error("ERR One or more scores can't be converted into double");
       return;
     }
     for (size_t i = 0; i < elements.size(); ++i) elements[i].position = i;
     const bool may_tie = options.alpha && options.by.has_value();
+    std::deque<std::string> keys;
+    if (may_tie) keys = FindSortKeys(ctx, *options.by, &elements);
     // Only what is asked for has to be in order.
     const auto before = [&](const Sortable& a, const Sortable& b) {
       ctx.GiveWay();

@@ -127,6 +127,7 @@ void ReplyPendingRange(ExecContext& ctx, const StreamGroup& group, const Pending
   const auto show = [&](StreamId id, const data::StreamPending& pending) {
     const int64_t idle_ms = ctx.now_ms() - pending.delivered_ms;
     if (range.min_idle_ms != 0 && idle_ms < range.min_idle_ms) return;
+    if (ctx.ReplyTooLong(UINT64_MAX)) return;  // a consumer's name is stored once
     ctx.reply.Array(4);
     ReplyStreamId(ctx, id);
     ctx.reply.Bulk(pending.consumer->name);

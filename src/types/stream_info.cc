@@ -107,6 +107,7 @@ void ReplyFullGroup(ExecContext& ctx, const StreamObject& stream, const std::str
   ctx.reply.Array(left);
   for (auto it = group.pending.begin(); left > 0; ++it, --left) {
     ctx.GiveWay();
+    if (ctx.ReplyTooLong(UINT64_MAX)) return;  // a consumer's name is stored once
     ctx.reply.Array(4);
     ReplyStreamId(ctx, it->first);
     ctx.reply.Bulk(it->second.consumer->name);

@@ -21,8 +21,8 @@ using engine::Key;
 struct SetOptions {
   ExpiryOption expiry;
   Condition condition;
-  uint64_t fence = 0;        // 0 = none given
-  std::string_view session;  // SESSION id, in the place of an expiry time
+  uint64_t fence = 0;                       // 0 = none given
+  std::optional<std::string_view> session;  // SESSION id, in the place of an expiry time
   bool get = false;
 };
 
@@ -45,7 +45,7 @@ Parsed TakeFence(ExecContext& ctx, size_t* i, uint64_t* fence) {
 // SESSION id, in the same way.
 Parsed TakeSession(ExecContext& ctx, size_t* i, SetOptions* options) {
   if (!EqualsIgnoreCase(ctx.args[*i], "SESSION")) return Parsed::kNo;
-  if (!options->session.empty() || *i + 1 >= ctx.args.size()) {
+  if (options->session.has_value() || *i + 1 >= ctx.args.size()) {
     ctx.Error(engine::kSyntaxError);
     return Parsed::kError;
   }
@@ -67,16 +67,16 @@ bool ParseSetOptions(ExecContext& ctx, SetOptions* options) {
     }
     options->get = true;
   }
-  if (options->session.empty() || options->expiry.kind == ExpiryOption::Kind::kNone) return true;
+  if (!options->session || options->expiry.kind == ExpiryOption::Kind::kNone) return true;
   ctx.Error(engine::kSyntaxError);
   return false;
 }
 
 // The time or session that the key ends with.
 bool ResolveEnd(ExecContext& ctx, const SetOptions& options, Expiry* expiry) {
-  if (options.session.empty()) return ResolveExpiry(ctx, options.expiry, expiry);
+  if (!options.session) return ResolveExpiry(ctx, options.expiry, expiry);
   data::SessionId session;
-  if (!FindSession(ctx, options.session, &session)) return false;
+  if (!FindSession(ctx, *options.session, &session)) return false;
   *expiry = Expiry::WithSession(session);
   return true;
 }

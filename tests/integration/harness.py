@@ -233,6 +233,10 @@ class Server:
     def log_tail(self) -> str:
         return "\n".join(self.log_text().splitlines()[-LOG_LINES:])
 
+    def peak_kb(self) -> int:
+        """The most that was resident."""
+        return int(Path(f"/proc/{self.pid}/status").read_text().split("VmHWM:")[1].split()[0])
+
     def memory_kb(self) -> int:
         """Resident memory."""
         status = Path(f"/proc/{self.pid}/status").read_text()

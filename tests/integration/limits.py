@@ -396,6 +396,22 @@ def the_same_value_many_times_in_one_reply():
 
 
 @test
+def what_is_stored_once_isnt_copied_for_each_element():
+    server = Server(partitions=1, client_output_buffer_limit="normal 5000000 0 0")
+    with server.client() as c:
+        c("SET", "weight:a", "x" * 100_000)
+        c("RPUSH", "list", *["a"] * 2500)
+        before = server.peak_kb()
+        equal(c("SORT_RO", "list", "BY", "weight:*", "ALPHA", "LIMIT", 0, 1), [b"a"])
+        assert server.peak_kb() - before < 50_000, f"SORT took {server.peak_kb() - before} kB"
+        c.pipeline(("XADD", "stream", f"1-{i + 1}", "f", "v") for i in range(100))
+        c("XGROUP", "CREATE", "stream", "g", 0)
+        c("XREADGROUP", "GROUP", "g", "n" * 100_000, "STREAMS", "stream", ">")
+        for request in (("XPENDING", "stream", "g", "-", "+", 100), ("XINFO", "STREAM", "stream", "FULL", "COUNT", 0)):
+            assert "the reply would be longer" in c.error("EVAL", "return redis.call(unpack(ARGV))", 0, *request), request[0]
+
+
+@test
 def the_same_set_many_times_in_one_request():
     """Room is made for different members only."""
     server = Server()

@@ -142,6 +142,19 @@ def locks_of_a_session():
 
 
 @test
+def the_empty_name_is_a_name():
+    with Server(partitions=4).client() as c:
+        for request in (("LOCK", "job", "a", "SESSION", ""), ("SET", "k", "v", "SESSION", "")):
+            assert c.error(*request).startswith("NOSESSION"), request
+        equal(c("SESSION", "OPEN", "", 60_000), 1)
+        assert c("LOCK", "job", "a", "SESSION", "")
+        equal(c("SET", "k", "v", "SESSION", ""), "OK")
+        equal(c("LOCK", "job", "b", 60_000, "WAIT", 50), None)
+        c("SESSION", "CLOSE", "")
+        wait_for("both end with it", lambda: c("EXISTS", "job", "k") == 0)
+
+
+@test
 def a_lock_waits_for_its_session_as_for_a_leader():
     """A script holds up the session's partition, which alone knows how long the session lasts."""
     server = Server(partitions=4, cores=2, cluster_retry_timeout=300)

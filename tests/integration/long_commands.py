@@ -299,7 +299,9 @@ def half_of_a_change(server: Server, rounds: int, has_keys=True) -> None:
         for mover in movers:
             mover.start()
         try:
-            for _ in range(scaled(rounds)):
+            for done in range(100):
+                if done >= scaled(rounds) and moved[0] > 10:
+                    break
                 equal(len(c("SUNION", "c", "d")), MEMBERS * 3 // 2)
                 equal(c("SINTERCARD", 2, "c", "d"), 0)
                 equal(c("SUNIONSTORE", "e", "c", "d"), MEMBERS * 3 // 2)

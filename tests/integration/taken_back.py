@@ -11,10 +11,9 @@ import random
 import signal
 import threading
 import time
-from pathlib import Path
 
 from harness import PATIENCE, Server, equal, long, main, scaled, test, wait_for
-from nodes import cluster, node_id, raft
+from nodes import cluster, lead_all, leader_of, node_id, others, raft
 from resp import ReplyError
 from slots import key_of
 
@@ -289,7 +288,6 @@ def long_names_in_streams_are_refused_before_they_take_memory():
     """The change of each pending entry has the names of its group and its consumer."""
     name, count = "n" * 100_000, 1500
     s = server(request_changes_limit="1mb")
-    peak_kb = lambda: int(Path(f"/proc/{s.pid}/status").read_text().split("VmHWM:")[1].split()[0])
     with s.client() as c:
         c.pipeline(("XADD", "x", f"1-{i + 1}", "f", "v") for i in range(count))
         for group in ("g", name):
@@ -299,9 +297,9 @@ def long_names_in_streams_are_refused_before_they_take_memory():
             ("XCLAIM", "x", "g", name, 0, *["1-1"] * count, "FORCE", "JUSTID"),
             ("XNACK", "x", name, "FAIL", "IDS", count, *["1-1"] * count, "FORCE"),
         ):
-            before = peak_kb()
+            before = s.peak_kb()
             refused(c.ask(*request), request[0])
-            assert peak_kb() - before < 50_000, f"{request[0]} took {peak_kb() - before} kB"
+            assert s.peak_kb() - before < 50_000, f"{request[0]} took {s.peak_kb() - before} kB"
 
 
 @test
@@ -454,6 +452,32 @@ def beside_long_commands():
                 thread.join()
     if faults:
         raise faults[0]
+
+
+@test
+def a_string_that_the_copy_of_a_large_hash_has_replaced():
+    """The copy is on disk only, and one of its fields expires. Its leader steps down before the commit."""
+    nodes = cluster(3, partitions=1, cores=1)
+    old = leader_of(nodes)
+    rest = others(nodes, old)
+    with old.client() as c:
+        c("SET", "target", "0123456789")
+        c("HSET", "big", *[part for i in range(9000) for part in (i, "v")])
+        c("HEXPIRE", "big", 2000, "FIELDS", 1, 0)
+        for each in rest:
+            each.kill()
+        assert c.error("COPY", "big", "target", "REPLACE").startswith("INDOUBT")
+    os.kill(old.pid, signal.SIGSTOP)
+    for each in rest:
+        each.launch()
+    for each in rest:
+        each.wait_ready()
+    with leader_of(rest).client() as c:
+        wait_for("the others go on without the copy", lambda: c.ask("SET", "x", 1) == "OK")
+    os.kill(old.pid, signal.SIGCONT)
+    lead_all(old, 1)
+    with old.client() as c:
+        equal(c("GET", "target"), b"0123456789")
 
 
 @long
