@@ -30,6 +30,9 @@ Result<Address> ParseHost(const std::string& host);
 // end, since "10.0.0" is a mistyped address.
 bool IsHostName(std::string_view host);
 
+// Whether a listener at `host` takes connections to any address of the machine.
+inline bool IsEveryAddress(std::string_view host) { return host == "0.0.0.0" || host == "::"; }
+
 struct HostPort {
   std::string host;  // numeric, without brackets, or a name
   uint16_t port = 0;

@@ -139,6 +139,7 @@ void EventLoop::FinishTurn() {
 
 void EventLoop::EndTurn() {
   FinishTurn();
+  uv_update_time(loop_.get());  // or the wait for a timer would be longer by this turn's time
   bool spin = std::exchange(turn_requested_, false);
   // What is due already (after a Stop) goes first, in its own turn.
   if (due_.empty()) {
@@ -288,12 +289,15 @@ struct Timer::State {
 
   static void OnTimer(uv_timer_t* handle) {
     auto* state = static_cast<State*>(handle->data);
-    static_cast<EventLoop*>(handle->loop->data)->EnterTurn();
+    auto* loop = static_cast<EventLoop*>(handle->loop->data);
+    loop->EnterTurn();
     // The callback lives here while it runs, so that it may restart or destroy the timer. The state
     // itself is freed by a close callback, which doesn't come from inside this call.
     absl::AnyInvocable<void()> callback = std::move(state->callback);
     const uint64_t changes = state->changes;
+    loop->in_timer_ = true;
     callback();
+    loop->in_timer_ = false;
     if (state->changes == changes) state->callback = std::move(callback);
   }
 };
@@ -314,10 +318,15 @@ Timer::~Timer() {
 void Timer::Start(uint64_t ms, uint64_t repeat_ms, absl::AnyInvocable<void()> callback) {
   ++state_->changes;
   state_->callback = std::move(callback);
-  // libuv counts from the time at which the turn began, cut to milliseconds: without the update a
-  // timer started late in a long turn, and without the added one any timer, would be early.
-  uv_update_time(state_->handle.loop);
-  CHECK(uv_timer_start(&state_->handle, State::OnTimer, ms == 0 ? 0 : ms + 1, repeat_ms) == 0);
+  // libuv counts from the time at which the turn began, cut to milliseconds: without the lag a
+  // timer started late in a long turn, and without the added one any timer, would be early. It runs
+  // timers for as long as one is due by that time. So that time stays, and one started by a timer
+  // lies behind it: else timers that start each other would never let the turn end.
+  uv_loop_t* uv = state_->handle.loop;
+  const uint64_t lag_ms = uv_hrtime() / 1'000'000 - uv_now(uv);
+  const uint64_t soonest_ms = static_cast<EventLoop*>(uv->data)->in_timer_ ? 1 : 0;
+  const uint64_t after_ms = ms == 0 ? soonest_ms : lag_ms + ms + 1;
+  CHECK(uv_timer_start(&state_->handle, State::OnTimer, after_ms, repeat_ms) == 0);
 }
 
 void Timer::Stop() {

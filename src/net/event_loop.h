@@ -133,6 +133,7 @@ class EventLoop {
  private:
   friend class NextTurn;
   friend class Notifier;
+  friend class Timer;
   struct Hooks;  // the handles of the loop itself
 
   void BeginTurn();
@@ -163,6 +164,7 @@ class EventLoop {
   TurnTimes times_;
   uint64_t turns_ = 0;
   int64_t linger_ns_ = 0;
+  bool in_timer_ = false;  // a timer's callback runs
   uint8_t no_breaks_ = 0;
   TurnLock turn_lock_;  // the loop's thread has it while in_turn_ and until it waits
   uint64_t handshake_turn_ = UINT64_MAX;  // the last turn with a handshake in it

@@ -70,6 +70,8 @@ class Group::Core {
     uint64_t wanted_commit = 0;
     // The highest commit index that it may know from messages.
     uint64_t told_commit = 0;
+    // It has needed a snapshot, and still lacks much of what was written meanwhile.
+    bool catches_up = false;
   };
 
   // --- raft.cc: dispatch, and what every update ends with

@@ -115,6 +115,9 @@ void Group::Core::OnAppendReply(const Message& message) {
     peer = FindPeer(message.from);
     if (peer == nullptr) return;
   }
+  if (peer->catches_up && peer->progress.state() != Progress::State::kSnapshot) {
+    peer->catches_up = peer->progress.match() < log_.IndexWithin(config_.max_retained_bytes);
+  }
   SendAppends(peer);
   TellCommit(peer);
 }

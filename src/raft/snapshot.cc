@@ -13,6 +13,7 @@ namespace holdfast::raft {
 
 void Group::Core::NeedSnapshot(Peer* peer) {
   peer->progress.BecomeSnapshot(log_.base().index);
+  peer->catches_up = true;
   out_->snapshots_to_send.push_back(peer->id);
 }
 
@@ -23,6 +24,7 @@ void Group::Core::On(const SnapshotStatus& status) {
   if (peer == nullptr || peer->progress.state() != Progress::State::kSnapshot) return;
   const bool ok = status.ok && log_.Contains(status.position);
   peer->progress.SnapshotEnded(ok ? status.position.index : 0);
+  peer->catches_up = ok;
   if (ok && !SendAppend(peer)) SendEmptyAppend(peer);
 }
 
@@ -33,7 +35,8 @@ uint64_t Group::Core::CompactionIndex(uint64_t applied) const {
   if (role_ != Role::kLeader) return std::min(alone_is_quorum_ ? applied : within, applied);
   uint64_t index = applied;
   for (const Peer& peer : peers_) {
-    const bool transfer = peer.progress.state() == Progress::State::kSnapshot;
+    const bool transfer = peer.progress.state() == Progress::State::kSnapshot ||
+                          (peer.catches_up && (peer.active || peer.was_active));
     const uint64_t limit =
         transfer ? log_.IndexWithin(config_.max_transfer_retained_bytes) : within;
     index = std::min(index, std::max(peer.progress.dispensable(), limit));

@@ -223,10 +223,18 @@ void PeerLink::OnData(std::string_view bytes) {
   if (state_ == State::kAccepted && !BecomeUp()) return;
   // Outlives this link during the call, see Io.
   Io* const io = io_.get();
-  const size_t max = state_ == State::kUp ? options_->max_frame_bytes : kMaxHandshakeBytes;
-  const Status status =
-      io->reader().Feed(bytes, max, [&](const WireItem& item) { return OnWireItem(item); });
-  if (!status.ok() && !io->link_destroyed()) Close(status);
+  // Frames may come in one read with the end of the handshake, whose limit is not theirs.
+  while (!bytes.empty()) {
+    const bool is_up = state_ == State::kUp;
+    const size_t max = is_up ? options_->max_frame_bytes : kMaxHandshakeBytes;
+    const std::string_view piece = is_up ? bytes : bytes.substr(0, max);
+    bytes.remove_prefix(piece.size());
+    bool goes_on = true;
+    const Status status = io->reader().Feed(
+        piece, max, [&](const WireItem& item) { return goes_on = OnWireItem(item); });
+    if (!status.ok() && !io->link_destroyed()) Close(status);
+    if (!status.ok() || !goes_on) return;
+  }
 }
 
 bool PeerLink::OnWireItem(const WireItem& item) {

@@ -83,8 +83,8 @@ void Transport::SetPeers(std::vector<Peer> peers) {
     const raft::NodeId id = dial->peer.id;
     if (id != raft::kNoNode && !still_a_peer(id)) left.push_back(id);
     if (dial->link == nullptr) continue;
-    if (dial->link->up()) {
-      // Deleted when it has called OnDown.
+    if (up_.contains(dial->link->id())) {
+      // Deleted when it has called OnDown, which one that has just closed has yet to do.
       dial->link->Close(Status::InvalidArgument("no longer a peer at this address"));
     } else {
       dial->link.reset();

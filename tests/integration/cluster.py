@@ -233,6 +233,23 @@ def thousands_that_wait_at_a_follower_leave_room_for_others():
         equal([worker.read() for worker in workers], [[b"jobs", b"job"]] * count)
 
 
+@long
+@test
+def thousands_that_wait_in_two_partitions_outlast_a_transfer():
+    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    first, second, _ = cluster(3, partitions=4, cores=1)
+    lead_all(first, 4)
+    with contextlib.ExitStack() as stack, first.client() as c:
+        workers = [stack.enter_context(first.client()) for _ in range(6000)]
+        for worker in workers:
+            worker.send("BLPOP", "a", "b", 0)
+        wait_for("all wait", lambda: c.info("clients")["blocked_clients"] == "6000")
+        c.ask("CLUSTER", "TRANSFER", 3, node_id(second))
+        equal(c("RPUSH", "a", "job"), 1)
+        wait_for("a worker gets it", lambda: c("LLEN", "a") == 0)
+
+
 def refused_for_now(reply):
     """None for what has to be asked again: nothing was done."""
     again = ("lacks too much of the log", "Leadership is on its way", "can't lead", "had no leader")

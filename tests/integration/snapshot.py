@@ -7,6 +7,7 @@ import signal
 import time
 
 from harness import ReplyError, Server, equal, long, main, ports, test, wait_for
+from nodes import voters
 
 SECRET = "a secret of the tests"
 
@@ -139,6 +140,23 @@ def a_node_that_was_away_and_one_that_is_new():
     catches_up(fresh, leader)
     catches_up(away, leader)
     equal(field(fresh, "keys"), 500)
+
+
+@long
+@test
+def one_snapshot_is_enough_while_much_is_written():
+    first = node(partitions=1, cluster_snapshot_rate="2mb")
+    fill(first, "old", 15)
+    node([first], partitions=1)
+    with first.client() as c:
+        value = random.randbytes(100_000)
+        deadline = time.monotonic() + 60
+        while not voters(first, 2):
+            assert time.monotonic() < deadline, "it never catches up"
+            for _ in range(10):
+                c.ask("SET", "hot", value)
+            time.sleep(0.1)
+    equal(first.log_text().count("partition 0: sends a snapshot"), 1)
 
 
 @long

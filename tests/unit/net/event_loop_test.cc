@@ -134,6 +134,25 @@ TEST_CASE("a timer restarts and dies inside its own callback") {
   CHECK(seen == "restarted died");
 }
 
+TEST_CASE("timers that start each other let the turn end") {
+  for (const uint64_t ms : {0, 1}) {
+    EventLoop loop;
+    Timer timers[2] = {Timer(&loop), Timer(&loop)};
+    int calls = 0;
+    int turns = 0;
+    loop.OnTurnEnd([&] { return ++turns < 0; });
+    std::function<void(Timer*)> start = [&](Timer* timer) {
+      timer->Start(ms, 0, [&, timer] {
+        if (++calls < 20) start(timer);
+        SpinMs(3);
+      });
+    };
+    for (Timer& timer : timers) start(&timer);
+    REQUIRE(RunUntil(&loop, [&] { return calls >= 20; }));
+    CHECK(turns >= 9);
+  }
+}
+
 TEST_CASE("a timer destroyed before it is due never fires") {
   EventLoop loop;
   auto doomed = std::make_unique<Timer>(&loop);

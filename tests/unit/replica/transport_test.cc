@@ -295,6 +295,16 @@ TEST_CASE("peers come and go") {
   CHECK(a.StatsOf(9).id == raft::kNoNode);
 }
 
+TEST_CASE("a link that has just closed tells of it, also when its peer moves in the same turn") {
+  Pair pair;
+  pair.Start();
+  pair.a.transport->Link(2)->Close(Status::IoError("lost"));
+  Node& moved = pair.nodes.AddStarted(2);
+  pair.a.transport->SetPeers({moved.peer()});
+  REQUIRE(pair.Until([&] { return pair.a.recorder.ups == 2; }));
+  CHECK(pair.a.recorder.downs.size() == 1);
+}
+
 TEST_CASE("a joining node knows addresses only, its own among them") {
   Nodes nodes;
   Node& seed = nodes.AddStarted(1);
