@@ -449,6 +449,7 @@ void RunTransaction(Client* client, const Command& exec) {
     client->once = nullptr;
     return;
   }
+  if (MayWrite(requests)) NoteWriteHere(client, partition->id());
   std::vector<std::string> replies;
   const int64_t before_ns = partition->host()->core()->command_ns();
   const ExecResult result =

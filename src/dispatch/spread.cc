@@ -130,6 +130,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   // Other nodes lead, or none does.
   void GoElsewhere(Client* client) {
     KeepArgs();
+    kept_values_.clear();
     const Engine& engine = home_->engine();
     const std::vector<uint32_t>& all = request_.partitions;
     const raft::NodeId leader = engine.LeaderOf(all.front());
@@ -294,16 +295,23 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
 
   // Has the request wait at the partition, which is on any core.
   void HoldAt(Partition* partition, Admission admission) {
+    // Each key that calls meanwhile would have the partition kept free once more.
+    if (!held_.expired()) return;
     KeepArgs();
+    partition->values().Keep(admission.missing, &kept_values_);
     LentCore* const there = partition->host()->core();
     size_t bytes = 0;
     for (const PeerCommand& command : request_.commands) bytes += command.args.MemoryBytes();
     HeldCharge charge(&home_->engine().held_bytes(home_->number()), bytes);
-    auto again = [self = shared_from_this(), there] {
+    auto held = std::make_shared<char>();
+    held_ = held;
+    auto again = [self = shared_from_this(), there, held = std::move(held)]() mutable {
+      held.reset();
       there->Post(self->home_->number(), [self] { self->Try(); });
     };
-    partition->Hold(std::move(admission),
-                    {{home_->number(), client_, 0}, std::move(again), std::move(charge)});
+    partition->Hold(
+        std::move(admission),
+        {{home_->number(), client_, 0}, std::move(again), std::move(charge), /*is_spread=*/true});
   }
 
   // A partition where the request waits for some of its keys.
@@ -363,6 +371,8 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
         }
         client->blocked_partition = timed_at_ = partition->id();
         request.once = request_.once;
+        // When its node asks again, it takes the place of this one (MayServeAgain).
+        if (request_.of_peer.has_value()) request.caller.author = request_.of_peer->caller.author;
         if (blocked.wait.timeout_ms > 0) {
           request.deadline_ms = std::max(now_ms + 1, since_ms + blocked.wait.timeout_ms);
         }
@@ -497,7 +507,9 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     // other cores may have been let in here while this one waited for theirs.
     home_->VisitFor(cores_);
     const std::vector<Partition*> partitions = Partitions();
-    const Origin origin{{home_->number(), client_, 0}, {}};
+    // A partition may be kept free for an earlier request, with others of this client behind that.
+    const bool is_next = slot_ != 0 || client->replies.pending_requests() == 0;
+    const Origin origin{{home_->number(), client_, 0}, {}, /*is_spread=*/is_next};
     for (Partition* const partition : partitions) {
       Admission admission = partition->Admit(origin, requests, /*passes_script=*/false);
       if (admission.waits()) {
@@ -522,10 +534,14 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     caller.in_transaction = request_.in_transaction;
     caller.retry = in_line_;
     if (request_.once.has_value()) caller.once = &*request_.once;
+    if (MayWrite(requests)) {
+      for (const uint32_t id : request_.partitions) NoteWriteHere(client, id);
+    }
     Partition* const first = HomeOf(partitions);
     std::vector<std::string> replies;
     SpanResult result = Span::Execute(std::make_unique<Span>(partitions, first), requests, caller,
                                       request_.watched, &replies);
+    kept_values_.clear();
     if (request_.may_be_done && !result.refusal.empty()) {
       EndWithError(client, std::string(kInDoubt));
       return false;
@@ -600,6 +616,9 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   bool is_away_ = false;  // another node has it
   int64_t sent_ms_ = 0;   // since then; monotonic
   bool looks_again_ = false;
+  std::weak_ptr<char> held_;  // lives while a partition has it in a line, and is going to call Try
+  // Values that were loaded for it in one partition stay while it waits for those of the next.
+  std::vector<ColdValues::Kept> kept_values_;
   bool in_line_ = false;    // waits for keys here
   uint32_t timed_at_ = 0;   // in_line_: the partition that ends the wait
   uint64_t slot_ = 0;       // where the reply is wanted, when the request waits for keys

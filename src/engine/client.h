@@ -2,6 +2,7 @@
 // server::Session, which derives from this. Loop thread of the client's core only.
 #pragma once
 
+#include <absl/container/flat_hash_map.h>
 #include <absl/functional/any_invocable.h>
 
 #include <algorithm>
@@ -162,7 +163,8 @@ class Client {
   void NoteLateRequest(int64_t ns) {
     late_request_ns = std::max(ns, late_request_ns - late_request_ns / 8);
   }
-  std::vector<int> key_positions;  // scratch
+  absl::flat_hash_map<uint32_t, uint64_t> last_writes;  // by partition; RouterHost::LastWrite
+  std::vector<int> key_positions;                       // scratch
   // Called once all earlier requests have run (replies.pending_requests()), or the client is gone.
   absl::AnyInvocable<void()> when_others_ran;
 

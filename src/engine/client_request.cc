@@ -40,6 +40,11 @@ std::string_view UserOfOnce(const Client& client) {
   return client.user == nullptr || !counts ? std::string_view() : client.user->name();
 }
 
+void NoteWriteHere(Client* client, uint32_t partition) {
+  if (client->replies.open_slots() == 0) return;
+  client->last_writes[partition] = client->core->router().next_id();
+}
+
 std::unique_ptr<Routed> MakeRouted(const Client& client, uint32_t partition, PeerRequestType type) {
   auto routed = std::make_unique<Routed>();
   routed->request.partition = partition;

@@ -20,6 +20,9 @@ constexpr std::string_view ShownName(std::string_view name) { return name.substr
 Caller CallerOf(const Client& client);
 // A request of this client on its way to a partition elsewhere, still without its contents.
 std::unique_ptr<Routed> MakeRouted(const Client& client, uint32_t partition, PeerRequestType type);
+// The client's request may write in the partition now, without the router. That has to know, if it
+// is to repeat an earlier one (RouterHost::LastWrite).
+void NoteWriteHere(Client* client, uint32_t partition);
 // Who alone gets the answer to a request with ONCE; empty while members don't count that.
 std::string_view UserOfOnce(const Client& client);
 // Whether, and for how long, the request may be sent again although it may have been done.

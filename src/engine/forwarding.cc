@@ -320,6 +320,7 @@ void Forwarding::CatchUp(uint32_t partition, absl::AnyInvocable<void()> then) {
 // the change.
 void Forwarding::Answer(std::unique_ptr<Routed> routed, PeerReply reply) {
   const uint32_t partition = routed->request.partition;
+  router_.NoteExecuted(*routed);
   if (Router::IsUnclear(*routed, reply)) reply = PeerReply::Error(kInDoubt);
   reply.may_be_done = routed->is_write && Router::MayBeDone(*routed);
   if (!routed->is_write || Leads(partition) ||
@@ -348,6 +349,11 @@ void Forwarding::GiveAnswer(Routed* routed, PeerReply reply) {
     client->NoteLateRequest(reply.took_ns);
     client->ReplyArrived(routed->reply.slot, reply.TakeBytes());
   }
+}
+
+uint64_t* Forwarding::LastWrite(const Routed& routed) {
+  Client* const client = core_->FindClient(routed.reply.client);
+  return client == nullptr ? nullptr : &client->last_writes[routed.request.partition];
 }
 
 void Forwarding::WakeAt(int64_t at_ms) { core_->WakeAt(at_ms); }

@@ -77,6 +77,7 @@ class Forwarding final : public RouterHost {
   void RunHere(std::unique_ptr<Routed> routed) override;
   void Fence(uint32_t partition) override;
   void Answer(std::unique_ptr<Routed> routed, PeerReply reply) override;
+  uint64_t* LastWrite(const Routed& routed) override;
   void WakeAt(int64_t at_ms) override;
   CoreStats* stats() override;
 

@@ -291,8 +291,20 @@ void Router::Fenced(uint32_t partition) {
   Pump(partition);
 }
 
+void Router::NoteExecuted(const Routed& routed) {
+  uint64_t* const last = routed.is_write ? host_->LastWrite(routed) : nullptr;
+  if (last != nullptr) *last = std::max(*last, routed.request.id);
+}
+
+bool Router::IsOvertaken(const Routed& routed) const {
+  if (routed.blocking || (routed.is_write && MayBeDone(routed))) return false;
+  const uint64_t* const last = host_->LastWrite(routed);
+  return last != nullptr && *last > routed.request.id;
+}
+
 void Router::BringBack(std::unique_ptr<Routed> routed) {
   Lane& lane = LaneOf(*routed);
+  if (routed->lost) NoteExecuted(*routed);
   routed->deadline_ms += host_->NowMs() - routed->sent_ms;
   if (draining_) routed->deadline_ms = host_->NowMs();
   routed->link = 0;
@@ -306,12 +318,15 @@ void Router::BringBack(std::unique_ptr<Routed> routed) {
 void Router::NextEpoch(Lane* lane) {
   CHECK(lane->sent == lane->sent_blocking && !lane->fencing);
   SortById(&lane->back);
+  Requests overtaken;
   while (!lane->back.empty()) {
-    lane->held.push_front(std::move(lane->back.back()));
+    Requests& to = IsOvertaken(*lane->back.back()) ? overtaken : lane->held;
+    to.push_front(std::move(lane->back.back()));
     lane->back.pop_back();
   }
   lane->over = false;
   ++lane->epoch;
+  for (auto& routed : overtaken) Finish(std::move(routed), PeerReply::Error(kOvertaken));
 }
 
 void Router::Lose(std::unique_ptr<Routed> routed) {

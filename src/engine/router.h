@@ -109,6 +109,9 @@ class RouterHost {
   virtual void Fence(uint32_t partition) = 0;
   // Gives the reply to the client.
   virtual void Answer(std::unique_ptr<Routed> routed, PeerReply reply) = 0;
+  // Where the router keeps the id of the last write that the request's client may have done in its
+  // partition; 0 at first. Null: the client is gone.
+  virtual uint64_t* LastWrite(const Routed& routed) = 0;
   // Router::Tick is called at this time at the latest.
   virtual void WakeAt(int64_t at_ms) = 0;
   virtual CoreStats* stats() = 0;
@@ -184,6 +187,8 @@ class Router {
   // (its id is 0 then).
   void TakeBack(std::unique_ptr<Routed> routed);
   void Fenced(uint32_t partition);
+  // The request may have been executed: RouterHost::Answer says so of each.
+  void NoteExecuted(const Routed& routed);
   // A kReply came. Not ok: it is malformed, and the link has to be closed.
   Status OnReply(uint64_t link, std::string_view bytes);
   void LinkUp();
@@ -197,6 +202,8 @@ class Router {
 
   // ---- For RunHere's side, INFO and tests.
   uint64_t epoch(uint32_t partition) const { return lanes_.at(partition).epoch; }
+  // Above the ids of all requests that have left, and not above that of any later one.
+  uint64_t next_id() const { return next_id_; }
   bool busy(uint32_t partition) const { return lanes_.at(partition).busy; }
   bool idle() const { return busy_lanes_ == 0; }
   size_t held(uint32_t partition) const { return lanes_.at(partition).held.size(); }
@@ -260,6 +267,8 @@ class Router {
   void NoteDoubt(Routed* routed) const;
   void FinishInDoubt(std::unique_ptr<Routed> routed);
   void LoseAll(uint32_t partition);
+  // It has changed nothing, and would run behind a later write of its client if it were repeated.
+  bool IsOvertaken(const Routed& routed) const;
   void BringBack(std::unique_ptr<Routed> routed);
   // The epoch is over and nothing of it is outstanding, but for blocking requests: the next one.
   void NextEpoch(Lane* lane);

@@ -181,7 +181,9 @@ void Tracking::Add(std::string_view key, const Reader& reader) {
     auto& readers = found->second->readers;
     const auto it = LowerBound(&readers, reader.client);
     if (it != readers.end() && it->client == reader.client) {
-      // The earlier read may be older, so its entry stays.
+      // The earlier read may be older, so its entry stays. But it may have stood behind changes
+      // that were taken back since.
+      if (reader.seen.period == 0 || reader.seen.IsBefore(it->seen)) it->seen = reader.seen;
       it->certain |= reader.script == 0 || reader.script != it->script;
       return;
     }

@@ -9,14 +9,11 @@
 #include "partition/partition.h"
 
 namespace holdfast::engine {
-namespace {
 
 bool MayWrite(std::span<const Request> requests) {
   return std::any_of(requests.begin(), requests.end(),
                      [](const Request& request) { return request.command->may_write(); });
 }
-
-}  // namespace
 
 Admission Partition::Admit(const Origin& origin, std::span<const Request> requests,
                            bool passes_script) const {

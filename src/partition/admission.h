@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -31,5 +32,8 @@ struct Admission {
   bool runs() const { return verdict == Verdict::kRun; }
   bool waits() const { return verdict == Verdict::kAfterRun || verdict == Verdict::kWithValues; }
 };
+
+struct Request;
+bool MayWrite(std::span<const Request> requests);
 
 }  // namespace holdfast::engine

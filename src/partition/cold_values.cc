@@ -172,6 +172,15 @@ void ColdValues::Hold(Admission admission, HeldRequest request) {
   }
 }
 
+void ColdValues::Keep(const std::vector<ColdValue>& values, std::vector<Kept>* kept) {
+  for (const ColdValue& value : values) {
+    std::weak_ptr<char>& known = kept_[value.record_key];
+    Kept one = known.lock();
+    if (one == nullptr) known = one = std::make_shared<char>();
+    kept->push_back(std::move(one));
+  }
+}
+
 HeldRequest ColdValues::HoldForTurn(const std::string& origin, HeldRequest request) {
   const std::string turn = "turn of " + origin;
   std::vector<ColdValue> fresh;
@@ -196,6 +205,7 @@ void ColdValues::StoreCaughtUp() {
 // ---- Dropping
 
 bool ColdValues::DropValues() {
+  absl::erase_if(kept_, [](const auto& one) { return one.second.expired(); });
   const uint64_t limit = host_->config().resident_memory_bytes;
   if (limit == 0 || partition_->is_meta() || partition_->memory_ != Partition::Memory::kWhole ||
       partition_->runs().suspended())
@@ -254,7 +264,9 @@ bool ColdValues::MayBeDropped(const data::Database& database, const data::Object
     return false;
   }
   // A value that is dropped while it is being loaded would come back as it was when it was read.
-  return loads_.empty() || !loads_.Pins(ColdValueOf(database, object).record_key);
+  if (loads_.empty() && kept_.empty()) return true;
+  const std::string record_key = ColdValueOf(database, object).record_key;
+  return !loads_.Pins(record_key) && !kept_.contains(record_key);
 }
 
 }  // namespace holdfast::engine

@@ -7,9 +7,13 @@
 // A part of its partition, on that one's thread.
 #pragma once
 
+#include <absl/container/flat_hash_map.h>
+
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <span>
+#include <string>
 #include <vector>
 
 #include "data/keyspace.h"
@@ -44,6 +48,9 @@ class ColdValues {
   void AddMissing(const Request& request, std::vector<ColdValue>* missing) const;
   // See Partition::Hold. REQUIRES: the verdict is kWithValues.
   void Hold(Admission admission, HeldRequest request);
+  // These values aren't dropped while what this adds to `kept` lives, on whatever thread.
+  using Kept = std::shared_ptr<char>;
+  void Keep(const std::vector<ColdValue>& values, std::vector<Kept>* kept);
   // Holds the request as if it waited for a value. Returns what stands for it in the line of a long
   // run, and lets it go on.
   HeldRequest HoldForTurn(const std::string& origin, HeldRequest request);
@@ -94,6 +101,7 @@ class ColdValues {
   PartitionHost* const host_;
   const size_t smallest_dropped_;
   ValueLoads loads_;
+  absl::flat_hash_map<std::string, std::weak_ptr<char>> kept_;  // by record key; see Keep
   uint64_t load_period_ = 1;  // changes when what is being loaded isn't wanted any more
   uint64_t stored_revision_;
   // Cold values up to this revision may exist only in the persister's jobs that aren't written yet.

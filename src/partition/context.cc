@@ -505,14 +505,10 @@ void ExecContext::RunInside(const Command& inner, Args inner_args, uint32_t db, 
   saw_keys_ |= outcome.saw_keys;
   if (!outcome.failure.empty()) {
     if ((command.acl & kAclScripting) == 0) throw Failure{outcome.failure};
-    FailScript(outcome.failure);
+    failure_ = outcome.failure;
+    home_->runs().EndScript(outcome.failure);
   }
   read_inside_ |= inner.has(kReadonly);
-}
-
-void ExecContext::FailScript(std::string_view error) {
-  failure_ = error;
-  home_->runs().EndScript(error);
 }
 
 std::string_view ExecContext::WhyRefused(uint32_t flags) { return partition_->WhyRefused(flags); }

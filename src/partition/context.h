@@ -128,9 +128,6 @@ class ExecContext {
   const Config& config() const;
   // How many bytes a request may write in a partition. A Redis that is followed has done so.
   uint64_t most_changes() const;
-  // Ends the script that this command runs. What it has changed is taken back, and `error`, which
-  // is static, is the answer.
-  void FailScript(std::string_view error);
   // Ends the command with the error of that limit when changes that it is collecting are beyond it.
   // For commands whose changes may be far larger than their arguments and what is stored.
   void CheckChanges(const data::ElementChanges& changes) const;

@@ -36,6 +36,8 @@ void Partition::Emit(data::Effect* effect, Key* key, int64_t now_ms, const data:
     if (effect->meta.created == 0) effect->meta.created = fresh;
     effect->meta.revision = fresh;
     if (effect->meta.version < UINT32_MAX) ++effect->meta.version;
+  } else {
+    is_undated_ = true;
   }
   if (effect->kind == data::EffectKind::kPut && effect->value.size() >= data::kSharedFrom) {
     key->object = EmitLarge(effect, key->object, author);
@@ -136,8 +138,10 @@ void Partition::NoteBegin() {
 void Partition::SeparateBatch(const RequestBegin& begin) {
   std::vector<KeyEvent> own_events = key_events_.TakeFrom(begin.events);
   OpenBatch own = batch_.SplitOff(begin.effects);
+  const bool is_undated = is_undated_;  // either half may be
   ProposeBatch();
   batch_ = std::move(own);
+  is_undated_ = is_undated;
   begin_ = {};
   // Events that are left came before the request, and without effects.
   key_events_.Close(open_index_ - 1);
@@ -161,6 +165,8 @@ uint64_t Partition::PlaceBatch() {
 
 void Partition::ProposeBatch() {
   if (batch_.empty() || runs_.holds_batch()) return;
+  // A restore to a moment tells an entry's time by its revisions.
+  if (std::exchange(is_undated_, false) && !host_->config().log_archive_dir.empty()) AddTimeMark();
   revisions_->Publish();
   std::shared_ptr<const data::Needs> needs = batch_.TakeNeeds();
   raft::Payload payload = batch_.Take();

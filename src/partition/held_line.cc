@@ -12,11 +12,6 @@ constexpr int64_t kLongestTurnNs = 1'000'000'000;
 
 int64_t NextTurnNs(int64_t last_ns) { return std::clamp(2 * last_ns, kTurnNs, kLongestTurnNs); }
 
-// Whether it is one over several partitions, whose reply has no place before it runs.
-bool NeedsOthers(const HeldRequest& request) {
-  return request.place.client != 0 && request.place.slot == 0;
-}
-
 }  // namespace
 
 void HeldLine::Add(HeldRequest request, std::string origin) {
@@ -54,7 +49,7 @@ void HeldLine::Serve(const Clock& clock, absl::FunctionRef<Fiber()> fiber) {
     return now_ns - one.second.at_ns > 2 * kLongestTurnNs;
   });
   for (HeldRequest& request : held) {
-    const bool comes_later = NeedsOthers(request);
+    const bool comes_later = request.is_spread;
     if (kept_until_ns_ != 0 || (comes_later && fiber() == Fiber::kTaken)) {
       held_.push_back(std::move(request));
       continue;

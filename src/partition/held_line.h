@@ -45,7 +45,10 @@ class HeldLine {
   void WantForScript() { script_wants_ = true; }
   // For whom the partition is kept free: until then, monotonic; 0: it isn't.
   int64_t kept_until_ns() const { return kept_until_ns_; }
-  bool IsKeptFor(const Origin& origin) const { return expected_ == origin.Name(); }
+  // Other requests of its client would overtake those that are held.
+  bool IsKeptFor(const Origin& origin) const {
+    return origin.is_spread && expected_ == origin.Name();
+  }
   void EndTurn() { kept_until_ns_ = 0; }
   // A request over several partitions has got this one.
   void EndScriptTurn() { kept_until_ns_ = for_script_ns_ = 0; }

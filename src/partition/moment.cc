@@ -42,10 +42,14 @@ void Settlement::EndHold() {
   if (held.commit_index != 0) Advance(held.commit_index, held.last);
 }
 
-// The deletion of a key that nobody has.
 void Partition::MarkTime() {
+  if (ready() && !runs_.suspended()) AddTimeMark();
+}
+
+// The deletion of a key that nobody has.
+void Partition::AddTimeMark() {
   // 13e851b doesn't know the database: the entry would end its nodes.
-  if (!ready() || runs_.suspended() || !host_->WhyNoNewRecords().empty()) return;
+  if (!host_->WhyNoNewRecords().empty()) return;
   std::string name;
   AppendFixed16BE(&name, slots_.first);
   const data::HashedKey hashed = keyspace_->HashReceipt(name);

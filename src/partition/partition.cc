@@ -116,7 +116,9 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   // A script that reads at all may have read whatever it has declared.
   outcome->read_nothing = (request.command->acl & kAclScripting) != 0 && !context.read_inside_;
   if (caller.reader != 0 && !outcome->read_nothing) {
-    host_->NoteRead(caller.reader, request, {leadership_.period(), open_index_, batch_.effects()});
+    // A position in this log says nothing about keys of other partitions.
+    const ChangePosition here{leadership_.period(), open_index_, batch_.effects()};
+    host_->NoteRead(caller.reader, request, outcome->span == nullptr ? here : ChangePosition());
   }
   if (outcome->span == nullptr) outcome->index = std::max(outcome->index, context.gate_index());
   outcome->wrote |= context.emitted();

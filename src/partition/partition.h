@@ -277,6 +277,7 @@ class Partition : public replica::StateMachine {
   // The batch stood by itself while the group went on: only now it is known which index it gets.
   uint64_t PlaceBatch();
   void ProposeBatch();
+  void AddTimeMark();  // to the batch; see MarkTime
 
   // ---- commits.cc
   void Commit(uint64_t commit_index, uint64_t last);
@@ -349,6 +350,7 @@ class Partition : public replica::StateMachine {
   SharedBytes left_value_;  // see Execute
   TouchedKeys touched_;
   uint64_t all_touched_ = 0;  // the last entry that touched whole databases
+  bool is_undated_ = false;   // an effect of the batch has kept its key's revision
   GateQueue gates_;
   std::vector<GateQueue::Item> open_gates_;
   // Tasks of ExecContext::WhenCommitted whose gates are open; they run at the end of the turn.

@@ -133,10 +133,10 @@ SpanResult Span::Execute(std::unique_ptr<Span> owned, const std::vector<Request>
     result.executed = result.refusal.empty();
     return !result.executed;
   };
+  for (Partition* const partition : all) partition->runs_.line().EndTurn();
   // What was done before gets its answer, also when there is no room to do it now.
   if (is_refused(caller.once != nullptr ? 0 : flags)) return result;
   replies->resize(requests.size());
-  for (Partition* const partition : all) partition->runs_.line().EndTurn();
   if (caller.once != nullptr) {
     if (span.AnswerByReceipt(requests, caller, *replies, &result)) return result;
     if (is_refused(flags)) return result;

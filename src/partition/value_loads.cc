@@ -47,6 +47,8 @@ void ValueLoads::Hold(std::string origin, HeldRequest request, std::vector<ColdV
   Queue& queue = origins_[std::move(origin)];
   // A request that has to wait again stays ahead of those that came after it.
   if (again) {
+    // What it has got stays, or it might never have all at one time.
+    for (std::string& key : std::exchange(running_keys_, {})) held.keys.push_back(std::move(key));
     queue.push_front(std::move(held));
   } else {
     queue.push_back(std::move(held));
@@ -105,9 +107,10 @@ void ValueLoads::RunOrigin(const std::string& origin) {
     queue.pop_front();
     --held_;
     running_ = &origin;
+    running_keys_ = std::move(held.keys);
     held.request.task();
     running_ = nullptr;
-    Unpin(held.keys);
+    Unpin(std::exchange(running_keys_, {}));
   }
 }
 
@@ -126,6 +129,7 @@ void ValueLoads::RunAll() {
   }
   std::sort(waited_.begin(), waited_.end());
   loads_.clear();
+  running_keys_.clear();
   for (auto& [origin, queue] : origins_) {
     for (Held& held : queue) held.keys.clear();
     ready_.push_back(origin);
@@ -174,6 +178,7 @@ void ValueLoads::CancelAllOf(uint64_t client) {
 
 void ValueLoads::Clear() {
   loads_.clear();
+  running_keys_.clear();
   origins_.clear();
   ready_.clear();
   waited_.clear();

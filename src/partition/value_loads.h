@@ -58,12 +58,15 @@ struct HeldRequest {
   ReplyAddress place;  // where its reply is wanted
   absl::AnyInvocable<void()> task;
   HeldCharge charge = {};  // its bytes, counted for its client's core
+  // It needs other partitions as well: `task` only calls it, and it comes for this one later.
+  bool is_spread = false;
 };
 
 // The connection that a request came by.
 struct Origin {
   ReplyAddress place;
   std::string_view address;  // for another node's client: its address there
+  bool is_spread = false;    // as HeldRequest's
 
   std::string Name() const;
 };
@@ -132,7 +135,8 @@ class ValueLoads {
   absl::flat_hash_map<std::string, Queue> origins_;  // none is empty, but the one that runs
   std::vector<std::string> ready_;                   // origins that may have something to run
   std::vector<WaitedKey> waited_;
-  const std::string* running_ = nullptr;  // the origin whose front runs
+  const std::string* running_ = nullptr;   // the origin whose front runs
+  std::vector<std::string> running_keys_;  // and what that one has pinned
   size_t held_ = 0;
 };
 

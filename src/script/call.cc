@@ -107,12 +107,12 @@ std::string_view ScriptCalls::Judge(const Command& command, Args args) {
   }
   if (command.has(engine::kWrite)) {
     std::string_view refusal = context_.WhyRefused(engine::kWrite);
-    // The memory was looked at when the script began, the disk may fill up while it runs.
-    if (refusal.empty() && command.has(engine::kDenyOom) &&
+    // A script that has changed something goes on: to take it back would need the store, which may
+    // be waiting for room.
+    const bool has_changed = wrote_ && context_.emitted();
+    if (refusal.empty() && !has_changed && command.has(engine::kDenyOom) &&
         context_.partition().host()->DiskIsFull()) {
       refusal = engine::kDiskFull;
-      // The error says that nothing was applied.
-      if (wrote_) context_.FailScript(refusal);
     }
     if (!refusal.empty()) {
       refusal_ = "-" + std::string(refusal);
@@ -167,7 +167,8 @@ void ScriptCalls::Monitor(const Command& command, Args args) {
 }
 
 void ScriptCalls::Publish(bool sharded, Args args, resp::Writer& writer) {
-  published_bytes_ += args[1].size() + args[2].size();
+  constexpr size_t kOverheadBytes = 128;  // of a message that waits for the commit
+  published_bytes_ += args[1].size() + args[2].size() + kOverheadBytes;
   if (published_bytes_ > kMaxPublishedBytes) {
     writer.Error("ERR the script publishes too much");
     return;

@@ -13,6 +13,7 @@ import time
 from harness import PATIENCE, ReplyError, Server, equal, long, main, scaled, test, wait_for
 from nodes import cluster, hand_over, lead_all, leader_of, others, raft
 from resp import Client, Closed, Push, encode
+from slots import key_of
 
 # Keys of a group are in one partition.
 GROUPS = 5
@@ -452,6 +453,33 @@ def what_a_script_reads_between_others_changes_is_told():
         if reader.read() == b"old":
             behind = []
             wait_for("what has changed", lambda: behind.extend(told(reader)) or ["k"] in behind)
+
+
+@test
+def a_scripts_read_hides_no_change_from_a_later_one():
+    server = Server(partitions=2, cores=1, request_changes_limit="64kb")
+    first, second = key_of(0, 2), key_of(1, 2)
+    taken_back = "redis.call('incr', KEYS[2]) redis.call('get', KEYS[1]) redis.call('set', KEYS[2], ARGV[1])"
+    with server.client(resp=3) as c, server.client() as writer:
+        for _ in range(30):
+            writer("INCR", first)  # this log is the longer one
+        c("CLIENT", "TRACKING", "ON")
+        for script in (("return redis.call('get', ARGV[1])", 1, first, second), (taken_back, 2, second, "{" + second + "}n", "x" * 70_000)):
+            writer("SET", second, "old")
+            c.ask("EVAL", *script)
+            equal(c("GET", second), b"old")
+            writer("SET", second, "new")
+            equal(c.ask("PING"), Push([b"invalidate", [second.encode()]]), script[0])
+            equal(c.read(), "PONG")
+        # The same when the later read has to wait.
+        writer("SET", second, "old")
+        c.ask("EVAL", *script)
+        writer.send("EVAL", "for i = 1, 5e7 do end", 1, second)
+        assert writer.is_silent(0.03)
+        equal(c("GET", second), b"old")
+        writer.read()
+        writer("SET", second, "new")
+        equal(c.ask("PING"), Push([b"invalidate", [second.encode()]]))
 
 
 @test

@@ -271,8 +271,10 @@ class RouterModel final : public RouterHost {
   void RunHere(std::unique_ptr<Routed> routed) override { to_core.push_back(std::move(routed)); }
   void Fence(uint32_t) override { to_core.push_back(nullptr); }
   void Answer(std::unique_ptr<Routed> routed, PeerReply reply) override {
+    router.NoteExecuted(*routed);
     routed->answer(std::move(reply));
   }
+  uint64_t* LastWrite(const Routed& routed) override { return &last_writes[routed.reply.client]; }
   void WakeAt(int64_t) override {}
   CoreStats* stats() override { return &stats_; }
 
@@ -281,6 +283,7 @@ class RouterModel final : public RouterHost {
     return two_clients && name.back() % 2 == 0 ? 2 : 1;
   }
 
+  std::map<uint64_t, uint64_t> last_writes;  // by client
   bool two_clients = false;
   std::map<raft::NodeId, Node> nodes;
   std::map<uint64_t, Link> links;

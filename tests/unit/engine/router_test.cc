@@ -110,10 +110,11 @@ TEST_CASE("when a link breaks, writes are in doubt and reads are repeated in fro
   model.DeliverOut(led.link);
   model.Break(led.link);
   CHECK(model.AnswerOf("w2") == kInDoubt);
-  CHECK(model.AnswerOf("r1").empty());
+  CHECK(model.AnswerOf("r1") == kOvertaken);  // it might see w2
+  CHECK(model.AnswerOf("r3").empty());
   model.Submit("w4");
   const uint64_t link = model.Connect(2);
-  CHECK(model.links[link].out.size() == 3);
+  CHECK(model.links[link].out.size() == 2);
   model.Settle();
   model.StepDown(2);
   model.Lead(2);
@@ -122,8 +123,21 @@ TEST_CASE("when a link breaks, writes are in doubt and reads are repeated in fro
   model.Settle();
   model.Commit(2);
   model.Settle();
-  CHECK(model.executed == Names{"r1", "r3", "w4"});
+  CHECK(model.executed == Names{"r3", "w4"});
   CHECK(model.stats()->forwarded_in_doubt == 1);
+}
+
+TEST_CASE("a read isn't repeated behind a write of its client that is repeated, too") {
+  for (const bool two_clients : {false, true}) {
+    Led led;
+    RouterModel& model = led.model;
+    model.two_clients = two_clients;
+    model.Submit("r1");
+    model.Submit("o2");
+    model.Break(led.link);
+    CHECK(model.AnswerOf("r1") == (two_clients ? "" : kOvertaken));
+    CHECK(model.AnswerOf("o2").empty());
+  }
 }
 
 TEST_CASE("what a node has lost by stepping down: proposed writes are in doubt, the rest goes on") {
@@ -260,6 +274,7 @@ TEST_CASE("a write that is safe to repeat is repeated once, and then in doubt") 
 TEST_CASE("what a dying node had isn't sent to it by its other link") {
   Led led;
   RouterModel& model = led.model;
+  model.two_clients = true;
   model.Submit("r1");
   model.Submit("b2");
   const uint64_t other = model.Connect(2);
@@ -621,9 +636,15 @@ void CheckTruth(const RouterModel& model, const std::vector<std::string>& names)
     } else if (answer == kInDoubt) {
       CHECK(name[0] != 'r');
       CHECK(times[name] <= 1);
+      // If it was done, then behind what its client had asked before.
+      const auto done = std::ranges::find(model.executed, name);
+      const auto before = last.find(model.ClientOf(name));
+      if (name[0] == 'w' && done != model.executed.end() && before != last.end()) {
+        CHECK(done - model.executed.begin() > before->second);
+      }
     } else {
       const bool lost_twice = answer == kLeadersLost && name[0] == 'r';
-      CHECK((answer == kTryAgain || answer == kClusterDown || lost_twice));
+      CHECK((answer == kTryAgain || answer == kClusterDown || answer == kOvertaken || lost_twice));
       if (name[0] != 'r') CHECK(times[name] == 0);
     }
   }

@@ -15,9 +15,9 @@ using Fiber = HeldLine::Fiber;
 // Requests that write down their names when they are called.
 class Line {
  public:
-  // `slot` 0: it needs other partitions, too.
-  void Add(const std::string& name, uint64_t client, uint64_t slot = 1) {
-    line.Add({{0, client, slot}, [this, name] { called += name + " "; }}, name);
+  // One whose name is "wide" needs other partitions, too.
+  void Add(const std::string& name, uint64_t client, uint64_t slot = 0) {
+    line.Add({{0, client, slot}, [this, name] { called += name + " "; }, {}, name == "wide"}, name);
   }
   std::string Serve(Fiber fiber = Fiber::kFree) {
     called.clear();
@@ -54,7 +54,7 @@ TEST_CASE("requests of a client that is gone aren't called") {
 
 TEST_CASE("a request over several partitions isn't called while another one has this partition") {
   Line held;
-  held.Add("wide", 1, 0);
+  held.Add("wide", 1);
   held.Add("a", 2);
   CHECK(held.Serve(Fiber::kTaken) == "a ");
   CHECK(held.Serve(Fiber::kRefuses) == "wide ");
@@ -64,7 +64,7 @@ TEST_CASE("a partition is kept free for a request that came too late, longer eac
   Line held;
   int64_t last_ns = 0;
   for (int round = 0; round < 4; ++round) {
-    held.Add("wide", 1, 0);
+    held.Add("wide", 1);
     held.Add("a", 2);
     CAPTURE(round);
     // It has the first chance without that, and then nothing behind it is called.
@@ -72,8 +72,9 @@ TEST_CASE("a partition is kept free for a request that came too late, longer eac
     const int64_t kept_ns = held.line.kept_until_ns() - held.clock.MonotonicNs();
     if (round > 0) {
       CHECK(kept_ns >= 2 * last_ns);
-      CHECK(held.line.IsKeptFor({{0, 1, 0}, {}}));
-      CHECK_FALSE(held.line.IsKeptFor({{0, 2, 0}, {}}));
+      CHECK(held.line.IsKeptFor({{0, 1, 0}, {}, /*is_spread=*/true}));
+      CHECK_FALSE(held.line.IsKeptFor({{0, 1, 0}, {}, /*is_spread=*/false}));
+      CHECK_FALSE(held.line.IsKeptFor({{0, 2, 0}, {}, /*is_spread=*/true}));
       last_ns = kept_ns;
     }
     held.line.EndTurn();
