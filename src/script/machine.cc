@@ -8,6 +8,7 @@
 #include "base/numbers.h"
 #include "base/rng.h"
 #include "resp/writer.h"
+#include "script/compile.h"
 #include "script/error_value.h"
 #include "script/resp_values.h"
 #include "script/sandbox.h"
@@ -162,7 +163,7 @@ int Machine::LoadProtected(lua_State* lua) {
     lua_pushliteral(lua, "user_script:1: unexpected symbol near '<\\27>'");
     return lua_error(lua);
   }
-  if (luaL_loadbuffer(lua, code.data(), code.size(), kChunkName) != 0) return lua_error(lua);
+  if (CompileText(lua, code, kChunkName) != 0) return lua_error(lua);
   self->loaded_ = luaL_ref(lua, LUA_REGISTRYINDEX);
   return 0;
 }
@@ -233,7 +234,7 @@ void Machine::Sweep() {
 int Machine::LoadLibraryProtected(lua_State* lua) {
   Machine* self = Of(lua);
   const std::string_view code = self->loading_;
-  if (luaL_loadbuffer(lua, code.data(), code.size(), kLibraryChunkName) != 0) {
+  if (CompileText(lua, code, kLibraryChunkName) != 0) {
     return lua_error(lua);
   }
   lua_rawgeti(lua, LUA_REGISTRYINDEX, self->library_globals_);

@@ -97,6 +97,7 @@ class Machine {
   bool error_counted() const { return error_counted_; }
 
   void set_memory_limit(uint64_t bytes) { memory_limit_ = bytes; }
+  uint64_t memory_limit() const { return memory_limit_; }
   uint64_t memory_bytes() const { return memory_bytes_; }
   size_t scripts() const { return compiled_.size(); }
   // How often all garbage was collected at once.
@@ -114,6 +115,7 @@ class Machine {
     spent_ = 0;
     Point(lua);
   }
+  static constexpr size_t kBytesAsOneStep = 64;  // that are only looked at
   // The same without an error, for what isn't called by the script.
   [[nodiscard]] bool MayGoOn();
   // From now on a single instruction or call may take long, since there are large values: the hook

@@ -17,7 +17,7 @@ namespace holdfast::script {
 namespace {
 
 constexpr int kMaxMatchDepth = 200;
-constexpr uint32_t kStepsPerPoint = 10'000;
+constexpr size_t kStepsPerPoint = 10'000;
 constexpr int kMaxCaptures = 32;
 constexpr ptrdiff_t kUnfinished = -1;
 constexpr ptrdiff_t kPosition = -2;
@@ -110,8 +110,10 @@ class Matcher {
     ptrdiff_t length;
   };
 
-  void Step() {
-    if (++steps_ % kStepsPerPoint == 0) Machine::Of(lua_)->Point(lua_);
+  void Step(size_t steps = 1) {
+    if ((steps_ += steps) < kStepsPerPoint) return;
+    steps_ = 0;
+    Machine::Of(lua_)->Point(lua_);
   }
 
   const char* Try(const char* s, const char* p) {
@@ -179,6 +181,7 @@ class Matcher {
     if (c != '[') return p;
     if (p != pattern_end_ && *p == '^') ++p;
     do {
+      Step();
       if (p == pattern_end_) luaL_error(lua_, "malformed pattern (missing ']')");
       const char inside = *p++;
       if (inside == '%' && p != pattern_end_) ++p;
@@ -208,7 +211,7 @@ class Matcher {
   }
 
   // Whether the byte at `s` fits the single-character item from `p` to `next`.
-  bool Fits(const char* s, const char* p, const char* next) const {
+  bool Fits(const char* s, const char* p, const char* next) {
     if (s >= end_) return false;
     const int c = Byte(s);
     switch (*p) {
@@ -217,6 +220,7 @@ class Matcher {
       case '%':
         return IsInClass(c, Byte(p + 1));
       case '[':
+        Step(static_cast<size_t>(next - p));
         return IsInSet(c, p, next - 1);
       default:
         return Byte(p) == c;
@@ -299,6 +303,7 @@ class Matcher {
     // A capture of a position has no text to compare with.
     if (captures_[i].length < 0) return nullptr;
     const auto length = static_cast<size_t>(captures_[i].length);
+    Step(length / Machine::kBytesAsOneStep);
     if (static_cast<size_t>(end_ - s) < length || std::memcmp(captures_[i].begin, s, length) != 0) {
       return nullptr;
     }
@@ -311,7 +316,7 @@ class Matcher {
   const char* const pattern_end_;
   int level_ = 0;
   int depth_ = 0;
-  uint32_t steps_ = 0;
+  size_t steps_ = 0;
   Capture captures_[kMaxCaptures] = {};
 };
 
@@ -402,6 +407,7 @@ int MatchAll(lua_State* lua) {
 void AddText(lua_State* lua, Matcher* matcher, luaL_Buffer* out, const char* s, const char* e) {
   size_t size;
   const char* text = lua_tolstring(lua, 3, &size);
+  Machine::Of(lua)->Spend(lua, size);  // "%0%0…" may add nothing
   for (size_t i = 0; i < size; ++i) {
     if (text[i] != '%') {
       luaL_addchar(out, text[i]);

@@ -10,6 +10,7 @@
 #include <ctime>
 #include <string_view>
 
+#include "script/compile.h"
 #include "script/error_value.h"
 #include "script/machine.h"
 
@@ -74,20 +75,40 @@ int GuardCoroutine(lua_State* lua) {
   return lua_tocfunction(lua, lua_upvalueindex(1))(lua);
 }
 
+// The original walks the table from `position` to its length. That may be any of its indices, so
+// thirty elements can make it a billion.
+void SpendUpToLength(lua_State* lua, int64_t position) {
+  if (!lua_istable(lua, 1)) return;  // the original says so
+  const int64_t steps = static_cast<int64_t>(lua_objlen(lua, 1)) - position;
+  if (steps <= 0) return;
+  constexpr uint64_t kElementBytes = 16;
+  Machine* machine = Machine::Of(lua);
+  luaL_argcheck(lua, static_cast<uint64_t>(steps) <= machine->memory_bytes() / kElementBytes, 1,
+                "the table has too many holes");
+  machine->Spend(lua, static_cast<size_t>(steps));
+}
+
 // Lua moves everything from a position on, however far before the first element that is.
 int GuardInsert(lua_State* lua) {
   if (lua_gettop(lua) == 3) {
     luaL_argcheck(lua, luaL_checkint(lua, 2) >= 0, 2, "position out of bounds");
+    SpendUpToLength(lua, luaL_checkint(lua, 2));
+  }
+  return GuardFirst(lua);
+}
+
+int GuardRemove(lua_State* lua) {
+  if (lua_isnumber(lua, 2) != 0 && luaL_checkint(lua, 2) > 0) {
+    SpendUpToLength(lua, luaL_checkint(lua, 2));
   }
   return GuardFirst(lua);
 }
 
 // How table.sort compares: as Lua does, but such that it can be interrupted.
 int LessThan(lua_State* lua) {
-  constexpr size_t kBytesAsOne = 64;
   size_t steps = 1;
   if (lua_type(lua, 1) == LUA_TSTRING && lua_type(lua, 2) == LUA_TSTRING) {
-    steps += std::min(lua_objlen(lua, 1), lua_objlen(lua, 2)) / kBytesAsOne;
+    steps += std::min(lua_objlen(lua, 1), lua_objlen(lua, 2)) / Machine::kBytesAsOneStep;
   }
   Machine::Of(lua)->Spend(lua, steps);
   lua_pushboolean(lua, lua_lessthan(lua, 1, 2));
@@ -108,6 +129,11 @@ int GuardSort(lua_State* lua) {
 int ReadFirst(lua_State* lua) {
   if (PushReal(lua, 1)) lua_replace(lua, 1);
   return lua_tocfunction(lua, lua_upvalueindex(1))(lua);
+}
+
+int GuardForeach(lua_State* lua) {
+  if (lua_iscfunction(lua, 2) != 0) Machine::Of(lua)->WatchClosely(lua);  // as in GuardSort
+  return ReadFirst(lua);
 }
 
 // pairs hands out the first upvalue, the guarded next, and the table as it was given.
@@ -162,7 +188,7 @@ int Loadstring(lua_State* lua) {
   const char* code = luaL_checklstring(lua, 1, &size);
   if (IsBytecode({code, size})) return RefuseBytecode(lua);
   const char* name = luaL_optstring(lua, 2, code);
-  if (luaL_loadbuffer(lua, code, size, name) == 0) return 1;
+  if (CompileText(lua, {code, size}, name) == 0) return 1;
   lua_pushnil(lua);
   lua_insert(lua, -2);
   return 2;
@@ -188,7 +214,7 @@ int Load(lua_State* lua) {
   size_t size;
   const char* code = lua_tolstring(lua, -1, &size);
   if (IsBytecode({code, size})) return RefuseBytecode(lua);
-  if (luaL_loadbuffer(lua, code, size, name) == 0) return 1;
+  if (CompileText(lua, {code, size}, name) == 0) return 1;
   lua_pushnil(lua);
   lua_insert(lua, -2);
   return 2;
@@ -362,8 +388,10 @@ void ChangeLibraries(lua_State* lua) {
   lua_getglobal(lua, "table");
   Wrap(lua, "insert", GuardInsert);
   Wrap(lua, "sort", GuardSort);
-  for (const char* name : {"remove", "setn"}) Wrap(lua, name, GuardFirst);
-  for (const char* name : {"foreach", "foreachi", "maxn", "getn"}) Wrap(lua, name, ReadFirst);
+  Wrap(lua, "remove", GuardRemove);
+  Wrap(lua, "setn", GuardFirst);
+  for (const char* name : {"foreach", "foreachi"}) Wrap(lua, name, GuardForeach);
+  for (const char* name : {"maxn", "getn"}) Wrap(lua, name, ReadFirst);
   lua_pop(lua, 1);
   // getmetatable("") shows a separate table, instead of the one that all strings share.
   lua_pushliteral(lua, "");

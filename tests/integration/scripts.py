@@ -9,7 +9,7 @@ import re
 import threading
 import time
 
-from harness import PATIENCE, SLOWNESS, Server, equal, main, scaled, test, wait_for
+from harness import PATIENCE, SLOWNESS, ReplyError, Server, equal, long, main, scaled, test, wait_for
 from nodes import cluster, leader_of, others
 from slots import key_of
 
@@ -499,6 +499,47 @@ def an_endless_script_is_killed():
             equal(c.read(), "PONG")
             equal(d("SET", key, "v"), "OK")
             equal(d.error("SCRIPT", "KILL"), NOTBUSY)
+
+
+@long
+@test
+def what_takes_lua_long_by_itself_ends_too():
+    holes = "local t = {" + ",".join(f"[{2**i}]=1" for i in range(30)) + "} "  # its length is 2^29
+    server = busy_server(partitions=1)
+    with server.client() as c, server.client() as d:
+        for call in ("table.insert(t, 1, 1)", "table.remove(t, 1)"):
+            assert "too many holes" in c.error("EVAL", holes + call, 0), call
+        for script in (holes + "table.foreachi(t, redis.debug)", "while true do loadstring('return ' .. ('a or '):rep(1e6) .. 'a') end"):
+            c.send("EVAL", script, 1, "k")
+            wait_for_busy(d, "k")
+            equal(d("SCRIPT", "KILL"), "OK")
+            assert str(c.read()).startswith("ERR Script killed by user"), script
+        assert "too long to compile" in c.error("EVAL", " " * 16_000_000 + "return " + "a or " * 1_000_000 + "a", 0)
+        equal(c("EVAL", "local a = 0 " + "a = a + 1 " * 100_000 + "return a", 0), 100_000)
+
+
+@test
+def what_a_script_hands_on_is_bounded():
+    with Server(partitions=1, lua_memory_limit="16mb").client() as c:
+        many = "local s, t = ('x'):rep(2^20), {} for i = 1, 150 do t[i] = s end return redis.call('rpush', KEYS[1], unpack(t))"
+        assert "larger than lua-memory-limit" in c.error("EVAL", many, 1, "k")
+        assert "publishes too much" in c.error("EVAL", "for i = 1, 1e6 do redis.call('publish', '', '') end", 0)
+
+
+@test
+def a_killed_script_does_not_answer_as_if_it_had_run():
+    server = busy_server(partitions=2, cores=1)
+    first, second = key_of(0, 2), key_of(1, 2)
+    with server.client() as endless, server.client() as c, server.client() as d:
+        d("CONFIG", "SET", "busy-reply-threshold", 60_000)
+        endless.send("EVAL", "while true do end", 1, second)
+        assert endless.is_silent(0.2)
+        c.send("EVAL", "redis.pcall('set', ARGV[1], 1) return 'done'", 1, first, second)
+        assert c.is_silent(0.2)
+        equal(d("SCRIPT", "KILL"), "OK")
+        endless.read()
+        reply = c.read()
+        assert isinstance(reply, ReplyError) or d("GET", second) == b"1", reply
 
 
 @test

@@ -340,6 +340,10 @@ TEST_CASE("functions that take long can be interrupted") {
   CHECK(
       ends("local t = {} for i = 1, 30000 do t[i] = ('a'):rep(1000) .. i end "
            "for i = 1, 200 do table.maxn(t) end"));
+  CHECK(ends("string.find(('a'):rep(1000), '[' .. ('b'):rep(10000) .. ']')"));
+  CHECK(ends("string.find(('a'):rep(1000), '[' .. ('b'):rep(10000) .. 'a]*c')"));
+  CHECK(ends("string.gsub(('a'):rep(1000), '', ('%0'):rep(1000))"));
+  CHECK(ends("loadstring((' '):rep(3e5)) return 1"));
   CHECK(ends("local a = {} for i = 1, 11 do a = {a, a, a, a} end cmsgpack.pack(a)"));
   CHECK(ends("cmsgpack.unpack('\\221\\000\\015\\066\\064' .. string.rep('\\192', 1e6))"));
   f.host.points = 0;
