@@ -133,17 +133,13 @@ uint32_t FindAclCategoryBit(std::string_view name) {
 AclFault AclSelector::Apply(const CommandTable& table, std::string_view rule) {
   CHECK(table.size() < kFutureCommands);
   if (EqualsIgnoreCase(rule, "allkeys") || rule == "~*") {
-    all_keys_ = true;
-    keys_.clear();
+    ResetKeys(true);
   } else if (EqualsIgnoreCase(rule, "resetkeys")) {
-    all_keys_ = false;
-    keys_.clear();
+    ResetKeys(false);
   } else if (EqualsIgnoreCase(rule, "allchannels") || rule == "&*") {
-    all_channels_ = true;
-    channels_.clear();
+    ResetChannels(true);
   } else if (EqualsIgnoreCase(rule, "resetchannels")) {
-    all_channels_ = false;
-    channels_.clear();
+    ResetChannels(false);
   } else if (EqualsIgnoreCase(rule, "allcommands") || EqualsIgnoreCase(rule, "+@all")) {
     all_commands_ = true;
     commands_.set();
@@ -173,6 +169,18 @@ AclFault AclSelector::Apply(const CommandTable& table, std::string_view rule) {
   return AclFault::kNone;
 }
 
+void AclSelector::ResetKeys(bool all) {
+  all_keys_ = all;
+  keys_.clear();
+  key_positions_.clear();
+}
+
+void AclSelector::ResetChannels(bool all) {
+  all_channels_ = all;
+  channels_.clear();
+  channel_set_.clear();
+}
+
 // "~pattern", "%R~pattern", "%W~pattern" or "%RW~pattern".
 AclFault AclSelector::ApplyToKeys(std::string_view rule) {
   if (all_keys_) return AclFault::kKeyAfterAll;
@@ -187,19 +195,12 @@ AclFault AclSelector::ApplyToKeys(std::string_view rule) {
   if (rule.front() == '~') access = kMayReadAndWrite;
   const std::string_view pattern = rule.substr(tilde + 1);
   if (access == 0 || HasBlanks(pattern)) return AclFault::kSyntax;
-  const auto it = std::find_if(keys_.begin(), keys_.end(), [pattern](const AclKeyPattern& present) {
-    return present.pattern == pattern;
-  });
-  if (it != keys_.end()) access |= it->access;
-  if (pattern == "*" && access == kMayReadAndWrite) {
-    // "%R~*" and "%W~*" together are "~*", too.
-    all_keys_ = true;
-    keys_.clear();
-  } else if (it != keys_.end()) {
-    it->access = access;
-  } else {
-    keys_.push_back({std::string(pattern), access});
-  }
+  const auto [position, is_new] = key_positions_.emplace(pattern, keys_.size());
+  if (is_new) keys_.push_back({std::string(pattern), 0});
+  AclKeyPattern& present = keys_[position->second];
+  present.access |= access;
+  // "%R~*" and "%W~*" together are "~*", too.
+  if (pattern == "*" && present.access == kMayReadAndWrite) ResetKeys(true);
   return AclFault::kNone;
 }
 
@@ -207,9 +208,7 @@ AclFault AclSelector::ApplyToChannels(std::string_view rule) {
   if (all_channels_) return AclFault::kChannelAfterAll;
   const std::string_view pattern = rule.substr(1);
   if (HasBlanks(pattern)) return AclFault::kSyntax;
-  if (std::find(channels_.begin(), channels_.end(), pattern) == channels_.end()) {
-    channels_.emplace_back(pattern);
-  }
+  if (channel_set_.emplace(pattern).second) channels_.emplace_back(pattern);
   return AclFault::kNone;
 }
 

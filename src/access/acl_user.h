@@ -16,6 +16,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -98,6 +99,9 @@ class AclSelector {
   bool operator==(const AclSelector&) const = default;
 
  private:
+  // Everything or nothing, without patterns.
+  void ResetKeys(bool all);
+  void ResetChannels(bool all);
   AclFault ApplyToKeys(std::string_view rule);
   AclFault ApplyToChannels(std::string_view rule);
   AclFault AllowByName(const CommandTable& table, std::string_view name);
@@ -117,6 +121,9 @@ class AclSelector {
   std::map<uint32_t, std::vector<std::string>> first_args_;
   std::vector<AclKeyPattern> keys_;
   std::vector<std::string> channels_;
+  // The patterns once more, since there may be a hundred thousand.
+  std::map<std::string, size_t, std::less<>> key_positions_;  // in keys_
+  std::set<std::string, std::less<>> channel_set_;
 };
 
 class AclUser {

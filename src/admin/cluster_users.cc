@@ -27,6 +27,8 @@ using engine::ExecContext;
 using engine::Expiry;
 using engine::Key;
 
+constexpr std::string_view kTooManyRules = "ERR The user would have too many rules";
+
 const engine::CommandTable& TableOf(ExecContext& ctx) {
   return ctx.partition().host()->core()->engine().commands();
 }
@@ -122,7 +124,7 @@ void SetOne(ExecContext& ctx) {
   if (!wrong.empty()) return ctx.Error("ERR " + wrong);
   if (!MayStore(ctx, user)) return;
   if (user.Describe(TableOf(ctx)).size() > cluster::kMaxUserBytes) {
-    return ctx.Error("ERR The user would have too many rules");
+    return ctx.Error(kTooManyRules);
   }
   if (!present && ctx.partition().keyspace().Logical(0)->table.size() >= cluster::kMaxUsers) {
     return ctx.Error("ERR There are too many users");
@@ -170,6 +172,7 @@ void Replace(ExecContext& ctx) {
   if (ctx.args.size() % 2 == 0) return ctx.Error(engine::kSyntaxError);
   std::map<std::string, AclUser, std::less<>> users;
   for (size_t i = 3; i < ctx.args.size(); i += 2) {
+    if (ctx.args[i + 1].size() > cluster::kMaxUserBytes) return ctx.Error(kTooManyRules);
     AclUser user(std::string(ctx.args[i]), /*all_channels=*/false);
     if (!engine::WhyBadUserName(ctx.args[i]).empty() ||
         ctx.args[i].size() > cluster::kMaxUserNameBytes ||

@@ -92,7 +92,8 @@ ReconcileStep NextStep(raft::NodeId self, uint32_t partition, const engine::Slot
   ReconcileStep step;
   if (HasToGo(view, self)) {
     step.transfer_to = Successor(members, view, status_of);
-    return step;
+    // Without a successor it goes on with its work, which may bring one in.
+    if (step.transfer_to != raft::kNoNode) return step;
   }
   const bool is_meta = partition == map.meta().id;
   const auto waits = [&](raft::NodeId id) {
@@ -101,7 +102,7 @@ ReconcileStep NextStep(raft::NodeId self, uint32_t partition, const engine::Slot
   raft::ChangeMembership wanted;
   Ids learners;
   for (const raft::NodeId id : members.voters) {
-    const bool votes = !HasToGo(view, id) || (is_meta && waits(id));
+    const bool votes = id == self || !HasToGo(view, id) || (is_meta && waits(id));
     (votes ? wanted.voters : learners).push_back(id);
   }
   if (wanted.voters.empty()) return step;

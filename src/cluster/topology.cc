@@ -1,15 +1,11 @@
 #include "cluster/topology.h"
 
-#include <string_view>
-
 #include "base/hash.h"
 #include "cluster/cluster.h"
 #include "net/address.h"
 
 namespace holdfast::cluster {
 namespace {
-
-bool IsEveryAddress(std::string_view host) { return host == "0.0.0.0" || host == "::"; }
 
 bool CanReach(engine::Core& core, raft::NodeId node) {
   return node == core.engine().identity().node_id ||
@@ -65,7 +61,7 @@ ToldNode TellAddress(const NodeRecord& record, bool encrypted) {
   if (!address.ok()) return node;
   node.host = address.value().host;
   node.port = encrypted && record.tls_port != 0 ? record.tls_port : address.value().port;
-  if (!IsEveryAddress(node.host)) return node;
+  if (!net::IsEveryAddress(node.host)) return node;
   const Result<net::HostPort> cluster_address = net::SplitAddress(record.cluster_address);
   if (cluster_address.ok()) node.host = cluster_address.value().host;
   return node;

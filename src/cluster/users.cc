@@ -125,7 +125,8 @@ Users::Users(engine::Engine* engine, UserMap own, Settings* settings)
       own_(std::move(own)),
       self_(std::make_unique<engine::InternalClient>(core_)),
       change_(engine->commands().FindSubcommand(*engine->commands().Find("cluster"), "setusers")),
-      began_with_last_(engine->meta().applied_index() != 0 && !LogChangesUsers(engine->meta())) {
+      began_with_last_((settings == nullptr || engine->meta().applied_index() != 0) &&
+                       !LogChangesUsers(engine->meta())) {
   CHECK(change_ != nullptr);
   engine->meta().Listen(this);
   OnReplaced(engine->meta().keyspace());
@@ -151,8 +152,32 @@ void Users::Take(std::string_view key, std::string_view record) {
 }
 
 void Users::OnCommitted(const engine::Committed& entry) {
+  Learn(entry.position.entry, *entry.payload);
+}
+
+// A node applies only what its own disk has. When that is full or hangs, it still passes its
+// clients' requests on, so it has to know what is committed all the same.
+void Users::ReadAheadOfDisk() {
+  if (stopped_) return;
+  engine::Partition& meta = engine_->meta();
+  const raft::Group& group = meta.replica()->group();
+  // Otherwise entries are on their way to OnCommitted, or a snapshot to OnReplaced.
+  if (meta.applied_index() == group.applied_index()) {
+    for (uint64_t i = std::max(learned_, group.applied_index()) + 1; i <= group.commit_index();
+         ++i) {
+      const raft::Entry& entry = group.EntryAt(i);
+      if (entry.kind == raft::EntryKind::kData) Learn(i, *entry.payload);
+      learned_ = i;
+    }
+  }
+  core_->RunAfter(kAccessCheckMs, [this] { ReadAheadOfDisk(); });
+}
+
+void Users::Learn(uint64_t index, std::string_view payload) {
+  if (index <= learned_) return;
+  learned_ = index;
   uint64_t revision = 0;
-  const Status status = data::ForEachEffect(*entry.payload, [&](const data::Effect& effect) {
+  const Status status = data::ForEachEffect(payload, [&](const data::Effect& effect) {
     if (!IsOfUsers(effect.key)) return Status::Ok();
     if (effect.kind == data::EffectKind::kPut) {
       Take(effect.key, effect.value);
@@ -171,6 +196,7 @@ void Users::OnReplaced(const data::Keyspace& keyspace) {
   records_.clear();
   marked_ = false;
   changed_ = 0;
+  learned_ = 0;
   uint64_t cursor = 0;
   do {
     cursor = keyspace.Logical(0)->table.Scan(cursor, 1000, [this](data::Object* object) {
@@ -309,22 +335,28 @@ void Users::Answer() {
   });
 }
 
-void Users::CatchUp(std::function<void()> done) {
+void Users::CatchUp(std::function<void(bool changed)> done) {
+  if (settings_ != nullptr) ReadAheadOfDisk();
+  AskLeader([this, before = changed_, done = std::move(done)] { done(changed_ != before); });
+}
+
+void Users::AskLeader(std::function<void()> done) {
   if (stopped_) return;
   self_->CallOn(engine_->map().meta().id, *change_, {"CLUSTER", "SETUSERS", "ASK"},
                 [this, done = std::move(done)](const resp::Reply& reply) mutable {
                   if (reply.type == resp::ReplyType::kInteger) {
+                    has_heard_leader_ = true;
                     AwaitIndex(static_cast<uint64_t>(reply.integer), std::move(done));
                   } else {
                     core_->RunAfter(kCatchUpTickMs,
-                                    [this, done = std::move(done)] { CatchUp(done); });
+                                    [this, done = std::move(done)] { AskLeader(done); });
                   }
                 });
 }
 
 void Users::AwaitIndex(uint64_t index, std::function<void()> done) {
   if (stopped_) return;
-  if (engine_->meta().applied_index() < index) {
+  if (std::max(learned_, engine_->meta().applied_index()) < index) {
     core_->RunAfter(kCatchUpTickMs,
                     [this, index, done = std::move(done)] { AwaitIndex(index, done); });
     return;

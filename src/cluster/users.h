@@ -17,7 +17,8 @@
 // A node that starts may have missed changes, or not have read its log yet. So before it listens to
 // clients, it asks the leader of the meta partition for the end of its log, and waits until it has
 // applied that (CatchUp). When there is no leader for long, it goes by the users that it knew when
-// it ended. A new node, which knows none, waits for as long as it takes.
+// it ended, and closes its clients if these turn out to be old. A new node, which knows none, waits
+// for as long as it takes.
 //
 // The records are keys of the meta partition's database 0; their values are
 //   1 <the user's rules, as ACL LIST shows them>
@@ -28,6 +29,7 @@
 
 #include <absl/functional/any_invocable.h>
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -84,8 +86,10 @@ class Users final : public engine::CommitListener {
   void Change(std::vector<std::string> args, Done done);
   // Calls `done` when all cores of this node know every change that any node had acknowledged
   // before. That takes a leader of the meta partition. Warns when the users of this node's files
-  // are others.
-  void CatchUp(std::function<void()> done);
+  // are others. `changed`: they aren't those that this node began with. To be called once.
+  void CatchUp(std::function<void(bool changed)> done);
+  // CatchUp knows how far this node has to come. Any thread.
+  bool has_heard_leader() const { return has_heard_leader_; }
   // Whether the users that this node began with are those that it knew when it ended. They aren't
   // when it is new in its cluster, or when its log has changes of them that its store lacks.
   bool began_with_last() const { return began_with_last_; }
@@ -106,11 +110,15 @@ class Users final : public engine::CommitListener {
     Done done;
   };
 
+  void ReadAheadOfDisk();
+  // A committed entry of the meta partition, which may come twice.
+  void Learn(uint64_t index, std::string_view payload);
   void Take(std::string_view key, std::string_view record);
   // Gives the users to all cores.
   void Publish(uint64_t revision);
   void Applied(uint64_t revision);
   void Answer();
+  void AskLeader(std::function<void()> done);
   void AwaitIndex(uint64_t index, std::function<void()> done);
   // Whether the users of this node's files are those that count.
   bool OwnAreInForce() const;
@@ -125,12 +133,14 @@ class Users final : public engine::CommitListener {
   std::unique_ptr<engine::InternalClient> self_;
   const engine::Command* const change_;  // CLUSTER SETUSERS
   const bool began_with_last_;
+  std::atomic<bool> has_heard_leader_ = false;
   bool running_ = false;
   bool stopped_ = false;
   bool checking_ = false;  // a check of waiting_ is on its way
   bool marked_ = false;    // only the records count
   uint64_t changed_ = 0;   // AclTable::changed
   UserMap records_;
+  uint64_t learned_ = 0;  // index of the last entry that records_ has
   uint64_t applied_ = 0;  // revision of what all cores have
   std::vector<Waiting> waiting_;
   std::thread worker_;

@@ -82,6 +82,14 @@ void AccessControl::ConfigChanged() {
   ++core_->engine().counters().users_version;
 }
 
+void AccessControl::DismissAll() {
+  std::vector<Client*> clients;
+  for (const auto& [id, client] : core_->clients()) {
+    if (client->user != nullptr && !client->closing) clients.push_back(client);
+  }
+  for (Client* client : clients) Dismiss(client, "it has logged in before the users were known");
+}
+
 void AccessControl::Refresh(Client* client) {
   if (client->user == nullptr || client->closing) return;
   AclUserPtr now = users_.Find(client->user->name());

@@ -50,6 +50,9 @@ class AccessControl {
   // Options may have changed: requirepass is the default user's password.
   void ConfigChanged();
 
+  // Closes all clients: they have logged in by users that are out of date.
+  void DismissAll();
+
   // ---- Clients
   // A connection begins, or begins anew (RESET): as the default user, perhaps before AUTH.
   void Admit(Client* client) const;

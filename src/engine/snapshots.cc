@@ -134,6 +134,10 @@ bool Snapshots::WantsSnapshot(uint32_t partition, raft::LogPosition last) const 
   return core_->FindPartition(partition)->replica()->group().WantsSnapshot(last);
 }
 
+bool Snapshots::GoesFirst(uint32_t partition) const {
+  return partition == core_->engine().map().meta().id;
+}
+
 bool Snapshots::HasRoom() const { return !core_->DiskIsFull(); }
 
 std::shared_ptr<data::SnapshotWriter> Snapshots::NewWriter(uint32_t partition) {

@@ -61,6 +61,7 @@ class Snapshots final : private SnapshotSender::Host, private SnapshotReceiver::
   void Ended(uint32_t partition, const raft::SnapshotStatus& status) override;
   uint64_t BytesPerSecond() const override;
   size_t PieceBytes() const override;
+  bool GoesFirst(uint32_t partition) const override;
   void SendAck(raft::NodeId to, const replica::SnapshotAck& ack) override;
   bool Leads(uint32_t partition) const override;
   bool WantsSnapshot(uint32_t partition, raft::LogPosition last) const override;

@@ -23,7 +23,7 @@ constexpr uint64_t kMaxUndurableBytes = uint64_t{128} << 20;
 
 // Raft node ids of a group are node ids; the identity gives them.
 raft::GroupConfig GroupConfigFor(const storage::Identity& identity, uint32_t partition,
-                                 const Config& config) {
+                                 bool is_meta, const Config& config) {
   raft::GroupConfig group;
   group.self = identity.node_id;
   group.election_timeout_ms = static_cast<uint64_t>(config.election_timeout_ms);
@@ -34,6 +34,8 @@ raft::GroupConfig GroupConfigFor(const storage::Identity& identity, uint32_t par
   group.lease_drift_ms = group.election_timeout_ms / 10;
   // Clients are kept from sending more long before this; see LentCore::Overloaded.
   group.max_uncommitted_bytes = UINT64_MAX / 2;
+  // A node whose disk is full confirms nothing, and still has to hear of changes of users.
+  if (is_meta) group.max_inflight_appends = 4096;
   group.seed = identity.node_id ^ (static_cast<uint64_t>(partition) << 32);
   return group;
 }
@@ -215,9 +217,9 @@ Status Engine::LoadPartition(const SlotMap::Row& row, std::unique_ptr<storage::S
   data::LoadStats stats;
   RETURN_IF_ERROR(data::LoadKeyspace(store.get(), options.keyspace.get(), &stats));
   *records += stats.records;
-  return core->AddPartition(std::make_unique<Partition>(std::move(options)),
-                            GroupConfigFor(identity_, row.id, config_), std::move(restored),
-                            std::move(store));
+  const raft::GroupConfig group = GroupConfigFor(identity_, row.id, options.is_meta, config_);
+  return core->AddPartition(std::make_unique<Partition>(std::move(options)), group,
+                            std::move(restored), std::move(store));
 }
 
 Status Engine::LoadPartitions(std::vector<std::unique_ptr<storage::Store>> stores,

@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "cluster/users.h"
 #include "commands/table.h"
+#include "net/address.h"
 #include "net/listener.h"
 #include "server/certificates.h"
 
@@ -160,7 +161,7 @@ void RemarkOnUnused(const engine::Config& config, Faults* faults) {
   }
   if (config.cluster_port != 0) {
     const std::string& host = config.bind.front();
-    if (config.cluster_announce.empty() && (host == "0.0.0.0" || host == "::")) {
+    if (config.cluster_announce.empty() && net::IsEveryAddress(host)) {
       faults->Remark("nodes on other machines can't reach this one at " + host +
                      ": name its address by cluster-announce");
     }

@@ -477,17 +477,26 @@ void Server::LearnUsers() {
   std::future<void> known = learned->get_future();
   // A node must wait that knows no passwords at all, or some that it has seen replaced. Any other
   // may go on: without the other nodes it can't serve anything that needs them.
-  const bool must_wait = cluster_ != nullptr && !users_->began_with_last();
-  engine_->core(0).PostFromAnyThread(
-      [this, learned] { users_->CatchUp([learned] { learned->set_value(); }); });
+  const bool may_go_on = users_->began_with_last();
+  const auto went_on = std::make_shared<std::atomic<bool>>(false);
+  engine_->core(0).PostFromAnyThread([this, learned, went_on] {
+    users_->CatchUp([this, learned, went_on](bool changed) {
+      // Clients that were let in meanwhile would stay logged in, by whatever password.
+      for (uint32_t i = 0; changed && *went_on && i < engine_->cores(); ++i) {
+        engine_->core(0).Post(i, [this, i] { engine_->core(i).access().DismissAll(); });
+      }
+      learned->set_value();
+    });
+  });
   const std::chrono::milliseconds wait(kLearnUsersMs);
   if (known.wait_for(wait) != std::future_status::timeout) return;
-  if (!must_wait) {
+  if (may_go_on && !users_->has_heard_leader()) {
+    *went_on = true;
     LogWarning("nobody leads the cluster: users are those that this node knew last");
     return;
   }
-  // Clients that were accepted now would stay logged in when the users become known.
-  LogWarning("nobody leads the cluster: clients have to wait until this node knows the users");
+  LogWarning("{}clients have to wait until this node knows the users",
+             users_->has_heard_leader() || cluster_ == nullptr ? "" : "nobody leads the cluster: ");
   TellThatOthersAreMissing();
   known.wait();
 }

@@ -149,7 +149,12 @@ bool Session::OnInputEnded() {
 
 void Session::PaceInput() {
   if (closing || throttled_) return;
-  const bool waits_for_node = stalled_ || (waiting > 0 && !blocked);
+  // WAIT may have no end, and only reading shows that its client has left.
+  const auto waits_for_copies = [this] {
+    return last_command != nullptr &&
+           (last_command->name == "wait" || last_command->name == "waitaof");
+  };
+  const bool waits_for_node = stalled_ || (waiting > 0 && !blocked && !waits_for_copies());
   if (waits_for_node && input_bytes() >= kMostAhead) {
     connection_.PauseReading();
   } else if (connection_.reading_paused()) {

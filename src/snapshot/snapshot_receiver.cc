@@ -50,7 +50,7 @@ void SnapshotReceiver::OnItem(raft::NodeId from, SnapshotItem item) {
   // which one is missing.
   if (incoming->state != State::kReceiving || item.sequence != incoming->next) return;
   if (incoming->next - incoming->written > kMaxQueued) return;
-  if (!host_->HasRoom()) {
+  if (!HasRoomFor(item.partition)) {
     Abandon(item.partition, SnapshotAnswer::kFailed, "the disk is full");
     return;
   }
@@ -80,7 +80,7 @@ void SnapshotReceiver::Begin(raft::NodeId from, SnapshotItem item) {
     }
     Abandon(item.partition, SnapshotAnswer::kFailed, "another one begins");
   }
-  if (host_->Leads(item.partition) || !host_->HasRoom()) {
+  if (host_->Leads(item.partition) || !HasRoomFor(item.partition)) {
     Answer(from, item, SnapshotAnswer::kFailed);
     return;
   }
@@ -88,7 +88,7 @@ void SnapshotReceiver::Begin(raft::NodeId from, SnapshotItem item) {
     Answer(from, item, SnapshotAnswer::kDone);
     return;
   }
-  if (incoming_.size() >= kMaxIncoming) {
+  if (incoming_.size() >= kMaxIncoming && !host_->GoesFirst(item.partition)) {
     Answer(from, item, SnapshotAnswer::kBusy);
     return;
   }

@@ -57,6 +57,7 @@ class SnapshotReceiver {
     virtual bool WantsSnapshot(uint32_t partition, raft::LogPosition last) const = 0;
     // The disk has room for more than what has to be kept free.
     virtual bool HasRoom() const = 0;
+    virtual bool GoesFirst(uint32_t /*partition*/) const { return false; }  // as SnapshotSender's
     virtual std::shared_ptr<data::SnapshotWriter> NewWriter(uint32_t partition) = 0;
     // Any thread.
     virtual std::unique_ptr<data::Keyspace> NewKeyspace(uint32_t partition) const = 0;
@@ -81,6 +82,9 @@ class SnapshotReceiver {
   static constexpr int64_t kSilenceMs = 15'000;
 
  private:
+  bool HasRoomFor(uint32_t partition) const {
+    return host_->HasRoom() || host_->GoesFirst(partition);
+  }
   enum class State : uint8_t { kReceiving, kLoading, kComplete, kSwitching };
   struct Incoming {
     raft::NodeId from = raft::kNoNode;

@@ -39,7 +39,8 @@ void SnapshotSender::Start(uint32_t partition, raft::NodeId peer, uint64_t term)
   transfer->peer = peer;
   transfer->term = term;
   transfer->number = next_transfer_++;
-  transfers_.push_back(std::move(transfer));
+  const auto at = host_->GoesFirst(partition) ? transfers_.begin() : transfers_.end();
+  transfers_.insert(at, std::move(transfer));
 }
 
 // Called by Tick and not by Start, which the group calls from inside a step: the store is opened in
@@ -48,7 +49,7 @@ void SnapshotSender::Activate() {
   size_t active = 0;
   for (const auto& transfer : transfers_) active += transfer->active ? 1 : 0;
   for (const auto& transfer : transfers_) {
-    if (active >= kMaxActive) return;
+    if (active >= kMaxActive && !host_->GoesFirst(transfer->partition)) return;
     if (transfer->active) continue;
     const Failures* const failures = FailuresOf(transfer->partition, transfer->peer);
     if (failures != nullptr && host_->NowMs() < failures->until_ms) continue;

@@ -58,6 +58,8 @@ class SnapshotSender {
     virtual uint64_t BytesPerSecond() const = 0;
     // Of the pieces that large values may be sent in (data/value_pieces.h); 0: they may not.
     virtual size_t PieceBytes() const = 0;
+    // Its snapshot is small, and a node lets no client in without it: it waits for no other.
+    virtual bool GoesFirst(uint32_t /*partition*/) const { return false; }
   };
 
   // Transfers are numbered from `first_transfer`, which should be random: those of an earlier

@@ -9,7 +9,7 @@ import socket
 import subprocess
 import threading
 
-from harness import ReplyError, Server, equal, main, ports, refused_start, scaled, temp_dir, test, wait_for
+from harness import SLOWNESS, ReplyError, Server, equal, main, ports, refused_start, scaled, temp_dir, test, wait_for
 from nodes import cluster, leader_of, node, others, voters
 from resp import Client, Closed
 
@@ -731,6 +731,63 @@ def a_node_learns_the_users_before_it_listens():
             assert refusal(c, "GET", "k").startswith("NOAUTH")
             assert refusal(c, "AUTH", "alice", "pw").startswith("WRONGPASS")
             equal(c("AUTH", "top"), "OK")
+
+
+def returns_behind_a_new_password(reserve: str) -> None:
+    nodes = cluster(3, partitions=4, cores=1, flush_interval_ms=50, cluster_snapshot_rate="1mb", wal_segment_bytes="256kb")
+    first, second, away = nodes
+    equal(away.terminate(), 0)
+    with first.client() as c:
+        for i in range(300):
+            c("SET", f"k{i}", os.urandom(100_000))
+        c("CONFIG", "SET", "requirepass", "top")
+    for each in (first, second):  # their logs begin behind the change then
+        each.login = {"password": "top"}
+        equal(each.terminate(), 0)
+    for each in (first, second):
+        each.launch()
+    for each in (first, second):
+        each.wait_ready()
+    before = away.log_text().count("its state")
+    away.start(disk_reserve_bytes=reserve)
+    with away.client() as c:
+        assert refusal(c, "GET", "k0").startswith("NOAUTH")
+    assert away.log_text().count("its state") - before < 3, "it has waited for the data"
+
+
+@test
+def a_node_that_needs_snapshots_gets_the_users_first():
+    returns_behind_a_new_password(reserve="1mb")
+
+
+@test
+def also_when_its_disk_is_full():
+    returns_behind_a_new_password(reserve="1000000gb")
+
+
+@test
+def who_came_in_while_nobody_led_is_closed_when_users_have_changed():
+    first, second, away = cluster(3, flush_interval_ms=50)
+    equal(away.terminate(), 0)
+    with first.client() as c:
+        c("CONFIG", "SET", "requirepass", "top")
+    for each in (first, second):
+        each.login = {"password": "top"}
+        equal(each.terminate(), 0)
+    away.start()
+    with away.client() as c:
+        equal(c("PING"), "PONG")
+        first.start()
+        equal(c.wait_closed(), [])
+
+
+@test
+def a_user_may_have_very_many_patterns():
+    server = Server(cores=1)
+    with server.client() as c:
+        before = server.cpu_seconds()
+        c("ACL", "SETUSER", "u", "resetchannels", *[f"{kind}{i:06}" for i in range(30_000) for kind in "~&"])
+        assert server.cpu_seconds() - before < 2 * SLOWNESS
 
 
 @test

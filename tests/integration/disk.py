@@ -144,20 +144,54 @@ def a_full_follower_holds_up_nobody():
 
 
 @test
-def a_script_that_meets_a_full_disk_is_taken_back():
+def a_script_that_meets_a_full_disk_runs_whole_or_not_at_all():
     move = "redis.call('rpush', KEYS[2], redis.call('lpop', KEYS[1]))"
     server = Server(partitions=1)
     with server.client() as c:
-        c("RPUSH", "todo", "job")
+        c("RPUSH", "todo", *["job"] * 4)
         c("FUNCTION", "LOAD", f"#!lua name=jobs\nredis.register_function('move', function(KEYS) {move} end)")
     with server.restart(disk_reserve_bytes="1000000gb").client() as c:
         wait_for("writes are refused", lambda: not accepts(c))
-        for request in (("EVAL", move), ("EVAL", "#!lua\n" + move), ("FCALL", "move"), ("ONCE", "id", "EVAL", move)):
-            assert c.error(*request, 2, "todo", "doing").startswith("MISCONF "), request
-            equal((c("LLEN", "todo"), c("LLEN", "doing")), (1, 0), str(request))
-    with server.restart().client() as c:
-        c("ONCE", "id", "EVAL", move, 2, "todo", "doing")
-        equal((c("LLEN", "todo"), c("LLEN", "doing")), (0, 1))
+        assert c.error("EVAL", "redis.call('del', 'none') redis.call('rpush', KEYS[2], 'job')", 2, "todo", "doing").startswith("MISCONF ")
+        requests = (("EVAL", move), ("EVAL", "#!lua\n" + move), ("FCALL", "move"), ("ONCE", "id", "EVAL", move))
+        for moved, request in enumerate(requests, 1):
+            c(*request, 2, "todo", "doing")
+            equal((c("LLEN", "todo"), c("LLEN", "doing")), (4 - moved, moved), str(request))
+
+
+def full_follower_learns_of_users(changes: int) -> None:
+    first = node()
+    second = node(first)
+    disk = SmallDisk(200 * MIB, disk_reserve_bytes="0", cluster_port=ports.take(), cluster_secret="secret",
+                     join=f"127.0.0.1:{first.options['cluster_port']}")  # fmt: skip
+    for each in (first, second, disk.server):
+        wait_for("all are members", lambda each=each: voters(each, 3) and members(each, 3))
+    lead_all(first, 1)
+    with first.client() as c, disk.server.client() as alice:
+        c("ACL", "SETUSER", "alice", "on", ">pw", "~*", "&*", "+@all")
+        equal(alice("AUTH", "alice", "pw"), "OK")
+        disk.fill()
+        c("SET", "k", random.randbytes(3_000_000))
+        wait_for("its log waits", lambda: "writes wait until" in disk.server.log_text())
+        for round in range(changes):
+            c("ACL", "SETUSER", "bob", "on", "resetpass", f">{round}")
+        equal(c("ACL", "DELUSER", "alice"), 1)
+        equal(alice.wait_closed(), [])
+    with disk.server.client() as c:
+        assert c.error("AUTH", "bob", changes - 2).startswith("WRONGPASS")
+        equal(c("AUTH", "bob", changes - 1), "OK")
+    disk.others(0)
+
+
+@test
+def a_follower_with_a_full_disk_learns_of_users():
+    full_follower_learns_of_users(changes=2)
+
+
+@long
+@test(200)
+def also_of_more_than_a_partition_sends_without_an_answer():
+    full_follower_learns_of_users(changes=70)
 
 
 def start_on_stalling_disk(server: Server) -> Path:

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from harness import PATIENCE, ReplyError, Server, equal, main, test, wait_for
 from nodes import cluster, leader_of, node, node_id, others, raft
+from resp import encode
 from slots import key_of
 
 
@@ -279,6 +280,15 @@ def alone_there_is_nothing_to_wait_for():
         equal(c("WAIT", 1, 100), 0)
         equal(c.info("replication")["connected_slaves"], "0")
         assert node_id(founder)
+
+
+@test
+def a_client_that_leaves_behind_an_endless_wait_is_noticed():
+    server = node()
+    with server.client() as c:
+        with server.client() as gone:
+            gone.send_raw(encode("WAIT", 1, 0) + encode("SET", "k", "x" * 150_000))
+        wait_for("it is gone", lambda: c.info("clients")["connected_clients"] == "1")
 
 
 @test

@@ -201,6 +201,19 @@ TEST_CASE("a leader that leaves hands over to the voter that has most") {
   CHECK(world.Next().nothing());
 }
 
+TEST_CASE("a leader that leaves and has no successor takes a newcomer in") {
+  World world;
+  world.members.voters = {1, 2, 3};
+  for (const raft::NodeId id : {1, 3}) world.Node(id, NodeState::kLeaving);
+  for (const raft::NodeId id : {2, 4}) world.Node(id, NodeState::kMember);
+  world.Peer(2, 10, false, /*active=*/false);
+  world.Peer(3, 70, true);
+  const ReconcileStep step = world.Next();
+  REQUIRE(step.change.has_value());
+  CHECK(step.change->voters == world.members.voters);
+  CHECK(step.change->learners == std::vector<raft::NodeId>{4});
+}
+
 TEST_CASE("a leader that can't serve hands on to each in turn") {
   World world;
   world.members.voters = {3, 1, 2, 4};
