@@ -7,6 +7,7 @@
 #include <tuple>
 
 #include "backup/log_files.h"
+#include "cluster/recovery.h"
 #include "raft/membership.h"
 
 namespace holdfast::backup {
@@ -59,6 +60,7 @@ Result<CommittedLog> CommittedLog::Open(storage::FileSystem* fs,
                                         const Manifest& manifest) {
   CommittedLog log;
   log.fs_ = fs;
+  if (manifest.cluster_id != 0) log.recovery_mark_ = cluster::RecoveryMark(manifest.cluster_id);
   log.terms_.resize(manifest.groups.size());
   for (const Group& group : manifest.groups) log.backup_at_.push_back(group.applied);
   std::vector<storage::SegmentFile> all;
@@ -87,7 +89,7 @@ Result<CommittedLog> CommittedLog::Open(storage::FileSystem* fs,
     read = present;
   }
   for (const storage::SegmentFile& segment : all) {
-    if (nodes.contains(segment.node_id)) log.segments_.push_back(segment);
+    if (nodes.contains(segment.node_id) && !log.HasLeft(segment)) log.segments_.push_back(segment);
   }
   log.DropOverruledTerms();
   return log;
@@ -95,6 +97,7 @@ Result<CommittedLog> CommittedLog::Open(storage::FileSystem* fs,
 
 Status CommittedLog::NoteSegment(const storage::SegmentFile& segment, Reading* reading,
                                  std::set<uint64_t>* nodes) {
+  if (HasLeft(segment)) return Status::Ok();
   const storage::SegmentFile& last = reading->segment;
   if (NameOf(segment) != NameOf(last)) reading->records = 0;
   // A segment that is missing may have replaced entries.
@@ -104,7 +107,11 @@ Status CommittedLog::NoteSegment(const storage::SegmentFile& segment, Reading* r
   reading->segment = segment;
   uint64_t records = 0;
   const auto note = [&](const storage::WalRecord& record) {
-    if (++records <= reading->records) return Status::Ok();
+    if (record.kind == storage::WalKind::kNoop && !record.payload.empty() &&
+        (recovery_mark_.empty() || record.payload == recovery_mark_)) {
+      left_at_.emplace(segment.node_id, segment.boot);
+    }
+    if (HasLeft(segment) || ++records <= reading->records) return Status::Ok();
     reading->records = records;
     return Note(record, reading, nodes);
   };
@@ -113,6 +120,31 @@ Status CommittedLog::NoteSegment(const storage::SegmentFile& segment, Reading* r
   if (!end.ok()) return Status(end.status().code(), segment.path + ": " + end.status().message());
   if (!is_whole) torn_.push_back({segment.path, end.value()});
   return Status::Ok();
+}
+
+bool CommittedLog::HasLeft(const storage::SegmentFile& segment) const {
+  const auto left = left_at_.find(segment.node_id);
+  return left != left_at_.end() && segment.boot >= left->second;
+}
+
+Result<bool> CommittedLog::Contradicts(const Manifest& earlier) const {
+  bool contradicts = false;
+  const auto compare = [&](const storage::WalRecord& record) {
+    const Group& group = earlier.groups[record.partition];
+    // Older backups of the log alone tell no revision.
+    if (record.kind != storage::WalKind::kData || record.index > group.applied.index ||
+        record.term < group.applied.term || group.revision == 0 || IsVoid(record)) {
+      return Status::Ok();
+    }
+    const Result<uint64_t> revision = cluster::RevisionOf(record.payload);
+    contradicts |= revision.ok() && revision.value() > group.revision;
+    return revision.status();
+  };
+  for (const storage::SegmentFile& segment : segments_) {
+    bool is_whole;
+    RETURN_IF_ERROR(storage::ReadSegment(fs_, segment, compare, &is_whole).status());
+  }
+  return contradicts;
 }
 
 std::string CommittedLog::damage() const {
@@ -129,7 +161,8 @@ Status CommittedLog::Note(const storage::WalRecord& record, Reading* reading,
   TermsOfLog& log = reading->groups[record.partition];
   if (record.kind == storage::WalKind::kReset) log = {};
   const std::optional<uint64_t> before = log.EndWith(record.index, record.term);
-  if (!IsEntry(record)) return Status::Ok();
+  // A snapshot's term has begun there at the latest. What the node had before may never have been
+  // committed, and mustn't hide that the log lacks what the snapshot brought.
   const Begin here{record.index, before < record.term ? before : std::nullopt};
   Begin& begin = terms_[record.partition].try_emplace(record.term, here).first->second;
   if (here.index < begin.index || (here.index == begin.index && !begin.term_before)) begin = here;

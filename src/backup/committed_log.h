@@ -47,7 +47,12 @@ class CommittedLog {
               absl::FunctionRef<Status(const storage::WalRecord& entry, Progress* place)> take,
               std::vector<std::string>* idle = nullptr) const;
 
+  // Whether it has a change in the place of one of that backup's: then it is of another history.
+  Result<bool> Contradicts(const Manifest& earlier) const;
+
   bool empty() const { return segments_.empty(); }
+  // A node was made a new cluster (cluster/recovery.h). What it has written since is left out.
+  bool ends_by_recovery() const { return !left_at_.empty(); }
   // A segment that has something behind its last valid frame.
   struct Torn {
     std::string path;
@@ -70,6 +75,7 @@ class CommittedLog {
   Status NoteSegment(const storage::SegmentFile& segment, Reading* reading,
                      std::set<uint64_t>* nodes);
   Status Note(const storage::WalRecord& record, Reading* reading, std::set<uint64_t>* nodes);
+  bool HasLeft(const storage::SegmentFile& segment) const;
   void DropOverruledTerms();
   bool IsVoid(const storage::WalRecord& record) const;
 
@@ -78,6 +84,8 @@ class CommittedLog {
   std::vector<std::map<uint64_t, Begin>> terms_;  // by group and term
   std::vector<data::AppliedState> backup_at_;     // by group
   std::vector<Torn> torn_;
+  std::string recovery_mark_;             // empty: any, since the backup is from before the cluster
+  std::map<uint64_t, uint64_t> left_at_;  // by node: the boot in which it was recovered
 };
 
 }  // namespace holdfast::backup

@@ -135,6 +135,7 @@ Status RolledForward::LookAhead(const CommittedLog& log, const Goal& goal) {
                     has_effects ? entry.payload : std::string_view());
   });
   RETURN_IF_ERROR(walked);
+  goes_on_ = std::ranges::any_of(places, &Progress::arrived);
   for (uint32_t i = 0; i < parts_.size(); ++i) {
     parts_[i].end = ends.Find()[i];
     parts_[i].settling = std::make_unique<txn::Settling>(board_.get(), i);
@@ -160,7 +161,7 @@ Status RolledForward::Apply(const CommittedLog& log, const Goal& goal) {
     return Status(arrived.code(),
                   arrived.message() + ". It is whole up to " + UtcTime(whole_ms) + " UTC");
   }
-  RETURN_IF_ERROR(CheckReaches(goal, places));
+  RETURN_IF_ERROR(CheckReaches(log, goal));
   for (uint32_t i = 0; i < parts_.size(); ++i) {
     RETURN_IF_ERROR(Write(&parts_[i]));
     manifest_.groups[i].applied = places[i].at;
@@ -170,14 +171,18 @@ Status RolledForward::Apply(const CommittedLog& log, const Goal& goal) {
 
 // A node writes what all partitions do into one log. So it is whole up to a time when any of them
 // has done something later, be it to write down the time (Partition::MarkTime).
-Status RolledForward::CheckReaches(const Goal& goal, const std::vector<Progress>& places) const {
-  const bool goes_on = std::any_of(places.begin(), places.end(),
-                                   [](const Progress& place) { return place.arrived; });
+Status RolledForward::CheckReaches(const CommittedLog& log, const Goal& goal) const {
+  if (goes_on_ || !goal.positions.empty()) return Status::Ok();
   const int64_t known_ms = std::max(goal.known_ms, manifest_.moment_ms);
   // Times are told to the second.
-  if (!goal.until_ms.has_value() || goes_on || *goal.until_ms / 1000 <= known_ms / 1000) {
-    return Status::Ok();
+  if (goal.until_ms.has_value() && *goal.until_ms / 1000 <= known_ms / 1000) return Status::Ok();
+  if (log.ends_by_recovery()) {
+    return Status::NotFound(
+        "the log of this backup's cluster ends at " + UtcTime(known_ms) +
+        " UTC, and then a node was recovered. Name a time up to that, or take a "
+        "backup from after the recovery");
   }
+  if (!goal.until_ms.has_value()) return Status::Ok();
   return Status::NotFound("the log that is there ends at " + UtcTime(known_ms) +
                           " UTC, so what came between that and the time that you want may be "
                           "missing. Find the rest of it, or take what there is by --until latest");

@@ -66,7 +66,7 @@ class RolledForward final : public Contents {
   Status Judge(const storage::WalRecord& entry, const Goal& goal, CommittedLog::Progress* place,
                int64_t* changed_ms) const;
   Status Take(const storage::WalRecord& entry, const Goal& goal, CommittedLog::Progress* place);
-  Status CheckReaches(const Goal& goal, const std::vector<CommittedLog::Progress>& places) const;
+  Status CheckReaches(const CommittedLog& log, const Goal& goal) const;
   static Status Write(Part* part);
   Status Finish();
 
@@ -77,6 +77,7 @@ class RolledForward final : public Contents {
   std::vector<Part> parts_;
   std::unique_ptr<txn::CommitBoard> board_;
   Manifest manifest_;
+  bool goes_on_ = false;  // the log has something behind the goal
 };
 
 // OK when each group is where it was to go. `places`: after CommittedLog::Walk.

@@ -46,6 +46,7 @@ Result<bool> Source::NextRecords(std::string* block) {
 
 Status Source::EndGroup() {
   manifest_.groups[group_].applied = readers_[group_]->applied();
+  manifest_.groups[group_].revision = readers_[group_]->revision();
   raft::Membership members{{manifest_.node_id}, {}, {}};
   if (const std::string& encoded = readers_[group_]->membership(); !encoded.empty()) {
     Result<raft::Membership> decoded = raft::DecodeMembership(encoded);
@@ -68,7 +69,6 @@ Status Source::Count(std::string_view records) {
     ++group.records;
     group.keys += IsKey(key) ? 1 : 0;
     if (key == data::kDatabasesRecord) return data::ParseDatabaseMap(value, &group.databases);
-    if (key == data::kRevisionRecord) return data::DecodeRevision(value, &group.revision);
     return Status::Ok();
   }));
   if (group_ < manifest_.partitions()) keys_->fetch_add(group.keys - before);

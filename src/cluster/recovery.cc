@@ -208,6 +208,7 @@ std::vector<uint64_t> AppliedIndexes(const engine::StoredGroups& stored) {
 // is missing is known, here and when the recovery has to run again. Returns the last entry of each
 // log that is kept. `log` goes on with these.
 Result<std::vector<raft::LogPosition>> EndLogs(storage::FileSystem* fs, StoppedNode* node,
+                                               std::string_view mark,
                                                std::unique_ptr<storage::WalWriter>* log) {
   engine::StoredGroups& stored = node->stored();
   const storage::Identity& identity = node->directory().identity();
@@ -231,7 +232,7 @@ Result<std::vector<raft::LogPosition>> EndLogs(storage::FileSystem* fs, StoppedN
     end.index = kept.back().index + 1;
     end.kind = raft::EntryKind::kNoop;
     batch.AddHardState(p, end.term, identity.node_id);
-    batch.AddEntry(storage::WalKind::kNoop, p, end.term, end.index, std::string_view());
+    batch.AddEntry(storage::WalKind::kNoop, p, end.term, end.index, mark);
     entries.push_back(std::move(end));
   }
   auto created =
@@ -348,6 +349,10 @@ Status CheckNeedsRecovery(const NodeSummary& node) {
                                  " needs no other one for a majority" + start);
 }
 
+std::string RecoveryMark(uint64_t old_cluster_id) {
+  return "recovered from " + std::to_string(old_cluster_id);
+}
+
 Result<Recovery> Recover(storage::FileSystem* fs, const std::string& directory,
                          uint64_t sequence_leap, const Clock& clock) {
   Result<StoppedNode> opened = StoppedNode::Open(fs, directory);
@@ -371,7 +376,8 @@ Result<Recovery> Recover(storage::FileSystem* fs, const std::string& directory,
   recovery.revision = RevisionFloor(known, ahead_ms, clock);
   const raft::NodeId self = recovery.before.identity.node_id;
   std::unique_ptr<storage::WalWriter> log;
-  const Result<std::vector<raft::LogPosition>> kept = EndLogs(fs, &node, &log);
+  const Result<std::vector<raft::LogPosition>> kept =
+      EndLogs(fs, &node, RecoveryMark(recovery.before.identity.cluster_id), &log);
   RETURN_IF_ERROR(kept.status());
   for (GroupState& group : recovery.before.groups) group.last = kept.value()[group.partition];
   RETURN_IF_ERROR(TakeWholeLogs(&node));

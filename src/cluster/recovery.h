@@ -38,6 +38,10 @@ inline constexpr int64_t kRevisionLeadMs = int64_t{24} * 3600 * 1000;
 // How many numbers of each sequence are left out unless somebody says otherwise.
 inline constexpr uint64_t kDefaultSequenceLeap = 1'000'000;
 
+// What the entries carry with which a recovery ends the logs of this cluster. Raft doesn't look at
+// it; it tells a restore where the node has left that cluster's history.
+std::string RecoveryMark(uint64_t old_cluster_id);
+
 struct LeaptSequence {
   uint32_t database = 0;  // as SELECT names it
   std::string name;

@@ -20,6 +20,9 @@ Result<std::unique_ptr<SnapshotReader>> SnapshotReader::Open(std::shared_ptr<sto
   if (applied.empty()) return Status::Corruption("the store lacks its applied record");
   RETURN_IF_ERROR(DecodeApplied(applied, &reader->applied_));
   RETURN_IF_ERROR(reader->System(kMembershipRecord, &reader->membership_));
+  std::string revision;
+  RETURN_IF_ERROR(reader->System(kRevisionRecord, &revision));
+  if (!revision.empty()) RETURN_IF_ERROR(DecodeRevision(revision, &reader->revision_));
   std::string databases;
   RETURN_IF_ERROR(reader->System(kDatabasesRecord, &databases));
   if (!databases.empty()) RETURN_IF_ERROR(ParseDatabaseMap(databases, &reader->databases_));

@@ -37,6 +37,7 @@ class SnapshotReader {
   // Encoded; of the last configuration entry up to applied(). Empty when there was none, as in a
   // node that is alone.
   const std::string& membership() const { return membership_; }
+  uint64_t revision() const { return revision_; }  // the largest up to applied()
   // Records given out so far.
   uint64_t records() const { return records_; }
 
@@ -57,6 +58,7 @@ class SnapshotReader {
   const std::unique_ptr<storage::StoreIterator> iterator_;  // goes before the store
   AppliedState applied_;
   std::string membership_;
+  uint64_t revision_ = 0;
   uint64_t records_ = 0;
   // While the iterator is at a value that is split.
   struct Split {

@@ -170,13 +170,24 @@ Status CheckGoesOn(const backup::Manifest& base, const backup::Writer& writer) {
   }
   backup::Goal goal;
   std::vector<backup::CommittedLog::Progress> places;
+  bool was_given_up = base.cluster_id != 0 && base.cluster_id != manifest.cluster_id;
   for (size_t i = 0; i < manifest.groups.size(); ++i) {
+    was_given_up |= manifest.groups[i].applied.index < base.groups[i].applied.index;
     goal.positions.push_back(manifest.groups[i].applied);
     places.push_back({base.groups[i].applied, false, false});
   }
+  backup::Manifest of_base = manifest;  // as a restore will see the log
+  of_base.cluster_id = base.cluster_id;
   const Result<backup::CommittedLog> log =
-      backup::CommittedLog::Open(storage::PosixFileSystem(), {writer.log_path()}, manifest);
+      backup::CommittedLog::Open(storage::PosixFileSystem(), {writer.log_path()}, of_base);
   RETURN_IF_ERROR(log.status());
+  const Result<bool> contradicts = log.value().Contradicts(base);
+  RETURN_IF_ERROR(contradicts.status());
+  if (was_given_up || log.value().ends_by_recovery() || contradicts.value()) {
+    return Status::InvalidArgument(
+        "the server doesn't go on from that backup, as after --recover, or when its data directory "
+        "was put back from a copy: make a backup without --since");
+  }
   std::vector<std::string> idle;
   RETURN_IF_ERROR(log.value().Walk(
       &places, [](const auto&, backup::CommittedLog::Progress*) { return Status::Ok(); }, &idle));

@@ -79,7 +79,14 @@ Result<bool> CopyRun::Run() {
   if (outcome.ok() || prepared_.empty()) return outcome;
   std::string why = interrupted_ ? "interrupted" : outcome.status().message();
   if (why.ends_with('.')) why.pop_back();
-  return Status::IoError(why + ". What was copied stays, and the same command goes on");
+  why += ". What was copied stays, and the same command goes on";
+  for (const uint64_t database : not_empty_) {
+    if (marked_.contains(database)) continue;
+    return Status::IoError(why + ". But database " + std::to_string(database) +
+                           " had other keys, from which it can't tell its copies then: keys that "
+                           "are deleted at the source meanwhile would stay here");
+  }
+  return Status::IoError(why);
 }
 
 void CopyRun::Interrupt() {
@@ -502,7 +509,7 @@ Result<bool> CopyRun::HasSameNumber(uint64_t database) {
   numbers_ += "database " + std::to_string(database) + ": " + Keys(there) + " there, " +
               std::to_string(here - only_here + before) + " here";
   if (left_out > 0) numbers_ += "; " + std::to_string(left_out) + " left out";
-  if (before > 0) numbers_ += "; " + std::to_string(before) + " were here before";
+  if (before > 0) numbers_ += "; " + std::to_string(before) + " were here before, and stay";
   if (is_same && there - left_out != here - only_here) numbers_ += "; some have just expired";
   numbers_ += "\n";
   return is_same;

@@ -115,7 +115,11 @@ class Rewritten {
 
 }  // namespace
 
-int64_t PutOff(int64_t at_ms) { return at_ms <= 0 || at_ms >= kLastMs ? at_ms : at_ms + kPutOffMs; }
+int64_t PutOff(int64_t at_ms) {
+  // It would be taken for one that was put off: such a key ends in 3084, up to 557 years early.
+  if (TimeBefore(at_ms) != 0) return kPutOffMs;
+  return at_ms <= 0 || at_ms >= kLastMs ? at_ms : at_ms + kPutOffMs;
+}
 
 int64_t TimeBefore(int64_t put_off_ms) {
   const int64_t at_ms = put_off_ms - kPutOffMs;

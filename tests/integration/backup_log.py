@@ -10,41 +10,15 @@ import signal
 import subprocess
 import threading
 import time
-from datetime import datetime, timezone
 from pathlib import Path
 
-from backups import restore, run, take
+from backups import ARCHIVE, archived, moment, restore, run, take
 from harness import Server, equal, long, main, scaled, temp_dir, test, wait_for
 from nodes import cluster, hand_over, leader_of, node, node_id, others, raft, voters
 from redis_servers import content, fill
 from resp import Client
 from slots import key_of
 from small_disk import SHIM
-
-ARCHIVE = {"log_archive_interval": 1, "flush_interval_ms": 100}
-
-
-def moment() -> str:
-    """Now, between two changes."""
-    time.sleep(0.003)
-    now = datetime.now(timezone.utc).isoformat(sep=" ", timespec="milliseconds").removesuffix("+00:00")
-    time.sleep(0.003)
-    return now
-
-
-def archived(*servers: Server) -> None:
-    """All that they have written so far is in the archive."""
-    for server in servers:
-        archive = Path(server.options["log_archive_dir"])
-        time.sleep(0.02)
-        begun = time.time() - 0.01  # the clock of files is that much behind
-        with server.client() as c:
-            c("SET", "last", random.random())
-            own = archive / c("CLUSTER", "MYID").decode()
-        wait_for(
-            "the log is archived",
-            lambda own=own, begun=begun: any(path.stat().st_mtime >= begun for path in own.glob("*.wal")),
-        )
 
 
 @long

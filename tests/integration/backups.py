@@ -1,9 +1,14 @@
 """Backups, and new data directories from them."""
 
+import random
 import subprocess
+import time
+from datetime import datetime, timezone
 from pathlib import Path
 
-from harness import BINARY, Server, clean_environment, equal, temp_dir
+from harness import BINARY, Server, clean_environment, equal, temp_dir, wait_for
+
+ARCHIVE = {"log_archive_interval": 1, "flush_interval_ms": 100}
 
 
 def run(*words, password: str = "") -> tuple[int, str]:
@@ -27,3 +32,26 @@ def restore(backup: Path, *options) -> tuple[Path, str]:
     code, text = run("--restore", backup, "--dir", directory, *options)
     equal(code, 0, text)
     return directory, text
+
+
+def moment() -> str:
+    """Now, between two changes."""
+    time.sleep(0.003)
+    now = datetime.now(timezone.utc).isoformat(sep=" ", timespec="milliseconds").removesuffix("+00:00")
+    time.sleep(0.003)
+    return now
+
+
+def archived(*servers: Server) -> None:
+    """All that they have written so far is in the archive."""
+    for server in servers:
+        archive = Path(server.options["log_archive_dir"])
+        time.sleep(0.02)
+        begun = time.time() - 0.01  # the clock of files is that much behind
+        with server.client() as c:
+            c("SET", "last", random.random())
+            own = archive / c("CLUSTER", "MYID").decode()
+        wait_for(
+            "the log is archived",
+            lambda own=own, begun=begun: any(path.stat().st_mtime >= begun for path in own.glob("*.wal")),
+        )

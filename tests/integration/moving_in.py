@@ -171,6 +171,14 @@ def nothing_expires_before_the_last_command_has_run():
 
 
 @test
+def a_time_in_1100_years_is_none_that_was_put_off():
+    server = Server()
+    code, text = import_commands(server, ("SET", "far", 1, "PXAT", 2**45 + 1000))
+    with server.client() as c:
+        assert code == 0 and c("PEXPIRETIME", "far") >= 2**45, text
+
+
+@test
 def nor_does_what_the_snapshot_in_front_has():
     source = Server(dbfilename="dump.rdb")
     later = int(time.time() * 1000) + 3_600_000

@@ -1,0 +1,185 @@
+#!/usr/bin/env python3
+"""Backups and logs where a history was given up, or where the time of a change is hard to tell."""
+
+import shutil
+import time
+
+from backups import ARCHIVE, archived, moment, restore, run, take
+from harness import Server, equal, long, main, ports, temp_dir, test, wait_for
+from nodes import cluster, lead_all, leader_of, node, others, voters
+from slots import key_of
+
+
+def state(server):
+    with server.client() as c:
+        return {k: c("GET", k) for k in sorted(c("KEYS", "*"))}
+
+
+def write(server, prefix, count):
+    with server.client() as c:
+        for i in range(count):
+            wait_for("a write", lambda: c.ask("SET", f"{prefix}{i}", i) == "OK")
+
+
+def recovered(survivor):
+    code, text = run("--recover", survivor.directory, "--yes")
+    equal(code, 0, text)
+    survivor.options.pop("bootstrap", None)
+    survivor.options.pop("join", None)
+    survivor.start()
+    wait_for("it leads itself", lambda: voters(survivor, 1))
+
+
+def since_is_refused(server, base):
+    code, text = run("--backup", f"127.0.0.1:{server.port}", temp_dir() / "later", "--since", base)
+    assert code == 1 and "without --since" in text, text
+
+
+def put_back(after):
+    server = Server(partitions=1, cores=1)
+    write(server, "first", 2)
+    equal(server.terminate(), 0)
+    copy = shutil.copytree(server.directory, temp_dir() / "copy", ignore=shutil.ignore_patterns("ballast"))
+    write(server.start(), "given up", 10)
+    base = take(server)
+    equal(server.terminate(), 0)
+    shutil.rmtree(server.directory)
+    shutil.copytree(copy, server.directory)
+    write(server.start(), "new", after)
+    since_is_refused(server, base)
+
+
+@test
+def since_after_a_copy_was_put_back_short():
+    put_back(5)
+
+
+@test
+def since_after_a_copy_was_put_back_long():
+    put_back(15)
+
+
+@long
+@test
+def since_after_a_recovery():
+    nodes = cluster(partitions=1, cores=1, log_archive_dir=temp_dir() / "archive", **ARCHIVE)
+    leader = leader_of(nodes)
+    survivor = others(nodes, leader)[0]
+    write(leader, "first", 2)
+    survivor.kill()
+    write(leader, "lost", 10)
+    base = take(leader)
+    for each in others(nodes, survivor):
+        each.kill()
+    recovered(survivor)
+    write(survivor, "new", 20)
+    since_is_refused(survivor, base)
+
+
+@long
+@test
+def a_moment_before_the_recovery_of_a_node_that_was_behind():
+    archive = temp_dir() / "archive"
+    options = {"cores": 1, "log_archive_dir": archive, **ARCHIVE}
+    leader = Server(partitions=1, **options)
+    bases = [take(leader)]  # from before it founded the cluster
+    equal(leader.terminate(), 0)
+    leader.options |= {"cluster_port": ports.take(), "cluster_secret": "secret", "bootstrap": "yes", "bootstrap_wait": 0}
+    nodes = [leader.start(), node(leader, **options), node(leader, **options)]
+    wait_for("all vote", lambda: all(voters(each, 3) for each in nodes))
+    lead_all(leader, 1)
+    survivor = nodes[1]
+    bases.append(take(leader))
+    write(leader, "first", 2)
+    survivor.kill()
+    write(leader, "acknowledged", 10)
+    until, expected = moment(), state(leader)
+    archived(*others(nodes, survivor))
+    for each in others(nodes, survivor):
+        each.kill()
+    recovered(survivor)
+    archived(survivor)
+    for base in bases:
+        data, text = restore(base, "--until", until, "--log-archive-dir", archive)
+        equal(state(Server(data)), expected, text)
+        code, text = run("--restore", base, "--until", "latest", "--log-archive-dir", archive, "--dir", temp_dir() / "data")
+        assert code == 1 and "a node was recovered" in text, text
+        since_is_refused(survivor, base)
+
+
+@long
+@test
+def since_at_a_deposed_leader_that_got_a_snapshot():
+    nodes = cluster(partitions=1, cores=1, log_archive_dir=temp_dir() / "archive")
+    old = leader_of(nodes)
+    rest = others(nodes, old)
+    write(old, "first", 2)
+    base = take(old)
+    clients = [old.client() for _ in range(30)]
+    for each in rest:
+        each.kill()
+    for i, c in enumerate(clients):  # an entry each, and never committed
+        c.send("SET", f"never{i}", i)
+        time.sleep(0.003)
+    time.sleep(0.1)
+    old.kill()
+    for each in rest:
+        each.launch()
+    for each in rest:
+        each.wait_ready()
+    write(leader_of(rest), "acknowledged", 5)
+    with leader_of(rest).client() as c:  # more than a leader keeps for those who lag
+        for _ in range(5):
+            equal(c("SET", "large", "x" * 5_000_000), "OK")
+        c("DEL", "large")
+        c("SAVE")
+    old.start()
+    wait_for("it has a snapshot", lambda: "partition 0: its state is the snapshot" in old.log_text())
+    write(leader_of(nodes), "last", 3)
+    since_is_refused(old, base)
+
+
+@test
+def extend_behind_the_moment():
+    archive = temp_dir() / "archive"
+    server = Server(partitions=1, cores=1, log_archive_dir=archive)
+    base = take(server)
+    with server.client() as c:
+        c("SET", "k", "v", "EX", 10000)
+        c("SET", "p", "v")
+        until = moment()
+        time.sleep(0.1)
+        c("EXTEND", "k", 1)
+        c("EXTEND", "p", 1)
+        c("SET", "x", 1)
+    equal(server.terminate(), 0)
+    shutil.copytree(server.directory / "wal", archive / "wal")
+    equal(state(Server(restore(base, "--until", until, "--log-archive-dir", archive)[0])), {b"k": b"v", b"p": b"v"})
+
+
+@test
+def a_log_that_ends_within_a_transaction_does_not_reach_further():
+    archive = temp_dir() / "archive"
+    server = Server(partitions=2, cores=2, wal_segment_bytes="64kb", log_archive_dir=archive)
+    base = take(server)
+    with server.client() as c:
+        for i in range(30):
+            c("MSET", key_of(0, 2), f"half {i}:" + "x" * 70_000, key_of(1, 2), f"half {i}:" + "x" * 70_000)
+        time.sleep(2)
+        c("SET", "later", 1)
+        until = moment()
+    equal(server.terminate(), 0)
+    shutil.copytree(server.directory / "wal", archive / "wal")
+    segments = sorted(archive.rglob("*.wal"), key=lambda path: path.name)
+    for i in range(30):
+        halves = [path for path in segments if f"half {i}:".encode() in path.read_bytes()]
+        if len(halves) == 2:
+            break
+    assert len(halves) == 2, "no transaction lies in two segments: try again"
+    for path in segments[segments.index(halves[1]) :]:  # not archived yet
+        path.unlink()
+    code, text = run("--restore", base, "--until", until, "--log-archive-dir", archive, "--dir", temp_dir() / "d")
+    equal(code, 1, f"until {until}: {text}")
+
+
+main()
