@@ -162,8 +162,16 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   void GiveBack() {
     Client* const client = home_->FindClient(client_);
     if (has_run_ || client == nullptr) return;
+    PeerReply reply = NotTogether();
     EndEarly();
-    request_.answer_late(client, PeerReply::NotTogether());
+    request_.answer_late(client, std::move(reply));
+  }
+
+  // `executed` is false when the request has waited for keys here; 0.2.0 doesn't look at it.
+  PeerReply NotTogether() const {
+    PeerReply reply = PeerReply::NotTogether();
+    reply.executed = !in_line_;
+    return reply;
   }
 
   bool MayBlock() const {
@@ -200,7 +208,6 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   }
 
   void Send(Client* client) {
-    sent_ms_ = home_->clock().MonotonicMs();
     ForwardSpread(client, request_, ReplyPlace(), began_ms_,
                   [self = shared_from_this()](PeerReply reply) { self->Return(std::move(reply)); });
   }
@@ -212,7 +219,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     if (client == nullptr) return EndEarly();
     request_.may_be_done |= reply.may_be_done;
     if (reply.IsNotTogether()) {
-      if (HasWaitedForKeysThere()) deadline_ms_ = 0;  // this change of leaders gets its own time
+      if (!reply.executed) deadline_ms_ = 0;  // this change of leaders gets its own time
       return WaitForLeaders(client);
     }
     const bool is_undone = reply.refused || reply.error == kTryAgain ||
@@ -220,14 +227,6 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     if (request_.may_be_done && is_undone) reply = PeerReply::Error(kInDoubt);
     EndEarly();
     Finish(client, std::move(reply));
-  }
-
-  // A node that can't run a request gives it back at once, or when its own deadline has passed.
-  bool HasWaitedForKeysThere() const {
-    const int64_t away_ms = home_->clock().MonotonicMs() - sent_ms_;
-    const int64_t late_ms = away_ms - home_->config().cluster_retry_timeout_ms;
-    return MayBlock() && away_ms > Router::kOnlyWaitsMs &&
-           (late_ms < 0 || late_ms > Router::kOnlyWaitsMs);
   }
 
   // What isn't the result of a run here.
@@ -275,9 +274,10 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     if (has_run_ || is_away_) return;
     Client* const client = home_->FindClient(client_);
     if (client == nullptr || (in_line_ && !IsWaiting())) return Try();
-    EndEarly();
     if (request_.may_be_done) why = kInDoubt;
-    Finish(client, request_.of_peer.has_value() ? PeerReply::NotTogether() : PeerReply::Error(why));
+    PeerReply reply = request_.of_peer.has_value() ? NotTogether() : PeerReply::Error(why);
+    EndEarly();
+    Finish(client, std::move(reply));
   }
 
   // What the client has asked before may still be on its way to the other cores: it runs first.
@@ -614,7 +614,6 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   // Its watches have ended. Those of another node's client end when that node says so.
   bool unwatched_ = request_.of_peer.has_value();
   bool is_away_ = false;  // another node has it
-  int64_t sent_ms_ = 0;   // since then; monotonic
   bool looks_again_ = false;
   std::weak_ptr<char> held_;  // lives while a partition has it in a line, and is going to call Try
   // Values that were loaded for it in one partition stay while it waits for those of the next.

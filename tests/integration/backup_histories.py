@@ -82,6 +82,7 @@ def a_moment_before_the_recovery_of_a_node_that_was_behind():
     archive = temp_dir() / "archive"
     options = {"cores": 1, "log_archive_dir": archive, **ARCHIVE}
     leader = Server(partitions=1, **options)
+    write(leader, "alone", 1)
     bases = [take(leader)]  # from before it founded the cluster
     equal(leader.terminate(), 0)
     leader.options |= {"cluster_port": ports.take(), "cluster_secret": "secret", "bootstrap": "yes", "bootstrap_wait": 0}
