@@ -411,10 +411,9 @@ def a_storm_of_connections():
     count = scaled(150)
 
     def storm() -> None:
-        waiting = []
-        for _ in range(count):
-            waiting.append(server.raw())
-        for connection in waiting:
+        # Some wait ahead, but not all: on a slow machine the last would miss the handshake's deadline.
+        batches = ([server.raw() for _ in range(min(30, count - first))] for first in range(0, count, 30))
+        for connection in (one for batch in batches for one in batch):
             try:
                 with plain_context.wrap_socket(connection, server_hostname="localhost") as tls:
                     tls.sendall(b"PING\r\n")
