@@ -10,7 +10,7 @@ namespace holdfast::script {
 namespace {
 
 constexpr size_t kTextPieceBytes = 4096;
-// Of the processor, so that a busy machine refuses no text. A byte takes a tenth of that as a rule.
+// Of the processor, so that a busy machine refuses no text.
 constexpr int64_t kCompileNs = 2'000'000'000;
 constexpr int64_t kCompileNsPerByte = 500;
 

@@ -4,7 +4,7 @@
 import shutil
 import time
 
-from backups import ARCHIVE, archived, moment, restore, run, take
+from backups import ARCHIVE, archived, moment, recovered, restore, run, take
 from harness import Server, equal, long, main, ports, temp_dir, test, wait_for
 from nodes import cluster, lead_all, leader_of, node, others, voters
 from slots import key_of
@@ -19,15 +19,6 @@ def write(server, prefix, count):
     with server.client() as c:
         for i in range(count):
             wait_for("a write", lambda: c.ask("SET", f"{prefix}{i}", i) == "OK")
-
-
-def recovered(survivor):
-    code, text = run("--recover", survivor.directory, "--yes")
-    equal(code, 0, text)
-    survivor.options.pop("bootstrap", None)
-    survivor.options.pop("join", None)
-    survivor.start()
-    wait_for("it leads itself", lambda: voters(survivor, 1))
 
 
 def since_is_refused(server, base):

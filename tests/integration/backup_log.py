@@ -12,7 +12,7 @@ import threading
 import time
 from pathlib import Path
 
-from backups import ARCHIVE, archived, moment, restore, run, take
+from backups import ARCHIVE, archived, moment, recovered, restore, run, take
 from harness import Server, equal, long, main, scaled, temp_dir, test, wait_for
 from nodes import cluster, hand_over, leader_of, node, node_id, others, raft, voters
 from redis_servers import content, fill
@@ -437,12 +437,7 @@ def a_moment_from_before_a_recovery():
     archived(survivor)
     for each in nodes:
         each.kill()
-    code, text = run("--recover", survivor.directory, "--yes")
-    equal(code, 0, text)
-    survivor.options.pop("bootstrap", None)
-    survivor.options.pop("join", None)
-    survivor.start()
-    wait_for("it leads itself", lambda: voters(survivor, 1))
+    recovered(survivor)
     archived(survivor)
     data, _ = restore(backup, "--until", before, "--log-archive-dir", archive)
     with Server(data).client() as c:
@@ -466,11 +461,7 @@ def what_the_lost_nodes_did_is_no_part_of_a_recovered_cluster():
     archived(*lost)
     for each in lost:
         each.kill()
-    code, text = run("--recover", survivor.directory, "--yes")
-    equal(code, 0, text)
-    survivor.options.pop("bootstrap", None)
-    survivor.start()
-    wait_for("it leads itself", lambda: voters(survivor, 1))
+    recovered(survivor)
     backup = take(survivor)
     with survivor.client() as c:
         c("SET", "new", 1)

@@ -7,6 +7,7 @@ from datetime import datetime, timezone
 from pathlib import Path
 
 from harness import BINARY, Server, clean_environment, equal, temp_dir, wait_for
+from nodes import voters
 
 ARCHIVE = {"log_archive_interval": 1, "flush_interval_ms": 100}
 
@@ -55,3 +56,13 @@ def archived(*servers: Server) -> None:
             "the log is archived",
             lambda own=own, begun=begun: any(path.stat().st_mtime >= begun for path in own.glob("*.wal")),
         )
+
+
+def recovered(survivor: Server) -> None:
+    """Makes the stopped node a cluster of its own, and starts it."""
+    code, text = run("--recover", survivor.directory, "--yes")
+    equal(code, 0, text)
+    survivor.options.pop("bootstrap", None)
+    survivor.options.pop("join", None)
+    survivor.start()
+    wait_for("it leads itself", lambda: voters(survivor, 1))

@@ -642,9 +642,18 @@ void CheckTruth(const RouterModel& model, const std::vector<std::string>& names)
       if (name[0] == 'w' && done != model.executed.end() && before != last.end()) {
         CHECK(done - model.executed.begin() > before->second);
       }
+    } else if (answer == kOvertaken) {
+      const auto may_be_done = [&](const std::string& later) {
+        const std::string told = model.AnswerOf(later);
+        // One that waits may have been in doubt for a while, whatever it is told in the end.
+        return model.ClientOf(later) == model.ClientOf(name) &&
+               (later[0] == 'b' || (later[0] == 'w' && (told[0] == '+' || told == kInDoubt)));
+      };
+      CHECK(std::any_of(std::ranges::find(names, name) + 1, names.end(), may_be_done));
+      if (name[0] != 'r') CHECK(times[name] == 0);
     } else {
       const bool lost_twice = answer == kLeadersLost && name[0] == 'r';
-      CHECK((answer == kTryAgain || answer == kClusterDown || answer == kOvertaken || lost_twice));
+      CHECK((answer == kTryAgain || answer == kClusterDown || lost_twice));
       if (name[0] != 'r') CHECK(times[name] == 0);
     }
   }
