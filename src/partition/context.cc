@@ -220,6 +220,7 @@ bool ExecContext::StillThere(const Key& key) {
   // A suspended command may hold what a request beside it finds. It was there when the request was
   // admitted (LongRuns::MayRunBeside).
   if (partition_->runs_.suspended()) return true;
+  if (LeasesLast(key)) return true;
   if (!partition_->expirer().IsExpired(*key.database, key.object, now_ms_)) {
     if (const data::LockHolders* holders = data::HoldersOf(key.object)) {
       if (holders->first_end_ms() < partition_->host_->clock().MonotonicMs()) {

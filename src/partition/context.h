@@ -177,6 +177,9 @@ class ExecContext {
   // REQUIRES: key is a lock or session, or ends with one. `token`: of one of several holders; 0: of
   // the last one.
   int64_t LeaseRemainingMs(const Key& key, uint64_t token = 0) const;
+  // Whether the key has leases, of which none was over when the command began. Then it stays as it
+  // is for the whole command, whose handler may hold it and look it up again. REQUIRES: key.
+  bool LeasesLast(const Key& key) const;
   // The key ends with a session of another partition, which may last for longer than is known here:
   // that one is asked. True: the request has to wait for the key, and runs again with the answer.
   // Never in transactions. REQUIRES: key.

@@ -93,6 +93,12 @@ int64_t ExecContext::LeaseRemainingMs(const Key& key, uint64_t token) const {
   return std::max<int64_t>(end_ms - owner.host_->clock().MonotonicMs(), 0);
 }
 
+bool ExecContext::LeasesLast(const Key& key) const {
+  const data::Object* object = key.object;
+  if (!data::HasLease(object->type()) || object->heap_position == data::kInSession) return false;
+  return OwnerOf(key)->keyspace_->leases()->DeadlineOf(object) >= begin_ns_ / 1'000'000;
+}
+
 void ExecContext::RenewLease(const Key& key, uint64_t token, int64_t ms) {
   if (ends_in_vain()) return;
   Partition& owner = *OwnerOf(key);

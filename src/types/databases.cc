@@ -64,7 +64,7 @@ class Walk {
       key.hashed.slot = KeySlot(object->key());
       key.database = database_;
       key.object = object;
-      return ctx_.LeaseRemainingMs(key) <= 0;
+      return !ctx_.LeasesLast(key) && ctx_.LeaseRemainingMs(key) <= 0;
     }
     return data::Keyspace::ExpireAt(*database_, object) <= ctx_.now_ms();
   }

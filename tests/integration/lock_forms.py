@@ -336,6 +336,18 @@ def several_at_once_or_none():
 
 
 @test
+def a_lease_may_end_between_two_mentions_of_its_lock():
+    names = [chr(ord("a") + i) * (1 + 4 * i) for i in range(20)]
+    many = names * 1000
+    with Server(cores=1, partitions=1).client() as c:
+        for lease_ms in (1, 1, 2, 3) * 3:
+            locks = [("LOCK", name, "me", lease_ms) for name in names]
+            several = ("LOCKM", len(many), *many, "other", MINUTE_MS, "ANY")
+            taken = c.pipeline([("FLUSHALL",), ("MULTI",), *locks, several, ("EXEC",)])[-1][-1]
+            assert taken is None or owners(c, taken[0].decode()) == [b"other"], taken
+
+
+@test
 def waiting_for_several():
     server = Server()
     with server.client() as c, server.client() as waiter, server.client() as any_of:
