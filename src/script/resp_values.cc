@@ -286,7 +286,7 @@ class ValueWriter {
       writer_.Set(count);
     }
     lua_pushnil(lua_);
-    while (lua_next(lua_, -2) != 0) {
+    for (; lua_next(lua_, -2) != 0; --count) {
       // Key and value; the key has to stay as it is for lua_next.
       lua_pushvalue(lua_, -2);
       Write(depth + 1);
@@ -300,6 +300,8 @@ class ValueWriter {
         return;
       }
     }
+    // What the collector takes out of a weak table meanwhile is null, as in an array.
+    for (size_t left = with_values ? 2 * count : count; left > 0; --left) writer_.Null();
   }
 
   // Up to the first nil.

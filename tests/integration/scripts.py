@@ -80,6 +80,22 @@ def a_lock_of_redis_py():
 
 
 @test
+def a_reply_is_whole_when_a_weak_table_loses_elements():
+    script = """
+        local weak, strong = setmetatable({}, {__mode = ARGV[2]}), {}
+        for i = 1, 1000 do strong[i] = {} weak[strong[i]] = strong[i] end
+        local result = {[ARGV[1]] = weak}
+        local work_for_the_collector = string.rep('x', 1000000)
+        for i = 1, 1000 do strong[i] = nil end
+        return result"""
+    with Server().client() as c:
+        for kind in ("map", "set") * 3:
+            c.send("EVAL", script, 0, kind, "kv")
+            c.send("ECHO", "next")
+            equal(c.read_n(2, timeout=2 * PATIENCE)[1], b"next")
+
+
+@test
 def keys_and_partitions():
     with Server(cores=2, partitions=4).client() as c:
         here, there = key_of(0, 4), key_of(3, 4)
