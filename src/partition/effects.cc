@@ -131,7 +131,7 @@ uint64_t Partition::memory_end() const {
 
 void Partition::NoteBegin() {
   // What runs beside a suspended script changes nothing (SCRIPT KILL), and isn't a part of it.
-  if (!runs_.holds_batch()) begin_ = {batch_.end(), key_events_.open()};
+  if (!runs_.holds_batch()) begin_ = {batch_.end(), key_events_.open(), revisions_->last()};
 }
 
 // Replies to what is in front of the request wait for the index that the batch would have had.
@@ -139,6 +139,8 @@ void Partition::SeparateBatch(const RequestBegin& begin) {
   std::vector<KeyEvent> own_events = key_events_.TakeFrom(begin.events);
   OpenBatch own = batch_.SplitOff(begin.effects);
   const bool is_undated = is_undated_;  // either half may be
+  // Below the request's revisions, or its values would count as stored when this half is.
+  if (!batch_.empty()) DateBatch(begin.revision);
   ProposeBatch();
   batch_ = std::move(own);
   is_undated_ = is_undated;
@@ -163,10 +165,15 @@ uint64_t Partition::PlaceBatch() {
   return open_index_;
 }
 
+// A restore to a moment tells an entry's time by its revisions.
+void Partition::DateBatch(uint64_t revision) {
+  if (!std::exchange(is_undated_, false) || host_->config().log_archive_dir.empty()) return;
+  AddTimeMark(revision);
+}
+
 void Partition::ProposeBatch() {
   if (batch_.empty() || runs_.holds_batch()) return;
-  // A restore to a moment tells an entry's time by its revisions.
-  if (std::exchange(is_undated_, false) && !host_->config().log_archive_dir.empty()) AddTimeMark();
+  if (is_undated_) DateBatch(revisions_->NextAt(host_->NowMs()));
   revisions_->Publish();
   std::shared_ptr<const data::Needs> needs = batch_.TakeNeeds();
   raft::Payload payload = batch_.Take();

@@ -43,11 +43,11 @@ void Settlement::EndHold() {
 }
 
 void Partition::MarkTime() {
-  if (ready() && !runs_.suspended()) AddTimeMark();
+  if (ready() && !runs_.suspended()) AddTimeMark(revisions_->NextAt(host_->NowMs()));
 }
 
 // The deletion of a key that nobody has.
-void Partition::AddTimeMark() {
+void Partition::AddTimeMark(uint64_t revision) {
   // 13e851b doesn't know the database: the entry would end its nodes.
   if (!host_->WhyNoNewRecords().empty()) return;
   std::string name;
@@ -59,7 +59,7 @@ void Partition::AddTimeMark() {
   effect.database = data::kOwnDatabase;
   effect.key = name;
   effect.hash = hashed.hash;
-  effect.meta.revision = revisions_->NextAt(host_->NowMs());
+  effect.meta.revision = revision;
   // Nothing changes, so it doesn't count as a change, of which `save` may want a snapshot (Append).
   if (batch_.empty()) host_->NeedsTurnEnd(this);
   (void)batch_.Add(effect, {}, nullptr);

@@ -39,6 +39,7 @@ struct Outcome {
 struct RequestBegin {
   OpenBatch::Extent effects;
   size_t events = 0;
+  uint64_t revision = 0;  // the last one before the request
 };
 
 }  // namespace holdfast::engine

@@ -271,13 +271,14 @@ class Partition : public replica::StateMachine {
     return batch_.HasRoom(effect, begin_.effects, most);
   }
   void NoteBegin();  // a request is about to run
-  RequestBegin BeginHere() { return {batch_.BeginPart(), key_events_.open()}; }
+  RequestBegin BeginHere() { return {batch_.BeginPart(), key_events_.open(), revisions_->last()}; }
   // Proposes what is in front of the request, so that the open batch has only its effects.
   void SeparateBatch(const RequestBegin& begin);
   // The batch stood by itself while the group went on: only now it is known which index it gets.
   uint64_t PlaceBatch();
   void ProposeBatch();
-  void AddTimeMark();  // to the batch; see MarkTime
+  void DateBatch(uint64_t revision);    // if it is undated
+  void AddTimeMark(uint64_t revision);  // to the batch; see MarkTime
 
   // ---- commits.cc
   void Commit(uint64_t commit_index, uint64_t last);

@@ -10,7 +10,7 @@ import threading
 
 import nodes
 import slots
-from harness import Server, equal, long, main, scaled, test, wait_for
+from harness import Server, equal, long, main, scaled, temp_dir, test, wait_for
 from models import Model, check_cold
 from resp import Client, encode
 
@@ -670,6 +670,21 @@ def targets_come_into_memory_while_they_are_replaced():
                 reader.ask("LRANGE", target, 0, 0)
             equal(c.read(), 1)
             equal(c("SCARD", target), c("SCARD", source))
+
+
+@test
+def what_a_long_script_wrote_behind_a_renewal_stays_until_it_is_stored():
+    """The renewal's entry gets a time mark, and is in the store while the script still runs."""
+    script = """redis.call('SET', KEYS[1], ARGV[1])
+        local over = os.clock() + 0.7
+        while os.clock() < over do end"""
+    server = Server(partitions=1, cores=1, resident_memory=1, flush_interval_ms=500, log_archive_dir=temp_dir())
+    with server.client() as c:
+        c("SET", "renewed", "x")
+        c("SET", "k", "old" * 100)
+        c.pipeline([("EXTEND", "renewed", 100_000), ("EVAL", script, 1, "k", "new" * 100)])
+        wait_cold(c, 1)
+        equal(c("GET", "k"), b"new" * 100)
 
 
 main()
