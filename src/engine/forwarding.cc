@@ -323,6 +323,8 @@ void Forwarding::Answer(std::unique_ptr<Routed> routed, PeerReply reply) {
   router_.NoteExecuted(*routed);
   if (Router::IsUnclear(*routed, reply)) reply = PeerReply::Error(kInDoubt);
   reply.may_be_done = routed->is_write && Router::MayBeDone(*routed);
+  // A leader that is lost can't say that the request has waited there: see SpreadRun::Return.
+  if (routed->lost && reply.IsNotTogether()) reply.executed = false;
   if (!routed->is_write || Leads(partition) ||
       core_->engine().counters().tracking_clients.load() == 0) {
     GiveAnswer(routed.get(), std::move(reply));

@@ -212,6 +212,27 @@ def a_wait_that_has_moved_to_the_next_leader_can_be_ended():
         equal(c("LPOP", KEYS[1]), b"job")
 
 
+@test
+def a_wait_that_has_moved_outlasts_the_loss_of_its_next_leader():
+    retry_s = 2 * SLOWNESS
+    first, second, third = cluster(partitions=2, cores=2, cluster_retry_timeout=1000 * retry_s)
+    a, b = key_of(0, 2), key_of(1, 2)
+    lead_all(third, 2)
+    # One of the two nodes is going to lead the first partition.
+    with second.client() as one, third.client() as other, second.client() as c:
+        one.send("BLPOP", a, b, 0)
+        wait_blocked(c, 1)
+        lead_all(second, 2)
+        other.send("BLPOP", a, b, 0)
+        assert other.is_silent(0.2)
+        lead_all(first, 2)
+        assert one.is_silent(1.1 * retry_s)
+        first.kill()
+        assert one.is_silent(retry_s) and other.is_silent(0.1)
+        equal(c("RPUSH", b, "job", "job"), 2)
+        equal([one.read(), other.read()], [[b.encode(), b"job"]] * 2)
+
+
 @long
 @test
 def a_wait_outlasts_one_change_of_leaders_after_another():
