@@ -161,6 +161,8 @@ void Quit(SessionContext& ctx) {
 // Puts the connection back into the state of a new one.
 void Reset(SessionContext& ctx) {
   Client& client = ctx.client;
+  // Its feed would go on, without a user whose rights could end it.
+  if (client.is_fed()) return ctx.Error("ERR can only reset normal client connections");
   engine::ResetTransaction(&client);
   engine::UnwatchAll(&client);
   ctx.core.pubsub().UnsubscribeAll(&client);

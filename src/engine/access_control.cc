@@ -191,6 +191,11 @@ bool AccessControl::Authenticate(Client* client, std::string_view name, std::str
   client->user = user;
   client->authenticated = true;
   client->unrestricted = user->unrestricted();
+  // From now on only this user's rights can end what another one has begun.
+  if (!MayStillSee(*client)) {
+    client->close_after_reply = true;
+    client->MarkDirty();
+  }
   return true;
 }
 

@@ -255,6 +255,26 @@ def who_may_not_watch_any_more_is_shown_nothing():
 
 
 @test
+def who_watches_does_not_get_rid_of_his_user():
+    server = Server(cores=1, partitions=1)
+    with server.client() as c:
+        c("ACL", "SETUSER", "guest", "on", ">pw")
+        for begin, change in (
+            (("PSYNC", "?", -1), ("RESET",)),
+            (("PSYNC", "?", -1), ("AUTH", "guest", "pw")),
+            (("MONITOR",), ("AUTH", "guest", "pw")),
+        ):
+            c("ACL", "SETUSER", "alice", "on", ">pw", "~*", "+@all")
+            with as_user(server, "alice") as watcher:
+                watcher(*begin)
+                watcher.send(*change)
+                last = f"cmd={change[0].lower()} ".encode()
+                wait_for("it has run", lambda: last in (now := c("CLIENT", "LIST")) or now.count(b"\n") == 1)
+                c("ACL", "DELUSER", "alice")
+                wait_for("it is closed", lambda: c("CLIENT", "LIST").count(b"\n") == 1, 2)
+
+
+@test
 def rights_are_lost_behind_a_script_too():
     """A request that comes while a script runs begins to wait for its keys later, by the rules of then."""
     for partitions in (1, 4):
