@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/hash.h"
+#include "base/hlc.h"
 #include "cluster/new_node.h"
 #include "cluster/view.h"
 #include "data/effect.h"
@@ -40,6 +41,28 @@ class Mover {
   Status Move(std::string_view records) {
     RETURN_IF_ERROR(ForEachRecord(records, [this](std::string_view key, std::string_view value) {
       return Take(key, value);
+    }));
+    return Write();
+  }
+  // Each partition has its own time of receipts (data/receipt_clock.h), and of two that come
+  // together the later one would end the other's. So all go on from `now_ms`, with what is left to
+  // them. REQUIRES: all records are moved.
+  Status MoveReceipts(int64_t now_ms) {
+    int64_t last_ms = 0;
+    RETURN_IF_ERROR(ForEachKept([&](data::Effect effect) {
+      last_ms = std::max(last_ms, data::ReceiptMadeMs(effect.meta, ahead_ms_));
+    }));
+    if (last_ms == 0) last_ms = now_ms;
+    RETURN_IF_ERROR(ForEachKept([&](data::Effect effect) {
+      if (effect.meta.expire_at_ms <= last_ms) return;
+      effect.meta.expire_at_ms += now_ms - last_ms;
+      effect.meta.created = HybridLogicalClock::FirstAt(now_ms);
+      effect.meta.revision = ++restored_->revision;  // it also tells blocks apart
+      std::string record;
+      data::AppendMeta(&record, effect.meta);
+      record.append(effect.value);
+      effect.record = record;
+      receipts_[StoreOf(effect.slot)].Add(effect);
     }));
     return Write();
   }
@@ -86,21 +109,25 @@ class Mover {
   Status TakeReceipts(std::string_view key, std::string_view block) {
     if (same_partitions_) {
       batches_[group_].Put(key, block);
-      return Status::Ok();
+    } else {
+      kept_.emplace_back(block);
     }
-    return data::ForEachReceipt(
-        block, [this](std::string_view record_key, std::string_view record) {
-          data::Effect effect;
-          std::string_view value;
-          if (!data::ParseMetaKey(record_key, &effect.slot, &effect.database, &effect.key)) {
-            return Status::Corruption("a receipt's key is damaged");
-          }
-          RETURN_IF_ERROR(data::ParseMeta(record, &effect.meta, &value));
-          effect.record_key = record_key;
-          effect.record = record;
-          receipts_[StoreOf(effect.slot)].Add(effect);
-          return Status::Ok();
-        });
+    return Status::Ok();
+  }
+
+  Status ForEachKept(absl::FunctionRef<void(data::Effect)> visit) const {
+    const auto take = [visit](std::string_view record_key, std::string_view record) {
+      data::Effect effect;
+      if (!data::ParseMetaKey(record_key, &effect.slot, &effect.database, &effect.key)) {
+        return Status::Corruption("a receipt's key is damaged");
+      }
+      RETURN_IF_ERROR(data::ParseMeta(record, &effect.meta, &effect.value));
+      effect.record_key = record_key;
+      visit(effect);
+      return Status::Ok();
+    };
+    for (const std::string& block : kept_) RETURN_IF_ERROR(data::ForEachReceipt(block, take));
+    return Status::Ok();
   }
 
   // Of a client.
@@ -198,6 +225,7 @@ class Mover {
   Restored* const restored_;
   std::vector<storage::StoreBatch> batches_;  // by new partition
   std::vector<data::ReceiptBlocks> receipts_;
+  std::vector<std::string> kept_;  // blocks of receipts, until MoveReceipts
   int64_t ahead_ms_ = 0;
 };
 
@@ -262,6 +290,7 @@ Result<Restored> Restore(const Contents& backup, const RestoreOptions& options,
       if (options.progress) options.progress(restored.keys, manifest.keys());
       return mover.Move(records);
     }));
+    RETURN_IF_ERROR(mover.MoveReceipts(now_ms));
     restored.revision =
         std::max(restored.revision, cluster::RevisionFloor(known, mover.ahead_ms(), clock));
   }

@@ -130,6 +130,23 @@ def receipts_outlive_the_next_start():
         equal(c("GET", "counter"), b"1")
 
 
+@test
+def receipts_of_partitions_that_come_together_keep_their_time():
+    """The time of receipts stands still while a node is down, unless a partition has none."""
+    server = Server(partitions=2, cores=1)
+    first, second = slots.key_of(0, 2), slots.key_of(1, 2)
+    with server.client() as c:
+        equal(c("ONCE", "long", "PX", 3_600_000, "INCR", first), 1)
+    equal(server.terminate(), 0)
+    time.sleep(4)
+    with server.start().client() as c:
+        equal(c("ONCE", "id", "PX", 3000, "INCR", first), 2)
+        equal(c("ONCE", "other", "PX", 3000, "INCR", second), 1)
+    data, _ = restore(take(server), "--partitions", 1)
+    with Server(data).client() as c:
+        equal(c("ONCE", "id", "PX", 3000, "INCR", first), 2)
+
+
 def write_in_order(server: Server, keys: list[str], stop: threading.Event) -> None:
     """Each key gets a number only after those before it have it."""
     with server.client() as c:
