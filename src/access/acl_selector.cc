@@ -144,11 +144,13 @@ AclFault AclSelector::Apply(const CommandTable& table, std::string_view rule) {
     all_commands_ = true;
     commands_.set();
     first_args_.clear();
+    rule_set_.clear();
     rules_.clear();
   } else if (EqualsIgnoreCase(rule, "nocommands") || EqualsIgnoreCase(rule, "-@all")) {
     all_commands_ = false;
     commands_.reset();
     first_args_.clear();
+    rule_set_.clear();
     rules_.clear();
   } else if (rule.starts_with('~') || rule.starts_with('%')) {
     return ApplyToKeys(rule);
@@ -236,11 +238,7 @@ AclFault AclSelector::AllowByName(const CommandTable& table, std::string_view na
   // No first arguments are kept for a command that is allowed: a rule that takes it away again
   // would take them away, too.
   if (commands_.test(command->id)) return AclFault::kNone;
-  // In the order of the rules, of which the last one stays.
-  std::vector<std::string>& allowed = first_args_[command->id];
-  const std::string arg = ToLower(behind);
-  std::erase(allowed, arg);
-  allowed.push_back(arg);
+  first_args_[command->id].insert(ToLower(behind));
   return AclFault::kNone;
 }
 
@@ -254,10 +252,17 @@ AclFault AclSelector::Deny(const CommandTable& table, std::string_view name) {
 
 void AclSelector::NoteRule(char sign, std::string_view name) {
   const std::string lower = ToLower(name);
-  std::erase_if(rules_, [&lower](const std::string& rule) {
-    const std::string_view old = std::string_view(rule).substr(1);
-    return old.starts_with(lower) && (old.size() == lower.size() || old[lower.size()] == '|');
-  });
+  // One about a subcommand or a first argument outdoes none but itself.
+  if (lower.find('|') == std::string::npos || rule_set_.contains(lower)) {
+    std::erase_if(rules_, [this, &lower](const std::string& rule) {
+      const std::string_view old = std::string_view(rule).substr(1);
+      const bool is_outdone =
+          old.starts_with(lower) && (old.size() == lower.size() || old[lower.size()] == '|');
+      if (is_outdone) rule_set_.erase(std::string(old));
+      return is_outdone;
+    });
+  }
+  rule_set_.insert(lower);
   rules_.push_back(sign + lower);
 }
 

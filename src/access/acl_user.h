@@ -118,12 +118,13 @@ class AclSelector {
   std::bitset<kMaxCommands> commands_;
   std::vector<std::string> rules_;  // behind "+@all" or "-@all": "+get", "-@write", "+select|0"
   // First arguments with which a command may be run that may not be run otherwise, by its id.
-  std::map<uint32_t, std::vector<std::string>> first_args_;
+  std::map<uint32_t, std::set<std::string>> first_args_;
   std::vector<AclKeyPattern> keys_;
   std::vector<std::string> channels_;
   // The patterns once more, since there may be a hundred thousand.
   std::map<std::string, size_t, std::less<>> key_positions_;  // in keys_
   std::set<std::string, std::less<>> channel_set_;
+  std::set<std::string, std::less<>> rule_set_;  // rules_ without their signs
 };
 
 class AclUser {

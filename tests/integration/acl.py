@@ -503,6 +503,15 @@ def a_long_wrong_rule_is_answered():
 
 
 @test
+def thousands_of_first_arguments_are_taken():
+    server = Server(cores=1)
+    rules = [f"+fcall|f{i}" for i in range(20_000)]
+    with server.client() as c:
+        equal(c("ACL", "SETUSER", "bob", *rules, "+fcall|f0", timeout=4 * SLOWNESS), "OK")
+        equal(c("ACL", "GETUSER", "bob")[5].decode().split(), ["-@all", *rules[1:], rules[0]])
+
+
+@test
 def thousands_of_users_are_loaded_listed_and_saved():
     path = temp_dir() / "users.acl"
     path.write_text("user default on nopass ~* &* +@all\n")
