@@ -513,7 +513,8 @@ Status Coalescer::PutRecord(const Pending& pending, storage::StoreBatch* batch) 
     } else {
       RETURN_IF_ERROR(ParseMeta(pending.record, &meta, &value));
     }
-    if (meta.type == ObjectType::kString) {
+    // `size` may count the meta, too. An empty value has no piece that would tell their size.
+    if (meta.type == ObjectType::kString && !value.empty()) {
       DropPieces(pending, /*replaced=*/true, batch);
       return PutInPieces(pending.record_key, meta, value, batch);
     }

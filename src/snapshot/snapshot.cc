@@ -62,6 +62,7 @@ Result<bool> SnapshotReader::IsToBeSplit() {
   std::optional<ValuePieces> pieces;
   RETURN_IF_ERROR(ParseStoredMeta(record, &split.meta, &split.value, &pieces));
   if (split.meta.type != ObjectType::kString || pieces.has_value()) return false;
+  if (split.value.empty()) return false;  // a value in pieces has at least one
   split_ = split;
   return true;
 }

@@ -495,7 +495,10 @@ void Node::WriteJobs(uint32_t number, Rng* rng) {
   const bool sync = mutant_ != Mutant::kStoreNotSynced && mutant_ != Mutant::kAppliedApart;
   data::PersistStats stats;
   job.piece_bytes = options_.piece_bytes;
-  if (!data::PersistEntries(store, job, sync, &stats).ok()) {
+  if (const Status written = data::PersistEntries(store, job, sync, &stats); !written.ok()) {
+    // Stores fail here, but they aren't damaged: the node would end of this after every start.
+    CHECK_MSG(written.code() != Code::kCorruption || mutant_ != Mutant::kNone,
+              written.message().c_str());
     dead_ = true;
     return;
   }

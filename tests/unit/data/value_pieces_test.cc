@@ -118,6 +118,16 @@ TEST_CASE("a small change of a large string writes the pieces that it touches") 
   CHECK(Count(&store, 'e') == 0);
 }
 
+TEST_CASE("an empty string can grow, however small pieces are") {
+  WatchedStore store;
+  PersistJob job = JobOf(1, {PutOf("k", "", 5)});
+  job.piece_bytes = 2;  // the meta alone is longer than kMaxWholePieces of them
+  REQUIRE(PersistEntries(&store, job, true, nullptr).ok());
+  CHECK(Count(&store, 'l') == 0);
+  Persist(&store, 2, {PatchOf("k", "more", 0, 4)});
+  CHECK(ValueOf(&store, "k") == "more");
+}
+
 TEST_CASE("changes of a large string, however they come, leave the same value") {
   Rng rng(4);
   WatchedStore store;
