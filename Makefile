@@ -48,7 +48,7 @@ endif
 CCACHE := $(shell command -v ccache 2>/dev/null)
 LINKER := $(if $(shell command -v ld.lld 2>/dev/null),-fuse-ld=lld,$(if $(shell command -v ld.gold 2>/dev/null),-fuse-ld=gold))
 
-PACKAGES := libuv hiredis libssl libcrypto zlib lua5.1 libxxhash yaml-cpp spdlog fmt cpp-httplib absl_flat_hash_map absl_flat_hash_set \
+PACKAGES := libuv liburing hiredis libssl libcrypto zlib lua5.1 libxxhash yaml-cpp spdlog fmt cpp-httplib absl_flat_hash_map absl_flat_hash_set \
             absl_node_hash_map absl_inlined_vector absl_strings
 # Lua is linked statically, so that src/script/string_hash.cc can take the place of one of its functions.
 PACKAGE_LIBS := $(patsubst -llua5.1,-l:liblua5.1.a -Xlinker --wrap=luaS_newlstr,$(shell pkg-config --libs $(PACKAGES) 2>/dev/null))

@@ -461,6 +461,8 @@ constexpr InfoRow kHoldfast[] = {
     {"wal_segment_bytes", Report<&CoreReport::log_segment_bytes>},
     // Each frame is one write and, with durability fsync, one fdatasync.
     {"wal_frames", Report<&CoreReport::log_frames>},
+    {"wal_frames_by_cores", Report<&CoreReport::log_frames_of_cores>},
+    {"io_uring_calls", Report<&CoreReport::sends_together>},
     {"disk_free_bytes", Report<&CoreReport::free_disk_bytes>, kGauge, "holdfast_disk_free_bytes",
      "Free room on the disk of the data directory"},
     {"", Setting<&Config::disk_reserve_bytes>, kGauge, "holdfast_disk_reserve_bytes",

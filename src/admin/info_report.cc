@@ -163,11 +163,13 @@ CoreReport ReadCore(Core& core, bool with_commands) {
     report.slow_commands = slow.size();
     report.last_slow = {slow.front().id, slow.front().duration_us};
   }
+  report.sends_together = core.sends_together();
   report.log_pending_bytes = core.log().pending_bytes();
   if (core.number() == 0) {  // the cores share the log
     const storage::LogThread& log = core.engine().log();
     report.log_segment_bytes = log.segment_bytes();
     report.log_frames = log.frames();
+    report.log_frames_of_cores = log.frames_of_cores();
     report.log_syncs = log.sync_times();
   }
   report.free_disk_bytes = core.log().free_bytes();
@@ -230,6 +232,8 @@ void CoreReport::Merge(CoreReport&& other) {
   log_pending_bytes += other.log_pending_bytes;
   log_segment_bytes += other.log_segment_bytes;
   log_frames += other.log_frames;
+  log_frames_of_cores += other.log_frames_of_cores;
+  sends_together += other.sends_together;
   log_syncs.Merge(other.log_syncs);
   free_disk_bytes = std::min(free_disk_bytes, other.free_disk_bytes);
   persister_pending_bytes += other.persister_pending_bytes;

@@ -106,6 +106,8 @@ struct CoreReport {
   uint64_t log_pending_bytes = 0;  // submitted and not durable
   uint64_t log_segment_bytes = 0;
   uint64_t log_frames = 0;
+  uint64_t log_frames_of_cores = 0;
+  uint64_t sends_together = 0;
   uint64_t free_disk_bytes = UINT64_MAX;
   uint64_t persister_pending_bytes = 0;
   uint64_t keys_to_free = 0;  // on the persister thread

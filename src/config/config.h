@@ -20,6 +20,9 @@
 
 namespace holdfast::engine {
 
+// Which thread writes the log (docs/design.md#a-loop-waits-for-the-disk-only-briefly).
+enum class LogWriter { kAuto, kThread, kCore };
+
 // What an acknowledged write has behind it on this node.
 enum class Durability {
   kFsync,  // fdatasync: survives power loss
@@ -132,6 +135,8 @@ struct Config {
   int64_t cores = 0;  // 0: as many as the process may use CPUs
   int64_t partitions = 0;
   Durability durability = Durability::kFsync;
+  LogWriter log_writer = LogWriter::kAuto;
+  bool io_uring = true;
   int64_t flush_interval_ms = 0;
   uint64_t flush_max_bytes = 0;
   uint64_t persist_queue_limit_bytes = 0;
@@ -277,7 +282,7 @@ struct Option {
   std::span<const std::string_view> choices = {};  // kEnum: in the order of the enum's values
   std::variant<bool Config::*, int64_t Config::*, uint64_t Config::*, std::string Config::*,
                Durability Config::*, MaxmemoryPolicy Config::*, LogLevel Config::*, Reads Config::*,
-               TlsAuthClients Config::*, SpecialField>
+               TlsAuthClients Config::*, LogWriter Config::*, SpecialField>
       field;
 };
 

@@ -13,6 +13,7 @@ constexpr int64_t kMiB = 1024 * 1024;
 constexpr int64_t kIntMax = 2147483647;
 
 constexpr std::string_view kDurabilities[] = {"fsync", "os"};
+constexpr std::string_view kLogWriters[] = {"auto", "thread", "core"};
 constexpr std::string_view kReads[] = {"quorum", "lease", "local"};
 constexpr std::string_view kTlsAuths[] = {"yes", "no", "optional"};
 constexpr std::string_view kPolicies[] = {"volatile-lru",   "volatile-lfu", "volatile-random",
@@ -237,6 +238,15 @@ constexpr Option kOptions[] = {
                 "system has it, so that a power loss loses the last writes. A node of a cluster "
                 "always does as with fsync.",
      .choices = kDurabilities, .field = &Config::durability},
+    {.section = kData, .name = "log-writer", .type = OptionType::kEnum, .default_value = "auto",
+     .meaning = "Which thread writes the log: thread: one of its own; core: that of a core, between "
+                "its clients' requests, which takes less CPU time but lets reads wait for the disk; "
+                "auto: a core while the disk takes less than a millisecond and nothing is read.",
+     .choices = kLogWriters, .field = &Config::log_writer},
+    {.section = kData, .name = "io-uring", .type = OptionType::kBool, .default_value = "yes",
+     .meaning = "Whether replies to many clients leave by one system call. Where the kernel is "
+                "older than 5.18 or refuses io_uring, as in many containers, each has its own anyway.",
+     .field = &Config::io_uring},
     {.section = kData, .name = "flush-interval-ms", .type = OptionType::kInteger,
      .default_value = "5000", .unit = "milliseconds",
      .meaning = "How long changes may wait before they are written from the log to LevelDB. They "

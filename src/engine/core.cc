@@ -14,6 +14,8 @@ namespace {
 // See Core::LingerNs. With fewer clients the log would wait for the loop.
 constexpr int64_t kLingerNs = 300'000;
 constexpr size_t kManyWaiting = 16;
+// After a request that needn't wait for the disk, the loop doesn't either for so long.
+constexpr int64_t kReadsExpectedNs = 20'000'000;
 // Between two Ticks, with an hz of 1.
 constexpr int64_t kLongestTickMs = 1000;
 
@@ -37,7 +39,9 @@ Core::~Core() {
 }
 
 void Core::OpenLog(storage::LogThread* log) {
-  log_ = std::make_unique<storage::SharedLog>(log, [this] { durable_->Notify(); });
+  log_ = std::make_unique<storage::SharedLog>(
+      log, [this] { durable_->Notify(); }, [this] { loop_.StandIn(); });
+  loop_.OnErrand([this] { log_->Write(); });
   replicas_ = std::make_unique<replica::Host>(log_.get(), SystemClock(), this);
 }
 
@@ -59,6 +63,7 @@ void Core::Run() {
   for (uint32_t i = 0; i < engine_->cores(); ++i) {
     outboxes_.push_back(std::make_unique<net::Outbox>(&engine_->core(i).mailbox_));
   }
+  if (config_.io_uring && number_ < engine_->client_cores()) send_ring_ = net::SendRing::Create();
   loop_.OnTurnEnd([this] { return TurnEnd(); });
   ArmTick(clock().MonotonicMs());
   loop_.Run();
@@ -73,11 +78,12 @@ bool Core::TurnEnd() {
   if (visit_.has_value() && transport_ == nullptr) visit_->Propose();
   EndVisitHere();
   const bool tells_waiting = EndPartitionTurns();
+  if (log_->Start(MayWaitForDisk())) loop_.RequestErrand();
   forwarding_->TurnEnd();
   tracking_.TurnEnd();
   if (!waiting_for_room_.empty() && router().TakeRoom()) ResumeAll(&waiting_for_room_);
   if (tells_waiting) TellWaitingCores();
-  // To the other nodes, while the log thread writes.
+  // To the other nodes, which write while this one does.
   if (transport_ != nullptr) transport_->Flush();
   // Messages leave before replies: whatever a client does after its answer, on any core, comes
   // behind what the answered command had to tell that core.
@@ -95,6 +101,15 @@ bool Core::TurnEnd() {
   EndVisitHere();
   WakeVisited();
   return WantsTurn() || !dirty_.empty() || !to_resume_.empty();
+}
+
+bool Core::MayWaitForDisk() {
+  const uint64_t requests = stats_.requests_without_log + stats_.follower_reads;
+  if (requests != std::exchange(seen_without_log_, requests)) {
+    expects_reads_until_ns_ = loop_.now_ns() + kReadsExpectedNs;
+  }
+  if (config_.log_writer != LogWriter::kAuto) return config_.log_writer == LogWriter::kCore;
+  return loop_.now_ns() >= expects_reads_until_ns_;
 }
 
 int64_t Core::LingerNs() {
@@ -158,6 +173,7 @@ void Core::EndUnwelcomeVisit() {
 
 void Core::FlushClients() {
   flushing_.swap(dirty_);
+  gathers_sends_ = flushing_.size() > 1 && send_ring_ != nullptr;
   for (const uint64_t id : flushing_) {
     if (Client* client = FindClient(id)) {
       client->dirty = false;
@@ -165,6 +181,7 @@ void Core::FlushClients() {
     }
   }
   flushing_.clear();
+  if (std::exchange(gathers_sends_, false)) send_ring_->Send(&loop_);
 }
 
 void Core::FlushEarly(Client* client) {

@@ -33,6 +33,7 @@
 #include "engine/visit.h"
 #include "net/event_loop.h"
 #include "net/mailbox.h"
+#include "net/send_ring.h"
 #include "replica/transport.h"
 
 namespace holdfast::engine {
@@ -119,6 +120,10 @@ class Core final : private CoreLoop,
   // Writes the client's replies that may leave before the turn ends, behind the messages to other
   // cores and nodes, as at the turn's end.
   void FlushEarly(Client* client);
+  // Where replies may wait for those of other clients; null: they leave at once.
+  net::SendRing* gathered_sends() { return gathers_sends_ ? send_ring_.get() : nullptr; }
+  // How often replies have left together.
+  uint64_t sends_together() const { return send_ring_ == nullptr ? 0 : send_ring_->calls(); }
   // See PartitionHost::GatesLost.
   void LoseGates(Partition* partition);
   // Bytes that this core's clients hold, without replicas. Changed by the clients' sessions; any
@@ -226,6 +231,8 @@ class Core final : private CoreLoop,
   Status OnSnapshotItem(raft::NodeId from, std::string_view bytes);
   Status OnSnapshotAck(raft::NodeId from, std::string_view bytes);
   Status CheckPartition(uint32_t partition) const;
+  // Whether this thread may write the log after the turn: no client seems to need it meanwhile.
+  bool MayWaitForDisk();
   // For how long requests may gather before the loop looks for them. What comes while the log
   // writes has to wait for its next write anyway, and its end wakes the loop.
   int64_t LingerNs();
@@ -247,6 +254,8 @@ class Core final : private CoreLoop,
   absl::flat_hash_map<std::pair<uint64_t, uint64_t>, PeerClient> peer_clients_;
   std::vector<uint64_t> dirty_;
   std::vector<uint64_t> flushing_;
+  std::unique_ptr<net::SendRing> send_ring_;  // may be null
+  bool gathers_sends_ = false;
   std::vector<uint64_t> to_resume_;
   std::vector<uint64_t> waiting_for_calm_;
   std::vector<uint64_t> waiting_for_room_;
@@ -270,6 +279,9 @@ class Core final : private CoreLoop,
   uint64_t seen_reads_ = 0;
   uint64_t seen_commands_ = 0;
   bool pipelined_ = false;
+  // See MayWaitForDisk.
+  uint64_t seen_without_log_ = 0;
+  int64_t expects_reads_until_ns_ = 0;
   RateMeter rates_;
   absl::flat_hash_map<uint64_t, std::unique_ptr<net::Timer>> delayed_;  // RunAfter's, by number
   uint64_t next_delayed_ = 0;

@@ -30,18 +30,22 @@ void Engine::ShareOptions(const Config& config) {
 }
 
 Engine::~Engine() {
-  if (started_ && !stopped_) {
-    for (auto& core : cores_) core->loop().Stop();
-    for (std::thread& thread : threads_) thread.join();
-  }
-  // Threads that wait for room on the disk have to end, too.
+  if (started_ && !stopped_) StopCores();
+  // Threads that wait for room on the disk have to end, too: that of a core may be one.
   if (disk_room_ == nullptr) return;
   disk_room_->GiveUp();
+  for (std::thread& thread : threads_) thread.join();
   AbandonRuns();
   if (log_ != nullptr) log_->Stop();
   cores_.clear();
   factories_.clear();
   if (started_) disk_room_->Close();
+}
+
+void Engine::StopCores() {
+  for (auto& core : cores_) core->loop().Stop();
+  for (auto& core : cores_) core->loop().AwaitStop();
+  stopped_ = true;
 }
 
 // Before any core goes, since a script may have partitions of several, and while there still is
@@ -97,9 +101,7 @@ Engine::Ended Engine::Shutdown(int64_t timeout_ms) {
     ended.flushed = state_changed_.wait_for(lock, std::chrono::milliseconds(timeout_ms),
                                             [this] { return drained_cores_ == cores_.size(); });
   }
-  for (auto& core : cores_) core->loop().Stop();
-  for (std::thread& thread : threads_) thread.join();
-  stopped_ = true;
+  StopCores();
   AbandonRuns();
   for (auto& core : cores_) ended.unanswered += core->CountUnanswered();
   return ended;

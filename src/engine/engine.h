@@ -183,6 +183,7 @@ class Engine {
   Status LoadPartition(const SlotMap::Row& row, std::unique_ptr<storage::Store> store,
                        raft::Restored restored, uint64_t* records);
   Status OpenLog();
+  void StopCores();
   void AbandonRuns();
   Status LoadPartitions(std::vector<std::unique_ptr<storage::Store>> stores,
                         std::vector<raft::Restored> restored);

@@ -160,6 +160,7 @@ Status Engine::OpenLog() {
   options.old_segments = recovery_.old_segments;
   storage::LogOptions log_options;
   log_options.max_pending_bytes = kMaxUndurableBytes;
+  if (config_.log_writer == LogWriter::kCore) log_options.quick_frame_ns = INT64_MAX;
   if (!config_.log_archive_dir.empty()) {
     RETURN_IF_ERROR(fs->CreateDirectory(directory_->wal_path()));
     RETURN_IF_ERROR(fs->CreateDirectory(outbox_path()));

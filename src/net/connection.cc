@@ -13,6 +13,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "net/send_ring.h"
 
 namespace holdfast::net {
 namespace {
@@ -68,6 +69,7 @@ Connection::Connection(EventLoop* loop, Socket socket, ConnectionHandler* handle
 }
 
 Connection::~Connection() {
+  LeaveRing();
   if (poll_ == nullptr) return;
   poll_->data = nullptr;
   if (closed_) return;
@@ -328,6 +330,7 @@ size_t Connection::SendNow(const iovec* parts, int count) {
 }
 
 void Connection::Write(std::string_view bytes) {
+  LeaveRing();
   if (closing() || bytes.empty()) return;
   size_t sent = 0;
   if (queue_.empty()) {
@@ -339,7 +342,29 @@ void Connection::Write(std::string_view bytes) {
   UpdateWatch();
 }
 
+void Connection::WriteWithOthers(std::string_view bytes, SendRing* ring) {
+  LeaveRing();
+  if (ring == nullptr || tls_ != nullptr || closing() || !queue_.empty() ||
+      !ring->Add(this, bytes)) {
+    return Write(bytes);
+  }
+  ring_ = ring;
+}
+
+void Connection::LeaveRing() {
+  if (ring_ != nullptr) ring_->Send(nullptr);
+}
+
+void Connection::OnSent(std::string_view bytes, const IoResult& put) {
+  ring_ = nullptr;
+  if (put.bytes == bytes.size()) return;
+  if (put.error != 0 && !put.would_block()) return CloseWith(CloseReason::kError, put.error);
+  queue_.Append(bytes.substr(put.bytes));
+  UpdateWatch();
+}
+
 void Connection::WriteOwned(std::string bytes) {
+  LeaveRing();
   if (closing() || bytes.empty()) return;
   size_t sent = 0;
   if (queue_.empty()) {
@@ -352,6 +377,7 @@ void Connection::WriteOwned(std::string bytes) {
 }
 
 void Connection::WriteShared(SharedBytes bytes) {
+  LeaveRing();
   if (closing() || bytes->empty()) return;
   size_t sent = 0;
   if (queue_.empty()) {
@@ -364,6 +390,7 @@ void Connection::WriteShared(SharedBytes bytes) {
 }
 
 void Connection::WriteV(std::span<const std::string_view> parts) {
+  LeaveRing();
   if (closing()) return;
   size_t i = 0;       // the first part that isn't written wholly
   size_t offset = 0;  // what is written of it
@@ -412,6 +439,7 @@ void Connection::HoldBack(bool on) {
 }
 
 void Connection::CloseAfterWrite(uint64_t deadline_ms) {
+  LeaveRing();
   if (closing()) return;
   close_after_write_ = true;
   if (queue_.empty()) {
@@ -434,6 +462,7 @@ void Connection::FinishCloseAfterWrite() {
 }
 
 void Connection::CloseWith(CloseReason reason, int error) {
+  LeaveRing();
   if (closed_) return;
   closed_ = true;
   close_reason_ = reason;
@@ -451,6 +480,7 @@ void Connection::CloseWith(CloseReason reason, int error) {
 }
 
 Socket Connection::Release(std::unique_ptr<TlsStream>* tls) {
+  CHECK(ring_ == nullptr);
   CHECK(!closing() && queue_.empty() && !InHandshake() && (tls_ == nullptr || tls != nullptr));
   closed_ = true;
   if (tls_ != nullptr) *tls = std::move(tls_->stream);

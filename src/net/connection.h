@@ -29,6 +29,8 @@ struct uv_poll_s;
 
 namespace holdfast::net {
 
+class SendRing;
+
 enum class CloseReason : uint8_t {
   kPeer,      // the peer closed or half-closed, and the handler had nothing to finish
   kError,     // reset, timed out, …: see close_error()
@@ -86,6 +88,9 @@ class Connection {
   void WriteShared(SharedBytes bytes);
   // As Write of all parts one after the other, with one system call.
   void WriteV(std::span<const std::string_view> parts);
+  // As Write, but the bytes may wait in the ring, unless that is null, until its owner sends them
+  // or the connection is used again. They aren't pending meanwhile.
+  void WriteWithOthers(std::string_view bytes, SendRing* ring);
   // Bytes that wait for the peer to read.
   size_t pending_bytes() const { return queue_.bytes(); }
 
@@ -114,7 +119,8 @@ class Connection {
   std::string CloseText() const;
   // Takes the socket out of this loop, to be adopted by a Connection of another core; unread bytes
   // stay in the kernel, or go along with the TLS stream. No call to the handler follows. REQUIRES:
-  // !closing(), no pending bytes; `tls` isn't null when the connection is encrypted.
+  // !closing(), no bytes are pending or in a ring; `tls` isn't null when the connection is
+  // encrypted.
   Socket Release(std::unique_ptr<TlsStream>* tls = nullptr);
 
   // ---- The socket.
@@ -152,6 +158,8 @@ class Connection {
   static constexpr uint64_t kHandshakeDeadlineMs = 10'000;
 
  private:
+  friend class SendRing;
+
   // What only an encrypted connection has.
   struct Tls {
     Tls(Connection* connection, std::unique_ptr<TlsStream> the_stream);
@@ -187,6 +195,10 @@ class Connection {
   void CloseWith(CloseReason reason, int error);
   // Writes while the queue is empty; returns how many bytes the kernel took. Closes on error.
   size_t SendNow(const iovec* parts, int count);
+  // What waits in a ring leaves now, in front of whatever follows.
+  void LeaveRing();
+  // The ring has tried to send the bytes.
+  void OnSent(std::string_view bytes, const IoResult& put);
   void CloseHandle();
 
   EventLoop* const loop_;
@@ -195,6 +207,7 @@ class Connection {
   Socket socket_;
   uv_poll_s* poll_;  // freed by libuv's close callback
   WriteQueue queue_;
+  SendRing* ring_ = nullptr;         // it has bytes of this connection, and queue_ has none
   std::unique_ptr<Timer> deadline_;  // of CloseAfterWrite
   std::unique_ptr<Tls> tls_;         // null: plain text
   std::string peer_address_;

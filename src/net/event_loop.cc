@@ -14,10 +14,9 @@
 namespace holdfast::net {
 
 struct EventLoop::Hooks {
-  uv_prepare_t turn_end;  // just before the wait for I/O
-  uv_check_t after_wait;  // after the callbacks of the I/O that was ready
-  uv_idle_t spin;         // while active, the wait doesn't block
-  uv_async_t wake;        // the one descriptor through which other threads end the wait
+  uv_prepare_t before_wait;  // after the timers that were due
+  uv_check_t after_wait;     // after the callbacks of the I/O that was ready
+  uv_async_t wake;           // the one descriptor through which other threads end the wait
 
   template <typename Handle>
   static EventLoop* LoopOf(Handle* handle) {
@@ -31,9 +30,8 @@ EventLoop::EventLoop()
       read_buffer_(std::make_unique<char[]>(kReadBufferBytes)) {
   CHECK_MSG(uv_loop_init(loop_.get()) == 0, "no descriptors left for an event loop");
   uv_loop_t* uv = loop_.get();
-  CHECK(uv_prepare_init(uv, &hooks_->turn_end) == 0);
+  CHECK(uv_prepare_init(uv, &hooks_->before_wait) == 0);
   CHECK(uv_check_init(uv, &hooks_->after_wait) == 0);
-  CHECK(uv_idle_init(uv, &hooks_->spin) == 0);
   CHECK_MSG(uv_async_init(uv, &hooks_->wake,
                           [](uv_async_t* handle) {
                             EventLoop* loop = Hooks::LoopOf(handle);
@@ -42,8 +40,10 @@ EventLoop::EventLoop()
                           }) == 0,
             "no descriptors left for an event loop");
   uv->data = this;
-  uv_prepare_start(&hooks_->turn_end,
-                   [](uv_prepare_t* handle) { Hooks::LoopOf(handle)->EndTurn(); });
+  // A turn that a timer has begun must not wait.
+  uv_prepare_start(&hooks_->before_wait, [](uv_prepare_t* handle) {
+    if (Hooks::LoopOf(handle)->in_turn_) uv_stop(handle->loop);
+  });
   uv_check_start(&hooks_->after_wait, [](uv_check_t* handle) { Hooks::LoopOf(handle)->RunDue(); });
 }
 
@@ -51,11 +51,10 @@ EventLoop::~EventLoop() {
   CHECK_MSG(thread_.load() == std::thread::id(), "an event loop was destroyed while it runs");
   CHECK_MSG(std::all_of(notifiers_.begin(), notifiers_.end(), [](Notifier* n) { return !n; }),
             "a notifier outlives its event loop");
-  uv_prepare_stop(&hooks_->turn_end);
+  uv_prepare_stop(&hooks_->before_wait);
   uv_check_stop(&hooks_->after_wait);
-  uv_close(reinterpret_cast<uv_handle_t*>(&hooks_->turn_end), nullptr);
+  uv_close(reinterpret_cast<uv_handle_t*>(&hooks_->before_wait), nullptr);
   uv_close(reinterpret_cast<uv_handle_t*>(&hooks_->after_wait), nullptr);
-  uv_close(reinterpret_cast<uv_handle_t*>(&hooks_->spin), nullptr);
   uv_close(reinterpret_cast<uv_handle_t*>(&hooks_->wake), nullptr);
   uv_walk(
       loop_.get(),
@@ -70,19 +69,38 @@ EventLoop::~EventLoop() {
 
 void EventLoop::Run() {
   CHECK_MSG(thread_.load() == std::thread::id(), "an event loop runs on one thread at a time");
+  const std::lock_guard<std::mutex> drives(driver_);
   thread_.store(std::this_thread::get_id());
+  has_stopped_.store(false);
   // The kernel may be late by this much, in nanoseconds, when Linger's time is over; else 50,000.
   prctl(PR_SET_TIMERSLACK, 1000);
-  // A Stop() from before this is seen at the end of the first turn, which doesn't block then.
-  uv_run(loop_.get(), UV_RUN_DEFAULT);
-  // The last wait may have run callbacks; their turn gets its end too.
-  if (in_turn_) {
-    FinishTurn();
-    turn_lock_.Unlock();
+  do {
+    EndTurn();
+    if (!std::exchange(errand_requested_, false)) continue;
+    if (!RunErrand()) return;
+    EndTurn();
+  } while (Poll());
+}
+
+bool EventLoop::RunErrand() {
+  on_errand_.store(true);
+  driver_.unlock();
+  errand_();
+  on_errand_.store(false);
+  if (!driver_.try_lock()) {
+    Wake();  // the stand-in may wait for I/O
+    driver_.lock();
   }
-  stop_.store(false);
-  asleep_.store(true);
-  thread_.store(std::thread::id());
+  if (has_stopped_.load()) return false;
+  thread_.store(std::this_thread::get_id(), std::memory_order_relaxed);
+  return true;
+}
+
+void EventLoop::StandIn() {
+  const std::unique_lock<std::mutex> drives(driver_, std::try_to_lock);
+  if (!drives.owns_lock() || !on_errand_.load() || has_stopped_.load()) return;
+  thread_.store(std::this_thread::get_id());
+  while (on_errand_.load() && Poll()) EndTurn();
 }
 
 void EventLoop::Stop() {
@@ -125,7 +143,7 @@ void EventLoop::BeginTurn() {
   asleep_.store(false, std::memory_order_relaxed);
 }
 
-void EventLoop::FinishTurn() {
+void EventLoop::EndTurn() {
   EnterTurn();
   RunNotified();
   if (turn_end_ && turn_end_()) turn_requested_ = true;
@@ -135,38 +153,36 @@ void EventLoop::FinishTurn() {
   times_.sum_ns += took_ns;
   times_.longest_ns = std::max(times_.longest_ns, took_ns);
   in_turn_ = false;
-}
-
-void EventLoop::EndTurn() {
-  FinishTurn();
-  uv_update_time(loop_.get());  // or the wait for a timer would be longer by this turn's time
-  bool spin = std::exchange(turn_requested_, false);
-  // What is due already (after a Stop) goes first, in its own turn.
+  // What is due already (after a Stop or an errand) goes first, in its own turn.
   if (due_.empty()) {
     due_.swap(scheduled_);
     for (NextTurn* next : due_) {
       if (next != nullptr) next->list_ = &due_;
     }
   }
-  spin = spin || !due_.empty();
-  if (stop_.exchange(false)) {
-    uv_stop(loop_.get());
-    spin = true;
-  }
-  const int64_t linger_ns = std::exchange(linger_ns_, 0);
   turn_lock_.Unlock();
+}
+
+bool EventLoop::Poll() {
+  const bool stops = stop_.exchange(false);
+  bool spin = std::exchange(turn_requested_, false) || errand_requested_ || !due_.empty() || stops;
+  const int64_t linger_ns = std::exchange(linger_ns_, 0);
   if (!spin && linger_ns > 0) LetEventsGather(linger_ns);
   if (!spin) {
     asleep_.store(true);  // sequentially consistent; see the member
     spin = notified_.load() != 0;
     if (spin) asleep_.store(false, std::memory_order_relaxed);
   }
-  // Neither makes a system call, nor does anything when it is so already.
-  if (spin) {
-    uv_idle_start(&hooks_->spin, [](uv_idle_t*) {});
-  } else {
-    uv_idle_stop(&hooks_->spin);
-  }
+  uv_update_time(loop_.get());  // or the wait for a timer would be longer by the last turn's time
+  uv_run(loop_.get(), spin ? UV_RUN_NOWAIT : UV_RUN_ONCE);
+  if (!stops) return true;
+  if (in_turn_) EndTurn();
+  stop_.store(false);
+  asleep_.store(true);
+  thread_.store(std::thread::id());
+  has_stopped_.store(true);
+  has_stopped_.notify_all();
+  return false;
 }
 
 void EventLoop::LetEventsGather(int64_t ns) {

@@ -3,7 +3,7 @@
 // A turn is one iteration of the loop: wait for I/O, run the callbacks of what is ready, run the
 // turn's end. "Loop thread" below is the thread inside Run(); while no thread is inside Run(), any
 // one thread may act as it (to set things up before the thread starts and to take them down after
-// it ended).
+// it ended). While that thread is on an errand, it is the one inside StandIn().
 #pragma once
 
 #include <absl/functional/any_invocable.h>
@@ -12,6 +12,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <span>
 #include <thread>
 #include <utility>
@@ -41,6 +42,9 @@ class EventLoop {
   // Makes Run() return when the current turn is over; several calls until then count as one. Any
   // thread.
   void Stop();
+  // Returns when the last turn after a Stop() is over. Run() may return later: its thread may be on
+  // an errand that takes long. Any other thread.
+  void AwaitStop() const { has_stopped_.wait(false); }
   // Whether the caller may touch what lives on this loop. Any thread.
   bool InLoopThread() const;
 
@@ -50,6 +54,17 @@ class EventLoop {
   void OnTurnEnd(absl::AnyInvocable<bool()> callback);
   // The next wait for I/O doesn't block. Loop thread; for other threads there is Notifier.
   void RequestTurn() { turn_requested_ = true; }
+
+  // ---- Errands: work that may block, which the loop's thread does between two turns. It saves the
+  // way to another thread and back. An errand may not touch what lives on the loop, so visitors can
+  // come meanwhile, and another thread can turn the loop if it takes long.
+  // Sets the errand. Before Run().
+  void OnErrand(absl::AnyInvocable<void()> errand) { errand_ = std::move(errand); }
+  // The errand runs after this turn, and a turn without I/O follows it. If that one asks again, a
+  // turn with I/O comes first. Loop thread; REQUIRES: called inside OnTurnEnd's function.
+  void RequestErrand() { errand_requested_ = true; }
+  // Turns the loop until the errand is over; returns at once when there is none. Any other thread.
+  void StandIn();
 
   // ---- Visits. What lives on a loop belongs to its thread during a turn, and to nobody while the
   // loop waits. Another thread may take it then, or between two requests (LetVisitorsIn), and use
@@ -137,9 +152,12 @@ class EventLoop {
   struct Hooks;  // the handles of the loop itself
 
   void BeginTurn();
-  // FinishTurn runs the last callbacks of a turn; EndTurn also decides whether the loop may block.
-  void FinishTurn();
   void EndTurn();
+  // Waits for I/O, unless there is something to do, and runs callbacks. False: the loop has
+  // stopped.
+  bool Poll();
+  // False: the loop has stopped meanwhile.
+  bool RunErrand();
   void LetEventsGather(int64_t ns);
   void RunDue();
   // Runs the callbacks of the notifiers that were notified.
@@ -152,12 +170,17 @@ class EventLoop {
   std::unique_ptr<char[]> read_buffer_;
   std::unique_ptr<char[]> write_buffer_;
   absl::AnyInvocable<bool()> turn_end_;
+  absl::AnyInvocable<void()> errand_;
   std::vector<Notifier*> notifiers_;  // nullptr: destroyed while they were being run
   std::vector<NextTurn*> scheduled_;  // in this turn, for the next one; nullptr: cancelled
   std::vector<NextTurn*> due_;        // in this turn; nullptr: cancelled or done
   bool running_notifiers_ = false;
   std::atomic<std::thread::id> thread_{};
+  std::mutex driver_;  // held by the thread that turns the loop
+  std::atomic<bool> on_errand_{false};
   std::atomic<bool> stop_{false};
+  std::atomic<bool> has_stopped_{false};
+  bool errand_requested_ = false;
   bool in_turn_ = false;
   bool turn_requested_ = false;
   int64_t turn_start_ns_ = 0;
@@ -166,7 +189,7 @@ class EventLoop {
   int64_t linger_ns_ = 0;
   bool in_timer_ = false;  // a timer's callback runs
   uint8_t no_breaks_ = 0;
-  TurnLock turn_lock_;  // the loop's thread has it while in_turn_ and until it waits
+  TurnLock turn_lock_;                    // the loop's thread has it while in_turn_
   uint64_t handshake_turn_ = UINT64_MAX;  // the last turn with a handshake in it
   int64_t handshake_ns_ = 0;              // what handshakes took in that turn
 

@@ -190,6 +190,7 @@ ExecResult Partition::Finish(Outcome& outcome, bool unconfirmed) {
   result.read_nothing = outcome.read_nothing;
   result.leaves_value = outcome.leaves_value;
   result.gate.index = outcome.index > commit_index_ ? outcome.index : 0;
+  if (!outcome.wrote) ++host_->stats()->requests_without_log;
   if (!outcome.wrote && (!unconfirmed || !outcome.committed.empty())) {
     // A read waits for a round that begins after now, and proves that this node still leads; also
     // when what it announces has to be out first. A write needs none: the commit of its entry

@@ -99,6 +99,7 @@ void CoreStats::Merge(const CoreStats& other) {
   throttled += other.throttled;
   effects += other.effects;
   effects_at_save += other.effects_at_save;
+  requests_without_log += other.requests_without_log;
   reads += other.reads;
   writes += other.writes;
   query_buffer_limit_disconnections += other.query_buffer_limit_disconnections;

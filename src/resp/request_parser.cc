@@ -335,4 +335,32 @@ void RequestParser::ReleaseMemory() {
   std::string().swap(unquoted_);
 }
 
+bool SkipRequest(std::string_view* input, std::string_view* second) {
+  constexpr size_t kMostStrings = 16;
+  const size_t size = input->size();
+  const char* const bytes = input->data();
+  size_t at = 0;
+  // The number of a header; more than `size` when there is none.
+  const auto take_header = [&](char sign) -> size_t {
+    if (at >= size || bytes[at] != sign) return SIZE_MAX;
+    size_t number = 0;
+    while (++at < size && bytes[at] >= '0' && bytes[at] <= '9' && number <= size) {
+      number = number * 10 + static_cast<size_t>(bytes[at] - '0');
+    }
+    at += 2;
+    return number;
+  };
+  const size_t strings = take_header('*');
+  if (strings > kMostStrings || at > size) return false;
+  *second = {};
+  for (size_t i = 0; i < strings; ++i) {
+    const size_t length = take_header('$');
+    if (length > size || at + length + 2 > size) return false;
+    if (i == 1) *second = {bytes + at, length};
+    at += length + 2;
+  }
+  input->remove_prefix(at);
+  return true;
+}
+
 }  // namespace holdfast::resp

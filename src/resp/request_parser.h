@@ -123,4 +123,8 @@ class RequestParser {
   std::string error_;
 };
 
+// A quick look that judges nothing: takes a whole array of a few bulk strings off the front of
+// `*input`, and gives its second one, or an empty one. False: something else is there.
+bool SkipRequest(std::string_view* input, std::string_view* second);
+
 }  // namespace holdfast::resp

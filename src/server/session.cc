@@ -12,6 +12,7 @@
 #include "base/numbers.h"
 #include "data/effect.h"
 #include "dispatch/dispatcher.h"
+#include "dispatch/look_ahead.h"
 #include "engine/engine.h"
 #include "request/errors.h"
 #include "resp/writer.h"
@@ -243,10 +244,12 @@ size_t Session::Process(std::string_view input) {
   resp::ParserLimits limits;
   limits.max_bulk_bytes = core->config().max_bulk_bytes;
   size_t used = 0;
+  size_t seen_ahead = 1;  // a request that comes alone has nothing to gain
   checked_bytes_ = 0;
   const int64_t began_ns = core->command_ns();
   while (MayProcess() && used < input.size()) {
     core->LetVisitorsIn();
+    if (used >= seen_ahead) seen_ahead = used + engine::LookAhead(*this, input.substr(used));
     limits.authenticated = authenticated || !core->access().MustAuthenticate(*this);
     const resp::ParseOutcome outcome = parser_.Next(input.substr(used), limits);
     if (outcome == resp::ParseOutcome::kIncomplete) break;
@@ -421,7 +424,8 @@ void Session::Flush() {
       // What the kernel doesn't take at once stays where it is.
       connection_.WriteOwned(std::exchange(out_, std::string()));
     } else {
-      connection_.Write(out_);
+      const bool is_last_step = all && !may_end && !close_after_reply && !moves_;
+      connection_.WriteWithOthers(out_, is_last_step ? core->gathered_sends() : nullptr);
     }
     if (all) break;
     connection_.WriteShared(std::move(value));

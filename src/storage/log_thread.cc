@@ -19,6 +19,11 @@ constexpr int64_t kSampleNs = 100'000'000;
 // An idle log still samples the disk's free bytes: writes that were refused because the disk was
 // full must be accepted again once there is room.
 constexpr std::chrono::seconds kIdle{1};
+// How often the thread looks while frames are written. It stands in for a core whose frame it finds
+// twice.
+constexpr std::chrono::milliseconds kWatch{5};
+// A core leaves more than this to the thread: it wouldn't be quick.
+constexpr uint64_t kMostBytesOfCore = 256 << 10;
 
 // A batch counts for three quarters of the limit at most: beside one that is larger than all of it
 // there is still room.
@@ -61,94 +66,145 @@ LogThread::~LogThread() { Stop(); }
 
 uint64_t LogThread::Submit(SharedLog* sender, WalBatch* batch) {
   CHECK(!batch->empty());
-  std::unique_lock<std::mutex> lock(mutex_);
-  // The caller should have stopped taking in work long before; this only keeps memory bounded.
-  room_.wait(lock, [this, sender] {
-    return failed_ ||
-           sender->load_.load(std::memory_order_relaxed) < 2 * options_.max_pending_bytes;
-  });
+  Lock lock(mutex_);
+  // The caller should have stopped taking in work long before; this only keeps memory bounded. It
+  // can't wait for the log thread, which may be the caller (SharedLog::stand_in_).
+  while (!failed_ &&
+         sender->load_.load(std::memory_order_relaxed) >= 2 * options_.max_pending_bytes) {
+    writing_ ? room_.wait(lock) : WriteQueued(&lock);
+  }
   CHECK(!stopping_);
   sender->pending_.fetch_add(batch->bytes(), std::memory_order_relaxed);
   sender->load_.fetch_add(LoadOf(*batch, options_), std::memory_order_relaxed);
+  queue_.bytes += batch->bytes();
   queue_.batches.push_back(std::move(*batch));
   queue_.senders.push_back(sender);
+  has_queued_.store(true, std::memory_order_relaxed);
   if (spare_.empty()) {
     *batch = WalBatch();
   } else {
     *batch = std::move(spare_.back());
     spare_.pop_back();
   }
-  const uint64_t ticket = next_ticket_++;
-  // A log thread that is writing looks at the queue by itself; only a sleeping one costs a call.
-  const bool wake = std::exchange(sleeping_, false);
-  lock.unlock();
-  if (wake) work_.notify_one();
-  return ticket;
+  return next_ticket_++;
+}
+
+bool LogThread::Start(bool may_write) {
+  Lock lock(mutex_);
+  if (queue_.batches.empty()) return false;
+  if (may_write && watches_ && is_quick_ && !writing_ && !is_called_ &&
+      queue_.bytes <= kMostBytesOfCore) {
+    return true;
+  }
+  Call(&lock);
+  return false;
+}
+
+void LogThread::WriteAsGuest(SharedLog* guest) {
+  Lock lock(mutex_);
+  if (queue_.batches.empty()) return;
+  if (writing_ || !watches_) return Call(&lock);
+  guest_ = guest;
+  frames_of_cores_.fetch_add(1, std::memory_order_relaxed);
+  WriteQueued(&lock);
+  guest_ = nullptr;
 }
 
 void LogThread::RemoveObsolete(const AppliedIndexes& applied) {
-  bool wake;
-  {
-    const std::lock_guard<std::mutex> lock(mutex_);
-    Merge(applied, &obsolete_);
-    wake = std::exchange(sleeping_, false);
-  }
-  if (wake) work_.notify_one();
+  Lock lock(mutex_);
+  Merge(applied, &obsolete_);
+  Call(&lock);
+}
+
+void LogThread::Call(Lock* lock) {
+  const bool wakes = !writing_ && !std::exchange(is_called_, true);
+  lock->unlock();
+  if (wakes) work_.notify_one();
 }
 
 void LogThread::Stop() {
-  {
-    const std::lock_guard<std::mutex> lock(mutex_);
-    stopping_ = true;
-    sleeping_ = false;
-  }
-  work_.notify_one();
+  Lock lock(mutex_);
+  stopping_ = true;
+  Call(&lock);
   if (thread_.joinable()) thread_.join();
-}
-
-// False when there is nothing left to do and the log is stopping. Nothing taken: an idle round.
-bool LogThread::WaitForWork(Queue* taken, AppliedIndexes* applied, uint64_t* ticket) {
-  std::unique_lock<std::mutex> lock(mutex_);
-  const auto has_work = [this] {
-    return stopping_ || !queue_.batches.empty() || !obsolete_.empty();
-  };
-  if (!has_work()) {
-    // The next frame will say that the last one is durable. While there is none, the note does.
-    lock.unlock();
-    NoteSynced(false);
-    lock.lock();
-  }
-  if (!has_work()) {
-    sleeping_ = true;
-    work_.wait_for(lock, kIdle, has_work);
-    sleeping_ = false;
-  }
-  if (queue_.batches.empty() && obsolete_.empty()) return !stopping_;
-  std::swap(*taken, queue_);
-  applied->swap(obsolete_);
-  *ticket = next_ticket_ - 1;
-  return true;
 }
 
 void LogThread::Run() {
   pthread_setname_np(pthread_self(), name_.c_str());
-  Queue taken;
-  AppliedIndexes applied;
-  uint64_t ticket = 0;
-  while (WaitForWork(&taken, &applied, &ticket)) {
-    if (taken.batches.empty() && applied.empty()) NoteSynced(true);
-    if (!taken.batches.empty()) WriteFrame(&taken, ticket);
-    // Removal comes after the records that were submitted before it was asked for.
-    if (!applied.empty() && !failed_) {
-      const Status status = writer_->RemoveObsolete(applied);
-      if (!status.ok()) Fail(status);
+  Lock lock(mutex_);
+  uint64_t seen = 0;  // of the frames that were begun
+  do {
+    watches_ = std::exchange(seen, begun_) != begun_ || writing_;
+    const bool is_called =
+        work_.wait_for(lock, watches_ ? kWatch : kIdle, [this] { return is_called_; });
+    is_called_ = false;
+    const bool is_quiet = !is_called && begun_ == seen;
+    if (writing_) {
+      SharedLog* const late = is_quiet ? guest_ : nullptr;
+      lock.unlock();
+      SampleFreeBytes(false);
+      if (late != nullptr) late->stand_in_();
+      lock.lock();
+    } else {
+      Tidy(&lock, is_quiet, is_quiet && !watches_);
     }
-    applied.clear();
-    RotateIfOld();
-    segment_bytes_.store(writer_->bytes(), std::memory_order_relaxed);
-    SampleFreeBytes(false);
-  }
+  } while (!stopping_ || writing_ || !queue_.batches.empty() || !obsolete_.empty());
+  lock.unlock();
   NoteSynced(true);
+}
+
+// The next frame will say that the last one is durable. While there is none, the note does.
+void LogThread::Tidy(Lock* lock, bool is_quiet, bool is_idle) {
+  // Removal comes after the records that were submitted before it was asked for.
+  const AppliedIndexes applied = std::exchange(obsolete_, {});
+  if (!queue_.batches.empty()) WriteQueued(lock);
+  const bool needs_writer = is_quiet || !applied.empty();
+  writing_ = needs_writer;
+  lock->unlock();
+  if (!applied.empty() && !failed_) {
+    const Status status = writer_->RemoveObsolete(applied);
+    if (!status.ok()) Fail(status);
+  }
+  if (is_quiet) {
+    NoteSynced(is_idle);
+    RotateIfOld();
+  }
+  SampleFreeBytes(false);
+  lock->lock();
+  if (needs_writer) EndWriting();
+}
+
+void LogThread::WriteQueued(Lock* lock) {
+  std::swap(taken_, queue_);
+  has_queued_.store(false, std::memory_order_relaxed);
+  const uint64_t ticket = next_ticket_ - 1;
+  writing_ = true;
+  ++begun_;
+  lock->unlock();
+  const int64_t begin_ns = SystemClock()->MonotonicNs();
+  if (!failed_) WriteFrame(ticket);
+  const int64_t took_ns = SystemClock()->MonotonicNs() - begin_ns;
+  RotateIfOld();
+  std::vector<WalBatch>& batches = taken_.batches;
+  for (WalBatch& batch : batches) batch.Clear();
+  lock->lock();
+  for (; !batches.empty(); batches.pop_back()) {
+    if (spare_.size() < kSpareBatches) spare_.push_back(std::move(batches.back()));
+  }
+  taken_.senders.clear();
+  taken_.bytes = 0;
+  is_quick_ = took_ns < options_.quick_frame_ns;
+  EndWriting();
+}
+
+// What has come meanwhile has called nobody.
+void LogThread::EndWriting() {
+  segment_bytes_.store(writer_->bytes(), std::memory_order_relaxed);
+  writing_ = false;
+  room_.notify_all();
+  if (queue_.batches.empty() && obsolete_.empty() && !stopping_) return;
+  is_called_ = true;
+  work_.notify_one();
 }
 
 void LogThread::RotateIfOld() {
@@ -167,37 +223,20 @@ void LogThread::NoteSynced(bool durable) {
   if (!status.ok()) Fail(status);
 }
 
-void LogThread::WriteFrame(Queue* taken, uint64_t ticket) {
-  std::vector<WalBatch>& batches = taken->batches;
-  if (!failed_) {
-    const Status status = writer_->Append(batches);
-    if (status.ok()) {
-      frames_.fetch_add(1, std::memory_order_relaxed);
-      durable_.store(ticket, std::memory_order_release);
-      for (size_t i = 0; i < batches.size(); ++i) {
-        SharedLog* const sender = taken->senders[i];
-        sender->pending_.fetch_sub(batches[i].bytes(), std::memory_order_relaxed);
-        sender->load_.fetch_sub(LoadOf(batches[i], options_), std::memory_order_relaxed);
-        sender->in_frame_ = true;
-      }
-      for (SharedLog* const sender : taken->senders) {
-        if (std::exchange(sender->in_frame_, false)) sender->on_durable_();
-      }
-    } else {
-      Fail(status);
-    }
+void LogThread::WriteFrame(uint64_t ticket) {
+  const Status status = writer_->Append(taken_.batches);
+  if (!status.ok()) return Fail(status);
+  frames_.fetch_add(1, std::memory_order_relaxed);
+  durable_.store(ticket, std::memory_order_release);
+  for (size_t i = 0; i < taken_.batches.size(); ++i) {
+    SharedLog* const sender = taken_.senders[i];
+    sender->pending_.fetch_sub(taken_.batches[i].bytes(), std::memory_order_relaxed);
+    sender->load_.fetch_sub(LoadOf(taken_.batches[i], options_), std::memory_order_relaxed);
+    sender->in_frame_ = true;
   }
-  for (WalBatch& batch : batches) batch.Clear();
-  {
-    const std::lock_guard<std::mutex> lock(mutex_);
-    while (!batches.empty() && spare_.size() < kSpareBatches) {
-      spare_.push_back(std::move(batches.back()));
-      batches.pop_back();
-    }
+  for (SharedLog* const sender : taken_.senders) {
+    if (std::exchange(sender->in_frame_, false)) sender->on_durable_();
   }
-  batches.clear();
-  taken->senders.clear();
-  room_.notify_all();
 }
 
 void LogThread::Fail(const Status& status) {

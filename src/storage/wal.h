@@ -245,7 +245,7 @@ struct WalOptions {
   std::shared_ptr<OldSegments> old_segments;
 };
 
-// Writes one stream. One thread (LogThread). After any failure the writer is dead:
+// Writes one stream. One thread at a time (LogThread). After any failure the writer is dead:
 // every later call returns the first error and touches no file (P40).
 class WalWriter {
  public:

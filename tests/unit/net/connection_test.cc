@@ -14,6 +14,7 @@
 
 #include "base/clock.h"
 #include "net/mailbox.h"
+#include "net/send_ring.h"
 #include "net_test_util.h"
 
 namespace holdfast::net {
@@ -60,6 +61,57 @@ TEST_CASE("echo") {
     CHECK(c->pending_bytes() == 0);
   }
   CHECK(handler.closed == 0);
+}
+
+// Where the kernel refuses a ring, these try what happens without one.
+TEST_CASE("what is written with others keeps its order, also when the kernel takes only a part") {
+  Server server;
+  const std::unique_ptr<SendRing> ring = SendRing::Create();
+  std::vector<Server::Link> links;
+  for (int i = 0; i < 3; ++i) links.push_back(server.Connect());
+  const std::string all = Pattern(20'000'000);
+  size_t sent = 0;
+  const auto is_full = [](const Server::Link& link) {
+    return link.peer->connection->pending_bytes() > 10'000;
+  };
+  for (size_t i = 0; !std::all_of(links.begin(), links.end(), is_full); ++i) {
+    const std::string_view piece = std::string_view(all).substr(sent, 1 + i * 997 % 5000);
+    sent += piece.size();
+    for (const Server::Link& link : links) {
+      Connection& connection = *link.peer->connection;
+      i % 7 == 0 ? connection.Write(piece) : connection.WriteWithOthers(piece, ring.get());
+    }
+    if (ring != nullptr && i % 2 == 0) ring->Send(nullptr);
+  }
+  for (const Server::Link& link : links) {
+    REQUIRE(server.Until([&] {
+      link.client->Receive();
+      return link.client->received().size() == sent;
+    }));
+    CHECK(link.client->received() == all.substr(0, sent));
+  }
+  CHECK((ring == nullptr || ring->calls() > 0));
+}
+
+TEST_CASE("connections may end while their bytes wait for those of others") {
+  Server server;
+  const std::unique_ptr<SendRing> ring = SendRing::Create();
+  std::vector<Server::Link> links;
+  for (int i = 0; i < 300; ++i) links.push_back(server.Connect());
+  for (size_t i = 0; i < links.size(); ++i) {
+    std::unique_ptr<Connection>& connection = links[i].peer->connection;
+    connection->WriteWithOthers(std::to_string(i), ring.get());
+    if (i == 1) connection->Close();
+    if (i == 3) connection->CloseAfterWrite(1000);
+    if (i == 5) connection.reset();
+  }
+  if (ring != nullptr) ring->Send(nullptr);
+  for (size_t i = 0; i < links.size(); ++i) {
+    REQUIRE(server.Until([&] {
+      links[i].client->Receive();
+      return links[i].client->received() == std::to_string(i);
+    }));
+  }
 }
 
 TEST_CASE("addresses and options") {

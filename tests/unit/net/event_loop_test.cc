@@ -54,6 +54,71 @@ TEST_CASE("visitors come in a break, unless there may be none") {
   CHECK(came == std::vector<bool>{false, true, false, false, true});
 }
 
+TEST_CASE("an errand runs between two turns, which cannot keep timers away") {
+  EventLoop loop;
+  std::string steps;
+  loop.OnErrand([&] {
+    REQUIRE(loop.turn_lock().TryLock());
+    loop.turn_lock().Unlock();
+    steps += 'e';
+  });
+  loop.OnTurnEnd([&] {
+    steps += 't';
+    loop.RequestErrand();
+    return false;
+  });
+  Timer timer(&loop);
+  timer.Start(2, 0, [&] { loop.Stop(); });
+  loop.Run();
+  CHECK(steps.starts_with("tet"));
+}
+
+TEST_CASE("another thread turns the loop during a long errand, and may end it") {
+  for (const bool stops : {false, true}) {
+    EventLoop loop;
+    std::atomic<int> errands{0};
+    std::atomic<bool> may_return{false};
+    std::vector<std::thread::id> threads;
+    loop.OnErrand([&] {
+      ++errands;
+      errands.notify_all();
+      may_return.wait(false);
+    });
+    loop.OnTurnEnd([&] {
+      if (errands == 0) loop.RequestErrand();
+      return false;
+    });
+    std::atomic<size_t> calls{0};
+    Notifier notifier(&loop, [&] {
+      CHECK(loop.InLoopThread());
+      threads.push_back(std::this_thread::get_id());
+      ++calls;
+      calls.notify_all();
+    });
+    std::thread own([&] { loop.Run(); });
+    errands.wait(0);
+    std::thread other([&] { loop.StandIn(); });
+    std::vector<std::thread::id> expected{other.get_id()};
+    notifier.Notify();
+    calls.wait(0);
+    if (stops) {
+      loop.Stop();
+      loop.AwaitStop();
+    }
+    may_return = true;
+    may_return.notify_all();
+    other.join();
+    if (!stops) {
+      expected.push_back(own.get_id());
+      notifier.Notify();
+      calls.wait(1);
+      loop.Stop();
+    }
+    own.join();
+    CHECK(threads == expected);
+  }
+}
+
 TEST_CASE("a timer fires once, not early") {
   EventLoop loop;
   for (const int ms : {0, 1, 5, 30}) {

@@ -1,6 +1,8 @@
 #include "storage/log_thread.h"
 
+#include <atomic>
 #include <condition_variable>
+#include <functional>
 #include <mutex>
 #include <string>
 #include <thread>
@@ -122,10 +124,13 @@ struct LogRig {
   Bell durable;
   Bell failures;
   Status failure;
+  Bell stand_ins;
+  std::function<void()> stand_in = [] {};
   std::unique_ptr<LogThread> thread;
   std::unique_ptr<SharedLog> log;
 
-  explicit LogRig(uint64_t max_pending = 1 << 20, uint64_t segment_bytes = 1 << 20) {
+  explicit LogRig(uint64_t max_pending = 1 << 20, uint64_t segment_bytes = 1 << 20,
+                  int64_t quick_frame_ns = INT64_MAX) {
     REQUIRE(fs.CreateDirectory("/data").ok());
     REQUIRE(fs.SyncDirectory("/").ok());
     WalOptions wal_options;
@@ -134,12 +139,18 @@ struct LogRig {
     REQUIRE(writer.ok());
     LogOptions options;
     options.max_pending_bytes = max_pending;
+    options.quick_frame_ns = quick_frame_ns;
     options.on_failure = [this](const Status& status) {
       failure = status;
       failures.Ring();
     };
     thread = std::make_unique<LogThread>("log", &fs, kTestWal, std::move(writer).value(), options);
-    log = std::make_unique<SharedLog>(thread.get(), [this] { durable.Ring(); });
+    log = std::make_unique<SharedLog>(
+        thread.get(), [this] { durable.Ring(); },
+        [this] {
+          stand_in();
+          stand_ins.Ring();
+        });
   }
   ~LogRig() { thread->Stop(); }
 
@@ -147,7 +158,16 @@ struct LogRig {
     WalBatch batch = Entry(1, 1, index, std::string(bytes, 'x'));
     const uint64_t ticket = log->Submit(std::move(batch));
     CHECK(batch.empty());  // NOLINT: Submit promises it
+    CHECK_FALSE(log->Start(/*may_write=*/false));
     return ticket;
+  }
+  // Submits entries until the log leaves a frame to the caller; the next index.
+  uint64_t SubmitUntilInvited(uint64_t index) {
+    for (;; ++index) {
+      const uint64_t ticket = log->Submit(Entry(1, 1, index, "x"));
+      if (log->Start(/*may_write=*/true)) return index + 1;
+      Await(ticket);
+    }
   }
   void Await(uint64_t ticket) {
     durable.Await([&] { return log->durable_ticket() >= ticket; });
@@ -212,7 +232,8 @@ TEST_CASE("the queue is bounded: saturated at the limit, blocking at twice the l
 TEST_CASE("cores share a frame, and each hears only of its own records") {
   LogRig rig(1000);
   Bell heard;
-  SharedLog other(rig.thread.get(), [&] { heard.Ring(); });
+  SharedLog other(
+      rig.thread.get(), [&] { heard.Ring(); }, [] {});
   rig.fs.gate.Close();
   rig.Submit(1);
   rig.fs.gate.AwaitWaiter();
@@ -310,6 +331,68 @@ TEST_CASE(
     std::this_thread::sleep_for(std::chrono::milliseconds(1));
   }
   CHECK(changed());
+}
+
+TEST_CASE("a core writes frames by itself, also what others have submitted") {
+  LogRig rig;
+  Bell heard;
+  SharedLog other(
+      rig.thread.get(), [&] { heard.Ring(); }, [] {});
+  uint64_t index = 1;
+  uint64_t of_other = 0;
+  while (rig.thread->frames_of_cores() < 20) {
+    index = rig.SubmitUntilInvited(index);
+    const uint64_t ticket = other.Submit(Entry(2, 1, ++of_other, "y"));
+    rig.log->Write();
+    heard.Await([&] { return other.durable_ticket() >= ticket; });
+  }
+  rig.thread->Stop();
+  CHECK(rig.log->pending_bytes() + other.pending_bytes() == 0);
+  rig.fs.files.CrashLosingAll();
+  Model model;
+  REQUIRE(Recover(&rig.fs, 2, &model).ok());
+  CHECK(model[1].entries.size() == index - 1);
+  CHECK(model[2].entries.size() == of_other);
+}
+
+TEST_CASE("slow and large frames are left to the log thread") {
+  LogRig slow(1 << 20, 1 << 20, /*quick_frame_ns=*/0);
+  LogRig quick;
+  for (uint64_t i = 1; i <= 20; ++i) {
+    for (const auto& [rig, bytes] : {std::pair(&slow, 1), std::pair(&quick, 300'000)}) {
+      const uint64_t ticket = rig->log->Submit(Entry(1, 1, i, std::string(bytes, 'x')));
+      CHECK_FALSE(rig->log->Start(/*may_write=*/true));
+      rig->Await(ticket);
+    }
+  }
+}
+
+TEST_CASE("the log thread stands in for a core whose frame hangs, and may fill the queue then") {
+  LogRig rig(1000);
+  std::atomic<uint64_t> index{1};
+  std::atomic<bool> hangs{false};
+  std::atomic<bool> has_stood_in{false};
+  rig.stand_in = [&] {
+    if (!hangs.exchange(false)) return;
+    for (int i = 0; i < 3; ++i) rig.Submit(index++, 1000);
+    rig.fs.gate.Open();
+    // Nobody else would make room for these.
+    for (int i = 0; i < 10; ++i) rig.Submit(index++, 1000);
+    has_stood_in = true;
+  };
+  while (!has_stood_in) {
+    index = rig.SubmitUntilInvited(index);
+    const uint64_t before = rig.thread->frames_of_cores();
+    rig.fs.gate.Close();
+    hangs = true;
+    rig.log->Write();
+    if (rig.thread->frames_of_cores() > before) {
+      rig.stand_ins.Await([&] { return has_stood_in.load(); });
+    }
+    hangs = false;
+    rig.fs.gate.Open();
+  }
+  rig.Await(index - 1);
 }
 
 TEST_CASE("ManualLog writes when told to") {
