@@ -440,6 +440,16 @@ InfoValue HoldfastLines(const InfoContext& info) {
   return lines;
 }
 
+// "1,3"
+InfoValue DatabasesInMemory(const InfoContext& info) {
+  const uint32_t in_memory = info.engine.DatabasesInMemory();
+  std::string numbers;
+  for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
+    if ((in_memory >> db & 1) != 0) numbers += (numbers.empty() ? "" : ",") + std::to_string(db);
+  }
+  return numbers;
+}
+
 template <auto kMember>
 InfoValue Persisted(const InfoContext& info) {
   return info.report.persisted.*kMember;
@@ -457,6 +467,7 @@ constexpr InfoRow kHoldfast[] = {
      [](const InfoContext& info) -> InfoValue {
        return std::string(info.config.durability == engine::Durability::kFsync ? "fsync" : "os");
      }},
+    {"databases_in_memory", DatabasesInMemory},
     {"wal_pending_bytes", Report<&CoreReport::log_pending_bytes>},
     {"wal_segment_bytes", Report<&CoreReport::log_segment_bytes>},
     // Each frame is one write and, with durability fsync, one fdatasync.

@@ -61,11 +61,25 @@ std::string ChecksumLine(std::string_view text) {
   return fmt::format("{}{:016x}\n", kChecksum, Hash64(text));
 }
 
+// In front of data::DatabaseMap::in_memory, unless that is 0.
+constexpr std::string_view kInMemory = ";memory=";
+
 std::string DatabasesText(const data::DatabaseMap& databases) {
-  return fmt::format("{};{}", fmt::join(databases.physical, ","), databases.next);
+  std::string text = fmt::format("{};{}", fmt::join(databases.physical, ","), databases.next);
+  if (databases.in_memory != 0) text += fmt::format("{}{}", kInMemory, databases.in_memory);
+  return text;
 }
 
 bool ReadDatabases(std::string_view text, data::DatabaseMap* databases) {
+  if (const size_t at = text.find(kInMemory); at != std::string_view::npos) {
+    uint64_t bits;
+    if (!ParseUint64(text.substr(at + kInMemory.size()), &bits) ||
+        bits >> data::kLogicalDatabases != 0) {
+      return false;
+    }
+    databases->in_memory = static_cast<uint32_t>(bits);
+    text = text.substr(0, at);
+  }
   for (size_t i = 0; i <= databases->physical.size(); ++i) {
     const bool is_last = i == databases->physical.size();
     const size_t end =

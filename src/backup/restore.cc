@@ -230,10 +230,12 @@ class Mover {
 };
 
 // What every store needs beside the keys, durably with all before it.
-Status EndStore(storage::Store* store, const Restored& restored) {
+Status EndStore(storage::Store* store, const Restored& restored, uint32_t in_memory) {
   RETURN_IF_ERROR(data::WriteAhead(store, restored.ahead_ms));
+  data::DatabaseMap map = data::DatabaseMap::Initial();
+  map.in_memory = in_memory;
   std::string databases;
-  data::AppendDatabaseMap(&databases, data::DatabaseMap::Initial());
+  data::AppendDatabaseMap(&databases, map);
   data::Effect effect;
   effect.kind = data::EffectKind::kDatabases;
   effect.value = databases;
@@ -297,7 +299,10 @@ Result<Restored> Restore(const Contents& backup, const RestoreOptions& options,
   ++restored.revision;
   restored.ahead_ms = cluster::AheadMs(restored.revision, now_ms);
   for (const std::unique_ptr<storage::Store>& store : node.value()->stores()) {
-    RETURN_IF_ERROR(EndStore(store.get(), restored));
+    const bool is_meta = store == node.value()->stores().back();
+    const data::DatabaseMap& databases =
+        (is_meta ? manifest.groups.back() : manifest.groups.front()).databases;
+    RETURN_IF_ERROR(EndStore(store.get(), restored, databases.in_memory));
   }
   RETURN_IF_ERROR(node.value()->Finish());
   return restored;

@@ -38,15 +38,15 @@ constexpr uint64_t kFreedAtOnce = 512;
 Keyspace::Keyspace(Options options)
     : options_(std::move(options)),
       map_(DatabaseMap::Initial()),
-      receipts_(std::make_unique<Database>(kReceiptsDatabase, options_.first_slot,
-                                           options_.last_slot, options_.hash_seed)),
-      own_(std::make_unique<Database>(kOwnDatabase, options_.first_slot, options_.last_slot,
-                                      options_.hash_seed)) {
+      receipts_(NewDatabase(kReceiptsDatabase)),
+      own_(NewDatabase(kOwnDatabase)) {
   CHECK(options_.clock != nullptr);
-  for (uint32_t i = 0; i < kLogicalDatabases; ++i) {
-    databases_[i] = std::make_unique<Database>(map_.physical[i], options_.first_slot,
-                                               options_.last_slot, options_.hash_seed);
-  }
+  for (uint32_t i = 0; i < kLogicalDatabases; ++i) databases_[i] = NewDatabase(map_.physical[i]);
+}
+
+std::unique_ptr<Database> Keyspace::NewDatabase(uint32_t physical) const {
+  return std::make_unique<Database>(physical, options_.first_slot, options_.last_slot,
+                                    options_.hash_seed);
 }
 
 Database* Keyspace::Physical(uint32_t physical) const {
@@ -392,10 +392,8 @@ void Keyspace::ApplyDatabases(const Effect& effect) {
         databases_[i] = std::move(database);
       }
     }
-    if (databases_[i] == nullptr) {
-      databases_[i] = std::make_unique<Database>(map.physical[i], options_.first_slot,
-                                                 options_.last_slot, options_.hash_seed);
-    }
+    if (databases_[i] == nullptr) databases_[i] = NewDatabase(map.physical[i]);
+    databases_[i]->in_memory = map.IsInMemory(i);
   }
   map_ = map;
   cold_keys_ = 0;
@@ -416,14 +414,25 @@ void Keyspace::ApplyDatabases(const Effect& effect) {
   if (flushed) found_dead_records_ = true;
 }
 
+// They have neither leases nor cold keys.
+void Keyspace::EmptyDatabasesInMemory() {
+  for (std::unique_ptr<Database>& database : databases_) {
+    if (!database->in_memory || database->table.size() == 0) continue;
+    std::unique_ptr<Database> old = std::exchange(database, NewDatabase(database->physical));
+    database->in_memory = true;
+    if (options_.retire) options_.retire(std::move(old));
+  }
+}
+
 Object* Keyspace::Apply(const Effect& effect, Object* existing) {
-  max_revision_ = std::max(max_revision_, effect.meta.revision);
   if (effect.kind == EffectKind::kDatabases) {
+    LoadRevision(effect.meta.revision);
     ApplyDatabases(effect);
     return nullptr;
   }
   Database* database = Physical(effect.database);
   CHECK_MSG(database != nullptr, "an effect on a database that was flushed before it");
+  if (!database->in_memory) LoadRevision(effect.meta.revision);
   switch (effect.kind) {
     case EffectKind::kPut:
       if (database == receipts_.get()) NoteReceipt(effect.meta);

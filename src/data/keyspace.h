@@ -34,6 +34,7 @@ struct Database {
       : physical(number), table(first_slot, last_slot, seed) {}
 
   const uint32_t physical;
+  bool in_memory = false;  // see DatabaseMap
   Table table;
   DeadlineHeap expiries;  // keys with an expiry time; deadline in wall-clock ms since 1970
   SessionKeys sessions;   // keys that end with a session
@@ -146,6 +147,9 @@ class Keyspace {
   Status Restore(std::string_view record_key, const std::string* record_value,
                  std::unique_ptr<Collection> collection);
 
+  // Removes all keys of the databases that are in memory only.
+  void EmptyDatabasesInMemory();
+
   // ---- Cold keys: their values are in the store only. A follower applies changes to them by their
   // metas alone, since the store gets the changes anyway.
   // Whether there are any.
@@ -170,7 +174,7 @@ class Keyspace {
   bool found_garbage() const { return found_garbage_; }
   CollectionOptions collection_options() const { return {options_.hash_seed, options_.limits}; }
 
-  // The largest revision of any effect applied, also of those before the store was loaded.
+  // The largest revision of any effect of the log, also of those before the store was loaded.
   uint64_t max_revision() const { return max_revision_; }
   // When loading: an effect with this revision was applied once.
   void LoadRevision(uint64_t revision) { max_revision_ = std::max(max_revision_, revision); }
@@ -224,6 +228,7 @@ class Keyspace {
   // Frees an object that is in no table any more.
   void Discard(Object* object);
   void ApplyDatabases(const Effect& effect);
+  std::unique_ptr<Database> NewDatabase(uint32_t physical) const;
   Status CheckDatabases(std::string_view encoded) const;
   Status CheckPlace(const Effect& effect) const;
   Status CheckEffect(const Effect& effect, const Object* existing) const;

@@ -253,16 +253,18 @@ bool DatabaseMap::IsLive(uint32_t database) const {
 }
 
 void AppendDatabaseMap(std::string* out, const DatabaseMap& map) {
-  out->push_back(static_cast<char>(kRecordFormat));
+  out->push_back(static_cast<char>(map.in_memory == 0 ? kRecordFormat : kInMemoryFormat));
   for (const uint32_t physical : map.physical) AppendVarint(out, physical);
   AppendVarint(out, map.next);
+  if (map.in_memory != 0) AppendVarint(out, map.in_memory);
 }
 
 Status ParseDatabaseMap(std::string_view bytes, DatabaseMap* map) {
   ByteReader in(bytes);
   uint8_t format;
   if (!in.ReadByte(&format)) return Status::Corruption("empty databases record");
-  if (format != kRecordFormat) return Status::Unsupported("databases record of a newer format");
+  if (format != kRecordFormat && format != kInMemoryFormat)
+    return Status::Unsupported("databases record of a newer format");
   uint64_t number;
   for (uint32_t& physical : map->physical) {
     if (!in.ReadVarint(&number) || number >= kOwnDatabase) {
@@ -270,9 +272,13 @@ Status ParseDatabaseMap(std::string_view bytes, DatabaseMap* map) {
     }
     physical = static_cast<uint32_t>(number);
   }
-  if (!in.ReadVarint(&number) || number >= kOwnDatabase || !in.empty()) {
+  uint64_t in_memory = 0;
+  if (!in.ReadVarint(&number) || number >= kOwnDatabase ||
+      (format == kInMemoryFormat && (!in.ReadVarint(&in_memory) || in_memory == 0)) ||
+      in_memory >> kLogicalDatabases != 0 || !in.empty()) {
     return Status::Corruption("databases record is damaged");
   }
+  map->in_memory = static_cast<uint32_t>(in_memory);
   map->next = static_cast<uint32_t>(number);
   for (auto at = map->physical.begin(); at != map->physical.end(); ++at) {
     if (*at >= map->next || std::find(map->physical.begin(), at, *at) != at) {

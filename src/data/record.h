@@ -51,7 +51,8 @@
 namespace holdfast::data {
 
 inline constexpr uint8_t kRecordFormat = 1;
-inline constexpr uint8_t kPiecesFormat = 2;  // of the meta record of a string in pieces
+inline constexpr uint8_t kPiecesFormat = 2;    // of the meta record of a string in pieces
+inline constexpr uint8_t kInMemoryFormat = 2;  // of a DatabaseMap with databases in memory
 inline constexpr std::string_view kGarbageValue("\x01", 1);  // of a garbage record: kRecordFormat
 inline constexpr std::string_view kGarbageWithExpiries("\x01x", 2);
 inline constexpr uint32_t kLogicalDatabases = 16;
@@ -142,6 +143,11 @@ std::string EncodeLarge(uint64_t generation);
 struct DatabaseMap {
   std::array<uint32_t, kLogicalDatabases> physical{};
   uint32_t next = kLogicalDatabases;
+  // A bit for each of SELECT's numbers whose keys are in the leader's memory only
+  // (docs/design.md#a-database-in-memory-has-no-log).
+  uint32_t in_memory = 0;
+
+  bool IsInMemory(uint32_t logical) const { return (in_memory >> logical & 1) != 0; }
 
   // Number i is physical database i.
   static DatabaseMap Initial();
@@ -149,6 +155,8 @@ struct DatabaseMap {
   bool IsLive(uint32_t database) const;
   bool operator==(const DatabaseMap&) const = default;
 };
+// format(1), physical numbers and `next` (varints). With databases in memory it has format 2, which
+// 6e30b37 can't read, and `in_memory` (varint) follows.
 void AppendDatabaseMap(std::string* out, const DatabaseMap& map);
 // Corruption also when two numbers mean the same database.
 Status ParseDatabaseMap(std::string_view bytes, DatabaseMap* map);

@@ -265,6 +265,18 @@ bool NameFields(Client* client, const Command& command, Args* args,
   return false;
 }
 
+void RunNow(Client* client, const Command& command, Args args, const Destination& where) {
+  Tracking& tracking = client->core->tracking();
+  std::vector<std::string> without_log;
+  if (client->tracking != nullptr) without_log = tracking.KeysWithoutLog(*client, command, args);
+  if (command.route == Route::kSession) {
+    RunSession(client, command, args);
+  } else {
+    RunData(client, command, args, where);
+  }
+  if (!without_log.empty()) tracking.TellChanged(client, without_log);
+}
+
 // Whether the client is to be served by core 0, where replicas get what is written.
 bool MustMove(const Client& client, const Command& command) {
   return command.has(kAtFirstCore) && client.core->number() != 0 && !client.in_multi &&
@@ -361,13 +373,7 @@ Dispatched DispatchTo(Client* client, const Command& row, Args args) {
   const bool early = ShowsItselfEarly(*command) && !queued;
   const bool shows_itself = early || queued || (client->in_multi && command->name == "exec");
   if (watched && early) FeedMonitors(core, client->db, client->address, *command, args);
-  if (queued) {
-    Queue(client, *command, args, where);
-  } else if (command->route == Route::kSession) {
-    RunSession(client, *command, args);
-  } else {
-    RunData(client, *command, args, where);
-  }
+  queued ? Queue(client, *command, args, where) : RunNow(client, *command, args, where);
   // After the command, as in Redis: a client in MONITOR that sends RESET isn't shown it.
   if (!shows_itself && core->engine().counters().monitors.load(std::memory_order_relaxed) > 0) {
     FeedMonitors(core, client->db, client->address, *command, args);

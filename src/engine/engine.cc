@@ -107,6 +107,11 @@ Engine::Ended Engine::Shutdown(int64_t timeout_ms) {
   return ended;
 }
 
+uint32_t Engine::DatabasesInMemory() const {
+  const SlotMap::Row& first = map().first();
+  return cores_[first.core]->FindPartition(first.id)->databases_in_memory();
+}
+
 bool Engine::AdmitClient(int64_t limit) {
   if (clients_.fetch_add(1) < limit) return true;
   clients_.fetch_sub(1);

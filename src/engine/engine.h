@@ -123,6 +123,8 @@ class Engine {
     return cores() > kFew ? cores()
                           : std::min(cores(), static_cast<uint32_t>(map().partitions().size()));
   }
+  // See Partition::databases_in_memory; all partitions have the same. Any thread.
+  uint32_t DatabasesInMemory() const;
   // See PartitionStanding.
   uint64_t LeaderOf(uint32_t partition) const { return map().Get(partition).standing->leader(); }
   bool Leads(uint32_t partition) const { return map().Get(partition).standing->leads(); }

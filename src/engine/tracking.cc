@@ -151,6 +151,35 @@ void Tracking::ScriptAnswered(const ReplyAddress& place, const Command& command,
   }
 }
 
+std::vector<std::string> Tracking::KeysWithoutLog(const Client& client, const Command& command,
+                                                  Args args) const {
+  std::vector<std::string> keys;
+  const uint32_t in_memory = core_->engine().DatabasesInMemory();
+  if (in_memory == 0 || !(Remembers(client) || client.tracking->options.broadcast)) return keys;
+  bool may_be_there = (in_memory >> client.db & 1) != 0;
+  std::vector<int> positions;
+  const auto add = [&](const Command& one, Args its_args) {
+    may_be_there |= one.name == "select";
+    // A script may select any database.
+    if ((one.acl & kAclScripting) == 0 && !(may_be_there && one.has(kReadonly))) return;
+    positions.clear();
+    if (!FindKeys(one, its_args, &positions)) return;
+    for (const int i : positions) keys.emplace_back(its_args[static_cast<size_t>(i)]);
+  };
+  if (command.name != "exec") {
+    add(command, args);
+  } else {
+    for (const QueuedCommand& queued : client.queued) add(*queued.command, queued.args.args());
+  }
+  return keys;
+}
+
+void Tracking::TellChanged(Client* client, const std::vector<std::string>& keys) {
+  if (client->tracking == nullptr) return;
+  const KeyList names(keys.begin(), keys.end());
+  Tell(client, &names);
+}
+
 // ---- The table
 
 Tracking::Readers::iterator Tracking::LowerBound(Readers* readers, uint64_t client) {

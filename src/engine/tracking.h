@@ -25,6 +25,9 @@
 // FLUSHALL: when it gets a snapshot instead of entries, when a partition has lost its leader (it
 // may be this node that is cut off), and when more is on its way to another core than may be.
 //
+// No log tells of changes in a database that is in memory only. So what a client reads there is
+// told as changed right behind the reply.
+//
 // NOLOOP: entries name the authors of such clients' changes (data/effect.h), so that a client's
 // node knows the client's own changes, whichever way they went. A client whose write was answered
 // INDOUBT has to forget the key itself.
@@ -106,6 +109,11 @@ class Tracking final : public CommitListener {
   void RememberScript(const ReplyAddress& place, const Command& command, Args args);
   void ScriptAnswered(const ReplyAddress& place, const Command& command, Args args,
                       bool read_nothing);
+  // The keys of the client's next request, or of the transaction that it ends, whose changes nobody
+  // would tell; and what is to be done with them when the request has been taken.
+  std::vector<std::string> KeysWithoutLog(const Client& client, const Command& command,
+                                          Args args) const;
+  void TellChanged(Client* client, const std::vector<std::string>& keys);
 
   // ---- What has happened to keys.
 

@@ -253,7 +253,7 @@ uint64_t ColdValues::DropSome() {
 }
 
 bool ColdValues::MayBeDropped(const data::Database& database, const data::Object& object) const {
-  if (!data::MayBeCold(object.type()) || object.cold()) return false;
+  if (!data::MayBeCold(object.type()) || object.cold() || database.in_memory) return false;
   if (object.revision() > stored_revision_) return false;
   const data::Collection* collection = object.collection();
   const size_t bytes = collection != nullptr ? collection->MemoryBytes() : object.value_size();

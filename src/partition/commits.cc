@@ -41,6 +41,7 @@ int64_t Partition::Tick() {
     waits_.EndOverdueRequests();
     return waits_.blocked().next_deadline_ms();
   }
+  unlogged_.Clear();  // what has expired or was evicted between requests
   if (host_->ActiveExpireEnabled() && expirer_.MayExpire()) more |= expirer_.ExpireKeys();
   expirer_.ExpireLeases();
   sessions_.MindSessionsElsewhere();
@@ -122,6 +123,10 @@ void Partition::TakeCommitted() {
       const Status status = keyspace_->ApplyPayload(
           *payload, [this](const data::Author& author) { waits_.NoteAuthor(author); }, &payload);
       if (!status.ok()) Fatal("a committed entry can't be applied: " + status.message());
+    }
+    // Before clients that cache what they read hear of it.
+    if (databases_in_memory() != keyspace_->map().in_memory) {
+      databases_in_memory_.store(keyspace_->map().in_memory);
     }
     const Committed committed{id_, {leadership_.period(), index, 0}, payload};
     for (CommitListener* listener : listeners_) listener->OnCommitted(committed);

@@ -16,6 +16,21 @@
 #include "partition/span.h"
 
 namespace holdfast::engine {
+namespace {
+
+// Whether such a command, or key, promises something that has to outlast a failover.
+bool NeedsLog(const Command& command) {
+  // EXTEND is for any key, and questions of other partitions come in database 0.
+  return (command.acl & (kAclLock | kAclSequence)) != 0 && (command.acl & kAclKeyspace) == 0 &&
+         !command.has(kInternal);
+}
+
+bool NeedsLog(const data::Meta& meta) {
+  return data::HasLease(meta.type) || meta.type == data::ObjectType::kSequence || meta.fence != 0 ||
+         meta.expire_at_ms < 0;
+}
+
+}  // namespace
 
 ExecContext::ExecContext(Partition* partition, const Request& request, const Caller& the_caller,
                          resp::Writer* writer, int64_t begin_ns)
@@ -40,7 +55,7 @@ void ExecContext::RunHandler() {
     } catch (const Failure& failure) {
       failure_ = failure.error;
     }
-  } else {
+  } else if (!NeedsLog(command) || IsOnDisk(db_)) {
     RunTrapped();
   }
   for (const auto& [owner, session] : ended_sessions_) {
@@ -282,10 +297,7 @@ void ExecContext::Prefetch(size_t i, size_t step) {
 }
 
 void ExecContext::DependsOnAll() {
-  // The open batch counts when it holds something already.
-  const uint64_t newest =
-      partition_->batch_.empty() ? partition_->open_index_ - 1 : partition_->open_index_;
-  if (newest > gate_index_) gate_index_ = newest;
+  gate_index_ = std::max(gate_index_, partition_->newest_index());
 }
 
 int64_t ExecContext::ExpireAt(const Key& key) const {
@@ -312,14 +324,17 @@ void ExecContext::Emit(data::Effect* effect, Key* key) {
   if (is_new) effect->meta.blessed = key->blessed;
   if (span_ != nullptr) GoTo(key->hashed.slot);
   if (!partition_->HasRoom(*effect, most_changes())) throw Failure{kTooManyChanges};
-  if (span_ != nullptr) span_->Change();
+  const bool logs = !key->database->in_memory;
+  // MOVE and COPY may bring what no command makes there.
+  if (!logs && NeedsLog(effect->meta)) throw Failure{kNotInMemory};
+  if (span_ != nullptr) span_->Change(logs);
   // What happens as a request begins to wait serves nobody (served_requests.h).
   partition_->Emit(effect, key, now_ms_, blocked_ ? data::Author() : caller.author);
   if (effect->meta.expire_at_ms < 0) NoteSession(data::SessionId::Of(effect->meta));
   // A lookup notes the use of a key that exists. For a new key it is noted here.
   if (is_new && key->object != nullptr) NoteUse(key->object, true);
   emitted_ = true;
-  gate_index_ = partition_->open_index_;
+  if (logs) gate_index_ = partition_->open_index_;
 }
 
 namespace {
@@ -387,8 +402,12 @@ uint64_t ExecContext::Change(Key* key, data::ObjectType type, const data::Elemen
   return effect.meta.revision;
 }
 
-bool ExecContext::MayCopy(const Key& source, const Key& target) const {
+bool ExecContext::MayCopy(const Key& source, const Key& target, bool moves) const {
   if (OwnerOf(source) != OwnerOf(target)) return false;
+  // No store has their elements.
+  if (source.database->in_memory || target.database->in_memory) {
+    return moves && source.database->in_memory && target.database->in_memory;
+  }
   return partition_->values().copies().MayAdd(source.object->collection()->MemoryBytes());
 }
 
@@ -411,7 +430,7 @@ uint64_t ExecContext::Copy(Key* source, Key* target, bool moves) {
   Emit(&effect, target);
   if (!target->replaced) Notify(*target, kNewKeyEvents, "new");
   if (moves) source->object = source->database->table.Find(source->hashed);
-  partition_->values().NoteCopy(*target, moves, bytes);
+  if (!target->database->in_memory) partition_->values().NoteCopy(*target, moves, bytes);
   return effect.meta.revision;
 }
 
@@ -539,6 +558,12 @@ bool ExecContext::MayWriteNewRecords(uint16_t version) {
 
 bool ExecContext::MembersReadNewRecords() const {
   return partition_->host_->WhyNoNewRecords().empty();
+}
+
+bool ExecContext::IsOnDisk(uint32_t db) {
+  if (!partition_->keyspace_->map().IsInMemory(db)) return true;
+  Error(kNotInMemory);
+  return false;
 }
 
 bool ExecContext::IsOrMissing(const Key& key, data::ObjectType type) {

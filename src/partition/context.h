@@ -215,9 +215,9 @@ class ExecContext {
   // REQUIRES: not in a transaction or script.
   uint64_t Copy(Key* source, Key* target, bool moves);
   // Whether Copy may be used: what it leaves to the store is bounded, and both keys are in one
-  // partition. Else false only in transactions and scripts, or for small collections: other
-  // requests have waited for room (Partition::Admit).
-  bool MayCopy(const Key& source, const Key& target) const;
+  // partition. Else false only in transactions and scripts, for small collections, or with a
+  // database in memory: other requests have waited for room (Partition::Admit).
+  bool MayCopy(const Key& source, const Key& target, bool moves) const;
   // Rewrites a part of an existing string and marks it raw: the value becomes `new_size` bytes long
   // (cut, or zero bytes added), then `bytes` are written at `offset`. Keeps expiry.
   uint64_t Patch(Key* key, size_t offset, std::string_view bytes, size_t new_size);
@@ -315,6 +315,8 @@ class ExecContext {
   [[nodiscard]] bool MayWriteNewRecords(uint16_t version = 0);
   // The same, without an error: for what can do with the older form.
   bool MembersReadNewRecords() const;
+  // False, with an error replied, when the database is in memory only.
+  [[nodiscard]] bool IsOnDisk(uint32_t db);
   // False, with WRONGTYPE replied, when the key exists and is not of this type.
   [[nodiscard]] bool IsOrMissing(const Key& key, data::ObjectType type);
   [[nodiscard]] bool IsStringOrMissing(const Key& key) {

@@ -21,6 +21,7 @@ void Partition::Append(const data::Effect& effect, const data::Author& author,
 void Partition::Emit(data::Effect* effect, Key* key, int64_t now_ms, const data::Author& author,
                      data::SessionId* session) noexcept {
   const uint64_t fresh = revisions_->NextAt(now_ms);
+  const bool in_memory = key->database->in_memory;
   data::SessionId ended_session;
   if (effect->kind == data::EffectKind::kDelete) {
     if (key->object->type() == data::ObjectType::kSession) {
@@ -36,16 +37,18 @@ void Partition::Emit(data::Effect* effect, Key* key, int64_t now_ms, const data:
     if (effect->meta.created == 0) effect->meta.created = fresh;
     effect->meta.revision = fresh;
     if (effect->meta.version < UINT32_MAX) ++effect->meta.version;
-  } else {
+  } else if (!in_memory) {
     is_undated_ = true;
   }
-  if (effect->kind == data::EffectKind::kPut && effect->value.size() >= data::kSharedFrom) {
+  if (in_memory) {
+    key->object = EmitUnlogged(*effect, key->object, author);
+  } else if (effect->kind == data::EffectKind::kPut && effect->value.size() >= data::kSharedFrom) {
     key->object = EmitLarge(effect, key->object, author);
   } else {
     Append(*effect, author);
     key->object = keyspace_->Apply(*effect, key->object);
   }
-  touched_.Touch(effect->hash, open_index_, commit_index_);
+  if (!in_memory) touched_.Touch(effect->hash, open_index_, commit_index_);
   // A longer time to live is no change for a client that watches the key.
   if (!effect->keep_revision) {
     watches_.Touch(key->db, effect->key, fresh);
@@ -98,28 +101,27 @@ void Partition::EmitDatabases(const data::DatabaseMap& map, uint32_t affected,
   effect.kind = data::EffectKind::kDatabases;
   effect.value = encoded;
   effect.meta.revision = revisions_->NextAt(now_ms);
-  // An expired key counts as missing.
-  const auto exists = [this, now_ms](uint32_t db) {
-    return [this, db, now_ms](std::string_view key) {
-      const data::Database* database = keyspace_->Logical(db);
-      const data::Object* object = database->table.Find(keyspace_->Hash(key));
-      return object != nullptr && !expirer_.IsExpired(*database, object, now_ms);
-    };
-  };
   // A watched key is modified when it was there before or is there afterwards.
-  for (int pass = 0; pass < 2; ++pass) {
-    for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
-      if ((affected & (1u << db)) == 0) continue;
-      watches_.TouchAll(db, effect.meta.revision, exists(db));
-    }
-    if (pass == 1) break;
-    Append(effect, {});
-    keyspace_->Apply(effect, nullptr);
-    all_touched_ = open_index_;
-  }
+  TouchWatched(affected, effect.meta.revision, now_ms);
+  Append(effect, {});
+  keyspace_->Apply(effect, nullptr);
+  all_touched_ = open_index_;
+  TouchWatched(affected, effect.meta.revision, now_ms);
   waits_.WakeDatabases(affected);
   Partition* const self = this;
   sessions_.EndOrphans({&self, 1}, now_ms);
+}
+
+void Partition::TouchWatched(uint32_t databases, uint64_t revision, int64_t now_ms) {
+  for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
+    if ((databases & (1u << db)) == 0) continue;
+    const data::Database* database = keyspace_->Logical(db);
+    // An expired key counts as missing.
+    watches_.TouchAll(db, revision, [this, database, now_ms](std::string_view key) {
+      const data::Object* object = database->table.Find(keyspace_->Hash(key));
+      return object != nullptr && !expirer_.IsExpired(*database, object, now_ms);
+    });
+  }
 }
 
 // ---- The log
@@ -131,7 +133,14 @@ uint64_t Partition::memory_end() const {
 
 void Partition::NoteBegin() {
   // What runs beside a suspended script changes nothing (SCRIPT KILL), and isn't a part of it.
-  if (!runs_.holds_batch()) begin_ = {batch_.end(), key_events_.open(), revisions_->last()};
+  if (runs_.holds_batch()) return;
+  begin_ = {batch_.end(), key_events_.open(), revisions_->last()};
+  unlogged_.Clear();
+}
+
+RequestBegin Partition::BeginHere() {
+  if (!runs_.holds_batch()) unlogged_.Clear();
+  return {batch_.BeginPart(), key_events_.open(), revisions_->last()};
 }
 
 // Replies to what is in front of the request wait for the index that the batch would have had.

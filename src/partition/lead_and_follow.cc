@@ -135,6 +135,8 @@ void Partition::ForgetUncommitted() {
   // Finds the keys in proposed_ and batch_, so these are cleared only after it.
   RebuildRequest request = UncommittedKeys();
   batch_.Clear();
+  unlogged_.Clear();
+  keyspace_->EmptyDatabasesInMemory();
   ForgetKeyEvents(/*only_open=*/false);
   load_.failed_proposals += proposed_.size();
   proposed_.clear();
@@ -177,6 +179,7 @@ RebuildRequest Partition::UncommittedKeys() const {
 void Partition::TakeRebuilt(Rebuilt* rebuilt) {
   CHECK(memory_ == Memory::kReadAgain);
   if (rebuilt->keyspace != nullptr) {
+    if (leadership_.leads()) LoseDatabasesInMemory();
     keyspace_.swap(rebuilt->keyspace);
     // A request was undone. Leases of shared locks don't run in a keyspace that was just loaded.
     if (leadership_.leads()) keyspace_->RestartLeases();
@@ -217,6 +220,7 @@ std::unique_ptr<data::Keyspace> Partition::Replace(std::unique_ptr<data::Keyspac
   CHECK(index > applied_index_ && handed_out_ == applied_index_);
   CHECK(batch_.empty() && proposed_.empty());
   keyspace_.swap(keyspace);
+  databases_in_memory_.store(keyspace_->map().in_memory);
   values_.StoreReplaced(keyspace_->max_revision());
   revisions_->RunAhead(keyspace_->ahead_ms());
   revisions_->Observe(keyspace_->max_revision());

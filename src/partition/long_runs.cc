@@ -101,7 +101,7 @@ bool LongRuns::HasWritten() const {
   const auto writes = [](const Request& one) { return one.command->has(kWrite); };
   if (!run_->script_writes && std::ranges::none_of(before, writes)) return false;
   if (run_->span != nullptr) return run_->span->changes();
-  return run_->holds_batch && !partition_->batch_.empty();
+  return run_->holds_batch && partition_->has_open_changes();
 }
 
 // ---- What runs

@@ -218,8 +218,8 @@ bool LongRuns::MayBeginAgain() {
 }
 
 bool LongRuns::GoesBefore(const LongRuns& other) const {
-  const bool has_nothing = partition_->batch_.empty();
-  const bool others_is_empty = other.partition_->batch_.empty();
+  const bool has_nothing = !partition_->has_open_changes();
+  const bool others_is_empty = !other.partition_->has_open_changes();
   if (has_nothing != others_is_empty) return others_is_empty;
   return std::pair(run_->began_ns, partition_->id()) <
          std::pair(other.run_->began_ns, other.partition_->id());
@@ -297,7 +297,7 @@ void LongRuns::Take(const std::vector<Partition*>& all) {
   run.span->Separate();
   // What it has changed before it came to the others is a part of it.
   partition_->begin_ = {};
-  if (!partition_->batch_.empty()) run.span->Change();
+  if (partition_->has_open_changes()) run.span->Change(/*logs=*/!partition_->batch_.empty());
   ContinueSpan();
 }
 

@@ -10,6 +10,13 @@
 #include "partition/span.h"
 
 namespace holdfast::engine {
+namespace {
+
+bool MayChangeOtherDatabases(const Command& command) {
+  return (command.acl & (kAclScripting | kAclKeyspace)) != 0;
+}
+
+}  // namespace
 
 Partition::Partition(Options options)
     : id_(options.id),
@@ -49,7 +56,7 @@ std::string Partition::Name() const {
 
 // ---- Executing
 
-std::string_view Partition::WhyRefused(uint32_t flags) {
+std::string_view Partition::WhyRefused(uint32_t flags, bool needs_disk) {
   if (!ready()) return kTryAgain;
   if (const std::string_view busy = runs_.WhyBusy(flags); !busy.empty()) return busy;
   if (keyspace_->has_source() && (flags & kInternal) == 0) {
@@ -59,7 +66,7 @@ std::string_view Partition::WhyRefused(uint32_t flags) {
   if ((flags & kWrite) == 0) return {};
   // What may take room is refused; what gives it back always works.
   if ((flags & kDenyOom) == 0) return {};
-  if (host_->DiskIsFull()) return kDiskFull;
+  if (needs_disk && host_->DiskIsFull()) return kDiskFull;
   if (!eviction_.EnsureMemory()) return kOutOfMemory;
   return {};
 }
@@ -124,8 +131,9 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   outcome->wrote |= context.emitted();
   if (!context.failure().empty()) {
     // What came before it in the same transaction or script counts, too.
-    const bool has_changed = outcome->span != nullptr ? outcome->span->changes()
-                                                      : batch_.effects() != begin_.effects.effects;
+    const bool has_changed = outcome->span != nullptr
+                                 ? outcome->span->changes()
+                                 : batch_.effects() != begin_.effects.effects || !unlogged_.empty();
     if (has_changed) outcome->failure = context.failure();
   }
   outcome->saw_keys |= context.saw_keys_;
@@ -190,11 +198,12 @@ ExecResult Partition::Finish(Outcome& outcome, bool unconfirmed) {
   result.read_nothing = outcome.read_nothing;
   result.leaves_value = outcome.leaves_value;
   result.gate.index = outcome.index > commit_index_ ? outcome.index : 0;
-  if (!outcome.wrote) ++host_->stats()->requests_without_log;
-  if (!outcome.wrote && (!unconfirmed || !outcome.committed.empty())) {
+  const bool has_entry = !EndUnlogged(outcome) && outcome.wrote;
+  if (!has_entry) ++host_->stats()->requests_without_log;
+  if (!has_entry && (!unconfirmed || !outcome.committed.empty())) {
     // A read waits for a round that begins after now, and proves that this node still leads; also
-    // when what it announces has to be out first. A write needs none: the commit of its entry
-    // proves that.
+    // when what it announces has to be out first. So does a write in memory only. Others need none:
+    // the commit of their entry proves that.
     result.gate.round = reads_.open_round();
     reads_.UseRound();
   }
@@ -226,7 +235,9 @@ ExecResult Partition::Execute(const Request& request, const Caller& caller,
 ExecResult Partition::ExecuteNow(const Request& request, const Caller& caller,
                                  const ReplyAddress& address, std::string* out,
                                  bool may_leave_value) {
-  const std::string_view refusal = WhyRefused(request.command->flags);
+  const bool needs_disk =
+      !keyspace_->map().IsInMemory(request.db) || MayChangeOtherDatabases(*request.command);
+  const std::string_view refusal = WhyRefused(request.command->flags, needs_disk);
   if (!refusal.empty()) {
     resp::Writer(out, caller.protocol).Error(refusal);
     if (request.command->route != Route::kSession) {
@@ -270,7 +281,7 @@ bool Partition::Unmodified(const WatchedKey& watch, Outcome* outcome) {
     if (!object->cold()) {
       Key hash{hashed, watch.db, database, object};
       expirer_.ExpireElements(&hash, host_->NowMs());
-      outcome->index = open_index_;
+      outcome->index = newest_index();
     }
     return false;
   }
@@ -278,7 +289,7 @@ bool Partition::Unmodified(const WatchedKey& watch, Outcome* outcome) {
   if (object->revision() != watch.revision) return true;
   // It has expired since WATCH. The reply that shows this waits for the deletion.
   expirer_.EmitExpiry(watch.db, database, object, host_->NowMs());
-  outcome->index = open_index_;
+  outcome->index = newest_index();
   return false;
 }
 
@@ -410,7 +421,7 @@ bool Partition::AnswerNow(BlockedRequest* request) {
 }
 
 std::optional<data::StreamId> Partition::StreamEndHere(uint32_t db, std::string_view key) const {
-  if (memory_ != Memory::kWhole) return std::nullopt;
+  if (memory_ != Memory::kWhole || keyspace_->map().IsInMemory(db)) return std::nullopt;
   const data::HashedKey hashed = keyspace_->Hash(key);
   const data::Object* object = keyspace_->Logical(db)->table.Find(hashed);
   if (object == nullptr || object->type() != data::ObjectType::kStream) return data::StreamId();

@@ -21,6 +21,7 @@
 // drives it without one.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -56,6 +57,7 @@
 #include "partition/settlement.h"
 #include "partition/stats.h"
 #include "partition/touched_keys.h"
+#include "partition/unlogged_keys.h"
 #include "partition/waiting_requests.h"
 #include "replica/replica.h"
 #include "txn/watch.h"
@@ -85,6 +87,9 @@ class Partition : public replica::StateMachine {
   bool ready() const { return leadership_.serves(); }
   // Its memory contains exactly the entries up to applied_index(), which are all committed.
   bool follows() const { return !leadership_.leads() && memory_ == Memory::kWhole; }
+
+  // data::DatabaseMap::in_memory, as of the last commit or later. Any thread.
+  uint32_t databases_in_memory() const { return databases_in_memory_.load(); }
 
   // ---- Its parts.
   const Leadership& leadership() const { return leadership_; }
@@ -128,7 +133,7 @@ class Partition : public replica::StateMachine {
   void Unwatch(uint32_t db, std::string_view key) { watches_.Unwatch(db, key); }
   // The last id that the stream has given out as far as is known to be committed here, whichever
   // node leads; perhaps an earlier one. 0-0 when there is no such stream; nothing when its value
-  // isn't in memory.
+  // isn't in memory, or its database has no log.
   std::optional<data::StreamId> StreamEndHere(uint32_t db, std::string_view key) const;
   // Writes the time into the log, if this node leads: what happened before is in front of it.
   void MarkTime();
@@ -224,7 +229,8 @@ class Partition : public replica::StateMachine {
   ExecResult ExecuteNow(const Request& request, const Caller& caller, const ReplyAddress& address,
                         std::string* out, bool may_leave_value);
   // Why a command with these flags can't be taken now; empty when it can.
-  std::string_view WhyRefused(uint32_t flags);
+  // `needs_disk`: false for one that changes nothing but a database in memory.
+  std::string_view WhyRefused(uint32_t flags, bool needs_disk = true);
   // Runs one command, without admission checks, and adds to `outcome`.
   void Run(const Request& request, const Caller& caller, const ReplyAddress& address,
            std::string* out, Outcome* outcome);
@@ -263,15 +269,21 @@ class Partition : public replica::StateMachine {
   void EmitDelete(uint32_t logical, data::Database* database, data::Object* object, int64_t now_ms,
                   data::SessionId* session = nullptr);
   void EmitDatabases(const data::DatabaseMap& map, uint32_t affected, int64_t now_ms) noexcept;
+  // Clients that watch keys which these databases have find them modified.
+  void TouchWatched(uint32_t databases, uint64_t revision, int64_t now_ms);
   data::Object* EmitLarge(data::Effect* effect, data::Object* existing, const data::Author& author);
   void Append(const data::Effect& effect, const data::Author& author,
               const std::shared_ptr<std::string>* buffer = nullptr);
   // Whether the request that runs may change so much more, and no more than `most` bytes in all.
   bool HasRoom(const data::Effect& effect, uint64_t most) const {
-    return batch_.HasRoom(effect, begin_.effects, most);
+    return batch_.HasRoom(effect, begin_.effects, most - std::min(most, unlogged_.bytes()));
   }
+  // Whether there are changes that are neither proposed nor answered.
+  bool has_open_changes() const { return !batch_.empty() || !unlogged_.empty(); }
+  // The last entry so far: the open batch counts when it holds something already.
+  uint64_t newest_index() const { return batch_.empty() ? open_index_ - 1 : open_index_; }
   void NoteBegin();  // a request is about to run
-  RequestBegin BeginHere() { return {batch_.BeginPart(), key_events_.open(), revisions_->last()}; }
+  RequestBegin BeginHere();
   // Proposes what is in front of the request, so that the open batch has only its effects.
   void SeparateBatch(const RequestBegin& begin);
   // The batch stood by itself while the group went on: only now it is known which index it gets.
@@ -279,6 +291,16 @@ class Partition : public replica::StateMachine {
   void ProposeBatch();
   void DateBatch(uint64_t revision);    // if it is undated
   void AddTimeMark(uint64_t revision);  // to the batch; see MarkTime
+
+  // ---- in_memory.cc
+  data::Object* EmitUnlogged(const data::Effect& effect, data::Object* existing,
+                             const data::Author& author);
+  // The request is over. True: it has changed keys in memory, and waits for no entry of its own.
+  bool EndUnlogged(const Outcome& outcome);
+  // Deletes the keys in memory that the request has changed.
+  void UndoUnlogged();
+  // The leader is about to lose all their keys.
+  void LoseDatabasesInMemory();
 
   // ---- commits.cc
   void Commit(uint64_t commit_index, uint64_t last);
@@ -332,6 +354,8 @@ class Partition : public replica::StateMachine {
   };
   Memory memory_ = Memory::kWhole;
   txn::WatchTable watches_;
+  UnloggedKeys unlogged_;
+  std::atomic<uint32_t> databases_in_memory_{keyspace_->map().in_memory};
 
   // The log.
   uint64_t applied_index_;

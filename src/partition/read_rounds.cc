@@ -54,7 +54,9 @@ void ReadRounds::ServeFollowerReads() {
 
 void ReadRounds::ServeAsFollower(BlockedRequest request) {
   // Whether the copy of a Redis is whole is asked where all requests are admitted.
-  if (!partition_->keyspace().has_source() && partition_->AnswerNow(&request)) {
+  const data::Keyspace& keyspace = partition_->keyspace();
+  if (!keyspace.has_source() && !keyspace.map().IsInMemory(request.db) &&
+      partition_->AnswerNow(&request)) {
     ++host_->stats()->follower_reads;
     return;
   }

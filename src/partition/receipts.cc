@@ -103,6 +103,10 @@ bool Receipts::AnswerOnce(std::span<const Request> requests, const Caller& calle
     result->is_write = true;
     return true;
   }
+  const auto is_in_memory = [this](const Request& request) {
+    return request.command->may_write() && partition_->keyspace().map().IsInMemory(request.db);
+  };
+  if (std::ranges::any_of(requests, is_in_memory)) return refuse(kNotInMemory);
   // A request for several partitions comes by here when it is tried again, and finds itself.
   if (const BlockedRequest* waiting =
           caller.retry ? nullptr : partition_->waits().blocked().FindOnce(once)) {

@@ -103,6 +103,15 @@ void Span::PassOnEvents() {
   for (Partition* const owner : owners) owner->AddKeyEvent({.joint = joint});
 }
 
+// Keys in memory may tell what it has seen in another partition. While that isn't committed, they
+// wait for an entry that needs it.
+bool Span::NeedsEntries() const {
+  const auto has_seen_open = [](const Member& member) {
+    return member.used && member.seen > member.partition->commit_index();
+  };
+  return logs_ || (changes_ && used_count() > 1 && std::ranges::any_of(members_, has_seen_open));
+}
+
 // The request has changed something.
 void Span::NameNeeds() {
   if (used_count() < 2) return;

@@ -49,7 +49,11 @@ class Span {
 
   // The request has looked at the partition or changed it, or is about to.
   void Use(const Partition* partition) { Find(partition)->used = true; }
-  void Change() { changes_ = true; }
+  // `logs`: false for a change of a database in memory.
+  void Change(bool logs = true) {
+    changes_ = true;
+    logs_ |= logs;
+  }
   bool used(const Partition* partition) const { return Find(partition)->used; }
   size_t used_count() const;
   bool changes() const { return changes_; }
@@ -98,6 +102,7 @@ class Span {
                        std::span<std::string> replies, SpanResult* result);
   std::string Scan(const Request& request, const Caller& caller, Outcome* outcome);
   void PassOnEvents();
+  bool NeedsEntries() const;
   void NameNeeds();
   void MakeGates(Outcome* outcome, const Caller& caller, SpanResult* result);
 
@@ -105,6 +110,7 @@ class Span {
   Partition* const home_;
   std::vector<Member> members_;  // in the same order
   bool changes_ = false;
+  bool logs_ = false;
   std::vector<KeyEvent> events_;
   std::optional<Blocked> blocked_;
 };

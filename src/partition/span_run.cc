@@ -32,12 +32,13 @@ void Span::MakeGates(Outcome* outcome, const Caller& caller, SpanResult* result)
   if (!outcome->committed.empty()) Use(home_);
   PassOnEvents();
   result->is_write = changes_;
-  if (changes_) NameNeeds();
+  const bool needs_entries = NeedsEntries();
+  if (needs_entries) NameNeeds();
   for (const Member& member : members_) {
     if (!member.used) continue;
     Partition* const partition = member.partition;
     Outcome own;
-    own.wrote = changes_;
+    own.wrote = needs_entries;
     own.index = own.wrote ? partition->open_index_ : member.seen;
     if (own.index > partition->commit_index_) partition->replica_->Link(own.index);
     if (partition == home_) own.committed = std::move(outcome->committed);

@@ -6,6 +6,7 @@
 // core only.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <vector>
@@ -20,7 +21,7 @@ class TouchedKeys {
   void Touch(uint64_t hash, uint64_t index, uint64_t commit) {
     if ((used_ + 1) * 2 > cells_.size()) Rebuild(commit);
     Put(hash, index);
-    newest_ = index;
+    newest_ = std::max(newest_, index);
   }
 
   // Brings what Find and Touch of this key will read into the cache.

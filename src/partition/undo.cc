@@ -53,6 +53,7 @@ void LongRuns::Undo() {
     return;
   }
   if (partition.memory_ != Memory::kWhole) return;
+  if (holds_batch()) partition.UndoUnlogged();
   if (!holds_batch() || partition.batch_.empty()) return EndUndo();
   if (!partition.proposed_.empty()) return host_->ContinueSoon(partition_);
   const std::string_view failure = run_->outcome.failure;

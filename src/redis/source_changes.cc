@@ -32,6 +32,9 @@ constexpr std::string_view kGivesBack =
     "writes then";
 constexpr std::string_view kHasKeys =
     "ERR there are keys already, and REPLICAOF would replace them: remove them by FLUSHALL first";
+constexpr std::string_view kHasDatabasesInMemory =
+    "ERR there are databases in memory only (INFO holdfast), and a restart would lose that part of "
+    "the copy: send FLUSHDB DISK in each of them first";
 
 bool HasKeys(const engine::Partition* partition) {
   for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
@@ -202,6 +205,8 @@ class Change {
       if (!ctx_.MayWriteNewRecords()) return;
       const std::vector<engine::Partition*> all = ctx_.partitions();
       if (std::any_of(all.begin(), all.end(), HasKeys)) return ctx_.Error(kHasKeys);
+      if (ctx_.partition().keyspace().map().in_memory != 0)
+        return ctx_.Error(kHasDatabasesInMemory);
       record_ = SourceRecord();
       engine::WaitingRequests::UnblockAll(all);
     }

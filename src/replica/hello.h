@@ -85,6 +85,8 @@ inline constexpr uint16_t kProtocolWithSharedLogin = 5;
 inline constexpr uint16_t kProtocolWithListeners = 5;
 // From this version on a Redis may take over from the cluster (data::SourceRecord).
 inline constexpr uint16_t kProtocolWithGiveBack = 5;
+// From this version on databases may be in memory only (data::DatabaseMap).
+inline constexpr uint16_t kProtocolWithDatabasesInMemory = 5;
 // The deletion of an option's record gives each node its own value back.
 inline constexpr uint16_t kProtocolWithForgottenOptions = 5;
 

@@ -69,6 +69,9 @@ inline constexpr std::string_view kOnceMismatch =
 inline constexpr std::string_view kOnceOnKeys =
     "ERR ONCE is for commands that name the keys that they change or read; send this one without "
     "it";
+inline constexpr std::string_view kNotInMemory =
+    "ERR this database is in memory only, and a failover empties it: locks, sessions, sequences, "
+    "FENCE and ONCE need one on disk. SELECT another one, or send FLUSHDB DISK";
 inline constexpr std::string_view kOnceFull =
     "ONCEFULL the replies that are kept for ONCE take all of once-max-memory; nothing was done. "
     "Raise that option, or have replies kept for less time with PX";

@@ -86,22 +86,24 @@ void ReplyNames(ExecContext& ctx, const std::vector<std::string_view>& names) {
   }
 }
 
-// FLUSHDB's and FLUSHALL's only option. Both ways free the memory in the background.
+// Whether FLUSHDB or FLUSHALL has this option, and no other.
+bool HasOption(const ExecContext& ctx, std::string_view name) {
+  return ctx.args.size() == 2 && EqualsIgnoreCase(ctx.args[1], name);
+}
+
+// Both ways free the memory in the background.
 bool ParseFlushMode(ExecContext& ctx) {
-  if (ctx.args.size() == 1) return true;
-  if (ctx.args.size() == 2 &&
-      (EqualsIgnoreCase(ctx.args[1], "ASYNC") || EqualsIgnoreCase(ctx.args[1], "SYNC"))) {
-    return true;
-  }
+  if (ctx.args.size() == 1 || HasOption(ctx, "ASYNC") || HasOption(ctx, "SYNC")) return true;
   ctx.Error(engine::kSyntaxError);
   return false;
 }
 
 // Empties the databases first..last: their numbers mean new physical databases from now on.
-void Flush(ExecContext& ctx, uint32_t first, uint32_t last) {
-  if (!ParseFlushMode(ctx)) return;
+// `in_memory`: see data::DatabaseMap.
+void Flush(ExecContext& ctx, uint32_t first, uint32_t last, uint32_t in_memory) {
   const data::Keyspace& keyspace = ctx.partition().keyspace();
   data::DatabaseMap map = keyspace.map();
+  map.in_memory = in_memory;
   uint32_t affected = 0;
   for (uint32_t db = first; db <= last; ++db) {
     if (keyspace.Logical(db)->table.size() == 0) continue;
@@ -277,8 +279,23 @@ void ClusterGetkeysinslot(ExecContext& ctx) {
   walk.DeleteExpired();
 }
 
-void Flushdb(ExecContext& ctx) { Flush(ctx, ctx.db(), ctx.db()); }
-void Flushall(ExecContext& ctx) { Flush(ctx, 0, data::kLogicalDatabases - 1); }
+void Flushdb(ExecContext& ctx) {
+  uint32_t in_memory = ctx.partition().keyspace().map().in_memory;
+  if (HasOption(ctx, "MEMORY")) {
+    if (!ctx.MayWriteNewRecords(replica::kProtocolWithDatabasesInMemory)) return;
+    in_memory |= 1u << ctx.db();
+  } else if (HasOption(ctx, "DISK")) {
+    in_memory &= ~(1u << ctx.db());
+  } else if (!ParseFlushMode(ctx)) {
+    return;
+  }
+  Flush(ctx, ctx.db(), ctx.db(), in_memory);
+}
+
+void Flushall(ExecContext& ctx) {
+  if (!ParseFlushMode(ctx)) return;
+  Flush(ctx, 0, data::kLogicalDatabases - 1, ctx.partition().keyspace().map().in_memory);
+}
 
 void Swapdb(ExecContext& ctx) {
   uint32_t first;
@@ -291,6 +308,12 @@ void Swapdb(ExecContext& ctx) {
   if (!CheckDatabase(ctx, second_number, &second)) return;
   if (first != second) {
     data::DatabaseMap map = ctx.partition().keyspace().map();
+    if (map.IsInMemory(first) != map.IsInMemory(second)) {
+      ctx.DependsOnAll();
+      return ctx.Error(
+          "ERR one of these databases is in memory only, and the other on disk: swap two of a "
+          "kind");
+    }
     std::swap(map.physical[first], map.physical[second]);
     ctx.SetDatabases(map, (1u << first) | (1u << second));
   }

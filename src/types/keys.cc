@@ -24,7 +24,7 @@ constexpr std::string_view kSameObject = "ERR source and destination objects are
 bool IsHandedOver(const ExecContext& ctx, const Key& source, const Key& target, bool moves) {
   const uint64_t records = source.object->collection()->records();
   return records > (moves ? engine::kMovedWhole : engine::kCopiedWhole) &&
-         (moves || !ctx.caller.in_transaction) && ctx.MayCopy(source, target);
+         (moves || !ctx.caller.in_transaction) && ctx.MayCopy(source, target, moves);
 }
 
 // Asked before Duplicate: see ExecContext::NeedsTime.

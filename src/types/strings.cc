@@ -39,7 +39,7 @@ Parsed TakeFence(ExecContext& ctx, size_t* i, uint64_t* fence) {
     return Parsed::kError;
   }
   *fence = static_cast<uint64_t>(token);
-  return Parsed::kYes;
+  return ctx.IsOnDisk(ctx.db()) ? Parsed::kYes : Parsed::kError;
 }
 
 // SESSION id, in the same way.

@@ -1,0 +1,55 @@
+// Databases in memory only: their effects are applied, and go into no batch
+// (docs/design.md#a-database-in-memory-has-no-log).
+#include <algorithm>
+
+#include "base/check.h"
+#include "partition/partition.h"
+
+namespace holdfast::engine {
+
+data::Object* Partition::EmitUnlogged(const data::Effect& effect, data::Object* existing,
+                                      const data::Author& author) {
+  CHECK_MSG(leadership_.leads(), "an effect of a follower");
+  if (author != data::Author()) waits_.NoteAuthor(author);
+  unlogged_.Add(effect);
+  return keyspace_->Apply(effect, existing);
+}
+
+bool Partition::EndUnlogged(const Outcome& outcome) {
+  if (unlogged_.empty() || runs_.holds_batch()) return false;
+  // The keys may tell what the request has seen or done elsewhere.
+  if (outcome.index > commit_index_) {
+    unlogged_.ForEach([this, &outcome](uint32_t, const data::HashedKey& key) {
+      const uint64_t index = std::max(outcome.index, touched_.Find(key.hash, commit_index_));
+      touched_.Touch(key.hash, index, commit_index_);
+    });
+  }
+  unlogged_.Clear();
+  return outcome.index < open_index_;
+}
+
+// Nothing has what they were before.
+void Partition::UndoUnlogged() {
+  if (unlogged_.empty()) return;
+  unlogged_.ForEach([this](uint32_t physical, const data::HashedKey& key) {
+    const data::Database* const database = keyspace_->Physical(physical);
+    if (database == nullptr) return;
+    data::Effect effect;
+    effect.kind = data::EffectKind::kDelete;
+    effect.slot = key.slot;
+    effect.database = physical;
+    effect.key = key.key;
+    effect.hash = key.hash;
+    keyspace_->Apply(effect, database->table.Find(key));
+  });
+  unlogged_.Clear();
+  ForgetKeyEvents(/*only_open=*/true);
+}
+
+void Partition::LoseDatabasesInMemory() {
+  const uint32_t databases = keyspace_->map().in_memory;
+  TouchWatched(databases, revisions_->NextAt(host_->NowMs()), host_->NowMs());
+  waits_.WakeDatabases(databases);
+}
+
+}  // namespace holdfast::engine

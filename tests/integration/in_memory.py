@@ -1,0 +1,246 @@
+#!/usr/bin/env python3
+"""Databases in memory only (FLUSHDB MEMORY): what they keep, what they lose and when, and what they refuse."""
+
+# also under: asan tsan
+
+import signal
+import threading
+
+from backups import restore, take
+from harness import Server, equal, main, test, wait_for
+from nodes import cluster, lead_all, leader_of, others
+from resp import Client, Push, ReplyError
+from slots import key_of
+
+CACHE = 1
+
+
+def cache_of(server: Server, **options) -> Client:
+    return server.client(db=CACHE, **options)
+
+
+def make_cache(server: Server) -> Client:
+    c = cache_of(server)
+    wait_for("all nodes know the command", lambda: c.ask("FLUSHDB", "MEMORY") == "OK")
+    return c
+
+
+def frames(c: Client) -> int:
+    return int(c.info("holdfast")["wal_frames"])
+
+
+def is_refused(c: Client, *request) -> None:
+    assert "in memory only" in c.error(*request), request
+
+
+@test
+def keys_of_all_types_need_no_log_and_end_with_the_process():
+    for partitions in (1, 4):
+        server = Server(partitions=partitions, cores=2)
+        with server.client() as disk, cache_of(server) as c:
+            disk("SET", "kept", 1)
+            c("SET", "old", 1)
+            equal(c("FLUSHDB", "MEMORY"), "OK")
+            equal((c("DBSIZE"), c.info("holdfast")["databases_in_memory"]), (0, "1"))
+            before = frames(c)
+            many = list(range(3000))
+            equal(c.pipeline([("INCR", "n"), ("INCR", "n"), ("MSET", "a", 1, "b", 2, "c", 3)]), [1, 2, "OK"])
+            equal([c("HSET", "h", "f", 1), c("ZADD", "z", 1, "m"), c("XADD", "x", "1-1", "f", 1)], [1, 1, b"1-1"])
+            equal([c("RPUSH", "{l}", *many), c("COPY", "{l}", "{l}2"), c("RENAME", "{l}", "{l}3")], [3000, 1, "OK"])
+            equal([c("LINDEX", name, -1) for name in ("{l}", "{l}2", "{l}3")], [None, b"2999", b"2999"])
+            equal([c("SET", "large", "x" * 2_000_000), c("APPEND", "large", "y")], ["OK", 2_000_001])
+            equal(c("EVAL", "return redis.call('incr', KEYS[1]) + redis.call('incr', KEYS[2])", 2, "a", "b"), 5)
+            equal(c.pipeline([("MULTI",), ("INCR", "a"), ("INCR", "c"), ("EXEC",)])[-1], [3, 4])
+            c("SET", "brief", 1, "PX", 1)
+            wait_for("it has expired", lambda: c("EXISTS", "brief") == 0)
+            equal(frames(c), before, "frames of the log")
+            equal(c("FLUSHALL"), "OK")
+            equal([disk("SET", "kept", 2), c("SET", "a", 1), c("SAVE")], ["OK"] * 3)
+        server.kill()
+        with server.start().client() as disk, cache_of(server) as c:
+            equal((disk("GET", "kept"), c("DBSIZE"), c.info("holdfast")["databases_in_memory"]), (b"2", 0, "1"))
+            equal([c("SET", "a", 1), c("FLUSHDB", "DISK"), c("SET", "b", 2)], ["OK"] * 3)
+        server.kill()
+        with cache_of(server.start()) as c:
+            equal((c("KEYS", "*"), c.info("holdfast")["databases_in_memory"]), ([b"b"], ""))
+
+
+@test
+def what_has_to_outlast_a_failover_is_refused():
+    server = Server(partitions=2, cores=2)
+    with make_cache(server) as c, server.client() as disk:
+        c("SET", "k", "before")
+        is_refused(c, "LOCK", "l", "me", 1000)
+        is_refused(c, "SESSION", "OPEN", "s", 1000)
+        is_refused(c, "SEQCREATE", "q")
+        is_refused(c, "SET", "k", "v", "FENCE", 7)
+        is_refused(c, "ONCE", "id", "SET", "k", "v")
+        assert "in memory only" in str(c.pipeline([("MULTI",), ("ONCE", "id"), ("DEL", "k"), ("EXEC",)])[-1])
+        is_refused(c, "SWAPDB", 0, CACHE)
+        disk("SEQCREATE", "q")
+        disk("SET", "fenced", 1, "FENCE", 7)
+        is_refused(disk, "MOVE", "q", CACHE)
+        is_refused(disk, "COPY", "fenced", "k", "DB", CACHE, "REPLACE")
+        equal((c("KEYS", "*"), c("GET", "k"), disk("DBSIZE")), ([b"k"], b"before", 2))
+        equal(c("EXTEND", "k", 100_000)[0], 1)
+        c("FLUSHALL")
+        assert "FLUSHDB DISK" in c.error("REPLICAOF", "127.0.0.1", server.port)
+        equal(c.error("FLUSHALL", "MEMORY"), "ERR syntax error")
+
+
+@test
+def sessions_of_other_databases_go_on_when_the_first_is_in_memory():
+    server = Server(partitions=2, cores=2)
+    session, lock = key_of(0, 2), key_of(1, 2)
+    with server.client() as first, server.client(db=2) as c:
+        first("FLUSHDB", "MEMORY")
+        c("SESSION", "OPEN", session, 300)
+        assert c("LOCK", lock, "me", "SESSION", session)
+        assert c("LOCK", lock, "other", 1000, "WAIT", 10_000)
+
+
+@test
+def keys_move_between_memory_and_disk():
+    server = Server(partitions=1, cores=1, resident_memory=1, flush_interval_ms=20)
+    many = list(range(3000))
+    with make_cache(server) as c, server.client() as disk:
+        c("RPUSH", "up", *many)
+        c("SET", "stays", "x" * 1000)
+        disk("RPUSH", "down", *many)
+        wait_for("it is in the store only", lambda: disk.info()["cold_keys"] == "1")
+        equal([c("COPY", "up", "copy", "DB", 0), c("MOVE", "up", 0), disk("MOVE", "down", CACHE)], [1, 1, 1])
+        equal((c("LINDEX", "down", -1), c("STRLEN", "stays")), (b"2999", 1000))
+    server.kill()
+    with server.start().client() as disk:
+        equal([disk("LLEN", name) for name in ("up", "copy", "down")], [3000, 3000, 0])
+
+
+@test
+def a_request_that_is_taken_back_loses_the_keys_that_it_has_changed():
+    script = """redis.call('SET', KEYS[1], 'half')
+        redis.call('SELECT', 0)
+        if ARGV[1] == 'both' then redis.call('SET', KEYS[2], 'half') end
+        redis.call('SET', KEYS[2], string.rep('x', 3000000))"""
+    for partitions in (1, 2):
+        server = Server(partitions=partitions, cores=2, request_changes_limit="2mb")
+        a, b = key_of(0, 2), key_of(1, 2)
+        with make_cache(server) as c, server.client() as disk:
+            for changes in ("memory", "both"):
+                c("MSET", a, "before", "other", "before")
+                disk("SET", b, "before")
+                assert "request-changes-limit" in c.error("EVAL", script, 2, a, b, changes)
+                equal((c("MGET", a, "other"), disk("GET", b)), ([None, b"before"], b"before"))
+
+
+@test
+def waits_watches_events_and_eviction():
+    server = Server(partitions=2, cores=2, notify_keyspace_events="El")
+    with make_cache(server) as c, cache_of(server) as other, server.client() as listener:
+        listener("SUBSCRIBE", f"__keyevent@{CACHE}__:rpush")
+        other.send("BLPOP", key_of(0, 2), key_of(1, 2), 0)
+        wait_for("it waits", lambda: c.info("clients")["blocked_clients"] == "1")
+        c("RPUSH", key_of(1, 2), "job")
+        equal((other.read()[1], listener.read()[2]), (b"job", key_of(1, 2).encode()))
+        c("WATCH", "k")
+        other("SET", "k", 1)
+        equal(c.pipeline([("MULTI",), ("GET", "k"), ("EXEC",)])[-1], None)
+        c.pipeline([("PEXPIRE", "k", 20), ("WATCH", "k")])
+        assert c.is_silent(0.03)
+        equal(c.pipeline([("MULTI",), ("GET", "k"), ("EXEC",)])[-1], None)
+        c("CONFIG", "SET", "maxmemory", int(c.info("memory")["used_memory"]) + 2_000_000, "maxmemory-policy", "allkeys-lru")
+        equal(set(c.pipeline([("SET", f"k{i}", "x" * 10_000) for i in range(1000)])), {"OK"})
+        assert 0 < c("DBSIZE") < 500
+
+
+@test
+def what_a_client_reads_is_not_for_its_own_cache():
+    server = Server(partitions=2, cores=2)
+    make_cache(server).close()
+    told = Push([b"invalidate", [b"k"]])
+    for mode in ((), ("BCAST",)):
+        with cache_of(server, resp=3) as c:
+            c("CLIENT", "TRACKING", "ON", *mode)
+            c.send("GET", "k")
+            equal(c.read_n(2), [None, told])
+            c("SELECT", 0)
+            equal([c("GET", "k"), c("PING")], [None, "PONG"])
+            for request in (("MULTI",), ("SELECT", CACHE), ("GET", "k"), ("EXEC",)):
+                c.send(*request)
+            equal(c.read_n(5)[3:], [["OK", None], told])
+
+
+@test
+def a_backup_has_the_kind_of_a_database_but_not_its_keys():
+    server = Server(partitions=2, cores=2)
+    with make_cache(server) as c, server.client() as disk:
+        equal([c("SET", "k", 1), disk("SET", "k", 1)], ["OK"] * 2)
+    data, _ = restore(take(server), "--partitions", 3)
+    restored = Server(data)
+    with cache_of(restored) as c, restored.client() as disk:
+        equal((c("DBSIZE"), disk("DBSIZE"), c.info("holdfast")["databases_in_memory"]), (0, 1, "1"))
+
+
+@test
+def all_nodes_serve_the_leaders_keys_until_another_one_leads():
+    first, second, third = cluster(partitions=2, cores=2)
+    lead_all(first, 2)
+    a, b = key_of(0, 2), key_of(1, 2)
+    with make_cache(second) as c, cache_of(third) as reader:
+        reader("READONLY")
+        equal([c("MSET", a, 1, b, 2), c("XADD", "x", "1-1", "f", 1)], ["OK", b"1-1"])
+        equal([reader("GET", a), reader("GET", b)], [b"1", b"2"])
+        equal(reader("XREAD", "BLOCK", 50, "STREAMS", "x", "$"), None)
+        lead_all(second, 2)
+        equal(c("MGET", a, b), [None, None])
+        c("SET", a, "later")
+        lead_all(first, 2)
+        equal(reader("DBSIZE"), 0)
+
+
+@test
+def a_leader_that_is_cut_off_acknowledges_and_shows_nothing():
+    nodes = cluster(partitions=1, cores=1)
+    leader = leader_of(nodes)
+    with make_cache(leader) as c, cache_of(leader) as mixed, cache_of(leader) as reader:
+        c("SET", "k", 1)
+        for each in others(nodes, leader):
+            each.process.send_signal(signal.SIGSTOP)
+        try:
+            for request in (("MULTI",), ("SET", "m", 1), ("SELECT", 0), ("SET", "m", 1), ("EXEC",)):
+                mixed.send(*request)
+            mixed.read_n(4)
+            c.send("DEL", "k")
+            reader.send("GET", "m")
+            for reply in (c.read(), mixed.read()[0], reader.read()):
+                assert isinstance(reply, ReplyError), reply
+        finally:
+            for each in others(nodes, leader):
+                each.process.send_signal(signal.SIGCONT)
+
+
+@test
+def transactions_over_memory_and_disk_are_seen_whole():
+    server = Server(partitions=4, cores=4)
+    make_cache(server).close()
+    a, b, c = (key_of(i, 4) for i in range(3))
+    both = [("MULTI",), ("SELECT", 0), ("INCR", a), ("SELECT", CACHE), ("INCR", b), ("INCR", c), ("EXEC",)]
+    wrong = []
+
+    def work() -> None:
+        with cache_of(server) as client:
+            for _ in range(200):
+                counts = [reply for reply in client.pipeline(both)[-1] if reply != "OK"]
+                for seen in (counts, client("MGET", b, c)):
+                    if len(set(seen)) != 1:
+                        wrong.append(seen)
+
+    threads = [threading.Thread(target=work) for _ in range(4)]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+    with cache_of(server) as client:
+        equal((wrong, client("GET", b)), ([], b"800"))
+
+
+main()
