@@ -51,6 +51,7 @@ Status LogFiles::Find() {
   auto begin = first.empty() ? names.end() : names.find(first);
   while (begin != names.begin() && MayBeNeeded(*std::prev(begin))) --begin;
   names_.assign(begin, names.end());
+  if (!names_.empty()) newest_bytes_ = WrittenOf(names_.back());
   std::reverse(names_.begin(), names_.end());
   found_ = true;
   return Status::Ok();
@@ -77,6 +78,17 @@ bool LogFiles::MayBeNeeded(const std::string& name) const {
   return false;  // it was removed meanwhile
 }
 
+uint64_t LogFiles::WrittenOf(const std::string& name) const {
+  storage::SegmentFile segment;
+  if (!storage::ParseSegmentPath(places_.front() + "/" + name, node_id_, &segment))
+    return UINT64_MAX;
+  bool is_whole;
+  const Result<uint64_t> end = storage::ReadSegment(
+      fs_, segment, [](const storage::WalRecord&) { return Status::Ok(); }, &is_whole);
+  // One that was cut or moved meanwhile has nothing behind its frames.
+  return end.ok() ? end.value() : UINT64_MAX;
+}
+
 Result<std::string> LogFiles::Read(const std::string& name, uint64_t offset, size_t bytes) const {
   for (const std::string& place : places_) {
     Result<std::string> read = storage::ReadFileRange(fs_, place + "/" + name, offset, bytes);
@@ -88,7 +100,8 @@ Result<std::string> LogFiles::Read(const std::string& name, uint64_t offset, siz
 Result<bool> LogFiles::Next(size_t bytes, std::string* piece) {
   if (!found_) RETURN_IF_ERROR(Find());
   for (; !names_.empty(); names_.pop_back(), offset_ = 0) {
-    const Result<std::string> read = Read(names_.back(), offset_, bytes);
+    const uint64_t left = names_.size() == 1 ? newest_bytes_ - offset_ : UINT64_MAX;
+    const Result<std::string> read = Read(names_.back(), offset_, std::min<uint64_t>(bytes, left));
     RETURN_IF_ERROR(read.status());
     if (read.value().empty()) continue;
     AppendLengthPrefixed(piece, fmt::format("{:016x}/{}", node_id_, names_.back()));

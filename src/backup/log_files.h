@@ -39,6 +39,9 @@ class LogFiles {
   Status Find();
   // False: all of its changes are older. True as well when it has none, or can't be read.
   bool MayBeNeeded(const std::string& name) const;
+  // Where the frames of the segment end that is being written. Behind them may be what is left of
+  // an earlier use of the file (storage/wal.h).
+  uint64_t WrittenOf(const std::string& name) const;
   // Of the file, wherever it is by now. Empty: nowhere.
   Result<std::string> Read(const std::string& name, uint64_t offset, size_t bytes) const;
 
@@ -50,6 +53,7 @@ class LogFiles {
   bool found_ = false;
   std::vector<std::string> names_;  // in reverse order
   uint64_t offset_ = 0;             // in the last of them
+  uint64_t newest_bytes_ = 0;       // of the first of them
 };
 
 // Where the piece belongs, relative to a directory of logs, and its bytes. Corruption when the name

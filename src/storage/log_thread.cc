@@ -217,9 +217,10 @@ void LogThread::RotateIfOld() {
   if (!status.ok()) Fail(status);
 }
 
-void LogThread::NoteSynced(bool durable) {
+void LogThread::NoteSynced(bool is_idle) {
   if (failed_) return;
-  const Status status = writer_->NoteSynced(durable);
+  Status status = writer_->NoteSynced(/*durable=*/is_idle);
+  if (status.ok() && is_idle) status = writer_->Rest();
   if (!status.ok()) Fail(status);
 }
 

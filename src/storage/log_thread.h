@@ -116,7 +116,7 @@ class LogThread {
   void EndWriting();
   // REQUIRES for these: the caller has the writer.
   void WriteFrame(uint64_t ticket);
-  void NoteSynced(bool durable);
+  void NoteSynced(bool is_idle);
   void RotateIfOld();
   void Fail(const Status& status);
   void SampleFreeBytes(bool always);

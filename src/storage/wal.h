@@ -30,6 +30,11 @@
 // fills ahead with zeros, because overwriting is cheaper than growing (see kFillBytes in
 // wal_writer.cc).
 //
+// Overwriting is so much cheaper that the file of a removed segment may become the next one. Until
+// then its name ends with `.wal.tmp`, as that of anything that a start removes. What is left in it
+// is no valid frame of the new segment. It is cut off when the segment is finished or the log
+// rests, and after a crash as a torn tail.
+//
 // Record: u8 kind, then varints: partition, term, and
 //
 //     1 no-op, 2 data, 3 configuration:  index, payload length, payload bytes
@@ -241,6 +246,8 @@ struct WalOptions {
   // A directory in that of the log that removed segments go to, instead of being deleted. Empty:
   // none. A segment that can't go there stays where it is.
   std::string outbox;
+  // Without an outbox, so many removed segments are kept to be used again while the disk has room.
+  size_t spare_segments = 0;
   // What recovery returned; null when there were no older segments.
   std::shared_ptr<OldSegments> old_segments;
 };
@@ -272,6 +279,9 @@ class WalWriter {
   // syncs the note, too.
   Status NoteSynced(bool durable);
 
+  // Nothing is written for a while: removes spare segments, and what is left of one in the active.
+  Status Rest();
+
   // Removes old segments and complete segments of this stream that aren't needed any more.
   // `applied` as in OldSegments; partitions that it does not name count as applied up to what
   // earlier calls said.
@@ -291,6 +301,10 @@ class WalWriter {
             const WalOptions& options);
   Status StartSegment();
   Status FinishSegment();
+  Result<std::unique_ptr<WritableFile>> OpenSegmentFile(const std::string& path);
+  Status CutLeftovers();
+  Status RemoveOrSpare(const WalSegment& segment, bool has_room);
+  Status RemoveSpares();
   Status WriteFrame(std::span<const std::string_view> records, size_t bytes);
   Status AppendTogether(std::span<const WalBatch> batches, uint64_t bytes);
   Status AppendFrame(std::span<const WalBatch> batches, size_t bytes);
@@ -305,10 +319,11 @@ class WalWriter {
   Status status_;
   std::unique_ptr<WritableFile> file_;
   WalSegment active_;
-  uint64_t seed_ = 0;          // of the active segment's checksums
-  uint64_t end_ = 0;           // where the next frame goes
-  uint64_t synced_ = 0;        // bytes of the active segment known to be durable
-  uint64_t filled_ = 0;        // the file's size: zeros from end_ up to here
+  uint64_t seed_ = 0;    // of the active segment's checksums
+  uint64_t end_ = 0;     // where the next frame goes
+  uint64_t synced_ = 0;  // bytes of the active segment known to be durable
+  uint64_t filled_ = 0;  // the file's size: zeros from end_ up to here, or leftovers
+  bool has_leftovers_ = false;
   uint64_t previous_end_ = 0;  // of the segment before
   uint64_t next_seq_ = 0;
   bool has_frames_ = false;  // the active segment holds more than hard states
@@ -321,6 +336,7 @@ class WalWriter {
   bool note_is_durable_ = false;
 
   std::vector<WalSegment> complete_;                    // in order of seq
+  std::vector<WalSegment> spares_;                      // only path and bytes count
   HardStates hard_states_;                              // latest of every partition
   absl::flat_hash_map<uint32_t, uint64_t> last_index_;  // of every partition seen
   AppliedIndexes applied_;

@@ -218,7 +218,8 @@ void AddRun(WalSegment* segment, const WalBatch::Run& run) {
 
 Status RemoveSegments(FileSystem* fs, const std::string& directory, const std::string& outbox,
                       std::vector<WalSegment>* segments, const AppliedIndexes& applied,
-                      absl::FunctionRef<uint64_t(uint32_t partition)> kept_above) {
+                      absl::FunctionRef<uint64_t(uint32_t partition)> kept_above,
+                      absl::FunctionRef<Status(const WalSegment&)> remove) {
   // Partitions with entries above their applied index in an older segment that stays.
   absl::flat_hash_set<uint32_t> kept;
   for (auto segment = segments->begin(); segment != segments->end();) {
@@ -230,7 +231,7 @@ Status RemoveSegments(FileSystem* fs, const std::string& directory, const std::s
         });
     if (removable) {
       if (outbox.empty()) {
-        RETURN_IF_ERROR(fs->Remove(segment->path));
+        RETURN_IF_ERROR(remove(*segment));
       } else if (!fs->Rename(segment->path, outbox + segment->path.substr(directory.size())).ok()) {
         // Whoever archives it says what is wrong, and the order of removal has to be kept.
         return Status::Ok();

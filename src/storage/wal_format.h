@@ -79,10 +79,11 @@ void AddRun(WalSegment* segment, const WalBatch::Run& run);
 
 // Removes segments that aren't needed any more from `*segments` (in order of replay) and from the
 // disk. Syncs the directory after each removal, because the order matters: see WalIndexRange.
-// `outbox`: see WalOptions. `kept_above(partition)` is the highest index of the partition in still
-// older segments.
+// `outbox`: see WalOptions. Without one, `remove` takes the file away. `kept_above(partition)` is
+// the highest index of the partition in still older segments.
 Status RemoveSegments(FileSystem* fs, const std::string& directory, const std::string& outbox,
                       std::vector<WalSegment>* segments, const AppliedIndexes& applied,
-                      absl::FunctionRef<uint64_t(uint32_t partition)> kept_above);
+                      absl::FunctionRef<uint64_t(uint32_t partition)> kept_above,
+                      absl::FunctionRef<Status(const WalSegment&)> remove);
 
 }  // namespace holdfast::storage::wal_internal

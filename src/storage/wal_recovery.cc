@@ -63,7 +63,7 @@ class Recovery {
     auto names = fs_->List(directory_);
     if (!names.ok()) return names.status();
     for (const std::string& name : names.value()) {
-      if (name.ends_with(".wal.tmp")) {  // of a recovery that was interrupted
+      if (name.ends_with(".wal.tmp")) {  // a spare segment, or one that wasn't begun
         RETURN_IF_ERROR(fs_->Remove(directory_ + "/" + name));
         continue;
       }

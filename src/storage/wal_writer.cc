@@ -31,8 +31,10 @@ namespace {
 //     whole file zeroed       87 / 143        88 / 136
 //
 // fallocate does not help: turning an unwritten extent into a written one is journalled as well.
-// Zeroing whole segments would need a second thread or recycling; larger steps cost latency.
+// Larger steps cost latency. A segment that is used again needs none.
 constexpr uint64_t kFillBytes = 64 << 10;
+// With less room on the disk no spare segment is kept.
+constexpr uint64_t kAmpleBytes = uint64_t{4} << 30;
 
 // Zeros for filling, alignment included.
 const std::string& Zeros() {
@@ -79,7 +81,7 @@ Status WalWriter::StartSegment() {
   active_.core = id.core;
   active_.seq = id.seq;
   const std::string unnamed = active_.path + ".tmp";
-  auto file = fs_->OpenForWriting(unnamed, FileSystem::OpenMode::kCreateNew);
+  auto file = OpenSegmentFile(unnamed);
   if (!file.ok()) return Die(file.status());
   file_ = std::move(file).value();
   seed_ = wal_internal::SegmentSeed(id);
@@ -87,7 +89,8 @@ Status WalWriter::StartSegment() {
 
   const std::string header = wal_internal::EncodeSegmentHeader(id, previous_end_);
   Status status = file_->WriteAt(0, {{header}});
-  end_ = filled_ = kSegmentHeaderBytes;
+  end_ = kSegmentHeaderBytes;
+  filled_ = std::max(filled_, end_);
   synced_ = 0;
   has_frames_ = false;
   WalBatch batch;
@@ -110,6 +113,21 @@ Status WalWriter::StartSegment() {
   return Status::Ok();
 }
 
+Result<std::unique_ptr<WritableFile>> WalWriter::OpenSegmentFile(const std::string& path) {
+  has_leftovers_ = !spares_.empty();
+  filled_ = has_leftovers_ ? spares_.back().bytes : 0;
+  if (!has_leftovers_) return fs_->OpenForWriting(path, FileSystem::OpenMode::kCreateNew);
+  RETURN_IF_ERROR(fs_->Rename(spares_.back().path, path));
+  spares_.pop_back();
+  return fs_->OpenForWriting(path, FileSystem::OpenMode::kKeep);
+}
+
+Status WalWriter::CutLeftovers() {
+  if (!std::exchange(has_leftovers_, false) || filled_ == end_) return Status::Ok();
+  filled_ = end_;
+  return fs_->Truncate(active_.path, end_);
+}
+
 // The next segment may only exist when this one is durable (rule 2 of the torn tail).
 Status WalWriter::FinishSegment() {
   if (synced_ != end_) {
@@ -117,8 +135,9 @@ Status WalWriter::FinishSegment() {
     if (!status.ok()) return Die(status);
     ++syncs_;
   }
-  const Status status = file_->Close();
-  if (!status.ok()) return Die(status);
+  Status status = file_->Close();
+  if (status.ok()) status = CutLeftovers();
+  if (!status.ok()) return Die(std::move(status));
   file_.reset();
   previous_end_ = end_;
   active_.bytes = filled_;
@@ -262,12 +281,40 @@ Status WalWriter::RemoveObsolete(const AppliedIndexes& applied) {
   }
   OldSegments* const old = options_.old_segments.get();
   Status status = old == nullptr ? Status::Ok() : old->RemoveObsolete(applied);
+  const Result<uint64_t> free =
+      options_.spare_segments == 0 ? uint64_t{0} : fs_->FreeBytes(directory_);
+  const bool has_room = free.ok() && free.value() >= kAmpleBytes;
+  if (status.ok() && !has_room) status = RemoveSpares();
   if (status.ok()) {
     status = wal_internal::RemoveSegments(
         fs_, directory_, options_.outbox, &complete_, applied_,
-        [old](uint32_t partition) { return old == nullptr ? 0 : old->Highest(partition); });
+        [old](uint32_t partition) { return old == nullptr ? 0 : old->Highest(partition); },
+        [this, has_room](const WalSegment& segment) { return RemoveOrSpare(segment, has_room); });
   }
   return status.ok() ? Status::Ok() : Die(std::move(status));
+}
+
+Status WalWriter::RemoveOrSpare(const WalSegment& segment, bool has_room) {
+  // One that a single frame has made larger than others would never be used up.
+  if (!has_room || spares_.size() == options_.spare_segments ||
+      segment.bytes > options_.segment_bytes + kFillBytes) {
+    return fs_->Remove(segment.path);
+  }
+  spares_.push_back(segment);
+  spares_.back().path += ".tmp";
+  return fs_->Rename(segment.path, spares_.back().path);
+}
+
+Status WalWriter::RemoveSpares() {
+  for (; !spares_.empty(); spares_.pop_back()) RETURN_IF_ERROR(fs_->Remove(spares_.back().path));
+  return Status::Ok();
+}
+
+Status WalWriter::Rest() {
+  if (!status_.ok()) return status_;
+  Status status = RemoveSpares();
+  if (status.ok()) status = CutLeftovers();
+  return status.ok() ? status : Die(std::move(status));
 }
 
 uint64_t WalWriter::bytes() const {
@@ -290,8 +337,9 @@ Status OldSegments::RemoveObsolete(const AppliedIndexes& applied) {
     known = std::max(known, index);
   }
   if (!waiting_.empty()) return Status::Ok();
-  return wal_internal::RemoveSegments(fs_, directory_, outbox_, &segments_, applied_,
-                                      [](uint32_t) { return uint64_t{0}; });
+  return wal_internal::RemoveSegments(
+      fs_, directory_, outbox_, &segments_, applied_, [](uint32_t) { return uint64_t{0}; },
+      [this](const WalSegment& segment) { return fs_->Remove(segment.path); });
 }
 
 void OldSegments::TakeOver(const HardStates& hard_states) {

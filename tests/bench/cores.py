@@ -1,40 +1,30 @@
 """The part of tests/bench/run that is about connections on several cores: what the busiest thread has to do
 for a request. That bounds what a machine with enough processors can do, whatever this one has."""
-import os
 import statistics
 
 from servers import KEYS, VALUE_BYTES, Server, load
 
 
-def thread_ns(server):
-    """What each thread has had of a processor."""
-    tasks = f"/proc/{server.process.pid}/task"
-    times = {}
-    for thread in os.listdir(tasks):
-        with open(f"{tasks}/{thread}/schedstat") as f:
-            times[thread] = int(f.read().split()[0])
-    return times
-
-
 def measure(server, test, clients, pipeline, requests):
     """(requests per second, microseconds of the busiest thread for one)."""
-    before = thread_ns(server)
+    before = server.thread_ns()
     rate, _ = load(server, requests, clients, pipeline, "-t", test, "-r", str(KEYS), "-d", str(VALUE_BYTES))
-    busiest = max(ns - before.get(thread, 0) for thread, ns in thread_ns(server).items())
+    busiest = max(ns - before.get(thread, 0) for thread, ns in server.thread_ns().items())
     return rate, busiest / requests / 1000
 
 
 def cores(options):
     servers = {
-        "4 cores": Server("holdfast", ("--partitions", "1", "--cores", "4")),
-        "1 core": Server("holdfast", ("--partitions", "1", "--cores", "1")),
+        "8 of 8": Server("holdfast", ("--partitions", "8", "--cores", "8")),
+        "1 of 8": Server("holdfast", ("--partitions", "1", "--cores", "8")),
+        "1 of 1": Server("holdfast", ("--partitions", "1", "--cores", "1")),
         "redis": Server("redis"),
     }
     try:
         for server in servers.values():
             server.start()
             server.fill(KEYS)
-        print("one partition; µs: what the busiest thread takes for a request")
+        print("partitions of cores; µs: what the busiest thread takes for a request")
         print(f"{'':4}{'c':>5}{'P':>4}" + "".join(f"{name + '/s':>12}{'µs':>7}" for name in servers))
         for test in ("get", "set"):
             for clients, pipeline in ((50, 1), (200, 1), (50, 16)):

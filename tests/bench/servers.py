@@ -3,6 +3,7 @@ import contextlib
 import csv
 import io
 import os
+import shlex
 import shutil
 import signal
 import socket
@@ -13,6 +14,8 @@ import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 HOLDFAST = os.environ.get("HOLDFAST", os.path.join(ROOT, "build", "holdfast"))
+# The command that starts the peer. It may be one of another system: "chroot DIR valkey-server".
+REDIS = shlex.split(os.environ.get("REDIS_SERVER", "redis-server"))
 KEYS = 100_000
 VALUE_BYTES = 64
 START_DEADLINE_S = 120
@@ -59,7 +62,8 @@ class Server:
                            "--tls-ca-cert-file", f"{certificates}/ca.crt"]
             self.load_flags = ["--tls", "-p", str(self.tls_port), "--cacert", f"{certificates}/ca.crt",
                                "--cert", f"{certificates}/client.crt", "--key", f"{certificates}/client.key"]
-        self.directory = tempfile.mkdtemp(prefix=f"holdfast-bench-{kind}-")
+        self.root = REDIS[1].rstrip("/") if kind == "redis" and REDIS[0] == "chroot" else ""
+        self.directory = tempfile.mkdtemp(prefix=f"holdfast-bench-{kind}-", dir=f"{self.root}/tmp" if self.root else None)
         self.port = free_port()
         self.process = None
 
@@ -68,7 +72,7 @@ class Server:
             command = [HOLDFAST, "--port", str(self.port), "--dir", self.directory,
                        "--log-level", "warning"]
         else:
-            command = ["redis-server", "--port", str(self.port), "--dir", self.directory,
+            command = [*REDIS, "--port", str(self.port), "--dir", self.directory.removeprefix(self.root),
                        "--appendonly", "yes", "--appendfsync", "always", "--save", "",
                        "--auto-aof-rewrite-percentage", "0", "--loglevel", "warning"]
         began = time.monotonic()
@@ -132,9 +136,16 @@ class Server:
         self.send((b"SET", b"key:%012d" % i, value) for i in range(keys))
 
     def cpu_s(self):
-        with open(f"/proc/{self.process.pid}/stat") as f:
-            fields = f.read().rsplit(")", 1)[1].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+        return sum(self.thread_ns().values()) / 1e9
+
+    def thread_ns(self):
+        """What each thread has had of a processor."""
+        tasks = f"/proc/{self.process.pid}/task"
+        times = {}
+        for thread in os.listdir(tasks):
+            with open(f"{tasks}/{thread}/schedstat") as f:
+                times[thread] = int(f.read().split()[0])
+        return times
 
     def rss_bytes(self):
         with open(f"/proc/{self.process.pid}/statm") as f:

@@ -279,6 +279,7 @@ Status Node::OpenLog(const storage::WalRecovery& recovery) {
   options.segment_bytes = kSegmentBytes;
   options.sync = mutant_ != Mutant::kNoSync;
   options.old_segments = recovery.old_segments;
+  options.spare_segments = disks_->boot % 3;
   Result<std::unique_ptr<storage::WalWriter>> writer = storage::WalWriter::Create(
       &disks_->files, kWalPath, {options_.id, disks_->boot, 0}, options, recovery.hard_states);
   if (!writer.ok()) return writer.status();

@@ -395,6 +395,39 @@ TEST_CASE("the log thread stands in for a core whose frame hangs, and may fill t
   rig.Await(index - 1);
 }
 
+TEST_CASE("a removed segment is used again, unless the disk is short of room or the log rests") {
+  for (const bool has_room : {true, false}) {
+    SimFileSystem fs;
+    REQUIRE(fs.CreateDirectory("/data").ok());
+    REQUIRE(fs.SyncDirectory("/").ok());
+    if (!has_room) fs.SetCapacity(100'000'000);
+    WalOptions options;
+    options.segment_bytes = 1000;
+    options.spare_segments = 1;
+    const auto writer = NewWriter(&fs, 1, 0, options).value();
+    const auto files = [&fs] { return fs.List(kTestWal).value().size(); };
+    for (uint64_t i = 1; i <= 3; ++i)
+      REQUIRE(writer->Append(Entry(1, 1, i, std::string(800, 'o'))).ok());
+    REQUIRE(writer->RemoveObsolete({{1, 2}}).ok());
+    CHECK(files() == (has_room ? 2 : 1));
+    REQUIRE(writer->Append(Entry(1, 1, 4, std::string(200, 'n'))).ok());
+    CHECK(files() == 2);
+    const auto has_leftovers = [&fs] {
+      const std::string newest = kTestWal + "/" + fs.List(kTestWal).value().back();
+      return fs.Contents(newest).find("oooooooo") != std::string::npos;
+    };
+    CHECK(has_leftovers() == has_room);
+    REQUIRE(writer->RemoveObsolete({{1, 3}}).ok());
+    REQUIRE(writer->Rest().ok());
+    CHECK(files() == 1);
+    CHECK_FALSE(has_leftovers());
+    fs.CrashLosingAll();
+    Model model;
+    CHECK(Recover(&fs, 2, &model).value().torn_tails == 0);
+    CHECK(model[1].last() == 4);
+  }
+}
+
 TEST_CASE("ManualLog writes when told to") {
   SimFileSystem fs;
   REQUIRE(fs.CreateDirectory("/data").ok());

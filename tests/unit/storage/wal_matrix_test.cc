@@ -122,6 +122,7 @@ class Workload {
       }
       WalOptions options;
       options.segment_bytes = 600;
+      options.spare_segments = (boot_ + core) % 3;
       options.old_segments = old_;
       auto writer = NewWriter(&fs_, boot_, core, options, mine);
       if (!writer.ok()) {
@@ -163,7 +164,8 @@ class Workload {
       applied[p] = applied_[p];
     }
     const size_t before = writer->segments() + old_->segments();
-    const bool good = writer->RemoveObsolete(applied).ok();
+    const bool good =
+        writer->RemoveObsolete(applied).ok() && (term_ % 8 != 0 || writer->Rest().ok());
     removed_ += before - writer->segments() - old_->segments();
     return good;
   }
