@@ -169,6 +169,15 @@ partitions: 0
 # that a power loss loses the last writes. A node of a cluster always does as with fsync.
 durability: fsync
 
+# Which thread writes the log: thread: one of its own; core: that of a core, between its clients'
+# requests, which takes less CPU time but lets reads wait for the disk; auto: a core while the disk
+# takes less than a millisecond and nothing is read.
+log-writer: auto
+
+# Whether replies to many clients leave by one system call. Where the kernel is older than 5.18 or
+# refuses io_uring, as in many containers, each has its own anyway.
+io-uring: yes
+
 # How long changes may wait before they are written from the log to LevelDB. They are durable before
 # that: this is work saved (a key that changes often is written once) against time at the next
 # start. (milliseconds; 1 to 3600000)

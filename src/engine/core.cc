@@ -19,6 +19,12 @@ constexpr int64_t kReadsExpectedNs = 20'000'000;
 // Between two Ticks, with an hz of 1.
 constexpr int64_t kLongestTickMs = 1000;
 
+bool ManyWait(const Core& core) {
+  size_t waiting = 0;
+  for (const auto& partition : core.partitions()) waiting += partition->waiting();
+  return waiting >= kManyWaiting;
+}
+
 }  // namespace
 
 Core::Core(Engine* engine, uint32_t number, const Config& config)
@@ -109,7 +115,9 @@ bool Core::MayWaitForDisk() {
     expects_reads_until_ns_ = loop_.now_ns() + kReadsExpectedNs;
   }
   if (config_.log_writer != LogWriter::kAuto) return config_.log_writer == LogWriter::kCore;
-  return loop_.now_ns() >= expects_reads_until_ns_;
+  // Cores without partitions bring their clients' work here: under load this thread is the limit.
+  const bool serves_others = engine_->client_cores() > engine_->map().partitions().size();
+  return loop_.now_ns() >= expects_reads_until_ns_ && !(serves_others && ManyWait(*this));
 }
 
 int64_t Core::LingerNs() {
@@ -121,9 +129,7 @@ int64_t Core::LingerNs() {
   if (pipelined_) return 0;
   // In a cluster writes wait for other nodes, whose answers come by sockets: no thread notifies.
   if (transport_ != nullptr || log_->pending_bytes() == 0) return 0;
-  size_t waiting = 0;
-  for (const auto& partition : partitions()) waiting += partition->waiting();
-  return waiting < kManyWaiting ? 0 : kLingerNs;
+  return ManyWait(*this) ? kLingerNs : 0;
 }
 
 void Core::CheckReady() {

@@ -85,9 +85,17 @@ Server::~Server() {
 }
 
 void Server::Assign(uint32_t core, net::Socket socket, const net::TlsSlot* tls) {
+  // A core with partitions works for the clients of all others. Where those are many, it gets
+  // fewer of its own.
+  constexpr size_t kWeight = 4;
+  const engine::SlotMap& map = engine_->map();
+  const bool has_helpers = engine_->client_cores() > kWeight * map.partitions().size();
+  const auto load = [&](uint32_t i) {
+    return sides_[i].sessions->expected() * (has_helpers && map.HasPartitionOn(i) ? kWeight : 1);
+  };
   uint32_t target = core;
   for (uint32_t i = 0; i < engine_->client_cores(); ++i) {
-    if (sides_[i].sessions->expected() < sides_[target].sessions->expected()) target = i;
+    if (load(i) < load(target)) target = i;
   }
   SessionList* const sessions = sides_[target].sessions.get();
   sessions->Expect();

@@ -54,10 +54,10 @@
 //     u64 magic "HFSYNCED" | u64 node id | u64 boot | u64 seq | u64 synced offset in that segment
 //     | u64 highest term of any partition | u32 core | u32 0 | u64 XXH3 of everything before
 //
-// It is overwritten when the log has nothing else to write, and not synced then: whatever version
-// of it survives a crash tells the truth, since it speaks of what was durable before. It is synced
-// when the log was idle for a second, and when it ends. Only the one of the newest boot means
-// something. Releases that don't know it leave it alone.
+// It is overwritten when the log has had nothing to write for some ms, and not synced then:
+// whatever version of it survives a crash tells the truth, since it speaks of what was durable
+// before. It is synced when the log was idle for a second, and when it ends. Only the one of the
+// newest boot means something. Releases that don't know it leave it alone.
 //
 // # Torn tail or corruption (docs/pitfalls.md P42)
 //

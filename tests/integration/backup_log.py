@@ -95,6 +95,22 @@ def a_quiet_hour_looks_different_from_a_missing_one():
 
 @long
 @test
+def what_changed_since_leaves_out_what_a_file_of_the_log_held_before():
+    server = Server(partitions=1, wal_segment_bytes="64kb", flush_interval_ms=3_600_000)
+    days = temp_dir()
+    with server.client() as c:
+        for _ in range(20):
+            c("SET", "k", "gone" * 2500)
+        c("DEL", "k")
+        equal(run("--backup", f"127.0.0.1:{server.port}", days / "first")[0], 0)
+        c("SET", "k", "x" * 60_000)
+        c("SET", "k", "y" * 10_000)
+        equal(run("--backup", f"127.0.0.1:{server.port}", days / "next", "--since", days / "first")[0], 0)
+    with Server(restore(days / "next")[0]).client() as c:
+        equal(c("GET", "k"), b"y" * 10_000)
+
+
+@test
 def what_changed_since():
     archive = temp_dir() / "archive"
     server = Server(partitions=2, log_archive_dir=archive, **ARCHIVE)

@@ -29,10 +29,8 @@ def times_run(pid: int) -> dict[str, int]:
     return {path.name: int((path / "schedstat").read_text().split()[2]) for path in tasks.iterdir()}
 
 
-@test
-def each_core_has_its_share_of_clients():
-    s = server()
-    clients = [s.client() for _ in range(2 * CORES)]
+def clients_of_threads(s: Server, count: int) -> list[int]:
+    clients = [s.client() for _ in range(count)]
     threads = Counter()
     for client in clients:
         before = times_run(s.process.pid)
@@ -40,7 +38,17 @@ def each_core_has_its_share_of_clients():
             client("PING")
         after = times_run(s.process.pid)
         threads[max(before, key=lambda thread: after[thread] - before[thread])] += 1
-    equal(sorted(threads.values()), [2] * CORES)
+    return sorted(threads.values())
+
+
+@test
+def each_core_has_its_share_of_clients():
+    equal(clients_of_threads(server(), 2 * CORES), [2] * CORES)
+
+
+@test
+def among_many_the_core_with_the_partition_has_fewer():
+    equal(clients_of_threads(server(cores=5), 17), [1, 4, 4, 4, 4])
 
 
 @test
