@@ -67,14 +67,28 @@ Result<FrameReader::Found> FrameReader::End(uint64_t offset) {
   return Found::kEnd;
 }
 
+// The check of a header has 32 bits, and what is left of a file's earlier use may have a million
+// headers: now and then one of them passes. So it takes the whole frame, except at the one place
+// where the frame at `offset` says that the next one is.
 Result<bool> FrameReader::WasDurable(uint64_t offset) {
+  auto own = Bytes(offset, kFrameHeaderBytes);
+  if (!own.ok()) return own.status();
+  FrameHeader header;
+  const uint64_t follows = DecodeFrameHeader(seed_, offset, own.value(), &header)
+                               ? AlignUp(offset + kFrameHeaderBytes + header.length)
+                               : 0;
   for (uint64_t at = AlignUp(offset + 1); at + kFrameHeaderBytes <= size_; at += kAlignment) {
     auto head = Bytes(at, kFrameHeaderBytes);
     if (!head.ok()) return head.status();
-    FrameHeader header;
-    if (DecodeFrameHeader(seed_, at, head.value(), &header) && header.synced_offset > offset) {
-      return true;
+    if (!DecodeFrameHeader(seed_, at, head.value(), &header) || header.synced_offset <= offset) {
+      continue;
     }
+    if (at == follows) return true;
+    std::string_view records;
+    uint64_t next = 0;
+    auto found = Frame(at, &header, &records, &next);
+    if (!found.ok()) return found.status();
+    if (found.value() == Found::kFrame) return true;
   }
   return false;
 }

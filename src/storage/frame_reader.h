@@ -35,8 +35,8 @@ class FrameReader {
   Result<Found> Frame(uint64_t offset, FrameHeader* header, std::string_view* records,
                       uint64_t* next);
 
-  // Whether something behind `offset` proves that `offset` had been durable: the header of a frame
-  // at its own place that says so. Its records need not be intact.
+  // Whether something behind `offset` proves that `offset` had been durable: a frame at its own
+  // place that says so. Of the frame that follows the one at `offset` the header is enough.
   Result<bool> WasDurable(uint64_t offset);
 
  private:

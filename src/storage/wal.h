@@ -66,8 +66,8 @@
 //  1. the segment belongs to the newest boot. When a boot's segments exist, the recovery before it
 //     had ended, and had cut every older tail durably;
 //  2. it is the last of its stream. A segment is created only when the one before is durable;
-//  3. no valid frame header stands behind it whose synced offset is greater than the invalid
-//     offset. Such a header proves that the damaged place had been durable;
+//  3. no valid frame stands behind it whose synced offset is greater than the invalid offset (of
+//     the very next one the header is enough). That proves that the damaged place was durable;
 //  4. the stream's `.synced` file names no later place either.
 // A torn tail is cut off durably; a segment with a torn header is replaced by an empty one. What
 // stays of the last frame is written and synced once more, because after `kill -9` or a failed

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """What nodes have confirmed is on disk, and a log that was damaged since is noticed."""
 
+import ctypes
+import struct
 import subprocess
 
 from harness import Server, equal, main, refused_start, test, wait_for
@@ -31,14 +33,22 @@ def damage_last_frame(server: Server) -> None:
     flip(segment, frames(segment)[-1].records + 5)
 
 
+def kill_and_damage_last_frame(server: Server) -> None:
+    """Once the log is quiet, and has noted that the frame is durable."""
+    segment = newest_segment(server.directory)
+    note = server.directory / "wal/0000.synced"
+    wait_for("it is noted", lambda: note.exists() and note.read_bytes()[32:40] == struct.pack("<Q", frames(segment)[-1].end))
+    server.kill()
+    damage_last_frame(server)
+
+
 @test
 def P42_a_single_node_says_what_was_damaged_and_goes_on_when_told_to():
     server = Server(partitions=1, flush_interval_ms=3_600_000)
     with server.client() as c:
         equal(c("SET", "first", 1), "OK")
         equal(c("SET", "last", 1), "OK")
-    server.kill()
-    damage_last_frame(server)
+    kill_and_damage_last_frame(server)
     for _ in range(2):  # nothing is cut off meanwhile
         why = refused_start(server.command()[1:])
         assert str(newest_segment(server.directory)) in why and "damaged at offset" in why, why
@@ -67,6 +77,27 @@ def P42_a_torn_tail_is_cut_off_without_a_word():
 
 
 @test
+def P42_a_header_among_leftovers_that_passes_by_chance_is_no_damage():
+    """A file that is used again has up to a million old headers, and their check has 32 bits."""
+    xxh3 = ctypes.CDLL("libxxhash.so.0").XXH3_64bits_withSeed
+    xxh3.argtypes, xxh3.restype = (ctypes.c_char_p, ctypes.c_size_t, ctypes.c_uint64), ctypes.c_uint64
+    server = Server()
+    with server.client() as c:
+        equal(c("SET", "k", 1), "OK")
+    server.kill()
+    segment = newest_segment(server.directory)
+    magic, _, core, node, boot, seq = struct.unpack_from("<QIIQQQ", segment.read_bytes())
+    at = frames(segment)[-1].end + 800
+    seed = xxh3(struct.pack("<QQIQ", node, boot, core, seq), 28, magic) ^ at * 0x9E3779B97F4A7C15 % 2**64
+    check = xxh3(struct.pack("<IQQ", 48, at, 1), 20, seed) % 2**32
+    with segment.open("r+b") as file:
+        file.seek(at)
+        file.write(struct.pack("<IIQQ", 48, check, at, 1) + b"x" * 48)
+    with server.start().client() as c:
+        equal(c("GET", "k"), b"1")
+
+
+@test
 def P42_a_damaged_follower_gets_what_it_lost_from_the_others():
     nodes = cluster(partitions=1, flush_interval_ms=3_600_000)
     leader = leader_of(nodes)
@@ -76,8 +107,7 @@ def P42_a_damaged_follower_gets_what_it_lost_from_the_others():
             equal(c("SET", f"k{i}", i), "OK")
     wait_for("both have it", lambda: raft(damaged)["applied"] == raft(leader)["last"])
     last = int(raft(damaged)["last"])
-    damaged.kill()
-    damage_last_frame(damaged)
+    kill_and_damage_last_frame(damaged)
     # The leader and the damaged node aren't enough to elect anybody.
     other.kill()
     damaged.launch()

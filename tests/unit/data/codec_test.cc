@@ -375,5 +375,20 @@ TEST_CASE("payloads that nobody writes are refused") {
   CHECK(patch_code(0, uint64_t{1} << 32) == Code::kCorruption);
 }
 
+TEST_CASE("a map of databases has the old format unless one of them is in memory") {
+  for (const uint32_t in_memory : {0u, 1u, 0xffffu, 0x10000u}) {
+    DatabaseMap map = DatabaseMap::Initial();
+    map.in_memory = in_memory;
+    std::string bytes;
+    AppendDatabaseMap(&bytes, map);
+    CHECK(bytes[0] == (in_memory == 0 ? kRecordFormat : kInMemoryFormat));
+    DatabaseMap parsed;
+    parsed.in_memory = 2;
+    const bool is_valid = in_memory >> kLogicalDatabases == 0;
+    CHECK(ParseDatabaseMap(bytes, &parsed).ok() == is_valid);
+    CHECK((parsed == map) == is_valid);
+  }
+}
+
 }  // namespace
 }  // namespace holdfast::data

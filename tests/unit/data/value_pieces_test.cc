@@ -120,7 +120,7 @@ TEST_CASE("a small change of a large string writes the pieces that it touches") 
 
 TEST_CASE("an empty string can grow, however small pieces are") {
   WatchedStore store;
-  PersistJob job = JobOf(1, {PutOf("k", "", 5)});
+  PersistJob job = data::JobOf(1, {PutOf("k", "", 5)});
   job.piece_bytes = 2;  // the meta alone is longer than kMaxWholePieces of them
   REQUIRE(PersistEntries(&store, job, true, nullptr).ok());
   CHECK(Count(&store, 'l') == 0);
