@@ -1,10 +1,12 @@
 #include "dispatch/in_force.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 #include <vector>
 
 #include "dispatch/dispatcher.h"
+#include "dispatch/gather.h"
 #include "engine/core.h"
 #include "engine/engine.h"
 #include "request/errors.h"
@@ -61,10 +63,12 @@ void WaitForGates(Core* home, uint64_t client, const std::vector<SpanResult::Wai
 }
 
 // A transaction that writes is in force everywhere when it is in one partition. A client that
-// listens to changes has to hear of all of them before the one that wrote does.
+// listens to changes has to hear of all of them before the one that wrote does. One that
+// writes in memory only has rounds instead of entries, and a round tells of its own partition only.
 std::vector<SpanResult::Wait> WaitsOf(const Client& client, const SpanResult& result) {
   const Engine& engine = client.core->engine();
-  if (!result.is_write || result.waits.size() < 2 ||
+  const auto has_round = [](const SpanResult::Wait& wait) { return wait.gate.round != 0; };
+  if (!result.is_write || result.waits.size() < 2 || std::ranges::any_of(result.waits, has_round) ||
       engine.counters().tracking_clients.load() > 0 ||
       client.core->config().notify_key_events != 0) {
     return result.waits;

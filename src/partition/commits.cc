@@ -9,6 +9,22 @@
 #include "partition/partition.h"
 
 namespace holdfast::engine {
+namespace {
+
+// data::DatabaseMap::in_memory behind an entry, given what it is in front of it.
+uint32_t InMemoryAfter(std::string_view payload, uint32_t in_memory) {
+  const auto note = [&in_memory](const data::Effect& effect) {
+    if (effect.kind != data::EffectKind::kDatabases) return Status::Ok();
+    data::DatabaseMap map;
+    RETURN_IF_ERROR(data::ParseDatabaseMap(effect.value, &map));
+    in_memory = map.in_memory;
+    return Status::Ok();
+  };
+  CHECK(data::ForEachEffect(payload, note).ok());
+  return in_memory;
+}
+
+}  // namespace
 
 bool Partition::ProposeEarly() {
   ProposeBatch();
@@ -125,9 +141,10 @@ void Partition::TakeCommitted() {
       if (!status.ok()) Fatal("a committed entry can't be applied: " + status.message());
     }
     // Before clients that cache what they read hear of it.
-    if (databases_in_memory() != keyspace_->map().in_memory) {
-      databases_in_memory_.store(keyspace_->map().in_memory);
-    }
+    uint32_t in_memory = keyspace_->map().in_memory;
+    // The leader's map may be that of a later request, which may yet be taken back.
+    if (all_touched_ >= index) in_memory = InMemoryAfter(*payload, databases_in_memory());
+    if (databases_in_memory() != in_memory) databases_in_memory_.store(in_memory);
     const Committed committed{id_, {leadership_.period(), index, 0}, payload};
     for (CommitListener* listener : listeners_) listener->OnCommitted(committed);
     job.bytes += payload->size();

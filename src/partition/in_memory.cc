@@ -12,6 +12,13 @@ data::Object* Partition::EmitUnlogged(const data::Effect& effect, data::Object* 
   CHECK_MSG(leadership_.leads(), "an effect of a follower");
   if (author != data::Author()) waits_.NoteAuthor(author);
   unlogged_.Add(effect);
+  if (effect.kind == data::EffectKind::kCopy) {
+    // The source loses its elements, also when the request fails before it deletes that key.
+    data::Effect source;
+    CHECK(data::ParseMetaKey(effect.source, &source.slot, &source.database, &source.key));
+    source.hash = keyspace_->Hash(source.key).hash;
+    unlogged_.Add(source);
+  }
   return keyspace_->Apply(effect, existing);
 }
 

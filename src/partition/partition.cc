@@ -200,7 +200,7 @@ ExecResult Partition::Finish(Outcome& outcome, bool unconfirmed) {
   result.gate.index = outcome.index > commit_index_ ? outcome.index : 0;
   const bool has_entry = !EndUnlogged(outcome) && outcome.wrote;
   if (!has_entry) ++host_->stats()->requests_without_log;
-  if (!has_entry && (!unconfirmed || !outcome.committed.empty())) {
+  if (!has_entry && (!unconfirmed || outcome.wrote || !outcome.committed.empty())) {
     // A read waits for a round that begins after now, and proves that this node still leads; also
     // when what it announces has to be out first. So does a write in memory only. Others need none:
     // the commit of their entry proves that.

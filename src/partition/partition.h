@@ -88,7 +88,7 @@ class Partition : public replica::StateMachine {
   // Its memory contains exactly the entries up to applied_index(), which are all committed.
   bool follows() const { return !leadership_.leads() && memory_ == Memory::kWhole; }
 
-  // data::DatabaseMap::in_memory, as of the last commit or later. Any thread.
+  // data::DatabaseMap::in_memory, as of the last commit. Any thread.
   uint32_t databases_in_memory() const { return databases_in_memory_.load(); }
 
   // ---- Its parts.

@@ -42,7 +42,7 @@ void Span::MakeGates(Outcome* outcome, const Caller& caller, SpanResult* result)
     own.index = own.wrote ? partition->open_index_ : member.seen;
     if (own.index > partition->commit_index_) partition->replica_->Link(own.index);
     if (partition == home_) own.committed = std::move(outcome->committed);
-    const ExecResult finished = partition->Finish(own, caller.unconfirmed);
+    const ExecResult finished = partition->Finish(own, caller.unconfirmed && !changes_);
     if (finished.announces) result->announced = finished;
     if (!partition->IsOpen(finished.gate)) result->waits.push_back({partition, finished.gate});
   }

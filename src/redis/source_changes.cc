@@ -225,6 +225,8 @@ class Change {
     uint64_t port;
     if (there_ && record_.state == State::kGivingBack) return ctx_.Error(kGivesBack);
     if (there_) return ctx_.Error("ERR FAILOVER is not valid when server is a replica.");
+    // This server follows the Redis afterwards, which has never got those keys.
+    if (ctx_.partition().keyspace().map().in_memory != 0) return ctx_.Error(kHasDatabasesInMemory);
     if (!ParseUint64(ctx_.args[3], &link) || !ParseUint64(ctx_.args[5], &port) ||
         port > UINT16_MAX) {
       return ctx_.Error(engine::kSyntaxError);

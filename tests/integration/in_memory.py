@@ -9,6 +9,7 @@ import threading
 from backups import restore, take
 from harness import Server, equal, main, test, wait_for
 from nodes import cluster, lead_all, leader_of, others
+from redis_servers import Redis
 from resp import Client, Push, ReplyError
 from slots import key_of
 
@@ -89,6 +90,18 @@ def what_has_to_outlast_a_failover_is_refused():
 
 
 @test
+def no_redis_takes_over_without_the_keys_in_memory():
+    server, redis = Server(partitions=2, cores=2), Redis()
+    with make_cache(server) as c, redis.client() as there, server.client() as disk:
+        there("REPLICAOF", "127.0.0.1", server.port)
+        wait_for("it has the snapshot", lambda: there.info("replication")["master_link_status"] == "up")
+        disk("SET", "last", 1)
+        wait_for("it gets the stream", lambda: there("GET", "last"))
+        assert "FLUSHDB DISK" in c.error("FAILOVER", "TO", "127.0.0.1", redis.port, "TIMEOUT", 5000)
+        equal(c("SET", "k", 1), "OK")
+
+
+@test
 def sessions_of_other_databases_go_on_when_the_first_is_in_memory():
     server = Server(partitions=2, cores=2)
     session, lock = key_of(0, 2), key_of(1, 2)
@@ -133,6 +146,17 @@ def a_request_that_is_taken_back_loses_the_keys_that_it_has_changed():
 
 
 @test
+def a_rename_that_is_taken_back_leaves_no_key_without_its_elements():
+    with make_cache(Server(partitions=1, cores=1, request_changes_limit="1mb")) as c:
+        # With some of these the limit is reached between the two halves of RENAME.
+        for used in range(2**20 - 400, 2**20 - 300, 4):
+            c("FLUSHDB")
+            c("SADD", "a", *range(3000))
+            c.pipeline([("MULTI",), ("SET", "p" * (used // 2), 1), ("SET", "q" * (used // 2), 1), ("RENAME", "a", "b"), ("EXEC",)])
+            assert c("SCARD", "a") in (0, 3000)
+
+
+@test
 def waits_watches_events_and_eviction():
     server = Server(partitions=2, cores=2, notify_keyspace_events="El")
     with make_cache(server) as c, cache_of(server) as other, server.client() as listener:
@@ -170,6 +194,15 @@ def what_a_client_reads_is_not_for_its_own_cache():
 
 
 @test
+def a_change_of_kind_that_is_taken_back_leaves_no_trace():
+    fails = ("EVAL", "redis.call('SET', 'k', string.rep('x', 2000000))", 0)
+    with make_cache(Server(partitions=1, cores=1, request_changes_limit="1mb")) as c:
+        in_front = [("SELECT", 0), ("SET", "k", 1), ("SELECT", CACHE)]
+        assert "request-changes-limit" in str(c.pipeline([*in_front, ("MULTI",), ("FLUSHDB", "DISK"), fails, ("EXEC",)])[-1])
+        equal(c.info("holdfast")["databases_in_memory"], "1")
+
+
+@test
 def a_backup_has_the_kind_of_a_database_but_not_its_keys():
     server = Server(partitions=2, cores=2)
     with make_cache(server) as c, server.client() as disk:
@@ -198,6 +231,23 @@ def all_nodes_serve_the_leaders_keys_until_another_one_leads():
 
 
 @test
+def writes_wait_for_a_round_also_when_reads_are_local():
+    leader, *rest = cluster(partitions=2, cores=1, reads="local")
+    lead_all(leader, 2)
+    with make_cache(leader) as c, cache_of(leader) as spread:
+        for each in rest:
+            each.process.send_signal(signal.SIGSTOP)
+        try:
+            c.send("SET", "k", 1)
+            spread.send("MSET", key_of(0, 2), 1, key_of(1, 2), 1)
+            for reply in (c.read(), spread.read()):
+                assert isinstance(reply, ReplyError), reply
+        finally:
+            for each in rest:
+                each.process.send_signal(signal.SIGCONT)
+
+
+@test
 def a_leader_that_is_cut_off_acknowledges_and_shows_nothing():
     nodes = cluster(partitions=1, cores=1)
     leader = leader_of(nodes)
@@ -216,6 +266,37 @@ def a_leader_that_is_cut_off_acknowledges_and_shows_nothing():
         finally:
             for each in others(nodes, leader):
                 each.process.send_signal(signal.SIGCONT)
+
+
+@test
+def a_write_in_memory_waits_for_the_rounds_of_all_its_partitions():
+    old, *rest = cluster(partitions=4, cores=1)
+    keys = [key_of(i, 4) for i in range(4)]
+
+    def first_taken_over():
+        lines = [(each, each.info("raft")) for each in asked]
+        return next(((p, each) for each, info in lines for p in range(4) if "role=leader" in info[f"partition_{p}"]), None)
+
+    with make_cache(old) as c, rest[0].client() as one, rest[1].client() as other:
+        asked = (one, other)
+        for _ in range(5):
+            lead_all(old, 4)
+            one("MSET", *(word for key in keys for word in (key, "old")))
+            assert c.is_silent(0.3)  # nothing is on its way to it
+            old.process.send_signal(signal.SIGSTOP)
+            try:
+                c.send("MULTI")  # so that it reads this connection before it hears of the election
+                while not (taken := first_taken_over()):
+                    pass
+                lost, there = taken
+                there("SET", keys[lost], "new")
+                for request in (("SET", keys[0 if lost else 1], 1), ("SELECT", 0), ("GET", keys[lost]), ("SELECT", CACHE), ("EXEC",)):
+                    c.send(*request)
+            finally:
+                old.process.send_signal(signal.SIGCONT)
+            reply = c.read_n(6)[-1]
+            assert isinstance(reply, ReplyError) or reply[2] == b"new", reply
+            c("SELECT", CACHE)
 
 
 @test
