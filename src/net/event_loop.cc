@@ -174,6 +174,8 @@ bool EventLoop::Poll() {
     if (spin) asleep_.store(false, std::memory_order_relaxed);
   }
   uv_update_time(loop_.get());  // or the wait for a timer would be longer by the last turn's time
+  // A run that may wait looks at the timers twice.
+  spin = spin || uv_backend_timeout(loop_.get()) == 0;
   uv_run(loop_.get(), spin ? UV_RUN_NOWAIT : UV_RUN_ONCE);
   if (!stops) return true;
   if (in_turn_) EndTurn();

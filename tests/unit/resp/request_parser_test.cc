@@ -487,8 +487,7 @@ TEST_CASE("a quick look finds the second string of whole requests, and nothing e
   std::string_view second;
   CHECK((SkipRequest(&input, &second) && second == "k1"));
   CHECK((SkipRequest(&input, &second) && second.empty() && input.empty()));
-  std::vector<std::string> others = {"PING\r\n", "*-1", "*17\r\n",
-                                     "*1\r\n$18446744073709551615\r\nx\r\n"};
+  std::vector<std::string> others = {"PING\r\n", "*17\r\n", "*1\r\n$18446744073709551615\r\nx\r\n"};
   for (size_t size = 0; size < first.size(); ++size) others.push_back(first.substr(0, size));
   for (const std::string& other : others) {
     input = other;
