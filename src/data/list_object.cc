@@ -154,10 +154,14 @@ void ListObject::Erase(Run* run, const Packed& old) {
     }
   } else if (run->count > 1) {
     // Items can only be read forwards: the one before is found from the front.
-    Packed before = Read(*run, 0, run->first);
-    while (before.end < old.begin) before = Read(*run, before.end, before.item.position);
+    for (size_t at = 0; at < old.begin;) {
+      run->last_begin = static_cast<uint32_t>(at);
+      // Each RPOP comes here. As a rule both varints are single bytes.
+      const auto length = static_cast<uint8_t>(run->bytes[at + 1]);
+      const bool is_short = (static_cast<uint8_t>(run->bytes[at]) | length) < 0x80;
+      at = is_short ? at + 2 + length : Read(*run, at, 0).end;
+    }
     run->last = old.before;
-    run->last_begin = static_cast<uint32_t>(before.begin);
   }
   ReplaceTight(&run->bytes, old.begin, end - old.begin, bytes);
   --run->count;
