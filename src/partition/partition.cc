@@ -131,9 +131,8 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   outcome->wrote |= context.emitted();
   if (!context.failure().empty()) {
     // What came before it in the same transaction or script counts, too.
-    const bool has_changed = outcome->span != nullptr
-                                 ? outcome->span->changes()
-                                 : batch_.effects() != begin_.effects.effects || !unlogged_.empty();
+    const bool here = batch_.effects() != begin_.effects.effects || !unlogged_.empty();
+    const bool has_changed = outcome->span != nullptr ? outcome->span->changes() : here;
     if (has_changed) outcome->failure = context.failure();
   }
   outcome->saw_keys |= context.saw_keys_;
