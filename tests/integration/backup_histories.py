@@ -152,7 +152,8 @@ def extend_behind_the_moment():
 @test
 def a_log_that_ends_within_a_transaction_does_not_reach_further():
     archive = temp_dir() / "archive"
-    server = Server(partitions=2, cores=2, wal_segment_bytes="64kb", log_archive_dir=archive)
+    # In a cluster each core proposes its own part, so they may come into two frames.
+    server = node(partitions=2, cores=2, wal_segment_bytes="64kb", log_archive_dir=archive, log_writer="thread")
     base = take(server)
     with server.client() as c:
         for i in range(30):
