@@ -93,7 +93,6 @@ def a_quiet_hour_looks_different_from_a_missing_one():
             equal(c("GET", "k"), b"2")
 
 
-@long
 @test
 def what_changed_since_leaves_out_what_a_file_of_the_log_held_before():
     server = Server(partitions=1, wal_segment_bytes="64kb", flush_interval_ms=3_600_000)
@@ -101,15 +100,19 @@ def what_changed_since_leaves_out_what_a_file_of_the_log_held_before():
     with server.client() as c:
         for _ in range(20):
             c("SET", "k", "gone" * 2500)
-        c("DEL", "k")
+        c("SAVE")
+        # The last of these begins a segment, in the file of one that was removed.
+        for size in (60_000, 10_000):
+            c("SET", "k", "x" * size)
         equal(run("--backup", f"127.0.0.1:{server.port}", days / "first")[0], 0)
-        c("SET", "k", "x" * 60_000)
         c("SET", "k", "y" * 10_000)
         equal(run("--backup", f"127.0.0.1:{server.port}", days / "next", "--since", days / "first")[0], 0)
+    assert not any(b"gone" * 100 in path.read_bytes() for path in (days / "next").rglob("*.wal"))
     with Server(restore(days / "next")[0]).client() as c:
         equal(c("GET", "k"), b"y" * 10_000)
 
 
+@long
 @test
 def what_changed_since():
     archive = temp_dir() / "archive"
