@@ -67,9 +67,8 @@ TEST_CASE("echo") {
 TEST_CASE("what is written with others keeps its order, also when the kernel takes only a part") {
   Server server;
   const std::unique_ptr<SendRing> ring = SendRing::Create();
-  std::vector<Server::Link> links;
-  links.reserve(3);
-  for (int i = 0; i < 3; ++i) links.push_back(server.Connect());
+  std::vector<Server::Link> links(3);
+  for (Server::Link& link : links) link = server.Connect();
   const std::string all = Pattern(20'000'000);
   size_t sent = 0;
   const auto is_full = [](const Server::Link& link) {
@@ -97,9 +96,8 @@ TEST_CASE("what is written with others keeps its order, also when the kernel tak
 TEST_CASE("connections may end while their bytes wait for those of others") {
   Server server;
   const std::unique_ptr<SendRing> ring = SendRing::Create();
-  std::vector<Server::Link> links;
-  links.reserve(300);
-  for (int i = 0; i < 300; ++i) links.push_back(server.Connect());
+  std::vector<Server::Link> links(300);
+  for (Server::Link& link : links) link = server.Connect();
   for (size_t i = 0; i < links.size(); ++i) {
     std::unique_ptr<Connection>& connection = links[i].peer->connection;
     connection->WriteWithOthers(std::to_string(i), ring.get());
