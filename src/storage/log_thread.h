@@ -150,8 +150,8 @@ class LogThread {
   bool watches_ = false;        // the log thread will look soon
   bool is_called_ = false;
   bool stopping_ = false;
-  bool failed_ =
-      false;  // set by the thread that has the writer, which may read it without the mutex
+  // Set by the thread that has the writer, which may read it without the mutex.
+  bool failed_ = false;
 
   int64_t sampled_at_ns_ = 0;  // log thread only
   std::thread thread_;

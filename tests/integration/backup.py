@@ -138,7 +138,7 @@ def receipts_of_partitions_that_come_together_keep_their_time():
     with server.client() as c:
         equal(c("ONCE", "long", "PX", 3_600_000, "INCR", first), 1)
     equal(server.terminate(), 0)
-    time.sleep(4)
+    time.sleep(4)  # down for longer than the next two are kept
     with server.start().client() as c:
         equal(c("ONCE", "id", "PX", 3000, "INCR", first), 2)
         equal(c("ONCE", "other", "PX", 3000, "INCR", second), 1)

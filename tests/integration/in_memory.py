@@ -5,6 +5,7 @@
 
 import signal
 import threading
+import time
 
 from backups import restore, take
 from harness import Server, equal, main, test, wait_for
@@ -87,6 +88,15 @@ def what_has_to_outlast_a_failover_is_refused():
         c("FLUSHALL")
         assert "FLUSHDB DISK" in c.error("REPLICAOF", "127.0.0.1", server.port)
         equal(c.error("FLUSHALL", "MEMORY"), "ERR syntax error")
+
+
+@test
+def a_full_disk_refuses_only_what_needs_it():
+    server = Server(partitions=1, cores=1, disk_reserve_bytes="1000000gb")
+    with make_cache(server) as c, server.client() as disk:
+        equal(c("SET", "k", 1), "OK")
+        for refusal in (disk.error("SET", "k", 1), c.error("COPY", "k", "k", "DB", 0)):
+            assert refusal.startswith("MISCONF "), refusal
 
 
 @test
@@ -286,8 +296,9 @@ def a_write_in_memory_waits_for_the_rounds_of_all_its_partitions():
             old.process.send_signal(signal.SIGSTOP)
             try:
                 c.send("MULTI")  # so that it reads this connection before it hears of the election
-                while not (taken := first_taken_over()):
-                    pass
+                deadline = time.monotonic() + 20
+                while not (taken := first_taken_over()):  # without pauses: only one may be taken
+                    assert time.monotonic() < deadline, "nobody takes over"
                 lost, there = taken
                 there("SET", keys[lost], "new")
                 for request in (("SET", keys[0 if lost else 1], 1), ("SELECT", 0), ("GET", keys[lost]), ("SELECT", CACHE), ("EXEC",)):
