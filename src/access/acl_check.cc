@@ -43,7 +43,10 @@ AclVerdict CheckSelector(const AclSelector& selector, const Command& command, Ar
     for (const KeyUse& key : *keys) {
       if ((key.flags & kKeyNotKey) != 0) continue;
       const auto i = static_cast<size_t>(key.position);
-      if (!selector.AllowsKey(args[i], AccessOf(key.flags))) return {AclDenial::kKey, i};
+      const uint8_t access = AccessOf(key.flags);
+      const bool is_allowed = (key.flags & kKeyPrefix) != 0 ? selector.AllowsPrefix(args[i], access)
+                                                            : selector.AllowsKey(args[i], access);
+      if (!is_allowed) return {AclDenial::kKey, i};
     }
   }
   if (!selector.all_channels()) {

@@ -119,6 +119,23 @@ const CategorySets& CategorySetsOf(const CommandTable& table) {
   return sets;
 }
 
+// Whether the pattern's last star is one: not behind a backslash, nor in brackets that stay open.
+bool EndsWithAnything(std::string_view pattern) {
+  bool in_brackets = false;
+  for (size_t i = 0; i < pattern.size(); ++i) {
+    if (pattern[i] == '\\') {
+      ++i;
+    } else if (pattern[i] == '[' || pattern[i] == ']') {
+      in_brackets = pattern[i] == '[';
+    } else if (in_brackets && i + 2 < pattern.size() && pattern[i + 1] == '-') {
+      i += 2;  // a range may end with a bracket
+    } else if (i + 1 == pattern.size()) {
+      return pattern[i] == '*' && !in_brackets;
+    }
+  }
+  return false;
+}
+
 }  // namespace
 
 std::span<const AclCategoryName> AclCategories() { return kAclCategoryNames; }
@@ -297,6 +314,14 @@ bool AclSelector::AllowsKey(std::string_view key, uint8_t access) const {
   if (all_keys_) return true;
   return std::any_of(keys_.begin(), keys_.end(), [key, access](const AclKeyPattern& pattern) {
     return (pattern.access & access) == access && GlobMatch(pattern.pattern, key);
+  });
+}
+
+bool AclSelector::AllowsPrefix(std::string_view prefix, uint8_t access) const {
+  if (all_keys_) return true;
+  return std::any_of(keys_.begin(), keys_.end(), [prefix, access](const AclKeyPattern& one) {
+    return (one.access & access) == access && EndsWithAnything(one.pattern) &&
+           GlobMatch(one.pattern, prefix);
   });
 }
 

@@ -83,6 +83,9 @@ class AclSelector {
   bool AllowsCommand(const Command& command, Args args) const;
   // `access`: bits of AclAccess; 0 when the command only wants to know whether the key is there.
   bool AllowsKey(std::string_view key, uint8_t access) const;
+  // Whether all keys that begin with `prefix` are: by a pattern that matches it and ends with a
+  // star.
+  bool AllowsPrefix(std::string_view prefix, uint8_t access) const;
   // Whether all possible keys are allowed.
   bool AllowsEveryKey(uint8_t access) const;
   // `is_pattern`: the channel is a pattern, which has to be one of those given literally.

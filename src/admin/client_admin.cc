@@ -229,6 +229,10 @@ struct BlockedAt {
 // node, or on its way there.
 BlockedAt FindBlocked(Core& core, uint64_t id, bool with_error) {
   const Client* client = core.FindClient(id);
+  if (client != nullptr && client->waits_for_changes()) {
+    client->history->Unblock(with_error);
+    return {{}, 0, /*found=*/true, /*ended=*/true};
+  }
   if (client == nullptr || !client->blocked) return {};
   BlockedAt place{{core.number(), id, client->blocked_slot}, client->blocked_partition, true};
   place.ended = core.router().Unblock(place.partition, place.address, with_error);

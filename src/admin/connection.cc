@@ -180,6 +180,7 @@ void Reset(SessionContext& ctx) {
   client.asked_masters = false;
   client.reply_mode = engine::ReplyMode::kOn;
   client.field_sets.reset();
+  client.history.reset();
   ctx.core.access().Admit(&client);
   ctx.reply.Simple("RESET");
 }

@@ -468,6 +468,30 @@ constexpr InfoRow kHoldfast[] = {
        return std::string(info.config.durability == engine::Durability::kFsync ? "fsync" : "os");
      }},
     {"databases_in_memory", DatabasesInMemory},
+    {"histories", Report<&CoreReport::histories>, kGauge, "holdfast_histories",
+     "Prefixes whose order and past are kept"},
+    {"history_keys", Report<&CoreReport::history_keys>, kGauge, "holdfast_history_keys",
+     "Keys in histories"},
+    {"history_disk_bytes", Report<&CoreReport::history_disk_bytes>, kGauge,
+     "holdfast_history_disk_bytes", "What their past takes in the stores, before compression"},
+    {"history_memory_bytes", Report<&CoreReport::history_memory_bytes>, kGauge,
+     "holdfast_history_memory_bytes", "What their order and their last changes take in memory"},
+    {"history_feeds",
+     [](const InfoContext& info) -> InfoValue {
+       return info.engine.counters().history_feeds.load();
+     },
+     kGauge, "holdfast_history_feeds", "Feeds of this node's clients"},
+    {"history_feeds_behind",
+     [](const InfoContext& info) -> InfoValue {
+       return info.engine.counters().history_feeds_behind.load();
+     },
+     kGauge, "holdfast_history_feeds_behind",
+     "Feeds that wait for their client, or read from the stores"},
+    {"history_gone", Stat<&CoreStats::history_gone>, kCounter, "holdfast_history_gone_total",
+     "Requests and feeds that wanted more of the past than is kept"},
+    {"history_closings", Stat<&CoreStats::history_closings>, kCounter,
+     "holdfast_history_closings_total",
+     "Entries that were written so that several partitions can be read as of one revision"},
     {"wal_pending_bytes", Report<&CoreReport::log_pending_bytes>},
     {"wal_segment_bytes", Report<&CoreReport::log_segment_bytes>},
     // Each frame is one write and, with durability fsync, one fdatasync.

@@ -20,6 +20,10 @@ using engine::Partition;
 constexpr size_t kTtlSamples = 32;
 
 void ReadDatabases(const Partition& partition, int64_t now_ms, CoreReport* report) {
+  report->histories =
+      std::max<uint64_t>(report->histories, partition.keyspace().map().histories.all.size());
+  report->history_disk_bytes += partition.histories().PastBytes();
+  report->history_memory_bytes += partition.histories().recent().bytes();
   for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
     const data::Database* database = partition.keyspace().Logical(db);
     if (database == nullptr) continue;
@@ -32,6 +36,10 @@ void ReadDatabases(const Partition& partition, int64_t now_ms, CoreReport* repor
     sum.object_bytes += database->object_bytes;
     sum.sizes.Merge(database->sizes);
     sum.table_bytes += database->table.MemoryBytes();
+    for (const auto& index : database->histories) {
+      report->history_keys += index->names.size();
+      report->history_memory_bytes += index->names.MemoryBytes();
+    }
     // Evenly spread over the heap, which is ordered only roughly.
     const size_t heap = database->expiries.size();
     const size_t step = std::max<size_t>(1, heap / kTtlSamples);
@@ -212,6 +220,10 @@ void CoreReport::Merge(CoreReport&& other) {
   client_memory_bytes += other.client_memory_bytes;
   replica_memory_bytes += other.replica_memory_bytes;
   watched_keys += other.watched_keys;
+  histories = std::max(histories, other.histories);
+  history_keys += other.history_keys;
+  history_disk_bytes += other.history_disk_bytes;
+  history_memory_bytes += other.history_memory_bytes;
   slow_commands += other.slow_commands;
   if (other.slow_commands > 0 && other.last_slow.id >= last_slow.id) last_slow = other.last_slow;
   blocking_keys += other.blocking_keys;

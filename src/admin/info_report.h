@@ -94,6 +94,10 @@ struct CoreReport {
   uint64_t tracked_keys = 0;
   uint64_t tracked_items = 0;
   uint64_t tracked_prefixes = 0;
+  uint64_t histories = 0;
+  uint64_t history_keys = 0;
+  uint64_t history_disk_bytes = 0;
+  uint64_t history_memory_bytes = 0;
   // Hashes of the names that are listened to, by kind: a name may be on several cores.
   std::array<std::vector<uint64_t>, engine::kSubscriptionKinds> listened;
 

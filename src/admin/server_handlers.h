@@ -3,6 +3,8 @@
 // dispatch/session_context.h.
 #pragma once
 
+#include "request/command.h"
+
 namespace holdfast::engine {
 class SessionContext;
 }  // namespace holdfast::engine
@@ -81,6 +83,20 @@ void Debug(engine::SessionContext& ctx);
 
 // help.cc: the HELP subcommand of any container.
 void ContainerHelp(engine::SessionContext& ctx);
+
+// histories.cc
+void Changes(engine::SessionContext& ctx);
+void FeedStart(engine::SessionContext& ctx);
+void FeedStop(engine::SessionContext& ctx);
+void HistoryKeep(engine::SessionContext& ctx);
+void PastGetrev(engine::SessionContext& ctx);
+void PastRange(engine::SessionContext& ctx);
+void RevisionBehindFeeds(engine::SessionContext& ctx);
+// See engine::ReadsPastHandler.
+bool AlwaysReadsPast(const engine::Client& client, engine::Args args);
+bool GetrevReadsPast(const engine::Client& client, engine::Args args);
+bool RangeReadsPast(const engine::Client& client, engine::Args args);
+bool RevisionReadsPast(const engine::Client& client, engine::Args args);
 
 // himport.cc
 void HimportDiscard(engine::SessionContext& ctx);

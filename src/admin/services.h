@@ -26,6 +26,9 @@ namespace holdfast::cluster {
 class Cluster;
 class Users;
 }  // namespace holdfast::cluster
+namespace holdfast::history {
+class Readers;
+}
 namespace holdfast::redis {
 class ReplicaFeeds;
 class SnapshotFile;
@@ -74,6 +77,7 @@ class Services final : public engine::EngineHost {
   script::Scripting* scripting = nullptr;
   cluster::Cluster* cluster = nullptr;  // null when the node is alone
   cluster::Users* users = nullptr;
+  const std::vector<std::unique_ptr<history::Readers>>* history_readers = nullptr;  // by core
   redis::ReplicaFeeds* replica_feeds = nullptr;
   redis::SnapshotFile* snapshot_file = nullptr;
   backup::Backups* backups = nullptr;

@@ -1,6 +1,7 @@
 #include "backup/restore.h"
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <utility>
 
@@ -11,6 +12,8 @@
 #include "cluster/new_node.h"
 #include "cluster/view.h"
 #include "data/effect.h"
+#include "data/past_record.h"
+#include "data/past_renewal.h"
 #include "data/persist.h"
 #include "data/receipt_blocks.h"
 #include "data/record.h"
@@ -68,12 +71,35 @@ class Mover {
   }
   // How far the old cluster's revisions ran ahead of the clock. REQUIRES: all records are moved.
   int64_t ahead_ms() const { return ahead_ms_; }
+  // Adds what this partition knows of histories, each with its last number as `begin`. All have the
+  // same ones, in the same order. REQUIRES: all records are moved.
+  Status AddHistories(data::HistoryTable* table) {
+    const data::HistoryTable& own = whole_map_.histories;
+    if (group_ == 0) table->all = own.all;
+    if (is_meta_) return Status::Ok();
+    if (own.all.size() != table->all.size())
+      return Status::Corruption("the backup's partitions have different histories");
+    for (size_t i = 0; i < own.all.size(); ++i) {
+      table->all[i].begin =
+          std::max({table->all[i].begin, own.all[i].begin, last_changes_[own.all[i].id]});
+      table->all[i].id = data::kLogicalDatabases + static_cast<uint32_t>(i);
+    }
+    for (const auto& [slot, number] : own.used_numbers) {
+      table->used_numbers[slot] = std::max(table->used_numbers[slot], number);
+    }
+    return Status::Ok();
+  }
 
  private:
   Status Take(std::string_view key, std::string_view value) {
     switch (key[0]) {
       case 's':  // each store has its own
+        if (key == data::kDatabasesRecord) return data::ParseDatabaseMap(value, &whole_map_);
         return key == data::kAheadRecord ? data::DecodeAhead(value, &ahead_ms_) : Status::Ok();
+      case data::kPastKind:  // nobody can ask for what was before the restore
+        return Status::Ok();
+      case data::kTimeKind:
+        return NoteLastChange(key, value);
       case 'o':
         return TakeReceipts(key, value);
       case 'e':
@@ -100,6 +126,15 @@ class Mover {
       return Status::Ok();
     }
     return is_meta_ ? TakeMetaRecord(moved, value, &batch) : TakeKey(moved, value, &batch);
+  }
+
+  Status NoteLastChange(std::string_view key, std::string_view block) {
+    std::vector<data::Listed> changes;
+    if (key.size() <= sizeof(uint32_t)) return Status::Corruption("a record's key is damaged");
+    RETURN_IF_ERROR(data::ParseTimeBlock(block, &changes));
+    uint64_t& last = last_changes_[LoadFixed32BE(key.data() + 1)];
+    last = std::max(last, changes.back().stamp.revision);
+    return Status::Ok();
   }
 
   size_t StoreOf(uint16_t slot) const {
@@ -227,13 +262,19 @@ class Mover {
   std::vector<data::ReceiptBlocks> receipts_;
   std::vector<std::string> kept_;  // blocks of receipts, until MoveReceipts
   int64_t ahead_ms_ = 0;
+  data::DatabaseMap whole_map_;                // the manifest's has no histories
+  std::map<uint32_t, uint64_t> last_changes_;  // by history
 };
 
 // What every store needs beside the keys, durably with all before it.
-Status EndStore(storage::Store* store, const Restored& restored, uint32_t in_memory) {
+Status EndStore(storage::Store* store, const Restored& restored, uint32_t in_memory,
+                const data::HistoryTable& histories) {
+  RETURN_IF_ERROR(data::WriteFirstPast(store, histories));
   RETURN_IF_ERROR(data::WriteAhead(store, restored.ahead_ms));
   data::DatabaseMap map = data::DatabaseMap::Initial();
   map.in_memory = in_memory;
+  map.histories = histories;
+  map.next += static_cast<uint32_t>(histories.all.size());
   std::string databases;
   data::AppendDatabaseMap(&databases, map);
   data::Effect effect;
@@ -286,6 +327,7 @@ Result<Restored> Restore(const Contents& backup, const RestoreOptions& options,
   Result<std::unique_ptr<cluster::NewNode>> node =
       cluster::NewNode::Begin(fs, options.directory, restored.partitions);
   RETURN_IF_ERROR(node.status());
+  data::HistoryTable histories;
   for (uint32_t i = 0; i < manifest.groups.size(); ++i) {
     Mover mover(manifest, i, node.value().get(), &restored);
     RETURN_IF_ERROR(backup.ForEachBlock(i, [&](std::string_view records) {
@@ -293,16 +335,19 @@ Result<Restored> Restore(const Contents& backup, const RestoreOptions& options,
       return mover.Move(records);
     }));
     RETURN_IF_ERROR(mover.MoveReceipts(now_ms));
+    RETURN_IF_ERROR(mover.AddHistories(&histories));
     restored.revision =
         std::max(restored.revision, cluster::RevisionFloor(known, mover.ahead_ms(), clock));
   }
   ++restored.revision;
   restored.ahead_ms = cluster::AheadMs(restored.revision, now_ms);
+  data::BeginAbove(&histories, restored.revision, now_ms);
   for (const std::unique_ptr<storage::Store>& store : node.value()->stores()) {
     const bool is_meta = store == node.value()->stores().back();
     const data::DatabaseMap& databases =
         (is_meta ? manifest.groups.back() : manifest.groups.front()).databases;
-    RETURN_IF_ERROR(EndStore(store.get(), restored, databases.in_memory));
+    RETURN_IF_ERROR(EndStore(store.get(), restored, databases.in_memory,
+                             is_meta ? data::HistoryTable() : histories));
   }
   RETURN_IF_ERROR(node.value()->Finish());
   return restored;

@@ -9,6 +9,7 @@
 #include "base/rng.h"
 #include "cluster/view.h"
 #include "data/effect.h"
+#include "data/past_renewal.h"
 #include "data/persist.h"
 #include "raft/membership.h"
 #include "replica/hello.h"
@@ -75,8 +76,8 @@ class ClosingEntry {
     key.meta.revision = ++revision_;
     Append(data::EffectKind::kDelete, key);
   }
-  // Ends the payload. The databases stay what they are; the effect is there to carry a revision
-  // also when nothing else changes.
+  // Ends the payload. The databases stay what they are, but for where histories begin; the effect
+  // carries a revision also when nothing else changes.
   std::string Finish(const data::DatabaseMap& databases) {
     std::string map;
     data::AppendDatabaseMap(&map, databases);
@@ -384,8 +385,10 @@ Result<Recovery> Recover(storage::FileSystem* fs, const std::string& directory,
   storage::WalBatch closing;
   for (const GroupState& group : recovery.before.groups) {
     storage::Store* const store = node.stored().stores[group.partition].get();
-    const Result<data::DatabaseMap> databases = data::ReadDatabases(store);
+    Result<data::DatabaseMap> databases = data::ReadDatabases(store);
     RETURN_IF_ERROR(databases.status());
+    RETURN_IF_ERROR(data::NoteLastNumbers(store, &databases.value().histories));
+    data::BeginAbove(&databases.value().histories, recovery.revision, recovery.clock_ms);
     ClosingEntry entry(recovery.revision);
     RETURN_IF_ERROR(
         group.is_meta

@@ -124,6 +124,7 @@ Status Coalescer::Add(const Effect& effect) {
     memory_bytes_ += receipts_.Add(effect);
     return Status::Ok();
   }
+  if (effect.history.id != 0) memory_bytes_ += past_.Add(effect);
   switch (effect.kind) {
     case EffectKind::kPut:
     case EffectKind::kDelete:
@@ -361,7 +362,11 @@ Status Coalescer::Merge(const Effect& effect, Pending* pending, bool fresh) {
   if (merged->meta.type != effect.meta.type) {
     return Status::Corruption("an effect changes the type of a record but keeps its value");
   }
+  // As long as its revision stays, other keys may have the same, also when the history is dropped.
+  const bool in_history = merged->meta.revision == effect.meta.revision ? merged->meta.in_history
+                                                                        : effect.meta.in_history;
   merged->meta = effect.meta;
+  merged->meta.in_history = in_history;
   if (effect.kind == EffectKind::kMeta) return Status::Ok();
   if (merged->pieces.has_value()) {
     const Result<bool> patched = PatchPieces(effect, *pending, merged);
@@ -391,6 +396,7 @@ Status Coalescer::Write(const AppliedState& position, const PersistJob& job, boo
   RETURN_IF_ERROR(FindPieces());
   RETURN_IF_ERROR(Build(&batch));
   RETURN_IF_ERROR(receipts_.Write(store_, &batch));
+  RETURN_IF_ERROR(past_.Write(store_, &batch));
   if (job.membership != nullptr) batch.Put(kMembershipRecord, *job.membership);
   if (job.terms != nullptr) batch.Put(kTermsRecord, *job.terms);
   if (revision_ > 0) {
@@ -514,7 +520,7 @@ Status Coalescer::PutRecord(const Pending& pending, storage::StoreBatch* batch) 
       RETURN_IF_ERROR(ParseMeta(pending.record, &meta, &value));
     }
     // `size` may count the meta, too. An empty value has no piece that would tell their size.
-    if (meta.type == ObjectType::kString && !value.empty()) {
+    if (meta.type == ObjectType::kString && !value.empty() && !meta.in_history) {
       DropPieces(pending, /*replaced=*/true, batch);
       return PutInPieces(pending.record_key, meta, value, batch);
     }

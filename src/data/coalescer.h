@@ -17,6 +17,7 @@
 #include "base/hash.h"
 #include "data/collection.h"
 #include "data/effect.h"
+#include "data/past_record.h"
 #include "data/persist.h"
 #include "data/receipt_blocks.h"
 
@@ -167,6 +168,7 @@ class Coalescer {
   // Keys and values that no payload contains as they are.
   std::deque<std::string> kept_;
   ReceiptBlocks receipts_;
+  PastWriter past_;
   std::string scratch_;         // for records that are put together
   std::string_view databases_;  // the last "databases" effect's map; empty without one
   uint64_t revision_ = 0;       // the largest of any effect

@@ -11,6 +11,9 @@ constexpr char kFormatWithParts = 2;
 constexpr char kAuthorTag = 'A';
 constexpr char kPartTag = 'T';
 constexpr char kRemoveWithExpiries = 'r';
+constexpr char kHistoryTag = 'h';
+constexpr uint8_t kHasPast = 1;
+constexpr uint8_t kHasExpired = 2;
 
 char TagOf(const Effect& effect) {
   const bool has_expiries = effect.kind == EffectKind::kRemove && effect.has_expiries;
@@ -24,6 +27,18 @@ size_t VarintSize(uint64_t v) {
     ++n;
   }
   return n;
+}
+
+void AppendTag(std::string* out, const Effect& effect) {
+  if (const OfHistory& history = effect.history; history.id != 0) {
+    out->push_back(kHistoryTag);
+    AppendVarint(out, history.id);
+    out->push_back(static_cast<char>((history.has_past ? kHasPast : 0) |
+                                     (history.has_expired ? kHasExpired : 0)));
+    AppendVarint(out, static_cast<uint64_t>(history.ms));
+    AppendVarint(out, history.previous);
+  }
+  out->push_back(TagOf(effect));
 }
 
 void AppendRecordKey(std::string* out, const Effect& effect) {
@@ -99,9 +114,30 @@ Status ReadCopy(ByteReader* in, Effect* effect) {
   return CheckHead(effect->meta.type, effect->value);
 }
 
+// Behind its tag, up to that of the effect.
+bool ReadOfHistory(ByteReader* in, OfHistory* history, uint8_t* kind) {
+  uint64_t id;
+  uint8_t flags;
+  uint64_t ms;
+  if (!in->ReadVarint(&id) || id == 0 || id >= kOwnDatabase || !in->ReadByte(&flags) ||
+      flags > (kHasPast | kHasExpired) || !in->ReadVarint(&ms) || ms > INT64_MAX ||
+      !in->ReadVarint(&history->previous) || !in->ReadByte(kind)) {
+    return false;
+  }
+  history->id = static_cast<uint32_t>(id);
+  history->has_past = (flags & kHasPast) != 0;
+  history->has_expired = (flags & kHasExpired) != 0;
+  history->ms = static_cast<int64_t>(ms);
+  return *kind == static_cast<uint8_t>(EffectKind::kPut) ||
+         *kind == static_cast<uint8_t>(EffectKind::kDelete);
+}
+
 Status ReadEffect(ByteReader* in, Effect* effect) {
   uint8_t kind;
   if (!in->ReadByte(&kind)) return Status::Corruption("effect is cut short");
+  if (kind == kHistoryTag && !ReadOfHistory(in, &effect->history, &kind)) {
+    return Status::Corruption("a change in a history is damaged");
+  }
   effect->has_expiries = kind == kRemoveWithExpiries;
   effect->kind = effect->has_expiries ? EffectKind::kRemove : static_cast<EffectKind>(kind);
   if (effect->kind == EffectKind::kDatabases) {
@@ -231,7 +267,7 @@ Status Read(std::string_view payload, const std::function<Status(const Effect&)>
 void AppendPayloadHeader(std::string* payload) { payload->push_back(kPayloadFormat); }
 
 void AppendEffect(std::string* payload, const Effect& effect) {
-  payload->push_back(TagOf(effect));
+  AppendTag(payload, effect);
   if (effect.kind == EffectKind::kDatabases) {
     AppendLengthPrefixed(payload, effect.value);
     AppendVarint(payload, effect.meta.revision);
@@ -278,7 +314,7 @@ void AppendEffect(std::string* payload, const Effect& effect) {
 
 void AppendPutHead(std::string* payload, const Effect& effect) {
   CHECK(effect.kind == EffectKind::kPut);
-  payload->push_back(static_cast<char>(effect.kind));
+  AppendTag(payload, effect);
   AppendRecordKey(payload, effect);
   AppendPutMeta(payload, effect);
 }

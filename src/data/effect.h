@@ -14,6 +14,8 @@
 //   copy       'X' length record-key length meta length head length record-key of the source
 //              generation of the source(varint) moves(byte)
 //   author     'A' node(varint) client(varint)
+//   change     'h' history(varint) flags(byte) ms(varint) previous(varint), then a put or a delete
+//              of a key in a history (not known to 6e30b37); flags: 1 = has_past, 2 = has_expired
 //   part       'T' count(varint), then as often: partition(varint) * 2 + joined(0 or 1),
 //              term(varint) index(varint)
 // A patch rewrites a part of a value (the rest is kept, zero bytes where it grows) and a meta
@@ -63,6 +65,15 @@ struct Author {
   bool operator==(const Author&) const = default;
 };
 
+// What a put or a delete is to the history of its key (history.h).
+struct OfHistory {
+  uint32_t id = 0;  // 0: the key is in none
+  bool has_past = false;
+  bool has_expired = false;  // a delete: no client has asked for it
+  int64_t ms = 0;            // the leader's time, since 1970
+  uint64_t previous = 0;     // the key's revision until then; 0: the history hadn't got it
+};
+
 class Collection;
 
 // A value of at least this size isn't copied out of the payload that brings it.
@@ -83,6 +94,7 @@ struct Effect {
   uint64_t generation = 0;    // copy: the source's
   bool moves = false;         // copy: the source gives its elements away
   bool has_expiries = false;  // remove: some of its elements expire
+  OfHistory history;
   // Not part of the payload:
   uint64_t hash = 0;           // the key's, for the table
   bool keep_revision = false;  // the leader gives it no revision of its own (EXTEND)

@@ -71,6 +71,21 @@ void Keyspace::NoteReceipt(const Meta& meta) {
   receipt_clock_.Observe(made_ms, receipts_->table.size() == 0, options_.clock->MonotonicMs());
 }
 
+void Keyspace::NoteOwn(const Effect& effect) {
+  const bool is_put = effect.kind == EffectKind::kPut;
+  if (effect.database == kReceiptsDatabase) {
+    if (is_put) NoteReceipt(effect.meta);
+  } else if (IsMarksName(effect.key)) {
+    marks_.reset();
+    if (is_put) CHECK(marks_.emplace().Decode(effect.value));
+  }
+}
+
+const HistoryMarks& Keyspace::marks() const {
+  static const HistoryMarks none;
+  return marks_.has_value() ? *marks_ : none;
+}
+
 std::string_view Keyspace::source() const {
   const Object* object = own_->table.Find(HashReceipt(SourceName(options_.first_slot)));
   return object == nullptr ? std::string_view() : object->value();
@@ -103,6 +118,7 @@ Meta Keyspace::MetaOf(const Database& database, const Object* object) {
   meta.type = object->type();
   meta.raw = object->raw();
   meta.blessed = object->blessed();
+  meta.in_history = object->in_history();
   meta.version = object->version();
   meta.revision = object->revision();
   meta.created = object->created();
@@ -175,13 +191,18 @@ void Keyspace::Swap(Database* database, const HashedKey& key, Object* old, Objec
     database->element_expiries.Replace(old, fresh);
   }
   database->table.Replace(key, old, fresh);
-  Count(database, fresh);
   Uncount(database, old);
+  Count(database, fresh);
   fresh->accessed = old->accessed;
   Discard(old);
 }
 
-void Keyspace::Count(Database* database, const Object* object) {
+void Keyspace::Count(Database* database, Object* object) {
+  if (object->in_history()) {
+    // The record of a key says so also when its history has been dropped.
+    NameIndex* const index = object->cold() ? nullptr : database->HistoryOf(object->key());
+    index != nullptr ? index->names.Insert({object}) : object->LeaveHistory();
+  }
   database->Enter(*object);
   if (!object->may_be_evicted()) ++database->kept_keys;
   if (object->blessed()) ++database->blessed_keys;
@@ -190,7 +211,8 @@ void Keyspace::Count(Database* database, const Object* object) {
   ++cold_keys_;
 }
 
-void Keyspace::Uncount(Database* database, const Object* object) {
+void Keyspace::Uncount(Database* database, Object* object) {
+  if (object->in_history()) database->HistoryOf(object->key())->names.Erase({object});
   database->Leave(*object);
   if (!object->may_be_evicted()) --database->kept_keys;
   if (object->blessed()) --database->blessed_keys;
@@ -204,7 +226,7 @@ void Keyspace::SetMeta(Database* database, Object* object, const Meta& meta) {
     const int change = meta.blessed ? 1 : -1;
     const bool expires = object->heap_position != kNotInHeap && object->heap_position != kInSession;
     database->blessed_keys += change;
-    if (MayBeEvicted(object->type())) {
+    if (MayBeEvicted(object->type()) && !object->in_history()) {
       database->kept_keys += change;
       if (expires) database->kept_expiries += change;
     }
@@ -230,7 +252,8 @@ Object* Keyspace::ApplyPut(Database* database, const Effect& effect, Object* exi
     return object;
   }
   if (existing->type() == effect.meta.type && existing->CanHoldMeta(effect.meta) &&
-      existing->CanHoldValue(effect.value.size()) && !MayShare(effect)) {
+      existing->CanHoldValue(effect.value.size()) && !MayShare(effect) &&
+      existing->in_history() == effect.meta.in_history) {
     SetMeta(database, existing, effect.meta);
     if (existing->type() == ObjectType::kString) {
       database->sizes.Resize(existing->value_size(), effect.value.size());
@@ -395,7 +418,8 @@ void Keyspace::ApplyDatabases(const Effect& effect) {
     if (databases_[i] == nullptr) databases_[i] = NewDatabase(map.physical[i]);
     databases_[i]->in_memory = map.IsInMemory(i);
   }
-  map_ = map;
+  map_ = std::move(map);
+  for (uint32_t i = 0; i < kLogicalDatabases; ++i) IndexHistories(i, effect.meta.revision);
   cold_keys_ = 0;
   for (const auto& database : databases_) cold_keys_ += database->cold_keys;
   bool flushed = false;
@@ -412,6 +436,32 @@ void Keyspace::ApplyDatabases(const Effect& effect) {
     if (options_.retire) options_.retire(std::move(database));
   }
   if (flushed) found_dead_records_ = true;
+}
+
+void Keyspace::IndexHistories(uint32_t logical, uint64_t revision) {
+  Database* const database = databases_[logical].get();
+  std::vector<std::unique_ptr<NameIndex>> old = std::exchange(database->histories, {});
+  for (const History& history : map_.histories.all) {
+    if (history.db != logical) continue;
+    const auto same = std::ranges::find_if(old, [&history](const auto& index) {
+      return index != nullptr && index->history.id == history.id &&
+             index->history.prefix == history.prefix;
+    });
+    database->histories.push_back(same == old.end() ? std::make_unique<NameIndex>()
+                                                    : std::move(*same));
+    database->histories.back()->history = history;
+  }
+  for (const std::unique_ptr<NameIndex>& dropped : old) {
+    if (dropped == nullptr) continue;
+    released_revision_ = revision;
+    dropped->names.Walk(0, /*backwards=*/false, [database](const NameEntry& entry) {
+      entry.object->LeaveHistory();
+      if (!entry.object->may_be_evicted()) return true;
+      --database->kept_keys;
+      if (ExpireAt(*database, entry.object) > 0) --database->kept_expiries;
+      return true;
+    });
+  }
 }
 
 // They have neither leases nor cold keys.
@@ -433,9 +483,9 @@ Object* Keyspace::Apply(const Effect& effect, Object* existing) {
   Database* database = Physical(effect.database);
   CHECK_MSG(database != nullptr, "an effect on a database that was flushed before it");
   if (!database->in_memory) LoadRevision(effect.meta.revision);
+  if (effect.database >= kOwnDatabase) NoteOwn(effect);
   switch (effect.kind) {
     case EffectKind::kPut:
-      if (database == receipts_.get()) NoteReceipt(effect.meta);
       return ApplyPut(database, effect, existing);
     case EffectKind::kDelete:
     case EffectKind::kRemove:

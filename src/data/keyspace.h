@@ -11,6 +11,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <tuple>
 #include <vector>
@@ -21,6 +22,7 @@
 #include "data/collection.h"
 #include "data/deadline_heap.h"
 #include "data/effect.h"
+#include "data/name_index.h"
 #include "data/receipt_clock.h"
 #include "data/session_keys.h"
 #include "data/size_counts.h"
@@ -47,7 +49,20 @@ struct Database {
   uint64_t kept_expiries = 0;  // those of them that are in `expiries`
   uint64_t blessed_keys = 0;
 
-  size_t MemoryBytes() const { return object_bytes + table.MemoryBytes(); }
+  std::vector<std::unique_ptr<NameIndex>> histories;
+
+  // The history of a key, or of all keys with this prefix; null without one.
+  NameIndex* HistoryOf(std::string_view name) const {
+    for (const auto& index : histories) {
+      if (name.starts_with(index->history.prefix)) return index.get();
+    }
+    return nullptr;
+  }
+  size_t MemoryBytes() const {
+    size_t bytes = object_bytes + table.MemoryBytes();
+    for (const auto& index : histories) bytes += index->names.MemoryBytes();
+    return bytes;
+  }
   // An object's memory and size leave the account before they change, and come back afterwards.
   void Enter(const Object& object) {
     object_bytes += object.MemoryBytes();
@@ -95,12 +110,19 @@ class Keyspace {
   // What the partition keeps for itself (kOwnDatabase).
   Database* own() const { return own_.get(); }
   // The partition follows a Redis: see data/source_record.h, which has the record.
-  bool has_source() const { return own_->table.size() != 0; }
+  bool has_source() const { return own_->table.size() > (marks_.has_value() ? 1 : 0); }
   std::string_view source() const;
   // nullptr when no SELECT number means it any more.
   Database* Physical(uint32_t physical) const;
   uint32_t LogicalOf(uint32_t physical) const;
   const DatabaseMap& map() const { return map_; }
+
+  // ---- Histories.
+  const HistoryMarks& marks() const;
+  // The last change of each, by id, that the store had when this was loaded.
+  std::map<uint32_t, Stamp> loaded_ends;
+  // When keys have last left a history. Their own revisions don't tell whether the store has them.
+  uint64_t released_revision() const { return released_revision_; }
 
   // The key's Meta::expire_at_ms.
   static int64_t ExpireAt(const Database& database, const Object* object);
@@ -202,6 +224,8 @@ class Keyspace {
  private:
   Object* ApplyPut(Database* database, const Effect& effect, Object* existing);
   void NoteReceipt(const Meta& meta);
+  // Before an effect on a key that no number of SELECT reaches.
+  void NoteOwn(const Effect& effect);
   void ApplyDelete(Database* database, const Effect& effect, Object* existing);
   Object* ApplyInPlace(Database* database, const Effect& effect, Object* existing);
   Object* ApplyElements(Database* database, const Effect& effect, Object* existing);
@@ -219,15 +243,17 @@ class Keyspace {
     return options_.resident_bytes != 0 && MemoryBytes() >= options_.resident_bytes;
   }
   // Updates the database's numbers when `object` comes into it, or leaves it.
-  void Count(Database* database, const Object* object);
+  void Count(Database* database, Object* object);
   // Object::SetMeta, for an object that is counted.
   static void SetMeta(Database* database, Object* object, const Meta& meta);
   // It has no expiry time any more. REQUIRES: it is in `expiries`.
   static void RemoveExpiry(Database* database, Object* object);
-  void Uncount(Database* database, const Object* object);
+  void Uncount(Database* database, Object* object);
   // Frees an object that is in no table any more.
   void Discard(Object* object);
   void ApplyDatabases(const Effect& effect);
+  // Gives a database the indexes that the map names, and takes the others.
+  void IndexHistories(uint32_t logical, uint64_t revision);
   std::unique_ptr<Database> NewDatabase(uint32_t physical) const;
   Status CheckDatabases(std::string_view encoded) const;
   Status CheckPlace(const Effect& effect) const;
@@ -247,6 +273,8 @@ class Keyspace {
   const std::unique_ptr<Database> receipts_;
   ReceiptClock receipt_clock_;
   const std::unique_ptr<Database> own_;
+  std::optional<HistoryMarks> marks_;  // what own_ has of them
+  uint64_t released_revision_ = 0;
   DeadlineHeap leases_;
   std::map<std::pair<uint64_t, uint16_t>, Object*> sessions_;  // by created revision and slot
   uint64_t max_revision_ = 0;

@@ -69,6 +69,10 @@ Status Keyspace::CheckEffect(const Effect& effect, const Object* existing) const
   if (effect.kind == EffectKind::kPut && effect.value.size() > UINT32_MAX) {
     return Status::Corruption("a value of 4 GiB or more");
   }
+  if (effect.kind == EffectKind::kPut && effect.database == kOwnDatabase &&
+      IsMarksName(effect.key) && !HistoryMarks().Decode(effect.value)) {
+    return Status::Corruption("the marks of histories are damaged");
+  }
   LockValue lock;
   SequenceValue sequence;
   if (effect.kind == EffectKind::kPut &&

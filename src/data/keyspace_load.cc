@@ -53,9 +53,12 @@ Status Keyspace::Load(std::string_view record_key, std::string_view record_value
         database, object, {}, pieces->size};
     return Status::Ok();
   }
-  if (MayBeCold(effect.meta.type) && database->physical < kOwnDatabase && IsFull()) {
+  const bool stays = database->physical >= kOwnDatabase ||
+                     (effect.meta.in_history && database->HistoryOf(effect.key) != nullptr);
+  if (MayBeCold(effect.meta.type) && !stays && IsFull()) {
     InsertCold(database, effect);
   } else {
+    if (database == own_.get()) NoteOwn(effect);
     ApplyPut(database, effect, nullptr);
   }
   return Status::Ok();

@@ -51,7 +51,8 @@ Object* Object::Allocate(std::string_view key, const Meta& meta, size_t tail, ui
   auto* object = new (memory) Object();
   object->key_size_ = static_cast<uint32_t>(key.size());
   object->value_size_ = 0;
-  object->flags_ = static_cast<uint8_t>(flags | (fence_bytes != 0 ? kHasFence : 0));
+  object->flags_ = static_cast<uint8_t>(flags | (fence_bytes != 0 ? kHasFence : 0) |
+                                        (meta.in_history ? kInHistory : 0));
   object->SetMeta(meta);
   CopyBytes(object->base() + object->key_offset(), key);
   return object;

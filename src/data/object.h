@@ -64,7 +64,10 @@ struct Meta {
   // The string was built by a partial write (APPEND, SETRANGE, SETBIT): OBJECT ENCODING says "raw"
   // for it even when it is short, as Redis does.
   bool raw = false;
-  bool blessed = false;   // BLESS: it is never evicted. Belongs to the key, and stays with it
+  bool blessed = false;  // BLESS: it is never evicted. Belongs to the key, and stays with it
+  // It was written as a key of a history (history.h). So other keys may have the same revision,
+  // and the store never has the value in pieces, which that would have to name.
+  bool in_history = false;
   uint32_t version = 0;   // modifications since the key was created; 1 for a new key
   uint64_t revision = 0;  // of the last modification
   uint64_t created = 0;   // revision that created the key: its generation
@@ -115,7 +118,10 @@ class Object {
   uint32_t version() const { return version_; }
   bool raw() const { return (flags_ & kRaw) != 0; }
   bool blessed() const { return (flags_ & kBlessed) != 0; }
-  bool may_be_evicted() const { return MayBeEvicted(type_) && !blessed(); }
+  // It is in the index of a history, and so neither evicted nor cold.
+  bool in_history() const { return (flags_ & kInHistory) != 0; }
+  void LeaveHistory() { flags_ = static_cast<uint8_t>(flags_ & ~kInHistory); }
+  bool may_be_evicted() const { return MayBeEvicted(type_) && !blessed() && !in_history(); }
   uint64_t fence() const;
   std::string_view key() const { return {key_data(), key_size_}; }
   // REQUIRES: it is no collection; the same for value_size().
@@ -142,7 +148,7 @@ class Object {
   // Position in the expiry heap (or, for locks, the lease heap); kNotInHeap without one.
   uint32_t heap_position = kNotInHeap;
 
-  // Overwrites the meta, keeping key and value. REQUIRES: CanHoldMeta(meta).
+  // Overwrites the meta, keeping key, value and in_history(). REQUIRES: CanHoldMeta(meta).
   void SetMeta(const Meta& meta);
   // Whether the fence field needed by `meta` has room here.
   bool CanHoldMeta(const Meta& meta) const;
@@ -162,7 +168,8 @@ class Object {
     kHasFence = 4,
     kCold = 8,
     kShared = 16,
-    kBlessed = 32
+    kBlessed = 32,
+    kInHistory = 64
   };
   struct Large {
     char* data;

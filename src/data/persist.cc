@@ -5,6 +5,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "data/coalescer.h"
+#include "data/past_record.h"
 #include "data/receipt_blocks.h"
 #include "data/value_pieces.h"
 
@@ -396,6 +397,11 @@ Status LoadKeyspace(storage::Store* store, Keyspace* keyspace, LoadStats* stats)
   RETURN_IF_ERROR(record_status);
   RETURN_IF_ERROR(LoadElements(store, keyspace, &loaded));
   RETURN_IF_ERROR(LoadReceipts(store, keyspace));
+  for (const History& history : keyspace->map().histories.all) {
+    const Result<Stamp> end = ReadEnd(store->NewIterator().get(), history.id);
+    RETURN_IF_ERROR(end.status());
+    keyspace->loaded_ends[history.id] = end.value();
+  }
   if (stats != nullptr) {
     stats->records += loaded.records;
     stats->dead_records += loaded.dead_records;

@@ -17,7 +17,8 @@ enum MetaFlags : uint8_t {
   kHasSession = 8,  // in the place of an expiry
   kIsBlessed = 16,
   kHasSessionSlot = 32,
-  kKnownFlags = 63
+  kInHistory = 64,
+  kKnownFlags = 127
 };
 
 }  // namespace
@@ -125,7 +126,8 @@ void AppendMeta(std::string* out, const Meta& meta) {
   const uint8_t flags = static_cast<uint8_t>(
       (meta.expire_at_ms > 0 ? kHasExpiry : 0) | (meta.expire_at_ms < 0 ? kHasSession : 0) |
       (meta.fence != 0 ? kHasFence : 0) | (meta.raw ? kIsRaw : 0) |
-      (meta.blessed ? kIsBlessed : 0) | (HasSessionSlot(meta) ? kHasSessionSlot : 0));
+      (meta.blessed ? kIsBlessed : 0) | (HasSessionSlot(meta) ? kHasSessionSlot : 0) |
+      (meta.in_history ? kInHistory : 0));
   char head[11] = {static_cast<char>(kRecordFormat), static_cast<char>(meta.type),
                    static_cast<char>(flags)};
   std::memcpy(head + 3, &meta.revision, sizeof meta.revision);
@@ -156,6 +158,10 @@ Status ParseMetaBehindFormat(std::string_view record, Meta* meta, std::string_vi
   meta->type = static_cast<ObjectType>(type);
   meta->raw = (flags & kIsRaw) != 0;
   meta->blessed = (flags & kIsBlessed) != 0;
+  meta->in_history = (flags & kInHistory) != 0;
+  if (meta->in_history && meta->type != ObjectType::kString) {
+    return Status::Corruption("meta record of a history has no string");
+  }
   meta->created = meta->revision - age;
   meta->version = static_cast<uint32_t>(version);
   meta->expire_at_ms = 0;
@@ -253,17 +259,21 @@ bool DatabaseMap::IsLive(uint32_t database) const {
 }
 
 void AppendDatabaseMap(std::string* out, const DatabaseMap& map) {
-  out->push_back(static_cast<char>(map.in_memory == 0 ? kRecordFormat : kInMemoryFormat));
+  const uint8_t format = !map.histories.empty() ? kHistoriesFormat
+                         : map.in_memory != 0   ? kInMemoryFormat
+                                                : kRecordFormat;
+  out->push_back(static_cast<char>(format));
   for (const uint32_t physical : map.physical) AppendVarint(out, physical);
   AppendVarint(out, map.next);
-  if (map.in_memory != 0) AppendVarint(out, map.in_memory);
+  if (format >= kInMemoryFormat) AppendVarint(out, map.in_memory);
+  if (format == kHistoriesFormat) AppendHistoryTable(out, map.histories);
 }
 
 Status ParseDatabaseMap(std::string_view bytes, DatabaseMap* map) {
   ByteReader in(bytes);
   uint8_t format;
   if (!in.ReadByte(&format)) return Status::Corruption("empty databases record");
-  if (format != kRecordFormat && format != kInMemoryFormat)
+  if (format < kRecordFormat || format > kHistoriesFormat)
     return Status::Unsupported("databases record of a newer format");
   uint64_t number;
   for (uint32_t& physical : map->physical) {
@@ -273,8 +283,12 @@ Status ParseDatabaseMap(std::string_view bytes, DatabaseMap* map) {
     physical = static_cast<uint32_t>(number);
   }
   uint64_t in_memory = 0;
+  map->histories = {};
   if (!in.ReadVarint(&number) || number >= kOwnDatabase ||
-      (format == kInMemoryFormat && (!in.ReadVarint(&in_memory) || in_memory == 0)) ||
+      (format >= kInMemoryFormat && !in.ReadVarint(&in_memory)) ||
+      (format == kInMemoryFormat && in_memory == 0) ||
+      (format == kHistoriesFormat &&
+       (!ReadHistoryTable(&in, &map->histories) || map->histories.empty())) ||
       in_memory >> kLogicalDatabases != 0 || !in.empty()) {
     return Status::Corruption("databases record is damaged");
   }

@@ -12,13 +12,14 @@
 //   large record   key    'l' slot(u16 BE) database(u32 BE) key-bytes
 //                  value  format(1) generation(u64 LE)
 //   system record  key    's' name
+//   records of histories, 'h' and 't': past_record.h
 //
 // `age` is revision - created revision. `database` is a physical database number: SELECT's 16
 // numbers are mapped to physical ones by the system record "databases", so that FLUSHDB and
 // SWAPDB are one small record, and the dead database's records are collected later.
 // flags: 1 = expire-at follows, 2 = fence follows, 4 = raw, 8 = a session stands in the place of
 // expire-at, 16 = blessed, 32 = the session's slot (varint) follows the session
-// (data/session_keys.h). 6e30b37 can't read the last two.
+// (data/session_keys.h), 64 = Meta::in_history. 6e30b37 can't read the last three.
 //
 // The value-bytes of a collection are its head (Collection::Head). Its elements have records of
 // their own, found by its generation: its created revision, which no other key of the same slot
@@ -46,13 +47,15 @@
 #include <utility>
 
 #include "base/status.h"
+#include "data/history.h"
 #include "data/object.h"
 
 namespace holdfast::data {
 
 inline constexpr uint8_t kRecordFormat = 1;
-inline constexpr uint8_t kPiecesFormat = 2;    // of the meta record of a string in pieces
-inline constexpr uint8_t kInMemoryFormat = 2;  // of a DatabaseMap with databases in memory
+inline constexpr uint8_t kPiecesFormat = 2;     // of the meta record of a string in pieces
+inline constexpr uint8_t kInMemoryFormat = 2;   // of a DatabaseMap with databases in memory
+inline constexpr uint8_t kHistoriesFormat = 3;  // of a DatabaseMap with histories
 inline constexpr std::string_view kGarbageValue("\x01", 1);  // of a garbage record: kRecordFormat
 inline constexpr std::string_view kGarbageWithExpiries("\x01x", 2);
 inline constexpr uint32_t kLogicalDatabases = 16;
@@ -62,8 +65,9 @@ inline constexpr size_t kMetaKeyPrefix = 7;
 // (data/receipt_blocks.h). A receipt is a string. It lies in the slot of its request's first key,
 // with whose number(u16 BE) its name begins.
 inline constexpr uint32_t kReceiptsDatabase = UINT32_MAX;
-// That of what a partition keeps for itself: the Redis that it follows (data/source_record.h). Its
-// names begin with a slot's number as well, and it is never flushed, either.
+// That of what a partition keeps for itself: the Redis that it follows (data/source_record.h), and
+// the marks of its histories (data/history.h). Its names begin with a slot's number as well, and it
+// is never flushed, either.
 inline constexpr uint32_t kOwnDatabase = UINT32_MAX - 1;
 // The slot of a key of this physical database; kSlots when it can't be one.
 uint32_t SlotIn(uint32_t database, std::string_view key);
@@ -146,6 +150,7 @@ struct DatabaseMap {
   // A bit for each of SELECT's numbers whose keys are in the leader's memory only
   // (docs/design.md#a-database-in-memory-has-no-log).
   uint32_t in_memory = 0;
+  HistoryTable histories;  // their ids are below `next`, too
 
   bool IsInMemory(uint32_t logical) const { return (in_memory >> logical & 1) != 0; }
 
@@ -156,7 +161,8 @@ struct DatabaseMap {
   bool operator==(const DatabaseMap&) const = default;
 };
 // format(1), physical numbers and `next` (varints). With databases in memory it has format 2, which
-// 6e30b37 can't read, and `in_memory` (varint) follows.
+// 6e30b37 can't read, and `in_memory` (varint) follows. With histories it has format 3, and their
+// table follows that.
 void AppendDatabaseMap(std::string* out, const DatabaseMap& map);
 // Corruption also when two numbers mean the same database.
 Status ParseDatabaseMap(std::string_view bytes, DatabaseMap* map);

@@ -1,90 +1,33 @@
-// The order of a large sorted set: entries by score, then by member, in a B+-tree whose inner nodes
-// count what is below them, so that a rank is found as quickly as a score.
+// The order of a large sorted set: entries by score, then by member.
 //
 // A tree rather than Redis's skip list: an entry takes 16 bytes in a leaf and about 24 with the
 // unused room and the inner nodes (a skip list's node takes 48 on average, in an allocation of its
 // own), a search reads three or four cache lines a level instead of one for each comparison, and a
-// range is read from consecutive memory. No operation touches more than one node and a neighbour on
-// each level, so none is slow, however many entries there are.
+// range is read from consecutive memory.
 //
-// The members' bytes belong to the elements of the set's hash table; an element stays where it is
-// while it is in the tree. As collection.h: one thread at a time.
+// The members' bytes belong to the elements of the set's hash table. As collection.h: one thread at
+// a time.
 #pragma once
 
-#include <absl/functional/function_ref.h>
-
-#include <cstddef>
-#include <cstdint>
 #include <string_view>
 
+#include "data/counted_tree.h"
 #include "data/element.h"
 
 namespace holdfast::data {
 
-class ScoreTree {
- public:
-  struct Entry {
-    double score = 0;
-    const Element* element = nullptr;
+struct ScoreEntry {
+  double score = 0;  // no NaN
+  const Element* element = nullptr;
 
-    std::string_view member() const { return element->key(); }
-  };
-
-  ScoreTree();
-  ~ScoreTree();
-  ScoreTree(const ScoreTree&) = delete;
-  ScoreTree& operator=(const ScoreTree&) = delete;
-
-  uint64_t size() const { return size_; }
-  // Bytes of the nodes.
-  size_t MemoryBytes() const { return memory_bytes_; }
-
-  // REQUIRES: the entry isn't there; the score is no NaN.
-  void Insert(const Entry& entry);
-  // REQUIRES: the entry is there, with this score.
-  void Erase(const Entry& entry);
-
-  // How many entries at the beginning `is_before` is true for. REQUIRES: once it is false for an
-  // entry, it is false for all behind that.
-  uint64_t CountBefore(absl::FunctionRef<bool(const Entry& entry)> is_before) const;
-  // The entry of a rank. REQUIRES: rank < size().
-  const Entry& At(uint64_t rank) const;
-  // Visits entries from `rank` on, in order or backwards, until `visit` returns false.
-  void Walk(uint64_t rank, bool backwards, absl::FunctionRef<bool(const Entry& entry)> visit) const;
-
-  // Whether `a` comes before `b`. Zero and minus zero are one score.
-  static bool Less(const Entry& a, const Entry& b);
-
-  // The capacities of nodes, for tests.
-  static constexpr size_t kLeafEntries = 62;
-  static constexpr size_t kChildren = 31;
-
- private:
-  struct Node;
-  struct Leaf;
-  struct Inner;
-  struct InLeaf {
-    const Leaf* leaf = nullptr;
-    size_t at = 0;
-  };
-
-  static const Entry& FirstOf(const Node* node);
-  static uint64_t SizeOf(const Node* node);
-  Node* InsertBelow(Node* node, const Entry& entry);
-  Node* InsertIntoLeaf(Leaf* leaf, const Entry& entry);
-  Node* AddChild(Inner* inner, size_t at, Node* child);
-  void EraseBelow(Node* node, const Entry& entry);
-  void RemoveChild(Inner* inner, size_t at);
-  bool TryJoin(Inner* inner, size_t left);
-  Leaf* NewLeaf();
-  Inner* NewInner();
-  void FreeNode(Node* node);
-  void FreeBelow(Node* node);
-  InLeaf PlaceOf(uint64_t rank) const;
-
-  Node* root_;
-  uint64_t size_ = 0;
-  size_t memory_bytes_ = 0;
+  std::string_view member() const { return element->key(); }
+  // Zero and minus zero are one score.
+  bool IsBefore(const ScoreEntry& other) const {
+    return score != other.score ? score < other.score : member() < other.member();
+  }
+  bool IsSame(const ScoreEntry& other) const { return element == other.element; }
 };
+
+using ScoreTree = CountedTree<ScoreEntry>;
 
 }  // namespace holdfast::data

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "data/history.h"
 #include "engine/engine.h"
 
 namespace holdfast::engine {
@@ -15,7 +16,8 @@ Destination FindDestination(const Engine& engine, const Command& command, Args a
     return where;
   }
   positions->clear();
-  where.any_key = command.route == Route::kEveryPartition || command.route == Route::kByCursor;
+  where.any_key = command.route == Route::kEveryPartition || command.route == Route::kByCursor ||
+                  (command.names_prefix() && UsesOtherKeys(command, args));
   if (where.any_key || !FindKeys(command, args, positions)) return where;
   for (const int i : *positions) {
     const uint32_t id = map.OfKey(args[static_cast<size_t>(i)]).id;
@@ -35,6 +37,7 @@ Destination FindDestination(const Engine& engine, const Command& command, Args a
 
 bool UsesOtherKeys(const Command& command, Args args) {
   if (command.needs_every_partition) return true;
+  if (command.names_prefix()) return args.size() < 2 || !data::HasHashTag(args[1]);
   const auto is_pattern = [](std::string_view arg) {
     return arg.find('*') != std::string_view::npos;
   };

@@ -35,7 +35,7 @@ Destination FindDestination(const Engine& engine, const Command& command, Args a
                             std::vector<int>* positions);
 
 // Whether the request concerns keys that it doesn't name, which may be anywhere: SORT … BY
-// weight_*, SESSION CLOSE.
+// weight_*, SESSION CLOSE, RANGE of a prefix without a hash tag.
 bool UsesOtherKeys(const Command& command, Args args);
 inline bool RunsScript(const Command& command) {
   return (command.acl & kAclScripting) != 0 && command.route == Route::kKeys;

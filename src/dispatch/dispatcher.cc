@@ -223,10 +223,15 @@ bool MustWaitForReads(const Client& client, const Command& command) {
   return command.route != Route::kSession || command.name == "exec" || command.name == "watch";
 }
 
-// Whether the request runs a script that may come to keys of any partition (LongRuns::ReachAll),
-// and would overtake what the client has sent to other cores before.
-bool MustWaitForOthers(const Client& client, const Command& command) {
+bool ReadsPast(const Client& client, const Command& command, Args args) {
+  return command.reads_past != nullptr && command.reads_past(client, args);
+}
+
+// Whether the request reads a history here, or runs a script that may come to keys of any partition
+// (LongRuns::ReachAll), and would overtake what the client has sent to other cores before.
+bool MustWaitForOthers(const Client& client, const Command& command, Args args) {
   if (client.replies.pending_requests() == 0) return false;
+  if (!client.in_multi && ReadsPast(client, command, args)) return true;
   const Engine& engine = client.core->engine();
   if (!engine.map().is_divided() || !client.core->WhyNoNewRecords().empty()) return false;
   if (command.name != "exec") return RunsScript(command) && !client.in_multi;
@@ -269,7 +274,7 @@ void RunNow(Client* client, const Command& command, Args args, const Destination
   Tracking& tracking = client->core->tracking();
   std::vector<std::string> without_log;
   if (client->tracking != nullptr) without_log = tracking.KeysWithoutLog(*client, command, args);
-  if (command.route == Route::kSession) {
+  if (command.route == Route::kSession || ReadsPast(*client, command, args)) {
     RunSession(client, command, args);
   } else {
     RunData(client, command, args, where);
@@ -280,7 +285,8 @@ void RunNow(Client* client, const Command& command, Args args, const Destination
 // Whether the client is to be served by core 0, where replicas get what is written.
 bool MustMove(const Client& client, const Command& command) {
   return command.has(kAtFirstCore) && client.core->number() != 0 && !client.in_multi &&
-         client.watched.empty() && !client.subscribed() && client.tracking == nullptr;
+         client.watched.empty() && !client.subscribed() && client.tracking == nullptr &&
+         !client.has_feeds();
 }
 
 }  // namespace
@@ -321,7 +327,7 @@ Dispatched DispatchTo(Client* client, const Command& row, Args args) {
     client->waits_for_reads = true;
     return later();
   }
-  if (MustWaitForOthers(*client, *command)) {
+  if (MustWaitForOthers(*client, *command, args)) {
     client->when_others_ran = [core, id = client->id] {
       if (Client* const owner = core->FindClient(id)) core->ResumeLater(owner);
     };

@@ -414,6 +414,12 @@ void RunTransaction(Client* client, const Command& exec) {
   int64_t number = client->multi_partition;
   ResetTransaction(client);
   JudgeQueued(client, transaction.get());
+  for (const QueuedCommand& queued : transaction->queued) {
+    // Without its guard the rest would run unguarded.
+    if (!queued.command->has(kGuard) || queued.refusal.empty()) continue;
+    Unwatch(client->core, std::move(transaction->watched));
+    return ReplyRefused(client, queued.refusal);
+  }
   for (const WatchedKey& watch : transaction->watched) {
     const bool same = number == -1 || number == int64_t{watch.partition};
     number = same ? int64_t{watch.partition} : -2;

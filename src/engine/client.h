@@ -48,6 +48,18 @@ struct ReplicaState {
   int64_t acknowledged_ms = 0;
 };
 
+// What a client reads of histories at its own node: a request that waits, and its feeds
+// (history/readers.h). They end with this.
+class HistoryReads {
+ public:
+  virtual ~HistoryReads() = default;
+  virtual size_t feeds() const = 0;
+  // Whether it waits in CHANGES … BLOCK.
+  virtual bool is_blocked() const = 0;
+  // Ends that wait, as CLIENT UNBLOCK does. REQUIRES: is_blocked().
+  virtual void Unblock(bool with_error) = 0;
+};
+
 class Client {
  public:
   explicit Client(Core* the_core, uint64_t the_id) : core(the_core), id(the_id) {}
@@ -84,6 +96,9 @@ class Client {
   ReplyMode reply_mode = ReplyMode::kOn;
   std::unique_ptr<FieldSets> field_sets;  // null: none
   std::unique_ptr<ReplicaState> replica;  // null: it is none
+  std::unique_ptr<HistoryReads> history;  // null: it has read none
+  bool has_feeds() const { return history != nullptr && history->feeds() > 0; }
+  bool waits_for_changes() const { return history != nullptr && history->is_blocked(); }
   bool is_fed() const { return replica != nullptr && replica->fed; }
   // It gets what others do, and asks for nothing.
   bool is_replica() const { return monitor || is_fed(); }

@@ -332,6 +332,7 @@ void Core::RemoveClient(Client* client) {
   }
   LeavePause(client);
   tracking_.Disable(client);
+  client->history.reset();
   clients_.erase(client->id);
   internal_clients_.erase(client->id);
 }

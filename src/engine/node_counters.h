@@ -10,10 +10,12 @@ struct NodeCounters {
   // Clients.
   std::atomic<int64_t> monitors{0};  // in MONITOR
   std::atomic<int64_t> blocked_clients{0};
-  std::atomic<int64_t> throttled_clients{0};  // that have taken more than their users may
-  std::atomic<int64_t> tracking_clients{0};   // in CLIENT TRACKING
-  std::atomic<int64_t> tracked_keys{0};       // that they have read (engine/tracking.h)
-  std::atomic<uint64_t> http_rejected{0};     // connections for which the HTTP port had no room
+  std::atomic<int64_t> throttled_clients{0};     // that have taken more than their users may
+  std::atomic<int64_t> tracking_clients{0};      // in CLIENT TRACKING
+  std::atomic<int64_t> tracked_keys{0};          // that they have read (engine/tracking.h)
+  std::atomic<int64_t> history_feeds{0};         // history/readers.h
+  std::atomic<int64_t> history_feeds_behind{0};  // that rest, or read from the stores
+  std::atomic<uint64_t> http_rejected{0};        // connections for which the HTTP port had no room
 
   // This node has the function libraries that were committed up to this revision of the meta
   // partition; see script/libraries.h.

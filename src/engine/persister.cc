@@ -14,6 +14,8 @@ namespace {
 
 // Records that one step of collecting dead ones looks at.
 constexpr size_t kCollectStep = 2000;
+// Between two looks at what histories have that is too old.
+constexpr int64_t kRemovePastMs = 1000;
 // Bytes that one step of a compaction rewrites, roughly: a fraction of a second, for which the
 // core's stores are not written.
 constexpr uint64_t kCompactStep = uint64_t{32} << 20;
@@ -94,15 +96,17 @@ void Persister::TellCaughtUp() {
   for (const auto& slot : slots_) slot->partition->values().StoreCaughtUp();
 }
 
-void Persister::Pump(bool force) {
-  const int64_t now_ms = core_->clock().MonotonicMs();
+bool Persister::WriteIsDue(const Slot& slot) const {
   // Nothing more comes while everybody waits for the stores.
-  force |= saturated();
+  if (saturated() || slot.pending.bytes >= core_->config().flush_max_bytes) return true;
+  // Also when there are only entries without effects: the log's files stay until then.
+  return slot.oldest_ms != 0 &&
+         core_->clock().MonotonicMs() - slot.oldest_ms >= core_->config().flush_interval_ms;
+}
+
+void Persister::Pump(bool force) {
   for (auto& slot : slots_) {
-    // Also when there are only entries without effects: the log's files stay until then.
-    const bool due =
-        slot->oldest_ms != 0 && now_ms - slot->oldest_ms >= core_->config().flush_interval_ms;
-    if (force || due) Write(slot.get());
+    if (force || WriteIsDue(*slot)) Write(slot.get());
     Tidy(slot.get());
   }
 }
@@ -157,6 +161,9 @@ void Persister::Written(Slot* slot, const data::PersistJob& job, uint64_t store_
   stats_.records_skipped += stats.records_skipped;
   stats_.base_reads += stats.base_reads;
   slot->partition->values().Stored(stats.max_revision);
+  if (auto changes = slot->partition->histories().recent().Stored(index); !changes.empty()) {
+    FreeLater(std::make_shared<data::RecentChanges::Chunks>(std::move(changes)));
+  }
   if (stats.removed > 0) slot->has_garbage = true;
   stats_.bytes_written += stats.bytes_written;
   last_flush_unix_s_ = core_->clock().WallMs() / 1000;
@@ -174,7 +181,9 @@ void Persister::Written(Slot* slot, const data::PersistJob& job, uint64_t store_
 void Persister::Tidy(Slot* slot) {
   if (slot->hold.has_value()) return ShowIfThere(slot);
   ContinueRebuild(slot);
-  if (CollectIsDue(*slot)) {
+  if (RemovalIsDue(*slot)) {
+    RemovePast(slot);
+  } else if (CollectIsDue(*slot)) {
     Collect(slot);
   } else if (!slot->writing && (slot->has_garbage || slot->garbage_collector != nullptr)) {
     CollectGarbage(slot);
@@ -346,6 +355,42 @@ void Persister::CollectGarbage(Slot* slot) {
       ContinueRebuild(slot);
       CheckWaiters();
     });
+  });
+  CHECK_MSG(posted, "the persister's queue is bounded by its partitions");
+}
+
+bool Persister::RemovalIsDue(const Slot& slot) const {
+  return !slot.writing && slot.partition->keyspace().map().next != slot.no_past_below &&
+         core_->clock().MonotonicMs() >= slot.past_at_ms && !core_->draining();
+}
+
+void Persister::RemovePast(Slot* slot) {
+  if (slot->past_remover == nullptr) {
+    slot->past_remover = std::make_unique<data::PastRemover>(slot->partition->slots());
+  }
+  slot->writing = true;
+  ++writing_;
+  const bool posted = thread_.TryPost([this, slot] {
+    const Result<bool> step = slot->past_remover->Step(slot->store.get(), kCollectStep);
+    if (!step.ok()) Fatal("LevelDB collection failed, ending: " + step.status().message());
+    Result<std::vector<data::PastFigures>> figures = std::vector<data::PastFigures>();
+    if (step.value())
+      figures = slot->past_remover->Measure(slot->store.get(), core_->clock().WallMs());
+    if (!figures.ok()) Fatal("LevelDB read failed, ending: " + figures.status().message());
+    core_->PostFromAnyThread(
+        [this, slot, finished = step.value(), figures = std::move(figures).value()]() mutable {
+          slot->writing = false;
+          --writing_;
+          if (finished) {
+            slot->past_at_ms = core_->clock().MonotonicMs() + kRemovePastMs;
+            slot->no_past_below = slot->past_remover->clean_below();
+            slot->partition->histories().TakeFigures(std::move(figures));
+          }
+          // It has to keep pace with the writes, so the next step doesn't wait for a tick.
+          if (WriteIsDue(*slot)) Write(slot);
+          CheckWaiters();
+          Tidy(slot);
+        });
   });
   CHECK_MSG(posted, "the persister's queue is bounded by its partitions");
 }
@@ -537,6 +582,8 @@ std::shared_ptr<storage::Store> Persister::Lend(const Partition* partition) {
   slot->collector = nullptr;
   slot->garbage_collector = nullptr;
   slot->compactor = nullptr;
+  slot->past_remover = nullptr;
+  slot->no_past_below = 0;
   return std::move(slot->store);
 }
 

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "data/collect.h"
+#include "data/past_removal.h"
 #include "data/persist.h"
 #include "engine/shrink_gauge.h"
 #include "partition/partition.h"
@@ -39,6 +40,8 @@ class Persister {
   void Add(Partition* partition, data::PersistJob job);
   // Starts writing what is due: called at the end of turns and by a timer. `force`: everything.
   void Pump(bool force);
+  // The same for one partition, whether it is due or not.
+  void WriteNow(const Partition* partition) { Write(Find(partition)); }
   // Lets requests run that wait for the stores, if these aren't behind any more. Not inside of
   // anything that uses partitions.
   void TellCaughtUp();
@@ -141,6 +144,10 @@ class Persister {
     // The passes that are under way. The persister thread's while `writing`, else the loop's.
     std::unique_ptr<data::DeadRecordCollector> collector;
     std::unique_ptr<data::GarbageCollector> garbage_collector;
+    std::unique_ptr<data::PastRemover> past_remover;
+    int64_t past_at_ms = 0;  // monotonic: when it has to look again
+    // The store has nothing of histories while DatabaseMap::next is this.
+    uint32_t no_past_below = data::kLogicalDatabases;
     ShrinkGauge gauge;
     // A compaction is due once the store has reached `index`. `live_bytes`: what the keys took in
     // memory when that was found.
@@ -170,6 +177,7 @@ class Persister {
     ValueRequest request;
   };
   void PumpReads();
+  bool WriteIsDue(const Slot& slot) const;
   void Write(Slot* slot);
   void WriteJob(Slot* slot, data::PersistJob job);
   void ShowIfThere(Slot* slot);
@@ -178,6 +186,8 @@ class Persister {
                const data::PersistStats& stats);
   void Collect(Slot* slot);
   void CollectGarbage(Slot* slot);
+  bool RemovalIsDue(const Slot& slot) const;
+  void RemovePast(Slot* slot);
   void ContinueRebuild(Slot* slot);
   Slot* Find(const Partition* partition) const;
   bool CollectIsDue(const Slot& slot) const;

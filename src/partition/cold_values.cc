@@ -254,7 +254,8 @@ uint64_t ColdValues::DropSome() {
 
 bool ColdValues::MayBeDropped(const data::Database& database, const data::Object& object) const {
   if (!data::MayBeCold(object.type()) || object.cold() || database.in_memory) return false;
-  if (object.revision() > stored_revision_) return false;
+  const uint64_t released = partition_->keyspace().released_revision();
+  if (object.in_history() || std::max(object.revision(), released) > stored_revision_) return false;
   const data::Collection* collection = object.collection();
   const size_t bytes = collection != nullptr ? collection->MemoryBytes() : object.value_size();
   if (bytes < smallest_dropped_) return false;

@@ -14,6 +14,7 @@ struct Committed {
   uint32_t partition = 0;
   ChangePosition position = {};  // of its first change
   SharedBytes payload;
+  bool concerns_histories = false;
 };
 
 // Hears of entries in the order of the log, before any client does, on leader and followers alike.

@@ -58,6 +58,7 @@ int64_t Partition::Tick() {
     return waits_.blocked().next_deadline_ms();
   }
   unlogged_.Clear();  // what has expired or was evicted between requests
+  histories_.EndTransaction();
   if (host_->ActiveExpireEnabled() && expirer_.MayExpire()) more |= expirer_.ExpireKeys();
   expirer_.ExpireLeases();
   sessions_.MindSessionsElsewhere();
@@ -124,6 +125,17 @@ void Partition::OpenGates() {
   open_gates_.clear();
 }
 
+bool Partition::TellHistories(uint64_t index, const SharedBytes& payload) {
+  data::RecentChanges& recent = histories_.recent();
+  // The leader's map may be that of a later request.
+  const bool may_concern =
+      !recent.empty() || !keyspace_->map().histories.all.empty() || all_touched_ >= index;
+  if (!may_concern || !recent.Take(index, payload)) return false;
+  // Clients of other nodes wait for it: a round tells those nodes now what is committed.
+  if (leadership_.leads() && replica_->group().membership().voters.size() > 1) reads_.UseRound();
+  return true;
+}
+
 // Applies what raft has handed out, where memory doesn't contain it already, and hands it to the
 // store.
 void Partition::TakeCommitted() {
@@ -145,7 +157,8 @@ void Partition::TakeCommitted() {
     // The leader's map may be that of a later request, which may yet be taken back.
     if (all_touched_ >= index) in_memory = InMemoryAfter(*payload, databases_in_memory());
     if (databases_in_memory() != in_memory) databases_in_memory_.store(in_memory);
-    const Committed committed{id_, {leadership_.period(), index, 0}, payload};
+    const Committed committed{
+        id_, {leadership_.period(), index, 0}, payload, TellHistories(index, payload)};
     for (CommitListener* listener : listeners_) listener->OnCommitted(committed);
     job.bytes += payload->size();
     job.payloads.push_back(payload);

@@ -66,6 +66,10 @@ void ExecContext::RunHandler() {
   blocked_ = false;
   reply.out()->resize(reply_begin_);
   reply.out()->shrink_to_fit();
+  if (!refusal_.empty() && !emitted_ && !lost_) {
+    failure_ = {};
+    return Error(refusal_);
+  }
   Error(lost_ ? kTryAgain : failure_.empty() ? kReplyTooLong : failure_);
 }
 
@@ -327,6 +331,7 @@ void ExecContext::Emit(data::Effect* effect, Key* key) {
   const bool logs = !key->database->in_memory;
   // MOVE and COPY may bring what no command makes there.
   if (!logs && NeedsLog(effect->meta)) throw Failure{kNotInMemory};
+  if (!key->database->histories.empty()) CheckHistory(*effect, *key);
   if (span_ != nullptr) span_->Change(logs);
   // What happens as a request begins to wait serves nobody (served_requests.h).
   partition_->Emit(effect, key, now_ms_, blocked_ ? data::Author() : caller.author);
@@ -337,9 +342,7 @@ void ExecContext::Emit(data::Effect* effect, Key* key) {
   if (logs) gate_index_ = partition_->open_index_;
 }
 
-namespace {
-
-data::Effect EffectOn(data::EffectKind kind, const Key& key) {
+data::Effect ExecContext::EffectOn(data::EffectKind kind, const Key& key) {
   data::Effect effect;
   effect.kind = kind;
   effect.slot = key.hashed.slot;
@@ -348,8 +351,6 @@ data::Effect EffectOn(data::EffectKind kind, const Key& key) {
   effect.hash = key.hashed.hash;
   return effect;
 }
-
-}  // namespace
 
 uint64_t ExecContext::Put(Key* key, data::ObjectType type, std::string_view value, Expiry expiry,
                           bool raw, uint64_t fence, bool keep_revision) {
@@ -507,7 +508,7 @@ void ExecContext::RunInside(const Command& inner, Args inner_args, uint32_t db, 
   Caller inside = caller;
   inside.from_source |= from_source;
   inside.in_transaction = inside.in_script = true;
-  inside.locks_held = false;
+  inside.guards_asked = false;
   inside.protocol = protocol;
   inside.once = nullptr;
   inside.now_ms = now_ms_;

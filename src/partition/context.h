@@ -253,6 +253,17 @@ class ExecContext {
               std::string_view elements = {});
   bool WantsElements(uint32_t event_class) const;
 
+  // ---- Histories; see partition/histories.h.
+
+  // Goes on in this one of the request's partitions, and waits for every entry that it has so far.
+  void DependsOn(Partition* partition);
+  // The same, and no later change there has this revision or a lower one.
+  void CloseRevision(Partition* partition, uint64_t revision);
+  // The same, and the history begins there at this revision at the earliest.
+  void TrimHistory(Partition* partition, const data::History& history, uint64_t revision);
+  // Gives a string that was there before its history a first past value, with a new revision.
+  void TakeIntoHistory(Key* key);
+
   // ---- Blocking.
 
   // The request waits until one of the keys changes, then runs again (caller.retry), in order of
@@ -368,7 +379,10 @@ class ExecContext {
   void NoteInternalError(std::string_view what, std::string_view stack);
   void NoteUse(data::Object* object, bool is_new);
   void PassOnKeyEvents();
+  static data::Effect EffectOn(data::EffectKind kind, const Key& key);
   void Emit(data::Effect* effect, Key* key);
+  // Ends the command when the key's history can't have what the effect makes.
+  void CheckHistory(const data::Effect& effect, const Key& key);
   // With several partitions: goes on in the one that has the slot, or in this one.
   void GoTo(uint16_t slot);
   void GoTo(Partition* partition);
@@ -410,6 +424,9 @@ class ExecContext {
   bool too_long_ = false;
   bool error_counted_ = false;
   std::string_view failure_;
+  // With a failure: the reply instead, if the command has changed nothing. Then what came before it
+  // stays.
+  std::string refusal_;
   std::vector<absl::AnyInvocable<void()>> committed_;
   // That a lookup has ended, with their partitions; their keys go behind the handler.
   std::vector<std::pair<Partition*, data::SessionId>> ended_sessions_;

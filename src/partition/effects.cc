@@ -20,28 +20,37 @@ void Partition::Append(const data::Effect& effect, const data::Author& author,
 
 void Partition::Emit(data::Effect* effect, Key* key, int64_t now_ms, const data::Author& author,
                      data::SessionId* session) noexcept {
+  const data::History* const history =
+      key->database->histories.empty() ? nullptr : histories_.Describe(effect, *key, now_ms);
   const uint64_t fresh = revisions_->NextAt(now_ms);
+  const uint64_t revision = history == nullptr ? fresh : histories_.RevisionIn(*history, now_ms);
   const bool in_memory = key->database->in_memory;
   data::SessionId ended_session;
   if (effect->kind == data::EffectKind::kDelete) {
     if (key->object->type() == data::ObjectType::kSession) {
       ended_session = sessions_.IdOf(effect->slot, *key->object);
     }
-    effect->meta.revision = fresh;
+    effect->meta.revision = revision;
     if (data::HasElements(key->object->type())) {
       effect->kind = data::EffectKind::kRemove;
       effect->meta.created = key->object->created();
       effect->has_expiries = key->object->elements_position() != data::kNotInHeap;
     }
   } else if (!effect->keep_revision) {
-    if (effect->meta.created == 0) effect->meta.created = fresh;
-    effect->meta.revision = fresh;
+    // A key that was there before its numbered history had a revision of the clock.
+    if (effect->meta.created == 0 || effect->meta.created > revision)
+      effect->meta.created = revision;
+    effect->meta.revision = revision;
     if (effect->meta.version < UINT32_MAX) ++effect->meta.version;
   } else if (!in_memory) {
     is_undated_ = true;
   }
+  if (history != nullptr) is_undated_ |= history->is_numbered;
   if (in_memory) {
     key->object = EmitUnlogged(*effect, key->object, author);
+  } else if (history != nullptr && effect->kind != data::EffectKind::kPut &&
+             effect->kind != data::EffectKind::kDelete) {
+    key->object = EmitWhole(effect, key->object, author);
   } else if (effect->kind == data::EffectKind::kPut && effect->value.size() >= data::kSharedFrom) {
     key->object = EmitLarge(effect, key->object, author);
   } else {
@@ -75,8 +84,18 @@ data::Object* Partition::EmitLarge(data::Effect* effect, data::Object* existing,
   return object;
 }
 
+// A history needs all of each value: the log gets a put of what the effect leaves.
+data::Object* Partition::EmitWhole(data::Effect* effect, data::Object* existing,
+                                   const data::Author& author) {
+  data::Object* const object = keyspace_->Apply(*effect, existing);
+  effect->kind = data::EffectKind::kPut;
+  effect->value = object->value();
+  Append(*effect, author);
+  return object;
+}
+
 void Partition::EmitDelete(uint32_t logical, data::Database* database, data::Object* object,
-                           int64_t now_ms, data::SessionId* session) {
+                           int64_t now_ms, bool has_expired, data::SessionId* session) {
   // The object goes away with the effect; its name is needed after that.
   const std::string name(object->key());
   Key key;
@@ -90,7 +109,25 @@ void Partition::EmitDelete(uint32_t logical, data::Database* database, data::Obj
   effect.database = database->physical;
   effect.key = name;
   effect.hash = key.hashed.hash;
+  effect.history.has_expired = has_expired;
   Emit(&effect, &key, now_ms, {}, session);
+}
+
+void Partition::PutOwn(const std::string& name, std::string_view value, int64_t now_ms) {
+  const data::HashedKey hashed = keyspace_->HashReceipt(name);
+  data::Object* const existing = keyspace_->own()->table.Find(hashed);
+  if (value.empty() && existing == nullptr) return;
+  data::Effect effect;
+  effect.kind = value.empty() ? data::EffectKind::kDelete : data::EffectKind::kPut;
+  effect.slot = hashed.slot;
+  effect.database = data::kOwnDatabase;
+  effect.key = name;
+  effect.hash = hashed.hash;
+  effect.meta.version = 1;
+  effect.meta.created = effect.meta.revision = revisions_->NextAt(now_ms);
+  effect.value = value;
+  Append(effect, {});
+  keyspace_->Apply(effect, existing);
 }
 
 void Partition::EmitDatabases(const data::DatabaseMap& map, uint32_t affected,
@@ -105,6 +142,7 @@ void Partition::EmitDatabases(const data::DatabaseMap& map, uint32_t affected,
   TouchWatched(affected, effect.meta.revision, now_ms);
   Append(effect, {});
   keyspace_->Apply(effect, nullptr);
+  histories_.ForgetDropped();
   all_touched_ = open_index_;
   TouchWatched(affected, effect.meta.revision, now_ms);
   waits_.WakeDatabases(affected);
@@ -136,10 +174,14 @@ void Partition::NoteBegin() {
   if (runs_.holds_batch()) return;
   begin_ = {batch_.end(), key_events_.open(), revisions_->last()};
   unlogged_.Clear();
+  histories_.EndTransaction();
 }
 
 RequestBegin Partition::BeginHere() {
-  if (!runs_.holds_batch()) unlogged_.Clear();
+  if (!runs_.holds_batch()) {
+    unlogged_.Clear();
+    histories_.EndTransaction();
+  }
   return {batch_.BeginPart(), key_events_.open(), revisions_->last()};
 }
 
@@ -150,7 +192,9 @@ void Partition::SeparateBatch(const RequestBegin& begin) {
   const bool is_undated = is_undated_;  // either half may be
   // Below the request's revisions, or its values would count as stored when this half is.
   if (!batch_.empty()) DateBatch(begin.revision);
+  const Histories::Transaction transaction = histories_.transaction;
   ProposeBatch();
+  histories_.transaction = transaction;
   batch_ = std::move(own);
   is_undated_ = is_undated;
   begin_ = {};
@@ -182,6 +226,7 @@ void Partition::DateBatch(uint64_t revision) {
 
 void Partition::ProposeBatch() {
   if (batch_.empty() || runs_.holds_batch()) return;
+  histories_.EndTransaction();  // no revision is in two entries
   if (is_undated_) DateBatch(revisions_->NextAt(host_->NowMs()));
   revisions_->Publish();
   std::shared_ptr<const data::Needs> needs = batch_.TakeNeeds();

@@ -26,7 +26,7 @@ bool Expirer::IsExpired(const data::Database& database, const data::Object* obje
 void Expirer::EmitExpiry(uint32_t logical, data::Database* database, data::Object* object,
                          int64_t now_ms, data::SessionId* session) {
   partition_->Notify(kExpiredEvents, "expired", logical, object->key());
-  partition_->EmitDelete(logical, database, object, now_ms, session);
+  partition_->EmitDelete(logical, database, object, now_ms, /*has_expired=*/true, session);
   ++host_->stats()->expired_keys;
 }
 

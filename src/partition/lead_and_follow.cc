@@ -55,7 +55,7 @@ bool Partition::LeadIfReady() {
   reads_.GiveReadsBack();
   open_index_ = replica_->last_index() + 1;
   values_.NoteFollowed(keyspace_->max_revision());
-  revisions_->Observe(keyspace_->max_revision());
+  revisions_->Observe(std::max(keyspace_->max_revision(), keyspace_->marks().until));
   revisions_->Publish();
   keyspace_->RestartLeases();
   sessions_.FindSessionsElsewhere();
@@ -136,6 +136,7 @@ void Partition::ForgetUncommitted() {
   RebuildRequest request = UncommittedKeys();
   batch_.Clear();
   unlogged_.Clear();
+  histories_.ForgetUncommitted();
   keyspace_->EmptyDatabasesInMemory();
   ForgetKeyEvents(/*only_open=*/false);
   load_.failed_proposals += proposed_.size();
@@ -201,6 +202,7 @@ void Partition::EndRebuild() {
   if (leadership_.leads()) {
     // The open batch was that of a request which is undone.
     batch_.Clear();
+    histories_.ForgetUncommitted();
     ForgetKeyEvents(/*only_open=*/true);
     values_.ForgetCopies();
     touched_ = TouchedKeys();
@@ -221,6 +223,7 @@ std::unique_ptr<data::Keyspace> Partition::Replace(std::unique_ptr<data::Keyspac
   CHECK(batch_.empty() && proposed_.empty());
   keyspace_.swap(keyspace);
   databases_in_memory_.store(keyspace_->map().in_memory);
+  histories_.recent().Reset(*keyspace_);
   values_.StoreReplaced(keyspace_->max_revision());
   revisions_->RunAhead(keyspace_->ahead_ms());
   revisions_->Observe(keyspace_->max_revision());

@@ -124,7 +124,9 @@ void LongRuns::RunPostponed(std::unique_ptr<Postponed> postponed) {
 void LongRuns::PinKeys() {
   const Request& request = run_->requests[0];
   std::vector<int> positions;
-  if (request.command->reads_other_keys || !FindKeys(*request.command, request.args, &positions)) {
+  const Command& command = *request.command;
+  if (command.reads_other_keys || command.names_prefix() ||
+      !FindKeys(command, request.args, &positions)) {
     return;
   }
   for (const int i : positions) {
@@ -145,7 +147,7 @@ bool LongRuns::MayRunBeside(const Origin& origin, std::span<const Request> reque
   for (const Request& request : requests) {
     const Command& command = *request.command;
     positions.clear();
-    if (IsFor(command) || command.reads_other_keys) return false;
+    if (IsFor(command) || command.reads_other_keys || command.names_prefix()) return false;
     if (!FindKeys(command, request.args, &positions) || positions.empty()) return false;
     writes |= command.may_write();
     const data::Database* database = partition.keyspace_->Logical(request.db);

@@ -11,7 +11,7 @@
 // A script that comes to a key of another partition keeps its own and waits until all others are
 // free (ReachAll). If two wait for each other, one starts over: the one that has changed nothing,
 // or else the later one. What it has changed is undone, and it runs again, with all partitions from
-// its start.
+// its start. So does one that has changed a history without a hash tag.
 #include <algorithm>
 #include <memory>
 #include <utility>
@@ -206,7 +206,7 @@ bool LongRuns::MayBeginAgain() {
   }
   if (verdict.executed) {
     Caller asks = run.caller.get();
-    asks.locks_held = false;
+    asks.guards_asked = false;
     verdict.guard_error = partition_->AskGuards(run.requests, asks, &run.outcome);
     verdict.executed = verdict.guard_error.empty();
   }
@@ -233,7 +233,10 @@ void LongRuns::TakeAll() {
   partition_->settlement().EndHold();
   const std::vector<Partition*> all = host_->AllPartitions();
   Reach reach = Reach::kWaits;
-  if (!all.empty()) {
+  if (run.phase.now() != RunPhase::kAnew && partition_->histories().transaction.is_used) {
+    // The revision of its changes in histories may be closed in the others by now.
+    reach = Reach::kGivesWay;
+  } else if (!all.empty()) {
     host_->Visit(all, [this, &run, &all, &reach] {
       // Before all were in one hand, another visitor may have set it aside.
       if (run_.get() != &run) return;

@@ -12,6 +12,9 @@
 namespace holdfast::engine {
 namespace {
 
+// A bit that no revision has; see Partition::Watch.
+constexpr uint64_t kWatchedMissing = uint64_t{1} << 63;
+
 bool MayChangeOtherDatabases(const Command& command) {
   return (command.acl & (kAclScripting | kAclKeyspace)) != 0;
 }
@@ -35,6 +38,7 @@ Partition::Partition(Options options)
       sessions_(this, host_, options.founded),
       values_(this, host_, keyspace_->max_revision(), options.smallest_dropped),
       runs_(this, options.long_elements, options.long_slice_ns) {
+  histories_.recent().Reset(*keyspace_);
   revisions_->RunAhead(keyspace_->ahead_ms());
   revisions_->Observe(keyspace_->max_revision());
   revisions_->Publish();
@@ -190,6 +194,7 @@ void Partition::RunWithWanted(const Request& request, const Caller& caller,
 }
 
 ExecResult Partition::Finish(Outcome& outcome, bool unconfirmed) {
+  if (!runs_.holds_batch()) histories_.EndTransaction();
   ExecResult result;
   result.is_write = outcome.wrote;
   result.blocked = outcome.blocked;
@@ -285,7 +290,7 @@ bool Partition::Unmodified(const WatchedKey& watch, Outcome* outcome) {
     return false;
   }
   // The client watches a missing key, and SWAPDB has put an expired one there: still missing.
-  if (object->revision() != watch.revision) return true;
+  if ((watch.revision & kWatchedMissing) != 0) return true;
   // It has expired since WATCH. The reply that shows this waits for the deletion.
   expirer_.EmitExpiry(watch.db, database, object, host_->NowMs());
   outcome->index = newest_index();
@@ -351,7 +356,7 @@ ExecResult Partition::ExecuteTransaction(const std::vector<Request>& requests, c
       refused.guard_error = std::move(error);
       return refused;
     }
-    inside.locks_held = true;
+    inside.guards_asked = true;
   }
   // Values were loaded before, but a SWAPDB in the transaction may put other keys under the names.
   const auto is_long = [this](const Request& one) { return runs_.IsFor(*one.command); };
@@ -397,11 +402,13 @@ uint64_t Partition::Watch(uint32_t db, std::string_view key) {
     expirer_.ExpireElements(&hash, host_->NowMs());
     object = hash.object;
   }
-  if (object != nullptr) return watches_.Watch(db, key, object->revision());
+  // The next leader may give the number of a history's change to another one, if this one is lost.
+  if (object != nullptr) {
+    return watches_.Watch(db, key, object->in_history() ? revisions_->last() : object->revision());
+  }
   // A missing key gets the partition's last revision, with a bit that no key's revision has. If it
   // comes and goes under another leader and is watched there, EXEC finds another revision.
-  constexpr uint64_t kMissing = uint64_t{1} << 63;
-  return watches_.Watch(db, key, kMissing | revisions_->last());
+  return watches_.Watch(db, key, kWatchedMissing | revisions_->last());
 }
 
 bool Partition::AnswerNow(BlockedRequest* request) {

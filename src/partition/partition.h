@@ -16,6 +16,7 @@
 //     ReadRounds       proof for reads           Receipts         ONCE
 //     Expirer          keys and leases that end  Sessions         keys that end with a session
 //     Eviction         maxmemory                 ColdValues       values in the store only
+//     Histories        keys with a past
 //
 // One thread at a time: that of the owning core, or of a visitor (engine/visit.h). A simulation
 // drives it without one.
@@ -44,6 +45,7 @@
 #include "partition/exec_result.h"
 #include "partition/expirer.h"
 #include "partition/gate.h"
+#include "partition/histories.h"
 #include "partition/key_event_queue.h"
 #include "partition/leadership.h"
 #include "partition/long_runs.h"
@@ -100,6 +102,8 @@ class Partition : public replica::StateMachine {
   WaitingRequests& waits() { return waits_; }
   Sessions& sessions() { return sessions_; }
   ColdValues& values() { return values_; }
+  Histories& histories() { return histories_; }
+  const Histories& histories() const { return histories_; }
 
   // ---- Whether requests may run now.
   // Decides that for all requests, whether clients of this core, other cores or other nodes sent
@@ -215,6 +219,7 @@ class Partition : public replica::StateMachine {
   friend class ColdValues;
   friend class Eviction;
   friend class Expirer;
+  friend class Histories;
   friend class LongRuns;
   friend class ReadRounds;
   friend class Receipts;
@@ -267,11 +272,14 @@ class Partition : public replica::StateMachine {
   void Emit(data::Effect* effect, Key* key, int64_t now_ms, const data::Author& author = {},
             data::SessionId* session = nullptr) noexcept;
   void EmitDelete(uint32_t logical, data::Database* database, data::Object* object, int64_t now_ms,
-                  data::SessionId* session = nullptr);
+                  bool has_expired = false, data::SessionId* session = nullptr);
+  // Sets a key that the partition keeps for itself (data::kOwnDatabase); an empty value deletes it.
+  void PutOwn(const std::string& name, std::string_view value, int64_t now_ms);
   void EmitDatabases(const data::DatabaseMap& map, uint32_t affected, int64_t now_ms) noexcept;
   // Clients that watch keys which these databases have find them modified.
   void TouchWatched(uint32_t databases, uint64_t revision, int64_t now_ms);
   data::Object* EmitLarge(data::Effect* effect, data::Object* existing, const data::Author& author);
+  data::Object* EmitWhole(data::Effect* effect, data::Object* existing, const data::Author& author);
   void Append(const data::Effect& effect, const data::Author& author,
               const std::shared_ptr<std::string>* buffer = nullptr);
   // Whether the request that runs may change so much more, and no more than `most` bytes in all.
@@ -306,6 +314,8 @@ class Partition : public replica::StateMachine {
   void Commit(uint64_t commit_index, uint64_t last);
   void PlaceEmptyBatch();
   void TakeCommitted();
+  // An entry comes into force. Whether it concerns histories.
+  bool TellHistories(uint64_t index, const SharedBytes& payload);
   void OpenGates();
 
   // ---- lead_and_follow.cc
@@ -330,7 +340,6 @@ class Partition : public replica::StateMachine {
 
   // ---- source.cc: while it follows a Redis
   std::string_view WhyRefusedByReplica(uint32_t flags) const;
-  void PutSource(std::string_view record, int64_t now_ms);
   // Whether it knows the state that this record has.
   bool KnowsSource(std::string_view record) const;
 
@@ -388,6 +397,7 @@ class Partition : public replica::StateMachine {
   Eviction eviction_{this, host_};
   WaitingRequests waits_{this, host_};
   Receipts receipts_{this, host_};
+  Histories histories_{this, host_};
   Sessions sessions_;
   ColdValues values_;
   LongRuns runs_;

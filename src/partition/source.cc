@@ -15,24 +15,6 @@ std::string_view Partition::WhyRefusedByReplica(uint32_t flags) const {
   return source.state == data::SourceRecord::State::kCopying ? kLoadingData : std::string_view();
 }
 
-void Partition::PutSource(std::string_view record, int64_t now_ms) {
-  const std::string name = data::SourceName(slots_.first);
-  const data::HashedKey hashed = keyspace_->HashReceipt(name);
-  data::Object* const existing = keyspace_->own()->table.Find(hashed);
-  if (record.empty() && existing == nullptr) return;
-  data::Effect effect;
-  effect.kind = record.empty() ? data::EffectKind::kDelete : data::EffectKind::kPut;
-  effect.slot = hashed.slot;
-  effect.database = data::kOwnDatabase;
-  effect.key = name;
-  effect.hash = hashed.hash;
-  effect.meta.version = 1;
-  effect.meta.created = effect.meta.revision = revisions_->NextAt(now_ms);
-  effect.value = record;
-  Append(effect, {});
-  keyspace_->Apply(effect, existing);
-}
-
 bool Partition::KnowsSource(std::string_view record) const {
   const std::string_view known = keyspace_->source();
   if (known.empty() || record.empty()) return known.empty() == record.empty();
@@ -50,7 +32,7 @@ void ExecContext::SetSource(std::string_view record) {
       GoTo(partition);
       span_->Change();
     }
-    partition->PutSource(record, now_ms_);
+    partition->PutOwn(data::SourceName(partition->slots().first), record, now_ms_);
     gate_index_ = partition->open_index_;
   }
   emitted_ = true;

@@ -44,6 +44,7 @@ void Span::BeginAnew() {
     member.partition->NoteBegin();
     member.begin = member.partition->BeginHere();
   }
+  Histories::BeginTogether(partitions_);
 }
 
 void Span::Separate() {

@@ -152,7 +152,7 @@ SpanResult Span::Execute(std::unique_ptr<Span> owned, const std::vector<Request>
   } else if ((flags & kGuard) != 0 && caller.in_transaction) {
     result.guard_error = home->AskGuards(requests, inside, &outcome);
     result.executed = result.guard_error.empty();
-    inside.locks_held = true;
+    inside.guards_asked = true;
   }
   if (!result.executed) {
     span.MakeGates(&outcome, caller, &result);

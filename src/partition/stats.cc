@@ -94,6 +94,8 @@ void CoreStats::Merge(const CoreStats& other) {
   keyspace_misses += other.keyspace_misses;
   expired_keys += other.expired_keys;
   expired_elements += other.expired_elements;
+  history_closings += other.history_closings;
+  history_gone += other.history_gone;
   evicted_keys += other.evicted_keys;
   evicted_clients += other.evicted_clients;
   throttled += other.throttled;

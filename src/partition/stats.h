@@ -73,6 +73,8 @@ struct CoreStats {
   uint64_t keyspace_misses = 0;
   uint64_t expired_keys = 0;
   uint64_t expired_elements = 0;
+  uint64_t history_closings = 0;  // entries that close revisions ahead
+  uint64_t history_gone = 0;      // readers that were told GONE
   uint64_t evicted_keys = 0;
   uint64_t evicted_clients = 0;
   uint64_t throttled = 0;             // how often a client had to wait because of its user's limits

@@ -56,6 +56,7 @@ class RdbWriter::Part::View final : public storage::Store {
    public:
     explicit Borrowed(storage::StoreIterator* records) : records_(records) {}
     void Seek(std::string_view key) override { records_->Seek(key); }
+    void SeekBefore(std::string_view key) override { records_->SeekBefore(key); }
     void Next() override { records_->Next(); }
     bool Valid() const override { return records_->Valid(); }
     std::string_view key() const override { return records_->key(); }

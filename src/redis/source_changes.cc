@@ -35,6 +35,9 @@ constexpr std::string_view kHasKeys =
 constexpr std::string_view kHasDatabasesInMemory =
     "ERR there are databases in memory only (INFO holdfast), and a restart would lose that part of "
     "the copy: send FLUSHDB DISK in each of them first";
+constexpr std::string_view kHasHistories =
+    "ERR there are histories, which a Redis that is followed knows nothing of: HISTORY DROP them "
+    "first";
 
 bool HasKeys(const engine::Partition* partition) {
   for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
@@ -207,6 +210,8 @@ class Change {
       if (std::any_of(all.begin(), all.end(), HasKeys)) return ctx_.Error(kHasKeys);
       if (ctx_.partition().keyspace().map().in_memory != 0)
         return ctx_.Error(kHasDatabasesInMemory);
+      if (!ctx_.partition().keyspace().map().histories.all.empty())
+        return ctx_.Error(kHasHistories);
       record_ = SourceRecord();
       engine::WaitingRequests::UnblockAll(all);
     }
@@ -227,6 +232,7 @@ class Change {
     if (there_) return ctx_.Error("ERR FAILOVER is not valid when server is a replica.");
     // This server follows the Redis afterwards, which has never got those keys.
     if (ctx_.partition().keyspace().map().in_memory != 0) return ctx_.Error(kHasDatabasesInMemory);
+    if (!ctx_.partition().keyspace().map().histories.all.empty()) return ctx_.Error(kHasHistories);
     if (!ParseUint64(ctx_.args[3], &link) || !ParseUint64(ctx_.args[5], &port) ||
         port > UINT16_MAX) {
       return ctx_.Error(engine::kSyntaxError);

@@ -87,6 +87,8 @@ inline constexpr uint16_t kProtocolWithListeners = 5;
 inline constexpr uint16_t kProtocolWithGiveBack = 5;
 // From this version on databases may be in memory only (data::DatabaseMap).
 inline constexpr uint16_t kProtocolWithDatabasesInMemory = 5;
+// From this version on there may be histories (data/history.h).
+inline constexpr uint16_t kProtocolWithHistories = 5;
 // The deletion of an option's record gives each node its own value back.
 inline constexpr uint16_t kProtocolWithForgottenOptions = 5;
 

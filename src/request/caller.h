@@ -63,7 +63,7 @@ struct Caller {
   bool in_script = false;       // inside a script, which is inside a transaction as well
   bool from_source = false;     // done before by the Redis that the partition follows
   bool retry = false;           // a blocked request that is tried again
-  bool locks_held = false;      // inside EXEC, which has asked all its HELD already
+  bool guards_asked = false;    // inside EXEC, which has asked all its guards (kGuard) already
   bool unconfirmed = false;     // reads don't wait for a read round (`reads: local`)
   uint64_t waits_index = 0;     // WAIT that is run again: the entry whose copies it waited for
   int64_t waited_ms = 0;        // how long a blocking command has waited elsewhere already

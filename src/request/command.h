@@ -9,6 +9,7 @@
 
 namespace holdfast::engine {
 
+class Client;
 class Core;
 class ExecContext;
 class OwnedArgs;
@@ -30,6 +31,11 @@ using ForwardHandler = std::string_view (*)(Core& core, const Command** command,
 // Whether this request may write or publish. For commands whose flags only say that they might
 // (EVAL: the script may declare that it doesn't).
 using WritesHandler = bool (*)(Core& core, Args args);
+
+// Whether the client's own node answers this request from what it has of a history, whoever leads
+// (history/readers.h). Then the session handler runs, also of a command on keys. The arity may be
+// wrong.
+using ReadsPastHandler = bool (*)(const Client& client, Args args);
 
 // The flags that COMMAND reports, under Redis's names.
 enum CommandFlag : uint32_t {
@@ -107,6 +113,8 @@ enum KeyFlag : uint32_t {
   kKeyDelete = 1u << 7,
   kKeyVariable = 1u << 8,
   kKeyNotKey = 1u << 9,  // decides the slot like a key, and is none: a shard channel
+  // Stands for all keys that begin with it. COMMAND doesn't report this flag.
+  kKeyPrefix = 1u << 10,
 };
 
 // Where a command's keys are among its arguments. A command has at most three specifications.
@@ -177,6 +185,7 @@ struct Command {
   SessionHandler session = nullptr;
   ForwardHandler forward = nullptr;
   WritesHandler writes = nullptr;
+  ReadsPastHandler reads_past = nullptr;
   uint32_t acl = 0;
   std::string_view since = {};
   std::string_view group = {};
@@ -196,6 +205,7 @@ struct Command {
   uint32_t id = 0;
 
   bool has(CommandFlag flag) const { return (flags & flag) != 0; }
+  bool names_prefix() const { return (keys.flags & kKeyPrefix) != 0; }
   bool NeedsValues(Args args) const {
     return values == ValueUse::kWithOptions ? args.size() > 3 : values != ValueUse::kNever;
   }

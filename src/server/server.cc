@@ -75,6 +75,7 @@ Server::~Server() {
   site_.reset();
   if (engine_ != nullptr && !sides_.empty()) engine_->Shutdown(0);
   sides_.clear();
+  history_readers_.clear();
   log_archive_.reset();
   backups_.reset();
   snapshot_file_.reset();
@@ -232,6 +233,8 @@ void Server::MakeServices(cluster::UserMap own_users) {
   users_ = std::make_unique<cluster::Users>(engine_.get(), std::move(own_users),
                                             cluster_ == nullptr ? nullptr : &cluster_->settings());
   services_.users = users_.get();
+  history::Readers::Make(engine_.get(), &history_readers_);
+  services_.history_readers = &history_readers_;
   follower_ = std::make_unique<redis::SourceFollower>(engine_.get(), &tls_);
   replica_feeds_ = std::make_unique<redis::ReplicaFeeds>(engine_.get(), &tls_);
   services_.replica_feeds = replica_feeds_.get();
@@ -576,6 +579,7 @@ int Server::Run() {
   }
   // The loops have ended: what lives on them goes before they do.
   sides_.clear();
+  history_readers_.clear();
   log_archive_.reset();
   backups_.reset();
   snapshot_file_.reset();

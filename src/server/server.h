@@ -19,6 +19,7 @@
 #include "cluster/cluster.h"
 #include "cluster/users.h"
 #include "engine/engine.h"
+#include "history/readers.h"
 #include "http/site.h"
 #include "net/event_loop.h"
 #include "net/listener.h"
@@ -125,6 +126,7 @@ class Server final : private commands::Process {
   std::unique_ptr<engine::Engine> engine_;
   std::unique_ptr<cluster::Users> users_;
   std::unique_ptr<redis::SourceFollower> follower_;
+  history::Readers::All history_readers_;
   std::unique_ptr<redis::ReplicaFeeds> replica_feeds_;
   std::unique_ptr<redis::SnapshotFile> snapshot_file_;
   std::unique_ptr<backup::Backups> backups_;

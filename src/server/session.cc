@@ -544,7 +544,7 @@ void Session::Check(int64_t now_ms) {
   }
   const int64_t timeout_ms = core->config().timeout_s * 1000;
   const bool waits = waiting > 0 || throttled_ || pause_ticket != 0;
-  if (timeout_ms > 0 && !is_replica() && !subscribed() && !waits &&
+  if (timeout_ms > 0 && !is_replica() && !subscribed() && !has_feeds() && !waits &&
       now_ms - last_interaction_ms > timeout_ms) {
     Close("idle for longer than the timeout");
   }
@@ -560,7 +560,8 @@ bool Session::IsQuiet() const {
 void Session::LetGo(int64_t now_ms) {
   if (let_go_since_ms_ == 0) let_go_since_ms_ = now_ms;
   const int64_t quiet_since_ms = std::max(let_go_since_ms_, last_interaction_ms);
-  if (blocked || (now_ms - quiet_since_ms >= kThinkMs && IsQuiet())) CloseForShutdown();
+  if (blocked || waits_for_changes() || (now_ms - quiet_since_ms >= kThinkMs && IsQuiet()))
+    CloseForShutdown();
 }
 
 void Session::CloseForShutdown() {

@@ -61,7 +61,9 @@ Result<bool> SnapshotReader::IsToBeSplit() {
   if (!ParseMetaKey(iterator_->key(), &split.slot, &split.database, &name)) return false;
   std::optional<ValuePieces> pieces;
   RETURN_IF_ERROR(ParseStoredMeta(record, &split.meta, &split.value, &pieces));
-  if (split.meta.type != ObjectType::kString || pieces.has_value()) return false;
+  if (split.meta.type != ObjectType::kString || pieces.has_value() || split.meta.in_history) {
+    return false;
+  }
   if (split.value.empty()) return false;  // a value in pieces has at least one
   split_ = split;
   return true;

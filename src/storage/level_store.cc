@@ -141,6 +141,10 @@ class LevelStore final : public Store {
    public:
     Iterator(LevelStore* store, leveldb::Iterator* it) : store_(store), it_(it) {}
     void Seek(std::string_view key) override { it_->Seek(ToSlice(key)); }
+    void SeekBefore(std::string_view key) override {
+      Seek(key);
+      it_->Valid() ? it_->Prev() : it_->SeekToLast();
+    }
     void Next() override {
       CHECK(it_->Valid());
       it_->Next();

@@ -158,6 +158,10 @@ class MemStoreDisk::MemStore final : public Store {
     void Seek(std::string_view key) override {
       at_ = status_.ok() ? records_->lower_bound(key) : records_->end();
     }
+    void SeekBefore(std::string_view key) override {
+      Seek(key);
+      at_ = !status_.ok() || at_ == records_->begin() ? records_->end() : std::prev(at_);
+    }
     void Next() override {
       CHECK(Valid());
       ++at_;

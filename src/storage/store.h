@@ -58,6 +58,8 @@ class StoreIterator {
   virtual ~StoreIterator() = default;
   // Goes to the first key >= `key`.
   virtual void Seek(std::string_view key) = 0;
+  // Goes to the last key < `key`.
+  virtual void SeekBefore(std::string_view key) = 0;
   virtual void Next() = 0;                     // REQUIRES: Valid()
   virtual bool Valid() const = 0;              // false at the end and after an error
   virtual std::string_view key() const = 0;    // REQUIRES: Valid()

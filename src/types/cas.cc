@@ -1,9 +1,13 @@
 // Writes under conditions: Holdfast's own, by value and by revision, and those of Redis 8.4 and
 // Valkey 9. SET's conditions are in options.h, with what SET shares with these.
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "base/numbers.h"
 #include "partition/context.h"
+#include "partition/partition.h"
+#include "request/history_request.h"
 #include "types/handlers.h"
 #include "types/limits.h"
 #include "types/lock_grants.h"
@@ -108,18 +112,13 @@ void Casrev(ExecContext& ctx) {
 }
 
 void Getrev(ExecContext& ctx) {
-  if (ctx.args.size() != 2) {
-    uint64_t number;
-    const bool asks_history = ctx.args.size() == 4 && (EqualsIgnoreCase(ctx.args[2], "REV") ||
-                                                       EqualsIgnoreCase(ctx.args[2], "ASOF"));
-    if (!asks_history) {
-      ctx.Error(engine::kSyntaxError);
-    } else if (!ParseUint64(ctx.args[3], &number)) {
-      ctx.Error(engine::kNotInteger);
-    } else {
-      ctx.Error("ERR history is not kept for this key");
-    }
-    return;
+  std::optional<engine::PastMoment> moment;
+  const std::string_view error = engine::ParseGetrev(ctx.args, &moment);
+  if (!error.empty()) return ctx.Error(error);
+  if (moment.has_value()) {
+    const bool is_kept =
+        ctx.partition().keyspace().map().histories.Of(ctx.db(), ctx.args[1]) != nullptr;
+    return ctx.Error(is_kept ? engine::kPastInTransaction : engine::kNoHistory);
   }
   const Key key = ctx.FindForRead(ctx.args[1]);
   if (!ctx.IsStringOrMissing(key)) return;
@@ -131,6 +130,22 @@ void Getrev(ExecContext& ctx) {
   ctx.reply.Bulk(key.object->value());
   ctx.reply.Integer(static_cast<int64_t>(key.object->revision()));
   ctx.reply.Integer(key.object->version());
+}
+
+void Ifrev(ExecContext& ctx) {
+  if (ctx.args.size() % 2 == 0) return ctx.ErrorArity();
+  std::vector<uint64_t> revisions(ctx.args.size() / 2);
+  for (size_t i = 0; i < revisions.size(); ++i) {
+    if (!ParseUint64(ctx.args[2 * i + 2], &revisions[i])) return ctx.Error(kBadRevision);
+  }
+  // EXEC has asked before it ran anything, and what it does counts as done then.
+  for (size_t i = 0; i < revisions.size() && !ctx.caller.guards_asked; ++i) {
+    const Key key = ctx.Peek(ctx.args[2 * i + 1]);
+    if ((key ? key.object->revision() : 0) == revisions[i]) continue;
+    constexpr size_t kMostShown = 1024;
+    return ctx.Error("CHANGED " + std::string(key.hashed.key.substr(0, kMostShown)));
+  }
+  ctx.reply.Ok();
 }
 
 void Extend(ExecContext& ctx) {

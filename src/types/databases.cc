@@ -12,6 +12,7 @@
 #include "partition/partition.h"
 #include "replica/hello.h"
 #include "types/handlers.h"
+#include "types/histories.h"
 #include "types/keys.h"
 #include "types/options.h"
 
@@ -103,17 +104,17 @@ bool ParseFlushMode(ExecContext& ctx) {
 void Flush(ExecContext& ctx, uint32_t first, uint32_t last, uint32_t in_memory) {
   const data::Keyspace& keyspace = ctx.partition().keyspace();
   data::DatabaseMap map = keyspace.map();
+  if (!HasNumbersLeft(ctx, map)) return;
   map.in_memory = in_memory;
   uint32_t affected = 0;
   for (uint32_t db = first; db <= last; ++db) {
     if (keyspace.Logical(db)->table.size() == 0) continue;
-    if (map.next >= data::kOwnDatabase) {
-      // A number used twice would bring the dead records of its first use back.
-      ctx.Error("ERR all database numbers of this partition are used up");
-      return;
-    }
     map.physical[db] = map.next++;
     affected |= 1u << db;
+  }
+  for (data::History& history : map.histories.all) {
+    if (history.db < first || history.db > last) continue;
+    ctx.partition().histories().BeginAnew(&history, map.next++, ctx.now_ms());
   }
   // Also when the databases are empty: clients that cache what they have read are always told.
   ctx.SetDatabases(map, affected);
@@ -283,6 +284,11 @@ void Flushdb(ExecContext& ctx) {
   uint32_t in_memory = ctx.partition().keyspace().map().in_memory;
   if (HasOption(ctx, "MEMORY")) {
     if (!ctx.MayWriteNewRecords(replica::kProtocolWithDatabasesInMemory)) return;
+    if (ctx.partition().keyspace().map().histories.HasAnyIn(ctx.db())) {
+      ctx.DependsOnAll();
+      return ctx.Error(
+          "ERR this database has histories, which need the log: HISTORY DROP them first");
+    }
     in_memory |= 1u << ctx.db();
   } else if (HasOption(ctx, "DISK")) {
     in_memory &= ~(1u << ctx.db());
@@ -313,6 +319,10 @@ void Swapdb(ExecContext& ctx) {
       return ctx.Error(
           "ERR one of these databases is in memory only, and the other on disk: swap two of a "
           "kind");
+    }
+    if (map.histories.HasAnyIn(first) || map.histories.HasAnyIn(second)) {
+      ctx.DependsOnAll();
+      return ctx.Error("ERR one of these databases has histories: HISTORY DROP them first");
     }
     std::swap(map.physical[first], map.physical[second]);
     ctx.SetDatabases(map, (1u << first) | (1u << second));

@@ -28,6 +28,7 @@ void Delifeq(engine::ExecContext& ctx);
 void Digest(engine::ExecContext& ctx);
 void Extend(engine::ExecContext& ctx);
 void Getrev(engine::ExecContext& ctx);
+void Ifrev(engine::ExecContext& ctx);
 void Msetex(engine::ExecContext& ctx);
 
 // databases.cc
@@ -162,6 +163,10 @@ void ObjectRevision(engine::ExecContext& ctx);
 void ObjectIdletime(engine::ExecContext& ctx);
 void ObjectRefcount(engine::ExecContext& ctx);
 
+// ranges.cc
+void Range(engine::ExecContext& ctx);
+void Revision(engine::ExecContext& ctx);
+
 // sequences.cc
 void Seqcreate(engine::ExecContext& ctx);
 void Seqinfo(engine::ExecContext& ctx);
@@ -206,6 +211,15 @@ void Srem(engine::ExecContext& ctx);
 void Sscan(engine::ExecContext& ctx);
 void Sunion(engine::ExecContext& ctx);
 void Sunionstore(engine::ExecContext& ctx);
+
+// histories.cc
+void HistoryClose(engine::ExecContext& ctx);
+void HistoryDrop(engine::ExecContext& ctx);
+void HistoryFill(engine::ExecContext& ctx);
+void HistoryList(engine::ExecContext& ctx);
+void HistoryOpen(engine::ExecContext& ctx);
+void HistoryReady(engine::ExecContext& ctx);
+void HistoryTrim(engine::ExecContext& ctx);
 
 // hyperloglog.cc
 void Pfadd(engine::ExecContext& ctx);

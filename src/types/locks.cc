@@ -206,7 +206,7 @@ void Held(ExecContext& ctx) {
   int64_t token;
   if (!ctx.ParseInt(2, &token)) return;
   // EXEC has asked before it ran anything, and what it does counts as done then.
-  if (ctx.caller.locks_held) {
+  if (ctx.caller.guards_asked) {
     ctx.reply.Ok();
     return;
   }

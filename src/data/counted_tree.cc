@@ -1,29 +1,34 @@
-#include "data/score_tree.h"
+#include "data/counted_tree.h"
 
 #include <malloc.h>
 
 #include <algorithm>
 
 #include "base/check.h"
+#include "data/name_index.h"
+#include "data/score_tree.h"
 
 namespace holdfast::data {
 
 // `count`: entries of a leaf, children of an inner node; none is empty but a root without entries.
-struct ScoreTree::Node {
+template <typename EntryType>
+struct CountedTree<EntryType>::Node {
   explicit Node(bool leaf) : is_leaf(leaf) {}
   const bool is_leaf;
   uint16_t count = 0;
 };
 
 // Leaves are linked in order.
-struct ScoreTree::Leaf : Node {
+template <typename EntryType>
+struct CountedTree<EntryType>::Leaf : Node {
   Leaf() : Node(true) {}
   Leaf* previous = nullptr;
   Leaf* next = nullptr;
   Entry entries[kLeafEntries];
 };
 
-struct ScoreTree::Inner : Node {
+template <typename EntryType>
+struct CountedTree<EntryType>::Inner : Node {
   Inner() : Node(false) {}
   Node* children[kChildren];
   uint64_t sizes[kChildren];  // entries below each child
@@ -40,7 +45,7 @@ struct ScoreTree::Inner : Node {
   }
   // The child that has the entry, or would get it.
   size_t ChildFor(const Entry& entry) const {
-    const Entry* after = std::upper_bound(firsts + 1, firsts + count, entry, Less);
+    const Entry* after = std::upper_bound(firsts + 1, firsts + this->count, entry, Less);
     return static_cast<size_t>(after - firsts) - 1;
   }
 };
@@ -53,28 +58,30 @@ constexpr size_t JoinLimit(size_t capacity) { return capacity * 3 / 4; }
 
 }  // namespace
 
-ScoreTree::ScoreTree() : root_(NewLeaf()) {}
+template <typename EntryType>
+CountedTree<EntryType>::CountedTree() : root_(NewLeaf()) {}
 
-ScoreTree::~ScoreTree() { FreeBelow(root_); }
-
-bool ScoreTree::Less(const Entry& a, const Entry& b) {
-  if (a.score != b.score) return a.score < b.score;
-  return a.member() < b.member();
+template <typename EntryType>
+CountedTree<EntryType>::~CountedTree() {
+  FreeBelow(root_);
 }
 
-ScoreTree::Leaf* ScoreTree::NewLeaf() {
+template <typename EntryType>
+typename CountedTree<EntryType>::Leaf* CountedTree<EntryType>::NewLeaf() {
   auto* leaf = new Leaf();
   memory_bytes_ += malloc_usable_size(leaf);
   return leaf;
 }
 
-ScoreTree::Inner* ScoreTree::NewInner() {
+template <typename EntryType>
+typename CountedTree<EntryType>::Inner* CountedTree<EntryType>::NewInner() {
   auto* inner = new Inner();
   memory_bytes_ += malloc_usable_size(inner);
   return inner;
 }
 
-void ScoreTree::FreeNode(Node* node) {
+template <typename EntryType>
+void CountedTree<EntryType>::FreeNode(Node* node) {
   memory_bytes_ -= malloc_usable_size(node);
   if (node->is_leaf) {
     delete static_cast<Leaf*>(node);
@@ -83,7 +90,8 @@ void ScoreTree::FreeNode(Node* node) {
   }
 }
 
-void ScoreTree::FreeBelow(Node* node) {
+template <typename EntryType>
+void CountedTree<EntryType>::FreeBelow(Node* node) {
   if (!node->is_leaf) {
     const auto* inner = static_cast<Inner*>(node);
     for (size_t i = 0; i < inner->count; ++i) FreeBelow(inner->children[i]);
@@ -91,12 +99,14 @@ void ScoreTree::FreeBelow(Node* node) {
   FreeNode(node);
 }
 
-const ScoreTree::Entry& ScoreTree::FirstOf(const Node* node) {
+template <typename EntryType>
+const typename CountedTree<EntryType>::Entry& CountedTree<EntryType>::FirstOf(const Node* node) {
   return node->is_leaf ? static_cast<const Leaf*>(node)->entries[0]
                        : static_cast<const Inner*>(node)->firsts[0];
 }
 
-uint64_t ScoreTree::SizeOf(const Node* node) {
+template <typename EntryType>
+uint64_t CountedTree<EntryType>::SizeOf(const Node* node) {
   if (node->is_leaf) return node->count;
   const auto* inner = static_cast<const Inner*>(node);
   uint64_t size = 0;
@@ -104,7 +114,8 @@ uint64_t ScoreTree::SizeOf(const Node* node) {
   return size;
 }
 
-void ScoreTree::Insert(const Entry& entry) {
+template <typename EntryType>
+void CountedTree<EntryType>::Insert(const Entry& entry) {
   Node* second = InsertBelow(root_, entry);
   ++size_;
   if (second == nullptr) return;
@@ -118,7 +129,9 @@ void ScoreTree::Insert(const Entry& entry) {
 }
 
 // The node that was split off behind `node`, or nullptr.
-ScoreTree::Node* ScoreTree::InsertBelow(Node* node, const Entry& entry) {
+template <typename EntryType>
+typename CountedTree<EntryType>::Node* CountedTree<EntryType>::InsertBelow(Node* node,
+                                                                           const Entry& entry) {
   if (node->is_leaf) return InsertIntoLeaf(static_cast<Leaf*>(node), entry);
   auto* inner = static_cast<Inner*>(node);
   const size_t at = inner->ChildFor(entry);
@@ -132,7 +145,9 @@ ScoreTree::Node* ScoreTree::InsertBelow(Node* node, const Entry& entry) {
   return AddChild(inner, at + 1, fresh);
 }
 
-ScoreTree::Node* ScoreTree::InsertIntoLeaf(Leaf* leaf, const Entry& entry) {
+template <typename EntryType>
+typename CountedTree<EntryType>::Node* CountedTree<EntryType>::InsertIntoLeaf(Leaf* leaf,
+                                                                              const Entry& entry) {
   Entry* begin = leaf->entries;
   auto at = static_cast<size_t>(std::upper_bound(begin, begin + leaf->count, entry, Less) - begin);
   Leaf* fresh = nullptr;
@@ -162,7 +177,9 @@ ScoreTree::Node* ScoreTree::InsertIntoLeaf(Leaf* leaf, const Entry& entry) {
 }
 
 // As InsertBelow.
-ScoreTree::Node* ScoreTree::AddChild(Inner* inner, size_t at, Node* child) {
+template <typename EntryType>
+typename CountedTree<EntryType>::Node* CountedTree<EntryType>::AddChild(Inner* inner, size_t at,
+                                                                        Node* child) {
   Inner* fresh = nullptr;
   Inner* target = inner;
   if (inner->count == kChildren) {
@@ -183,7 +200,8 @@ ScoreTree::Node* ScoreTree::AddChild(Inner* inner, size_t at, Node* child) {
   return fresh;
 }
 
-void ScoreTree::Erase(const Entry& entry) {
+template <typename EntryType>
+void CountedTree<EntryType>::Erase(const Entry& entry) {
   EraseBelow(root_, entry);
   --size_;
   while (!root_->is_leaf && root_->count == 1) {
@@ -193,12 +211,13 @@ void ScoreTree::Erase(const Entry& entry) {
   }
 }
 
-void ScoreTree::EraseBelow(Node* node, const Entry& entry) {
+template <typename EntryType>
+void CountedTree<EntryType>::EraseBelow(Node* node, const Entry& entry) {
   if (node->is_leaf) {
     auto* leaf = static_cast<Leaf*>(node);
     Entry* end = leaf->entries + leaf->count;
     Entry* at = std::lower_bound(leaf->entries, end, entry, Less);
-    CHECK_MSG(at != end && at->element == entry.element, "an entry that isn't in the tree");
+    CHECK_MSG(at != end && at->IsSame(entry), "an entry that isn't in the tree");
     std::copy(at + 1, end, at);
     --leaf->count;
     return;
@@ -217,7 +236,8 @@ void ScoreTree::EraseBelow(Node* node, const Entry& entry) {
 }
 
 // Takes out a child without entries; `inner` may have none afterwards.
-void ScoreTree::RemoveChild(Inner* inner, size_t at) {
+template <typename EntryType>
+void CountedTree<EntryType>::RemoveChild(Inner* inner, size_t at) {
   Node* child = inner->children[at];
   if (child->is_leaf) {
     const auto* leaf = static_cast<Leaf*>(child);
@@ -230,7 +250,8 @@ void ScoreTree::RemoveChild(Inner* inner, size_t at) {
 }
 
 // Joins the child `left` and the one behind it when both are small.
-bool ScoreTree::TryJoin(Inner* inner, size_t left) {
+template <typename EntryType>
+bool CountedTree<EntryType>::TryJoin(Inner* inner, size_t left) {
   Node* a = inner->children[left];
   Node* b = inner->children[left + 1];
   const size_t both = size_t{a->count} + b->count;
@@ -255,7 +276,9 @@ bool ScoreTree::TryJoin(Inner* inner, size_t left) {
   return true;
 }
 
-uint64_t ScoreTree::CountBefore(absl::FunctionRef<bool(const Entry& entry)> is_before) const {
+template <typename EntryType>
+uint64_t CountedTree<EntryType>::CountBefore(
+    absl::FunctionRef<bool(const Entry& entry)> is_before) const {
   uint64_t before = 0;
   const Node* node = root_;
   while (!node->is_leaf) {
@@ -272,7 +295,8 @@ uint64_t ScoreTree::CountBefore(absl::FunctionRef<bool(const Entry& entry)> is_b
   return before + static_cast<uint64_t>(end - leaf->entries);
 }
 
-ScoreTree::InLeaf ScoreTree::PlaceOf(uint64_t rank) const {
+template <typename EntryType>
+typename CountedTree<EntryType>::InLeaf CountedTree<EntryType>::PlaceOf(uint64_t rank) const {
   CHECK(rank < size_);
   const Node* node = root_;
   while (!node->is_leaf) {
@@ -284,13 +308,15 @@ ScoreTree::InLeaf ScoreTree::PlaceOf(uint64_t rank) const {
   return {static_cast<const Leaf*>(node), static_cast<size_t>(rank)};
 }
 
-const ScoreTree::Entry& ScoreTree::At(uint64_t rank) const {
+template <typename EntryType>
+const typename CountedTree<EntryType>::Entry& CountedTree<EntryType>::At(uint64_t rank) const {
   const InLeaf place = PlaceOf(rank);
   return place.leaf->entries[place.at];
 }
 
-void ScoreTree::Walk(uint64_t rank, bool backwards,
-                     absl::FunctionRef<bool(const Entry& entry)> visit) const {
+template <typename EntryType>
+void CountedTree<EntryType>::Walk(uint64_t rank, bool backwards,
+                                  absl::FunctionRef<bool(const Entry& entry)> visit) const {
   if (rank >= size_) return;
   auto [leaf, at] = PlaceOf(rank);
   if (backwards) {
@@ -311,5 +337,8 @@ void ScoreTree::Walk(uint64_t rank, bool backwards,
     if (leaf == nullptr) return;
   }
 }
+
+template class CountedTree<ScoreEntry>;
+template class CountedTree<NameEntry>;
 
 }  // namespace holdfast::data

@@ -1,0 +1,31 @@
+// The keys that a partition has of one history, in the order of their names. Keyspace keeps it in
+// step with the table. Loop thread of the owning core only.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "data/counted_tree.h"
+#include "data/history.h"
+#include "data/object.h"
+
+namespace holdfast::data {
+
+struct NameEntry {
+  Object* object = nullptr;
+
+  bool IsBefore(const NameEntry& other) const { return object->key() < other.object->key(); }
+  bool IsSame(const NameEntry& other) const { return object == other.object; }
+};
+
+struct NameIndex {
+  History history;
+  CountedTree<NameEntry> names;
+
+  // How many names come before this one.
+  uint64_t RankOf(std::string_view name) const {
+    return names.CountBefore([name](const NameEntry& entry) { return entry.object->key() < name; });
+  }
+};
+
+}  // namespace holdfast::data

@@ -1,0 +1,59 @@
+#include "data/past_renewal.h"
+
+#include <algorithm>
+
+#include "data/past_record.h"
+#include "data/persist.h"
+
+namespace holdfast::data {
+namespace {
+
+// More transactions than a history can have had that are lost.
+constexpr uint64_t kNumbersLeftOut = 1'000'000'000;
+
+}  // namespace
+
+void BeginAbove(HistoryTable* table, uint64_t revision, int64_t now_ms) {
+  for (History& history : table->all) {
+    history.begin = history.is_numbered ? history.begin + kNumbersLeftOut : revision;
+    history.begin_ms = now_ms;
+  }
+  for (auto& [slot, number] : table->used_numbers) number += kNumbersLeftOut;
+}
+
+Status NoteLastNumbers(storage::Store* store, HistoryTable* table) {
+  for (History& history : table->all) {
+    const Result<Stamp> end = ReadEnd(store->NewIterator().get(), history.id);
+    RETURN_IF_ERROR(end.status());
+    history.begin = std::max(history.begin, end.value().revision);
+  }
+  return Status::Ok();
+}
+
+Status WriteFirstPast(storage::Store* store, const HistoryTable& table) {
+  if (table.all.empty()) return Status::Ok();
+  storage::StoreBatch batch;
+  const std::unique_ptr<storage::StoreIterator> records = store->NewIterator();
+  for (records->Seek("m"); records->Valid() && records->key().starts_with('m'); records->Next()) {
+    uint16_t slot;
+    uint32_t database;
+    std::string_view name;
+    if (!ParseMetaKey(records->key(), &slot, &database, &name)) {
+      return Status::Corruption("store holds a record with a damaged key");
+    }
+    const History* const history = table.Of(database, name);
+    if (history == nullptr || !history->has_past()) continue;
+    Meta meta;
+    std::string_view value;
+    std::optional<ValuePieces> pieces;
+    RETURN_IF_ERROR(ParseStoredMeta(records->value(), &meta, &value, &pieces));
+    if (meta.in_history) batch.Put(PastKey(history->id, name, meta.revision), records->value());
+    if (batch.bytes() < kMaxBatchBytes) continue;
+    RETURN_IF_ERROR(store->Write(batch, /*sync=*/false));
+    batch.Clear();
+  }
+  RETURN_IF_ERROR(records->status());
+  return store->Write(batch, /*sync=*/false);
+}
+
+}  // namespace holdfast::data

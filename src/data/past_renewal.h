@@ -1,0 +1,23 @@
+// Histories of a node that was restored or recovered. Its clients may have seen changes that are
+// lost, so each history begins anew, above all of them: an old cursor gets GONE, and not a gap.
+// Blocks on the disk: tools only.
+#pragma once
+
+#include <cstdint>
+
+#include "base/status.h"
+#include "data/history.h"
+#include "storage/store.h"
+
+namespace holdfast::data {
+
+// Has the histories begin at `revision`, and numbered ones 10^9 above the last number that they
+// have in `table`. `now_ms`: since 1970.
+void BeginAbove(HistoryTable* table, uint64_t revision, int64_t now_ms);
+// Raises the numbers in the table to those of the last changes that the store has.
+Status NoteLastNumbers(storage::Store* store, HistoryTable* table);
+// Gives the keys that the store has of these histories a past record each, as its only past.
+// REQUIRES: number i of SELECT is its physical database i.
+Status WriteFirstPast(storage::Store* store, const HistoryTable& table);
+
+}  // namespace holdfast::data

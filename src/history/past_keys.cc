@@ -1,0 +1,147 @@
+// GETREV and RANGE with REV or ASOF: keys as they were.
+#include <algorithm>
+#include <utility>
+
+#include "base/hlc.h"
+#include "engine/engine.h"
+#include "history/readers.h"
+#include "history/requests.h"
+#include "request/history_request.h"
+
+namespace holdfast::history {
+namespace {
+
+using engine::RangeRequest;
+
+// To read a moment closes it, and moves revisions behind it. So it may be no further ahead than the
+// clock of a client may be.
+constexpr int64_t kMostAheadMs = 1000;
+
+// What the thread that reads the stores needs.
+struct KeysWanted {
+  RangeRequest request;
+  bool is_getrev = false;
+  int protocol = 2;
+  uint64_t most_bytes = 0;
+  data::History history;
+  uint64_t newest = 0;
+  uint64_t revision = 0;  // unless the time tells it, in a numbered history
+
+  bool goes_by_time() const { return request.moment->is_time && history.is_numbered; }
+};
+
+void WriteGetrev(resp::Writer& writer, const data::Change& key) {
+  writer.Array(3);
+  writer.Bulk(key.value);
+  writer.Integer(static_cast<int64_t>(key.revision));
+  writer.Integer(key.version);
+}
+
+Page ReadPastKeys(std::span<const data::PastSource> sources, const KeysWanted& wanted) {
+  const RangeRequest& request = wanted.request;
+  uint64_t revision = wanted.revision;
+  if (wanted.goes_by_time()) {
+    const Result<std::optional<uint64_t>> number =
+        data::NumberAt(sources[0], wanted.history, static_cast<int64_t>(request.moment->number));
+    if (!number.ok()) return UnreadablePage(number.status());
+    if (!number.value().has_value()) return {data::PastOutcome::kGone};
+    revision = *number.value();
+  }
+  Page page;
+  resp::Writer writer(&page.bytes, wanted.protocol);
+  bool has_more = false;
+  const Result<data::PastOutcome> outcome = data::ReadKeys(
+      sources, request.names, revision, request.reverse, [&](const data::Change& key) {
+        has_more = !request.only_count && page.count == request.limit;
+        if (has_more) return false;
+        ++page.count;
+        if (request.only_count) return true;
+        wanted.is_getrev ? WriteGetrev(writer, key)
+                         : engine::WriteKey(writer, key, request.with_values);
+        return !wanted.is_getrev && page.bytes.size() <= wanted.most_bytes;
+      });
+  if (!outcome.ok()) return UnreadablePage(outcome.status());
+  if (page.bytes.size() > wanted.most_bytes) return {.error = std::string(engine::kReplyTooLong)};
+  page.outcome = outcome.value();
+  if (wanted.is_getrev) {
+    if (page.count == 0) writer.NullArray();
+    return page;
+  }
+  std::string head;
+  resp::Writer front(&head, wanted.protocol);
+  front.Array(request.only_count ? 2 : 3);
+  front.Integer(static_cast<int64_t>(wanted.newest));
+  front.Integer(request.only_count ? static_cast<int64_t>(page.count) : has_more ? -1 : 0);
+  if (!request.only_count) front.Array(page.count);
+  page.bytes.insert(0, head);
+  return page;
+}
+
+class KeysReader final : public Reader {
+ public:
+  KeysReader(Readers* readers, engine::SessionContext& ctx, RangeRequest request, bool is_getrev)
+      : Reader(readers, ctx, 1), request_(std::move(request)), is_getrev_(is_getrev) {}
+
+ private:
+  bool NeedsNoLeaders(const View::Known& known) const override {
+    return !request_.moment->is_time && request_.moment->number <= known.closed;
+  }
+
+  // The last revision of this millisecond, in a history that isn't numbered.
+  static uint64_t LastAt(const View::Known& known, int64_t ms) {
+    const uint64_t next = HybridLogicalClock::FirstAt(ms + 1 + known.sources[0].recent->ahead_ms());
+    return std::max<uint64_t>(next, 1) - 1;
+  }
+
+  bool IsInFuture(const View::Known& known) const {
+    const int64_t latest_ms = core_->clock().WallMs() + kMostAheadMs;
+    const uint64_t number = request_.moment->number;
+    if (request_.moment->is_time) return number > static_cast<uint64_t>(latest_ms);
+    if (number <= std::max(known.closed, leaders_newest())) return false;
+    return known.history.is_numbered ||
+           number >
+               std::max(LastAt(known, latest_ms), core_->engine().published_revision().latest());
+  }
+
+  void Read(const View::Known& known) override {
+    if (IsInFuture(known)) return Fail(engine::kFutureRevision);
+    const engine::PastMoment& moment = *request_.moment;
+    KeysWanted wanted{request_,          is_getrev_,
+                      client_->protocol, core_->config().MostReplyBytes(),
+                      known.history,     known.newest};
+    wanted.revision = wanted.goes_by_time() ? known.begin
+                      : moment.is_time      ? LastAt(known, static_cast<int64_t>(moment.number))
+                                            : moment.number;
+    if (!HasPastAt(known, wanted.revision) || !AwaitClosed(known, wanted.revision)) return;
+    ReadStores(known, [wanted = std::move(wanted)](std::span<const data::PastSource> sources) {
+      return ReadPastKeys(sources, wanted);
+    });
+  }
+
+  void TakePage(Page page) override {
+    if (!IsAllowed()) return;
+    End();
+    Answer(page.bytes);
+  }
+
+  const RangeRequest request_;
+  const bool is_getrev_;
+};
+
+}  // namespace
+
+void PastGetrev(Readers* readers, engine::SessionContext& ctx) {
+  RangeRequest request;
+  const std::string_view error = engine::ParseGetrev(ctx.args, &request.moment);
+  if (!error.empty()) return ctx.Error(error);
+  request.names = data::NameRange::OfName(ctx.args[1]);
+  std::make_shared<KeysReader>(readers, ctx, std::move(request), /*is_getrev=*/true)->Begin();
+}
+
+void PastRange(Readers* readers, engine::SessionContext& ctx) {
+  RangeRequest request;
+  CHECK(engine::ParseRange(ctx.args, &request).empty() && request.moment.has_value());
+  std::make_shared<KeysReader>(readers, ctx, std::move(request), /*is_getrev=*/false)->Begin();
+}
+
+}  // namespace holdfast::history

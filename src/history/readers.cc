@@ -1,0 +1,194 @@
+#include "history/readers.h"
+
+#include <algorithm>
+#include <iterator>
+
+#include "engine/engine.h"
+
+namespace holdfast::history {
+namespace {
+
+// What readers may do in one turn, in the unit of Readers::NoteWork, and what it counts that one is
+// looked at.
+constexpr size_t kTurnBytes = size_t{64} << 10;
+constexpr size_t kLookBytes = 128;
+// The stores are held for so many reads at once.
+constexpr size_t kMostStoreReads = 16;
+// A read of the past looks at all changes that a store hasn't got. With more, it gets them now.
+constexpr size_t kManyUnstored = 4096;
+// A timer can't be taken back, so none is for longer.
+constexpr int64_t kLongestTimerMs = 1000;
+
+}  // namespace
+
+void Readers::Make(engine::Engine* engine, All* all) {
+  for (uint32_t i = 0; i < engine->cores(); ++i) {
+    all->push_back(std::make_unique<Readers>(&engine->core(i), all));
+  }
+}
+
+Readers::Readers(engine::Core* core, const All* all) : core_(core), all_(all), keepings_(core) {
+  for (const auto& partition : core->partitions()) partition->Listen(this);
+}
+
+Readers::~Readers() {
+  for (const auto& partition : core_->partitions()) partition->StopListening(this);
+}
+
+// ---- Who advances when
+
+View* Readers::Attach(Reader* reader, uint32_t db, std::string_view prefix) {
+  engine::Engine& engine = core_->engine();
+  const uint32_t id = engine.map().OfKey(prefix).id;
+  const auto standing = engine.CoreOf(id).FindPartition(id)->histories().recent().Find(db, prefix);
+  // A long name tells no more of its history than its beginning does.
+  const std::string name(standing.has_value() ? standing->history.prefix
+                                              : prefix.substr(0, data::kMaxHistoryPrefix));
+  Viewed& viewed = views_[{db, name}];
+  if (viewed.view == nullptr) {
+    viewed.view = std::make_unique<View>(core_, db, name, [this] { Wake(core_); });
+    viewed_[viewed.view.get()] = &viewed;
+  }
+  viewed.readers.insert(reader);
+  ++readers_;
+  return viewed.view.get();
+}
+
+void Readers::Detach(Reader* reader) {
+  Viewed& viewed = *viewed_.at(reader->view());
+  viewed.readers.erase(reader);
+  if (viewed.readers.empty()) viewed.view->ForgetWishes();
+  timed_.erase({std::exchange(reader->advance_at_ms_, 0), reader});
+  --readers_;
+}
+
+void Readers::MakeDue(Reader* reader) {
+  if (!std::exchange(reader->is_due_, true)) due_.push_back(reader->weak_from_this());
+}
+
+void Readers::AdvanceIn(Reader* reader, int64_t ms) {
+  if (reader->is_over()) return;
+  if (ms == 0) {
+    MakeDue(reader);
+    return Wake(core_);
+  }
+  const int64_t now_ms = core_->clock().MonotonicMs();
+  const int64_t at_ms = now_ms + std::min(ms, INT64_MAX - now_ms);
+  if (reader->advance_at_ms_ != 0 && reader->advance_at_ms_ <= at_ms) return;
+  timed_.erase({std::exchange(reader->advance_at_ms_, at_ms), reader});
+  timed_.emplace(at_ms, reader);
+  ArmTimer();
+}
+
+void Readers::ArmTimer() {
+  if (timed_.empty()) return;
+  const int64_t now_ms = core_->clock().MonotonicMs();
+  const int64_t at_ms = std::clamp(timed_.begin()->first, now_ms + 1, now_ms + kLongestTimerMs);
+  if (!timers_.empty() && *timers_.begin() <= at_ms) return;
+  timers_.insert(at_ms);
+  core_->RunAfter(static_cast<uint64_t>(at_ms - now_ms), [this, at_ms] {
+    timers_.erase(at_ms);
+    while (!timed_.empty() && timed_.begin()->first <= core_->clock().MonotonicMs()) {
+      Reader* const reader = timed_.extract(timed_.begin()).value().second;
+      reader->advance_at_ms_ = 0;
+      AdvanceIn(reader, 0);
+    }
+    ArmTimer();
+  });
+}
+
+// A reader that comes later finds the change itself: it is counted before it looks.
+void Readers::WakeAll() {
+  for (const std::unique_ptr<Readers>& readers : *all_) {
+    if (readers->readers_.load() > 0) readers->Wake(core_);
+  }
+}
+
+void Readers::Wake(engine::Core* from) {
+  if (!is_woken_.exchange(true)) from->Post(core_->number(), [this] { Serve(); });
+}
+
+void Readers::Serve() {
+  is_woken_ = false;
+  for (auto& [name, viewed] : views_) {
+    if (!viewed.view->Refresh()) continue;
+    for (Reader* const reader : viewed.readers) MakeDue(reader);
+  }
+  turn_bytes_ = 0;
+  // One that becomes due meanwhile may have a view that hasn't looked yet.
+  for (size_t left = due_.size(); left > 0 && turn_bytes_ < kTurnBytes; --left) {
+    const std::shared_ptr<Reader> reader = due_.front().lock();
+    due_.pop_front();
+    if (reader == nullptr) continue;
+    reader->is_due_ = false;
+    turn_bytes_ += kLookBytes;
+    reader->Advance();
+  }
+  if (!due_.empty()) Wake(core_);
+  std::erase_if(views_, [this](const auto& one) {
+    View* const view = one.second.view.get();
+    view->BeginRound();
+    const bool is_needless =
+        one.second.readers.empty() && view->is_idle() && view->known() == nullptr;
+    if (is_needless) viewed_.erase(view);
+    return is_needless;
+  });
+}
+
+// ---- The stores
+
+void Readers::ReadStores(StoreRead read) {
+  store_reads_.push_back(std::move(read));
+  BeginStoreReads();
+}
+
+void Readers::BeginStoreReads() {
+  if (store_reads_.empty() || std::exchange(reads_stores_, true)) return;
+  const auto hold = [](engine::Core& there) {
+    Stores stores;
+    for (const auto& partition : there.partitions()) {
+      if (partition->histories().recent().empty()) continue;
+      if (partition->histories().recent().unstored_changes() > kManyUnstored)
+        there.persister().WriteNow(partition.get());
+      stores.emplace_back(partition->id(), there.persister().HoldStore(partition.get()));
+    }
+    return stores;
+  };
+  core_->engine().Gather<Stores>(
+      *core_, hold, [this](std::vector<Stores> stores) { ReadWith(std::move(stores)); });
+}
+
+void Readers::ReadWith(std::vector<Stores> stores) {
+  std::map<uint32_t, std::shared_ptr<storage::Store>> held;
+  for (Stores& of_core : stores) held.insert(of_core.begin(), of_core.end());
+  stores.clear();
+  std::vector<StoreRead> reads;
+  for (; !store_reads_.empty() && reads.size() < kMostStoreReads; store_reads_.pop_front()) {
+    if (!store_reads_.front().reader.expired()) reads.push_back(std::move(store_reads_.front()));
+  }
+  if (thread_ == nullptr)
+    thread_ = std::make_unique<storage::IoThread>("hf-past-" + std::to_string(core_->number()));
+  const bool posted =
+      thread_->TryPost([this, held = std::move(held), reads = std::move(reads)]() mutable {
+        for (StoreRead& read : reads) {
+          for (size_t i = 0; i < read.sources.size(); ++i)
+            read.sources[i].store = held[read.partitions[i]].get();
+          const bool has_all =
+              std::ranges::count(read.sources, nullptr, &data::PastSource::store) == 0;
+          read.page = has_all ? read.work(read.sources) : Page{data::PastOutcome::kNeedsStores};
+          core_->PostFromAnyThread(
+              [weak = std::move(read.reader), page = std::move(read.page)]() mutable {
+                if (const std::shared_ptr<Reader> reader = weak.lock())
+                  reader->PageRead(std::move(page));
+              });
+        }
+        held.clear();
+        core_->PostFromAnyThread([this] {
+          reads_stores_ = false;
+          BeginStoreReads();
+        });
+      });
+  CHECK_MSG(posted, "one task at a time");
+}
+
+}  // namespace holdfast::history

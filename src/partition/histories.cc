@@ -1,0 +1,182 @@
+#include "partition/histories.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "partition/partition.h"
+#include "partition/span.h"
+#include "request/history_request.h"
+
+namespace holdfast::engine {
+namespace {
+
+// The leader's word closes revisions for so long before the log has to say so again.
+constexpr uint64_t kClosedAhead = uint64_t{1000} << kRevisionLogicalBits;
+
+bool HasId(const data::HistoryTable& table, uint32_t id) {
+  return std::ranges::find(table.all, id, &data::History::id) != table.all.end();
+}
+
+}  // namespace
+
+// ---- Transactions
+
+void Histories::BeginTogether(const std::vector<Partition*>& partitions) {
+  Partition& first = *partitions.front();
+  if (std::ranges::all_of(first.keyspace().map().histories.all, &data::History::is_numbered))
+    return;
+  for (const Partition* partition : partitions)
+    first.revisions_->Observe(partition->revisions_->last());
+  const uint64_t revision = first.revisions_->NextAt(first.host_->NowMs());
+  for (Partition* partition : partitions) {
+    partition->revisions_->Observe(revision);
+    partition->histories().transaction.revision = revision;
+  }
+}
+
+uint64_t Histories::RevisionIn(const data::History& history, int64_t now_ms) {
+  if (!history.is_numbered) {
+    if (transaction.revision == 0) transaction.revision = partition_->revisions_->NextAt(now_ms);
+    transaction.is_used = true;
+    return ahead_[history.id].last = transaction.revision;
+  }
+  const auto it = ahead_.find(history.id);
+  if (it != ahead_.end() && it->second.serial == transaction.serial) return it->second.last;
+  const uint64_t number = NewestOf(history) + 1;
+  ahead_[history.id] = {number, transaction.serial};
+  return number;
+}
+
+const data::History* Histories::Describe(data::Effect* effect, const Key& key,
+                                         int64_t now_ms) const {
+  const bool was_in = key.object != nullptr && key.object->in_history();
+  // A key that HISTORY KEEP has yet to come by may have any type, and a value that isn't in memory.
+  // It is taken in when it gets a whole new one.
+  const bool is_change = effect->kind == data::EffectKind::kPut
+                             ? effect->meta.type == data::ObjectType::kString
+                             : was_in && !effect->keep_revision;
+  const data::NameIndex* const index = is_change ? key.database->HistoryOf(effect->key) : nullptr;
+  if (index == nullptr) return nullptr;
+  effect->keep_revision = false;
+  effect->meta.in_history = true;
+  effect->history.id = index->history.id;
+  effect->history.has_past = index->history.has_past();
+  effect->history.ms = now_ms;
+  effect->history.previous = was_in ? key.object->revision() : 0;
+  return &index->history;
+}
+
+void Histories::BeginAnew(data::History* history, uint32_t id, int64_t now_ms) {
+  history->begin = RevisionIn(*history, now_ms);
+  history->begin_ms = now_ms;
+  const Ahead ahead = ahead_[history->id];
+  ahead_[history->id = id] = ahead;
+}
+
+void Histories::ForgetUncommitted() {
+  ahead_.clear();
+  EndTransaction();
+}
+
+void Histories::ForgetDropped() {
+  const data::HistoryTable& table = partition_->keyspace().map().histories;
+  absl::erase_if(ahead_, [&table](const auto& one) { return !HasId(table, one.first); });
+}
+
+uint64_t Histories::NewestOf(const data::History& history) const {
+  const auto it = ahead_.find(history.id);
+  return std::max(history.begin, it != ahead_.end() ? it->second.last : recent_.LastOf(history.id));
+}
+
+void Histories::Close(uint64_t revision, int64_t now_ms) {
+  partition_->revisions_->Observe(revision);
+  if (revision <= partition_->keyspace().marks().until) return;
+  data::HistoryMarks marks = partition_->keyspace().marks();
+  marks.until = partition_->revisions_->NextAt(now_ms) + kClosedAhead;
+  PutMarks(std::move(marks), now_ms);
+  ++host_->stats()->history_closings;
+}
+
+// ---- The past
+
+void Histories::PutMarks(data::HistoryMarks marks, int64_t now_ms) {
+  const data::HistoryTable& table = partition_->keyspace().map().histories;
+  std::erase_if(marks.begins, [&table](const auto& one) { return !HasId(table, one.first); });
+  partition_->PutOwn(data::MarksName(partition_->slots().first), marks.Encode(), now_ms);
+}
+
+void Histories::RaiseBegin(const data::History& history, uint64_t revision, int64_t now_ms) {
+  data::HistoryMarks marks = partition_->keyspace().marks();
+  if (revision <= marks.BeginOf(history)) return;
+  // It may be that of a change in another partition. The entry's own revision closes it here.
+  partition_->revisions_->Observe(revision);
+  marks.begins[history.id] = revision;
+  PutMarks(std::move(marks), now_ms);
+}
+
+void Histories::TakeFigures(std::vector<data::PastFigures> figures) {
+  figures_ = std::move(figures);
+  if (!partition_->ready() || partition_->runs().suspended()) return;
+  for (const data::History& history : partition_->keyspace().map().histories.all) {
+    const auto it = std::ranges::find(figures_, history.id, &data::PastFigures::id);
+    if (it != figures_.end()) RaiseBegin(history, it->due_begin, host_->NowMs());
+  }
+}
+
+uint64_t Histories::PastBytes(uint32_t id) const {
+  const auto it = std::ranges::find(figures_, id, &data::PastFigures::id);
+  return it == figures_.end() ? 0 : it->bytes;
+}
+
+uint64_t Histories::PastBytes() const {
+  uint64_t bytes = 0;
+  for (const data::PastFigures& one : figures_) bytes += one.bytes;
+  return bytes;
+}
+
+// ---- For the handlers
+
+void ExecContext::CheckHistory(const data::Effect& effect, const Key& key) {
+  const data::NameIndex* const index = key.database->HistoryOf(effect.key);
+  if (index == nullptr || effect.kind == data::EffectKind::kDelete) return;
+  if (effect.meta.type != data::ObjectType::kString) {
+    refusal_ = OnlyStringsIn(index->history.prefix);
+    throw Failure{"WRONGTYPE a history has only strings"};
+  }
+  if (std::max<uint64_t>(effect.value.size(), effect.new_size) > data::kMaxHistoryValue) {
+    refusal_ = kValueTooLargeForHistory;
+    throw Failure{kValueTooLargeForHistory};
+  }
+}
+
+void ExecContext::DependsOn(Partition* partition) {
+  if (span_ != nullptr) GoTo(partition);
+  DependsOnAll();
+}
+
+void ExecContext::CloseRevision(Partition* partition, uint64_t revision) {
+  if (partition->leadership().leads()) {
+    partition->histories().Close(revision, now_ms_);
+  } else {
+    needs_leader_ = true;
+  }
+  DependsOn(partition);
+}
+
+void ExecContext::TrimHistory(Partition* partition, const data::History& history,
+                              uint64_t revision) {
+  partition->histories().RaiseBegin(history, revision, now_ms_);
+  DependsOn(partition);
+}
+
+void ExecContext::TakeIntoHistory(Key* key) {
+  const std::string value(key->object->value());
+  data::Effect effect = EffectOn(data::EffectKind::kPut, *key);
+  effect.meta = data::Keyspace::MetaOf(*key->database, key->object);
+  --effect.meta.version;  // it is no modification
+  effect.value = value;
+  Emit(&effect, key);
+}
+
+}  // namespace holdfast::engine

@@ -1,0 +1,68 @@
+// What clients ask of histories, and the form of what they get: for the leader, which answers what
+// is there now (types/ranges.cc), and for the client's own node, which answers the rest
+// (history/readers.h). Any thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "data/change.h"
+#include "data/history.h"
+#include "request/command.h"
+#include "resp/writer.h"
+
+namespace holdfast::engine {
+
+inline constexpr std::string_view kNoHistory = "ERR history is not kept for this key";
+inline constexpr std::string_view kHistoryNotReady =
+    "ERR the history is still taking in the keys that were there: wait for the answer to HISTORY "
+    "KEEP, or send it again";
+inline constexpr std::string_view kNoPast =
+    "ERR this history keeps only the order of names: give HISTORY KEEP a time";
+inline constexpr std::string_view kPastInTransaction =
+    "ERR REV and ASOF can't be used in MULTI or a script: read before, and guard with IFREV";
+inline constexpr std::string_view kFutureRevision = "ERR the revision is in the future";
+inline constexpr std::string_view kValueTooLargeForHistory =
+    "ERR a value in a history has at most 2 MB";
+std::string OnlyStringsIn(std::string_view prefix);
+
+// REV or ASOF.
+struct PastMoment {
+  bool is_time = false;
+  uint64_t number = 0;  // a revision, or milliseconds since 1970
+};
+
+struct RangeRequest {
+  data::NameRange names;
+  bool reverse = false;
+  uint64_t limit = UINT64_MAX;
+  bool with_values = true;
+  bool only_count = false;
+  std::optional<PastMoment> moment;
+};
+
+struct ChangesRequest {
+  data::NameRange names;
+  uint64_t after = 0;
+  uint64_t limit = UINT64_MAX;
+  std::optional<int64_t> block_ms;  // 0: for ever
+  bool with_previous = false;
+  bool with_values = true;
+};
+
+// These return an error, or an empty text. REQUIRES: the arity fits.
+std::string_view ParseGetrev(Args args, std::optional<PastMoment>* moment);
+std::string_view ParseRange(Args args, RangeRequest* request);
+// `args`: from the prefix on. `is_feed`: without LIMIT and BLOCK.
+std::string_view ParseChanges(Args args, bool is_feed, ChangesRequest* request);
+
+// One key of a RANGE.
+void WriteKey(resp::Writer& writer, const data::Change& key, bool with_value);
+// One change of CHANGES or a feed.
+void WriteChange(resp::Writer& writer, const ChangesRequest& request, const data::Change& change,
+                 const data::Change* previous);
+
+}  // namespace holdfast::engine

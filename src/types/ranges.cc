@@ -1,0 +1,167 @@
+// RANGE and REVISION: a history as it is now, at one moment in all its partitions.
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "partition/partition.h"
+#include "request/history_request.h"
+#include "types/handlers.h"
+#include "types/histories.h"
+
+namespace holdfast::commands {
+namespace {
+
+using engine::ExecContext;
+
+// What is left of one partition's names in a range, by their ranks.
+struct NamesLeft {
+  const data::NameIndex* index = nullptr;
+  uint64_t begin = 0;
+  uint64_t end = 0;
+  const data::Object* next = nullptr;  // see Advance
+
+  // False when none is left.
+  bool Advance(bool reverse) {
+    if (begin == end) return false;
+    next = index->names.At(reverse ? --end : begin++).object;
+    return true;
+  }
+};
+
+// Returns how many names there are in all.
+uint64_t FindRanks(const HistoryParts& parts, const data::NameRange& names,
+                   std::vector<NamesLeft>* all) {
+  all->clear();
+  uint64_t count = 0;
+  for (const HistoryPart& part : parts) {
+    const data::NameIndex& index = *part.index;
+    const uint64_t begin = index.RankOf(names.from);
+    const uint64_t end = names.to.has_value() ? index.RankOf(*names.to) : index.names.size();
+    if (begin >= end) continue;
+    all->push_back({&index, begin, end});
+    count += end - begin;
+  }
+  return count;
+}
+
+// The reply tells that they are gone, so that has to be a change which it waits for.
+void DeleteExpiredIn(ExecContext& ctx, const HistoryParts& parts, const data::NameRange& names) {
+  std::vector<std::string> expired;
+  for (const HistoryPart& part : parts) {
+    const data::DeadlineHeap& expiries = part.partition->keyspace().Logical(ctx.db())->expiries;
+    expiries.VisitUntil(ctx.now_ms(), [&](const auto& item) {
+      if (item.object->in_history() && names.Has(item.object->key()))
+        expired.emplace_back(item.object->key());
+      return true;
+    });
+  }
+  for (const std::string& name : expired) (void)ctx.Peek(name);
+}
+
+// The parts of the request's prefix; see FindHistory.
+HistoryParts FindPrefix(ExecContext& ctx) {
+  HistoryParts parts = FindHistory(ctx, ctx.args[1]);
+  if (!parts.empty() && !data::HasHashTag(ctx.args[1]) && !HasAllPartitions(ctx)) parts.clear();
+  return parts;
+}
+
+// The revision as of which the parts are what they are now, for ever.
+void CloseAll(ExecContext& ctx, const HistoryParts& parts, uint64_t revision) {
+  for (const HistoryPart& part : parts) {
+    if (part.partition->histories().NewestOf(part.index->history) < revision) {
+      ctx.CloseRevision(part.partition, revision);
+    } else {
+      ctx.DependsOn(part.partition);
+    }
+  }
+}
+
+// False when the reply is too long.
+bool ReplyKeys(ExecContext& ctx, const engine::RangeRequest& request, std::vector<NamesLeft> heap,
+               uint64_t count) {
+  const auto is_later = [reverse = request.reverse](const NamesLeft& a, const NamesLeft& b) {
+    return reverse ? a.next->key() < b.next->key() : b.next->key() < a.next->key();
+  };
+  for (NamesLeft& ranks : heap) ranks.Advance(request.reverse);
+  std::ranges::make_heap(heap, is_later);
+  ctx.reply.Array(count);
+  data::Change key;
+  for (; count > 0; --count) {
+    ctx.GiveWay();
+    std::ranges::pop_heap(heap, is_later);
+    const data::Object& object = *heap.back().next;
+    key.name = object.key();
+    key.value = object.value();
+    key.revision = object.revision();
+    key.created = object.created();
+    key.version = object.version();
+    engine::WriteKey(ctx.reply, key, request.with_values);
+    if (ctx.ReplyTooLong(UINT64_MAX)) return false;
+    if (heap.back().Advance(request.reverse)) {
+      std::ranges::push_heap(heap, is_later);
+    } else {
+      heap.pop_back();
+    }
+  }
+  return true;
+}
+
+// REVISION without a prefix: for all histories that have no hash tag.
+void ReplyRevisionOfAll(ExecContext& ctx) {
+  if (!HasAllPartitions(ctx)) return;
+  uint64_t newest = 0;
+  uint64_t own = 0;
+  for (engine::Partition* const partition : ctx.partitions()) {
+    newest = std::max(newest, partition->keyspace().max_revision());
+    const engine::Histories::Transaction& transaction = partition->histories().transaction;
+    if (transaction.is_used && ctx.caller.in_transaction) own = transaction.revision;
+  }
+  const uint64_t revision = own != 0 ? own : newest;
+  for (engine::Partition* const partition : ctx.partitions()) {
+    const std::vector<data::History>& all = partition->keyspace().map().histories.all;
+    if (std::ranges::all_of(all, &data::History::is_numbered)) {
+      ctx.DependsOn(partition);
+    } else {
+      ctx.CloseRevision(partition, revision);
+    }
+  }
+  ctx.reply.Integer(static_cast<int64_t>(revision));
+}
+
+}  // namespace
+
+void Range(ExecContext& ctx) {
+  engine::RangeRequest request;
+  const std::string_view error = engine::ParseRange(ctx.args, &request);
+  if (!error.empty()) return ctx.Error(error);
+  const HistoryParts parts = FindPrefix(ctx);
+  if (parts.empty()) return;
+  if (request.moment.has_value()) return ctx.Error(engine::kPastInTransaction);
+  std::vector<NamesLeft> ranks;
+  if (!request.only_count &&
+      ctx.NeedsTime(std::min(FindRanks(parts, request.names, &ranks), request.limit))) {
+    return;
+  }
+  DeleteExpiredIn(ctx, parts, request.names);
+  const uint64_t all = FindRanks(parts, request.names, &ranks);
+  const uint64_t shown = std::min(all, request.limit);
+  const uint64_t revision = NewestOf(parts);
+  ctx.reply.Array(request.only_count ? 2 : 3);
+  ctx.reply.Integer(static_cast<int64_t>(revision));
+  ctx.reply.Integer(static_cast<int64_t>(request.only_count ? all : all - shown));
+  // Nothing changes in these partitions while it gives way.
+  if (!request.only_count && !ReplyKeys(ctx, request, std::move(ranks), shown)) return;
+  CloseAll(ctx, parts, revision);
+}
+
+void Revision(ExecContext& ctx) {
+  if (ctx.args.size() > 2) return ctx.ErrorArity();
+  if (ctx.args.size() == 1) return ReplyRevisionOfAll(ctx);
+  const HistoryParts parts = FindPrefix(ctx);
+  if (parts.empty()) return;
+  const uint64_t revision = NewestOf(parts);
+  CloseAll(ctx, parts, revision);
+  ctx.reply.Integer(static_cast<int64_t>(revision));
+}
+
+}  // namespace holdfast::commands

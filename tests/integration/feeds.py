@@ -1,0 +1,273 @@
+#!/usr/bin/env python3
+"""CHANGES and FEED: each change once and in order, at any node, whoever leads."""
+
+# also under: asan tsan
+
+import random
+import threading
+
+from backups import recovered
+from harness import Server, equal, long, main, scaled, test, wait_for
+from history_model import Past, changes_after, keys_at, names_in_two_partitions
+from nodes import cluster, lead_all, node, voters
+from resp import Push, ReplyError
+
+HOUR = 3_600_000
+PREFIXES = ("config:", "{app}:")
+
+
+def keep(c, *prefixes: str) -> None:
+    for prefix in prefixes:
+        wait_for("all nodes know histories", lambda: c.ask("HISTORY", "KEEP", prefix, HOUR) == "OK")
+
+
+def figure(c, name: str) -> int:
+    return int(c.info()[name])
+
+
+def answer(c, *request):
+    """As a client that repeats a read."""
+    return wait_for(f"an answer to {request}", lambda: [reply] if not isinstance(reply := c.ask(*request), ReplyError) else None)[0]
+
+
+@test
+def changes_wait_for_the_next_one():
+    server = Server(partitions=4, cores=2)
+    with server.client() as c, server.client() as writer:
+        for prefix in PREFIXES:
+            keep(c, prefix)
+            cursor = c("REVISION", prefix)
+            equal(c("CHANGES", prefix, "AFTER", cursor, "BLOCK", 20), [cursor, []])
+            c.send("CHANGES", f"{prefix}db:", "AFTER", cursor, "BLOCK", 0, "NOVALUES")
+            wait_for("it waits", lambda: figure(writer, "blocked_clients") == 1)
+            writer.pipeline([("SET", f"{prefix}other", 1), ("SET", f"{prefix}db:t", 1, "PX", 50)])
+            cursor, (change,) = c.read()
+            equal(change, [b"set", f"{prefix}db:t".encode(), None, cursor, cursor, 1])
+            equal(c("CHANGES", prefix, "AFTER", cursor, "BLOCK", 5000)[1][0][0], b"expired")
+            # It comes behind what the connection has asked before, on whichever core that runs.
+            replies = c.pipeline([("SET", f"{prefix}{i}", i) for i in range(8)] + [("CHANGES", prefix, "AFTER", cursor)])
+            equal(len(replies[-1][1]), 9)
+        own_id, cursor = c("CLIENT", "ID"), c("REVISION", "config:")
+        for end, expected in ((("CLIENT", "UNBLOCK", own_id), str([cursor, []])), (("CLIENT", "UNBLOCK", own_id, "ERROR"), "UNBLOCKED"),
+                              (("FLUSHDB",), "GONE"), (("HISTORY", "DROP", "config:"), "ERR history is not kept")):  # fmt: skip
+            c.send("CHANGES", "config:", "AFTER", writer("REVISION", "config:"), "BLOCK", 0)
+            wait_for("it waits", lambda: figure(writer, "blocked_clients") == 1)
+            writer(*end)
+            assert str(c.read()).startswith(expected), end
+        c.send("CHANGES", "{app}:", "AFTER", 10**9, "BLOCK", 0)
+        wait_for("it waits", lambda: figure(writer, "blocked_clients") == 1)
+        c.close()
+        wait_for("it is forgotten", lambda: figure(writer, "blocked_clients") == 0)
+
+
+@test
+def a_feed_pushes_until_it_is_stopped_or_its_place_is_gone():
+    server = Server(partitions=4, cores=2)
+    with server.client(resp=3) as c, server.client() as writer:
+        keep(c, "{app}:")
+        writer("SET", "{app}:a", 1)
+        assert "RESP3" in writer.error("FEED", "START", "f", "{app}:", "AFTER", 0)
+        equal(c("FEED", "START", "f", "{app}:", "AFTER", 0, "PREV"), "OK")
+        equal(c.read(), Push([b"feed", b"f", 1, [[b"set", b"{app}:a", b"1", 1, 1, 1, None]]]))
+        assert "has a feed with that id" in c.error("FEED", "START", "f", "{app}:", "AFTER", 0)
+        writer("DEL", "{app}:a")
+        equal(c.read(), Push([b"feed", b"f", 2, [[b"del", b"{app}:a", None, 2, 0, 0, [b"1", 1, 1, 1]]]]))
+        # REVISION comes behind all changes up to it.
+        writer.pipeline([("SET", "{app}:b", i) for i in range(100)])
+        c.send("REVISION", "{app}:")
+        cursor = 2
+        while isinstance(reply := c.read(), Push):
+            cursor = reply[2]
+        equal((reply, cursor), (102, 102))
+        equal([c("FEED", "STOP", "f"), c("FEED", "STOP", "f"), figure(writer, "history_feeds")], [1, 0, 0])
+        # A feed of names that don't change is told how far it is.
+        c("FEED", "START", "silent", "{app}:z", "AFTER", 0)
+        equal(c.read(), Push([b"feed", b"silent", 102, []]))
+        writer("FLUSHDB")
+        equal(c.read(), Push([b"feed", b"silent", None, 103]))
+        assert c.error("FEED", "START", "f", "{app}:", "AFTER", 102).startswith("GONE ")
+        c("FEED", "START", "f", "{app}:", "AFTER", 103)
+        writer("HISTORY", "DROP", "{app}:")
+        equal(c.read(), Push([b"feed", b"f", None, None]))
+        keep(c, "config:")
+        start = ("FEED", "START", "f", "config:", "AFTER", c("REVISION", "config:"))
+        equal([c(*start), c("RESET"), figure(writer, "history_feeds")], ["OK", "RESET", 0])
+        with server.client(resp=3) as leaves:
+            leaves(*start)
+        wait_for("the feed ends with its connection", lambda: figure(writer, "history_feeds") == 0)
+
+
+@test
+def a_node_has_ten_thousand_feeds():
+    server = Server(partitions=2, cores=2)
+    with server.client(resp=3) as c, server.client() as writer:
+        keep(c, "{app}:")
+        replies = c.pipeline([("FEED", "START", i, "{app}:", "AFTER", 0) for i in range(10_001)])
+        equal((replies[:-1], "10000 feeds" in str(replies[-1])), (["OK"] * 10_000, True))
+        writer("SET", "{app}:a", 1)
+        equal(len({push[1] for push in c.read_n(10_000)}), 10_000)
+
+
+@test
+def rights_have_to_cover_the_prefix_also_later():
+    server = Server(partitions=2, cores=2)
+    with server.client() as admin:
+        keep(admin, "config:")
+        cursor = admin("REVISION", "config:")
+        admin("ACL", "SETUSER", "u", "on", ">p", "%R~config:db:*", "~config:", "%W~config:w*", "~config:x\\*", "~config:y[*", "+@read", "+hello")
+        with server.client(user="u", password="p", resp=3) as c, server.client(user="u", password="p") as waits:
+            for prefix in ("config:", "config:db", "config:w", "config:x*", "config:y*"):
+                for request in (("RANGE", prefix), ("RANGE", prefix, "REV", cursor), ("REVISION", prefix),
+                                ("CHANGES", prefix, "AFTER", cursor), ("FEED", "START", "f", prefix, "AFTER", cursor)):  # fmt: skip
+                    assert c.error(*request).startswith("NOPERM "), request
+            assert c.error("HISTORY", "LIST").startswith("NOPERM ")
+            admin("SET", "config:secret", 1)
+            cursor, _, keys = c("RANGE", "config:db:", "FROM", "a", "TO", "z")
+            equal((keys, c("FEED", "START", "f", "config:db:", "AFTER", cursor)), ([], "OK"))
+            waits.send("CHANGES", "config:db:", "AFTER", cursor, "BLOCK", 0)
+            wait_for("it waits", lambda: figure(admin, "blocked_clients") == 1)
+            admin.pipeline([("ACL", "SETUSER", "u", "resetkeys"), ("SET", "config:db:a", 1)])
+            equal((c.read(), str(waits.read())[:6]), (Push([b"feed", b"f", None, None]), "NOPERM"))
+
+
+def a_feed_rests_and_misses_nothing(megabytes: int) -> None:
+    server = Server(partitions=2, cores=2)
+    with server.client(resp=3) as c, server.client() as writer:
+        keep(c, "config:")
+        c("FEED", "START", "f", "config:", "AFTER", c("REVISION", "config:"))
+        most = 0
+        for i in range(megabytes):
+            writer.pipeline([("SET", f"config:{k}", f"{i * 10 + k:100000}") for k in range(10)])
+            most = max(most, *(int(line.split(b" omem=")[1].split()[0]) for line in writer("CLIENT", "LIST").splitlines()))
+        writer("SAVE")
+        equal(figure(writer, "history_feeds_behind"), 1)
+        assert most + figure(writer, "history_memory_bytes") < 10 << 20
+        numbers = []
+        while len(numbers) < megabytes * 10:
+            numbers += [int(change[2]) for change in c.read()[3]]
+        equal(sorted(numbers), list(range(megabytes * 10)))
+        wait_for("it has caught up", lambda: figure(writer, "history_feeds_behind") == 0)
+
+
+@test
+def a_feed_that_is_not_read_takes_little_memory():
+    a_feed_rests_and_misses_nothing(60)
+
+
+@long
+@test(300)
+def a_feed_that_is_not_read_for_a_gigabyte_takes_little_memory():
+    a_feed_rests_and_misses_nothing(1000)
+
+
+@test
+def a_change_comes_once_when_the_leader_is_killed():
+    nodes = cluster(partitions=2, cores=1)
+    leader, first, second = nodes
+    lead_all(leader, 2)
+    with first.client() as c, first.client(resp=3) as fed, second.client() as writer:
+        keep(c, "config:")
+        cursor = c("REVISION", "config:")
+        fed("FEED", "START", "f", "config:", "AFTER", cursor)
+        c.send("CHANGES", "config:", "AFTER", cursor, "BLOCK", 20_000)
+        wait_for("it waits", lambda: "blocked_clients:1" in str(fed("INFO", "clients")))
+        leader.kill()
+        answer(writer, "ONCE", "id", "SET", "config:a", 4)
+        cursor, changes = c.read()
+        equal(([change[:3] for change in changes], fed.read()[2:]), ([[b"set", b"config:a", b"4"]], [cursor, changes]))
+        equal((writer("CHANGES", "config:", "AFTER", cursor), fed.is_silent(0.1)), ([cursor, []], True))
+
+
+@test
+def a_node_that_is_cut_off_says_so_and_still_knows_the_past():
+    nodes = cluster(partitions=2, cores=1, cluster_retry_timeout=500)
+    with nodes[2].client() as c:
+        keep(c, "{app}:")
+        answer(c, "SET", "{app}:a", 1)
+        equal(answer(c, "CHANGES", "{app}:", "AFTER", 0)[0], 1)
+        for server in nodes[:2]:
+            server.kill()
+        for options in ((), ("BLOCK", 10)):
+            assert c.error("CHANGES", "{app}:", "AFTER", 1, *options).startswith("TRYAGAIN ")
+        equal(c("GETREV", "{app}:a", "REV", 1), [b"1", 1, 1])
+    nodes[2].kill()
+    recovered(nodes[2])
+    with nodes[2].client() as c:
+        equal(answer(c, "RANGE", "{app}:"), [1_000_000_001, 0, [[b"{app}:a", b"1", 1, 1, 1]]])
+        assert c.error("CHANGES", "{app}:", "AFTER", 1).startswith("GONE ")
+
+
+@test
+def the_next_leader_writes_above_what_was_closed():
+    a, b = names_in_two_partitions("config:")
+    server = Server(partitions=2, cores=1)
+    with server.client() as c:
+        keep(c, "config:")
+        c("SET", a, 1)
+        # As a leader whose clock is ahead would close it.
+        ahead = c("REVISION", "config:") + (950 << 12)
+        keys = c("RANGE", "config:", "REV", ahead)[2]
+    server.kill()
+    with server.start().client() as c:
+        c("SET", b, 1)
+        equal((c("RANGE", "config:", "REV", ahead)[2], c("GETREV", b)[1] > ahead), (keys, True))
+
+
+@test
+def a_new_node_gets_the_past_with_its_snapshot():
+    first = node(partitions=2, cores=1)
+    with first.client() as c:
+        keep(c, *PREFIXES)
+        pasts = {prefix: Past(c("RANGE", prefix)) for prefix in PREFIXES}
+        c.pipeline([("SET", f"{prefix}{i % 9}", i) for i in range(300) for prefix in PREFIXES] + [("SAVE",)])
+    first.restart()
+    second = node(first, cores=1)
+    wait_for("it votes", lambda: voters(first, 2))
+    with second.client() as c:
+        for prefix, past in pasts.items():
+            answer(c, "CHANGES", prefix, "AFTER", past.cursor)
+            past.take(changes_after(c, prefix, past.cursor, "PREV"))
+            equal(keys_at(c, prefix, past.revisions[100]), past.at(past.revisions[100]))
+            equal(past.at(past.cursor), c("RANGE", prefix)[2])
+    assert "snapshot" in second.log_text()
+
+
+@test
+def copies_of_changes_alone_equal_ranges_at_any_node_while_leaders_change():
+    nodes = cluster(partitions=3, cores=2, flush_interval_ms=100)
+    with nodes[0].client() as c:
+        keep(c, *PREFIXES)
+        pasts = {prefix: Past(c("RANGE", prefix)) for prefix in PREFIXES}
+    over = threading.Event()
+
+    def write(server: Server, rng: random.Random) -> None:
+        with server.client() as writer:
+            while not over.is_set():
+                a, b = (f"{prefix}{rng.randrange(8)}" for prefix in [rng.choice(PREFIXES)] * 2)
+                writer.ask(*rng.choice((("INCR", a), ("INCR", a), ("DEL", a), ("MSET", a, 1, b, 2), ("SET", a, 1, "PX", 5))))
+
+    threads = [threading.Thread(target=write, args=(server, random.Random(i))) for i, server in enumerate(nodes)]
+    for thread in threads:
+        thread.start()
+    rng = random.Random(7)
+    clients = [server.client() for server in nodes]
+    try:
+        for step in range(scaled(120)):
+            if step % 20 == 19:
+                c = rng.choice(clients)
+                c.ask("CLUSTER", "TRANSFER", rng.randrange(3), c("CLUSTER", "MYID"))
+            prefix = rng.choice(PREFIXES)
+            past = pasts[prefix]
+            revision, _, keys = answer(rng.choice(clients), "RANGE", prefix)
+            while past.cursor < revision:
+                past.take(answer(rng.choice(clients), "CHANGES", prefix, "AFTER", past.cursor, "PREV")[1])
+            equal(past.at(revision), keys)
+            earlier = rng.choice(past.revisions)
+            equal(answer(rng.choice(clients), "RANGE", prefix, "REV", earlier)[2], past.at(earlier))
+    finally:
+        over.set()
+        for thread in threads:
+            thread.join()
+
+
+main()
