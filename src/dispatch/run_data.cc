@@ -180,14 +180,26 @@ void RunBlocking(Client* client, Partition* partition, const Request& request,
                  const Caller& caller) {
   const ReplyAddress reply{client->core->number(), client->id, client->replies.Reserve()};
   NoteReserved(client, reply.slot);
-  NoteBlocked(client, request.args, partition->id(), reply.slot);
+  // Most of these requests don't wait, and need no copy of their arguments.
+  NoteBlocked(client, {}, partition->id(), reply.slot);
   std::string bytes;
   const ExecResult result = partition->Execute(request, caller, reply, &bytes);
+  if (client->blocked && (result.blocked || result.suspended)) {
+    client->blocked_args = OwnedArgs(request.args);
+  }
   if (result.blocked) return;
   if (result.suspended) return partition->DeliverWhenOver(reply);
   if (partition->IsOpen(result.gate)) return client->ReplyArrived(reply.slot, bytes);
+  // On the client's own core the reply can wait as that of any other command, together with those
+  // before it, which costs less than a delivery for each.
+  const bool is_queued = partition->host()->core() == client->core &&
+                         client->reply_mode == ReplyMode::kOn &&
+                         client->replies.TakeBack(reply.slot);
   client->NeedsNoWait(bytes.size());
-  partition->DeliverAt(result.gate, result.is_write, reply, std::move(bytes));
+  if (!is_queued)
+    return partition->DeliverAt(result.gate, result.is_write, reply, std::move(bytes));
+  client->replies.Begin(partition)->append(bytes);
+  FinishReply(client, partition, result);
 }
 
 void WaitForAnnouncement(Client* client, Partition* partition, const ExecResult& result) {

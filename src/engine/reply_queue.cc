@@ -114,6 +114,17 @@ void ReplyQueue::NoteRun(uint64_t slot, size_t reply_bytes) {
   --pending_requests_;
 }
 
+bool ReplyQueue::TakeBack(uint64_t slot) {
+  if (slot + 1 != next_number_ || FindSlot(slot) == nullptr || !before_.empty()) return false;
+  CHECK(!nodes_.back().has_run);
+  nodes_.pop_back();
+  --next_number_;
+  --open_slots_;
+  --pending_requests_;
+  if (empty()) Reset();
+  return true;
+}
+
 ReplyQueue::Node* ReplyQueue::FindSlot(uint64_t slot) {
   // Numbers are consecutive, so the place follows from the distance to the end.
   if (slot >= next_number_ || next_number_ - slot > nodes_.size() - head_) return nullptr;

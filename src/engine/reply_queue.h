@@ -39,6 +39,9 @@ class ReplyQueue {
   uint64_t ReserveFor(size_t reply_bytes);
   // The request of a reserved place has run, and its reply has so many bytes.
   void NoteRun(uint64_t slot, size_t reply_bytes);
+  // Gives up a reserved place, as if it had never been. False, with nothing done, when it is
+  // filled, or something was put before or behind it. REQUIRES: no NoteRun for it.
+  [[nodiscard]] bool TakeBack(uint64_t slot);
   // Fills a reserved place. False when there is no such place (any more).
   bool Fill(uint64_t slot, std::string_view bytes);
   // The reserved place stays without a reply (CLIENT REPLY OFF).

@@ -49,6 +49,25 @@ TEST_CASE("a request that has run counts with the bytes of its reply, before tha
   CHECK(queue.bytes() == 0);
 }
 
+TEST_CASE("only the last place can be taken back, while it is empty and nothing is before it") {
+  ReplyQueue queue;
+  const uint64_t first = queue.Reserve();
+  const uint64_t second = queue.Reserve();
+  CHECK_FALSE(queue.TakeBack(first));
+  CHECK(queue.TakeBack(second));
+  CHECK((queue.open_slots() == 1 && queue.pending_requests() == 1));
+  CHECK(queue.PutBefore(first, "a"));
+  CHECK_FALSE(queue.TakeBack(first));
+  CHECK(queue.Fill(first, "b"));
+  CHECK(Take(&queue) == "ab");
+  const uint64_t filled = queue.Reserve();
+  CHECK(queue.Fill(filled, "c"));
+  CHECK_FALSE(queue.TakeBack(filled));
+  CHECK(Take(&queue) == "c");
+  CHECK(queue.TakeBack(queue.Reserve()));
+  CHECK(queue.empty());
+}
+
 TEST_CASE("an abandoned reply leaves no trace") {
   ReplyQueue queue;
   Ready(&queue, "a");
