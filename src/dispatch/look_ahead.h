@@ -10,8 +10,8 @@ namespace holdfast::engine {
 class Client;
 
 // `input` begins with a request of the client, and isn't parsed yet. Takes the first argument of
-// each request for its key: a wrong guess only costs time. Returns after how many bytes it pays to
-// call again. Loop thread of the client's core.
+// each command for its key, also behind ONCE: a wrong guess only costs time. Returns after how many
+// bytes it pays to call again. Loop thread of the client's core.
 size_t LookAhead(const Client& client, std::string_view input);
 
 }  // namespace holdfast::engine

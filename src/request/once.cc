@@ -58,12 +58,13 @@ OnceNamer::OnceNamer(const OncePrefix& prefix, std::string_view user)
     : keep_ms_(prefix.keep_ms), user_(user), name_{Hash64(prefix.id, 1), Hash64(prefix.id, 2)} {}
 
 void OnceNamer::Add(const Request& request, std::span<const int> keys) {
-  for (const int i : keys) {
-    const std::string_view key = request.args[static_cast<size_t>(i)];
-    if (slot_ == kSlots) slot_ = KeySlot(key);
-    for (uint64_t& hash : name_) AddTo(&hash, key, request.db);
-  }
+  for (const int i : keys) AddKey(request.args[static_cast<size_t>(i)], request.db);
   AddTo(&digest_, request);
+}
+
+void OnceNamer::AddKey(std::string_view key, uint32_t db) {
+  if (slot_ == kSlots) slot_ = KeySlot(key);
+  for (uint64_t& hash : name_) AddTo(&hash, key, db);
 }
 
 uint64_t DigestOf(std::span<const Request> requests) {

@@ -56,6 +56,8 @@ class OnceNamer {
   explicit OnceNamer(const OncePrefix& prefix, std::string_view user = {});
   // The next command, with the positions of its keys (FindKeys). REQUIRES: the arity fits.
   void Add(const Request& request, std::span<const int> keys);
+  // What Add does for each key. The name depends on nothing else of a command.
+  void AddKey(std::string_view key, uint32_t db);
   // False when no command has a key.
   [[nodiscard]] bool Finish(Once* once) const;
 

@@ -335,7 +335,7 @@ void RequestParser::ReleaseMemory() {
   std::string().swap(unquoted_);
 }
 
-bool SkipRequest(std::string_view* input, std::string_view* second) {
+bool SkipRequest(std::string_view* input, std::span<std::string_view> first) {
   constexpr size_t kMostStrings = 16;
   const size_t size = input->size();
   const char* const bytes = input->data();
@@ -352,13 +352,13 @@ bool SkipRequest(std::string_view* input, std::string_view* second) {
   };
   const size_t strings = take_header('*');
   if (strings > kMostStrings || at > size) return false;
-  *second = {};
   for (size_t i = 0; i < strings; ++i) {
     const size_t length = take_header('$');
     if (length > size || at + length + 2 > size) return false;
-    if (i == 1) *second = {bytes + at, length};
+    if (i < first.size()) first[i] = {bytes + at, length};
     at += length + 2;
   }
+  for (size_t i = strings; i < first.size(); ++i) first[i] = {};
   input->remove_prefix(at);
   return true;
 }

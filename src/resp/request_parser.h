@@ -124,7 +124,8 @@ class RequestParser {
 };
 
 // A quick look that judges nothing: takes a whole array of a few bulk strings off the front of
-// `*input`, and gives its second one, or an empty one. False: something else is there.
-bool SkipRequest(std::string_view* input, std::string_view* second);
+// `*input`, and fills `first` with its first ones, then with empty ones. False: something else is
+// there.
+bool SkipRequest(std::string_view* input, std::span<std::string_view> first);
 
 }  // namespace holdfast::resp

@@ -480,18 +480,18 @@ TEST_CASE("requests: the work is linear in the request's size") {
   CHECK(SecondsInPieces(line + "\n", 1, line.size() / 5) < kSeconds);
 }
 
-TEST_CASE("a quick look finds the second string of whole requests, and nothing else") {
+TEST_CASE("a quick look finds the first strings of whole requests, and nothing else") {
   const std::string first = "*3\r\n$3\r\nSET\r\n$2\r\nk1\r\n$0\r\n\r\n";
   const std::string both = first + "*1\r\n$4\r\nPING\r\n";
   std::string_view input = both;
-  std::string_view second;
-  CHECK((SkipRequest(&input, &second) && second == "k1"));
-  CHECK((SkipRequest(&input, &second) && second.empty() && input.empty()));
+  std::string_view two[2];
+  CHECK((SkipRequest(&input, two) && two[0] == "SET" && two[1] == "k1"));
+  CHECK((SkipRequest(&input, two) && two[0] == "PING" && two[1].empty() && input.empty()));
   std::vector<std::string> others = {"PING\r\n", "*17\r\n", "*1\r\n$18446744073709551615\r\nx\r\n"};
   for (size_t size = 0; size < first.size(); ++size) others.push_back(first.substr(0, size));
   for (const std::string& other : others) {
     input = other;
-    CHECK_FALSE(SkipRequest(&input, &second));
+    CHECK_FALSE(SkipRequest(&input, two));
     CHECK(input == other);
   }
 }
