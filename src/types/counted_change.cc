@@ -13,8 +13,10 @@ CountedChange::CountedChange(engine::ExecContext& ctx, engine::Key* key, data::O
       size_(*key ? key->object->collection()->size() : 0) {}
 
 bool CountedChange::IsThere(std::string_view element) const {
-  const auto it = is_there_.find(element);
-  if (it != is_there_.end()) return it->second;
+  if (latest_.has_value()) {
+    if (latest_->first == element) return latest_->second;
+    if (const auto it = earlier_.find(element); it != earlier_.end()) return it->second;
+  }
   return *key_ && key_->object->collection()->Contains(element);
 }
 
@@ -26,6 +28,11 @@ int64_t CountedChange::ExpiryOf(std::string_view element) const {
   return expiries_ == nullptr ? 0 : expiries_->Of(element);
 }
 
+void CountedChange::Note(std::string_view element, bool is_there) {
+  if (latest_.has_value()) earlier_[latest_->first] = latest_->second;
+  latest_ = {element, is_there};
+}
+
 void CountedChange::Name(std::string_view element) {
   if (!ctx_.WantsElements(event_class_)) return;
   if (named_.insert(element).second) engine::AppendElement(&elements_, element);
@@ -33,7 +40,7 @@ void CountedChange::Name(std::string_view element) {
 
 bool CountedChange::Put(std::string_view element, std::string_view value) {
   const bool is_new = !IsThere(element);
-  is_there_[element] = true;
+  Note(element, true);
   size_ += is_new ? 1 : 0;
   changes_.Put(element, value);
   Name(element);
@@ -50,7 +57,7 @@ void CountedChange::SetExpiry(std::string_view element, int64_t at_ms) {
 bool CountedChange::Delete(std::string_view element) {
   if (!IsThere(element)) return false;
   SetExpiry(element, 0);
-  is_there_[element] = false;
+  Note(element, false);
   --size_;
   changes_.Delete(element);
   Name(element);

@@ -5,8 +5,10 @@
 #include <absl/container/flat_hash_set.h>
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "data/element_expiries.h"
 #include "partition/context.h"
@@ -38,6 +40,7 @@ class CountedChange {
   const std::string& elements() const { return elements_; }
 
  private:
+  void Note(std::string_view element, bool is_there);
   void Name(std::string_view element);
 
   engine::ExecContext& ctx_;
@@ -47,7 +50,9 @@ class CountedChange {
   const data::ElementExpiries* const expiries_;  // before the changes
   uint64_t size_;                                // after them, as what follows
   data::ElementChanges changes_;
-  absl::flat_hash_map<std::string_view, bool> is_there_;
+  // Whether changed elements are there. Most commands change one, which needs no table.
+  std::optional<std::pair<std::string_view, bool>> latest_;
+  absl::flat_hash_map<std::string_view, bool> earlier_;
   data::ExpiryChanges changed_expiries_;
   // Empty unless clients want to know them:
   std::string elements_;

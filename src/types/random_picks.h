@@ -60,7 +60,7 @@ void PickRandom(engine::ExecContext& ctx, int64_t count, uint64_t size, const An
     ctx.GiveWay();
     if (all.empty()) {
       Element element = any();
-      while (!repeats && !taken.emplace(NameOf(element)).second) element = any();
+      while (!repeats && picks > 1 && !taken.emplace(NameOf(element)).second) element = any();
       take(element);
     } else if (repeats) {
       take(all[rng->Below(size)]);
