@@ -175,6 +175,9 @@ bool ListObject::HasRoom(const Run& run, size_t value_bytes) {
 // ---- Among runs
 
 ListObject::Runs::const_iterator ListObject::RunOf(int64_t position) const {
+  // Pushes and pops need no search.
+  if (position <= (*runs_.begin())->last) return runs_.begin();
+  if (const auto last = std::prev(runs_.end()); position >= (*last)->first) return last;
   const auto after = runs_.upper_bound(position);
   return after == runs_.begin() ? after : std::prev(after);
 }
@@ -273,6 +276,7 @@ bool ListObject::Delete(std::string_view element) {
   }
   run_bytes_ += run->MemoryBytes();
   // Neighbours that have become small join, the one behind first.
+  if (run->count > kRunItems / 2 || run->bytes.size() > kRunBytes / 2) return true;
   if (!TryJoin(at) && at != runs_.begin()) TryJoin(std::prev(at));
   return true;
 }
