@@ -46,20 +46,14 @@ void AppendRecordKey(std::string* out, const Effect& effect) {
   AppendMetaKey(out, effect.slot, effect.database, effect.key);
 }
 
-void AppendPrefixedMeta(std::string* out, const Meta& meta) {
-  std::string bytes;  // fits the small-string buffer or one small allocation; rare effects only
-  AppendMeta(&bytes, meta);
-  AppendLengthPrefixed(out, bytes);
-}
-
-// Writes the record's length before its meta without building the record elsewhere first.
-void AppendPutMeta(std::string* out, const Effect& effect) {
-  const Meta& meta = effect.meta;
+// Writes the length of the meta and of the `value_bytes` that will follow it, and then the meta,
+// without building that elsewhere first.
+void AppendPrefixedMeta(std::string* out, const Meta& meta, size_t value_bytes = 0) {
   size_t size = 3 + 8 + VarintSize(meta.revision - meta.created) + VarintSize(meta.version);
   if (meta.expire_at_ms != 0) size += VarintSize(EndNumber(meta));
   if (HasSessionSlot(meta)) size += VarintSize(meta.session_slot);
   if (meta.fence != 0) size += VarintSize(meta.fence);
-  AppendVarint(out, size + effect.value.size());
+  AppendVarint(out, size + value_bytes);
   const size_t before = out->size();
   AppendMeta(out, meta);
   CHECK(out->size() - before == size);
@@ -276,7 +270,7 @@ void AppendEffect(std::string* payload, const Effect& effect) {
   AppendRecordKey(payload, effect);
   switch (effect.kind) {
     case EffectKind::kPut:
-      AppendPutMeta(payload, effect);
+      AppendPrefixedMeta(payload, effect.meta, effect.value.size());
       payload->append(effect.value);
       break;
     case EffectKind::kDelete:
@@ -316,7 +310,7 @@ void AppendPutHead(std::string* payload, const Effect& effect) {
   CHECK(effect.kind == EffectKind::kPut);
   AppendTag(payload, effect);
   AppendRecordKey(payload, effect);
-  AppendPutMeta(payload, effect);
+  AppendPrefixedMeta(payload, effect.meta, effect.value.size());
 }
 
 void AppendAuthor(std::string* payload, const Author& author) {
