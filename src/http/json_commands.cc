@@ -2,6 +2,7 @@
 
 #include <absl/strings/escaping.h>
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 #include <utility>
 
@@ -109,9 +110,14 @@ std::string Quoted(std::string_view text) {
   return Json(text).dump(-1, ' ', false, Json::error_handler_t::replace);
 }
 
+// Whether it stands for itself in JSON, whatever is around it.
+bool IsPlain(char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; }
+
 void AppendText(std::string_view text, bool base64, std::string* out) {
   if (base64) {
     out->append("\"").append(absl::Base64Escape({text.data(), text.size()})).append("\"");
+  } else if (std::ranges::all_of(text, IsPlain)) {
+    out->append("\"").append(text).append("\"");
   } else {
     out->append(Quoted(text));
   }

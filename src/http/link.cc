@@ -34,10 +34,10 @@ bool Link::IsOpen() const {
 bool Link::Receive() {
   // So much at once that a large reply doesn't take long, and not everything that there is.
   for (int i = 0; i < kReadsAtOnce; ++i) {
-    const size_t size = input_.size();
-    input_.resize(size + kLinkReadBytes);
-    const ssize_t got = ::recv(socket_.fd(), input_.data() + size, kLinkReadBytes, MSG_DONTWAIT);
-    input_.resize(size + (got > 0 ? static_cast<size_t>(got) : 0));
+    // Room in input_ would be filled with zeros first, for the shortest reply.
+    char bytes[kLinkReadBytes];
+    const ssize_t got = ::recv(socket_.fd(), bytes, sizeof bytes, MSG_DONTWAIT);
+    if (got > 0) input_.append(bytes, static_cast<size_t>(got));
     if (got > 0 && static_cast<size_t>(got) == kLinkReadBytes) continue;
     return got > 0 || (got < 0 && (errno == EAGAIN || errno == EINTR));
   }

@@ -35,7 +35,12 @@ int64_t NowMs() { return SystemClock()->MonotonicMs(); }
 
 Stream::Stream(int fd, std::unique_ptr<net::TlsStream> tls,
                std::function<bool(const std::string&)> begin_work)
-    : fd_(fd), tls_(std::move(tls)), begin_work_(std::move(begin_work)) {
+    : fd_(fd),
+      tls_(std::move(tls)),
+      begin_work_(std::move(begin_work)),
+      peer_address_(net::PeerAddress(fd)),
+      local_address_(net::LocalAddress(fd)),
+      input_(kReadBytes, '\0') {
   // An answer's head and body are written one after the other. Without this the body would wait
   // until the peer's system has acknowledged the head.
   const int on = 1;
@@ -58,8 +63,6 @@ bool Stream::Await(short events, int64_t deadline_ms) const {
 
 bool Stream::Fill(int64_t deadline_ms) {
   Flush();  // "100 Continue", for which the peer waits
-  input_.resize(kReadBytes);
-  begin_ = input_.size();
   size_t bytes = 0;
   while (bytes == 0 && !ended_) {
     if (tls_ == nullptr) {
@@ -92,8 +95,8 @@ bool Stream::Fill(int64_t deadline_ms) {
     if (ended_ || (tls_->input_waits() && !tls_->congested())) continue;
     if (!Await(tls_->wants_write() ? POLLIN | POLLOUT : POLLIN, deadline_ms)) break;
   }
-  input_.resize(bytes);
   begin_ = 0;
+  end_ = bytes;
   return bytes > 0;
 }
 
@@ -103,7 +106,7 @@ bool Stream::AwaitRequest(int64_t ms) {
 
 void Stream::TellHandshake() const {
   const std::string why = tls_->error().empty() ? "it has left" : tls_->error();
-  LogAlike(LogLevel::kNotice, "http-port", "http-port: {}: {}", net::PeerAddress(fd_), why);
+  LogAlike(LogLevel::kNotice, "http-port", "http-port: {}: {}", peer_address_, why);
 }
 
 int Stream::AwaitOther(int fd, short events, int64_t ms, bool may_leave) {
@@ -128,7 +131,7 @@ ssize_t Stream::read(char* into, size_t size) {
   if (fault_ != Fault::kNone) return -1;
   if (!is_readable() && !Fill(deadline_ms_)) return ended_ ? 0 : Fail(Fault::kLate);
   if (read_bytes_ == most_bytes_) return Fail(Fault::kTooLarge);
-  const size_t taken = std::min({size, input_.size() - begin_, most_bytes_ - read_bytes_});
+  const size_t taken = std::min({size, end_ - begin_, most_bytes_ - read_bytes_});
   std::memcpy(into, input_.data() + begin_, taken);
   begin_ += taken;
   read_bytes_ += taken;
@@ -193,13 +196,8 @@ void Stream::End() {
                         Await(POLLIN, NowMs() + 1);
   const int64_t deadline_ms = NowMs() + kLingerMs;
   while (sends_on && Await(POLLIN, deadline_ms)) {
-    input_.resize(kReadBytes);
     if (::recv(fd_, input_.data(), input_.size(), 0) <= 0) break;
   }
 }
-
-std::string Stream::PeerAddress() const { return net::PeerAddress(fd_); }
-
-std::string Stream::LocalAddress() const { return net::LocalAddress(fd_); }
 
 }  // namespace holdfast::http

@@ -48,8 +48,8 @@ class Stream final : public httplib::Stream {
   [[nodiscard]] bool BeginWork(const std::string& user) { return begin_work_(user); }
   bool encrypted() const { return tls_ != nullptr; }
   // "127.0.0.1:50000"
-  std::string PeerAddress() const;
-  std::string LocalAddress() const;
+  const std::string& PeerAddress() const { return peer_address_; }
+  const std::string& LocalAddress() const { return local_address_; }
   // What is wrong with it, or with the connection.
   Fault fault() const { return fault_; }
   // Something of this request has been read.
@@ -59,7 +59,7 @@ class Stream final : public httplib::Stream {
   void End();
 
   // ---- httplib::Stream
-  bool is_readable() const override { return begin_ < input_.size(); }
+  bool is_readable() const override { return begin_ < end_; }
   bool is_writable() const override { return fault_ != Fault::kGone; }
   // Negative when there was a fault, 0 at the end.
   ssize_t read(char* into, size_t size) override;
@@ -87,10 +87,13 @@ class Stream final : public httplib::Stream {
   const int fd_;
   const std::unique_ptr<net::TlsStream> tls_;
   const std::function<bool(const std::string&)> begin_work_;
+  const std::string peer_address_;
+  const std::string local_address_;
   std::vector<char> scratch_;  // for TLS
   std::string output_;         // written, and not yet sent
-  std::string input_;          // [begin_, …) wasn't read yet
+  std::string input_;          // [begin_, end_) wasn't read yet
   size_t begin_ = 0;
+  size_t end_ = 0;
   bool ended_ = false;  // the peer sends no more
   int64_t deadline_ms_ = 0;
   size_t read_bytes_ = 0;

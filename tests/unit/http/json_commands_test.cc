@@ -72,6 +72,7 @@ TEST_CASE("replies keep their types") {
   CHECK(Write("$-1\r\n") == R"({"result":null})");
   CHECK(Write("*3\r\n$4\r\na\"\n\x01\r\n*1\r\n:1\r\n*-1\r\n") ==
         R"({"result":["a\"\n\u0001",[1],null]})");
+  CHECK(Write("*2\r\n$1\r\n\"\r\n$1\r\n\\\r\n") == R"({"result":["\"","\\"]})");
   CHECK(Write("$1\r\n\xff\r\n") == "{\"result\":\"\xef\xbf\xbd\"}");
   CHECK(Write("-ERR \"no\"\r\n") == R"({"error":"ERR \"no\""})");
 }
