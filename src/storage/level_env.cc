@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/bytes.h"
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/numbers.h"
@@ -175,6 +176,38 @@ class FramedSequentialFile final : public leveldb::SequentialFile {
   uint64_t offset_ = 0;    // of the next frame
   bool ended_ = false;
 };
+
+// The first log whose writes are in none of a manifest's tables; 0 stays when it names none.
+// LevelDB's doc/log_format.md has the format. Each edit that names that log begins with it.
+leveldb::Status ReadFirstLog(leveldb::SequentialFile* manifest, uint64_t* log) {
+  constexpr size_t kBlockBytes = 32 << 10;
+  constexpr size_t kHeaderBytes = 7;  // checksum, length(u16 LE), kind of piece
+  constexpr char kWholePiece = 1;
+  constexpr char kLastPiece = 4;
+  constexpr uint8_t kLogTag = 2;
+  std::string scratch(kBlockBytes, '\0');
+  std::string edit;
+  while (true) {
+    leveldb::Slice got;
+    const leveldb::Status status = manifest->Read(kBlockBytes, &got, scratch.data());
+    if (!status.ok() || got.empty()) return status;
+    ByteReader block(std::string_view(got.data(), got.size()));
+    std::string_view header;
+    while (block.ReadBytes(kHeaderBytes, &header)) {
+      const size_t size =
+          size_t{static_cast<uint8_t>(header[5])} << 8 | static_cast<uint8_t>(header[4]);
+      std::string_view piece;
+      if (!block.ReadBytes(size, &piece)) break;
+      edit.append(piece);
+      if (header[6] != kWholePiece && header[6] != kLastPiece) continue;
+      ByteReader in(edit);
+      uint8_t tag = 0;
+      uint64_t number = 0;
+      if (in.ReadByte(&tag) && tag == kLogTag && in.ReadVarint(&number)) *log = number;
+      edit.clear();
+    }
+  }
+}
 
 class RandomFile final : public leveldb::RandomAccessFile {
  public:
@@ -358,6 +391,10 @@ class Env final : public leveldb::EnvWrapper, public LevelEnv {
     }
     auto size = fs_->FileSize(path);
     if (!size.ok()) return ToLevel(size.status());
+    if (kind == FileKind::kManifest) {
+      const leveldb::Status whole = CheckManifestEnd(path, number, size.value());
+      if (!whole.ok()) return whole;
+    }
     auto later = kind == FileKind::kLog ? LaterLogHasFrames(path, number) : Result<bool>(false);
     if (!later.ok()) return ToLevel(later.status());
     FrameReader reader(std::move(file).value(), size.value(), FrameSeed(kind, number));
@@ -455,6 +492,30 @@ class Env final : public leveldb::EnvWrapper, public LevelEnv {
   }
 
  private:
+  // A log is removed only after the manifest durably says that its writes are in a table. So when
+  // the manifest still counts on it, what is missing of the manifest is no torn tail. LevelDB would
+  // go on with the next log, and remove that table.
+  leveldb::Status CheckManifestEnd(const std::string& path, uint64_t number, uint64_t size) {
+    auto file = fs_->OpenForReading(path);
+    if (!file.ok()) return ToLevel(file.status());
+    FrameReader reader(std::move(file).value(), size, FrameSeed(FileKind::kManifest, number));
+    FramedSequentialFile manifest(std::move(reader), path, /*may_be_torn=*/true);
+    uint64_t log = 0;
+    const leveldb::Status status = ReadFirstLog(&manifest, &log);
+    if (!status.ok() || log == 0) return status;
+    auto names = fs_->List(DirectoryOf(path));
+    if (!names.ok()) return ToLevel(names.status());
+    for (const std::string& name : names.value()) {
+      uint64_t other = 0;
+      if (KindOf(name, &other) == FileKind::kLog && other == log) return leveldb::Status::OK();
+    }
+    // A power cut may take a log that was never synced.
+    auto later = LaterLogHasFrames(path, log);
+    if (!later.ok() || !later.value()) return ToLevel(later.status());
+    return leveldb::Status::Corruption(path + " is damaged at its end, or log " +
+                                       std::to_string(log) + " is missing");
+  }
+
   // A log gets its first frame only after the log before it was synced and closed.
   Result<bool> LaterLogHasFrames(const std::string& path, uint64_t number) {
     auto names = fs_->List(DirectoryOf(path));

@@ -11,7 +11,8 @@
 //    power loss may leave; without them it passes over damage in the middle. So logs and manifests
 //    are written as frames (wal.h; frames start at offset 0, seeded with the file's number), and
 //    are given to LevelDB up to a torn tail, or refused when the damage is something else: when a
-//    later frame, or a frame in a later log, shows that the place had been durable.
+//    later frame, or a frame in a later log, shows that the place had been durable. For
+//    the end of a manifest that is shown by a log which is gone, though the rest counts on it.
 //  - P52, P53: after the first failed write or sync of any file nothing is written any more.
 #pragma once
 

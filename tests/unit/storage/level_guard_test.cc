@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <thread>
 
 #include "storage/io_thread.h"
 #include "storage/level_env.h"
@@ -356,6 +357,26 @@ TEST_CASE("a manifest that is damaged is refused, one with a torn tail is not") 
   REQUIRE(store.status().message() == "");
   std::string value;
   CHECK(store.value()->Get("key4", &value).ok());
+}
+
+TEST_CASE("P51 damage at the end of a manifest is refused when a log was removed for it") {
+  GuardRig rig(LevelGuards::kOn);
+  const std::string first_log = rig.LogFile();
+  int last = 0;
+  while (rig.LogFile() == first_log) REQUIRE(rig.Put(++last, true).ok());
+  REQUIRE(rig.Put(++last, true).ok());
+  while (rig.fs.Exists(first_log).value()) std::this_thread::yield();
+  rig.fs.KillProcess();
+  std::string manifest;
+  for (const std::string& path : rig.fs.AllFiles()) {
+    if (path.find("MANIFEST") != std::string::npos) manifest = path;
+  }
+  const uint64_t size = rig.fs.Contents(manifest).size();
+  rig.fs.FlipBit(manifest, size - 12, 1);
+  CHECK(rig.KillAndOpen().IsCorruption());
+  rig.fs.FlipBit(manifest, size - 12, 1);
+  REQUIRE(rig.KillAndOpen().ok());
+  CHECK(rig.Count(1, last) == last);
 }
 
 }  // namespace
