@@ -1,11 +1,13 @@
 #include "server/config_loader.h"
 
+#include <yaml-cpp/eventhandler.h>
 #include <yaml-cpp/yaml.h>
 
 #include <algorithm>
 #include <filesystem>
 #include <optional>
 #include <set>
+#include <sstream>
 #include <utility>
 #include <vector>
 
@@ -134,6 +136,40 @@ Result<std::vector<FileEntry>> Entries(const YAML::Node& root, const std::string
   return entries;
 }
 
+// Notes where documents begin.
+struct DocumentStarts final : YAML::EventHandler {
+  void OnDocumentStart(const YAML::Mark& mark) override { marks.push_back(mark); }
+  void OnDocumentEnd() override {}
+  void OnNull(const YAML::Mark&, YAML::anchor_t) override {}
+  void OnAlias(const YAML::Mark&, YAML::anchor_t) override {}
+  void OnScalar(const YAML::Mark&, const std::string&, YAML::anchor_t,
+                const std::string&) override {}
+  void OnSequenceStart(const YAML::Mark&, const std::string&, YAML::anchor_t,
+                       YAML::EmitterStyle::value) override {}
+  void OnSequenceEnd() override {}
+  void OnMapStart(const YAML::Mark&, const std::string&, YAML::anchor_t,
+                  YAML::EmitterStyle::value) override {}
+  void OnMapEnd() override {}
+
+  std::vector<YAML::Mark> marks;
+};
+
+// Not by YAML::LoadAll: at a comma outside of brackets that finds empty documents without end.
+Status CheckOneDocument(const std::string& text, const std::string& file) {
+  std::istringstream in(text);
+  YAML::Parser parser(in);
+  DocumentStarts starts;
+  const std::vector<YAML::Mark>& marks = starts.marks;
+  while (marks.size() < 3) {
+    if (!parser.HandleNextDocument(starts)) break;
+  }
+  if (marks.size() < 2) return Status::Ok();
+  if (marks.size() == 3 && marks[1].pos == marks[2].pos) {
+    return Fault(file + ":" + std::to_string(marks[1].line + 1), "not valid YAML: a stray comma");
+  }
+  return Fault(file, "the file must hold one YAML document");
+}
+
 // yaml-cpp reports by exceptions; they end here.
 Result<std::vector<FileEntry>> ParseFile(std::string_view plain, const std::string& file,
                                          Faults* faults) {
@@ -141,10 +177,8 @@ Result<std::vector<FileEntry>> ParseFile(std::string_view plain, const std::stri
   RETURN_IF_ERROR(ready.status());
   const std::string& text = ready.value();
   try {
-    const std::vector<YAML::Node> documents = YAML::LoadAll(text);
-    if (documents.empty()) return std::vector<FileEntry>();
-    if (documents.size() > 1) return Fault(file, "the file must hold one YAML document");
-    return Entries(documents.front(), text, file, faults);
+    RETURN_IF_ERROR(CheckOneDocument(text, file));
+    return Entries(YAML::Load(text), text, file, faults);
   } catch (const YAML::Exception& e) {
     const int line = e.mark.is_null() ? 1 : e.mark.line + 1;
     return Fault(file + ":" + std::to_string(line),

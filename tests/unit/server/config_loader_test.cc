@@ -185,6 +185,8 @@ TEST_CASE("a fault in the file is named with its line") {
         "3: the quotes of the value of 'dir' aren't closed");
   CHECK(fault("dir: 'x''\nport: 2\n") == "1: the quotes of the value of 'dir' aren't closed");
   CHECK(fault("port: 1\n---\nport: 2\n") == " the file must hold one YAML document");
+  CHECK(fault("{\"port\": 1},\n") == "1: not valid YAML: a stray comma");
+  CHECK(fault("# x\n, port: 1\n") == "2: not valid YAML: a stray comma");
   CHECK(Fault({directory.Write("big.yaml", std::string(2 << 20, '#'))}).find("1 MiB") !=
         std::string::npos);
 }
