@@ -104,13 +104,16 @@ void Span::PassOnEvents() {
   for (Partition* const owner : owners) owner->AddKeyEvent({.joint = joint});
 }
 
-// Keys in memory may tell what it has seen in another partition. While that isn't committed, they
-// wait for an entry that needs it.
+// Keys in memory may tell what it has seen in another partition. While that isn't committed, or
+// another node may lead there by now, they wait for an entry that needs it.
 bool Span::NeedsEntries() const {
-  const auto has_seen_open = [](const Member& member) {
-    return member.used && member.seen > member.partition->commit_index();
+  const auto may_be_wrong = [](const Member& member) {
+    if (!member.used) return false;
+    const raft::Membership& nodes = member.partition->replica()->group().membership();
+    return member.seen > member.partition->commit_index() || nodes.voters.size() > 1 ||
+           !nodes.outgoing.empty();
   };
-  return logs_ || (changes_ && used_count() > 1 && std::ranges::any_of(members_, has_seen_open));
+  return logs_ || (changes_ && used_count() > 1 && std::ranges::any_of(members_, may_be_wrong));
 }
 
 // The request has changed something.

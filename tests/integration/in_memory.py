@@ -311,6 +311,39 @@ def a_write_in_memory_waits_for_the_rounds_of_all_its_partitions():
 
 
 @test
+def no_old_value_comes_from_a_partition_that_has_another_leader():
+    old, *rest = cluster(partitions=4, cores=1)
+    keys = [key_of(i, 4) for i in range(4)]
+
+    def first_taken_over():
+        lines = [(each, each.info("raft")) for each in asked]
+        roles = ((p, each, info[f"partition_{p}"]) for each, info in lines for p in range(4))
+        return next(((p, each) for p, each, line in roles if "role=leader" in line), None)
+
+    with make_cache(old) as c, cache_of(rest[0]) as one, cache_of(rest[1]) as other:
+        asked = (one, other)
+        for attempt in range(3):
+            lead_all(old, 4)
+            c("MSET", *(word for key in keys for word in (key, "old")))
+            assert c.is_silent(0.3)  # nothing is on its way to it
+            old.process.send_signal(signal.SIGSTOP)
+            try:
+                c.send("MULTI")  # so that it reads this connection before it hears of the election
+                deadline = time.monotonic() + 20
+                while not (taken := first_taken_over()):  # without pauses: only one may be taken
+                    assert time.monotonic() < deadline, "nobody takes over"
+                lost, there = taken
+                there("SET", keys[lost], "new")
+                copy = f"{{{keys[0 if lost else 1]}}}{attempt}"
+                c.send("COPY", keys[lost], copy)
+                c.send("EXEC")
+            finally:
+                old.process.send_signal(signal.SIGCONT)
+            c.read_n(3)
+            assert one.ask("GET", copy) != b"old"
+
+
+@test
 def transactions_over_memory_and_disk_are_seen_whole():
     server = Server(partitions=4, cores=4)
     make_cache(server).close()
