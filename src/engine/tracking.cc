@@ -177,7 +177,12 @@ std::vector<std::string> Tracking::KeysWithoutLog(const Client& client, const Co
 void Tracking::TellChanged(Client* client, const std::vector<std::string>& keys) {
   if (client->tracking == nullptr) return;
   const KeyList names(keys.begin(), keys.end());
-  Tell(client, &names);
+  if (!client->blocked || client->protocol != 3 || client->tracking->options.redirect != 0) {
+    return Tell(client, &names);
+  }
+  // Tell would put it in front of the reply that the client waits for, and nothing would follow.
+  client->replies.Begin(nullptr)->append(InvalidatePush(&names));
+  client->replies.CommitReady();
 }
 
 // ---- The table

@@ -204,6 +204,17 @@ def what_a_client_reads_is_not_for_its_own_cache():
 
 
 @test
+def a_read_that_waits_is_told_as_changed_behind_its_reply():
+    server = Server(partitions=1, cores=1)
+    with make_cache(server) as other, cache_of(server, resp=3) as c:
+        c("CLIENT", "TRACKING", "ON")
+        c.send("XREAD", "BLOCK", 0, "STREAMS", "x", 0)
+        wait_for("it waits", lambda: other.info("clients")["blocked_clients"] == "1")
+        other("XADD", "x", "1-1", "f", 1)
+        equal(c.read_n(2)[1], Push([b"invalidate", [b"x"]]))
+
+
+@test
 def a_change_of_kind_that_is_taken_back_leaves_no_trace():
     fails = ("EVAL", "redis.call('SET', 'k', string.rep('x', 2000000))", 0)
     with make_cache(Server(partitions=1, cores=1, request_changes_limit="1mb")) as c:
