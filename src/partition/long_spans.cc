@@ -99,7 +99,10 @@ void LongRuns::ContinueSpan() {
     }
   }
   // It changes something in its last slice only.
-  if (run.shares) run.span->BeginAnew();
+  if (run.shares) {
+    run.span->BeginAnew();
+    Histories::BeginTogether(all);
+  }
   if (!run.fiber->Resume()) return host_->ContinueLater(partition_);
   if (run.outcome.failure.empty()) return EndSpan();
   for (Partition* const partition : all) partition->runs().FailOn(*run.span);
@@ -288,6 +291,7 @@ void LongRuns::Take(const std::vector<Partition*>& all) {
   }
   run.wants_all_until_ns = 0;
   run.span = std::make_unique<Span>(all, partition_);
+  Histories::BeginTogether(all);
   run.outcome.span = run.span.get();
   host_->NoteWideScript(run.request());
   run.span->Use(partition_);

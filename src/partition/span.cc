@@ -44,7 +44,6 @@ void Span::BeginAnew() {
     member.partition->NoteBegin();
     member.begin = member.partition->BeginHere();
   }
-  Histories::BeginTogether(partitions_);
 }
 
 void Span::Separate() {

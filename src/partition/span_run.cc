@@ -142,6 +142,8 @@ SpanResult Span::Execute(std::unique_ptr<Span> owned, const std::vector<Request>
     if (span.AnswerByReceipt(requests, caller, *replies, &result)) return result;
     if (is_refused(flags)) return result;
   }
+  // Not before: a script that keeps a partition busy has a revision there, which has to stay.
+  Histories::BeginTogether(all);
   Outcome outcome;
   outcome.span = &span;
   Caller inside = caller;

@@ -79,6 +79,21 @@ def a_transaction_over_partitions_has_one_revision():
 
 
 @test
+def a_busy_script_keeps_its_revision_while_others_are_refused():
+    a, b = names_in_two_partitions("config:")
+    server = Server(partitions=2, cores=2, busy_reply_threshold=20)
+    with server.client() as c, server.client() as other:
+        c("HISTORY", "KEEP", "config:", HOUR)
+        before = c("REVISION", "config:")
+        slow = "for i = 1, 60000000 do end"
+        c.send("EVAL", f"redis.call('SET', KEYS[1], 1) {slow} redis.call('SET', KEYS[2], 1)", 2, a, b)
+        wait_for("it is busy", lambda: str(other.ask("MGET", a, b)).startswith("BUSY "))
+        c.read()
+        cursor, changes = c("CHANGES", "config:", "AFTER", before)
+        equal([change[3] for change in changes], [cursor, cursor])
+
+
+@test
 def ranges_have_bounds_an_order_and_pages():
     names = sorted([b"k:", b"k:\x00", b"k:\x00\x00", b"k:\x00\xff", b"k:\x01", b"k:a", b"k:a\x00", b"k:ab", b"k:b", b"k:\xff", b"k:\xff\xff"])
     with Server(partitions=4, cores=2).client() as c:
