@@ -65,6 +65,17 @@ HistoryParts FindPrefix(ExecContext& ctx) {
   return parts;
 }
 
+// The revision that a client can go on from. A prefix with a hash tag may name one partition's part
+// of a history that lies in all, and that may begin behind the part's last change.
+uint64_t CursorOf(ExecContext& ctx, const HistoryParts& parts) {
+  const uint64_t newest = NewestOf(parts);
+  if (parts[0].index->history.is_numbered || !data::HasHashTag(ctx.args[1])) return newest;
+  const engine::Histories::Transaction& own = parts[0].partition->histories().transaction;
+  if (own.is_used) return own.revision;
+  // Below what this transaction may yet change.
+  return std::max(newest, own.revision != 0 ? own.revision - 1 : ctx.NewToken());
+}
+
 // The revision as of which the parts are what they are now, for ever.
 void CloseAll(ExecContext& ctx, const HistoryParts& parts, uint64_t revision) {
   for (const HistoryPart& part : parts) {
@@ -145,7 +156,7 @@ void Range(ExecContext& ctx) {
   DeleteExpiredIn(ctx, parts, request.names);
   const uint64_t all = FindRanks(parts, request.names, &ranks);
   const uint64_t shown = std::min(all, request.limit);
-  const uint64_t revision = NewestOf(parts);
+  const uint64_t revision = CursorOf(ctx, parts);
   ctx.reply.Array(request.only_count ? 2 : 3);
   ctx.reply.Integer(static_cast<int64_t>(revision));
   ctx.reply.Integer(static_cast<int64_t>(request.only_count ? all : all - shown));
@@ -159,7 +170,7 @@ void Revision(ExecContext& ctx) {
   if (ctx.args.size() == 1) return ReplyRevisionOfAll(ctx);
   const HistoryParts parts = FindPrefix(ctx);
   if (parts.empty()) return;
-  const uint64_t revision = NewestOf(parts);
+  const uint64_t revision = CursorOf(ctx, parts);
   CloseAll(ctx, parts, revision);
   ctx.reply.Integer(static_cast<int64_t>(revision));
 }

@@ -248,6 +248,19 @@ def the_past_ends_by_time_and_by_bytes_but_a_silent_history_loses_no_client():
 
 
 @test
+def a_prefix_with_a_hash_tag_can_be_followed_in_a_history_without_one():
+    silent, other = (f"{{{tag}}}" for tag in names_in_two_partitions("user"))
+    with Server(partitions=2, cores=2, flush_interval_ms=50).client() as c:
+        c.pipeline([("HISTORY", "KEEP", "", 100), ("SET", f"{silent}a", 1)])
+        c("SET", f"{other}a", 1)
+        wait_for("all is too old", lambda: begin_of(c, "") == c("REVISION", ""))
+        cursor, _, keys = c("RANGE", silent)
+        equal(c("RANGE", silent, "REV", cursor)[2], keys)
+        c("DEL", f"{silent}a")
+        equal([change[0] for change in c("CHANGES", silent, "AFTER", cursor)[1]], [b"del"])
+
+
+@test
 def a_time_names_a_moment():
     with Server(partitions=4, cores=2).client() as c:
         for prefix in ("{app}:", "config:"):
