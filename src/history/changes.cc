@@ -26,6 +26,8 @@ constexpr size_t kMaxFeedArguments = 4096;
 // A feed rests while its client has so much unread, and looks again after so long.
 constexpr size_t kRestBytes = size_t{1} << 20;
 constexpr int64_t kRestMs = 5;
+// It also rests while the stores are read for so many of the client's feeds: all that will be sent.
+constexpr int64_t kMostPagesUnderWay = 16;
 // A feed whose cursor has moved by changes of other names tells so after this long.
 constexpr int64_t kProgressMs = 1000;
 
@@ -164,23 +166,30 @@ class Feed final : public Follower {
 
  private:
   void Read(const View::Known& known) override {
+    page_ticket_.reset();
     if (!HasPastAt(known, cursor_)) return;
     if (!std::exchange(has_started_, true)) {
       ClientReaders::Of(client_).feed_by_id[id_] = shared_from_this();
       Answer("+OK\r\n");
     }
     if (!IsAllowed()) return;
-    const bool rests = client_->output_bytes() >= kRestBytes;
+    const std::shared_ptr<char>& ticket = ClientReaders::Of(client_).page_ticket;
+    const bool rests =
+        client_->output_bytes() >= kRestBytes || ticket.use_count() > kMostPagesUnderWay;
     SetBehind(rests || (needs_stores_ && cursor_ < known.closed));
     if (rests) return AdvanceIn(kRestMs);
     view()->WantClosed(known.newest);
-    if (ReadOn(known) || told_ == cursor_) return;
+    page_ticket_ = ticket;
+    if (ReadOn(known)) return;
+    page_ticket_.reset();
+    if (told_ == cursor_) return;
     // Else a client that comes back would have fallen behind the history's beginning.
     const int64_t left_ms = told_ms_ + kProgressMs - core_->clock().MonotonicMs();
     left_ms > 0 ? AdvanceIn(left_ms) : Push({});
   }
 
   void TakePage(Page page) override {
+    page_ticket_.reset();
     if (!IsAllowed()) return;
     cursor_ = page.cursor;
     if (page.count > 0) Push(page);
@@ -234,6 +243,7 @@ class Feed final : public Follower {
   const std::string id_;
   uint64_t told_;  // the last cursor that the client has got
   int64_t told_ms_ = 0;
+  std::shared_ptr<char> page_ticket_;  // see ClientReaders
   bool has_started_ = false;
   bool is_behind_ = false;
 };

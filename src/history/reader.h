@@ -129,6 +129,8 @@ class ClientReaders final : public engine::HistoryReads {
 
   std::shared_ptr<Reader> request;  // null: it waits for none
   std::map<std::string, std::shared_ptr<Reader>, std::less<>> feed_by_id;
+  // Each feed has a copy while a page is read from the stores for it.
+  const std::shared_ptr<char> page_ticket = std::make_shared<char>();
 };
 
 }  // namespace holdfast::history

@@ -161,6 +161,19 @@ def a_feed_that_is_not_read_for_a_gigabyte_takes_little_memory():
 
 
 @test
+def many_feeds_that_go_on_from_the_store_take_little_memory_together():
+    server = Server(partitions=2, cores=2)
+    with server.client(resp=3) as c, server.client() as writer:
+        keep(c, "{app}:")
+        c.pipeline([("FEED", "START", i, "{app}:", "AFTER", 0) for i in range(300)])
+        writer.pipeline([("SET", "{app}:a", "x" * 300_000)] * 20 + [("SAVE",)])
+        for _ in range(100):
+            c.read()
+            clients = writer("CLIENT", "LIST").splitlines()
+            assert max(int(line.split(b" omem=")[1].split()[0]) for line in clients) < 10 << 20
+
+
+@test
 def a_change_comes_once_when_the_leader_is_killed():
     nodes = cluster(partitions=2, cores=1)
     leader, first, second = nodes
