@@ -59,6 +59,7 @@ int64_t Partition::Tick() {
   }
   unlogged_.Clear();  // what has expired or was evicted between requests
   histories_.EndTransaction();
+  histories_.GiveUpDue();
   if (host_->ActiveExpireEnabled() && expirer_.MayExpire()) more |= expirer_.ExpireKeys();
   expirer_.ExpireLeases();
   sessions_.MindSessionsElsewhere();

@@ -107,8 +107,8 @@ void Histories::PutMarks(data::HistoryMarks marks, int64_t now_ms) {
 }
 
 void Histories::RaiseBegin(const data::History& history, uint64_t revision, int64_t now_ms) {
+  if (revision <= partition_->keyspace().marks().BeginOf(history)) return;
   data::HistoryMarks marks = partition_->keyspace().marks();
-  if (revision <= marks.BeginOf(history)) return;
   // It may be that of a change in another partition. The entry's own revision closes it here.
   partition_->revisions_->Observe(revision);
   marks.begins[history.id] = revision;
@@ -117,7 +117,10 @@ void Histories::RaiseBegin(const data::History& history, uint64_t revision, int6
 
 void Histories::TakeFigures(std::vector<data::PastFigures> figures) {
   figures_ = std::move(figures);
-  if (!partition_->ready() || partition_->runs().suspended()) return;
+  if (partition_->ready() && !partition_->runs().suspended()) GiveUpDue();
+}
+
+void Histories::GiveUpDue() {
   for (const data::History& history : partition_->keyspace().map().histories.all) {
     const auto it = std::ranges::find(figures_, history.id, &data::PastFigures::id);
     if (it != figures_.end()) RaiseBegin(history, it->due_begin, host_->NowMs());

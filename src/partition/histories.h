@@ -68,6 +68,9 @@ class Histories {
   void RaiseBegin(const data::History& history, uint64_t revision, int64_t now_ms);
   // What the store has, every now and then. The leader gives up what is due.
   void TakeFigures(std::vector<data::PastFigures> figures);
+  // The same by the last figures: scripts may follow each other without a gap, but for Tick.
+  // REQUIRES: the partition leads, and no request is suspended.
+  void GiveUpDue();
   // What the past takes in the store: of one history, and of all.
   uint64_t PastBytes(uint32_t id) const;
   uint64_t PastBytes() const;

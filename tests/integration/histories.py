@@ -279,6 +279,26 @@ def a_time_names_a_moment():
 
 
 @test
+def the_past_ends_while_long_scripts_follow_each_other():
+    server = Server(partitions=1, cores=1, flush_interval_ms=50)
+    slow = ("EVAL", "redis.call('INCR', KEYS[1]) for i = 1, 6000000 do end", 1, "{app}:a")
+    with server.client() as c:
+        c("HISTORY", "KEEP", "{app}:", 100)
+        writers = [server.client() for _ in range(4)]
+        for writer in writers:
+            writer.send(*slow)
+
+        def has_ended() -> bool:
+            for writer in writers:
+                writer.read()
+                writer.send(*slow)
+            return str(c.ask("GETREV", "{app}:a", "REV", 0)).startswith("GONE ")
+
+        wait_for("the first change is too old", has_ended, 5)
+        server.kill()
+
+
+@test
 def a_flush_keeps_the_history_and_ends_its_past():
     with Server(partitions=4, cores=2).client() as c:
         for prefix in ("{app}:", "config:"):
