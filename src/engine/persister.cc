@@ -172,6 +172,10 @@ void Persister::Written(Slot* slot, const data::PersistJob& job, uint64_t store_
   slot->partition->replica()->Compact(index);
   core_->log().RemoveObsolete({{slot->partition->id(), index}});
   CheckWaiters();
+  // Before the next write, or a store that is behind would keep all of its past.
+  slot->effects_since_removal += stats.effects;
+  if (!slot->hold.has_value() && !slot->rebuild.has_value() && RemovalIsDue(*slot))
+    RemovePast(slot);
   if (slot->pending.bytes >= core_->config().flush_max_bytes || !waiters_.empty()) Write(slot);
   slot->gauge.Written(stats.bytes_written, slot->partition->keyspace().MemoryBytes());
   Tidy(slot);
@@ -370,23 +374,29 @@ void Persister::RemovePast(Slot* slot) {
   }
   slot->writing = true;
   ++writing_;
-  const bool posted = thread_.TryPost([this, slot] {
-    const Result<bool> step = slot->past_remover->Step(slot->store.get(), kCollectStep);
-    if (!step.ok()) Fatal("LevelDB collection failed, ending: " + step.status().message());
+  // It has to keep pace with the writes: it may remove twice the records that they have added.
+  const uint64_t steps = 1 + 2 * std::exchange(slot->effects_since_removal, 0) / kCollectStep;
+  const bool posted = thread_.TryPost([this, slot, steps] {
+    bool finished = false;
+    for (uint64_t i = 0; i < steps && !finished; ++i) {
+      const Result<bool> step = slot->past_remover->Step(slot->store.get(), kCollectStep);
+      if (!step.ok()) Fatal("LevelDB collection failed, ending: " + step.status().message());
+      finished = step.value();
+    }
+    const bool measures = finished || steps > 1;
     Result<std::vector<data::PastFigures>> figures = std::vector<data::PastFigures>();
-    if (step.value())
-      figures = slot->past_remover->Measure(slot->store.get(), core_->clock().WallMs());
+    if (measures) figures = slot->past_remover->Measure(slot->store.get(), core_->clock().WallMs());
     if (!figures.ok()) Fatal("LevelDB read failed, ending: " + figures.status().message());
     core_->PostFromAnyThread(
-        [this, slot, finished = step.value(), figures = std::move(figures).value()]() mutable {
+        [this, slot, finished, measures, figures = std::move(figures).value()]() mutable {
           slot->writing = false;
           --writing_;
           if (finished) {
             slot->past_at_ms = core_->clock().MonotonicMs() + kRemovePastMs;
             slot->no_past_below = slot->past_remover->clean_below();
-            slot->partition->histories().TakeFigures(std::move(figures));
           }
-          // It has to keep pace with the writes, so the next step doesn't wait for a tick.
+          if (measures) slot->partition->histories().TakeFigures(std::move(figures));
+          // The next step doesn't wait for a tick.
           if (WriteIsDue(*slot)) Write(slot);
           CheckWaiters();
           Tidy(slot);

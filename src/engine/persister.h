@@ -146,6 +146,7 @@ class Persister {
     std::unique_ptr<data::GarbageCollector> garbage_collector;
     std::unique_ptr<data::PastRemover> past_remover;
     int64_t past_at_ms = 0;  // monotonic: when it has to look again
+    uint64_t effects_since_removal = 0;
     // The store has nothing of histories while DatabaseMap::next is this.
     uint32_t no_past_below = data::kLogicalDatabases;
     ShrinkGauge gauge;
