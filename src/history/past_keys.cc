@@ -13,8 +13,7 @@ namespace {
 
 using engine::RangeRequest;
 
-// To read a moment closes it, and moves revisions behind it. So it may be no further ahead than the
-// clock of a client may be.
+// A moment that is no further ahead is waited for: the client's clock may be ahead of this one.
 constexpr int64_t kMostAheadMs = 1000;
 
 // What the thread that reads the stores needs.
@@ -93,18 +92,32 @@ class KeysReader final : public Reader {
     return std::max<uint64_t>(next, 1) - 1;
   }
 
-  bool IsInFuture(const View::Known& known) const {
-    const int64_t latest_ms = core_->clock().WallMs() + kMostAheadMs;
+  // When the moment is over, in milliseconds since 1970. 0: it is; INT64_MAX: that can't be told.
+  int64_t EndOfMoment(const View::Known& known) const {
     const uint64_t number = request_.moment->number;
-    if (request_.moment->is_time) return number > static_cast<uint64_t>(latest_ms);
-    if (number <= std::max(known.closed, leaders_newest())) return false;
-    return known.history.is_numbered ||
-           number >
-               std::max(LastAt(known, latest_ms), core_->engine().published_revision().latest());
+    if (request_.moment->is_time) return static_cast<int64_t>(number);
+    if (number <= std::max(known.closed, leaders_newest())) return 0;
+    if (known.history.is_numbered) return INT64_MAX;
+    if (number <= core_->engine().published_revision().latest()) return 0;
+    return HybridLogicalClock::WallMsOf(number) - known.sources[0].recent->ahead_ms();
+  }
+
+  // False: it has failed, or asks the leaders again when the moment is over. Until then that may
+  // get more changes, and to close it would date all writes ahead.
+  bool AwaitMoment(const View::Known& known) {
+    const int64_t end_ms = EndOfMoment(known);
+    if (asked_ms_ > end_ms) return true;
+    asked_ms_ = core_->clock().WallMs();
+    if (end_ms > asked_ms_ + kMostAheadMs) {
+      Fail(engine::kFutureRevision);
+    } else {
+      asked_ms_ > end_ms ? AskLeadersAgain() : AdvanceIn(end_ms + 1 - asked_ms_);
+    }
+    return false;
   }
 
   void Read(const View::Known& known) override {
-    if (IsInFuture(known)) return Fail(engine::kFutureRevision);
+    if (!AwaitMoment(known)) return;
     const engine::PastMoment& moment = *request_.moment;
     KeysWanted wanted{request_,          is_getrev_,
                       client_->protocol, core_->config().MostReplyBytes(),
@@ -126,6 +139,7 @@ class KeysReader final : public Reader {
 
   const RangeRequest request_;
   const bool is_getrev_;
+  int64_t asked_ms_ = core_->clock().WallMs();  // since 1970: before the last round began
 };
 
 }  // namespace

@@ -219,6 +219,9 @@ void HistoryFill(ExecContext& ctx) {
   const bool takes = ctx.args[5] == "TAKE";
   // Nothing else can be in a history. One that is gone or ready is for READY to report.
   if (takes != (history != nullptr) || (takes && history->opened == 0)) return ctx.reply.Bulk("0");
+  // Only here: a shorter time for a history that exists may be what makes room.
+  const std::string_view no_room = ctx.WhyRefused(engine::kWrite | engine::kDenyOom);
+  if (!no_room.empty()) return ctx.Error(no_room);
   const std::vector<std::string> names =
       NextNames(ctx.partition().keyspace().Logical(ctx.db())->table, prefix, &cursor);
   for (const std::string& name : names) {

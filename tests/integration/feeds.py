@@ -217,13 +217,13 @@ def the_next_leader_writes_above_what_was_closed():
     with server.client() as c:
         keep(c, "config:")
         c("SET", a, 1)
-        # As a leader whose clock is ahead would close it.
-        ahead = c("REVISION", "config:") + (950 << 12)
-        keys = c("RANGE", "config:", "REV", ahead)[2]
+        closed = c("REVISION", "config:")
+        equal(figure(c, "history_closings"), 1)
     server.kill()
     with server.start().client() as c:
         c("SET", b, 1)
-        equal((c("RANGE", "config:", "REV", ahead)[2], c("GETREV", b)[1] > ahead), (keys, True))
+        # The last one might have closed all of the next second by its word.
+        assert c("GETREV", b)[1] > closed + (1000 << 12)
 
 
 @test

@@ -219,6 +219,17 @@ def large_values_with_one_revision_stay_apart_also_when_the_history_is_dropped()
 
 
 @test
+def a_time_that_has_not_come_is_waited_for():
+    with Server(partitions=2, cores=2).client() as c:
+        for prefix in ("{app}:", "config:"):
+            c.pipeline([("HISTORY", "KEEP", prefix, HOUR), ("SET", f"{prefix}a", 1)])
+            read = ("GETREV", f"{prefix}a", "ASOF", now_ms() + 500)
+            first = c(*read)
+            c("SET", f"{prefix}a", 2)
+            equal((c(*read), c("GETREV", f"{prefix}a", "ASOF", now_ms())[0]), (first, b"2"))
+
+
+@test
 def trimming_keeps_a_deletion_behind_the_beginning():
     with Server(partitions=4, cores=2).client() as c:
         for prefix in ("{app}:", "config:"):
@@ -318,7 +329,8 @@ def keys_of_a_history_are_not_evicted_until_it_is_dropped():
         c.pipeline([("SET", f"{prefix}{i}", "x" * 1000, "EX", 3600) for i in range(500) for prefix in ("kept:", "cache:")])
         c("CONFIG", "SET", "maxmemory", 1)
         wait_for("the others are evicted", lambda: c("DBSIZE") == 500)
-        equal(c("RANGE", "kept:", "COUNT")[1], 500)
+        equal((c("RANGE", "kept:", "COUNT")[1], c("HISTORY", "KEEP", "kept:", 0)), (500, "OK"))
+        assert c.error("HISTORY", "KEEP", "more:", 0).startswith("OOM ")
         c.pipeline([("CONFIG", "SET", "maxmemory-policy", "volatile-ttl"), ("HISTORY", "DROP", "kept:")])
         wait_for("they are evicted", lambda: c("DBSIZE") == 0)
 

@@ -121,6 +121,13 @@ TEST_CASE("stores agree with a map through writes, scans, iterators and reopenin
     it->Seek("key5");
     REQUIRE(it->Valid());
     CHECK(it->key() == model.lower_bound("key5")->first);
+    for (const std::string& behind : {std::string(it->key()), std::string("z")}) {
+      it->SeekBefore(behind);
+      REQUIRE(it->Valid());
+      CHECK(it->key() == std::prev(model.lower_bound(behind))->first);
+    }
+    it->SeekBefore(model.begin()->first);
+    CHECK_FALSE(it->Valid());
   });
 }
 
