@@ -23,6 +23,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(HERE))
+import history_records  # noqa: E402
 import lock_histories  # noqa: E402
 
 loader = SourceFileLoader("torture_run", str(HERE / "run"))
@@ -316,6 +317,20 @@ class LockRulesTest(unittest.TestCase):
         for name, history in lock_histories.RIGHT.items():
             with self.subTest(name):
                 self.assertEqual(run.lock_rules.check(lock_histories.lines_of(history))[0], [])
+
+
+class HistoryRulesTest(unittest.TestCase):
+    def test_what_is_wrong_is_rejected(self):
+        for fault, cases in history_records.WRONG.items():
+            for name, records in cases.items():
+                with self.subTest(f"{fault}: {name}"):
+                    faults, _ = run.history_rules.check(records)
+                    self.assertTrue(any(fault in found for found in faults), faults)
+
+    def test_what_may_happen_is_accepted(self):
+        for name, records in history_records.RIGHT.items():
+            with self.subTest(name):
+                self.assertEqual(run.history_rules.check(records)[0], [])
 
 
 class RepeatTest(unittest.TestCase):

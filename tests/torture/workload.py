@@ -6,7 +6,8 @@ Each client is a thread with one connection; several processes have a few of the
   failed   -TRYAGAIN, -CLUSTERDOWN, -NOTLEADER, -LOADING, -READONLY, -MISCONF: certainly not applied
   doubt    -INDOUBT; no reply in time, or the connection was lost behind the sending
 
-Any other error reply is unexpected and fails the round. What lock_load.py asks is in files of its own.
+Any other error reply is unexpected and fails the round. What lock_load.py and history_load.py ask is in files of
+their own.
 """
 
 import multiprocessing
@@ -14,23 +15,25 @@ import random
 import sys
 import threading
 import time
+from dataclasses import dataclass
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "integration"))
+from history_load import FUTURE, HistoryUser  # noqa: E402
 from list_load import ListUser, show_elements  # noqa: E402
 from lock_load import LockUser, SessionUser  # noqa: E402
 from resp import Client, Closed, ReplyError  # noqa: E402
 
 FULL = ("MISCONF", "EXECABORT Transaction discarded because of: MISCONF")
 NOT_APPLIED = ("TRYAGAIN", "CLUSTERDOWN", "NOTLEADER", "LOADING", "READONLY", *FULL)
-ANSWERS = ("NOTOWNER", "LOCKLOST", "NOSESSION")  # errors that say how it is
+ANSWERS = ("NOTOWNER", "LOCKLOST", "NOSESSION", "GONE", FUTURE)  # errors that say how it is
 REPLY_TIMEOUT_S = 5
 LEASE_MS = 300
 APPEND_SECONDS = 2  # after so long another key is appended to: reads of long ones cost too much
 
 REGISTERS, COUNTERS, LOCKS, APPENDS = 16, 6, 6, 4
 EXACT_COUNTERS = 4  # changed with ONCE only
-LOADS = ("mix", "lists")
+LOADS = ("mix", "lists", "histories")
 
 
 def text(value) -> str:
@@ -43,6 +46,14 @@ def text(value) -> str:
 
 class Unexpected(Exception):
     pass
+
+
+@dataclass
+class Load:
+    """What the clients of a round do."""
+
+    kinds: list[str]  # of LOADS
+    begins: dict[str, int]  # the first revision of each history
 
 
 class Duration:
@@ -70,6 +81,7 @@ class Recorder:
         self.addresses = addresses
         self.lines: list[str] = []
         self.lock_lines: list[str] = []  # as in lock_rules.py
+        self.history_lines: list[str] = []  # as in history_rules.py
         self.duration = duration
         self.counts = {"ok": 0, "failed": 0, "doubt": 0}
         self.faults: list[str] = []  # after which the client goes on
@@ -80,17 +92,27 @@ class Recorder:
         while self._client is None:
             if self.duration.is_over():
                 return False
-            host, port = random.choice(self.addresses)
-            try:
-                client = Client(port, host=host, timeout=REPLY_TIMEOUT_S)
-                # Half of the clients read from the node that they are connected to. (Alone, it
-                # answers that it is no cluster, and that is fine, too.)
-                if random.random() < 0.5:
-                    client.ask("READONLY")
-                self._client = client
-            except (Closed, OSError):
+            self._client = self.another_connection()
+            if self._client is None:
                 time.sleep(0.02)
         return True
+
+    def another_connection(self) -> Client | None:
+        """To one of the nodes, if that one answers."""
+        host, port = random.choice(self.addresses)
+        try:
+            client = Client(port, host=host, timeout=REPLY_TIMEOUT_S)
+            # Half of the clients read from the node that they are connected to. (Alone, it
+            # answers that it is no cluster, and that is fine, too.)
+            if random.random() < 0.5:
+                client.ask("READONLY")
+        except (Closed, OSError):
+            return None
+        return client
+
+    @staticmethod
+    def may_fail_with(error) -> bool:
+        return str(error).startswith(NOT_APPLIED)
 
     def disconnect(self) -> None:
         if self._client is not None:
@@ -116,7 +138,7 @@ class Recorder:
             self.disconnect()
         ended = time.monotonic_ns()
         if isinstance(reply, ReplyError) and not str(reply).startswith(ANSWERS):
-            if str(reply).startswith(NOT_APPLIED):
+            if self.may_fail_with(reply):
                 outcome = "failed"
             elif str(reply).startswith("INDOUBT"):
                 outcome = "doubt"
@@ -179,7 +201,7 @@ class Recorder:
 class Worker:
     """What one client does until the time is over."""
 
-    def __init__(self, recorder: Recorder, prefix: str, seed: str, load: str):
+    def __init__(self, recorder: Recorder, prefix: str, seed: str, load: Load):
         self.ask = recorder.ask
         self.recorder = recorder
         self.name = recorder.name
@@ -191,15 +213,20 @@ class Worker:
         self.locks = LockUser(recorder, prefix, self.random)
         self.sessions = SessionUser(self.locks)
         self.lists = ListUser(recorder, prefix, self.random)
+        self.histories = HistoryUser(recorder, prefix, self.random, load.begins) if "histories" in load.kinds else None
         self.load = load
 
     def run(self) -> None:
-        kinds = [self.lists.step] * 6
-        if self.load == "mix":
+        kinds = [self.lists.step] * 6 if {"mix", "lists"} & set(self.load.kinds) else []
+        if "mix" in self.load.kinds:
             kinds += [self.register] * 10 + [self.counter] * 4 + [self.append] * 4
             kinds += [self.lock, self.exact_counter] + [self.locks.step, self.sessions.step] * 2
+        if self.histories is not None:
+            kinds += [self.histories.step] * max(1, len(kinds) // 2)
         while not self.recorder.duration.is_over():
             self.random.choice(kinds)()
+        if self.histories is not None:
+            self.histories.close()
         self.recorder.disconnect()
 
     def key(self, kind: str, count: int) -> str:
@@ -320,7 +347,7 @@ def run_threads(numbers, addresses, prefix, seed, load, duration, paths, results
         thread.start()
     for thread in threads:
         thread.join()
-    for path, lines in zip(paths, ("lines", "lock_lines")):
+    for path, lines in zip(paths, ("lines", "lock_lines", "history_lines")):
         path.write_text("".join(line + "\n" for recorder in recorders for line in getattr(recorder, lines)))
     faults += [fault for recorder in recorders for fault in recorder.faults]
     results.put(({k: sum(r.counts[k] for r in recorders) for k in ("ok", "failed", "doubt")}, faults))
@@ -334,7 +361,7 @@ class Clients:
         addresses,
         prefix: str,
         seed: str,
-        load: str,
+        load: Load,
         seconds: float,
         least: float,
         directory: Path,
@@ -346,8 +373,9 @@ class Clients:
         self.duration = Duration(seconds, least, processes * threads)
         self.files = [directory / f"clients{i}" for i in range(processes)]
         self.lock_files = [directory / f"locks{i}" for i in range(processes)]
+        self.history_files = [directory / f"histories{i}" for i in range(processes)]
         self.processes = []
-        for i, paths in enumerate(zip(self.files, self.lock_files)):
+        for i, paths in enumerate(zip(self.files, self.lock_files, self.history_files)):
             numbers = range(i * threads, (i + 1) * threads)
             args = (numbers, addresses, prefix, seed, load, self.duration, paths, self.results)
             self.processes.append(context.Process(target=run_threads, args=args, daemon=True))
