@@ -298,7 +298,7 @@ compat: build
 sequences: build
 	tests/fuzz/sequences --seconds $(or $(SECONDS),600) $(ARGS)
 
-bench: build
+bench: build $(O)/load
 	tests/bench/run $(ARGS)
 
 # Three nodes beside three of Redis and three of etcd; ARGS='--only sustained --seconds 600'.
