@@ -180,7 +180,8 @@ def check_times(log: Log, acknowledged: list[tuple[dict, int]]):
     for kind, field in (("page", "cursor"), ("range", "revision")):
         for read in log.records[kind]:
             if read["fresh"] and read[field] < newest.before(read["start"]):
-                yield f"{told(read)}: a {kind} up to {read[field]} is stale: {newest.before(read['start'])} was acknowledged"
+                size = len(read["changes" if kind == "page" else "keys"])
+                yield f"{told(read)}: a {kind} of {size} up to {read[field]} is stale: {newest.before(read['start'])} was acknowledged"
     # Without a hash tag only the writes of one key are in the order of time: leaders have clocks of their own.
     groups = defaultdict(list)
     for write, revision in acknowledged:
