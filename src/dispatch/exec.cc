@@ -287,15 +287,21 @@ void AddQueuedFieldNames(Client* client, TransactionRequest* transaction) {
   client->field_sets = std::move(before);
 }
 
-// The user's rights may have changed since the commands were queued.
-void JudgeQueued(Client* client, TransactionRequest* transaction) {
+// The user's rights may have changed since the commands were queued. False, and EXEC is answered,
+// when a guard is refused: the rest must not run without it.
+bool JudgeQueued(Client* client, TransactionRequest* transaction) {
   for (QueuedCommand& queued : transaction->queued) {
     if (queued.command->has(kRunsAhead) && MayRun(*client, queued)) RunAhead(client, queued);
     if (client->unrestricted || queued.command->route == Route::kSession) continue;
     queued.refusal =
         client->core->access().WhyRefusedAtExec(client, *queued.command, queued.args.args());
+    if (queued.refusal.empty() || !queued.command->has(kGuard)) continue;
+    Unwatch(client->core, std::move(transaction->watched));
+    ReplyRefused(client, queued.refusal);
+    return false;
   }
   AddQueuedFieldNames(client, transaction);
+  return true;
 }
 
 void RouteTransaction(Client* client, std::shared_ptr<TransactionRequest> transaction,
@@ -413,13 +419,7 @@ void RunTransaction(Client* client, const Command& exec) {
   client->watched.clear();
   int64_t number = client->multi_partition;
   ResetTransaction(client);
-  JudgeQueued(client, transaction.get());
-  for (const QueuedCommand& queued : transaction->queued) {
-    // Without its guard the rest would run unguarded.
-    if (!queued.command->has(kGuard) || queued.refusal.empty()) continue;
-    Unwatch(client->core, std::move(transaction->watched));
-    return ReplyRefused(client, queued.refusal);
-  }
+  if (!JudgeQueued(client, transaction.get())) return;
   for (const WatchedKey& watch : transaction->watched) {
     const bool same = number == -1 || number == int64_t{watch.partition};
     number = same ? int64_t{watch.partition} : -2;

@@ -13,9 +13,10 @@ namespace {
 using engine::ChangesRequest;
 using engine::SessionContext;
 
-// A reply or push ends with the transaction that brings it to so many bytes.
+// A page ends with the transaction that brings it to so many bytes. A push has one, and the reply
+// to CHANGES as many as bring it to kChangesBytes.
+constexpr uint64_t kPageBytes = uint64_t{256} << 10;
 constexpr uint64_t kChangesBytes = uint64_t{16} << 20;
-constexpr uint64_t kPushBytes = uint64_t{256} << 10;
 // Changes that one page looks at, with those of other names.
 constexpr uint64_t kMostSeen = 20'000;
 // What it counts that something is sent to a client; see Readers::NoteWork.
@@ -34,24 +35,22 @@ constexpr int64_t kProgressMs = 1000;
 // Reads the changes behind a cursor, page by page.
 class Follower : public Reader {
  public:
-  Follower(Readers* readers, SessionContext& ctx, size_t prefix_at, ChangesRequest request,
-           uint64_t page_bytes)
+  Follower(Readers* readers, SessionContext& ctx, size_t prefix_at, ChangesRequest request)
       : Reader(readers, ctx, prefix_at),
         request_(std::make_shared<const ChangesRequest>(std::move(request))),
-        cursor_(request_->after),
-        page_bytes_(page_bytes) {}
+        cursor_(request_->after) {}
 
   uint64_t cursor() const { return cursor_; }
 
  protected:
   // Whether there was something behind the cursor. Then TakePage is called, at once or later.
-  bool ReadOn(const View::Known& known) {
+  bool ReadOn(const View::Known& known, uint64_t most_changes = UINT64_MAX) {
     // A cursor is the revision of a change, however far revisions are closed.
     const uint64_t until = std::min(known.closed, known.newest);
     if (until <= cursor_) return false;
     const data::ChangesWanted wanted{
-        cursor_,     until,    request_->with_values, request_->with_previous, request_->limit,
-        page_bytes_, kMostSeen};
+        cursor_,    until,    request_->with_values, request_->with_previous, most_changes,
+        kPageBytes, kMostSeen};
     auto work = [request = request_, wanted,
                  protocol = client_->protocol](std::span<const data::PastSource> sources) {
       return ReadPage(sources, *request, wanted, protocol);
@@ -89,14 +88,12 @@ class Follower : public Reader {
     page.cursor = read.value().cursor;
     return page;
   }
-
-  const uint64_t page_bytes_;
 };
 
 class ChangesReader final : public Follower {
  public:
   ChangesReader(Readers* readers, SessionContext& ctx, ChangesRequest request)
-      : Follower(readers, ctx, 1, std::move(request), kChangesBytes),
+      : Follower(readers, ctx, 1, std::move(request)),
         began_ms_(core_->clock().MonotonicMs()),
         may_block_(request_->block_ms.has_value()) {}
   ~ChangesReader() override { SetBlocked(false); }
@@ -113,16 +110,22 @@ class ChangesReader final : public Follower {
     const int64_t block_ms = request_->block_ms.value_or(0);
     if (may_block_ && block_ms != 0 && waited_ms > block_ms) return StopBlocking();
     view()->WantClosed(known.newest);
-    if (ReadOn(known)) return;
-    if (!may_block_) return Reply({});
+    if (ReadOn(known, request_->limit - all_.count)) return;
+    if (!may_block_) return Reply();
     SetBlocked(true);
     if (block_ms != 0) AdvanceIn(std::max<int64_t>(block_ms - waited_ms, 1));
   }
 
   void TakePage(Page page) override {
     cursor_ = page.cursor;
-    const bool is_all = !may_block_ && cursor_ >= leaders_newest();
-    page.count > 0 || is_all ? Reply(page) : AdvanceIn(0);
+    all_.count += page.count;
+    all_.bytes += page.bytes;
+    if (all_.count > 0) {
+      may_block_ = false;
+      SetBlocked(false);
+    }
+    const bool is_full = all_.count >= request_->limit || all_.bytes.size() >= kChangesBytes;
+    is_full || (!may_block_ && cursor_ >= leaders_newest()) ? Reply() : AdvanceIn(0);
   }
 
   // That nothing has changed is for the leaders to say: this node may be cut off.
@@ -138,12 +141,12 @@ class ChangesReader final : public Follower {
                                                          std::memory_order_relaxed);
   }
 
-  void Reply(const Page& page) {
+  void Reply() {
     if (!IsAllowed()) return;
     std::string bytes;
     resp::Writer writer(&bytes, client_->protocol);
     writer.Array(2);
-    WriteChanges(writer, page);
+    WriteChanges(writer, all_);
     End();
     Answer(bytes);
   }
@@ -151,14 +154,13 @@ class ChangesReader final : public Follower {
   const int64_t began_ms_;
   bool may_block_;
   bool is_blocked_ = false;
+  Page all_;  // its pages so far
 };
 
 class Feed final : public Follower {
  public:
   Feed(Readers* readers, SessionContext& ctx, ChangesRequest request)
-      : Follower(readers, ctx, 3, std::move(request), kPushBytes),
-        id_(ctx.args[2]),
-        told_(cursor_) {}
+      : Follower(readers, ctx, 3, std::move(request)), id_(ctx.args[2]), told_(cursor_) {}
   ~Feed() override {
     SetBehind(false);
     core_->engine().counters().history_feeds.fetch_sub(1);

@@ -543,9 +543,8 @@ void Session::Check(int64_t now_ms) {
     return Close("it has closed its side");
   }
   const int64_t timeout_ms = core->config().timeout_s * 1000;
-  const bool waits = waiting > 0 || throttled_ || pause_ticket != 0;
-  if (timeout_ms > 0 && !is_replica() && !subscribed() && !has_feeds() && !waits &&
-      now_ms - last_interaction_ms > timeout_ms) {
+  const bool waits = waiting > 0 || throttled_ || pause_ticket != 0 || subscribed() || has_feeds();
+  if (timeout_ms > 0 && !is_replica() && !waits && now_ms - last_interaction_ms > timeout_ms) {
     Close("idle for longer than the timeout");
   }
 }
@@ -560,8 +559,8 @@ bool Session::IsQuiet() const {
 void Session::LetGo(int64_t now_ms) {
   if (let_go_since_ms_ == 0) let_go_since_ms_ = now_ms;
   const int64_t quiet_since_ms = std::max(let_go_since_ms_, last_interaction_ms);
-  if (blocked || waits_for_changes() || (now_ms - quiet_since_ms >= kThinkMs && IsQuiet()))
-    CloseForShutdown();
+  const bool is_quiet = now_ms - quiet_since_ms >= kThinkMs && IsQuiet();
+  if (blocked || waits_for_changes() || is_quiet) CloseForShutdown();
 }
 
 void Session::CloseForShutdown() {

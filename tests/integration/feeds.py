@@ -61,6 +61,20 @@ def changes_wait_for_the_next_one():
 
 
 @test
+def one_reply_has_all_changes_wherever_they_lie():
+    server = Server(partitions=1, cores=1)
+    with server.client() as c:
+        keep(c, "{app}:")
+        c.pipeline([("SET", "{app}:a", "x" * 1000)] * 500 + [("SAVE",)])
+    with server.restart().client() as c:
+        for i in range(1100):  # each in an entry of its own
+            c("SET", "{app}:a", i)
+        for options, last in (((), 1600), (("BLOCK", 0), 1600), (("LIMIT", 700), 700)):
+            cursor, changes = c("CHANGES", "{app}:", "AFTER", 0, *options)
+            equal((cursor, [change[3] for change in changes]), (last, list(range(1, last + 1))))
+
+
+@test
 def a_feed_pushes_until_it_is_stopped_or_its_place_is_gone():
     server = Server(partitions=4, cores=2)
     with server.client(resp=3) as c, server.client() as writer:
