@@ -2,6 +2,7 @@
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/str_join.h>
+#include <absl/strings/str_split.h>
 #include <poll.h>
 
 #include <algorithm>
@@ -12,6 +13,7 @@
 
 #include "access/rest_token.h"
 #include "base/numbers.h"
+#include "config/descriptors.h"
 #include "engine/engine.h"
 #include "http/answer.h"
 #include "http/json_commands.h"
@@ -26,6 +28,7 @@ using Commands = std::vector<std::vector<std::string>>;
 constexpr std::string_view kBearer = "bearer ";
 constexpr std::string_view kSubscribePath = "/subscribe/";
 constexpr std::string_view kPsubscribePath = "/psubscribe/";
+constexpr std::string_view kChangesPath = "/changes/";
 // Without messages for so long, a subscriber gets a line that says nothing, so that all between him
 // and this server see a connection at work, and this side finds out when he is gone.
 constexpr int64_t kEventIdleMs = 15'000;
@@ -44,7 +47,7 @@ constexpr Refused kRefused[] = {
     {"multi", kToTransactions},
     {"exec", kToTransactions},
     {"discard", kToTransactions},
-    {"watch", "compare what was read, by CAS, CASREV or SET … IFEQ"},
+    {"watch", "compare what was read, by IFREV, CAS, CASREV or SET … IFEQ"},
     {"unwatch", "nothing is watched"},
     {"subscribe", kToEvents},
     {"psubscribe", kToEvents},
@@ -52,6 +55,7 @@ constexpr Refused kRefused[] = {
     {"unsubscribe", "end the request that has subscribed"},
     {"punsubscribe", "end the request that has subscribed"},
     {"sunsubscribe", kToPort},
+    {"feed", "GET /changes/<prefix>?after=<revision>, or send CHANGES with BLOCK"},
     {"auth", "the token says who asks"},
     {"hello", "the token says who asks"},
     {"client|reply", "each command has an answer"},
@@ -112,6 +116,36 @@ std::vector<std::string> CommandIn(std::string_view target, std::string_view bod
   return words;
 }
 
+// "/changes/config:?after=17&prev"
+Result<ChangesWish> WishIn(const httplib::Request& request) {
+  const std::pair<std::string, std::string> parts =
+      absl::StrSplit(request.target.substr(kChangesPath.size()), absl::MaxSplits('?', 1));
+  ChangesWish wish;
+  wish.prefix = Unescaped(parts.first);
+  wish.base64 = request.get_header_value("Upstash-Encoding") == "base64";
+  for (const auto parameter : absl::StrSplit(parts.second, '&', absl::SkipEmpty())) {
+    const std::pair<std::string, std::string> sides =
+        absl::StrSplit(parameter, absl::MaxSplits('=', 1));
+    RETURN_IF_ERROR(wish.Take(absl::AsciiStrToLower(sides.first), Unescaped(sides.second)));
+  }
+  // A reader that comes back asks for the same address.
+  const std::string last = request.get_header_value("Last-Event-ID");
+  if (!last.empty()) RETURN_IF_ERROR(wish.Take("after", last));
+  return wish;
+}
+
+void AnswerEvents(const httplib::Request& request,
+                  const httplib::ContentProviderWithoutLength& events,
+                  httplib::Response* response) {
+  // Else nginx collects them.
+  response->set_header("X-Accel-Buffering", "no");
+  if (request.version == "HTTP/1.0") {  // which has no chunks
+    response->set_content_provider("text/event-stream", events);
+  } else {
+    response->set_chunked_content_provider("text/event-stream", events);
+  }
+}
+
 std::string WhyRefused(const Commands& commands) {
   for (const std::vector<std::string>& command : commands) {
     const std::string name = NameOf(command);
@@ -167,7 +201,9 @@ std::string EventOf(const resp::Reply& message) {
 Rest::Rest(Connect connect, RestOptions options)
     : connect_(std::move(connect)),
       options_(std::move(options)),
-      budget_(kLargeAnswers * options_.max_body_bytes) {}
+      budget_(kLargeAnswers * options_.max_body_bytes),
+      // Each has a thread: the other half is left for commands and health checks.
+      change_limits_(engine::HttpConnections() / 2, options_.timeout_ms, options_.max_body_bytes) {}
 
 bool Rest::TakesCommands(std::string_view path) {
   return path == "/" || path == "/pipeline" || path == "/multi-exec";
@@ -175,6 +211,10 @@ bool Rest::TakesCommands(std::string_view path) {
 
 bool Rest::TakesEvents(std::string_view path) {
   return path.starts_with(kSubscribePath) || path.starts_with(kPsubscribePath);
+}
+
+bool Rest::WantsChanges(const httplib::Request& request) {
+  return request.method == "GET" && request.target.starts_with(kChangesPath);
 }
 
 bool Rest::IsCommand(const httplib::Request& request) const {
@@ -334,11 +374,42 @@ void Rest::Subscribe(const httplib::Request& request, Stream* stream,
         sink.done();
         return true;
       };
-  if (request.version == "HTTP/1.0") {  // which has no chunks
-    response->set_content_provider("text/event-stream", events);
-  } else {
-    response->set_chunked_content_provider("text/event-stream", events);
-  }
+  AnswerEvents(request, events, response);
+}
+
+Status Rest::Renew(std::unique_ptr<Link>* link) const {
+  const engine::Engine* const engine = engine_;
+  if (engine == nullptr) return Status::IoError("LOADING the node is ending");
+  const uint64_t version = engine->counters().users_version;
+  if (version == (*link)->login().users_version) return Status::Ok();
+  Login login = (*link)->login();
+  login.users_version = version;
+  link->reset();  // it counts for maxclients
+  Result<net::Socket> socket = connect_(login);
+  RETURN_IF_ERROR(socket.status());
+  *link = std::make_unique<Link>(std::move(socket).value(), std::move(login));
+  return Status::Ok();
+}
+
+void Rest::FollowChanges(const httplib::Request& request, Stream* stream,
+                         httplib::Response* response) const {
+  Result<ChangesWish> wish = WishIn(request);
+  if (!wish.ok()) return AnswerError(400, wish.status().message(), response);
+  // It takes the link along, which may end with a database chosen or a command unanswered.
+  const auto changes = std::make_shared<ChangeStream>(
+      std::move(wish).value(), std::move(thread_link),
+      [this](std::unique_ptr<Link>* link) { return Renew(link); }, stream, &change_limits_);
+  if (!changes->Begin(response)) return;
+  const bool has_chunks = request.version != "HTTP/1.0";
+  AnswerEvents(
+      request,
+      [changes, has_chunks](size_t, httplib::DataSink& sink) {
+        changes->Send(&sink);
+        sink.done();
+        // Without chunks, only the connection's end shows that of the stream.
+        return has_chunks;
+      },
+      response);
 }
 
 }  // namespace holdfast::http

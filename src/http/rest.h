@@ -3,6 +3,7 @@
 //   POST / | /pipeline | /multi-exec          ──▶ Admit (who asks?) ──▶ body ──▶ Answer
 //   GET | POST /set/key/value?EX=100          ──▶ the same
 //   POST /subscribe/… | /psubscribe/…         ──▶ Admit ──▶ Subscribe: events until somebody leaves
+//   GET /changes/…                            ──▶ Admit ──▶ FollowChanges: the same
 //
 // A connection keeps its Link from one request to the next, as long as these come with the same
 // token and leave nothing behind, such as a chosen database.
@@ -13,12 +14,14 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "base/status.h"
 #include "http/budget.h"
+#include "http/change_stream.h"
 #include "http/link.h"
 #include "http/stream.h"
 
@@ -48,6 +51,8 @@ class Rest {
   // Whether POST to this path has commands in its body, or wants events.
   static bool TakesCommands(std::string_view path);
   static bool TakesEvents(std::string_view path);
+  // Whether it asks for a stream of changes.
+  static bool WantsChanges(const httplib::Request& request);
   // Whether the address itself has a command.
   bool IsCommand(const httplib::Request& request) const;
   // Finds out who asks, before the body is read. False: he is refused, and `response` says why.
@@ -57,6 +62,8 @@ class Rest {
               httplib::Response* response) const;
   void Subscribe(const httplib::Request& request, Stream* stream,
                  httplib::Response* response) const;
+  void FollowChanges(const httplib::Request& request, Stream* stream,
+                     httplib::Response* response) const;
   // The connection of this thread is over.
   static void Leave();
 
@@ -67,10 +74,13 @@ class Rest {
   // Whether a browser that comes from a web page of another site has sent it: the text of the
   // refusal, or nothing.
   std::string WhyForeign(const httplib::Request& request) const;
+  // See ChangeStream::Renew.
+  Status Renew(std::unique_ptr<Link>* link) const;
 
   const Connect connect_;
   const RestOptions options_;
   mutable Budget budget_;
+  mutable ChangeStreamLimits change_limits_;
   std::atomic<const engine::Engine*> engine_{nullptr};  // null: nobody is let in
 };
 

@@ -155,6 +155,10 @@ bool Router::Route(const httplib::Request& request, httplib::Response& response)
   const bool has_command = page == pages_.end() && !is_rest && may_run && rest_->IsCommand(request);
   if (page != pages_.end() && gets) {
     page->answer(request, response);
+  } else if (Rest::WantsChanges(request)) {
+    if (rest_->Admit(request, answering.stream, &response)) {
+      rest_->FollowChanges(request, answering.stream, &response);
+    }
   } else if (has_command && gets) {
     if (rest_->Admit(request, answering.stream, &response)) {
       rest_->Answer(request, {}, answering.stream, &response);
