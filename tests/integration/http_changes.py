@@ -234,6 +234,7 @@ def streams_leave_room_for_commands_and_let_the_node_end():
             assert stream.read().endswith(b'event: error\ndata: {"error":"LOADING the node is ending"}\n\n')
 
 
+@long
 @test
 def a_slow_reader_holds_one_page():
     server = keeping("{app}:")
@@ -260,6 +261,21 @@ def a_transaction_may_be_too_large():
     assert "larger than http-max-body" in refusal(server, "{app}:?after=0")[1]
     with follow(server, "{app}:?after=0&novalues") as events:
         equal([len(events.next()[1]) for _ in range(2)], [0, 20])
+
+
+@test
+def large_pages_have_a_budget_of_their_own():
+    server = keeping("{app}:", http_max_body="1mb")
+    with server.client() as c:
+        c("MSET", *[word for i in range(15) for word in (f"{{app}}:{i}", "x" * 1_000_000)])
+    with follow(server, "{app}:?after=0") as first, follow(server, "{app}:?after=0"):
+        with follow(server, "{app}:?after=0") as third:
+            equal(third.next(), [0, []])
+            assert third.error().startswith("TRYAGAIN too many large changes")
+        equal(server.post(["GET", "{app}:0"])[0], 200)
+        equal([len(first.next()[1]) for _ in range(2)], [0, 15])
+        with follow(server, "{app}:?after=0") as third:
+            equal([len(third.next()[1]) for _ in range(2)], [0, 15])
 
 
 @long
@@ -307,9 +323,10 @@ def the_commands_of_histories_work_on_the_other_routes():
         equal(server.post("", f"/changes/{b}/AFTER/{old}"), (200, {"result": changes}))
         answers = server.post([["CHANGES", b, "AFTER", old], ["DEL", b], ["GETREV", b, "REV", new], ["RANGE", prefix, "COUNT"]], "/pipeline")[1]
         equal([answer["result"] for answer in answers], [changes, 1, ["1", new, 1], [result("REVISION", prefix), 1]])
-        for command in (["CHANGES", prefix, "AFTER", old], ["GETREV", a, "REV", old], ["HISTORY", "DROP", prefix]):
+        for command in (["CHANGES", prefix, "AFTER", old], ["HISTORY", "DROP", prefix]):
             status, answer = server.post([command], "/multi-exec")
-            assert "transaction" in json.dumps(answer).lower() or "MULTI" in json.dumps(answer), answer
+            assert status == 400 and "not allowed inside a transaction" in answer["error"], answer
+        assert "can't be used in MULTI" in server.post([["GETREV", a, "REV", old]], "/multi-exec")[1][0]["error"]
         waited, cursor = [], result("REVISION", prefix)
         waiter = threading.Thread(target=lambda: waited.append(result("CHANGES", prefix, "AFTER", cursor, "BLOCK", 0)))  # noqa: B023
         waiter.start()
