@@ -17,23 +17,28 @@
 
 EMBED(holdfast_console_page, "src/http/console/page.html");
 EMBED(holdfast_console_style, "src/http/console/style.css");
+EMBED(holdfast_console_histories, "src/http/console/histories.js");
 EMBED(holdfast_console_script, "src/http/console/script.js");
 
 namespace holdfast::http {
 namespace {
 
+std::string ConsoleScript() {
+  return std::string(holdfast_console_histories) + holdfast_console_script;
+}
+
 // Nothing runs in the page but this script, and it gets nothing from elsewhere, whatever clients
 // have written into keys and names.
 std::string ConsolePolicy() {
-  const std::string hash = absl::Base64Escape(Sha256(holdfast_console_script));
+  const std::string hash = absl::Base64Escape(Sha256(ConsoleScript()));
   return "default-src 'none'; script-src 'sha256-" + hash +
          "'; style-src 'unsafe-inline'; img-src data:; connect-src 'self'; base-uri 'none'; "
          "form-action 'none'; frame-ancestors 'none'";
 }
 
 std::string ConsolePage() {
-  return absl::StrReplaceAll(holdfast_console_page, {{"@STYLE@", holdfast_console_style},
-                                                     {"@SCRIPT@", holdfast_console_script}});
+  return absl::StrReplaceAll(holdfast_console_page,
+                             {{"@STYLE@", holdfast_console_style}, {"@SCRIPT@", ConsoleScript()}});
 }
 
 }  // namespace

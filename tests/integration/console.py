@@ -120,6 +120,81 @@ def keys_are_found_and_shown_as_text():
         equal(browser.complaints(), [])
 
 
+def rows(browser: Browser, selector: str) -> list[list[str]]:
+    return browser.run(f"return [...document.querySelectorAll('{selector} tbody tr')].map((row) => [...row.cells].map((cell) => cell.textContent))")
+
+
+@test
+def a_key_has_its_past():
+    server = RestServer(partitions=2)
+    with server.client(db=2) as c, Browser() as browser:
+        c("SET", "config:plain", 1)
+        c("HISTORY", "KEEP", "config:a", 3_600_000)
+        past = []
+        for value in (NASTY, *range(24), "now"):
+            c("SET", "config:a", value)
+            past.insert(0, [str(c("GETREV", "config:a")[1]), str(len(past) + 1), str(value)])
+        log_in(browser, server)
+        shown(browser, "#now", "keys")
+        browser.type("#database", "2")
+        browser.type("#prefix", "config:" + ENTER)
+        shown(browser, "#names", "config:plain")
+        browser.click("#names button")
+        shown(browser, "#past", "Earlier values")
+        equal(rows(browser, "#past"), past[1:21])
+        browser.click("#past button")
+        shown(browser, "#past", "there was no such key")
+        equal(rows(browser, "#past"), past[1:])
+        browser.click("#names li:last-child button")
+        shown(browser, "#value", "config:plain")
+        equal(browser.text("#past"), "")
+        c("HISTORY", "TRIM", "config:a", past[2][0])
+        browser.click("#names button")
+        shown(browser, "#past", "no further back")
+        equal(rows(browser, "#past"), past[1:3])
+        equal((browser.run("return document.title"), browser.complaints()), ("Holdfast", []))
+
+
+@long
+@test
+def changes_come_and_none_is_missed_in_a_break():
+    server = RestServer(partitions=2)
+    with Browser() as browser:
+        log_in(browser, server)
+        shown(browser, "#now", "keys")
+        browser.type("#followed", "{a}/?" + ENTER)
+        shown(browser, "#following", "no history")
+        with server.client() as c:
+            c("HISTORY", "KEEP", "{a}/", 3_600_000)
+            browser.click("#follow button")
+            shown(browser, "#following", "up to revision 0")
+            c.pipeline([("SET", "{a}/?x", NASTY), ("SET", "{a}/?x", "ä" * 100_000), ("DEL", "{a}/?x")])
+            shown(browser, "#following", "up to revision 3")
+            cut = "ä" * 200 + "…"
+            equal(rows(browser, "#changes"), [["3", "del", "{a}/?x", "–", cut], ["2", "set", "{a}/?x", cut, NASTY], ["1", "set", "{a}/?x", NASTY, "–"]])
+        server.kill()
+        shown(browser, "#following", "Asking again")
+        # These are written while the page can't reach the server.
+        with server.start(http_port=0).client() as c:
+            c.pipeline([("SET", "{a}/?y", i) for i in range(2)])
+        with server.restart(http_port=server.http_port).client() as c:
+            shown(browser, "#following", "up to revision 5")
+            equal([row[0] for row in rows(browser, "#changes")], list("54321"))
+            c.pipeline([("SET", "{a}/?y", i) for i in range(300)])
+            shown(browser, "#following", "up to revision 305")
+            equal([int(row[0]) for row in rows(browser, "#changes")], list(range(305, 105, -1)))
+            c("FLUSHDB")
+            shown(browser, "#following", "GONE")
+            for button in ("#unfollow", "#leave"):
+                browser.click("#follow button")
+                wait_for("a stream", lambda: c.info("clients")["blocked_clients"] == "1")
+                c("SET", "{a}/?z", button)
+                shown(browser, "#changes .table", button)
+                browser.click(button)
+                wait_for("its end", lambda: c.info("clients")["blocked_clients"] == "0")
+        equal((rows(browser, "#changes"), browser.run("return document.title")), ([], "Holdfast"))
+
+
 @test
 def commands_run_and_are_completed():
     server = RestServer()

@@ -359,6 +359,7 @@ async function showKey(name) {
   if (turn !== search.shown) return;
   const list = Object.entries(about).map(([term, fact]) => make('div', {}, make('dt', {}, term), make('dd', {}, fact instanceof Refused ? '?' : String(fact))));
   $('#value').replaceChildren(make('dl', {}, ...list), ...parts);
+  if (type === 'string' && typeof revision === 'number') await showPast(search.database, name, revision, turn);
 }
 
 // --- Commands -----------------------------------------------------------------------------------
@@ -540,10 +541,11 @@ function leave(why = '') {
   documents = null;
   search.turn++;
   search.shown++;
+  stopFollowing();
   Object.assign(past, { lines: [], at: 0, draft: '' });
   shell.database = 0;
   showDatabase();
-  for (const selector of ['#now', '#load .charts', '#nodes .table', '#slow .table', '#clients .table', '#names', '#value', '#output', '#hint', '#fault']) {
+  for (const selector of ['#now', '#load .charts', '#nodes .table', '#slow .table', '#clients .table', '#names', '#value', '#changes .table', '#output', '#hint', '#fault']) {
     $(selector).replaceChildren();
   }
   for (const form of document.querySelectorAll('#console form')) form.reset();
@@ -579,6 +581,8 @@ on('#search', 'submit', () => {
   tell(findKeys(), '#fault');
 });
 on('#more', 'click', () => tell(findKeys(), '#fault'));
+on('#follow', 'submit', () => follow($('#followed').value, Number($('#followed-database').value)));
+on('#unfollow', 'click', stopFollowing);
 on('#line', 'submit', async () => {
   const line = $('#command').value;
   if (!line.trim()) return;
