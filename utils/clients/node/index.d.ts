@@ -39,6 +39,11 @@ export interface OnceOptions {
   buffers?: boolean;
 }
 
+export interface TransactionOptions extends OnceOptions {
+  /** Throws Changed unless each of these keys has its revision; 0: it doesn't exist. */
+  ifRevisions?: Readonly<Record<string, number>> | Map<string | Buffer, number>;
+}
+
 export interface LockOptions {
   /** How soon others get the lock after this process has died: 10000. */
   leaseMs?: number;
@@ -66,7 +71,7 @@ export class Client {
   plain<Reply = any>(...command: [...command: Command, options: PlainOptions]): Promise<Reply>;
 
   /** Does all commands in one step, once, or none of them. Returns their replies. */
-  transaction<Replies extends any[] = any[]>(commands: readonly Command[], options?: OnceOptions): Promise<Replies>;
+  transaction<Replies extends any[] = any[]>(commands: readonly Command[], options?: TransactionOptions): Promise<Replies>;
 
   /** The next number of a sequence, or the first of `count` that follow each other. */
   sequence(name: string, count?: number): Promise<number>;
@@ -82,6 +87,8 @@ export class Client {
 
   /** Ends all connections. Requests that are under way end with an error. */
   close(): void;
+
+  readonly isClosed: boolean;
 }
 
 /** A lock that is held. It is renewed in the background. */
@@ -144,6 +151,100 @@ export class ChangeLog {
   read(since?: string, options?: { waitMs?: number }): AsyncGenerator<Change, void, void>;
 }
 
+/** What a key is from one revision on. */
+export interface Entry<Value = string> {
+  key: string;
+  /** null: it was deleted, or has expired. */
+  value: Value | null;
+  revision: number;
+  /** The revision of its creation. */
+  created: number;
+  version: number;
+  expired: boolean;
+  /** If that was asked for, and there was such a key. */
+  previous: Entry<Value> | null;
+}
+
+export interface Page<Value = string> {
+  revision: number;
+  entries: Entry<Value>[];
+  /** The first name of the next page; null: this is the last one. */
+  next: string | null;
+}
+
+/** The changes of one revision, so never a part of a transaction. */
+export interface Update<Value = string> {
+  /** Where to go on from. */
+  revision: number;
+  entries: Entry<Value>[];
+  /** These are all keys that there are: forget the others. */
+  reset: boolean;
+
+  /** Brings a copy of the keys up to this revision. */
+  apply(values: Map<string, Value>): void;
+}
+
+export interface RangeOptions {
+  /** From this name on. */
+  start?: string | Buffer | null;
+  /** Before this name. */
+  end?: string | Buffer | null;
+  /** As of this revision; Gone when the history doesn't go back that far. */
+  revision?: number | null;
+}
+
+export interface FollowOptions {
+  /** Each change has the entry that was there before it. */
+  previous?: boolean;
+  /** It ends after so long without a change, and throws when no node answers. */
+  waitMs?: number;
+  /** It ends when this is aborted, as it does when the client is closed. */
+  signal?: AbortSignal;
+}
+
+/** The keys with this prefix, which is that of a history or begins with it. */
+export class History<Value extends string | Buffer = string> {
+  /** pageSize: how many keys or changes one request asks for, 1000. buffers: values are Buffers. */
+  constructor(client: Client, prefix: string, options?: { pageSize?: number; buffers?: boolean });
+
+  readonly prefix: string;
+
+  /** Makes the history, or changes for how long it remembers. Needs the right to HISTORY KEEP. */
+  keep(ms: number, options?: { mostBytes?: number }): Promise<void>;
+
+  /** The newest revision of the whole history. */
+  revision(): Promise<number>;
+
+  /** For the next page give `next` of this one as `start`, and its `revision`. */
+  page(limit: number, options?: RangeOptions): Promise<Page<Value>>;
+
+  /** All pages, as of one moment; at least one. */
+  pages(options?: RangeOptions): AsyncGenerator<Page<Value>, void, void>;
+
+  /** What has changed behind a revision until now, or Gone. Without one: all that is kept. */
+  changes(after?: number | null, options?: { previous?: boolean }): AsyncGenerator<Update<Value>, void, void>;
+
+  /**
+   * All keys as a `reset`, then each change once and in order. With `after` it begins behind that revision. Whenever the
+   * history has lost that place, another `reset` comes. Once a node has answered, it goes on trying for as long as none
+   * does.
+   */
+  follow(after?: number | null, options?: FollowOptions): AsyncGenerator<Update<Value>, void, void>;
+}
+
+/**
+ * A copy of all keys of a History that is brought up to date by each read. A read shows every write that was
+ * acknowledged more than `maxAgeMs` (0) before it began. When no node can vouch for that, it throws.
+ */
+export class Cache<Value extends string | Buffer = string> {
+  constructor(history: History<Value>);
+
+  get(key: string, options?: { maxAgeMs?: number }): Promise<Value | null>;
+
+  /** The values at one moment. */
+  getMany(keys: readonly string[], options?: { maxAgeMs?: number }): Promise<(Value | null)[]>;
+}
+
 /** Errors of this library. Those that the server answers are ioredis's ReplyError. */
 export class HoldfastError extends Error {}
 
@@ -163,3 +264,11 @@ export class LockLost extends HoldfastError {}
 
 /** The log doesn't go back that far any more. Read the keys anew, and then the changes since. */
 export class ChangesLost extends HoldfastError {}
+
+/** A key hasn't the revision that a transaction has asked for, and nothing was written. */
+export class Changed extends HoldfastError {}
+
+/** The history doesn't go back that far any more. It has everything from `begin` on. */
+export class Gone extends HoldfastError {
+  readonly begin: number;
+}

@@ -1,8 +1,22 @@
-// Holdfast from Node.js: requests that are done once, locks, sequences and change logs.
+// Holdfast from Node.js: requests that are done once, locks, sequences, histories and change logs.
 'use strict';
 
 const { ChangeLog } = require('./lib/changes');
 const { Client } = require('./lib/client');
-const { ChangesLost, HoldfastError, LockLost, LockTaken, NotDone, Unknown } = require('./lib/errors');
+const { Changed, ChangesLost, Gone, HoldfastError, LockLost, LockTaken, NotDone, Unknown } = require('./lib/errors');
+const { Cache, History } = require('./lib/history');
 
-module.exports = { ChangeLog, ChangesLost, Client, HoldfastError, LockLost, LockTaken, NotDone, Unknown };
+module.exports = {
+  Cache,
+  ChangeLog,
+  Changed,
+  ChangesLost,
+  Client,
+  Gone,
+  History,
+  HoldfastError,
+  LockLost,
+  LockTaken,
+  NotDone,
+  Unknown,
+};

@@ -5,12 +5,14 @@ const { randomUUID } = require('crypto');
 const { performance } = require('perf_hooks');
 const { setTimeout: pause } = require('timers/promises');
 
-const { HoldfastError, NotDone, Unknown } = require('./errors');
+const { Changed, HoldfastError, NotDone, Unknown } = require('./errors');
 const { acquire, holder } = require('./locks');
 const { Node, checked, within } = require('./node');
 
 // Nothing was done, and the same request may succeed in a moment.
 const NOT_DONE = /^(TRYAGAIN|CLUSTERDOWN|BUSY|UNBLOCKED|LOADING|ERR max number of clients reached)\b/;
+// Of those, what a node answers that is cut off. Another one may not be.
+const CUT_OFF = /^(TRYAGAIN|CLUSTERDOWN)\b/;
 // Nothing was done now, which doesn't say what became of an earlier attempt.
 const REFUSED = /^(OOM|MISCONF|ONCEFULL|NOPERM|NOAUTH|WRONGPASS)\b/;
 const FIRST_PAUSE_MS = 10;
@@ -61,10 +63,16 @@ class Client {
   }
 
   // Does all commands in one step, once, or none of them.
-  async transaction(commands, { once = randomUUID(), buffers } = {}) {
-    const all = [['ONCE', once], ...commands.map(checked)];
-    const replies = await this.attempt((connection) => connection.transaction(all, buffers), { once });
-    return replies.slice(1);
+  async transaction(commands, { once = randomUUID(), buffers, ifRevisions = {} } = {}) {
+    const pairs = ifRevisions instanceof Map ? [...ifRevisions] : Object.entries(ifRevisions);
+    const first = [['ONCE', once], ...(pairs.length > 0 ? [checked(['IFREV', ...pairs])] : [])];
+    const all = [...first, ...commands.map(checked)];
+    try {
+      return (await this.attempt((connection) => connection.transaction(all, buffers), { once })).slice(first.length);
+    } catch (error) {
+      if (error.name !== 'ReplyError' || !/^CHANGED /.test(error.message)) throw error;
+      throw new Changed(error.message, { cause: error });
+    }
   }
 
   // Makes a request, which may be sent several times, until there is an answer.
@@ -87,8 +95,9 @@ class Client {
         else if (!NOT_DONE.test(last.message) && !(inDoubt && REFUSED.test(last.message))) throw last;
       } else {
         inDoubt ||= state.isSent;
-        if (this.#at === at) this.#at = (at + 1) % this.#nodes.length;
       }
+      const leaves = last.name !== 'ReplyError' || CUT_OFF.test(last.message);
+      if (leaves && this.#at === at) this.#at = (at + 1) % this.#nodes.length;
       if (this.#isClosed || performance.now() + pauseMs > deadline) {
         const options = { cause: last, once };
         if (inDoubt) throw new Unknown(`no answer in time; it may have been done: ${last.message}`, options);
@@ -135,6 +144,10 @@ class Client {
 
   async holder(name) {
     return holder(this, name);
+  }
+
+  get isClosed() {
+    return this.#isClosed;
   }
 
   // Requests that are under way end with an error.

@@ -27,4 +27,15 @@ class LockLost extends HoldfastError {}
 // The log doesn't go back that far any more. Read the keys anew, and then the changes since.
 class ChangesLost extends HoldfastError {}
 
-module.exports = { ChangesLost, HoldfastError, LockLost, LockTaken, NotDone, Unknown };
+// A key hasn't the revision that a transaction has asked for, and nothing was written.
+class Changed extends HoldfastError {}
+
+// The history doesn't go back that far any more. It has everything from `begin` on.
+class Gone extends HoldfastError {
+  constructor(message, options) {
+    super(message, options);
+    this.begin = Number(message.split(' ').pop());
+  }
+}
+
+module.exports = { Changed, ChangesLost, Gone, HoldfastError, LockLost, LockTaken, NotDone, Unknown };

@@ -6,7 +6,7 @@ import secrets
 import socket
 import threading
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Optional, Union
 
 import redis
@@ -15,6 +15,8 @@ Argument = Union[str, bytes, int, float]
 
 # Nothing was done, and the same request may succeed in a moment.
 NOT_DONE = ("TRYAGAIN", "CLUSTERDOWN", "BUSY", "UNBLOCKED", "LOADING")
+# Of those, what a node answers that is cut off. Another one may not be.
+CUT_OFF = ("TRYAGAIN", "CLUSTERDOWN")
 # Nothing was done now, which doesn't say what became of an earlier attempt.
 REFUSED = ("OOM", "MISCONF", "ONCEFULL", "NOPERM", "NOAUTH", "WRONGPASS")
 CONNECT_S = 1.0
@@ -38,6 +40,10 @@ class Unknown(HoldfastError):
     def __init__(self, message: str, once: Optional[str] = None) -> None:
         super().__init__(message)
         self.once = once
+
+
+class Changed(HoldfastError):
+    """A key hasn't the revision that a transaction has asked for, and nothing was written."""
 
 
 def first_word(error: Exception) -> str:
@@ -115,10 +121,19 @@ class Client:
         """The same without ONCE: for what may be done twice, such as reads and LOCK."""
         return self.attempt(lambda node: node.execute_command(*command), waits_s)
 
-    def transaction(self, *commands: Iterable[Argument], once: Optional[str] = None) -> list[Any]:
-        """Does all commands in one step, once, or none of them. Returns their replies."""
+    def transaction(
+        self,
+        *commands: Iterable[Argument],
+        once: Optional[str] = None,
+        if_revisions: Optional[Mapping[Any, int]] = None,
+    ) -> list[Any]:
+        """Does all commands in one step, once, or none of them. Returns their replies.
+
+        if_revisions: raises Changed unless each of these keys has its revision; 0: it doesn't exist.
+        """
         once = once or secrets.token_hex(16)
-        listed = [tuple(command) for command in commands]
+        guards = [("IFREV", *(word for pair in if_revisions.items() for word in pair))] if if_revisions else []
+        listed = [*guards, *(tuple(command) for command in commands)]
 
         def attempt(node: redis.Redis) -> list[Any]:
             self._check_multi(node)
@@ -126,9 +141,14 @@ class Client:
                 pipe.execute_command("ONCE", once)
                 for command in listed:
                     pipe.execute_command(*command)
-                return pipe.execute()[1:]
+                return pipe.execute()[1 + len(guards) :]
 
-        return self.attempt(attempt, once=once)
+        try:
+            return self.attempt(attempt, once=once)
+        except redis.ResponseError as error:
+            if first_word(error) != "CHANGED":
+                raise
+            raise Changed(str(error)) from error
 
     def _check_multi(self, node: redis.Redis) -> None:
         """Raises if this user may not run MULTI: the node would do the commands one by one."""
@@ -165,15 +185,15 @@ class Client:
                     raise
                 last: Exception = error
                 was_sent = was_sent or "connecting to" not in str(error)
-                with self._lock:
-                    if self._at == at:
-                        self._at = (at + 1) % len(self._nodes)
+                self._leave(at)
             except redis.ResponseError as error:
                 word = first_word(error)
                 if word == "INDOUBT":
                     was_sent = True
                 elif word not in NOT_DONE and not (was_sent and refused(error)):
                     raise
+                elif word in CUT_OFF:
+                    self._leave(at)
                 last = error
             if time.monotonic() + pause_s > deadline:
                 if was_sent:
@@ -181,6 +201,16 @@ class Client:
                 raise NotDone(f"no node could do it in time: {last}") from last
             time.sleep(pause_s * random.uniform(0.5, 1))
             pause_s = min(2 * pause_s, LONGEST_PAUSE_S)
+
+    def _leave(self, at: int) -> None:
+        """Goes to the next node, unless another thread has done so."""
+        with self._lock:
+            if self._at == at:
+                self._at = (at + 1) % len(self._nodes)
+
+    def encoder(self) -> Any:
+        """What redis-py turns texts into bytes with, and back if `decode_responses` is set."""
+        return self._nodes[0].get_encoder()
 
     def sequence(self, name: str, count: int = 1) -> int:
         """The next number of a sequence, or the first of `count` that follow each other."""

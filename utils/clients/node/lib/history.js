@@ -1,0 +1,227 @@
+// Keys with a common prefix: their order, their past and their changes (docs/history.md).
+'use strict';
+
+const { performance } = require('perf_hooks');
+const { setTimeout: pause } = require('timers/promises');
+
+const { Gone, NotDone, Unknown } = require('./errors');
+
+// A node that is cut off says so only when a wait is over, so each one is short.
+const LONGEST_WAIT_MS = 1000;
+const PAUSE_MS = 100; // after a call that no node has answered
+// For those in this library that keep a cursor themselves.
+const READ = Symbol('read');
+
+const given = (options) => Object.entries(options).filter(([, value]) => (value ?? null) !== null).flat();
+
+// The changes of one revision, so never a part of a transaction. With `reset`: all keys that there are.
+class Update {
+  constructor(revision, entries, reset = false) {
+    Object.assign(this, { revision, entries, reset });
+  }
+
+  // Brings a Map of the keys up to this revision.
+  apply(values) {
+    if (this.reset) values.clear();
+    for (const { key, value } of this.entries) {
+      if (value === null) values.delete(key);
+      else values.set(key, value);
+    }
+  }
+}
+
+function entryOf(key, [value, revision, created, version], buffers, expired = false, was = null) {
+  return {
+    key: String(key),
+    value: value === null || buffers ? value : String(value),
+    revision: Number(revision),
+    created: Number(created),
+    version: Number(version),
+    expired,
+    previous: was && entryOf(key, was, buffers),
+  };
+}
+
+// Of changes as CHANGES answers them.
+function updatesOf(changes, buffers) {
+  const updates = [];
+  for (const [kind, key, ...state] of changes) {
+    const entry = entryOf(key, state, buffers, String(kind) === 'expired', state[4]);
+    if (updates.at(-1)?.revision !== entry.revision) updates.push(new Update(entry.revision, []));
+    updates.at(-1).entries.push(entry);
+  }
+  return updates;
+}
+
+// The promise's outcome, or null as soon as the signal is aborted.
+function unlessAborted(signal, promise) {
+  if (!signal) return promise;
+  return new Promise((resolve, reject) => {
+    const abort = () => resolve(null);
+    signal.addEventListener('abort', abort, { once: true });
+    promise.then(resolve, reject).finally(() => signal.removeEventListener('abort', abort));
+  });
+}
+
+// The keys with this prefix, which is that of a history or begins with it.
+class History {
+  #buffers;
+  #client;
+  #pageSize;
+
+  constructor(client, prefix, { pageSize = 1000, buffers = false } = {}) {
+    this.prefix = prefix;
+    this.#buffers = buffers;
+    this.#client = client;
+    this.#pageSize = pageSize;
+  }
+
+  async keep(ms, { mostBytes } = {}) {
+    await this.#client.plain('HISTORY', 'KEEP', this.prefix, ms, given({ BYTES: mostBytes }));
+  }
+
+  async revision() {
+    return Number(await this.#client.plain('REVISION', this.prefix));
+  }
+
+  async page(limit, options) {
+    return (await this.#page(limit, options)).page;
+  }
+
+  // All pages, as of one moment; at least one.
+  async *pages({ start, end, revision } = {}) {
+    do {
+      const { page, nextBytes } = await this.#page(this.#pageSize, { start, end, revision });
+      yield page;
+      [start, revision] = [nextBytes, page.revision];
+    } while (start !== null);
+  }
+
+  // What has changed behind a revision until now, or Gone. Without one: all that is kept.
+  async *changes(after = null, { previous } = {}) {
+    const newest = await this.revision();
+    for (let cursor = after ?? 0; cursor < newest; ) {
+      let updates;
+      try {
+        [cursor, updates] = await this[READ](cursor, { previous });
+      } catch (error) {
+        if (!(error instanceof Gone) || after !== null) throw error;
+        cursor = error.begin;
+        continue;
+      }
+      after = cursor; // from here on a gap is an error
+      yield* updates;
+    }
+  }
+
+  // All keys as a `reset`, then each change once and in order, whatever becomes of nodes.
+  async *follow(after = null, { previous, waitMs, signal } = {}) {
+    let cursor = after;
+    let wasAnswered = false;
+    let heardMs = performance.now();
+    const isOver = () => signal?.aborted || this.#client.isClosed;
+    while (!isOver()) {
+      const leftMs = heardMs + (waitMs ?? Infinity) - performance.now();
+      const blockMs = Math.max(Math.ceil(Math.min(leftMs, LONGEST_WAIT_MS)), 1);
+      let updates;
+      try {
+        const read = await unlessAborted(signal, this[READ](cursor, { previous, blockMs }));
+        if (read === null) return;
+        [cursor, updates] = read;
+      } catch (error) {
+        const isUnanswered = error instanceof NotDone || error instanceof Unknown;
+        // That nothing has changed for `waitMs` is only true if a node says so.
+        const goesOn = isUnanswered && (isOver() || (wasAnswered && waitMs === undefined));
+        if (error instanceof Gone) [cursor, wasAnswered] = [null, true];
+        else if (goesOn) await pause(PAUSE_MS);
+        else throw error;
+        continue;
+      }
+      wasAnswered = true;
+      for (const update of updates) if (!isOver()) yield update;
+      if (updates.length > 0) heardMs = performance.now();
+      else if (performance.now() >= heardMs + (waitMs ?? Infinity)) return;
+    }
+  }
+
+  // The next cursor, and the updates up to there. Without a cursor that is one with all keys.
+  async [READ](cursor, { previous = false, blockMs } = {}) {
+    if (cursor === null) {
+      const pages = [];
+      for await (const page of this.pages()) pages.push(page);
+      const { revision } = pages[0];
+      return [revision, [new Update(revision, pages.flatMap((page) => page.entries), true)]];
+    }
+    const options = [...given({ AFTER: cursor, LIMIT: this.#pageSize, BLOCK: blockMs }), ...(previous ? ['PREV'] : [])];
+    const [next, changes] = await this.#ask('CHANGES', options, blockMs);
+    return [Number(next), updatesOf(changes, this.#buffers)];
+  }
+
+  // A name that is no UTF-8 is only exact as bytes.
+  async #page(limit, { start, end, revision } = {}) {
+    if (!(limit >= 1)) throw new TypeError('a page has at least one key');
+    const [newest, , keys] = await this.#ask('RANGE', given({ FROM: start, TO: end, LIMIT: limit + 1, REV: revision }));
+    const nextBytes = keys.length > limit ? keys.pop()[0] : null;
+    const entries = keys.map(([key, ...state]) => entryOf(key, state, this.#buffers));
+    return { nextBytes, page: { revision: Number(revision ?? newest), entries, next: nextBytes && String(nextBytes) } };
+  }
+
+  async #ask(command, options, waitMs) {
+    try {
+      return await this.#client.plain(command, this.prefix, options, { buffers: true, waitMs });
+    } catch (error) {
+      if (error.name !== 'ReplyError' || !/^GONE /.test(error.message)) throw error;
+      throw new Gone(error.message, { cause: error });
+    }
+  }
+}
+
+// A copy of all keys of a History that is brought up to date by each read.
+class Cache {
+  #askedMs = -Infinity; // the copy has all that was acknowledged before
+  #catchingUp = null;
+  #cursor = null;
+  #history;
+  #values = new Map();
+
+  constructor(history) {
+    this.#history = history;
+  }
+
+  async get(key, options) {
+    return (await this.getMany([key], options))[0];
+  }
+
+  async getMany(keys, { maxAgeMs = 0 } = {}) {
+    const { prefix } = this.#history;
+    if (!keys.every((key) => key.startsWith(prefix))) {
+      throw new TypeError(`this cache has only keys that begin with '${prefix}'`);
+    }
+    const oldestMs = performance.now() - maxAgeMs;
+    // A question that is under way may be too old for this read. All that wait share the next one.
+    while (this.#askedMs < oldestMs) {
+      this.#catchingUp ??= this.#catchUp().finally(() => (this.#catchingUp = null));
+      await this.#catchingUp;
+    }
+    return keys.map((key) => this.#values.get(key) ?? null);
+  }
+
+  async #catchUp() {
+    const askedMs = performance.now();
+    const newest = await this.#history.revision();
+    while (this.#cursor === null || this.#cursor < newest) {
+      try {
+        const [cursor, updates] = await this.#history[READ](this.#cursor);
+        for (const update of updates) update.apply(this.#values);
+        this.#cursor = cursor;
+      } catch (error) {
+        // Without a cursor: the past is too short to read all pages.
+        if (!(error instanceof Gone) || this.#cursor === null) throw error;
+        this.#cursor = null;
+      }
+    }
+    this.#askedMs = askedMs;
+  }
+}
+
+module.exports = { Cache, History };
