@@ -232,6 +232,31 @@ export class History<Value extends string | Buffer = string> {
   follow(after?: number | null, options?: FollowOptions): AsyncGenerator<Update<Value>, void, void>;
 }
 
+export interface HttpHistoryOptions {
+  /** From ACL RESTTOKEN. */
+  token: string;
+  db?: number;
+  /** How many keys one request asks for: 1000. */
+  pageSize?: number;
+  /** Values are Buffers. */
+  buffers?: boolean;
+  /** How long it tries until a node has answered for the first time: 20000. NotDone afterwards. */
+  timeoutMs?: number;
+  /** A node that says nothing for so long is left: 15000. One that is well says something every 5 s. */
+  silentMs?: number;
+}
+
+/** Follows a history by `fetch`, for programs that reach only the HTTP port. */
+export class HttpHistory<Value extends string | Buffer = string> {
+  /** urls: 'https://10.0.0.1:7380', or several, in one text with commas or as a list. */
+  constructor(urls: string | readonly string[], prefix: string, options: HttpHistoryOptions);
+
+  readonly prefix: string;
+
+  /** As `History.follow`. */
+  follow(after?: number | null, options?: Omit<FollowOptions, 'waitMs'>): AsyncGenerator<Update<Value>, void, void>;
+}
+
 /**
  * A copy of all keys of a History that is brought up to date by each read. A read shows every write that was
  * acknowledged more than `maxAgeMs` (0) before it began. When no node can vouch for that, it throws.

@@ -4,6 +4,7 @@
 const { ChangeLog } = require('./lib/changes');
 const { Client } = require('./lib/client');
 const { Changed, ChangesLost, Gone, HoldfastError, LockLost, LockTaken, NotDone, Unknown } = require('./lib/errors');
+const { HttpHistory } = require('./lib/events');
 const { Cache, History } = require('./lib/history');
 
 module.exports = {
@@ -15,6 +16,7 @@ module.exports = {
   Gone,
   History,
   HoldfastError,
+  HttpHistory,
   LockLost,
   LockTaken,
   NotDone,

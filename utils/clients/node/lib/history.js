@@ -224,4 +224,4 @@ class Cache {
   }
 }
 
-module.exports = { Cache, History };
+module.exports = { Cache, History, READ, updatesOf };
