@@ -22,6 +22,7 @@ constexpr std::string_view kPages[] = {"holdfast.1", "holdfast.yaml.5", "holdfas
 constexpr std::pair<std::string_view, std::string_view> kGroups[] = {
     {"lock", "Locks and sessions"},
     {"sequence", "Sequences"},
+    {"history", "Histories"},
     {"string", "Strings"},
     {"bitmap", "Bitmaps"},
     {"hash", "Hashes"},

@@ -85,11 +85,11 @@ class RequestMaker {
   void AddValue(const Argument& argument) {
     constexpr std::string_view kKeys[] = {"key",    "key1",        "key2",      "newkey",
                                           "source", "destination", "sourcekey", "destkey",
-                                          "src",    "dst",         "name"};
+                                          "src",    "dst",         "prefix",    "name"};
     const bool is_session =
         argument.name == "id" && (argument.token == "SESSION" || names_session_);
-    if (is_session ||
-        std::find(std::begin(kKeys), std::end(kKeys), argument.name) != std::end(kKeys)) {
+    const bool is_bound = argument.token == "FROM" || argument.token == "TO";  // of a range
+    if (is_session || (!is_bound && std::ranges::find(kKeys, argument.name) != std::end(kKeys))) {
       keys.push_back(static_cast<int>(words.size()));
       // Few, and sessions are mostly others than the rest.
       const uint64_t letter = (is_session ? 3 : 0) + rng_->Below(4);
@@ -133,7 +133,7 @@ TEST_CASE("keys are found with every option of the manual, in any order") {
       std::string line;
       for (const std::string& text : request.words) line += text + " ";
       CAPTURE(line);
-      CHECK(fits);
+      CHECK(fits == (line != "revision "));  // which is about all keys then
       CHECK(found == request.keys);
     }
   }
@@ -187,7 +187,7 @@ TEST_CASE("whatever is asked of keys is answered or refused, and changes replica
     }
     const engine::Command& row = *chosen;
     RequestMaker request(row, &rng, AnyValue);
-    if (rng.Chance(1, 20)) request.words.pop_back();
+    if (rng.Chance(1, 20) && request.words.size() > 1) request.words.pop_back();
     const std::vector<std::string_view> args(request.words.begin(), request.words.end());
     std::string line;
     for (const std::string& text : request.words) line += text + " ";
@@ -202,6 +202,8 @@ TEST_CASE("whatever is asked of keys is answered or refused, and changes replica
       } else {
         bench.Run(args);
       }
+    } else if (line == "revision ") {
+      bench.Run(args);
     } else {
       // Runs in any partition, where its keys may have no place.
       CHECK(elsewhere.Run(args).starts_with("(error)"));
@@ -230,10 +232,12 @@ TEST_CASE("every row of a data command is complete") {
     // A script is what it does.
     const bool is_script = (row.acl & engine::kAclScripting) != 0;
     if (has_keys && !is_script) CHECK(row.has(engine::kWrite) != row.has(engine::kReadonly));
-    CHECK(has_keys == (row.route == Route::kKeys || row.route == Route::kSpread));
+    const bool names_history = row.parent == "history" && row.needs_every_partition;
+    CHECK((has_keys || names_history) ==
+          (row.route == Route::kKeys || row.route == Route::kSpread));
     CHECK((row.merge != engine::Merge::kNone) ==
           (row.route == Route::kSpread || row.route == Route::kEveryPartition));
-    CHECK(row.arity * (row.arity < 0 ? -1 : 1) > row.keys.first);
+    if (row.name != "revision") CHECK(row.arity * (row.arity < 0 ? -1 : 1) > row.keys.first);
     CHECK((row.keys.flags != 0) == has_keys);
     CHECK((row.more_keys.flags != 0) == (row.more_keys.kind != KeySpec::Kind::kNone));
     // Only what may make data larger is refused when memory is full.

@@ -25,7 +25,9 @@ TEST_CASE("every row of the whole table is complete") {
     CHECK((row.data != nullptr || row.session != nullptr || !row.subcommands.empty()));
     // FUNCTION LOAD and its like have a part that runs on the meta partition.
     const bool has_both = row.parent == "function" && row.has(engine::kWrite);
-    CHECK((row.data != nullptr && row.session != nullptr) == has_both);
+    // What may read the past runs by one or the other, as its words say.
+    const bool has_either = row.reads_past != nullptr && row.data != nullptr;
+    CHECK((row.data != nullptr && row.session != nullptr) == (has_both || has_either));
     CHECK((row.route == engine::Route::kSession) == (row.data == nullptr || has_both));
     CHECK(row.help.empty() == row.subcommands.empty());
     if (!row.subcommands.empty()) CHECK(table.FindSubcommand(row, "HELP") != nullptr);
@@ -79,7 +81,7 @@ TEST_CASE("what may be done before AUTH, and what not inside MULTI") {
     }
   }
   CHECK(no_auth == "auth hello quit reset ");
-  CHECK(no_multi == "save shutdown psync sync ");
+  CHECK(no_multi == "save shutdown psync sync changes ");
 }
 
 TEST_CASE("flags and categories have Redis's names, in its order") {

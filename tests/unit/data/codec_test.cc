@@ -172,7 +172,7 @@ TEST_CASE("databases record round trip, cuts and contradictions") {
   CHECK(code(map) == Code::kCorruption);  // 7 twice
   std::string newer;
   AppendDatabaseMap(&newer, DatabaseMap::Initial());
-  newer[0] = kInMemoryFormat + 1;
+  newer[0] = kHistoriesFormat + 1;
   CHECK(ParseDatabaseMap(newer, &map).code() == Code::kUnsupported);
 }
 
