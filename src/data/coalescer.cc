@@ -17,6 +17,14 @@ namespace {
 
 static_assert(kGarbageValue[0] == kRecordFormat && kGarbageWithExpiries[0] == kRecordFormat);
 
+// The keys that a partition keeps for itself are read as single records.
+bool MayBeInPieces(std::string_view record_key) {
+  uint16_t slot;
+  uint32_t database;
+  std::string_view name;
+  return ParseMetaKey(record_key, &slot, &database, &name) && database != kOwnDatabase;
+}
+
 std::string EncodeRevision(uint64_t revision) {
   std::string out(1, static_cast<char>(kRecordFormat));
   AppendFixed64(&out, revision);
@@ -510,7 +518,7 @@ Status Coalescer::PutRecord(const Pending& pending, storage::StoreBatch* batch) 
   }
   const size_t size = merged != nullptr ? merged->bytes().size() : pending.record.size();
   if (piece_bytes_ > 0 && size > kMaxWholePieces * piece_bytes_ &&
-      pending.record_key.starts_with('m')) {
+      MayBeInPieces(pending.record_key)) {
     Meta meta;
     std::string_view value;
     if (merged != nullptr) {

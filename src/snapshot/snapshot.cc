@@ -59,6 +59,7 @@ Result<bool> SnapshotReader::IsToBeSplit() {
   Split split;
   std::string_view name;
   if (!ParseMetaKey(iterator_->key(), &split.slot, &split.database, &name)) return false;
+  if (split.database == kOwnDatabase) return false;  // these are read as single records
   std::optional<ValuePieces> pieces;
   RETURN_IF_ERROR(ParseStoredMeta(record, &split.meta, &split.value, &pieces));
   if (split.meta.type != ObjectType::kString || pieces.has_value() || split.meta.in_history) {
