@@ -547,6 +547,7 @@ void Clients::AddStep(Request* request, linear::ListStep step) {
     request->commands.push_back({"lrange", step.list, "0", "-1"});
   }
   request->steps.push_back(std::move(step));
+  request->is_spread = true;
 }
 
 void Clients::Check() {

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "commands/table.h"
 #include "resp/writer.h"
 
 namespace holdfast::sim {
@@ -90,6 +91,11 @@ Command RandomLongCommand(uint32_t partition, uint32_t partitions, Rng* rng) {
     default:
       return {"sadd", key(), number, number + "a", number + "b", std::to_string(rng->Below(50))};
   }
+}
+
+const engine::Command* RowOf(engine::Args args) {
+  const engine::Command* const row = commands::Table().Find(args[0]);
+  return row->subcommands.empty() ? row : commands::Table().FindSubcommand(*row, args[1]);
 }
 
 std::string JoinReplies(const engine::ExecResult& result, const std::vector<std::string>& replies) {

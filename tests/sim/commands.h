@@ -24,6 +24,9 @@ Command RandomCommand(uint32_t partition, uint32_t partitions, uint32_t first_db
 // One of those that work on many elements, or makes some.
 Command RandomLongCommand(uint32_t partition, uint32_t partitions, Rng* rng);
 
+// The row of a command, or of its subcommand.
+const engine::Command* RowOf(engine::Args args);
+
 // The reply of a transaction.
 std::string JoinReplies(const engine::ExecResult& result, const std::vector<std::string>& replies);
 

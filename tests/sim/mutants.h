@@ -58,6 +58,22 @@ enum class Mutant : uint8_t {
   kDoubtAsDone,    // a SET in doubt is taken for done
   kRequestsTwice,  // requests are repeated on their way
   kNewIdEachTime,  // who repeats a request with ONCE takes another id
+
+  // ---- Histories; these are the last ones.
+  kClockNotPassed,   // a leader closes a revision, and its clock stays below it
+  kUntilNotLogged,   // the log doesn't say how far a leader may have closed revisions
+  kUntilIgnored,     // the next leader begins above the log's changes, but not above `until`
+  kClosedAtOnce,     // HISTORY CLOSE waits neither for its entry nor for a round
+  kUntilClosed,      // a reader takes `until` for closed
+  kFurthestClosed,   // a reader takes for closed what the furthest partition has
+  kEntryNotAwaited,  // a reader doesn't wait for the entry that the leader has named
+  kOwnRevisions,     // each partition of a transaction draws a revision of its own
+  kNumbersKept,      // a leader that steps down keeps the numbers that were not committed
+  kDeletionRemoved,  // removal takes the first deletion behind `begin`, too
+  kCurrentRemoved,   // removal takes the values that are current at `begin`, too
+  kLetGoEarly,       // memory lets go of changes before the store has them
 };
+
+inline bool IsOfHistories(Mutant mutant) { return mutant >= Mutant::kClockNotPassed; }
 
 }  // namespace holdfast::sim

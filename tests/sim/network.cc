@@ -42,7 +42,7 @@ bool World::Machine::SendItem(raft::NodeId to, replica::ItemKind kind, std::stri
 }
 
 void World::Machine::Flush() {
-  const uint64_t clock = node_->revisions()->last();
+  const uint64_t clock = world_->weather_.hides_clocks ? 0 : node_->revisions()->last();
   for (auto& [to, writer] : outbox_) {
     if (!writer.empty()) world_->SendRaft({{id_, to}, std::string(writer.Finish(clock))});
   }
@@ -234,13 +234,14 @@ void World::SendRequest(raft::NodeId node, const Request& request,
     After(1 + rng_.Below(kClientLatencyUs), [this, node, request, address] {
       Machine& machine = At(node);
       if (machine.node() == nullptr) {
+        if (address.client == HistoryClients::kAddress) return;
         After(1 + rng_.Below(kClientLatencyUs), [this, address] { clients_->OnRefused(address); });
         return;
       }
       machine.Later(
           0,
           [request, address](Node* at) {
-            if (!request.steps.empty()) return at->ServeSpread(request.commands, address);
+            if (request.is_spread) return at->ServeSpread(request.db, request.commands, address);
             at->Serve(request.partition, request.db, request.commands, request.once, address);
           },
           Machine::Way::kClients);
@@ -251,6 +252,7 @@ void World::SendRequest(raft::NodeId node, const Request& request,
 void World::SendReply(raft::NodeId from, const engine::ReplyAddress& address, std::string bytes) {
   if (rng_.Below(1000) < weather_.loss_per_mille / 4) return;
   After(1 + rng_.Below(kClientLatencyUs), [this, from, address, bytes = std::move(bytes)] {
+    if (address.client == HistoryClients::kAddress) return histories_->OnReply(address, bytes);
     clients_->OnReply(address, bytes, from);
   });
 }

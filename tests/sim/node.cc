@@ -7,9 +7,7 @@
 #include "commands/table.h"
 #include "raft/membership.h"
 #include "replica/replay.h"
-#include "request/errors.h"
 #include "request/slot_map.h"
-#include "resp/writer.h"
 #include "snapshots.h"
 #include "storage/store_switch.h"
 
@@ -404,7 +402,9 @@ void Node::Completions() {
 void Node::Tick() {
   host_->Tick();
   for (const Slot& slot : slots_) slot.partition->Tick();
-  if (options_.spreads) BringTogether();
+  // Leaders with clocks of their own close revisions, too.
+  const bool stay_apart = options_.has_histories && clock().MonotonicMs() / 1500 % 3 == 2;
+  if (options_.spreads && !stay_apart) BringTogether();
   if (snapshots_ != nullptr) snapshots_->Tick();
 }
 
@@ -574,6 +574,7 @@ std::shared_ptr<storage::Store> Node::Lend(uint32_t partition) {
   CHECK(CanLend(partition));
   slots_[partition].collector = nullptr;
   slots_[partition].garbage_collector = nullptr;
+  slots_[partition].past_remover = nullptr;
   return std::move(slots_[partition].store);
 }
 
@@ -583,106 +584,6 @@ void Node::Return(uint32_t partition, std::shared_ptr<storage::Store> store, uin
   slot.store = std::move(store);
   slot.jobs.clear();
   slot.stored = index;
-}
-
-// ---- Clients and other nodes
-
-void Node::Serve(uint32_t number, uint32_t db,
-                 const std::vector<std::vector<std::string>>& commands, const std::string& once,
-                 const engine::ReplyAddress& address) {
-  engine::Partition* const partition = slots_[number].partition.get();
-  if (mutant_ == Mutant::kFollowersRead && !partition->ready() && commands.size() == 1 &&
-      AnswerFromMemory(partition, commands.front(), address)) {
-    return;
-  }
-  std::vector<std::vector<std::string_view>> views;
-  std::vector<engine::Request> requests;
-  for (const auto& command : commands) views.emplace_back(command.begin(), command.end());
-  for (const auto& view : views) {
-    requests.push_back({commands::Table().Find(view[0]), view, db});
-  }
-  // Not LOCKINFO: a lease counts from when the leader executed its grant, which a follower sees
-  // when that is committed. The checker takes what it sees for the moment of the grant.
-  if (!partition->ready() && requests.size() == 1 &&
-      requests.front().command->has(engine::kReadonly) && commands.front()[0] != "lockinfo") {
-    engine::BlockedRequest read;
-    read.address = address;
-    read.command = requests.front().command;
-    read.args = engine::OwnedArgs(requests.front().args);
-    read.db = db;
-    partition->reads().ReadAsFollower(std::move(read), true);
-    return;
-  }
-  const auto again = [this, number, db, commands, once, address] {
-    Serve(number, db, commands, once, address);
-  };
-  const engine::Origin origin{address, {}};
-  if (engine::Admission admission = partition->Admit(origin, requests, false); admission.waits()) {
-    partition->Hold(std::move(admission), {address, again});
-    return;
-  }
-  engine::Caller caller;
-  engine::Once name;
-  if (!once.empty() && NameRequest(requests, once, &name)) caller.once = &name;
-  std::string reply;
-  engine::ExecResult result;
-  if (requests.size() == 1) {
-    result = partition->Execute(requests.front(), caller, address, &reply);
-  } else {
-    std::vector<std::string> replies;
-    result = partition->ExecuteTransaction(requests, caller, {}, &replies);
-    reply = JoinReplies(result, replies);
-  }
-  if (result.suspended) {
-    partition->runs().WhenOver(
-        [this, partition, address, single = requests.size() == 1](
-            const engine::ExecResult& ended, const std::vector<std::string>& replies) {
-          const bool one = single && ended.refusal.empty();
-          Answer(partition, ended, address, one ? replies[0] : JoinReplies(ended, replies));
-        });
-    return;
-  }
-  if (!result.blocked) Answer(partition, result, address, std::move(reply));
-}
-
-void Node::Answer(engine::Partition* partition, engine::ExecResult result,
-                  const engine::ReplyAddress& address, std::string reply) {
-  engine::Gate gate = result.gate;
-  if (mutant_ == Mutant::kGatesAtPropose && result.is_write) gate.index = 0;
-  if (mutant_ == Mutant::kReadsNotConfirmed) gate.round = 0;
-  if (mutant_ == Mutant::kRoundReused && gate.round > 0) gate.round -= 1;
-  if (mutant_ == Mutant::kReadsUncommitted && !result.is_write) gate.index = 0;
-  partition->DeliverAt(gate, result.is_write, address, std::move(reply));
-}
-
-bool Node::AnswerFromMemory(engine::Partition* partition, const std::vector<std::string>& command,
-                            const engine::ReplyAddress& address) {
-  if (command[0] != "get") return false;
-  const data::Keyspace& keyspace = partition->keyspace();
-  const data::Object* object = keyspace.Logical(0)->table.Find(keyspace.Hash(command[1]));
-  std::string reply;
-  resp::Writer writer(&reply, 2);
-  if (object == nullptr) {
-    writer.Null();
-  } else if (object->cold()) {
-    return false;
-  } else {
-    writer.Bulk(object->value());
-  }
-  options_.surroundings->Deliver(address, std::move(reply));
-  return true;
-}
-
-void Node::Deliver(const engine::ReplyAddress& address, std::string bytes) {
-  if (options_.surroundings == nullptr) return;
-  if (mutant_ == Mutant::kDoubtAsTryAgain && bytes.starts_with("-INDOUBT")) {
-    bytes = "-" + std::string(engine::kTryAgain) + "\r\n";
-  }
-  options_.surroundings->Deliver(address, std::move(bytes));
-}
-
-void Node::GiveBack(engine::Partition*, engine::BlockedRequest request) {
-  Deliver(request.address, "-" + std::string(engine::kTryAgain) + "\r\n");
 }
 
 void Node::SendSnapshot(engine::Partition* partition, raft::NodeId peer) {

@@ -17,6 +17,7 @@
 #include "base/rng.h"
 #include "config/config.h"
 #include "data/collect.h"
+#include "data/past_removal.h"
 #include "data/persist.h"
 #include "mutants.h"
 #include "partition/partition.h"
@@ -109,6 +110,7 @@ struct NodeOptions {
   // It serves transactions over several partitions, and hands those that it leads to the leader of
   // the first one, since one node has to lead them all.
   bool spreads = false;
+  bool has_histories = false;  // then they stay apart for a third of the time
 };
 
 inline constexpr uint64_t kHashSeed = 12345;
@@ -142,6 +144,8 @@ class Node final : public engine::PartitionHost {
   bool HasPersistWork() const;
   // One step of collecting the records of flushed databases.
   void CollectStep(Rng* rng);
+  // For one partition: memory hears what the store has of histories, and some of their past goes.
+  void PastStep(Rng* rng);
   void Tick();
   // The log or a store has failed: the process has to end.
   bool dead() const { return dead_; }
@@ -182,7 +186,7 @@ class Node final : public engine::PartitionHost {
   void Serve(uint32_t partition, uint32_t db, const std::vector<std::vector<std::string>>& commands,
              const std::string& once, const engine::ReplyAddress& address);
   // The same for a transaction on keys of several partitions.
-  void ServeSpread(const std::vector<std::vector<std::string>>& commands,
+  void ServeSpread(uint32_t db, const std::vector<std::vector<std::string>>& commands,
                    const engine::ReplyAddress& address);
   std::shared_ptr<storage::Store> StoreOf(uint32_t partition) { return slots_[partition].store; }
   // As engine::Persister's.
@@ -196,7 +200,7 @@ class Node final : public engine::PartitionHost {
   engine::CoreStats* stats() override { return &stats_; }
   int64_t NowMs() override { return options_.clock->WallMs(); }
   void CommandDone(const engine::Request&, const engine::Caller&, int64_t,
-                   std::string_view) override {}
+                   std::string_view) override;
   void CommandRejected(const engine::Command&, std::string_view) override {}
   // Above resident-memory, when that is set, two times of three.
   uint64_t UsedMemory() const override { return ++memory_asked_ % 3 == 0 ? 0 : 2; }
@@ -205,9 +209,9 @@ class Node final : public engine::PartitionHost {
   bool ActiveExpireEnabled() const override { return true; }
   void Deliver(const engine::ReplyAddress& address, std::string bytes) override;
   void WakeClient(uint64_t) override {}
-  void GatesLost(engine::Partition*) override { ++step_downs_; }
+  void GatesLost(engine::Partition* partition) override;
   void GiveBack(engine::Partition* partition, engine::BlockedRequest request) override;
-  void StandingChanged(engine::Partition*) override {}
+  void StandingChanged(engine::Partition* partition) override;
   void Rebuild(engine::Partition* partition, engine::RebuildRequest request) override;
   void LoadValues(engine::Partition* partition, engine::ValueRequest request) override;
   void SendSnapshot(engine::Partition* partition, raft::NodeId peer) override;
@@ -243,6 +247,9 @@ class Node final : public engine::PartitionHost {
     std::deque<engine::LoadedValues> loaded;  // read, and not handed over
     std::unique_ptr<data::DeadRecordCollector> collector;
     std::unique_ptr<data::GarbageCollector> garbage_collector;
+    std::unique_ptr<data::PastRemover> past_remover;
+    std::optional<std::vector<data::PastFigures>> figures;  // measured, and not handed over
+    uint64_t number_kept = 0;                               // by the mutant kNumbersKept
   };
 
   Result<std::vector<raft::Restored>> ReplayDamaged(const std::vector<storage::WalDamage>& damages,
@@ -263,7 +270,11 @@ class Node final : public engine::PartitionHost {
   void ReadForRebuild(Slot* slot);
   // Whether there was something to do.
   bool ReadValues(Slot* slot, Rng* rng);
-  void Answer(engine::Partition* partition, engine::ExecResult result,
+  Status RemovePast(Slot* slot, Rng* rng);
+  // HISTORY CLOSE. REQUIRES: the partition is ready, and has admitted it.
+  void ServeClose(engine::Partition* partition, engine::Request request,
+                  const engine::ReplyAddress& address);
+  void Answer(engine::Partition* partition, const engine::ExecResult& result,
               const engine::ReplyAddress& address, std::string reply);
   bool AnswerFromMemory(engine::Partition* partition, const std::vector<std::string>& command,
                         const engine::ReplyAddress& address);

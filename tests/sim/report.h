@@ -39,6 +39,11 @@ enum class Count : uint8_t {
   kSpread,  // transactions over several partitions, whatever came of them
   kHistories,
   kStatesCompared,
+  kClosings,  // rounds of HISTORY CLOSE that all leaders have answered
+  kPastReads,
+  kPagesFromMemory,
+  kPagesFromStores,
+  kPastGone,
   kCount,
 };
 

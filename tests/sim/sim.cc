@@ -108,6 +108,18 @@ constexpr MutantRow kMutants[] = {
     {&kGroups, "doubt-as-done", Mutant::kDoubtAsDone},
     {&kGroups, "requests-twice", Mutant::kRequestsTwice},
     {&kGroups, "new-id-each-time", Mutant::kNewIdEachTime},
+    {&kGroups, "clock-not-passed", Mutant::kClockNotPassed},
+    {&kGroups, "until-not-logged", Mutant::kUntilNotLogged},
+    {&kGroups, "until-ignored", Mutant::kUntilIgnored},
+    {&kGroups, "closed-at-once", Mutant::kClosedAtOnce},
+    {&kGroups, "until-closed", Mutant::kUntilClosed},
+    {&kGroups, "furthest-closed", Mutant::kFurthestClosed},
+    {&kGroups, "entry-not-awaited", Mutant::kEntryNotAwaited},
+    {&kGroups, "own-revisions", Mutant::kOwnRevisions},
+    {&kGroups, "numbers-kept", Mutant::kNumbersKept},
+    {&kGroups, "deletion-removed", Mutant::kDeletionRemoved},
+    {&kGroups, "current-removed", Mutant::kCurrentRemoved},
+    {&kGroups, "let-go-early", Mutant::kLetGoEarly},
 };
 
 // ---- One seed
@@ -252,6 +264,11 @@ void Print(const Simulation& kind, const Total& total, double seconds) {
       "transactions over partitions",
       "histories",
       "states compared",
+      "revisions closed",
+      "reads of the past",
+      "pages of changes from memory",
+      "from stores",
+      "gone",
   };
   static_assert(std::size(kNames) == static_cast<size_t>(Count::kCount));
   std::printf("%s: seeds %llu in %.1f s", kind.name, static_cast<unsigned long long>(total.seeds),

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/hash.h"
-#include "commands/table.h"
+#include "commands.h"
 #include "node.h"
 #include "partition/span.h"
 #include "request/errors.h"
@@ -95,18 +95,20 @@ void Node::BringTogether() {
   }
 }
 
-void Node::ServeSpread(const std::vector<std::vector<std::string>>& commands,
+void Node::ServeSpread(uint32_t db, const std::vector<std::vector<std::string>>& commands,
                        const engine::ReplyAddress& address) {
   std::vector<std::vector<std::string_view>> views;
   std::vector<engine::Request> requests;
   std::vector<engine::Partition*> involved;
   for (const auto& command : commands) views.emplace_back(command.begin(), command.end());
   for (const auto& view : views) {
-    requests.push_back({commands::Table().Find(view[0]), view, 0});
+    requests.push_back({RowOf(view), view, db});
     for (const Slot& slot : slots_) {
       engine::Partition* const partition = slot.partition.get();
       const bool known = std::find(involved.begin(), involved.end(), partition) != involved.end();
-      if (!known && partition->Owns(KeySlot(view[1]))) involved.push_back(partition);
+      const bool is_needed =
+          requests.back().command->needs_every_partition || partition->Owns(KeySlot(view[1]));
+      if (!known && is_needed) involved.push_back(partition);
     }
   }
   for (engine::Partition* const partition : involved) {

@@ -44,6 +44,11 @@ uint64_t Truth::terms() const {
   return terms;
 }
 
+const Past& Truth::CheckedPast() const {
+  for (uint32_t p = 0; p < groups_.size(); ++p) past_.CompareKeys(p, *groups_[p].keyspace);
+  return past_;
+}
+
 void Truth::Booted(const Node& node) {
   const raft::NodeId id = node.options().id;
   for (uint32_t p = 0; p < groups_.size(); ++p) {
@@ -167,6 +172,7 @@ bool Truth::Advance(uint32_t partition) {
     if (!verdict.ok() || verdict.value().open) return false;
     if (verdict.value().is_void) payload = payload.substr(0, verdict.value().in_force);
     if (!payload.empty()) {
+      const uint64_t before = group.revision;
       CheckRevisions(partition, entry, payload);
       const Status applied = group.keyspace->ApplyPayload(payload);
       if (!applied.ok()) {
@@ -174,6 +180,7 @@ bool Truth::Advance(uint32_t partition) {
             partition, raft::kNoNode,
             "entry " + Text({entry.index, entry.term}) + " can't be applied: " + applied.message());
       }
+      if (applied.ok()) past_.Take(partition, payload, before, *group.keyspace);
       state = Hash64(Dump(*group.keyspace));
     }
   }
@@ -189,7 +196,8 @@ void Truth::CheckRevisions(uint32_t partition, const raft::Entry& entry, std::st
     uint64_t& latest = group.revisions[std::string(effect.record_key)];
     if (effect.kind != data::EffectKind::kDelete && revision == latest) return Status::Ok();
     latest = revision;
-    if (revision <= group.revision) {
+    // The changes of a transaction in a history share theirs, which Past looks at.
+    if (revision <= group.revision && effect.history.id == 0) {
       Violation(partition, raft::kNoNode,
                 "revision " + std::to_string(revision) + " of entry " +
                     Text({entry.index, entry.term}) + " comes behind " +

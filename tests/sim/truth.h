@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "data/keyspace.h"
 #include "node.h"
+#include "past.h"
 #include "raft/types.h"
 #include "report.h"
 #include "txn/settling.h"
@@ -30,6 +31,9 @@ class Truth {
   void Sent(uint32_t partition, const raft::Message& message);
   // The memory of a node that follows, or of an idle leader, is what the entries make.
   void CompareState(const Node& node);
+
+  // What is in force in histories, which is compared with their keys first.
+  const Past& CheckedPast() const;
 
   uint64_t committed(uint32_t partition) const { return groups_[partition].entries.size(); }
   uint64_t terms() const;
@@ -66,6 +70,7 @@ class Truth {
   ManualClock clock_;
   txn::CommitBoard board_;
   std::vector<Group> groups_;
+  Past past_{report_};
   std::map<std::pair<raft::NodeId, uint32_t>, Known> known_;
 };
 

@@ -17,6 +17,14 @@ constexpr size_t kMostNodes = 7;
 // ten seconds.
 constexpr uint64_t kConvergeUs = 90'000'000;
 constexpr uint64_t kLookUs = 100'000;
+// The most between two steps of a node for the past of histories.
+constexpr uint64_t kPastStepUs = 100'000;
+constexpr uint64_t kBeginHistoriesUs = 3'000'000;
+
+// Two seeds of eleven, none of those in regressions.txt. Other mutants are caught without.
+bool HasHistories(uint64_t seed, Mutant mutant) {
+  return (seed % 11 == 1 || seed % 11 == 7) && (mutant == Mutant::kNone || IsOfHistories(mutant));
+}
 
 }  // namespace
 
@@ -58,6 +66,7 @@ void World::Machine::Start() {
     world_->truth_->Booted(*node_);
     turn_ = log_ = persist_ = io_ = false;
     ScheduleTick();
+    if (options_.has_histories) SchedulePast();
     Touched();
     return;
   }
@@ -235,17 +244,30 @@ void World::Machine::ScheduleTick() {
   });
 }
 
+void World::Machine::SchedulePast() {
+  Later(1 + world_->past_rng_.Below(kPastStepUs), [this](Node* node) {
+    node->PastStep(&world_->past_rng_);
+    SchedulePast();
+  });
+}
+
 // ---- World
 
 World::World(uint64_t seed, Mutant mutant)
-    : rng_(seed), damage_rng_(seed + 1), signs_rng_(seed + 2), seed_(seed), mutant_(mutant) {
+    : rng_(seed),
+      damage_rng_(seed + 1),
+      signs_rng_(seed + 2),
+      past_rng_(seed + 3),
+      seed_(seed),
+      mutant_(mutant) {
   MakeWeather();
   constexpr size_t kFounders[] = {3, 3, 3, 4, 5};
   founders_ = kFounders[rng_.Below(std::size(kFounders))];
   const size_t nodes = std::min(kMostNodes, founders_ + rng_.Below(3));
   partitions_ = rng_.Chance(1, 4) ? 2 : 1;
   // None of those in regressions.txt.
-  const bool spreads = seed % 7 == 2 || seed % 7 == 6;
+  const bool has_lists = seed % 7 == 2 || seed % 7 == 6;
+  const bool spreads = has_lists || HasHistories(seed, mutant);
   if (spreads) {
     partitions_ = 2 + static_cast<uint32_t>(seed % 2);
     // A node votes nowhere before it has the data of all partitions (cluster/reconcile.h), and so
@@ -256,6 +278,7 @@ World::World(uint64_t seed, Mutant mutant)
   options.partitions = partitions_;
   options.mutant = mutant;
   options.spreads = spreads;
+  options.has_histories = HasHistories(seed, mutant);
   options.notes_synced = mutant == Mutant::kNone && weather_.membership == 0 && seed % 4 != 0;
   options.group = RandomGroupConfig();
   options.drops_values = seed % 3 == 1;
@@ -278,7 +301,7 @@ World::World(uint64_t seed, Mutant mutant)
   clients.partitions = partitions_;
   clients.long_commands = options.gives_way;
   clients.repeats = seed % 5 == 2;
-  clients.spreads = spreads;
+  clients.spreads = has_lists;
   clients.clients = 2 + rng_.Below(6);
   clients.timeout_us = 200'000 + rng_.Below(1'300'000);
   clients.wander_percent = rng_.Below(40);
@@ -291,7 +314,34 @@ World::World(uint64_t seed, Mutant mutant)
   clients.think_us = 1000 + rng_.Below(60'000);
   clients.fast_per_mille = weather_.fast_per_mille;
   clients.mutant = mutant;
+  if (options.has_histories) clients.most_operations = 200;  // they leave time for the others
   clients_ = std::make_unique<Clients>(this, clients, rng_.Next(), &report_);
+  if (options.has_histories) AddHistories();
+}
+
+void World::AddHistories() {
+  histories_ = std::make_unique<HistoryClients>(this, partitions_, founders_, mutant_,
+                                                past_rng_.Next(), &report_);
+  Weather& w = weather_;
+  if (past_rng_.Chance(2, 3)) {
+    // Leaders change often, and mostly there is one: much is closed that the next one has to keep.
+    w.calm_us = 200'000 + past_rng_.Below(400'000);
+    w.transfer = 5 + past_rng_.Below(20);
+    w.clock = w.heal = 8;
+    w.isolate = past_rng_.Below(6);
+    w.pause = past_rng_.Below(10);
+    for (uint64_t* weight : {&w.cut, &w.process, &w.machine, &w.disk}) *weight /= 3;
+  }
+  // Nothing may rest on that: a node forgets it when it starts anew.
+  w.hides_clocks = past_rng_.Chance(2, 3);
+}
+
+// Mostly before the first fault: else there is none to read in many runs.
+void World::BeginHistories() {
+  histories_->Start();
+  if (past_rng_.Chance(1, 4)) return;
+  while (!histories_->are_ready() && now_us_ < kBeginHistoriesUs) RunUntil(now_us_ + kLookUs);
+  weather_.run_us += now_us_;
 }
 
 World::~World() = default;
@@ -356,6 +406,7 @@ raft::GroupConfig World::RandomGroupConfig() {
 Report World::Run() {
   for (const auto& machine : machines_) machine->Start();
   clients_->Start();
+  if (histories_ != nullptr) BeginHistories();
   // Two seeds of five, none of those in regressions.txt.
   has_signs_ = seed_ % 5 == 2 || seed_ % 5 == 4;
   if (has_signs_) Beat();
@@ -410,6 +461,10 @@ raft::NodeId World::LeaderAt(raft::NodeId node, uint32_t partition) {
   return machine.node()->group(partition).leader();
 }
 
+void World::AtNode(raft::NodeId node, uint64_t us, std::function<void(Node*)> what) {
+  At(node).Later(us, std::move(what), Machine::Way::kClients);
+}
+
 // ---- The end
 
 void World::Repair() {
@@ -419,13 +474,15 @@ void World::Repair() {
   weather_.bytes_per_second = 0;
   weather_.loss_per_mille = weather_.late_per_mille = weather_.slow_disk_per_mille = 0;
   clients_->Stop();
+  if (histories_ != nullptr) histories_->Stop();
   for (const auto& machine : machines_) machine->Repair();
   const uint64_t deadline_us = now_us_ + kConvergeUs;
   bool read = false;
   while (report_.violation.empty()) {
     RunUntil(now_us_ + kLookUs);
     if (!report_.violation.empty()) return;
-    const bool done = clients_->idle() && Converged();
+    const bool done =
+        clients_->idle() && Converged() && (histories_ == nullptr || histories_->ReadEverything());
     if (done && read) break;
     if (done) {
       clients_->AskEverything();
@@ -437,6 +494,7 @@ void World::Repair() {
   for (const auto& machine : machines_) truth_->CompareState(*machine->node());
   CheckBounds();
   clients_->Check();
+  if (histories_ != nullptr) histories_->Check(truth_->CheckedPast());
 }
 
 // One leads, and the members have everything, in their stores, too.
@@ -465,6 +523,8 @@ bool World::Converged() {
 void World::CheckBounds() {
   // What is stored, and more than what may be kept for others, is gone from log and memory.
   constexpr uint64_t kMostFileBytes = 330'000;  // five segments that are filled ahead
+  // A segment is as long as its last frame needs, which may have any number of large entries.
+  const bool files_are_bounded = histories_ == nullptr || !histories_->has_ballast();
   for (const auto& machine : machines_) {
     bool member = true;
     for (uint32_t p = 0; p < partitions_; ++p) {
@@ -478,7 +538,7 @@ void World::CheckBounds() {
                           std::to_string(group.log_bytes()) + " bytes of log in memory");
       }
     }
-    if (member && machine->disks().files.UsedBytes() > kMostFileBytes) {
+    if (member && files_are_bounded && machine->disks().files.UsedBytes() > kMostFileBytes) {
       report_.Violation("node " + std::to_string(machine->id()) + " keeps " +
                         std::to_string(machine->disks().files.UsedBytes()) + " bytes of log");
     }
@@ -516,6 +576,9 @@ std::string World::Describe() {
   return text;
 }
 
-Report RunGroup(uint64_t seed, Mutant mutant) { return World(seed, mutant).Run(); }
+Report RunGroup(uint64_t seed, Mutant mutant) {
+  if (IsOfHistories(mutant) && !HasHistories(seed, mutant)) return {};  // it would change nothing
+  return World(seed, mutant).Run();
+}
 
 }  // namespace holdfast::sim

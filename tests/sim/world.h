@@ -16,6 +16,7 @@
 #include "base/clock.h"
 #include "base/rng.h"
 #include "clients.h"
+#include "history_clients.h"
 #include "mutants.h"
 #include "node.h"
 #include "replica/frame.h"
@@ -52,7 +53,7 @@ class MachineClock final : public Clock {
 // Of snapshots, in bytes a second.
 inline constexpr uint64_t kUnlimited = uint64_t{1} << 30;
 
-class World final : public Clients::Host {
+class World final : public HistoryClients::Host {
  public:
   World(uint64_t seed, Mutant mutant);
   ~World() override;
@@ -74,6 +75,7 @@ class World final : public Clients::Host {
     bool items_alone = false;  // each item in a frame of its own
     // Of a link. Each byte of an entry counts as a thousand, as if values were large. 0: no limit.
     uint64_t bytes_per_second = 0;
+    bool hides_clocks = false;  // frames don't tell the sender's last revision
     // The nodes.
     uint64_t turn_us = 0;
     uint64_t tick_us = 0;
@@ -103,6 +105,8 @@ class World final : public Clients::Host {
 
   // ---- world.cc: time, nodes
   void MakeWeather();
+  void AddHistories();
+  void BeginHistories();
   raft::GroupConfig RandomGroupConfig();
   // Runs events until `until_us`, or something is wrong.
   void RunUntil(uint64_t until_us);
@@ -114,13 +118,14 @@ class World final : public Clients::Host {
   Machine& AnyMachine() { return *machines_[rng_.Below(machines_.size())]; }
   Machine* Leader(uint32_t partition);
 
-  // ---- Clients::Host
+  // ---- HistoryClients::Host
   uint64_t now_us() const override { return now_us_; }
   void After(uint64_t us, std::function<void()> what) override;
   void SendRequest(raft::NodeId node, const Request& request,
                    const engine::ReplyAddress& address) override;
   raft::NodeId AnyNode() override { return 1 + rng_.Below(machines_.size()); }
   raft::NodeId LeaderAt(raft::NodeId node, uint32_t partition) override;
+  void AtNode(raft::NodeId node, uint64_t us, std::function<void(Node*)> what) override;
 
   // ---- network.cc
   uint64_t Latency();
@@ -158,6 +163,7 @@ class World final : public Clients::Host {
   Rng rng_;
   Rng damage_rng_;
   Rng signs_rng_;
+  Rng past_rng_;
   const uint64_t seed_;
   const Mutant mutant_;
   Report report_;
@@ -178,6 +184,7 @@ class World final : public Clients::Host {
   bool repaired_ = false;
   std::unique_ptr<Truth> truth_;
   std::unique_ptr<Clients> clients_;
+  std::unique_ptr<HistoryClients> histories_;  // null in most seeds
 };
 
 // One node with its disks, clocks and threads.
@@ -226,6 +233,7 @@ class World::Machine final : public Surroundings {
   void TurnEnd();
   void Flush();
   void ScheduleTick();
+  void SchedulePast();
   void ScheduleWork();
 
   World* const world_;
