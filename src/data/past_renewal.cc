@@ -15,7 +15,8 @@ constexpr uint64_t kNumbersLeftOut = 1'000'000'000;
 
 void BeginAbove(HistoryTable* table, uint64_t revision, int64_t now_ms) {
   for (History& history : table->all) {
-    history.begin = history.is_numbered ? history.begin + kNumbersLeftOut : revision;
+    const uint64_t number = std::max(history.begin + kNumbersLeftOut, NumberAbove(revision));
+    history.begin = history.is_numbered ? number : revision;
     history.begin_ms = now_ms;
   }
   for (auto& [slot, number] : table->used_numbers) number += kNumbersLeftOut;

@@ -11,8 +11,11 @@
 
 namespace holdfast::data {
 
-// Has the histories begin at `revision`, and numbered ones 10^9 above the last number that they
-// have in `table`. `now_ms`: since 1970.
+// A number above those that histories have had before this revision, also in another cluster that
+// was made of the same backup: it grows by 256 in a millisecond, and has at most 14 digits.
+constexpr uint64_t NumberAbove(uint64_t revision) { return revision >> 4; }
+// Has the histories begin at `revision`, and numbered ones at NumberAbove it, or 10^9 above the
+// last number that they have in `table`. `now_ms`: since 1970.
 void BeginAbove(HistoryTable* table, uint64_t revision, int64_t now_ms);
 // Raises the numbers in the table to those of the last changes that the store has.
 Status NoteLastNumbers(storage::Store* store, HistoryTable* table);

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "base/numbers.h"
+#include "data/past_renewal.h"
 #include "partition/partition.h"
 #include "replica/hello.h"
 #include "request/history_request.h"
@@ -204,6 +205,9 @@ void HistoryOpen(ExecContext& ctx) {
     // A client that had all changes of the last one must not take this one for the same.
     const auto used = table.used_numbers.find(KeySlot(history.prefix));
     if (history.is_numbered && used != table.used_numbers.end()) history.begin = used->second + 1;
+    // There may have been one in the time that a restore or recovery has lost.
+    if (history.is_numbered && partition.keyspace().ahead_ms() != 0)
+      history.begin = std::max(history.begin, data::NumberAbove(wanted.opened));
   });
   ctx.reply.Integer(static_cast<int64_t>(wanted.opened));
 }

@@ -220,7 +220,8 @@ def a_node_that_is_cut_off_says_so_and_still_knows_the_past():
     nodes[2].kill()
     recovered(nodes[2])
     with nodes[2].client() as c:
-        equal(answer(c, "RANGE", "{app}:"), [1_000_000_001, 0, [[b"{app}:a", b"1", 1, 1, 1]]])
+        revision, _, keys = answer(c, "RANGE", "{app}:")
+        equal((revision > 10**9, keys), (True, [[b"{app}:a", b"1", 1, 1, 1]]))
         assert c.error("CHANGES", "{app}:", "AFTER", 1).startswith("GONE ")
 
 

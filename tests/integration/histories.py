@@ -385,7 +385,26 @@ def after_a_restore_old_cursors_are_gone():
                 c("SET", f"{prefix}0", "new")
                 equal((now, c("RANGE", prefix, "REV", revision)[2]), (keys, keys))
                 equal([one[6][0] for one in c("CHANGES", prefix, "AFTER", revision, "PREV")[1]], [b"40"])
-            equal(c("REVISION", "{app}:"), 1_000_000_051)
+            assert 10**9 < c("REVISION", "{app}:") < 10**14
+
+
+@test
+def numbers_that_a_backup_knows_nothing_of_do_not_come_again():
+    def write(c) -> dict:
+        for prefix in ("{app}:", "{late}:"):
+            c.pipeline([("HISTORY", "KEEP", prefix, HOUR), ("INCR", f"{prefix}a")])
+        return {prefix: c("REVISION", prefix) for prefix in ("{app}:", "{late}:")}
+
+    server = Server()
+    with server.client() as c:
+        c("HISTORY", "KEEP", "{app}:", HOUR)
+        backup = take(server)
+        cursors = write(c)
+    for _ in range(2):
+        with Server(restore(backup)[0]).client() as c:
+            old, cursors = cursors, write(c)
+            for prefix, cursor in old.items():
+                assert c.error("CHANGES", prefix, "AFTER", cursor).startswith("GONE ")
 
 
 def random_request(rng: random.Random, prefix: str) -> tuple:
