@@ -190,6 +190,9 @@ void HistoryOpen(ExecContext& ctx) {
     return ctx.reply.Integer(static_cast<int64_t>(old->opened));
   }
   const bool goes_on = old != nullptr && old->has_past() == wanted.has_past();
+  // FILL would be refused, when the old one is gone already.
+  const std::string_view no_room = ctx.WhyRefused(engine::kWrite | engine::kDenyOom);
+  if (!goes_on && !no_room.empty()) return ctx.Error(no_room);
   wanted.opened = goes_on ? old->opened : ctx.NewToken();
   ChangeTables(ctx, [&](Partition& partition, data::DatabaseMap* map) {
     data::HistoryTable& table = map->histories;
@@ -223,7 +226,7 @@ void HistoryFill(ExecContext& ctx) {
   const bool takes = ctx.args[5] == "TAKE";
   // Nothing else can be in a history. One that is gone or ready is for READY to report.
   if (takes != (history != nullptr) || (takes && history->opened == 0)) return ctx.reply.Bulk("0");
-  // Only here: a shorter time for a history that exists may be what makes room.
+  // Not before: a shorter time for a history that exists may be what makes room.
   const std::string_view no_room = ctx.WhyRefused(engine::kWrite | engine::kDenyOom);
   if (!no_room.empty()) return ctx.Error(no_room);
   const std::vector<std::string> names =

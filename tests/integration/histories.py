@@ -230,6 +230,16 @@ def a_time_that_has_not_come_is_waited_for():
 
 
 @test
+def a_keep_that_a_full_node_refuses_leaves_the_history_as_it_was():
+    with Server(partitions=2, cores=2).client() as c:
+        c.pipeline([("HISTORY", "KEEP", "{app}:", HOUR), ("SET", "{app}:a", 1), ("CONFIG", "SET", "maxmemory", 1)])
+        wait_for("it is full", lambda: isinstance(c.ask("SET", "other", 1), ReplyError))
+        assert c.error("HISTORY", "KEEP", "{app}:", 0).startswith("OOM ")
+        equal(c("CHANGES", "{app}:", "AFTER", 0), [1, [[b"set", b"{app}:a", b"1", 1, 1, 1]]])
+        equal(c("HISTORY", "KEEP", "{app}:", 1), "OK")
+
+
+@test
 def trimming_keeps_a_deletion_behind_the_beginning():
     with Server(partitions=4, cores=2).client() as c:
         for prefix in ("{app}:", "config:"):
