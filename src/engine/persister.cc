@@ -16,6 +16,8 @@ namespace {
 constexpr size_t kCollectStep = 2000;
 // Between two looks at what histories have that is too old.
 constexpr int64_t kRemovePastMs = 1000;
+// How long a store counts as wanted by a snapshot, which asks for it ten times as often.
+constexpr int64_t kWantedMs = 100;
 // Bytes that one step of a compaction rewrites, roughly: a fraction of a second, for which the
 // core's stores are not written.
 constexpr uint64_t kCompactStep = uint64_t{32} << 20;
@@ -507,7 +509,8 @@ void Persister::CheckWaiters() {
 
 std::shared_ptr<storage::Store> Persister::HoldStore(const Partition* partition) {
   const Slot* slot = Find(partition);
-  if (slot->store == nullptr) return nullptr;
+  if (slot->store == nullptr || core_->clock().MonotonicMs() < slot->wanted_until_ms)
+    return nullptr;
   ++*slot->holders;
   return {slot->store.get(),
           [store = slot->store, holders = slot->holders](storage::Store*) mutable {
@@ -578,14 +581,15 @@ void Persister::ShowIfThere(Slot* slot) {
   CHECK_MSG(posted, "the persister's queue is bounded by its partitions");
 }
 
-bool Persister::CanLend(const Partition* partition) {
-  const Slot* slot = Find(partition);
+bool Persister::AskToLend(const Partition* partition) {
+  Slot* slot = Find(partition);
+  slot->wanted_until_ms = core_->clock().MonotonicMs() + kWantedMs;
   return !slot->writing && !slot->hold.has_value() && !slot->rebuild.has_value() &&
          slot->reading == 0 && *slot->holders == 0;
 }
 
 std::shared_ptr<storage::Store> Persister::Lend(const Partition* partition) {
-  CHECK(CanLend(partition));
+  CHECK(AskToLend(partition));
   Slot* slot = Find(partition);
   slot->writing = true;
   ++writing_;

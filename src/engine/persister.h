@@ -88,7 +88,7 @@ class Persister {
   void CollectDead(Partition* partition);
 
   // The partition's store, for reading only, on any thread and for as long as it is held: no
-  // snapshot of another node takes its place meanwhile. Null: one does right now.
+  // snapshot of another node takes its place meanwhile. Null: one does right now, or is about to.
   std::shared_ptr<storage::Store> HoldStore(const Partition* partition);
 
   // ---- One moment of several stores (cluster/moment.h).
@@ -109,8 +109,9 @@ class Persister {
   std::shared_ptr<storage::Store> StoreOf(const Partition* partition) {
     return Find(partition)->store;
   }
-  // Whether nothing uses the store, so that it can be lent.
-  bool CanLend(const Partition* partition);
+  // Whether nothing uses the store, so that it can be lent. While this is asked again and again,
+  // the store gets no new holders: they could follow each other for ever.
+  bool AskToLend(const Partition* partition);
   // Hands the store out; nothing is written until Return.
   std::shared_ptr<storage::Store> Lend(const Partition* partition);
   // A store that holds everything up to `index` takes the place of the one that was lent; what was
@@ -141,6 +142,7 @@ class Persister {
     uint32_t reading = 0;  // pieces of value requests that are under way
     // Who got the store from HoldStore and has it still.
     std::shared_ptr<std::atomic<uint32_t>> holders = std::make_shared<std::atomic<uint32_t>>(0);
+    int64_t wanted_until_ms = 0;  // see AskToLend
     // The passes that are under way. The persister thread's while `writing`, else the loop's.
     std::unique_ptr<data::DeadRecordCollector> collector;
     std::unique_ptr<data::GarbageCollector> garbage_collector;

@@ -159,7 +159,7 @@ SnapshotReceiver::Switching Snapshots::SwitchIn(std::shared_ptr<ReceivedSnapshot
   }
   if (!partition->follows()) return SnapshotReceiver::Switching::kNotNow;
   core_->engine().host().OnStoresWanted(*core_);
-  if (!core_->persister().CanLend(partition)) return SnapshotReceiver::Switching::kNotNow;
+  if (!core_->persister().AskToLend(partition)) return SnapshotReceiver::Switching::kNotNow;
   // This node may have led a moment ago: its readers go before the store does.
   sender_.Drop(partition->id());
   replica->Freeze();
