@@ -35,7 +35,7 @@ bool View::Refresh() {
 }
 
 void View::Look() {
-  Known& known = known_.emplace();
+  Known& known = known_.emplace(Known{});
   known.closed = UINT64_MAX;
   for (const data::RecentChanges* recent : recents_) {
     std::optional<data::RecentChanges::Standing> standing = recent->Find(client_.db, prefix_);
