@@ -111,8 +111,12 @@ void Readers::Wake(engine::Core* from) {
 void Readers::Serve() {
   is_woken_ = false;
   for (auto& [name, viewed] : views_) {
-    if (!viewed.view->Refresh()) continue;
-    for (Reader* const reader : viewed.readers) MakeDue(reader);
+    const View::News news = viewed.view->Refresh();
+    if (news == View::News::kNone) continue;
+    // Each new reader costs a round, which is nothing to thousands that wait for changes.
+    for (Reader* const reader : viewed.readers) {
+      if (news == View::News::kKnown || reader->round_ != 0) MakeDue(reader);
+    }
   }
   turn_bytes_ = 0;
   // One that becomes due meanwhile may have a view that hasn't looked yet.

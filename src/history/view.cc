@@ -25,13 +25,16 @@ View::View(engine::Core* core, uint32_t db, std::string prefix, absl::AnyInvocab
   }
 }
 
-bool View::Refresh() {
+View::News View::Refresh() {
   uint64_t versions = 0;
   for (const data::RecentChanges* recent : recents_) versions += recent->version();
-  if (versions == std::exchange(versions_, versions) && !has_news_) return false;
+  const bool is_same = versions == std::exchange(versions_, versions);
+  if (is_same && !has_news_) return News::kNone;
   has_news_ = false;
+  const uint64_t closed = known_.has_value() ? known_->closed : 0;
   Look();
-  return true;
+  return is_same && known_.has_value() && known_->closed == closed ? News::kOnlyRound
+                                                                   : News::kKnown;
 }
 
 void View::Look() {

@@ -39,8 +39,9 @@ class View {
   View(engine::Core* core, uint32_t db, std::string prefix, absl::AnyInvocable<void()> wake);
 
   const std::vector<uint32_t>& partitions() const { return partitions_; }
-  // Brings known() up to date. Whether that or anything else has changed since the last call.
-  bool Refresh();
+  // Brings known() up to date, and says what has changed since the last call.
+  enum class News { kNone, kOnlyRound, kKnown };
+  News Refresh();
   // Null unless all partitions have the history, and it is ready.
   const Known* known() const { return known_.has_value() ? &*known_ : nullptr; }
 
