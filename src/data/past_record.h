@@ -1,7 +1,7 @@
 // The past of histories in a partition's store. Blocks on the disk: never on a core's loop.
 //
-//   past record  key    'h' history(u32 BE) name 00 01 ~revision(u64 BE)     a 00 in the name is 00
-//   FF
+//   past record  key    'h' history(u32 BE) name 00 01 ~revision(u64 BE)
+//                       a 00 in the name is 00 FF
 //                value  that of the key's meta record then; or 'd' (deleted), 'x' (expired)
 //   time block   key    't' history(u32 BE) revision of its last change(u64 BE) number(u32 BE)
 //                value  format(1), then changes: is-set(byte) revision ms bytes back length name

@@ -14,9 +14,8 @@ using engine::ChangesRequest;
 using engine::SessionContext;
 
 // A page ends with the transaction that brings it to so many bytes. A push has one, and the reply
-// to CHANGES as many as bring it to kChangesBytes.
+// to CHANGES as many as bring it to kFullChangesBytes.
 constexpr uint64_t kPageBytes = uint64_t{256} << 10;
-constexpr uint64_t kChangesBytes = uint64_t{16} << 20;
 // Changes that one page looks at, with those of other names.
 constexpr uint64_t kMostSeen = 20'000;
 // What it counts that something is sent to a client; see Readers::NoteWork.
@@ -124,7 +123,8 @@ class ChangesReader final : public Follower {
       may_block_ = false;
       SetBlocked(false);
     }
-    const bool is_full = all_.count >= request_->limit || all_.bytes.size() >= kChangesBytes;
+    const bool is_full =
+        all_.count >= request_->limit || all_.bytes.size() >= engine::kFullChangesBytes;
     is_full || (!may_block_ && cursor_ >= leaders_newest()) ? Reply() : AdvanceIn(0);
   }
 

@@ -172,26 +172,23 @@ void Readers::ReadWith(std::vector<Stores> stores) {
   }
   if (thread_ == nullptr)
     thread_ = std::make_unique<storage::IoThread>("hf-past-" + std::to_string(core_->number()));
-  const bool posted =
-      thread_->TryPost([this, held = std::move(held), reads = std::move(reads)]() mutable {
-        for (StoreRead& read : reads) {
-          for (size_t i = 0; i < read.sources.size(); ++i)
-            read.sources[i].store = held[read.partitions[i]].get();
-          const bool has_all =
-              std::ranges::count(read.sources, nullptr, &data::PastSource::store) == 0;
-          read.page = has_all ? read.work(read.sources) : Page{data::PastOutcome::kNeedsStores};
-          core_->PostFromAnyThread(
-              [weak = std::move(read.reader), page = std::move(read.page)]() mutable {
-                if (const std::shared_ptr<Reader> reader = weak.lock())
-                  reader->PageRead(std::move(page));
-              });
-        }
-        held.clear();
-        core_->PostFromAnyThread([this] {
-          reads_stores_ = false;
-          BeginStoreReads();
-        });
+  const bool posted = thread_->TryPost([this, held = std::move(held),
+                                        reads = std::move(reads)]() mutable {
+    for (StoreRead& read : reads) {
+      for (size_t i = 0; i < read.sources.size(); ++i)
+        read.sources[i].store = held[read.partitions[i]].get();
+      const bool has_all = std::ranges::count(read.sources, nullptr, &data::PastSource::store) == 0;
+      Page page = has_all ? read.work(read.sources) : Page{data::PastOutcome::kNeedsStores};
+      core_->PostFromAnyThread([weak = std::move(read.reader), page = std::move(page)]() mutable {
+        if (const std::shared_ptr<Reader> reader = weak.lock()) reader->PageRead(std::move(page));
       });
+    }
+    held.clear();
+    core_->PostFromAnyThread([this] {
+      reads_stores_ = false;
+      BeginStoreReads();
+    });
+  });
   CHECK_MSG(posted, "one task at a time");
 }
 

@@ -52,7 +52,6 @@ class Readers final : public engine::CommitListener {
     std::vector<uint32_t> partitions;
     std::vector<data::PastSource> sources;
     PageWork work;
-    Page page = {};
   };
   void ReadStores(StoreRead read);
   // A reader has done so much in this turn, in bytes that it has looked at or sent.

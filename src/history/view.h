@@ -1,10 +1,9 @@
 // What this node knows of one history, over all partitions that have some of it, and how it learns
 // more from their leaders.
 //
-//     AskLeaders, WantClosed ──▶ a round: HISTORY CLOSE to each leader ──▶ this node's log is as
-//     far
-//                                                                                      │
-//                                    `closed` rises, and leaders_newest() is known ◀───┘
+//     AskLeaders, WantClosed ──▶ a round: HISTORY CLOSE to each leader ──▶ this log is as far
+//                                                                                    │
+//                                  `closed` rises, and leaders_newest() is known ◀───┘
 //
 // All readers of a core share the rounds, of which one is under way at a time. Loop thread of that
 // core only.

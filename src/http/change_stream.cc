@@ -17,8 +17,6 @@ namespace {
 // After so long without changes the leaders are asked, so that a node that is cut off says so, and
 // the reader gets a comment or a newer cursor.
 constexpr int64_t kSilentMs = 5000;
-// A reply of CHANGES ends with the transaction that brings it to so many bytes.
-constexpr size_t kFullReplyBytes = size_t{16} << 20;
 constexpr size_t kLargePages = 4;
 // Pages are made about so large. Up to there they need no room in the budget.
 constexpr size_t kUsualPageBytes = size_t{256} << 10;
@@ -97,7 +95,7 @@ Status ChangesWish::Take(const std::string& name, const std::string& value) {
 ChangeStreamLimits::ChangeStreamLimits(size_t most_streams, int64_t answer_ms,
                                        size_t transaction_bytes)
     : timeout_ms(answer_ms),
-      page_bytes(kFullReplyBytes + transaction_bytes),
+      page_bytes(engine::kFullChangesBytes + transaction_bytes),
       streams(most_streams),
       bytes(kLargePages * page_bytes) {}
 

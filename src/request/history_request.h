@@ -29,6 +29,9 @@ inline constexpr std::string_view kValueTooLargeForHistory =
     "ERR a value in a history has at most 2 MB";
 std::string OnlyStringsIn(std::string_view prefix);
 
+// A reply of CHANGES ends with the transaction that brings it to so many bytes.
+inline constexpr size_t kFullChangesBytes = size_t{16} << 20;
+
 // REV or ASOF.
 struct PastMoment {
   bool is_time = false;

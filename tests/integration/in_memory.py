@@ -21,6 +21,18 @@ def cache_of(server: Server, **options) -> Client:
     return server.client(db=CACHE, **options)
 
 
+def first_taken_over(*clients):
+    """One of four partitions that the node of one of the clients leads, and that client."""
+    deadline = time.monotonic() + 20
+    while True:  # without pauses: only one may be taken
+        for client in clients:
+            info = client.info("raft")
+            for partition in range(4):
+                if "role=leader" in info[f"partition_{partition}"]:
+                    return partition, client
+        assert time.monotonic() < deadline, "nobody takes over"
+
+
 def make_cache(server: Server) -> Client:
     c = cache_of(server)
     wait_for("all nodes know the command", lambda: c.ask("FLUSHDB", "MEMORY") == "OK")
@@ -294,12 +306,7 @@ def a_write_in_memory_waits_for_the_rounds_of_all_its_partitions():
     old, *rest = cluster(partitions=4, cores=1)
     keys = [key_of(i, 4) for i in range(4)]
 
-    def first_taken_over():
-        lines = [(each, each.info("raft")) for each in asked]
-        return next(((p, each) for each, info in lines for p in range(4) if "role=leader" in info[f"partition_{p}"]), None)
-
     with make_cache(old) as c, rest[0].client() as one, rest[1].client() as other:
-        asked = (one, other)
         for _ in range(5):
             lead_all(old, 4)
             one("MSET", *(word for key in keys for word in (key, "old")))
@@ -307,10 +314,7 @@ def a_write_in_memory_waits_for_the_rounds_of_all_its_partitions():
             old.process.send_signal(signal.SIGSTOP)
             try:
                 c.send("MULTI")  # so that it reads this connection before it hears of the election
-                deadline = time.monotonic() + 20
-                while not (taken := first_taken_over()):  # without pauses: only one may be taken
-                    assert time.monotonic() < deadline, "nobody takes over"
-                lost, there = taken
+                lost, there = first_taken_over(one, other)
                 there("SET", keys[lost], "new")
                 for request in (("SET", keys[0 if lost else 1], 1), ("SELECT", 0), ("GET", keys[lost]), ("SELECT", CACHE), ("EXEC",)):
                     c.send(*request)
@@ -326,13 +330,7 @@ def no_old_value_comes_from_a_partition_that_has_another_leader():
     old, *rest = cluster(partitions=4, cores=1)
     keys = [key_of(i, 4) for i in range(4)]
 
-    def first_taken_over():
-        lines = [(each, each.info("raft")) for each in asked]
-        roles = ((p, each, info[f"partition_{p}"]) for each, info in lines for p in range(4))
-        return next(((p, each) for p, each, line in roles if "role=leader" in line), None)
-
     with make_cache(old) as c, cache_of(rest[0]) as one, cache_of(rest[1]) as other:
-        asked = (one, other)
         for attempt in range(3):
             lead_all(old, 4)
             c("MSET", *(word for key in keys for word in (key, "old")))
@@ -340,10 +338,7 @@ def no_old_value_comes_from_a_partition_that_has_another_leader():
             old.process.send_signal(signal.SIGSTOP)
             try:
                 c.send("MULTI")  # so that it reads this connection before it hears of the election
-                deadline = time.monotonic() + 20
-                while not (taken := first_taken_over()):  # without pauses: only one may be taken
-                    assert time.monotonic() < deadline, "nobody takes over"
-                lost, there = taken
+                lost, there = first_taken_over(one, other)
                 there("SET", keys[lost], "new")
                 copy = f"{{{keys[0 if lost else 1]}}}{attempt}"
                 c.send("COPY", keys[lost], copy)
