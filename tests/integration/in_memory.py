@@ -346,7 +346,7 @@ def no_old_value_comes_from_a_partition_that_has_another_leader():
             finally:
                 old.process.send_signal(signal.SIGCONT)
             c.read_n(3)
-            assert one.ask("GET", copy) != b"old"
+            assert one("GET", copy) in (None, b"new")
 
 
 @test

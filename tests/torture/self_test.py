@@ -6,13 +6,13 @@
 Prints `N passed, N failed`. Namespaces are tested where the machine allows them.
 """
 
+import functools
 import os
 import random
 import socket
 import subprocess
 import sys
 import tempfile
-import threading
 import time
 import unittest
 import unittest.mock
@@ -392,18 +392,17 @@ class FakeLists:
     def __init__(self, partitions: int):
         self.partitions = partitions
         self.lists: dict[str, list[bytes]] = {}
-        self.lock = threading.Lock()
 
-    def exchange(self, *requests) -> tuple:
+    def exchange(self, *requests, meanwhile=lambda: None) -> tuple:
+        """`meanwhile` is what other clients do before each part."""
         started = time.monotonic_ns()
         commands = [request for request in requests if request[0] in ("RPUSH", "LRANGE")]
         replies = [None] * len(commands)
         for partition in range(self.partitions):
-            time.sleep(0.0002)
-            with self.lock:
-                for number, command in enumerate(commands):
-                    if sum(command[1].encode()) % self.partitions == partition:
-                        replies[number] = self.answer(*command)
+            meanwhile()
+            for number, command in enumerate(commands):
+                if sum(command[1].encode()) % self.partitions == partition:
+                    replies[number] = self.answer(*command)
         return "ok", replies if requests[0] == ("MULTI",) else replies[0], started, time.monotonic_ns()
 
     def answer(self, command: str, key: str, element, *_):
@@ -415,26 +414,23 @@ class FakeLists:
 
 
 class ListTest(unittest.TestCase):
-    def history(self, exchange, steps: int, number=0) -> list[str]:
-        """What one client writes down."""
+    def user(self, exchange, number=0):
         recorder = run.workload.Recorder(number, "t", [], run.workload.Duration(1000, 1, 1))
         recorder.exchange = recorder.repeat = exchange
-        user = run.list_load.ListUser(recorder, "t", random.Random(number))
+        return run.list_load.ListUser(recorder, "t", random.Random(number))
+
+    def history(self, exchange, steps: int) -> list[str]:
+        """What one client writes down."""
+        user = self.user(exchange)
         for _ in range(steps):
             user.step()
-        return recorder.lines
+        return user.recorder.lines
 
     def check(self, partitions: int) -> subprocess.CompletedProcess:
-        server, lines = FakeLists(partitions), []
-        clients = [
-            threading.Thread(target=lambda number=number: lines.extend(self.history(server.exchange, 100, number)))
-            for number in range(5)
-        ]
-        for client in clients:
-            client.start()
-        for client in clients:
-            client.join()
-        self.assertEqual(len(lines), 500)
+        """Two clients, of which one always gets between the parts of the other's transactions."""
+        server = FakeLists(partitions)
+        other = self.user(server.exchange, 1)
+        lines = self.history(functools.partial(server.exchange, meanwhile=other.step), 250) + other.recorder.lines
         return subprocess.run([LINEAR, "-"], input="\n".join(lines), capture_output=True, text=True)
 
     def test_a_server_that_is_not_atomic_is_found(self):
