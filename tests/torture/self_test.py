@@ -23,6 +23,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(HERE))
+import cache_histories  # noqa: E402
 import history_records  # noqa: E402
 import lock_histories  # noqa: E402
 
@@ -331,6 +332,27 @@ class HistoryRulesTest(unittest.TestCase):
         for name, records in history_records.RIGHT.items():
             with self.subTest(name):
                 self.assertEqual(run.history_rules.check(records)[0], [])
+
+
+class CacheRulesTest(unittest.TestCase):
+    def test_what_is_wrong_is_rejected(self):
+        for fault, histories in cache_histories.WRONG.items():
+            for name, history in histories.items():
+                for order in (1, -1):
+                    with self.subTest(f"{fault}: {name}", order=order):
+                        faults, _ = run.cache_rules.check(history.split(";")[::order])
+                        self.assertTrue(faults and all(fault in found for found in faults), faults)
+
+    def test_what_may_happen_is_accepted(self):
+        for name, history in cache_histories.RIGHT.items():
+            with self.subTest(name):
+                self.assertEqual(run.cache_rules.check(f"{history}; {cache_histories.NOT_VOID}".split(";"))[0], [])
+
+    def test_a_round_may_be_void_for_two_reasons(self):
+        faults, _ = run.cache_rules.check([])
+        self.assertTrue(run.is_void([*faults, "void: only 0 operations succeeded"]))
+        self.assertFalse(run.is_void([*faults, "node 1 ended by itself"]))
+        self.assertFalse(run.is_void([]))
 
 
 class RepeatTest(unittest.TestCase):

@@ -6,8 +6,8 @@ Each client is a thread with one connection; several processes have a few of the
   failed   -TRYAGAIN, -CLUSTERDOWN, -NOTLEADER, -LOADING, -READONLY, -MISCONF: certainly not applied
   doubt    -INDOUBT; no reply in time, or the connection was lost behind the sending
 
-Any other error reply is unexpected and fails the round. What lock_load.py and history_load.py ask is in files of
-their own.
+Any other error reply is unexpected and fails the round. What lock_load.py, history_load.py and cache_load.py ask is
+in files of their own.
 """
 
 import multiprocessing
@@ -19,6 +19,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "integration"))
+from cache_load import CacheUser  # noqa: E402
 from history_load import FUTURE, HistoryUser  # noqa: E402
 from list_load import ListUser, show_elements  # noqa: E402
 from lock_load import LockUser, SessionUser  # noqa: E402
@@ -33,7 +34,7 @@ APPEND_SECONDS = 2  # after so long another key is appended to: reads of long on
 
 REGISTERS, COUNTERS, LOCKS, APPENDS = 16, 6, 6, 4
 EXACT_COUNTERS = 4  # changed with ONCE only
-LOADS = ("mix", "lists", "histories")
+LOADS = ("mix", "lists", "histories", "caches")
 
 
 def text(value) -> str:
@@ -82,6 +83,7 @@ class Recorder:
         self.lines: list[str] = []
         self.lock_lines: list[str] = []  # as in lock_rules.py
         self.history_lines: list[str] = []  # as in history_rules.py
+        self.cache_lines: list[str] = []  # as in cache_rules.py
         self.duration = duration
         self.counts = {"ok": 0, "failed": 0, "doubt": 0}
         self.faults: list[str] = []  # after which the client goes on
@@ -214,6 +216,7 @@ class Worker:
         self.sessions = SessionUser(self.locks)
         self.lists = ListUser(recorder, prefix, self.random)
         self.histories = HistoryUser(recorder, prefix, self.random, load.begins) if "histories" in load.kinds else None
+        self.caches = CacheUser(recorder, prefix, self.random)
         self.load = load
 
     def run(self) -> None:
@@ -223,6 +226,8 @@ class Worker:
             kinds += [self.lock, self.exact_counter] + [self.locks.step, self.sessions.step] * 2
         if self.histories is not None:
             kinds += [self.histories.step] * max(1, len(kinds) // 2)
+        if "caches" in self.load.kinds:
+            kinds = [self.caches.step]
         while not self.recorder.duration.is_over():
             self.random.choice(kinds)()
         if self.histories is not None:
@@ -347,7 +352,7 @@ def run_threads(numbers, addresses, prefix, seed, load, duration, paths, results
         thread.start()
     for thread in threads:
         thread.join()
-    for path, lines in zip(paths, ("lines", "lock_lines", "history_lines")):
+    for path, lines in zip(paths, ("lines", "lock_lines", "history_lines", "cache_lines")):
         path.write_text("".join(line + "\n" for recorder in recorders for line in getattr(recorder, lines)))
     faults += [fault for recorder in recorders for fault in recorder.faults]
     results.put(({k: sum(r.counts[k] for r in recorders) for k in ("ok", "failed", "doubt")}, faults))
@@ -374,8 +379,9 @@ class Clients:
         self.files = [directory / f"clients{i}" for i in range(processes)]
         self.lock_files = [directory / f"locks{i}" for i in range(processes)]
         self.history_files = [directory / f"histories{i}" for i in range(processes)]
+        self.cache_files = [directory / f"caches{i}" for i in range(processes)]
         self.processes = []
-        for i, paths in enumerate(zip(self.files, self.lock_files, self.history_files)):
+        for i, paths in enumerate(zip(self.files, self.lock_files, self.history_files, self.cache_files)):
             numbers = range(i * threads, (i + 1) * threads)
             args = (numbers, addresses, prefix, seed, load, self.duration, paths, self.results)
             self.processes.append(context.Process(target=run_threads, args=args, daemon=True))
