@@ -158,6 +158,7 @@ Status Engine::OpenLog() {
   options.segment_bytes = config_.wal_segment_bytes;
   options.sync = cores_[0]->config().durability == Durability::kFsync;
   options.spare_segments = 2;  // what one flush of the stores sets free, as a rule
+  options.notes_applied = true;
   options.old_segments = recovery_.old_segments;
   storage::LogOptions log_options;
   log_options.max_pending_bytes = kMaxUndurableBytes;

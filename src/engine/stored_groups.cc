@@ -56,6 +56,26 @@ Status ReplayDamaged(storage::FileSystem* fs, const storage::Identity& identity,
   return Status::Ok();
 }
 
+// To a store the end of its files may look like a torn tail, and no files like a new node.
+Status CheckNothingLost(storage::FileSystem* fs, const storage::DataDirectory& directory,
+                        const SlotMap& map, const std::vector<raft::Restored>& groups) {
+  for (size_t i = 0; i < groups.size(); ++i) {
+    const uint32_t id = map.groups()[i].id;
+    const Result<uint64_t> had =
+        storage::ReadNotedApplied(fs, directory.wal_path(), directory.identity().node_id, id);
+    RETURN_IF_ERROR(had.status());
+    const raft::Restored& group = groups[i];
+    const uint64_t has = group.entries.empty() ? group.applied.index : group.entries.back().index;
+    if (has >= had.value()) continue;
+    return Status::Corruption(
+        fmt::format("{} is damaged: it had entries up to {}, and those behind {} are gone. Replace "
+                    "the node if it is one of a cluster. Else restore a copy of the data "
+                    "directory, or go on without them after: rm '{}/applied'",
+                    StorePath(directory, map, id), had.value(), has, directory.wal_path()));
+  }
+  return Status::Ok();
+}
+
 }  // namespace
 
 std::string StorePath(const storage::DataDirectory& directory, const SlotMap& map,
@@ -98,6 +118,7 @@ Result<StoredGroups> OpenStoredGroups(
   Result<std::vector<raft::Restored>> groups = replay.Finish(result.log.hard_states);
   RETURN_IF_ERROR(groups.status());
   result.groups = std::move(groups).value();
+  RETURN_IF_ERROR(CheckNothingLost(fs, directory, map, result.groups));
   return result;
 }
 

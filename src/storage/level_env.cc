@@ -160,7 +160,8 @@ class FramedSequentialFile final : public leveldb::SequentialFile {
     }
     rest_ = {};
     ended_ = true;
-    if (found.value() == FrameReader::Found::kEnd) return Status::Ok();
+    // These files aren't filled ahead: zeros stand where a frame was, or was to be.
+    if (offset_ >= reader_.size()) return Status::Ok();
     auto was_durable = reader_.WasDurable(offset_);
     if (!was_durable.ok()) return was_durable.status();
     if (was_durable.value() || !may_be_torn_) {

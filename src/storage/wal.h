@@ -59,6 +59,15 @@
 // before. It is synced when the log was idle for a second, and when it ends. Only the one of the
 // newest boot means something. Releases that don't know it leave it alone.
 //
+// # How far the stores were
+//
+// When all entries of a partition are removed, no gap shows that its store has lost some.
+// `<dir>/wal/applied` does. At 16 times the number of each partition it has
+//
+//     u64 index that was synced in its store | u64 XXH3 of that, seeded with node id + partition
+//
+// It is overwritten and not synced: any version tells the truth, and what isn't valid says nothing.
+//
 // # Torn tail or corruption (docs/pitfalls.md P42)
 //
 // A crash may leave any part of the one frame that was being written. So the first invalid frame of
@@ -248,6 +257,7 @@ struct WalOptions {
   std::string outbox;
   // Without an outbox, so many removed segments are kept to be used again while the disk has room.
   size_t spare_segments = 0;
+  bool notes_applied = false;  // RemoveObsolete keeps the file `applied`
   // What recovery returned; null when there were no older segments.
   std::shared_ptr<OldSegments> old_segments;
 };
@@ -305,6 +315,7 @@ class WalWriter {
   Status CutLeftovers();
   Status RemoveOrSpare(const WalSegment& segment, bool has_room);
   Status RemoveSpares();
+  Status NoteApplied(const AppliedIndexes& applied);
   Status WriteFrame(std::span<const std::string_view> records, size_t bytes);
   Status AppendTogether(std::span<const WalBatch> batches, uint64_t bytes);
   Status AppendFrame(std::span<const WalBatch> batches, size_t bytes);
@@ -334,6 +345,7 @@ class WalWriter {
   uint64_t noted_seq_ = 0;              // what it says
   uint64_t noted_offset_ = 0;
   bool note_is_durable_ = false;
+  std::unique_ptr<WritableFile> applied_note_;  // the file `applied`
 
   std::vector<WalSegment> complete_;                    // in order of seq
   std::vector<WalSegment> spares_;                      // only path and bytes count
@@ -390,6 +402,10 @@ struct WalDamage {
 Result<WalRecovery> RecoverWal(FileSystem* fs, const std::string& directory, uint64_t node_id,
                                uint64_t boot, absl::FunctionRef<Status(const WalRecord&)> visitor,
                                std::vector<WalDamage>* damages = nullptr);
+
+// An index that was once synced in the partition's store; 0 when none is known.
+Result<uint64_t> ReadNotedApplied(FileSystem* fs, const std::string& directory, uint64_t node_id,
+                                  uint32_t partition);
 
 // Durably removes what is damaged. Until the first writer of this boot is created, recovery finds
 // the damage again: a crash meanwhile doesn't hide it.

@@ -129,6 +129,13 @@ std::string EncodeSyncedNote(const SyncedNote& note) {
   return bytes;
 }
 
+std::string EncodeAppliedNote(uint64_t node_id, uint32_t partition, uint64_t index) {
+  std::string bytes;
+  AppendFixed64(&bytes, index);
+  AppendFixed64(&bytes, Hash64(bytes, node_id + partition));
+  return bytes;
+}
+
 bool DecodeSyncedNote(std::string_view bytes, SyncedNote* note) {
   if (bytes.size() != kNoteBytes || LoadFixed64(bytes.data()) != kNoteMagic ||
       LoadFixed64(bytes.data() + kNoteBytes - 8) != Hash64(bytes.substr(0, kNoteBytes - 8))) {

@@ -53,6 +53,11 @@ std::string EncodeSyncedNote(const SyncedNote& note);
 // False unless these bytes are a whole note.
 [[nodiscard]] bool DecodeSyncedNote(std::string_view bytes, SyncedNote* note);
 
+// One partition's part of the file `applied`.
+inline constexpr size_t kAppliedNoteBytes = 16;
+inline constexpr char kAppliedNoteName[] = "/applied";
+std::string EncodeAppliedNote(uint64_t node_id, uint32_t partition, uint64_t index);
+
 // The seed that makes checksums of this segment unlike those of any other.
 uint64_t SegmentSeed(const SegmentId& id);
 

@@ -3,6 +3,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/bytes.h"
 #include "base/check.h"
 #include "storage/frame_reader.h"
 #include "storage/wal.h"
@@ -330,6 +331,19 @@ Result<WalRecovery> RecoverWal(FileSystem* fs, const std::string& directory, uin
                                std::vector<WalDamage>* damages) {
   CHECK(node_id != 0 && boot != 0);
   return Recovery(fs, directory, node_id, boot, visitor, damages).Run();
+}
+
+Result<uint64_t> ReadNotedApplied(FileSystem* fs, const std::string& directory, uint64_t node_id,
+                                  uint32_t partition) {
+  constexpr size_t kBytes = wal_internal::kAppliedNoteBytes;
+  const auto bytes =
+      ReadFileRange(fs, directory + wal_internal::kAppliedNoteName, partition * kBytes, kBytes);
+  if (bytes.status().code() == Code::kNotFound) return uint64_t{0};
+  RETURN_IF_ERROR(bytes.status());
+  if (bytes.value().size() != kBytes) return uint64_t{0};
+  const uint64_t index = LoadFixed64(bytes.value().data());
+  const bool valid = bytes.value() == wal_internal::EncodeAppliedNote(node_id, partition, index);
+  return valid ? index : uint64_t{0};
 }
 
 Status CutDamage(FileSystem* fs, const WalDamage& damage) {

@@ -291,7 +291,24 @@ Status WalWriter::RemoveObsolete(const AppliedIndexes& applied) {
         [old](uint32_t partition) { return old == nullptr ? 0 : old->Highest(partition); },
         [this, has_room](const WalSegment& segment) { return RemoveOrSpare(segment, has_room); });
   }
+  // Last, because it may need the room that has become free. An older note is true as well.
+  if (status.ok() && options_.notes_applied) (void)NoteApplied(applied);
   return status.ok() ? Status::Ok() : Die(std::move(status));
+}
+
+Status WalWriter::NoteApplied(const AppliedIndexes& applied) {
+  if (applied_note_ == nullptr) {
+    auto file = fs_->OpenForWriting(directory_ + wal_internal::kAppliedNoteName,
+                                    FileSystem::OpenMode::kKeep);
+    if (!file.ok()) return file.status();
+    applied_note_ = std::move(file).value();
+  }
+  for (const auto& [partition, index] : applied) {
+    if (index == UINT64_MAX) continue;
+    const std::string bytes = wal_internal::EncodeAppliedNote(identity_.node_id, partition, index);
+    RETURN_IF_ERROR(applied_note_->WriteAt(partition * bytes.size(), {{bytes}}));
+  }
+  return Status::Ok();
 }
 
 Status WalWriter::RemoveOrSpare(const WalSegment& segment, bool has_room) {

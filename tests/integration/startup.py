@@ -557,6 +557,28 @@ def P51_end_of_leveldbs_log_that_is_still_in_ours():
 
 
 @test
+def P51_loss_in_a_store_whose_entries_have_left_the_log():
+    server = Server(partitions=2, cores=1, flush_interval_ms=1, wal_segment_bytes="64kb")
+    with server.client() as c:
+        equal(c("SET", "{a}idle", "precious"), "OK")
+        equal(c("SAVE"), "OK")
+        first = segments(server)[0]
+        for i in range(100):
+            equal(c("SET", f"{{b}}:{i}", random.randbytes(1000)), "OK")
+        equal(c("SAVE"), "OK")
+    wait_for("the log is cut", lambda: not first.exists())
+    equal(server.terminate(), 0)
+    logs = (server.directory / "partitions").rglob("*.log")
+    path = next(p for p in logs if b"precious" in p.read_bytes())
+    damage(path, path.read_bytes().rindex(b"precious"))
+    for _ in range(2):  # then without any of its files
+        server.launch()
+        assert not started(server), "it starts without acknowledged writes"
+        says(server.log_text().splitlines()[-1], "partition", "damaged")
+        shutil.rmtree(path.parent)
+
+
+@test
 def damaged_and_newer_identity():
     server = filled()
     equal(server.terminate(), 0)

@@ -247,6 +247,25 @@ TEST_CASE("P51 damage at the end of a log behind which another one was written i
   CHECK(rig.Count(1, last) == last);
 }
 
+TEST_CASE("P51 zeros at the end of a log behind which another one was written are refused") {
+  GuardRig rig(LevelGuards::kOn);
+  rig.HoldCompactions();
+  const std::string first_log = rig.LogFile();
+  REQUIRE(rig.Put(0, true).ok());
+  const size_t first_frame = rig.fs.Contents(first_log).size();
+  int last = 0;
+  while (rig.LogFile() == first_log) REQUIRE(rig.Put(++last, true).ok());
+  rig.fs.KillProcess();
+  const std::string good = rig.fs.Contents(first_log);
+  std::string bad = good.substr(0, first_frame);
+  bad.resize(good.size(), '\0');
+  rig.fs.SetContents(first_log, bad);
+  CHECK(rig.KillAndOpen().IsCorruption());
+  rig.fs.SetContents(first_log, good);
+  REQUIRE(rig.KillAndOpen().ok());
+  CHECK(rig.Count(0, last) == last + 1);
+}
+
 TEST_CASE("P51 a torn tail: LevelDB's paranoid checks refuse it, the store passes over it") {
   // The write that a power loss interrupted, with its first sectors missing.
   GuardRig rig(LevelGuards::kOff, true);
