@@ -1,5 +1,6 @@
 #include "rdb/expiring_dump.h"
 
+#include <algorithm>
 #include <string>
 #include <string_view>
 
@@ -96,7 +97,7 @@ bool ReadTimesLast(ByteReader* in, DumpedElements* elements) {
     std::string value;
     uint64_t at_ms;
     if (!ReadRdbString(in, &name) || !ReadRdbString(in, &value) || !in->ReadFixed64(&at_ms) ||
-        !elements->Put(name, value, at_ms == UINT64_MAX ? 0 : at_ms)) {
+        !elements->Put(name, value, at_ms == UINT64_MAX ? 0 : std::max<uint64_t>(at_ms, 1))) {
       return false;
     }
   }

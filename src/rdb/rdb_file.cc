@@ -14,6 +14,9 @@ namespace {
 constexpr size_t kMagicBytes = 9;
 constexpr uint16_t kVersionWithSum = 5;
 
+// Here 0 would mean never, and less a session. In a file they are times that are long over.
+int64_t AsExpiry(int64_t at_ms) { return std::max<int64_t>(at_ms, 1); }
+
 }  // namespace
 
 // Each function is false when the bytes end (`wanted` then says how many would have been needed) or
@@ -349,11 +352,12 @@ bool RdbReader::TakePart(uint8_t number, Walk* walk, Part* part) {
       return walk->Skip(1);
     case kEndMs:
       if (!walk->Skip(sizeof value)) return false;
-      expire_at_ms_ = static_cast<int64_t>(LoadFixed64(walk->From(begin).data()));
+      expire_at_ms_ = AsExpiry(static_cast<int64_t>(LoadFixed64(walk->From(begin).data())));
       return true;
     case kEndSeconds:
       if (!walk->Skip(sizeof(int32_t))) return false;
-      expire_at_ms_ = int64_t{1000} * static_cast<int32_t>(LoadFixed32(walk->From(begin).data()));
+      expire_at_ms_ =
+          AsExpiry(int64_t{1000} * static_cast<int32_t>(LoadFixed32(walk->From(begin).data())));
       return true;
     case kSelect:
       if (!walk->Number(&value)) return false;

@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
 
 #include "base/clock.h"
@@ -64,7 +65,7 @@ void ImportProgress::At(uint64_t position, uint64_t size, uint64_t keys) {
   const int64_t now_ms = SystemClock()->MonotonicMs();
   if (now_ms - said_ms_ < (is_terminal_ ? 1000 : 10'000)) return;
   said_ms_ = now_ms;
-  const uint64_t percent = size == 0 ? 0 : position * 100 / size;
+  const uint64_t percent = size == 0 ? 0 : std::min(position, size) * 100 / size;
   std::string bar;
   if (is_terminal_) {
     bar = "\r[" + std::string(percent / 4, '#') + std::string(25 - percent / 4, ' ') + "] ";

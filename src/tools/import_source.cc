@@ -15,15 +15,31 @@ bool BeginsSnapshot(std::string_view bytes) {
 
 bool IsHex(char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); }
 
+// Servers may share the folder, each with an appendfilename of its own.
+Result<std::string> OnlyManifest(const std::string& directory, std::vector<std::string> names) {
+  std::erase_if(names, [](const std::string& name) { return !name.ends_with(kManifest); });
+  if (names.empty()) {
+    return Status::InvalidArgument(directory +
+                                   " has no file whose name ends in .manifest: name a "
+                                   "file such as dump.rdb");
+  }
+  if (names.size() > 1) {
+    return Status::InvalidArgument(directory + " has several manifests, such as " + names[0] +
+                                   " and " + names[1] + ": name one of them");
+  }
+  return directory + "/" + names[0];
+}
+
 }  // namespace
 
 Result<ImportSource> ImportSource::Open(storage::FileSystem* fs, const std::string& path) {
   ImportSource source(fs);
   if (path.ends_with(kManifest)) {
-    const size_t slash = path.rfind('/');
-    RETURN_IF_ERROR(source.AddManifest(slash == std::string::npos ? "." : path.substr(0, slash)));
-  } else if (fs->List(path).ok()) {
     RETURN_IF_ERROR(source.AddManifest(path));
+  } else if (const Result<std::vector<std::string>> names = fs->List(path); names.ok()) {
+    const Result<std::string> manifest = OnlyManifest(path, names.value());
+    RETURN_IF_ERROR(manifest.status());
+    RETURN_IF_ERROR(source.AddManifest(manifest.value()));
   } else {
     RETURN_IF_ERROR(source.AddFile(path));
   }
@@ -41,18 +57,10 @@ Status ImportSource::AddFile(const std::string& path) {
 
 // Lines such as "file appendonly.aof.2.incr.aof seq 2 type i", in the order in which they count;
 // those of type h are no longer needed.
-Status ImportSource::AddManifest(const std::string& directory) {
-  const Result<std::vector<std::string>> names = fs_->List(directory);
-  RETURN_IF_ERROR(names.status());
-  const auto manifest =
-      std::find_if(names.value().begin(), names.value().end(),
-                   [](const std::string& name) { return name.ends_with(kManifest); });
-  if (manifest == names.value().end()) {
-    return Status::InvalidArgument(directory +
-                                   " has no file whose name ends in .manifest: name a "
-                                   "file such as dump.rdb");
-  }
-  const Result<std::string> text = storage::ReadFile(fs_, directory + "/" + *manifest, 1 << 20);
+Status ImportSource::AddManifest(const std::string& path) {
+  const size_t slash = path.rfind('/');
+  const std::string directory = slash == std::string::npos ? "." : path.substr(0, slash);
+  const Result<std::string> text = storage::ReadFile(fs_, path, 1 << 20);
   RETURN_IF_ERROR(text.status());
   std::istringstream lines(text.value());
   for (std::string line; std::getline(lines, line);) {
@@ -66,7 +74,7 @@ Status ImportSource::AddManifest(const std::string& directory) {
       if (word == "type") words >> type;
     }
     if (name.empty() || type.empty() || name.find('/') != std::string::npos) {
-      return Status::Corruption(directory + "/" + *manifest + " has a damaged line: " + line);
+      return Status::Corruption(path + " has a damaged line: " + line);
     }
     if (type != "h") RETURN_IF_ERROR(AddFile(directory + "/" + name));
   }

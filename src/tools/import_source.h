@@ -54,7 +54,7 @@ class ImportSource {
 
   explicit ImportSource(storage::FileSystem* fs) : fs_(fs) {}
   Status AddFile(const std::string& path);
-  Status AddManifest(const std::string& directory);
+  Status AddManifest(const std::string& path);
   Status OpenNext();
   // Reads on until there are `wanted` bytes behind the place, if the file has them.
   Status ReadMore(size_t wanted);

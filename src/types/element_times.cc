@@ -1,5 +1,6 @@
 #include "types/element_times.h"
 
+#include <algorithm>
 #include <string>
 
 #include "base/numbers.h"
@@ -100,7 +101,7 @@ bool ParseElementTime(ExecContext& ctx, size_t at, bool relative, bool seconds, 
     ErrorExpireTime(ctx);
     return false;
   }
-  *at_ms = time * unit_ms + base_ms;
+  *at_ms = std::max<int64_t>(time * unit_ms + base_ms, 1);  // 0 would mean never
   return true;
 }
 

@@ -86,7 +86,8 @@ void ExpireKey(ExecContext& ctx, int64_t base_ms, bool seconds) {
   if (ctx.IsOver(at_ms)) {
     DeleteKey(ctx, &key);
   } else {
-    ctx.SetExpiry(&key, at_ms);
+    // A Redis that is followed may name any time. Here 0 would mean never, and less a session.
+    ctx.SetExpiry(&key, std::max<int64_t>(at_ms, 1));
     ctx.Notify(key, engine::kGenericEvents, "expire");
   }
   ctx.reply.Integer(1);

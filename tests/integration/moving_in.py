@@ -132,6 +132,24 @@ def append_only_files_go_into_a_running_server():
         equal(content(c), expected)
 
 
+@test
+def the_manifest_that_is_named_counts():
+    """Servers may share appendonlydir, each with an appendfilename of its own."""
+    folder = temp_dir()
+    for name in "ab":
+        (folder / f"{name}.aof.1.incr.aof").write_bytes(encode("SET", "who", name))
+        (folder / f"{name}.aof.manifest").write_text(f"file {name}.aof.1.incr.aof seq 1 type i\n")
+    server = Server()
+    address = f"127.0.0.1:{server.port}"
+    with server.client() as c:
+        for name in "ab":
+            equal(import_data(folder / f"{name}.aof.manifest", "--to", address)[0], 0)
+            equal(c("GETDEL", "who"), name.encode())
+    equal(import_data(folder / "c.aof.manifest", "--to", address)[0], 1)
+    code, text = import_data(folder, "--to", address)
+    assert code == 1 and "several manifests" in text, text
+
+
 def import_commands(server: Server, *commands, snapshot: bytes = b"") -> tuple[int, str]:
     """Of an append-only file that may begin with a snapshot."""
     file = temp_dir() / "appendonly.aof"
@@ -303,6 +321,20 @@ def what_is_left_out_is_said():
     with server.client() as c:
         equal(c("FCALL", "f", 0), 7)
         equal(c("KEYS", "*"), [b"stays"])
+
+
+@test
+def a_key_that_expired_at_the_time_0_stays_away():
+    file = temp_dir() / "dump.rdb"
+    keys = b"\xfc%b\0\2ms\1v\xfd%b\0\1s\1v\0\5stays\1v" % (bytes(8), bytes(4))
+    file.write_bytes(b"REDIS0009" + keys + b"\xff" + bytes(8))
+    running, directory = Server(), temp_dir() / "data"
+    for target in (("--to", f"127.0.0.1:{running.port}"), ("--dir", directory)):
+        code, text = import_data(file, *target)
+        assert code == 0 and "left out 2: keys that have expired" in text, text
+    for server in (running, Server(directory)):
+        with server.client() as c:
+            equal(c("KEYS", "*"), [b"stays"])
 
 
 @test

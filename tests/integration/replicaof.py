@@ -349,8 +349,8 @@ def the_connection_may_be_encrypted():
         wait_for("it is here", lambda: c.ask("GET", "key") == b"value")
 
 
-def false_redis(stream: bytes) -> int:
-    """The port of a server that has no keys, and sends this to its replica."""
+def false_redis(stream: bytes, keys: bytes = b"") -> int:
+    """The port of a server with these keys in its snapshot, which sends this to its replica."""
     listener = socket.create_server(("127.0.0.1", 0))
 
     def serve() -> None:
@@ -360,13 +360,23 @@ def false_redis(stream: bytes) -> int:
                 more = link.recv(4096)
                 asked += more
                 link.sendall(b"+OK\r\n" * (more.count(b"PING") + more.count(b"REPLCONF")))
-            snapshot = b"REDIS0009\xff" + bytes(8)
+            snapshot = b"REDIS0009" + keys + b"\xff" + bytes(8)
             link.sendall(b"+FULLRESYNC %b 0\r\n$%d\r\n%b%b" % (b"a" * 40, len(snapshot), snapshot, stream))
             while link.recv(4096):
                 pass
 
     threading.Thread(target=serve, daemon=True).start()
     return listener.getsockname()[1]
+
+
+@test
+def times_up_to_0_in_a_snapshot_are_over():
+    for at_ms in (0, -5):
+        keys = b"\xfc%b\0\4over\1v\0\5stays\1v" % at_ms.to_bytes(8, "little", signed=True)
+        with Server().client() as c:
+            equal(c("REPLICAOF", "127.0.0.1", false_redis(b"", keys)), "OK")
+            wait_for("it is copied", lambda c=c: c.ask("GET", "stays") == b"v")
+            equal(c("GET", "over"), None)
 
 
 @test
@@ -407,6 +417,23 @@ def streams_that_are_trimmed_or_named_are_followed():
         equal([entry for entry, _ in c("XRANGE", "named", "-", "+")], [f"{now}-{i}".encode() for i in range(2)])
         equal(c("REPLICAOF", "NO", "ONE"), "OK")
         equal(c("XADD", "named", "IDMP", "p", "request", "*", "a", 1), f"{now}-0".encode())
+
+
+@test
+def times_up_to_0_in_the_stream_are_over():
+    commands = (
+        ("MSET", "zero", 1, "less", 1),
+        ("PEXPIREAT", "zero", 0),
+        ("PEXPIREAT", "less", -5),
+        ("HSETEX", "hash", "PXAT", 0, "FIELDS", 1, "field", 1),
+        ("SET", "last", 1),
+    )
+    port = false_redis(b"".join(encode(*words) for words in commands))
+    with Server().client() as c:
+        equal(c("REPLICAOF", "127.0.0.1", port), "OK")
+        wait_for("all is here", lambda: c.ask("GET", "last") == b"1")
+        equal(c("REPLICAOF", "NO", "ONE"), "OK")
+        equal(c("EXISTS", "zero", "less", "hash"), 0)
 
 
 @test

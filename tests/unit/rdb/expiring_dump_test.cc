@@ -94,6 +94,13 @@ TEST_CASE("hashes with fields that expire are read in every form") {
                  Time(-1));
 }
 
+TEST_CASE("a field of Valkey with the time 0 has expired") {
+  const std::string bytes = "\1\1k\1v" + Time(0);
+  DumpedValue dumped;
+  REQUIRE(ReadValue(kDumpExpiringHashEarly, kValkeyFrom, bytes, &dumped).ok());
+  CHECK(dumped.value == EncodeElementsHead({1, 1, 1}));
+}
+
 TEST_CASE("sets with members that expire are read in every form") {
   CheckThree(kDumpExpiringSet, kRedis812, Time(kFirst) + std::string("\3\1\1a\x40\x65\1b\0\1c", 11),
              ObjectType::kSet);
