@@ -88,21 +88,22 @@ void JoinSession(ExecContext& ctx, Key* key, const LockHolder& holder,
 }
 
 void SetLease(ExecContext& ctx, Key* key, const LockHolder& holder, int64_t ms) {
-  // What is held with a session has no lease.
-  if (static_cast<uint64_t>(ms) <= holder.lease_ms) {
-    ctx.RenewLease(*key, holder.token, ms);
-    return;
+  // A new leader starts leases at their recorded length, so a longer one has to be recorded. What
+  // is held with a session has no lease.
+  const bool is_longer = static_cast<uint64_t>(ms) > holder.lease_ms;
+  // A request that is taken back restores only the keys that have an effect.
+  if (is_longer || (ctx.caller.in_transaction && ms < ctx.LeaseRemainingMs(*key, holder.token))) {
+    const std::string owner(holder.owner);
+    const uint64_t lease_ms = is_longer ? static_cast<uint64_t>(ms) : holder.lease_ms;
+    if (key->Is(ObjectType::kLock)) {
+      ctx.Put(key, ObjectType::kLock, data::EncodeLock({lease_ms, owner}), Expiry::Clear(),
+              /*raw=*/false, /*fence=*/0, /*keep_revision=*/true);
+    } else {
+      const uint64_t size = key->object->collection()->size();
+      ChangeHolder(ctx, key, {holder.token, lease_ms, holder.limit, owner}, size, /*renews=*/true);
+    }
   }
-  // A new leader starts leases at their recorded length, so a longer one has to be recorded.
-  const std::string owner(holder.owner);
-  const auto longer_ms = static_cast<uint64_t>(ms);
-  if (key->Is(ObjectType::kLock)) {
-    ctx.Put(key, ObjectType::kLock, data::EncodeLock({longer_ms, owner}), Expiry::Clear(),
-            /*raw=*/false, /*fence=*/0, /*keep_revision=*/true);
-  } else {
-    const uint64_t size = key->object->collection()->size();
-    ChangeHolder(ctx, key, {holder.token, longer_ms, holder.limit, owner}, size, /*renews=*/true);
-  }
+  if (!is_longer) ctx.RenewLease(*key, holder.token, ms);
 }
 
 void Release(ExecContext& ctx, Key* key, const LockHolder& holder) {

@@ -65,6 +65,21 @@ def transactions():
 
 
 @test
+def a_shortened_lease():
+    code = "redis.call('EXTEND', KEYS[1], 1000, 'OWNER', 'me') for i = 1, 2 do redis.call('APPEND', KEYS[2], ARGV[1]) end"
+    with server().client() as c:
+        for name, *how in (("alone",), ("shared", "SHARED")):
+            c("LOCK", name, "me", 600_000, *how)
+            shorten = ("EXTEND", name, 1000, "OWNER", "me")
+            refused(c.pipeline([("MULTI",), shorten, ("SET", "a", HALF), ("SET", "b", HALF), ("EXEC",)])[-1], "EXEC")
+            assert c("LOCKINFO", name)[5] > 500_000, f"{name}: behind EXEC"
+            refused(c.ask("EVAL", code, 2, name, "a", HALF), "a script")
+            assert c("LOCKINFO", name)[5] > 500_000, f"{name}: behind a script"
+            c.pipeline([("MULTI",), ("EXTEND", name, 100_000, "OWNER", "me"), ("EXEC",)])
+            assert c("LOCKINFO", name)[5] <= 100_000, f"{name}: a transaction that is done"
+
+
+@test
 def scripts():
     s = server(partitions=4, cores=2)
     near, far = key_of(0, 4), key_of(3, 4)
