@@ -315,6 +315,12 @@ void ClusterTransfer(ExecContext& ctx) {
   // The reply doesn't wait for a read round, since leadership may be gone before it is over.
   ctx.TellsNoState();
   if (id == ctx.partition().replica()->group().self()) return ctx.reply.Simple("OK");
+  // An attempt stops the partition's writes for an election timeout, and a request over several
+  // partitions asks again and again (Cluster::BringTogether).
+  const auto status = ctx.partition().replica()->group().StatusOf(id);
+  if (status.has_value() && !status->active) {
+    return ctx.Error("ERR Node " + FormatId(id) + " can't lead now: it doesn't answer the leader");
+  }
   switch (ctx.partition().replica()->Transfer(id)) {
     case raft::Refusal::kNone:
       return ctx.reply.Simple("OK");

@@ -16,9 +16,6 @@ namespace {
 constexpr uint64_t kTickMs = 50;
 // Other addresses are asked when a node can't be reached for so long.
 constexpr uint64_t kSeekAfterMs = 20 * kTickMs;
-// A process that died is unlinked after two seconds of silence. Who says for longer than that that
-// it runs has heard from it meanwhile.
-constexpr uint64_t kCopiedMs = 5000;
 // Calls of this node to the meta partition that may wait for their answers.
 constexpr size_t kMaxCalls = 16;
 // Between two attempts to bring leaders together.
@@ -104,8 +101,9 @@ Cluster::Cluster(engine::Engine* engine, const engine::Config& config, const net
     replica::TransportOptions options;
     options.link.max_frame_bytes = kMaxFrameBytes;
     options.link.busy_ms = static_cast<uint64_t>(config.loop_stall_limit_ms);
-    options.link.lives = [this, silence_ms = options.link.silence_ms](raft::NodeId node) {
-      return signs_.Lives(node, SystemClock()->MonotonicMs(), static_cast<int64_t>(silence_ms));
+    options.link.lives = [this, silence_ms = options.link.silence_ms](const replica::Hello& peer) {
+      return signs_.Lives(peer.node_id, peer.run(), SystemClock()->MonotonicMs(),
+                          static_cast<int64_t>(silence_ms));
     };
     core->OpenTransport(std::move(credentials), std::move(options));
     // At once: what the new leader does first may take long.

@@ -41,9 +41,10 @@ struct Seed {
   bool itself = false;     // another address of this node
   std::unique_ptr<replica::PeerLink> link;
   net::Timer retry;
-  std::optional<EmptyNode> node;        // while it says that it belongs to no cluster
-  std::optional<uint64_t> asked_ms;     // since it was asked to let this node in
-  std::string state = "no answer yet";  // for the log
+  std::optional<EmptyNode> node;         // while it says that it belongs to no cluster
+  std::optional<uint64_t> asked_ms;      // since it was asked to let this node in
+  std::optional<uint64_t> copied_at_ms;  // when it began to say that this node runs already
+  std::string state = "no answer yet";   // for the log
 };
 
 class Entrance final : public replica::PeerHandler {
@@ -124,7 +125,13 @@ class Entrance final : public replica::PeerHandler {
     seed->node.reset();
     seed->asked_ms.reset();
     seed->state = why.message();
-    if (why.code() == Code::kDuplicate) return Finish(why);
+    if (why.code() != Code::kDuplicate) {
+      seed->copied_at_ms.reset();
+    } else if (!seed->copied_at_ms.has_value()) {
+      seed->copied_at_ms = waited_ms_;
+    } else if (waited_ms_ - *seed->copied_at_ms >= kCopiedMs) {
+      return Finish(why);
+    }
     seed->itself = itself;
     if (!itself) seed->retry.Start(kRedialMs, 0, [this, seed] { Dial(seed); });
     Decide();

@@ -18,6 +18,10 @@
 
 namespace holdfast::cluster {
 
+// A process that died is unlinked after two seconds of silence. A node that says for this long that
+// it runs has heard from it meanwhile: then the own data directory is a copy.
+inline constexpr uint64_t kCopiedMs = 5000;
+
 struct JoinRequest {
   std::string cluster_address;
   std::string client_address;

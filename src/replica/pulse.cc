@@ -100,7 +100,7 @@ void Pulse::OnItem(PeerLink& link, ItemKind kind, std::string_view bytes) {
     link.Close(status);
     return;
   }
-  signs_->Heard(link.node(), SystemClock()->MonotonicMs(), std::move(signs));
+  signs_->Heard(link.node(), link.peer().run(), SystemClock()->MonotonicMs(), std::move(signs));
 }
 
 std::vector<std::pair<raft::NodeId, Durations::Counts>> Pulse::RoundTrips() const {

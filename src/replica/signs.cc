@@ -77,16 +77,17 @@ std::vector<GroupSign> SignsOfLife::For(raft::NodeId node, int64_t now_ms) const
   return signs;
 }
 
-void SignsOfLife::Heard(raft::NodeId from, int64_t now_ms, std::vector<GroupSign> signs) {
+void SignsOfLife::Heard(raft::NodeId from, uint64_t run, int64_t now_ms,
+                        std::vector<GroupSign> signs) {
   auto shared = std::make_shared<const std::vector<GroupSign>>(std::move(signs));
   const std::lock_guard<std::mutex> lock(mutex_);
-  nodes_[from] = {now_ms, std::move(shared), std::vector<bool>(cores_.size())};
+  nodes_[from] = {run, now_ms, std::move(shared), std::vector<bool>(cores_.size())};
 }
 
-bool SignsOfLife::Lives(raft::NodeId node, int64_t now_ms, int64_t ms) const {
+bool SignsOfLife::Lives(raft::NodeId node, uint64_t run, int64_t now_ms, int64_t ms) const {
   const std::lock_guard<std::mutex> lock(mutex_);
   const auto found = nodes_.find(node);
-  return found != nodes_.end() && now_ms - found->second.heard_ms <= ms;
+  return found != nodes_.end() && found->second.run == run && now_ms - found->second.heard_ms <= ms;
 }
 
 }  // namespace holdfast::replica

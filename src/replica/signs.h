@@ -56,10 +56,11 @@ class SignsOfLife {
   // ---- The pulse.
   // What `node` is to hear now.
   std::vector<GroupSign> For(raft::NodeId node, int64_t now_ms) const;
-  void Heard(raft::NodeId from, int64_t now_ms, std::vector<GroupSign> signs);
+  // `run`: the process that they came from (Hello::run).
+  void Heard(raft::NodeId from, uint64_t run, int64_t now_ms, std::vector<GroupSign> signs);
 
-  // Whether `node` was heard in the last `ms` milliseconds.
-  bool Lives(raft::NodeId node, int64_t now_ms, int64_t ms) const;
+  // Whether this process of `node` was heard in the last `ms` milliseconds.
+  bool Lives(raft::NodeId node, uint64_t run, int64_t now_ms, int64_t ms) const;
 
  private:
   struct Core {
@@ -68,6 +69,7 @@ class SignsOfLife {
     std::vector<raft::NodeId> linked;
   };
   struct Node {
+    uint64_t run = 0;
     int64_t heard_ms = 0;
     std::shared_ptr<const std::vector<GroupSign>> signs;
     std::vector<bool> taken;  // by core

@@ -3,11 +3,14 @@
 
 import contextlib
 import select
+import signal
 import socket
 import threading
+import time
 
-from harness import Server, equal, main, ports, test, wait_for
-from nodes import lead_all, members, node, voters
+from harness import PATIENCE, Server, equal, main, ports, test, wait_for
+from nodes import cluster, lead_all, members, node, node_id, raft, voters
+from slots import key_of
 
 
 class Relay:
@@ -17,6 +20,7 @@ class Relay:
         self.port, self.target = ports.take(), target
         self.refuses = False  # new connections
         self.is_mute = False  # what the node sends is lost
+        self.shuns: Relay | None = None  # connections of the node behind that one end at its hello
         self._lock = threading.Lock()
         self._pairs: list[tuple[socket.socket, socket.socket]] = []
         self._untold: list[socket.socket] = []
@@ -29,6 +33,12 @@ class Relay:
                 near.close()
                 far.close() if tells_node else self._untold.append(far)
             self._pairs, self.is_mute = [], False
+
+    def abandon(self) -> None:
+        """The connections stay open, and nothing is passed on any more."""
+        with self._lock:
+            self._untold += [end for pair in self._pairs for end in pair]
+            self._pairs = []
 
     def _run(self) -> None:
         while True:
@@ -56,6 +66,8 @@ class Relay:
                     continue
                 if not (data := source.recv(1 << 16)):
                     raise OSError("closed")
+                if self.shuns and b"HFHL" in data and b"127.0.0.1:%d" % self.shuns.port in data:
+                    raise OSError("shunned")
                 if source is near or not self.is_mute:
                     sink.sendall(data)
         except OSError:
@@ -65,13 +77,18 @@ class Relay:
         return True
 
 
-def follower_and_leader() -> tuple[Server, Server, Relay]:
+def behind(relay: Relay, first: Server, **options) -> Server:
+    return Server(cluster_port=relay.target, cluster_secret="secret",
+                  cluster_announce=f"127.0.0.1:{relay.port}",
+                  join=f"127.0.0.1:{first.options['cluster_port']}", **options)  # fmt: skip
+
+
+def follower_and_leader(**options) -> tuple[Server, Server, Relay]:
     """The others dial the leader of all partitions through the relay."""
-    options = {"partitions": 4, "cores": 1}
+    options |= {"partitions": 4, "cores": 1}
     first = node(**options)
     relay = Relay(ports.take())
-    leader = Server(cluster_port=relay.target, cluster_secret="secret", cluster_announce=f"127.0.0.1:{relay.port}",
-                    join=f"127.0.0.1:{first.options['cluster_port']}", **options)  # fmt: skip
+    leader = behind(relay, first, **options)
     for each in (first, leader, node(first, **options)):
         wait_for("all vote", lambda each=each: voters(each, 3) and members(each, 3))
     lead_all(leader, 4)
@@ -104,6 +121,63 @@ def a_read_isnt_repeated_behind_a_later_write_of_its_connection():
         jobs, deleted = c.read_n(2)
         assert jobs == [b"one", b"two"] or str(jobs).startswith("TRYAGAIN"), jobs
         equal(deleted, 1)
+
+
+@test
+def a_node_that_is_back_before_its_links_end_is_no_copy():
+    _, leader, relay = follower_and_leader(flush_interval_ms=100)
+    # So that it knows the others at its next start without asking them.
+    last = int(raft(leader, "meta")["last"])
+    wait_for("its store has the members", lambda: int(raft(leader, "meta")["stored"]) >= last)
+    relay.abandon()
+    leader.kill()
+    leader.start()
+    with leader.client() as c:
+        wait_for("the others let it in", lambda: c.ask("SET", "k", "v") == "OK")
+
+
+@test
+def a_node_that_dies_while_it_joins_is_no_copy():
+    first, second = cluster(2)
+    relay = Relay(first.options["cluster_port"])
+    new = Server(start=False, cluster_port=ports.take(), cluster_secret="secret", join=f"127.0.0.1:{relay.port}")
+    second.process.send_signal(signal.SIGSTOP)  # so that it isn't let in yet
+    try:
+        new.launch()
+        wait_for("it has asked", lambda: "it was asked to let this node in" in new.log_text())
+        relay.abandon()
+        new.kill()
+    finally:
+        second.process.send_signal(signal.SIGCONT)
+    new.start()
+    wait_for("it votes", lambda: voters(new, 3))
+
+
+@test
+def a_partition_goes_on_while_its_leader_cant_reach_that_of_the_first():
+    options = {"partitions": 2, "cores": 1, "cluster_retry_timeout": 60_000}
+    between = node(**options)
+    relays = [Relay(ports.take()), Relay(ports.take())]
+    first, second = (behind(relay, between, **options) for relay in relays)
+    for each in (between, first, second):
+        wait_for("all vote", lambda each=each: voters(each, 3) and members(each, 3))
+    lead_all(second, 2)
+    lead_all(first, 1)
+    relays[0].shuns, relays[1].shuns = relays[1], relays[0]
+    for relay in relays:
+        relay.cut(tells_node=True)
+    peer = f"partition_1_peer_{node_id(first)}"
+    wait_for("it is missed", lambda: raft(second, peer)["active"] == "0")
+    keys = [key_of(0, 2), key_of(1, 2)]
+    with between.client() as both, second.client() as c:
+        both.send("MGET", *keys)
+        wait_for("leaders are to come together", lambda: "is to be led" in between.log_text())
+        deadline = time.monotonic() + 2 * PATIENCE
+        for i in range(200):
+            equal(c("SET", keys[1], "v"), "OK")
+            assert time.monotonic() < deadline, f"only {i} writes"
+        relays[0].shuns = relays[1].shuns = None
+        equal(both.read(), [None, b"v"])
 
 
 main()

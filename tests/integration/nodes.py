@@ -22,7 +22,12 @@ def node(first: Server | None = None, **options) -> Server:
 
 def hand_over(client: Client, to: Server) -> None:
     """Asks a leader to give its leadership away."""
-    equal(client("CLUSTER", "TRANSFER", 0, node_id(to)), "OK")
+
+    def answer():
+        reply = client.ask("CLUSTER", "TRANSFER", 0, node_id(to))
+        return None if "doesn't answer" in str(reply) else reply  # a new leader hasn't heard it yet
+
+    equal(wait_for("the leader hears of it", answer), "OK")
 
 
 def lead_all(server: Server, partitions: int) -> None:

@@ -40,7 +40,7 @@ void World::Beat() {
             [to = to.get(), id = from->id(),
              groups = signs->For(to->id(), from->clock().MonotonicMs())] {
               if (replica::SignsOfLife* const there = to->signs()) {
-                there->Heard(id, to->clock().MonotonicMs(), groups);
+                there->Heard(id, /*run=*/0, to->clock().MonotonicMs(), groups);
               }
             });
     }

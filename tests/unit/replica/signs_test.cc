@@ -47,16 +47,17 @@ TEST_CASE("P23 a core shows signs while it makes progress, to the nodes that it 
 
 TEST_CASE("P23 each core takes each sign once, the newest of each node") {
   SignsOfLife life(2, 1000);
-  life.Heard(5, 100, {{0, 3}});
-  life.Heard(6, 150, {{0, 0}, {1, 4}});
+  life.Heard(5, 1, 100, {{0, 3}});
+  life.Heard(6, 1, 150, {{0, 0}, {1, 4}});
   CHECK(TakeAll(&life, 0).size() == 3);
   CHECK(TakeAll(&life, 0).empty());
-  life.Heard(5, 200, {{0, 4}});
+  life.Heard(5, 1, 200, {{0, 4}});
   CHECK(TakeAll(&life, 0) == Signs{{5, {0, 4}}});
   CHECK(TakeAll(&life, 1).size() == 3);
-  CHECK(life.Lives(5, 300, 100));
-  CHECK_FALSE(life.Lives(5, 301, 100));
-  CHECK_FALSE(life.Lives(7, 300, 100));
+  CHECK(life.Lives(5, 1, 300, 100));
+  CHECK_FALSE(life.Lives(5, 1, 301, 100));
+  CHECK_FALSE(life.Lives(7, 1, 300, 100));
+  CHECK_FALSE(life.Lives(5, 2, 300, 100));  // another process of that node
 }
 
 }  // namespace
