@@ -348,6 +348,15 @@ bool HasSessionCommands(const TransactionRequest& transaction) {
                      });
 }
 
+// A gate that is lost makes the reply one error, so no part of the array may have left. But
+// messages are handed over at once: they have to go out also when their client is gone by then.
+bool AwaitsCommit(const TransactionRequest& transaction) {
+  const auto publishes = [](const QueuedCommand& queued) {
+    return queued.command->name == "publish" || queued.command->name == "spublish";
+  };
+  return HasSessionCommands(transaction) && std::ranges::none_of(transaction.queued, publishes);
+}
+
 void AnswerSpreadTransaction(Client* client, const std::shared_ptr<TransactionRequest>& transaction,
                              const SpanResult& result, std::vector<std::string> replies) {
   if (!result.refusal.empty()) return ReplyRefused(client, result.refusal);
@@ -474,13 +483,13 @@ void RunTransaction(Client* client, const Command& exec) {
     WaitForTransaction(client, partition, std::move(transaction));
   } else if (!result.refusal.empty()) {
     ReplyRefused(client, result.refusal);
-  } else if (visits) {
-    SpanResult elsewhere;
-    elsewhere.executed = result.executed;
-    elsewhere.guard_error = result.guard_error;
-    elsewhere.is_write = result.is_write;
-    if (!partition->IsOpen(result.gate)) elsewhere.waits.push_back({partition, result.gate});
-    AnswerSpreadTransaction(client, transaction, elsewhere, std::move(replies));
+  } else if (visits || (client->core->engine().in_cluster() && AwaitsCommit(*transaction))) {
+    SpanResult gated;
+    gated.executed = result.executed;
+    gated.guard_error = result.guard_error;
+    gated.is_write = result.is_write;
+    if (!partition->IsOpen(result.gate)) gated.waits.push_back({partition, result.gate});
+    AnswerSpreadTransaction(client, transaction, gated, std::move(replies));
     WaitForAnnouncement(client, partition, result);
   } else if (result.executed) {
     ReplyTransaction(client, *transaction, partition, &result, std::move(replies));

@@ -178,15 +178,18 @@ def a_transaction_in_doubt_is_answered_with_one_error():
     """An array of errors would look as if EXEC had done its part."""
     nodes = cluster()
     leader = leader_of(nodes)
-    with leader.client(timeout=30 * PATIENCE) as c:
+    with leader.client(timeout=30 * PATIENCE) as c, leader.client(timeout=30 * PATIENCE) as selects:
         c("SET", "n", 1)
         for each in others(nodes, leader):
             pause(each)
         for command in (("MULTI",), ("INCR", "n"), ("INCR", "n"), ("EXEC",)):
             c.send(*command)
-        equal(c.read_n(3), ["OK", "QUEUED", "QUEUED"])
-        reply = c.read()
-        assert isinstance(reply, ReplyError) and str(reply).startswith("INDOUBT"), reply
+        for command in (("MULTI",), ("SELECT", 1), ("INCR", "n"), ("EXEC",)):
+            selects.send(*command)
+        for client in (c, selects):
+            equal(client.read_n(3), ["OK", "QUEUED", "QUEUED"])
+            reply = client.read()
+            assert isinstance(reply, ReplyError) and str(reply).startswith("INDOUBT"), reply
         for each in others(nodes, leader):
             each.process.send_signal(signal.SIGCONT)
         assert c("GET", "n") in (b"1", b"3")
