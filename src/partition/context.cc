@@ -335,6 +335,7 @@ void ExecContext::Emit(data::Effect* effect, Key* key) {
   if (span_ != nullptr) span_->Change(logs);
   // What happens as a request begins to wait serves nobody (served_requests.h).
   partition_->Emit(effect, key, now_ms_, blocked_ ? data::Author() : caller.author);
+  if (effect->history.id != 0) partition_->histories_.transaction.has_written = true;
   if (effect->meta.expire_at_ms < 0) NoteSession(data::SessionId::Of(effect->meta));
   // A lookup notes the use of a key that exists. For a new key it is noted here.
   if (is_new && key->object != nullptr) NoteUse(key->object, true);
@@ -488,6 +489,7 @@ uint64_t ExecContext::Delete(Key* key) {
 void ExecContext::SetDatabases(const data::DatabaseMap& map, uint32_t affected) {
   if (span_ != nullptr) span_->Change();
   partition_->EmitDatabases(map, affected, now_ms_);
+  partition_->histories_.transaction.has_written = true;
   emitted_ = true;
   gate_index_ = partition_->open_index_;
 }

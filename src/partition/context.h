@@ -261,6 +261,9 @@ class ExecContext {
   void CloseRevision(Partition* partition, uint64_t revision);
   // The same, and the history begins there at this revision at the earliest.
   void TrimHistory(Partition* partition, const data::History& history, uint64_t revision);
+  // The reply names a revision. A transaction that has written to no history yet goes on above it,
+  // though keys that it has found expired have that one.
+  void GoOnAboveRevision();
   // Gives a string that was there before its history a first past value, with a new revision.
   void TakeIntoHistory(Key* key);
 

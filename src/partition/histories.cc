@@ -12,7 +12,9 @@ namespace holdfast::engine {
 namespace {
 
 // The leader's word closes revisions for so long before the log has to say so again.
-constexpr uint64_t kClosedAhead = uint64_t{1000} << kRevisionLogicalBits;
+constexpr int64_t kClosedAheadMs = 1000;
+// The same while revisions are ahead of the time by that much already.
+constexpr uint64_t kLeastClosedAhead = uint64_t{10} << kRevisionLogicalBits;
 
 bool HasId(const data::HistoryTable& table, uint32_t id) {
   return std::ranges::find(table.all, id, &data::History::id) != table.all.end();
@@ -93,7 +95,10 @@ void Histories::Close(uint64_t revision, int64_t now_ms) {
   partition_->revisions_->Observe(revision);
   if (revision <= partition_->keyspace().marks().until) return;
   data::HistoryMarks marks = partition_->keyspace().marks();
-  marks.until = partition_->revisions_->NextAt(now_ms) + kClosedAhead;
+  // Ahead of the time, not of the last revision: else each new leader would add its second.
+  const int64_t until_ms = now_ms + partition_->keyspace().ahead_ms() + kClosedAheadMs;
+  marks.until = std::max(HybridLogicalClock::FirstAt(until_ms + 1),
+                         partition_->revisions_->NextAt(now_ms) + kLeastClosedAhead);
   PutMarks(std::move(marks), now_ms);
   ++host_->stats()->history_closings;
 }
@@ -171,6 +176,15 @@ void ExecContext::TrimHistory(Partition* partition, const data::History& history
                               uint64_t revision) {
   partition->histories().RaiseBegin(history, revision, now_ms_);
   DependsOn(partition);
+}
+
+void ExecContext::GoOnAboveRevision() {
+  if (!caller.in_transaction) return;
+  const std::vector<Partition*> all = partitions();
+  const auto has_written = [](Partition* one) { return one->histories().transaction.has_written; };
+  if (std::ranges::any_of(all, has_written)) return;
+  for (Partition* const partition : all) partition->histories().EndTransaction();
+  if (span_ != nullptr) Histories::BeginTogether(all);
 }
 
 void ExecContext::TakeIntoHistory(Key* key) {

@@ -38,12 +38,13 @@ class Histories {
   // The one that is under way.
   struct Transaction {
     uint64_t serial = 0;
-    uint64_t revision = 0;  // for histories that aren't numbered; 0: none is drawn
-    bool is_used = false;   // a change has that revision
+    uint64_t revision = 0;     // for histories that aren't numbered; 0: none is drawn
+    bool is_used = false;      // a change has that revision
+    bool has_written = false;  // in a history; keys that it has found expired don't count
   };
   Transaction transaction;
   // What changes next is another one.
-  void EndTransaction() { transaction = {transaction.serial + 1, 0, false}; }
+  void EndTransaction() { transaction = {transaction.serial + 1, 0, false, false}; }
   // Gives the next one a revision that is above all that any of them has made or closed.
   static void BeginTogether(const std::vector<Partition*>& partitions);
   // The revision of this transaction's changes in the history.

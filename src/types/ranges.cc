@@ -85,6 +85,7 @@ void CloseAll(ExecContext& ctx, const HistoryParts& parts, uint64_t revision) {
       ctx.DependsOn(part.partition);
     }
   }
+  ctx.GoOnAboveRevision();
 }
 
 // False when the reply is too long.
@@ -136,6 +137,7 @@ void ReplyRevisionOfAll(ExecContext& ctx) {
       ctx.CloseRevision(partition, revision);
     }
   }
+  ctx.GoOnAboveRevision();
   ctx.reply.Integer(static_cast<int64_t>(revision));
 }
 

@@ -367,6 +367,28 @@ def ifrev_guards_a_transaction_of_any_connection():
 
 
 @test
+def a_write_behind_a_range_that_finds_an_expired_key_is_behind_its_revision():
+    """A member lists the others and enters itself in one step, and then follows the changes."""
+    script = "local r = redis.call('RANGE', ARGV[1]) redis.call('SET', KEYS[1], 1) return {r, 1}"
+    with Server(partitions=4, cores=2).client() as c:
+        c("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+        for prefix in ("{members}:", "members:"):
+            c("HISTORY", "KEEP", prefix, HOUR)
+            me = prefix + "me"
+            in_multi = [("MULTI",), ("RANGE", prefix), ("SET", me, 1), ("EXEC",)]
+            behind_a_write = [in_multi[0], ("SET", "other", 1), *in_multi[1:]]
+            for requests in (in_multi, behind_a_write, [("EVAL", script, 1, me, prefix)]):
+                c.pipeline([("DEL", me), ("SET", prefix + "gone", 1, "PX", 1)])
+                over = now_ms() + 2
+                wait_for("its time is over", lambda over=over: now_ms() > over)
+                revision, _, keys = c.pipeline(requests)[-1][-2]
+                equal(keys, [])
+                changes = c("CHANGES", prefix, "AFTER", revision)[1]
+                equal([change[:2] for change in changes], [[b"set", me.encode()]])
+                equal(c("RANGE", prefix, "REV", revision)[2], [])
+
+
+@test
 def watch_sees_changes_and_expiry_in_a_history():
     server = Server(partitions=1, cores=1)
     with server.client() as c, server.client() as other:
