@@ -16,7 +16,7 @@ namespace {
 // Appends the line to the replies of this core's monitors. Loop thread of `core`.
 void Show(Core* core, std::string_view line) {
   for (const auto& [id, client] : core->clients()) {
-    if (!client->monitor || client->closing) continue;
+    if (!client->monitor || client->closing || client->dismissed) continue;
     client->replies.Begin(nullptr)->append(line);
     client->replies.CommitReady();
     client->MarkDirty();

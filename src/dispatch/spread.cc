@@ -100,10 +100,10 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   // It may have waited since it was let through.
   std::string WhyRevoked(const Client& client) const {
     if (!borrowed_.empty()) return {};  // it hasn't
+    const std::string why = home_->access().WhyRevoked(user_, rights_, request_.commands);
+    if (!why.empty() || request_.of_peer.has_value()) return why;
     // A user that could do everything then had no name.
-    const std::string_view user =
-        request_.of_peer.has_value() ? std::string_view(user_) : CallerOf(client).acl_user;
-    return home_->access().WhyRevoked(user, rights_, request_.commands);
+    return home_->access().WhyRevoked(CallerOf(client).acl_user, rights_, request_.commands);
   }
 
   void AddCore(uint32_t core) {
@@ -601,7 +601,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
 
   Core* const home_;
   const uint64_t client_;
-  std::string user_;     // of a client of another node; empty: everything is allowed
+  std::string user_;     // when it was let through; empty: everything is allowed
   uint64_t rights_ = 0;  // the revision of the rules by which it was let through
   SpreadRequest request_;
   Args borrowed_;                // see Borrow

@@ -115,8 +115,8 @@ void AccessControl::Refresh(Client* client) {
 
 void AccessControl::Dismiss(Client* client, std::string_view why) {
   // A client that has changed or deleted its own user still gets the answer to that.
-  if (client->waiting > 0 && !client->blocked) {
-    client->close_after_reply = true;
+  if (client->waiting > 0 && !client->blocked && !client->waits_for_changes()) {
+    client->close_after_reply = client->dismissed = true;
     client->MarkDirty();
   } else {
     client->Close(why);
@@ -193,7 +193,7 @@ bool AccessControl::Authenticate(Client* client, std::string_view name, std::str
   client->unrestricted = user->unrestricted();
   // From now on only this user's rights can end what another one has begun.
   if (!MayStillSee(*client)) {
-    client->close_after_reply = true;
+    client->close_after_reply = client->dismissed = true;
     client->MarkDirty();
   }
   return true;

@@ -77,6 +77,11 @@ void Client::NeedsNoWait(size_t reply_bytes) {
   --waiting;
 }
 
+bool Client::MayWaitForEver() const {
+  const std::string_view last = last_command != nullptr ? last_command->name : "";
+  return waits_for_changes() || last == "wait" || last == "waitaof";
+}
+
 void Client::ReplyArrived(uint64_t slot, std::string_view bytes) {
   if (!follower_slots.empty()) TakeFollowerSlot(slot);
   late_reply_bytes = std::max(bytes.size(), late_reply_bytes - late_reply_bytes / 8);
@@ -98,6 +103,10 @@ void Client::ReplyArrived(uint64_t slot, std::string_view bytes) {
   if (blocked && slot == blocked_slot) {
     EndBlocked(this);
     released = true;
+    if (tracking != nullptr && !tracking->behind_wait.empty()) {
+      const std::string push = std::exchange(tracking->behind_wait, {});
+      if (protocol == 3) core->pubsub().Push(this, push);
+    }
   }
   MarkDirty();
   if (released && --waiting == 0) core->ResumeLater(this);

@@ -99,6 +99,8 @@ class Client {
   std::unique_ptr<HistoryReads> history;  // null: it has read none
   bool has_feeds() const { return history != nullptr && history->feeds() > 0; }
   bool waits_for_changes() const { return history != nullptr && history->is_blocked(); }
+  // What it waits for is no key, and may never come: changes, or the copies of WAIT.
+  bool MayWaitForEver() const;
   bool is_fed() const { return replica != nullptr && replica->fed; }
   // It gets what others do, and asks for nothing.
   bool is_replica() const { return monitor || is_fed(); }
@@ -135,6 +137,7 @@ class Client {
   // Its place among those that CLIENT PAUSE holds; 0 = it isn't held. Changed by Core only.
   uint64_t pause_ticket = 0;
   bool close_after_reply = false;
+  bool dismissed = false;  // it has lost its rights, and gets nothing but the replies that are due
   bool closing = false;
   ReplyQueue replies;
 

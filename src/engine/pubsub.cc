@@ -221,10 +221,12 @@ void PubSub::Push(Client* client, std::string_view bytes) {
 
 // CLIENT REPLY doesn't mute messages, as in Redis.
 void PubSub::PutBefore(Client* client, std::string_view bytes) {
-  if (client->closing) return;
+  if (client->closing || client->dismissed) return;
   const size_t before = client->replies.bytes();
-  // A client that waits in a blocking command gets its messages before the reply.
-  if (!client->blocked || !client->replies.PutBefore(client->blocked_slot, bytes)) {
+  // A client that waits in a blocking command, or in WAIT, gets its messages before the reply.
+  const bool awaits_copies = !client->deferred_slots.empty() && client->MayWaitForEver();
+  const uint64_t slot = awaits_copies ? client->deferred_slots.back() : client->blocked_slot;
+  if (!(client->blocked || awaits_copies) || !client->replies.PutBefore(slot, bytes)) {
     client->replies.Begin(nullptr)->append(bytes);
     client->replies.CommitReady();
   }

@@ -177,12 +177,13 @@ std::vector<std::string> Tracking::KeysWithoutLog(const Client& client, const Co
 void Tracking::TellChanged(Client* client, const std::vector<std::string>& keys) {
   if (client->tracking == nullptr) return;
   const KeyList names(keys.begin(), keys.end());
-  if (!client->blocked || client->protocol != 3 || client->tracking->options.redirect != 0) {
-    return Tell(client, &names);
-  }
+  // One over several partitions may be held before it counts as blocked.
+  const bool may_block = client->waiting > 0 && client->last_command->has(kBlocking) &&
+                         client->protocol == 3 && client->tracking->options.redirect == 0;
   // Tell would put it in front of the reply that the client waits for, and nothing would follow.
-  client->replies.Begin(nullptr)->append(InvalidatePush(&names));
-  client->replies.CommitReady();
+  // Nor is it queued now: all later messages would wait behind it.
+  if (may_block) client->tracking->behind_wait = InvalidatePush(&names);
+  if (!may_block || !client->blocked) Tell(client, &names);
 }
 
 // ---- The table
@@ -445,7 +446,8 @@ void Tracking::TurnEnd() {
   if (!dead_.empty()) FreeSome(kFreedPerTurn);
   for (auto it = late_.begin(); it != late_.end();) {
     Client* client = core_->FindClient(it->first);
-    if (client != nullptr && client->waiting > 0 && (!client->blocked || client->reply_is_late)) {
+    if (client != nullptr && client->waiting > 0 && !client->MayWaitForEver() &&
+        (!client->blocked || client->reply_is_late)) {
       ++it;
       continue;
     }

@@ -82,6 +82,7 @@ struct ClientTracking {
   // Client::commands when the client was last told that everything has changed. As long as that is
   // the same, it has read nothing since, and needn't be told again, unless it broadcasts.
   uint64_t flushed_at = UINT64_MAX;
+  std::string behind_wait;  // follows the reply of the request that waits; see TellChanged
 };
 
 class Tracking final : public CommitListener {

@@ -162,6 +162,7 @@ class Feed final : public Follower {
   Feed(Readers* readers, SessionContext& ctx, ChangesRequest request)
       : Follower(readers, ctx, 3, std::move(request)), id_(ctx.args[2]), told_(cursor_) {}
   ~Feed() override {
+    turns_->resting.erase(rests_since_);
     SetBehind(false);
     core_->engine().counters().history_feeds.fetch_sub(1);
   }
@@ -176,13 +177,17 @@ class Feed final : public Follower {
     }
     if (!IsAllowed()) return;
     const std::shared_ptr<char>& ticket = ClientReaders::Of(client_).page_ticket;
-    const bool rests =
-        client_->output_bytes() >= kRestBytes || ticket.use_count() > kMostPagesUnderWay;
+    const bool rests = client_->output_bytes() >= kRestBytes ||
+                       ticket.use_count() > kMostPagesUnderWay || HasHadItsTurn();
+    SetResting(rests);
     SetBehind(rests || (needs_stores_ && cursor_ < known.closed));
     if (rests) return AdvanceIn(kRestMs);
     view()->WantClosed(known.newest);
     page_ticket_ = ticket;
-    if (ReadOn(known)) return;
+    if (ReadOn(known)) {
+      read_at_ = ++turns_->now;
+      return;
+    }
     page_ticket_.reset();
     if (told_ == cursor_) return;
     // Else a client that comes back would have fallen behind the history's beginning.
@@ -236,6 +241,19 @@ class Feed final : public Follower {
     ClientReaders::Of(client_).feed_by_id.erase(id_);
   }
 
+  bool HasHadItsTurn() const {
+    return !turns_->resting.empty() && *turns_->resting.begin() < read_at_;
+  }
+
+  void SetResting(bool rests) {
+    if (!rests) {
+      turns_->resting.erase(std::exchange(rests_since_, 0));
+    } else if (rests_since_ == 0) {
+      rests_since_ = ++turns_->now;
+      turns_->resting.insert(rests_since_);
+    }
+  }
+
   void SetBehind(bool behind) {
     if (std::exchange(is_behind_, behind) == behind) return;
     core_->engine().counters().history_feeds_behind.fetch_add(behind ? 1 : -1,
@@ -246,6 +264,9 @@ class Feed final : public Follower {
   uint64_t told_;  // the last cursor that the client has got
   int64_t told_ms_ = 0;
   std::shared_ptr<char> page_ticket_;  // see ClientReaders
+  const std::shared_ptr<ClientReaders::Turns> turns_ = ClientReaders::Of(client_).turns;
+  uint64_t read_at_ = 0;      // by Turns::now: its last page
+  uint64_t rests_since_ = 0;  // the same; 0: it doesn't
   bool has_started_ = false;
   bool is_behind_ = false;
 };

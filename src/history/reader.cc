@@ -144,6 +144,10 @@ bool Reader::HasPastAt(const View::Known& known, uint64_t revision) {
 }
 
 bool Reader::IsAllowed() {
+  if (client_->dismissed) {
+    Fail("NOPERM the user of this connection was deleted, or has lost rights");
+    return false;
+  }
   if (client_->unrestricted || client_->user == allowed_) return true;
   allowed_ = client_->user;
   const engine::AclVerdict verdict = engine::CheckAcl(*allowed_, command_, args_.args());

@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -131,6 +132,12 @@ class ClientReaders final : public engine::HistoryReads {
   std::map<std::string, std::shared_ptr<Reader>, std::less<>> feed_by_id;
   // Each feed has a copy while a page is read from the stores for it.
   const std::shared_ptr<char> page_ticket = std::make_shared<char>();
+  // While a feed rests, each other one reads one page at most. A feed may outlive this.
+  struct Turns {
+    uint64_t now = 0;            // counts pages and rests
+    std::set<uint64_t> resting;  // since when
+  };
+  const std::shared_ptr<Turns> turns = std::make_shared<Turns>();
 };
 
 }  // namespace holdfast::history

@@ -150,12 +150,8 @@ bool Session::OnInputEnded() {
 
 void Session::PaceInput() {
   if (closing || throttled_) return;
-  // WAIT may have no end, and only reading shows that its client has left.
-  const auto waits_for_copies = [this] {
-    return last_command != nullptr &&
-           (last_command->name == "wait" || last_command->name == "waitaof");
-  };
-  const bool waits_for_node = stalled_ || (waiting > 0 && !blocked && !waits_for_copies());
+  // Only reading shows that a client has left.
+  const bool waits_for_node = stalled_ || (waiting > 0 && !blocked && !MayWaitForEver());
   if (waits_for_node && input_bytes() >= kMostAhead) {
     connection_.PauseReading();
   } else if (connection_.reading_paused()) {

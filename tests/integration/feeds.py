@@ -4,12 +4,13 @@
 # also under: asan tsan
 
 import random
+import signal
 import threading
 
 from backups import recovered
 from harness import Server, equal, long, main, scaled, test, wait_for
 from history_model import Past, changes_after, keys_at, names_in_two_partitions
-from nodes import cluster, lead_all, node, voters
+from nodes import cluster, lead_all, node, raft, voters
 from resp import Push, ReplyError
 
 HOUR = 3_600_000
@@ -28,6 +29,18 @@ def figure(c, name: str) -> int:
 def answer(c, *request):
     """As a client that repeats a read."""
     return wait_for(f"an answer to {request}", lambda: [reply] if not isinstance(reply := c.ask(*request), ReplyError) else None)[0]
+
+
+@test
+def a_client_that_leaves_with_much_sent_behind_its_wait_is_noticed():
+    server = Server()
+    with server.client() as other:
+        keep(other, "{app}:")
+        with server.client() as c:
+            c.send("CHANGES", "{app}:", "AFTER", 0, "BLOCK", 0)
+            wait_for("it waits", lambda: figure(other, "blocked_clients") == 1)
+            c.send("ECHO", "x" * 80_000)
+        wait_for("it is gone", lambda: figure(other, "connected_clients") == 1, 2)
 
 
 @test
@@ -112,6 +125,20 @@ def a_feed_pushes_until_it_is_stopped_or_its_place_is_gone():
 
 
 @test
+def a_client_that_waits_for_changes_or_copies_is_told_what_to_drop_from_its_cache():
+    server = node()
+    with server.client() as writer:
+        keep(writer, "{app}:")
+        for words in (("changes", "{app}:", "AFTER", 0, "BLOCK", 0), ("wait", 5, 0)):
+            with server.client(resp=3) as c:
+                c.pipeline([("CLIENT", "TRACKING", "ON"), ("GET", "k")])
+                c.send(*words)
+                wait_for("it waits", lambda words=words: f"cmd={words[0]}".encode() in writer("CLIENT", "LIST"))
+                writer("SET", "k", 1)
+                equal(c.read(5), Push([b"invalidate", [b"k"]]))
+
+
+@test
 def a_node_has_ten_thousand_feeds():
     server = Server(partitions=2, cores=2)
     with server.client(resp=3) as c, server.client() as writer:
@@ -120,6 +147,28 @@ def a_node_has_ten_thousand_feeds():
         equal((replies[:-1], "10000 feeds" in str(replies[-1])), (["OK"] * 10_000, True))
         writer("SET", "{app}:a", 1)
         equal(len({push[1] for push in c.read_n(10_000)}), 10_000)
+
+
+@test
+def a_deleted_user_is_told_nothing_more_while_his_last_request_waits():
+    server = node()
+    with server.client() as admin:
+        keep(admin, "{app}:")
+        for words in (("FEED", "START", "f", "{app}:", "AFTER", 0), ("MONITOR",)):
+            admin("ACL", "SETUSER", "u", "on", ">p", "~*", "+@all")
+            with server.client(user="u", password="p", resp=3) as c:
+                c(*words)
+                c.send("WAIT", 5, 1500)
+                wait_for("it waits", lambda: b"cmd=wait" in admin("CLIENT", "LIST"))
+                admin("ACL", "DELUSER", "u")
+                admin("SET", "{app}:a", "secret")
+                assert "secret" not in str(c.wait_closed()), words
+        admin("ACL", "SETUSER", "u", "on", ">p", "~*", "+@all")
+        with server.client(user="u", password="p") as c:
+            c.send("CHANGES", "{app}:", "AFTER", c("REVISION", "{app}:"), "BLOCK", 0)
+            wait_for("it waits", lambda: figure(admin, "blocked_clients") == 1)
+            admin("ACL", "DELUSER", "u")
+            assert not c.wait_closed()
 
 
 @test
@@ -188,6 +237,22 @@ def many_feeds_that_go_on_from_the_store_take_little_memory_together():
 
 
 @test
+def feeds_that_are_behind_take_turns():
+    server = Server(partitions=2, cores=2)
+    with server.client(resp=3) as c, server.client() as writer:
+        keep(c, "{app}:")
+        writer.pipeline([("SET", "{app}:a", "x" * 270_000)] * 60 + [("SAVE",)])
+        for i in range(40):
+            c.send("FEED", "START", i, "{app}:", "AFTER", 0)
+        started = 0
+        while started < 40:
+            started += c.read() == "OK"
+        pushes = [int(c.read()[1]) for _ in range(8 * 40)]
+        counts = [pushes.count(i) for i in range(40)]
+        assert min(counts) >= 4, counts
+
+
+@test
 def a_change_comes_once_when_the_leader_is_killed():
     nodes = cluster(partitions=2, cores=1)
     leader, first, second = nodes
@@ -242,6 +307,24 @@ def the_next_leader_writes_above_what_was_closed():
 
 
 @test
+def leaders_that_follow_each_other_are_one_second_ahead_together():
+    a, _ = names_in_two_partitions("config:")
+    server = Server(partitions=2, cores=1)
+    with server.client() as c:
+        keep(c, "config:")
+    for i in range(6):
+        server.kill()
+        with server.start().client() as c:
+            c("SET", a, i)
+            c("REVISION", "config:")
+    with server.client() as c:
+        seconds, micros = map(int, c("TIME"))
+        written_ms = (c("GETREV", a)[1] >> 12) + 1_735_689_600_000
+        ahead_ms = written_ms - seconds * 1000 - micros // 1000
+        assert ahead_ms < 1200, f"ASOF misses the write for {ahead_ms} ms"
+
+
+@test
 def a_new_node_gets_the_past_with_its_snapshot():
     first = node(partitions=2, cores=1)
     with first.client() as c:
@@ -258,6 +341,52 @@ def a_new_node_gets_the_past_with_its_snapshot():
             equal(keys_at(c, prefix, past.revisions[100]), past.at(past.revisions[100]))
             equal(past.at(past.cursor), c("RANGE", prefix)[2])
     assert "snapshot" in second.log_text()
+
+
+@test
+def a_node_installs_a_snapshot_while_its_past_is_read():
+    leader, _, away = cluster(partitions=2, cores=2)
+    lead_all(leader, 2)
+    a, b = names_in_two_partitions("config:")
+    over = threading.Event()
+    counts = set()
+
+    def read(revision: int) -> None:
+        with away.client() as reader:
+            while not over.is_set():
+                replies = reader.pipeline([("RANGE", "config:", "COUNT", "REV", revision)] * 4)
+                counts.update(str(reply) if isinstance(reply, ReplyError) else reply[1] for reply in replies)
+
+    with leader.client() as c, away.client() as waits, away.client(resp=3) as fed:
+        keep(c, "config:")
+        c("MSET", *(word for i in range(5000) for word in (f"config:old:{i}", i)))
+        cursor = answer(waits, "CHANGES", "config:", "AFTER", c("REVISION", "config:"))[0]
+        fed("FEED", "START", "f", "config:", "AFTER", cursor, "NOVALUES")
+        waits.send("CHANGES", "config:last", "AFTER", cursor, "BLOCK", 0)
+        threads = [threading.Thread(target=read, args=(cursor,)) for _ in range(6)]
+        for thread in threads:
+            thread.start()
+        try:
+            wait_for("they read", lambda: counts)
+            installed = away.log_text().count("its state is the snapshot")
+            away.process.send_signal(signal.SIGSTOP)
+            for _ in range(30):
+                c("MSET", a, "x" * (1 << 20), b, "x" * (1 << 20))
+            equal([c("SET", "config:last", 1), c("SAVE")], ["OK", "OK"])
+            wait_for("the logs are short", lambda: all(int(raft(leader, f"partition_{p}")["log_bytes"]) < 17 << 20 for p in (0, 1)))
+            away.process.send_signal(signal.SIGCONT)
+            wait_for("it has both snapshots", lambda: away.log_text().count("its state is the snapshot") >= installed + 2)
+            cursor, expected = c("CHANGES", "config:", "AFTER", cursor, "NOVALUES")
+            pushed = []
+            while len(pushed) < len(expected):
+                pushed += fed.read()[3]
+            equal((pushed, waits.read()[1][0][1]), (expected, b"config:last"))
+        finally:
+            over.set()
+            away.process.send_signal(signal.SIGCONT)
+            for thread in threads:
+                thread.join()
+        equal(counts, {5000})
 
 
 @test

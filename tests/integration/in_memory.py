@@ -11,7 +11,7 @@ from backups import restore, take
 from harness import Server, equal, main, test, wait_for
 from nodes import cluster, lead_all, leader_of, others
 from redis_servers import Redis
-from resp import Client, Push, ReplyError
+from resp import Client, Push, ReplyError, encode
 from slots import key_of
 
 CACHE = 1
@@ -224,6 +224,31 @@ def a_read_that_waits_is_told_as_changed_behind_its_reply():
         wait_for("it waits", lambda: other.info("clients")["blocked_clients"] == "1")
         other("XADD", "x", "1-1", "f", 1)
         equal(c.read_n(2)[1], Push([b"invalidate", [b"x"]]))
+
+
+@test
+def a_read_that_waits_holds_up_no_messages():
+    server = Server(partitions=1, cores=1)
+    with make_cache(server), server.client() as disk, server.client(resp=3) as c:
+        c.pipeline([("CLIENT", "TRACKING", "ON"), ("GET", "k"), ("SELECT", CACHE)])
+        c.send("XREAD", "BLOCK", 0, "STREAMS", "x", 0)
+        wait_for("it waits", lambda: disk.info("clients")["blocked_clients"] == "1")
+        disk("SET", "k", 1)
+        equal(c.read(5), Push([b"invalidate", [b"k"]]))
+
+
+@test
+def a_read_that_is_held_before_it_waits_is_told_as_changed_behind_its_reply():
+    first, second = cluster(2, partitions=2, cores=1)
+    lead_all(first, 2)
+    a, b = key_of(0, 2), key_of(1, 2)
+    with make_cache(first) as other, cache_of(second, resp=3) as c:
+        wait_for("it is known there", lambda: c.info("holdfast")["databases_in_memory"] == "1")
+        c("CLIENT", "TRACKING", "ON")
+        c.send_raw(encode("SET", "k", 1) + encode("XREAD", "BLOCK", 0, "STREAMS", a, b, 0, 0))
+        equal(c.read_n(2), ["OK", Push([b"invalidate", [a.encode(), b.encode()]])])
+        other("XADD", a, "1-1", "f", 1)
+        equal(c.read_n(2, 5)[1], Push([b"invalidate", [a.encode(), b.encode()]]))
 
 
 @test
