@@ -319,7 +319,7 @@ def a_leader_that_is_cut_off_acknowledges_and_shows_nothing():
             mixed.read_n(4)
             c.send("DEL", "k")
             reader.send("GET", "m")
-            for reply in (c.read(), mixed.read()[0], reader.read()):
+            for reply in (c.read(), mixed.read(), reader.read()):
                 assert isinstance(reply, ReplyError), reply
         finally:
             for each in others(nodes, leader):
