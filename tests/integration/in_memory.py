@@ -194,7 +194,8 @@ def waits_watches_events_and_eviction():
         assert c.is_silent(0.03)
         equal(c.pipeline([("MULTI",), ("GET", "k"), ("EXEC",)])[-1], None)
         c("CONFIG", "SET", "maxmemory", int(c.info("memory")["used_memory"]) + 2_000_000, "maxmemory-policy", "allkeys-lru")
-        equal(set(c.pipeline([("SET", f"k{i}", "x" * 10_000) for i in range(1000)])), {"OK"})
+        for first in range(0, 1000, 20):  # the client's buffer counts, too
+            equal(set(c.pipeline([("SET", f"k{first + i}", "x" * 10_000) for i in range(20)])), {"OK"})
         assert 0 < c("DBSIZE") < 500
 
 
