@@ -184,7 +184,7 @@ def while_writing(servers: list[Server], partitions: int, count: int, take_one, 
         with Server(restore_one(backup)).client() as c:
             for keys in lines:
                 check_order(c, keys)
-            moments.add(c("GET", lines[0][0]))
+            moments.add(tuple(c("MGET", *(key for keys in lines for key in keys))))
     assert len(moments) > 1, "nobody wrote"
 
 

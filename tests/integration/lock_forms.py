@@ -175,6 +175,8 @@ def they_survive_the_leader_of_a_cluster():
     with other.client(timeout=30 * PATIENCE) as c:
         tokens = [c("LOCK", "name", f"me{i}", 5000, "SHARED") for i in range(2)]
         leader.kill()
+        # A write that is still sent to the dead one would be in doubt.
+        wait_for("the next leader answers", lambda: c.ask("EXISTS", "name") == 1)
         equal([c("LOCK", "name", f"me{i}", 1000, "SHARED") for i in range(2)], tokens)
         assert c("PTTL", "name") > 1000, "leases start again at their full length"
         c("UNLOCK", "name", "me0")
