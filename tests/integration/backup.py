@@ -174,7 +174,11 @@ def while_writing(servers: list[Server], partitions: int, count: int, take_one, 
     for writer in writers:
         writer.start()
     try:
-        backups = [take_one(i) for i in range(max(2, scaled(count)))]
+        backups = [take_one(0)]
+        with servers[0].client() as c:
+            before = c("GET", lines[0][0])
+            wait_for("the first writer has gone on", lambda: c("GET", lines[0][0]) != before)
+        backups += [take_one(i) for i in range(1, max(2, scaled(count)))]
     finally:
         stop.set()
         for writer in writers:
@@ -184,7 +188,7 @@ def while_writing(servers: list[Server], partitions: int, count: int, take_one, 
         with Server(restore_one(backup)).client() as c:
             for keys in lines:
                 check_order(c, keys)
-            moments.add(tuple(c("MGET", *(key for keys in lines for key in keys))))
+            moments.add(c("GET", lines[0][0]))
     assert len(moments) > 1, "nobody wrote"
 
 

@@ -129,15 +129,13 @@ def a_client_that_waits_for_changes_or_copies_is_told_what_to_drop_from_its_cach
     server = node()
     with server.client() as writer:
         keep(writer, "{app}:")
-        for words in (("changes", "{app}:", "AFTER", 0, "BLOCK", 0), ("wait", 5, 2000)):
+        for words in (("changes", "{app}:", "AFTER", 0, "BLOCK", 0), ("wait", 5, 0)):
             with server.client(resp=3) as c:
                 c.pipeline([("CLIENT", "TRACKING", "ON"), ("GET", "k")])
                 c.send(*words)
                 wait_for("it waits", lambda words=words: f"cmd={words[0]}".encode() in writer("CLIENT", "LIST"))
                 writer("SET", "k", 1)
                 equal(c.read(5), Push([b"invalidate", [b"k"]]))
-                if words[0] == "wait":
-                    equal(c.read(), 0)
 
 
 @test

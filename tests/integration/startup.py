@@ -571,11 +571,15 @@ def P51_loss_in_a_store_whose_entries_have_left_the_log():
     logs = (server.directory / "partitions").rglob("*.log")
     path = next(p for p in logs if b"precious" in p.read_bytes())
     damage(path, path.read_bytes().rindex(b"precious"))
+    note = server.directory / "wal/applied"
     for _ in range(2):  # then without any of its files
         server.launch()
         assert not started(server), "it starts without acknowledged writes"
-        says(server.log_text().splitlines()[-1], "partition", "damaged")
+        says(server.log_text().splitlines()[-1], "partition", "damaged", f"rm '{note}'")
         shutil.rmtree(path.parent)
+    note.unlink()
+    with server.start().client() as c:
+        equal((c("GET", "{a}idle"), c("STRLEN", "{b}:99")), (None, 1000))
 
 
 @test
