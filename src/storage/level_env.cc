@@ -190,7 +190,7 @@ leveldb::Status ReadFirstLog(leveldb::SequentialFile* manifest, uint64_t* log) {
   std::string edit;
   while (true) {
     leveldb::Slice got;
-    const leveldb::Status status = manifest->Read(kBlockBytes, &got, scratch.data());
+    leveldb::Status status = manifest->Read(kBlockBytes, &got, scratch.data());
     if (!status.ok() || got.empty()) return status;
     ByteReader block(std::string_view(got.data(), got.size()));
     std::string_view header;
@@ -393,7 +393,7 @@ class Env final : public leveldb::EnvWrapper, public LevelEnv {
     auto size = fs_->FileSize(path);
     if (!size.ok()) return ToLevel(size.status());
     if (kind == FileKind::kManifest) {
-      const leveldb::Status whole = CheckManifestEnd(path, number, size.value());
+      leveldb::Status whole = CheckManifestEnd(path, number, size.value());
       if (!whole.ok()) return whole;
     }
     auto later = kind == FileKind::kLog ? LaterLogHasFrames(path, number) : Result<bool>(false);
@@ -502,7 +502,7 @@ class Env final : public leveldb::EnvWrapper, public LevelEnv {
     FrameReader reader(std::move(file).value(), size, FrameSeed(FileKind::kManifest, number));
     FramedSequentialFile manifest(std::move(reader), path, /*may_be_torn=*/true);
     uint64_t log = 0;
-    const leveldb::Status status = ReadFirstLog(&manifest, &log);
+    leveldb::Status status = ReadFirstLog(&manifest, &log);
     if (!status.ok() || log == 0) return status;
     auto names = fs_->List(DirectoryOf(path));
     if (!names.ok()) return ToLevel(names.status());
