@@ -291,7 +291,7 @@ bool PeerLink::Admit(size_t size, size_t pending) {
   const size_t framed = FramedItemSize(size);
   if (state_ != State::kUp ||
       kFrameHeaderBytes + framed + kFrameTrailerBytes > options_->max_frame_bytes ||
-      (pending > 0 && pending + framed > options_->max_pending_bytes)) {
+      pending >= options_->max_pending_bytes) {
     ++counters_.items_dropped;
     return false;
   }

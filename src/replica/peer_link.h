@@ -61,7 +61,7 @@ struct PeerLinkOptions {
   // No frame is larger, sent or received. An item that doesn't fit in one can't be sent.
   size_t max_frame_bytes = size_t{64} << 20;
   // While this much waits for the peer to read, nothing more is taken (docs/pitfalls.md P18). One
-  // item may exceed it when nothing waits.
+  // item may exceed it, whatever its size: else a large one would never get onto a busy link.
   size_t max_pending_bytes = size_t{32} << 20;
   uint64_t connect_timeout_ms = 1000;
   uint64_t handshake_timeout_ms = 5000;

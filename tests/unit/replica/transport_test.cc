@@ -205,6 +205,18 @@ TEST_CASE("a reader that is slow makes Send refuse, and loses nothing that was t
   CHECK(pair.a.transport->Send(2, ItemKind::kSnapshot, piece));
 }
 
+TEST_CASE("an item that is larger than the bound is taken while others wait") {
+  Pair pair;
+  pair.a.options.link.max_pending_bytes = 4'000'000;
+  pair.Start();
+  Transport& a = *pair.a.transport;
+  const std::string piece(500'000, 'p');
+  REQUIRE(a.Send(2, ItemKind::kReply, piece));
+  REQUIRE(a.Send(2, ItemKind::kSnapshot, std::string(7'000'000, 'l')));
+  CHECK(!a.Send(2, ItemKind::kReply, piece));
+  REQUIRE(pair.Until([&] { return pair.b.recorder.items.size() == 2; }));
+}
+
 TEST_CASE("a peer that comes back is found again, and what it missed is not told later") {
   Pair pair;
   pair.Start();
