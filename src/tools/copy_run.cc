@@ -200,6 +200,8 @@ Status CopyRun::CopyFunctions() {
     return Status::Ok();
   }
   function_faults_.clear();
+  // First, since another library may have their functions now.
+  RETURN_IF_ERROR(DeleteGoneLibraries(there.value()));
   if (there.value().elements.empty()) return Status::Ok();
   const Result<resp::Reply> here = target_->Ask({"FUNCTION", "LIST", "WITHCODE"});
   RETURN_IF_ERROR(CheckAnswer(*target_, here));
@@ -210,7 +212,10 @@ Status CopyRun::CopyFunctions() {
   for (const resp::Reply& library : there.value().elements) {
     const std::string code = TextIn(library, "library_code");
     const std::string name = TextIn(library, "library_name");
-    if (codes.contains(code)) continue;
+    if (codes.contains(code)) {
+      libraries_.insert(name);  // as good as a copy
+      continue;
+    }
     const Result<resp::Reply> loaded = call_.replaces || libraries_.contains(name)
                                            ? target_->Ask({"FUNCTION", "LOAD", "REPLACE", code})
                                            : target_->Ask({"FUNCTION", "LOAD", code});
@@ -219,6 +224,21 @@ Status CopyRun::CopyFunctions() {
       function_faults_.push_back(loaded.value().string);
     } else {
       libraries_.insert(name);
+    }
+  }
+  return Status::Ok();
+}
+
+Status CopyRun::DeleteGoneLibraries(const resp::Reply& at_source) {
+  std::set<std::string> gone = libraries_;
+  for (const resp::Reply& library : at_source.elements) gone.erase(TextIn(library, "library_name"));
+  for (const std::string& name : gone) {
+    const Result<resp::Reply> reply = target_->Ask({"FUNCTION", "DELETE", name});
+    RETURN_IF_ERROR(reply.status());
+    if (reply.value().is_error() && !reply.value().string.starts_with("ERR Library not found")) {
+      function_faults_.push_back(reply.value().string);
+    } else {
+      libraries_.erase(name);
     }
   }
   return Status::Ok();

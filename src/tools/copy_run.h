@@ -54,6 +54,8 @@ class CopyRun {
   Status CompareAll();
   // Libraries that were there before stay, unless keys would be replaced, too.
   Status CopyFunctions();
+  // Those that were copied, and that this answer to FUNCTION LIST lacks.
+  Status DeleteGoneLibraries(const resp::Reply& at_source);
   // Those of the source that are to be copied.
   Result<Databases> AskForDatabases();
   // The value of kCopyMark for a copy from this source.

@@ -286,6 +286,27 @@ def functions_that_change_meanwhile():
 
 
 @test
+def functions_that_are_deleted_meanwhile():
+    redis, target = Redis(), Server()
+    with redis.client() as there, target.client() as here:
+
+        def load(client, name: str, function: str, number: int) -> None:
+            code = f"redis.register_function('{function}', function() return {number} end)"
+            client("FUNCTION", "LOAD", f"#!lua name={name}\n{code}")
+
+        load(here, "own", "own", 0)
+        load(there, "gone", "gone", 0)
+        load(there, "v1", "f", 1)
+        tool = Copying(url_of(redis), target)
+        tool.wait_for("press Enter")
+        there("FUNCTION", "FLUSH")
+        load(there, "v2", "f", 2)
+        code, text = tool.end()
+        equal((code, here("FCALL", "f", 0), here("FCALL", "own", 0)), (0, 2, 0), text)
+        assert "not found" in str(here.ask("FCALL", "gone", 0))
+
+
+@test
 def swapped_databases_of_one_size_are_noticed():
     redis, target = Redis(), Server()
     with redis.client() as there, target.client() as here:
