@@ -146,8 +146,12 @@ bool ReplyQueue::Fill(uint64_t slot, std::string_view bytes) {
 bool ReplyQueue::PutBefore(uint64_t slot, std::string_view bytes) {
   Node* last = Last();
   if (last == nullptr || slot + 1 != next_number_ || last->state != State::kSlot) return false;
-  // Only one place at a time: what waits for another slot keeps it.
-  if (!before_.empty() && before_slot_ != slot) return false;
+  // Only one place at a time. An earlier slot that is filled takes what was put before it.
+  if (!before_.empty() && before_slot_ != slot) {
+    Node& earlier = nodes_[nodes_.size() - (next_number_ - before_slot_)];
+    if (earlier.state == State::kSlot) return false;
+    earlier.bytes.insert(0, std::exchange(before_, std::string()));
+  }
   before_slot_ = slot;
   before_.append(bytes);
   bytes_ += bytes.size();

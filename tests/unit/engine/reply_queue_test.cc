@@ -142,6 +142,18 @@ TEST_CASE("nothing is put before a slot that is filled, gone or not the last") {
   CHECK_FALSE(queue.PutBefore(second, "x"));
 }
 
+TEST_CASE("what was put before a filled slot that can't leave yet holds up nothing later") {
+  ReplyQueue queue;
+  const uint64_t slow = queue.Reserve();
+  const uint64_t first = queue.Reserve();
+  CHECK(queue.PutBefore(first, "1"));
+  CHECK(queue.Fill(first, "b"));
+  CHECK(queue.PutBefore(queue.Reserve(), "2"));
+  CHECK(queue.Fill(slow, "a"));
+  CHECK(Take(&queue) == "a1b2");
+  CHECK(queue.bytes() == 0);
+}
+
 TEST_CASE("a reply may end with a value that lies elsewhere") {
   const auto value = std::make_shared<const std::string>("value");
   ReplyQueue queue;
