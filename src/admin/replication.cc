@@ -81,7 +81,9 @@ class CopiesQuestion : public std::enable_shared_from_this<CopiesQuestion> {
 
   void Next() {
     if (deferred_->client() == nullptr) return;
-    const bool over = Home().draining() || (deadline_ms_ != 0 && NowMs() >= deadline_ms_);
+    // A client that has lost its rights is closed behind this reply.
+    const bool over = Home().draining() || deferred_->client()->dismissed ||
+                      (deadline_ms_ != 0 && NowMs() >= deadline_ms_);
     if (copies_ < wanted_ && !over) {
       Ask();
       return;
@@ -116,6 +118,8 @@ void AskForCopies(SessionContext& ctx, int64_t wanted, int64_t timeout_ms,
     answer(0, ctx.reply);
     return;
   }
+  // Inside of MULTI nothing waits: it tells how many there are.
+  if (ctx.in_transaction) wanted = 0;
   std::shared_ptr<Deferred> deferred = Deferred::Make(ctx);
   std::make_shared<CopiesQuestion>(
       deferred, wanted, timeout_ms,

@@ -174,6 +174,18 @@ def without_a_majority_only_local_reads_are_answered():
 
 
 @test
+def a_deleted_user_is_disconnected_while_he_waits_for_copies():
+    server = node()
+    with server.client() as admin:
+        admin("ACL", "SETUSER", "u", "on", ">p", "~*", "+@all")
+        with server.client(user="u", password="p") as c:
+            c.send("WAIT", 1, 0)
+            wait_for("it waits", lambda: b"cmd=wait" in admin("CLIENT", "LIST"))
+            admin("ACL", "DELUSER", "u")
+            equal(c.wait_closed(2 * PATIENCE), [0])
+
+
+@test
 def a_transaction_in_doubt_is_answered_with_one_error():
     """An array of errors would look as if EXEC had done its part."""
     nodes = cluster()
@@ -212,6 +224,13 @@ def a_lease_answers_reads_and_ends_in_time():
             leader.process.send_signal(signal.SIGCONT)
             reply = c.read()
             assert reply == b"new" or isinstance(reply, ReplyError), reply
+
+
+@test
+def wait_in_a_transaction_waits_for_nobody():
+    with cluster(1)[0].client() as c:
+        c.pipeline([("MULTI",), ("SET", "k", 1), ("WAIT", 1, 0), ("WAITAOF", 1, 1, 0)])
+        equal(c("EXEC", timeout=2 * PATIENCE), ["OK", 0, [1, 0]])
 
 
 @test
