@@ -139,11 +139,21 @@ void BackupClose(SessionContext& ctx) {
 void ClusterMoment(ExecContext& ctx) {
   uint64_t holder;
   uint64_t ms = 0;
+  const auto prepared = static_cast<int64_t>(ctx.partition().keyspace().far().prepared().size());
+  if (EqualsIgnoreCase(ctx.args[3], "calm") && ParseUint64(ctx.args[4], &ms) && ms <= INT32_MAX) {
+    ctx.partition().holds().Calm(static_cast<int64_t>(ms));
+    return ctx.reply.Integer(prepared);
+  }
   const bool holds = EqualsIgnoreCase(ctx.args[3], "hold");
   const bool fits = holds ? ctx.args.size() == 6 && ParseUint64(ctx.args[5], &ms)
                           : EqualsIgnoreCase(ctx.args[3], "release") && ctx.args.size() == 5;
   if (!fits || !ParseUint64(ctx.args[4], &holder)) return ctx.Error(engine::kSyntaxError);
-  if (!holds) return ctx.reply.Integer(ctx.partition().settlement().ReleaseCommits(holder) ? 1 : 0);
+  if (!holds) {
+    ctx.partition().holds().Calm(0);
+    return ctx.reply.Integer(ctx.partition().settlement().ReleaseCommits(holder) ? 1 : 0);
+  }
+  // Other partitions may have carried it out.
+  if (prepared > 0) return ctx.Error(engine::kHeldTooLong);
   const raft::LogPosition end = ctx.partition().settlement().HoldCommits(holder, ms);
   ctx.reply.Array(2);
   ctx.reply.Integer(static_cast<int64_t>(end.index));

@@ -234,6 +234,10 @@ BlockedAt FindBlocked(Core& core, uint64_t id, bool with_error) {
     return {{}, 0, /*found=*/true, /*ended=*/true};
   }
   if (client == nullptr || !client->blocked) return {};
+  if (client->unblock_far) {
+    client->unblock_far(with_error);
+    return {{}, 0, /*found=*/true, /*ended=*/true};
+  }
   BlockedAt place{{core.number(), id, client->blocked_slot}, client->blocked_partition, true};
   place.ended = core.router().Unblock(place.partition, place.address, with_error);
   return place;

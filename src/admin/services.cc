@@ -16,8 +16,9 @@ void Services::RunSpread(engine::Core& core, const engine::ReplyAddress& place,
   engine::RunSpreadForPeer(core, place, std::move(request), std::move(done));
 }
 
-void Services::BringTogether(engine::Core& core, const std::vector<uint32_t>& partitions) {
-  if (cluster != nullptr) cluster->BringTogether(core, partitions);
+bool Services::BringTogether(engine::Core& core, const std::vector<uint32_t>& partitions,
+                             bool must) {
+  return cluster == nullptr || cluster->BringTogether(core, partitions, must);
 }
 
 void Services::OnStoresWanted(engine::Core& core) {

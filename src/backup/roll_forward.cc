@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/hlc.h"
 #include "cluster/stopped_node.h"
+#include "data/far_records.h"
 #include "data/value_pieces.h"
 #include "request/slot_map.h"
 #include "snapshot/snapshot.h"
@@ -224,6 +225,9 @@ Status RolledForward::Write(Part* part) {
 
 // What restoring has to know of the stores.
 Status RolledForward::Finish() {
+  std::vector<storage::Store*> stores;
+  for (const Part& part : parts_) stores.push_back(part.store.get());
+  RETURN_IF_ERROR(data::EndFarTransactions(stores));
   for (uint32_t i = 0; i < parts_.size(); ++i) {
     const Result<data::DatabaseMap> databases = data::ReadDatabases(parts_[i].store.get());
     RETURN_IF_ERROR(databases.status());

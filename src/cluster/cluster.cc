@@ -20,6 +20,10 @@ constexpr uint64_t kSeekAfterMs = 20 * kTickMs;
 constexpr size_t kMaxCalls = 16;
 // Between two attempts to bring leaders together.
 constexpr int64_t kTogetherMs = 100;
+// That takes a few milliseconds as a rule. Requests that needn't wait for it do so until leaders
+// have been apart for so long, with no longer a pause between two requests than the other time.
+constexpr int64_t kMostApartMs = 250;
+constexpr int64_t kApartPauseMs = 1000;
 // How long a leader may take until it serves.
 constexpr uint64_t kUnreadyMs = 1000;
 // Nodes that are remembered although they aren't in the view yet.
@@ -501,11 +505,18 @@ void Cluster::Transfer(engine::Partition* partition, raft::NodeId to) {
   LogNotice("{}: hands leadership over to node {}", partition->Name(), FormatId(to));
 }
 
-void Cluster::BringTogether(const engine::Core& core, const std::vector<uint32_t>& partitions) {
+bool Cluster::BringTogether(const engine::Core& core, const std::vector<uint32_t>& partitions,
+                            bool must) {
   Side* const side = sides_[core.number()].get();
   const int64_t now_ms = side->core->clock().MonotonicMs();
+  const bool lacks_leader = std::ranges::any_of(
+      partitions, [this](uint32_t id) { return engine_->LeaderOf(id) == raft::kNoNode; });
+  if (!must && !core.config().rebalance) return lacks_leader;
+  if (lacks_leader || now_ms - side->apart_at_ms > kApartPauseMs) side->apart_since_ms = now_ms;
+  side->apart_at_ms = now_ms;
+  const bool waits = must || now_ms - side->apart_since_ms < kMostApartMs;
   const raft::NodeId to = engine_->map().first().standing->leader();
-  if (now_ms < side->together_at_ms || to == raft::kNoNode) return;
+  if (now_ms < side->together_at_ms || to == raft::kNoNode) return waits;
   side->together_at_ms = now_ms + kTogetherMs;
   for (const uint32_t partition : partitions) {
     const raft::NodeId leader = engine_->LeaderOf(partition);
@@ -516,6 +527,7 @@ void Cluster::BringTogether(const engine::Core& core, const std::vector<uint32_t
     side->self->Call({"CLUSTER", "TRANSFER", std::to_string(partition), FormatId(to)},
                      [](const resp::Reply&) {});
   }
+  return waits;
 }
 
 void Cluster::Report(Side* side, engine::Partition& partition) {

@@ -59,8 +59,8 @@ class Cluster final : private engine::CommitListener {
   void TellAudience(const engine::Client& client, const AudienceQuery& query, bool whole,
                     absl::AnyInvocable<void(Audience)> done);
   // Has the partitions come to the node that leads the first one of all. So requests that want
-  // different partitions don't pull them to and fro.
-  void BringTogether(const engine::Core& core, const std::vector<uint32_t>& partitions);
+  // different partitions don't pull them to and fro. See EngineHost::BringTogether.
+  bool BringTogether(const engine::Core& core, const std::vector<uint32_t>& partitions, bool must);
   // The client has asked where the slots are.
   void NoteProgram(const engine::Client& client) { programs_.Note(client); }
   // Options that all nodes share. Core 0.
@@ -91,8 +91,11 @@ class Cluster final : private engine::CommitListener {
     std::map<uint32_t, uint64_t> handed_over;  // partitions, and the terms in which they were led
     std::map<uint32_t, uint64_t> unready_ms;   // partitions that are led here and can't serve
     int64_t together_at_ms = 0;                // when leaders are asked again to come together
-    uint64_t durable = 0;                      // the last ticket that the log's disk had,
-    int64_t durable_at_ms = 0;                 // and when it had nothing to do, or a new one
+    // Since when requests have found them apart, and when one did last.
+    int64_t apart_since_ms = 0;
+    int64_t apart_at_ms = 0;
+    uint64_t durable = 0;       // the last ticket that the log's disk had,
+    int64_t durable_at_ms = 0;  // and when it had nothing to do, or a new one
     SwitchTeller switches;
     Audiences audiences;
     net::Timer timer;

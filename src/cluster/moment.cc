@@ -11,6 +11,7 @@
 #include "engine/core.h"
 #include "engine/engine.h"
 #include "partition/partition.h"
+#include "replica/hello.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -18,6 +19,10 @@ namespace {
 // For so long a leader keeps commits back at most. It is a few milliseconds, unless a node is
 // gone or a script keeps a partition busy.
 constexpr uint64_t kHoldMs = 300;
+// How often leaders are asked whether far transactions are still prepared, 2 ms apart.
+constexpr int kCalmRounds = 50;
+// For so long after that no other one is prepared; less than the pause between two attempts.
+constexpr uint64_t kCalmMs = 100;
 constexpr int kAttempts = 20;
 constexpr uint64_t kPauseMs = 200;
 // For how long stores may be held: what is committed meanwhile stays in memory.
@@ -49,7 +54,7 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
         [holder = holder_](engine::Core& core) { return core.persister().HoldStores(holder); },
         [self = shared_from_this()](const std::vector<bool>& held) {
           if (self->over_) return;
-          std::ranges::count(held, false) == 0 ? self->AskForPositions() : self->TryAgain();
+          std::ranges::count(held, false) == 0 ? self->Calm(kCalmRounds) : self->TryAgain();
         });
   }
 
@@ -71,6 +76,22 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
                        if (!self->over_) then(*answers);
                      });
     }
+  }
+
+  // No far transaction is prepared any more, and those that are come to their ends.
+  void Calm(int rounds) {
+    if (hold_ms_ == 0 || !core_->AllRead(replica::kProtocolWithFar)) return AskForPositions();
+    AskAll({"CALM", std::to_string(kCalmMs)},
+           [self = shared_from_this(), rounds](const Answers& all) {
+             const auto is_calm = [](const resp::Reply& one) {
+               return !one.is_error() && one.integer == 0;
+             };
+             if (std::ranges::all_of(all, is_calm)) return self->AskForPositions();
+             if (rounds == 0) return self->TryAgain();
+             self->core_->RunAfter(2, [self, rounds] {
+               if (!self->over_) self->Calm(rounds - 1);
+             });
+           });
   }
 
   void AskForPositions() {

@@ -9,6 +9,7 @@
 #include "base/rng.h"
 #include "cluster/view.h"
 #include "data/effect.h"
+#include "data/far_records.h"
 #include "data/past_renewal.h"
 #include "data/persist.h"
 #include "raft/membership.h"
@@ -281,6 +282,23 @@ Status TakeWholeLogs(StoppedNode* node) {
   return Status::Ok();
 }
 
+// A log ends before an entry that stands on one which is missing. But a store may have got that
+// entry already, when this node was seconds behind in the other partition.
+Status EndFar(const engine::StoredGroups& stored, const std::vector<raft::LogPosition>& kept,
+              std::vector<uint32_t>* ahead) {
+  const auto is_missing = [&kept](const data::Footing& footing) {
+    return footing.first >= kept.size() || footing.second > kept[footing.first].index;
+  };
+  std::vector<storage::Store*> stores;
+  for (uint32_t p = 0; p < stored.stores.size(); ++p) {
+    stores.push_back(stored.stores[p].get());
+    const Result<std::vector<data::Footing>> footings = data::ReadFootings(stores.back());
+    RETURN_IF_ERROR(footings.status());
+    if (std::ranges::any_of(footings.value(), is_missing)) ahead->push_back(p);
+  }
+  return data::EndFarTransactions(stores);
+}
+
 // Writes the entry behind the log, which makes this node the group's only member. `closing` is for
 // the log, which would have a gap without it: it couldn't be replayed on a backup.
 Status EndGroup(storage::Store* store, const raft::Restored& group, uint32_t partition,
@@ -382,6 +400,7 @@ Result<Recovery> Recover(storage::FileSystem* fs, const std::string& directory,
   RETURN_IF_ERROR(kept.status());
   for (GroupState& group : recovery.before.groups) group.last = kept.value()[group.partition];
   RETURN_IF_ERROR(TakeWholeLogs(&node));
+  RETURN_IF_ERROR(EndFar(node.stored(), kept.value(), &recovery.ahead));
   storage::WalBatch closing;
   for (const GroupState& group : recovery.before.groups) {
     storage::Store* const store = node.stored().stores[group.partition].get();

@@ -56,6 +56,7 @@ struct Recovery {
   int64_t clock_ms = 0;               // the time of the recovery, since 1970
   uint64_t revision = 0;              // the next ones are above it
   std::vector<LeaptSequence> sequences;
+  std::vector<uint32_t> ahead;  // partitions that may have a far transaction which others lack
 };
 
 // New revisions begin above this, where `known` is the largest that is known, and the old cluster's

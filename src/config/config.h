@@ -160,6 +160,7 @@ struct Config {
   int64_t heartbeat_interval_ms = 0;
   int64_t loop_stall_limit_ms = 0;
   int64_t cluster_retry_timeout_ms = 0;
+  bool rebalance = true;
   Reads reads = Reads::kQuorum;
 
   // Moving in from Redis, and out again

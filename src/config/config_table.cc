@@ -377,6 +377,11 @@ constexpr Option kOptions[] = {
                 "and has had no effect. Below the timeout of the clients, so that they learn that. "
                 "0: it doesn't wait.",
      .flags = kRuntime, .max = 3600000, .field = &Config::cluster_retry_timeout_ms},
+    {.section = kCluster, .name = "rebalance", .type = OptionType::kBool, .default_value = "yes",
+     .meaning = "Whether partitions that a request uses together come to one leader, where such "
+                "requests are quickest. no: leaders stay where they are, so that several nodes "
+                "share the load, and the request runs as a far transaction.",
+     .flags = kRuntime | kShared, .field = &Config::rebalance},
     {.section = kCluster, .name = "reads", .type = OptionType::kEnum, .default_value = "quorum",
      .meaning = "How a node makes sure that a read sees every write acknowledged before it: quorum: "
                 "a majority confirms, after the read has arrived, that the leader still leads; "

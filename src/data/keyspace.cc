@@ -78,6 +78,10 @@ void Keyspace::NoteOwn(const Effect& effect) {
   } else if (IsMarksName(effect.key)) {
     marks_.reset();
     if (is_put) CHECK(marks_.emplace().Decode(effect.value));
+  } else if (effect.key == SourceName(options_.first_slot)) {
+    has_source_ = is_put;
+  } else {
+    far_.Note(effect);
   }
 }
 
@@ -405,9 +409,7 @@ Object* Keyspace::ApplyElements(Database* database, const Effect& effect, Object
   return object;
 }
 
-void Keyspace::ApplyDatabases(const Effect& effect) {
-  DatabaseMap map;
-  CHECK(ParseDatabaseMap(effect.value, &map).ok());
+void Keyspace::SetDatabases(DatabaseMap map, uint64_t revision) {
   std::array<std::unique_ptr<Database>, kLogicalDatabases> old = std::move(databases_);
   for (uint32_t i = 0; i < kLogicalDatabases; ++i) {
     for (auto& database : old) {
@@ -419,7 +421,7 @@ void Keyspace::ApplyDatabases(const Effect& effect) {
     databases_[i]->in_memory = map.IsInMemory(i);
   }
   map_ = std::move(map);
-  for (uint32_t i = 0; i < kLogicalDatabases; ++i) IndexHistories(i, effect.meta.revision);
+  for (uint32_t i = 0; i < kLogicalDatabases; ++i) IndexHistories(i, revision);
   cold_keys_ = 0;
   for (const auto& database : databases_) cold_keys_ += database->cold_keys;
   bool flushed = false;
@@ -477,7 +479,9 @@ void Keyspace::EmptyDatabasesInMemory() {
 Object* Keyspace::Apply(const Effect& effect, Object* existing) {
   if (effect.kind == EffectKind::kDatabases) {
     LoadRevision(effect.meta.revision);
-    ApplyDatabases(effect);
+    DatabaseMap map;
+    CHECK(ParseDatabaseMap(effect.value, &map).ok());
+    SetDatabases(std::move(map), effect.meta.revision);
     return nullptr;
   }
   Database* database = Physical(effect.database);
@@ -508,6 +512,16 @@ size_t Keyspace::MemoryBytes() const {
   size_t bytes = receipts_->MemoryBytes() + own_->MemoryBytes();
   for (const auto& database : databases_) bytes += database->MemoryBytes();
   return bytes;
+}
+
+void Keyspace::SetLeaseEnd(Object* object, uint64_t token, int64_t end_ms) {
+  if (object == nullptr || !HasLease(object->type()) || object->heap_position == kInSession) return;
+  if (LockHolders* holders = HoldersOf(object)) {
+    if (holders->OfToken(token).token == 0) return;
+    holders->SetEnd(token, end_ms);
+    end_ms = holders->first_end_ms();
+  }
+  leases_.Set(object, end_ms);
 }
 
 void Keyspace::RestartLeases() {

@@ -22,6 +22,7 @@
 #include "data/collection.h"
 #include "data/deadline_heap.h"
 #include "data/effect.h"
+#include "data/far_records.h"
 #include "data/name_index.h"
 #include "data/receipt_clock.h"
 #include "data/session_keys.h"
@@ -110,12 +111,16 @@ class Keyspace {
   // What the partition keeps for itself (kOwnDatabase).
   Database* own() const { return own_.get(); }
   // The partition follows a Redis: see data/source_record.h, which has the record.
-  bool has_source() const { return own_->table.size() > (marks_.has_value() ? 1 : 0); }
+  bool has_source() const { return has_source_; }
   std::string_view source() const;
+  FarRecords& far() { return far_; }
+  const FarRecords& far() const { return far_; }
   // nullptr when no SELECT number means it any more.
   Database* Physical(uint32_t physical) const;
   uint32_t LogicalOf(uint32_t physical) const;
   const DatabaseMap& map() const { return map_; }
+  // As an effect of this revision does it.
+  void SetDatabases(DatabaseMap map, uint64_t revision);
 
   // ---- Histories.
   const HistoryMarks& marks() const;
@@ -180,6 +185,8 @@ class Keyspace {
   // Takes the value out of memory. REQUIRES: MayBeCold(object->type()), it isn't cold, and the
   // store holds its value.
   Object* Drop(Database* database, Object* object);
+  // Adds a missing key without its value. REQUIRES: MayBeCold(meta.type).
+  void AddCold(Database* database, const HashedKey& key, const Meta& meta);
   // Whether there is a key of this generation whose value isn't in memory.
   bool IsCold(std::string_view record_key, uint64_t created) const;
   // Gives a cold key the value that the store holds; its meta stays what memory says it is. Does
@@ -209,6 +216,9 @@ class Keyspace {
   // (docs/design.md#a-lock-ends-late-never-early).
   DeadlineHeap* leases() { return &leases_; }
   const DeadlineHeap& leases() const { return leases_; }
+  // Gives a lease a new end: that of the holder with this token, if the lock has several. Does
+  // nothing where there is no such lease, nor for null.
+  void SetLeaseEnd(Object* object, uint64_t token, int64_t end_ms);
   // Every lease starts again at its full length: after a change of leadership (docs/pitfalls.md
   // P33).
   void RestartLeases();
@@ -251,7 +261,6 @@ class Keyspace {
   void Uncount(Database* database, Object* object);
   // Frees an object that is in no table any more.
   void Discard(Object* object);
-  void ApplyDatabases(const Effect& effect);
   // Gives a database the indexes that the map names, and takes the others.
   void IndexHistories(uint32_t logical, uint64_t revision);
   std::unique_ptr<Database> NewDatabase(uint32_t physical) const;
@@ -273,7 +282,10 @@ class Keyspace {
   const std::unique_ptr<Database> receipts_;
   ReceiptClock receipt_clock_;
   const std::unique_ptr<Database> own_;
-  std::optional<HistoryMarks> marks_;  // what own_ has of them
+  // What own_ has.
+  bool has_source_ = false;
+  std::optional<HistoryMarks> marks_;
+  FarRecords far_;
   uint64_t released_revision_ = 0;
   DeadlineHeap leases_;
   std::map<std::pair<uint64_t, uint16_t>, Object*> sessions_;  // by created revision and slot

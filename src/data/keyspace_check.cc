@@ -73,6 +73,10 @@ Status Keyspace::CheckEffect(const Effect& effect, const Object* existing) const
       IsMarksName(effect.key) && !HistoryMarks().Decode(effect.value)) {
     return Status::Corruption("the marks of histories are damaged");
   }
+  if (effect.kind == EffectKind::kPut && effect.database == kOwnDatabase &&
+      !IsSoundFarRecord(effect.key, effect.value)) {
+    return Status::Corruption("the record of a far transaction is damaged");
+  }
   LockValue lock;
   SequenceValue sequence;
   if (effect.kind == EffectKind::kPut &&

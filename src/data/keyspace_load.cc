@@ -12,10 +12,7 @@ namespace holdfast::data {
 Status Keyspace::LoadDatabases(std::string_view record_value) {
   DatabaseMap map;
   RETURN_IF_ERROR(ParseDatabaseMap(record_value, &map));
-  Effect effect;
-  effect.kind = EffectKind::kDatabases;
-  effect.value = record_value;
-  ApplyDatabases(effect);
+  SetDatabases(std::move(map), /*revision=*/0);
   return Status::Ok();
 }
 
@@ -214,6 +211,17 @@ Object* Keyspace::Drop(Database* database, Object* object) {
   Swap(database, Hash(cold->key()), object, cold);
   SetDeadline(database, cold, meta);
   return cold;
+}
+
+void Keyspace::AddCold(Database* database, const HashedKey& key, const Meta& meta) {
+  const std::string head = EncodeCount(1);
+  Effect effect;
+  effect.slot = key.slot;
+  effect.key = key.key;
+  effect.hash = key.hash;
+  effect.meta = meta;
+  effect.value = head;
+  InsertCold(database, effect);
 }
 
 Object* Keyspace::FindCold(std::string_view record_key, uint64_t created, Database** database,

@@ -65,9 +65,9 @@ inline constexpr size_t kMetaKeyPrefix = 7;
 // (data/receipt_blocks.h). A receipt is a string. It lies in the slot of its request's first key,
 // with whose number(u16 BE) its name begins.
 inline constexpr uint32_t kReceiptsDatabase = UINT32_MAX;
-// That of what a partition keeps for itself: the Redis that it follows (data/source_record.h), and
-// the marks of its histories (data/history.h). Its names begin with a slot's number as well, and it
-// is never flushed, either.
+// That of what a partition keeps for itself: the Redis that it follows (data/source_record.h), the
+// marks of its histories (data/history.h), and far transactions (data/far_records.h). Its names
+// begin with a slot's number as well, and it is never flushed, either.
 inline constexpr uint32_t kOwnDatabase = UINT32_MAX - 1;
 // The slot of a key of this physical database; kSlots when it can't be one.
 uint32_t SlotIn(uint32_t database, std::string_view key);

@@ -1,11 +1,29 @@
 #include "dispatch/destination.h"
 
 #include <algorithm>
+#include <iterator>
 
-#include "data/history.h"
+#include "engine/core.h"
 #include "engine/engine.h"
 
 namespace holdfast::engine {
+namespace {
+
+// Whether the command may run on several partitions at one moment.
+bool MaySpread(const Command& command) {
+  if ((command.acl & kAclScripting) != 0 && !RunsScript(command)) return false;
+  // KEYS takes long, and lets others run meanwhile; it sees each partition at another moment.
+  return command.name != "keys";
+}
+
+}  // namespace
+
+void AddPartitions(const std::vector<uint32_t>& more, std::vector<uint32_t>* partitions) {
+  std::vector<uint32_t> all;
+  std::set_union(partitions->begin(), partitions->end(), more.begin(), more.end(),
+                 std::back_inserter(all));
+  partitions->swap(all);
+}
 
 Destination FindDestination(const Engine& engine, const Command& command, Args args,
                             std::vector<int>* positions) {
@@ -35,14 +53,35 @@ Destination FindDestination(const Engine& engine, const Command& command, Args a
   return where;
 }
 
-bool UsesOtherKeys(const Command& command, Args args) {
-  if (command.needs_every_partition) return true;
-  if (command.names_prefix()) return args.size() < 2 || !data::HasHashTag(args[1]);
-  const auto is_pattern = [](std::string_view arg) {
-    return arg.find('*') != std::string_view::npos;
-  };
-  return command.reads_other_keys && args.size() > 2 &&
-         std::any_of(args.begin() + 2, args.end(), is_pattern);
+std::vector<uint32_t> PartitionsOf(const Core& core, const std::vector<PeerCommand>& commands,
+                                   const std::vector<WatchedKey>& watched) {
+  const SlotMap& map = core.engine().map();
+  std::vector<uint32_t> partitions;
+  for (const WatchedKey& key : watched) AddPartitions({map.OfKey(key.key).id}, &partitions);
+  std::vector<int> positions;
+  for (const PeerCommand& one : commands) {
+    if (RunsScript(*one.command)) return map.partition_ids();
+    const Destination where =
+        FindDestination(core.engine(), *one.command, one.args.args(), &positions);
+    AddPartitions(where.Partitions(map), &partitions);
+  }
+  return partitions;
+}
+
+bool LeadsAll(const Core& core, const std::vector<uint32_t>& partitions) {
+  const Engine& engine = core.engine();
+  return core.WhyNoNewRecords().empty() &&
+         std::all_of(partitions.begin(), partitions.end(),
+                     [&engine](uint32_t partition) { return engine.Leads(partition); });
+}
+
+bool RunsAtOnce(const Core& core, const Command& command, const std::vector<uint32_t>& partitions) {
+  if (!MaySpread(command)) return false;
+  if (LeadsAll(core, partitions)) return true;
+  // What only counts or lists keys isn't worth that leaders move.
+  const bool is_wanted =
+      command.may_write() || command.route == Route::kKeys || command.route == Route::kSpread;
+  return core.engine().in_cluster() && core.WhyNoNewRecords().empty() && is_wanted;
 }
 
 }  // namespace holdfast::engine

@@ -9,10 +9,12 @@
 #include <vector>
 
 #include "request/command.h"
+#include "request/peer_request.h"
 #include "request/slot_map.h"
 
 namespace holdfast::engine {
 
+class Core;
 class Engine;
 
 struct Destination {
@@ -34,11 +36,15 @@ struct Destination {
 Destination FindDestination(const Engine& engine, const Command& command, Args args,
                             std::vector<int>* positions);
 
-// Whether the request concerns keys that it doesn't name, which may be anywhere: SORT … BY
-// weight_*, SESSION CLOSE, RANGE of a prefix without a hash tag.
-bool UsesOtherKeys(const Command& command, Args args);
-inline bool RunsScript(const Command& command) {
-  return (command.acl & kAclScripting) != 0 && command.route == Route::kKeys;
-}
+// Adds `more` to `partitions`, which stay in order.
+void AddPartitions(const std::vector<uint32_t>& more, std::vector<uint32_t>* partitions);
+// The partitions of commands that run together, in rising order. A script may want any key.
+std::vector<uint32_t> PartitionsOf(const Core& core, const std::vector<PeerCommand>& commands,
+                                   const std::vector<WatchedKey>& watched);
+// Whether this node leads them all, and may run requests on all of them at once.
+bool LeadsAll(const Core& core, const std::vector<uint32_t>& partitions);
+// Whether the command is to run on all of them at one moment, here or at another node that leads
+// them then. Otherwise it is split, or refused.
+bool RunsAtOnce(const Core& core, const Command& command, const std::vector<uint32_t>& partitions);
 
 }  // namespace holdfast::engine

@@ -404,6 +404,7 @@ void CancelBlocked(Client* client) {
   const uint32_t number = client->blocked_partition;
   engine->counters().blocked_clients.fetch_sub(1, std::memory_order_relaxed);
   client->blocked = false;
+  if (client->unblock_far) return client->unblock_far(/*with_error=*/true);
   if (core->router().Cancel(number, address)) return;
   core->AtPartition(number, [number, address](Core& there) {
     there.FindPartition(number)->waits().CancelBlocked(address);

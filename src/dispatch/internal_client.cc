@@ -50,6 +50,9 @@ void InternalClient::Run() {
   MarkDirty();
 }
 
+// A call may hold the object that owns this client, which then goes with it.
+void InternalClient::Close(std::string_view) { (void)std::exchange(calls_, {}); }
+
 void InternalClient::Flush() {
   while (const SharedBytes value = replies.TakeReady(&replies_)) {
     replies_.append(*value).append("\r\n");

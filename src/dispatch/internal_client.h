@@ -31,7 +31,8 @@ class InternalClient final : public Client {
 
   // ---- Client
   void Flush() override;
-  void Close(std::string_view) override {}
+  // Forgets the calls that have no answer yet. REQUIRES: the core ends.
+  void Close(std::string_view) override;
   void Resume() override { Run(); }
   size_t input_bytes() const override { return 0; }
   size_t output_bytes() const override { return replies.bytes() + replies_.size(); }

@@ -39,8 +39,8 @@ class PeerClient final : public Client {
 
 using Done = absl::AnyInvocable<void(PeerReply)>;
 
-// Calls `done` when the clients' caches of this node have been told what changed in all of these
-// partitions.
+}  // namespace
+
 Done BehindCaches(Core* core, std::vector<uint32_t> partitions, Done done) {
   return
       [core, partitions = std::move(partitions), done = std::move(done)](PeerReply reply) mutable {
@@ -52,8 +52,6 @@ Done BehindCaches(Core* core, std::vector<uint32_t> partitions, Done done) {
                         reply = std::move(reply)]() mutable { next(std::move(reply)); });
       };
 }
-
-}  // namespace
 
 void ForwardSpread(Client* client, const SpreadRequest& request, const ReplyAddress& reply,
                    int64_t began_ms, Done done) {

@@ -30,4 +30,9 @@ void ForwardSpread(Client* client, const SpreadRequest& request, const ReplyAddr
 void RunSpreadForPeer(Core& core, const ReplyAddress& place, PeerRequest request,
                       absl::AnyInvocable<void(PeerReply)> done);
 
+// Calls `done` when the clients' caches of this node have been told what changed in all of these
+// partitions.
+absl::AnyInvocable<void(PeerReply)> BehindCaches(Core* core, std::vector<uint32_t> partitions,
+                                                 absl::AnyInvocable<void(PeerReply)> done);
+
 }  // namespace holdfast::engine

@@ -1,13 +1,13 @@
 #include "dispatch/spread.h"
 
 #include <algorithm>
-#include <iterator>
 #include <memory>
 #include <utility>
 
 #include "base/check.h"
 #include "base/hash.h"
 #include "dispatch/dispatcher.h"
+#include "dispatch/far.h"
 #include "dispatch/gather.h"
 #include "dispatch/in_force.h"
 #include "dispatch/peer_spread.h"
@@ -21,21 +21,6 @@ namespace {
 
 // Between two looks whether a partition has a leader again.
 constexpr uint64_t kRetryMs = 5;
-
-// Adds `more` to `partitions`, which stay in order.
-void AddPartitions(const std::vector<uint32_t>& more, std::vector<uint32_t>* partitions) {
-  std::vector<uint32_t> all;
-  std::set_union(partitions->begin(), partitions->end(), more.begin(), more.end(),
-                 std::back_inserter(all));
-  partitions->swap(all);
-}
-
-// Whether the command may run on several partitions at one moment.
-bool MaySpread(const Command& command) {
-  if ((command.acl & kAclScripting) != 0 && !RunsScript(command)) return false;
-  // KEYS takes long, and lets others run meanwhile; it sees each partition at another moment.
-  return command.name != "keys";
-}
 
 class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
  public:
@@ -100,7 +85,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   // It may have waited since it was let through.
   std::string WhyRevoked(const Client& client) const {
     if (!borrowed_.empty()) return {};  // it hasn't
-    const std::string why = home_->access().WhyRevoked(user_, rights_, request_.commands);
+    std::string why = home_->access().WhyRevoked(user_, rights_, request_.commands);
     if (!why.empty() || request_.of_peer.has_value()) return why;
     // A user that could do everything then had no name.
     return home_->access().WhyRevoked(CallerOf(client).acl_user, rights_, request_.commands);
@@ -137,23 +122,26 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     const bool together = std::all_of(all.begin(), all.end(), [&](uint32_t partition) {
       return engine.LeaderOf(partition) == leader;
     });
-    if (!together) engine.host().BringTogether(*home_, all);
+    const bool must = needs_one_node_ || !MayRunFar(*home_, request_);
+    const bool is_far = !together && !engine.host().BringTogether(*home_, all, must);
     const bool is_away = together && leader != raft::kNoNode && leader != engine.identity().node_id;
-    if (!is_away || !engine.in_cluster()) return WaitForLeaders(client);
-    if (request_.of_peer.has_value()) return GiveBack();
+    if (!(is_away || is_far) || !engine.in_cluster()) return WaitForLeaders(client);
+    // A request that waits is ended at its client's node.
+    if (request_.of_peer.has_value() && (is_away || MayBlock())) return GiveBack();
     if (slot_ == 0 && client->replies.pending_requests() > 0) {
       return WaitForOthers(client);
     }
     is_away_ = true;
     if (!MayBlock()) {
       Wait(client);
-      return Send(client);
+      return is_far ? SendFar(client) : Send(client);
     }
     if (std::exchange(in_line_, false)) LeaveLines();
     if (slot_ == 0) Reserve(client, request_.partitions.front());
     // The router has it in that partition's lane: there it is found when it is to end.
     client->blocked_partition = request_.partitions.front();
     GoOn(client);  // it waits for its reply
+    if (is_far) return SendFar(client);
     NameStreamEnds(client, request_.partitions,
                    [self = shared_from_this()](Client* owner) { self->Send(owner); });
   }
@@ -161,7 +149,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   // The other node, whose request it is, finds out where it may run now.
   void GiveBack() {
     Client* const client = home_->FindClient(client_);
-    if (has_run_ || client == nullptr) return;
+    if (has_run_ || is_away_ || client == nullptr) return;
     PeerReply reply = NotTogether();
     EndEarly();
     request_.answer_late(client, std::move(reply));
@@ -171,6 +159,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   PeerReply NotTogether() const {
     PeerReply reply = PeerReply::NotTogether();
     reply.executed = !in_line_;
+    reply.may_be_done = request_.may_be_done;
     return reply;
   }
 
@@ -212,7 +201,15 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
                   [self = shared_from_this()](PeerReply reply) { self->Return(std::move(reply)); });
   }
 
-  // Another node has run it, or hasn't.
+  void SendFar(Client* client) {
+    RunFar(client, &request_, ReplyPlace(), began_ms_,
+           [self = shared_from_this()](PeerReply reply, bool needs_one_node) {
+             self->needs_one_node_ |= needs_one_node;
+             self->Return(std::move(reply));
+           });
+  }
+
+  // Other nodes have run it, or haven't.
   void Return(PeerReply reply) {
     is_away_ = false;
     Client* const client = home_->FindClient(client_);
@@ -509,7 +506,8 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     const std::vector<Partition*> partitions = Partitions();
     // A partition may be kept free for an earlier request, with others of this client behind that.
     const bool is_next = slot_ != 0 || client->replies.pending_requests() == 0;
-    const Origin origin{{home_->number(), client_, 0}, {}, /*is_spread=*/is_next};
+    const bool has_all = partitions.size() == home_->engine().map().partitions().size();
+    const Origin origin{{home_->number(), client_, 0}, {}, /*is_spread=*/is_next, has_all};
     for (Partition* const partition : partitions) {
       Admission admission = partition->Admit(origin, requests, /*passes_script=*/false);
       if (admission.waits()) {
@@ -613,7 +611,8 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   bool has_run_ = false;
   // Its watches have ended. Those of another node's client end when that node says so.
   bool unwatched_ = request_.of_peer.has_value();
-  bool is_away_ = false;  // another node has it
+  bool is_away_ = false;         // another node has it, or it runs far
+  bool needs_one_node_ = false;  // it has turned out that it can't
   bool looks_again_ = false;
   std::weak_ptr<char> held_;  // lives while a partition has it in a line, and is going to call Try
   // Values that were loaded for it in one partition stay while it waits for those of the next.
@@ -625,37 +624,6 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
 };
 
 }  // namespace
-
-std::vector<uint32_t> PartitionsOf(const Core& core, const std::vector<PeerCommand>& commands,
-                                   const std::vector<WatchedKey>& watched) {
-  const SlotMap& map = core.engine().map();
-  std::vector<uint32_t> partitions;
-  for (const WatchedKey& key : watched) AddPartitions({map.OfKey(key.key).id}, &partitions);
-  std::vector<int> positions;
-  for (const PeerCommand& one : commands) {
-    if (RunsScript(*one.command)) return map.partition_ids();
-    const Destination where =
-        FindDestination(core.engine(), *one.command, one.args.args(), &positions);
-    AddPartitions(where.Partitions(map), &partitions);
-  }
-  return partitions;
-}
-
-bool LeadsAll(const Core& core, const std::vector<uint32_t>& partitions) {
-  const Engine& engine = core.engine();
-  return core.WhyNoNewRecords().empty() &&
-         std::all_of(partitions.begin(), partitions.end(),
-                     [&engine](uint32_t partition) { return engine.Leads(partition); });
-}
-
-bool RunsAtOnce(const Core& core, const Command& command, const std::vector<uint32_t>& partitions) {
-  if (!MaySpread(command)) return false;
-  if (LeadsAll(core, partitions)) return true;
-  // What only counts or lists keys isn't worth that leaders move.
-  const bool is_wanted =
-      command.may_write() || command.route == Route::kKeys || command.route == Route::kSpread;
-  return core.engine().in_cluster() && core.WhyNoNewRecords().empty() && is_wanted;
-}
 
 void RunSpread(Client* client, SpreadRequest request) {
   auto run = std::make_shared<SpreadRun>(*client, std::move(request));

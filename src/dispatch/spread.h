@@ -1,5 +1,6 @@
-// Requests whose keys are in several partitions that this node leads: they run at one moment on all
-// of them, as a transaction (partition/span.h).
+// Requests whose keys are in several partitions: they run at one moment on all of them, as a
+// transaction. Where one node leads them, that is near (partition/span.h); else far
+// (dispatch/far.h).
 //
 //     RunSpread ──▶ Visit ──▶ Span::Execute ──▶ answer
 //         │ ▲
@@ -49,16 +50,7 @@ struct SpreadRequest {
   absl::AnyInvocable<void(Client* client, PeerReply reply)> answer_late;
 };
 
-// The partitions of commands that run together, in rising order. A script may want any key.
-std::vector<uint32_t> PartitionsOf(const Core& core, const std::vector<PeerCommand>& commands,
-                                   const std::vector<WatchedKey>& watched);
-// Whether this node leads them all, and may run requests on all of them at once.
-bool LeadsAll(const Core& core, const std::vector<uint32_t>& partitions);
-// Whether the command is to run on all of them at one moment, here or at another node that leads
-// them then. Otherwise it is split, or refused.
-bool RunsAtOnce(const Core& core, const Command& command, const std::vector<uint32_t>& partitions);
-
-// Runs the request, here or at the node that leads its partitions, once one does. The client's next
+// Runs the request, here or at the node that leads its partitions, or far. The client's next
 // request is taken when this one has run.
 void RunSpread(Client* client, SpreadRequest request);
 // The same for one command, whose reply goes to the client. Its arguments are copied only if it

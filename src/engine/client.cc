@@ -41,6 +41,7 @@ void Client::FlushWhenOpen() {
 }
 
 void Client::EndWait() const {
+  if (unblock_far) return unblock_far(/*with_error=*/true);
   const ReplyAddress place{core->number(), id, blocked_slot};
   const uint32_t number = blocked_partition;
   if (core->router().Unblock(number, place, /*with_error=*/true)) return;

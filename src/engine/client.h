@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -132,6 +133,8 @@ class Client {
   uint64_t blocked_slot = 0;
   uint32_t blocked_partition = 0;
   OwnedArgs blocked_args;
+  // Set: it waits as a far transaction, and this ends the wait as CLIENT UNBLOCK does.
+  std::function<void(bool with_error)> unblock_far;
   const Once* once = nullptr;  // while a request that may come again is dispatched
   std::string revoked;  // not empty: the error that ends its wait, since it may not wait any longer
   // Its place among those that CLIENT PAUSE holds; 0 = it isn't held. Changed by Core only.

@@ -39,9 +39,17 @@ Core::Core(Engine* engine, uint32_t number, const Config& config)
 }
 
 Core::~Core() {
-  for (const auto& partition : partitions()) partition->runs().Abandon(/*answer=*/false);
+  AbandonRuns();
+  while (!internal_clients_.empty()) {
+    internal_clients_.extract(internal_clients_.begin()).mapped()->Close("the node ends");
+  }
   snapshots_->Stop();
   persister_->Stop();
+}
+
+void Core::AbandonRuns() {
+  for (const auto& partition : partitions()) partition->runs().Abandon(/*answer=*/false);
+  delayed_.clear();  // a script of a far transaction is suspended in one of these
 }
 
 void Core::OpenLog(storage::LogThread* log) {

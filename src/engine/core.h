@@ -74,6 +74,8 @@ class Core final : private CoreLoop,
   replica::Transport* transport() { return transport_.get(); }
   // Takes no more requests, lets what is in flight finish, flushes the store; then `done` runs.
   void Drain(absl::AnyInvocable<void()> done);
+  // Ends what is suspended, without a reply. REQUIRES: the loop has ended.
+  void AbandonRuns();
   // Clients that wait for a reply, or haven't read theirs. On the loop thread, or when it has
   // ended.
   uint64_t CountUnanswered() const;

@@ -51,9 +51,7 @@ void Engine::StopCores() {
 // Before any core goes, since a script may have partitions of several, and while there still is
 // what runs scripts.
 void Engine::AbandonRuns() {
-  for (auto& core : cores_) {
-    for (const auto& partition : core->partitions()) partition->runs().Abandon(/*answer=*/false);
-  }
+  for (auto& core : cores_) core->AbandonRuns();
 }
 
 // ---- Running

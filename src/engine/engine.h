@@ -90,6 +90,9 @@ class Engine {
   // Bytes of requests of a core's clients that partitions hold (partition/value_loads.h). Any
   // thread.
   std::atomic<size_t>& held_bytes(uint32_t core) { return held_bytes_[core]; }
+  data::CollectionOptions collection_options() const {
+    return {identity_.hash_seed, &encoding_limits_};
+  }
   // Has new objects, on every core, keep to the limits of this configuration. Any thread.
   void ShareOptions(const Config& config);
   // Of this node and those that it hears from.

@@ -24,7 +24,9 @@ class EngineHost {
   virtual void RunSpread(Core& core, const ReplyAddress& place, PeerRequest request,
                          absl::AnyInvocable<void(PeerReply)> done) = 0;
   // Has these partitions come to one leader. Takes its time, and is to be called until they have.
-  virtual void BringTogether(Core& core, const std::vector<uint32_t>& partitions) = 0;
+  // Unless a request `must` have that, it is a habit (the option `rebalance`). False: the request
+  // isn't to wait for it.
+  virtual bool BringTogether(Core& core, const std::vector<uint32_t>& partitions, bool must) = 0;
   // A snapshot of another node waits until no store is held (Persister::HoldStores). Called again
   // and again.
   virtual void OnStoresWanted(Core& core) = 0;

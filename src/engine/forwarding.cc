@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "base/bytes.h"
 #include "base/log.h"
 #include "engine/client_request.h"
 #include "engine/engine.h"
@@ -116,11 +117,34 @@ void Forwarding::GiveBack(uint32_t partition, BlockedRequest request) {
   }
 }
 
+void Forwarding::SendFar(uint32_t partition, FarMessage message,
+                         absl::AnyInvocable<void(PeerReply)> done) {
+  auto routed = std::make_unique<Routed>();
+  const auto* const decide = std::get_if<FarDecide>(&message.step);
+  routed->is_write = decide != nullptr && decide->writes();
+  routed->blocking = std::holds_alternative<FarWait>(message.step);
+  routed->reply = {core_->number(), 0, 0};
+  routed->request.partition = partition;
+  routed->request.type = PeerRequestType::kFar;
+  AppendFixed64(&routed->request.address, message.id.first);
+  routed->request.far = std::make_shared<const FarMessage>(std::move(message));
+  routed->answer = [core = core_, done = std::move(done)](PeerReply reply) mutable {
+    core->Post(core->number(), [done = std::move(done), reply = std::move(reply)]() mutable {
+      done(std::move(reply));
+    });
+  };
+  // The sender may be in the middle of something in a partition of this core.
+  if (core_->FindPartition(partition) == nullptr) return router_.Submit(std::move(routed));
+  core_->Post(core_->number(),
+              [this, routed = std::move(routed)]() mutable { router_.Submit(std::move(routed)); });
+}
+
 // ---- On the partition's core
 
 namespace {
 
-Admission Admit(const Partition& partition, const Origin& origin, const PeerRequest& request) {
+Admission Admit(Partition& partition, const Origin& origin, const PeerRequest& request) {
+  if (request.far != nullptr) return partition.far().Admit(origin, *request.far);
   absl::InlinedVector<Request, 1> requests;
   for (const PeerCommand& one : request.commands) {
     requests.push_back({one.command, one.args.args(), one.db});
@@ -139,7 +163,9 @@ std::string Forwarding::WhyRevoked(const PeerRequest& request) const {
 void Forwarding::RunFor(uint32_t home, std::unique_ptr<Routed> routed) {
   const PeerRequest& request = routed->request;
   Partition* partition = core_->FindPartition(request.partition);
-  const Origin origin{routed->reply, {}};
+  // Steps of far transactions are of no client, and keep their order by their address.
+  const Origin origin{routed->reply, request.far != nullptr ? std::string_view(request.address)
+                                                            : std::string_view()};
   if (Admission admission = Admit(*partition, origin, request); admission.waits()) {
     HeldCharge charge(&core_->engine().held_bytes(home), request.MemoryBytes());
     auto again = [this, home, routed = std::move(routed)]() mutable {

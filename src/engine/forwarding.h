@@ -16,6 +16,7 @@
 #include "engine/peer_server.h"
 #include "engine/router.h"
 #include "partition/blocking.h"
+#include "request/far_message.h"
 
 namespace holdfast::engine {
 
@@ -52,6 +53,9 @@ class Forwarding final : public RouterHost {
   // A partition gives back a request of this core's clients or links: it was blocked when the
   // partition stopped leading, or a follower can't answer it.
   void GiveBack(uint32_t partition, BlockedRequest request);
+
+  // See PartitionHost.
+  void SendFar(uint32_t partition, FarMessage message, absl::AnyInvocable<void(PeerReply)> done);
 
   // ---- On the partition's core.
   // Why the request's user may not run it any more; empty: he may.

@@ -180,7 +180,10 @@ class LentCore : public PartitionHost {
   void StandingChanged(Partition* partition) final;
   void FellBehind() final;
   void Visit(const std::vector<Partition*>& partitions, absl::FunctionRef<void()> work) final;
-  void BringTogether() final;
+  bool BringTogether(bool must) final;
+  void RunSpread(PeerRequest request, absl::AnyInvocable<void(PeerReply)> done) final;
+  void SendFar(uint32_t partition, FarMessage message,
+               absl::AnyInvocable<void(PeerReply)> done) final;
   void AskSessions(Partition* asking, std::vector<data::SessionId> sessions) final;
   void ContinueSoon(Partition* partition) final;
   void SendSnapshot(Partition* partition, raft::NodeId peer) final;

@@ -110,8 +110,27 @@ void LentCore::Visit(const std::vector<Partition*>& partitions, absl::FunctionRe
   own().EndVisitHere();  // it may have taken long
 }
 
-void LentCore::BringTogether() {
-  engine_->host().BringTogether(own(), engine_->map().partition_ids());
+bool LentCore::BringTogether(bool must) {
+  return engine_->host().BringTogether(own(), engine_->map().partition_ids(), must);
+}
+
+void LentCore::RunSpread(PeerRequest request, absl::AnyInvocable<void(PeerReply)> done) {
+  Post(number_, [this, request = std::move(request), done = std::move(done)]() mutable {
+    const ReplyAddress place{number_, engine_->NextClientId(), 0};
+    engine_->host().RunSpread(
+        own(), place, std::move(request), [this, done = std::move(done)](PeerReply reply) mutable {
+          Post(number_, [done = std::move(done), reply = std::move(reply)]() mutable {
+            done(std::move(reply));
+          });
+        });
+  });
+}
+
+void LentCore::SendFar(uint32_t partition, FarMessage message,
+                       absl::AnyInvocable<void(PeerReply)> done) {
+  AtOwner([partition, message = std::move(message), done = std::move(done)](Core& core) mutable {
+    core.forwarding().SendFar(partition, std::move(message), std::move(done));
+  });
 }
 
 }  // namespace holdfast::engine

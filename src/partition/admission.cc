@@ -17,7 +17,22 @@ bool MayWrite(std::span<const Request> requests) {
 
 Admission Partition::Admit(const Origin& origin, std::span<const Request> requests,
                            bool passes_script) const {
+  Admission admission =
+      AdmitInOrder(origin, requests, passes_script ? Company::kScript : Company::kLongCommand);
+  if (!has_holds() || !admission.runs()) return admission;
+  admission.behind = holds_.ObstacleOf(requests, origin.has_all);
+  // Else it is refused when it runs.
+  if (admission.behind.has_value() && !holds_.IsStuck(admission.behind->id)) {
+    admission.verdict = Admission::Verdict::kWithValues;
+    admission.origin = origin.Name();
+  }
+  return admission;
+}
+
+Admission Partition::AdmitInOrder(const Origin& origin, std::span<const Request> requests,
+                                  Company company) const {
   using Verdict = Admission::Verdict;
+  const bool passes_script = company == Company::kScript;
   // A request that waits for values has to run before its client's later ones. So these line up
   // behind it, also while a script keeps it from running.
   const bool behind_values = !values_.loads().empty() && values_.loads().Waits(origin.Name());
@@ -38,7 +53,10 @@ Admission Partition::Admit(const Origin& origin, std::span<const Request> reques
     return behind_values ? Admission{Verdict::kWithValues, origin.Name()}
                          : Admission{Verdict::kRefuse};
   }
-  if (may_have_to_wait && !runs_.MayRunBeside(origin, requests)) return after_run(origin.Name());
+  if (may_have_to_wait && (company == Company::kNone ? runs_.suspended() && !runs_.runs_alone()
+                                                     : !runs_.MayRunBeside(origin, requests))) {
+    return after_run(origin.Name());
+  }
   Admission admission;
   // Clients of this core wait in their sessions (LentCore::Overloaded); here wait those of other
   // cores and nodes. The meta group's few writes may be what helps.
@@ -62,6 +80,9 @@ Admission Partition::Admit(const Origin& origin, std::span<const Request> reques
 
 void Partition::Hold(Admission admission, HeldRequest request) {
   CHECK(admission.waits());
+  if (admission.behind.has_value()) {
+    return holds_.Wait(*admission.behind, std::move(admission.origin), std::move(request));
+  }
   if (admission.verdict == Admission::Verdict::kWithValues) {
     return values_.Hold(std::move(admission), std::move(request));
   }

@@ -2,13 +2,21 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
 
+#include "data/far_records.h"
 #include "partition/cold_value.h"
 
 namespace holdfast::engine {
+
+// A far transaction that has a slot which a request needs (partition/holds.h).
+struct Obstacle {
+  data::FarId id;
+  bool wants_all = false;  // the request needs all slots
+};
 
 struct Admission {
   enum class Verdict : uint8_t {
@@ -25,7 +33,8 @@ struct Admission {
   // kWithValues: not 0 when it also has to wait until the store has room for a copy of so many
   // bytes.
   uint64_t copied_bytes = 0;
-  bool for_store = false;  // kWithValues: until the store has caught up
+  bool for_store = false;               // kWithValues: until the store has caught up
+  std::optional<Obstacle> behind = {};  // kWithValues: until that one has ended
   // kAfterRun: it has waited for values, and stays ahead of what its client has asked since.
   bool keeps_place = false;
 

@@ -42,7 +42,7 @@ class KeyWaiter {
 
 struct BlockedRequest {
   ReplyAddress address;
-  const Command* command = nullptr;
+  const Command* command = nullptr;  // null: of a far transaction
   uint32_t db = 0;
   OwnedArgs args;
   Caller caller;                  // without `once`

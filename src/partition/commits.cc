@@ -66,6 +66,7 @@ int64_t Partition::Tick() {
   more |= waits_.FindDueKeys();
   waits_.ServeReadyKeys();
   waits_.EndOverdueRequests();
+  if (!runs_.suspended()) far_.Tick();
   if (more) return now_ms + 1;
   int64_t next = waits_.NextForBlockedMs();
   const auto not_after = [&next](int64_t at_ms) {
@@ -201,6 +202,11 @@ void Partition::WaitAt(const Gate& gate, std::unique_ptr<GateWaiter> waiter) {
   item.gate = gate;
   item.waiter = std::move(waiter);
   gates_.Add(std::move(item), told_index_, reads_.confirmed_round());
+}
+
+void Partition::Announce(std::unique_ptr<GateWaiter> waiter) {
+  announcements_.push_back(std::move(waiter));
+  host_->NeedsTurnEnd(this);
 }
 
 void Partition::WakeAt(const Gate& gate, uint64_t client) {

@@ -10,7 +10,7 @@
 #include "base/numbers.h"
 #include "config/redact.h"
 #include "data/lock_holders.h"
-#include "partition/key_use.h"
+#include "partition/guest.h"
 #include "partition/latency_timer.h"
 #include "partition/partition.h"
 #include "partition/span.h"
@@ -31,6 +31,11 @@ bool NeedsLog(const data::Meta& meta) {
 }
 
 }  // namespace
+
+void WriteInVain(InVain in_vain, resp::Writer* writer) {
+  if (in_vain == InVain::kAskAgain) return writer->Error(kTryAgain);
+  in_vain == InVain::kNullArray ? writer->NullArray() : writer->Null();
+}
 
 ExecContext::ExecContext(Partition* partition, const Request& request, const Caller& the_caller,
                          resp::Writer* writer, int64_t begin_ns)
@@ -143,6 +148,11 @@ bool ExecContext::HasAllKeys() const {
   return partition_->slots().size() == kSlots;
 }
 
+bool ExecContext::IsHeld(const Request& inner) const {
+  return span_ == nullptr && home_->has_holds() &&
+         home_->holds().ObstacleOf({&inner, 1}).has_value();
+}
+
 std::string_view ExecContext::ReachAllKeys() {
   if (!home_->host_->MaySpan()) {
     return "Script attempted to access a non local key in a cluster node";
@@ -169,6 +179,9 @@ Key ExecContext::Find(std::string_view name, uint32_t db, bool count, bool touch
   saw_keys_ = true;
   key.hashed = Hash(name);
   if (span_ != nullptr) GoTo(key.hashed.slot);
+  if (Guest* const guest = partition_->guest_) {
+    guest->NoteLookup(db, name, !may_be_cold && command.NeedsValues(args));
+  }
   key.db = db;
   key.database = partition_->keyspace_->Logical(db);
   key.object = key.database->table.Find(key.hashed);
@@ -189,7 +202,7 @@ Key ExecContext::Find(std::string_view name, uint32_t db, bool count, bool touch
   }
   // TOUCH is an access for clients with CLIENT NO-TOUCH, too: it has no other purpose.
   if (touch && key.object != nullptr && (!caller.no_touch || command.name == "touch")) {
-    NoteUse(key.object, false);
+    partition_->NoteUse(key.object, /*is_new=*/false, begin_ns_);
   }
   return key;
 }
@@ -212,16 +225,6 @@ void ExecContext::PassOnKeyEvents() {
   key_events_.clear();
 }
 
-void ExecContext::NoteUse(data::Object* object, bool is_new) {
-  if (!IsLfu(config().maxmemory_policy)) {
-    object->accessed = LruClockAt(begin_ns_);
-  } else if (is_new) {
-    object->accessed = LfuAccess(kLfuInitial, begin_ns_);
-  } else {
-    object->accessed = LfuTouched(object->accessed, begin_ns_, config(), partition_->rng());
-  }
-}
-
 bool ExecContext::StillThere(const Key& key) {
   if (!partition_->leadership().leads()) {
     // Only the leader ends keys, and only it knows what is left of a lease.
@@ -238,11 +241,13 @@ bool ExecContext::StillThere(const Key& key) {
   }
   // A suspended command may hold what a request beside it finds. It was there when the request was
   // admitted (LongRuns::MayRunBeside).
-  if (partition_->runs_.suspended()) return true;
+  // The same goes for a far transaction (Holds::ObstacleOf).
+  if (partition_->runs_.suspended() || partition_->Keeps(*key.database, key.hashed.key))
+    return true;
   if (LeasesLast(key)) return true;
   if (!partition_->expirer().IsExpired(*key.database, key.object, now_ms_)) {
     if (const data::LockHolders* holders = data::HoldersOf(key.object)) {
-      if (holders->first_end_ms() < partition_->host_->clock().MonotonicMs()) {
+      if (holders->first_end_ms() < partition_->expirer().LeaseClockMs()) {
         return partition_->expirer().EndHolders(key.db, key.database, key.object, now_ms_);
       }
     }
@@ -327,6 +332,7 @@ void ExecContext::Emit(data::Effect* effect, Key* key) {
   const bool is_new = key->object == nullptr;
   if (is_new) effect->meta.blessed = key->blessed;
   if (span_ != nullptr) GoTo(key->hashed.slot);
+  CHECK(!partition_->Keeps(*key->database, key->hashed.key));  // here it ends only the command
   if (!partition_->HasRoom(*effect, most_changes())) throw Failure{kTooManyChanges};
   const bool logs = !key->database->in_memory;
   // MOVE and COPY may bring what no command makes there.
@@ -338,7 +344,7 @@ void ExecContext::Emit(data::Effect* effect, Key* key) {
   if (effect->history.id != 0) partition_->histories_.transaction.has_written = true;
   if (effect->meta.expire_at_ms < 0) NoteSession(data::SessionId::Of(effect->meta));
   // A lookup notes the use of a key that exists. For a new key it is noted here.
-  if (is_new && key->object != nullptr) NoteUse(key->object, true);
+  if (is_new && key->object != nullptr) partition_->NoteUse(key->object, is_new, begin_ns_);
   emitted_ = true;
   if (logs) gate_index_ = partition_->open_index_;
 }
@@ -405,7 +411,7 @@ uint64_t ExecContext::Change(Key* key, data::ObjectType type, const data::Elemen
 }
 
 bool ExecContext::MayCopy(const Key& source, const Key& target, bool moves) const {
-  if (OwnerOf(source) != OwnerOf(target)) return false;
+  if (OwnerOf(source) != OwnerOf(target) || partition_->guest_ != nullptr) return false;
   // No store has their elements.
   if (source.database->in_memory || target.database->in_memory) {
     return moves && source.database->in_memory && target.database->in_memory;
@@ -478,11 +484,17 @@ uint64_t ExecContext::Delete(Key* key) {
   CHECK(key->object != nullptr);
   key->replaced = true;
   key->blessed = key->object->blessed();
-  const bool is_session = span_ != nullptr && key->Is(data::ObjectType::kSession);
+  const bool is_session = key->Is(data::ObjectType::kSession);
   const data::SessionId session = is_session ? SessionIdOf(*key) : data::SessionId();
+  if (session && caller.in_transaction) {
+    // Its keys go as expired ones do, but by this transaction's will.
+    for (Partition* const partition : partitions()) {
+      partition->histories_.transaction.has_written |= partition->sessions().IsInHistories(session);
+    }
+  }
   data::Effect effect = EffectOn(data::EffectKind::kDelete, *key);
   Emit(&effect, key);
-  if (session) EndKeysElsewhere(partition_, session);
+  if (session && span_ != nullptr) EndKeysElsewhere(partition_, session);
   return effect.meta.revision;
 }
 
@@ -537,6 +549,7 @@ void ExecContext::RunInside(const Command& inner, Args inner_args, uint32_t db, 
 std::string_view ExecContext::WhyRefused(uint32_t flags) { return partition_->WhyRefused(flags); }
 
 bool ExecContext::IsDueToOthers(const Key& key) const {
+  if (home_->guest_ != nullptr) return home_->guest_->Facts(key.db, key.hashed.key).is_due;
   const int64_t at_ms = OwnerOf(key)->waits().blocked().DueOf(key.db, key.hashed.key);
   return at_ms != 0 && at_ms <= now_ms_;
 }

@@ -80,6 +80,7 @@ enum class InLine : uint8_t {
 
 // The reply of a request that waits in vain.
 enum class InVain : uint8_t { kNullArray, kNull, kAskAgain };  // the last one: TRYAGAIN
+void WriteInVain(InVain in_vain, resp::Writer* writer);
 
 // How a request waits (ExecContext::Block).
 struct Wait {
@@ -139,7 +140,10 @@ class ExecContext {
 
   // Whether the command may use any key.
   bool HasAllKeys() const;
-  // For a script that wants to: returns when it may. Not empty: why it can't.
+  // Whether a command that a script calls would have to wait for a far transaction.
+  bool IsHeld(const Request& inner) const;
+  // For a script that wants other keys, or those: returns when it may have all. Not empty: why it
+  // can't.
   std::string_view ReachAllKeys();
   // Whether every key that a pattern of SORT ("weight_*") may name is in this partition: it has all
   // slots, or a hash tag in front of the star decides.
@@ -380,7 +384,6 @@ class ExecContext {
   void RunHandler();
   void RunTrapped();
   void NoteInternalError(std::string_view what, std::string_view stack);
-  void NoteUse(data::Object* object, bool is_new);
   void PassOnKeyEvents();
   static data::Effect EffectOn(data::EffectKind kind, const Key& key);
   void Emit(data::Effect* effect, Key* key);

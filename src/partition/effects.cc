@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/check.h"
+#include "partition/guest.h"
 #include "partition/partition.h"
 
 namespace holdfast::engine {
@@ -20,6 +21,8 @@ void Partition::Append(const data::Effect& effect, const data::Author& author,
 
 void Partition::Emit(data::Effect* effect, Key* key, int64_t now_ms, const data::Author& author,
                      data::SessionId* session) noexcept {
+  // Its effects, which may be in the log already, wouldn't fit any more.
+  CHECK_MSG(!Keeps(*key->database, effect->key), "a change of a key that a far transaction holds");
   const data::History* const history =
       key->database->histories.empty() ? nullptr : histories_.Describe(effect, *key, now_ms);
   const uint64_t fresh = revisions_->NextAt(now_ms);
@@ -68,6 +71,31 @@ void Partition::Emit(data::Effect* effect, Key* key, int64_t now_ms, const data:
   } else if (ended_session) {
     sessions_.EndSession(ended_session, now_ms);
   }
+}
+
+data::SessionId Partition::Adopt(data::Effect effect, int64_t now_ms) noexcept {
+  const data::HashedKey key = keyspace_->Hash(effect.key);
+  const uint32_t db = keyspace_->LogicalOf(effect.database);
+  data::Object* const existing = keyspace_->Logical(db)->table.Find(key);
+  const bool deletes =
+      effect.kind == data::EffectKind::kDelete || effect.kind == data::EffectKind::kRemove;
+  CHECK(existing != nullptr || !deletes);
+  const bool ends_session = deletes && existing->type() == data::ObjectType::kSession;
+  const data::SessionId ended =
+      ends_session ? sessions_.IdOf(key.slot, *existing) : data::SessionId();
+  const bool keeps_revision =
+      !deletes && existing != nullptr && existing->revision() == effect.meta.revision;
+  if (effect.history.id != 0) histories_.NoteChange(effect.history.id, effect.meta.revision);
+  effect.hash = key.hash;
+  Append(effect, effect.author);
+  data::Object* const object = keyspace_->Apply(effect, existing);
+  if (existing == nullptr) NoteUse(object, /*is_new=*/true, host_->clock().MonotonicNs());
+  touched_.Touch(key.hash, open_index_, commit_index_);
+  if (!keeps_revision) {
+    watches_.Touch(db, key.key, revisions_->NextAt(now_ms));
+    waits_.Wake(db, key.key);
+  }
+  return ended;
 }
 
 // A large value isn't copied: its payload is made where the client's bytes are, if possible, and
@@ -204,6 +232,7 @@ void Partition::SeparateBatch(const RequestBegin& begin) {
 }
 
 uint64_t Partition::PlaceBatch() {
+  if (guest_ != nullptr) return open_index_;
   open_index_ = replica_->last_index() + 1;
   const auto touch = [this](const data::Effect& effect) {
     if (effect.kind == data::EffectKind::kDatabases) {
@@ -226,6 +255,7 @@ void Partition::DateBatch(uint64_t revision) {
 
 void Partition::ProposeBatch() {
   if (batch_.empty() || runs_.holds_batch()) return;
+  if (guest_ != nullptr) return guest_->Keep(batch_.Take());
   histories_.EndTransaction();  // no revision is in two entries
   if (is_undated_) DateBatch(revisions_->NextAt(host_->NowMs()));
   revisions_->Publish();

@@ -24,10 +24,16 @@ bool OnlyVolatile(MaxmemoryPolicy policy) {
          policy == MaxmemoryPolicy::kVolatileTtl || policy == MaxmemoryPolicy::kVolatileRandom;
 }
 
+bool MayBeVictim(const Partition& partition, const data::Database& database,
+                 const data::Object& object) {
+  return object.may_be_evicted() && !partition.Keeps(database, object.key());
+}
+
 // The key that expires next of those that may be evicted; nullptr without one.
-data::Object* FirstToExpire(const data::DeadlineHeap& expiries) {
-  const auto may_go = [](const data::DeadlineHeap::Item& item) {
-    return item.object->may_be_evicted();
+data::Object* FirstToExpire(const Partition& partition, const data::Database& database) {
+  const data::DeadlineHeap& expiries = database.expiries;
+  const auto may_go = [&](const data::DeadlineHeap::Item& item) {
+    return MayBeVictim(partition, database, *item.object);
   };
   data::Object* first = nullptr;
   expiries.VisitUntil(expiries.FirstOf(INT64_MAX, may_go), [&](const auto& item) {
@@ -48,7 +54,7 @@ data::Object* Eviction::Candidate(uint32_t logical, int64_t* score) {
   if (keys == (only_volatile ? database->kept_expiries : database->kept_keys)) return nullptr;
   const bool by_expiry = policy == MaxmemoryPolicy::kVolatileTtl;
   if (by_expiry && database->kept_expiries <= kMostPassed) {
-    data::Object* const first = FirstToExpire(database->expiries);
+    data::Object* const first = FirstToExpire(*partition_, *database);
     if (first != nullptr) *score = database->expiries.DeadlineOf(first);
     return first;
   }
@@ -61,9 +67,9 @@ data::Object* Eviction::Candidate(uint32_t logical, int64_t* score) {
     data::Object* object = only_volatile
                                ? database->expiries.at(partition_->rng_.Below(keys)).object
                                : database->table.Random(&partition_->rng_);
-    if (!object->may_be_evicted()) {
+    if (!MayBeVictim(*partition_, *database, *object)) {
       if (i + 1 < kMaxDraws || !only_volatile) continue;
-      object = FirstToExpire(database->expiries);
+      object = FirstToExpire(*partition_, *database);
       if (object == nullptr) return nullptr;
     }
     if (random) {

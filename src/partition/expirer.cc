@@ -1,5 +1,6 @@
 #include "partition/expirer.h"
 
+#include "data/lock_holders.h"
 #include "partition/latency_timer.h"
 #include "partition/partition.h"
 
@@ -23,6 +24,27 @@ bool Expirer::IsExpired(const data::Database& database, const data::Object* obje
   return database.expiries.DeadlineOf(object) <= now_ms;
 }
 
+bool Expirer::IsDue(const data::Database& database, const data::Object* object,
+                    int64_t now_ms) const {
+  const data::LockHolders* const holders = data::HoldersOf(object);
+  return IsExpired(database, object, now_ms) || HasExpiredElements(database, object, now_ms) ||
+         (holders != nullptr && holders->first_end_ms() < LeaseClockMs());
+}
+
+data::Object* Expirer::NextDue(const data::DeadlineHeap& heap, const data::Database* database,
+                               int64_t until_ms) const {
+  if (heap.empty() || heap.top().deadline_ms > until_ms) return nullptr;
+  if (!partition_->has_holds()) return heap.top().object;
+  data::Object* due = nullptr;
+  heap.VisitUntil(until_ms, [&](const data::DeadlineHeap::Item& item) {
+    const data::Database& of =
+        database != nullptr ? *database : *partition_->keyspace().DatabaseOfLease(item.object);
+    if (!partition_->Keeps(of, item.object->key())) due = item.object;
+    return due == nullptr;
+  });
+  return due;
+}
+
 void Expirer::EmitExpiry(uint32_t logical, data::Database* database, data::Object* object,
                          int64_t now_ms, data::SessionId* session) {
   partition_->Notify(kExpiredEvents, "expired", logical, object->key());
@@ -36,9 +58,9 @@ bool Expirer::ExpireKeys() {
   const int64_t now_ms = host_->NowMs();
   for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
     data::Database* database = partition_->keyspace().Logical(db);
-    while (!database->expiries.empty() && database->expiries.top().deadline_ms <= now_ms) {
+    while (data::Object* const object = NextDue(database->expiries, database, now_ms)) {
       if (budget-- == 0) return true;
-      EmitExpiry(db, database, database->expiries.top().object, now_ms);
+      EmitExpiry(db, database, object, now_ms);
     }
   }
   if (ExpireElementsInBackground(&budget)) return true;

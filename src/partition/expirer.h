@@ -23,6 +23,8 @@ class Expirer {
   // Whether keys may go that no client deletes.
   bool MayExpire() const;
   bool IsExpired(const data::Database& database, const data::Object* object, int64_t now_ms) const;
+  // Whether a lookup would delete it, or something of it.
+  bool IsDue(const data::Database& database, const data::Object* object, int64_t now_ms) const;
   // The key's time has come. `session`: see Partition::Emit.
   void EmitExpiry(uint32_t logical, data::Database* database, data::Object* object, int64_t now_ms,
                   data::SessionId* session = nullptr);
@@ -41,11 +43,17 @@ class Expirer {
 
   // ---- Locks and sessions; see partition/leases.cc.
   void ExpireLeases();
+  // Leases are over that end before this monotonic time.
+  int64_t LeaseClockMs() const;
   // Takes out the holders whose leases are over. False when none is left: the lock is gone.
   // REQUIRES: there are some.
   bool EndHolders(uint32_t logical, data::Database* database, data::Object* lock, int64_t now_ms);
 
  private:
+  // One of the heap whose time has come, and that no far transaction keeps; null: there is none.
+  // `database`: null for leases, which are of all.
+  data::Object* NextDue(const data::DeadlineHeap& heap, const data::Database* database,
+                        int64_t until_ms) const;
   // Whether there may be more.
   bool ExpireElementsInBackground(size_t* budget);
   // The lock has no holder any more, or the session is over.

@@ -127,6 +127,7 @@ struct FiberRun {
   LongRuns::OnSpanOver span_done;
   // Not 0: it has come to a key of another partition, and waits until then for all of them.
   int64_t wants_all_until_ns = 0;
+  bool hands_over = false;  // when it is undone: see LongRuns::HandOver
   // Of a transaction that has given way: others have run since its conditions were looked at. What
   // it has WATCHed, as LongRuns::AsFound said when it began.
   std::vector<WatchedKey> watched;

@@ -9,6 +9,7 @@
 
 #include "partition/gate.h"
 #include "partition/partition.h"
+#include "request/peer_request.h"
 
 namespace holdfast::engine {
 
@@ -28,6 +29,42 @@ class RemoteReply final : public GateWaiter {
   ReplyAddress address_;
   std::string bytes_;
   bool is_write_;
+};
+
+// The reply to a request that a router has sent.
+class ReplyWaiter final : public GateWaiter {
+ public:
+  using Done = absl::AnyInvocable<void(PeerReply)>;
+
+  // `repeatable`: what was proposed may run again, too.
+  ReplyWaiter(PeerReply reply, bool is_write, bool may_write, bool repeatable, Done done)
+      : reply_(std::move(reply)),
+        is_write_(is_write),
+        may_write_(may_write),
+        repeatable_(repeatable),
+        done_(std::move(done)) {}
+
+  void OnGateOpen() override { done_(std::move(reply_)); }
+  void OnGateLost(bool proposed) override {
+    const std::string_view error = LostReply(is_write_, proposed);
+    PeerReply lost;
+    if (error == kInDoubt && repeatable_) {
+      lost.outcome = PeerOutcome::kLostRead;
+    } else if (error == kInDoubt) {
+      lost = PeerReply::Error(error);
+    } else {
+      // Its effects, if any, weren't proposed and are forgotten: the router sends it again.
+      lost.outcome = may_write_ ? PeerOutcome::kNotLeader : PeerOutcome::kLostRead;
+    }
+    done_(std::move(lost));
+  }
+
+ private:
+  PeerReply reply_;
+  bool is_write_;
+  bool may_write_;
+  bool repeatable_;
+  Done done_;
 };
 
 // The tasks of ExecContext::WhenCommitted.

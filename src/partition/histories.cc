@@ -126,6 +126,8 @@ void Histories::TakeFigures(std::vector<data::PastFigures> figures) {
 }
 
 void Histories::GiveUpDue() {
+  // The begin might pass the revision of a change that is yet to come.
+  if (partition_->has_holds() && partition_->holds().KeepsHistories()) return;
   for (const data::History& history : partition_->keyspace().map().histories.all) {
     const auto it = std::ranges::find(figures_, history.id, &data::PastFigures::id);
     if (it != figures_.end()) RaiseBegin(history, it->due_begin, host_->NowMs());

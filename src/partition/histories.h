@@ -51,6 +51,8 @@ class Histories {
   uint64_t RevisionIn(const data::History& history, int64_t now_ms);
   // The history in which this effect is a change, which it is marked as then; else null.
   const data::History* Describe(data::Effect* effect, const Key& key, int64_t now_ms) const;
+  // A far transaction has given a change in this history its revision.
+  void NoteChange(uint32_t id, uint64_t revision) { ahead_[id] = {revision, transaction.serial}; }
   // The history goes on without its past, under another id: its database is flushed.
   void BeginAnew(data::History* history, uint32_t id, int64_t now_ms);
   // Memory is what the committed entries make, again.

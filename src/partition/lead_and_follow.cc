@@ -110,6 +110,7 @@ void Partition::StepDown() {
   reads_.Forget();
   const bool ends_later = runs_.EndsOnSpan();
   if (!ends_later) runs_.Abandon(/*answer=*/true);
+  far_.Forget();
   values_.ForgetCopies();
   values_.EndLoads();
   // EXEC takes keys that were watched here for modified: they may be changed under another leader.

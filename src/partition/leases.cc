@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "data/lock_holders.h"
+#include "partition/guest.h"
 #include "partition/partition.h"
 #include "partition/span.h"
 
@@ -16,18 +17,23 @@ constexpr size_t kMaxEndedPerTick = 500;
 
 }  // namespace
 
+int64_t Expirer::LeaseClockMs() const {
+  const Guest* const guest = partition_->guest();
+  return guest != nullptr ? guest->began_ms() : host_->clock().MonotonicMs();
+}
+
 bool Expirer::LeaseIsOver(const data::Object* lock) const {
   const data::LockHolders* holders = data::HoldersOf(lock);
   const int64_t end_ms = holders != nullptr ? holders->last_end_ms()
                                             : partition_->keyspace().leases()->DeadlineOf(lock);
   // The clock is cut to milliseconds: only when the last one is over has the lease ended.
-  return end_ms < host_->clock().MonotonicMs();
+  return end_ms < LeaseClockMs();
 }
 
 bool Expirer::EndHolders(uint32_t logical, data::Database* database, data::Object* lock,
                          int64_t now_ms) {
   const data::LockHolders* holders = data::HoldersOf(lock);
-  const int64_t monotonic_ms = host_->clock().MonotonicMs();
+  const int64_t monotonic_ms = LeaseClockMs();
   data::ElementChanges changes;
   uint64_t left = 0;
   for (const data::LockHolder& holder : holders->All()) {
@@ -62,10 +68,9 @@ bool Expirer::EndHolders(uint32_t logical, data::Database* database, data::Objec
 
 void Expirer::ExpireLeases() {
   const int64_t monotonic_ms = host_->clock().MonotonicMs();
-  data::DeadlineHeap* leases = partition_->keyspace().leases();
   for (size_t i = 0; i < kMaxEndedPerTick; ++i) {
-    if (leases->empty() || leases->top().deadline_ms >= monotonic_ms) return;
-    data::Object* lock = leases->top().object;
+    data::Object* lock = NextDue(*partition_->keyspace().leases(), nullptr, monotonic_ms - 1);
+    if (lock == nullptr) return;
     data::Database* database = partition_->keyspace().DatabaseOfLease(lock);
     const uint32_t logical = partition_->keyspace().LogicalOf(database->physical);
     if (LeaseIsOver(lock)) {
@@ -103,17 +108,15 @@ void ExecContext::RenewLease(const Key& key, uint64_t token, int64_t ms) {
   if (ends_in_vain()) return;
   Partition& owner = *OwnerOf(key);
   const int64_t end_ms = owner.host_->clock().MonotonicMs() + ms;
-  data::DeadlineHeap* leases = owner.keyspace_->leases();
-  if (data::LockHolders* holders = data::HoldersOf(key.object)) {
+  if (const data::LockHolders* holders = data::HoldersOf(key.object)) {
     CHECK(ms <= static_cast<int64_t>(holders->OfToken(token).lease_ms));
-    holders->SetEnd(token, end_ms);
-    leases->Set(key.object, holders->first_end_ms());
-    return;
+  } else {
+    data::LockValue lock;
+    CHECK(data::HasLease(key.object->type()) && data::DecodeLock(key.object->value(), &lock));
+    CHECK(ms <= static_cast<int64_t>(lock.lease_ms));
   }
-  data::LockValue lock;
-  CHECK(data::HasLease(key.object->type()) && data::DecodeLock(key.object->value(), &lock));
-  CHECK(ms <= static_cast<int64_t>(lock.lease_ms));
-  leases->Set(key.object, end_ms);
+  owner.keyspace_->SetLeaseEnd(key.object, token, end_ms);
+  if (owner.guest_ != nullptr) owner.guest_->NoteRenewal(key.db, key.hashed.key, token);
 }
 
 uint64_t ExecContext::NewToken() {
@@ -125,10 +128,12 @@ uint64_t ExecContext::NewToken() {
 }
 
 size_t ExecContext::Waiters(const Key& key) const {
+  if (home_->guest_ != nullptr) return home_->guest_->Facts(key.db, key.hashed.key).waiters;
   return OwnerOf(key)->waits().blocked().Waiting(key.db, key.hashed.key);
 }
 
 size_t ExecContext::WaitersInTurn(const Key& key) const {
+  if (home_->guest_ != nullptr) return home_->guest_->Facts(key.db, key.hashed.key).in_turn;
   return OwnerOf(key)->waits().blocked().WaitingInTurn(key.db, key.hashed.key);
 }
 

@@ -96,11 +96,14 @@ void LongRuns::RunPostponed(std::unique_ptr<Postponed> postponed) {
     Postpone(std::move(postponed));
     return;
   }
-  const std::string_view refusal = partition_->WhyRefused(postponed->command->flags);
+  std::string_view refusal = partition_->WhyRefused(postponed->command->flags);
+  const Request request{postponed->command, postponed->args.args(), postponed->db};
+  // A far transaction that was in front of it in the line has a key. It comes again by its router.
+  const bool is_held = refusal.empty() && partition_->IsHeld({&request, 1});
+  if (is_held) refusal = kHeldTooLong;
   ExecResult result;
   std::vector<std::string> replies;
   if (refusal.empty()) {
-    const Request request{postponed->command, postponed->args.args(), postponed->db};
     const Caller& caller = postponed->caller.get();
     replies.resize(1);
     // The same request may have run meanwhile.
@@ -111,7 +114,7 @@ void LongRuns::RunPostponed(std::unique_ptr<Postponed> postponed) {
   } else {
     result.executed = false;
     result.refusal = refusal;
-    result.may_repeat = !partition_->ready();
+    result.may_repeat = is_held || !partition_->ready();
   }
   if (result.suspended) {
     run_->done = std::move(postponed->done);

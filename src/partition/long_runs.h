@@ -200,7 +200,7 @@ class LongRuns {
   void EndSpan();
   void FailOn(const Span& span);
   void TakeAll();
-  enum class Reach : uint8_t { kWaits, kGivesWay, kAll };
+  enum class Reach : uint8_t { kWaits, kGivesWay, kHandsOver, kAll };
   Reach LookAt(const std::vector<Partition*>& all);
   void Take(const std::vector<Partition*>& all);
   bool GoesBefore(const LongRuns& other) const;
@@ -211,6 +211,7 @@ class LongRuns {
   void Undo();
   void EndUndo();
   void RunAgain();
+  void HandOver();
 
   Partition* const partition_;
   PartitionHost* const host_;

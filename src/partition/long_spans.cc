@@ -11,7 +11,9 @@
 // A script that comes to a key of another partition keeps its own and waits until all others are
 // free (ReachAll). If two wait for each other, one starts over: the one that has changed nothing,
 // or else the later one. What it has changed is undone, and it runs again, with all partitions from
-// its start. So does one that has changed a history without a hash tag.
+// its start. So does one that has changed a history without a hash tag. Where other nodes go on
+// leading some, or far transactions have slots, it starts over as a request over all partitions
+// (HandOver).
 #include <algorithm>
 #include <memory>
 #include <utility>
@@ -21,6 +23,7 @@
 #include "partition/fiber_run.h"
 #include "partition/long_runs.h"
 #include "partition/partition.h"
+#include "replica/hello.h"
 #include "request/errors.h"
 
 namespace holdfast::engine {
@@ -235,8 +238,12 @@ void LongRuns::TakeAll() {
   // this partition has to answer for it, too.
   partition_->settlement().EndHold();
   const std::vector<Partition*> all = host_->AllPartitions();
+  // What a transaction has watched is known only here by now.
+  const bool may_go_far = run.watched.empty() && host_->AllRead(replica::kProtocolWithFar);
   Reach reach = Reach::kWaits;
-  if (run.phase.now() != RunPhase::kAnew && partition_->histories().transaction.is_used) {
+  if (partition_->has_holds()) {
+    reach = Reach::kHandsOver;
+  } else if (run.phase.now() != RunPhase::kAnew && partition_->histories().transaction.is_used) {
     // The revision of its changes in histories may be closed in the others by now.
     reach = Reach::kGivesWay;
   } else if (!all.empty()) {
@@ -246,15 +253,20 @@ void LongRuns::TakeAll() {
       reach = LookAt(all);
       if (reach == Reach::kAll) Take(all);
     });
-  } else if (host_->clock().MonotonicNs() < run.wants_all_until_ns) {
-    // Other nodes lead some. If this partition is to go there, the next leader runs the script.
-    host_->BringTogether();
-  } else {
+  } else if (!host_->BringTogether(/*must=*/!may_go_far)) {
+    reach = Reach::kHandsOver;
+  } else if (host_->clock().MonotonicNs() >= run.wants_all_until_ns) {
+    // Until then it waits. If this partition goes to another node, that one runs the script.
     run.outcome.failure = kTryAgain;
     reach = Reach::kGivesWay;
   }
   if (reach == Reach::kWaits) host_->ContinueSoon(partition_);
-  if (reach != Reach::kGivesWay) return;
+  if (reach == Reach::kHandsOver) {
+    run.hands_over = may_go_far;
+    if (!may_go_far) run.outcome.failure = kTryAgain;
+  } else if (reach != Reach::kGivesWay) {
+    return;
+  }
   EndFiber();
   Undo();
 }
@@ -263,6 +275,8 @@ LongRuns::Reach LongRuns::LookAt(const std::vector<Partition*>& all) {
   Reach reach = Reach::kAll;
   for (Partition* const partition : all) {
     if (partition == partition_) continue;
+    // That one may be waiting for this partition.
+    if (partition->has_holds()) return Reach::kHandsOver;
     LongRuns& other = partition->runs();
     const FiberRun* const run = other.run_.get();
     const bool is_free = run == nullptr || run->phase.now() == RunPhase::kAnew;

@@ -7,6 +7,8 @@
 #include "base/log.h"
 #include "data/stream_object.h"
 #include "partition/gate_waiters.h"
+#include "partition/guest.h"
+#include "partition/key_use.h"
 #include "partition/span.h"
 
 namespace holdfast::engine {
@@ -26,6 +28,7 @@ Partition::Partition(Options options)
       slots_(options.slots),
       is_meta_(options.is_meta),
       host_(options.host),
+      guest_(options.guest),
       revisions_(options.revisions),
       rng_(options.seed),
       new_keyspace_(std::move(options.new_keyspace)),
@@ -71,7 +74,7 @@ std::string_view Partition::WhyRefused(uint32_t flags, bool needs_disk) {
   // What may take room is refused; what gives it back always works.
   if ((flags & kDenyOom) == 0) return {};
   if (needs_disk && host_->DiskIsFull()) return kDiskFull;
-  if (!eviction_.EnsureMemory()) return kOutOfMemory;
+  if (guest_ != nullptr ? guest_->lacks_memory() : !eviction_.EnsureMemory()) return kOutOfMemory;
   return {};
 }
 
@@ -148,6 +151,8 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
     outcome->blocked = true;
     if (outcome->span != nullptr) {
       outcome->span->Block({std::move(context.blocked_keys_), std::move(context.wait_)});
+    } else if (guest_ != nullptr) {
+      guest_->Block(request.db, std::move(context.blocked_keys_), std::move(context.wait_));
     } else {
       waits_.KeepBlocked(&context, request, caller, address);
     }
@@ -223,8 +228,7 @@ ExecResult Partition::Finish(Outcome& outcome, bool unconfirmed) {
       WaitAt(result.AnnounceGate(), std::move(tasks));
     } else {
       // Not in the middle of the reply, but before any reply leaves.
-      announcements_.push_back(std::move(tasks));
-      host_->NeedsTurnEnd(this);
+      Announce(std::move(tasks));
     }
   }
   return result;
@@ -241,7 +245,8 @@ ExecResult Partition::ExecuteNow(const Request& request, const Caller& caller,
                                  bool may_leave_value) {
   const bool needs_disk =
       !keyspace_->map().IsInMemory(request.db) || MayChangeOtherDatabases(*request.command);
-  const std::string_view refusal = WhyRefused(request.command->flags, needs_disk);
+  std::string_view refusal = WhyRefused(request.command->flags, needs_disk);
+  if (refusal.empty() && IsHeld({&request, 1})) refusal = kHeldTooLong;
   if (!refusal.empty()) {
     resp::Writer(out, caller.protocol).Error(refusal);
     if (request.command->route != Route::kSession) {
@@ -277,6 +282,10 @@ bool Partition::Unmodified(const WatchedKey& watch, Outcome* outcome) {
   if (!watches_.Unmodified(watch.db, watch.key, watch.revision)) return false;
   data::Database* database = keyspace_->Logical(watch.db);
   data::Object* object = database->table.Find(hashed);
+  if (Keeps(*database, watch.key)) {
+    if (holds_.MayHaveChanged(*database, watch.key)) return false;
+    return object == nullptr || !expirer_.IsDue(*database, object, host_->NowMs());
+  }
   // While a command gives way, the keys that it may look at must stay.
   if (object == nullptr || !expirer_.MayExpire()) return true;
   if (!expirer_.IsExpired(*database, object, host_->NowMs())) {
@@ -329,7 +338,8 @@ ExecResult Partition::ExecuteTransaction(const std::vector<Request>& requests, c
     allow_busy &= request.command->has(kAllowBusy);
   }
   if (!allow_busy) flags &= ~uint32_t{kAllowBusy};
-  const std::string_view refusal = WhyRefused(flags);
+  std::string_view refusal = WhyRefused(flags);
+  if (refusal.empty() && IsHeld(requests)) refusal = kHeldTooLong;
   if (!refusal.empty()) {
     ExecResult refused;
     refused.executed = false;
@@ -391,12 +401,12 @@ uint64_t Partition::Watch(uint32_t db, std::string_view key) {
   data::Database* database = keyspace_->Logical(db);
   data::Object* object = database->table.Find(hashed);
   // While a request is suspended its time stands still: the key is there for it, and must stay.
-  if (object != nullptr && expirer_.MayExpire() &&
-      expirer_.IsExpired(*database, object, host_->NowMs())) {
+  const bool may_expire = expirer_.MayExpire() && !Keeps(*database, key);
+  if (object != nullptr && may_expire && expirer_.IsExpired(*database, object, host_->NowMs())) {
     expirer_.EmitExpiry(db, database, object, host_->NowMs());
     object = nullptr;
   }
-  if (object != nullptr && expirer_.MayExpire() && !object->cold() &&
+  if (object != nullptr && may_expire && !object->cold() &&
       Expirer::HasExpiredElements(*database, object, host_->NowMs())) {
     Key hash{hashed, db, database, object};
     expirer_.ExpireElements(&hash, host_->NowMs());
@@ -411,7 +421,19 @@ uint64_t Partition::Watch(uint32_t db, std::string_view key) {
   return watches_.Watch(db, key, kWatchedMissing | revisions_->last());
 }
 
+void Partition::NoteUse(data::Object* object, bool is_new, int64_t now_ns) {
+  const Config& config = host_->config();
+  if (!IsLfu(config.maxmemory_policy)) {
+    object->accessed = LruClockAt(now_ns);
+  } else if (is_new) {
+    object->accessed = LfuAccess(kLfuInitial, now_ns);
+  } else {
+    object->accessed = LfuTouched(object->accessed, now_ns, config, &rng_);
+  }
+}
+
 bool Partition::AnswerNow(BlockedRequest* request) {
+  if (const Request asked = request->request(); IsHeld({&asked, 1})) return false;
   const int64_t begin_ns = host_->clock().MonotonicNs();
   std::string reply;
   resp::Writer writer(&reply, request->caller.protocol);

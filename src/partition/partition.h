@@ -16,7 +16,7 @@
 //     ReadRounds       proof for reads           Receipts         ONCE
 //     Expirer          keys and leases that end  Sessions         keys that end with a session
 //     Eviction         maxmemory                 ColdValues       values in the store only
-//     Histories        keys with a past
+//     Histories        keys with a past          Holds, FarSteps  far transactions
 //
 // One thread at a time: that of the owning core, or of a visitor (engine/visit.h). A simulation
 // drives it without one.
@@ -44,8 +44,10 @@
 #include "partition/eviction.h"
 #include "partition/exec_result.h"
 #include "partition/expirer.h"
+#include "partition/far_steps.h"
 #include "partition/gate.h"
 #include "partition/histories.h"
+#include "partition/holds.h"
 #include "partition/key_event_queue.h"
 #include "partition/leadership.h"
 #include "partition/long_runs.h"
@@ -104,6 +106,16 @@ class Partition : public replica::StateMachine {
   ColdValues& values() { return values_; }
   Histories& histories() { return histories_; }
   const Histories& histories() const { return histories_; }
+  Holds& holds() { return holds_; }
+  FarSteps& far() { return far_; }
+  // Far transactions have some of its slots.
+  bool has_holds() const { return !holds_.empty() || !keyspace_->far().prepared().empty(); }
+  // The key has to stay as it is for one of them.
+  bool Keeps(const data::Database& database, std::string_view name) const {
+    return has_holds() && holds_.Keeps(database, name);
+  }
+  // Not null: it is no real partition, but that one's.
+  Guest* guest() const { return guest_; }
 
   // ---- Whether requests may run now.
   // Decides that for all requests, whether clients of this core, other cores or other nodes sent
@@ -154,6 +166,8 @@ class Partition : public replica::StateMachine {
   void DeliverAt(const Gate& gate, bool is_write, const ReplyAddress& address, std::string bytes);
   // The same for the reply of the request that was executed last, which is suspended.
   void DeliverWhenOver(const ReplyAddress& address);
+  // The waiter is told at the end of this turn, by the core's own thread.
+  void Announce(std::unique_ptr<GateWaiter> waiter);
   // Clients and others that wait for gates.
   size_t waiting() const { return gates_.size(); }
   // They are published; see PartitionHost::JoinKeyEvents.
@@ -219,7 +233,10 @@ class Partition : public replica::StateMachine {
   friend class ColdValues;
   friend class Eviction;
   friend class Expirer;
+  friend class FarSteps;
+  friend class Guest;
   friend class Histories;
+  friend class Holds;
   friend class LongRuns;
   friend class ReadRounds;
   friend class Receipts;
@@ -228,6 +245,17 @@ class Partition : public replica::StateMachine {
   friend class WaitingRequests;
   Expirer& expirer() { return expirer_; }
   Receipts& receipts() { return receipts_; }
+
+  // ---- admission.cc
+  // What may be suspended while a request runs.
+  enum class Company : uint8_t { kNone, kLongCommand, kScript };
+  // Admit, without regard to holds.
+  Admission AdmitInOrder(const Origin& origin, std::span<const Request> requests,
+                         Company company) const;
+  // A far transaction has a slot that they need. Then they are refused: it is stuck.
+  bool IsHeld(std::span<const Request> requests, bool has_all = false) const {
+    return has_holds() && holds_.Blocks(requests, has_all);
+  }
 
   // ---- partition.cc
   // Execute, for a request that has to run.
@@ -257,6 +285,8 @@ class Partition : public replica::StateMachine {
   // Runs a request that has waited and delivers its reply; false when only a leader can do it.
   // REQUIRES: it neither waits again nor changes anything.
   bool AnswerNow(BlockedRequest* request);
+  // A request uses the object at this monotonic time; see partition/key_use.h.
+  void NoteUse(data::Object* object, bool is_new, int64_t now_ns);
   // A command is over: counts it here and on the core.
   void Account(const Request& request, const Caller& caller, int64_t ns, std::string_view reply) {
     ++load_.commands;
@@ -271,6 +301,9 @@ class Partition : public replica::StateMachine {
   // are left to the caller, which gets its id.
   void Emit(data::Effect* effect, Key* key, int64_t now_ms, const data::Author& author = {},
             data::SessionId* session = nullptr) noexcept;
+  // The same for an effect that a guest has made, with its revision. Returns the session that it
+  // deletes, if any.
+  data::SessionId Adopt(data::Effect effect, int64_t now_ms) noexcept;
   void EmitDelete(uint32_t logical, data::Database* database, data::Object* object, int64_t now_ms,
                   bool has_expired = false, data::SessionId* session = nullptr);
   // Sets a key that the partition keeps for itself (data::kOwnDatabase); an empty value deletes it.
@@ -347,6 +380,7 @@ class Partition : public replica::StateMachine {
   const SlotRange slots_;
   const bool is_meta_;
   PartitionHost* const host_;
+  Guest* const guest_;
   HybridLogicalClock* const revisions_;
   replica::Replica* replica_ = nullptr;
   std::vector<CommitListener*> listeners_;
@@ -387,8 +421,7 @@ class Partition : public replica::StateMachine {
   bool is_undated_ = false;   // an effect of the batch has kept its key's revision
   GateQueue gates_;
   std::vector<GateQueue::Item> open_gates_;
-  // Tasks of ExecContext::WhenCommitted whose gates are open; they run at the end of the turn.
-  std::vector<std::unique_ptr<GateWaiter>> announcements_;
+  std::vector<std::unique_ptr<GateWaiter>> announcements_;  // see Announce
 
   Leadership leadership_;
   Settlement settlement_;
@@ -398,6 +431,8 @@ class Partition : public replica::StateMachine {
   WaitingRequests waits_{this, host_};
   Receipts receipts_{this, host_};
   Histories histories_{this, host_};
+  Holds holds_{this, host_};
+  FarSteps far_{this, host_};
   Sessions sessions_;
   ColdValues values_;
   LongRuns runs_;

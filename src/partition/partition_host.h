@@ -2,6 +2,7 @@
 // own.
 #pragma once
 
+#include <absl/functional/any_invocable.h>
 #include <absl/functional/function_ref.h>
 
 #include <cstdint>
@@ -21,7 +22,9 @@
 #include "raft/types.h"
 #include "request/caller.h"
 #include "request/command.h"
+#include "request/far_message.h"
 #include "request/key_events.h"
+#include "request/peer_request.h"
 
 namespace holdfast::engine {
 
@@ -136,9 +139,17 @@ class PartitionHost {
   }
   // The same with all partitions of the keyspace. Empty: a request can't have more than one.
   virtual std::vector<class Partition*> AllPartitions() { return {}; }
-  // Whether that can come to be, and what helps it: other nodes may lead some of them.
+  // Whether that can come to be: other nodes may lead some of them.
   virtual bool MaySpan() const { return false; }
-  virtual void BringTogether() {}
+  // See EngineHost::BringTogether.
+  virtual bool BringTogether(bool /*must*/) { return true; }
+  // Runs a request of this partition as one over all of them, near or far. `done` gets the reply on
+  // this loop, later.
+  virtual void RunSpread(PeerRequest /*request*/, absl::AnyInvocable<void(PeerReply)> /*done*/) {}
+  // Takes a step of a far transaction to the partition's leader, behind earlier ones. `done` gets
+  // the reply on this loop, later, and not inside of anything that uses a partition.
+  virtual void SendFar(uint32_t /*partition*/, FarMessage /*message*/,
+                       absl::AnyInvocable<void(PeerReply)> /*done*/) {}
   // A session of this partition is gone, unless the deletion is lost: for those that have keys of
   // it.
   virtual void SessionEnded(const data::SessionId& /*session*/) {}

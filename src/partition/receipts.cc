@@ -82,11 +82,7 @@ bool Receipts::AnswerOnce(std::span<const Request> requests, const Caller& calle
     result->refusal = why;
     return true;
   };
-  const data::HashedKey name = partition_->keyspace().HashReceipt(once.Name());
-  const data::Database& receipts = *partition_->keyspace().receipts();
-  const data::Object* receipt = receipts.table.Find(name);
-  const int64_t now_ms = partition_->keyspace().ReceiptsMs(host_->NowMs());
-  if (receipt != nullptr && !partition_->expirer().IsExpired(receipts, receipt, now_ms)) {
+  if (const data::Object* const receipt = Find(once.Name())) {
     std::string_view kept;
     if (!ReadReceipt(receipt->value(), once.digest, requests, &kept)) return refuse(kOnceMismatch);
     for (size_t i = 0; i < requests.size(); ++i) {
@@ -127,7 +123,13 @@ void Receipts::KeepReplies(const Caller& caller, std::span<std::string> replies,
     std::string value(1, kReceiptFormat);
     AppendFixed64(&value, caller.once->digest);
     for (const std::string& reply : replies) value.append(bytes <= kMostKept ? reply : kNotKept);
-    PutReceipt(caller, value, outcome);
+    if (outcome->span != nullptr) {
+      outcome->span->Use(partition_);
+      outcome->span->Change();
+    }
+    Put(caller.once->Name(), caller.once->keep_ms, value, caller.author);
+    outcome->wrote = true;
+    outcome->index = partition_->open_index_;
   }
   for (std::string& reply : replies) {
     if (resp::IsSameInBoth(reply)) continue;
@@ -137,24 +139,38 @@ void Receipts::KeepReplies(const Caller& caller, std::span<std::string> replies,
   }
 }
 
-void Receipts::PutReceipt(const Caller& caller, std::string_view value, Outcome* outcome) {
-  if (outcome->span != nullptr) {
-    outcome->span->Use(partition_);
-    outcome->span->Change();
+const data::Object* Receipts::Find(std::string_view name) const {
+  const data::Keyspace& keyspace = partition_->keyspace();
+  const data::Object* const receipt = keyspace.receipts()->table.Find(keyspace.HashReceipt(name));
+  const int64_t now_ms = keyspace.ReceiptsMs(host_->NowMs());
+  const bool lasts =
+      receipt != nullptr && !partition_->expirer().IsExpired(*keyspace.receipts(), receipt, now_ms);
+  return lasts ? receipt : nullptr;
+}
+
+std::string Receipts::Lend(std::string_view name) {
+  if (const data::Object* const receipt = Find(name)) return std::string(receipt->value());
+  Once once;
+  name.copy(once.name.data(), once.name.size());
+  if (const BlockedRequest* const waiting = partition_->waits().blocked().FindOnce(once)) {
+    partition_->waits().Supersede(waiting->address);
   }
-  const data::HashedKey name = partition_->keyspace().HashReceipt(caller.once->Name());
+  return {};
+}
+
+void Receipts::Put(std::string_view name, int64_t keep_ms, std::string_view value,
+                   const data::Author& author) {
+  const data::HashedKey hashed = partition_->keyspace().HashReceipt(name);
   const int64_t now_ms = partition_->keyspace().ReceiptsMs(host_->NowMs());
-  data::Effect effect = EffectOnReceipt(data::EffectKind::kPut, name);
+  data::Effect effect = EffectOnReceipt(data::EffectKind::kPut, hashed);
   effect.meta.version = 1;
   effect.meta.revision = partition_->revisions_->NextAt(host_->NowMs());
   effect.meta.created = std::min(effect.meta.revision, HybridLogicalClock::FirstAt(now_ms));
-  effect.meta.expire_at_ms = now_ms + caller.once->keep_ms;
+  effect.meta.expire_at_ms = now_ms + keep_ms;
   effect.value = value;
-  partition_->Append(effect, caller.author);
+  partition_->Append(effect, author);
   // There may be one whose time is over.
-  partition_->keyspace().Apply(effect, partition_->keyspace().receipts()->table.Find(name));
-  outcome->wrote = true;
-  outcome->index = partition_->open_index_;
+  partition_->keyspace().Apply(effect, partition_->keyspace().receipts()->table.Find(hashed));
 }
 
 size_t Receipts::ExpireReceipts(size_t budget) {

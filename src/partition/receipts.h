@@ -47,11 +47,18 @@ class Receipts {
   // The request is over: keeps its replies in the open batch, and gives them the form that the
   // client reads.
   void KeepReplies(const Caller& caller, std::span<std::string> replies, Outcome* outcome);
+  // For a far transaction: the value of the receipt with this name, or empty. A request that waits
+  // here under the name ends.
+  std::string Lend(std::string_view name);
+  // Keeps a receipt in the open batch.
+  void Put(std::string_view name, int64_t keep_ms, std::string_view value,
+           const data::Author& author);
   // Deletes at most `budget` receipts whose time has come; how many.
   size_t ExpireReceipts(size_t budget);
 
  private:
-  void PutReceipt(const Caller& caller, std::string_view value, Outcome* outcome);
+  // Null: there is none, or its time is over.
+  const data::Object* Find(std::string_view name) const;
 
   Partition* const partition_;
   PartitionHost* const host_;

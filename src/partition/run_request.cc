@@ -4,45 +4,13 @@
 #include <utility>
 
 #include "base/check.h"
+#include "partition/gate_waiters.h"
 #include "request/errors.h"
 
 namespace holdfast::engine {
 namespace {
 
 using Done = absl::AnyInvocable<void(PeerReply)>;
-
-class ReplyWaiter final : public GateWaiter {
- public:
-  // `repeatable`: what was proposed may run again, too.
-  ReplyWaiter(PeerReply reply, bool is_write, bool may_write, bool repeatable, Done done)
-      : reply_(std::move(reply)),
-        is_write_(is_write),
-        may_write_(may_write),
-        repeatable_(repeatable),
-        done_(std::move(done)) {}
-
-  void OnGateOpen() override { done_(std::move(reply_)); }
-  void OnGateLost(bool proposed) override {
-    const std::string_view error = LostReply(is_write_, proposed);
-    PeerReply lost;
-    if (error == kInDoubt && repeatable_) {
-      lost.outcome = PeerOutcome::kLostRead;
-    } else if (error == kInDoubt) {
-      lost = PeerReply::Error(error);
-    } else {
-      // Its effects, if any, weren't proposed and are forgotten: the router sends it again.
-      lost.outcome = may_write_ ? PeerOutcome::kNotLeader : PeerOutcome::kLostRead;
-    }
-    done_(std::move(lost));
-  }
-
- private:
-  PeerReply reply_;
-  bool is_write_;
-  bool may_write_;
-  bool repeatable_;
-  Done done_;
-};
 
 // The router sends the request to the next leader.
 PeerReply NotExecuted() {
@@ -155,6 +123,9 @@ void RunRequest(Partition* partition, const PeerRequest& request, const Origin& 
     case PeerRequestType::kUnwatch:
       for (const WatchedKey& key : request.watched) partition->Unwatch(key.db, key.key);
       done(PeerReply());
+      return;
+    case PeerRequestType::kFar:
+      partition->far().Take(*request.far, std::move(done));
       return;
     case PeerRequestType::kSpreadCommand:
     case PeerRequestType::kSpreadTransaction:

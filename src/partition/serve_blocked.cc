@@ -131,6 +131,12 @@ void WaitingRequests::ServeReadyKey(uint32_t db, const std::string& key, const R
       request.spread->Look();
       return BlockedRequests::StaysAs(request.in_line);
     }
+    if (const Request asked = request.request(); partition_->has_holds()) {
+      if (const std::optional<Obstacle> held = partition_->holds().ObstacleOf({&asked, 1})) {
+        partition_->holds().WakeBehind(held->id, db, key);
+        return BlockedRequests::StaysAs(request.in_line);
+      }
+    }
     std::string reply;
     Caller caller = request.caller;
     caller.retry = true;

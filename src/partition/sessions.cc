@@ -28,7 +28,11 @@ void Sessions::EndKeysOf(const data::SessionId& session, int64_t now_ms) {
   for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
     data::Database* database = partition_->keyspace().Logical(db);
     for (data::Object* object : database->sessions.KeysOf(session)) {
-      partition_->expirer().EmitExpiry(db, database, object, now_ms);
+      if (partition_->Keeps(*database, object->key())) {
+        gone_.insert(session);
+      } else {
+        partition_->expirer().EmitExpiry(db, database, object, now_ms);
+      }
     }
   }
 }
@@ -46,6 +50,17 @@ size_t Sessions::CountOfSession(const data::SessionId& session) const {
   return count;
 }
 
+bool Sessions::IsInHistories(const data::SessionId& session) const {
+  for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
+    const data::Database* const database = partition_->keyspace().Logical(db);
+    if (database->histories.empty()) continue;
+    for (const data::Object* object : database->sessions.KeysOf(session)) {
+      if (object->in_history()) return true;
+    }
+  }
+  return false;
+}
+
 void Sessions::EndOrphans(std::span<Partition* const> owners, int64_t now_ms) {
   const auto has_gone = [owners](const data::SessionId& session) {
     return std::any_of(owners.begin(), owners.end(), [&session](Partition* owner) {
@@ -59,14 +74,24 @@ void Sessions::EndOrphans(std::span<Partition* const> owners, int64_t now_ms) {
   }
 }
 
+void Sessions::NoteKeyOf(const data::SessionId& session) {
+  if (!Judges(session)) {
+    sessions_elsewhere_.Note(session, 0, host_->clock().MonotonicMs());
+  } else if (Find(session) == nullptr) {
+    EndKeysOf(session, host_->NowMs());
+  }
+}
+
 int64_t Sessions::SessionEndMs(const data::SessionId& session) const {
-  if (!Judges(session)) return sessions_elsewhere_.EndOf(session);
-  const data::Object* const object = Find(session);
-  return object == nullptr ? 0 : std::as_const(partition_->keyspace()).leases().DeadlineOf(object);
+  // A guest judges all sessions, and has few.
+  const data::Object* const object = Judges(session) ? Find(session) : nullptr;
+  if (object == nullptr) return sessions_elsewhere_.EndOf(session);
+  return std::as_const(partition_->keyspace()).leases().DeadlineOf(object);
 }
 
 void Sessions::FindSessionsElsewhere() {
   sessions_elsewhere_.Clear();
+  gone_.clear();
   const int64_t now_ms = host_->clock().MonotonicMs();
   for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
     for (const data::SessionId& session : partition_->keyspace().Logical(db)->sessions.Sessions()) {
@@ -76,6 +101,10 @@ void Sessions::FindSessionsElsewhere() {
 }
 
 void Sessions::MindSessionsElsewhere() {
+  for (const data::SessionId& session : std::exchange(gone_, {})) {
+    // The request that deleted it may have been taken back.
+    if (!Judges(session) || Find(session) == nullptr) EndKeysOf(session, host_->NowMs());
+  }
   for (const data::SessionId& session : sessions_elsewhere_.TakeEnded()) {
     EndKeysOf(session, host_->NowMs());
   }

@@ -7,6 +7,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <set>
 #include <span>
 
 #include "partition/sessions_elsewhere.h"
@@ -15,6 +16,9 @@ namespace holdfast::engine {
 
 class Partition;
 class PartitionHost;
+
+// What one session may have in one partition. They end in one entry.
+inline constexpr size_t kMaxSessionKeys = 10'000;
 
 class Sessions {
  public:
@@ -30,12 +34,15 @@ class Sessions {
   // over.
   bool Judges(const data::SessionId& session) const;
 
-  // The session is gone: so are the keys that end with it.
+  // The session is gone: so are the keys that end with it, when no far transaction keeps them.
   void EndKeysOf(const data::SessionId& session, int64_t now_ms);
   void EndSession(const data::SessionId& session, int64_t now_ms);  // the same, and others are told
   size_t CountOfSession(const data::SessionId& session) const;      // in all databases
+  bool IsInHistories(const data::SessionId& session) const;         // any of its keys
   // Ends keys whose sessions were flushed in another database, of one of these partitions.
   void EndOrphans(std::span<Partition* const> owners, int64_t now_ms);
+  // A far transaction has made a key that ends with it.
+  void NoteKeyOf(const data::SessionId& session);
   // When the lease is over at the earliest, as far as is known here; monotonic. 0: unknown.
   int64_t SessionEndMs(const data::SessionId& session) const;
 
@@ -55,6 +62,7 @@ class Sessions {
   PartitionHost* const host_;
   const uint32_t founded_;
   SessionsElsewhere sessions_elsewhere_;
+  std::set<data::SessionId> gone_;  // and some of their keys are left
 };
 
 }  // namespace holdfast::engine

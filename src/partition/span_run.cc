@@ -142,6 +142,11 @@ SpanResult Span::Execute(std::unique_ptr<Span> owned, const std::vector<Request>
     if (span.AnswerByReceipt(requests, caller, *replies, &result)) return result;
     if (is_refused(flags)) return result;
   }
+  if (std::ranges::any_of(all, [&](Partition* p) { return p->IsHeld(requests, span.HasAll()); })) {
+    result.refusal = kHeldTooLong;
+    result.executed = false;
+    return result;
+  }
   // Not before: a script that keeps a partition busy has a revision there, which has to stay.
   Histories::BeginTogether(all);
   Outcome outcome;

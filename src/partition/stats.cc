@@ -118,6 +118,8 @@ void CoreStats::Merge(const CoreStats& other) {
   forwarded_received += other.forwarded_received;
   forwarded_refused += other.forwarded_refused;
   forwarded_in_doubt += other.forwarded_in_doubt;
+  far_transactions += other.far_transactions;
+  far_transactions_undone += other.far_transactions_undone;
   follower_reads += other.follower_reads;
   publications_sent += other.publications_sent;
   publications_received += other.publications_received;

@@ -54,6 +54,8 @@ struct PartitionLoad {
   uint64_t scripts_undone = 0;        // they gave way to others, and ran again
   uint64_t internal_errors = 0;       // commands that have met a CHECK, and were taken back
   uint64_t waits_for_others = 0;  // how often committed entries had to wait for other partitions
+  uint64_t waits_for_holds = 0;   // how often a request had to wait for a far transaction
+  uint64_t far_stuck = 0;         // those that were prepared for so long that requests were refused
   uint64_t failed_proposals = 0;  // leadership was lost before they were committed
 };
 
@@ -93,12 +95,14 @@ struct CoreStats {
   uint64_t acl_denied_commands = 0;
   uint64_t acl_denied_keys = 0;
   uint64_t acl_denied_channels = 0;
-  uint64_t forwarded_sent = 0;         // requests to other nodes
-  uint64_t forwarded_received = 0;     // requests of other nodes
-  uint64_t forwarded_refused = 0;      // own requests that came back, to be sent elsewhere
-  uint64_t forwarded_in_doubt = 0;     // own writes whose answer was lost
-  uint64_t publications_sent = 0;      // own messages for the other nodes
-  uint64_t publications_received = 0;  // other nodes' messages
+  uint64_t forwarded_sent = 0;           // requests to other nodes
+  uint64_t forwarded_received = 0;       // requests of other nodes
+  uint64_t forwarded_refused = 0;        // own requests that came back, to be sent elsewhere
+  uint64_t forwarded_in_doubt = 0;       // own writes whose answer was lost
+  uint64_t far_transactions = 0;         // that this core has run to their end
+  uint64_t far_transactions_undone = 0;  // they came to nothing, and ran again
+  uint64_t publications_sent = 0;        // own messages for the other nodes
+  uint64_t publications_received = 0;    // other nodes' messages
   // Messages for a node that was gone or behind, for each such node; messages for other cores when
   // too much was on its way; events that were not even queued.
   uint64_t publications_dropped = 0;

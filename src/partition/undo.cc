@@ -45,6 +45,7 @@ void LongRuns::EndFiber() {
 void LongRuns::Undo() {
   using Memory = Partition::Memory;
   Partition& partition = *partition_;
+  if (partition.guest() != nullptr) return EndUndo();  // it is thrown away
   if (!partition.leadership().leads()) {
     const bool was_kept = partition.memory_ == Memory::kKept;
     if (was_kept) partition.ForgetUncommitted();
@@ -77,10 +78,43 @@ void LongRuns::EndUndo() {
     if (!partition_->leadership().leads()) Abandon(/*answer=*/true);
     host_->ContinueLater(partition_);  // serves those that have waited
   } else if (partition_->leadership().leads() && !run.span_done && run.outcome.failure.empty()) {
-    RunAgain();
+    run.hands_over ? HandOver() : RunAgain();
   } else {
     Abandon(/*answer=*/true);
   }
+}
+
+// Nothing of it is left here. Its client takes no other request meanwhile.
+void LongRuns::HandOver() {
+  SetBusy(false);
+  const std::unique_ptr<FiberRun> ended = End();
+  const Caller& caller = ended->caller.get();
+  host_->NoteWideScript(ended->request());
+  PeerRequest request = PeerRequest::Of(caller);
+  request.partition = partition_->id();
+  request.type =
+      caller.in_transaction ? PeerRequestType::kSpreadTransaction : PeerRequestType::kSpreadCommand;
+  for (const Request& one : ended->requests) {
+    request.commands.push_back({one.command, one.db, OwnedArgs(one.args)});
+  }
+  auto answer = [partition = partition_, done = std::move(ended->done),
+                 is_one = !caller.in_transaction](PeerReply reply) mutable {
+    if (!done) return;
+    ExecResult result;
+    if (reply.IsNotTogether() && !reply.may_be_done) {
+      result.refusal = kNotTogether;
+      result.may_repeat = !partition->ready();
+    } else if (reply.IsNotTogether()) {
+      reply = PeerReply::Error(kInDoubt);
+    }
+    result.executed = is_one ? result.refusal.empty() : reply.executed && reply.error.empty();
+    if (is_one) return done(result, {reply.TakeBytes()});
+    if (result.refusal.empty()) result.guard_error = std::move(reply.error);
+    done(result, std::move(reply.replies));
+  };
+  host_->RunSpread(std::move(request), std::move(answer));
+  host_->ContinueLater(partition_);  // serves those that have waited
+  partition_->waits().ServeReadyKeys();
 }
 
 void LongRuns::RunAgain() {

@@ -48,7 +48,14 @@ void ValueLoads::Hold(std::string origin, HeldRequest request, std::vector<ColdV
   // A request that has to wait again stays ahead of those that came after it.
   if (again) {
     // What it has got stays, or it might never have all at one time.
-    for (std::string& key : std::exchange(running_keys_, {})) held.keys.push_back(std::move(key));
+    for (std::string& key : std::exchange(running_keys_, {})) {
+      // It may wait for the same again and again.
+      if (!held.keys.empty() && held.keys.front() == key) {
+        Unpin({key});
+      } else {
+        held.keys.push_back(std::move(key));
+      }
+    }
     queue.push_front(std::move(held));
   } else {
     queue.push_back(std::move(held));

@@ -67,6 +67,7 @@ struct Origin {
   ReplyAddress place;
   std::string_view address;  // for another node's client: its address there
   bool is_spread = false;    // as HeldRequest's
+  bool has_all = false;      // partitions: a script of the request may come to any key
 
   std::string Name() const;
 };

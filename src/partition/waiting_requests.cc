@@ -117,6 +117,7 @@ void WaitingRequests::UnblockAll(std::span<Partition* const> partitions) {
   for (Partition* const partition : partitions) {
     for (const BlockedRequest& request : partition->waits().blocked_.TakeAll()) {
       if (request.spread != nullptr) request.spread->Look();
+      if (request.command == nullptr) continue;  // its own node answers it
       const ReplyAddress& to = request.address;
       if (!answered.emplace(to.core, to.client, to.slot).second) continue;
       partition->waits().Refuse(request, kUnblockedByReplicaof);
@@ -161,11 +162,7 @@ void WaitingRequests::AnswerInVain(const BlockedRequest& request) {
   if (request.once.has_value() && partition_->ready() && !partition_->runs().runs_alone())
     caller.once = &*request.once;
   resp::Writer writer(&reply, caller.reply_protocol());
-  if (request.in_vain == InVain::kAskAgain) {
-    writer.Error(kTryAgain);
-  } else {
-    request.in_vain == InVain::kNullArray ? writer.NullArray() : writer.Null();
-  }
+  WriteInVain(request.in_vain, &writer);
   Outcome outcome;
   outcome.index = partition_->all_touched_;
   for (const std::string& key : request.keys) {

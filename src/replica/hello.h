@@ -91,6 +91,8 @@ inline constexpr uint16_t kProtocolWithDatabasesInMemory = 5;
 inline constexpr uint16_t kProtocolWithHistories = 5;
 // The deletion of an option's record gives each node its own value back.
 inline constexpr uint16_t kProtocolWithForgottenOptions = 5;
+// From this version on there may be far transactions (request/far_message.h).
+inline constexpr uint16_t kProtocolWithFar = 5;
 
 // The commands that travel between nodes; each has one argument.
 inline constexpr std::string_view kHelloCommand = "RAFT.HELLO";

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <tuple>
 
 #include "data/effect.h"
 #include "resp/writer.h"
@@ -40,6 +41,9 @@ struct WatchedKey {
   std::string key;
   uint32_t partition;
   uint64_t revision;
+  static auto Fields(auto& self) {
+    return std::tie(self.db, self.key, self.partition, self.revision);
+  }
 };
 
 // The place of a change in a partition's log. Two places can be compared only if this node has led

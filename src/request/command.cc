@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/numbers.h"
+#include "data/history.h"
 
 namespace holdfast::engine {
 namespace {
@@ -138,6 +139,16 @@ bool AppendKeys(const Command& command, const KeySpec& spec, Args args,
 }
 
 }  // namespace
+
+bool UsesOtherKeys(const Command& command, Args args) {
+  if (command.needs_every_partition) return true;
+  if (command.names_prefix()) return args.size() < 2 || !data::HasHashTag(args[1]);
+  const auto is_pattern = [](std::string_view arg) {
+    return arg.find('*') != std::string_view::npos;
+  };
+  return command.reads_other_keys && args.size() > 2 &&
+         std::any_of(args.begin() + 2, args.end(), is_pattern);
+}
 
 std::string FullName(const Command& command) {
   std::string name(command.parent);

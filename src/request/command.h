@@ -245,6 +245,13 @@ struct KeyUse {
 };
 [[nodiscard]] bool FindKeyUses(const Command& command, Args args, std::vector<KeyUse>* keys);
 
+// Whether the request concerns keys that it doesn't name, which may be anywhere: SORT … BY
+// weight_*, SESSION CLOSE, RANGE of a prefix without a hash tag.
+bool UsesOtherKeys(const Command& command, Args args);
+inline bool RunsScript(const Command& command) {
+  return (command.acl & kAclScripting) != 0 && command.route == Route::kKeys;
+}
+
 // The name in error texts and statistics: "get", "config|get".
 std::string FullName(const Command& command);
 

@@ -52,6 +52,9 @@ inline constexpr std::string_view kClusterDown =
     "CLUSTERDOWN the partition had no leader within cluster-retry-timeout; nothing was applied";
 inline constexpr std::string_view kNotTogether =
     "TRYAGAIN the partitions of the request have no common leader yet; nothing was applied";
+inline constexpr std::string_view kHeldTooLong =
+    "TRYAGAIN a key is held by a transaction over several nodes, whose deciding partition doesn't "
+    "answer; nothing was applied";
 inline constexpr std::string_view kTooLargeToForward =
     "ERR the request or its reply is too large to be forwarded to another node";
 inline constexpr std::string_view kBusy =

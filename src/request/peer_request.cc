@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "data/record.h"
 #include "request/errors.h"
+#include "request/far_message.h"
 
 namespace holdfast::engine {
 namespace {
@@ -153,6 +154,8 @@ bool HasItsParts(const PeerRequest& request) {
     case PeerRequestType::kWatch:
     case PeerRequestType::kUnwatch:
       return request.commands.empty() && !request.watched.empty();
+    case PeerRequestType::kFar:
+      return request.commands.empty() && request.watched.empty() && request.far != nullptr;
   }
   return false;
 }
@@ -165,7 +168,7 @@ size_t PeerRequest::MemoryBytes() const {
     bytes += sizeof(PeerCommand) + command.args.MemoryBytes();
   }
   for (const WatchedKey& key : watched) bytes += sizeof(WatchedKey) + key.key.size();
-  return bytes;
+  return far == nullptr ? bytes : bytes + far->MemoryBytes();
 }
 
 Caller PeerRequest::MakeCaller() const {
@@ -183,6 +186,23 @@ Caller PeerRequest::MakeCaller() const {
   caller.client_core = client_core;
   if (once.has_value()) caller.once = &*once;
   return caller;
+}
+
+PeerRequest PeerRequest::Of(const Caller& caller) {
+  PeerRequest request;
+  request.protocol = caller.protocol;
+  request.no_touch = caller.no_touch;
+  request.waited_ms = caller.waited_ms;
+  request.functions_revision = caller.functions_revision;
+  request.author = caller.author;
+  request.acl_revision = caller.acl_revision;
+  request.acl_user = caller.acl_user;
+  request.address = caller.address;
+  request.name = caller.name;
+  request.client = caller.client;
+  request.client_core = caller.client_core;
+  if (caller.once != nullptr) request.once = *caller.once;
+  return request;
 }
 
 PeerReply PeerReply::Error(std::string_view text) {
@@ -257,6 +277,7 @@ std::string EncodePeerRequest(const PeerRequest& request) {
     AppendLengthPrefixed(&out, key.key);
     AppendVarint(&out, key.revision);
   }
+  if (request.type == PeerRequestType::kFar) AppendFarMessage(&out, *request.far);
   return out;
 }
 
@@ -275,10 +296,16 @@ Status DecodePeerRequest(std::string_view bytes, PeerRequest* request) {
       !reader.ReadVarint(&waited_ms) || waited_ms > INT64_MAX ||
       !ReadName(&reader, &request->address) || !ReadName(&reader, &request->name) ||
       !ReadCommands(&reader, &request->commands) ||
-      !ReadWatched(&reader, request->partition, &request->watched) || !reader.empty()) {
+      !ReadWatched(&reader, request->partition, &request->watched)) {
     return Bad("request");
   }
   request->type = static_cast<PeerRequestType>(type);
+  if (request->type == PeerRequestType::kFar) {
+    auto far = std::make_shared<FarMessage>();
+    if (!ReadFarMessage(&reader, far.get())) return Bad("request");
+    request->far = std::move(far);
+  }
+  if (!reader.empty()) return Bad("request");
   request->no_touch = (flags & kNoTouch) != 0;
   request->asks_reads = (flags & kAsksReads) != 0;
   request->in_doubt = (flags & kMayBeServed) != 0;

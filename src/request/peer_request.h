@@ -11,7 +11,7 @@
 //            [16 bytes name, u64 digest, varint milliseconds to keep the reply, not 0], varint
 //            milliseconds waited, address, name, varint count, then for each command: varint db,
 //            varint argc, its arguments, varint count, then for each watched key: varint db, key,
-//            varint revision
+//            varint revision; [kFar: the message (far_message.h)]
 //   reply:   u8 version (1), varint id, u8 outcome, u8 flags (1: executed, 2: refused,
 //            4: the script has read nothing, when that was asked), error, varint count, replies,
 //            varint count, varint revisions
@@ -21,6 +21,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -34,6 +35,8 @@
 
 namespace holdfast::engine {
 
+struct FarMessage;
+
 // The numbers are sent to peers; never renumber.
 enum class PeerRequestType : uint8_t {
   kCommand = 1,      // one command
@@ -44,6 +47,7 @@ enum class PeerRequestType : uint8_t {
   // what comes of it (PartitionHost::WhyNoNewRecords).
   kSpreadCommand = 5,
   kSpreadTransaction = 6,
+  kFar = 7,  // a step of a far transaction. Its one reply is a FarAnswer
 };
 
 struct PeerCommand {
@@ -77,8 +81,9 @@ struct PeerRequest {
   std::string name;
   uint64_t client = 0;  // see Caller; these two don't leave the node
   uint32_t client_core = 0;
-  std::vector<PeerCommand> commands;  // kCommand: exactly one
-  std::vector<WatchedKey> watched;    // of one partition: that of the request
+  std::vector<PeerCommand> commands;      // kCommand: exactly one
+  std::vector<WatchedKey> watched;        // of one partition: that of the request
+  std::shared_ptr<const FarMessage> far;  // kFar
 
   bool IsSpread() const {
     return type == PeerRequestType::kSpreadCommand || type == PeerRequestType::kSpreadTransaction;
@@ -88,6 +93,8 @@ struct PeerRequest {
   size_t MemoryBytes() const;
   // The client as a command sees it; valid as long as the request.
   Caller MakeCaller() const;
+  // The opposite: one without commands.
+  static PeerRequest Of(const Caller& caller);
 };
 
 enum class PeerOutcome : uint8_t {

@@ -6,6 +6,7 @@
 #include "dispatch/spread.h"
 #include "engine/core.h"
 #include "engine/engine.h"
+#include "partition/guest.h"
 #include "partition/partition.h"
 #include "request/errors.h"
 #include "resp/writer.h"
@@ -122,7 +123,9 @@ std::string_view ScriptCalls::Judge(const Command& command, Args args) {
       return "-OOM command not allowed when used memory > 'maxmemory'.";
     }
   }
-  return IsHere(command, args) ? std::string_view() : context_.ReachAllKeys();
+  if (engine::Guest* const guest = context_.partition().guest()) return guest->WhyNot(command);
+  const bool is_held = command.route != Route::kSession && context_.IsHeld({&command, args, db_});
+  return IsHere(command, args) && !is_held ? std::string_view() : context_.ReachAllKeys();
 }
 
 std::string_view ScriptCalls::Refuse(const Command* command, std::string_view why) {

@@ -122,6 +122,11 @@ std::string DescribeRecovery(const cluster::Recovery& recovery, bool done) {
                         group.is_meta ? "users, functions and settings changed" : "writes",
                         group.last.index, LastChange(group));
   }
+  for (const uint32_t partition : recovery.ahead) {
+    text += fmt::format(
+        "  partition {} may keep its part of a far transaction whose other parts are lost\n",
+        partition);
+  }
   text += fmt::format(
       "\nNumbers that the old cluster may have given out don't come again:\n"
       "  revisions and fencing tokens begin above {}, which is {} hours ahead\n"

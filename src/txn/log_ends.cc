@@ -7,7 +7,18 @@ namespace holdfast::txn {
 Status LogEnds::Add(uint32_t partition, uint64_t index, uint64_t term, std::string_view payload) {
   board_->AddTerm(partition, index, term);
   ends_[partition] = index;
-  if (!data::HasParts(payload)) return Status::Ok();
+  if (payload.empty()) return Status::Ok();
+  RETURN_IF_ERROR(data::ForEachEffect(payload, [&](const data::Effect& effect) {
+    if (effect.kind != data::EffectKind::kPut || effect.database != data::kOwnDatabase) {
+      return Status::Ok();
+    }
+    const std::optional<data::Footing> footing = data::FootingOf(effect.key, effect.value);
+    if (!footing.has_value()) return Status::Ok();
+    if (footing->first >= ends_.size())
+      return Status::Corruption("an entry stands on no partition");
+    footings_.push_back({{partition, index}, *footing});
+    return Status::Ok();
+  }));
   return data::ForEachPart(payload, [&](size_t, const std::vector<data::Place>& needs) {
     parts_.push_back({partition, index, needs});
     return Status::Ok();
@@ -26,6 +37,11 @@ const std::vector<uint64_t>& LogEnds::Find() {
         continue;
       }
       end = part.index - 1;
+      changed = true;
+    }
+    for (const auto& [entry, footing] : footings_) {
+      if (entry.second > ends_[entry.first] || footing.second <= ends_[footing.first]) continue;
+      ends_[entry.first] = entry.second - 1;
       changed = true;
     }
   }

@@ -9,14 +9,17 @@
 //     partition 0   … 6 | T{0@7,1@4} a=1 | x=2      ──▶   ends with 6
 //     partition 1   … 3                             ──▶   ends with 3
 //
-// A part that needs an entry which is known to be lost stays: it is void.
+// A part that needs an entry which is known to be lost stays: it is void. The entries of a far
+// transaction name those that they stand on (data/far_records.h), and end a log in the same way.
 #pragma once
 
 #include <cstdint>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/status.h"
+#include "data/far_records.h"
 #include "txn/commit_board.h"
 
 namespace holdfast::txn {
@@ -46,6 +49,7 @@ class LogEnds {
   CommitBoard* const board_;
   std::vector<uint64_t> ends_;
   std::vector<Part> parts_;
+  std::vector<std::pair<data::Footing, data::Footing>> footings_;  // the first stands on the second
 };
 
 }  // namespace holdfast::txn

@@ -19,9 +19,7 @@ using data::ObjectType;
 using engine::ExecContext;
 using engine::Expiry;
 using engine::Key;
-
-// What one session may have in one partition. They end in one entry.
-constexpr size_t kMaxSessionKeys = 10'000;
+using engine::kMaxSessionKeys;
 
 }  // namespace
 

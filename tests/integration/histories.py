@@ -389,6 +389,21 @@ def a_write_behind_a_range_that_finds_an_expired_key_is_behind_its_revision():
 
 
 @test
+def a_transaction_that_closes_a_session_and_reads_a_revision_has_one():
+    for partitions in (1, 4):
+        with Server(partitions=partitions, cores=min(partitions, 2)).client() as c:
+            for prefix in ("{members}:", "members:"):
+                c("HISTORY", "KEEP", prefix, HOUR)
+                c("SESSION", "OPEN", "s", 60_000)
+                c("SET", prefix + "old", 1, "SESSION", "s")
+                before = c("REVISION", prefix)
+                steps = [("SESSION", "CLOSE", "s"), ("RANGE", prefix), ("SET", prefix + "new", 1)]
+                c.pipeline([("MULTI",), *steps, ("EXEC",)])
+                changes = c("CHANGES", prefix, "AFTER", before)[1]
+                equal([change[3] for change in changes], [c("REVISION", prefix)] * 2)
+
+
+@test
 def watch_sees_changes_and_expiry_in_a_history():
     server = Server(partitions=1, cores=1)
     with server.client() as c, server.client() as other:

@@ -44,6 +44,21 @@ def lead_all(server: Server, partitions: int) -> None:
         wait_for("it leads them all", leads)
 
 
+def spread_leaders(nodes: list[Server]) -> None:
+    """Node i leads partition i, and so on in turn."""
+    with nodes[0].client() as c:
+        for partition in range(int(c.config("partitions"))):
+            to = nodes[partition % len(nodes)]
+
+            def leads(partition=partition, to=to, to_id=node_id(to)):
+                if raft(to, f"partition_{partition}")["role"] == "leader":
+                    return True
+                c.ask("CLUSTER", "TRANSFER", partition, to_id)
+                return False
+
+            wait_for(f"another node leads partition {partition}", leads)
+
+
 def node_id(server: Server) -> str:
     with server.client() as c:
         return c("CLUSTER", "MYID").decode()

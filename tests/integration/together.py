@@ -11,26 +11,11 @@ import signal
 import threading
 
 from harness import PATIENCE, SLOWNESS, Client, Closed, ReplyError, Server, equal, long, main, scaled, test, wait_for
-from nodes import cluster, lead_all, node_id, raft
+from nodes import cluster, lead_all, node_id, raft, spread_leaders
 from slots import key_of
 
 PARTITIONS = 4
 KEYS = [key_of(partition, PARTITIONS) for partition in range(PARTITIONS)]
-
-
-def spread_leaders(nodes: list[Server]) -> None:
-    """Each node leads some of the partitions."""
-    with nodes[0].client() as c:
-        for partition in range(PARTITIONS):
-            to = nodes[partition % len(nodes)]
-
-            def leads(partition=partition, to=to, to_id=node_id(to)):
-                if raft(to, f"partition_{partition}")["role"] == "leader":
-                    return True
-                c.ask("CLUSTER", "TRANSFER", partition, to_id)
-                return False
-
-            wait_for(f"another node leads partition {partition}", leads)
 
 
 @contextlib.contextmanager

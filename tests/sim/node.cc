@@ -404,7 +404,7 @@ void Node::Tick() {
   for (const Slot& slot : slots_) slot.partition->Tick();
   // Leaders with clocks of their own close revisions, too.
   const bool stay_apart = options_.has_histories && clock().MonotonicMs() / 1500 % 3 == 2;
-  if (options_.spreads && !stay_apart) BringTogether();
+  if (options_.spreads && !stay_apart) BringTogether(/*must=*/true);
   if (snapshots_ != nullptr) snapshots_->Tick();
 }
 

@@ -265,7 +265,7 @@ class Node final : public engine::PartitionHost {
   Status Elect();
   void NoteProposals();
   void SettleMore();
-  void BringTogether() override;
+  bool BringTogether(bool must) override;
   void WriteJobs(uint32_t number, Rng* rng);
   void ReadForRebuild(Slot* slot);
   // Whether there was something to do.

@@ -86,13 +86,14 @@ void Node::SettleMore() {
     partition->settlement().Settle();
 }
 
-void Node::BringTogether() {
+bool Node::BringTogether(bool) {
   const raft::NodeId first = group(0).leader();
-  if (first == raft::kNoNode || first == options_.id) return;
+  if (first == raft::kNoNode || first == options_.id) return true;
   for (const Slot& slot : slots_) {
     // Refused when it doesn't lead, or does this already.
     if (slot.partition->ready()) (void)slot.partition->replica()->Transfer(first);
   }
+  return true;
 }
 
 void Node::ServeSpread(uint32_t db, const std::vector<std::vector<std::string>>& commands,

@@ -1,0 +1,139 @@
+// What a partition keeps of far transactions (docs/design.md#a-far-transaction-holds-its-slots).
+// They are keys of kOwnDatabase, so log, store, snapshots and failover treat them as any other.
+// Names begin with the partition's first slot(u16 BE), values with format(1); see base/fields.h.
+//
+//   name                        value
+//   "prepared" id(2 u64 BE)     Prepared, FarPart    effects that wait for the decision
+//   "decided" id(2 u64 BE)      Decided              it was yes, and others may yet ask
+//   "stands on" partition(u32 BE)   index            an entry that was in force there before the
+//                                                    one that has this record was written
+//
+// The last one is for those who decide where logs end (txn/log_ends.h). 6e30b37 knows none of them.
+#pragma once
+
+#include <absl/container/flat_hash_map.h>
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "base/hash.h"
+#include "base/status.h"
+#include "data/effect.h"
+
+namespace holdfast::storage {
+class Store;
+}
+
+namespace holdfast::data {
+
+// A request, and one of its attempts.
+using FarId = std::pair<uint64_t, uint64_t>;
+// An entry that is in force: its partition and index.
+using Footing = std::pair<uint32_t, uint64_t>;
+
+// Held like a slot, for the keys of all histories without a hash tag: their revisions have to grow
+// along the log.
+inline constexpr uint16_t kHistoriesSlot = kSlots;
+
+// What a far transaction does in one partition.
+struct FarPart {
+  // The lease of a lock's holder, or with token 0 of the key as a whole, has a new end.
+  struct Renewal {
+    uint32_t db = 0;
+    std::string key;
+    uint64_t token = 0;
+    int64_t left_ms = 0;
+    static auto Fields(auto& self) { return std::tie(self.db, self.key, self.token, self.left_ms); }
+  };
+  // See engine::KeyEvent.
+  struct Event {
+    uint32_t db = 0;
+    std::string name;
+    std::string key;
+    std::string elements;
+    static auto Fields(auto& self) { return std::tie(self.db, self.name, self.key, self.elements); }
+  };
+
+  // A payload, or empty. On the way to the partition its databases have SELECT's numbers.
+  std::string effects;
+  std::vector<Renewal> renewals;
+  std::vector<Event> events;
+  static auto Fields(auto& self) { return std::tie(self.effects, self.renewals, self.events); }
+
+  bool changes() const { return !effects.empty() || !renewals.empty(); }
+};
+
+struct Prepared {
+  uint32_t decider = 0;
+  uint64_t floor = 0;  // its effects have revisions above this one
+  std::vector<uint16_t> slots;
+  static auto Fields(auto& self) { return std::tie(self.decider, self.floor, self.slots); }
+};
+
+struct Decided {
+  uint64_t floor = 0;                // as Prepared's
+  std::vector<uint32_t> partitions;  // that are prepared
+  static auto Fields(auto& self) { return std::tie(self.floor, self.partitions); }
+};
+
+std::string PreparedName(uint16_t first_slot, const FarId& id);
+std::string DecidedName(uint16_t first_slot, const FarId& id);
+std::string FootingName(uint16_t first_slot, uint32_t partition);
+std::string EncodePrepared(const Prepared& prepared, const FarPart& part);
+std::string EncodeDecided(const Decided& decided);
+std::string EncodeFooting(uint64_t index);
+// `part` may be null.
+[[nodiscard]] bool DecodePrepared(std::string_view value, Prepared* prepared, FarPart* part);
+// What a put of a key of kOwnDatabase stands on; nothing for any other key.
+std::optional<Footing> FootingOf(std::string_view name, std::string_view value);
+// False when the key is one of these records, and damaged.
+[[nodiscard]] bool IsSoundFarRecord(std::string_view name, std::string_view value);
+
+// Those records of a keyspace, by what is asked of them.
+class FarRecords {
+ public:
+  // Before an effect on a key of kOwnDatabase is applied.
+  void Note(const Effect& effect);
+
+  const std::map<FarId, Prepared>& prepared() const { return prepared_; }
+  const std::map<FarId, Decided>& decided() const { return decided_; }
+  // Null: none is prepared there.
+  const FarId* PreparedIn(uint16_t slot) const {
+    const auto it = by_slot_.find(slot);
+    return it == by_slot_.end() ? nullptr : &it->second;
+  }
+
+  // Effects of a far transaction come into the log behind others with later revisions. Given the
+  // largest revision that the store has: up to which one it has all.
+  uint64_t StoredUpTo(uint64_t largest) const;
+  void ForgetStored(uint64_t largest);
+
+ private:
+  // Effects with revisions above `floor` are stored when `revision` is.
+  struct Late {
+    uint64_t floor = 0;
+    uint64_t revision = 0;
+  };
+  void NoteLate(uint64_t floor, uint64_t revision);
+
+  std::map<FarId, Prepared> prepared_;
+  std::map<FarId, Decided> decided_;
+  absl::flat_hash_map<uint16_t, FarId> by_slot_;
+  std::deque<Late> late_;
+};
+
+// What the store's last far transactions with each other partition stand on.
+Result<std::vector<Footing>> ReadFootings(storage::Store* store);
+// For a cluster of which nothing will be committed any more: carries out what is prepared in its
+// stores and decided, and drops the rest, and the footings. `stores`: of all partitions, by id.
+Status EndFarTransactions(std::span<storage::Store* const> stores);
+
+}  // namespace holdfast::data

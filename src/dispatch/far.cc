@@ -1,0 +1,77 @@
+#include "dispatch/far.h"
+
+#include <algorithm>
+#include <atomic>
+#include <memory>
+#include <utility>
+
+#include "base/rng.h"
+#include "dispatch/peer_spread.h"
+#include "engine/client_request.h"
+#include "engine/core.h"
+#include "engine/engine.h"
+#include "partition/far_run.h"
+#include "replica/hello.h"
+
+namespace holdfast::engine {
+namespace {
+
+// Each process counts from another place among 2^64.
+uint64_t NextFarName() {
+  static std::atomic<uint64_t> next{RandomSeed()};
+  return next.fetch_add(1, std::memory_order_relaxed);
+}
+
+FarSetting FarSettingOf(Core* core) {
+  return {core, &core->engine().map(), core->revisions(), core->engine().collection_options(),
+          [core](uint64_t ms, absl::AnyInvocable<void()> task) {
+            core->RunAfter(ms, std::move(task));
+          }};
+}
+
+}  // namespace
+
+bool MayRunFar(const Core& core, const SpreadRequest& request) {
+  return core.AllRead(replica::kProtocolWithFar) &&
+         std::ranges::all_of(request.commands,
+                             [](const PeerCommand& one) { return MayRunFar(*one.command); });
+}
+
+void RunFar(Client* client, SpreadRequest* request, const ReplyAddress& place, int64_t began_ms,
+            absl::AnyInvocable<void(PeerReply reply, bool needs_one_node)> done) {
+  Core* const core = client->core;
+  const bool may_block = !request->in_transaction && request->commands[0].command->has(kBlocking);
+  Caller caller = request->of_peer.has_value() ? request->of_peer->caller : CallerOf(*client);
+  caller.once = request->once.has_value() ? &*request->once : nullptr;
+  caller.waited_ms = core->clock().MonotonicMs() - began_ms;
+  const bool tells_caches = core->engine().counters().tracking_clients.load() > 0;
+  FarRun::Task task{.name = NextFarName(),
+                    .commands = std::move(request->commands),
+                    .watched = request->watched,
+                    .in_transaction = request->in_transaction,
+                    .awaits_outcome = tells_caches || core->config().notify_key_events != 0};
+  // With ONCE its receipt tells.
+  const bool asks_mark = may_block && request->may_be_done && !request->once.has_value();
+  if (asks_mark) task.mark = MarkOf(core->engine().author_node(), place);
+  auto take = [core, id = client->id, request, asks_mark, tells_caches,
+               done = std::move(done)](FarRun::Result result) mutable {
+    if (Client* const owner = core->FindClient(id)) owner->unblock_far = nullptr;
+    request->commands = std::move(result.task.commands);
+    if (asks_mark) request->may_be_done = result.task.mark.has_value();
+    if (!tells_caches) result.changed.clear();
+    BehindCaches(core, std::move(result.changed),
+                 [done = std::move(done), needs = result.needs_one_node](PeerReply reply) mutable {
+                   done(std::move(reply), needs);
+                 })(std::move(result.reply));
+  };
+  const auto run =
+      std::make_shared<FarRun>(FarSettingOf(core), std::move(task), caller, std::move(take));
+  if (may_block) {
+    client->unblock_far = [weak = std::weak_ptr(run)](bool with_error) {
+      if (const std::shared_ptr<FarRun> waiting = weak.lock()) waiting->Unblock(with_error);
+    };
+  }
+  run->Start();
+}
+
+}  // namespace holdfast::engine

@@ -1,0 +1,24 @@
+// A request over several partitions (dispatch/spread.h) whose leaders are on several nodes, and
+// stay there: the client's core runs it as a far transaction (partition/far_run.h).
+//
+// Loop thread of the client's core.
+#pragma once
+
+#include <absl/functional/any_invocable.h>
+
+#include <cstdint>
+
+#include "dispatch/spread.h"
+
+namespace holdfast::engine {
+
+// Whether all members know far transactions, and nothing in the request is known to need one node.
+bool MayRunFar(const Core& core, const SpreadRequest& request);
+
+// `done` gets the reply, later. PeerReply::NotTogether: the request may run again, as it is then;
+// with `needs_one_node` not far. `place`: of the client's reply. `began_ms`: when it asked;
+// monotonic. REQUIRES: MayRunFar; `request` lives as long as `done`.
+void RunFar(Client* client, SpreadRequest* request, const ReplyAddress& place, int64_t began_ms,
+            absl::AnyInvocable<void(PeerReply reply, bool needs_one_node)> done);
+
+}  // namespace holdfast::engine

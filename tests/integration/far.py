@@ -1,0 +1,482 @@
+#!/usr/bin/env python3
+"""Far transactions: requests over partitions whose leaders are on several nodes, and stay there."""
+
+# also under: tsan asan
+
+import contextlib
+import random
+import signal
+import threading
+import time
+
+from backups import ARCHIVE, archived, moment, recovered, restore, take
+from harness import PATIENCE, Client, Closed, ReplyError, Server, equal, long, main, scaled, temp_dir, test, wait_for
+from nodes import cluster, raft, spread_leaders
+from slots import key_of
+
+PARTITIONS = 4
+KEYS = A, B, C, D = [key_of(partition, PARTITIONS) for partition in range(PARTITIONS)]
+HOUR = 3_600_000
+MOVE = "redis.call('decrby', KEYS[1], ARGV[1]) return redis.call('incrby', KEYS[2], ARGV[1])"
+
+
+def apart(**options) -> list[Server]:
+    """Node 0 leads A and D, node 1 B, node 2 C."""
+    nodes = cluster(partitions=PARTITIONS, **({"rebalance": "no"} | options))
+    spread_leaders(nodes)
+    for each in nodes:
+        with each.client() as c:
+            wait_for("all know the cluster's version", lambda c=c: not isinstance(c.ask("SESSION", "OPEN", "v", 1), ReplyError))
+    spread_leaders(nodes)
+    return nodes
+
+
+def are_apart(nodes: list[Server]) -> bool:
+    return all(raft(nodes[p % 3], f"partition_{p}")["role"] == "leader" for p in range(PARTITIONS))
+
+
+def far(nodes: list[Server]) -> int:
+    """How many far transactions have run."""
+    counts = []
+    for each in nodes:
+        with each.client() as c:
+            counts.append(int(c.info("stats")["far_transactions"]))
+    return sum(counts)
+
+
+def transaction(client: Client, *commands):
+    return client.pipeline([("MULTI",), *commands, ("EXEC",)])[-1]
+
+
+def wait_blocked(nodes: list[Server], count: int) -> None:
+    def blocked() -> bool:
+        with contextlib.ExitStack() as stack:
+            clients = [stack.enter_context(each.client()) for each in nodes]
+            return sum(int(c.info("clients")["blocked_clients"]) for c in clients) == count
+
+    wait_for(f"{count} wait", blocked)
+
+
+@contextlib.contextmanager
+def working(*works):
+    """Calls each function again and again meanwhile, on a thread of its own."""
+    stop, faults = threading.Event(), []
+
+    def run(work):
+        try:
+            while not stop.is_set():
+                work()
+        except Exception as fault:
+            faults.append(fault)
+
+    threads = [threading.Thread(target=run, args=(work,)) for work in works]
+    for thread in threads:
+        thread.start()
+    try:
+        yield
+    finally:
+        stop.set()
+        for thread in threads:
+            thread.join()
+    if faults:
+        raise faults[0]
+
+
+def random_command() -> tuple:
+    """On few keys, mostly of the right type."""
+
+    def key(kind: str) -> str:
+        return f"{{{random.choice(KEYS)}}}{kind if random.random() < 0.95 else random.choice('slehzx')}"
+
+    s, t, l, m, e, f, h, z, y, x = (key(kind) for kind in "sslleehzzx")  # noqa: E741
+    word, number = random.choice("abcdefgh"), random.randrange(20)
+    kind = random.choice("slehzx")
+    return random.choice(
+        [
+            ("MSET", s, number, t, word), ("MSETNX", s, 1, t, 2), ("MGET", s, t, l), ("APPEND", s, word), ("INCR", s),
+            ("SETRANGE", s, number, word), ("BITOP", "XOR", key("s"), s, t), ("LCS", s, t), ("GETDEL", s),
+            ("RPUSH", l, word, number), ("LMOVE", l, m, "LEFT", "RIGHT"), ("LMPOP", 2, l, m, "RIGHT"), ("LINSERT", l, "AFTER", word, 1),
+            ("BLMOVE", l, m, "RIGHT", "LEFT", 0.001), ("SORT", l, "ALPHA", "STORE", m), ("SORT", l, "BY", "nosort", "GET", f"{{{A}}}*"),
+            ("SADD", e, word, number), ("SMOVE", e, f, word), ("SUNIONSTORE", key("e"), e, f), ("SINTERCARD", 2, e, f),
+            ("HSET", h, word, number), ("HDEL", h, word), ("HPEXPIREAT", h, 4_000_000_000_000, "FIELDS", 1, word),
+            ("ZADD", z, number, word), ("ZUNIONSTORE", key("z"), 2, z, y), ("ZMPOP", 2, z, y, "MIN"), ("ZRANGESTORE", z, y, 0, 2),
+            ("XADD", x, "0-*", word, number), ("XGROUP", "CREATE", x, "g", 0), ("XREAD", "STREAMS", x, key("x"), 0, 0),
+            ("XREADGROUP", "GROUP", "g", word, "COUNT", 1, "NOACK", "STREAMS", x, key("x"), ">", ">"),
+            ("RENAME", key(kind), key(kind)), ("COPY", key(kind), key(kind), "REPLACE"), ("COPY", s, t, "DB", 1), ("MOVE", l, 1),
+            ("DEL", key(kind), key(kind)), ("EXISTS", s, l, h), ("PEXPIREAT", key(kind), 4_000_000_000_000 + number),
+            ("PERSIST", key(kind)), ("TYPE", key(kind)),
+            ("EVAL", f"return redis.call('rpush', '{{{B}}}l', redis.call('llen', '{{{C}}}l'))", 1, s),
+        ]
+    )  # fmt: skip
+
+
+def whole(client: Client) -> dict:
+    """All that those commands may have left."""
+    reads = {
+        "string": lambda key: client("GET", key),
+        "list": lambda key: client("LRANGE", key, 0, -1),
+        "set": lambda key: sorted(client("SMEMBERS", key)),
+        "hash": lambda key: [(f, client("HGET", key, f), client("HPEXPIRETIME", key, "FIELDS", 1, f)) for f in sorted(client("HKEYS", key))],
+        "zset": lambda key: client("ZRANGE", key, 0, -1, "WITHSCORES"),
+        "stream": lambda key: (client("XRANGE", key, "-", "+"), client("XINFO", "GROUPS", key)),
+    }
+    found = {}
+    for db in (1, 0):
+        client("SELECT", db)
+        for key in client("KEYS", "{*"):
+            found[db, key] = (reads[client("TYPE", key)](key), client("PEXPIRETIME", key))
+    return found
+
+
+def compare_with_one_node(count: int, **options) -> None:
+    nodes, alone = apart(**options), Server(partitions=1).client()
+    clients = [each.client() for each in nodes]
+    for _ in range(scaled(count)):
+        commands = [random_command() for _ in range(random.choice([1, 1, 2, 6]))]
+        requests = commands if len(commands) == 1 else [("MULTI",), *commands, ("EXEC",)]
+        equal(repr(random.choice(clients).pipeline(requests)), repr(alone.pipeline(requests)), str(commands))
+    assert are_apart(nodes) and far(nodes) > scaled(count) // 4
+    expected = whole(alone)
+    equal(whole(clients[0]), expected)
+    for each in nodes:
+        each.kill()
+    for each in nodes:
+        each.launch()
+    nodes[1].wait_ready()
+    with nodes[1].client() as c:
+        wait_for("all lead", lambda: not isinstance(c.ask("DBSIZE"), ReplyError))
+        equal(whole(c), expected)
+
+
+@test
+def commands_do_what_they_do_on_one_node():
+    compare_with_one_node(600)
+
+
+@long
+@test
+def also_with_values_that_leave_memory():
+    compare_with_one_node(6000, resident_memory=1, flush_interval_ms=10, cores=2)
+
+
+@test
+def leaders_come_together_as_a_habit_or_when_a_request_needs_that():
+    nodes = apart()
+    with nodes[1].client() as c:
+        equal(c("MSET", A, 1, B, 2), "OK")
+        assert are_apart(nodes)
+        large = "x" * (5 << 20)
+        c("SET", C, large)
+        equal(c("EXISTS", B, C), 2)  # which needs no value
+        assert are_apart(nodes)
+        for request, reply in [
+            (("MGET", B, C), [b"2", large.encode()]),
+            (("EVAL", "return redis.call('dbsize')", 2, A, B), 3),
+            (("SWAPDB", 1, 2), "OK"),
+        ]:
+            equal(c(*request), reply)
+            assert not are_apart(nodes), request[0]
+            spread_leaders(nodes)
+        equal(c("CONFIG", "SET", "rebalance", "yes"), "OK")
+        wait_for("they come together", lambda: c("MGET", A, B) == [b"1", b"2"] and not are_apart(nodes))
+
+
+@test
+def watched_keys_and_guards():
+    nodes = apart()
+    with nodes[0].client() as c, nodes[2].client() as other:
+        for changed, reply in [(B, None), (D, ["OK", "OK"])]:
+            c("WATCH", B, C)
+            other("MSET", changed, "x", A, "x")
+            equal(transaction(c, ("SET", A, 1), ("SET", C, 1)), reply)
+        revision = c("GETREV", B)[1]
+        equal(str(transaction(c, ("IFREV", B, revision + 1), ("SET", A, 2))), f"CHANGED {B}")
+        equal(transaction(c, ("IFREV", B, revision), ("SET", A, 2)), ["OK", "OK"])
+        token = c("LOCK", f"{{{C}}}lock", "me", HOUR)
+        assert str(transaction(c, ("HELD", f"{{{C}}}lock", token + 1), ("SET", A, 3))).startswith("LOCKLOST")
+        equal(transaction(c, ("HELD", f"{{{C}}}lock", token), ("INCR", A)), ["OK", 3])
+    assert are_apart(nodes)
+
+
+@test
+def locks_leases_and_sessions():
+    nodes = apart()
+    with nodes[0].client() as c, nodes[1].client() as other:
+        tokens = c("LOCKM", 2, B, C, "me", HOUR // 2)
+        equal(other("LOCKM", 2, A, C, "you", HOUR), None)
+        equal(c("LOCKM", 2, B, C, "me", HOUR), tokens)
+        equal(transaction(c, ("EXTEND", B, 50, "OWNER", "me"), ("EXTEND", C, 50, "OWNER", "me")), [1, 1])
+        later = other("LOCKM", 2, B, C, "you", HOUR, "WAIT", 5000 * PATIENCE)
+        assert min(later[1::2]) > max(tokens[1::2])
+        c("SESSION", "OPEN", D, HOUR)
+        mine = [f"{{{key}}}mine" for key in (B, C)]
+        equal(transaction(c, ("LOCK", mine[0], "me", "SESSION", D), ("SET", mine[1], 1, "SESSION", D))[1], "OK")
+        equal(c("EXISTS", *mine), 2)
+        equal(c("DEL", D, B + "nothing"), 1)
+        wait_for("its keys end with it", lambda: c("EXISTS", *mine) == 0)
+    assert are_apart(nodes)
+
+
+@test
+def keys_expire_and_memory_is_bounded():
+    nodes = apart()
+    with nodes[0].client() as c:
+        for each in nodes:
+            with each.client() as x:
+                x("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+        equal(transaction(c, ("SET", B, 1, "PX", 20), ("SET", C, 1)), ["OK", "OK"])
+        wait_for("it expires", lambda: c("MGET", B, C) == [None, b"1"])
+        equal(c("CONFIG", "SET", "maxmemory", 1), "OK")
+        wait_for("all nodes refuse", lambda: str(c.ask("MSET", B, 1, C, 1)).startswith("OOM"))
+        equal(c("DEL", B + "nothing", C, A), 1)
+        equal(c("CONFIG", "SET", "maxmemory", 0, "request-changes-limit", 1 << 20), "OK")
+        big = "x" * 600_000
+        wait_for("it is too much", lambda: "request-changes-limit" in str(c.ask("MSET", A, big, C, big)))
+        equal(c("EXISTS", A, C), 0)
+    assert are_apart(nodes)
+
+
+@test
+def once_keeps_its_reply_with_the_decision():
+    nodes = apart()
+    for each in nodes:
+        with each.client() as c:
+            equal(c("ONCE", "first", "EVAL", MOVE, 2, B, C, 5), 5)
+            equal(transaction(c, ("ONCE", "second"), ("INCR", A), ("INCR", B)), ["OK", 1, -4])
+            equal(c("ONCE", "third", "BLPOP", f"{{{B}}}l", f"{{{C}}}l", 0.01), None)
+            c("RPUSH", f"{{{C}}}l", "x")
+            assert c.error("ONCE", "first", "EVAL", MOVE, 2, B, C, 6).startswith("ONCEMISMATCH")
+    assert are_apart(nodes)
+
+
+@test
+def scripts_get_the_keys_that_they_come_to():
+    nodes = apart()
+    chain = "local key = KEYS[1] while redis.call('exists', key) == 1 do key = redis.call('get', key) end redis.call('set', key, ARGV[1]) return key"
+    for i, each in enumerate(nodes):
+        with each.client() as c, nodes[0].client() as listens:
+            c("MSET", A, B, B, C, C, D)
+            equal(c("EVAL", chain, 1, A, "end"), D.encode())
+            equal(c("GETDEL", D), b"end")
+            listens("SUBSCRIBE", "news")
+            script = f"redis.call('publish', 'news', redis.call('incr', '{{{C}}}n')) return redis.call('get', '{B}')"
+            equal(c("EVAL", script, 0), C.encode())
+            equal(listens.read(), [b"message", b"news", str(i + 1).encode()])
+            assert listens.is_silent(0.02)
+    assert are_apart(nodes)
+
+
+@test
+def who_waits_is_served_in_his_turn():
+    nodes = apart()
+    with nodes[0].client() as c:
+        waiting = [nodes[i % 3].client() for i in range(6)]
+        for i, each in enumerate(waiting):
+            each.send("BLPOP", *([C] if i == 2 else [B, C]), 0)
+            wait_blocked(nodes, i + 1)
+            assert each.is_silent(0.02 * PATIENCE)
+        equal(c("RPUSH", C, *range(6)), 6)
+        equal([each.read() for each in waiting], [[C.encode(), str(i).encode()] for i in range(6)])
+        equal(c("BLPOP", B, C, 0.05), None)
+        first, second = waiting[:2]
+        first.send("BLMOVE", B, C, "LEFT", "LEFT", 0)
+        second.send("BLPOP", A, C, 0)
+        wait_blocked(nodes, 2)
+        equal(transaction(c, ("RPUSH", B, "x"), ("SET", D, 1)), [1, "OK"])
+        equal((first.read(), second.read()), (b"x", [C.encode(), b"x"]))
+        first.send("XREAD", "BLOCK", 0, "STREAMS", B, C, "$", "$")
+
+        def entries():
+            c("XADD", C, "*", "f", "v")
+            with contextlib.suppress(TimeoutError):
+                return first.read(0.05)
+
+        equal(wait_for("it gets an entry", entries)[0][0], C.encode())
+    assert are_apart(nodes)
+
+
+@test
+def a_wait_can_be_ended_and_outlasts_its_leaders():
+    nodes = apart()
+    with nodes[0].client() as c, nodes[0].client() as waits:
+        own = waits("CLIENT", "ID")
+        for how, reply in [("TIMEOUT", "None"), ("ERROR", "UNBLOCKED")]:
+            waits.send("BLPOP", B, C, 0)
+            wait_blocked(nodes, 1)
+            equal(c("CLIENT", "UNBLOCK", own, how), 1)
+            assert str(waits.read()).startswith(reply)
+        with nodes[0].client() as leaves:
+            leaves.send("BLPOP", B, C, 0)
+            wait_blocked(nodes, 1)
+        wait_blocked(nodes, 0)
+        equal(c("RPUSH", C, "stays"), 1)
+        equal(c("LMPOP", 2, B, C, "LEFT"), [C.encode(), [b"stays"]])
+        waits.send("BLPOP", B, C, 0)
+        wait_blocked(nodes, 1)
+        nodes[2].kill()
+        wait_for("another node leads", lambda: c.ask("SET", f"{{{C}}}k", 1) == "OK")
+        equal(c("RPUSH", C, "x"), 1)
+        equal(waits.read(), [C.encode(), b"x"])
+
+
+@test
+def a_transaction_has_one_revision_in_each_history():
+    nodes = apart()
+    with nodes[1].client() as c:
+        numbered = f"{{{B}}}n:"
+        for prefix in ("all:", numbered):
+            c("HISTORY", "KEEP", prefix, HOUR)
+        names = [f"all:{{{key}}}" for key in KEYS]
+        cursor, number = c("REVISION", "all:"), c("REVISION", numbered)
+        spread_leaders(nodes)
+        for i in range(scaled(30)):
+            c("MSET", *[word for name in [*names, numbered + "a", numbered + "b"] for word in (name, i)])
+            c("SET", numbered + "c", i)
+            changes = c("CHANGES", "all:", "AFTER", cursor)
+            equal(len(changes[1]), len(names))
+            equal(len({change[3] for change in changes[1]}), 1)
+            cursor = changes[0]
+            equal([c("GETREV", numbered + name)[1] for name in "abc"], [number + 2 * i + 1] * 2 + [number + 2 * i + 2])
+    assert are_apart(nodes)
+
+
+@test
+def caches_and_subscribers_hear_of_it():
+    nodes = apart(notify_keyspace_events="KEA")
+    with nodes[0].client(resp=3) as caches, nodes[1].client() as listens, nodes[0].client() as c:
+        caches("CLIENT", "TRACKING", "ON")
+        listens("SUBSCRIBE", "__keyevent@0__:rename_to")
+        c("SET", B, 1)
+        equal(caches("GET", C), None)
+        equal(c("RENAME", B, C), "OK")
+        equal(list(caches.read()), [b"invalidate", [C.encode()]])
+        equal(listens.read()[2], C.encode())
+
+
+class Bank:
+    """Accounts in all partitions, whose sum is 0, and a count of the transfers beside each."""
+
+    def __init__(self, nodes: list[Server], accounts: int, lenient=False):
+        self.nodes, self.lenient = nodes, lenient
+        self.accounts = [f"{{{KEYS[i % PARTITIONS]}}}{i}" if i < PARTITIONS else f"account:{i}" for i in range(accounts)]
+        self.done = self.unknown = 0
+        self.lock = threading.Lock()
+        self.local = threading.local()
+
+    def ask(self, requests: list[tuple]):
+        try:
+            if not hasattr(self.local, "client"):
+                self.local.client = random.choice(self.nodes).client()
+                if random.random() < 0.5:
+                    self.local.client("READONLY")
+            reply = self.local.client.pipeline(requests)[-1]
+        except (OSError, Closed, ReplyError):
+            if not self.lenient:
+                raise
+            self.local.__dict__.pop("client", None)
+            time.sleep(0.01)
+            return ReplyError("INDOUBT the connection has ended")
+        if isinstance(reply, ReplyError):
+            assert self.lenient and any(word in str(reply) for word in ("INDOUBT", "TRYAGAIN", "CLUSTERDOWN")), reply
+        return reply
+
+    def transfer(self) -> None:
+        source, target = random.sample(self.accounts, 2)
+        amount = random.randrange(1, 100)
+        hidden = f"redis.call('incrby', '{target}', ARGV[1]) redis.call('decrby', KEYS[1], ARGV[1]) return redis.call('incr', 'count')"
+        moves = [("DECRBY", source, amount), ("INCRBY", target, amount), ("INCR", "count")]
+        before = self.done
+        reply = self.ask(random.choice([[("MULTI",), *moves, ("EXEC",)], [("EVAL", hidden, 1, source, amount)]]))
+        with self.lock:
+            self.unknown += isinstance(reply, ReplyError) and "INDOUBT" in str(reply)
+            self.done += not isinstance(reply, ReplyError)
+        if not isinstance(reply, ReplyError):
+            assert (reply[-1] if isinstance(reply, list) else reply) > before
+
+    def audit(self) -> None:
+        before = self.done
+        count = self.ask([("GET", "count")])
+        assert isinstance(count, ReplyError) or int(count or 0) >= before
+        values = self.ask([("MGET", *self.accounts)])
+        assert isinstance(values, ReplyError) or sum(int(value or 0) for value in values) == 0, values
+
+    def check(self, client: Client, is_whole=True) -> None:
+        *values, count = wait_for("it answers", lambda: (reply := client.ask("MGET", *self.accounts, "count")) and isinstance(reply, list) and reply)
+        equal(sum(int(value or 0) for value in values), 0)
+        assert int(count or 0) <= self.done + self.unknown and (not is_whole or int(count) >= self.done)
+
+    def works(self) -> list:
+        return [self.transfer] * 5 + [self.audit] * 2
+
+
+@test
+def nobody_sees_half_and_nobody_starves():
+    nodes = apart(cores=2)
+    bank = Bank(nodes, 6)
+    with working(*bank.works()), nodes[0].client() as c:
+        while bank.done < scaled(400):
+            assert c("DBSIZE") <= 8
+            assert c("INCRBY", bank.accounts[1], 0) is not None
+    bank.check(nodes[0].client())
+    assert are_apart(nodes)
+
+
+def all_or_nothing(rounds: int) -> None:
+    nodes = apart(cores=2)
+    bank = Bank(nodes, 12, lenient=True)
+    with working(*bank.works()):
+        for _ in range(rounds):
+            before, victim = bank.done, random.choice(nodes)
+            wait_for("transfers go on", lambda before=before: bank.done > before + scaled(30))
+            fault = random.choice(["kill", "kill", "stop", "transfer"])
+            if fault == "kill":
+                victim.kill()
+                victim.start()
+            elif fault == "stop":
+                victim.process.send_signal(signal.SIGSTOP)
+                time.sleep(random.uniform(0.1, 1.5))
+                victim.process.send_signal(signal.SIGCONT)
+            spread_leaders(random.sample(nodes, 3))
+    bank.check(nodes[0].client())
+
+
+@test
+def all_or_nothing_when_nodes_fail():
+    all_or_nothing(2)
+
+
+@long
+@test
+def all_or_nothing_when_many_nodes_fail():
+    all_or_nothing(40)
+
+
+@long
+@test
+def backups_moments_and_a_recovery_have_whole_transactions():
+    archive = temp_dir() / "archive"
+    nodes = apart(log_archive_dir=archive, **ARCHIVE)
+    bank = Bank(nodes, 12, lenient=True)
+    backups, moments = [], []
+    with working(*bank.works()):
+        for i in range(8):
+            wait_for("transfers go on", lambda before=bank.done: bank.done > before + 20)
+            backups.append(take(nodes[i % 3]))
+            moments.append(moment())
+        archived(*nodes)
+        for each in nodes:
+            each.kill()
+    for backup, until in zip(backups, moments):
+        for options in ([], ["--until", until, "--log-archive-dir", archive, "--partitions", 3]):
+            server = Server(restore(backups[0] if options else backup, *options)[0])
+            bank.check(server.client(), is_whole=False)
+            server.terminate()
+    for each in nodes:
+        each.options.pop("log_archive_dir")
+        recovered(each)
+        bank.check(each.client(), is_whole=False)
+        each.terminate()
+
+
+if __name__ == "__main__":
+    main()
