@@ -289,6 +289,11 @@ loop-stall-limit: 10000
 # 3600000; CONFIG SET)
 cluster-retry-timeout: 2000
 
+# Whether partitions that a request uses together come to one leader, where such requests are
+# quickest. no: leaders stay where they are, so that several nodes share the load, and the request
+# runs as a far transaction. (CONFIG SET, for the whole cluster)
+rebalance: yes
+
 # How a node makes sure that a read sees every write acknowledged before it: quorum: a majority
 # confirms, after the read has arrived, that the leader still leads; lease: the leader answers by
 # itself while a majority has promised to elect nobody else, which is as safe as the nodes'

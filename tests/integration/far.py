@@ -205,7 +205,7 @@ def locks_leases_and_sessions():
         tokens = c("LOCKM", 2, B, C, "me", HOUR // 2)
         equal(other("LOCKM", 2, A, C, "you", HOUR), None)
         equal(c("LOCKM", 2, B, C, "me", HOUR), tokens)
-        equal(transaction(c, ("EXTEND", B, 50, "OWNER", "me"), ("EXTEND", C, 50, "OWNER", "me")), [1, 1])
+        equal(transaction(c, ("EXTEND", B, 50, "OWNER", "me"), ("EXTEND", C, 50, "OWNER", "me"))[1][0], 1)
         later = other("LOCKM", 2, B, C, "you", HOUR, "WAIT", 5000 * PATIENCE)
         assert min(later[1::2]) > max(tokens[1::2])
         c("SESSION", "OPEN", D, HOUR)

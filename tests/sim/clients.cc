@@ -240,7 +240,7 @@ void Clients::TakeReply(uint64_t c, const resp::Reply& reply) {
     return;
   }
   for (size_t i = 0; i < client.request.steps.size(); ++i) {
-    TakeStep(&client.request.steps[i], reply.elements[i]);
+    TakeStep(&client.request.steps[i], whole ? reply.elements[i] : reply);
   }
   for (size_t i = 0; i < operations.size(); ++i) {
     const resp::Reply& result = whole ? reply.elements[i] : reply;
@@ -511,9 +511,17 @@ Request Clients::Pair(uint32_t partition, uint64_t c) {
   return request;
 }
 
-// One node has to lead all partitions of it: that of the first one.
+// It is sent to the leader of the first partition, where the others come.
 Request Clients::OnLists(uint64_t c) {
   Request request;
+  if (options_.reads_lists && rng_.Chance(1, 3)) {
+    request.partition = static_cast<uint32_t>(rng_.Below(options_.partitions));
+    linear::ListStep step;
+    step.list = Key(request.partition, "t", rng_.Below(kLists));
+    AddStep(&request, std::move(step));
+    request.is_spread = false;
+    return request;
+  }
   for (uint64_t n = 2 + rng_.Below(4); n > 0; --n) {
     const auto partition = static_cast<uint32_t>(rng_.Below(options_.partitions));
     linear::ListStep step;

@@ -61,6 +61,7 @@ class Clients {
     bool long_commands = false;  // asks for what looks at many elements, too
     bool repeats = false;        // sends every other request with ONCE
     bool spreads = false;        // asks for transactions over several partitions
+    bool reads_lists = false;    // and for single ones of their lists, at followers too
     Mutant mutant = Mutant::kNone;
   };
   Clients(Host* host, const Options& options, uint64_t seed, Report* report);

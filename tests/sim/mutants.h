@@ -59,6 +59,15 @@ enum class Mutant : uint8_t {
   kRequestsTwice,  // requests are repeated on their way
   kNewIdEachTime,  // who repeats a request with ONCE takes another id
 
+  // ---- Far transactions.
+  kPreparedEarly,     // a partition says that it is prepared before that is committed
+  kPreparedUnheld,    // or although the hold has ended
+  kDecidedEarly,      // the others hear of a decision before it is committed
+  kLostDecisionIsNo,  // a decision that isn't answered is taken for no
+  kUndecidedIsNo,     // a partition that asks takes "not yet" for no
+  kForgottenEarly,    // a decision is forgotten before all know it
+  kReadsNotHeld,      // what only reads is answered although a hold has ended
+
   // ---- Histories; these are the last ones.
   kClockNotPassed,   // a leader closes a revision, and its clock stays below it
   kUntilNotLogged,   // the log doesn't say how far a leader may have closed revisions
@@ -74,6 +83,9 @@ enum class Mutant : uint8_t {
   kLetGoEarly,       // memory lets go of changes before the store has them
 };
 
+inline bool IsOfFar(Mutant mutant) {
+  return mutant >= Mutant::kPreparedEarly && mutant <= Mutant::kReadsNotHeld;
+}
 inline bool IsOfHistories(Mutant mutant) { return mutant >= Mutant::kClockNotPassed; }
 
 }  // namespace holdfast::sim

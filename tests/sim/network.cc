@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "far.h"
 #include "raft/membership.h"
 #include "replica/message_codec.h"
 #include "snapshot/snapshot_items.h"
@@ -50,6 +51,17 @@ void World::Machine::Flush() {
 
 void World::Machine::Deliver(const engine::ReplyAddress& address, std::string reply) {
   world_->SendReply(id_, address, std::move(reply));
+}
+
+void World::Machine::Call(raft::NodeId to, std::function<void(Node*)> what) {
+  if (to == id_) return Later(0, std::move(what));
+  if (to > world_->machines_.size() || world_->cut_.contains({id_, to}) ||
+      world_->rng_.Below(1000) < world_->weather_.loss_per_mille / 4) {
+    return;
+  }
+  world_->After(world_->Latency(), [there = &world_->At(to), what = std::move(what)] {
+    if (there->node() != nullptr) there->Later(0, what, Way::kPeers);
+  });
 }
 
 uint64_t World::Latency() {
@@ -242,6 +254,11 @@ void World::SendRequest(raft::NodeId node, const Request& request,
           0,
           [request, address](Node* at) {
             if (request.is_spread) return at->ServeSpread(request.db, request.commands, address);
+            // One partition is enough for a far transaction.
+            if (at->far() != nullptr && at->far()->Run(request.db, request.commands, request.once,
+                                                       address, /*must=*/false)) {
+              return;
+            }
             at->Serve(request.partition, request.db, request.commands, request.once, address);
           },
           Machine::Way::kClients);

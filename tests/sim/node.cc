@@ -1,4 +1,5 @@
 #include "node.h"
+#include "far.h"
 
 #include <algorithm>
 #include <utility>
@@ -171,6 +172,7 @@ Node::Node(Disks* disks, NodeOptions options)
   CHECK((options_.journals == nullptr) != (options_.surroundings == nullptr));
   stats_.commands.resize(commands::Table().size());
   if (mutant_ == Mutant::kLeaseShort) late_clock_ = std::make_unique<LateClock>(options_.clock);
+  if (options_.runs_far) far_ = std::make_unique<Far>(this);
 }
 
 Node::~Node() = default;
@@ -403,7 +405,8 @@ void Node::Tick() {
   host_->Tick();
   for (const Slot& slot : slots_) slot.partition->Tick();
   // Leaders with clocks of their own close revisions, too.
-  const bool stay_apart = options_.has_histories && clock().MonotonicMs() / 1500 % 3 == 2;
+  const int64_t third = clock().MonotonicMs() / 1500 % 3;
+  const bool stay_apart = options_.runs_far ? third != 0 : options_.has_histories && third == 2;
   if (options_.spreads && !stay_apart) BringTogether(/*must=*/true);
   if (snapshots_ != nullptr) snapshots_->Tick();
 }

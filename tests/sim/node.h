@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -30,6 +31,8 @@
 
 namespace holdfast::sim {
 
+class Far;
+class Node;
 class Snapshots;
 
 // Stores whose directories can fail to change: the places where a switch (storage/store_switch.h)
@@ -88,6 +91,10 @@ class Surroundings : public replica::MessageSink {
   virtual bool SendItem(raft::NodeId to, replica::ItemKind kind, std::string_view bytes) = 0;
   virtual void Deliver(const engine::ReplyAddress& address, std::string reply) = 0;
   virtual uint64_t SnapshotBytesPerSecond() const = 0;
+  // Runs `what` at this node later, unless its process ends before.
+  virtual void After(uint64_t us, std::function<void(Node*)> what) = 0;
+  // The same at any node, as a message does: late, or never.
+  virtual void Call(raft::NodeId to, std::function<void(Node*)> what) = 0;
 };
 
 struct NodeOptions {
@@ -111,6 +118,7 @@ struct NodeOptions {
   // the first one, since one node has to lead them all.
   bool spreads = false;
   bool has_histories = false;  // then they stay apart for a third of the time
+  bool runs_far = false;       // then for two thirds, and it runs far transactions
 };
 
 inline constexpr uint64_t kHashSeed = 12345;
@@ -178,6 +186,7 @@ class Node final : public engine::PartitionHost {
   replica::Host* host() { return host_.get(); }
   const replica::Host* host() const { return host_.get(); }
   Snapshots* snapshots() { return snapshots_.get(); }
+  Far* far() { return far_.get(); }
   const NodeOptions& options() const { return options_; }
   Disks* disks() { return disks_; }
   // Runs the commands as they come from a client, several as one transaction; the reply goes to
@@ -219,6 +228,8 @@ class Node final : public engine::PartitionHost {
   void NeedsTurnEnd(engine::Partition* partition) override;
   void ContinueLater(engine::Partition* partition) override;
   void WaitsForOthers(engine::Partition* partition) override;
+  void SendFar(uint32_t partition, engine::FarMessage message,
+               absl::AnyInvocable<void(engine::PeerReply)> done) override;
   void TellWaiting() override { tells_waiting_ = true; }
 
   uint64_t step_downs() const { return step_downs_; }
@@ -300,7 +311,9 @@ class Node final : public engine::PartitionHost {
   uint64_t jobs_handed_over_ = 0;
   mutable uint64_t memory_asked_ = 0;
   bool dead_ = false;
-  std::unique_ptr<Snapshots> snapshots_;  // last: it uses the rest
+  // Last: they use the rest.
+  std::unique_ptr<Far> far_;
+  std::unique_ptr<Snapshots> snapshots_;
 };
 
 }  // namespace holdfast::sim

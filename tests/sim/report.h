@@ -37,6 +37,7 @@ enum class Count : uint8_t {
   kOperationsFailed,
   kOperationsInDoubt,
   kSpread,  // transactions over several partitions, whatever came of them
+  kFar,     // entries that carry out far ones
   kHistories,
   kStatesCompared,
   kClosings,  // rounds of HISTORY CLOSE that all leaders have answered

@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "commands.h"
+#include "far.h"
 #include "node.h"
 #include "partition/span.h"
 #include "request/errors.h"
@@ -96,6 +97,11 @@ bool Node::BringTogether(bool) {
   return true;
 }
 
+void Node::SendFar(uint32_t partition, engine::FarMessage message,
+                   absl::AnyInvocable<void(engine::PeerReply)> done) {
+  far_->Send(partition, std::move(message), std::move(done));
+}
+
 void Node::ServeSpread(uint32_t db, const std::vector<std::vector<std::string>>& commands,
                        const engine::ReplyAddress& address) {
   std::vector<std::vector<std::string_view>> views;
@@ -112,6 +118,8 @@ void Node::ServeSpread(uint32_t db, const std::vector<std::vector<std::string>>&
       if (!known && is_needed) involved.push_back(partition);
     }
   }
+  const bool is_near = std::ranges::all_of(involved, &engine::Partition::ready);
+  if (far_ != nullptr && far_->Run(db, commands, {}, address, /*must=*/!is_near)) return;
   for (engine::Partition* const partition : involved) {
     const engine::Admission admission = partition->Admit({address, {}}, requests, false);
     if (admission.runs() && partition->ready()) continue;

@@ -18,6 +18,18 @@ std::string_view Bytes(const raft::Entry& entry) {
   return entry.payload == nullptr ? std::string_view() : std::string_view(*entry.payload);
 }
 
+// Then its revisions may be below those of other slots.
+bool CarriesOutFar(std::string_view payload) {
+  bool carries_out = false;
+  // What is damaged is found when it is applied.
+  (void)data::ForEachEffect(payload, [&carries_out](const data::Effect& effect) {
+    const std::string_view word = effect.kind == data::EffectKind::kPut ? "decided" : "prepared";
+    carries_out |= effect.database == data::kOwnDatabase && effect.key.substr(2).starts_with(word);
+    return Status::Ok();
+  });
+  return carries_out;
+}
+
 }  // namespace
 
 Truth::Truth(uint32_t partitions, raft::Membership founding, Report* report)
@@ -172,8 +184,10 @@ bool Truth::Advance(uint32_t partition) {
     if (!verdict.ok() || verdict.value().open) return false;
     if (verdict.value().is_void) payload = payload.substr(0, verdict.value().in_force);
     if (!payload.empty()) {
-      const uint64_t before = group.revision;
-      CheckRevisions(partition, entry, payload);
+      const bool is_far = CarriesOutFar(payload);
+      (*report_)[Count::kFar] += is_far ? 1 : 0;
+      const uint64_t before = is_far ? 0 : group.revision;
+      CheckRevisions(partition, entry, payload, is_far);
       const Status applied = group.keyspace->ApplyPayload(payload);
       if (!applied.ok()) {
         Violation(
@@ -188,7 +202,8 @@ bool Truth::Advance(uint32_t partition) {
   return true;
 }
 
-void Truth::CheckRevisions(uint32_t partition, const raft::Entry& entry, std::string_view payload) {
+void Truth::CheckRevisions(uint32_t partition, const raft::Entry& entry, std::string_view payload,
+                           bool is_far) {
   Group& group = groups_[partition];
   const Status status = data::ForEachEffect(payload, [&](const data::Effect& effect) {
     const uint64_t revision = effect.meta.revision;
@@ -197,11 +212,14 @@ void Truth::CheckRevisions(uint32_t partition, const raft::Entry& entry, std::st
     if (effect.kind != data::EffectKind::kDelete && revision == latest) return Status::Ok();
     latest = revision;
     // The changes of a transaction in a history share theirs, which Past looks at.
-    if (revision <= group.revision && effect.history.id == 0) {
+    const bool is_clients = effect.database < data::kOwnDatabase && !effect.key.empty();
+    uint64_t& in_slot = group.slot_revisions[is_clients ? effect.slot : kSlots];
+    const uint64_t before = is_far && is_clients ? in_slot : group.revision;
+    in_slot = std::max(in_slot, revision);
+    if (revision <= before && effect.history.id == 0) {
       Violation(partition, raft::kNoNode,
                 "revision " + std::to_string(revision) + " of entry " +
-                    Text({entry.index, entry.term}) + " comes behind " +
-                    std::to_string(group.revision));
+                    Text({entry.index, entry.term}) + " comes behind " + std::to_string(before));
     }
     group.revision = std::max(group.revision, revision);
     return Status::Ok();

@@ -48,6 +48,7 @@ class Truth {
     std::unique_ptr<txn::Settling> settling;           // what of the entries is in force
     uint64_t revision = 0;                             // the last one given out
     std::map<std::string, uint64_t> revisions;         // by record key
+    std::map<uint16_t, uint64_t> slot_revisions;       // the last one of clients' keys, by slot
   };
   // Of one node in one group.
   struct Known {
@@ -63,7 +64,8 @@ class Truth {
   void Append(uint32_t partition, const raft::Entry& entry);
   // Goes on to the state behind the next entry. False: it isn't known yet what that does.
   bool Advance(uint32_t partition);
-  void CheckRevisions(uint32_t partition, const raft::Entry& entry, std::string_view payload);
+  void CheckRevisions(uint32_t partition, const raft::Entry& entry, std::string_view payload,
+                      bool is_far);
   void Violation(uint32_t partition, raft::NodeId node, const std::string& what);
 
   Report* const report_;

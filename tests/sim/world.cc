@@ -26,6 +26,11 @@ bool HasHistories(uint64_t seed, Mutant mutant) {
   return (seed % 11 == 1 || seed % 11 == 7) && (mutant == Mutant::kNone || IsOfHistories(mutant));
 }
 
+// One seed of seven, none of those in regressions.txt. Other mutants are caught without.
+bool RunsFar(uint64_t seed, Mutant mutant) {
+  return (seed % 7 == 0 && mutant == Mutant::kNone) || IsOfFar(mutant);
+}
+
 }  // namespace
 
 // ---- MachineClock
@@ -266,7 +271,7 @@ World::World(uint64_t seed, Mutant mutant)
   const size_t nodes = std::min(kMostNodes, founders_ + rng_.Below(3));
   partitions_ = rng_.Chance(1, 4) ? 2 : 1;
   // None of those in regressions.txt.
-  const bool has_lists = seed % 7 == 2 || seed % 7 == 6;
+  const bool has_lists = seed % 7 == 2 || seed % 7 == 6 || RunsFar(seed, mutant);
   const bool spreads = has_lists || HasHistories(seed, mutant);
   if (spreads) {
     partitions_ = 2 + static_cast<uint32_t>(seed % 2);
@@ -279,6 +284,8 @@ World::World(uint64_t seed, Mutant mutant)
   options.mutant = mutant;
   options.spreads = spreads;
   options.has_histories = HasHistories(seed, mutant);
+  options.runs_far = RunsFar(seed, mutant);
+  if (options.runs_far) weather_.transfer += 5;  // which takes leaders apart
   options.notes_synced = mutant == Mutant::kNone && weather_.membership == 0 && seed % 4 != 0;
   options.group = RandomGroupConfig();
   options.drops_values = seed % 3 == 1;
@@ -302,6 +309,7 @@ World::World(uint64_t seed, Mutant mutant)
   clients.long_commands = options.gives_way;
   clients.repeats = seed % 5 == 2;
   clients.spreads = has_lists;
+  clients.reads_lists = options.runs_far;
   clients.clients = 2 + rng_.Below(6);
   clients.timeout_us = 200'000 + rng_.Below(1'300'000);
   clients.wander_percent = rng_.Below(40);
@@ -504,6 +512,9 @@ bool World::Converged() {
     if (leader == nullptr || !leader->node()->partition(p)->ready()) return false;
     const raft::Group& best = leader->node()->group(p);
     if (best.changing() || best.commit_index() != best.last_index()) return false;
+    // Nothing is left of far transactions.
+    const engine::Partition& led = *leader->node()->partition(p);
+    if (led.has_holds() || !led.keyspace().far().decided().empty()) return false;
     for (const auto& machine : machines_) {
       if (machine->node() == nullptr) return false;
       if (!raft::IsMemberOf(best.membership(), machine->id())) continue;

@@ -220,6 +220,8 @@ class World::Machine final : public Surroundings {
   bool SendItem(raft::NodeId to, replica::ItemKind kind, std::string_view bytes) override;
   void Deliver(const engine::ReplyAddress& address, std::string reply) override;
   uint64_t SnapshotBytesPerSecond() const override { return world_->snapshot_rate_; }
+  void After(uint64_t us, std::function<void(Node*)> what) override { Later(us, std::move(what)); }
+  void Call(raft::NodeId to, std::function<void(Node*)> what) override;
 
   // ---- signs.cc
   // Null while its process shows none.
