@@ -83,7 +83,13 @@ void BasicTable<Node>::MakeSlots() {
 
 template <typename Node>
 BasicTable<Node>::~BasicTable() {
-  for (SlotTable& slot : slots_) {
+  for (size_t index = 0; index < slots_.size(); ++index) {
+    // A slot without nodes has no segment.
+    if (groups_[index / kGroup] == 0) {
+      index += kGroup - 1;
+      continue;
+    }
+    SlotTable& slot = slots_[index];
     Segment* last = nullptr;
     const auto free_all = [&last, this](Segment* segment) {
       if (segment == nullptr || segment == last) return;

@@ -219,8 +219,9 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
       if (!reply.executed) deadline_ms_ = 0;  // this change of leaders gets its own time
       return WaitForLeaders(client);
     }
-    const bool is_undone = reply.refused || reply.error == kTryAgain ||
-                           reply.error == kClusterDown || reply.error.starts_with("NOPERM ");
+    const bool is_undone = reply.refused || reply.error.starts_with("TRYAGAIN ") ||
+                           reply.error.starts_with("BUSY ") || reply.error == kClusterDown ||
+                           reply.error.starts_with("NOPERM ");
     if (request_.may_be_done && is_undone) reply = PeerReply::Error(kInDoubt);
     EndEarly();
     Finish(client, std::move(reply));
@@ -521,6 +522,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
         return false;
       }
     }
+    for (Partition* const partition : partitions) partition->holds().NoteNearRuns();
     deadline_ms_ = 0;
     Caller caller = request_.of_peer.has_value() ? request_.of_peer->caller : CallerOf(*client);
     if (MayBlock() && std::exchange(request_.may_be_done, false) && WasServed(partitions, caller)) {

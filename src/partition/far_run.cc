@@ -14,6 +14,8 @@ namespace {
 constexpr size_t kMostRuns = 32;
 // What runs for longer would lose its holds, and nobody could kill it.
 constexpr int64_t kLongestRunMs = FarSteps::kHoldMs / 4;
+// Between two attempts of a request that waits for keys, while a script is busy.
+constexpr uint64_t kBusyRetryMs = 100;
 
 }  // namespace
 
@@ -82,7 +84,10 @@ void FarRun::Ask(Steps steps, Then then) {
     auto take = [self = shared_from_this(), partition, then](PeerReply reply) {
       self->TakeAnswer(partition, std::move(reply));
       if (--self->missing_ > 0) return;
-      if (self->error_.has_value()) return self->End(std::move(*self->error_));
+      if (const std::optional<PeerReply> error = std::exchange(self->error_, {})) {
+        const bool waits_on = self->first_blocked_.has_value() && error->error.starts_with("BUSY ");
+        return waits_on ? self->WaitForScript() : self->End(*error);
+      }
       if (self->verdict_ == FarAnswer::Verdict::kYes) return (self.get()->*then)();
       self->EndUndone(self->verdict_ == FarAnswer::Verdict::kNeedsOneNode);
     };
@@ -112,7 +117,7 @@ void FarRun::TakeAnswer(uint32_t partition, PeerReply reply) {
 }
 
 void FarRun::Attempt() {
-  if (unblocked_ == true) return End(PeerReply::Error(kUnblocked));
+  if (unblocked_ == true && EndsWithoutRun()) return;
   ++id_.second;
   runs_ = 0;
   Hold();
@@ -126,7 +131,7 @@ FarHold FarRun::HoldOf(uint32_t partition, bool may_wait) const {
   hold.watched = site.watched;
   hold.writes = writes_;
   hold.may_wait = may_wait;
-  hold.needs_room = needs_room_;
+  hold.needs_room = needs_room_ && !first_blocked_.has_value();
   hold.no_touch = caller_.get().no_touch;
   if (once != nullptr && setting_.map->OfSlot(SlotOf(*once)).id == partition) {
     hold.once = once->Name();
@@ -170,9 +175,9 @@ void FarRun::Held() {
 // ---- The guest
 
 void FarRun::Run() {
-  if (unblocked_ == true) return End(PeerReply::Error(kUnblocked));
   if (++runs_ > kMostRuns) return EndUndone(/*needs_one_node=*/true);
   task_.mark.reset();
+  if (unblocked_ == true) return End(PeerReply::Error(kUnblocked));
   std::vector<Guest::Lent> lent;
   for (const auto& [partition, site] : sites_) lent.push_back({&site.keys, &site.lent});
   requests_.clear();
@@ -214,8 +219,7 @@ void FarRun::Drive(std::unique_ptr<Guest> guest, int64_t until_ms) {
 void FarRun::Conclude(Guest* guest) {
   if (const std::optional<Guest::Blocked>& blocked = guest->blocked()) {
     if (!first_blocked_.has_value()) first_blocked_ = blocked;
-    const int64_t timeout_ms = first_blocked_->wait.timeout_ms;
-    if (unblocked_ == false || (timeout_ms > 0 && WaitedMs() >= timeout_ms)) {
+    if (IsTimeUp()) {
       guest->AnswerInVain(inside_);
       setting_.node->CommandDone(requests_[0], inside_, 0, {});
     }
@@ -382,10 +386,52 @@ void FarRun::Called(uint64_t attempt, PeerReply reply) {
   Attempt();
 }
 
+bool FarRun::IsTimeUp() const {
+  const int64_t timeout_ms = first_blocked_->wait.timeout_ms;
+  return unblocked_ == false || (timeout_ms > 0 && WaitedMs() >= timeout_ms);
+}
+
+bool FarRun::EndsWithoutRun() {
+  if (unblocked_ == true) {
+    End(PeerReply::Error(task_.mark.has_value() ? kInDoubt : kUnblocked));
+    return true;
+  }
+  // It takes a run to keep the reply in a receipt.
+  if (!first_blocked_.has_value() || !IsTimeUp() || caller_.get().once != nullptr) return false;
+  std::string bytes;
+  resp::Writer writer(&bytes, caller_.get().reply_protocol());
+  WriteInVain(first_blocked_->wait.in_vain, &writer);
+  changes_.parts.clear();
+  End(PeerReply::Bytes(std::move(bytes)));
+  return true;
+}
+
+// It keeps its places in the lines.
+void FarRun::WaitForScript() {
+  if (EndsWithoutRun()) return;
+  GiveBack();
+  is_deciding_ = false;
+  verdict_ = FarAnswer::Verdict::kYes;
+  setting_.run_after(kBusyRetryMs, [self = shared_from_this()] { self->Attempt(); });
+}
+
 // ---- The end
+
+void FarRun::GiveBack() {
+  for (auto& [partition, site] : sites_) {
+    const Site::State state = std::exchange(site.state, Site::State::kFree);
+    if (state == Site::State::kPrepared) {
+      Tell(partition, FarOutcome{{id_}, {}});
+    } else if (state != Site::State::kFree) {
+      Tell(partition, FarRelease());
+    }
+  }
+}
 
 void FarRun::EndUndone(bool needs_one_node) {
   ++setting_.node->stats()->far_transactions_undone;
+  // The next run wouldn't know of it.
+  if (unblocked_.has_value() && EndsWithoutRun()) return;
   PeerReply reply = PeerReply::NotTogether();
   reply.executed = !first_blocked_.has_value();
   End(std::move(reply), needs_one_node);
@@ -393,12 +439,8 @@ void FarRun::EndUndone(bool needs_one_node) {
 
 void FarRun::End(PeerReply reply, bool needs_one_node) {
   Result result{std::move(reply), needs_one_node, std::move(task_)};
+  GiveBack();
   for (const auto& [partition, site] : sites_) {
-    if (site.state == Site::State::kPrepared) {
-      Tell(partition, FarOutcome{{id_}, {}});
-    } else if (site.state != Site::State::kFree) {
-      Tell(partition, FarRelease());
-    }
     if (site.is_in_line) Tell(partition, FarLeave());
     if (result.reply.error.empty() && changes_.parts.contains(partition)) {
       result.changed.push_back(partition);

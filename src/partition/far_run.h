@@ -100,8 +100,13 @@ class FarRun : public std::enable_shared_from_this<FarRun> {
   void Succeed();
   void Wait();
   void Called(uint64_t attempt, PeerReply reply);
+  bool IsTimeUp() const;
+  // Whether its wait is over, for all that it can't run now. Then it has ended.
+  bool EndsWithoutRun();
+  void WaitForScript();
 
   // Gives back what it holds, and drops what is prepared.
+  void GiveBack();
   void End(PeerReply reply, bool needs_one_node = false);
   void EndUndone(bool needs_one_node);
 

@@ -91,6 +91,8 @@ class Guest final : public PartitionHost {
   const FarValue& Facts(uint32_t db, std::string_view name) const;
   // A script calls it. Not empty: it can't here, and has to end with this error.
   std::string_view WhyNot(const Command& command);
+  // The run doesn't count, and leaders have to come together.
+  void NeedOneNode() { needs_one_node_ = true; }
   bool lacks_memory() const { return lacks_memory_; }
   // Leases that their leaders haven't found over last while it runs. Monotonic.
   int64_t began_ms() const { return began_ms_; }

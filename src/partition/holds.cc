@@ -9,7 +9,7 @@
 namespace holdfast::engine {
 namespace {
 
-// For so long at most no new hold is given while a request waits for all that there are.
+// For so long at most no new hold is given while a request waits for those that there are.
 constexpr int64_t kMostClosedMs = 50;
 
 bool IsInClockHistory(const data::Database& database, std::string_view name) {
@@ -83,7 +83,14 @@ std::optional<Obstacle> Holds::ObstacleOf(const Request& request, bool has_all,
   const data::Database& database = *partition_->keyspace().Logical(request.db);
   for (const int i : positions) {
     const data::HashedKey key = partition_->keyspace().Hash(request.args[static_cast<size_t>(i)]);
-    if (!partition_->Owns(key.slot) || !Keeps(database, key.key)) continue;
+    if (!partition_->Owns(key.slot)) continue;
+    // These may write into a history of another database.
+    const bool crosses = command.name == "copy" || command.name == "move";
+    for (uint32_t db = 0; crosses && db < data::kLogicalDatabases; ++db) {
+      const data::Database& other = *partition_->keyspace().Logical(db);
+      if (const auto id = InTheWay(other, key.key, /*writes=*/true)) return Obstacle{*id};
+    }
+    if (!Keeps(database, key.key)) continue;
     // Who finds a key expired deletes it.
     const data::Object* const object = heeds_time ? database.table.Find(key) : nullptr;
     const bool writes =
@@ -125,7 +132,8 @@ std::optional<Obstacle> Holds::ObstacleOf(const FarId& id, const Hold& hold) con
 }
 
 bool Holds::IsClosed() const {
-  return host_->clock().MonotonicMs() < std::max(closed_until_ms_, calm_until_ms_);
+  return host_->clock().MonotonicMs() <
+         std::max({closed_until_ms_, near_until_ms_, calm_until_ms_});
 }
 
 bool Holds::IsCalm() const { return host_->clock().MonotonicMs() < calm_until_ms_; }
@@ -136,6 +144,7 @@ void Holds::Wait(const Obstacle& obstacle, std::string origin, HeldRequest reque
   if (obstacle.wants_all && std::exchange(closed_for_, obstacle.id) != obstacle.id) {
     closed_until_ms_ = host_->clock().MonotonicMs() + kMostClosedMs;
   }
+  if (request.is_spread) near_until_ms_ = host_->clock().MonotonicMs() + kMostClosedMs;
   ++partition_->load_.waits_for_holds;
   lines_[obstacle.id].origins.push_back(origin);
   const ColdValue wait{NameOfWait(origin), 0, 0};
@@ -205,7 +214,7 @@ void Holds::Clear() {
   by_slot_.clear();
   lines_.clear();
   stuck_.clear();
-  closed_until_ms_ = 0;
+  closed_until_ms_ = near_until_ms_ = 0;
 }
 
 }  // namespace holdfast::engine

@@ -68,13 +68,17 @@ class Holds {
   std::optional<Obstacle> ObstacleOf(const FarId& id, const Hold& hold) const;
   // It has been prepared for so long that requests are refused instead of waiting for it.
   bool IsStuck(const FarId& id) const { return stuck_.contains(id); }
-  // No new holds are given, for a request that waits for all of them or for a backup.
+  // No new holds are given: for a request that waits for all of them, for a near transaction, or
+  // for a backup.
   bool IsClosed() const;
   // Nothing is prepared, either.
   bool IsCalm() const;
 
   // ---- Waiting for one.
   void Wait(const Obstacle& obstacle, std::string origin, HeldRequest request);
+  // A near transaction that has waited runs a moment after it is called, on another core perhaps.
+  // Until it says so here, the next far one doesn't get ahead of it.
+  void NoteNearRuns() { near_until_ms_ = 0; }
   // Requests that wait for the key are tried when the transaction has ended.
   void WakeBehind(const FarId& id, uint32_t db, std::string_view key);
   // Runs what waits for it, in the order of arrival. What still has to wait does so anew.
@@ -116,6 +120,7 @@ class Holds {
   std::set<FarId> stuck_;
   FarId closed_for_;  // until this one has ended, or the time below; monotonic
   int64_t closed_until_ms_ = 0;
+  int64_t near_until_ms_ = 0;
   int64_t calm_until_ms_ = 0;
 };
 

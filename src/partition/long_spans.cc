@@ -238,8 +238,6 @@ void LongRuns::TakeAll() {
   // this partition has to answer for it, too.
   partition_->settlement().EndHold();
   const std::vector<Partition*> all = host_->AllPartitions();
-  // What a transaction has watched is known only here by now.
-  const bool may_go_far = run.watched.empty() && host_->AllRead(replica::kProtocolWithFar);
   Reach reach = Reach::kWaits;
   if (partition_->has_holds()) {
     reach = Reach::kHandsOver;
@@ -253,20 +251,16 @@ void LongRuns::TakeAll() {
       reach = LookAt(all);
       if (reach == Reach::kAll) Take(all);
     });
-  } else if (!host_->BringTogether(/*must=*/!may_go_far)) {
+  } else if (!host_->BringTogether(/*must=*/!host_->AllRead(replica::kProtocolWithFar))) {
     reach = Reach::kHandsOver;
   } else if (host_->clock().MonotonicNs() >= run.wants_all_until_ns) {
-    // Until then it waits. If this partition goes to another node, that one runs the script.
+    // It has waited in vain. If this partition goes to another node, that one runs the script.
     run.outcome.failure = kTryAgain;
     reach = Reach::kGivesWay;
   }
   if (reach == Reach::kWaits) host_->ContinueSoon(partition_);
-  if (reach == Reach::kHandsOver) {
-    run.hands_over = may_go_far;
-    if (!may_go_far) run.outcome.failure = kTryAgain;
-  } else if (reach != Reach::kGivesWay) {
-    return;
-  }
+  if (reach != Reach::kHandsOver && reach != Reach::kGivesWay) return;
+  run.hands_over = reach == Reach::kHandsOver;
   EndFiber();
   Undo();
 }

@@ -162,13 +162,10 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   if (request.command->route == Route::kSession) return;
   const int64_t ns = host_->clock().MonotonicNs() - begin_ns - context.paused_ns_;
   const std::string_view reply = std::string_view(*out).substr(begin);
-  if (context.error_counted_) {
-    Caller counted = caller;
-    counted.error_counted = true;
-    Account(request, counted, ns, reply);
-  } else {
-    Account(request, caller, ns, reply);
-  }
+  if (!context.error_counted_) return Account(request, caller, ns, reply);
+  Caller counted = caller;
+  counted.error_counted = true;
+  Account(request, counted, ns, reply);
 }
 
 void Partition::RunWithWanted(const Request& request, const Caller& caller,

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "partition/guest.h"
 #include "partition/partition.h"
 #include "partition/span.h"
 #include "replica/hello.h"
@@ -171,6 +172,8 @@ bool ExecContext::MustAskSession(const Key& key) const {
   if (key.object->heap_position != data::kInSession || caller.in_transaction) return false;
   Partition* const owner = OwnerOf(key);
   const data::SessionId session = key.database->sessions.SessionOf(key.object);
+  // A guest can ask nobody, and what it was told of the session may be too short by now.
+  if (owner->guest_ != nullptr) owner->guest_->NeedOneNode();
   if (owner->sessions().Judges(session)) return false;
   if (!caller.retry) owner->sessions().elsewhere().Await(session);
   owner->host_->NeedsTurnEnd(owner);

@@ -128,25 +128,22 @@ SpanResult Span::Execute(std::unique_ptr<Span> owned, const std::vector<Request>
   Partition* const home = span.home_;
   SpanResult result;
   uint32_t flags = 0;
-  for (const Request& request : requests) flags |= request.command->flags;
-  const auto is_refused = [&](uint32_t by) {
-    result.refusal = span.WhyRefused(by & ~uint32_t{kAllowBusy});
-    result.executed = result.refusal.empty();
+  for (const Request& request : requests) flags |= request.command->flags & ~uint32_t{kAllowBusy};
+  const auto is_refused = [&result](std::string_view why) {
+    result.refusal = why;
+    result.executed = why.empty();
     return !result.executed;
   };
   for (Partition* const partition : all) partition->runs_.line().EndTurn();
   // What was done before gets its answer, also when there is no room to do it now.
-  if (is_refused(caller.once != nullptr ? 0 : flags)) return result;
+  if (is_refused(span.WhyRefused(caller.once != nullptr ? 0 : flags))) return result;
   replies->resize(requests.size());
   if (caller.once != nullptr) {
     if (span.AnswerByReceipt(requests, caller, *replies, &result)) return result;
-    if (is_refused(flags)) return result;
+    if (is_refused(span.WhyRefused(flags))) return result;
   }
-  if (std::ranges::any_of(all, [&](Partition* p) { return p->IsHeld(requests, span.HasAll()); })) {
-    result.refusal = kHeldTooLong;
-    result.executed = false;
-    return result;
-  }
+  const auto is_held = [&](Partition* p) { return p->IsHeld(requests, span.HasAll()); };
+  if (std::ranges::any_of(all, is_held) && is_refused(kHeldTooLong)) return result;
   // Not before: a script that keeps a partition busy has a revision there, which has to stay.
   Histories::BeginTogether(all);
   Outcome outcome;
@@ -171,8 +168,7 @@ SpanResult Span::Execute(std::unique_ptr<Span> owned, const std::vector<Request>
     return std::any_of(all.begin(), all.end(), is_for);
   };
   // What runs beside a long command is never suspended itself.
-  const bool may_postpone =
-      std::none_of(all.begin(), all.end(), [](Partition* p) { return p->runs_.suspended(); });
+  const bool may_postpone = std::ranges::none_of(all, [](auto* p) { return p->runs_.suspended(); });
   // Values were loaded before, but a SWAPDB in the transaction may put other keys under the names.
   const bool may_miss =
       may_postpone && requests.size() > 1 &&

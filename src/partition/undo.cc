@@ -4,6 +4,7 @@
 //     fails, or gives way to another one ──▶ Undo ──▶ PartitionHost::Rebuild ──▶ Undone
 //                                                                                 │
 //                               runs again with all partitions, or is answered ◀──┘
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <utility>
@@ -97,8 +98,14 @@ void LongRuns::HandOver() {
   for (const Request& one : ended->requests) {
     request.commands.push_back({one.command, one.db, OwnedArgs(one.args)});
   }
-  auto answer = [partition = partition_, done = std::move(ended->done),
+  // The client's watches ended when it began. Watch deletes a key that has expired since.
+  for (WatchedKey one : ended->watched) {
+    one.revision = partition_->Watch(one.db, one.key);
+    request.watched.push_back(std::move(one));
+  }
+  auto answer = [partition = partition_, done = std::move(ended->done), watched = request.watched,
                  is_one = !caller.in_transaction](PeerReply reply) mutable {
+    for (const WatchedKey& one : watched) partition->Unwatch(one.db, one.key);
     if (!done) return;
     ExecResult result;
     if (reply.IsNotTogether() && !reply.may_be_done) {
@@ -112,7 +119,14 @@ void LongRuns::HandOver() {
     if (result.refusal.empty()) result.guard_error = std::move(reply.error);
     done(result, std::move(reply.replies));
   };
-  host_->RunSpread(std::move(request), std::move(answer));
+  if (std::ranges::equal(AsFound(ended->watched), ended->watched, {}, &WatchedKey::revision,
+                         &WatchedKey::revision)) {
+    host_->RunSpread(std::move(request), std::move(answer));
+  } else {
+    PeerReply aborted;
+    aborted.executed = false;
+    answer(std::move(aborted));
+  }
   host_->ContinueLater(partition_);  // serves those that have waited
   partition_->waits().ServeReadyKeys();
 }

@@ -218,6 +218,17 @@ def locks_leases_and_sessions():
 
 
 @test
+def lockm_leaves_a_lock_with_its_session_that_lasts_longer():
+    with apart()[0].client() as c:
+        c("SESSION", "OPEN", D, 1000 * PATIENCE)
+        c("LOCK", B, "me", "SESSION", D)
+        wait_for("its partition has asked", lambda: c("LOCKINFO", B)[5] > 0)
+        c("SESSION", "OPEN", D, HOUR)
+        c("LOCKM", 2, B, C, "me", HOUR // 2)
+        equal(c("SESSION", "INFO", D)[-1], [B.encode()])
+
+
+@test
 def keys_expire_and_memory_is_bounded():
     nodes = apart()
     with nodes[0].client() as c:
@@ -296,6 +307,52 @@ def who_waits_is_served_in_his_turn():
 
 
 @test
+def who_waits_is_not_refused_for_memory():
+    nodes = apart()
+    with nodes[0].client() as c, nodes[0].client() as waits:
+        waits.send("BLMOVE", B, C, "LEFT", "LEFT", 2)
+        wait_blocked(nodes, 1)
+        assert waits.is_silent(0.1 * PATIENCE)
+        c("CONFIG", "SET", "maxmemory", 1)
+        equal(waits.read(), None)
+
+
+@test
+def who_waits_is_not_refused_for_a_busy_script():
+    nodes = apart(busy_reply_threshold=50)
+    with nodes[0].client() as c, nodes[0].client() as waits, nodes[2].client() as runs:
+        waits.send("BLPOP", B, C, 1 * PATIENCE)
+        wait_blocked(nodes, 1)
+        assert waits.is_silent(0.2 * PATIENCE)
+        runs.send("EVAL", "while true do end", 1, C)
+        equal(waits.read(), None)
+        equal(c("SCRIPT", "KILL"), "OK")
+
+
+@test
+def watches_go_along_with_a_script_that_comes_to_a_key():
+    nodes = apart()
+    watched = f"{{{B}}}w"
+    with nodes[0].client() as writes, nodes[0].client() as c, nodes[2].client() as counts:
+
+        def attempt(script: str):
+            c("WATCH", watched)
+            seen = int(c("GET", watched) or 0)
+            # A text that nobody knows to need all partitions.
+            script = f"redis.call('EXISTS', '{{{C}}}none') {script} -- {random.random()}"
+            return seen, transaction(c, ("EVAL", script, 1, watched))
+
+        with working(lambda: writes("MSET", B, 1, C, 1)):
+            for i in range(8):
+                equal(attempt("return redis.call('INCR', KEYS[1])"), (i, [i + 1]))
+            with working(lambda: (counts("INCR", watched), time.sleep(0.01))):
+                for _ in range(30):
+                    seen, result = attempt("return tonumber(redis.call('GET', KEYS[1]))")
+                    assert result in (None, [seen]), (seen, result)
+    assert are_apart(nodes)
+
+
+@test
 def a_wait_can_be_ended_and_outlasts_its_leaders():
     nodes = apart()
     with nodes[0].client() as c, nodes[0].client() as waits:
@@ -338,6 +395,20 @@ def a_transaction_has_one_revision_in_each_history():
             cursor = changes[0]
             equal([c("GETREV", numbered + name)[1] for name in "abc"], [number + 2 * i + 1] * 2 + [number + 2 * i + 2])
     assert are_apart(nodes)
+
+
+@test
+def a_copy_into_the_history_of_another_database_waits():
+    nodes = apart()
+    with nodes[0].client() as writes, nodes[1].client() as c:
+        writes("SELECT", 1)
+        writes("HISTORY", "KEEP", "h:", HOUR)
+        spread_leaders(nodes)
+        name = "h:3"  # in B's partition, and another slot
+        c("SET", name, 1)
+        with working(lambda: writes("MSET", f"h:{{{B}}}", 1, f"h:{{{C}}}", 1)):
+            for _ in range(scaled(100)):
+                equal(c("COPY", name, name, "DB", 1, "REPLACE"), 1)
 
 
 @test
@@ -419,6 +490,18 @@ def nobody_sees_half_and_nobody_starves():
             assert c("INCRBY", bank.accounts[1], 0) is not None
     bank.check(nodes[0].client())
     assert are_apart(nodes)
+
+
+@test
+def who_needs_one_node_only_gets_his_turn():
+    nodes = apart()
+    clients = [nodes[i % 3].client() for i in range(6)]
+    with working(*[lambda c=c: c("MSET", A, 2, B, 2) for c in clients]):
+        wait_for("they are at work", lambda: far(nodes) > 10)
+        for each in nodes[:2]:
+            with each.client() as c:
+                c.send("MSET", A, 1, D, 1)
+                equal(c.read(3 * PATIENCE), "OK")
 
 
 def all_or_nothing(rounds: int) -> None:

@@ -54,7 +54,7 @@ bool StoreHas(storage::Store* store, uint16_t slot, uint32_t database, std::stri
 }
 
 TEST_CASE("records of far transactions have these bytes") {
-  using namespace std::string_literals;
+  using std::string_literals::operator""s;
   CHECK(DecidedName(0x0102, {3, 4}) == "\1\2decided\0\0\0\0\0\0\0\3\0\0\0\0\0\0\0\4"s);
   CHECK(FootingName(0, 5) == "\0\0stands on\0\0\0\5"s);
   CHECK(EncodeDecided({9, {1, 2}}) == "\1\11\2\1\2");
