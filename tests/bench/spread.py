@@ -29,10 +29,10 @@ def transactions(port, pipeline, seconds):
             s, answered = key.fileobj, key.data
             got = tails[s] + s.recv(1 << 18)
             answered[0] += got.count(END_OF_EXEC)
+            done += got.count(END_OF_EXEC)
             # A mark that is cut in two is found with the next bytes.
             tails[s] = next((got[-n:] for n in (3, 2, 1) if END_OF_EXEC.startswith(got[-n:])), b"")
             if answered[0] >= pipeline:
-                done += pipeline
                 answered[0] -= pipeline
                 s.sendall(QUEUED * pipeline)
     took = time.monotonic() - began
