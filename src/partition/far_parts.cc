@@ -50,7 +50,7 @@ Holds::Hold FarSteps::HoldFor(const FarHold& hold) const {
     Holds::AddSlots(*partition_->keyspace().Logical(key.db), key.name, &wanted);
   }
   std::ranges::sort(wanted.slots);
-  wanted.slots.erase(std::ranges::unique(wanted.slots).begin(), wanted.slots.end());
+  wanted.slots.erase(std::unique(wanted.slots.begin(), wanted.slots.end()), wanted.slots.end());
   return wanted;
 }
 

@@ -81,7 +81,7 @@ void FarRun::Ask(Steps steps, Then then) {
   if (steps.empty()) return (this->*then)();
   missing_ = steps.size();
   for (auto& [partition, step] : steps) {
-    auto take = [self = shared_from_this(), partition, then](PeerReply reply) {
+    auto take = [self = shared_from_this(), partition = partition, then](PeerReply reply) {
       self->TakeAnswer(partition, std::move(reply));
       if (--self->missing_ > 0) return;
       if (const std::optional<PeerReply> error = std::exchange(self->error_, {})) {

@@ -65,7 +65,7 @@ void FarSteps::AskForOutcomes(int64_t now_ms) {
     Open& open = open_.try_emplace(id, Open{now_ms, now_ms + kAskMs}).first->second;
     if (open.ask_ms == 0 || open.ask_ms > now_ms) continue;
     open.ask_ms = 0;
-    auto take = [this, id, decider = prepared.decider](const PeerReply& reply) {
+    auto take = [this, id = id, decider = prepared.decider](const PeerReply& reply) {
       const auto it = open_.find(id);
       if (it == open_.end()) return;
       it->second.ask_ms = host_->clock().MonotonicMs() + kAskMs;
@@ -103,7 +103,7 @@ void FarSteps::TellOutcomes(int64_t now_ms) {
   for (auto& [other, outcome] : outcomes) {
     outcome.decided = {partition_->id(), telling_->index};
     host_->SendFar(other, {{partition_->id(), 0}, std::move(outcome)},
-                   [telling = telling_, other](const PeerReply& reply) {
+                   [telling = telling_, other = other](const PeerReply& reply) {
                      --telling->missing;
                      const std::optional<FarAnswer> answer = FarAnswerIn(reply);
                      if (answer.has_value()) telling->told[other] = answer->index;

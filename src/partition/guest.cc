@@ -224,7 +224,7 @@ void Guest::NoteRenewal(uint32_t db, std::string_view name, uint64_t token) {
 }
 
 void Guest::Block(uint32_t db, std::vector<std::string> keys, Wait wait) {
-  Blocked& blocked = blocked_.emplace();
+  Blocked& blocked = blocked_.emplace(Blocked());
   for (const Wait::Due& due : std::exchange(wait.due, {})) {
     blocked.due.emplace_back(due.key, due.at_ms);
   }

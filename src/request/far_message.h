@@ -72,19 +72,20 @@ struct FarPrepare {
   }
 };
 
+// Of ONCE.
+struct FarReceipt {
+  std::string name;
+  int64_t keep_ms = 0;
+  std::string value;
+  static auto Fields(auto& self) { return std::tie(self.name, self.keep_ms, self.value); }
+};
+
 // Carries the part out and ends the hold, unless that has ended already.
 struct FarDecide {
-  struct Receipt {
-    std::string name;
-    int64_t keep_ms = 0;
-    std::string value;
-    static auto Fields(auto& self) { return std::tie(self.name, self.keep_ms, self.value); }
-  };
-
   FarTicket ticket;
   uint64_t revision = 0;
   data::FarPart part;
-  std::optional<Receipt> receipt;
+  std::optional<FarReceipt> receipt;
   std::vector<data::Footing> prepared;  // the entries of all other partitions
   static auto Fields(auto& self) {
     return std::tie(self.ticket, self.revision, self.part, self.receipt, self.prepared);
