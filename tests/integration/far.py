@@ -310,7 +310,7 @@ def who_waits_is_served_in_his_turn():
 def who_waits_is_not_refused_for_memory():
     nodes = apart()
     with nodes[0].client() as c, nodes[0].client() as waits:
-        waits.send("BLMOVE", B, C, "LEFT", "LEFT", 2)
+        waits.send("BLMOVE", B, C, "LEFT", "LEFT", 0.5 * PATIENCE)
         wait_blocked(nodes, 1)
         assert waits.is_silent(0.1 * PATIENCE)
         c("CONFIG", "SET", "maxmemory", 1)
@@ -321,9 +321,9 @@ def who_waits_is_not_refused_for_memory():
 def who_waits_is_not_refused_for_a_busy_script():
     nodes = apart(busy_reply_threshold=50)
     with nodes[0].client() as c, nodes[0].client() as waits, nodes[2].client() as runs:
-        waits.send("BLPOP", B, C, 1 * PATIENCE)
+        waits.send("BLPOP", B, C, 0.5 * PATIENCE)
         wait_blocked(nodes, 1)
-        assert waits.is_silent(0.2 * PATIENCE)
+        assert waits.is_silent(0.1 * PATIENCE)
         runs.send("EVAL", "while true do end", 1, C)
         equal(waits.read(), None)
         equal(c("SCRIPT", "KILL"), "OK")
