@@ -81,8 +81,8 @@ void FarRun::Ask(Steps steps, Then then) {
   if (steps.empty()) return (this->*then)();
   missing_ = steps.size();
   for (auto& [partition, step] : steps) {
-    auto take = [self = shared_from_this(), partition = partition, then](PeerReply reply) {
-      self->TakeAnswer(partition, std::move(reply));
+    auto take = [self = shared_from_this(), partition = partition, then](const PeerReply& reply) {
+      self->TakeAnswer(partition, reply);
       if (--self->missing_ > 0) return;
       if (const std::optional<PeerReply> error = std::exchange(self->error_, {})) {
         const bool waits_on = self->first_blocked_.has_value() && error->error.starts_with("BUSY ");
@@ -95,7 +95,7 @@ void FarRun::Ask(Steps steps, Then then) {
   }
 }
 
-void FarRun::TakeAnswer(uint32_t partition, PeerReply reply) {
+void FarRun::TakeAnswer(uint32_t partition, const PeerReply& reply) {
   std::optional<FarAnswer> answer = FarAnswerIn(reply);
   if (answer.has_value()) {
     if (answer->verdict != FarAnswer::Verdict::kTaken)

@@ -83,7 +83,7 @@ class FarRun : public std::enable_shared_from_this<FarRun> {
   // Sends the steps, and goes on when all are answered. Ends the run when one has failed.
   void Ask(Steps steps, Then then);
   void Tell(uint32_t partition, FarMessage::Step step);
-  void TakeAnswer(uint32_t partition, PeerReply reply);
+  void TakeAnswer(uint32_t partition, const PeerReply& reply);
 
   // ---- In their order.
   void Attempt();
