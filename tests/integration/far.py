@@ -10,7 +10,7 @@ import threading
 import time
 
 from backups import ARCHIVE, archived, moment, recovered, restore, take
-from harness import PATIENCE, Client, Closed, ReplyError, Server, equal, long, main, scaled, temp_dir, test, wait_for
+from harness import PATIENCE, Client, Closed, ReplyError, Server, equal, long, main, scaled, temp_dir, test, wait_for, working
 from nodes import cluster, raft, spread_leaders
 from slots import key_of
 
@@ -55,31 +55,6 @@ def wait_blocked(nodes: list[Server], count: int) -> None:
             return sum(int(c.info("clients")["blocked_clients"]) for c in clients) == count
 
     wait_for(f"{count} wait", blocked)
-
-
-@contextlib.contextmanager
-def working(*works):
-    """Calls each function again and again meanwhile, on a thread of its own."""
-    stop, faults = threading.Event(), []
-
-    def run(work):
-        try:
-            while not stop.is_set():
-                work()
-        except Exception as fault:
-            faults.append(fault)
-
-    threads = [threading.Thread(target=run, args=(work,)) for work in works]
-    for thread in threads:
-        thread.start()
-    try:
-        yield
-    finally:
-        stop.set()
-        for thread in threads:
-            thread.join()
-    if faults:
-        raise faults[0]
 
 
 def random_command() -> tuple:
@@ -485,9 +460,13 @@ def nobody_sees_half_and_nobody_starves():
     nodes = apart(cores=2)
     bank = Bank(nodes, 6)
     with working(*bank.works()), nodes[0].client() as c:
-        while bank.done < scaled(400):
+
+        def is_done() -> bool:
             assert c("DBSIZE") <= 8
-            assert c("INCRBY", bank.accounts[1], 0) is not None
+            c("INCRBY", bank.accounts[1], 0)
+            return bank.done >= scaled(400)
+
+        wait_for("the transfers are done", is_done)
     bank.check(nodes[0].client())
     assert are_apart(nodes)
 

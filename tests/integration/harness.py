@@ -14,6 +14,7 @@ Holdfast has are left out then.
 
 import argparse
 import atexit
+import contextlib
 import fcntl
 import os
 import random
@@ -23,6 +24,7 @@ import socket
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import traceback
 from pathlib import Path
@@ -67,6 +69,31 @@ def wait_for(what: str, condition, timeout: float = 20):
         time.sleep(pause)
         pause = min(pause * 1.5, 0.05)
     return value
+
+
+@contextlib.contextmanager
+def working(*works):
+    """Calls each function again and again meanwhile, on a thread of its own."""
+    stop, faults = threading.Event(), []
+
+    def run(work):
+        try:
+            while not stop.is_set():
+                work()
+        except Exception as fault:
+            faults.append(fault)
+
+    threads = [threading.Thread(target=run, args=(work,)) for work in works]
+    for thread in threads:
+        thread.start()
+    try:
+        yield
+    finally:
+        stop.set()
+        for thread in threads:
+            thread.join()
+    if faults:
+        raise faults[0]
 
 
 def equal(actual, expected, what: str = "") -> None:

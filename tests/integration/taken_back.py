@@ -7,12 +7,13 @@ A small request-changes-limit makes any command fail so. A CHECK that fails whil
 # also under: asan tsan
 
 import os
+import itertools
 import random
 import signal
 import threading
 import time
 
-from harness import PATIENCE, Server, equal, long, main, scaled, test, wait_for
+from harness import PATIENCE, Server, equal, long, main, scaled, test, wait_for, working
 from nodes import cluster, lead_all, leader_of, node_id, others, raft
 from resp import ReplyError
 from slots import key_of
@@ -432,41 +433,27 @@ def beside_long_commands():
     """What fails beside a command over several partitions is taken back before that one goes on."""
     s = server(partitions=4, cores=2)
     names = [key_of(i, 4) for i in range(4)]
-    stop = threading.Event()
-    faults: list = []
 
-    def fail(name: str) -> None:
-        try:
-            with s.client() as c:
-                for i in range(1, 1_000_000):
-                    if stop.is_set():
-                        return
-                    number = "{" + name + "}n"
-                    replies = c.pipeline([("MULTI",), ("INCR", number), ("SET", name, HALF), ("SET", name, HALF), ("EXEC",), ("INCR", number)])
-                    refused(replies[4], "EXEC")
-                    equal(replies[5], i, "what was refused has counted nothing")
-        except Exception as fault:
-            faults.append(fault)
+    def failing(name: str):
+        c, counts, number = s.client(), itertools.count(1), "{" + name + "}n"
+
+        def fail() -> None:
+            replies = c.pipeline([("MULTI",), ("INCR", number), ("SET", name, HALF), ("SET", name, HALF), ("EXEC",), ("INCR", number)])
+            refused(replies[4], "EXEC")
+            equal(replies[5], next(counts), "what was refused has counted nothing")
+
+        return fail
 
     with s.client() as c:
         for i in range(2):
             for first in range(0, 40_000, 2000):
                 c("SADD", "{" + names[i] + "}set", *(f"{i}:{member}" for member in range(first, first + 2000)))
-        threads = [threading.Thread(target=fail, args=(name,)) for name in names]
-        for thread in threads:
-            thread.start()
-        try:
+        with working(*map(failing, names)):
             sets = ["{" + name + "}set" for name in names]
             for _ in range(scaled(30)):
                 equal(c("SINTERSTORE", sets[2], *sets[:2]), 0)
                 refused(c.ask("SUNIONSTORE", sets[2], *sets[:2]), "SUNIONSTORE")
                 equal(c("EXISTS", sets[2]), 0)
-        finally:
-            stop.set()
-            for thread in threads:
-                thread.join()
-    if faults:
-        raise faults[0]
 
 
 @test
