@@ -250,7 +250,10 @@ std::string_view NameOf(raft::Role role) {
 }
 
 constexpr PartitionRow kRaftPartition[] = {
-    {"role", [](const PartitionReport& p) -> InfoValue { return std::string(NameOf(p.role)); }},
+    {"role",
+     [](const PartitionReport& p) -> InfoValue {
+       return std::string(p.has_copy ? NameOf(p.role) : "none");
+     }},
     {"leader",
      [](const PartitionReport& p) -> InfoValue { return fmt::format("{:016x}", p.leader); }},
     {"term", Of<&PartitionReport::term>, kGauge, "holdfast_raft_term",

@@ -59,7 +59,8 @@ PartitionReport ReadPartition(Core& core, Partition& partition) {
   report.leads = partition.ready();
   const raft::Group& group = partition.replica()->group();
   report.role = group.role();
-  report.leader = group.leader();
+  report.has_copy = partition.has_copy();
+  report.leader = report.has_copy ? group.leader() : core.engine().LeaderOf(partition.id());
   report.term = group.term();
   report.last_index = group.last_index();
   report.commit_index = partition.commit_index();
@@ -68,7 +69,7 @@ PartitionReport ReadPartition(Core& core, Partition& partition) {
   report.elections_won = partition.replica()->elections_won();
   report.leader_changes = partition.replica()->leader_changes();
   report.load = partition.load();
-  report.forgotten = group.standing().forgotten;
+  report.forgotten = group.standing().forgotten && report.has_copy;
   report.members = group.membership();
   for (const auto* ids :
        {&report.members.voters, &report.members.outgoing, &report.members.learners}) {
@@ -155,7 +156,9 @@ CoreReport ReadCore(Core& core, bool with_commands) {
       ReadDatabases(*partition, core.NowMs(), &report);
     }
     report.partitions.push_back(ReadPartition(core, *partition));
-    if (data::SourceRecord source; partition->id() == core.engine().map().first().id &&
+    // The first one knows how far the Redis is followed, and the others that it is.
+    const uint32_t first = core.engine().map().first().id;
+    if (data::SourceRecord source; (partition->id() == first || !core.engine().HasCopy(first)) &&
                                    source.Decode(partition->keyspace().source())) {
       report.source = std::move(source);
     }

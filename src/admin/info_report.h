@@ -40,6 +40,7 @@ struct PartitionReport {
   uint32_t core = 0;
   uint16_t first_slot = 0;
   uint16_t last_slot = 0;
+  bool has_copy = true;
   bool leads = false;
   raft::Role role = raft::Role::kFollower;
   uint64_t leader = 0;  // node id, 0 = unknown

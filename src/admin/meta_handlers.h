@@ -18,6 +18,8 @@ void ClusterSetnode(engine::ExecContext& ctx);
 void ClusterSetoption(engine::ExecContext& ctx);
 void ClusterSetusers(engine::ExecContext& ctx);
 void ClusterSetpartition(engine::ExecContext& ctx);
+void ClusterSetplace(engine::ExecContext& ctx);
+void ClusterChanged(engine::ExecContext& ctx);
 void ClusterSetversion(engine::ExecContext& ctx);
 void ClusterTransfer(engine::ExecContext& ctx);
 

@@ -13,6 +13,7 @@
 #include "admin/services.h"
 #include "base/log.h"
 #include "base/numbers.h"
+#include "cluster/moment.h"
 #include "redis/snapshot_file.h"
 
 namespace holdfast::commands {
@@ -93,7 +94,10 @@ void RunSave(Core& core, std::function<void(const Status&)> done) {
     engine->Gather<uint64_t>(
         core, [](Core& each) { return each.stats()->effects; }, flush);
   };
-  name.empty() ? begin(Status::Ok()) : CatchUp(core, begin);
+  if (name.empty()) return begin(Status::Ok());
+  cluster::BorrowAll(&core, [&core, begin](const Status& status) {
+    status.ok() ? CatchUp(core, begin) : begin(status);
+  });
 }
 
 // As Redis: the first point that has enough changes and seconds.

@@ -43,6 +43,7 @@ void ClusterInfo(engine::SessionContext& ctx);
 void ClusterKeyslot(engine::SessionContext& ctx);
 void ClusterMyid(engine::SessionContext& ctx);
 void ClusterNodes(engine::SessionContext& ctx);
+void ClusterPartitions(engine::SessionContext& ctx);
 void ClusterReplicas(engine::SessionContext& ctx);
 void ClusterReady(engine::SessionContext& ctx);  // ready.cc
 

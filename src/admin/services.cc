@@ -16,9 +16,14 @@ void Services::RunSpread(engine::Core& core, const engine::ReplyAddress& place,
   engine::RunSpreadForPeer(core, place, std::move(request), std::move(done));
 }
 
-bool Services::BringTogether(engine::Core& core, const std::vector<uint32_t>& partitions,
-                             bool must) {
-  return cluster == nullptr || cluster->BringTogether(core, partitions, must);
+engine::Together Services::BringTogether(engine::Core& core,
+                                         const std::vector<uint32_t>& partitions, bool must) {
+  return cluster == nullptr ? engine::Together::kSoon
+                            : cluster->BringTogether(core, partitions, must);
+}
+
+bool Services::Borrow(engine::Core& core, const std::vector<uint32_t>& partitions) {
+  return cluster == nullptr || cluster->rebalancer().Borrow(core, partitions);
 }
 
 void Services::OnStoresWanted(engine::Core& core) {

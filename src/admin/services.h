@@ -88,8 +88,9 @@ class Services final : public engine::EngineHost {
   // ---- engine::EngineHost
   void RunSpread(engine::Core& core, const engine::ReplyAddress& place, engine::PeerRequest request,
                  absl::AnyInvocable<void(engine::PeerReply)> done) override;
-  bool BringTogether(engine::Core& core, const std::vector<uint32_t>& partitions,
-                     bool must) override;
+  engine::Together BringTogether(engine::Core& core, const std::vector<uint32_t>& partitions,
+                                 bool must) override;
+  bool Borrow(engine::Core& core, const std::vector<uint32_t>& partitions) override;
   void OnStoresWanted(engine::Core& core) override;
   std::string Describe(const engine::Client& client) override;
 };

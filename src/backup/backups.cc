@@ -1,5 +1,6 @@
 #include "backup/backups.h"
 
+#include <algorithm>
 #include <numeric>
 #include <utility>
 
@@ -9,6 +10,7 @@
 #include "base/log.h"
 #include "base/rng.h"
 #include "cluster/moment.h"
+#include "cluster/view.h"
 #include "data/value_pieces.h"
 #include "engine/core.h"
 #include "engine/version.h"
@@ -56,6 +58,22 @@ std::unique_ptr<LogFiles> Backups::LogSince(int64_t since_ms) const {
 
 void Backups::Begin(std::optional<int64_t> since_ms,
                     absl::AnyInvocable<void(Result<RunPtr>)> then) {
+  const auto lives_elsewhere = [this](const engine::SlotMap::Row& row) {
+    return row.standing->family() != 0 &&
+           (!row.standing->has_copy() ||
+            !cluster::Contains(row.standing->voters(), engine_->identity().node_id));
+  };
+  if (since_ms.has_value() && std::ranges::any_of(engine_->map().partitions(), lives_elsewhere)) {
+    return then(Status::InvalidArgument(
+        "this node hasn't got the logs of all partitions: make a whole backup, and keep the logs "
+        "of all nodes by log-archive-dir"));
+  }
+  cluster::BorrowAll(core_, [this, since_ms, then = std::move(then)](const Status& status) mutable {
+    status.ok() ? See(since_ms, std::move(then)) : then(status);
+  });
+}
+
+void Backups::See(std::optional<int64_t> since_ms, absl::AnyInvocable<void(Result<RunPtr>)> then) {
   if (stopped_) return then(Status::IoError("the server is shutting down"));
   // Whoever read the last one may be gone.
   const bool left =

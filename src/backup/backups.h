@@ -85,6 +85,8 @@ class Backups {
   using RunPtr = std::shared_ptr<Run>;
 
   void Begin(std::optional<int64_t> since_ms, absl::AnyInvocable<void(Result<RunPtr>)> then);
+  // The rest of that, when this node has all partitions.
+  void See(std::optional<int64_t> since_ms, absl::AnyInvocable<void(Result<RunPtr>)> then);
   std::unique_ptr<LogFiles> LogSince(int64_t since_ms) const;
   bool Abort(std::string why);
   // What became of it, if nothing else went wrong.

@@ -224,7 +224,10 @@ class Mover {
     if (!data::ParseMetaKey(key, &slot, &database, &name)) {
       return Status::Corruption("a record's key is damaged");
     }
-    if (cluster::ParseNodeKey(name, &id) || cluster::IsPartitionKey(name)) return Status::Ok();
+    if (cluster::ParseNodeKey(name, &id) || cluster::IsPartitionKey(name) ||
+        cluster::IsPlaceKey(name)) {
+      return Status::Ok();
+    }
     if (name == cluster::kVersionKey) {
       data::Meta meta;
       std::string_view value;

@@ -8,7 +8,6 @@
 #include "base/log.h"
 #include "base/rng.h"
 #include "cluster/join.h"
-#include "cluster/reconcile.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -24,6 +23,8 @@ constexpr int64_t kTogetherMs = 100;
 // have been apart for so long, with no longer a pause between two requests than the other time.
 constexpr int64_t kMostApartMs = 250;
 constexpr int64_t kApartPauseMs = 1000;
+// Between two attempts of this node to hand a partition to the leader of its plan.
+constexpr int64_t kPlannedLeaderMs = 3000;
 // How long a leader may take until it serves.
 constexpr uint64_t kUnreadyMs = 1000;
 // Nodes that are remembered although they aren't in the view yet.
@@ -84,6 +85,7 @@ Cluster::Cluster(engine::Engine* engine, const engine::Config& config, const net
       ask_core_(ask_core),
       credentials_(CredentialsOf(config, engine->identity(), tls)),
       seeds_(config.cluster_nodes),
+      rebalancer_(engine),
       signs_(engine->cores(), config.loop_stall_limit_ms) {
   seeds_.insert(seeds_.end(), config.join.begin(), config.join.end());
   credentials_.self.cores = engine->cores();
@@ -111,7 +113,10 @@ Cluster::Cluster(engine::Engine* engine, const engine::Config& config, const net
     };
     core->OpenTransport(std::move(credentials), std::move(options));
     // At once: what the new leader does first may take long.
-    core->peer_events.on_standing = [this, raw] { TellSigns(*raw); };
+    core->peer_events.on_standing = [this, raw](engine::Partition& partition) {
+      TellSigns(*raw);
+      if (raw->view->plans.has_places()) raw->hearsay.Announce(partition);
+    };
     core->peer_events.on_up = [this, raw](replica::PeerLink& link) { OnUp(raw, link); };
     core->peer_events.on_item = [this, raw](replica::PeerLink& link, replica::ItemKind kind,
                                             std::string_view bytes) {
@@ -230,6 +235,7 @@ void Cluster::TakeView(Side* side, std::shared_ptr<const View> view) {
     const NodeRecord* now = view->Find(moved.first);
     return before == nullptr || now == nullptr || before->cluster_address != now->cluster_address;
   });
+  rebalancer_.TakeView(*side->core, view);
   side->view = std::move(view);
   UpdatePeers(side);
   // Before anything is written that these nodes can't read.
@@ -342,14 +348,26 @@ void Cluster::OnUp(Side* side, replica::PeerLink& link) {
 
 void Cluster::OnItem(Side* side, replica::PeerLink& link, replica::ItemKind kind,
                      std::string_view bytes) {
-  if (kind == replica::ItemKind::kJoin) OnJoin(side, link, bytes);
-  if (kind == replica::ItemKind::kWhoListens || kind == replica::ItemKind::kListeners) {
-    const Status status = side->audiences.OnItem(link, kind, bytes);
-    if (!status.ok()) link.Close(status);
+  using enum replica::ItemKind;
+  Status status;
+  if (kind == kJoin) OnJoin(side, link, bytes);
+  if (kind == kWhoListens || kind == kListeners) status = side->audiences.OnItem(link, kind, bytes);
+  if (kind == kAskFates || kind == kFates) status = side->hearsay.OnFates(link, kind, bytes);
+  if (kind == kPulse) status = OnSigns(side, link.node(), bytes);
+  if (kind == kSettings && side->core->number() == 0) settings_->OnItem(link, bytes);
+  if (!status.ok()) link.Close(status);
+}
+
+Status Cluster::OnSigns(Side* side, raft::NodeId from, std::string_view bytes) {
+  std::vector<replica::GroupSign> signs;
+  RETURN_IF_ERROR(replica::DecodeSigns(bytes, &signs));
+  for (const replica::GroupSign& sign : signs) {
+    if (engine_->map().Find(sign.group) == nullptr) continue;
+    side->core->AtPartition(sign.group, [this, from, sign](engine::Core& there) {
+      sides_[there.number()]->hearsay.Hear(from, sign);
+    });
   }
-  if (kind == replica::ItemKind::kSettings && side->core->number() == 0) {
-    settings_->OnItem(link, bytes);
-  }
+  return Status::Ok();
 }
 
 void Cluster::TellAudience(const engine::Client& client, const AudienceQuery& query, bool whole,
@@ -426,16 +444,20 @@ void Cluster::TellSigns(const Side& side) {
               std::move(linked));
 }
 
-void Cluster::ExchangeSigns(const Side& side) {
-  TellSigns(side);
-  signs_.Take(side.core->number(), [&side](raft::NodeId from, const replica::GroupSign& sign) {
-    engine::Partition* const partition = side.core->FindPartition(sign.group);
-    if (partition != nullptr) partition->replica()->NoteAlive(from, sign.leads);
+void Cluster::ExchangeSigns(Side* side) {
+  TellSigns(*side);
+  signs_.Take(side->core->number(), [side](raft::NodeId from, const replica::GroupSign& sign) {
+    engine::Partition* const partition = side->core->FindPartition(sign.group);
+    if (partition == nullptr) return;
+    partition->replica()->NoteAlive(from, sign.leads);
+    side->hearsay.Hear(from, sign);
   });
 }
 
 void Cluster::Tick(Side* side) {
-  ExchangeSigns(*side);
+  ExchangeSigns(side);
+  side->hearsay.Tick(*side->view);
+  rebalancer_.Tick(*side->core);
   if (!seeds_.empty()) SeekPeers(side);
   side->switches.Tick(*side->core, *side->view);
   side->audiences.Tick();
@@ -443,11 +465,15 @@ void Cluster::Tick(Side* side) {
   for (const auto& partition : side->core->partitions()) {
     if (!partition->ready()) {
       HandOn(side, partition.get(), disk_hangs);
+      const uint64_t removed_at = RemovedAt(node_, partition->id(), *side->view);
+      if (removed_at != 0 && !partition->is_meta()) {
+        side->core->snapshots().Leave(partition.get(), removed_at);
+      }
       continue;
     }
     side->unready_ms.erase(partition->id());
-    Reconcile(side, partition.get(), disk_hangs);
     Report(side, *partition);
+    Reconcile(side, partition.get(), disk_hangs);
   }
   if (side->core->number() != 0) return;
   LookForOriginal(side);
@@ -473,8 +499,7 @@ void Cluster::Reconcile(Side* side, engine::Partition* partition, bool disk_hang
   if (group.changing() || group.standing().transferring_to != raft::kNoNode) return;
   const ReconcileStep step =
       disk_hangs ? ReconcileStep{{}, Successor(group.membership(), *side->view, StatusIn(group))}
-                 : NextStep(node_, partition->id(), engine_->map(), group.membership(), *side->view,
-                            StatusIn(group));
+                 : StepOf(side, partition);
   if (step.transfer_to != raft::kNoNode) {
     Transfer(partition, step.transfer_to);
   } else if (step.change.has_value()) {
@@ -483,6 +508,28 @@ void Cluster::Reconcile(Side* side, engine::Partition* partition, bool disk_hang
               FormatIds(step.change->voters), FormatIds(step.change->learners),
               proposal.accepted() ? "proposed" : "not now");
   }
+}
+
+ReconcileStep Cluster::StepOf(Side* side, engine::Partition* partition) {
+  const View& view = *side->view;
+  const uint32_t id = partition->id();
+  const raft::Group& group = partition->replica()->group();
+  const engine::Config& config = side->core->config();
+  ReconcileStep step;
+  if (!view.plans.Of(id).voters.empty()) {
+    step = NextPlannedStep(node_, id, engine_->map(), group.membership(), view, StatusIn(group));
+  } else if (partition->is_meta() ||
+             !HasMoreNodesThan(view, FactorOf(view, config.replication_factor))) {
+    step = NextStep(node_, id, engine_->map(), group.membership(), view, StatusIn(group));
+  }
+  if (!step.nothing()) return step;
+  step.transfer_to = PlannedLeader(node_, id, group.membership(), view, StatusIn(group));
+  if (step.nothing()) return step;
+  // Each attempt holds up the partition's writes, and that node may hand it on again.
+  const int64_t now_ms = side->core->clock().MonotonicMs();
+  if (now_ms < side->planned_at_ms[id]) return {};
+  side->planned_at_ms[id] = now_ms + (view.plans.IsGathered(id) ? kTogetherMs : kPlannedLeaderMs);
+  return step;
 }
 
 void Cluster::HandOn(Side* side, engine::Partition* partition, bool disk_hangs) {
@@ -505,16 +552,19 @@ void Cluster::Transfer(engine::Partition* partition, raft::NodeId to) {
   LogNotice("{}: hands leadership over to node {}", partition->Name(), FormatId(to));
 }
 
-bool Cluster::BringTogether(const engine::Core& core, const std::vector<uint32_t>& partitions,
-                            bool must) {
+engine::Together Cluster::BringTogether(const engine::Core& core,
+                                        const std::vector<uint32_t>& partitions, bool must) {
+  using enum engine::Together;
   Side* const side = sides_[core.number()].get();
   const int64_t now_ms = side->core->clock().MonotonicMs();
   const bool lacks_leader = std::ranges::any_of(
       partitions, [this](uint32_t id) { return engine_->LeaderOf(id) == raft::kNoNode; });
-  if (!must && !core.config().rebalance) return lacks_leader;
+  const bool has_plans = !side->view->plans.of_partitions.empty();
+  if (!must && (has_plans || !core.config().rebalance)) return lacks_leader ? kSoon : kNo;
+  if (has_plans) return rebalancer_.Gather(core, partitions) ? kSoon : kTooLarge;
   if (lacks_leader || now_ms - side->apart_at_ms > kApartPauseMs) side->apart_since_ms = now_ms;
   side->apart_at_ms = now_ms;
-  const bool waits = must || now_ms - side->apart_since_ms < kMostApartMs;
+  const engine::Together waits = must || now_ms - side->apart_since_ms < kMostApartMs ? kSoon : kNo;
   const raft::NodeId to = engine_->map().first().standing->leader();
   if (now_ms < side->together_at_ms || to == raft::kNoNode) return waits;
   side->together_at_ms = now_ms + kTogetherMs;
@@ -534,9 +584,7 @@ void Cluster::Report(Side* side, engine::Partition& partition) {
   const raft::Group& group = partition.replica()->group();
   if (group.changing() || side->self->pending() >= kMaxCalls) return;
   const raft::Membership& members = group.membership();
-  const auto it = side->view->partitions.find(partition.id());
-  static const PartitionRecord nothing;
-  const PartitionRecord& known = it == side->view->partitions.end() ? nothing : it->second;
+  const PartitionRecord& known = side->view->RecordOf(partition.id());
   std::vector<raft::NodeId> ready;
   for (const raft::NodeId id : members.learners) {
     if (side->view->version < kVersionWithReady) break;
@@ -569,23 +617,21 @@ uint16_t Cluster::CommonVersion(const Side& side) const {
   return common;
 }
 
-bool Cluster::IsVoterEverywhere(raft::NodeId node, const View& view) const {
-  for (const uint32_t p : engine_->map().group_ids()) {
-    const auto it = view.partitions.find(p);
-    if (it == view.partitions.end() || !Contains(it->second.voters, node)) return false;
-  }
-  return true;
+bool Cluster::HasArrived(raft::NodeId node, const Side& side) const {
+  const View& view = *side.view;
+  const PartitionRecord& meta = view.RecordOf(engine_->map().meta().id);
+  if (!Contains(meta.voters, node) && !Contains(meta.ready, node)) return false;
+  return std::ranges::all_of(engine_->map().group_ids(), [&](uint32_t id) {
+    const std::vector<raft::NodeId>& voters = view.RecordOf(id).voters;
+    if (!view.plans.has_places()) return Contains(voters, node);
+    return view.plans.reports.contains(node) && voters.size() >= view.plans.Of(id).voters.size();
+  });
 }
 
 bool Cluster::IsNowhere(raft::NodeId node, const View& view) const {
-  for (const uint32_t p : engine_->map().group_ids()) {
-    const auto it = view.partitions.find(p);
-    if (it == view.partitions.end() || Contains(it->second.voters, node) ||
-        Contains(it->second.learners, node)) {
-      return false;
-    }
-  }
-  return true;
+  return std::ranges::all_of(engine_->map().group_ids(), [&](uint32_t id) {
+    return !view.RecordOf(id).voters.empty() && !view.RecordOf(id).Has(node);
+  });
 }
 
 void Cluster::NameForerunner(Side* side) {
@@ -630,6 +676,10 @@ void Cluster::KeepRecords(Side* side) {
   engine::Partition* meta = &engine_->meta();
   // The founder adds its own record. Every node corrects its address there when it has changed.
   const bool unknown = own == nullptr && meta->ready();
+  if (unknown && view.nodes.empty() && !view.plans.is_new) {
+    side->self->Call({"CLUSTER", "SETPLACE", "0", std::string(kNewClusterKey), PlaceValue()},
+                     LogRefusal);
+  }
   NodeRecord wanted = OwnRecord(*side);
   if (own != nullptr) wanted.state = own->state;
   if (unknown || (own != nullptr && own->present() && *own != wanted)) {
@@ -648,7 +698,7 @@ void Cluster::KeepRecords(Side* side) {
     }
   }
   for (const auto& [id, record] : view.nodes) {
-    if (record.state == NodeState::kJoining && IsVoterEverywhere(id, view)) {
+    if (record.state == NodeState::kJoining && HasArrived(id, *side)) {
       side->self->Call({"CLUSTER", "SETNODE", FormatId(id), "member"}, LogRefusal);
     } else if (record.state == NodeState::kLeaving && IsNowhere(id, view)) {
       side->self->Call({"CLUSTER", "SETNODE", FormatId(id), "removed"}, LogRefusal);

@@ -1,5 +1,5 @@
 // A node's life in a cluster: its links to the other nodes, what it knows of them, and the steps by
-// which all nodes of the cluster become members of every group.
+// which the nodes of the cluster become members of the groups.
 //
 //   meta partition ──committed records──▶ ViewBuilder (core 0) ──View──▶ every core
 //   every core: peers of its transport; for each partition that it leads, one step at a time
@@ -17,6 +17,9 @@
 
 #include "base/status.h"
 #include "cluster/audience.h"
+#include "cluster/hearsay.h"
+#include "cluster/rebalancer.h"
+#include "cluster/reconcile.h"
 #include "cluster/sentinel.h"
 #include "cluster/settings.h"
 #include "cluster/view.h"
@@ -60,7 +63,9 @@ class Cluster final : private engine::CommitListener {
                     absl::AnyInvocable<void(Audience)> done);
   // Has the partitions come to the node that leads the first one of all. So requests that want
   // different partitions don't pull them to and fro. See EngineHost::BringTogether.
-  bool BringTogether(const engine::Core& core, const std::vector<uint32_t>& partitions, bool must);
+  engine::Together BringTogether(const engine::Core& core, const std::vector<uint32_t>& partitions,
+                                 bool must);
+  Rebalancer& rebalancer() { return rebalancer_; }
   // The client has asked where the slots are.
   void NoteProgram(const engine::Client& client) { programs_.Note(client); }
   // Options that all nodes share. Core 0.
@@ -78,7 +83,10 @@ class Cluster final : private engine::CommitListener {
   // The state of one core.
   struct Side {
     Side(engine::Core* the_core, ClusterPrograms* programs, AskCore ask_core)
-        : core(the_core), audiences(the_core, programs, ask_core), timer(&the_core->loop()) {}
+        : core(the_core),
+          audiences(the_core, programs, ask_core),
+          hearsay(the_core),
+          timer(&the_core->loop()) {}
     engine::Core* const core;
     std::shared_ptr<const View> view;
     std::vector<replica::Peer> learned;  // nodes that aren't in the view yet
@@ -88,9 +96,10 @@ class Cluster final : private engine::CommitListener {
     uint64_t missing_ms = 0;  // for so long not all nodes could be reached
     uint64_t copied_ms = 0;   // for so long others have said that this node's directory is a copy
     bool linked = false;      // to another node, at any time
-    std::map<uint32_t, uint64_t> handed_over;  // partitions, and the terms in which they were led
-    std::map<uint32_t, uint64_t> unready_ms;   // partitions that are led here and can't serve
-    int64_t together_at_ms = 0;                // when leaders are asked again to come together
+    std::map<uint32_t, uint64_t> handed_over;   // partitions, and the terms in which they were led
+    std::map<uint32_t, uint64_t> unready_ms;    // partitions that are led here and can't serve
+    std::map<uint32_t, int64_t> planned_at_ms;  // when a planned leader is asked again
+    int64_t together_at_ms = 0;                 // when leaders are asked again to come together
     // Since when requests have found them apart, and when one did last.
     int64_t apart_since_ms = 0;
     int64_t apart_at_ms = 0;
@@ -98,6 +107,7 @@ class Cluster final : private engine::CommitListener {
     int64_t durable_at_ms = 0;  // and when it had nothing to do, or a new one
     SwitchTeller switches;
     Audiences audiences;
+    Hearsay hearsay;
     net::Timer timer;
     std::unique_ptr<engine::InternalClient> self;
   };
@@ -116,16 +126,19 @@ class Cluster final : private engine::CommitListener {
   Status Authorize(const Side& side, const replica::Hello& peer) const;
   void OnUp(Side* side, replica::PeerLink& link);
   void OnItem(Side* side, replica::PeerLink& link, replica::ItemKind kind, std::string_view bytes);
+  // A new leader's, by the core's own link.
+  Status OnSigns(Side* side, raft::NodeId from, std::string_view bytes);
   void OnJoin(Side* side, replica::PeerLink& link, std::string_view bytes);
 
   void Tick(Side* side);
   // Tells the pulse of this core's groups.
   void TellSigns(const Side& side);
   // The same, and tells the groups what the pulse has heard.
-  void ExchangeSigns(const Side& side);
+  void ExchangeSigns(Side* side);
   // For so long that another node has to lead. Once in each tick.
   static bool DiskHangs(Side* side);
   void Reconcile(Side* side, engine::Partition* partition, bool disk_hangs);
+  ReconcileStep StepOf(Side* side, engine::Partition* partition);
   // Hands on what this node leads and can't serve, since it lacks the log of another partition and
   // doesn't learn what is in force. It may need a snapshot of that one, which takes long. Or its
   // disk has hung since its election.
@@ -145,7 +158,8 @@ class Cluster final : private engine::CommitListener {
   void LookForOriginal(Side* side);
   // The highest version that all nodes of the cluster can read; 0 when one can't be asked now.
   uint16_t CommonVersion(const Side& side) const;
-  bool IsVoterEverywhere(raft::NodeId node, const View& view) const;
+  // It has what it needs, and clients lose nothing that it could have kept.
+  bool HasArrived(raft::NodeId node, const Side& side) const;
   bool IsNowhere(raft::NodeId node, const View& view) const;
 
   engine::Engine* const engine_;
@@ -156,6 +170,7 @@ class Cluster final : private engine::CommitListener {
   ViewBuilder builder_;                      // core 0
   raft::NodeId forerunner_ = raft::kNoNode;  // that was named last; core 0
   ClusterPrograms programs_;
+  Rebalancer rebalancer_;
   std::vector<std::unique_ptr<Side>> sides_;
   std::unique_ptr<replica::PeerListener> listener_;  // core 0
   replica::SignsOfLife signs_;

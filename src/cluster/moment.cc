@@ -44,6 +44,7 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
         done_(std::move(done)) {}
 
   void Begin() {
+    engine_->host().Borrow(*core_, engine_->map().partition_ids());
     core_->RunAfter(kDeadlineMs, [weak = weak_from_this()] {
       const std::shared_ptr<Attempt> self = weak.lock();
       if (self != nullptr)
@@ -202,7 +203,36 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   size_t seen_ = 0;                            // stores
 };
 
+void AwaitCopies(engine::Core* core, int64_t until_ms,
+                 absl::AnyInvocable<void(const Status&)> done) {
+  engine::Engine& engine = core->engine();
+  const std::vector<uint32_t>& all = engine.map().partition_ids();
+  if (!engine.host().Borrow(*core, all)) {
+    return done(Status::NoSpace(
+        "this node needs a copy of each partition for that, and lacks more than borrow-max-bytes: "
+        "raise that option, if the node has the memory and the disk"));
+  }
+  if (std::ranges::all_of(all, [&engine](uint32_t id) { return engine.HasCopy(id); })) {
+    return done(Status::Ok());
+  }
+  if (core->draining() || core->clock().MonotonicMs() >= until_ms) {
+    return done(Status::IoError("this node hasn't got a copy of each partition yet: try again"));
+  }
+  core->RunAfter(kPauseMs / 4, [core, until_ms, done = std::move(done)]() mutable {
+    AwaitCopies(core, until_ms, std::move(done));
+  });
+}
+
 }  // namespace
+
+void BorrowAll(engine::Core* core, absl::AnyInvocable<void(const Status&)> done) {
+  // Each copy that it waits for gets the time of a partition of some gigabytes.
+  constexpr int64_t kCopyMs = 60'000;
+  const engine::Engine& engine = core->engine();
+  const int64_t lacked = std::ranges::count_if(
+      engine.map().partition_ids(), [&engine](uint32_t id) { return !engine.HasCopy(id); });
+  AwaitCopies(core, core->clock().MonotonicMs() + lacked * kCopyMs, std::move(done));
+}
 
 void SeeOneMoment(engine::InternalClient* asker, SeeStore see,
                   absl::AnyInvocable<void(const Status&)> done) {

@@ -1,5 +1,5 @@
 // Sees the stores of all partitions at one moment, while clients go on. On any node that has all of
-// them.
+// them, or has borrowed them.
 //
 //   stores are held on every core (engine/persister.h)
 //     ─▶ each leader tells its position; of several, none hears of a commit until all have told it
@@ -26,6 +26,10 @@ namespace holdfast::cluster {
 // that fails may have looked at some stores: then they are looked at again, or `see` was called in
 // vain.
 using SeeStore = std::function<Status(size_t position, std::shared_ptr<storage::Store> store)>;
+
+// `done` runs when this node has a copy of each partition, or gets why not. Those that it has to
+// borrow stay for some seconds at least; see EngineHost::Borrow.
+void BorrowAll(engine::Core* core, absl::AnyInvocable<void(const Status&)> done);
 
 // `done` runs when `see` has looked at all stores, or gets why not. `asker` asks the leaders.
 void SeeOneMoment(engine::InternalClient* asker, SeeStore see,

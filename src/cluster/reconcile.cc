@@ -19,7 +19,7 @@ bool HasToGo(const View& view, raft::NodeId id) {
 bool IsElsewhere(const View& view, raft::NodeId id, uint32_t partition) {
   for (const auto& [number, record] : view.partitions) {
     if (number == partition) continue;
-    if (Contains(record.voters, id) || Contains(record.learners, id)) return true;
+    if (record.Has(id)) return true;
   }
   return false;
 }
@@ -54,6 +54,29 @@ raft::NodeId PredecessorOf(raft::NodeId learner, const Ids& voters, const View& 
            other->second.cluster_address == known->second.cluster_address;
   });
   return old == voters.end() ? raft::kNoNode : *old;
+}
+
+bool HasCaughtUp(raft::NodeId id, const PeerStatusOf& status_of) {
+  const std::optional<raft::PeerStatus> status = status_of(id);
+  return status.has_value() && status->active && status->promotable;
+}
+
+// The voters behind one step towards `planned`.
+Ids NextVoters(raft::NodeId self, const Ids& planned, const raft::Membership& members,
+               const PeerStatusOf& status_of) {
+  Ids voters = members.voters;
+  for (const raft::NodeId id : members.learners) {
+    if (!Contains(planned, id) || !HasCaughtUp(id, status_of)) continue;
+    voters.insert(std::ranges::lower_bound(voters, id), id);
+    break;
+  }
+  raft::NodeId surplus = raft::kNoNode;  // one that is down, if there is one
+  for (const raft::NodeId id : voters) {
+    if (id == self || Contains(planned, id)) continue;
+    if (surplus == raft::kNoNode || !HasCaughtUp(id, status_of)) surplus = id;
+  }
+  if (voters.size() > planned.size()) std::erase(voters, surplus);
+  return HasMajorityUp(self, voters, status_of) ? voters : members.voters;
 }
 
 }  // namespace
@@ -145,6 +168,53 @@ ReconcileStep NextStep(raft::NodeId self, uint32_t partition, const engine::Slot
     return step;
   }
   return step;
+}
+
+ReconcileStep NextPlannedStep(raft::NodeId self, uint32_t partition, const engine::SlotMap& map,
+                              const raft::Membership& members, const View& view,
+                              const PeerStatusOf& status_of) {
+  const Ids planned = view.plans.Of(partition).voters;
+  raft::ChangeMembership wanted;
+  wanted.voters = NextVoters(self, planned, members, status_of);
+  for (const auto& [id, record] : view.nodes) {
+    if (Contains(wanted.voters, id)) continue;
+    const bool is_wanted =
+        partition == map.meta().id
+            ? record.present() || IsElsewhere(view, id, partition)
+            : record.present() && (Contains(planned, id) || view.plans.Borrows(id, partition));
+    if (is_wanted) wanted.learners.push_back(id);
+  }
+  ReconcileStep step;
+  if (wanted.voters != members.voters || wanted.learners != members.learners) {
+    step.change = std::move(wanted);
+    return step;
+  }
+  const bool is_surplus = !Contains(planned, self) && members.voters.size() > planned.size();
+  if (!is_surplus && !HasToGo(view, self)) return step;
+  step.transfer_to = PlannedLeader(self, partition, members, view, status_of);
+  for (const raft::NodeId id : members.voters) {
+    if (step.transfer_to != raft::kNoNode) break;
+    if (Contains(planned, id) && !HasToGo(view, id) && HasCaughtUp(id, status_of))
+      step.transfer_to = id;
+  }
+  return step;
+}
+
+raft::NodeId PlannedLeader(raft::NodeId self, uint32_t partition, const raft::Membership& members,
+                           const View& view, const PeerStatusOf& status_of) {
+  const raft::NodeId id = view.plans.Of(partition).leader;
+  const bool can = id != self && Contains(members.voters, id) && !HasToGo(view, id) &&
+                   HasCaughtUp(id, status_of);
+  return can ? id : raft::kNoNode;
+}
+
+uint64_t RemovedAt(raft::NodeId self, uint32_t partition, const View& view) {
+  const PartitionRecord& record = view.RecordOf(partition);
+  // A node that leaves the cluster keeps its data, for whoever has removed it by mistake.
+  if (!view.plans.has_places() || record.Has(self) || HasToGo(view, self)) return 0;
+  const bool is_wanted =
+      Contains(view.plans.Of(partition).voters, self) || view.plans.Borrows(self, partition);
+  return is_wanted ? 0 : record.epoch;
 }
 
 }  // namespace holdfast::cluster

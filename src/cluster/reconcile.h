@@ -52,4 +52,20 @@ ReconcileStep NextStep(raft::NodeId self, uint32_t partition, const engine::Slot
                        const raft::Membership& members, const View& view,
                        const PeerStatusOf& status_of);
 
+// The same where plans name the voters (cluster/plans.h). A move is a learner that catches up, and
+// then one joint change in which it takes the place of a voter. A leader never removes itself: it
+// hands over first. Nodes that borrow the partition are learners, as are all nodes in the meta
+// group.
+ReconcileStep NextPlannedStep(raft::NodeId self, uint32_t partition, const engine::SlotMap& map,
+                              const raft::Membership& members, const View& view,
+                              const PeerStatusOf& status_of);
+
+// The node that is to lead the partition instead of `self`, if it can now; else kNoNode.
+raft::NodeId PlannedLeader(raft::NodeId self, uint32_t partition, const raft::Membership& members,
+                           const View& view, const PeerStatusOf& status_of);
+
+// The entry as of which `self` is no member of the partition, if it isn't to become one again;
+// else 0. See raft::Leave.
+uint64_t RemovedAt(raft::NodeId self, uint32_t partition, const View& view);
+
 }  // namespace holdfast::cluster

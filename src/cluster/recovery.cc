@@ -1,6 +1,8 @@
 #include "cluster/recovery.h"
 
 #include <algorithm>
+#include <deque>
+#include <map>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -14,6 +16,7 @@
 #include "data/persist.h"
 #include "raft/membership.h"
 #include "replica/hello.h"
+#include "storage/overlay_file_system.h"
 #include "storage/wal.h"
 #include "txn/log_ends.h"
 #include "txn/settling.h"
@@ -160,7 +163,7 @@ Status ForgetNodes(storage::Store* store, const data::DatabaseMap& databases, ra
                                      std::to_string(replica::kProtocolMax) +
                                      ": use the one that the node ran last");
         }
-        if (IsPartitionKey(key.name)) {
+        if (IsPartitionKey(key.name) || (IsPlaceKey(key.name) && key.name != kNewClusterKey)) {
           entry->Delete(std::move(key));
           return Status::Ok();
         }
@@ -315,6 +318,56 @@ Status EndGroup(storage::Store* store, const raft::Restored& group, uint32_t par
   return data::PersistEntries(store, job, /*sync=*/true, nullptr);
 }
 
+// Other nodes of the old cluster, which have more of some groups.
+class Donors {
+ public:
+  // `node` gets what they say of those groups.
+  Status Choose(const std::vector<std::string>& directories, NodeSummary* node) {
+    for (const std::string& directory : directories) {
+      Result<StoppedNode> opened = StoppedNode::Open(&unchanged_, directory);
+      RETURN_IF_ERROR(opened.status());
+      StoppedNode& other = nodes_.emplace_back(std::move(opened).value());
+      const Result<NodeSummary> summary = other.Summarize();
+      RETURN_IF_ERROR(summary.status());
+      const storage::Identity& identity = summary.value().identity;
+      // After an interruption this node has its new cluster's id. The seed is the old one's still.
+      const bool is_ours = identity.hash_seed == node->identity.hash_seed &&
+                           identity.partitions == node->identity.partitions &&
+                           (node->recovering || identity.cluster_id == node->identity.cluster_id);
+      if (!is_ours || summary.value().recovering) {
+        return Status::InvalidArgument("the node of " + directory +
+                                       " is of another cluster than that of " + node->directory);
+      }
+      for (const GroupState& group : summary.value().groups) {
+        if (!IsFurther(group.last, node->groups[group.partition].last)) continue;
+        node->groups[group.partition] = group;
+        chosen_[group.partition] = &other;
+      }
+    }
+    return Status::Ok();
+  }
+
+  Status Give(StoppedNode* node) {
+    for (const auto& [partition, other] : chosen_)
+      RETURN_IF_ERROR(node->TakeGroup(partition, other));
+    return Status::Ok();
+  }
+
+  Status EndGiving(StoppedNode* node) const {
+    storage::StoreBatch batch;
+    batch.Delete(data::kLeftRecord);
+    for (const auto& [partition, other] : chosen_) {
+      RETURN_IF_ERROR(node->stored().stores[partition]->Write(batch, /*sync=*/true));
+    }
+    return Status::Ok();
+  }
+
+ private:
+  storage::OverlayFileSystem unchanged_{storage::PosixFileSystem()};
+  std::deque<StoppedNode> nodes_;
+  std::map<uint32_t, StoppedNode*> chosen_;  // by partition
+};
+
 }  // namespace
 
 uint64_t RevisionFloor(uint64_t known, int64_t ahead_ms, const Clock& clock) {
@@ -359,7 +412,8 @@ Status CheckNeedsRecovery(const NodeSummary& node) {
     if (group.last.index == 0) {
       return Status::InvalidArgument("the node of " + node.directory + " has received nothing of " +
                                      GroupName(group) +
-                                     " yet: recover another one, or restore a backup");
+                                     " yet, or has given it away: name a node that has it by "
+                                     "--with, recover another one, or restore a backup");
     }
     is_alone &= group.members.voters == alone.voters && group.members.outgoing.empty();
   }
@@ -373,7 +427,8 @@ std::string RecoveryMark(uint64_t old_cluster_id) {
 }
 
 Result<Recovery> Recover(storage::FileSystem* fs, const std::string& directory,
-                         uint64_t sequence_leap, const Clock& clock) {
+                         uint64_t sequence_leap, const Clock& clock,
+                         const std::vector<std::string>& others) {
   Result<StoppedNode> opened = StoppedNode::Open(fs, directory);
   RETURN_IF_ERROR(opened.status());
   StoppedNode& node = opened.value();
@@ -381,10 +436,13 @@ Result<Recovery> Recover(storage::FileSystem* fs, const std::string& directory,
   RETURN_IF_ERROR(summary.status());
   Recovery recovery;
   recovery.before = std::move(summary).value();
+  Donors donors;
+  RETURN_IF_ERROR(donors.Choose(others, &recovery.before));
   RETURN_IF_ERROR(CheckNeedsRecovery(recovery.before));
 
   while (recovery.cluster_id == 0) recovery.cluster_id = RandomSeed();
   RETURN_IF_ERROR(node.directory().BeginRecovery(recovery.cluster_id));
+  RETURN_IF_ERROR(donors.Give(&node));
   recovery.clock_ms = clock.WallMs();
   uint64_t known = 0;
   int64_t ahead_ms = 0;
@@ -417,6 +475,7 @@ Result<Recovery> Recover(storage::FileSystem* fs, const std::string& directory,
                              recovery, entry.Finish(databases.value()), &closing));
   }
   RETURN_IF_ERROR(log->Append(closing));
+  RETURN_IF_ERROR(donors.EndGiving(&node));
   RETURN_IF_ERROR(node.directory().EndRecovery());
   return recovery;
 }

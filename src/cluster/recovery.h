@@ -8,7 +8,8 @@
 // The order of the writes, each durable before the next:
 //
 //   1. the mark `recovering` and the new cluster id (storage/identity.h): nodes of the old cluster
-//      are refused from here on, so a group may change its members by itself
+//      are refused from here on, so a group may change its members by itself. Groups that other
+//      directories have more of are copied, and count as left until step 4 is over
 //   2. each log ends with an entry of a new term, all in one write. So it is known of every
 //      transaction over several partitions whether it is in force
 //      (docs/design.md#a-transaction-is-in-force-everywhere-or-nowhere)
@@ -76,9 +77,11 @@ bool IsExhausted(const data::SequenceValue& sequence);
 // OK when there is something to recover, and this node has something of each group.
 Status CheckNeedsRecovery(const NodeSummary& node);
 
-// Does it, and returns what was done. With an OverlayFileSystem it is a rehearsal that changes
-// nothing. After an error the recovery can be run again.
+// Does it, and returns what was done. Each group is taken from the node that has most of it: this
+// one, or one of the directories `others`, which stay as they are. With an OverlayFileSystem it is
+// a rehearsal that changes nothing. After an error the recovery can be run again.
 Result<Recovery> Recover(storage::FileSystem* fs, const std::string& directory,
-                         uint64_t sequence_leap, const Clock& clock);
+                         uint64_t sequence_leap, const Clock& clock,
+                         const std::vector<std::string>& others = {});
 
 }  // namespace holdfast::cluster

@@ -8,8 +8,11 @@
 #include "base/hlc.h"
 #include "data/effect.h"
 #include "data/persist.h"
+#include "raft/membership.h"
 #include "replica/replay.h"
+#include "snapshot/snapshot.h"
 #include "storage/overlay_file_system.h"
+#include "storage/store_switch.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -79,6 +82,39 @@ Result<StoppedNode> StoppedNode::Open(storage::FileSystem* fs, const std::string
   return node;
 }
 
+Status StoppedNode::TakeGroup(uint32_t partition, StoppedNode* other) {
+  raft::Restored group = std::move(other->stored_.groups[partition]);
+  const std::string path = engine::StorePath(directory_, map_, partition);
+  data::SnapshotWriter writer(factory_.get(), storage::IncomingPath(path),
+                              directory_.identity().node_id, partition);
+  RETURN_IF_ERROR(writer.Open());
+  if (group.applied.index > 0) {
+    const auto reader = data::SnapshotReader::Open(std::move(other->stored_.stores[partition]), 0);
+    RETURN_IF_ERROR(reader.status());
+    for (bool has_more = true; has_more;) {
+      std::string chunk;
+      const Result<bool> read = reader.value()->Next(size_t{1} << 20, &chunk);
+      RETURN_IF_ERROR(read.status());
+      RETURN_IF_ERROR(writer.Add(chunk));
+      has_more = read.value();
+    }
+  }
+  RETURN_IF_ERROR(data::WriteLeft(writer.store(), {group.applied.index, group.applied.term},
+                                  raft::EncodeMembership(group.membership), UINT64_MAX));
+  RETURN_IF_ERROR(writer.store()->Sync());
+  writer.Close();
+  stored_.stores[partition] = nullptr;
+  RETURN_IF_ERROR(storage::SwitchStores(factory_.get(), path));
+  Result<std::unique_ptr<storage::Store>> store = factory_->Open(path);
+  RETURN_IF_ERROR(store.status());
+  stored_.stores[partition] = std::move(store).value();
+  group.installed = true;
+  group.hard_state.term =
+      std::max(group.hard_state.term, stored_.groups[partition].hard_state.term);
+  stored_.groups[partition] = std::move(group);
+  return Status::Ok();
+}
+
 Result<NodeSummary> StoppedNode::Summarize() const {
   NodeSummary summary;
   summary.directory = directory_.path();
@@ -92,8 +128,10 @@ Result<NodeSummary> StoppedNode::Summarize() const {
     GroupState group;
     group.partition = map_.groups()[p].id;
     group.is_meta = group.partition == map_.meta().id;
+    group.has_left = restored.left_at != 0;
     group.hard_state = restored.hard_state;
     group.applied = group.last = restored.applied;
+    if (group.has_left) group.applied = group.last = {};
     if (!restored.entries.empty()) {
       group.last = {restored.entries.back().index, restored.entries.back().term};
     }

@@ -20,8 +20,9 @@ namespace holdfast::cluster {
 struct GroupState {
   uint32_t partition = 0;
   bool is_meta = false;
+  bool has_left = false;  // the partition has moved to other nodes, and nothing of it is here
   raft::HardState hard_state;
-  raft::LogPosition last;     // the end of the log; 0, 0: nothing was ever received
+  raft::LogPosition last;     // the end of the log; 0, 0: the node has nothing of the group
   raft::LogPosition applied;  // what the store contains
   raft::Membership members;   // as of the last entry
   uint64_t revision = 0;      // the largest of any change that the node has; 0 without one
@@ -48,6 +49,9 @@ class StoppedNode {
   static Result<StoppedNode> Open(storage::FileSystem* fs, const std::string& directory);
 
   Result<NodeSummary> Summarize() const;
+  // The other node's store and log of a group take the place of this one's. On the disk the group
+  // counts as left (data::kLeftRecord) until the caller says otherwise: the log is in memory only.
+  Status TakeGroup(uint32_t partition, StoppedNode* other);
   storage::DataDirectory& directory() { return directory_; }
   engine::StoredGroups& stored() { return stored_; }
 

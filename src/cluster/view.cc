@@ -183,6 +183,16 @@ const NodeRecord* View::Find(raft::NodeId id) const {
   return it == nodes.end() ? nullptr : &it->second;
 }
 
+bool PartitionRecord::Has(raft::NodeId id) const {
+  return Contains(voters, id) || Contains(learners, id);
+}
+
+const PartitionRecord& View::RecordOf(uint32_t partition) const {
+  static const PartitionRecord nothing;
+  const auto it = partitions.find(partition);
+  return it == partitions.end() ? nothing : it->second;
+}
+
 size_t View::members() const {
   return static_cast<size_t>(std::count_if(nodes.begin(), nodes.end(), [](const auto& node) {
     return node.second.state == NodeState::kMember;
@@ -210,6 +220,7 @@ Status ViewBuilder::Put(std::string_view key, std::string_view value) {
     if (!ParseUint64(key.substr(kPartitionPrefix.size()), &number)) return Damaged("partition");
     return DecodePartition(value, &view_.partitions[static_cast<uint32_t>(number)]);
   }
+  if (IsPlaceKey(key)) return view_.plans.Take(key, value);
   if (key == kVersionKey) return DecodeVersion(value, &view_.version);
   return Status::Ok();  // of a later version
 }
@@ -217,6 +228,7 @@ Status ViewBuilder::Put(std::string_view key, std::string_view value) {
 void ViewBuilder::Erase(std::string_view key) {
   raft::NodeId id;
   if (ParseNodeKey(key, &id)) view_.nodes.erase(id);
+  if (IsPlaceKey(key)) (void)view_.plans.Take(key, {});
 }
 
 Status ViewBuilder::Reset(const data::Keyspace& keyspace) {

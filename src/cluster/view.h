@@ -10,6 +10,7 @@
 //   partition/<n>     1 <epoch> <voters> <learners>      ids separated by commas, - for none
 //                     2 <epoch> <voters> <learners> <ready>      from kVersionWithReady on
 //   version           1 <number>                         what all members can read
+//   place/…           see cluster/plans.h
 //
 // Ids are 16 hexadecimal digits. Changes are commands of the table (CLUSTER ADDNODE …) that run on
 // the partition's leader like every other command, and are replicated as its effects.
@@ -23,6 +24,7 @@
 #include <string_view>
 #include <vector>
 
+#include "cluster/plans.h"
 #include "data/keyspace.h"
 #include "partition/partition.h"
 #include "raft/types.h"
@@ -32,7 +34,7 @@ namespace holdfast::cluster {
 
 // A node's way through the cluster. It never goes back: an id is used once (docs/pitfalls.md P14).
 enum class NodeState : uint8_t {
-  kJoining,  // known, not yet a voter of every partition
+  kJoining,  // known; not yet a voter of every partition, or partitions lack voters
   kMember,
   kLeaving,  // is being removed from all groups
   kRemoved,  // the record stays, so that no node comes back under this id
@@ -57,6 +59,8 @@ struct PartitionRecord {
   std::vector<raft::NodeId> learners;
   std::vector<raft::NodeId> ready;  // learners that have caught up, now or earlier
   bool operator==(const PartitionRecord&) const = default;
+
+  bool Has(raft::NodeId id) const;
 };
 
 bool Contains(const std::vector<raft::NodeId>& ids, raft::NodeId id);
@@ -93,10 +97,13 @@ struct View {
   std::map<raft::NodeId, NodeRecord> nodes;
   std::map<uint32_t, PartitionRecord> partitions;
   uint16_t version = kFirstVersion;
+  Plans plans;
 
   // nullptr when the node was never part of the cluster.
   const NodeRecord* Find(raft::NodeId id) const;
-  // How many nodes have a vote everywhere.
+  // As its leader reported it last; an empty one before that.
+  const PartitionRecord& RecordOf(uint32_t partition) const;
+  // How many nodes have arrived (NodeState::kMember).
   size_t members() const;
   // Whether a new node has the data of all groups, so that it may begin to vote. Before
   // kVersionWithReady nobody knows, and each group decides by itself.

@@ -160,7 +160,13 @@ struct Config {
   int64_t heartbeat_interval_ms = 0;
   int64_t loop_stall_limit_ms = 0;
   int64_t cluster_retry_timeout_ms = 0;
+  int64_t replication_factor = 0;
+  std::string zone;
+  int64_t weight = 1;
+  int64_t replace_after_s = 0;
+  uint64_t borrow_max_bytes = 0;
   bool rebalance = true;
+  int64_t rebalance_period_ms = 0;
   Reads reads = Reads::kQuorum;
 
   // Moving in from Redis, and out again

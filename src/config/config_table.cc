@@ -377,11 +377,40 @@ constexpr Option kOptions[] = {
                 "and has had no effect. Below the timeout of the clients, so that they learn that. "
                 "0: it doesn't wait.",
      .flags = kRuntime, .max = 3600000, .field = &Config::cluster_retry_timeout_ms},
+    {.section = kCluster, .name = "replication-factor", .type = OptionType::kInteger,
+     .default_value = "0", .unit = "nodes",
+     .meaning = "How many nodes have each partition. More nodes than that share data and load. 0: "
+                "five, but all nodes in a cluster that 0.2.0 or an earlier release has founded.",
+     .flags = kRuntime | kShared, .max = 15, .field = &Config::replication_factor},
+    {.section = kCluster, .name = "zone", .type = OptionType::kString, .default_value = "",
+     .meaning = "A name for the nodes that may fail together with this one, such as a rack or a "
+                "data center. A partition has no two copies in one zone while there are others.",
+     .flags = kRuntime, .field = &Config::zone},
+    {.section = kCluster, .name = "weight", .type = OptionType::kInteger, .default_value = "1",
+     .meaning = "This node's share of the partitions: one of weight 2 gets twice as much as one of "
+                "weight 1.",
+     .flags = kRuntime, .min = 1, .max = 100, .field = &Config::weight},
+    {.section = kCluster, .name = "replace-after", .type = OptionType::kInteger,
+     .default_value = "600", .unit = "seconds",
+     .meaning = "When a node can't be reached for this long, its partitions are copied to nodes "
+                "that don't have them. 0: only after CLUSTER REMOVENODE.",
+     .flags = kRuntime | kShared, .max = 31536000, .field = &Config::replace_after_s},
+    {.section = kCluster, .name = "borrow-max-bytes", .type = OptionType::kMemory,
+     .default_value = "1gb", .unit = "bytes",
+     .meaning = "How much is copied to a node, at most, that needs partitions which it doesn't "
+                "have: for a backup, a snapshot file, the past of a history, or a request that "
+                "needs one leader. It needs the memory and the disk for that.",
+     .flags = kRuntime | kShared, .field = &Config::borrow_max_bytes},
     {.section = kCluster, .name = "rebalance", .type = OptionType::kBool, .default_value = "yes",
-     .meaning = "Whether partitions that a request uses together come to one leader, where such "
-                "requests are quickest. no: leaders stay where they are, so that several nodes "
-                "share the load, and the request runs as a far transaction.",
+     .meaning = "Whether partitions and their leaders move by themselves: apart until each node has "
+                "its share, and together where requests use them together. no: only nodes that are "
+                "gone are replaced.",
      .flags = kRuntime | kShared, .field = &Config::rebalance},
+    {.section = kCluster, .name = "rebalance-period", .type = OptionType::kInteger,
+     .default_value = "10000", .unit = "milliseconds",
+     .meaning = "How often a node measures its load. Leaders move by the mean of 30 periods, and a "
+                "copy that was borrowed stays for 6.",
+     .flags = kRuntime | kShared, .min = 50, .max = 3600000, .field = &Config::rebalance_period_ms},
     {.section = kCluster, .name = "reads", .type = OptionType::kEnum, .default_value = "quorum",
      .meaning = "How a node makes sure that a read sees every write acknowledged before it: quorum: "
                 "a majority confirms, after the read has arrived, that the leader still leads; "

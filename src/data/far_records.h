@@ -42,6 +42,8 @@ using Footing = std::pair<uint32_t, uint64_t>;
 // Held like a slot, for the keys of all histories without a hash tag: their revisions have to grow
 // along the log.
 inline constexpr uint16_t kHistoriesSlot = kSlots;
+// Stands for all slots of the partition.
+inline constexpr uint16_t kEverySlot = kSlots + 1;
 
 // What a far transaction does in one partition.
 struct FarPart {
@@ -66,7 +68,10 @@ struct FarPart {
   std::string effects;
   std::vector<Renewal> renewals;
   std::vector<Event> events;
-  static auto Fields(auto& self) { return std::tie(self.effects, self.renewals, self.events); }
+  uint32_t databases = 0;  // that an effect kDatabases affects, as bits
+  static auto Fields(auto& self) {
+    return std::tie(self.effects, self.renewals, self.events, self.databases);
+  }
 
   bool changes() const { return !effects.empty() || !renewals.empty(); }
 };
@@ -107,7 +112,8 @@ class FarRecords {
   const std::map<FarId, Decided>& decided() const { return decided_; }
   // Null: none is prepared there.
   const FarId* PreparedIn(uint16_t slot) const {
-    const auto it = by_slot_.find(slot);
+    auto it = by_slot_.find(slot);
+    if (it == by_slot_.end()) it = by_slot_.find(kEverySlot);
     return it == by_slot_.end() ? nullptr : &it->second;
   }
 

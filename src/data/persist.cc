@@ -191,6 +191,28 @@ Result<std::string> ReadTerms(storage::Store* store) {
   return found.value() ? value : std::string();
 }
 
+Status WriteLeft(storage::Store* store, const AppliedState& applied, std::string_view membership,
+                 uint64_t removed_at) {
+  std::string left(1, '\1');
+  AppendFixed64(&left, removed_at);
+  storage::StoreBatch batch;
+  batch.Put(kAppliedRecord, EncodeApplied(applied));
+  batch.Put(kMembershipRecord, membership);
+  batch.Put(kLeftRecord, left);
+  return store->Write(batch, /*sync=*/true);
+}
+
+Result<uint64_t> ReadLeft(storage::Store* store) {
+  std::string value;
+  const Result<bool> found = GetSystem(store, kLeftRecord, &value);
+  RETURN_IF_ERROR(found.status());
+  if (!found.value()) return uint64_t{0};
+  if (value.size() != 1 + sizeof(uint64_t) || value[0] != 1) {
+    return Status::Corruption("the record of a group that was left is damaged");
+  }
+  return LoadFixed64(value.data() + 1);
+}
+
 namespace {
 
 // Adds when elements of the collection expire. `prefix`: what their expiry records begin with.

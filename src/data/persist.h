@@ -106,6 +106,11 @@ Result<AppliedState> ReadApplied(storage::Store* store);
 Result<std::string> ReadMembership(storage::Store* store);
 // The record of the log's terms; empty when there is none.
 Result<std::string> ReadTerms(storage::Store* store);
+// Makes a new store that of a node which has left the group, durably; see raft::Leave.
+Status WriteLeft(storage::Store* store, const AppliedState& applied, std::string_view membership,
+                 uint64_t removed_at);
+// 0: it hasn't.
+Result<uint64_t> ReadLeft(storage::Store* store);
 
 // The mapping of SELECT's numbers that the store holds; the initial one in a new store. Records of
 // any other physical database below its `next` are dead.

@@ -90,6 +90,8 @@ inline constexpr std::string_view kMembershipRecord = "smembership";
 // The terms of the log's entries, and which of them are void: txn/term_history.h. Only where there
 // are several partitions.
 inline constexpr std::string_view kTermsRecord = "sterms";
+// The node has left the group, and the store has no keys: format(1) raft::Leave::removed_at(u64).
+inline constexpr std::string_view kLeftRecord = "sleft";
 
 // Appends 'm' slot database key.
 void AppendMetaKey(std::string* out, uint16_t slot, uint32_t database, std::string_view key);

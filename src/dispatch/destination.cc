@@ -77,8 +77,9 @@ bool LeadsAll(const Core& core, const std::vector<uint32_t>& partitions) {
 
 bool RunsAtOnce(const Core& core, const Command& command, const std::vector<uint32_t>& partitions) {
   if (!MaySpread(command)) return false;
-  if (LeadsAll(core, partitions)) return true;
-  // What only counts or lists keys isn't worth that leaders move.
+  if (LeadsAll(core, partitions) && core.engine().map().first().standing->family() == 0)
+    return true;
+  // What only counts or lists keys isn't worth that leaders move, or stay together.
   const bool is_wanted =
       command.may_write() || command.route == Route::kKeys || command.route == Route::kSpread;
   return core.engine().in_cluster() && core.WhyNoNewRecords().empty() && is_wanted;

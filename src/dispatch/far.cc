@@ -32,8 +32,11 @@ FarSetting FarSettingOf(Core* core) {
 }  // namespace
 
 bool MayRunFar(const Core& core, const SpreadRequest& request) {
-  return core.AllRead(replica::kProtocolWithFar) &&
-         std::ranges::all_of(request.commands,
+  if (!core.AllRead(replica::kProtocolWithFar)) return false;
+  if (!request.in_transaction && request.commands[0].command->runs_in_each) {
+    return !request.once.has_value();
+  }
+  return std::ranges::all_of(request.commands,
                              [](const PeerCommand& one) { return MayRunFar(*one.command); });
 }
 

@@ -34,7 +34,7 @@ bool ReadsAsFollower(const Client& client, const Command& command, uint32_t part
   const Engine& engine = client.core->engine();
   return (client.readonly || client.core->config().reads == Reads::kLocal) && IsKeyRead(command) &&
          partition != engine.map().meta().id && !engine.Leads(partition) &&
-         client.replies.open_slots() == client.follower_slots.size();
+         engine.HasCopy(partition) && client.replies.open_slots() == client.follower_slots.size();
 }
 
 void ReadAsFollower(Client* client, const Command& command, Args args, uint32_t number) {

@@ -37,8 +37,14 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     for (const uint32_t partition : request_.partitions) AddCore(map.Get(partition).core);
     if (std::binary_search(cores_.begin(), cores_.end(), home_->number())) return;
     // One of this core's partitions runs the commands, if need be without having a key of them.
+    const Engine& engine = home_->engine();
+    const uint32_t first = request_.partitions.front();
     for (const auto& partition : home_->partitions()) {
-      if (partition->is_meta()) continue;
+      // Not one that would make the request far.
+      if (partition->is_meta() || engine.LeaderOf(partition->id()) != engine.LeaderOf(first) ||
+          FamilyOf(partition->id()) != FamilyOf(first)) {
+        continue;
+      }
       AddPartitions({partition->id()}, &request_.partitions);
       AddCore(home_->number());
       break;
@@ -68,7 +74,10 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
       EndEarly();
       return Finish(client, PeerReply::Error(request_.may_be_done ? kInDoubt : why));
     }
-    if (!LeadsAll(*home_, request_.partitions)) return GoElsewhere(client);
+    if (FamilyOf(request_.partitions.front()) == PartitionStanding::kGathered && NeedsOneNode()) {
+      home_->engine().host().BringTogether(*home_, request_.partitions, /*must=*/true);  // and stay
+    }
+    if (!LeadsAll(*home_, request_.partitions) || !MayRunNear()) return GoElsewhere(client);
     const Router& router = home_->router();
     const auto is_busy = [&router](uint32_t partition) { return router.busy(partition); };
     if (std::any_of(request_.partitions.begin(), request_.partitions.end(), is_busy)) {
@@ -89,6 +98,19 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     if (!why.empty() || request_.of_peer.has_value()) return why;
     // A user that could do everything then had no name.
     return home_->access().WhyRevoked(CallerOf(client).acl_user, rights_, request_.commands);
+  }
+
+  uint64_t FamilyOf(uint32_t partition) const {
+    return home_->engine().map().Get(partition).standing->family();
+  }
+  bool NeedsOneNode() const { return needs_one_node_ || !MayRunFar(*home_, request_); }
+  // Where voters differ, one partition without a majority would stop the others' logs. The node to
+  // which a request that waits is sent can't find out that it has to run near.
+  bool MayRunNear() const {
+    const uint64_t family = FamilyOf(request_.partitions.front());
+    const auto is_alike = [this, family](uint32_t id) { return FamilyOf(id) == family; };
+    return family == 0 || std::ranges::all_of(request_.partitions, is_alike) ||
+           (NeedsOneNode() && !MayBlock());
   }
 
   void AddCore(uint32_t core) {
@@ -119,11 +141,16 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     const Engine& engine = home_->engine();
     const std::vector<uint32_t>& all = request_.partitions;
     const raft::NodeId leader = engine.LeaderOf(all.front());
-    const bool together = std::all_of(all.begin(), all.end(), [&](uint32_t partition) {
-      return engine.LeaderOf(partition) == leader;
-    });
-    const bool must = needs_one_node_ || !MayRunFar(*home_, request_);
-    const bool is_far = !together && !engine.host().BringTogether(*home_, all, must);
+    const auto is_led_there = [&](uint32_t id) { return engine.LeaderOf(id) == leader; };
+    const bool together = std::ranges::all_of(all, is_led_there) && MayRunNear();
+    const Together coming =
+        together ? Together::kSoon : engine.host().BringTogether(*home_, all, NeedsOneNode());
+    if (coming == Together::kTooLarge) {
+      Wait(client);
+      EndEarly();
+      return FinishLater(std::string(request_.may_be_done ? kInDoubt : kTooMuchToBorrow));
+    }
+    const bool is_far = coming == Together::kNo;
     const bool is_away = together && leader != raft::kNoNode && leader != engine.identity().node_id;
     if (!(is_away || is_far) || !engine.in_cluster()) return WaitForLeaders(client);
     // A request that waits is ended at its client's node.
@@ -219,9 +246,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
       if (!reply.executed) deadline_ms_ = 0;  // this change of leaders gets its own time
       return WaitForLeaders(client);
     }
-    const bool is_undone = reply.refused || reply.error.starts_with("TRYAGAIN ") ||
-                           reply.error.starts_with("BUSY ") || reply.error == kClusterDown ||
-                           reply.error.starts_with("NOPERM ");
+    const bool is_undone = reply.refused || SaysUndone(reply.error);
     if (request_.may_be_done && is_undone) reply = PeerReply::Error(kInDoubt);
     EndEarly();
     Finish(client, std::move(reply));
@@ -258,7 +283,10 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
       });
       return;
     }
-    RefuseLater(LeadsAll(*home_, request_.partitions) ? kTryAgain : kClusterDown);
+    const bool gathers = FamilyOf(request_.partitions.front()) == PartitionStanding::kGathered;
+    RefuseLater(LeadsAll(*home_, request_.partitions) ? kTryAgain
+                : gathers && AllHaveLeaders()         ? kGathering
+                                                      : kClusterDown);
   }
 
   // Later, since the partitions may be in this thread's hands.
@@ -477,6 +505,10 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   void EndWithError(Client* client, std::string error) {
     End();
     if (slot_ == 0) Wait(client);
+    FinishLater(std::move(error));
+  }
+
+  void FinishLater(std::string error) {
     home_->Post(home_->number(), [self = shared_from_this(), error = std::move(error)] {
       Client* const owner = self->home_->FindClient(self->client_);
       if (owner != nullptr) self->Finish(owner, PeerReply::Error(error));

@@ -68,7 +68,11 @@ Status Core::AddPartition(std::unique_ptr<Partition> partition, const raft::Grou
   partition->Attach(replica.value());
   persister_->AddPartition(partition.get(), std::move(store), applied,
                            partition->keyspace().found_dead_records());
-  if (!partition->is_meta()) partition->Listen(&tracking_);
+  if (!partition->is_meta()) {
+    partition->Listen(&tracking_);
+    partition->Listen(&changed_keys());
+  }
+  engine_->map().Get(partition->id()).standing->NoteCopy(partition->has_copy());
   Adopt(std::move(partition));
   return Status::Ok();
 }
@@ -78,6 +82,11 @@ void Core::Run() {
     outboxes_.push_back(std::make_unique<net::Outbox>(&engine_->core(i).mailbox_));
   }
   if (config_.io_uring && number_ < engine_->client_cores()) send_ring_ = net::SendRing::Create();
+  for (const auto& partition : partitions()) {
+    // Its store is written no more, and so wouldn't tell the log.
+    if (!partition->replica()->group().has_left()) continue;
+    log_->RemoveObsolete({{partition->id(), partition->applied_index()}});
+  }
   loop_.OnTurnEnd([this] { return TurnEnd(); });
   ArmTick(clock().MonotonicMs());
   loop_.Run();
@@ -232,6 +241,8 @@ void Core::Tick() {
   const int64_t forwarding_wish = forwarding_->Tick();
   if (forwarding_wish != 0) next = std::min(next, std::max(forwarding_wish, now_ms + 1));
   tracking_.Tick();
+  changed_keys().Tick(now_ms);
+  change_polls_.Tick(now_ms);
   if (evictor().Tick()) next = std::min(next, now_ms + 1);
   // On a full disk the log gives room back as soon as the stores have what is in it.
   persister_->Pump(/*force=*/DiskIsFull());

@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "engine/access_control.h"
+#include "engine/change_polls.h"
 #include "engine/client.h"
 #include "engine/forwarding.h"
 #include "engine/lent_core.h"
@@ -157,6 +158,7 @@ class Core final : private CoreLoop,
   const PubSub& pubsub() const { return pubsub_; }
   Tracking& tracking() { return tracking_; }
   const Tracking& tracking() const { return tracking_; }
+  ChangePolls& change_polls() { return change_polls_; }
   // The way of requests to and from other cores and nodes.
   Forwarding& forwarding() { return *forwarding_; }
   const Router& router() const { return forwarding_->router(); }
@@ -193,7 +195,7 @@ class Core final : private CoreLoop,
     std::function<void(replica::PeerLink&, replica::ItemKind, std::string_view)> on_item;
     std::function<void(replica::PeerLink&)> on_up;
     // One of this core's partitions has another leader.
-    std::function<void()> on_standing;
+    std::function<void(Partition&)> on_standing;
   };
   PeerEvents peer_events;
   void SetConfig(const Config& config);
@@ -263,6 +265,7 @@ class Core final : private CoreLoop,
   std::vector<uint64_t> waiting_for_room_;
   PubSub pubsub_{this};
   Tracking tracking_{this};
+  ChangePolls change_polls_{this};
   AccessControl access_{this};
   NodeWatch watch_;  // of core 0
   Pause pause_;

@@ -1,5 +1,6 @@
 #include "engine/engine.h"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -106,8 +107,10 @@ Engine::Ended Engine::Shutdown(int64_t timeout_ms) {
 }
 
 uint32_t Engine::DatabasesInMemory() const {
-  const SlotMap::Row& first = map().first();
-  return cores_[first.core]->FindPartition(first.id)->databases_in_memory();
+  const std::span<const SlotMap::Row> all = map().partitions();
+  const auto own = std::ranges::find_if(all, [](auto& row) { return row.standing->has_copy(); });
+  const SlotMap::Row& row = own == all.end() ? all.front() : *own;
+  return cores_[row.core]->FindPartition(row.id)->databases_in_memory();
 }
 
 bool Engine::AdmitClient(int64_t limit) {

@@ -131,6 +131,7 @@ class Engine {
   // See PartitionStanding.
   uint64_t LeaderOf(uint32_t partition) const { return map().Get(partition).standing->leader(); }
   bool Leads(uint32_t partition) const { return map().Get(partition).standing->leads(); }
+  bool HasCopy(uint32_t partition) const { return map().Get(partition).standing->has_copy(); }
   // How many partitions of the keyspace are busy.
   uint32_t busy_partitions() const { return busy_partitions_.load(std::memory_order_relaxed); }
   // See PartitionStanding::NoteBusy.

@@ -16,6 +16,12 @@ namespace holdfast::engine {
 class Client;
 class Core;
 
+enum class Together : uint8_t {
+  kSoon,      // the request is to wait for it
+  kNo,        // it is to run far
+  kTooLarge,  // it can do neither; see kTooMuchToBorrow
+};
+
 class EngineHost {
  public:
   virtual ~EngineHost() = default;
@@ -24,9 +30,12 @@ class EngineHost {
   virtual void RunSpread(Core& core, const ReplyAddress& place, PeerRequest request,
                          absl::AnyInvocable<void(PeerReply)> done) = 0;
   // Has these partitions come to one leader. Takes its time, and is to be called until they have.
-  // Unless a request `must` have that, it is a habit (the option `rebalance`). False: the request
-  // isn't to wait for it.
-  virtual bool BringTogether(Core& core, const std::vector<uint32_t>& partitions, bool must) = 0;
+  // Unless a request `must` have that, it is a habit (the option `rebalance`).
+  virtual Together BringTogether(Core& core, const std::vector<uint32_t>& partitions,
+                                 bool must) = 0;
+  // Has this node get copies of these partitions, or keep them. Takes its time, and is to be called
+  // every half second while they are needed. False: see kTooMuchToBorrow.
+  virtual bool Borrow(Core& core, const std::vector<uint32_t>& partitions) = 0;
   // A snapshot of another node waits until no store is held (Persister::HoldStores). Called again
   // and again.
   virtual void OnStoresWanted(Core& core) = 0;

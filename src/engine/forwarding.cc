@@ -334,10 +334,16 @@ void Forwarding::CatchUp(uint32_t partition, absl::AnyInvocable<void()> then) {
   const uint32_t home = core_->number();
   const uint32_t target = engine->map().Get(partition).core;
   core_->Post(target, [engine, home, target, partition, then = std::move(then)]() mutable {
-    engine->core(target).FindPartition(partition)->reads().CatchUp(
-        [engine, home, target, then = std::move(then)]() mutable {
-          engine->core(target).Post(home, std::move(then));
-        });
+    Core& there = engine->core(target);
+    Partition* const own = there.FindPartition(partition);
+    auto tell = [&there, home, then = std::move(then)]() mutable {
+      there.Post(home, std::move(then));
+    };
+    if (own->has_copy() || !there.AllRead(replica::kProtocolWithPlans)) {
+      own->reads().CatchUp(std::move(tell));
+    } else {
+      there.change_polls().CatchUp(partition, std::move(tell));
+    }
   });
 }
 

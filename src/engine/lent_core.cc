@@ -133,6 +133,17 @@ std::vector<Partition*> LentCore::AllPartitions() {
   return all;
 }
 
+const Command* LentCore::FindCommand(Args args) const {
+  const CommandTable& table = engine_->commands();
+  const Command* command = table.Find(args[0]);
+  if (command != nullptr && !command->subcommands.empty() && args.size() > 1) {
+    command = table.FindSubcommand(*command, args[1]);
+  }
+  const bool fits =
+      command != nullptr && command->data != nullptr && ArityFits(*command, args.size());
+  return fits ? command : nullptr;
+}
+
 void LentCore::NoteWideScript(const Request& request) {
   engine_->wide_scripts().Add(request.args[1]);
 }

@@ -19,10 +19,12 @@
 #include <utility>
 #include <vector>
 
+#include "absl/container/flat_hash_map.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/hlc.h"
 #include "config/config.h"
+#include "engine/changed_keys.h"
 #include "engine/evictor.h"
 #include "engine/hot_keys.h"
 #include "engine/persister.h"
@@ -94,6 +96,11 @@ class LentCore : public PartitionHost {
   void set_active_expire(bool on) { active_expire_ = on; }
   // The version that all members of the cluster read (replica/hello.h).
   void SetCommonVersion(uint16_t version) { common_version_ = version; }
+  // Who leads the partition, as other nodes tell; kNoNode: none does. It counts while this node has
+  // no copy. Again and again, on the core's own thread.
+  void HearLeader(Partition* partition, raft::NodeId leader);
+  // For nodes without a copy whose clients cache keys.
+  ChangedKeys& changed_keys() { return changed_keys_; }
   // One of them can't read kProtocolWithNewRecords.
   void NoteOldNode() { old_nodes_ = true; }
 
@@ -165,6 +172,7 @@ class LentCore : public PartitionHost {
   void TellWaiting() final { tells_waiting_ = true; }
   std::vector<Partition*> AllPartitions() final;
   void SessionEnded(const data::SessionId& session) final;
+  const Command* FindCommand(Args args) const final;
   void NoteWideScript(const Request& request) final;
   void ContinueLater(Partition* partition) final;
   void NoteBusy(uint32_t partition, std::string_view why) final;
@@ -231,6 +239,8 @@ class LentCore : public PartitionHost {
   std::vector<Partition*> settling_;        // they wait for other partitions
   std::atomic<bool> wants_commits_{false};  // settling_ isn't empty
   bool tells_waiting_ = false;              // in this turn, partitions have committed more
+  absl::flat_hash_map<uint32_t, raft::NodeId> heard_leaders_;  // by partition
+  ChangedKeys changed_keys_;
   Evictor evictor_{this};
   bool active_expire_ = true;
   uint16_t common_version_ = 0;

@@ -84,14 +84,26 @@ void LentCore::StandingChanged(Partition* partition) {
   const uint32_t id = partition->id();
   PartitionStanding& standing = *engine_->map().Get(id).standing;
   const bool had_leader = standing.leader() != raft::kNoNode;
-  standing.NoteLeader(partition->replica()->group().leader(), partition->ready());
-  if (core.peer_events.on_standing) core.peer_events.on_standing();
+  const bool has_copy = partition->has_copy();
+  const bool is_own = has_copy || partition->is_meta() || partition->leadership().leads();
+  standing.NoteCopy(has_copy);
+  standing.NoteLeader(is_own ? partition->replica()->group().leader() : heard_leaders_[id],
+                      partition->ready());
+  if (core.peer_events.on_standing) core.peer_events.on_standing(*partition);
   // It may be this node that is cut off, and hears of no change any more.
   if (had_leader && standing.leader() == raft::kNoNode) core.tracking().EverythingChanged();
   // Before the cores run there is nothing to tell them.
   for (uint32_t i = 0; i < outboxes_.size(); ++i) {
     Forwarding* there = &engine_->core(i).forwarding();
     Post(i, [there, id, leads = partition->ready()] { there->LeaderChanged(id, leads); });
+  }
+}
+
+void LentCore::HearLeader(Partition* partition, raft::NodeId leader) {
+  const bool is_news = std::exchange(heard_leaders_[partition->id()], leader) != leader;
+  const bool has_copy = partition->has_copy();
+  if ((is_news && !has_copy) || has_copy != engine_->HasCopy(partition->id())) {
+    StandingChanged(partition);
   }
 }
 
@@ -111,7 +123,8 @@ void LentCore::Visit(const std::vector<Partition*>& partitions, absl::FunctionRe
 }
 
 bool LentCore::BringTogether(bool must) {
-  return engine_->host().BringTogether(own(), engine_->map().partition_ids(), must);
+  return engine_->host().BringTogether(own(), engine_->map().partition_ids(), must) ==
+         Together::kSoon;
 }
 
 void LentCore::RunSpread(PeerRequest request, absl::AnyInvocable<void(PeerReply)> done) {

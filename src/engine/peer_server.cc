@@ -41,15 +41,11 @@ PeerServer::Caller* PeerServer::CallerOf(uint64_t link) {
 
 std::string PeerServer::Resolve(PeerRequest* request) const {
   const Engine& engine = core_->engine();
-  const CommandTable& table = engine.commands();
   std::vector<int> positions;
   for (PeerCommand& one : request->commands) {
     const Args args = one.args.args();
-    const Command* command = table.Find(args[0]);
-    if (command != nullptr && !command->subcommands.empty() && args.size() > 1) {
-      command = table.FindSubcommand(*command, args[1]);
-    }
-    if (command == nullptr || command->data == nullptr || !ArityFits(*command, args.size())) {
+    const Command* const command = core_->FindCommand(args);
+    if (command == nullptr) {
       return "ERR the leading node doesn't run '" + std::string(args[0].substr(0, 128)) +
              "' for other nodes";
     }

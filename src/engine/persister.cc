@@ -605,7 +605,7 @@ void Persister::Return(Partition* partition, std::shared_ptr<storage::Store> sto
                        uint64_t term, uint64_t bytes) {
   Slot* slot = Find(partition);
   CHECK(slot->writing && slot->store == nullptr && !slot->rebuild.has_value());
-  CHECK(index > slot->pending.applied_index && pending_bytes_ >= slot->pending.bytes);
+  CHECK(index >= slot->pending.applied_index && pending_bytes_ >= slot->pending.bytes);
   pending_bytes_ -= slot->pending.bytes;
   pending_load_ -= slot->pending.load;
   slot->pending = data::PersistJob();

@@ -73,6 +73,8 @@ class Persister {
   bool idle() const { return pending_bytes_ == 0 && writing_ == 0; }
   // The last entry of the partition that its store holds.
   uint64_t stored_index(const Partition* partition) const;
+  // What its tables take on the disk, roughly.
+  uint64_t store_bytes(const Partition* partition) const { return Find(partition)->store_bytes; }
   int64_t last_flush_unix_s() const { return last_flush_unix_s_; }
   const data::PersistStats& stats() const { return stats_; }
   // Ends the thread. REQUIRES: the loop does not run any more.

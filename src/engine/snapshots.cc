@@ -8,6 +8,7 @@
 #include "data/persist.h"
 #include "engine/core.h"
 #include "engine/engine.h"
+#include "raft/membership.h"
 #include "storage/store_switch.h"
 
 namespace holdfast::engine {
@@ -111,7 +112,10 @@ bool Snapshots::IsNeeded(uint32_t partition, raft::NodeId peer, uint64_t term) c
 
 void Snapshots::Ended(uint32_t partition, const raft::SnapshotStatus& status) {
   if (status.ok) last_[partition].sent_index = status.position.index;
-  core_->FindPartition(partition)->replica()->SnapshotEnded(status);
+  Partition* const own = core_->FindPartition(partition);
+  // To a node that has left the group it was no news, unless the store had its removal.
+  if (status.ok) core_->persister().WriteNow(own);
+  own->replica()->SnapshotEnded(status);
 }
 
 uint64_t Snapshots::BytesPerSecond() const { return core_->config().cluster_snapshot_rate; }
@@ -157,12 +161,55 @@ SnapshotReceiver::Switching Snapshots::SwitchIn(std::shared_ptr<ReceivedSnapshot
   if (!replica->group().WantsSnapshot(snapshot->install.last)) {
     return SnapshotReceiver::Switching::kNoNews;
   }
-  if (!partition->follows()) return SnapshotReceiver::Switching::kNotNow;
+  if (!partition->follows() || replica->frozen()) return SnapshotReceiver::Switching::kNotNow;
   core_->engine().host().OnStoresWanted(*core_);
   if (!core_->persister().AskToLend(partition)) return SnapshotReceiver::Switching::kNotNow;
+  Switch(partition, snapshot, [this, partition, snapshot] {
+    const raft::LogPosition last = snapshot->install.last;
+    partition->replica()->Install(snapshot->install);
+    last_[snapshot->partition].installed_index = last.index;
+    LogNotice("partition {}: its state is the snapshot of index {} now", snapshot->partition,
+              last.index);
+    receiver_.Switched(snapshot->partition);
+  });
+  return SnapshotReceiver::Switching::kUnderWay;
+}
+
+void Snapshots::Leave(Partition* partition, uint64_t removed_at) {
+  const raft::Group& group = partition->replica()->group();
+  if (!partition->follows() || partition->replica()->frozen() || !group.MayLeave(removed_at))
+    return;
+  // Both would use the place beside the store.
+  if (receiver_.Receives(partition->id()) || !core_->persister().AskToLend(partition)) return;
+  const uint64_t index = group.commit_index();
+  auto empty = std::make_shared<ReceivedSnapshot>();
+  empty->partition = partition->id();
+  empty->install.last = {index, group.TermAt(index)};
+  empty->writer = NewWriter(partition->id());
+  empty->keyspace = partition->NewKeyspace();
+  RunIo(
+      [empty, members = raft::EncodeMembership(group.membership()), removed_at] {
+        const raft::LogPosition last = empty->install.last;
+        Status status = empty->writer->Open();
+        if (status.ok()) {
+          status =
+              data::WriteLeft(empty->writer->store(), {last.index, last.term}, members, removed_at);
+        }
+        if (!status.ok()) Fatal("a store can't be emptied, ending: " + status.message());
+      },
+      nullptr);
+  Switch(partition, empty, [this, partition, index, removed_at] {
+    partition->replica()->Leave(removed_at);
+    core_->log().RemoveObsolete({{partition->id(), index}});
+    LogNotice("{}: lives on other nodes now, and its copy here is deleted", partition->Name());
+  });
+}
+
+void Snapshots::Switch(Partition* partition, std::shared_ptr<ReceivedSnapshot> snapshot,
+                       absl::AnyInvocable<void()> then) {
   // This node may have led a moment ago: its readers go before the store does.
   sender_.Drop(partition->id());
-  replica->Freeze();
+  partition->replica()->Freeze();
   struct Opened {
     std::shared_ptr<storage::Store> store;
     uint64_t bytes = 0;
@@ -186,26 +233,16 @@ SnapshotReceiver::Switching Snapshots::SwitchIn(std::shared_ptr<ReceivedSnapshot
         if (!terms.ok()) Fatal("a snapshot can't be read, ending: " + terms.status().message());
         opened->terms = std::move(terms).value();
       },
-      [this, snapshot, opened] {
-        RestoreTerms(&core_->engine(), snapshot->partition, opened->terms, snapshot->install.last);
-        SwitchedIn(snapshot.get(), std::move(opened->store), opened->bytes);
+      [this, partition, snapshot, opened, then = std::move(then)]() mutable {
+        const raft::LogPosition last = snapshot->install.last;
+        RestoreTerms(&core_->engine(), partition->id(), opened->terms, last);
+        std::shared_ptr<data::Keyspace> replaced =
+            partition->Replace(std::move(snapshot->keyspace), last.index);
+        core_->persister().Return(partition, std::move(opened->store), last.index, last.term,
+                                  opened->bytes);
+        core_->persister().FreeLater(std::move(replaced));
+        then();
       });
-  return SnapshotReceiver::Switching::kUnderWay;
-}
-
-void Snapshots::SwitchedIn(ReceivedSnapshot* snapshot, std::shared_ptr<storage::Store> store,
-                           uint64_t bytes) {
-  Partition* const partition = core_->FindPartition(snapshot->partition);
-  const raft::LogPosition last = snapshot->install.last;
-  std::shared_ptr<data::Keyspace> replaced =
-      partition->Replace(std::move(snapshot->keyspace), last.index);
-  core_->persister().Return(partition, std::move(store), last.index, last.term, bytes);
-  core_->persister().FreeLater(std::move(replaced));
-  partition->replica()->Install(snapshot->install);
-  last_[snapshot->partition].installed_index = last.index;
-  LogNotice("partition {}: its state is the snapshot of index {} now", snapshot->partition,
-            last.index);
-  receiver_.Switched(snapshot->partition);
 }
 
 }  // namespace holdfast::engine

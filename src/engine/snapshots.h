@@ -39,6 +39,9 @@ class Snapshots final : private SnapshotSender::Host, private SnapshotReceiver::
   // Items and acknowledgements from other nodes, for partitions of this core.
   void OnItem(raft::NodeId from, replica::SnapshotItem item);
   void OnAck(raft::NodeId from, const replica::SnapshotAck& ack);
+  // Throws this node's copy away, if it may (raft::Group::MayLeave): an empty state is switched in
+  // as a snapshot is. Does nothing while the store is in use; to be called again.
+  void Leave(Partition* partition, uint64_t removed_at);
   // Ends the thread. REQUIRES: the loop does not run any more.
   void Stop();
 
@@ -70,8 +73,10 @@ class Snapshots final : private SnapshotSender::Host, private SnapshotReceiver::
   std::unique_ptr<data::Keyspace> NewKeyspace(uint32_t partition) const override;
   SnapshotReceiver::Switching SwitchIn(std::shared_ptr<ReceivedSnapshot> snapshot) override;
 
-  void SwitchedIn(ReceivedSnapshot* snapshot, std::shared_ptr<storage::Store> store,
-                  uint64_t bytes);
+  // The store beside the partition's takes its place. `then` has to thaw the group. REQUIRES:
+  // Persister::AskToLend.
+  void Switch(Partition* partition, std::shared_ptr<ReceivedSnapshot> snapshot,
+              absl::AnyInvocable<void()> then);
   void Wake();
   void Tick();
 

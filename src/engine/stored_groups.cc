@@ -25,8 +25,12 @@ Result<replica::LogReplay::Stored> ReadStored(storage::Store* store, uint64_t no
     RETURN_IF_ERROR(decoded.status());
     members = std::move(decoded).value();
   }
-  return replica::LogReplay::Stored{
-      partition, {applied.value().index, applied.value().term}, std::move(members)};
+  const Result<uint64_t> left_at = data::ReadLeft(store);
+  RETURN_IF_ERROR(left_at.status());
+  return replica::LogReplay::Stored{partition,
+                                    {applied.value().index, applied.value().term},
+                                    std::move(members),
+                                    left_at.value()};
 }
 
 // Acknowledged writes are gone from this disk. A node of a cluster gets them from the others. If it

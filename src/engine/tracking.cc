@@ -306,38 +306,35 @@ bool Tracking::IsIdle() const {
 }
 
 void Tracking::OnCommitted(const Committed& entry) {
-  Engine& engine = core_->engine();
   if (IsIdle()) return;
-  ChangePosition position = entry.position;
-  queued_.resize(engine.cores());
-  const auto note = [this, &position, &engine](const data::Effect& effect) {
-    // A lock whose lease was renewed is still held as before (ExecContext::Put, Change).
-    const bool is_renewal =
-        (effect.kind == data::EffectKind::kPut && effect.meta.type == data::ObjectType::kLock &&
-         effect.meta.version > 1) ||
-        (effect.kind == data::EffectKind::kElements &&
-         effect.meta.type == data::ObjectType::kSharedLock && effect.meta.raw);
-    for (uint32_t i = 0; i < engine.cores(); ++i) {
-      if (effect.kind == data::EffectKind::kDatabases) {
-        queued_[i].everything = true;
-        continue;
-      }
-      // Clients know neither receipts nor what partitions keep for themselves.
-      if (is_renewal || effect.database >= data::kOwnDatabase) continue;
-      if (queued_[i].everything || !engine.core(i).tracking().MayWant(effect.key)) continue;
-      if (i != core_->number() && in_flight_bytes_ > kMaxInFlightBytes) {
-        queued_[i] = {};
-        queued_[i].everything = true;
-        continue;
-      }
-      queued_[i].keys.push_back({std::string(effect.key), position, effect.author});
-      queued_[i].bytes += effect.key.size() + kChangeOverhead;
-    }
-    ++position.change;
-    return Status::Ok();
+  const auto queue = [this, &entry](const data::Effect& effect, uint32_t number) {
+    Queue(effect.key, {entry.position.period, entry.position.entry, number}, effect.author);
   };
-  CHECK(data::ForEachEffect(*entry.payload, note).ok());
-  Distribute();
+  ForEachChangedKey(*entry.payload, queue) ? Distribute() : EverythingChanged();
+}
+
+void Tracking::Hear(const ChangedSince& changed) {
+  if (IsIdle()) return;
+  for (const ChangedSince::Key& key : changed.keys) {
+    Queue(key.name, {0, changed.index, 0}, {key.author_node, key.author_client});
+  }
+  changed.everything ? EverythingChanged() : Distribute();
+}
+
+void Tracking::Queue(std::string_view key, const ChangePosition& position,
+                     const data::Author& author) {
+  Engine& engine = core_->engine();
+  queued_.resize(engine.cores());
+  for (uint32_t i = 0; i < engine.cores(); ++i) {
+    if (queued_[i].everything || !engine.core(i).tracking().MayWant(key)) continue;
+    if (i != core_->number() && in_flight_bytes_ > kMaxInFlightBytes) {
+      queued_[i] = {};
+      queued_[i].everything = true;
+      continue;
+    }
+    queued_[i].keys.push_back({std::string(key), position, author});
+    queued_[i].bytes += key.size() + kChangeOverhead;
+  }
 }
 
 void Tracking::EverythingChanged() {

@@ -5,8 +5,8 @@
 //   an entry is committed ──▶ each node's partition, as it hands the entry to its store
 //       ──keys──▶ cores of this node whose clients may have read them ──▶ "invalidate" to those
 //
-// Nodes don't tell each other of changes: each node has every partition, so each change comes to it
-// by the log, whichever node leads. A node that follows learns of a change with the leader's next
+// Each change comes to a node by the log, whichever node leads; where it has no copy, it asks
+// (engine/change_polls.h). A node that follows learns of a change with the leader's next
 // message or heartbeat. It answers a client's write only when it has that change itself
 // (Forwarding::Answer), and CLIENT TRACKING ON only when it has all earlier ones. So clients are
 // told of changes that their reads have seen already only if those were made through another node
@@ -52,6 +52,7 @@
 
 #include "base/hash.h"
 #include "data/effect.h"
+#include "engine/changed_keys.h"
 #include "partition/commit_listener.h"
 #include "request/caller.h"
 #include "request/command.h"
@@ -121,6 +122,8 @@ class Tracking final : public CommitListener {
   // Of this core's partitions.
   void OnCommitted(const Committed& entry) override;
   void OnReplaced(const data::Keyspace&) override { EverythingChanged(); }
+  // Of one that this node has no copy of.
+  void Hear(const ChangedSince& changed);
   // Any key may have changed, without this node knowing it.
   void EverythingChanged();
   // Bounded work, every now and then.
@@ -174,6 +177,7 @@ class Tracking final : public CommitListener {
   std::atomic<uint32_t>& Interest(std::string_view key);
   // Brings the table towards its bounds, by at most `effort` keys.
   void Shrink(size_t effort);
+  void Queue(std::string_view key, const ChangePosition& position, const data::Author& author);
   // Hands `queued_` to the cores of this node, and empties it.
   void Distribute();
   void Take(const Changes& changes);

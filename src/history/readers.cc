@@ -51,7 +51,20 @@ View* Readers::Attach(Reader* reader, uint32_t db, std::string_view prefix) {
   }
   viewed.readers.insert(reader);
   ++readers_;
+  if (engine.in_cluster()) KeepCopies(*viewed.view);
   return viewed.view.get();
+}
+
+void Readers::KeepCopies(const View& view) {
+  constexpr uint64_t kAgainMs = 500;
+  if (view.known() != nullptr) core_->engine().host().Borrow(*core_, view.partitions());
+  if (std::exchange(keeps_copies_, true)) return;
+  core_->RunAfter(kAgainMs, [this] {
+    keeps_copies_ = false;
+    for (const auto& [name, viewed] : views_) {
+      if (!viewed.readers.empty()) KeepCopies(*viewed.view);
+    }
+  });
 }
 
 void Readers::Detach(Reader* reader) {

@@ -72,6 +72,8 @@ class Readers final : public engine::CommitListener {
   };
   using Stores = std::vector<std::pair<uint32_t, std::shared_ptr<storage::Store>>>;  // by partition
 
+  // The partitions of a history that is read stay on this node, wherever they move.
+  void KeepCopies(const View& view);
   void WakeAll();
   // Has Serve called in the next turn. `from`: the core whose thread this is.
   void Wake(engine::Core* from);
@@ -93,6 +95,7 @@ class Readers final : public engine::CommitListener {
   std::set<int64_t> timers_;                     // when those end that are under way
   std::deque<StoreRead> store_reads_;            // that wait; a reader has one at most
   bool reads_stores_ = false;
+  bool keeps_copies_ = false;  // a timer is under way
   Keepings keepings_;
   std::unique_ptr<storage::IoThread> thread_;  // made when it is needed; ends first
 };

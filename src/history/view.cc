@@ -5,6 +5,7 @@
 
 #include "engine/core.h"
 #include "engine/engine.h"
+#include "request/errors.h"
 
 namespace holdfast::history {
 namespace {
@@ -89,6 +90,11 @@ void View::TakeReply(uint32_t partition, const resp::Reply& reply) {
 }
 
 void View::AwaitEntry(uint32_t partition, uint64_t index) {
+  if (!core_->engine().HasCopy(partition)) {
+    if (!core_->engine().host().Borrow(*core_, partitions_))
+      round_.error = engine::kTooMuchToBorrow;
+    return EndPart(/*has_failed=*/true);
+  }
   core_->AtPartition(partition, [this, partition, index](engine::Core& there) {
     engine::Partition* const own = there.FindPartition(partition);
     const auto tell = [this, own, index, &there] {

@@ -145,7 +145,7 @@ std::vector<Partition*> ExecContext::partitions() const {
 
 bool ExecContext::HasAllKeys() const {
   if (span_ != nullptr) return span_->HasAll();
-  return partition_->slots().size() == kSlots;
+  return partition_->slots().size() == kSlots || partition_->far_.trial() != nullptr;
 }
 
 bool ExecContext::IsHeld(const Request& inner) const {
@@ -499,6 +499,9 @@ uint64_t ExecContext::Delete(Key* key) {
 }
 
 void ExecContext::SetDatabases(const data::DatabaseMap& map, uint32_t affected) {
+  if (const FarSteps::Trial* const trial = partition_->far_.trial()) {
+    return trial->SetDatabases(map, affected, partition_->revisions_->NextAt(now_ms_));
+  }
   if (span_ != nullptr) span_->Change();
   partition_->EmitDatabases(map, affected, now_ms_);
   partition_->histories_.transaction.has_written = true;

@@ -46,6 +46,7 @@ std::string ElementsOf(const data::Collection& collection) {
 
 Holds::Hold FarSteps::HoldFor(const FarHold& hold) const {
   Holds::Hold wanted{.slots = {}, .writes = hold.writes};
+  if (hold.whole.has_value()) wanted.slots.push_back(data::kEverySlot);
   for (const FarKey& key : hold.keys) {
     Holds::AddSlots(*partition_->keyspace().Logical(key.db), key.name, &wanted);
   }
@@ -120,11 +121,44 @@ void FarSteps::AddLeases(const data::Database& database, const data::Object* obj
   }
 }
 
+// ---- The whole partition
+
+bool FarSteps::RunOnTrial(const FarWhole& whole, FarAnswer* answer, data::FarPart* part) {
+  const std::vector<std::string_view> args(whole.args.begin(), whole.args.end());
+  const Command* const command = host_->FindCommand(args);
+  if (command == nullptr || !command->runs_in_each) return false;
+  Trial trial{whole.token, part};
+  Caller caller;
+  caller.protocol = whole.protocol == 3 ? 3 : 2;
+  Outcome outcome;
+  trial_ = &trial;
+  partition_->histories().TryOut([&] {
+    partition_->Run({command, args, whole.db}, caller, {}, &answer->reply, &outcome);
+  });
+  trial_ = nullptr;
+  answer->changes = part->changes();
+  return outcome.failure.empty() && !answer->reply.empty();
+}
+
+void FarSteps::Trial::SetDatabases(const data::DatabaseMap& map, uint32_t affected,
+                                   uint64_t revision) const {
+  std::string encoded;
+  data::AppendDatabaseMap(&encoded, map);
+  data::Effect effect;
+  effect.kind = data::EffectKind::kDatabases;
+  effect.value = encoded;
+  effect.meta.revision = revision;
+  if (part->effects.empty()) data::AppendPayloadHeader(&part->effects);
+  data::AppendEffect(&part->effects, effect);
+  part->databases |= affected;
+}
+
 // ---- Parts
 
 // No database is flushed or swapped, and no history comes or goes, while a slot is held.
 std::optional<data::FarPart> FarSteps::Translate(const data::FarPart& part,
                                                  const Holds::Hold& hold) const {
+  if (hold.is_whole()) return hold.part;
   data::FarPart own{{}, part.renewals, part.events};
   if (part.changes() && !hold.writes) return std::nullopt;
   if (part.effects.empty()) return own;
@@ -191,6 +225,12 @@ void FarSteps::CarryOut(const data::FarPart& part) {
   std::vector<data::SessionId> joined;
   partition_->histories().EndTransaction();
   const auto adopt = [&](const data::Effect& effect) {
+    if (effect.kind == data::EffectKind::kDatabases) {
+      data::DatabaseMap map;
+      RETURN_IF_ERROR(data::ParseDatabaseMap(effect.value, &map));
+      partition_->EmitDatabases(map, part.databases, now_ms);
+      return Status::Ok();
+    }
     const data::SessionId session = partition_->Adopt(effect, now_ms);
     if (session) ended.push_back(session);
     if (effect.meta.expire_at_ms < 0) joined.push_back(data::SessionId::Of(effect.meta));

@@ -6,6 +6,7 @@
 #include "partition/far_steps.h"
 #include "partition/run_request.h"
 #include "request/errors.h"
+#include "request/merge_replies.h"
 
 namespace holdfast::engine {
 namespace {
@@ -27,6 +28,14 @@ FarRun::FarRun(FarSetting setting, Task task, const Caller& caller, Done done)
       began_ms_(NowMs() - caller.waited_ms),
       id_(task_.name, 0) {
   for (const PeerCommand& one : task_.commands) AddKeysOf({one.command, one.args.args(), one.db});
+  if (!task_.in_transaction && task_.commands[0].command->runs_in_each) {
+    const Args args = task_.commands[0].args.args();
+    whole_ = {task_.commands[0].db,
+              {args.begin(), args.end()},
+              static_cast<uint8_t>(caller.protocol),
+              setting_.revisions->NextAt(setting_.node->NowMs())};
+    for (const uint32_t id : setting_.map->partition_ids()) sites_[id];
+  }
   for (const WatchedKey& watch : task_.watched) {
     AddKey({watch.db, watch.key, /*needs_value=*/false});
     sites_[setting_.map->OfKey(watch.key).id].watched.push_back(watch);
@@ -103,10 +112,7 @@ void FarRun::TakeAnswer(uint32_t partition, const PeerReply& reply) {
     sites_.at(partition).answer = std::move(*answer);
     return;
   }
-  // Only these errors say that the partition hasn't decided.
-  const bool is_undone = reply.error.starts_with("TRYAGAIN ") || reply.error.starts_with("BUSY ") ||
-                         reply.error.starts_with("CLUSTERDOWN ");
-  if (is_deciding_ && !is_undone) {
+  if (is_deciding_ && !SaysUndone(reply.error)) {
     // The others ask the deciding partition.
     for (auto& [id, site] : sites_) site.state = Site::State::kFree;
     error_ = caller_.get().once != nullptr ? PeerReply::NotTogether() : PeerReply::Error(kInDoubt);
@@ -138,6 +144,7 @@ FarHold FarRun::HoldOf(uint32_t partition, bool may_wait) const {
   }
   if (task_.mark.has_value()) hold.mark = {task_.mark->node, task_.mark->client};
   hold.waited_ms = WaitedMs();
+  hold.whole = whole_;
   return hold;
 }
 
@@ -148,7 +155,7 @@ void FarRun::Hold() {
     site.state = Site::State::kShort;
     steps.emplace_back(partition, HoldOf(partition, /*may_wait=*/false));
   }
-  if (steps.empty()) return Run();
+  if (steps.empty()) return whole_.has_value() ? ConcludeWhole() : FindKeysOfSessions();
   Ask(std::move(steps), &FarRun::Held);
 }
 
@@ -170,6 +177,66 @@ void FarRun::Held() {
   Steps steps;
   steps.emplace_back(*taken, HoldOf(*taken, /*may_wait=*/true));
   Ask(std::move(steps), &FarRun::Held);
+}
+
+void FarRun::ConcludeWhole() {
+  std::vector<std::string> replies;
+  bool changes = false;
+  for (auto& [partition, site] : sites_) {
+    setting_.revisions->Observe(site.lent.ticket.second);
+    changes |= site.lent.changes;
+    replies.push_back(std::move(site.lent.reply));
+  }
+  const std::string reply = MergeReplies(*task_.commands[0].command, whole_->protocol, 0, replies);
+  reply_ = PeerReply::Bytes(reply);
+  if (!changes || reply[0] == '-') return Confirm();
+  for (const auto& [partition, site] : sites_) changes_.parts[partition];
+  // Each partition is asked for its histories by itself.
+  changes_.has_histories = true;
+  Prepare();
+}
+
+// ---- The keys of sessions
+
+void FarRun::FindKeysOfSessions() {
+  for (const PeerCommand& one : task_.commands) {
+    if (!one.command->needs_every_partition) continue;
+    const std::string name(one.args.args()[2]);
+    const Site& site = sites_.at(setting_.map->OfKey(name).id);
+    const size_t at = places_.at({one.db, name});
+    data::Meta meta;
+    std::string_view value;
+    if (at >= site.lent.values.size() ||
+        !data::ParseMeta(site.lent.values[at].record, &meta, &value).ok() ||
+        meta.type != data::ObjectType::kSession) {
+      continue;
+    }
+    const data::SessionId id =
+        data::SessionId::Of(KeySlot(name), meta.created, setting_.map->founded());
+    // A hold that was given back may have let the session get more keys.
+    if (!asked_sessions_.emplace(id.number, site.lent.ticket).second) continue;
+    return AskForKeys({id.number, id.slot, site.lent.ticket.second});
+  }
+  Run();
+}
+
+void FarRun::AskForKeys(const FarSessionKeys& session) {
+  missing_ = setting_.map->partition_ids().size();
+  for (const uint32_t partition : setting_.map->partition_ids()) {
+    auto take = [self = shared_from_this()](const PeerReply& reply) {
+      if (const std::optional<FarAnswer> answer = FarAnswerIn(reply)) {
+        for (const FarKey& key : answer->keys) {
+          if (!self->places_.contains({key.db, key.name})) self->AddKey(key);
+        }
+      } else {
+        self->error_ = PeerReply::Error(reply.error.empty() ? kTryAgain : reply.error);
+      }
+      if (--self->missing_ > 0) return;
+      const std::optional<PeerReply> error = std::exchange(self->error_, {});
+      error.has_value() ? self->End(*error) : self->Hold();
+    };
+    setting_.node->SendFar(partition, {id_, session}, std::move(take));
+  }
 }
 
 // ---- The guest
@@ -244,8 +311,11 @@ void FarRun::Conclude(Guest* guest) {
     task_.commands[0].args = OwnedArgs(std::vector<std::string_view>(args.begin(), args.end()));
   }
   if (writes) return Prepare();
-  if (blocked_.has_value()) return Wait();
-  // Each partition confirms that what it has lent was, and stayed, what it had.
+  blocked_.has_value() ? Wait() : Confirm();
+}
+
+// Each partition confirms that what it has lent was, and stayed, what it had.
+void FarRun::Confirm() {
   Steps steps;
   for (auto& [partition, site] : sites_) {
     steps.emplace_back(

@@ -16,6 +16,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -90,9 +91,13 @@ class FarRun : public std::enable_shared_from_this<FarRun> {
   FarHold HoldOf(uint32_t partition, bool may_wait) const;
   void Hold();
   void Held();
+  void ConcludeWhole();
+  void FindKeysOfSessions();
+  void AskForKeys(const FarSessionKeys& session);
   void Run();
   void Drive(std::unique_ptr<Guest> guest, int64_t until_ms);
   void Conclude(Guest* guest);
+  void Confirm();
   uint32_t Decider() const;
   void Prepare();
   void Decide();
@@ -119,6 +124,8 @@ class FarRun : public std::enable_shared_from_this<FarRun> {
   absl::flat_hash_map<std::pair<uint32_t, std::string>, size_t> places_;  // in Site::keys
   bool writes_ = caller_.get().once != nullptr;
   bool needs_room_ = false;
+  std::optional<FarWhole> whole_;
+  std::set<std::pair<uint64_t, FarTicket>> asked_sessions_;  // and the holds under which
 
   // Of the attempt.
   FarId id_;

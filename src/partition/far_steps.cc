@@ -61,6 +61,14 @@ Admission FarSteps::Admit(const Origin& origin, const FarMessage& message) const
       if (object == nullptr || !object->cold() || !SendsValue(key, *object)) continue;
       admission.missing.push_back(ColdValues::ColdValueOf(database, *object));
     }
+  } else if (std::holds_alternative<FarSessionKeys>(message.step)) {
+    // What is prepared may give the session a key, and may be acknowledged. It waits for no hold.
+    const auto& prepared = keyspace.far().prepared();
+    const auto first = std::ranges::find_if(prepared, [this, &message](const auto& one) {
+      return one.second.floor < std::get<FarSessionKeys>(message.step).since &&
+             !partition_->holds().IsStuck(one.first);
+    });
+    if (first != prepared.end()) admission.behind = Obstacle{first->first};
   } else if (!keyspace.has_cold()) {
     return admission;
   } else if (const auto* decide = std::get_if<FarDecide>(&message.step)) {
@@ -170,11 +178,13 @@ void FarSteps::Do(const FarId& id, const FarHold& hold, Result* result) {
     answer.lacks_receipts = host_->ReceiptBytes() >= host_->config().once_max_memory_bytes;
     if (!answer.receipt.empty()) seen.index = partition_->newest_index();
   }
-  if (!AddValues(hold, &answer)) {
+  if (hold.whole.has_value() ? !RunOnTrial(*hold.whole, &answer, &given.part)
+                             : !AddValues(hold, &answer)) {
     answer = {.verdict = Verdict::kNeedsOneNode};
     return;
   }
-  given.seen = std::max(seen.index, partition_->all_touched_);
+  given.seen = given.is_whole() ? partition_->newest_index()
+                                : std::max(seen.index, partition_->all_touched_);
   for (const FarKey& key : hold.keys) {
     const uint64_t hash = keyspace.Hash(key.name).hash;
     given.seen = std::max(given.seen, partition_->touched_.Find(hash, partition_->commit_index()));
@@ -215,7 +225,9 @@ void FarSteps::Do(const FarId& id, const FarPrepare& prepare, Result* result) {
 void FarSteps::Do(const FarId& id, const FarDecide& decide, Result* result) {
   const Holds::Hold* const hold = HoldOf(id, decide.ticket, result);
   if (hold == nullptr) return;
-  const std::optional<data::FarPart> part = Translate(decide.part, *hold);
+  std::optional<data::FarPart> part = Translate(decide.part, *hold);
+  // Another partition may have refused the command.
+  if (hold->is_whole() && !decide.writes()) part.emplace();
   result->outcome.index = hold->seen;
   result->is_confirmed = true;
   result->ended.push_back(id);
@@ -309,6 +321,16 @@ void FarSteps::Do(const FarId& id, const FarWait& wait, Result* result) {
 }
 
 void FarSteps::Do(const FarId& id, const FarLeave&, Result*) { EndWaiter(id.first); }
+
+void FarSteps::Do(const FarId&, const FarSessionKeys& session, Result* result) {
+  for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
+    const data::Database& database = *partition_->keyspace().Logical(db);
+    for (const data::Object* object : database.sessions.KeysOf({session.number, session.slot})) {
+      result->answer.keys.push_back({db, std::string(object->key()), /*needs_value=*/false});
+    }
+  }
+  NoteWritten(result);
+}
 
 void FarSteps::EndWaiter(uint64_t request) {
   const auto waiter = waiters_.extract(request);

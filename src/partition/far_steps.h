@@ -57,6 +57,15 @@ class FarSteps {
   // REQUIRES: it is prepared.
   data::FarPart PreparedPart(const FarId& id) const;
 
+  // The command of a FarWhole runs, and changes nothing yet.
+  struct Trial {
+    uint64_t token = 0;
+    data::FarPart* part = nullptr;
+    void SetDatabases(const data::DatabaseMap& map, uint32_t affected, uint64_t revision) const;
+  };
+  // Null: none does.
+  const Trial* trial() const { return trial_; }
+
  private:
   // Of one step.
   struct Result {
@@ -85,6 +94,7 @@ class FarSteps {
   void Do(const FarId& id, const FarAsk& ask, Result* result);
   void Do(const FarId& id, const FarWait& wait, Result* result);
   void Do(const FarId& id, const FarLeave& leave, Result* result);
+  void Do(const FarId& id, const FarSessionKeys& session, Result* result);
   // Null, with the verdict kNo: it has ended.
   const Holds::Hold* HoldOf(const FarId& id, const FarTicket& ticket, Result* result) const;
   void StandOn(const data::Footing& footing);
@@ -104,6 +114,8 @@ class FarSteps {
   bool SendsValue(const FarKey& key, const data::Object& object) const;
   // False: they are too large. REQUIRES: they are in memory.
   bool AddValues(const FarHold& hold, FarAnswer* answer);
+  // False: it can't run far.
+  bool RunOnTrial(const FarWhole& whole, FarAnswer* answer, data::FarPart* part);
   void AddHistory(const FarKey& key, FarAnswer* answer) const;
   void AddLeases(const data::Database& database, const data::Object* object, FarValue* value) const;
   // The part as this partition's log is to have it. Nothing: it isn't one for this hold.
@@ -116,6 +128,7 @@ class FarSteps {
 
   Partition* const partition_;
   PartitionHost* const host_;
+  const Trial* trial_ = nullptr;
   std::map<uint64_t, std::shared_ptr<Waiter>> waiters_;  // by FarId::first
   std::map<FarId, Open> open_;
   std::shared_ptr<Telling> telling_;  // null: none is under way

@@ -19,7 +19,8 @@ bool MayRunFar(const Command& command) {
   const bool looks_inside =
       command.parent == "object" || command.parent == "memory" || command.parent == "debug";
   return (command.route == Route::kKeys || command.route == Route::kSpread) &&
-         !command.names_prefix() && !command.needs_every_partition && !looks_inside;
+         !command.names_prefix() && !looks_inside &&
+         (!command.needs_every_partition || command.parent == "session");
 }
 
 Guest::Guest(const FarSetting& setting, std::span<const Lent> lent, std::string_view once)
@@ -212,7 +213,7 @@ std::string_view Guest::WhyNot(const Command& command) {
   // WAIT asks for the copies of a log.
   const bool may_run = command.route == Route::kSession
                            ? command.name != "wait" && command.name != "waitaof"
-                           : MayRunFar(command);
+                           : MayRunFar(command) && !command.needs_every_partition;
   if (may_run) return {};
   needs_one_node_ = true;
   partition_->runs().EndScript(kNotTogether);

@@ -30,7 +30,8 @@
 
 namespace holdfast::engine {
 
-// Whether the command needs nothing but keys that it looks up by their names.
+// Whether the command needs nothing but keys that it looks up by their names, or those of a session
+// that it names.
 bool MayRunFar(const Command& command);
 
 // Of the core that runs far transactions. All of it outlives them.

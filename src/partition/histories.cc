@@ -76,6 +76,14 @@ void Histories::BeginAnew(data::History* history, uint32_t id, int64_t now_ms) {
   ahead_[history->id = id] = ahead;
 }
 
+void Histories::TryOut(absl::FunctionRef<void()> request) {
+  auto before = ahead_;
+  EndTransaction();
+  request();
+  EndTransaction();
+  ahead_ = std::move(before);
+}
+
 void Histories::ForgetUncommitted() {
   ahead_.clear();
   EndTransaction();

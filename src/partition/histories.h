@@ -15,6 +15,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "data/effect.h"
 #include "data/history.h"
 #include "data/past_removal.h"
@@ -49,6 +50,8 @@ class Histories {
   static void BeginTogether(const std::vector<Partition*>& partitions);
   // The revision of this transaction's changes in the history.
   uint64_t RevisionIn(const data::History& history, int64_t now_ms);
+  // Runs a request that changes nothing in the end, so that the numbers which it draws come again.
+  void TryOut(absl::FunctionRef<void()> request);
   // The history in which this effect is a change, which it is marked as then; else null.
   const data::History* Describe(data::Effect* effect, const Key& key, int64_t now_ms) const;
   // A far transaction has given a change in this history its revision.

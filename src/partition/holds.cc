@@ -25,7 +25,9 @@ std::string NameOfWait(const std::string& origin) { return "held for " + origin;
 
 std::optional<FarId> Holds::InTheWay(uint16_t slot, bool writes) const {
   if (const FarId* const prepared = partition_->keyspace().far().PreparedIn(slot)) return *prepared;
-  const auto it = writes ? by_slot_.find(slot) : by_slot_.end();
+  if (!writes) return std::nullopt;
+  auto it = by_slot_.find(slot);
+  if (it == by_slot_.end()) it = by_slot_.find(data::kEverySlot);
   return it == by_slot_.end() ? std::nullopt : std::optional(it->second.front());
 }
 
@@ -115,6 +117,10 @@ bool Holds::Blocks(std::span<const Request> requests, bool has_all) const {
 }
 
 std::optional<Obstacle> Holds::ObstacleOf(const FarId& id, const Hold& hold) const {
+  if (hold.is_whole()) return held_.contains(id) ? std::nullopt : InTheWayOfAll(/*writes=*/true);
+  if (const auto whole = by_slot_.find(data::kEverySlot); whole != by_slot_.end()) {
+    return Obstacle{whole->second.front()};
+  }
   for (const uint16_t slot : hold.slots) {
     if (const FarId* const prepared = partition_->keyspace().far().PreparedIn(slot)) {
       return Obstacle{*prepared};

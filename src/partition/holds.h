@@ -47,6 +47,9 @@ class Holds {
     // Its keys, and how many requests waited for them.
     std::vector<FarKey> keys = {};
     uint64_t waiters = 0;
+    data::FarPart part = {};  // of a FarWhole
+
+    bool is_whole() const { return !slots.empty() && slots.back() == data::kEverySlot; }
   };
 
   Holds(Partition* partition, PartitionHost* host) : partition_(partition), host_(host) {}

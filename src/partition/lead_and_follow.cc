@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "data/effect.h"
 #include "partition/partition.h"
+#include "raft/membership.h"
 
 namespace holdfast::engine {
 
@@ -40,6 +41,11 @@ void Partition::OnStanding(const raft::Standing& standing) {
     }
   }
   host_->StandingChanged(this);
+}
+
+bool Partition::has_copy() const {
+  const raft::Group& group = replica_->group();
+  return !group.has_left() && raft::IsMemberOf(group.membership(), group.self());
 }
 
 bool Partition::LeadIfReady() {
@@ -220,7 +226,7 @@ void Partition::EndRebuild() {
 std::unique_ptr<data::Keyspace> Partition::Replace(std::unique_ptr<data::Keyspace> keyspace,
                                                    uint64_t index) {
   CHECK(follows() && replica_->frozen());
-  CHECK(index > applied_index_ && handed_out_ == applied_index_);
+  CHECK(index >= applied_index_ && handed_out_ == applied_index_);
   CHECK(batch_.empty() && proposed_.empty());
   keyspace_.swap(keyspace);
   databases_in_memory_.store(keyspace_->map().in_memory);

@@ -120,6 +120,7 @@ void ExecContext::RenewLease(const Key& key, uint64_t token, int64_t ms) {
 }
 
 uint64_t ExecContext::NewToken() {
+  if (const FarSteps::Trial* const trial = partition_->far_.trial()) return trial->token;
   if (span_ == nullptr) return partition_->revisions_->NextAt(now_ms_);
   for (const Partition* other : span_->partitions()) other->revisions_->Publish();
   const uint64_t token = partition_->revisions_->NextAt(now_ms_);

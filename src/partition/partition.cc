@@ -446,7 +446,9 @@ bool Partition::AnswerNow(BlockedRequest* request) {
 }
 
 std::optional<data::StreamId> Partition::StreamEndHere(uint32_t db, std::string_view key) const {
-  if (memory_ != Memory::kWhole || keyspace_->map().IsInMemory(db)) return std::nullopt;
+  if (memory_ != Memory::kWhole || !has_copy() || keyspace_->map().IsInMemory(db)) {
+    return std::nullopt;
+  }
   const data::HashedKey hashed = keyspace_->Hash(key);
   const data::Object* object = keyspace_->Logical(db)->table.Find(hashed);
   if (object == nullptr || object->type() != data::ObjectType::kStream) return data::StreamId();

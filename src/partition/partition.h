@@ -92,8 +92,13 @@ class Partition : public replica::StateMachine {
   // Its memory contains exactly the entries up to applied_index(), which are all committed.
   bool follows() const { return !leadership_.leads() && memory_ == Memory::kWhole; }
 
+  // This node is a member of its group. Else it is empty, or about to be emptied, and its log
+  // doesn't go on.
+  bool has_copy() const;
   // data::DatabaseMap::in_memory, as of the last commit. Any thread.
   uint32_t databases_in_memory() const { return databases_in_memory_.load(); }
+  // Without a copy: what its leader says.
+  void HearDatabasesInMemory(uint32_t in_memory) { databases_in_memory_.store(in_memory); }
 
   // ---- Its parts.
   const Leadership& leadership() const { return leadership_; }

@@ -146,6 +146,8 @@ class PartitionHost {
   // Runs a request of this partition as one over all of them, near or far. `done` gets the reply on
   // this loop, later.
   virtual void RunSpread(PeerRequest /*request*/, absl::AnyInvocable<void(PeerReply)> /*done*/) {}
+  // The command that these arguments are a request of; null without one.
+  virtual const Command* FindCommand(Args) const { return nullptr; }
   // Takes a step of a far transaction to the partition's leader, behind earlier ones. `done` gets
   // the reply on this loop, later, and not inside of anything that uses a partition.
   virtual void SendFar(uint32_t /*partition*/, FarMessage /*message*/,

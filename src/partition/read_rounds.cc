@@ -17,7 +17,8 @@ void ReadRounds::UseRound() {
 void ReadRounds::ReadAsFollower(BlockedRequest request, bool confirm) {
   request.began_ms = host_->clock().MonotonicMs();
   const bool lags = confirm && follower_reads_.Lags(partition_->applied_index());
-  if (!partition_->follows() || partition_->replica()->frozen() || follower_reads_.full() || lags) {
+  if (!partition_->follows() || !partition_->has_copy() || partition_->replica()->frozen() ||
+      follower_reads_.full() || lags) {
     host_->GiveBack(partition_, std::move(request));
     return;
   }

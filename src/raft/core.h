@@ -43,6 +43,8 @@ class Group::Core {
   std::optional<PeerStatus> StatusOf(NodeId id) const;
   uint64_t CompactionIndex(uint64_t applied) const;
   bool WantsSnapshot(LogPosition last) const;
+  bool MayLeave(uint64_t removed_at) const;
+  bool has_left() const { return left_at_ != 0; }
 
   const GroupConfig& config() const { return config_; }
   const Membership& membership() const { return membership_; }
@@ -87,6 +89,7 @@ class Group::Core {
   void On(const SnapshotStatus& status);
   void On(const InstallSnapshot& snapshot);
   void On(const SignOfLife& sign);
+  void On(const Leave& leave);
   void FinishUpdate(const Standing& before);
   void CheckInvariants() const;
 
@@ -208,6 +211,10 @@ class Group::Core {
   // --- snapshot.cc
   void NeedSnapshot(Peer* peer);
 
+  // --- leave.cc
+  void AskForSnapshot(const Message& append);
+  void OnHasLeft(Peer* peer);
+
   // --- transfer.cc: another node is to lead
   Refusal StartTransfer(NodeId to);
   void ContinueTransfer();
@@ -259,6 +266,7 @@ class Group::Core {
   // Commit. applied_index_ <= min(commit_index_, durable_index_).
   uint64_t commit_index_ = 0;
   uint64_t applied_index_ = 0;
+  uint64_t left_at_ = 0;  // see Leave
 
   // Leader: the index of its no-op, the other members, its clocks.
   uint64_t term_start_index_ = 0;

@@ -12,7 +12,7 @@ namespace holdfast::raft {
 // still go by an earlier configuration: they need its vote, and don't get it if its log is longer
 // than theirs (Raft dissertation, section 4.2.2).
 bool Group::Core::MayCampaign() const {
-  if (HasForgotten()) return false;
+  if (HasForgotten() || has_left()) return false;
   return std::any_of(configurations_.begin(), configurations_.end(),
                      [this](const auto& c) { return IsVoterOf(c.membership, config_.self); });
 }
@@ -148,6 +148,7 @@ void Group::Core::BecomeLeader() {
 }
 
 bool Group::Core::IsUpToDate(LogPosition last) const {
+  if (has_left()) return false;  // it can't tell
   const LogPosition own = log_.last();
   return last.term > own.term || (last.term == own.term && last.index >= own.index);
 }

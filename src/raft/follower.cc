@@ -16,7 +16,9 @@ void Group::Core::HearLeader(NodeId leader) {
 
 void Group::Core::OnAppend(const Message& message) {
   HearLeader(message.from);
-  if (message.position.index < commit_index_) {
+  if (has_left()) {
+    AskForSnapshot(message);
+  } else if (message.position.index < commit_index_) {
     // Old, or from a leader that does not know yet how much is here. What is committed agrees with
     // every later leader's log.
     Outgoing& reply = Send(MessageKind::kAppendReply, message.from);

@@ -72,8 +72,10 @@ bool Group::Core::QuorumIsActive() const {
 void Group::Core::OnHeartbeat(const Message& message) {
   HearLeader(message.from);
   // The leader names only what this node has confirmed as durable.
-  if (message.commit > log_.last_index()) return AdmitLoss();
-  if (message.commit > commit_index_) AdvanceCommitTo(message.commit);
+  if (message.commit > commit_index_ && !has_left()) {
+    if (message.commit > log_.last_index()) return AdmitLoss();
+    AdvanceCommitTo(message.commit);
+  }
   Message& reply = Send(MessageKind::kHeartbeatReply, message.from).message;
   reply.urgent = message.urgent;
   reply.round = message.round;

@@ -46,7 +46,7 @@ bool Group::Core::IsSensible(const Message& message) const {
     case MessageKind::kVote:
       return is_position(message.position) && message.position.term < message.term;
     case MessageKind::kAppendReply:
-      return !message.rejected ||
+      return !message.rejected || message.urgent ||
              (is_position(message.hint) && message.hint.index < message.position.index);
     case MessageKind::kTimeoutNow:
     case MessageKind::kAppend:

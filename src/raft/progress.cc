@@ -61,7 +61,7 @@ bool Progress::Rejected(uint64_t refused, uint64_t agree) {
 }
 
 void Progress::BecomeSnapshot(uint64_t compacted) {
-  CHECK(next_ <= compacted);
+  CHECK(next_ <= compacted || match_ == 0);
   BecomeProbe(match_ + 1);
   state_ = State::kSnapshot;
   compacted_ = compacted;

@@ -88,6 +88,7 @@ Status ValidateRestored(const Restored& restored) {
 // that begins right behind the snapshot was reset already.
 bool IsLeftOver(const Restored& restored) {
   const std::vector<Entry>& entries = restored.entries;
+  if (restored.left_at != 0) return true;
   if (!restored.installed) return false;
   if (entries.empty()) return true;
   if (entries.front().index > restored.applied.index) return false;
@@ -160,6 +161,8 @@ uint64_t Group::committed_bytes_after(uint64_t index) const {
 uint64_t Group::log_bytes() const { return core_->log().bytes(); }
 uint64_t Group::CompactionIndex(uint64_t applied) const { return core_->CompactionIndex(applied); }
 bool Group::WantsSnapshot(LogPosition last) const { return core_->WantsSnapshot(last); }
+bool Group::MayLeave(uint64_t removed_at) const { return core_->MayLeave(removed_at); }
+bool Group::has_left() const { return core_->has_left(); }
 bool Group::needs_ticks() const { return core_->needs_ticks(); }
 
 // --- The core ----------------------------------------------------------------------------------
@@ -184,6 +187,7 @@ Group::Core::Core(const GroupConfig& config, const Restored& restored)
     }
   }
   durable_index_ = log_.last_index();
+  left_at_ = restored.left_at;
   RenewPromise();
   ResetElectionTimer();
   CheckInvariants();

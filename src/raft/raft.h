@@ -31,7 +31,8 @@
 // 11. Store the membership with the applied state: that of the last kConfiguration entry applied
 //     (DecodeMembership), or of the snapshot.
 // 12. Send the snapshots that are asked for, and report how it went.
-// 13. Between asking WantsSnapshot and Step(InstallSnapshot) the group takes no other event.
+// 13. Between asking WantsSnapshot and Step(InstallSnapshot) the group takes no other event, nor
+//     between MayLeave and Step(Leave).
 //
 // In the steady state Step allocates nothing besides what the caller's payloads need.
 #pragma once
@@ -133,6 +134,11 @@ class Group {
   // Whether a snapshot that ends at `last` would be news. Ask before switching it in: one that is
   // refused must not replace the state machine.
   bool WantsSnapshot(LogPosition last) const;
+  // Whether the node may throw its state away, given that it was no member as of the committed
+  // entry `removed_at`. Not when it has become one again since, or has nothing.
+  bool MayLeave(uint64_t removed_at) const;
+  // It has done so, and has had no snapshot since.
+  bool has_left() const;
 
   // False when a Tick would do nothing until some other event comes: a lone voter that leads.
   bool needs_ticks() const;

@@ -92,9 +92,10 @@ void Group::Core::OnAppendReply(const Message& message) {
   Peer* peer = role_ == Role::kLeader ? FindPeer(message.from) : nullptr;
   if (peer == nullptr) return;
   if (message.rejected) {
+    peer->active = true;
+    if (message.urgent) return OnHasLeft(peer);
     // Where the follower's log ends or differs, and its term there: the logs can agree only where
     // this log's term is not larger (Raft paper, section 5.3; P18).
-    peer->active = true;
     uint64_t agree = std::min(message.hint.index, log_.last_index());
     if (agree > log_.base().index) agree = log_.LastAtMostTerm(agree, message.hint.term);
     if (!peer->progress.Rejected(message.position.index, agree)) return;

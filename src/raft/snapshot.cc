@@ -48,7 +48,7 @@ uint64_t Group::Core::CompactionIndex(uint64_t applied) const {
 
 // A leader has everything that is committed in its log.
 bool Group::Core::WantsSnapshot(LogPosition last) const {
-  return role_ != Role::kLeader && last.index > commit_index_;
+  return role_ != Role::kLeader && last.index > commit_index_ && last.index >= left_at_;
 }
 
 void Group::Core::On(const InstallSnapshot& snapshot) {
@@ -75,6 +75,7 @@ void Group::Core::On(const InstallSnapshot& snapshot) {
   }
   // The state machine has it on disk, whatever the log has.
   durable_index_ = std::max(durable_index_, last.index);
+  left_at_ = 0;
   commit_index_ = last.index;
   applied_index_ = last.index;
   std::erase_if(configurations_, [&](const Configuration& c) { return c.index <= last.index; });

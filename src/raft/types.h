@@ -139,6 +139,8 @@ struct Restored {
   // update asks for the reset again (P15). In this case `entries` must contain the entry
   // at applied.index if the log has one: it tells whether what is behind it belongs to it.
   bool installed = false;
+  // Not 0: the node has left the group, and the state machine is empty; see Leave.
+  uint64_t left_at = 0;
 };
 
 // --- Messages ----------------------------------------------------------------------------------
@@ -167,7 +169,7 @@ enum class MessageKind : uint8_t {
 //   kAppend         term; position: the entry before `entries`; entries; commit
 //   kAppendReply    term; accepted: position.index = the last entry known to match and durable;
 //                   rejected: position.index = the refused position's, hint = the last entry that
-//                   may match
+//                   may match; or urgent: the node has left the group, and needs a snapshot
 //   kHeartbeat      term; commit: at most what the receiver is known to hold; round; sent_ms: on
 //                   the leader's clock, not after it left; urgent: it may overtake appends, so
 //                   that the answer doesn't tell whether one was lost
@@ -283,10 +285,17 @@ struct SignOfLife {
   uint64_t leads = 0;  // the term in which it leads this group; 0: it doesn't
 };
 
+// The state machine is empty now, durably, and says that it has left as of the commit index. The
+// log is dropped. Until a snapshot from `removed_at` on has come, the node neither votes nor
+// confirms entries (leave.cc). REQUIRES: Group::MayLeave.
+struct Leave {
+  uint64_t removed_at = 0;
+};
+
 // A Message is an event, too: it came from a peer.
-using Event =
-    std::variant<Tick, Propose, Persisted, ReadIndex, Compact, Message, ChangeMembership,
-                 TransferLeadership, EndTransferWait, SnapshotStatus, InstallSnapshot, SignOfLife>;
+using Event = std::variant<Tick, Propose, Persisted, ReadIndex, Compact, Message, ChangeMembership,
+                           TransferLeadership, EndTransferWait, SnapshotStatus, InstallSnapshot,
+                           SignOfLife, Leave>;
 
 // --- Updates -----------------------------------------------------------------------------------
 

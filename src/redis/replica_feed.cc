@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/numbers.h"
 #include "base/rng.h"
+#include "cluster/moment.h"
 #include "data/source_record.h"
 #include "partition/partition.h"
 #include "redis/give_back.h"
@@ -127,6 +128,10 @@ std::string_view ReplicaFeeds::WhyNot() const {
   if (feeds_.size() >= kMostFeeds || (thread_ != nullptr && thread_->pending() >= kMostFeeds)) {
     return "NOMASTERLINK too many replicas are being served: try again later";
   }
+  if (!engine_->host().Borrow(*core_, engine_->map().partition_ids())) {
+    return "ERR this node needs a copy of each partition for that, and lacks more than "
+           "borrow-max-bytes: raise that option, if the node has the memory and the disk";
+  }
   engine::Partition* const first = core_->FindPartition(engine_->map().first().id);
   if (first->replica()->frozen()) {
     return "NOMASTERLINK this node gets its data from another one";
@@ -166,8 +171,12 @@ std::string ReplicaFeeds::Start(engine::Client* client) {
     engine::Client* replica = ClientOf(*feed);
     if (replica == nullptr) return Drop(feed, "it is gone");
     replica->reply_mode = engine::ReplyMode::kOff;
-    Listen(true, [this, feed] {
-      if (!feed->over && !stopped_) Prepare(feed);
+    cluster::BorrowAll(core_, [this, feed](const Status& status) {
+      if (feed->over || stopped_) return;
+      if (!status.ok()) return Drop(feed, status.message());
+      Listen(true, [this, feed] {
+        if (!feed->over && !stopped_) Prepare(feed);
+      });
     });
   });
   return "FULLRESYNC " + feed->history + " 0";
@@ -453,6 +462,7 @@ void ReplicaFeeds::Drop(const FeedPtr& feed, std::string_view why) {
 void ReplicaFeeds::Tick() {
   const int64_t now_ms = core_->clock().MonotonicMs();
   const int64_t ping_ms = core_->config().repl_ping_replica_period * 1000;
+  engine_->host().Borrow(*core_, engine_->map().partition_ids());
   size_t left = 0;
   for (const FeedPtr& feed : std::vector<FeedPtr>(feeds_)) {
     const engine::Client* client = ClientOf(*feed);

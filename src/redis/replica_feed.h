@@ -7,8 +7,8 @@
 // What a transaction did in several partitions is one transaction in the stream, too
 // (txn/merged_log.h).
 //
-// Any node can do it, also one that follows, since each has all that is committed. The stream of a
-// replica whose connection is lost goes on for some minutes. When it comes back to the same node
+// Any node can do it, also one that follows; it borrows the partitions that it lacks. The stream of
+// a replica whose connection is lost goes on for some minutes. When it comes back to the same node
 // and has missed no more than repl-backlog-size, it is sent that, else a snapshot again.
 //
 // Loop thread of core 0, to which clients move that are to be replicas (kAtFirstCore).

@@ -38,8 +38,10 @@ enum class ItemKind : uint8_t {
   kEchoed = 15,
   kWhoListens = 16,  // who listens to what (cluster/audience.h)
   kListeners = 17,   // the answer
+  kAskFates = 18,    // what a partition has committed (cluster/hearsay.h)
+  kFates = 19,       // the answer
 };
-inline constexpr uint8_t kMaxItemKind = 17;
+inline constexpr uint8_t kMaxItemKind = 19;
 
 // "HFF1": also the version of the format.
 inline constexpr uint32_t kFrameMagic = 0x31464648;

@@ -93,6 +93,8 @@ inline constexpr uint16_t kProtocolWithHistories = 5;
 inline constexpr uint16_t kProtocolWithForgottenOptions = 5;
 // From this version on there may be far transactions (request/far_message.h).
 inline constexpr uint16_t kProtocolWithFar = 5;
+// From this version on partitions may live on some of the nodes (cluster/plans.h).
+inline constexpr uint16_t kProtocolWithPlans = 5;
 
 // The commands that travel between nodes; each has one argument.
 inline constexpr std::string_view kHelloCommand = "RAFT.HELLO";

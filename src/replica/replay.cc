@@ -41,6 +41,7 @@ LogReplay::LogReplay(std::vector<Stored> stored) {
     group.partition = store.partition;
     group.restored.applied = store.applied;
     group.restored.membership = std::move(store.membership);
+    group.restored.left_at = store.left_at;
     groups_.push_back(std::move(group));
   }
 }
@@ -57,15 +58,17 @@ Status LogReplay::Take(const storage::WalRecord& record) {
   if (group == nullptr) {
     return Status::Corruption(Name(record.partition) + " is there, but not the partition");
   }
-  if (record.kind == storage::WalKind::kHardState) return Status::Ok();
+  if (record.kind == storage::WalKind::kHardState || group->restored.left_at != 0) {
+    return Status::Ok();
+  }
   std::vector<raft::Entry>& tail = group->restored.entries;
   const raft::LogPosition& applied = group->restored.applied;
   if (record.kind == storage::WalKind::kReset) {
     tail.clear();
     group->missing = 0;
     group->term_at_applied = record.index == applied.index ? record.term : 0;
-    if (record.index <= applied.index) return Status::Ok();
-    return Status::Corruption(Name(record.partition) + " begins behind what its store contains");
+    group->begins_behind = record.index > applied.index;
+    return Status::Ok();
   }
   // An entry replaces whatever stood at its index and behind it.
   while (!tail.empty() && tail.back().index >= record.index) tail.pop_back();
@@ -105,6 +108,9 @@ Result<std::vector<raft::Restored>> LogReplay::Finish(const storage::HardStates&
     if (const auto it = hard_states.find(group.partition); it != hard_states.end()) {
       group.restored.hard_state = {it->second.term, it->second.vote};
     }
+    if (group.begins_behind) {
+      return Status::Corruption(Name(group.partition) + " begins behind what its store contains");
+    }
     if (group.term_at_applied != 0 && group.term_at_applied != group.restored.applied.term) {
       group.restored.entries.clear();
       group.missing = 0;
@@ -133,7 +139,7 @@ Result<std::vector<raft::Restored>> LogReplay::FinishDamaged(raft::NodeId self, 
     }
     const Result<raft::Membership> members = LastMembership(restored);
     RETURN_IF_ERROR(members.status());
-    if (!raft::CanDoWithout(members.value(), self)) {
+    if (restored.left_at == 0 && !raft::CanDoWithout(members.value(), self)) {
       return Status::InvalidArgument("the other nodes can't replace what " + Name(group.partition) +
                                      " has lost, because they are no majority without this one");
     }

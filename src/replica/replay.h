@@ -21,15 +21,16 @@ class LogReplay {
     uint32_t partition = 0;
     raft::LogPosition applied;  // the last entry that it contains; entries up to there are skipped
     raft::Membership membership;
+    uint64_t left_at = 0;  // see raft::Restored
   };
   explicit LogReplay(std::vector<Stored> stored);
 
-  // Takes the next record, in the order of recovery. Corruption when the log contradicts the
-  // stores: a partition that doesn't exist, a log that begins behind what its store contains.
+  // Takes the next record, in the order of recovery. Corruption for a partition that doesn't
+  // exist.
   Status Take(const storage::WalRecord& record);
 
   // What the groups start with, in the order of `stored`. Ends the replay. Corruption when entries
-  // are missing.
+  // are missing, or a log begins behind what its store contains.
   Result<std::vector<raft::Restored>> Finish(const storage::HardStates& hard_states);
 
   // The same for a log whose end had been durable and was lost (storage::WalDamage): `self` has no
@@ -50,6 +51,8 @@ class LogReplay {
     // whose entries were all replaced or applied: the next one may begin with entries that followed
     // those.
     uint64_t missing = 0;
+    // As of the last reset. A recovery may have brought an older store of another node since one.
+    bool begins_behind = false;
   };
   Group* Find(uint32_t partition);
   static void TakeEntry(const storage::WalRecord& record, std::vector<raft::Entry>* tail);

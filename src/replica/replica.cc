@@ -106,10 +106,16 @@ void Replica::Freeze() {
 }
 
 void Replica::Install(raft::InstallSnapshot snapshot) {
+  CHECK_MSG(group_->WantsSnapshot(snapshot.last), "a snapshot that is no news was switched in");
+  Thaw(std::move(snapshot));
+}
+
+void Replica::Leave(uint64_t removed_at) { Thaw(raft::Leave{removed_at}); }
+
+void Replica::Thaw(const raft::Event& event) {
   CHECK(frozen_);
   frozen_ = false;
-  Step(std::move(snapshot));
-  CHECK_MSG(update_.installed.has_value(), "a snapshot that is no news was switched in");
+  Step(event);
   if (!completed_frozen_.has_value()) return;
   const raft::Ticket ticket = *completed_frozen_;
   completed_frozen_.reset();

@@ -98,6 +98,8 @@ class Replica {
   bool frozen() const { return frozen_; }
   // The state machine is the snapshot now. REQUIRES: frozen.
   void Install(raft::InstallSnapshot snapshot);
+  // The same for a state machine that is empty now; see raft::Leave.
+  void Leave(uint64_t removed_at);
 
   // See raft::Group::Link.
   void Link(uint64_t index) { group_->Link(index); }
@@ -119,6 +121,8 @@ class Replica {
   // A fault in it ends the process, also when a command has caused the step.
   void Step(const raft::Event& event) noexcept;
   void Tick(uint64_t now_ms);
+  // Ends Freeze with this event.
+  void Thaw(const raft::Event& event);
   void Persist(const raft::Update& update);
   void Send(raft::Update* update);
   // This request, and all before it, are durable.

@@ -164,7 +164,8 @@ enum class Merge : uint8_t {
   kConcatArrays,
   kFirstOk,
   kFirstNonNil,
-  kAnyOk,  // SCRIPT KILL: an OK, else an error that isn't NOTBUSY, else that
+  kHistories,  // HISTORY LIST
+  kAnyOk,      // SCRIPT KILL: an OK, else an error that isn't NOTBUSY, else that
 };
 
 struct Command {
@@ -181,6 +182,9 @@ struct Command {
   // It concerns keys that it doesn't name, which may be anywhere: those that end with a session, or
   // come from a Redis.
   bool needs_every_partition = false;
+  // It has no keys, and changes nothing but the map of databases. So it can run far, in each
+  // partition by itself (request/far_message.h); `merge` makes one reply of theirs.
+  bool runs_in_each = false;
   DataHandler data = nullptr;
   SessionHandler session = nullptr;
   ForwardHandler forward = nullptr;

@@ -52,6 +52,12 @@ inline constexpr std::string_view kClusterDown =
     "CLUSTERDOWN the partition had no leader within cluster-retry-timeout; nothing was applied";
 inline constexpr std::string_view kNotTogether =
     "TRYAGAIN the partitions of the request have no common leader yet; nothing was applied";
+inline constexpr std::string_view kTooMuchToBorrow =
+    "ERR this needs one node with a copy of all its partitions, and more than borrow-max-bytes "
+    "would have to be copied: give the keys a common hash tag, or raise that option";
+inline constexpr std::string_view kGathering =
+    "TRYAGAIN this needs one node that leads all its partitions, and they are still being copied "
+    "there; nothing was applied";
 inline constexpr std::string_view kHeldTooLong =
     "TRYAGAIN a key is held by a transaction over several nodes, whose deciding partition doesn't "
     "answer; nothing was applied";
@@ -86,5 +92,11 @@ inline constexpr std::string_view kNoPasswordForHttp =
     "ERR this user has no password, and over HTTP everybody has to show one: give it one, or make "
     "another user by ACL SETUSER";
 inline constexpr std::string_view kNotOwner = "NOTOWNER the lock is held by another owner";
+
+// Whether an error that takes the place of a reply says that this attempt has done nothing.
+inline bool SaysUndone(std::string_view error) {
+  return error.starts_with("TRYAGAIN ") || error.starts_with("BUSY ") ||
+         error.starts_with("CLUSTERDOWN ") || error.starts_with("NOPERM ");
+}
 
 }  // namespace holdfast::engine

@@ -37,6 +37,9 @@ bool ReadFarMessage(ByteReader* in, FarMessage* message) {
     return HaveDatabases(part->renewals) && HaveDatabases(part->events);
   }
   if (const auto* hold = std::get_if<FarHold>(&message->step)) {
+    const auto& whole = hold->whole;
+    if (whole.has_value() && (whole->db >= data::kLogicalDatabases || whole->args.empty()))
+      return false;
     return HaveDatabases(hold->keys) && HaveDatabases(hold->watched);
   }
   const auto* wait = std::get_if<FarWait>(&message->step);
@@ -52,7 +55,8 @@ std::string EncodeFarAnswer(const FarAnswer& answer) {
 bool DecodeFarAnswer(std::string_view bytes, FarAnswer* answer) {
   ByteReader in(bytes);
   *answer = {};
-  return ReadFields(&in, answer) && in.empty() && HaveDatabases(answer->histories);
+  return ReadFields(&in, answer) && in.empty() && HaveDatabases(answer->histories) &&
+         HaveDatabases(answer->keys);
 }
 
 }  // namespace holdfast::engine

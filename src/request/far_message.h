@@ -38,6 +38,16 @@ struct FarKey {
   static auto Fields(auto& self) { return std::tie(self.db, self.name, self.needs_value); }
 };
 
+// A command that concerns the databases of each partition (Command::runs_in_each). The leader holds
+// all slots and runs it on trial: what it would change is the partition's part.
+struct FarWhole {
+  uint32_t db = 0;
+  std::vector<std::string> args;
+  uint8_t protocol = 2;
+  uint64_t token = 0;  // ExecContext::NewToken, the same in each
+  static auto Fields(auto& self) { return std::tie(self.db, self.args, self.protocol, self.token); }
+};
+
 // Holds the slots of the keys, in place of what the transaction has held there before.
 struct FarHold {
   std::vector<FarKey> keys;
@@ -50,9 +60,10 @@ struct FarHold {
   // A leader that vanished may have served it, under this mark (MarkOf), within so many ms.
   std::optional<std::pair<uint64_t, uint64_t>> mark;
   int64_t waited_ms = 0;
+  std::optional<FarWhole> whole;  // instead of keys
   static auto Fields(auto& self) {
     return std::tie(self.keys, self.watched, self.writes, self.may_wait, self.needs_room,
-                    self.no_touch, self.once, self.mark, self.waited_ms);
+                    self.no_touch, self.once, self.mark, self.waited_ms, self.whole);
   }
 };
 
@@ -127,9 +138,17 @@ struct FarLeave {
   static auto Fields(auto&) { return std::tie(); }
 };
 
+// Asks for the names of a session's keys. While the session is held it gets no further ones.
+struct FarSessionKeys {
+  uint64_t number = 0;  // see data::SessionId
+  uint16_t slot = 0;
+  uint64_t since = 0;  // a revision behind that hold
+  static auto Fields(auto& self) { return std::tie(self.number, self.slot, self.since); }
+};
+
 struct FarMessage {
   using Step = std::variant<FarHold, FarRelease, FarPrepare, FarDecide, FarOutcome, FarAsk, FarWait,
-                            FarLeave>;
+                            FarLeave, FarSessionKeys>;
   FarId id;
   Step step;
   static auto Fields(auto& self) { return std::tie(self.id, self.step); }
@@ -185,10 +204,14 @@ struct FarAnswer {
   bool lacks_memory = false;
   bool lacks_disk = false;
   bool lacks_receipts = false;  // once-max-memory
+  // Of a FarWhole: the command's reply, and whether it would change something.
+  std::string reply = {};
+  bool changes = false;
+  std::vector<FarKey> keys = {};  // answers FarSessionKeys
   static auto Fields(auto& self) {
     return std::tie(self.verdict, self.index, self.ticket, self.values, self.histories,
                     self.receipt, self.is_modified, self.lacks_memory, self.lacks_disk,
-                    self.lacks_receipts);
+                    self.lacks_receipts, self.reply, self.changes, self.keys);
   }
 };
 

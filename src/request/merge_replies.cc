@@ -1,8 +1,11 @@
 #include "request/merge_replies.h"
 
+#include <algorithm>
 #include <charconv>
+#include <span>
 
 #include "base/check.h"
+#include "resp/reply_parser.h"
 #include "resp/writer.h"
 
 namespace holdfast::engine {
@@ -15,6 +18,33 @@ std::string AnyOk(const std::vector<std::string>& replies) {
     if (!reply.starts_with("-NOTBUSY")) best = &reply;
   }
   return *best;
+}
+
+// All partitions list the same histories: prefix, time, size, begin, keys, bytes.
+void MergeHistories(const std::vector<std::string>& replies, resp::Writer* writer) {
+  std::vector<resp::Reply> all;
+  for (const std::string& bytes : replies) {
+    resp::ReplyParser parser(resp::ReplyLimits::OfOwn());
+    CHECK(parser.Next(bytes) == resp::ParseOutcome::kRequest);
+    const std::vector<resp::Reply>& some = parser.reply().elements;
+    for (size_t i = 0; i < some.size(); ++i) {
+      if (i == all.size()) {
+        all.push_back(some[i]);
+        continue;
+      }
+      std::vector<resp::Reply>& sum = all[i].elements;
+      sum[3].integer = std::max(sum[3].integer, some[i].elements[3].integer);
+      for (const size_t at : {4, 5}) sum[at].integer += some[i].elements[at].integer;
+    }
+  }
+  writer->Array(all.size());
+  for (const resp::Reply& history : all) {
+    writer->Array(history.elements.size());
+    writer->Bulk(history.elements[0].string);
+    for (const resp::Reply& number : std::span(history.elements).subspan(1)) {
+      number.is_null() ? writer->Null() : writer->Integer(number.integer);
+    }
+  }
 }
 
 }  // namespace
@@ -63,6 +93,9 @@ std::string MergeReplies(const Command& command, int protocol, uint64_t turn,
       }
       return replies[0];
     }
+    case Merge::kHistories:
+      MergeHistories(replies, &writer);
+      return merged;
     case Merge::kArrayInKeyOrder:
     case Merge::kFirstOk:
     case Merge::kAnyOk:

@@ -39,6 +39,14 @@ class PartitionStanding {
     leads_.store(leads);
   }
 
+  // This node has the partition's data, and gets its log.
+  bool has_copy() const { return has_copy_.load(); }
+  void NoteCopy(bool has_copy) { has_copy_.store(has_copy); }
+  // The same number for partitions that have the same voters, or are gathered at one node. 0 for
+  // all where each node has every partition.
+  static constexpr uint64_t kGathered = 1;
+  uint64_t family() const { return family_.load(std::memory_order_relaxed); }
+  void NoteFamily(uint64_t family) { family_.store(family, std::memory_order_relaxed); }
   // Ids of nodes, as of the core's last tick.
   std::vector<uint64_t> voters() const;
   void NoteVoters(const std::vector<uint64_t>& voters);
@@ -52,6 +60,8 @@ class PartitionStanding {
  private:
   std::atomic<uint64_t> leader_{0};
   std::atomic<bool> leads_{false};
+  std::atomic<bool> has_copy_{true};
+  std::atomic<uint64_t> family_{0};
   std::atomic<const char*> busy_{nullptr};
   mutable std::mutex mutex_;
   std::vector<uint64_t> voters_;  // guarded by mutex_

@@ -43,9 +43,9 @@ constexpr Form kForms[] = {
      "as of a later time, such as '2026-12-20 23:40:00' (UTC, or with a zone), or latest"},
     {kRecover, "--inspect DIR...",
      "print how far each node's data is, and which one is the newest"},
-    {kRecover, "--recover DIR [--yes] [--sequence-leap N]",
+    {kRecover, "--recover DIR [--yes] [--sequence-leap N] [--with DIR]...",
      "say what is lost; with --yes make the node the only member of a new cluster. Sequences leave "
-     "out N numbers (1000000)"},
+     "out N numbers (1000000). --with: take from another node what it has more of"},
 };
 
 constexpr size_t kTextColumn = 18;

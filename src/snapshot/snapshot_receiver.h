@@ -72,6 +72,7 @@ class SnapshotReceiver {
   // Every few milliseconds while not idle.
   void Tick();
   bool idle() const { return incoming_.empty(); }
+  bool Receives(uint32_t partition) { return Find(partition) != nullptr; }
 
   static constexpr size_t kMaxIncoming = 2;
   // Items that wait to be written; a sender that keeps to its window has no more.

@@ -78,7 +78,10 @@ std::string DescribeNode(const NodeSummary& node) {
                     std::to_string(group.last.index), std::to_string(group.applied.index),
                     LastChange(group), std::to_string(state.term),
                     state.voted_for == raft::kNoNode ? "-" : cluster::FormatId(state.voted_for),
-                    std::to_string(group.store_bytes), MembersOf(group.members)});
+                    std::to_string(group.store_bytes),
+                    group.has_left || (group.last.index == 0 && identity.cluster_id != 0)
+                        ? "no copy here"
+                        : MembersOf(group.members)});
   }
   return text + Table(rows);
 }
@@ -104,10 +107,11 @@ std::string CompareNodes(const std::vector<NodeSummary>& nodes) {
   }
   text += "None is the newest in every group:\n";
   for (size_t group = 0; group < newest.size(); ++group) {
-    text += fmt::format("  {}: {}\n", cluster::GroupName(nodes.front().groups[group]),
-                        nodes[newest[group].front()].directory);
+    const NodeSummary& best = nodes[newest[group].front()];
+    text += fmt::format("  {}: {}\n", cluster::GroupName(best.groups[group]),
+                        best.groups[group].last.index == 0 ? "none has it" : best.directory);
   }
-  return text;
+  return text + "--recover of one takes the newest of each from those that --with names.\n";
 }
 
 std::string DescribeRecovery(const cluster::Recovery& recovery, bool done) {

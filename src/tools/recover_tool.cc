@@ -21,6 +21,7 @@ namespace {
 constexpr std::string_view kInspect = "--inspect";
 constexpr std::string_view kRecover = "--recover";
 constexpr std::string_view kYes = "--yes";
+constexpr std::string_view kWith = "--with";
 constexpr std::string_view kLeap = "--sequence-leap";
 
 struct ToolCall {
@@ -28,6 +29,7 @@ struct ToolCall {
   bool yes = false;
   uint64_t sequence_leap = cluster::kDefaultSequenceLeap;
   std::vector<std::string> directories;
+  std::vector<std::string> others;  // of --with
 };
 
 bool Names(std::string_view word, std::string_view flag) {
@@ -47,6 +49,10 @@ Result<ToolCall> ParseToolCall(const std::vector<std::string_view>& words) {
   const std::string tool(call.recover ? kRecover : kInspect);
   for (size_t i = 0; i < words.size(); ++i) {
     const std::string_view word = words[i];
+    const auto value_of = [&](std::string_view flag) {
+      if (word != flag) return word.substr(flag.size() + 1);
+      return i + 1 < words.size() ? words[++i] : std::string_view();
+    };
     if (!word.starts_with("-")) {
       call.directories.push_back(PlainPath(word));
     } else if (Names(word, tool)) {
@@ -54,13 +60,11 @@ Result<ToolCall> ParseToolCall(const std::vector<std::string_view>& words) {
     } else if (call.recover && word == kYes) {
       call.yes = true;
     } else if (call.recover && Names(word, kLeap)) {
-      std::string_view text;
-      if (word != kLeap) {
-        text = word.substr(kLeap.size() + 1);
-      } else if (i + 1 < words.size()) {
-        text = words[++i];
+      RETURN_IF_ERROR(ParseSequenceLeap(value_of(kLeap), &call.sequence_leap));
+    } else if (call.recover && Names(word, kWith)) {
+      if (call.others.emplace_back(PlainPath(value_of(kWith))).empty()) {
+        return Status::InvalidArgument("--with needs the data directory of another stopped node");
       }
-      RETURN_IF_ERROR(ParseSequenceLeap(text, &call.sequence_leap));
     } else {
       return Status::InvalidArgument("flag " + std::string(word) + " doesn't go with " + tool +
                                      "; try --help");
@@ -111,7 +115,7 @@ Status RecoverOne(const ToolCall& call) {
   {
     storage::OverlayFileSystem fs(storage::PosixFileSystem());
     const Result<cluster::Recovery> rehearsal =
-        cluster::Recover(&fs, directory, call.sequence_leap, *SystemClock());
+        cluster::Recover(&fs, directory, call.sequence_leap, *SystemClock(), call.others);
     RETURN_IF_ERROR(rehearsal.status());
     Print(DescribeNode(rehearsal.value().before) + '\n');
     if (!call.yes) {
@@ -121,8 +125,8 @@ Status RecoverOne(const ToolCall& call) {
           "nothing was changed. If the other nodes are lost for good, say so with --yes");
     }
   }
-  const Result<cluster::Recovery> recovery =
-      cluster::Recover(storage::PosixFileSystem(), directory, call.sequence_leap, *SystemClock());
+  const Result<cluster::Recovery> recovery = cluster::Recover(
+      storage::PosixFileSystem(), directory, call.sequence_leap, *SystemClock(), call.others);
   const Status given = GiveToOwner(directory);
   RETURN_IF_ERROR(recovery.status());
   RETURN_IF_ERROR(given);

@@ -45,7 +45,11 @@ void CommitBoard::MarkVoid(uint32_t partition, uint64_t index, uint64_t term) {
 Fate CommitBoard::FateOf(const data::Place& place) const {
   const Line& line = lines_.at(place.partition);
   const std::lock_guard lock(line.mutex);
-  return line.terms.FateOf(place.term, place.index, line.committed);
+  Fate fate = line.terms.FateOf(place.term, place.index, line.committed);
+  if (fate == Fate::kOpen)
+    fate = line.heard.terms.FateOf(place.term, place.index, line.heard.committed);
+  line.is_wanted |= fate == Fate::kOpen;
+  return fate;
 }
 
 Fate CommitBoard::FateOf(const std::vector<data::Place>& places) const {
@@ -62,6 +66,24 @@ TermHistory CommitBoard::TermsOf(uint32_t partition) const {
   const Line& line = lines_.at(partition);
   const std::lock_guard lock(line.mutex);
   return line.terms;
+}
+
+CommitBoard::Told CommitBoard::Tell(uint32_t partition) const {
+  const Line& line = lines_.at(partition);
+  const std::lock_guard lock(line.mutex);
+  return {line.terms, line.committed};
+}
+
+void CommitBoard::Hear(uint32_t partition, Told told) {
+  Line& line = lines_.at(partition);
+  const std::lock_guard lock(line.mutex);
+  if (told.committed >= line.heard.committed) line.heard = std::move(told);
+}
+
+bool CommitBoard::TakeWanted(uint32_t partition) {
+  Line& line = lines_.at(partition);
+  const std::lock_guard lock(line.mutex);
+  return std::exchange(line.is_wanted, false);
 }
 
 }  // namespace holdfast::txn

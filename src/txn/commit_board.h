@@ -43,11 +43,23 @@ class CommitBoard {
   Fate FateOf(const std::vector<data::Place>& places) const;
   TermHistory TermsOf(uint32_t partition) const;
 
+  // ---- Of partitions that this node has no copy of, other nodes tell (cluster/hearsay.h).
+  struct Told {
+    TermHistory terms;
+    uint64_t committed = 0;
+  };
+  Told Tell(uint32_t partition) const;
+  void Hear(uint32_t partition, Told told);
+  // Whether FateOf has found a place of the partition open since the last call.
+  bool TakeWanted(uint32_t partition);
+
  private:
   struct Line {
     mutable std::mutex mutex;
-    TermHistory terms;       // guarded by mutex
-    uint64_t committed = 0;  // guarded by mutex
+    TermHistory terms;               // guarded by mutex
+    uint64_t committed = 0;          // guarded by mutex
+    Told heard;                      // guarded by mutex
+    mutable bool is_wanted = false;  // guarded by mutex
   };
 
   absl::node_hash_map<uint32_t, Line> lines_;  // by partition

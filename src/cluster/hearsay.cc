@@ -1,0 +1,76 @@
+#include "cluster/hearsay.h"
+
+#include <string>
+
+#include "base/bytes.h"
+#include "engine/engine.h"
+
+namespace holdfast::cluster {
+
+void Hearsay::Hear(raft::NodeId from, const replica::GroupSign& sign) {
+  Leader& leader = leaders_[sign.group];
+  if (sign.leads == 0 || sign.leads < leader.term) return;
+  leader = {from, sign.leads, core_->clock().MonotonicMs()};
+  core_->HearLeader(core_->FindPartition(sign.group), from);
+}
+
+void Hearsay::Announce(engine::Partition& partition) {
+  constexpr size_t kMostPendingBytes = size_t{8} << 20;
+  if (!partition.ready()) return;
+  core_->transport()->Broadcast(
+      replica::ItemKind::kPulse, kMostPendingBytes,
+      replica::EncodeSigns({{partition.id(), partition.replica()->term()}}), {});
+}
+
+Status Hearsay::OnFates(replica::PeerLink& link, replica::ItemKind kind, std::string_view bytes) {
+  engine::Engine& engine = core_->engine();
+  ByteReader in(bytes);
+  uint64_t number;
+  if (!in.ReadVarint(&number) || engine.map().Find(number) == nullptr ||
+      number == engine.map().meta().id) {
+    return Status::Corruption("an item about the log of a partition that isn't there");
+  }
+  const auto partition = static_cast<uint32_t>(number);
+  txn::CommitBoard::Told told;
+  if (kind == replica::ItemKind::kAskFates) {
+    if (!engine.HasCopy(partition)) return Status::Ok();
+    told = engine.board()->Tell(partition);
+    std::string head(bytes);
+    AppendVarint(&head, told.committed);
+    link.Send(replica::ItemKind::kFates, head, told.terms.Encode());
+    return Status::Ok();
+  }
+  if (!in.ReadVarint(&told.committed)) return Status::Corruption("an item of fates ends early");
+  RETURN_IF_ERROR(txn::TermHistory::Decode(in.rest(), &told.terms));
+  engine.board()->Hear(partition, std::move(told));
+  core_->TellWaiting();
+  return Status::Ok();
+}
+
+void Hearsay::Tick(const View& view) {
+  const int64_t since_ms = core_->clock().MonotonicMs() - 2 * core_->config().election_timeout_ms;
+  for (const auto& partition : core_->partitions()) {
+    Leader& leader = leaders_[partition->id()];
+    if (leader.heard_ms < since_ms) leader = {};
+    core_->HearLeader(partition.get(), leader.node);
+  }
+  if (core_->number() == 0 && view.version >= replica::kProtocolWithPlans) AskForFates(view);
+}
+
+void Hearsay::AskForFates(const View& view) {
+  engine::Engine& engine = core_->engine();
+  for (const uint32_t partition : engine.map().partition_ids()) {
+    // A copy without a leader may be one of a node that was replaced while it was away.
+    const bool follows = engine.HasCopy(partition) &&
+                         (engine.LeaderOf(partition) != raft::kNoNode || !view.plans.has_places());
+    if (!engine.board()->TakeWanted(partition) || follows) continue;
+    std::string question;
+    AppendVarint(&question, partition);
+    for (const raft::NodeId voter : view.RecordOf(partition).voters) {
+      core_->transport()->Send(voter, replica::ItemKind::kAskFates, question);
+    }
+    core_->TellWaiting();  // what still waits then wants it again
+  }
+}
+
+}  // namespace holdfast::cluster

@@ -1,0 +1,163 @@
+#include "cluster/planner.h"
+
+#include <algorithm>
+#include <set>
+
+#include "replica/hello.h"
+
+namespace holdfast::cluster {
+namespace {
+
+constexpr size_t kDefaultFactor = 5;
+// A partition counts as so much larger: its log and store cost something, and small ones are dealt
+// out by their number.
+constexpr uint64_t kEmptyPartitionBytes = uint64_t{16} << 20;
+// In percent; see NodeReport.
+constexpr uint32_t kBusyNode = 70;
+constexpr uint32_t kCalmNode = 50;
+constexpr uint32_t kMostSpread = 10;
+
+bool StaysInCluster(const PlacementNode& node) { return node.state < PlacementNode::State::kGone; }
+
+std::vector<PlacementNode> NodesToPlan(const View& view, const Circumstances& now) {
+  using enum PlacementNode::State;
+  std::set<std::string_view> reached;
+  for (const auto& [id, record] : view.nodes) {
+    if (record.present() && !now.absent.contains(id)) reached.insert(record.cluster_address);
+  }
+  std::vector<PlacementNode> nodes;
+  for (const auto& [id, record] : view.nodes) {
+    if (record.state == NodeState::kRemoved) continue;
+    // Its zone has to be known before it gets anything.
+    PlacementNode node{id, kAway};
+    if (const auto report = view.plans.reports.find(id); report != view.plans.reports.end()) {
+      node = {id, kUp, report->second.weight, report->second.zone};
+    }
+    if (const auto absent = now.absent.find(id); absent != now.absent.end()) {
+      // Its machine may have come back without its data.
+      node.state = reached.contains(record.cluster_address) ? kGone : absent->second;
+    }
+    if (!record.present()) node.state = kLeaving;
+    nodes.push_back(std::move(node));
+  }
+  return nodes;
+}
+
+PlacedPartition AsPlanned(const View& view, uint32_t id) {
+  PlacedPartition partition{id, view.plans.BytesOf(id) + kEmptyPartitionBytes};
+  if (const auto plan = view.plans.of_partitions.find(id); plan != view.plans.of_partitions.end()) {
+    partition.voters = plan->second.voters;
+    partition.leader = plan->second.leader;
+  }
+  if (partition.voters.empty()) partition.voters = view.RecordOf(id).voters;
+  std::ranges::sort(partition.voters);
+  return partition;
+}
+
+// A move to a node that is away keeps no other node from the next one.
+void NoteMoves(const View& view, std::vector<PlacementNode>* nodes,
+               std::vector<PlacedPartition>* partitions) {
+  std::map<raft::NodeId, PlacementNode*> up;
+  for (PlacementNode& node : *nodes) {
+    if (node.state == PlacementNode::State::kUp) up[node.id] = &node;
+  }
+  for (PlacedPartition& partition : *partitions) {
+    const std::vector<raft::NodeId>& voters = view.RecordOf(partition.id).voters;
+    for (const raft::NodeId id : partition.voters) {
+      if (!Contains(voters, id) && up.contains(id)) partition.is_moving = up[id]->is_moving = true;
+    }
+    for (const raft::NodeId id : voters) {
+      if (partition.is_moving && !Contains(partition.voters, id) && up.contains(id)) {
+        up[id]->is_moving = true;
+      }
+    }
+  }
+}
+
+// Whether each node that stays has a vote in every partition, and none leaves.
+bool AllHaveEverything(const View& view, const engine::SlotMap& map,
+                       const std::vector<PlacementNode>& nodes) {
+  return std::ranges::all_of(nodes, [&](const PlacementNode& node) {
+    const auto has_it = [&](uint32_t id) { return Contains(view.RecordOf(id).voters, node.id); };
+    if (node.state == PlacementNode::State::kLeaving) return false;
+    return !StaysInCluster(node) || std::ranges::all_of(map.partition_ids(), has_it);
+  });
+}
+
+// A busy node gives leaders away, unless that would make many of its requests far transactions.
+// They come together again when one node could do it all.
+bool AreLeadersApart(const View& view, const std::vector<PlacementNode>& nodes) {
+  uint32_t all = 0;
+  bool is_busy = false;
+  for (const PlacementNode& node : nodes) {
+    if (node.state != PlacementNode::State::kUp) continue;
+    const NodeReport& report = view.plans.reports.at(node.id);
+    if (report.spread > kMostSpread && report.busy >= kCalmNode / 2) return false;
+    all += report.busy;
+    is_busy |= report.busy >= kBusyNode;
+  }
+  return is_busy || (view.plans.apart && all >= kCalmNode);
+}
+
+// Those of nodes that were removed.
+void ForgetReports(const View& view, PlaceRecords* records) {
+  for (const auto& [id, report] : view.plans.reports) {
+    const NodeRecord* const node = view.Find(id);
+    if (node != nullptr && node->state == NodeState::kRemoved)
+      records->emplace_back(ReportKey(id), "");
+  }
+}
+
+}  // namespace
+
+size_t FactorOf(const View& view, int64_t option) {
+  if (view.version < replica::kProtocolWithPlans) return SIZE_MAX;
+  return option > 0 ? static_cast<size_t>(option) : view.plans.is_new ? kDefaultFactor : SIZE_MAX;
+}
+
+bool HasMoreNodesThan(const View& view, size_t factor) {
+  if (view.nodes.size() <= factor) return false;
+  std::set<std::string_view> addresses;
+  for (const auto& [id, record] : view.nodes) {
+    if (record.present()) addresses.insert(record.cluster_address);
+  }
+  return addresses.size() > factor;
+}
+
+PlaceRecords NextPlans(const View& view, const engine::SlotMap& map, const Circumstances& now) {
+  for (const uint32_t id : map.group_ids()) {
+    if (view.RecordOf(id).voters.empty()) return {};
+  }
+  std::vector<PlacementNode> nodes = NodesToPlan(view, now);
+  std::vector<PlacedPartition> partitions;
+  for (const uint32_t id : map.partition_ids()) partitions.push_back(AsPlanned(view, id));
+  std::vector<PlacedPartition> meta = {AsPlanned(view, map.meta().id)};
+  const bool has_places = HasMoreNodesThan(view, now.factor) ||
+                          (view.plans.has_places() && !AllHaveEverything(view, map, nodes));
+  if (has_places) {
+    FillPlaces(nodes, now.factor, &partitions);
+    const auto staying = static_cast<size_t>(std::ranges::count_if(nodes, StaysInCluster));
+    FillPlaces(nodes, std::min(kMostMetaVoters, std::max(staying, now.factor)), &meta);
+    NoteMoves(view, &nodes, &partitions);
+    if (now.rebalance) EvenOut(nodes, &partitions);
+  }
+  const bool apart = now.rebalance && map.is_divided() && AreLeadersApart(view, nodes);
+  const bool has_leaders = now.rebalance && (has_places || apart);
+  if (has_leaders) ChooseLeaders(nodes, apart, &partitions);
+
+  PlaceRecords records;
+  if (apart != view.plans.apart) records.emplace_back(kApartKey, apart ? PlaceValue() : "");
+  partitions.push_back(std::move(meta[0]));
+  for (PlacedPartition& partition : partitions) {
+    Plan plan;
+    if (has_places) plan.voters = std::move(partition.voters);
+    if (has_leaders) plan.leader = partition.leader;
+    const auto known = view.plans.of_partitions.find(partition.id);
+    if (plan == (known == view.plans.of_partitions.end() ? Plan() : known->second)) continue;
+    records.emplace_back(PlanKey(partition.id), plan == Plan() ? "" : PlaceValue(plan));
+  }
+  ForgetReports(view, &records);
+  return records;
+}
+
+}  // namespace holdfast::cluster

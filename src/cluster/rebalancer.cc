@@ -1,0 +1,255 @@
+#include "cluster/rebalancer.h"
+
+#include <algorithm>
+#include <cmath>
+#include <string>
+#include <utility>
+
+#include "base/log.h"
+#include "dispatch/destination.h"
+
+namespace holdfast::cluster {
+namespace {
+
+// Of rebalance-period: the load is the mean of so many, and copies stay for so many.
+constexpr double kPeriodsOfMean = 30;
+constexpr int64_t kPeriodsOfCopies = 6;
+// However short a period is, a copy has to outlast an election.
+constexpr int64_t kLeastCopyMs = 3000;
+// Smaller changes aren't worth an entry of the meta group: in percent, and in bytes or tenths.
+constexpr double kLeastLoadChange = 5;
+constexpr uint64_t kLeastBytesChange = uint64_t{1} << 20;
+
+int64_t CopyMs(const engine::Config& config) {
+  return std::max(kLeastCopyMs, kPeriodsOfCopies * config.rebalance_period_ms);
+}
+
+// Counters begin anew at CONFIG RESETSTAT.
+double GrowthOf(uint64_t* before, uint64_t now) {
+  const uint64_t last = std::exchange(*before, now);
+  return static_cast<double>(now - (last <= now ? last : 0));
+}
+
+// Of the partitions that the node has no copy of; not 0 if there are any.
+uint64_t BytesLacked(const View& view, raft::NodeId node, const std::vector<uint32_t>& partitions) {
+  uint64_t bytes = 0;
+  for (const uint32_t id : partitions) {
+    if (!view.RecordOf(id).Has(node)) bytes += view.plans.BytesOf(id) + 1;
+  }
+  return bytes;
+}
+
+uint64_t FamilyOf(const View& view, uint32_t partition) {
+  if (view.plans.IsGathered(partition)) return engine::PartitionStanding::kGathered;
+  if (!view.plans.has_places()) return 0;
+  return Hash64(FormatIds(view.RecordOf(partition).voters)) | uint64_t{1} << 63;
+}
+
+}  // namespace
+
+Rebalancer::Rebalancer(engine::Engine* engine)
+    : engine_(engine),
+      node_(engine->identity().node_id),
+      sides_(engine->cores()),
+      needed_ms_(engine->map().partitions().size()) {
+  for (uint32_t i = 0; i < engine->cores(); ++i) {
+    sides_[i].core = &engine->core(i);
+    sides_[i].self = std::make_unique<engine::InternalClient>(sides_[i].core);
+  }
+}
+
+void Rebalancer::TakeView(const engine::Core& core, std::shared_ptr<const View> view) {
+  for (const engine::SlotMap::Row& row : engine_->map().partitions()) {
+    if (row.core == core.number()) row.standing->NoteFamily(FamilyOf(*view, row.id));
+  }
+  sides_[core.number()].view = std::move(view);
+}
+
+void Rebalancer::Write(Side* side, const PlaceRecords& records, bool lasts) {
+  if (records.empty()) return;
+  std::vector<std::string> call = {"CLUSTER", "SETPLACE",
+                                   std::to_string(lasts ? 0 : CopyMs(side->core->config()))};
+  for (const auto& [name, value] : records) call.insert(call.end(), {name, value});
+  side->self->Call(call, [](const resp::Reply& reply) {
+    if (reply.is_error()) LogVerbose("the cluster's plans were not changed: {}", reply.string);
+  });
+}
+
+bool Rebalancer::Reaches(const Side& side, raft::NodeId node) const {
+  return node == node_ || side.core->IsLinkedTo(node);
+}
+
+void Rebalancer::Tick(const engine::Core& core) {
+  Side* const side = &sides_[core.number()];
+  if (side->view->version < replica::kProtocolWithPlans || side->self->pending() > 0) return;
+  const int64_t now_ms = core.clock().MonotonicMs();
+  if (now_ms - side->period_ms >= core.config().rebalance_period_ms) Measure(side, now_ms);
+  ReportBytes(side);
+  const NodeRecord* const own = side->view->Find(node_);
+  if (core.number() != 0 || own == nullptr) return;
+  if (own->present()) {
+    ReportNode(side);
+    ReportBorrowed(side, now_ms);
+  }
+  MakePlans(side, now_ms);
+  // A Redis that is followed may be silent for longer than a gathering lasts.
+  engine::Partition* const first = side->core->FindPartition(engine_->map().first().id);
+  if (!side->view->plans.of_partitions.empty() && first->ready() &&
+      first->keyspace().has_source()) {
+    Gather(core, engine_->map().partition_ids());
+  }
+}
+
+// ---- Reports
+
+void Rebalancer::Measure(Side* side, int64_t now_ms) {
+  const engine::CoreStats& stats = *side->core->stats();
+  uint64_t spread_commands = stats.far_transactions;
+  for (const auto& one : side->core->partitions())
+    spread_commands += one->load().transactions_spread;
+  const auto ms = static_cast<double>(now_ms - std::exchange(side->period_ms, now_ms));
+  const double busy = GrowthOf(&side->turn_ns, stats.turn_ns) / 1e6 / ms;
+  const double spread = GrowthOf(&side->spread_commands, spread_commands) /
+                        std::max(1.0, GrowthOf(&side->commands, stats.commands_processed));
+  side->busy = side->busy + (100 * std::min(1.0, busy) - side->busy) / kPeriodsOfMean;
+  side->spread = side->spread + (100 * std::min(1.0, spread) - side->spread) / kPeriodsOfMean;
+}
+
+void Rebalancer::ReportBytes(Side* side) {
+  const View& view = *side->view;
+  const size_t factor = FactorOf(view, side->core->config().replication_factor);
+  if (!view.plans.has_places() && !HasMoreNodesThan(view, factor)) return;
+  PlaceRecords records;
+  for (const auto& partition : side->core->partitions()) {
+    if (!partition->ready() || partition->is_meta()) continue;
+    uint64_t bytes = partition->keyspace().MemoryBytes();
+    if (partition->keyspace().has_cold()) {
+      bytes = std::max(bytes, side->core->persister().store_bytes(partition.get()));
+    }
+    const uint64_t known = view.plans.BytesOf(partition->id());
+    if (std::max(bytes, known) - std::min(bytes, known) > std::max(kLeastBytesChange, known / 10)) {
+      records.emplace_back(BytesKey(partition->id()), PlaceValue(bytes));
+    }
+  }
+  Write(side, records, /*lasts=*/true);
+}
+
+void Rebalancer::ReportNode(Side* side) {
+  const Side& busiest =
+      *std::ranges::max_element(sides_, {}, [](const Side& one) { return one.busy.load(); });
+  const engine::Config& config = side->core->config();
+  const NodeReport report{static_cast<uint32_t>(config.weight), config.zone,
+                          static_cast<uint32_t>(busiest.busy),
+                          static_cast<uint32_t>(busiest.spread)};
+  const auto it = side->view->plans.reports.find(node_);
+  if (it != side->view->plans.reports.end()) {
+    const NodeReport& known = it->second;
+    const auto is_near = [](double a, double b) { return std::abs(a - b) < kLeastLoadChange; };
+    if (known.weight == report.weight && known.zone == report.zone &&
+        is_near(known.busy, report.busy) && is_near(known.spread, report.spread)) {
+      return;
+    }
+  }
+  Write(side, {{ReportKey(node_), PlaceValue(report)}}, /*lasts=*/true);
+}
+
+// ---- Copies that are needed
+
+bool Rebalancer::Borrow(const engine::Core& core, const std::vector<uint32_t>& partitions) {
+  const View& view = *sides_[core.number()].view;
+  if (view.plans.has_places() &&
+      BytesLacked(view, node_, partitions) > core.config().borrow_max_bytes) {
+    return false;
+  }
+  const int64_t now_ms = core.clock().MonotonicMs();
+  for (const uint32_t id : partitions) needed_ms_[engine_->map().PositionOf(id)] = now_ms;
+  return true;
+}
+
+// The record is renewed while they were needed in the last third of the time that it lasts.
+void Rebalancer::ReportBorrowed(Side* side, int64_t now_ms) {
+  const Plans& plans = side->view->plans;
+  if (!plans.has_places()) return;
+  const int64_t copy_ms = CopyMs(side->core->config());
+  std::vector<uint32_t> needed;
+  bool is_due = false;
+  for (const uint32_t id : engine_->map().partition_ids()) {
+    const int64_t at_ms = needed_ms_[engine_->map().PositionOf(id)];
+    if (at_ms == 0 || now_ms - at_ms > copy_ms) continue;
+    needed.push_back(id);
+    const bool is_fresh = now_ms - at_ms < copy_ms / 3;
+    is_due |= is_fresh && (!plans.Borrows(node_, id) || now_ms - borrowed_ms_ >= copy_ms / 3);
+  }
+  if (!is_due) return;
+  borrowed_ms_ = now_ms;
+  Write(side, {{BorrowKey(node_), PlaceValue(needed)}}, /*lasts=*/false);
+}
+
+// All requests have theirs gathered at one node, so that they don't pull partitions to and fro.
+bool Rebalancer::Gather(const engine::Core& core, const std::vector<uint32_t>& partitions) {
+  Side* const side = &sides_[core.number()];
+  const View& view = *side->view;
+  const auto can_lead = [&](raft::NodeId id) {
+    const NodeRecord* const record = view.Find(id);
+    return record != nullptr && record->present() && Reaches(*side, id);
+  };
+  Gathering wanted = view.plans.gathering;
+  if (!can_lead(wanted.node)) {
+    wanted = {};
+    const raft::NodeId leader = engine_->LeaderOf(partitions.front());
+    std::pair<uint64_t, bool> least(UINT64_MAX, true);
+    for (const auto& [id, record] : view.nodes) {
+      const std::pair cost(BytesLacked(view, id, partitions), id != leader);
+      if (!can_lead(id) || cost >= least) continue;
+      least = cost;
+      wanted.node = id;
+    }
+  }
+  const size_t before = wanted.partitions.size();
+  engine::AddPartitions(partitions, &wanted.partitions);
+  const bool is_more = wanted.partitions.size() > before;
+  if (is_more &&
+      BytesLacked(view, wanted.node, wanted.partitions) > core.config().borrow_max_bytes) {
+    return false;
+  }
+  const int64_t now_ms = core.clock().MonotonicMs();
+  constexpr int64_t kAgainMs = 100;
+  const int64_t pause_ms = is_more ? kAgainMs : CopyMs(core.config()) / 3;
+  if (now_ms - side->gathered_ms < pause_ms || side->self->pending() > 1) return true;
+  side->gathered_ms = now_ms;
+  if (is_more) {
+    LogNotice("{} partitions are gathered at node {}, for a request that needs one leader",
+              wanted.partitions.size(), FormatId(wanted.node));
+  }
+  // Not from inside the request.
+  side->core->Post(core.number(), [side, wanted] {
+    Write(side, {{std::string(kGatherKey), PlaceValue(wanted)}}, /*lasts=*/false);
+  });
+  return true;
+}
+
+// ---- Plans
+
+// Each node counts how long others are absent, so that a new leader needn't begin anew.
+void Rebalancer::MakePlans(Side* side, int64_t now_ms) {
+  const engine::Config& config = side->core->config();
+  Circumstances now{FactorOf(*side->view, config.replication_factor), config.rebalance};
+  for (const auto& [id, record] : side->view->nodes) {
+    if (!record.present() || Reaches(*side, id)) {
+      absent_since_ms_.erase(id);
+      continue;
+    }
+    const int64_t since_ms = absent_since_ms_.try_emplace(id, now_ms).first->second;
+    const bool is_gone =
+        config.replace_after_s > 0 && now_ms - since_ms >= config.replace_after_s * 1000;
+    now.absent[id] = is_gone ? PlacementNode::State::kGone : PlacementNode::State::kAway;
+  }
+  if (!engine_->meta().ready() || (side->view == settled_view_ && now == settled_)) return;
+  const PlaceRecords records = NextPlans(*side->view, engine_->map(), now);
+  Write(side, records, /*lasts=*/true);
+  if (!records.empty()) return;
+  settled_view_ = side->view;
+  settled_ = std::move(now);
+}
+
+}  // namespace holdfast::cluster

@@ -1,0 +1,74 @@
+"""Clusters with more nodes than copies of a partition."""
+
+from harness import Server, wait_for
+from nodes import members, node, node_id, raft
+
+
+def places(server: Server) -> list[dict]:
+    """CLUSTER PARTITIONS, with sets of ids."""
+    with server.client(resp=3) as c:
+        rows = [{name.decode(): value for name, value in row.items()} for row in c("CLUSTER", "PARTITIONS")]
+    for row in rows:
+        row["leader"] = row["leader"] and row["leader"].decode()
+        for name in ("voters", "learners", "planned"):
+            row[name] = {each.decode() for each in row[name]}
+    return rows
+
+
+def copies(server: Server) -> set[int]:
+    """The partitions that the node has."""
+    with server.client() as c:
+        lines = c.info("raft")
+        return {p for p in range(int(c.config("partitions"))) if "role=none" not in lines[f"partition_{p}"]}
+
+
+def rests(nodes: list[Server], factor: int, counts: list[int] | None = None) -> bool:
+    """Whether nothing moves, and each node has just what it should, as all see it."""
+    ids = [node_id(each) for each in nodes]
+    rows = places(nodes[0])
+    if not all(row["voters"] == row["planned"] <= set(ids) and len(row["voters"]) == factor and row["leader"] and not row["learners"] for row in rows):
+        return False
+    held = [{row["id"] for row in rows if each in row["voters"]} for each in ids]
+    if counts is not None and sorted(map(len, held)) != sorted(counts):
+        return False
+    told = [(row["voters"], row["leader"]) for row in rows]
+    return all(copies(each) == own and [(row["voters"], row["leader"]) for row in places(each)] == told for each, own in zip(nodes, held))
+
+
+def shares(size: int, factor: int, partitions: int) -> list[int]:
+    each, more = divmod(factor * partitions, size)
+    return [each + 1] * more + [each] * (size - more)
+
+
+def placed(size=4, factor=2, partitions=4, own=lambda _: {}, even=True, **options) -> list[Server]:
+    """`own` makes the options of the node with this number."""
+    options |= {"replication_factor": factor, "partitions": partitions}
+    options.setdefault("cores", 1)
+    nodes = [node(**options, **own(0))]
+    nodes += [node(nodes[0], **options, **own(i)) for i in range(1, size)]
+    wait_for("all are members", lambda: all(members(each, size) for each in nodes))
+    wait_for("each has its share", lambda: rests(nodes, factor, shares(size, factor, partitions) if even else None), 40)
+    return nodes
+
+
+def varint(number: int) -> bytes:
+    return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
+
+
+def plan(server: Server, partition: int, voters: list[str], leader: str = "0"):
+    """Writes a plan, as the meta group's leader would. It stays with `rebalance no`."""
+    value = b"\1" + varint(len(voters)) + b"".join(varint(int(each, 16)) for each in sorted(voters)) + varint(int(leader, 16))
+    with server.client() as c:
+        return c.ask("CLUSTER", "SETPLACE", 0, f"place/plan/{partition}", value)
+
+
+def move(nodes: list[Server], partition: int, voters: list[Server]) -> None:
+    ids = [node_id(each) for each in voters]
+    wait_for("it is planned", lambda: plan(voters[0], partition, ids) == "OK")
+    wait_for("it has moved", lambda: all((partition in copies(each)) == (each in voters) for each in nodes) and places(voters[0])[partition]["voters"] == set(ids))
+    wait_for("it has a leader", lambda: all(raft(each, f"partition_{partition}")["leader"] in ids for each in nodes))
+
+
+def without(nodes: list[Server], partition: int) -> Server:
+    """A node that has no copy of it."""
+    return next(each for each in nodes if partition not in copies(each))

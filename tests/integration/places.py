@@ -1,0 +1,397 @@
+#!/usr/bin/env python3
+"""Partitions that live on some of the nodes: moves, replacements, and nodes without a copy."""
+
+# also under: tsan asan
+
+import random
+import signal
+import time
+
+from backups import ARCHIVE, archived, restore, run, take
+from far_loads import KEYS, PARTITIONS, A, B, Bank, C, D, far, random_command, transaction, wait_blocked, whole, whole_partitions
+from harness import ReplyError, Server, equal, long, main, scaled, temp_dir, test, wait_for, working
+from nodes import cluster, members, node, node_id, others, raft, voters
+from placed import copies, move, placed, places, plan, rests, shares, without
+from redis_servers import Redis, content, import_data
+from resp import Push
+
+HOUR = 3_600_000
+BRIEF = {"rebalance_period": 100}  # borrowed copies go after three seconds
+
+
+def answer(c, *request):
+    """As a client that repeats a request while partitions are copied."""
+
+    def ask():
+        reply = c.ask(*request)
+        assert not isinstance(reply, ReplyError) or str(reply).startswith(("TRYAGAIN", "CLUSTERDOWN")), reply
+        return None if isinstance(reply, ReplyError) else [reply]
+
+    return wait_for(f"an answer to {request}", ask)[0]
+
+
+def filled(nodes: list[Server], count=200) -> dict:
+    with nodes[0].client() as c:
+        equal(set(c.pipeline([("SET", f"key:{i}", i) for i in range(count)])), {"OK"})
+        return content(c)
+
+
+def stored_keys(server: Server) -> int:
+    with server.client() as c:
+        return int(c.info("keyspace").get("db0", "keys=0").split(",")[0].split("=")[1])
+
+
+def stay(nodes: list[Server]) -> None:
+    with nodes[0].client() as c:
+        equal(c("CONFIG", "SET", "rebalance", "no"), "OK")
+
+
+@test
+def every_node_serves_every_command():
+    nodes, alone = placed(), Server(partitions=1).client()
+    assert len({row["leader"] for row in places(nodes[0])}) > 1
+    clients = [each.client() for each in nodes]
+    clients[1]("READONLY")
+    for _ in range(scaled(300)):
+        commands = [random_command() for _ in range(random.choice([1, 1, 2, 6]))]
+        requests = commands if len(commands) == 1 else [("MULTI",), *commands, ("EXEC",)]
+        equal(repr(random.choice(clients).pipeline(requests)), repr(alone.pipeline(requests)), str(commands))
+    equal(whole(clients[1]), whole(alone))
+    whole_partitions(nodes[2])
+    equal([c("CLUSTER", "READY") for c in clients], ["OK"] * 4)
+    assert far(nodes) > 0 and rests(nodes, 2), "nothing was copied for that"
+
+
+@test
+def a_node_that_comes_gets_its_share_and_one_that_leaves_gives_it_back():
+    nodes = cluster(replication_factor=3, partitions=8, cores=1)
+    expected = filled(nodes)
+    writer, count = nodes[1].client(), [0]
+
+    def write():
+        count[0] += 1
+        equal(writer("INCR", "count"), count[0])
+
+    with working(write):
+        nodes.append(node(nodes[0], replication_factor=3, cores=1))
+        wait_for("it has its share", lambda: members(nodes[3], 4) and rests(nodes, 3, [6] * 4))
+    expected[0, b"count"] = (str(count[0]).encode(), -1)
+    wait_for("three copies of each key", lambda: sum(map(stored_keys, nodes)) == 3 * len(expected))
+    with nodes[3].client() as c:
+        equal(content(c), expected)
+        equal(c("CLUSTER", "REMOVENODE", node_id(nodes[0])), "OK")
+        wait_for("the others have everything", lambda: members(nodes[3], 3) and rests(nodes[1:], 3, [8] * 3))
+        wait_for("nothing is planned", lambda: places(nodes[3])[0]["bytes"] is None and voters(nodes[3], 3))
+        equal(content(c), expected)
+
+
+@test
+def a_dead_node_is_replaced_and_gets_its_share_when_it_returns():
+    nodes = placed(factor=3, replace_after=1)
+    expected = filled(nodes)
+    dead, living = nodes[0], nodes[1:]
+    dead.kill()
+    wait_for("the others have everything", lambda: rests(living, 3, [4] * 3))
+    with living[0].client() as c:
+        equal(content(c), expected)
+        c("SET", "key:1", "later")
+    dead.start()
+    wait_for("each has its share", lambda: rests(nodes, 3, [3] * 4))
+    wait_for("three copies of each key", lambda: sum(map(stored_keys, nodes)) == 3 * len(expected))
+    with dead.client() as c:
+        equal(c("GET", "key:1"), b"later")
+
+
+@test
+def zones_and_weights():
+    zones = ["a", "a", "b", "b"]
+    nodes = placed(partitions=9, even=False, own=lambda i: {"zone": zones[i], "weight": 2 if i == 0 else 1})
+    wait_for("the larger one has twice as much", lambda: rests(nodes, 2, [6, 3, 4, 5]) and len(copies(nodes[0])) == 6)
+    zone_of = {node_id(each): zone for each, zone in zip(nodes, zones)}
+    equal([sorted(zone_of[each] for each in row["voters"]) for row in places(nodes[0])], [["a", "b"]] * 9)
+
+
+@test
+def the_factor_changes_while_the_cluster_runs():
+    nodes = cluster(partitions=3, cores=1)
+    expected = filled(nodes)
+    with nodes[2].client() as c:
+        for factor in (1, 2, 3):
+            equal(c("CONFIG", "SET", "replication-factor", factor), "OK")
+            wait_for(f"{factor} copies", lambda factor=factor: rests(nodes, factor, [factor] * 3))
+            equal(content(c), expected)
+        assert "between 0 and 15" in c.error("CONFIG", "SET", "replication-factor", 16)
+        assert "Invalid record" in c.error("CLUSTER", "SETPLACE", 0, "place/plan/0", "nonsense")
+        assert "Invalid record" in c.error("CLUSTER", "SETPLACE", 0, "version", "1 3")
+
+
+@test
+def a_partition_without_a_majority_stops_no_other():
+    nodes = placed(size=5, factor=3, partitions=PARTITIONS, cluster_retry_timeout=300)
+    stay(nodes)
+    for partition, numbers in enumerate([(0, 1, 2), (2, 3, 4), (1, 3, 4), (2, 3, 4)]):
+        move(nodes, partition, [nodes[i] for i in numbers])
+    with nodes[4].client() as c:
+        answer(c, "MSET", A, 1, B, 2, C, 3, D, 4)
+        nodes[0].kill()
+        nodes[1].kill()
+        wait_for("it has no leader", lambda: str(c.ask("GET", A)).startswith("CLUSTERDOWN"))
+        equal(answer(c, "MSET", B, 5, C, 6, D, 7), "OK")
+        assert "partition 0" in c.error("CLUSTER", "READY")
+        nodes[0].start()
+        equal(answer(c, "MGET", A, B, C, D), [b"1", b"5", b"6", b"7"])
+
+
+@test
+def nodes_that_have_left_elect_nobody():
+    """The node that was away has two of its three voters at hand, who have nothing."""
+    nodes = placed(size=6, factor=3, partitions=1)
+    stay(nodes)
+    move(nodes, 0, nodes[:3])
+    with nodes[3].client() as c:
+        answer(c, "SET", "k", "old")
+        nodes[2].kill()
+        move(others(nodes, nodes[2]), 0, nodes[3:])
+        answer(c, "SET", "k", "new")
+    nodes[0].restart()
+    for each in nodes[3:]:
+        each.process.send_signal(signal.SIGSTOP)
+    nodes[2].start(cluster_retry_timeout=1500)
+    with nodes[2].client() as c:
+        assert c.error("GET", "k").startswith("CLUSTERDOWN")
+        for each in nodes[3:]:
+            each.process.send_signal(signal.SIGCONT)
+        equal(answer(c, "GET", "k"), b"new")
+    wait_for("it has no copy", lambda: not copies(nodes[2]) and stored_keys(nodes[2]) == 0)
+    move(nodes, 0, nodes[:3])
+    with nodes[0].client() as c:
+        equal(answer(c, "GET", "k"), b"new")
+
+
+@test
+def a_node_learns_what_became_of_parts_that_it_never_had():
+    nodes = placed(size=3, partitions=PARTITIONS, flush_interval_ms=HOUR // 60)
+    stay(nodes)
+    for partition in (0, 1):
+        move(nodes, partition, nodes[:2])
+    with nodes[0].client() as c:
+        wait_for("one leader", lambda: [c.ask("CLUSTER", "TRANSFER", p, node_id(nodes[0])) for p in (0, 1)] and len({row["leader"] for row in places(nodes[0])[:2]}) == 1)
+        before = far(nodes)
+        for i in range(50):
+            c("MSET", A, i, B, i)
+        equal(far(nodes), before, "the same voters: they are near")
+        move(nodes, 0, nodes[1:])
+        wait_for("it leads", lambda: c.ask("CLUSTER", "TRANSFER", 0, node_id(nodes[2])) and raft(nodes[2])["role"] == "leader")
+        equal(answer(c, "MGET", A, B), [b"49", b"49"])
+
+
+@test
+def waiting_clients_locks_and_receipts_move_along():
+    nodes = placed(size=3, factor=1, partitions=PARTITIONS)
+    stay(nodes)
+    outside = without(nodes, 0)
+    with outside.client() as c, outside.client() as waiter, outside.client() as reader:
+        token = c("LOCK", f"{{{A}}}lock", "me", HOUR)
+        equal(c("ONCE", "id", "INCR", A), 1)
+        c("XADD", f"{{{A}}}stream", "1-1", "old", 1)
+        waiter.send("BLPOP", f"{{{A}}}queue", 0)
+        reader.send("XREAD", "BLOCK", 0, "STREAMS", f"{{{A}}}stream", "$")
+        wait_blocked([outside], 2)
+        for target in (*others(nodes, outside), outside, nodes[0]):
+            move(nodes, 0, [target])
+            equal((c("LOCK", f"{{{A}}}lock", "me", HOUR), c("ONCE", "id", "INCR", A)), (token, 1))
+        c("RPUSH", f"{{{A}}}queue", "job")
+        c("XADD", f"{{{A}}}stream", "2-1", "new", 1)
+        equal((waiter.read()[1], reader.read()[0][1]), (b"job", [[b"2-1", [b"new", b"1"]]]))
+
+
+@test
+def caches_hear_of_partitions_that_their_node_lacks():
+    nodes = placed()
+    outside = without(nodes, 0)
+    writer = others(nodes, outside)[0].client()
+    with outside.client(resp=3) as c, outside.client(resp=3) as quiet, outside.client() as near:
+        c("CLIENT", "TRACKING", "ON")
+        quiet("CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", A, "NOLOOP")
+        for i in range(5):
+            c("GET", A)
+            assert c.is_silent(0.1)
+            writer("SET", f"{{{A}}}other", i)
+            writer("SET", A, i)
+            equal([c.read(), quiet.read()], [Push([b"invalidate", [A.encode()]])] * 2)
+        c("GET", A)
+        near("SET", A, "near")
+        c.send("PING")
+        equal(c.read_n(2), [Push([b"invalidate", [A.encode()]]), "PONG"], "told before the writer is answered")
+        quiet.read()
+        equal(quiet("SET", A, "own"), "OK")
+        assert quiet.is_silent(0.2)
+        c("GET", A)
+        for each in nodes:
+            if 0 in copies(each):
+                each.kill()
+        equal(c.read(), Push([b"invalidate", None]))
+    assert 0 not in copies(outside)
+
+
+@test
+def a_history_is_read_from_a_borrowed_copy():
+    nodes = placed(**BRIEF)
+    outside, prefix = without(nodes, 0), f"{{{A}}}h:"
+    with outside.client(resp=3) as c, nodes[0].client() as writer:
+        equal(c("HISTORY", "KEEP", prefix, HOUR), "OK")
+        for i in range(3):
+            writer("SET", f"{prefix}k", i)
+        assert "NOHISTORY" in c.error("CHANGES", "none:", "AFTER", 0) and rests(nodes, 2)
+        equal(answer(c, "GETREV", f"{prefix}k", "REV", 2)[0], b"1")
+        equal(c("FEED", "START", "f", prefix, "AFTER", 3), "OK")
+        time.sleep(4)  # longer than a copy that nobody needs stays
+        writer("SET", f"{prefix}k", "late")
+        equal(c.read()[2], 4)
+        c("FEED", "STOP", "f")
+    wait_for("the copy is gone", lambda: rests(nodes, 2))
+
+
+@test
+def what_needs_one_node_has_partitions_gathered_for_a_while():
+    nodes = placed(**BRIEF)
+    filled(nodes)
+    with nodes[0].client() as c:
+        equal(answer(c, "EVAL", "return redis.call('dbsize')", 2, A, D), 200)
+        equal(len({row["leader"] for row in places(nodes[0])}), 1)
+        wait_for("each has its share again", lambda: rests(nodes, 2, [2] * 4) and len({row["leader"] for row in places(nodes[0])}) > 1)
+        c("CONFIG", "SET", "borrow-max-bytes", 0)
+        assert "borrow-max-bytes" in str(transaction(c, ("SET", A, 1), ("DBSIZE",)))
+        equal(c("GET", A), None)
+        code, text = run("--backup", f"127.0.0.1:{nodes[0].port}", temp_dir() / "backup")
+        assert code != 0 and "borrow-max-bytes" in text, text
+
+
+@test
+def backups_and_snapshot_files_have_everything():
+    nodes = placed(dbfilename="dump.rdb")
+    expected = filled(nodes)
+    backup = take(nodes[1])
+    equal(content(Server(restore(backup)[0]).client()), expected)
+    code, text = run("--backup", f"127.0.0.1:{nodes[1].port}", temp_dir() / "more", "--since", backup)
+    assert code != 0 and "log-archive-dir" in text, text
+    with nodes[2].client() as c:
+        equal(c("SAVE"), "OK")
+    directory = temp_dir() / "data"
+    equal(import_data(nodes[2].directory / "dump.rdb", "--dir", directory)[0], 0)
+    equal(content(Server(directory).client()), expected)
+
+
+@test
+def archived_logs_bring_a_backup_forward_over_moves():
+    archive = temp_dir()
+    nodes = placed(size=3, log_archive_dir=archive, **ARCHIVE, **BRIEF)
+    stay(nodes)
+    backup = take(nodes[0])
+    with nodes[0].client() as c:
+        for i in range(3):
+            move(nodes, 0, others(nodes, nodes[i]))
+            answer(c, "MSET", *(word for key in KEYS for word in (f"{{{key}}}{i}", i)))
+        expected = content(c)
+    for _ in range(2):
+        with nodes[0].client() as c:
+            c("MSET", *(word for key in KEYS for word in (f"{{{key}}}0", 0)))
+        time.sleep(1.2)  # log-archive-interval
+    directory, _ = restore(backup, "--until", "latest", "--log-archive-dir", archive)
+    equal(content(Server(directory).client()), expected)
+
+
+@test
+def a_redis_follows_and_is_followed():
+    nodes, redis = placed(**BRIEF), Redis()
+    filled(nodes)
+    with redis.client() as r, nodes[3].client() as c:
+        r("REPLICAOF", "127.0.0.1", nodes[1].port)
+        wait_for("it has the snapshot", lambda: r.ask("DBSIZE") == 200)
+        c("MSET", A, 1, D, 2)
+        wait_for("and what follows", lambda: r.ask("MGET", A, D) == [b"1", b"2"])
+        r("REPLICAOF", "NO", "ONE")
+        c("FLUSHALL")
+        equal(answer(c, "REPLICAOF", "127.0.0.1", redis.port), "OK")
+        r("MSET", B, 3, C, 4)
+        wait_for("the cluster follows", lambda: c.ask("MGET", *KEYS) == [b"1", b"3", b"4", b"2"])
+        equal(c("ROLE")[0], b"slave")
+        equal(c("REPLICAOF", "NO", "ONE"), "OK")
+        equal(content(c), content(r))
+
+
+@test
+def a_cluster_is_recovered_from_the_nodes_that_are_left():
+    nodes = placed(flush_interval_ms=10)
+    stay(nodes)
+    for partition, numbers in enumerate([(0, 1), (0, 1), (2, 3), (2, 3)]):
+        move(nodes, partition, [nodes[i] for i in numbers])
+    expected = filled(nodes)
+    for each in nodes:
+        each.kill()
+    first, second = nodes[1].directory, nodes[2].directory
+    code, text = run("--inspect", first, second)
+    assert code == 0 and text.count("no copy here") == 4 and f"partition 3: {second}" in text and "--with" in text, text
+    code, text = run("--recover", first, "--yes")
+    assert code != 0 and "partition 2" in text and "--with" in text, text
+    stranger = Server()
+    stranger.terminate()
+    assert "another cluster" in run("--recover", first, "--yes", "--with", stranger.directory)[1]
+    code, text = run("--recover", first, "--yes", "--with", second)
+    equal(code, 0, text)
+    del nodes[1].options["join"]
+    for _ in range(2):
+        with nodes[1].start().client() as c:
+            answer(c, "DBSIZE")
+            equal(content(c), expected)
+            c("SET", "key:0", 0)
+        nodes[1].kill()
+
+
+@test
+def a_busy_node_gives_leaders_away():
+    nodes = cluster(partitions=3, cores=1, rebalance_period=50)
+    client = nodes[0].client()
+
+    def leaders() -> int:
+        return len({row["leader"] for row in places(nodes[0])})
+
+    equal(leaders(), 1)
+    with working(lambda: client.ask("EVAL", "for i = 1, 3000000 do end", 1, A)):
+        wait_for("each leads one", lambda: leaders() == 3)
+    wait_for("they come together for requests", lambda: client.ask("MGET", *KEYS) and leaders() == 1)
+
+
+def moves_among_faults(rounds: int) -> None:
+    nodes = placed(size=5, factor=3, cores=2, flush_interval_ms=50, wal_segment_bytes="64kb")
+    stay(nodes)
+    ids = [node_id(each) for each in nodes]
+    bank = Bank(nodes, 12, lenient=True)
+    with working(*bank.works()):
+        for _ in range(rounds):
+            before, victim = bank.done, random.choice(nodes)
+            wait_for("transfers go on", lambda before=before: bank.done > before + scaled(20))
+            chosen = random.sample(ids, 3)
+            for partition in random.sample(range(PARTITIONS), 2):
+                plan(victim, partition, chosen)
+            time.sleep(random.uniform(0, 0.3))
+            if random.random() < 0.6:
+                victim.kill()
+                victim.start()
+    wait_for("all have moved", lambda: rests(nodes, 3))
+    bank.check(nodes[0].client())
+
+
+@test
+def moves_lose_nothing_when_nodes_fail():
+    moves_among_faults(3)
+
+
+@long
+@test(300)
+def also_for_longer():
+    moves_among_faults(40)
+
+
+if __name__ == "__main__":
+    main()
