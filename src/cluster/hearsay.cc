@@ -52,6 +52,9 @@ void Hearsay::Tick(const View& view) {
   for (const auto& partition : core_->partitions()) {
     Leader& leader = leaders_[partition->id()];
     if (leader.heard_ms < since_ms) leader = {};
+    const PartitionRecord& record = view.RecordOf(partition->id());
+    const bool is_out = view.plans.has_places() && !record.Has(core_->engine().identity().node_id);
+    partition->NoteRemoved(is_out ? record.epoch : 0);
     core_->HearLeader(partition.get(), leader.node);
   }
   if (core_->number() == 0 && view.version >= replica::kProtocolWithPlans) AskForFates(view);
@@ -60,7 +63,7 @@ void Hearsay::Tick(const View& view) {
 void Hearsay::AskForFates(const View& view) {
   engine::Engine& engine = core_->engine();
   for (const uint32_t partition : engine.map().partition_ids()) {
-    // A copy without a leader may be one of a node that was replaced while it was away.
+    // Without a leader it may have been replaced, and can't learn that from the meta group.
     const bool follows = engine.HasCopy(partition) &&
                          (engine.LeaderOf(partition) != raft::kNoNode || !view.plans.has_places());
     if (!engine.board()->TakeWanted(partition) || follows) continue;

@@ -38,6 +38,8 @@ Snapshots::~Snapshots() { Stop(); }
 void Snapshots::Stop() { thread_.Stop(); }
 
 void Snapshots::Send(Partition* partition, raft::NodeId peer) {
+  // To a node that has left the group it is no news, unless the store has its removal.
+  core_->persister().WriteNow(partition);
   sender_.Start(partition->id(), peer, partition->replica()->term());
   Wake();
 }
@@ -112,10 +114,7 @@ bool Snapshots::IsNeeded(uint32_t partition, raft::NodeId peer, uint64_t term) c
 
 void Snapshots::Ended(uint32_t partition, const raft::SnapshotStatus& status) {
   if (status.ok) last_[partition].sent_index = status.position.index;
-  Partition* const own = core_->FindPartition(partition);
-  // To a node that has left the group it was no news, unless the store had its removal.
-  if (status.ok) core_->persister().WriteNow(own);
-  own->replica()->SnapshotEnded(status);
+  core_->FindPartition(partition)->replica()->SnapshotEnded(status);
 }
 
 uint64_t Snapshots::BytesPerSecond() const { return core_->config().cluster_snapshot_rate; }

@@ -95,6 +95,9 @@ class Partition : public replica::StateMachine {
   // This node is a member of its group. Else it is empty, or about to be emptied, and its log
   // doesn't go on.
   bool has_copy() const;
+  // As of this entry it was none, which its own log doesn't say: nobody sends it that. 0: it is
+  // one.
+  void NoteRemoved(uint64_t index) { removed_at_ = index; }
   // data::DatabaseMap::in_memory, as of the last commit. Any thread.
   uint32_t databases_in_memory() const { return databases_in_memory_.load(); }
   // Without a copy: what its leader says.
@@ -416,6 +419,7 @@ class Partition : public replica::StateMachine {
   std::deque<std::pair<uint64_t, raft::Payload>> proposed_;
   OpenBatch batch_;
   KeyEventQueue key_events_;
+  uint64_t removed_at_ = 0;
   bool forgotten_ = false;  // see raft::Standing
 
   // Replies.

@@ -16,7 +16,7 @@ namespace holdfast::raft {
 
 // A later membership in the log may be one in which this node has confirmed entries as a voter.
 bool Group::Core::MayLeave(uint64_t removed_at) const {
-  return !has_left() && role_ != Role::kLeader && commit_index_ > 0 &&
+  return !has_left() && role_ != Role::kLeader && log_.last_index() > 0 &&
          std::max(commit_index_, configurations_.back().index) <= removed_at;
 }
 

@@ -173,7 +173,7 @@ def whole_partitions(server: Server) -> None:
         c("SESSION", "OPEN", "worker", hour)
         locks = sorted(f"{{{key}}}lock" for key in KEYS)
         for lock in locks:
-            assert c("LOCK", lock, "me", hour, "SESSION", "worker")
+            assert c("LOCK", lock, "me", "SESSION", "worker")
         equal(c("SESSION", "INFO", "worker")[-1], [lock.encode() for lock in locks])
         equal((c("SESSION", "CLOSE", "worker"), c("EXISTS", *locks)), (1, 0))
         equal((c("SESSION", "CLOSE", "worker"), c("SESSION", "INFO", "worker")), (0, None))

@@ -156,12 +156,15 @@ def nodes_that_have_left_elect_nobody():
     nodes[0].restart()
     for each in nodes[3:]:
         each.process.send_signal(signal.SIGSTOP)
-    nodes[2].start(cluster_retry_timeout=1500)
-    with nodes[2].client() as c:
-        assert c.error("GET", "k").startswith("CLUSTERDOWN")
+    wait_for("it misses the leader", lambda: raft(nodes[0])["leader"] == "0" * 16)
+    nodes[2].launch()
+    with nodes[0].client() as c:
+        assert c.error("GET", "k").startswith(("CLUSTERDOWN", "TRYAGAIN"))
+        assert "partition 0: leadership won" not in nodes[2].log_text().rpartition("starts, pid")[2]
         for each in nodes[3:]:
             each.process.send_signal(signal.SIGCONT)
         equal(answer(c, "GET", "k"), b"new")
+    nodes[2].wait_ready()
     wait_for("it has no copy", lambda: not copies(nodes[2]) and stored_keys(nodes[2]) == 0)
     move(nodes, 0, nodes[:3])
     with nodes[0].client() as c:
@@ -170,19 +173,19 @@ def nodes_that_have_left_elect_nobody():
 
 @test
 def a_node_learns_what_became_of_parts_that_it_never_had():
-    nodes = placed(size=3, partitions=PARTITIONS, flush_interval_ms=HOUR // 60)
-    stay(nodes)
-    for partition in (0, 1):
-        move(nodes, partition, nodes[:2])
+    options = {"replication_factor": 2, "cores": 1, "rebalance": "no", "flush_interval_ms": HOUR // 60}
+    nodes = cluster(size=2, partitions=PARTITIONS, **options)
     with nodes[0].client() as c:
-        wait_for("one leader", lambda: [c.ask("CLUSTER", "TRANSFER", p, node_id(nodes[0])) for p in (0, 1)] and len({row["leader"] for row in places(nodes[0])[:2]}) == 1)
-        before = far(nodes)
         for i in range(50):
-            c("MSET", A, i, B, i)
-        equal(far(nodes), before, "the same voters: they are near")
+            answer(c, "MSET", A, i, B, i)
+        nodes.append(node(nodes[0], **options))
+        wait_for("it has arrived", lambda: members(nodes[2], 3))
+        c("MSET", A, 49, B, 49)
+        equal((far(nodes), copies(nodes[2])), (0, set()), "the same voters: they are near")
         move(nodes, 0, nodes[1:])
         wait_for("it leads", lambda: c.ask("CLUSTER", "TRANSFER", 0, node_id(nodes[2])) and raft(nodes[2])["role"] == "leader")
         equal(answer(c, "MGET", A, B), [b"49", b"49"])
+    assert copies(nodes[2]) == {0} and "snapshot" not in nodes[2].log_text()
 
 
 @test
@@ -242,7 +245,7 @@ def a_history_is_read_from_a_borrowed_copy():
         equal(c("HISTORY", "KEEP", prefix, HOUR), "OK")
         for i in range(3):
             writer("SET", f"{prefix}k", i)
-        assert "NOHISTORY" in c.error("CHANGES", "none:", "AFTER", 0) and rests(nodes, 2)
+        assert "not kept" in c.error("CHANGES", "none:", "AFTER", 0) and rests(nodes, 2)
         equal(answer(c, "GETREV", f"{prefix}k", "REV", 2)[0], b"1")
         equal(c("FEED", "START", "f", prefix, "AFTER", 3), "OK")
         time.sleep(4)  # longer than a copy that nobody needs stays

@@ -93,10 +93,21 @@ TEST_CASE("a gap, an unknown partition and a reset beyond the store are refused"
   record.kind = storage::WalKind::kReset;
   record.term = 1;
   record.index = 4;
-  CHECK_FALSE(reset.Take(record).ok());
+  CHECK(reset.Take(record).ok());
+  CHECK(LogReplay(reset).Finish({}).status().code() == Code::kCorruption);
   record.index = 3;
   CHECK(reset.Take(record).ok());
   CHECK(reset.Take(Entry(0, 1, 4)).ok());
+  CHECK(reset.Finish({}).ok());
+}
+
+TEST_CASE("what the log has of a group that was left doesn't count") {
+  LogReplay replay(std::vector<LogReplay::Stored>{{0, {3, 1}, {{7}, {}, {}}, /*left_at=*/9}});
+  for (const uint64_t index : {4, 6}) CHECK(replay.Take(Entry(0, 1, index)).ok());
+  storage::HardStates hard_states;
+  const auto groups = replay.FinishDamaged(7, 1, &hard_states);
+  REQUIRE(groups.ok());
+  CHECK((groups.value()[0].entries.empty() && groups.value()[0].left_at == 9));
 }
 
 // Found by the simulation of groups: a node did not start any more. The segment with the entries
