@@ -55,11 +55,15 @@ def varint(number: int) -> bytes:
     return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
 
 
-def plan(server: Server, partition: int, voters: list[str], leader: str = "0"):
+def plan_value(voters: list[str]) -> bytes:
+    """With any leader; see src/cluster/plans.h."""
+    return b"\1" + varint(len(voters)) + b"".join(varint(int(each, 16)) for each in sorted(voters)) + varint(0)
+
+
+def plan(server: Server, partition: int, voters: list[str]):
     """Writes a plan, as the meta group's leader would. It stays with `rebalance no`."""
-    value = b"\1" + varint(len(voters)) + b"".join(varint(int(each, 16)) for each in sorted(voters)) + varint(int(leader, 16))
     with server.client() as c:
-        return c.ask("CLUSTER", "SETPLACE", 0, f"place/plan/{partition}", value)
+        return c.ask("CLUSTER", "SETPLACE", 0, f"place/plan/{partition}", plan_value(voters))
 
 
 def move(nodes: list[Server], partition: int, voters: list[Server]) -> None:

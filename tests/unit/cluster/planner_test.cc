@@ -1,0 +1,128 @@
+#include "cluster/planner.h"
+
+#include <doctest/doctest.h>
+
+#include "cluster/reconcile.h"
+#include "replica/hello.h"
+
+namespace holdfast::cluster {
+namespace {
+
+// Two partitions and the meta group, which nodes 1, 2 and 3 have.
+struct Planned {
+  using Nodes = std::vector<raft::NodeId>;
+  const engine::SlotMap map = engine::SlotMap::Founded(2);
+  View view;
+  Circumstances now{.factor = 3};
+
+  Planned() {
+    view.version = replica::kProtocolWithPlans;
+    for (const raft::NodeId id : {1, 2, 3}) Add(id);
+    for (const uint32_t id : map.group_ids()) view.partitions[id] = {5, {1, 2, 3}, {}, {}};
+  }
+  void Add(raft::NodeId id) {
+    view.nodes[id] = {NodeState::kMember, "a" + std::to_string(id) + ":1", ""};
+    view.plans.reports[id] = {};
+  }
+  // Until nothing is left to plan. Whether there was something.
+  bool Settle() {
+    const PlaceRecords records = NextPlans(view, map, now);
+    for (const auto& [name, value] : records) REQUIRE(view.plans.Take(name, value).ok());
+    for (const auto& [id, plan] : view.plans.of_partitions) {
+      if (!plan.voters.empty()) view.partitions[id].voters = plan.voters;
+    }
+    if (!records.empty()) Settle();
+    return !records.empty();
+  }
+  // That of leader 1, to whom all have caught up but `behind`.
+  ReconcileStep Step(const raft::Membership& members, raft::NodeId behind = raft::kNoNode) const {
+    return NextPlannedStep(1, 0, map, members, view, [behind](raft::NodeId id) {
+      return id == 1 ? std::nullopt
+                     : std::optional(raft::PeerStatus{.active = true, .promotable = id != behind});
+    });
+  }
+};
+
+TEST_CASE("an older cluster keeps everything everywhere until its factor is set") {
+  View view;
+  CHECK(FactorOf(view, 3) == SIZE_MAX);
+  view.version = replica::kProtocolWithPlans;
+  CHECK((FactorOf(view, 0) == SIZE_MAX && FactorOf(view, 3) == 3));
+  view.plans.is_new = true;
+  CHECK(FactorOf(view, 0) == 5);
+}
+
+TEST_CASE(
+    "nothing is planned until there are more nodes than copies, nor when there are fewer again") {
+  Planned planned;
+  CHECK(!planned.Settle());
+  planned.Add(4);
+  planned.view.nodes[4].cluster_address = "a3:1";
+  CHECK(!planned.Settle());
+  planned.Add(4);
+  CHECK((planned.Settle() && planned.view.plans.has_places()));
+  CHECK(planned.view.RecordOf(2).voters.size() == 4);
+  planned.view.nodes[1].state = NodeState::kLeaving;
+  CHECK((planned.Settle() && planned.view.plans.Of(0).voters == Planned::Nodes{2, 3, 4}));
+  planned.view.nodes[1].state = NodeState::kRemoved;
+  CHECK((planned.Settle() && planned.view.plans.of_partitions.empty()));
+  CHECK(!planned.view.plans.reports.contains(1));
+}
+
+TEST_CASE("seven nodes vote in the meta group") {
+  Planned planned;
+  for (raft::NodeId id = 4; id <= 9; ++id) planned.Add(id);
+  planned.Settle();
+  CHECK(planned.view.RecordOf(2).voters.size() == kMostMetaVoters);
+}
+
+TEST_CASE("a busy node gives leaders away, unless its requests would become far") {
+  Planned planned;
+  NodeReport& report = planned.view.plans.reports[1];
+  report = {.weight = 1, .zone = {}, .busy = 90, .spread = 30};
+  CHECK(!planned.Settle());
+  report.spread = 2;
+  CHECK((planned.Settle() && planned.view.plans.Of(0).leader != planned.view.plans.Of(1).leader));
+  report.busy = 55;
+  CHECK(!planned.Settle());
+  report.busy = 40;
+  CHECK((planned.Settle() && planned.view.plans.of_partitions.empty()));
+}
+
+TEST_CASE("a move is a learner, then one joint change; a leader hands over first") {
+  using Nodes = Planned::Nodes;
+  Planned planned;
+  planned.Add(4);
+  planned.view.plans.of_partitions[0].voters = {1, 2, 4};
+  CHECK(planned.Step({{1, 2, 3}, {}, {}}).change->learners == Nodes{4});
+  CHECK(planned.Step({{1, 2, 3}, {}, {4}}, /*behind=*/4).nothing());
+  CHECK(planned.Step({{1, 2, 3}, {}, {4}}).change->voters == Nodes{1, 2, 4});
+  planned.view.plans.borrowed[3] = {0};
+  CHECK(planned.Step({{1, 2, 3}, {}, {4}}).change->learners == Nodes{3});
+  planned.view.plans.of_partitions[0].voters = {2, 3, 4};
+  CHECK(planned.Step({{1, 2, 3}, {}, {4}}).change->voters == Nodes{1, 2, 3, 4});
+  CHECK(planned.Step({{1, 2, 3, 4}, {}, {}}, /*behind=*/2).transfer_to == 3);
+}
+
+TEST_CASE("a copy goes when its node is neither a member nor to become one") {
+  Planned planned;
+  planned.Add(4);
+  Plans& plans = planned.view.plans;
+  CHECK(RemovedAt(4, 0, planned.view) == 0);
+  plans.of_partitions[0].voters = {1, 2, 3};
+  CHECK((RemovedAt(4, 0, planned.view) == 5 && RemovedAt(3, 0, planned.view) == 0));
+  plans.gathering = {4, {0}};
+  CHECK((RemovedAt(4, 0, planned.view) == 0 && plans.Of(0) == Plan{{1, 2, 3, 4}, 4}));
+}
+
+TEST_CASE("records of plans that make no sense are refused") {
+  Plans plans;
+  CHECK(!plans.Take(PlanKey(0), PlaceValue(Plan{{2, 1}, 0})).ok());
+  CHECK(!plans.Take(ReportKey(1), PlaceValue(NodeReport{0, "", 0, 0})).ok());
+  CHECK(!plans.Take("place/plan/x", PlaceValue(Plan())).ok());
+  CHECK(!plans.Take(BytesKey(0), PlaceValue(uint64_t{1}) + "x").ok());
+  CHECK(plans.Take("place/of a later version", "x").ok());
+}
+
+}  // namespace
+}  // namespace holdfast::cluster
