@@ -10,6 +10,7 @@
 #include "admin/server_handlers.h"
 #include "admin/services.h"
 #include "base/numbers.h"
+#include "cluster/view.h"
 #include "partition/context.h"
 #include "partition/partition.h"
 
@@ -134,7 +135,8 @@ void BackupClose(SessionContext& ctx) {
 
 // ---- On the partition
 
-// CLUSTER MOMENT partition HOLD holder milliseconds: [index, term] of its end.
+// CLUSTER MOMENT partition HOLD holder milliseconds [KEEP]: [index, term] of its end; with KEEP
+// also the node that keeps a view of it.
 // CLUSTER MOMENT partition RELEASE holder: 1, or 0 when commits were heard of since HOLD.
 void ClusterMoment(ExecContext& ctx) {
   uint64_t holder;
@@ -145,7 +147,8 @@ void ClusterMoment(ExecContext& ctx) {
     return ctx.reply.Integer(prepared);
   }
   const bool holds = EqualsIgnoreCase(ctx.args[3], "hold");
-  const bool fits = holds ? ctx.args.size() == 6 && ParseUint64(ctx.args[5], &ms)
+  const bool keeps = ctx.args.size() == 7 && EqualsIgnoreCase(ctx.args[6], "keep");
+  const bool fits = holds ? (ctx.args.size() == 6 || keeps) && ParseUint64(ctx.args[5], &ms)
                           : EqualsIgnoreCase(ctx.args[3], "release") && ctx.args.size() == 5;
   if (!fits || !ParseUint64(ctx.args[4], &holder)) return ctx.Error(engine::kSyntaxError);
   if (!holds) {
@@ -155,9 +158,16 @@ void ClusterMoment(ExecContext& ctx) {
   // Other partitions may have carried it out.
   if (prepared > 0) return ctx.Error(engine::kHeldTooLong);
   const raft::LogPosition end = ctx.partition().settlement().HoldCommits(holder, ms);
-  ctx.reply.Array(2);
+  const engine::Engine& engine = ctx.partition().host()->core()->engine();
+  if (keeps && !ServicesOf(engine).backups->far_views().Keep(&ctx.partition(), holder,
+                                                             {end.index, end.term})) {
+    ctx.partition().settlement().ReleaseCommits(holder);
+    return ctx.Error("TRYAGAIN the partition's store is held for another backup");
+  }
+  ctx.reply.Array(keeps ? 3 : 2);
   ctx.reply.Integer(static_cast<int64_t>(end.index));
   ctx.reply.Integer(static_cast<int64_t>(end.term));
+  if (keeps) ctx.reply.Bulk(cluster::FormatId(engine.identity().node_id));
 }
 
 }  // namespace holdfast::commands

@@ -26,9 +26,13 @@ bool Services::Borrow(engine::Core& core, const std::vector<uint32_t>& partition
   return cluster == nullptr || cluster->rebalancer().Borrow(core, partitions);
 }
 
-void Services::OnStoresWanted(engine::Core& core) {
+void Services::OnStoresWanted(engine::Core& core, uint32_t partition) {
   replica_feeds->OnStoresWanted(core);
-  backups->OnStoresWanted();
+  backups->OnStoresWanted(partition);
+}
+
+void Services::OnBackupItem(uint64_t from, std::string_view bytes) {
+  backups->far_views().OnItem(from, bytes);
 }
 
 std::string Services::Describe(const engine::Client& client) { return DescribeClient(client); }

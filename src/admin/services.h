@@ -91,7 +91,8 @@ class Services final : public engine::EngineHost {
   engine::Together BringTogether(engine::Core& core, const std::vector<uint32_t>& partitions,
                                  bool must) override;
   bool Borrow(engine::Core& core, const std::vector<uint32_t>& partitions) override;
-  void OnStoresWanted(engine::Core& core) override;
+  void OnStoresWanted(engine::Core& core, uint32_t partition) override;
+  void OnBackupItem(uint64_t from, std::string_view bytes) override;
   std::string Describe(const engine::Client& client) override;
 };
 

@@ -30,6 +30,21 @@ uint64_t ClientKeysOf(engine::Core& core) {
   return keys;
 }
 
+// What a node has only borrowed lacks the log from before.
+bool HasAllLogs(const engine::Engine& engine) {
+  return std::ranges::all_of(engine.map().partitions(), [&engine](const engine::SlotMap::Row& row) {
+    return row.standing->has_copy() &&
+           (row.standing->family() == 0 ||
+            cluster::Contains(row.standing->voters(), engine.identity().node_id));
+  });
+}
+
+Status LacksLogs() {
+  return Status::InvalidArgument(
+      "this node hasn't got the logs of all partitions: make a whole backup, and keep the logs of "
+      "all nodes by log-archive-dir");
+}
+
 }  // namespace
 
 Backups::Backups(engine::Engine* engine)
@@ -37,8 +52,10 @@ Backups::Backups(engine::Engine* engine)
       core_(&engine->core(0)),
       self_(std::make_unique<engine::InternalClient>(core_)) {}
 
-void Backups::OnStoresWanted() {
-  if (running_)
+void Backups::OnStoresWanted(uint32_t partition) {
+  core_->PostFromAnyThread([this, partition] { far_views_.DropViewsOf(partition); });
+  // The backup has no view of the store of a partition that only now comes to this node.
+  if (running_ && engine_->HasCopy(partition))
     core_->PostFromAnyThread([this] { Abort("this node gets its data from another one"); });
 }
 
@@ -58,22 +75,7 @@ std::unique_ptr<LogFiles> Backups::LogSince(int64_t since_ms) const {
 
 void Backups::Begin(std::optional<int64_t> since_ms,
                     absl::AnyInvocable<void(Result<RunPtr>)> then) {
-  const auto lives_elsewhere = [this](const engine::SlotMap::Row& row) {
-    return row.standing->family() != 0 &&
-           (!row.standing->has_copy() ||
-            !cluster::Contains(row.standing->voters(), engine_->identity().node_id));
-  };
-  if (since_ms.has_value() && std::ranges::any_of(engine_->map().partitions(), lives_elsewhere)) {
-    return then(Status::InvalidArgument(
-        "this node hasn't got the logs of all partitions: make a whole backup, and keep the logs "
-        "of all nodes by log-archive-dir"));
-  }
-  cluster::BorrowAll(core_, [this, since_ms, then = std::move(then)](const Status& status) mutable {
-    status.ok() ? See(since_ms, std::move(then)) : then(status);
-  });
-}
-
-void Backups::See(std::optional<int64_t> since_ms, absl::AnyInvocable<void(Result<RunPtr>)> then) {
+  if (since_ms.has_value() && !HasAllLogs(*engine_)) return then(LacksLogs());
   if (stopped_) return then(Status::IoError("the server is shutting down"));
   // Whoever read the last one may be gone.
   const bool left =
@@ -88,11 +90,11 @@ void Backups::See(std::optional<int64_t> since_ms, absl::AnyInvocable<void(Resul
   run->number = RandomSeed() >> 11 | 1;
   keys_ = 0;
   running_ = true;
-  const auto views = std::make_shared<std::vector<std::unique_ptr<data::SnapshotReader>>>(
-      engine_->map().groups().size());
+  const auto views =
+      std::make_shared<std::vector<std::unique_ptr<GroupRecords>>>(engine_->map().groups().size());
   const auto see = [views](size_t position, std::shared_ptr<storage::Store> store) {
     auto view = data::SnapshotReader::Open(std::move(store), data::kPieceBytes);
-    if (view.ok()) (*views)[position] = std::move(view).value();
+    if (view.ok()) (*views)[position] = GroupRecords::Of(std::move(view).value());
     return view.status();
   };
   auto seen = [this, run, since_ms, views, then = std::move(then)](const Status& found) mutable {
@@ -110,13 +112,22 @@ void Backups::See(std::optional<int64_t> since_ms, absl::AnyInvocable<void(Resul
         std::make_unique<Source>(std::move(*views), std::move(about),
                                  since_ms.has_value() ? LogSince(*since_ms) : nullptr, &keys_);
     auto counted = [this, run, then = std::move(then)](const std::vector<uint64_t>& keys) mutable {
-      all_keys_ = std::accumulate(keys.begin(), keys.end(), uint64_t{0});
+      const std::vector<uint32_t>& all = engine_->map().partition_ids();
+      const auto own =
+          std::ranges::count_if(all, [this](uint32_t id) { return engine_->HasCopy(id); });
+      all_keys_ = std::accumulate(keys.begin(), keys.end(), uint64_t{0}) * all.size() /
+                  std::max<size_t>(1, static_cast<size_t>(own));
       run->asked_ms = core_->clock().MonotonicMs();
       then(run);
     };
     engine_->Gather<uint64_t>(*core_, ClientKeysOf, std::move(counted));
   };
-  cluster::SeeOneMoment(self_.get(), see, std::move(seen));
+  const auto elsewhere = [this, views](size_t position, raft::NodeId node, uint64_t holder) {
+    (*views)[position] = far_views_.Open(node, holder, engine_->map().groups()[position].id);
+  };
+  // Only this node's own logs could be given out.
+  cluster::SeeOneMoment(self_.get(), see, std::move(seen),
+                        since_ms.has_value() ? cluster::SeeElsewhere() : elsewhere);
 }
 
 Status Backups::Outcome(const Run& run, const Status& status) {
@@ -249,6 +260,7 @@ bool Backups::Abort(std::string why) {
 
 void Backups::Stop() {
   stopped_ = true;
+  far_views_.Stop();
   Abort("the server is shutting down");
 }
 

@@ -15,6 +15,7 @@
 #include <optional>
 #include <string>
 
+#include "backup/far_views.h"
 #include "backup/source.h"
 #include "base/status.h"
 #include "dispatch/internal_client.h"
@@ -50,6 +51,9 @@ class Backups {
   bool Abort() { return Abort("it was aborted"); }
   // The core is about to end.
   void Stop();
+  // Any thread; see there.
+  FarViews& far_views() { return far_views_; }
+
   static constexpr size_t kPieceBytes = size_t{512} << 10;
 
   // Any thread.
@@ -67,7 +71,7 @@ class Backups {
   static constexpr int64_t kLeftMs = 5000;
 
   // See engine::EngineHost. Any thread.
-  void OnStoresWanted();
+  void OnStoresWanted(uint32_t partition);
 
  private:
   struct Run {
@@ -85,8 +89,6 @@ class Backups {
   using RunPtr = std::shared_ptr<Run>;
 
   void Begin(std::optional<int64_t> since_ms, absl::AnyInvocable<void(Result<RunPtr>)> then);
-  // The rest of that, when this node has all partitions.
-  void See(std::optional<int64_t> since_ms, absl::AnyInvocable<void(Result<RunPtr>)> then);
   std::unique_ptr<LogFiles> LogSince(int64_t since_ms) const;
   bool Abort(std::string why);
   // What became of it, if nothing else went wrong.
@@ -100,6 +102,7 @@ class Backups {
   engine::Engine* const engine_;
   engine::Core* const core_;
   std::unique_ptr<engine::InternalClient> self_;
+  FarViews far_views_{core_};
   RunPtr run_;  // null: none is under way
   bool stopped_ = false;
   std::atomic<bool> running_{false};

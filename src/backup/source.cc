@@ -9,7 +9,20 @@
 
 namespace holdfast::backup {
 
-Source::Source(std::vector<std::unique_ptr<data::SnapshotReader>> readers, Manifest about,
+std::unique_ptr<GroupRecords> GroupRecords::Of(std::unique_ptr<data::SnapshotReader> view) {
+  struct Own final : GroupRecords {
+    Result<bool> Next(std::string* chunk) override {
+      return view->Next(Source::kBlockBytes, chunk);
+    }
+    About about() const override { return {view->applied(), view->revision(), view->membership()}; }
+    std::unique_ptr<data::SnapshotReader> view;
+  };
+  auto own = std::make_unique<Own>();
+  own->view = std::move(view);
+  return own;
+}
+
+Source::Source(std::vector<std::unique_ptr<GroupRecords>> readers, Manifest about,
                std::unique_ptr<LogFiles> log, std::atomic<uint64_t>* keys)
     : readers_(std::move(readers)), manifest_(std::move(about)), log_(std::move(log)), keys_(keys) {
   CHECK(readers_.size() >= 2);
@@ -32,7 +45,7 @@ Result<bool> Source::Next(std::string* block) {
 
 Result<bool> Source::NextRecords(std::string* block) {
   for (; group_ < readers_.size(); ++group_) {
-    const Result<bool> more = readers_[group_]->Next(kBlockBytes, block);
+    const Result<bool> more = readers_[group_]->Next(block);
     RETURN_IF_ERROR(more.status());
     if (more.value()) {
       RETURN_IF_ERROR(Count(std::string_view(*block).substr(kBlockHead)));
@@ -45,11 +58,12 @@ Result<bool> Source::NextRecords(std::string* block) {
 }
 
 Status Source::EndGroup() {
-  manifest_.groups[group_].applied = readers_[group_]->applied();
-  manifest_.groups[group_].revision = readers_[group_]->revision();
+  const GroupRecords::About about = readers_[group_]->about();
+  manifest_.groups[group_].applied = about.applied;
+  manifest_.groups[group_].revision = about.revision;
   raft::Membership members{{manifest_.node_id}, {}, {}};
-  if (const std::string& encoded = readers_[group_]->membership(); !encoded.empty()) {
-    Result<raft::Membership> decoded = raft::DecodeMembership(encoded);
+  if (!about.membership.empty()) {
+    Result<raft::Membership> decoded = raft::DecodeMembership(about.membership);
     RETURN_IF_ERROR(decoded.status());
     members = std::move(decoded).value();
   }

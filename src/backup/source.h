@@ -15,6 +15,24 @@
 
 namespace holdfast::backup {
 
+// The records of one group at the backup's moment.
+class GroupRecords {
+ public:
+  // As data::SnapshotReader has them.
+  struct About {
+    data::AppliedState applied;
+    uint64_t revision = 0;
+    std::string membership;
+  };
+
+  static std::unique_ptr<GroupRecords> Of(std::unique_ptr<data::SnapshotReader> view);
+  virtual ~GroupRecords() = default;
+  // Appends about Source::kBlockBytes of them. False: there was none left.
+  virtual Result<bool> Next(std::string* chunk) = 0;
+  // Of one that another node has: when all were read.
+  virtual About about() const = 0;
+};
+
 class Source {
  public:
   // Roughly the size of a block. Larger ones have one large record.
@@ -22,7 +40,7 @@ class Source {
 
   // `readers`: by partition, the meta group's last. `about`: the manifest without its groups.
   // `log`: what to give out instead of the records; null: these. `keys`: counts those of clients.
-  Source(std::vector<std::unique_ptr<data::SnapshotReader>> readers, Manifest about,
+  Source(std::vector<std::unique_ptr<GroupRecords>> readers, Manifest about,
          std::unique_ptr<LogFiles> log, std::atomic<uint64_t>* keys);
 
   // Puts the next block into `*block`. False: there was none left.
@@ -35,7 +53,7 @@ class Source {
   // The group has been given out.
   Status EndGroup();
 
-  std::vector<std::unique_ptr<data::SnapshotReader>> readers_;
+  std::vector<std::unique_ptr<GroupRecords>> readers_;
   Manifest manifest_;
   const std::unique_ptr<LogFiles> log_;
   uint32_t log_blocks_ = 0;

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/rng.h"
+#include "cluster/view.h"
 #include "engine/core.h"
 #include "engine/engine.h"
 #include "partition/partition.h"
@@ -32,7 +33,8 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
  public:
   using Done = absl::AnyInvocable<void(const Status&)>;
 
-  Attempt(engine::InternalClient* asker, int number, SeeStore see, Done done)
+  Attempt(engine::InternalClient* asker, int number, SeeStore see, SeeElsewhere elsewhere,
+          Done done)
       : asker_(asker),
         core_(asker->core),
         engine_(&core_->engine()),
@@ -41,10 +43,11 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
         // One partition alone is at one moment anyway, whatever becomes of the meta group.
         hold_ms_(engine_->map().is_divided() ? kHoldMs : 0),
         see_(std::move(see)),
+        elsewhere_(std::move(elsewhere)),
         done_(std::move(done)) {}
 
   void Begin() {
-    engine_->host().Borrow(*core_, engine_->map().partition_ids());
+    if (!elsewhere_) engine_->host().Borrow(*core_, engine_->map().partition_ids());
     core_->RunAfter(kDeadlineMs, [weak = weak_from_this()] {
       const std::shared_ptr<Attempt> self = weak.lock();
       if (self != nullptr)
@@ -70,6 +73,10 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
     for (const engine::SlotMap::Row& row : engine_->map().groups()) {
       std::vector<std::string> request = {"CLUSTER", "MOMENT", std::to_string(row.id)};
       request.insert(request.end(), words.begin(), words.end());
+      const bool is_elsewhere = elsewhere_ && !row.standing->has_copy() &&
+                                &row != &engine_->map().meta() &&
+                                core_->AllRead(replica::kProtocolWithPlans);
+      if (words[0] == "HOLD" && is_elsewhere) request.emplace_back("KEEP");
       asker_->CallOn(row.id, command, std::move(request),
                      [self = shared_from_this(), answers, then](const resp::Reply& reply) {
                        answers->push_back(reply);
@@ -109,6 +116,9 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
                if (answer.is_error()) return self->TryAgain();
                self->positions_.push_back({static_cast<uint64_t>(answer.elements[0].integer),
                                            static_cast<uint64_t>(answer.elements[1].integer)});
+               self->keepers_.push_back(raft::kNoNode);
+               if (answer.elements.size() > 2)
+                 (void)ParseId(answer.elements[2].string, &self->keepers_.back());
              }
              self->hold_ms_ == 0 ? self->See() : self->LetGo();
            });
@@ -129,6 +139,11 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
     sees_ = true;
     for (size_t i = 0; i < positions_.size(); ++i) {
       const uint32_t id = engine_->map().groups()[i].id;
+      if (keepers_[i] != raft::kNoNode) {
+        elsewhere_(i, keepers_[i], holder_);
+        ++seen_;  // never the last one: this node has the meta group
+        continue;
+      }
       core_->AtPartition(
           id, [self = shared_from_this(), id, i, at = positions_[i]](engine::Core& there) {
             there.persister().ShowAt(
@@ -148,7 +163,9 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
     if (over_) return;
     if (!status.ok()) return Fail(status);
     if (!is_there) return TryAgain();
-    if (++seen_ == positions_.size()) End(Status::Ok());
+    if (++seen_ < positions_.size()) return;
+    LetStoresGo([] {});  // those of partitions that were seen elsewhere
+    End(Status::Ok());
   }
 
   void TryAgain() {
@@ -161,7 +178,7 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
     LetStoresGo([self = shared_from_this()] {
       self->core_->RunAfter(kPauseMs, [self] {
         // A store may still be looked at.
-        std::make_shared<Attempt>(self->asker_, self->number_ + 1, self->see_,
+        std::make_shared<Attempt>(self->asker_, self->number_ + 1, self->see_, self->elsewhere_,
                                   std::move(self->done_))
             ->Begin();
       });
@@ -196,10 +213,12 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   const uint64_t holder_;
   const uint64_t hold_ms_;
   SeeStore see_;
+  SeeElsewhere elsewhere_;
   Done done_;
   bool over_ = false;
   bool sees_ = false;                          // all positions are known
   std::vector<data::AppliedState> positions_;  // in the order of the groups
+  std::vector<raft::NodeId> keepers_;          // the same; kNoNode: it is seen here
   size_t seen_ = 0;                            // stores
 };
 
@@ -235,8 +254,9 @@ void BorrowAll(engine::Core* core, absl::AnyInvocable<void(const Status&)> done)
 }
 
 void SeeOneMoment(engine::InternalClient* asker, SeeStore see,
-                  absl::AnyInvocable<void(const Status&)> done) {
-  std::make_shared<Attempt>(asker, 1, std::move(see), std::move(done))->Begin();
+                  absl::AnyInvocable<void(const Status&)> done, SeeElsewhere elsewhere) {
+  std::make_shared<Attempt>(asker, 1, std::move(see), std::move(elsewhere), std::move(done))
+      ->Begin();
 }
 
 }  // namespace holdfast::cluster

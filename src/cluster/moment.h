@@ -1,5 +1,4 @@
-// Sees the stores of all partitions at one moment, while clients go on. On any node that has all of
-// them, or has borrowed them.
+// Sees the stores of all partitions at one moment, while clients go on. On any node.
 //
 //   stores are held on every core (engine/persister.h)
 //     ─▶ each leader tells its position; of several, none hears of a commit until all have told it
@@ -31,8 +30,13 @@ using SeeStore = std::function<Status(size_t position, std::shared_ptr<storage::
 // borrow stay for some seconds at least; see EngineHost::Borrow.
 void BorrowAll(engine::Core* core, absl::AnyInvocable<void(const Status&)> done);
 
-// `done` runs when `see` has looked at all stores, or gets why not. `asker` asks the leaders.
+// Instead of that for a partition that this node has no copy of: `node` keeps a view of its store
+// under this name (backup/far_views.h). On core 0.
+using SeeElsewhere = std::function<void(size_t position, raft::NodeId node, uint64_t holder)>;
+
+// `done` runs when all stores were looked at, or gets why not. `asker` asks the leaders. Without
+// `elsewhere` this node needs all partitions: see BorrowAll.
 void SeeOneMoment(engine::InternalClient* asker, SeeStore see,
-                  absl::AnyInvocable<void(const Status&)> done);
+                  absl::AnyInvocable<void(const Status&)> done, SeeElsewhere elsewhere = nullptr);
 
 }  // namespace holdfast::cluster

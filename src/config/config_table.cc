@@ -398,7 +398,7 @@ constexpr Option kOptions[] = {
     {.section = kCluster, .name = "borrow-max-bytes", .type = OptionType::kMemory,
      .default_value = "1gb", .unit = "bytes",
      .meaning = "How much is copied to a node, at most, that needs partitions which it doesn't "
-                "have: for a backup, a snapshot file, the past of a history, or a request that "
+                "have: for a snapshot file, a Redis that follows, the past of a history, or a request that "
                 "needs one leader. It needs the memory and the disk for that.",
      .flags = kRuntime | kShared, .field = &Config::borrow_max_bytes},
     {.section = kCluster, .name = "rebalance", .type = OptionType::kBool, .default_value = "yes",

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "request/caller.h"
@@ -38,7 +39,9 @@ class EngineHost {
   virtual bool Borrow(Core& core, const std::vector<uint32_t>& partitions) = 0;
   // A snapshot of another node waits until no store is held (Persister::HoldStores). Called again
   // and again.
-  virtual void OnStoresWanted(Core& core) = 0;
+  virtual void OnStoresWanted(Core& core, uint32_t partition) = 0;
+  // An item kBackup has come. Core 0.
+  virtual void OnBackupItem(uint64_t from, std::string_view bytes) = 0;
   // A client as CLIENT LIST shows it, without the newline.
   virtual std::string Describe(const Client& client) = 0;
 };

@@ -28,6 +28,11 @@ void Core::OnItem(replica::PeerLink& link, replica::ItemKind kind, std::string_v
     case kCancel:
       forwarding_->OnItem(link.id(), kind, bytes);
       break;
+    case kBackup:
+      Post(0, [engine = engine_, from = link.node(), item = std::string(bytes)] {
+        engine->host().OnBackupItem(from, item);
+      });
+      break;
     case kPublish:
       pubsub_.OnPeerItem(link, bytes);
       break;

@@ -519,11 +519,16 @@ std::shared_ptr<storage::Store> Persister::HoldStore(const Partition* partition)
           }};
 }
 
-bool Persister::HoldStores(uint64_t holder) {
+bool Persister::HoldStores(uint64_t holder, const Partition* only) {
+  const auto is_meant = [only](const Slot& slot) {
+    return only == nullptr || slot.partition == only;
+  };
   for (const auto& slot : slots_) {
-    if (slot->store == nullptr || slot->hold.has_value()) return false;
+    if (is_meant(*slot) && (slot->store == nullptr || slot->hold.has_value())) return false;
   }
-  for (auto& slot : slots_) slot->hold.emplace(Slot::Hold{holder, {}, nullptr});
+  for (auto& slot : slots_) {
+    if (is_meant(*slot)) slot->hold.emplace(Slot::Hold{holder, {}, nullptr});
+  }
   return true;
 }
 

@@ -97,7 +97,8 @@ class Persister {
   // From now on no store passes an entry, until ShowAt or EndHold. False, and nothing is held, when
   // somebody else holds one, or one is missing because a snapshot of another node takes its place.
   // `holder`: any number.
-  [[nodiscard]] bool HoldStores(uint64_t holder);
+  // `only`: that one's store, and no other.
+  [[nodiscard]] bool HoldStores(uint64_t holder, const Partition* only = nullptr);
   // `show` runs on the persister thread when the store has exactly the entries up to `at`, and then
   // writing goes on. It gets null when the store can't have just them any more, or isn't held.
   // REQUIRES: `at` isn't 0.

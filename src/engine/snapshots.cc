@@ -161,7 +161,7 @@ SnapshotReceiver::Switching Snapshots::SwitchIn(std::shared_ptr<ReceivedSnapshot
     return SnapshotReceiver::Switching::kNoNews;
   }
   if (!partition->follows() || replica->frozen()) return SnapshotReceiver::Switching::kNotNow;
-  core_->engine().host().OnStoresWanted(*core_);
+  core_->engine().host().OnStoresWanted(*core_, partition->id());
   if (!core_->persister().AskToLend(partition)) return SnapshotReceiver::Switching::kNotNow;
   Switch(partition, snapshot, [this, partition, snapshot] {
     const raft::LogPosition last = snapshot->install.last;

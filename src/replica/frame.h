@@ -40,8 +40,9 @@ enum class ItemKind : uint8_t {
   kListeners = 17,   // the answer
   kAskFates = 18,    // what a partition has committed (cluster/hearsay.h)
   kFates = 19,       // the answer
+  kBackup = 20,      // a partition's records for a backup, and the question (backup/far_views.h)
 };
-inline constexpr uint8_t kMaxItemKind = 19;
+inline constexpr uint8_t kMaxItemKind = 20;
 
 // "HFF1": also the version of the format.
 inline constexpr uint32_t kFrameMagic = 0x31464648;

@@ -266,15 +266,18 @@ def what_needs_one_node_has_partitions_gathered_for_a_while():
         c("CONFIG", "SET", "borrow-max-bytes", 0)
         assert "borrow-max-bytes" in str(transaction(c, ("SET", A, 1), ("DBSIZE",)))
         equal(c("GET", A), None)
-        code, text = run("--backup", f"127.0.0.1:{nodes[0].port}", temp_dir() / "backup")
-        assert code != 0 and "borrow-max-bytes" in text, text
+        c("CONFIG", "SET", "dbfilename", "dump.rdb")
+        assert "borrow-max-bytes" in c.error("SAVE")
 
 
 @test
 def backups_and_snapshot_files_have_everything():
     nodes = placed(dbfilename="dump.rdb")
+    with nodes[0].client() as c:
+        c("MSET", *(word for key in KEYS for word in (key, random.randbytes(1_200_000))))
     expected = filled(nodes)
     backup = take(nodes[1])
+    assert rests(nodes, 2), "nothing was borrowed for that"
     equal(content(Server(restore(backup)[0]).client()), expected)
     code, text = run("--backup", f"127.0.0.1:{nodes[1].port}", temp_dir() / "more", "--since", backup)
     assert code != 0 and "log-archive-dir" in text, text
@@ -283,6 +286,33 @@ def backups_and_snapshot_files_have_everything():
     directory = temp_dir() / "data"
     equal(import_data(nodes[2].directory / "dump.rdb", "--dir", directory)[0], 0)
     equal(content(Server(directory).client()), expected)
+
+
+@test
+def backups_are_of_one_moment_also_when_two_nodes_make_one():
+    nodes = placed(cores=2)
+    bank, backups = Bank(nodes, 12, lenient=True), []
+    with working(*bank.works()):
+        wait_for("transfers go on", lambda: bank.done > 10)
+        with working(*[lambda each=each: backups.append(take(each)) for each in nodes[:2]]):
+            wait_for("some backups", lambda: len(backups) >= 3)
+    for backup in backups[:3]:
+        bank.check(Server(restore(backup)[0]).client(), is_whole=False)
+
+
+@long
+@test
+def a_backup_fails_when_a_node_with_one_of_its_partitions_dies():
+    nodes = placed(size=2, factor=1, partitions=2)
+    filled(nodes)
+    with nodes[0].client() as c:
+        number = c("BACKUP", "OPEN")[0]
+        nodes[1].restart()
+        began = time.monotonic()
+        while not isinstance(reply := c.ask("BACKUP", "READ", number, timeout=30), ReplyError):
+            assert reply is not None and time.monotonic() < began + 30, "it can't be whole"
+        assert node_id(nodes[1]) in str(reply) and "try again" in str(reply), reply
+    take(nodes[0])
 
 
 @test
