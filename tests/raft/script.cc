@@ -39,6 +39,7 @@ class Scenario {
   Lines Transfer(const Arguments& a);
   Lines ShowAlive(const Arguments& a);
   Lines MoveSnapshot(const Arguments& a);
+  Lines LeaveGroup(const Arguments& a);
   Lines Sent(const Arguments& a);
   Lines Compaction(const Arguments& a);
   Lines CompleteDisk(const Arguments& a);
@@ -78,6 +79,7 @@ Lines Scenario::Run(const std::string& command) {
       {"change", &Scenario::Change},      {"transfer", &Scenario::Transfer},
       {"alive", &Scenario::ShowAlive},    {"snapshot", &Scenario::MoveSnapshot},
       {"sent", &Scenario::Sent},          {"compaction", &Scenario::Compaction},
+      {"leave", &Scenario::LeaveGroup},
   };
   Arguments words = Words(command);
   if (words.empty()) return Error("an empty command");
@@ -322,6 +324,17 @@ Lines Scenario::MoveSnapshot(const Arguments& a) {
       to, InstallSnapshot{snapshot.last, snapshot.membership, snapshot.term, snapshot.leader});
 }
 
+Lines Scenario::LeaveGroup(const Arguments& a) {
+  const auto id = RunningNode(a);
+  const bool crash = a.size() == 3 && a[2] == "crash";
+  const auto removed_at = crash || a.size() == 2 ? ParseNumber(a[1]) : std::nullopt;
+  if (!id.has_value() || !removed_at.has_value()) return Error("leave ID INDEX [crash]");
+  if (!world_.Empty(*id, *removed_at)) return {"may not"};
+  if (!crash) return StepNode(*id, Leave{*removed_at});
+  world_.Crash(*id);
+  return {};
+}
+
 Lines Scenario::Sent(const Arguments& a) {
   const auto link = a.size() == 2 ? ParseLink(a[0]) : std::nullopt;
   if (!link.has_value() || !world_.Runs(link->first)) return Error("sent A>B 5@2");
@@ -461,8 +474,9 @@ Lines Scenario::ShowNode(const Arguments& a) {
   }
   return {Show(group.standing()),
           "commit=" + std::to_string(group.commit_index()) +
-              " durable=" + std::to_string(group.durable_index()) + " applied=" +
-              std::to_string(group.applied_index()) + (group.changing() ? " changing" : ""),
+              " durable=" + std::to_string(group.durable_index()) +
+              " applied=" + std::to_string(group.applied_index()) +
+              (group.changing() ? " changing" : "") + (group.has_left() ? " left" : ""),
           "log" + (log.empty() ? " -" : log)};
 }
 

@@ -244,7 +244,9 @@ std::string Show(const Message& message) {
       if (!message.entries.empty()) text += " entries=" + ShowEntries(message.entries);
       break;
     case MessageKind::kAppendReply:
-      if (message.rejected) {
+      if (message.rejected && message.urgent) {
+        text += " rejected urgent";
+      } else if (message.rejected) {
         text += " rejected=" + Number(message.position.index) + " hint=" + Show(message.hint);
       } else {
         text += " match=" + Number(message.position.index);

@@ -79,6 +79,7 @@ Status World::Start(NodeId id) {
   restored.entries = node.disk.entries;
   restored.membership = node.disk.membership;
   restored.installed = restored.applied.index > 0 && restored.applied == node.disk.installed;
+  restored.left_at = node.disk.left_at;
   auto group = Group::Create(node.config, std::move(restored));
   if (!group.ok()) return group.status();
   node.group = std::move(group).value();
@@ -192,6 +193,17 @@ bool World::SwitchIn(NodeId to, const Snapshot& snapshot) {
   node.disk.applied = snapshot.last;
   node.disk.membership = snapshot.membership;
   node.disk.installed = snapshot.last;
+  node.disk.left_at = 0;
+  return true;
+}
+
+bool World::Empty(NodeId id, uint64_t removed_at) {
+  Node& node = nodes_.at(id);
+  const Group& group = *node.group;
+  if (!group.MayLeave(removed_at)) return false;
+  node.disk.applied = {group.commit_index(), group.TermAt(group.commit_index())};
+  node.disk.membership = group.membership();
+  node.disk.left_at = removed_at;
   return true;
 }
 
@@ -295,6 +307,7 @@ void World::WatchDurability(NodeId id, LogPosition committed) {
 // in flight.
 void World::WatchMembership(NodeId id) {
   const Group& group = *nodes_.at(id).group;
+  if (group.has_left()) return;  // it has no log
   size_t in_flight = 0;
   const Entry* last = nullptr;
   for (uint64_t i = group.first_index(); i <= group.last_index(); ++i) {

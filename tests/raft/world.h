@@ -28,6 +28,7 @@ struct Disk {
   std::vector<Entry> entries;
   Membership membership;              // as of `applied`
   LogPosition installed;              // the last snapshot that was switched in
+  uint64_t left_at = 0;               // see Restored
   std::map<uint64_t, uint64_t> lost;  // entries that damage took away: index, term
 
   // The end of the log, and the members that it names.
@@ -99,6 +100,8 @@ class World {
   // Replaces the durable state machine of a running node, unless it does not want that: false. Its
   // group is to be told by Step(InstallSnapshot) next, or to crash.
   [[nodiscard]] bool SwitchIn(NodeId to, const Snapshot& snapshot);
+  // The same with an empty state machine, and Step(Leave).
+  [[nodiscard]] bool Empty(NodeId id, uint64_t removed_at);
 
   // Messages on their way, oldest first.
   std::deque<Message>& Queue(NodeId from, NodeId to) { return network_[{from, to}]; }
