@@ -83,7 +83,7 @@ void Far::Attempt(uint64_t id) {
   const auto it = sent_.find(id);
   if (it == sent_.end()) return;
   Sent& sent = it->second;
-  const raft::NodeId leader = node_->group(sent.request.partition).leader();
+  const raft::NodeId leader = node_->LeaderOf(sent.request.partition);
   if (leader == raft::kNoNode) return Again(id);
   Surroundings* const world = node_->options().surroundings;
   const auto take = [from = node_->options().id, bytes = engine::EncodePeerRequest(sent.request)](

@@ -57,7 +57,7 @@ void World::Fault() {
   } else if (is(w.transfer)) {
     Transfer();
   } else if (is(w.membership)) {
-    ChangeMembership();
+    has_moves() ? ChangePlans() : ChangeMembership();
   } else {
     Replay();
   }

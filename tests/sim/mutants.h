@@ -59,6 +59,14 @@ enum class Mutant : uint8_t {
   kRequestsTwice,  // requests are repeated on their way
   kNewIdEachTime,  // who repeats a request with ONCE takes another id
 
+  // ---- Partitions that move.
+  kLeftVotes,        // a node that has left a group votes as one with an empty log
+  kLeftForgotten,    // after a restart it takes its empty store for the partition's state
+  kLeavesAsMember,   // it leaves by an old view, although its log says that it is a member again
+  kEpochNotRenewed,  // a leader reports its members only when the meta group knows of others
+  kFatesNotAsked,    // a node doesn't ask what became of parts in partitions that it lacks
+  kFatesToldEarly,   // it is told that they are committed, whether they are or not
+
   // ---- Far transactions.
   kPreparedEarly,     // a partition says that it is prepared before that is committed
   kPreparedUnheld,    // or although the hold has ended
@@ -83,6 +91,9 @@ enum class Mutant : uint8_t {
   kLetGoEarly,       // memory lets go of changes before the store has them
 };
 
+inline bool IsOfMoves(Mutant mutant) {
+  return mutant >= Mutant::kLeftVotes && mutant <= Mutant::kFatesToldEarly;
+}
 inline bool IsOfFar(Mutant mutant) {
   return mutant >= Mutant::kPreparedEarly && mutant <= Mutant::kReadsNotHeld;
 }

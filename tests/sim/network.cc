@@ -175,6 +175,14 @@ void World::Forge(const raft::Message& asked, uint32_t partition, raft::Message 
   SendRaft({{reply.from, reply.to}, std::string(writer.Finish(0))});
 }
 
+void World::Grant(const raft::Message& asked, uint32_t partition) {
+  raft::Message reply;
+  reply.kind = asked.kind == raft::MessageKind::kVote ? raft::MessageKind::kVoteReply
+                                                      : raft::MessageKind::kPreVoteReply;
+  reply.term = asked.term;
+  Forge(asked, partition, std::move(reply));
+}
+
 bool World::Distort(Machine* machine, uint32_t partition, raft::Message* message) {
   const raft::Group& group = machine->node()->group(partition);
   const bool append = message->kind == raft::MessageKind::kAppend;
@@ -215,12 +223,14 @@ bool World::Distort(Machine* machine, uint32_t partition, raft::Message* message
       }
       return true;
     case Mutant::kVoteTwice:
-      if (message->kind == raft::MessageKind::kVote) {
-        raft::Message reply;
-        reply.kind = raft::MessageKind::kVoteReply;
-        reply.term = message->term;
-        Forge(*message, partition, std::move(reply));
-        return false;
+      if (message->kind != raft::MessageKind::kVote) return true;
+      Grant(*message, partition);
+      return false;
+    case Mutant::kLeftVotes:
+      if (group.has_left() && message->term > group.term() &&
+          (message->kind == raft::MessageKind::kPreVote ||
+           message->kind == raft::MessageKind::kVote)) {
+        Grant(*message, partition);
       }
       return true;
     case Mutant::kJointSkipped:

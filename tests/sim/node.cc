@@ -198,6 +198,10 @@ Status Node::Boot() {
   RETURN_IF_ERROR(MakePartitions(std::move(groups).value()));
   if (options_.surroundings == nullptr) return Elect();
   snapshots_ = std::make_unique<Snapshots>(this, options_.seed);
+  for (uint32_t p = 0; p < partitions(); ++p) {
+    // Its store is never written, which is what frees the log otherwise.
+    if (slots_[p].left_at != 0) log_->RemoveObsolete({{p, slots_[p].stored}});
+  }
   return Status::Ok();
 }
 
@@ -213,6 +217,9 @@ Status Node::OpenStores() {
     if (!state.ok()) return state.status();
     slot.applied = {state.value().index, state.value().term};
     slot.stored = slot.applied.index;
+    const Result<uint64_t> left_at = data::ReadLeft(slot.store.get());
+    RETURN_IF_ERROR(left_at.status());
+    if (mutant_ != Mutant::kLeftForgotten) slot.left_at = left_at.value();
     RETURN_IF_ERROR(FoundGroup(&slot));
   }
   return Status::Ok();
@@ -240,7 +247,7 @@ Status Node::FoundGroup(Slot* slot) {
 Result<std::vector<raft::Restored>> Node::Replay(storage::WalRecovery* recovery) {
   std::vector<replica::LogReplay::Stored> stored;
   for (uint32_t p = 0; p < partitions(); ++p) {
-    stored.push_back({p, slots_[p].applied, slots_[p].membership});
+    stored.push_back({p, slots_[p].applied, slots_[p].membership, slots_[p].left_at});
   }
   replica::LogReplay replay(std::move(stored));
   std::vector<storage::WalDamage> damages;
@@ -587,6 +594,20 @@ void Node::Return(uint32_t partition, std::shared_ptr<storage::Store> store, uin
   slot.store = std::move(store);
   slot.jobs.clear();
   slot.stored = index;
+  slot.left_at = 0;
+}
+
+void Node::Leave(uint32_t partition, uint64_t removed_at) {
+  Slot& slot = slots_[partition];
+  slot.left_at = removed_at;
+  slot.partition->replica()->Leave(removed_at);
+  log_->RemoveObsolete({{partition, slot.stored}});
+}
+
+raft::NodeId Node::LeaderOf(uint32_t partition) const {
+  const Slot& slot = slots_[partition];
+  const bool is_own = !options_.has_moves || slot.partition->has_copy();
+  return is_own ? group(partition).leader() : slot.heard_leader;
 }
 
 void Node::SendSnapshot(engine::Partition* partition, raft::NodeId peer) {

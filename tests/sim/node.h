@@ -119,6 +119,7 @@ struct NodeOptions {
   bool spreads = false;
   bool has_histories = false;  // then they stay apart for a third of the time
   bool runs_far = false;       // then for two thirds, and it runs far transactions
+  bool has_moves = false;      // partitions live on some of the nodes, and plans name their leaders
 };
 
 inline constexpr uint64_t kHashSeed = 12345;
@@ -179,6 +180,8 @@ class Node final : public engine::PartitionHost {
   uint64_t recovered_index(uint32_t number) const { return slots_[number].recovered; }
   // The last entry that the store holds.
   uint64_t stored_index(uint32_t number) const { return slots_[number].stored; }
+  // Not 0: the store is that of a node which has left the group; see raft::Leave.
+  uint64_t left_at(uint32_t number) const { return slots_[number].left_at; }
 
   HybridLogicalClock* revisions() { return &revisions_; }
 
@@ -187,6 +190,10 @@ class Node final : public engine::PartitionHost {
   const replica::Host* host() const { return host_.get(); }
   Snapshots* snapshots() { return snapshots_.get(); }
   Far* far() { return far_.get(); }
+  txn::CommitBoard* board() { return board_.get(); }
+  // By its group, or by what it has heard if it has no copy of the partition.
+  raft::NodeId LeaderOf(uint32_t partition) const;
+  void HearLeader(uint32_t partition, raft::NodeId id) { slots_[partition].heard_leader = id; }
   const NodeOptions& options() const { return options_; }
   Disks* disks() { return disks_; }
   // Runs the commands as they come from a client, several as one transaction; the reply goes to
@@ -202,6 +209,10 @@ class Node final : public engine::PartitionHost {
   bool CanLend(uint32_t partition) const;
   std::shared_ptr<storage::Store> Lend(uint32_t partition);
   void Return(uint32_t partition, std::shared_ptr<storage::Store> store, uint64_t index);
+  // The store that was returned is empty.
+  void Leave(uint32_t partition, uint64_t removed_at);
+  // As after a write of the meta group's store, which frees the log of a node without partitions.
+  void StoreMeta() { log_->RemoveObsolete({{partitions(), 0}}); }
 
   // ---- engine::PartitionHost
   const engine::Config& config() const override { return config_; }
@@ -251,6 +262,8 @@ class Node final : public engine::PartitionHost {
     raft::HardState hard_state;
     uint64_t recovered = 0;
     uint64_t stored = 0;
+    uint64_t left_at = 0;
+    raft::NodeId heard_leader = raft::kNoNode;
     std::deque<data::PersistJob> jobs;
     std::optional<engine::RebuildRequest> rebuild;
     std::unique_ptr<engine::Rebuilt> rebuilt;

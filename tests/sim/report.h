@@ -32,6 +32,8 @@ enum class Count : uint8_t {
   kSnapshotsSent,
   kSnapshotsInstalled,
   kSwitchesInterrupted,
+  kGroupsLeft,
+  kFatesHeard,
   kStepDowns,
   kOperationsOk,
   kOperationsFailed,

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "node.h"
+#include "raft/membership.h"
 #include "storage/store_switch.h"
 
 namespace holdfast::sim {
@@ -113,12 +114,49 @@ Switching Snapshots::SwitchIn(std::shared_ptr<engine::ReceivedSnapshot> snapshot
   engine::Partition* const partition = node_->partition(number);
   if (!WantsSnapshot(number, snapshot->install.last)) return Switching::kNoNews;
   if (!partition->follows() || !node_->CanLend(number)) return Switching::kNotNow;
+  BeginSwitch(snapshot, [this, partition, snapshot] {
+    partition->replica()->Install(snapshot->install);
+    ++installed_;
+    receiver_.Switched(snapshot->partition);
+  });
+  return Switching::kUnderWay;
+}
+
+void Snapshots::Leave(uint32_t partition, uint64_t removed_at) {
+  const raft::Group& group = node_->group(partition);
+  if (mutant_ == Mutant::kLeavesAsMember && !group.MayLeave(removed_at)) {
+    removed_at = group.commit_index();
+  }
+  if (!node_->partition(partition)->follows() || !group.MayLeave(removed_at)) return;
+  if (receiver_.Receives(partition) || !node_->CanLend(partition)) return;
+  auto empty = std::make_shared<engine::ReceivedSnapshot>();
+  empty->partition = partition;
+  empty->install.last = {group.commit_index(), group.TermAt(group.commit_index())};
+  empty->writer = NewWriter(partition);
+  empty->keyspace = NewKeyspace(partition);
+  RunIo(
+      [this, empty, members = raft::EncodeMembership(group.membership()), removed_at] {
+        const raft::LogPosition last = empty->install.last;
+        Status status = empty->writer->Open();
+        if (status.ok()) {
+          status =
+              data::WriteLeft(empty->writer->store(), {last.index, last.term}, members, removed_at);
+        }
+        if (!status.ok()) node_->Die();
+      },
+      nullptr);
+  BeginSwitch(empty, [this, partition, removed_at] { node_->Leave(partition, removed_at); });
+}
+
+void Snapshots::BeginSwitch(std::shared_ptr<engine::ReceivedSnapshot> snapshot, Work then) {
+  const uint32_t number = snapshot->partition;
   sender_.Drop(number);
-  partition->replica()->Freeze();
+  node_->partition(number)->replica()->Freeze();
   auto store = std::make_shared<std::shared_ptr<storage::Store>>(node_->Lend(number));
   RunIo([this, number, snapshot, store] { Switch(number, snapshot.get(), store.get()); },
-        [this, snapshot, store] { SwitchedIn(snapshot.get(), std::move(*store)); });
-  return Switching::kUnderWay;
+        [this, snapshot, store, then = std::move(then)]() mutable {
+          SwitchedIn(snapshot.get(), std::move(*store), std::move(then));
+        });
 }
 
 void Snapshots::Switch(uint32_t partition, engine::ReceivedSnapshot* snapshot,
@@ -142,7 +180,7 @@ void Snapshots::Switch(uint32_t partition, engine::ReceivedSnapshot* snapshot,
 }
 
 void Snapshots::SwitchedIn(engine::ReceivedSnapshot* snapshot,
-                           std::shared_ptr<storage::Store> store) {
+                           std::shared_ptr<storage::Store> store, Work then) {
   engine::Partition* const partition = node_->partition(snapshot->partition);
   if (mutant_ == Mutant::kSnapshotAhead) ++snapshot->install.last.index;
   if (mutant_ == Mutant::kSnapshotOfMembers) {
@@ -155,9 +193,7 @@ void Snapshots::SwitchedIn(engine::ReceivedSnapshot* snapshot,
   if (mutant_ == Mutant::kSwitchForgetsMemory) snapshot->keyspace = partition->NewKeyspace();
   partition->Replace(std::move(snapshot->keyspace), index);
   node_->Return(snapshot->partition, std::move(store), index);
-  partition->replica()->Install(snapshot->install);
-  ++installed_;
-  receiver_.Switched(snapshot->partition);
+  then();
 }
 
 }  // namespace holdfast::sim

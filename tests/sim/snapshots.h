@@ -28,6 +28,8 @@ class Snapshots final : private engine::SnapshotSender::Host,
   void OnItem(raft::NodeId from, replica::SnapshotItem item);
   void OnAck(raft::NodeId from, const replica::SnapshotAck& ack);
   void Tick();
+  // Puts an empty store in the place of the partition's, if that is possible now.
+  void Leave(uint32_t partition, uint64_t removed_at);
   // The I/O thread does the oldest of what is posted. REQUIRES: HasWork().
   void Step();
   bool HasWork() const { return !work_.empty(); }
@@ -65,9 +67,12 @@ class Snapshots final : private engine::SnapshotSender::Host,
   engine::SnapshotReceiver::Switching SwitchIn(
       std::shared_ptr<engine::ReceivedSnapshot> snapshot) override;
 
+  // `then` tells the group.
+  void BeginSwitch(std::shared_ptr<engine::ReceivedSnapshot> snapshot, Work then);
   void Switch(uint32_t partition, engine::ReceivedSnapshot* snapshot,
               std::shared_ptr<storage::Store>* store);
-  void SwitchedIn(engine::ReceivedSnapshot* snapshot, std::shared_ptr<storage::Store> store);
+  void SwitchedIn(engine::ReceivedSnapshot* snapshot, std::shared_ptr<storage::Store> store,
+                  Work then);
 
   Node* const node_;
   const Mutant mutant_;

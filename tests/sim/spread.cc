@@ -88,6 +88,7 @@ void Node::SettleMore() {
 }
 
 bool Node::BringTogether(bool) {
+  if (options_.has_moves) return true;  // plans do that
   const raft::NodeId first = group(0).leader();
   if (first == raft::kNoNode || first == options_.id) return true;
   for (const Slot& slot : slots_) {

@@ -69,7 +69,8 @@ void Truth::Booted(const Node& node) {
     const raft::LogPosition applied = node.recovered_applied(p);
     const raft::HardState& hard_state = node.recovered_hard_state(p);
     // A snapshot that took the store's place just before that may rightly drop the log.
-    const bool switched = known.frozen && applied.index > known.stored;
+    const bool switched =
+        known.frozen && (applied.index > known.stored || node.left_at(p) > known.left_at);
     const bool repairs = hard_state.voted_for == raft::kForgotten;  // its log was damaged
     if (!switched && !repairs && node.recovered_index(p) < known.durable) {
       Violation(p, id,
@@ -95,6 +96,12 @@ void Truth::Booted(const Node& node) {
                     std::to_string(group.entries[applied.index - 1].term));
     }
     const auto membership = std::prev(group.memberships.upper_bound(applied.index));
+    if (node.left_at(p) != 0) {
+      if (node.recovered_membership(p) != known.membership) {
+        Violation(p, id, "has stored another membership than that with which it left");
+      }
+      continue;
+    }
     // A node that was never reached has its founding members, whatever they are.
     if (membership->first > 0 && node.recovered_membership(p) != membership->second) {
       Violation(
@@ -122,8 +129,27 @@ void Truth::Watch(const Node& node) {
     known.durable = raft.durable_index();
     known.stored = node.stored_index(p);
     known.frozen = node.host()->replicas()[p]->frozen();
+    if (known.frozen) known.membership = raft.membership();
+    if (node.left_at(p) != known.left_at) WatchLeaving(p, node);
     if (raft.commit_index() < known.watched) Violation(p, id, "the commit index went back");
     while (known.watched < raft.commit_index()) WatchCommit(p, node, ++known.watched);
+  }
+}
+
+// The node has left the group, or has a state again.
+void Truth::WatchLeaving(uint32_t partition, const Node& node) {
+  const raft::NodeId id = node.options().id;
+  const Group& group = groups_[partition];
+  const uint64_t left_at = node.left_at(partition);
+  const uint64_t before = std::exchange(known_[{id, partition}].left_at, left_at);
+  if (left_at == 0) {
+    if (node.stored_index(partition) >= before) return;
+    return Violation(partition, id, "is back without its removal, entry " + std::to_string(before));
+  }
+  ++(*report_)[Count::kGroupsLeft];
+  if (left_at > group.entries.size() ||
+      raft::IsMemberOf(std::prev(group.memberships.upper_bound(left_at))->second, id)) {
+    Violation(partition, id, "has left, but wasn't removed as of entry " + std::to_string(left_at));
   }
 }
 
@@ -255,7 +281,8 @@ void Truth::CompareState(const Node& node) {
     const std::optional<std::string> state = node.DumpOf(p);
     if (!state.has_value()) continue;
     ++(*report_)[Count::kStatesCompared];
-    if (Hash64(*state) != groups_[p].states[applied]) {
+    // A node that has left has nothing.
+    if (Hash64(*state) != groups_[p].states[node.left_at(p) == 0 ? applied : 0]) {
       Violation(p, node.options().id,
                 "its state at entry " + std::to_string(applied) + " is not what the entries make");
     }

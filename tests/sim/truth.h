@@ -56,10 +56,13 @@ class Truth {
     uint64_t durable = 0;                    // what its group called durable
     uint64_t stored = 0;                     // the last entry in its store
     bool frozen = false;                     // while a snapshot was switched in
+    uint64_t left_at = 0;                    // see raft::Leave
+    raft::Membership membership;             // what it went by when it was frozen last
     uint64_t term = 0;                       // the highest that it has named
     std::map<uint64_t, raft::NodeId> votes;  // by term
   };
 
+  void WatchLeaving(uint32_t partition, const Node& node);
   void WatchCommit(uint32_t partition, const Node& node, uint64_t index);
   void Append(uint32_t partition, const raft::Entry& entry);
   // Goes on to the state behind the next entry. False: it isn't known yet what that does.

@@ -26,9 +26,17 @@ bool HasHistories(uint64_t seed, Mutant mutant) {
   return (seed % 11 == 1 || seed % 11 == 7) && (mutant == Mutant::kNone || IsOfHistories(mutant));
 }
 
+// Two seeds of thirteen, but none with histories or in regressions.txt. Other mutants are caught
+// without.
+bool HasMoves(uint64_t seed, Mutant mutant) {
+  if (mutant != Mutant::kNone) return IsOfMoves(mutant);
+  return (seed % 13 == 3 || seed % 13 == 8) && !HasHistories(seed, mutant);
+}
+
 // One seed of seven, none of those in regressions.txt. Other mutants are caught without.
 bool RunsFar(uint64_t seed, Mutant mutant) {
-  return (seed % 7 == 0 && mutant == Mutant::kNone) || IsOfFar(mutant);
+  if (mutant != Mutant::kNone) return IsOfFar(mutant);
+  return seed % 7 == 0 || (HasMoves(seed, mutant) && seed % 7 < 3);
 }
 
 }  // namespace
@@ -110,6 +118,8 @@ void World::Machine::Crash(bool machine) {
   }
   node_ = nullptr;
   signs_ = nullptr;
+  // Its store of the meta group may be behind.
+  if (world_->has_moves()) view_ -= rng.Below(std::min<size_t>(view_, 8) + 1);
   MaybeDamage();
   std::fill(std::begin(paused_until_us_), std::end(paused_until_us_), 0);
   stopped_until_us_ = 0;
@@ -245,6 +255,7 @@ void World::Machine::ScheduleTick() {
   Later(1 + world_->rng_.Below(world_->weather_.tick_us), [this](Node* node) {
     node->Tick();
     if (signs_ != nullptr) ExchangeSigns();
+    if (options_.has_moves) FollowPlans();
     ScheduleTick();
   });
 }
@@ -268,16 +279,19 @@ World::World(uint64_t seed, Mutant mutant)
   MakeWeather();
   constexpr size_t kFounders[] = {3, 3, 3, 4, 5};
   founders_ = kFounders[rng_.Below(std::size(kFounders))];
-  const size_t nodes = std::min(kMostNodes, founders_ + rng_.Below(3));
+  const bool moves = HasMoves(seed, mutant);
+  if (moves) founders_ = 3;  // and as many have each partition
+  const size_t nodes = moves ? 5 : std::min(kMostNodes, founders_ + rng_.Below(3));
   partitions_ = rng_.Chance(1, 4) ? 2 : 1;
   // None of those in regressions.txt.
-  const bool has_lists = seed % 7 == 2 || seed % 7 == 6 || RunsFar(seed, mutant);
+  const bool has_lists = seed % 7 == 2 || seed % 7 == 6 || RunsFar(seed, mutant) || moves;
   const bool spreads = has_lists || HasHistories(seed, mutant);
   if (spreads) {
     partitions_ = 2 + static_cast<uint32_t>(seed % 2);
     // A node votes nowhere before it has the data of all partitions (cluster/reconcile.h), and so
-    // it can tell what is in force. Here each group would have members of its own.
-    weather_.membership = 0;
+    // it can tell what is in force. Here each group would have members of its own, which takes
+    // plans.
+    weather_.membership = moves ? 5 + rng_.Below(20) : 0;
   }
   NodeOptions options;
   options.partitions = partitions_;
@@ -285,6 +299,7 @@ World::World(uint64_t seed, Mutant mutant)
   options.spreads = spreads;
   options.has_histories = HasHistories(seed, mutant);
   options.runs_far = RunsFar(seed, mutant);
+  options.has_moves = moves;
   if (options.runs_far) weather_.transfer += 5;  // which takes leaders apart
   options.notes_synced = mutant == Mutant::kNone && weather_.membership == 0 && seed % 4 != 0;
   options.group = RandomGroupConfig();
@@ -325,6 +340,7 @@ World::World(uint64_t seed, Mutant mutant)
   if (options.has_histories) clients.most_operations = 200;  // they leave time for the others
   clients_ = std::make_unique<Clients>(this, clients, rng_.Next(), &report_);
   if (options.has_histories) AddHistories();
+  if (moves) AddMoves();
 }
 
 void World::AddHistories() {
@@ -466,7 +482,7 @@ World::Machine* World::Leader(uint32_t partition) {
 raft::NodeId World::LeaderAt(raft::NodeId node, uint32_t partition) {
   Machine& machine = At(node);
   if (machine.node() == nullptr) return raft::kNoNode;
-  return machine.node()->group(partition).leader();
+  return machine.node()->LeaderOf(partition);
 }
 
 void World::AtNode(raft::NodeId node, uint64_t us, std::function<void(Node*)> what) {
@@ -484,6 +500,7 @@ void World::Repair() {
   clients_->Stop();
   if (histories_ != nullptr) histories_->Stop();
   for (const auto& machine : machines_) machine->Repair();
+  if (has_moves()) Gather(AnyNode());  // for the last transaction, which reads all lists
   const uint64_t deadline_us = now_us_ + kConvergeUs;
   bool read = false;
   while (report_.violation.empty()) {
@@ -527,6 +544,7 @@ bool World::Converged() {
       if (machine->node()->stored_index(p) != best.last_index()) return false;
       if (!partition->follows() && !partition->ready()) return false;
     }
+    if (has_moves() && !IsPlaced(p)) return false;
   }
   return true;
 }
@@ -541,7 +559,7 @@ void World::CheckBounds() {
     for (uint32_t p = 0; p < partitions_; ++p) {
       const raft::Group& group = machine->node()->group(p);
       const raft::Group& best = Leader(p)->node()->group(p);
-      member &= raft::IsMemberOf(best.membership(), machine->id());
+      member &= has_moves() || raft::IsMemberOf(best.membership(), machine->id());  // or has left
       if (!raft::IsMemberOf(best.membership(), machine->id())) continue;
       const uint64_t limit = machine->node()->options().group.max_retained_bytes + 4000;
       if (group.log_bytes() > limit) {
@@ -571,14 +589,15 @@ std::string World::Describe() {
     for (uint32_t p = 0; p < partitions_; ++p) {
       const engine::Partition* const partition = machine->node()->partition(p);
       const raft::Group& group = machine->node()->group(p);
-      text +=
-          ": role " + std::to_string(static_cast<int>(group.role())) + ", term " +
-          std::to_string(group.term()) + ", leader " + std::to_string(group.leader()) + ", log " +
-          std::to_string(group.first_index()) + " to " + std::to_string(group.last_index()) +
-          ", committed " + std::to_string(group.commit_index()) + ", applied " +
-          std::to_string(partition->applied_index()) + ", stored " +
-          std::to_string(machine->node()->stored_index(p)) + (partition->ready() ? ", ready" : "") +
-          (partition->follows() ? ", follows" : "") + (group.changing() ? ", changing;" : ";");
+      text += ": role " + std::to_string(static_cast<int>(group.role())) + ", term " +
+              std::to_string(group.term()) + ", leader " + std::to_string(group.leader()) +
+              ", log " + std::to_string(group.first_index()) + " to " +
+              std::to_string(group.last_index()) + ", committed " +
+              std::to_string(group.commit_index()) + ", applied " +
+              std::to_string(partition->applied_index()) + ", stored " +
+              std::to_string(machine->node()->stored_index(p)) +
+              (partition->ready() ? ", ready" : "") + (partition->follows() ? ", follows" : "") +
+              (group.has_left() ? ", has left" : "") + (group.changing() ? ", changing;" : ";");
       list("voters", group.membership().voters);
       list("outgoing", group.membership().outgoing);
       list("learners", group.membership().learners);

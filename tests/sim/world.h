@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -16,6 +17,7 @@
 #include "base/clock.h"
 #include "base/rng.h"
 #include "clients.h"
+#include "cluster/view.h"
 #include "history_clients.h"
 #include "mutants.h"
 #include "node.h"
@@ -143,10 +145,25 @@ class World final : public HistoryClients::Host {
   // What a mutant makes of a message; false: it is answered already.
   bool Distort(Machine* machine, uint32_t partition, raft::Message* message);
   void Forge(const raft::Message& asked, uint32_t partition, raft::Message reply);
+  // Forges a vote or a pre-vote.
+  void Grant(const raft::Message& asked, uint32_t partition);
 
   // ---- signs.cc
   // All nodes whose processes run show the others that they live.
   void Beat();
+
+  // ---- moves.cc
+  void AddMoves();
+  bool has_moves() const { return !views_.empty(); }
+  // A copy of the last one, to be changed.
+  cluster::View& NewView();
+  void ChangePlans();
+  // Another node is to have the partition in the place of one of its voters.
+  void Move(uint32_t partition);
+  // The node is to vote in all partitions and to lead them, so that transactions are near.
+  void Gather(raft::NodeId node);
+  // REQUIRES: all nodes run, and one leads it.
+  bool IsPlaced(uint32_t partition);
 
   // ---- faults.cc
   void NextFault();
@@ -180,6 +197,8 @@ class World final : public HistoryClients::Host {
   std::map<Link, uint64_t> in_order_us_;  // when the last one of SendInOrder arrives
   std::map<Link, uint64_t> slow_us_;      // when the last one of SendSlowly has left
   std::vector<Frame> old_frames_;
+  std::deque<cluster::View> views_;     // all that the meta group has known; none in most seeds
+  std::optional<engine::SlotMap> map_;  // with views_
   bool has_signs_ = false;
   bool repaired_ = false;
   std::unique_ptr<Truth> truth_;
@@ -230,6 +249,15 @@ class World::Machine final : public Surroundings {
  private:
   // As cluster::Cluster::ExchangeSigns.
   void ExchangeSigns();
+
+  // ---- moves.cc
+  bool ReachesMeta();
+  void FollowPlans();
+  void ReportMembers(uint32_t partition, const cluster::PartitionRecord& known);
+  void Reconcile(uint32_t partition, const cluster::View& view);
+  void AskForFates(uint32_t partition, const cluster::PartitionRecord& record);
+
+  // ---- world.cc
   void MaybeDamage();
   void RunLater(uint64_t life, const std::function<void(Node*)>& what, Way way);
   void TurnEnd();
@@ -248,6 +276,8 @@ class World::Machine final : public Surroundings {
   uint64_t paused_until_us_[3] = {};  // by way
   uint64_t stopped_until_us_ = 0;     // the process as a whole
   std::unique_ptr<replica::SignsOfLife> signs_;
+  size_t view_ = 0;  // the one of views_ that it goes by
+  uint64_t view_due_us_ = 0;
   // Steps that are in the queue.
   bool turn_ = false, log_ = false, persist_ = false, io_ = false;
   bool rested_ = false;  // nothing was done since the turn ended

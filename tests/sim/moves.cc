@@ -1,0 +1,162 @@
+// Partitions that live on some of the nodes, and move. The world stands for the meta group: it
+// plans, and takes the leaders' reports. Nodes act on what they have heard of that, which may be
+// old, as cluster::Cluster::Tick and cluster::Hearsay do.
+#include <algorithm>
+#include <utility>
+
+#include "cluster/reconcile.h"
+#include "raft/membership.h"
+#include "snapshots.h"
+#include "world.h"
+
+namespace holdfast::sim {
+namespace {
+
+constexpr uint64_t kViewUs = 100'000;        // at most, mostly, until a node's view is renewed
+constexpr uint64_t kLateViewUs = 3'000'000;  // at most, sometimes
+
+}  // namespace
+
+// ---- The meta group
+
+void World::AddMoves() {
+  map_.emplace(engine::SlotMap::Founded(partitions_));
+  cluster::View view;
+  for (const auto& machine : machines_) {
+    view.nodes[machine->id()].state = cluster::NodeState::kMember;
+  }
+  for (uint32_t p = 0; p < partitions_; ++p) {
+    for (raft::NodeId id = 1; id <= founders_; ++id) view.partitions[p].voters.push_back(id);
+    view.plans.of_partitions[p].voters = view.partitions[p].voters;
+  }
+  views_.push_back(std::move(view));
+  for (uint32_t p = 0; p < partitions_; ++p) Move(p);
+  Gather(AnyNode());
+}
+
+cluster::View& World::NewView() { return views_.emplace_back(views_.back()); }
+
+// No plan waits for the one before it.
+void World::ChangePlans() {
+  if (rng_.Chance(1, 6)) return Gather(rng_.Chance(1, 4) ? raft::kNoNode : AnyNode());
+  Move(static_cast<uint32_t>(rng_.Below(partitions_)));
+}
+
+void World::Move(uint32_t partition) {
+  std::vector<raft::NodeId>& voters = NewView().plans.of_partitions[partition].voters;
+  raft::NodeId to = AnyNode();
+  while (cluster::Contains(voters, to)) to = AnyNode();
+  voters[rng_.Below(voters.size())] = to;
+  std::ranges::sort(voters);
+}
+
+void World::Gather(raft::NodeId node) {
+  cluster::Gathering& gathering = NewView().plans.gathering;
+  gathering = {node, {}};
+  for (uint32_t p = 0; p < partitions_ && node != raft::kNoNode; ++p) {
+    gathering.partitions.push_back(p);
+  }
+}
+
+// The voters are the planned ones, and no other node has anything of the partition.
+bool World::IsPlaced(uint32_t partition) {
+  const cluster::Plan plan = views_.back().plans.Of(partition);
+  const raft::Membership& members = Leader(partition)->node()->group(partition).membership();
+  if (members != raft::Membership{plan.voters, {}, {}}) return false;
+  return std::ranges::all_of(machines_, [&](const auto& machine) {
+    const raft::Group& group = machine->node()->group(partition);
+    return raft::IsMemberOf(members, machine->id()) !=
+           (group.has_left() || group.last_index() == 0);
+  });
+}
+
+// ---- A node
+
+bool World::Machine::ReachesMeta() {
+  const raft::NodeId leader = world_->AnyNode();
+  return world_->At(leader).node() != nullptr && !world_->cut_.contains({id_, leader}) &&
+         !world_->cut_.contains({leader, id_});
+}
+
+void World::Machine::FollowPlans() {
+  Rng& rng = world_->rng_;
+  if (world_->now_us_ >= view_due_us_ && ReachesMeta()) {
+    const size_t latest = world_->views_.size() - 1;
+    if (std::exchange(view_, latest) != latest) node_->StoreMeta();
+    const bool is_late = !world_->repaired_ && rng.Chance(1, 20);
+    view_due_us_ = world_->now_us_ + rng.Below(is_late ? kLateViewUs : kViewUs);
+  }
+  const cluster::View& view = world_->views_[view_];
+  for (uint32_t p = 0; p < node_->partitions(); ++p) {
+    engine::Partition* const partition = node_->partition(p);
+    const cluster::PartitionRecord& record = view.RecordOf(p);
+    partition->NoteRemoved(record.Has(id_) ? 0 : record.epoch);
+    const Machine* const leader = world_->Leader(p);
+    const bool is_heard = leader != nullptr && !world_->cut_.contains({leader->id(), id_});
+    node_->HearLeader(p, is_heard ? leader->id() : raft::kNoNode);
+    AskForFates(p, record);
+    if (partition->ready()) {
+      ReportMembers(p, record);
+      Reconcile(p, view);
+    } else if (const uint64_t removed_at = cluster::RemovedAt(id_, p, view); removed_at != 0) {
+      node_->snapshots()->Leave(p, removed_at);
+    }
+  }
+}
+
+void World::Machine::ReportMembers(uint32_t partition, const cluster::PartitionRecord& known) {
+  const raft::Group& group = node_->group(partition);
+  const raft::Membership& members = group.membership();
+  if (group.changing()) return;
+  // The epoch is renewed now and then. A learner may have come and gone between two reports that
+  // arrive, and it can't leave as of an entry before that.
+  const bool renews = known.epoch < group.commit_index() &&
+                      world_->mutant_ != Mutant::kEpochNotRenewed && world_->rng_.Chance(1, 100);
+  if (known.voters == members.voters && known.learners == members.learners && !renews) return;
+  if (!ReachesMeta() || world_->rng_.Below(200) < world_->weather_.loss_per_mille) return;
+  const cluster::PartitionRecord record{group.commit_index(), members.voters, members.learners, {}};
+  world_->After(world_->Latency(), [world = world_, partition, record] {
+    if (record.epoch <= world->views_.back().RecordOf(partition).epoch) return;
+    world->NewView().partitions[partition] = record;
+  });
+}
+
+void World::Machine::Reconcile(uint32_t partition, const cluster::View& view) {
+  replica::Replica* const replica = node_->partition(partition)->replica();
+  const raft::Group& group = replica->group();
+  if (group.changing() || group.standing().transferring_to != raft::kNoNode) return;
+  const auto status_of = [&group](raft::NodeId id) { return group.StatusOf(id); };
+  cluster::ReconcileStep step =
+      cluster::NextPlannedStep(id_, partition, *world_->map_, group.membership(), view, status_of);
+  if (step.nothing() && world_->rng_.Chance(1, 4)) {
+    step.transfer_to = cluster::PlannedLeader(id_, partition, group.membership(), view, status_of);
+  }
+  if (step.transfer_to != raft::kNoNode) {
+    if (replica->Transfer(step.transfer_to) == raft::Refusal::kNone) {
+      ++world_->report_[Count::kTransfers];
+    }
+  } else if (step.change.has_value() && replica->ChangeMembership(*step.change).accepted()) {
+    ++world_->report_[Count::kMembershipChanges];
+  }
+}
+
+void World::Machine::AskForFates(uint32_t partition, const cluster::PartitionRecord& record) {
+  const bool follows =
+      node_->partition(partition)->has_copy() && node_->group(partition).leader() != raft::kNoNode;
+  if (!node_->board()->TakeWanted(partition) || follows) return;
+  if (world_->mutant_ == Mutant::kFatesNotAsked) return;
+  const auto answer = [world = world_, asker = id_, partition](Node* at) {
+    if (!at->partition(partition)->has_copy()) return;
+    txn::CommitBoard::Told told = at->board()->Tell(partition);
+    if (world->mutant_ == Mutant::kFatesToldEarly) told.committed = UINT64_MAX;
+    at->options().surroundings->Call(asker, [world, partition, told](Node* node) {
+      ++world->report_[Count::kFatesHeard];
+      node->board()->Hear(partition, told);
+      node->TellWaiting();
+    });
+  };
+  for (const raft::NodeId voter : record.voters) Call(voter, answer);
+  node_->TellWaiting();  // what still waits then wants it again
+}
+
+}  // namespace holdfast::sim
