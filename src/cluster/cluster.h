@@ -80,6 +80,14 @@ class Cluster final : private engine::CommitListener {
                                             const net::TlsSlot* tls);
 
  private:
+  static constexpr uint64_t kTickMs = 50;
+  // Calls of this node to the meta partition that may wait for their answers.
+  static constexpr size_t kMaxCalls = 16;
+
+  static PeerStatusOf StatusIn(const raft::Group& group) {
+    return [&group](raft::NodeId peer) { return group.StatusOf(peer); };
+  }
+
   // The state of one core.
   struct Side {
     Side(engine::Core* the_core, ClusterPrograms* programs, AskCore ask_core)

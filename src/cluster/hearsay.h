@@ -9,10 +9,11 @@
 // Loop thread of its core.
 #pragma once
 
+#include <absl/container/flat_hash_map.h>
+
 #include <cstdint>
 #include <string_view>
 
-#include "absl/container/flat_hash_map.h"
 #include "base/status.h"
 #include "cluster/view.h"
 #include "engine/core.h"

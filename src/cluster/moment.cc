@@ -228,8 +228,8 @@ void AwaitCopies(engine::Core* core, int64_t until_ms,
   const std::vector<uint32_t>& all = engine.map().partition_ids();
   if (!engine.host().Borrow(*core, all)) {
     return done(Status::NoSpace(
-        "this node needs a copy of each partition for that, and lacks more than borrow-max-bytes: "
-        "raise that option, if the node has the memory and the disk"));
+        "this node needs a copy of each partition for that, and borrow-max-bytes or maxmemory "
+        "leave no room: raise them, if the node has the memory and the disk"));
   }
   if (std::ranges::all_of(all, [&engine](uint32_t id) { return engine.HasCopy(id); })) {
     return done(Status::Ok());

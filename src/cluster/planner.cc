@@ -128,6 +128,11 @@ PlaceRecords NextPlans(const View& view, const engine::SlotMap& map, const Circu
   for (const uint32_t id : map.group_ids()) {
     if (view.RecordOf(id).voters.empty()) return {};
   }
+  // It may be a voter by now, which a plan without it would undo.
+  for (const auto& [id, record] : view.nodes) {
+    const bool is_due = record.present() && !now.absent.contains(id);
+    if (is_due && !view.plans.has_places() && !view.plans.reports.contains(id)) return {};
+  }
   std::vector<PlacementNode> nodes = NodesToPlan(view, now);
   std::vector<PlacedPartition> partitions;
   for (const uint32_t id : map.partition_ids()) partitions.push_back(AsPlanned(view, id));

@@ -39,6 +39,21 @@ uint64_t BytesLacked(const View& view, raft::NodeId node, const std::vector<uint
   return bytes;
 }
 
+// Copies count for maxmemory, and would have the node's own keys evicted. Nodes have like shares,
+// so this one's memory stands in for another's.
+bool HasRoomFor(const engine::Core& core, const View& view, raft::NodeId node,
+                const std::vector<uint32_t>& partitions) {
+  const uint64_t lacked = BytesLacked(view, node, partitions);
+  const uint64_t limit = core.config().maxmemory_bytes;
+  if (lacked > core.config().borrow_max_bytes) return false;
+  if (lacked == 0 || limit == 0) return true;
+  uint64_t planned = lacked;
+  for (const uint32_t id : core.engine().map().partition_ids()) {
+    if (view.RecordOf(id).Has(node)) planned += view.plans.BytesOf(id);
+  }
+  return std::max(planned, core.UsedMemory() + lacked) <= limit;
+}
+
 uint64_t FamilyOf(const View& view, uint32_t partition) {
   if (view.plans.IsGathered(partition)) return engine::PartitionStanding::kGathered;
   if (!view.plans.has_places()) return 0;
@@ -157,10 +172,7 @@ void Rebalancer::ReportNode(Side* side) {
 
 bool Rebalancer::Borrow(const engine::Core& core, const std::vector<uint32_t>& partitions) {
   const View& view = *sides_[core.number()].view;
-  if (view.plans.has_places() &&
-      BytesLacked(view, node_, partitions) > core.config().borrow_max_bytes) {
-    return false;
-  }
+  if (view.plans.has_places() && !HasRoomFor(core, view, node_, partitions)) return false;
   const int64_t now_ms = core.clock().MonotonicMs();
   for (const uint32_t id : partitions) needed_ms_[engine_->map().PositionOf(id)] = now_ms;
   return true;
@@ -208,10 +220,7 @@ bool Rebalancer::Gather(const engine::Core& core, const std::vector<uint32_t>& p
   const size_t before = wanted.partitions.size();
   engine::AddPartitions(partitions, &wanted.partitions);
   const bool is_more = wanted.partitions.size() > before;
-  if (is_more &&
-      BytesLacked(view, wanted.node, wanted.partitions) > core.config().borrow_max_bytes) {
-    return false;
-  }
+  if (is_more && !HasRoomFor(core, view, wanted.node, wanted.partitions)) return false;
   const int64_t now_ms = core.clock().MonotonicMs();
   constexpr int64_t kAgainMs = 100;
   const int64_t pause_ms = is_more ? kAgainMs : CopyMs(core.config()) / 3;

@@ -47,7 +47,7 @@ class Rebalancer {
 
   void TakeView(const engine::Core& core, std::shared_ptr<const View> view);
   void Tick(const engine::Core& core);
-  // See EngineHost::Borrow and BringTogether. False: that would be more than borrow-max-bytes.
+  // See EngineHost::Borrow and BringTogether. False: beyond borrow-max-bytes or maxmemory.
   bool Borrow(const engine::Core& core, const std::vector<uint32_t>& partitions);
   bool Gather(const engine::Core& core, const std::vector<uint32_t>& partitions);
 

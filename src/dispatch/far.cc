@@ -40,10 +40,40 @@ bool MayRunFar(const Core& core, const SpreadRequest& request) {
                              [](const PeerCommand& one) { return MayRunFar(*one.command); });
 }
 
+// Gathered partitions stay so only for requests that turn out to need it, so others try them far.
+// But the node to which a request that waits is sent can't find that out.
+bool MayRunNear(const Core& core, const SpreadRequest& request, bool needs_one_node) {
+  const SlotMap& map = core.engine().map();
+  const uint64_t family = map.Get(request.partitions.front()).standing->family();
+  if (family == 0 || request.partitions.size() == 1) return true;
+  if (!request.may_block() && (needs_one_node || !MayRunFar(core, request))) return true;
+  const auto is_alike = [&](uint32_t id) { return map.Get(id).standing->family() == family; };
+  return std::ranges::all_of(request.partitions, is_alike) &&
+         (family != PartitionStanding::kGathered || request.may_block());
+}
+
+bool WaitsInMemory(const Core& core, const SpreadRequest& request) {
+  const uint32_t id = request.partitions.front();
+  const uint32_t in_memory = core.engine().CoreOf(id).FindPartition(id)->databases_in_memory();
+  return request.may_block() && (in_memory >> request.commands[0].db & 1) != 0;
+}
+
+bool NamesKeyWithoutLeader(const Core& core, const SpreadRequest& request) {
+  const Engine& engine = core.engine();
+  const auto lacks = [&engine](uint32_t id) { return engine.LeaderOf(id) == raft::kNoNode; };
+  std::vector<int> positions;
+  return std::ranges::any_of(request.commands, [&](const PeerCommand& one) {
+    if (one.command->route == Route::kSession) return false;
+    const Destination where = FindDestination(engine, *one.command, one.args.args(), &positions);
+    return RunsScript(*one.command) ? std::ranges::any_of(where.of_keys, lacks)
+                                    : std::ranges::any_of(where.Partitions(engine.map()), lacks);
+  });
+}
+
 void RunFar(Client* client, SpreadRequest* request, const ReplyAddress& place, int64_t began_ms,
             absl::AnyInvocable<void(PeerReply reply, bool needs_one_node)> done) {
   Core* const core = client->core;
-  const bool may_block = !request->in_transaction && request->commands[0].command->has(kBlocking);
+  const bool may_block = request->may_block();
   Caller caller = request->of_peer.has_value() ? request->of_peer->caller : CallerOf(*client);
   caller.once = request->once.has_value() ? &*request->once : nullptr;
   caller.waited_ms = core->clock().MonotonicMs() - began_ms;

@@ -14,6 +14,14 @@ namespace holdfast::engine {
 
 // Whether all members know far transactions, and nothing in the request is known to need one node.
 bool MayRunFar(const Core& core, const SpreadRequest& request);
+// Whether it runs near if one node leads its partitions. Where their voters differ, it does so only
+// if it has to: one partition without a majority would stop the others' logs. `needs_one_node`: a
+// far run has said so.
+bool MayRunNear(const Core& core, const SpreadRequest& request, bool needs_one_node);
+// Whether it may wait for keys of a database in memory, which no far run can.
+bool WaitsInMemory(const Core& core, const SpreadRequest& request);
+// Then a far run would hold its other keys while it waits. Of scripts, only declared keys count.
+bool NamesKeyWithoutLeader(const Core& core, const SpreadRequest& request);
 
 // `done` gets the reply, later. PeerReply::NotTogether: the request may run again, as it is then;
 // with `needs_one_node` not far. `place`: of the client's reply. `began_ms`: when it asked;

@@ -74,10 +74,11 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
       EndEarly();
       return Finish(client, PeerReply::Error(request_.may_be_done ? kInDoubt : why));
     }
-    if (FamilyOf(request_.partitions.front()) == PartitionStanding::kGathered && NeedsOneNode()) {
+    if (FamilyOf(request_.partitions.front()) == PartitionStanding::kGathered &&
+        (NeedsOneNode() || WaitsInMemory(*home_, request_))) {
       home_->engine().host().BringTogether(*home_, request_.partitions, /*must=*/true);  // and stay
     }
-    if (!LeadsAll(*home_, request_.partitions) || !MayRunNear()) return GoElsewhere(client);
+    if (!LeadsAll(*home_, request_.partitions) || !IsNear()) return GoElsewhere(client);
     const Router& router = home_->router();
     const auto is_busy = [&router](uint32_t partition) { return router.busy(partition); };
     if (std::any_of(request_.partitions.begin(), request_.partitions.end(), is_busy)) {
@@ -104,14 +105,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     return home_->engine().map().Get(partition).standing->family();
   }
   bool NeedsOneNode() const { return needs_one_node_ || !MayRunFar(*home_, request_); }
-  // Where voters differ, one partition without a majority would stop the others' logs. The node to
-  // which a request that waits is sent can't find out that it has to run near.
-  bool MayRunNear() const {
-    const uint64_t family = FamilyOf(request_.partitions.front());
-    const auto is_alike = [this, family](uint32_t id) { return FamilyOf(id) == family; };
-    return family == 0 || std::ranges::all_of(request_.partitions, is_alike) ||
-           (NeedsOneNode() && !MayBlock());
-  }
+  bool IsNear() const { return MayRunNear(*home_, request_, needs_one_node_); }
 
   void AddCore(uint32_t core) {
     const auto behind = std::lower_bound(cores_.begin(), cores_.end(), core);
@@ -142,7 +136,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     const std::vector<uint32_t>& all = request_.partitions;
     const raft::NodeId leader = engine.LeaderOf(all.front());
     const auto is_led_there = [&](uint32_t id) { return engine.LeaderOf(id) == leader; };
-    const bool together = std::ranges::all_of(all, is_led_there) && MayRunNear();
+    const bool together = std::ranges::all_of(all, is_led_there) && IsNear();
     const Together coming =
         together ? Together::kSoon : engine.host().BringTogether(*home_, all, NeedsOneNode());
     if (coming == Together::kTooLarge) {
@@ -150,16 +144,17 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
       EndEarly();
       return FinishLater(std::string(request_.may_be_done ? kInDoubt : kTooMuchToBorrow));
     }
-    const bool is_far = coming == Together::kNo;
+    const bool is_far =
+        coming == Together::kNo && (AllHaveLeaders() || !NamesKeyWithoutLeader(*home_, request_));
     const bool is_away = together && leader != raft::kNoNode && leader != engine.identity().node_id;
     if (!(is_away || is_far) || !engine.in_cluster()) return WaitForLeaders(client);
     // A request that waits is ended at its client's node.
-    if (request_.of_peer.has_value() && (is_away || MayBlock())) return GiveBack();
+    if (request_.of_peer.has_value() && (is_away || request_.may_block())) return GiveBack();
     if (slot_ == 0 && client->replies.pending_requests() > 0) {
       return WaitForOthers(client);
     }
     is_away_ = true;
-    if (!MayBlock()) {
+    if (!request_.may_block()) {
       Wait(client);
       return is_far ? SendFar(client) : Send(client);
     }
@@ -188,10 +183,6 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     reply.executed = !in_line_;
     reply.may_be_done = request_.may_be_done;
     return reply;
-  }
-
-  bool MayBlock() const {
-    return !request_.in_transaction && request_.commands[0].command->has(kBlocking);
   }
 
   // Takes a place for the reply of a request that waits for keys.
@@ -557,7 +548,8 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     for (Partition* const partition : partitions) partition->holds().NoteNearRuns();
     deadline_ms_ = 0;
     Caller caller = request_.of_peer.has_value() ? request_.of_peer->caller : CallerOf(*client);
-    if (MayBlock() && std::exchange(request_.may_be_done, false) && WasServed(partitions, caller)) {
+    if (request_.may_block() && std::exchange(request_.may_be_done, false) &&
+        WasServed(partitions, caller)) {
       EndWithError(client, std::string(kInDoubt));
       return false;
     }

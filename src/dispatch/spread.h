@@ -48,6 +48,8 @@ struct SpreadRequest {
       answer;
   // Gets the answer instead when another node has run it.
   absl::AnyInvocable<void(Client* client, PeerReply reply)> answer_late;
+
+  bool may_block() const { return !in_transaction && commands[0].command->has(kBlocking); }
 };
 
 // Runs the request, here or at the node that leads its partitions, or far. The client's next

@@ -5,11 +5,12 @@
 // Loop thread of the partitions' core.
 #pragma once
 
+#include <absl/functional/any_invocable.h>
+
 #include <cstdint>
 #include <map>
 #include <vector>
 
-#include "absl/functional/any_invocable.h"
 #include "request/peer_request.h"
 
 namespace holdfast::engine {

@@ -7,6 +7,9 @@
 // The thread that holds the core's turn lock.
 #pragma once
 
+#include <absl/container/flat_hash_map.h>
+#include <absl/functional/function_ref.h>
+
 #include <cstdint>
 #include <deque>
 #include <string>
@@ -14,8 +17,6 @@
 #include <tuple>
 #include <vector>
 
-#include "absl/container/flat_hash_map.h"
-#include "absl/functional/function_ref.h"
 #include "data/effect.h"
 #include "partition/commit_listener.h"
 

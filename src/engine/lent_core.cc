@@ -126,8 +126,12 @@ void LentCore::ContinueLater(Partition* partition) {
 std::vector<Partition*> LentCore::AllPartitions() {
   std::vector<Partition*> all;
   if (!engine_->map().is_divided() || !WhyNoNewRecords().empty()) return all;
+  // See MayRunNear, dispatch/far.h.
+  const uint64_t family = engine_->map().first().standing->family();
+  if (family == PartitionStanding::kGathered) return all;
   for (const uint32_t p : engine_->map().partition_ids()) {
     if (engine_->in_cluster() && !engine_->Leads(p)) return {};
+    if (engine_->map().Get(p).standing->family() != family) return {};
     all.push_back(engine_->CoreOf(p).FindPartition(p));
   }
   return all;

@@ -11,6 +11,8 @@
 // The thread that holds the core's turn lock only, unless a function says otherwise.
 #pragma once
 
+#include <absl/container/flat_hash_map.h>
+
 #include <atomic>
 #include <cstdint>
 #include <memory>
@@ -19,7 +21,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/container/flat_hash_map.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/hlc.h"

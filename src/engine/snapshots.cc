@@ -197,7 +197,9 @@ void Snapshots::Leave(Partition* partition, uint64_t removed_at) {
         if (!status.ok()) Fatal("a store can't be emptied, ending: " + status.message());
       },
       nullptr);
-  Switch(partition, empty, [this, partition, index, removed_at] {
+  const uint32_t in_memory = partition->databases_in_memory();
+  Switch(partition, empty, [this, partition, index, removed_at, in_memory] {
+    partition->HearDatabasesInMemory(in_memory);
     partition->replica()->Leave(removed_at);
     core_->log().RemoveObsolete({{partition->id(), index}});
     LogNotice("{}: lives on other nodes now, and its copy here is deleted", partition->Name());

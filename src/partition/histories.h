@@ -11,11 +11,11 @@
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
+#include <absl/functional/function_ref.h>
 
 #include <cstdint>
 #include <vector>
 
-#include "absl/functional/function_ref.h"
 #include "data/effect.h"
 #include "data/history.h"
 #include "data/past_removal.h"

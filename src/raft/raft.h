@@ -99,6 +99,8 @@ class Group {
   const Membership& membership() const;
   // Whether a change of membership is not complete: it is joint, or its entry is not committed.
   bool changing() const;
+  // The entry that has made the membership; 0: the log doesn't have it.
+  uint64_t membership_index() const;
 
   // What a leader knows of another member; none when it does not lead or there is no such member.
   std::optional<PeerStatus> StatusOf(NodeId peer) const;

@@ -125,8 +125,12 @@ Status EffectRequests::Append(const txn::MergedLog::Step& step, int64_t now_ms, 
       }
     }
     if (switches.empty()) break;
-    if (switches.size() != partitions_.size()) {
-      return Status::Unsupported("databases were emptied or exchanged while its snapshot was made");
+    const auto moves_keys = [](const Switch& one) {
+      return one.next.physical != one.partition->databases.physical;
+    };
+    if (switches.size() != partitions_.size() && std::ranges::any_of(switches, moves_keys)) {
+      return Status::Unsupported(
+          "databases were emptied or exchanged at several leaders, or while its snapshot was made");
     }
     SwitchDatabases(switches);
   }

@@ -129,8 +129,8 @@ std::string_view ReplicaFeeds::WhyNot() const {
     return "NOMASTERLINK too many replicas are being served: try again later";
   }
   if (!engine_->host().Borrow(*core_, engine_->map().partition_ids())) {
-    return "ERR this node needs a copy of each partition for that, and lacks more than "
-           "borrow-max-bytes: raise that option, if the node has the memory and the disk";
+    return "ERR this node needs a copy of each partition for that, and borrow-max-bytes or "
+           "maxmemory leave no room: raise them, if the node has the memory and the disk";
   }
   engine::Partition* const first = core_->FindPartition(engine_->map().first().id);
   if (first->replica()->frozen()) {

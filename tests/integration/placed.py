@@ -68,8 +68,15 @@ def plan(server: Server, partition: int, voters: list[str]):
 
 def move(nodes: list[Server], partition: int, voters: list[Server]) -> None:
     ids = [node_id(each) for each in voters]
-    wait_for("it is planned", lambda: plan(voters[0], partition, ids) == "OK")
-    wait_for("it has moved", lambda: all((partition in copies(each)) == (each in voters) for each in nodes) and places(voters[0])[partition]["voters"] == set(ids))
+
+    def has_moved() -> bool:
+        row = places(voters[0])[partition]
+        # A plan that the meta group's leader had under way may have replaced this one.
+        if row["planned"] != set(ids):
+            plan(voters[0], partition, ids)
+        return row["voters"] == row["planned"] == set(ids) and all((partition in copies(each)) == (each in voters) for each in nodes)
+
+    wait_for("it has moved", has_moved)
     wait_for("it has a leader", lambda: all(raft(each, f"partition_{partition}")["leader"] in ids for each in nodes))
 
 

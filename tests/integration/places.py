@@ -137,9 +137,29 @@ def a_partition_without_a_majority_stops_no_other():
         nodes[1].kill()
         wait_for("it has no leader", lambda: str(c.ask("GET", A)).startswith("CLUSTERDOWN"))
         equal(answer(c, "MSET", B, 5, C, 6, D, 7), "OK")
+        equal(answer(c, "EVAL", f"return redis.call('mget', KEYS[1], '{C}')", 1, B), [b"5", b"6"])
+        equal(answer(c, "EVAL", "return redis.call('mget', unpack(KEYS))", 2, C, D), [b"6", b"7"])
         assert "partition 0" in c.error("CLUSTER", "READY")
         nodes[0].start()
         equal(answer(c, "MGET", A, B, C, D), [b"1", b"5", b"6", b"7"])
+
+
+@test
+def a_script_that_wants_a_partition_without_a_majority_stops_no_other():
+    nodes = placed(size=3, factor=2, partitions=2, cluster_retry_timeout=300)
+    stay(nodes)
+    move(nodes, 0, nodes[:2])
+    move(nodes, 1, nodes[1:])
+    with nodes[1].client() as c, nodes[2].client() as other:
+        for partition in range(2):
+            wait_for("it leads", lambda p=partition: c.ask("CLUSTER", "TRANSFER", p, node_id(nodes[1])) and places(nodes[1])[p]["leader"] == node_id(nodes[1]))
+        nodes[0].kill()
+        c.send("EVAL", f"redis.call('set', KEYS[1], 1) return redis.call('set', '{A}', 1)", 1, D)
+        equal(answer(other, "SET", f"{{{D}}}other", 1), "OK")
+        assert isinstance(c.read(timeout=20), ReplyError)
+        # Its own keys may be held until the other partition can say how it ended.
+        nodes[0].start()
+        assert answer(other, "MGET", A, D) in ([None, None], [b"1", b"1"])
 
 
 @test
@@ -237,6 +257,7 @@ def caches_hear_of_partitions_that_their_node_lacks():
     assert 0 not in copies(outside)
 
 
+@long
 @test
 def a_history_is_read_from_a_borrowed_copy():
     nodes = placed(**BRIEF)
@@ -268,6 +289,34 @@ def what_needs_one_node_has_partitions_gathered_for_a_while():
         equal(c("GET", A), None)
         c("CONFIG", "SET", "dbfilename", "dump.rdb")
         assert "borrow-max-bytes" in c.error("SAVE")
+
+
+@long
+@test
+def partitions_stay_gathered_while_requests_need_that_and_no_longer():
+    nodes = placed(**BRIEF)
+    with nodes[0].client() as c:
+        c("SELECT", 1)
+        answer(c, "FLUSHDB", "MEMORY")
+        answer(c, "MSET", A, 1, B, 1, C, 1, D, 1)
+        until = time.monotonic() + 7
+        while time.monotonic() < until:
+            equal(c("MGET", *KEYS), [b"1"] * 4)
+            time.sleep(0.02)
+        c("SELECT", 0)
+        wait_for("each has its share again", lambda: answer(c, "MSET", A, 1, D, 1) and rests(nodes, 2, [2] * 4))
+
+
+@test
+def no_key_is_evicted_for_a_borrowed_copy():
+    nodes = placed(size=2, factor=1, partitions=2, dbfilename="dump.rdb")
+    with nodes[0].client() as c:
+        c.pipeline([("SET", f"key:{i}", "x" * 100_000) for i in range(300)])
+        wait_for("sizes are known", lambda: sum(row["bytes"] for row in places(nodes[0])) > 25_000_000)
+        used = max(int(each.client().info("memory")["used_memory"]) for each in nodes)
+        c("CONFIG", "SET", "maxmemory", used + 5_000_000, "maxmemory-policy", "allkeys-lru")
+        assert "maxmemory" in c.error("SAVE")
+        equal(c("DBSIZE"), 300)
 
 
 @test
@@ -334,6 +383,7 @@ def archived_logs_bring_a_backup_forward_over_moves():
     equal(content(Server(directory).client()), expected)
 
 
+@long
 @test
 def a_redis_follows_and_is_followed():
     nodes, redis = placed(**BRIEF), Redis()
@@ -343,8 +393,12 @@ def a_redis_follows_and_is_followed():
         wait_for("it has the snapshot", lambda: r.ask("DBSIZE") == 200)
         c("MSET", A, 1, D, 2)
         wait_for("and what follows", lambda: r.ask("MGET", A, D) == [b"1", b"2"])
-        r("REPLICAOF", "NO", "ONE")
         c("FLUSHALL")
+        c("SET", "key:0", "anew")
+        wait_for("also a flush", lambda: r.ask("KEYS", "*") == [b"key:0"])
+        c("MSET", A, 1, D, 2)
+        wait_for("and what follows", lambda: r.ask("MGET", A, D) == [b"1", b"2"])
+        r("REPLICAOF", "NO", "ONE")
         equal(answer(c, "REPLICAOF", "127.0.0.1", redis.port), "OK")
         r("MSET", B, 3, C, 4)
         wait_for("the cluster follows", lambda: c.ask("MGET", *KEYS) == [b"1", b"3", b"4", b"2"])

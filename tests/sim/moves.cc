@@ -108,10 +108,9 @@ void World::Machine::ReportMembers(uint32_t partition, const cluster::PartitionR
   const raft::Group& group = node_->group(partition);
   const raft::Membership& members = group.membership();
   if (group.changing()) return;
-  // The epoch is renewed now and then. A learner may have come and gone between two reports that
-  // arrive, and it can't leave as of an entry before that.
-  const bool renews = known.epoch < group.commit_index() &&
-                      world_->mutant_ != Mutant::kEpochNotRenewed && world_->rng_.Chance(1, 100);
+  // As Cluster::Report.
+  const bool renews =
+      known.epoch < group.membership_index() && world_->mutant_ != Mutant::kEpochNotRenewed;
   if (known.voters == members.voters && known.learners == members.learners && !renews) return;
   if (!ReachesMeta() || world_->rng_.Below(200) < world_->weather_.loss_per_mille) return;
   const cluster::PartitionRecord record{group.commit_index(), members.voters, members.learners, {}};

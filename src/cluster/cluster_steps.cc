@@ -1,0 +1,310 @@
+// What each core of a Cluster does at every tick: it tells that it lives, takes the next step in
+// the groups that it leads, and keeps the meta group's records true.
+#include <algorithm>
+#include <utility>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "cluster/cluster.h"
+#include "cluster/join.h"
+
+namespace holdfast::cluster {
+namespace {
+
+// Between two attempts to bring leaders together.
+constexpr int64_t kTogetherMs = 100;
+// That takes a few milliseconds as a rule. Requests that needn't wait for it do so until leaders
+// have been apart for so long, with no longer a pause between two requests than the other time.
+constexpr int64_t kMostApartMs = 250;
+constexpr int64_t kApartPauseMs = 1000;
+// Between two attempts of this node to hand a partition to the leader of its plan.
+constexpr int64_t kPlannedLeaderMs = 3000;
+// How long a leader may take until it serves.
+constexpr uint64_t kUnreadyMs = 1000;
+
+void LogRefusal(const resp::Reply& reply) {
+  if (reply.is_error()) LogVerbose("the cluster's records were not changed: {}", reply.string);
+}
+
+}  // namespace
+
+void Cluster::TellSigns(const Side& side) {
+  std::vector<replica::GroupSign> groups;
+  for (const auto& partition : side.core->partitions()) {
+    const raft::Group& group = partition->replica()->group();
+    const bool leads = group.role() == raft::Role::kLeader;
+    groups.push_back({partition->id(), leads ? group.term() : 0});
+  }
+  std::vector<raft::NodeId> linked;
+  for (const auto& [id, record] : side.view->nodes) {
+    if (id != node_ && side.core->transport()->Link(id) != nullptr) linked.push_back(id);
+  }
+  signs_.Tell(side.core->number(), SystemClock()->MonotonicMs(), std::move(groups),
+              std::move(linked));
+}
+
+void Cluster::ExchangeSigns(Side* side) {
+  TellSigns(*side);
+  signs_.Take(side->core->number(), [side](raft::NodeId from, const replica::GroupSign& sign) {
+    engine::Partition* const partition = side->core->FindPartition(sign.group);
+    if (partition == nullptr) return;
+    partition->replica()->NoteAlive(from, sign.leads);
+    side->hearsay.Hear(from, sign);
+  });
+}
+
+void Cluster::Tick(Side* side) {
+  ExchangeSigns(side);
+  side->hearsay.Tick(*side->view);
+  rebalancer_.Tick(*side->core);
+  if (!seeds_.empty()) SeekPeers(side);
+  side->switches.Tick(*side->core, *side->view);
+  side->audiences.Tick();
+  const bool disk_hangs = DiskHangs(side);
+  for (const auto& partition : side->core->partitions()) {
+    if (!partition->ready()) {
+      HandOn(side, partition.get(), disk_hangs);
+      const uint64_t removed_at = RemovedAt(node_, partition->id(), *side->view);
+      if (removed_at != 0 && !partition->is_meta()) {
+        side->core->snapshots().Leave(partition.get(), removed_at);
+      }
+      continue;
+    }
+    side->unready_ms.erase(partition->id());
+    Report(side, *partition);
+    Reconcile(side, partition.get(), disk_hangs);
+  }
+  if (side->core->number() != 0) return;
+  LookForOriginal(side);
+  KeepRecords(side);
+  settings_->Tick();
+}
+
+// The others go on without this node's disk for a while, but no longer than what it hasn't written
+// has room in memory. Then all clients of the leader would wait for it.
+bool Cluster::DiskHangs(Side* side) {
+  const storage::Log& log = side->core->log();
+  const int64_t now_ms = side->core->clock().MonotonicMs();
+  const uint64_t durable = log.durable_ticket();
+  if (log.pending_bytes() == 0 || std::exchange(side->durable, durable) != durable) {
+    side->durable_at_ms = now_ms;
+  }
+  return now_ms - side->durable_at_ms >= side->core->config().loop_stall_limit_ms;
+}
+
+void Cluster::Reconcile(Side* side, engine::Partition* partition, bool disk_hangs) {
+  replica::Replica* replica = partition->replica();
+  const raft::Group& group = replica->group();
+  if (group.changing() || group.standing().transferring_to != raft::kNoNode) return;
+  const ReconcileStep step =
+      disk_hangs ? ReconcileStep{{}, Successor(group.membership(), *side->view, StatusIn(group))}
+                 : StepOf(side, partition);
+  if (step.transfer_to != raft::kNoNode) {
+    Transfer(partition, step.transfer_to);
+  } else if (step.change.has_value()) {
+    const raft::Proposal proposal = replica->ChangeMembership(*step.change);
+    LogNotice("{}: members change to voters {}, learners {}: {}", partition->Name(),
+              FormatIds(step.change->voters), FormatIds(step.change->learners),
+              proposal.accepted() ? "proposed" : "not now");
+  }
+}
+
+ReconcileStep Cluster::StepOf(Side* side, engine::Partition* partition) {
+  const View& view = *side->view;
+  const uint32_t id = partition->id();
+  const raft::Group& group = partition->replica()->group();
+  const engine::Config& config = side->core->config();
+  ReconcileStep step;
+  if (!view.plans.Of(id).voters.empty()) {
+    step = NextPlannedStep(node_, id, engine_->map(), group.membership(), view, StatusIn(group));
+  } else if (partition->is_meta() ||
+             !HasMoreNodesThan(view, FactorOf(view, config.replication_factor))) {
+    step = NextStep(node_, id, engine_->map(), group.membership(), view, StatusIn(group));
+  }
+  if (!step.nothing()) return step;
+  step.transfer_to = PlannedLeader(node_, id, group.membership(), view, StatusIn(group));
+  if (step.nothing()) return step;
+  // Each attempt holds up the partition's writes, and that node may hand it on again.
+  const int64_t now_ms = side->core->clock().MonotonicMs();
+  if (now_ms < side->planned_at_ms[id]) return {};
+  side->planned_at_ms[id] = now_ms + (view.plans.IsGathered(id) ? kTogetherMs : kPlannedLeaderMs);
+  return step;
+}
+
+void Cluster::HandOn(Side* side, engine::Partition* partition, bool disk_hangs) {
+  const raft::Group& group = partition->replica()->group();
+  const raft::Standing standing = group.standing();
+  if (standing.role != raft::Role::kLeader) {
+    side->unready_ms.erase(partition->id());
+    return;
+  }
+  uint64_t& unready_ms = side->unready_ms[partition->id()];
+  unready_ms += kTickMs;
+  const bool is_stuck = disk_hangs || (unready_ms >= kUnreadyMs && standing.ready);
+  if (!is_stuck || standing.transferring_to != raft::kNoNode) return;
+  const raft::NodeId next = NextInTurn(node_, group.membership(), *side->view, StatusIn(group));
+  if (next != raft::kNoNode) Transfer(partition, next);
+}
+
+void Cluster::Transfer(engine::Partition* partition, raft::NodeId to) {
+  if (partition->replica()->Transfer(to) != raft::Refusal::kNone) return;
+  LogNotice("{}: hands leadership over to node {}", partition->Name(), FormatId(to));
+}
+
+engine::Together Cluster::BringTogether(const engine::Core& core,
+                                        const std::vector<uint32_t>& partitions, bool must) {
+  using enum engine::Together;
+  Side* const side = sides_[core.number()].get();
+  const int64_t now_ms = side->core->clock().MonotonicMs();
+  if (!side->view->plans.of_partitions.empty()) {
+    return !must ? kNo : rebalancer_.Gather(core, partitions) ? kSoon : kTooLarge;
+  }
+  const bool lacks_leader = std::ranges::any_of(
+      partitions, [this](uint32_t id) { return engine_->LeaderOf(id) == raft::kNoNode; });
+  if (!must && !core.config().rebalance) return lacks_leader ? kSoon : kNo;
+  if (lacks_leader || now_ms - side->apart_at_ms > kApartPauseMs) side->apart_since_ms = now_ms;
+  side->apart_at_ms = now_ms;
+  const engine::Together waits = must || now_ms - side->apart_since_ms < kMostApartMs ? kSoon : kNo;
+  const raft::NodeId to = engine_->map().first().standing->leader();
+  if (now_ms < side->together_at_ms || to == raft::kNoNode) return waits;
+  side->together_at_ms = now_ms + kTogetherMs;
+  for (const uint32_t partition : partitions) {
+    const raft::NodeId leader = engine_->LeaderOf(partition);
+    if (leader == to || leader == raft::kNoNode || side->self->pending() >= kMaxCalls) continue;
+    LogNotice("partition {}: is to be led by node {}, for requests over several partitions",
+              partition, FormatId(to));
+    // When it can't lead yet, the request that wants it asks again.
+    side->self->Call({"CLUSTER", "TRANSFER", std::to_string(partition), FormatId(to)},
+                     [](const resp::Reply&) {});
+  }
+  return waits;
+}
+
+void Cluster::Report(Side* side, engine::Partition& partition) {
+  const raft::Group& group = partition.replica()->group();
+  if (group.changing() || side->self->pending() >= kMaxCalls) return;
+  const raft::Membership& members = group.membership();
+  const PartitionRecord& known = side->view->RecordOf(partition.id());
+  std::vector<raft::NodeId> ready;
+  for (const raft::NodeId id : members.learners) {
+    if (side->view->version < kVersionWithReady) break;
+    const std::optional<raft::PeerStatus> status = group.StatusOf(id);
+    const bool caught_up = status.has_value() && status->active && status->promotable;
+    if (caught_up || Contains(known.ready, id)) ready.push_back(id);
+  }
+  // A learner that came and went between two reports can't leave as of the first.
+  if (known.voters == members.voters && known.learners == members.learners &&
+      known.ready == ready && known.epoch >= group.membership_index()) {
+    return;
+  }
+  std::vector<std::string> report = {"CLUSTER",
+                                     "SETPARTITION",
+                                     std::to_string(partition.id()),
+                                     std::to_string(group.commit_index()),
+                                     FormatIds(members.voters),
+                                     FormatIds(members.learners)};
+  if (!ready.empty()) report.push_back(FormatIds(ready));
+  side->self->Call(std::move(report), LogRefusal);
+}
+
+uint16_t Cluster::CommonVersion(const Side& side) const {
+  uint16_t common = replica::kProtocolMax;
+  for (const auto& [id, record] : side.view->nodes) {
+    if (id == node_ || record.state == NodeState::kRemoved) continue;
+    const replica::PeerLink* link = side.core->transport()->Link(id);
+    if (link == nullptr) return 0;
+    common = std::min(common, link->peer().protocol_max);
+  }
+  return common;
+}
+
+bool Cluster::HasArrived(raft::NodeId node, const Side& side) const {
+  const View& view = *side.view;
+  const PartitionRecord& meta = view.RecordOf(engine_->map().meta().id);
+  if (!Contains(meta.voters, node) && !Contains(meta.ready, node)) return false;
+  return std::ranges::all_of(engine_->map().group_ids(), [&](uint32_t id) {
+    const std::vector<raft::NodeId>& voters = view.RecordOf(id).voters;
+    if (!view.plans.has_places()) return Contains(voters, node);
+    return view.plans.reports.contains(node) && voters.size() >= view.plans.Of(id).voters.size();
+  });
+}
+
+bool Cluster::IsNowhere(raft::NodeId node, const View& view) const {
+  return std::ranges::all_of(engine_->map().group_ids(), [&](uint32_t id) {
+    return !view.RecordOf(id).voters.empty() && !view.RecordOf(id).Has(node);
+  });
+}
+
+void Cluster::NameForerunner(Side* side) {
+  for (const auto& [id, record] : side->view->nodes) {
+    if (id == node_ || id == forerunner_ || !record.present()) continue;
+    if (record.cluster_address != credentials_.self.cluster_address) continue;
+    forerunner_ = id;
+    LogWarning(
+        "node {} was at this address before. This one will vote in its place. If its data is lost: "
+        "CLUSTER REMOVENODE {}",
+        FormatId(id), FormatId(id));
+  }
+}
+
+void Cluster::LookForOriginal(Side* side) {
+  const std::string& copied = side->core->transport()->copied();
+  // Who was linked in this run is the original, whatever others say after a pause.
+  side->copied_ms = copied.empty() || side->linked ? 0 : side->copied_ms + kTickMs;
+  if (side->copied_ms < kCopiedMs) return;
+  const Status marked = engine_->MarkCopied(copied);
+  if (!marked.ok()) LogWarning("{}", marked.message());
+  Fatal("this data directory was copied: " + copied +
+        ". Delete this one, and let the node join with an empty directory");
+}
+
+NodeRecord Cluster::OwnRecord(const Side& side) const {
+  const engine::Config& config = side.core->config();
+  NodeRecord own;
+  own.cluster_address = credentials_.self.cluster_address;
+  own.client_address = ClientAddress(config);
+  if (side.view->version >= kVersionWithTlsPort && config.port != 0) {
+    own.tls_port = static_cast<uint16_t>(config.tls_port);
+  }
+  return own;
+}
+
+void Cluster::KeepRecords(Side* side) {
+  if (side->self->pending() > 0) return;
+  const View& view = *side->view;
+  const NodeRecord* own = view.Find(node_);
+  if (own != nullptr && own->state == NodeState::kJoining) NameForerunner(side);
+  engine::Partition* meta = &engine_->meta();
+  // The founder adds its own record. Every node corrects its address there when it has changed.
+  const bool unknown = own == nullptr && meta->ready();
+  if (unknown && view.nodes.empty() && !view.plans.is_new) {
+    side->self->Call({"CLUSTER", "SETPLACE", "0", std::string(kNewClusterKey), PlaceValue()},
+                     LogRefusal);
+  }
+  NodeRecord wanted = OwnRecord(*side);
+  if (own != nullptr) wanted.state = own->state;
+  if (unknown || (own != nullptr && own->present() && *own != wanted)) {
+    std::vector<std::string> call = {"CLUSTER", "ADDNODE", FormatId(node_), wanted.cluster_address,
+                                     wanted.client_address};
+    if (wanted.tls_port != 0) call.push_back(std::to_string(wanted.tls_port));
+    side->self->Call(std::move(call), LogRefusal);
+    return;
+  }
+  if (!meta->ready()) return;
+  if (view.version < replica::kProtocolMax) {
+    const uint16_t common = CommonVersion(*side);
+    if (common > view.version) {
+      side->self->Call({"CLUSTER", "SETVERSION", std::to_string(common)}, LogRefusal);
+      return;
+    }
+  }
+  for (const auto& [id, record] : view.nodes) {
+    if (record.state == NodeState::kJoining && HasArrived(id, *side)) {
+      side->self->Call({"CLUSTER", "SETNODE", FormatId(id), "member"}, LogRefusal);
+    } else if (record.state == NodeState::kLeaving && IsNowhere(id, view)) {
+      side->self->Call({"CLUSTER", "SETNODE", FormatId(id), "removed"}, LogRefusal);
+    }
+  }
+}
+
+}  // namespace holdfast::cluster
