@@ -9,11 +9,12 @@ import time
 
 from backups import ARCHIVE, archived, restore, run, take
 from far_loads import KEYS, PARTITIONS, A, B, Bank, C, D, far, random_command, transaction, wait_blocked, whole, whole_partitions
-from harness import ReplyError, Server, equal, long, main, scaled, temp_dir, test, wait_for, working
+from harness import ReplyError, Server, equal, long, main, ports, scaled, temp_dir, test, wait_for, working
 from nodes import cluster, members, node, node_id, others, raft, voters
 from placed import copies, move, placed, places, plan, rests, shares, without
 from redis_servers import Redis, content, import_data
 from resp import Push
+from web import get
 
 HOUR = 3_600_000
 BRIEF = {"rebalance_period": 100}  # borrowed copies go after three seconds
@@ -142,6 +143,22 @@ def a_partition_without_a_majority_stops_no_other():
         assert "partition 0" in c.error("CLUSTER", "READY")
         nodes[0].start()
         equal(answer(c, "MGET", A, B, C, D), [b"1", b"5", b"6", b"7"])
+
+
+@test
+def a_node_without_a_copy_tells_of_the_partition_over_http():
+    nodes = placed(size=3, factor=1, partitions=1, own=lambda _: {"http_port": ports.take()})
+    outside = without(nodes, 0)
+    [holder] = [each for each in nodes if copies(each)]
+    port = outside.options["http_port"]
+
+    def told() -> tuple[int, bool]:
+        return get(port, "/readyz")[0], 'holdfast_server_has_leader{partition="0"} 1' in get(port, "/metrics")[2]
+
+    wait_for("it is ready", lambda: told() == (200, True))
+    equal(raft(outside)["leader"], node_id(holder), "which the console shows")
+    holder.kill()
+    wait_for("it is not", lambda: told() == (503, False))
 
 
 @test
@@ -399,6 +416,7 @@ def a_redis_follows_and_is_followed():
         c("MSET", A, 1, D, 2)
         wait_for("and what follows", lambda: r.ask("MGET", A, D) == [b"1", b"2"])
         r("REPLICAOF", "NO", "ONE")
+        c("FLUSHALL")
         equal(answer(c, "REPLICAOF", "127.0.0.1", redis.port), "OK")
         r("MSET", B, 3, C, 4)
         wait_for("the cluster follows", lambda: c.ask("MGET", *KEYS) == [b"1", b"3", b"4", b"2"])
