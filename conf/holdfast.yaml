@@ -289,10 +289,37 @@ loop-stall-limit: 10000
 # 3600000; CONFIG SET)
 cluster-retry-timeout: 2000
 
-# Whether partitions that a request uses together come to one leader, where such requests are
-# quickest. no: leaders stay where they are, so that several nodes share the load, and the request
-# runs as a far transaction. (CONFIG SET, for the whole cluster)
+# How many nodes have each partition. More nodes than that share data and load. 0: five, but all
+# nodes in a cluster that 0.2.0 or an earlier release has founded. (nodes; 0 to 15; CONFIG SET, for
+# the whole cluster)
+replication-factor: 0
+
+# A name for the nodes that may fail together with this one, such as a rack or a data center. A
+# partition has no two copies in one zone while there are others. (CONFIG SET)
+zone: ""
+
+# This node's share of the partitions: one of weight 2 gets twice as much as one of weight 1. (1 to
+# 100; CONFIG SET)
+weight: 1
+
+# When a node can't be reached for this long, its partitions are copied to nodes that don't have
+# them. 0: only after CLUSTER REMOVENODE. (seconds; 0 to 31536000; CONFIG SET, for the whole
+# cluster)
+replace-after: 600
+
+# How much is copied to a node, at most, that needs partitions which it doesn't have: for a snapshot
+# file, a Redis that follows, the past of a history, or a request that needs one leader. It needs
+# the memory and the disk for that. (bytes; CONFIG SET, for the whole cluster)
+borrow-max-bytes: 1gb
+
+# Whether partitions and their leaders move by themselves: apart until each node has its share, and
+# together where requests use them together. no: only nodes that are gone are replaced. (CONFIG SET,
+# for the whole cluster)
 rebalance: yes
+
+# How often a node measures its load. Leaders move by the mean of 30 periods, and a copy that was
+# borrowed stays for 6. (milliseconds; 50 to 3600000; CONFIG SET, for the whole cluster)
+rebalance-period: 10000
 
 # How a node makes sure that a read sees every write acknowledged before it: quorum: a majority
 # confirms, after the read has arrived, that the leader still leads; lease: the leader answers by
