@@ -122,8 +122,9 @@ void Backups::Begin(std::optional<int64_t> since_ms,
     };
     engine_->Gather<uint64_t>(*core_, ClientKeysOf, std::move(counted));
   };
-  const auto elsewhere = [this, views](size_t position, raft::NodeId node, uint64_t holder) {
-    (*views)[position] = far_views_.Open(node, holder, engine_->map().groups()[position].id);
+  const auto elsewhere = [this, views](size_t position, raft::NodeId node, uint64_t holder,
+                                       uint64_t index) {
+    (*views)[position] = far_views_.Open(node, holder, engine_->map().groups()[position].id, index);
   };
   // Only this node's own logs could be given out.
   cluster::SeeOneMoment(self_.get(), see, std::move(seen),
@@ -253,6 +254,7 @@ bool Backups::Abort(std::string why) {
   if (run_ == nullptr || run_->aborted) return false;
   run_->why_aborted = std::move(why);
   run_->aborted = true;
+  far_views_.Abort();
   // Else whoever has it finds out.
   if (!run_->busy) End(run_, Outcome(*run_, Status::Ok()));
   return true;

@@ -23,6 +23,7 @@ constexpr std::chrono::milliseconds kAskAgain(100);
 
 struct FarViews::Asked {
   raft::NodeId node = raft::kNoNode;
+  uint64_t index = 0;
   std::atomic<bool> is_over{false};
   std::mutex mutex;
   std::condition_variable answered;
@@ -42,7 +43,9 @@ class FarViews::Records final : public GroupRecords {
     std::optional<Message>& answer = asked_->answer;
     const auto is_answered = [&] { return answer.has_value() && answer->block == block_; };
     do {
-      if (*stopped_ || SystemClock()->MonotonicMs() > until_ms) return Failure("doesn't answer");
+      if (*stopped_ || asked_->is_over || SystemClock()->MonotonicMs() > until_ms) {
+        return Failure("doesn't answer");
+      }
       views_->core_->PostFromAnyThread(
           [views = views_, node = asked_->node, question] { views->Send(node, question); });
     } while (!asked_->answered.wait_for(lock, kAskAgain, is_answered));
@@ -51,6 +54,8 @@ class FarViews::Records final : public GroupRecords {
       chunk->append(answer->bytes);
       return true;
     }
+    // The request for the view may have been repeated.
+    if (answer->index != asked_->index) return Failure("has a view of another moment");
     about_ = {{answer->index, answer->term}, answer->revision, answer->bytes};
     return false;
   }
@@ -99,12 +104,17 @@ void FarViews::DropViewsOf(uint32_t partition) {
   }
 }
 
-std::unique_ptr<GroupRecords> FarViews::Open(raft::NodeId node, uint64_t holder,
-                                             uint32_t partition) {
+std::unique_ptr<GroupRecords> FarViews::Open(raft::NodeId node, uint64_t holder, uint32_t partition,
+                                             uint64_t index) {
   const auto asked = asked_[{holder, partition}] = std::make_shared<Asked>();
   asked->node = node;
+  asked->index = index;
   Watch();
   return std::make_unique<Records>(this, Name(holder, partition), asked);
+}
+
+void FarViews::Abort() {
+  for (const auto& [name, asked] : asked_) asked->is_over = true;
 }
 
 void FarViews::Send(raft::NodeId to, const Message& message) {

@@ -39,10 +39,14 @@ class FarViews {
   void DropViewsOf(uint32_t partition);
 
   // ---- At the backup's node.
-  // What `node` keeps. It blocks the thread that reads it, which must be no core's.
-  std::unique_ptr<GroupRecords> Open(raft::NodeId node, uint64_t holder, uint32_t partition);
+  // What `node` keeps as of entry `index`. It blocks the thread that reads it, which must be no
+  // core's.
+  std::unique_ptr<GroupRecords> Open(raft::NodeId node, uint64_t holder, uint32_t partition,
+                                     uint64_t index);
 
   void OnItem(raft::NodeId from, std::string_view bytes);
+  // Whoever reads what other nodes keep gives up.
+  void Abort();
   // The core is about to end.
   void Stop() { *stopped_ = true; }
 

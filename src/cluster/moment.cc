@@ -140,7 +140,7 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
     for (size_t i = 0; i < positions_.size(); ++i) {
       const uint32_t id = engine_->map().groups()[i].id;
       if (keepers_[i] != raft::kNoNode) {
-        elsewhere_(i, keepers_[i], holder_);
+        elsewhere_(i, keepers_[i], holder_, positions_[i].index);
         ++seen_;  // never the last one: this node has the meta group
         continue;
       }
@@ -176,7 +176,8 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
     }
     over_ = true;
     LetStoresGo([self = shared_from_this()] {
-      self->core_->RunAfter(kPauseMs, [self] {
+      // Nodes that began at the same time don't meet again.
+      self->core_->RunAfter(kPauseMs / 2 + self->holder_ % kPauseMs, [self] {
         // A store may still be looked at.
         std::make_shared<Attempt>(self->asker_, self->number_ + 1, self->see_, self->elsewhere_,
                                   std::move(self->done_))

@@ -16,6 +16,7 @@
 
 #include "base/status.h"
 #include "dispatch/internal_client.h"
+#include "raft/types.h"
 #include "storage/store.h"
 
 namespace holdfast::cluster {
@@ -31,8 +32,9 @@ using SeeStore = std::function<Status(size_t position, std::shared_ptr<storage::
 void BorrowAll(engine::Core* core, absl::AnyInvocable<void(const Status&)> done);
 
 // Instead of that for a partition that this node has no copy of: `node` keeps a view of its store
-// under this name (backup/far_views.h). On core 0.
-using SeeElsewhere = std::function<void(size_t position, raft::NodeId node, uint64_t holder)>;
+// under this name, as of this entry (backup/far_views.h). On core 0.
+using SeeElsewhere =
+    std::function<void(size_t position, raft::NodeId node, uint64_t holder, uint64_t index)>;
 
 // `done` runs when all stores were looked at, or gets why not. `asker` asks the leaders. Without
 // `elsewhere` this node needs all partitions: see BorrowAll.

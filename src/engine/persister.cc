@@ -524,7 +524,9 @@ bool Persister::HoldStores(uint64_t holder, const Partition* only) {
     return only == nullptr || slot.partition == only;
   };
   for (const auto& slot : slots_) {
-    if (is_meant(*slot) && (slot->store == nullptr || slot->hold.has_value())) return false;
+    // A rebuild waits for a write, and its partition answers nobody until then.
+    const bool is_taken = slot->hold.has_value() || slot->rebuild.has_value();
+    if (is_meant(*slot) && (slot->store == nullptr || is_taken)) return false;
   }
   for (auto& slot : slots_) {
     if (is_meant(*slot)) slot->hold.emplace(Slot::Hold{holder, {}, nullptr});

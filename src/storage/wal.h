@@ -190,7 +190,8 @@ struct WalIdentity {
 // Removing a segment must never bring back an entry that it had replaced. Example: segment 1 holds
 // index 10 to 12 of term 1, segment 2 replaces 10 by one of term 2, and 10 is applied. Were segment
 // 2 removed while segment 1 stays, replay would find 11 and 12 of term 1. So a segment goes only if
-// no older segment that stays holds entries of the same partitions above the applied index.
+// no older segment that stays holds entries of the same partitions above the applied index, or at
+// it: by the term that it finds there, replay tells whether the entries behind belong to the store.
 //
 // The segments that stay may begin with entries whose predecessors are gone. Example: segment 1
 // ends with index 30 of term 1, segment 2 holds 31 of term 1 and then 29 of term 2, and 28 is

@@ -227,14 +227,17 @@ Status RemoveSegments(FileSystem* fs, const std::string& directory, const std::s
                       std::vector<WalSegment>* segments, const AppliedIndexes& applied,
                       absl::FunctionRef<uint64_t(uint32_t partition)> kept_above,
                       absl::FunctionRef<Status(const WalSegment&)> remove) {
-  // Partitions with entries above their applied index in an older segment that stays.
+  // Partitions with entries at their applied index, or above it, in an older segment that stays.
   absl::flat_hash_set<uint32_t> kept;
+  const auto reaches = [](uint64_t highest, uint64_t index) {
+    return highest > 0 && highest >= index;
+  };
   for (auto segment = segments->begin(); segment != segments->end();) {
     const bool removable =
         std::all_of(segment->ranges.begin(), segment->ranges.end(), [&](const auto& entry) {
           const uint64_t index = AppliedIndex(applied, entry.first);
           return entry.second.live <= index && !kept.contains(entry.first) &&
-                 kept_above(entry.first) <= index;
+                 !reaches(kept_above(entry.first), index);
         });
     if (removable) {
       if (outbox.empty()) {
@@ -248,7 +251,7 @@ Status RemoveSegments(FileSystem* fs, const std::string& directory, const std::s
       continue;
     }
     for (const auto& [partition, range] : segment->ranges) {
-      if (range.highest > AppliedIndex(applied, partition)) kept.insert(partition);
+      if (reaches(range.highest, AppliedIndex(applied, partition))) kept.insert(partition);
     }
     ++segment;
   }

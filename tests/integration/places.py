@@ -366,6 +366,24 @@ def backups_are_of_one_moment_also_when_two_nodes_make_one():
         bank.check(Server(restore(backup)[0]).client(), is_whole=False)
 
 
+@test
+def a_backup_holds_up_no_script_that_is_undone():
+    nodes = placed(size=2, factor=1, partitions=2)
+    [own] = [each for each in nodes if 0 in copies(each)]
+    runs = []
+    with own.client() as c, own.client() as writer:
+
+        def script():
+            writer("SET", f"{{{A}}}large", random.randbytes(200_000))
+            # A script that was seen before is known to want the other partition.
+            runs.append(answer(writer, "EVAL", f"redis.call('incr', KEYS[1]) return redis.call('incr', '{D}') -- {len(runs)}", 1, A))
+
+        with working(script):
+            wait_for("scripts run", lambda: runs)
+            for _ in range(5):
+                c("BACKUP", "CLOSE", c("BACKUP", "OPEN")[0])
+
+
 @long
 @test
 def a_backup_fails_when_a_node_with_one_of_its_partitions_dies():

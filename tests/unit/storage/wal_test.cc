@@ -427,6 +427,28 @@ TEST_CASE("a new segment stays while an old boot's one holds what it replaced") 
   CHECK(writer->segments() == 1);
 }
 
+TEST_CASE("the entry at the applied index stays while one that it has replaced does") {
+  SimFileSystem fs;
+  MakeDataDirectory(&fs);
+  auto writer = MustCreate(&fs, 1, 0, SmallSegments());
+  for (uint64_t i = 1; i <= 4; ++i) REQUIRE(writer->Append(Entry(1, 1, i, "old")).ok());
+  REQUIRE(writer->Append(Entry(5, 1, 1, "keeps the segment")).ok());
+  SUBCASE("in the same boot") {}
+  SUBCASE("in the next") {
+    writer = nullptr;
+    writer = MustCreate(&fs, 2, 0, SmallSegments(MustRecover(&fs, 2, nullptr).old_segments));
+  }
+  const std::string filler(1000, 'f');
+  REQUIRE(writer->Append(Entry(1, 2, 4, filler)).ok());
+  REQUIRE(writer->Append(Entry(1, 2, 5, filler)).ok());
+  const size_t before = SegmentFiles(fs).size();
+  REQUIRE(before == 3);
+  REQUIRE(writer->RemoveObsolete({{1, 4}}).ok());
+  CHECK(SegmentFiles(fs).size() == before);
+  REQUIRE(writer->RemoveObsolete({{5, 1}}).ok());
+  CHECK(SegmentFiles(fs).size() == 1);
+}
+
 TEST_CASE("P14 another node's segment, a newer format, a newer boot are refused") {
   SimFileSystem fs;
   MakeDataDirectory(&fs);
