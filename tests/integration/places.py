@@ -6,6 +6,7 @@
 import random
 import signal
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from backups import ARCHIVE, archived, restore, run, take
 from far_loads import KEYS, PARTITIONS, A, B, Bank, C, D, far, random_command, transaction, wait_blocked, whole, whole_partitions
@@ -357,12 +358,11 @@ def backups_and_snapshot_files_have_everything():
 @test
 def backups_are_of_one_moment_also_when_two_nodes_make_one():
     nodes = placed(cores=2)
-    bank, backups = Bank(nodes, 12, lenient=True), []
-    with working(*bank.works()):
+    bank = Bank(nodes, 12, lenient=True)
+    with working(*bank.works()), ThreadPoolExecutor() as pool:
         wait_for("transfers go on", lambda: bank.done > 10)
-        with working(*[lambda each=each: backups.append(take(each)) for each in nodes[:2]]):
-            wait_for("some backups", lambda: len(backups) >= 3)
-    for backup in backups[:3]:
+        backups = [backup for _ in range(2) for backup in pool.map(take, nodes[:2])]
+    for backup in backups:
         bank.check(Server(restore(backup)[0]).client(), is_whole=False)
 
 
