@@ -236,7 +236,8 @@ TEST_CASE("every row of a data command is complete") {
     CHECK((has_keys || names_history) ==
           (row.route == Route::kKeys || row.route == Route::kSpread));
     CHECK((row.merge != engine::Merge::kNone) ==
-          (row.route == Route::kSpread || row.route == Route::kEveryPartition));
+          (row.route == Route::kSpread || row.route == Route::kEveryPartition ||
+           (row.runs_in_each && !row.has(engine::kWrite))));
     if (row.name != "revision") CHECK(row.arity * (row.arity < 0 ? -1 : 1) > row.keys.first);
     CHECK((row.keys.flags != 0) == has_keys);
     CHECK((row.more_keys.flags != 0) == (row.more_keys.kind != KeySpec::Kind::kNone));

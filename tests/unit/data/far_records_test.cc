@@ -58,7 +58,8 @@ TEST_CASE("records of far transactions have these bytes") {
   CHECK(DecidedName(0x0102, {3, 4}) == "\1\2decided\0\0\0\0\0\0\0\3\0\0\0\0\0\0\0\4"s);
   CHECK(FootingName(0, 5) == "\0\0stands on\0\0\0\5"s);
   CHECK(EncodeDecided({9, {1, 2}}) == "\1\11\2\1\2");
-  CHECK(EncodePrepared({1, 9, {7}}, {"e", {{0, "k", 2, 3}}, {}}) == "\1\1\11\1\7\1e\1\0\1k\2\3\0"s);
+  CHECK(EncodePrepared({1, 9, {7}}, {"e", {{0, "k", 2, 3}}, {}, 5}) ==
+        "\1\1\11\1\7\1e\1\0\1k\2\3\0\5"s);
   CHECK(!IsSoundFarRecord(PreparedName(0, {3, 4}), "\1\1\11"));
 }
 

@@ -129,7 +129,8 @@ TEST_CASE("databases of all partitions change at once") {
                          PieceOf(1, {put("b", 0), change(same), put("d", 0)})}) ==
         "MULTI | SELECT 0 | SET a x | SET b x | FLUSHDB | SET c x | SET d x | EXEC");
   std::string bytes;
-  CHECK_FALSE(requests.Append({PieceOf(1, {change(same)})}, 1000, &bytes).ok());
+  CHECK((requests.Append({PieceOf(1, {change(same)})}, 1000, &bytes).ok() && bytes.empty()));
+  CHECK_FALSE(requests.Append({PieceOf(1, {change(emptied)})}, 1000, &bytes).ok());
 }
 
 TEST_CASE("a field that expires goes on doing so") {
