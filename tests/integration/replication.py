@@ -159,8 +159,8 @@ def without_a_majority_only_local_reads_are_answered():
     with nodes[0].client() as c:
         c("SET", "k", "old")
     with local.client() as c:
-        wait_for("it has the write", lambda: c("GET", "k") == b"old")
-        assert follower_reads(local) > 0
+        # Until it has a copy, it asks the leader.
+        wait_for("it answers by itself", lambda: c("GET", "k") == b"old" and follower_reads(local) > 0)
     for each in nodes[1:]:
         pause(each)
     nodes[0].kill()
