@@ -26,7 +26,8 @@ prove nothing. The rules:
   - a call within the certain time sees it; what was seen to be over never comes back
   - at no time are more holders certain than the smallest of their limits
   - the tokens of a lock rise, and each is for one owner
-  - the keys of a session are all there or all gone
+  - the keys of a session are all there or all gone. With several partitions those of one that runs out go partition by
+    partition (docs/commands.md), so that holds while it is promised, and after it was closed
 """
 
 from collections import defaultdict
@@ -110,15 +111,18 @@ class Span:
 class History:
     """Spans out of the calls, whatever their order."""
 
-    def __init__(self, lines: list[str]):
+    def __init__(self, lines: list[str], partitions: int):
         self.sessions: dict[str, Span] = {}
         self.grants: dict[str, dict[str, Span]] = defaultdict(dict)  # by lock and token
         self.asked: dict[tuple[str, str], int] = {}  # when an owner asked first
         self.faults: list[str] = []
+        self.looks: list[Call] = []
         for line in lines:
             call = Call(line)
             if call.outcome != "failed":
                 getattr(self, "_" + call.operation.replace("-", "_"))(call)
+        for call in self.looks:
+            self._judge_look(call, partitions)
 
     def _session(self, name: str) -> Span:
         return self.sessions.setdefault(name, Span(f"session {name}"))
@@ -186,11 +190,17 @@ class History:
         self._session(call.key).end(call)
 
     def _exist(self, call: Call) -> None:
-        if call.outcome != "ok":
+        if call.outcome == "ok":
+            self.looks.append(call)
+
+    def _judge_look(self, call: Call, partitions: int) -> None:
+        session = self._session(call.key)
+        closed = any(ending.result == "1" and ending.start < call.end for ending in session.endings)
+        if partitions > 1 and call.result != "0" and call.end > session.promised and not closed:
             return
         if call.result not in ("0", call.arguments[0]):
             self.faults.append(f"session {call.key} ended in part\n{call.line}")
-        self._session(call.key).tell(call, call.result != "0")
+        session.tell(call, call.result != "0")
 
 
 def check_crowds(grants: list[Span]) -> list[str]:
@@ -224,9 +234,9 @@ def check_tokens(grants: list[tuple[int, Span]]) -> list[str]:
     return faults
 
 
-def check(lines: list[str]) -> tuple[list[str], int]:
+def check(lines: list[str], partitions=1) -> tuple[list[str], int]:
     """What is against the rules, and how many grants there were."""
-    history = History(lines)
+    history = History(lines, partitions)
     faults, count = history.faults, 0
     for session in history.sessions.values():
         faults += session.check()

@@ -319,6 +319,14 @@ class LockRulesTest(unittest.TestCase):
             with self.subTest(name):
                 self.assertEqual(run.lock_rules.check(lock_histories.lines_of(history))[0], [])
 
+    def test_only_a_session_that_runs_out_ends_partition_by_partition(self):
+        def faults(calls: str) -> list[str]:
+            return run.lock_rules.check(lock_histories.lines_of(f"\ns a 0 1 ok open 100 = 1\n{calls}"), partitions=4)[0]
+
+        self.assertEqual(faults("s b 200 201 ok exist 3 = 2"), [])
+        self.assertTrue(faults("s b 50 51 ok exist 3 = 2"))
+        self.assertTrue(faults("s a 190 210 ok close = 1\ns b 200 201 ok exist 3 = 2"))
+
 
 class HistoryRulesTest(unittest.TestCase):
     def test_what_is_wrong_is_rejected(self):

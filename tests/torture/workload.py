@@ -26,7 +26,7 @@ from lock_load import LockUser, SessionUser  # noqa: E402
 from resp import Client, Closed, ReplyError  # noqa: E402
 
 FULL = ("MISCONF", "EXECABORT Transaction discarded because of: MISCONF")
-NOT_APPLIED = ("TRYAGAIN", "CLUSTERDOWN", "NOTLEADER", "LOADING", "READONLY", *FULL)
+NOT_APPLIED = ("TRYAGAIN", "CLUSTERDOWN", "NOTLEADER", "LOADING", "READONLY", "EXECABORT Transaction discarded because of: TRYAGAIN", *FULL)
 ANSWERS = ("NOTOWNER", "LOCKLOST", "NOSESSION", "GONE", FUTURE)  # errors that say how it is
 REPLY_TIMEOUT_S = 5
 LEASE_MS = 300
