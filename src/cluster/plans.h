@@ -3,8 +3,8 @@
 //
 //   name                value        written by
 //   place/plan/<n>      Plan         the meta group's leader
-//   place/apart         -            the same: leaders share the load also where voters are the
-//   same place/new           -            the founder: replication-factor counts without being set
+//   place/apart         -            the same: leaders are spread even among the same voters
+//   place/new           -            the founder: replication-factor counts without being set
 //   place/node/<id>     NodeReport   that node
 //   place/bytes/<n>     a number     the partition's leader
 //   place/borrow/<id>   partitions   that node, which needs copies of them; it expires

@@ -121,16 +121,21 @@ void ReplicaFeeds::Listen(bool on, absl::AnyInvocable<void()> then) {
 }
 
 std::string_view ReplicaFeeds::WhyNot() const {
+  if (const std::string_view why = WhyNotHere(); !why.empty()) return why;
+  if (!engine_->host().Borrow(*core_, engine_->map().partition_ids())) {
+    return "ERR this node needs a copy of each partition for that, and borrow-max-bytes or "
+           "maxmemory leave no room: raise them, if the node has the memory and the disk";
+  }
+  return {};
+}
+
+std::string_view ReplicaFeeds::WhyNotHere() const {
   // Beside old nodes FLUSHDB comes to each partition at another moment.
   if (engine_->map().is_divided() && !core_->WhyNoNewRecords().empty()) {
     return core_->WhyNoNewRecords();
   }
   if (feeds_.size() >= kMostFeeds || (thread_ != nullptr && thread_->pending() >= kMostFeeds)) {
     return "NOMASTERLINK too many replicas are being served: try again later";
-  }
-  if (!engine_->host().Borrow(*core_, engine_->map().partition_ids())) {
-    return "ERR this node needs a copy of each partition for that, and borrow-max-bytes or "
-           "maxmemory leave no room: raise them, if the node has the memory and the disk";
   }
   engine::Partition* const first = core_->FindPartition(engine_->map().first().id);
   if (first->replica()->frozen()) {
@@ -153,7 +158,7 @@ engine::Client* ReplicaFeeds::ClientOf(const Feed& feed) const {
 }
 
 std::string ReplicaFeeds::Start(engine::Client* client) {
-  CHECK(client->core == core_ && WhyNot().empty());
+  CHECK(client->core == core_ && WhyNotHere().empty());
   if (client->replica == nullptr) client->replica = std::make_unique<engine::ReplicaState>();
   client->replica->fed = true;
   auto feed = std::make_shared<Feed>();

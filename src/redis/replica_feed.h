@@ -76,6 +76,9 @@ class ReplicaFeeds {
   void Stop();
 
  private:
+  // Without the room for copies, which other cores may take at any moment.
+  std::string_view WhyNotHere() const;
+
   // What a core commits, for as long as there are replicas.
   class Tap final : public engine::CommitListener {
    public:

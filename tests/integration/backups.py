@@ -43,14 +43,14 @@ def moment() -> str:
     return now
 
 
-def archived(*servers: Server) -> None:
-    """All that they have written so far is in the archive."""
+def archived(*servers: Server, write=()) -> None:
+    """All that they have written so far is in the archive. `write`: one that each of them logs, where they lack partitions."""
     for server in servers:
         archive = Path(server.options["log_archive_dir"])
         time.sleep(0.02)
         begun = time.time() - 0.01  # the clock of files is that much behind
         with server.client() as c:
-            c("SET", "last", random.random())
+            c(*(write or ("SET", "last", random.random())))
             own = archive / c("CLUSTER", "MYID").decode()
         wait_for(
             "the log is archived",

@@ -307,6 +307,7 @@ def what_needs_one_node_has_partitions_gathered_for_a_while():
         equal(c("GET", A), None)
         c("CONFIG", "SET", "dbfilename", "dump.rdb")
         assert "borrow-max-bytes" in c.error("SAVE")
+        assert "borrow-max-bytes" in c.error("SYNC")
 
 
 @long
@@ -399,6 +400,7 @@ def a_backup_fails_when_a_node_with_one_of_its_partitions_dies():
     take(nodes[0])
 
 
+@long
 @test
 def archived_logs_bring_a_backup_forward_over_moves():
     archive = temp_dir()
@@ -410,10 +412,8 @@ def archived_logs_bring_a_backup_forward_over_moves():
             move(nodes, 0, others(nodes, nodes[i]))
             answer(c, "MSET", *(word for key in KEYS for word in (f"{{{key}}}{i}", i)))
         expected = content(c)
-    for _ in range(2):
-        with nodes[0].client() as c:
-            c("MSET", *(word for key in KEYS for word in (f"{{{key}}}0", 0)))
-        time.sleep(1.2)  # log-archive-interval
+    # It changes no value. Twice, since a log ends before a transaction that the other logs don't show whole.
+    archived(*nodes, *nodes, write=("MSET", *(word for key in KEYS for word in (f"{{{key}}}0", 0))))
     directory, _ = restore(backup, "--until", "latest", "--log-archive-dir", archive)
     equal(content(Server(directory).client()), expected)
 
