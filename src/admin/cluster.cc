@@ -306,11 +306,7 @@ void ClusterSetoption(ExecContext& ctx) {
 
 // CLUSTER TRANSFER partition id
 void ClusterTransfer(ExecContext& ctx) {
-  uint64_t number;
   raft::NodeId id;
-  if (!ParseUint64(ctx.args[2], &number) || number != ctx.partition().id()) {
-    return ctx.Error(kBadPartition);
-  }
   if (!ParseNode(ctx, 3, &id)) return;
   // The reply doesn't wait for a read round, since leadership may be gone before it is over.
   ctx.TellsNoState();

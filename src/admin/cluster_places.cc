@@ -1,12 +1,15 @@
 // CLUSTER: where partitions live (cluster/plans.h), and what nodes without a copy ask of leaders.
+#include <map>
 #include <string>
 
+#include "admin/deferred.h"
 #include "admin/meta_handlers.h"
 #include "admin/server_handlers.h"
 #include "admin/services.h"
 #include "base/fields.h"
 #include "base/numbers.h"
 #include "cluster/cluster.h"
+#include "cluster/shape_policy.h"
 #include "request/errors.h"
 
 namespace holdfast::commands {
@@ -15,6 +18,72 @@ namespace {
 void ReplyIds(resp::Writer& reply, const std::vector<raft::NodeId>& ids) {
   reply.Array(ids.size());
   for (const raft::NodeId id : ids) reply.Bulk(cluster::FormatId(id));
+}
+
+struct CopyHere {
+  uint64_t keys = 0;
+  uint64_t bytes = 0;
+  engine::Heat heat;
+};
+using CopiesHere = std::map<uint32_t, CopyHere>;  // by id
+
+CopiesHere FindCopies(engine::Core& core) {
+  CopiesHere copies;
+  for (const auto& partition : core.partitions()) {
+    if (!partition->has_copy()) continue;
+    CopyHere& copy = copies[partition->id()];
+    copy = {0, cluster::BytesOf(*partition), partition->sample().heat()};
+    for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
+      copy.keys += partition->keyspace().Logical(db)->table.size();
+    }
+  }
+  return copies;
+}
+
+// `copy`: null when this node has none.
+void ReplyPartition(resp::Writer& reply, const engine::Core& core, const engine::SlotMap::Row& row,
+                    const CopyHere* copy, bool tells_keys) {
+  cluster::PartitionRecord record{0, row.standing->voters(), {}, {}};
+  std::vector<raft::NodeId> planned;
+  uint64_t bytes = copy == nullptr ? 0 : copy->bytes;
+  if (const cluster::Cluster* const all = ServicesOf(core).cluster) {
+    const cluster::View& view = all->view(core);
+    if (copy == nullptr || !view.RecordOf(row.id).voters.empty()) record = view.RecordOf(row.id);
+    planned = view.plans.Of(row.id).voters;
+    if (copy == nullptr) bytes = view.plans.BytesOf(row.id);
+  }
+  const auto number = [&reply](std::string_view name, bool is_known, uint64_t value) {
+    reply.Bulk(name);
+    is_known ? reply.Integer(static_cast<int64_t>(value)) : reply.Null();
+  };
+  const raft::NodeId leader = row.standing->leader();
+  reply.Map(14);
+  number("id", true, row.number);
+  reply.Bulk("slots");
+  reply.Array(2);
+  reply.Integer(row.slots.first);
+  reply.Integer(row.slots.last);
+  reply.Bulk("leader");
+  leader == raft::kNoNode ? reply.Null() : reply.Bulk(cluster::FormatId(leader));
+  reply.Bulk("voters");
+  ReplyIds(reply, record.voters);
+  reply.Bulk("learners");
+  ReplyIds(reply, record.learners);
+  reply.Bulk("planned");
+  ReplyIds(reply, planned.empty() ? record.voters : planned);
+  number("bytes", true, bytes);
+  const CopyHere here = copy == nullptr ? CopyHere() : *copy;
+  number("keys", copy != nullptr, here.keys);
+  number("core", copy != nullptr, row.core);
+  const bool leads = row.standing->leads();
+  number("load", leads, (row.standing->load.load() + 5000) / 10'000);
+  const bool has_slot = leads && here.heat.of_hot_slot > 0;
+  number("hot-slot", has_slot, here.heat.hot_slot);
+  number("hot-slot-percent", has_slot, here.heat.of_hot_slot);
+  const bool has_key = leads && here.heat.of_hot_key > 0;
+  reply.Bulk("hot-key");
+  has_key&& tells_keys ? reply.Bulk(here.heat.hot_key) : reply.Null();
+  number("hot-key-percent", has_key, here.heat.of_hot_key);
 }
 
 }  // namespace
@@ -59,34 +128,20 @@ void ClusterChanged(engine::ExecContext& ctx) {
 
 // CLUSTER PARTITIONS
 void ClusterPartitions(engine::SessionContext& ctx) {
-  const engine::Engine& engine = ctx.core.engine();
-  const cluster::Cluster* const all = ServicesOf(engine).cluster;
-  if (all == nullptr) return ctx.Error(engine::kNoCluster);
-  const cluster::View& view = all->view(ctx.core);
-  ctx.reply.Array(engine.map().partitions().size());
-  for (const engine::SlotMap::Row& row : engine.map().partitions()) {
-    const cluster::PartitionRecord& record = view.RecordOf(row.id);
-    const raft::NodeId leader = row.standing->leader();
-    const std::vector<raft::NodeId> planned = view.plans.Of(row.id).voters;
-    ctx.reply.Map(7);
-    ctx.reply.Bulk("id");
-    ctx.reply.Integer(row.id);
-    ctx.reply.Bulk("slots");
-    ctx.reply.Array(2);
-    ctx.reply.Integer(row.slots.first);
-    ctx.reply.Integer(row.slots.last);
-    ctx.reply.Bulk("leader");
-    leader == raft::kNoNode ? ctx.reply.Null() : ctx.reply.Bulk(cluster::FormatId(leader));
-    ctx.reply.Bulk("voters");
-    ReplyIds(ctx.reply, record.voters);
-    ctx.reply.Bulk("learners");
-    ReplyIds(ctx.reply, record.learners);
-    ctx.reply.Bulk("planned");
-    ReplyIds(ctx.reply, planned.empty() ? record.voters : planned);
-    ctx.reply.Bulk("bytes");
-    view.plans.has_places() ? ctx.reply.Integer(static_cast<int64_t>(view.plans.BytesOf(row.id)))
-                            : ctx.reply.Null();
-  }
+  // A key's name is for those who may read it.
+  const bool tells_keys = ctx.client.unrestricted;
+  GatherReply<CopiesHere>(
+      ctx, FindCopies,
+      [&core = ctx.core, tells_keys](std::vector<CopiesHere>& of_cores, resp::Writer& reply) {
+        CopiesHere all;
+        for (CopiesHere& some : of_cores) all.merge(some);
+        const auto rows = core.engine().map().partitions();
+        reply.Array(rows.size());
+        for (const engine::SlotMap::Row& row : rows) {
+          const auto it = all.find(row.id);
+          ReplyPartition(reply, core, row, it == all.end() ? nullptr : &it->second, tells_keys);
+        }
+      });
 }
 
 }  // namespace holdfast::commands

@@ -7,6 +7,7 @@
 #include "backup/log_archive.h"
 #include "base/log.h"
 #include "cluster/cluster.h"
+#include "engine/successions.h"
 #include "redis/snapshot_file.h"
 
 namespace holdfast::commands {
@@ -388,6 +389,10 @@ constexpr PartitionRow kHoldfastPartition[] = {
     {"keys", Of<&PartitionReport::keys>, kGauge, "holdfast_partition_keys", "Keys"},
     {"bytes", Of<&PartitionReport::memory_bytes>, kGauge, "holdfast_partition_memory_bytes",
      "Memory of keys and values"},
+    {"", Of<&PartitionReport::hot_slot_percent>, kGauge, "holdfast_partition_hot_slot_percent",
+     "The share of its requests that its busiest slot had in the last rebalance-period"},
+    {"", Of<&PartitionReport::hot_key_percent>, kGauge, "holdfast_partition_hot_key_percent",
+     "The same for its busiest key, which CLUSTER PARTITIONS names"},
     {"revision", Of<&PartitionReport::revision>},
     {"snapshot_sent", [](const PartitionReport& p) -> InfoValue { return p.snapshots.sent_index; }},
     {"snapshot_installed",
@@ -463,6 +468,11 @@ InfoValue Persisted(const InfoContext& info) {
   return info.report.persisted.*kMember;
 }
 
+template <auto kMember>
+InfoValue Reshaped(const InfoContext& info) {
+  return (info.engine.successions().counts().*kMember).load();
+}
+
 constexpr InfoRow kHoldfast[] = {
     {"node_id", NodeId},
     {"boot", [](const InfoContext& info) -> InfoValue { return info.engine.identity().boot; }},
@@ -471,6 +481,15 @@ constexpr InfoRow kHoldfast[] = {
      [](const InfoContext& info) -> InfoValue {
        return uint64_t{info.engine.map().partitions().size()};
      }},
+    {"partition_splits", Reshaped<&engine::Successions::Counts::splits>, kCounter,
+     "holdfast_partition_splits_total", "Splits that this node has seen"},
+    {"partition_merges", Reshaped<&engine::Successions::Counts::merges>, kCounter,
+     "holdfast_partition_merges_total", "Merges that this node has seen"},
+    {"partition_core_moves", Reshaped<&engine::Successions::Counts::renewals>, kCounter,
+     "holdfast_partition_core_moves_total", "How often a partition went to another core"},
+    {"partition_changes_open", Reshaped<&engine::Successions::Counts::open>, kGauge,
+     "holdfast_partition_changes_open",
+     "Those of the three whose old stores aren't deleted yet, since not all nodes have caught up"},
     {"durability",
      [](const InfoContext& info) -> InfoValue {
        return std::string(info.config.durability == engine::Durability::kFsync ? "fsync" : "os");

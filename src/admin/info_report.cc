@@ -52,8 +52,10 @@ void ReadDatabases(const Partition& partition, int64_t now_ms, CoreReport* repor
 
 PartitionReport ReadPartition(Core& core, Partition& partition) {
   PartitionReport report;
-  report.number = partition.id();
+  report.number = partition.number();
   report.core = core.number();
+  report.hot_slot_percent = partition.sample().heat().of_hot_slot;
+  report.hot_key_percent = partition.sample().heat().of_hot_key;
   report.first_slot = partition.slots().first;
   report.last_slot = partition.slots().last;
   report.leads = partition.ready();
@@ -151,6 +153,7 @@ CoreReport ReadCore(Core& core, bool with_commands) {
   }
   report.rates = core.rates().PerSecond();
   for (const auto& partition : core.partitions()) {
+    if (!core.engine().map().Serves(partition->id())) continue;
     // The meta group's records are in no database of SELECT's.
     if (!partition->is_meta()) {
       ReadDatabases(*partition, core.NowMs(), &report);

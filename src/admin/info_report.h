@@ -38,6 +38,8 @@ struct DatabaseReport {
 struct PartitionReport {
   uint32_t number = 0;
   uint32_t core = 0;
+  uint64_t hot_slot_percent = 0;  // of its requests in the last period
+  uint64_t hot_key_percent = 0;
   uint16_t first_slot = 0;
   uint16_t last_slot = 0;
   bool has_copy = true;

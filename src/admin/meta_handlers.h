@@ -19,6 +19,8 @@ void ClusterSetoption(engine::ExecContext& ctx);
 void ClusterSetusers(engine::ExecContext& ctx);
 void ClusterSetpartition(engine::ExecContext& ctx);
 void ClusterSetplace(engine::ExecContext& ctx);
+void ClusterSetshape(engine::ExecContext& ctx);
+void ClusterEnd(engine::ExecContext& ctx);
 void ClusterChanged(engine::ExecContext& ctx);
 void ClusterSetversion(engine::ExecContext& ctx);
 void ClusterTransfer(engine::ExecContext& ctx);

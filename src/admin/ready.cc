@@ -8,6 +8,7 @@
 #include "admin/deferred.h"
 #include "admin/server_handlers.h"
 #include "dispatch/internal_client.h"
+#include "request/errors.h"
 
 namespace holdfast::commands {
 namespace {
@@ -45,7 +46,8 @@ class ReadyQuestion final : public std::enable_shared_from_this<ReadyQuestion> {
  private:
   void Take(const resp::Reply& reply) {
     // A leader that is busy with a script is there, too.
-    const bool there = !reply.is_error() || reply.string.starts_with("BUSY");
+    const bool there =
+        !reply.is_error() || reply.string.starts_with("BUSY") || reply.string == engine::kReshaped;
     if (!there && fault_.empty()) fault_ = reply.string;
     if (--missing_ > 0) return;
     // Later: the client that has brought the reply goes away with this object.
@@ -76,7 +78,8 @@ void ClusterReady(SessionContext& ctx) {
   const engine::Engine& engine = ctx.core.engine();
   for (const uint32_t p : engine.map().partition_ids()) {
     if (engine.LeaderOf(p) != raft::kNoNode) continue;
-    return ctx.Error("CLUSTERDOWN partition " + std::to_string(p) + " has no known leader");
+    return ctx.Error("CLUSTERDOWN partition " + std::to_string(engine.map().Get(p).number) +
+                     " has no known leader");
   }
   if (!engine.in_cluster()) return ctx.reply.Ok();  // it leads them all
   std::make_shared<ReadyQuestion>(Deferred::Make(ctx))->Ask();

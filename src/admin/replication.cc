@@ -50,13 +50,15 @@ class CopiesQuestion : public std::enable_shared_from_this<CopiesQuestion> {
         asker_(std::make_unique<engine::InternalClient>(&deferred_->home())) {}
 
   void Ask() {
+    const engine::SlotMap& map = Home().engine().map();
+    if (std::exchange(map_epoch_, map.epoch()) != map.epoch()) position_ = index_ = 0;
     // Asks in slices of time, so as to notice when the client is gone.
     constexpr int64_t kSliceMs = 500;
     int64_t slice_ms = kSliceMs;
     if (deadline_ms_ != 0) slice_ms = std::clamp<int64_t>(deadline_ms_ - NowMs(), 1, kSliceMs);
-    std::vector<std::string> words = {
-        "cluster", "wait", std::to_string(Home().engine().map().partitions()[position_].id),
-        std::to_string(wanted_), std::to_string(slice_ms)};
+    std::vector<std::string> words = {"cluster", "wait",
+                                      std::to_string(map.partitions()[position_].id),
+                                      std::to_string(wanted_), std::to_string(slice_ms)};
     if (index_ > 0) words.push_back(std::to_string(index_));
     asker_->Call(words, [self = shared_from_this()](const resp::Reply& reply) {
       self->Take(reply);
@@ -84,7 +86,7 @@ class CopiesQuestion : public std::enable_shared_from_this<CopiesQuestion> {
     // A client that has lost its rights is closed behind this reply.
     const bool over = Home().draining() || deferred_->client()->dismissed ||
                       (deadline_ms_ != 0 && NowMs() >= deadline_ms_);
-    if (copies_ < wanted_ && !over) {
+    if ((copies_ < wanted_ && !over) || map_epoch_ != Home().engine().map().epoch()) {
       Ask();
       return;
     }
@@ -104,6 +106,7 @@ class CopiesQuestion : public std::enable_shared_from_this<CopiesQuestion> {
   const int64_t deadline_ms_;
   const Done done_;
   const std::unique_ptr<engine::InternalClient> asker_;
+  uint32_t map_epoch_ = 0;
   size_t position_ = 0;  // of the partition that is asked, in the map
   uint64_t index_ = 0;   // the entry whose copies are counted; 0: not known yet
   int64_t copies_ = 0;

@@ -41,10 +41,13 @@ void ClientUnpause(engine::SessionContext& ctx);
 // cluster.cc
 void ClusterInfo(engine::SessionContext& ctx);
 void ClusterKeyslot(engine::SessionContext& ctx);
+void ClusterMerge(engine::SessionContext& ctx);
+void ClusterMove(engine::SessionContext& ctx);
 void ClusterMyid(engine::SessionContext& ctx);
 void ClusterNodes(engine::SessionContext& ctx);
 void ClusterPartitions(engine::SessionContext& ctx);
 void ClusterReplicas(engine::SessionContext& ctx);
+void ClusterSplit(engine::SessionContext& ctx);
 void ClusterReady(engine::SessionContext& ctx);  // ready.cc
 
 // cluster_slots.cc

@@ -5,7 +5,9 @@
 #include "admin/client_list.h"
 #include "backup/backups.h"
 #include "cluster/cluster.h"
+#include "dispatch/pass_on.h"
 #include "dispatch/peer_spread.h"
+#include "history/readers.h"
 #include "redis/replica_feed.h"
 
 namespace holdfast::commands {
@@ -14,6 +16,15 @@ void Services::RunSpread(engine::Core& core, const engine::ReplyAddress& place,
                          engine::PeerRequest request,
                          absl::AnyInvocable<void(engine::PeerReply)> done) {
   engine::RunSpreadForPeer(core, place, std::move(request), std::move(done));
+}
+
+void Services::PassOn(engine::Core& core, engine::RoutedRequests requests) {
+  engine::PassOn(core, std::move(requests));
+}
+
+void Services::OnReshaped(engine::Core& core) {
+  (*history_readers)[core.number()]->OnReshaped();
+  if (cluster != nullptr) cluster->OnReshaped(core);
 }
 
 engine::Together Services::BringTogether(engine::Core& core,

@@ -24,6 +24,7 @@ class LogArchive;
 }  // namespace holdfast::backup
 namespace holdfast::cluster {
 class Cluster;
+class Reshaper;
 class Users;
 }  // namespace holdfast::cluster
 namespace holdfast::history {
@@ -76,6 +77,7 @@ class Services final : public engine::EngineHost {
   Process& process;
   script::Scripting* scripting = nullptr;
   cluster::Cluster* cluster = nullptr;  // null when the node is alone
+  cluster::Reshaper* reshaper = nullptr;
   cluster::Users* users = nullptr;
   const std::vector<std::unique_ptr<history::Readers>>* history_readers = nullptr;  // by core
   redis::ReplicaFeeds* replica_feeds = nullptr;
@@ -88,6 +90,8 @@ class Services final : public engine::EngineHost {
   // ---- engine::EngineHost
   void RunSpread(engine::Core& core, const engine::ReplyAddress& place, engine::PeerRequest request,
                  absl::AnyInvocable<void(engine::PeerReply)> done) override;
+  void PassOn(engine::Core& core, engine::RoutedRequests requests) override;
+  void OnReshaped(engine::Core& core) override;
   engine::Together BringTogether(engine::Core& core, const std::vector<uint32_t>& partitions,
                                  bool must) override;
   bool Borrow(engine::Core& core, const std::vector<uint32_t>& partitions) override;

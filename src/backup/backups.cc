@@ -70,7 +70,7 @@ std::unique_ptr<LogFiles> Backups::LogSince(int64_t since_ms) const {
   const std::string& archive = core_->config().log_archive_dir;
   if (!archive.empty()) places.push_back(ArchiveOf(archive, node_id));
   return std::make_unique<LogFiles>(storage::PosixFileSystem(), std::move(places), node_id,
-                                    since_ms, core_->partitions().front()->keyspace().ahead_ms());
+                                    since_ms, engine_->meta().keyspace().ahead_ms());
 }
 
 void Backups::Begin(std::optional<int64_t> since_ms,
@@ -90,45 +90,54 @@ void Backups::Begin(std::optional<int64_t> since_ms,
   run->number = RandomSeed() >> 11 | 1;
   keys_ = 0;
   running_ = true;
-  const auto views =
-      std::make_shared<std::vector<std::unique_ptr<GroupRecords>>>(engine_->map().groups().size());
-  const auto see = [views](size_t position, std::shared_ptr<storage::Store> store) {
-    auto view = data::SnapshotReader::Open(std::move(store), data::kPieceBytes);
-    if (view.ok()) (*views)[position] = GroupRecords::Of(std::move(view).value());
-    return view.status();
-  };
-  auto seen = [this, run, since_ms, views, then = std::move(then)](const Status& found) mutable {
-    const Status status = Outcome(*run, found);
-    if (!status.ok()) {
-      End(run, status);
-      return then(status);
-    }
-    Manifest about;
-    about.writer = engine::kVersion;
-    about.moment_ms = run->moment_ms = core_->clock().WallMs();
-    about.node_id = engine_->identity().node_id;
-    about.cluster_id = engine_->identity().cluster_id;
-    run->source =
-        std::make_unique<Source>(std::move(*views), std::move(about),
-                                 since_ms.has_value() ? LogSince(*since_ms) : nullptr, &keys_);
-    auto counted = [this, run, then = std::move(then)](const std::vector<uint64_t>& keys) mutable {
-      const std::vector<uint32_t>& all = engine_->map().partition_ids();
-      const auto own =
-          std::ranges::count_if(all, [this](uint32_t id) { return engine_->HasCopy(id); });
-      all_keys_ = std::accumulate(keys.begin(), keys.end(), uint64_t{0}) * all.size() /
-                  std::max<size_t>(1, static_cast<size_t>(own));
-      run->asked_ms = core_->clock().MonotonicMs();
-      then(run);
+  const auto make_viewer = [this, run, since_ms,
+                            then = std::make_shared<decltype(then)>(std::move(then))](
+                               std::shared_ptr<const engine::SlotMap> map) {
+    const auto views = std::make_shared<Views>(map->groups().size());
+    cluster::Viewer viewer;
+    viewer.see = [views](size_t position, std::shared_ptr<storage::Store> store) {
+      auto view = data::SnapshotReader::Open(std::move(store), data::kPieceBytes);
+      if (view.ok()) (*views)[position] = GroupRecords::Of(std::move(view).value());
+      return view.status();
     };
-    engine_->Gather<uint64_t>(*core_, ClientKeysOf, std::move(counted));
+    viewer.elsewhere = [this, views, map](size_t position, raft::NodeId node, uint64_t holder,
+                                          uint64_t index) {
+      (*views)[position] = far_views_.Open(node, holder, map->groups()[position].id, index);
+    };
+    // Only this node's own logs could be given out.
+    if (since_ms.has_value()) viewer.elsewhere = nullptr;
+    viewer.done = [this, run, since_ms, views, map, then](const Status& found) {
+      const Status status = Outcome(*run, found);
+      if (status.ok()) return Seen(run, *map, std::move(*views), since_ms, std::move(*then));
+      End(run, status);
+      (*then)(status);
+    };
+    return viewer;
   };
-  const auto elsewhere = [this, views](size_t position, raft::NodeId node, uint64_t holder,
-                                       uint64_t index) {
-    (*views)[position] = far_views_.Open(node, holder, engine_->map().groups()[position].id, index);
+  cluster::SeeOneMoment(self_.get(), make_viewer);
+}
+
+void Backups::Seen(const RunPtr& run, const engine::SlotMap& map, Views views,
+                   std::optional<int64_t> since_ms, absl::AnyInvocable<void(Result<RunPtr>)> then) {
+  Manifest about;
+  about.writer = engine::kVersion;
+  about.moment_ms = run->moment_ms = core_->clock().WallMs();
+  about.node_id = engine_->identity().node_id;
+  about.cluster_id = engine_->identity().cluster_id;
+  about.shape = map.ToShape().Encode();
+  run->source =
+      std::make_unique<Source>(std::move(views), std::move(about),
+                               since_ms.has_value() ? LogSince(*since_ms) : nullptr, &keys_);
+  auto counted = [this, run, then = std::move(then)](const std::vector<uint64_t>& keys) mutable {
+    const std::vector<uint32_t>& all = engine_->map().partition_ids();
+    const auto own =
+        std::ranges::count_if(all, [this](uint32_t id) { return engine_->HasCopy(id); });
+    all_keys_ = std::accumulate(keys.begin(), keys.end(), uint64_t{0}) * all.size() /
+                std::max<size_t>(1, static_cast<size_t>(own));
+    run->asked_ms = core_->clock().MonotonicMs();
+    then(run);
   };
-  // Only this node's own logs could be given out.
-  cluster::SeeOneMoment(self_.get(), see, std::move(seen),
-                        since_ms.has_value() ? cluster::SeeElsewhere() : elsewhere);
+  engine_->Gather<uint64_t>(*core_, ClientKeysOf, std::move(counted));
 }
 
 Status Backups::Outcome(const Run& run, const Status& status) {

@@ -89,6 +89,9 @@ class Backups {
   using RunPtr = std::shared_ptr<Run>;
 
   void Begin(std::optional<int64_t> since_ms, absl::AnyInvocable<void(Result<RunPtr>)> then);
+  using Views = std::vector<std::unique_ptr<GroupRecords>>;  // of the map's groups
+  void Seen(const RunPtr& run, const engine::SlotMap& map, Views views,
+            std::optional<int64_t> since_ms, absl::AnyInvocable<void(Result<RunPtr>)> then);
   std::unique_ptr<LogFiles> LogSince(int64_t since_ms) const;
   bool Abort(std::string why);
   // What became of it, if nothing else went wrong.

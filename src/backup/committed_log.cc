@@ -61,8 +61,7 @@ Result<CommittedLog> CommittedLog::Open(storage::FileSystem* fs,
   CommittedLog log;
   log.fs_ = fs;
   if (manifest.cluster_id != 0) log.recovery_mark_ = cluster::RecoveryMark(manifest.cluster_id);
-  log.terms_.resize(manifest.groups.size());
-  for (const Group& group : manifest.groups) log.backup_at_.push_back(group.applied);
+  for (const auto& [id, group] : manifest.ById()) log.backup_at_[id] = group.applied;
   std::vector<storage::SegmentFile> all;
   for (const std::string& directory : directories) {
     const Result<std::vector<storage::SegmentFile>> found = storage::FindSegments(fs, directory);
@@ -129,8 +128,9 @@ bool CommittedLog::HasLeft(const storage::SegmentFile& segment) const {
 
 Result<bool> CommittedLog::Contradicts(const Manifest& earlier) const {
   bool contradicts = false;
+  std::map<uint32_t, Group> groups = earlier.ById();
   const auto compare = [&](const storage::WalRecord& record) {
-    const Group& group = earlier.groups[record.partition];
+    const Group& group = groups[record.partition];
     // Older backups of the log alone tell no revision.
     if (record.kind != storage::WalKind::kData || record.index > group.applied.index ||
         record.term < group.applied.term || group.revision == 0 || IsVoid(record)) {
@@ -154,9 +154,6 @@ std::string CommittedLog::damage() const {
 
 Status CommittedLog::Note(const storage::WalRecord& record, Reading* reading,
                           std::set<uint64_t>* nodes) {
-  if (record.partition >= terms_.size()) {
-    return Status::InvalidArgument("it is of a cluster with more partitions than the backup");
-  }
   if (record.index == 0) return Status::Ok();
   TermsOfLog& log = reading->groups[record.partition];
   if (record.kind == storage::WalKind::kReset) log = {};
@@ -179,7 +176,7 @@ Status CommittedLog::Note(const storage::WalRecord& record, Reading* reading,
 }
 
 void CommittedLog::DropOverruledTerms() {
-  for (std::map<uint64_t, Begin>& terms : terms_) {
+  for (auto& [id, terms] : terms_) {
     for (auto term = terms.end(); term != terms.begin();) {
       const std::optional<uint64_t> before = (--term)->second.term_before;
       if (before.has_value()) terms.erase(terms.upper_bound(*before), term);
@@ -190,15 +187,34 @@ void CommittedLog::DropOverruledTerms() {
 // Terms never go down within a log. So an entry of a later term, at an index or before it, shows
 // that what an earlier term had there is void.
 bool CommittedLog::IsVoid(const storage::WalRecord& record) const {
-  const std::map<uint64_t, Begin>& terms = terms_[record.partition];
+  if (!terms_.contains(record.partition)) return true;
+  const std::map<uint64_t, Begin>& terms = terms_.at(record.partition);
   const auto own = terms.find(record.term);
   return own == terms.end() ||
          std::any_of(std::next(own), terms.end(),
                      [&record](const auto& term) { return term.second.index <= record.index; });
 }
 
+std::optional<data::End> CommittedLog::FollowEnd(const storage::WalRecord& entry,
+                                                 std::string_view payload, Places* places) {
+  std::optional<data::End> end;
+  if (entry.kind == storage::WalKind::kData && !payload.empty()) end = data::EndIn(payload);
+  if (!end.has_value()) return end;
+  const data::Succession& succession = end->succession;
+  places->at(entry.partition).succession = succession.id();
+  places->at(entry.partition).ended_at = entry.index;
+  const auto has_ended = [&](const data::Share& one) {
+    return places->contains(one.id) && places->at(one.id).succession == succession.id();
+  };
+  if (!std::ranges::all_of(succession.ancestors, has_ended)) return std::nullopt;
+  for (const data::Share& heir : succession.heirs) {
+    places->try_emplace(heir.id, Progress{{data::kInheritedIndex, data::kInheritedTerm}});
+  }
+  return end;
+}
+
 Status CommittedLog::Walk(
-    std::vector<Progress>* places,
+    Places* places,
     absl::FunctionRef<Status(const storage::WalRecord& entry, Progress* place)> take,
     std::vector<std::string>* idle) const {
   std::vector<char> used(segments_.size());
@@ -206,7 +222,9 @@ Status CommittedLog::Walk(
   bool skipped = false;
   bool moved = false;
   const auto next = [&](const storage::WalRecord& record) {
-    Progress& place = (*places)[record.partition];
+    // An heir whose ancestors are yet to end, or a group that had ended before the backup.
+    if (!places->contains(record.partition)) return Status::Ok();
+    Progress& place = places->at(record.partition);
     if (!IsEntry(record) || place.arrived || record.index <= place.at.index ||
         record.term < place.at.term || IsVoid(record)) {
       return Status::Ok();
@@ -223,14 +241,16 @@ Status CommittedLog::Walk(
     return taken;
   };
   // What one log lacks may be in another one that is read after it.
+  size_t groups;
   do {
+    groups = places->size();
     skipped = moved = false;
-    for (Progress& place : *places) place.has_gap = false;
+    for (auto& [id, place] : *places) place.has_gap = false;
     for (segment = 0; segment < segments_.size(); ++segment) {
       bool is_whole;
       RETURN_IF_ERROR(storage::ReadSegment(fs_, segments_[segment], next, &is_whole).status());
     }
-  } while (skipped && moved);
+  } while ((skipped && moved) || places->size() > groups);
   for (size_t i = 0; i < used.size() && idle != nullptr; ++i) {
     if (used[i] == 0) idle->push_back(segments_[i].path);
   }

@@ -21,6 +21,7 @@
 #include "backup/format.h"
 #include "base/status.h"
 #include "data/persist.h"
+#include "data/succession.h"
 #include "storage/file_system.h"
 #include "storage/wal_reader.h"
 
@@ -39,11 +40,19 @@ class CommittedLog {
     data::AppliedState at;
     bool arrived = false;  // it needs nothing more
     bool has_gap = false;  // the log goes on, but lacks the next entry
+    // Its end has been taken, with this entry (data/succession.h).
+    uint32_t succession = 0;
+    uint64_t ended_at = 0;
   };
+  using Places = std::map<uint32_t, Progress>;  // by id
+  // For `take`: if this, which is in force of the entry, is the last end of some ancestors, their
+  // heirs get places.
+  static std::optional<data::End> FollowEnd(const storage::WalRecord& entry,
+                                            std::string_view payload, Places* places);
   // Calls `take` for the entry behind each group's place, in order, as long as there are any; then
   // the group is there. `take` may say instead that the group had arrived before it. `idle`: gets
   // the segments that had nothing for it; may be null.
-  Status Walk(std::vector<Progress>* places,
+  Status Walk(Places* places,
               absl::FunctionRef<Status(const storage::WalRecord& entry, Progress* place)> take,
               std::vector<std::string>* idle = nullptr) const;
 
@@ -81,8 +90,8 @@ class CommittedLog {
 
   storage::FileSystem* fs_ = nullptr;
   std::vector<storage::SegmentFile> segments_;
-  std::vector<std::map<uint64_t, Begin>> terms_;  // by group and term
-  std::vector<data::AppliedState> backup_at_;     // by group
+  std::map<uint32_t, std::map<uint64_t, Begin>> terms_;  // by group and term
+  std::map<uint32_t, data::AppliedState> backup_at_;     // by group
   std::vector<Torn> torn_;
   std::string recovery_mark_;             // empty: any, since the backup is from before the cluster
   std::map<uint64_t, uint64_t> left_at_;  // by node: the boot in which it was recovered

@@ -1,5 +1,6 @@
 #include "backup/format.h"
 
+#include <absl/strings/escaping.h>
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
@@ -110,6 +111,13 @@ uint64_t Manifest::keys() const {
   return sum;
 }
 
+std::map<uint32_t, Group> Manifest::ById() const {
+  const engine::Shape all = Shape();
+  std::map<uint32_t, Group> by_id = {{all.founded, groups.back()}};
+  for (uint32_t i = 0; i < partitions(); ++i) by_id[all.partitions[i].id] = groups[i];
+  return by_id;
+}
+
 uint64_t Manifest::id() const { return Hash64(EncodeManifest(*this)); }
 
 std::string FileOf(uint32_t group, uint32_t partitions) {
@@ -119,14 +127,15 @@ std::string FileOf(uint32_t group, uint32_t partitions) {
 std::string EncodeManifest(const Manifest& manifest) {
   std::string text = fmt::format(
       "{}{}\nwritten-by {}\nmoment {} {}\nnode {:016x}\ncluster {:016x}\npartitions {}\n", kTitle,
-      kFormatVersion, manifest.writer, manifest.moment_ms, UtcTime(manifest.moment_ms),
-      manifest.node_id, manifest.cluster_id, manifest.partitions());
+      manifest.shape.empty() ? 1 : kFormatVersion, manifest.writer, manifest.moment_ms,
+      UtcTime(manifest.moment_ms), manifest.node_id, manifest.cluster_id, manifest.partitions());
   text += "nodes";
   for (const uint64_t node : manifest.nodes) text += fmt::format(" {:016x}", node);
   text += '\n';
   if (manifest.base.has_value()) {
     text += fmt::format("since {:016x} {}\n", manifest.base->id, manifest.base->path);
   }
+  if (!manifest.shape.empty()) text += "shape " + absl::BytesToHexString(manifest.shape) + '\n';
   for (uint32_t i = 0; i < manifest.groups.size(); ++i) {
     const Group& group = manifest.groups[i];
     text += fmt::format(
@@ -169,6 +178,11 @@ Result<Manifest> DecodeManifest(std::string_view text) {
     if (!lines.Hex(&base.id)) return damaged;
     base.path = lines.Rest();
     manifest.base = std::move(base);
+  }
+  if (lines.Begin("shape")) {
+    manifest.shape = absl::HexStringToBytes(std::string(lines.Word()));
+    const Result<engine::Shape> shape = engine::Shape::Decode(manifest.shape, 1);
+    if (!shape.ok() || shape.value().partitions.size() != partitions) return damaged;
   }
   manifest.groups.resize(partitions + 1);
   for (uint32_t i = 0; i <= partitions; ++i) {

@@ -11,15 +11,16 @@
 //          before
 //
 // The records are those of the partition's store at one moment, in the order of their keys, as
-// snapshot/snapshot.h has them. `group` is the partition's number; the meta group comes behind
-// those of the keyspace. On the way from a server the last block is that of the manifest, whose
-// group is kManifestGroup, and the log comes as blocks of kLogGroup (log_files.h). All integers are
-// little-endian.
+// snapshot/snapshot.h has them. `group` is the partition's place in the order of slots; the meta
+// group comes behind those of the keyspace. On the way from a server the last block is that of the
+// manifest, whose group is kManifestGroup, and the log comes as blocks of kLogGroup (log_files.h).
+// All integers are little-endian.
 #pragma once
 
 #include <absl/functional/function_ref.h>
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -28,10 +29,12 @@
 #include "base/status.h"
 #include "data/persist.h"
 #include "data/record.h"
+#include "request/shape.h"
 
 namespace holdfast::backup {
 
-inline constexpr uint32_t kFormatVersion = 1;
+// 2: it has a shape.
+inline constexpr uint32_t kFormatVersion = 2;
 inline constexpr uint32_t kManifestGroup = UINT32_MAX;
 inline constexpr uint32_t kLogGroup = UINT32_MAX - 1;
 inline constexpr std::string_view kManifestFile = "/manifest";
@@ -60,10 +63,14 @@ struct Manifest {
     bool operator==(const Base&) const = default;
   };
   std::optional<Base> base;
-  std::vector<Group> groups;  // by partition, the meta group last
+  std::string shape;          // as engine::Shape encodes it, without changes
+  std::vector<Group> groups;  // those of SlotMap::groups
   bool operator==(const Manifest&) const = default;
 
   uint32_t partitions() const { return static_cast<uint32_t>(groups.size() - 1); }
+  engine::Shape Shape() const { return engine::Shape::Decode(shape, partitions()).value(); }
+  // By the ids of the groups.
+  std::map<uint32_t, Group> ById() const;
   // Of clients.
   uint64_t keys() const;
   // Tells it from any other.

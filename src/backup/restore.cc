@@ -35,7 +35,7 @@ class Mover {
       : databases_(manifest.groups[group].databases),
         group_(group),
         is_meta_(group == manifest.partitions()),
-        same_partitions_(manifest.partitions() == restored->partitions),
+        same_partitions_(node->map().ToShape().partitions == manifest.Shape().partitions),
         node_(node),
         restored_(restored),
         batches_(node->stores().size()),
@@ -225,7 +225,7 @@ class Mover {
       return Status::Corruption("a record's key is damaged");
     }
     if (cluster::ParseNodeKey(name, &id) || cluster::IsPartitionKey(name) ||
-        cluster::IsPlaceKey(name)) {
+        cluster::IsPlaceKey(name) || name == engine::kShapeKey) {
       return Status::Ok();
     }
     if (name == cluster::kVersionKey) {
@@ -327,8 +327,9 @@ Result<Restored> Restore(const Contents& backup, const RestoreOptions& options,
   for (const Group& group : manifest.groups) known = std::max(known, group.revision);
   restored.revision = cluster::RevisionFloor(known, 0, clock);
 
-  Result<std::unique_ptr<cluster::NewNode>> node =
-      cluster::NewNode::Begin(fs, options.directory, restored.partitions);
+  Result<std::unique_ptr<cluster::NewNode>> node = cluster::NewNode::Begin(
+      fs, options.directory,
+      options.partitions == 0 ? manifest.Shape() : engine::Shape::Founded(options.partitions));
   RETURN_IF_ERROR(node.status());
   data::HistoryTable histories;
   for (uint32_t i = 0; i < manifest.groups.size(); ++i) {

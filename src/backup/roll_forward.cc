@@ -7,6 +7,7 @@
 #include "base/hlc.h"
 #include "cluster/stopped_node.h"
 #include "data/far_records.h"
+#include "data/heritage.h"
 #include "data/value_pieces.h"
 #include "request/slot_map.h"
 #include "snapshot/snapshot.h"
@@ -16,10 +17,15 @@ namespace holdfast::backup {
 namespace {
 
 using Progress = CommittedLog::Progress;
+using Places = CommittedLog::Places;
 
 // Entries are written to the stores in jobs of this size.
 constexpr size_t kJobBytes = size_t{8} << 20;
 constexpr size_t kRolledBlockBytes = size_t{1} << 20;
+
+uint32_t IdAt(const engine::Shape& shape, size_t position) {
+  return position == shape.partitions.size() ? shape.founded : shape.partitions[position].id;
+}
 
 }  // namespace
 
@@ -55,19 +61,25 @@ Status RolledForward::TakeDirectory() {
   return Status::Ok();
 }
 
+Status RolledForward::OpenStore(uint32_t id) {
+  const std::string path = directory_ + "/" + std::to_string(id);
+  RETURN_IF_ERROR(factory_->Destroy(path));  // of one that was interrupted
+  Result<std::unique_ptr<storage::Store>> store = factory_->Open(path);
+  RETURN_IF_ERROR(store.status());
+  parts_[id].store = std::move(store).value();
+  return Status::Ok();
+}
+
 // The stores as they were: records go in as they came out.
 Status RolledForward::Fill(const Contents& backup) {
   manifest_ = backup.manifest();
+  shape_ = manifest_.Shape();
   storage::LevelStoreOptions options;
   options.write_buffer_bytes = size_t{64} << 20;
   factory_ = storage::NewLevelStoreFactory(fs_, options);
   for (uint32_t i = 0; i < manifest_.groups.size(); ++i) {
-    Part& part = parts_.emplace_back();
-    const std::string path = directory_ + "/" + FileOf(i, manifest_.partitions());
-    RETURN_IF_ERROR(factory_->Destroy(path));  // of one that was interrupted
-    Result<std::unique_ptr<storage::Store>> store = factory_->Open(path);
-    RETURN_IF_ERROR(store.status());
-    part.store = std::move(store).value();
+    RETURN_IF_ERROR(OpenStore(IdAt(shape_, i)));
+    Part& part = parts_.at(IdAt(shape_, i));
     const Status filled = backup.ForEachBlock(i, [&part](std::string_view records) {
       storage::StoreBatch batch;
       const Status read =
@@ -85,87 +97,98 @@ Status RolledForward::Fill(const Contents& backup) {
   return Status::Ok();
 }
 
-namespace {
-
-std::vector<Progress> Begin(const Manifest& manifest, const Goal& goal) {
-  std::vector<Progress> places;
-  for (uint32_t i = 0; i < manifest.groups.size(); ++i) {
-    const data::AppliedState& at = manifest.groups[i].applied;
-    places.push_back({at, !goal.positions.empty() && at.index >= goal.positions[i].index, false});
-  }
-  return places;
-}
-
-}  // namespace
-
 Status RolledForward::Judge(const storage::WalRecord& entry, const Goal& goal, Progress* place,
                             int64_t* changed_ms) const {
-  if (!goal.positions.empty() && place->at.index == goal.positions[entry.partition].index) {
+  const auto wanted = goal.positions.find(entry.partition);
+  if (wanted != goal.positions.end() && place->at.index >= wanted->second.applied.index) {
     place->arrived = true;
     return Status::Ok();
   }
   if (entry.kind != storage::WalKind::kData) return Status::Ok();
   const Result<uint64_t> revision = cluster::RevisionOf(entry.payload);
   RETURN_IF_ERROR(revision.status());
-  *changed_ms = parts_[entry.partition].changed_ms;
+  *changed_ms = parts_.at(entry.partition).changed_ms;
   if (revision.value() == 0) return Status::Ok();  // it was only read
-  *changed_ms = HybridLogicalClock::WallMsOf(revision.value()) - parts_[entry.partition].ahead_ms;
+  *changed_ms =
+      HybridLogicalClock::WallMsOf(revision.value()) - parts_.at(entry.partition).ahead_ms;
   place->arrived = goal.until_ms.has_value() && *changed_ms > *goal.until_ms;
   return Status::Ok();
 }
 
 // A transaction is taken as a whole or not at all.
 Status RolledForward::LookAhead(const CommittedLog& log, const Goal& goal) {
-  board_ = std::make_unique<txn::CommitBoard>(
-      engine::SlotMap::Founded(manifest_.partitions()).group_ids());
-  std::vector<Progress> places = Begin(manifest_, goal);
-  std::vector<uint64_t> applied;
-  for (uint32_t i = 0; i < parts_.size(); ++i) {
-    const Result<std::string> record = data::ReadTerms(parts_[i].store.get());
+  board_ = std::make_unique<txn::CommitBoard>(engine::SlotMap::Of(shape_).group_ids());
+  board_->KnowAll();
+  Places places = PlacesOf(manifest_);
+  txn::LogEnds::Indexes applied;
+  for (const auto& [id, place] : places) {
+    const Result<std::string> record = data::ReadTerms(parts_.at(id).store.get());
     RETURN_IF_ERROR(record.status());
-    RETURN_IF_ERROR(board_->Restore(i, record.value(), places[i].at.index, places[i].at.term));
-    applied.push_back(places[i].at.index);
+    RETURN_IF_ERROR(board_->Restore(id, record.value(), place.at.index, place.at.term));
+    applied[id] = place.at.index;
   }
   txn::LogEnds ends(board_.get(), std::move(applied));
+  const auto add_heirs = [&](const data::Succession& succession) {
+    for (const data::Share& heir : succession.heirs) {
+      if (!parts_.contains(heir.id)) {
+        parts_[heir.id].ahead_ms = parts_.at(succession.ancestors[0].id).ahead_ms;
+        board_->Add(heir.id);
+        RETURN_IF_ERROR(board_->Restore(heir.id, {}, data::kInheritedIndex, data::kInheritedTerm));
+      }
+      for (const data::Share& one : succession.ancestors) {
+        ends.AddHeir({heir.id, data::kInheritedIndex}, {one.id, places.at(one.id).ended_at});
+      }
+    }
+    return Status::Ok();
+  };
   const Status walked = log.Walk(&places, [&](const storage::WalRecord& entry, Progress* place) {
     int64_t changed_ms = 0;
     RETURN_IF_ERROR(Judge(entry, goal, place, &changed_ms));
     if (place->arrived) return Status::Ok();
     const bool has_effects = entry.kind == storage::WalKind::kData;
-    return ends.Add(entry.partition, entry.index, entry.term,
-                    has_effects ? entry.payload : std::string_view());
+    RETURN_IF_ERROR(ends.Add(entry.partition, entry.index, entry.term,
+                             has_effects ? entry.payload : std::string_view()));
+    const std::optional<data::End> end = CommittedLog::FollowEnd(entry, entry.payload, &places);
+    return end.has_value() ? add_heirs(end->succession) : Status::Ok();
   });
   RETURN_IF_ERROR(walked);
-  goes_on_ = std::ranges::any_of(places, &Progress::arrived);
-  for (uint32_t i = 0; i < parts_.size(); ++i) {
-    parts_[i].end = ends.Find()[i];
-    parts_[i].settling = std::make_unique<txn::Settling>(board_.get(), i);
+  goes_on_ = std::ranges::any_of(places, [](const auto& one) { return one.second.arrived; });
+  for (const auto& [id, end] : ends.Find()) {
+    parts_.at(id).end = end;
+    parts_.at(id).settling = std::make_unique<txn::Settling>(board_.get(), id);
   }
   return Status::Ok();
 }
 
 Status RolledForward::Apply(const CommittedLog& log, const Goal& goal) {
   RETURN_IF_ERROR(LookAhead(log, goal));
-  std::vector<Progress> places = Begin(manifest_, goal);
+  Places places = PlacesOf(manifest_);
   const int64_t backup_ms = manifest_.moment_ms;
-  RETURN_IF_ERROR(log.Walk(&places, [&](const storage::WalRecord& entry, Progress* place) {
-    return Take(entry, goal, place);
+  RETURN_IF_ERROR(log.Walk(&places, [&](const storage::WalRecord& entry, Progress*) {
+    return Take(entry, goal, &places);
   }));
-  Status arrived = CheckArrived(manifest_, log, goal, places);
+  Status arrived = CheckArrived(log, goal, places);
   if (!arrived.ok() && !goal.positions.empty()) return arrived;
   if (!arrived.ok()) {
     int64_t whole_ms = INT64_MAX;
-    for (uint32_t i = 0; i < parts_.size(); ++i) {
-      if (!places[i].has_gap) continue;
-      whole_ms = std::min(whole_ms, std::max(backup_ms, parts_[i].changed_ms));
+    for (const auto& [id, place] : places) {
+      if (!place.has_gap) continue;
+      whole_ms = std::min(whole_ms, std::max(backup_ms, parts_.at(id).changed_ms));
     }
     return Status(arrived.code(),
                   arrived.message() + ". It is whole up to " + UtcTime(whole_ms) + " UTC");
   }
   RETURN_IF_ERROR(CheckReaches(log, goal));
-  for (uint32_t i = 0; i < parts_.size(); ++i) {
-    RETURN_IF_ERROR(Write(&parts_[i]));
-    manifest_.groups[i].applied = places[i].at;
+  // Their number only tells how far a restore has come.
+  const uint64_t keys = manifest_.keys();
+  if (manifest_.Shape() != shape_) {
+    manifest_.shape = shape_.Encode();
+    manifest_.groups.assign(shape_.partitions.size() + 1, {});
+    manifest_.groups[0].keys = keys;
+  }
+  for (size_t i = 0; i < manifest_.groups.size(); ++i) {
+    RETURN_IF_ERROR(Write(&parts_.at(IdAt(shape_, i))));
+    manifest_.groups[i].applied = places.at(IdAt(shape_, i)).at;
   }
   return Status::Ok();
 }
@@ -189,8 +212,11 @@ Status RolledForward::CheckReaches(const CommittedLog& log, const Goal& goal) co
                           "missing. Find the rest of it, or take what there is by --until latest");
 }
 
-Status RolledForward::Take(const storage::WalRecord& entry, const Goal& goal, Progress* place) {
-  Part& part = parts_[entry.partition];
+Status RolledForward::Take(const storage::WalRecord& entry, const Goal& goal, Places* places) {
+  Progress* const place = &places->at(entry.partition);
+  Part& part = parts_.at(entry.partition);
+  if (part.store == nullptr) return Status::Ok();  // it has ended
+  std::optional<data::End> end;
   int64_t changed_ms = 0;
   RETURN_IF_ERROR(Judge(entry, goal, place, &changed_ms));
   place->arrived |= entry.index > part.end;
@@ -207,13 +233,41 @@ Status RolledForward::Take(const storage::WalRecord& entry, const Goal& goal, Pr
           std::make_shared<const std::string>(entry.payload.substr(0, bytes)));
       part.pending.positions.push_back({entry.index, entry.term});
       part.pending.bytes += bytes;
+      end = CommittedLog::FollowEnd(entry, entry.payload.substr(0, bytes), places);
     }
   } else if (entry.kind == storage::WalKind::kConfiguration) {
     part.pending.membership = std::make_shared<const std::string>(entry.payload);
   }
   part.pending.applied_index = entry.index;
   part.pending.applied_term = entry.term;
+  if (end.has_value()) return Inherit(*end);
   return part.pending.bytes < kJobBytes ? Status::Ok() : Write(&part);
+}
+
+Status RolledForward::Inherit(const data::End& end) {
+  const data::Succession& succession = end.succession;
+  std::vector<storage::Store*> ancestors;
+  for (const data::Share& one : succession.ancestors) {
+    RETURN_IF_ERROR(Write(&parts_.at(one.id)));
+    ancestors.push_back(parts_.at(one.id).store.get());
+  }
+  for (const data::Share& heir : succession.heirs) {
+    RETURN_IF_ERROR(OpenStore(heir.id));
+    Part& part = parts_.at(heir.id);
+    RETURN_IF_ERROR(
+        data::InheritStore(end, ancestors, heir, part.store.get(), [] { return true; }));
+    part.changed_ms = parts_.at(succession.ancestors[0].id).changed_ms;
+    shape_.next_id = std::max(shape_.next_id, heir.id + 1);
+  }
+  for (const data::Share& one : succession.ancestors) {
+    parts_.at(one.id).store.reset();
+    RETURN_IF_ERROR(factory_->Destroy(directory_ + "/" + std::to_string(one.id)));
+  }
+  ++shape_.version;
+  shape_.changes.push_back({succession});
+  shape_.Finish(succession.id());
+  shape_.Close(succession.id());
+  return Status::Ok();
 }
 
 Status RolledForward::Write(Part* part) {
@@ -225,13 +279,15 @@ Status RolledForward::Write(Part* part) {
 
 // What restoring has to know of the stores.
 Status RolledForward::Finish() {
-  std::vector<storage::Store*> stores;
-  for (const Part& part : parts_) stores.push_back(part.store.get());
+  std::map<uint32_t, storage::Store*> stores;
+  for (const auto& [id, part] : parts_) {
+    if (part.store != nullptr) stores[id] = part.store.get();
+  }
   RETURN_IF_ERROR(data::EndFarTransactions(stores));
-  for (uint32_t i = 0; i < parts_.size(); ++i) {
-    const Result<data::DatabaseMap> databases = data::ReadDatabases(parts_[i].store.get());
+  for (size_t i = 0; i < manifest_.groups.size(); ++i) {
+    const Result<data::DatabaseMap> databases = data::ReadDatabases(stores.at(IdAt(shape_, i)));
     RETURN_IF_ERROR(databases.status());
-    const Result<uint64_t> revision = data::ReadRevision(parts_[i].store.get());
+    const Result<uint64_t> revision = data::ReadRevision(stores.at(IdAt(shape_, i)));
     RETURN_IF_ERROR(revision.status());
     manifest_.groups[i].databases = databases.value();
     manifest_.groups[i].revision = revision.value();
@@ -241,7 +297,8 @@ Status RolledForward::Finish() {
 
 Status RolledForward::ForEachBlock(uint32_t group, Visit visit) const {
   // The reader holds a store that it shares; this one outlives it.
-  const std::shared_ptr<storage::Store> store(parts_[group].store.get(), [](storage::Store*) {});
+  const std::shared_ptr<storage::Store> store(parts_.at(IdAt(shape_, group)).store.get(),
+                                              [](storage::Store*) {});
   const Result<std::unique_ptr<data::SnapshotReader>> reader =
       data::SnapshotReader::Open(store, data::kPieceBytes);
   RETURN_IF_ERROR(reader.status());
@@ -254,18 +311,31 @@ Status RolledForward::ForEachBlock(uint32_t group, Visit visit) const {
   }
 }
 
-Status CheckArrived(const Manifest& manifest, const CommittedLog& log, const Goal& goal,
-                    const std::vector<Progress>& places) {
-  for (uint32_t i = 0; i < places.size(); ++i) {
-    const Progress& place = places[i];
-    const bool is_there = goal.positions.empty() ? place.arrived || !place.has_gap
-                                                 : place.at.index >= goal.positions[i].index;
-    if (is_there) continue;
-    return Status::Corruption("the log lacks what " + FileOf(i, manifest.partitions()) +
-                              " did behind entry " + std::to_string(place.at.index) +
+Status CheckArrived(const CommittedLog& log, const Goal& goal, const Places& places) {
+  const auto lacks = [&log](const std::string& what) {
+    return Status::Corruption("the log lacks " + what +
                               (log.damage().empty() ? "" : ": " + log.damage()));
+  };
+  for (const auto& [id, place] : places) {
+    const auto wanted = goal.positions.find(id);
+    const bool is_there = wanted != goal.positions.end()
+                              ? place.at.index >= wanted->second.applied.index
+                          : goal.positions.empty() ? place.arrived || !place.has_gap
+                                                   : false;
+    if (is_there || place.succession != 0) continue;
+    return lacks(fmt::format("what group {} did behind entry {}", id, place.at.index));
+  }
+  for (const auto& [id, group] : goal.positions) {
+    if (!places.contains(id))
+      return lacks(fmt::format("the split or merge that made group {}", id));
   }
   return Status::Ok();
+}
+
+Places PlacesOf(const Manifest& manifest) {
+  Places places;
+  for (const auto& [id, group] : manifest.ById()) places[id].at = group.applied;
+  return places;
 }
 
 }  // namespace holdfast::backup

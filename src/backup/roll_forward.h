@@ -21,9 +21,9 @@ namespace holdfast::backup {
 
 // How far to go. Without either: to the end of the log.
 struct Goal {
-  std::optional<int64_t> until_ms;            // since 1970: changes up to then
-  int64_t known_ms = 0;                       // the log has all changes up to then
-  std::vector<data::AppliedState> positions;  // of each group
+  std::optional<int64_t> until_ms;      // since 1970: changes up to then
+  int64_t known_ms = 0;                 // the log has all changes up to then
+  std::map<uint32_t, Group> positions;  // of each group, by its id
 };
 
 // What a backup has become, in stores of their own.
@@ -65,7 +65,9 @@ class RolledForward final : public Contents {
   // effects.
   Status Judge(const storage::WalRecord& entry, const Goal& goal, CommittedLog::Progress* place,
                int64_t* changed_ms) const;
-  Status Take(const storage::WalRecord& entry, const Goal& goal, CommittedLog::Progress* place);
+  Status Take(const storage::WalRecord& entry, const Goal& goal, CommittedLog::Places* places);
+  Status OpenStore(uint32_t id);
+  Status Inherit(const data::End& end);
   Status CheckReaches(const CommittedLog& log, const Goal& goal) const;
   static Status Write(Part* part);
   Status Finish();
@@ -74,14 +76,16 @@ class RolledForward final : public Contents {
   const std::string directory_;
   std::unique_ptr<storage::FileLock> lock_;
   std::unique_ptr<storage::StoreFactory> factory_;
-  std::vector<Part> parts_;
+  std::map<uint32_t, Part> parts_;  // by id; those of ancestors have no store
+  engine::Shape shape_;
   std::unique_ptr<txn::CommitBoard> board_;
   Manifest manifest_;
   bool goes_on_ = false;  // the log has something behind the goal
 };
 
 // OK when each group is where it was to go. `places`: after CommittedLog::Walk.
-Status CheckArrived(const Manifest& manifest, const CommittedLog& log, const Goal& goal,
-                    const std::vector<CommittedLog::Progress>& places);
+Status CheckArrived(const CommittedLog& log, const Goal& goal, const CommittedLog::Places& places);
+// Where the groups of a backup are.
+CommittedLog::Places PlacesOf(const Manifest& manifest);
 
 }  // namespace holdfast::backup

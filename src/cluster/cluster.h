@@ -65,6 +65,8 @@ class Cluster final : private engine::CommitListener {
   // different partitions don't pull them to and fro. See EngineHost::BringTogether.
   engine::Together BringTogether(const engine::Core& core, const std::vector<uint32_t>& partitions,
                                  bool must);
+  // See EngineHost.
+  void OnReshaped(engine::Core& core);
   Rebalancer& rebalancer() { return rebalancer_; }
   // The client has asked where the slots are.
   void NoteProgram(const engine::Client& client) { programs_.Note(client); }

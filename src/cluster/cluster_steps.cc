@@ -62,6 +62,7 @@ void Cluster::Tick(Side* side) {
   side->audiences.Tick();
   const bool disk_hangs = DiskHangs(side);
   for (const auto& partition : side->core->partitions()) {
+    if (partition->has_ended_for_good() || !engine_->map().Serves(partition->id())) continue;
     if (!partition->ready()) {
       HandOn(side, partition.get(), disk_hangs);
       const uint64_t removed_at = RemovedAt(node_, partition->id(), *side->view);
@@ -78,6 +79,15 @@ void Cluster::Tick(Side* side) {
   LookForOriginal(side);
   KeepRecords(side);
   settings_->Tick();
+}
+
+void Cluster::OnReshaped(engine::Core& core) {
+  Side* const side = sides_[core.number()].get();
+  const auto has_ended = [this](const auto& one) { return engine_->map().HasEnded(one.first); };
+  std::erase_if(side->unready_ms, has_ended);
+  std::erase_if(side->planned_at_ms, has_ended);
+  side->hearsay.ForgetGone();
+  rebalancer_.TakeView(core, side->view);
 }
 
 // The others go on without this node's disk for a while, but no longer than what it hasn't written
@@ -115,6 +125,7 @@ ReconcileStep Cluster::StepOf(Side* side, engine::Partition* partition) {
   const raft::Group& group = partition->replica()->group();
   const engine::Config& config = side->core->config();
   ReconcileStep step;
+  if (engine_->map().Get(id).is_to_end) return step;
   if (!view.plans.Of(id).voters.empty()) {
     step = NextPlannedStep(node_, id, engine_->map(), group.membership(), view, StatusIn(group));
   } else if (partition->is_meta() ||
@@ -172,7 +183,7 @@ engine::Together Cluster::BringTogether(const engine::Core& core,
     const raft::NodeId leader = engine_->LeaderOf(partition);
     if (leader == to || leader == raft::kNoNode || side->self->pending() >= kMaxCalls) continue;
     LogNotice("partition {}: is to be led by node {}, for requests over several partitions",
-              partition, FormatId(to));
+              engine_->map().Get(partition).number, FormatId(to));
     // When it can't lead yet, the request that wants it asks again.
     side->self->Call({"CLUSTER", "TRANSFER", std::to_string(partition), FormatId(to)},
                      [](const resp::Reply&) {});

@@ -26,10 +26,10 @@ Status Hearsay::OnFates(replica::PeerLink& link, replica::ItemKind kind, std::st
   engine::Engine& engine = core_->engine();
   ByteReader in(bytes);
   uint64_t number;
-  if (!in.ReadVarint(&number) || engine.map().Find(number) == nullptr ||
-      number == engine.map().meta().id) {
-    return Status::Corruption("an item about the log of a partition that isn't there");
+  if (!in.ReadVarint(&number) || number == engine.map().meta().id) {
+    return Status::Corruption("an item about the log of no partition");
   }
+  if (engine.map().Find(number) == nullptr) return Status::Ok();
   const auto partition = static_cast<uint32_t>(number);
   txn::CommitBoard::Told told;
   if (kind == replica::ItemKind::kAskFates) {
@@ -60,9 +60,18 @@ void Hearsay::Tick(const View& view) {
   if (core_->number() == 0 && view.version >= replica::kProtocolWithPlans) AskForFates(view);
 }
 
+void Hearsay::ForgetGone() {
+  const engine::SlotMap& map = core_->engine().map();
+  for (auto it = leaders_.begin(); it != leaders_.end();) {
+    map.Find(it->first) == nullptr ? (void)leaders_.erase(it++) : (void)++it;
+  }
+}
+
 void Hearsay::AskForFates(const View& view) {
   engine::Engine& engine = core_->engine();
-  for (const uint32_t partition : engine.map().partition_ids()) {
+  for (const engine::SlotMap::Row& row : engine.map().all()) {
+    const uint32_t partition = row.id;
+    if (partition == engine.map().meta().id) continue;
     // Without a leader it may have been replaced, and can't learn that from the meta group.
     const bool follows = engine.HasCopy(partition) &&
                          (engine.LeaderOf(partition) != raft::kNoNode || !view.plans.has_places());

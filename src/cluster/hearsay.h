@@ -32,6 +32,7 @@ class Hearsay {
   // kAskFates or kFates. Not ok: it is malformed.
   Status OnFates(replica::PeerLink& link, replica::ItemKind kind, std::string_view bytes);
   void Tick(const View& view);
+  void ForgetGone();
 
  private:
   struct Leader {

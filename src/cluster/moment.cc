@@ -31,23 +31,20 @@ constexpr uint64_t kDeadlineMs = 15'000;
 
 class Attempt : public std::enable_shared_from_this<Attempt> {
  public:
-  using Done = absl::AnyInvocable<void(const Status&)>;
-
-  Attempt(engine::InternalClient* asker, int number, SeeStore see, SeeElsewhere elsewhere,
-          Done done)
+  Attempt(engine::InternalClient* asker, int number, MakeViewer make_viewer)
       : asker_(asker),
         core_(asker->core),
         engine_(&core_->engine()),
+        map_(engine_->shared_map()),
         number_(number),
         holder_(RandomSeed()),
         // One partition alone is at one moment anyway, whatever becomes of the meta group.
-        hold_ms_(engine_->map().is_divided() ? kHoldMs : 0),
-        see_(std::move(see)),
-        elsewhere_(std::move(elsewhere)),
-        done_(std::move(done)) {}
+        hold_ms_(map_->is_divided() ? kHoldMs : 0),
+        make_viewer_(std::move(make_viewer)),
+        viewer_(make_viewer_(map_)) {}
 
   void Begin() {
-    if (!elsewhere_) engine_->host().Borrow(*core_, engine_->map().partition_ids());
+    if (!viewer_.elsewhere) engine_->host().Borrow(*core_, map_->partition_ids());
     core_->RunAfter(kDeadlineMs, [weak = weak_from_this()] {
       const std::shared_ptr<Attempt> self = weak.lock();
       if (self != nullptr)
@@ -70,17 +67,17 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
     const engine::CommandTable& table = engine_->commands();
     const engine::Command& command = *table.FindSubcommand(*table.Find("cluster"), "moment");
     auto answers = std::make_shared<Answers>();
-    for (const engine::SlotMap::Row& row : engine_->map().groups()) {
+    for (const engine::SlotMap::Row& row : map_->groups()) {
       std::vector<std::string> request = {"CLUSTER", "MOMENT", std::to_string(row.id)};
       request.insert(request.end(), words.begin(), words.end());
-      const bool is_elsewhere = elsewhere_ && !row.standing->has_copy() &&
-                                &row != &engine_->map().meta() &&
+      const bool is_elsewhere = viewer_.elsewhere && !row.standing->has_copy() &&
+                                &row != &map_->meta() &&
                                 core_->AllRead(replica::kProtocolWithPlans);
       if (words[0] == "HOLD" && is_elsewhere) request.emplace_back("KEEP");
       asker_->CallOn(row.id, command, std::move(request),
                      [self = shared_from_this(), answers, then](const resp::Reply& reply) {
                        answers->push_back(reply);
-                       if (answers->size() < self->engine_->map().groups().size()) return;
+                       if (answers->size() < self->map_->groups().size()) return;
                        if (!self->over_) then(*answers);
                      });
     }
@@ -138,22 +135,23 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   void See() {
     sees_ = true;
     for (size_t i = 0; i < positions_.size(); ++i) {
-      const uint32_t id = engine_->map().groups()[i].id;
+      const uint32_t id = map_->groups()[i].id;
       if (keepers_[i] != raft::kNoNode) {
-        elsewhere_(i, keepers_[i], holder_, positions_[i].index);
+        viewer_.elsewhere(i, keepers_[i], holder_, positions_[i].index);
         ++seen_;  // never the last one: this node has the meta group
         continue;
       }
       core_->AtPartition(
           id, [self = shared_from_this(), id, i, at = positions_[i]](engine::Core& there) {
-            there.persister().ShowAt(
-                there.FindPartition(id), self->holder_, at,
-                [self, i](std::shared_ptr<storage::Store> store) {
-                  const bool is_there = store != nullptr;
-                  const Status seen = is_there ? self->see_(i, std::move(store)) : Status::Ok();
-                  self->core_->PostFromAnyThread(
-                      [self, is_there, seen] { self->Seen(is_there, seen); });
-                });
+            there.persister().ShowAt(there.FindPartition(id), self->holder_, at,
+                                     [self, i](std::shared_ptr<storage::Store> store) {
+                                       const bool is_there = store != nullptr;
+                                       const Status seen =
+                                           is_there ? self->viewer_.see(i, std::move(store))
+                                                    : Status::Ok();
+                                       self->core_->PostFromAnyThread(
+                                           [self, is_there, seen] { self->Seen(is_there, seen); });
+                                     });
           });
     }
   }
@@ -171,17 +169,14 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   void TryAgain() {
     if (number_ == kAttempts) {
       return Fail(Status::IoError(
-          "the partitions can't be seen at one moment, since a leader changes or is busy, or this "
-          "node gets its data from another one: try again"));
+          "the partitions can't be seen at one moment, since a leader changes or is busy, one was "
+          "just split, or this node gets its data from another one: try again"));
     }
     over_ = true;
     LetStoresGo([self = shared_from_this()] {
       // Nodes that began at the same time don't meet again.
       self->core_->RunAfter(kPauseMs / 2 + self->holder_ % kPauseMs, [self] {
-        // A store may still be looked at.
-        std::make_shared<Attempt>(self->asker_, self->number_ + 1, self->see_, self->elsewhere_,
-                                  std::move(self->done_))
-            ->Begin();
+        std::make_shared<Attempt>(self->asker_, self->number_ + 1, self->make_viewer_)->Begin();
       });
     });
   }
@@ -194,7 +189,7 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
 
   void End(const Status& status) {
     over_ = true;
-    done_(status);
+    viewer_.done(status);
   }
 
   void LetStoresGo(std::function<void()> then) {
@@ -210,12 +205,12 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   engine::InternalClient* const asker_;
   engine::Core* const core_;
   engine::Engine* const engine_;
+  const std::shared_ptr<const engine::SlotMap> map_;
   const int number_;
   const uint64_t holder_;
   const uint64_t hold_ms_;
-  SeeStore see_;
-  SeeElsewhere elsewhere_;
-  Done done_;
+  const MakeViewer make_viewer_;
+  const Viewer viewer_;
   bool over_ = false;
   bool sees_ = false;                          // all positions are known
   std::vector<data::AppliedState> positions_;  // in the order of the groups
@@ -254,10 +249,8 @@ void BorrowAll(engine::Core* core, absl::AnyInvocable<void(const Status&)> done)
   AwaitCopies(core, core->clock().MonotonicMs() + lacked * kCopyMs, std::move(done));
 }
 
-void SeeOneMoment(engine::InternalClient* asker, SeeStore see,
-                  absl::AnyInvocable<void(const Status&)> done, SeeElsewhere elsewhere) {
-  std::make_shared<Attempt>(asker, 1, std::move(see), std::move(elsewhere), std::move(done))
-      ->Begin();
+void SeeOneMoment(engine::InternalClient* asker, MakeViewer make_viewer) {
+  std::make_shared<Attempt>(asker, 1, std::move(make_viewer))->Begin();
 }
 
 }  // namespace holdfast::cluster

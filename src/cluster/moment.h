@@ -17,28 +17,31 @@
 #include "base/status.h"
 #include "dispatch/internal_client.h"
 #include "raft/types.h"
+#include "request/slot_map.h"
 #include "storage/store.h"
 
 namespace holdfast::cluster {
 
-// Looks at a partition's store, on a thread of the partition's core; `position`: in
-// SlotMap::groups. What is opened there stays at that moment when the store goes on. An attempt
-// that fails may have looked at some stores: then they are looked at again, or `see` was called in
-// vain.
-using SeeStore = std::function<Status(size_t position, std::shared_ptr<storage::Store> store)>;
+// What one attempt is shown. `position`: in SlotMap::groups.
+struct Viewer {
+  // Looks at a partition's store, on a thread of the partition's core. What is opened there stays
+  // at that moment when the store goes on.
+  std::function<Status(size_t position, std::shared_ptr<storage::Store> store)> see;
+  // Instead of that for a partition that this node has no copy of: `node` keeps a view of its store
+  // under this name, as of this entry (backup/far_views.h). On core 0. Null: this node needs all
+  // partitions; see BorrowAll.
+  std::function<void(size_t position, raft::NodeId node, uint64_t holder, uint64_t index)>
+      elsewhere;
+  // All stores were looked at, or why not. Only the last attempt's is called.
+  std::function<void(const Status&)> done;
+};
+using MakeViewer = std::function<Viewer(std::shared_ptr<const engine::SlotMap> map)>;
 
 // `done` runs when this node has a copy of each partition, or gets why not. Those that it has to
 // borrow stay for some seconds at least; see EngineHost::Borrow.
 void BorrowAll(engine::Core* core, absl::AnyInvocable<void(const Status&)> done);
 
-// Instead of that for a partition that this node has no copy of: `node` keeps a view of its store
-// under this name, as of this entry (backup/far_views.h). On core 0.
-using SeeElsewhere =
-    std::function<void(size_t position, raft::NodeId node, uint64_t holder, uint64_t index)>;
-
-// `done` runs when all stores were looked at, or gets why not. `asker` asks the leaders. Without
-// `elsewhere` this node needs all partitions: see BorrowAll.
-void SeeOneMoment(engine::InternalClient* asker, SeeStore see,
-                  absl::AnyInvocable<void(const Status&)> done, SeeElsewhere elsewhere = nullptr);
+// `asker` asks the leaders.
+void SeeOneMoment(engine::InternalClient* asker, MakeViewer make_viewer);
 
 }  // namespace holdfast::cluster

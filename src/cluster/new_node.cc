@@ -24,11 +24,18 @@ Status NewNode::Take(storage::FileSystem* fs, const std::string& directory) {
 
 Result<std::unique_ptr<NewNode>> NewNode::Begin(storage::FileSystem* fs,
                                                 const std::string& directory, uint32_t partitions) {
+  return Begin(fs, directory, engine::Shape::Founded(std::max(partitions, 1u)));
+}
+
+Result<std::unique_ptr<NewNode>> NewNode::Begin(storage::FileSystem* fs,
+                                                const std::string& directory,
+                                                const engine::Shape& shape) {
   RETURN_IF_ERROR(Take(fs, directory));
-  Result<storage::DataDirectory> opened = storage::OpenDataDirectory(fs, directory, partitions);
+  Result<storage::DataDirectory> opened = storage::OpenDataDirectory(fs, directory, shape.founded);
   RETURN_IF_ERROR(opened.status());
-  std::unique_ptr<NewNode> node(new NewNode(std::move(opened).value()));
+  std::unique_ptr<NewNode> node(new NewNode(std::move(opened).value(), shape));
   RETURN_IF_ERROR(node->directory_.BeginImport());
+  if (shape.version != 0) RETURN_IF_ERROR(node->directory_.SetShape(shape.Encode()));
   storage::LevelStoreOptions options;
   options.write_buffer_bytes = size_t{64} << 20;
   node->factory_ = storage::NewLevelStoreFactory(fs, options);

@@ -27,6 +27,10 @@ class NewNode {
   // above; other files may be there.
   static Result<std::unique_ptr<NewNode>> Begin(storage::FileSystem* fs,
                                                 const std::string& directory, uint32_t partitions);
+  // The same with the partitions of a shape without changes.
+  static Result<std::unique_ptr<NewNode>> Begin(storage::FileSystem* fs,
+                                                const std::string& directory,
+                                                const engine::Shape& shape);
 
   // By partition; that of the meta group comes last. What is written needs an applied entry, from 1
   // on, behind which the node's log begins.
@@ -40,9 +44,8 @@ class NewNode {
 
  private:
   static Status Take(storage::FileSystem* fs, const std::string& directory);
-  explicit NewNode(storage::DataDirectory directory)
-      : directory_(std::move(directory)),
-        map_(engine::SlotMap::Founded(directory_.identity().partitions)) {}
+  NewNode(storage::DataDirectory directory, const engine::Shape& shape)
+      : directory_(std::move(directory)), map_(engine::SlotMap::Of(shape)) {}
 
   storage::DataDirectory directory_;
   const engine::SlotMap map_;

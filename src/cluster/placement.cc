@@ -225,7 +225,7 @@ size_t EvenOut(const std::vector<PlacementNode>& nodes, std::vector<PlacedPartit
   for (size_t n = 0; n < nodes.size(); ++n) is_taken[n] = nodes[n].is_moving;
   size_t begun = 0;
   for (const PossibleMove& move : moves) {
-    if (move.partition->is_moving) continue;
+    if (move.partition->is_moving || move.partition->is_pinned) continue;
     const bool is_free = !is_taken[move.from] && !is_taken[move.to];
     is_taken[move.from] = is_taken[move.to] = true;
     if (!is_free) continue;

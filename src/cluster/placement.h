@@ -36,6 +36,7 @@ struct PlacedPartition {
   std::vector<raft::NodeId> voters = {};  // in rising order
   raft::NodeId leader = raft::kNoNode;
   bool is_moving = false;
+  bool is_pinned = false;  // EvenOut leaves it where it is
 };
 
 // Gives each partition `factor` voters, as far as there are nodes. Voters that aren't among `nodes`

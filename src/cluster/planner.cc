@@ -51,6 +51,7 @@ PlacedPartition AsPlanned(const View& view, uint32_t id) {
   }
   if (partition.voters.empty()) partition.voters = view.RecordOf(id).voters;
   std::ranges::sort(partition.voters);
+  partition.is_pinned = view.plans.pins.contains(id);
   return partition;
 }
 

@@ -10,6 +10,7 @@ namespace {
 
 constexpr std::string_view kPlacePrefix = "place/";
 constexpr std::string_view kPlanPrefix = "place/plan/";
+constexpr std::string_view kPinPrefix = "place/pin/";
 constexpr std::string_view kReportPrefix = "place/node/";
 constexpr std::string_view kBytesPrefix = "place/bytes/";
 constexpr std::string_view kBorrowPrefix = "place/borrow/";
@@ -49,7 +50,8 @@ Status Plans::Take(std::string_view name, std::string_view value) {
   if (name == kApartKey) apart = !value.empty();
   if (name == kNewClusterKey) is_new = !value.empty();
   const bool is_sound = take(kPlanPrefix, &of_partitions) && take(kReportPrefix, &reports) &&
-                        take(kBytesPrefix, &bytes) && take(kBorrowPrefix, &borrowed) &&
+                        take(kBytesPrefix, &bytes) && take(kPinPrefix, &pins) &&
+                        take(kBorrowPrefix, &borrowed) &&
                         (name != kGatherKey || ReadPlace(value, &gathering));
   return is_sound ? Status::Ok() : Status::Corruption("a record of the cluster's plans is damaged");
 }
@@ -81,6 +83,9 @@ uint64_t Plans::BytesOf(uint32_t partition) const {
 
 std::string PlanKey(uint32_t partition) {
   return std::string(kPlanPrefix) + std::to_string(partition);
+}
+std::string PinKey(uint32_t partition) {
+  return std::string(kPinPrefix) + std::to_string(partition);
 }
 std::string ReportKey(raft::NodeId node) {
   return std::string(kReportPrefix) + std::to_string(node);

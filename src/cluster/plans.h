@@ -3,6 +3,7 @@
 //
 //   name                value        written by
 //   place/plan/<n>      Plan         the meta group's leader
+//   place/pin/<n>       a number     CLUSTER MOVE, MERGE: it isn't moved for balance; it expires
 //   place/apart         -            the same: leaders are spread even among the same voters
 //   place/new           -            the founder: replication-factor counts without being set
 //   place/node/<id>     NodeReport   that node
@@ -58,6 +59,7 @@ struct Plans {
   bool is_new = false;
   std::map<raft::NodeId, NodeReport> reports;
   std::map<uint32_t, uint64_t> bytes;
+  std::map<uint32_t, uint64_t> pins;
   std::map<raft::NodeId, std::vector<uint32_t>> borrowed;  // in rising order
   Gathering gathering;
 
@@ -81,6 +83,7 @@ inline constexpr std::string_view kApartKey = "place/apart";
 inline constexpr std::string_view kNewClusterKey = "place/new";
 inline constexpr std::string_view kGatherKey = "place/gather";
 std::string PlanKey(uint32_t partition);
+std::string PinKey(uint32_t partition);
 std::string ReportKey(raft::NodeId node);
 std::string BytesKey(uint32_t partition);
 std::string BorrowKey(raft::NodeId node);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "cluster/shape_policy.h"
 #include "dispatch/destination.h"
 
 namespace holdfast::cluster {
@@ -63,10 +64,7 @@ uint64_t FamilyOf(const View& view, uint32_t partition) {
 }  // namespace
 
 Rebalancer::Rebalancer(engine::Engine* engine)
-    : engine_(engine),
-      node_(engine->identity().node_id),
-      sides_(engine->cores()),
-      needed_ms_(engine->map().partitions().size()) {
+    : engine_(engine), node_(engine->identity().node_id), sides_(engine->cores()) {
   for (uint32_t i = 0; i < engine->cores(); ++i) {
     sides_[i].core = &engine->core(i);
     sides_[i].self = std::make_unique<engine::InternalClient>(sides_[i].core);
@@ -75,7 +73,9 @@ Rebalancer::Rebalancer(engine::Engine* engine)
 
 void Rebalancer::TakeView(const engine::Core& core, std::shared_ptr<const View> view) {
   for (const engine::SlotMap::Row& row : engine_->map().partitions()) {
-    if (row.core == core.number()) row.standing->NoteFamily(FamilyOf(*view, row.id));
+    // An heir is where its ancestors were, also before it has said so.
+    const bool is_known = !view->plans.has_places() || !view->RecordOf(row.id).voters.empty();
+    if (row.core == core.number() && is_known) row.standing->NoteFamily(FamilyOf(*view, row.id));
   }
   sides_[core.number()].view = std::move(view);
 }
@@ -137,10 +137,7 @@ void Rebalancer::ReportBytes(Side* side) {
   PlaceRecords records;
   for (const auto& partition : side->core->partitions()) {
     if (!partition->ready() || partition->is_meta()) continue;
-    uint64_t bytes = partition->keyspace().MemoryBytes();
-    if (partition->keyspace().has_cold()) {
-      bytes = std::max(bytes, side->core->persister().store_bytes(partition.get()));
-    }
+    const uint64_t bytes = BytesOf(*partition);
     const uint64_t known = view.plans.BytesOf(partition->id());
     if (std::max(bytes, known) - std::min(bytes, known) > std::max(kLeastBytesChange, known / 10)) {
       records.emplace_back(BytesKey(partition->id()), PlaceValue(bytes));
@@ -174,7 +171,7 @@ bool Rebalancer::Borrow(const engine::Core& core, const std::vector<uint32_t>& p
   const View& view = *sides_[core.number()].view;
   if (view.plans.has_places() && !HasRoomFor(core, view, node_, partitions)) return false;
   const int64_t now_ms = core.clock().MonotonicMs();
-  for (const uint32_t id : partitions) needed_ms_[engine_->map().PositionOf(id)] = now_ms;
+  for (const uint32_t id : partitions) engine_->map().Get(id).standing->needed_ms = now_ms;
   return true;
 }
 
@@ -186,7 +183,7 @@ void Rebalancer::ReportBorrowed(Side* side, int64_t now_ms) {
   std::vector<uint32_t> needed;
   bool is_due = false;
   for (const uint32_t id : engine_->map().partition_ids()) {
-    const int64_t at_ms = needed_ms_[engine_->map().PositionOf(id)];
+    const int64_t at_ms = engine_->map().Get(id).standing->needed_ms;
     if (at_ms == 0 || now_ms - at_ms > copy_ms) continue;
     needed.push_back(id);
     const bool is_fresh = now_ms - at_ms < copy_ms / 3;

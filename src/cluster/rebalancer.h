@@ -65,7 +65,6 @@ class Rebalancer {
   engine::Engine* const engine_;
   const raft::NodeId node_;
   std::vector<Side> sides_;
-  std::vector<std::atomic<int64_t>> needed_ms_;  // by position in the slot map; 0: never
   // Core 0.
   int64_t borrowed_ms_ = 0;
   std::map<raft::NodeId, int64_t> absent_since_ms_;

@@ -16,9 +16,10 @@ bool HasToGo(const View& view, raft::NodeId id) {
 }
 
 // Whether a partition other than `partition` has the node, by its leader's last report.
-bool IsElsewhere(const View& view, raft::NodeId id, uint32_t partition) {
+bool IsElsewhere(const View& view, raft::NodeId id, uint32_t partition,
+                 const engine::SlotMap& map) {
   for (const auto& [number, record] : view.partitions) {
-    if (number == partition) continue;
+    if (number == partition || !map.Serves(number)) continue;
     if (record.Has(id)) return true;
   }
   return false;
@@ -29,7 +30,7 @@ bool IsElsewhere(const View& view, raft::NodeId id, uint32_t partition) {
 bool VotesElsewhere(const View& view, raft::NodeId id, uint32_t partition,
                     const engine::SlotMap& map) {
   return std::any_of(view.partitions.begin(), view.partitions.end(), [&](const auto& known) {
-    return known.first != partition && known.first != map.meta().id &&
+    return known.first != partition && known.first != map.meta().id && map.Serves(known.first) &&
            Contains(known.second.voters, id);
   });
 }
@@ -120,7 +121,8 @@ ReconcileStep NextStep(raft::NodeId self, uint32_t partition, const engine::Slot
   }
   const bool is_meta = partition == map.meta().id;
   const auto waits = [&](raft::NodeId id) {
-    return is_meta ? IsElsewhere(view, id, partition) : VotesElsewhere(view, id, partition, map);
+    return is_meta ? IsElsewhere(view, id, partition, map)
+                   : VotesElsewhere(view, id, partition, map);
   };
   raft::ChangeMembership wanted;
   Ids learners;
@@ -180,7 +182,7 @@ ReconcileStep NextPlannedStep(raft::NodeId self, uint32_t partition, const engin
     if (Contains(wanted.voters, id)) continue;
     const bool is_wanted =
         partition == map.meta().id
-            ? record.present() || IsElsewhere(view, id, partition)
+            ? record.present() || IsElsewhere(view, id, partition, map)
             : record.present() && (Contains(planned, id) || view.plans.Borrows(id, partition));
     if (is_wanted) wanted.learners.push_back(id);
   }

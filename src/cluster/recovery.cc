@@ -12,6 +12,7 @@
 #include "cluster/view.h"
 #include "data/effect.h"
 #include "data/far_records.h"
+#include "data/heritage.h"
 #include "data/past_renewal.h"
 #include "data/persist.h"
 #include "raft/membership.h"
@@ -163,7 +164,8 @@ Status ForgetNodes(storage::Store* store, const data::DatabaseMap& databases, ra
                                      std::to_string(replica::kProtocolMax) +
                                      ": use the one that the node ran last");
         }
-        if (IsPartitionKey(key.name) || (IsPlaceKey(key.name) && key.name != kNewClusterKey)) {
+        if (IsPartitionKey(key.name) || key.name == engine::kShapeKey ||
+            (IsPlaceKey(key.name) && key.name != kNewClusterKey)) {
           entry->Delete(std::move(key));
           return Status::Ok();
         }
@@ -181,33 +183,54 @@ Status ForgetNodes(storage::Store* store, const data::DatabaseMap& databases, ra
       });
 }
 
-// What the stores and the logs say of all groups together.
-Status FillBoard(const engine::StoredGroups& stored, txn::CommitBoard* board, txn::LogEnds* ends) {
-  for (uint32_t p = 0; p < stored.groups.size(); ++p) {
-    const raft::Restored& group = stored.groups[p];
-    const Result<std::string> terms = data::ReadTerms(stored.stores[p].get());
-    RETURN_IF_ERROR(terms.status());
-    // The store may know of terms that a recovery which was interrupted has replaced.
-    RETURN_IF_ERROR(board->Restore(p, terms.value(), 0, 0));
-    board->CutBehind(p, group.applied.index);
-    if (group.applied.index > 0) board->AddTerm(p, group.applied.index, group.applied.term);
-  }
-  for (uint32_t p = 0; p < stored.groups.size(); ++p) {
-    for (const raft::Entry& entry : stored.groups[p].entries) {
-      if (entry.index <= stored.groups[p].applied.index) continue;
-      const bool has_effects = entry.kind == raft::EntryKind::kData;
-      RETURN_IF_ERROR(
-          ends->Add(p, entry.index, entry.term, has_effects ? *entry.payload : std::string_view()));
-    }
-  }
-  return Status::Ok();
-}
+// What the stores and the logs say of all groups together. Ancestors tell only which of their
+// entries were void: their heirs have all the others.
+class AllLogs {
+ public:
+  explicit AllLogs(StoppedNode* node) : node_(node), board_({}), ends_(&board_, Applied()) {}
 
-std::vector<uint64_t> AppliedIndexes(const engine::StoredGroups& stored) {
-  std::vector<uint64_t> applied;
-  for (const raft::Restored& group : stored.groups) applied.push_back(group.applied.index);
-  return applied;
-}
+  Status Read() {
+    const engine::StoredGroups& stored = node_->stored();
+    board_.KnowAll();
+    for (size_t p = 0; p < stored.groups.size(); ++p) {
+      const uint32_t id = node_->map().all()[p].id;
+      const raft::LogPosition& applied = stored.groups[p].applied;
+      const Result<std::string> terms = data::ReadTerms(stored.stores[p].get());
+      RETURN_IF_ERROR(terms.status());
+      board_.Add(id);
+      // The store may know of terms that a recovery which was interrupted has replaced.
+      RETURN_IF_ERROR(board_.Restore(id, terms.value(), 0, 0));
+      board_.CutBehind(id, applied.index);
+      if (applied.index > 0) board_.AddTerm(id, applied.index, applied.term);
+      if (node_->map().HasEnded(id)) board_.NoteCommit(id, applied.index);
+    }
+    for (size_t p = 0; p < node_->map().groups().size(); ++p) {
+      for (const raft::Entry& entry : stored.groups[p].entries) {
+        if (entry.index <= stored.groups[p].applied.index) continue;
+        const bool has_effects = entry.kind == raft::EntryKind::kData;
+        RETURN_IF_ERROR(ends_.Add(node_->map().groups()[p].id, entry.index, entry.term,
+                                  has_effects ? *entry.payload : std::string_view()));
+      }
+    }
+    return Status::Ok();
+  }
+  txn::CommitBoard& board() { return board_; }
+  txn::LogEnds& ends() { return ends_; }
+
+ private:
+  txn::LogEnds::Indexes Applied() const {
+    txn::LogEnds::Indexes applied;
+    for (size_t p = 0; p < node_->map().all().size(); ++p) {
+      const engine::SlotMap::Row& row = node_->map().all()[p];
+      if (!row.has_ended) applied[row.id] = node_->stored().groups[p].applied.index;
+    }
+    return applied;
+  }
+
+  StoppedNode* const node_;
+  txn::CommitBoard board_;
+  txn::LogEnds ends_;
+};
 
 // Ends each log with an entry of a new term, as the next leader would. By that the fate of all that
 // is missing is known, here and when the recovery has to run again. Returns the last entry of each
@@ -217,27 +240,27 @@ Result<std::vector<raft::LogPosition>> EndLogs(storage::FileSystem* fs, StoppedN
                                                std::unique_ptr<storage::WalWriter>* log) {
   engine::StoredGroups& stored = node->stored();
   const storage::Identity& identity = node->directory().identity();
-  txn::CommitBoard board(node->map().group_ids());
-  txn::LogEnds ends(&board, AppliedIndexes(stored));
-  RETURN_IF_ERROR(FillBoard(stored, &board, &ends));
+  AllLogs logs(node);
+  RETURN_IF_ERROR(logs.Read());
   std::vector<raft::LogPosition> kept;
   storage::WalBatch batch;
-  for (uint32_t p = 0; p < stored.groups.size(); ++p) {
+  for (size_t p = 0; p < node->map().groups().size(); ++p) {
+    const uint32_t id = node->map().groups()[p].id;
     raft::Restored& group = stored.groups[p];
     std::vector<raft::Entry>& entries = group.entries;
     // What an installed snapshot has left of the log is of another history.
-    if (group.installed) batch.AddReset(p, group.applied.term, group.applied.index);
+    if (group.installed) batch.AddReset(id, group.applied.term, group.applied.index);
     const uint64_t last_term = entries.empty() ? group.applied.term : entries.back().term;
     group.hard_state = {std::max(group.hard_state.term, last_term) + 1, identity.node_id};
-    while (!entries.empty() && entries.back().index > ends.Find()[p]) entries.pop_back();
+    while (!entries.empty() && entries.back().index > logs.ends().Find().at(id)) entries.pop_back();
     kept.push_back(entries.empty() ? group.applied
                                    : raft::LogPosition{entries.back().index, entries.back().term});
     raft::Entry end;
     end.term = group.hard_state.term;
     end.index = kept.back().index + 1;
     end.kind = raft::EntryKind::kNoop;
-    batch.AddHardState(p, end.term, identity.node_id);
-    batch.AddEntry(storage::WalKind::kNoop, p, end.term, end.index, mark);
+    batch.AddHardState(id, end.term, identity.node_id);
+    batch.AddEntry(storage::WalKind::kNoop, id, end.term, end.index, mark);
     entries.push_back(std::move(end));
   }
   auto created =
@@ -252,12 +275,12 @@ Result<std::vector<raft::LogPosition>> EndLogs(storage::FileSystem* fs, StoppedN
 // The stores get every entry of the logs that they lack, as far as it is in force.
 Status TakeWholeLogs(StoppedNode* node) {
   const engine::StoredGroups& stored = node->stored();
-  txn::CommitBoard board(node->map().group_ids());
-  txn::LogEnds ends(&board, AppliedIndexes(stored));
-  RETURN_IF_ERROR(FillBoard(stored, &board, &ends));
-  for (uint32_t p = 0; p < stored.groups.size(); ++p) {
+  AllLogs logs(node);
+  RETURN_IF_ERROR(logs.Read());
+  for (size_t p = 0; p < node->map().groups().size(); ++p) {
+    const uint32_t id = node->map().groups()[p].id;
     const raft::Restored& group = stored.groups[p];
-    txn::Settling settling(&board, p);
+    txn::Settling settling(&logs.board(), id);
     data::PersistJob job;
     for (const raft::Entry& entry : group.entries) {
       if (entry.index <= group.applied.index) continue;
@@ -277,8 +300,8 @@ Status TakeWholeLogs(StoppedNode* node) {
     // Releases that know no transactions can't read the record.
     const Result<std::string> terms = data::ReadTerms(store);
     RETURN_IF_ERROR(terms.status());
-    if (ends.has_parts() || !terms.value().empty()) {
-      job.terms = std::make_shared<const std::string>(board.TermsOf(p).Encode());
+    if (logs.ends().has_parts() || !terms.value().empty()) {
+      job.terms = std::make_shared<const std::string>(logs.board().TermsOf(id).Encode());
     }
     RETURN_IF_ERROR(data::PersistEntries(store, job, /*sync=*/true, nullptr));
   }
@@ -287,19 +310,52 @@ Status TakeWholeLogs(StoppedNode* node) {
 
 // A log ends before an entry that stands on one which is missing. But a store may have got that
 // entry already, when this node was seconds behind in the other partition.
-Status EndFar(const engine::StoredGroups& stored, const std::vector<raft::LogPosition>& kept,
+Status EndFar(StoppedNode* node, const std::vector<raft::LogPosition>& kept,
               std::vector<uint32_t>* ahead) {
-  const auto is_missing = [&kept](const data::Footing& footing) {
-    return footing.first >= kept.size() || footing.second > kept[footing.first].index;
+  const engine::SlotMap& map = node->map();
+  const auto is_missing = [&](const data::Footing& footing) {
+    if (!map.Serves(footing.first)) return !map.HasEnded(footing.first);
+    return footing.second > kept[map.PositionOf(footing.first)].index;
   };
-  std::vector<storage::Store*> stores;
-  for (uint32_t p = 0; p < stored.stores.size(); ++p) {
-    stores.push_back(stored.stores[p].get());
-    const Result<std::vector<data::Footing>> footings = data::ReadFootings(stores.back());
+  std::map<uint32_t, storage::Store*> stores;
+  for (size_t p = 0; p < map.groups().size(); ++p) {
+    storage::Store* const store = stores[map.groups()[p].id] = node->stored().stores[p].get();
+    const Result<std::vector<data::Footing>> footings = data::ReadFootings(store);
     RETURN_IF_ERROR(footings.status());
-    if (std::ranges::any_of(footings.value(), is_missing)) ahead->push_back(p);
+    if (std::ranges::any_of(footings.value(), is_missing)) ahead->push_back(map.groups()[p].number);
   }
   return data::EndFarTransactions(stores);
+}
+
+// Leaves only the partitions in the node's shape, and changes for those whose stores have ended.
+// True: there are such, and the next look at the directory finds their heirs.
+Result<bool> EndChanges(StoppedNode* node) {
+  engine::Shape shape = node->shape();
+  shape.changes.clear();
+  for (size_t p = 0; p < shape.partitions.size(); ++p) {
+    const auto end =
+        data::ReadSuccessionEnd(node->stored().stores[p].get(), shape.partitions[p].first);
+    RETURN_IF_ERROR(end.status());
+    if (!end.value().has_value()) continue;
+    const data::Succession& succession = end.value()->succession;
+    const auto other =
+        data::ReadSuccessionEnd(node->stored().stores[p + succession.ancestors.size() - 1].get(),
+                                succession.ancestors.back().first);
+    RETURN_IF_ERROR(other.status());
+    if (succession.ancestors.front() != shape.partitions[p] || !other.value().has_value()) {
+      return Status::InvalidArgument("this node has only one half of the merge of partition " +
+                                     std::to_string(succession.heirs[0].number) +
+                                     ": name another node by --with");
+    }
+    shape.changes.push_back({succession});
+    shape.next_id = std::max({shape.next_id, succession.heirs[0].id + 1, succession.id() + 1});
+    p += succession.ancestors.size() - 1;
+  }
+  if (shape == node->shape() && shape.changes.empty()) return false;
+  std::ranges::sort(shape.changes, {}, [](const auto& one) { return one.succession.id(); });
+  ++shape.version;
+  RETURN_IF_ERROR(node->directory().SetShape(shape.Encode()));
+  return !shape.changes.empty();
 }
 
 // Writes the entry behind the log, which makes this node the group's only member. `closing` is for
@@ -339,9 +395,16 @@ class Donors {
                                        " is of another cluster than that of " + node->directory);
       }
       for (const GroupState& group : summary.value().groups) {
-        if (!IsFurther(group.last, node->groups[group.partition].last)) continue;
-        node->groups[group.partition] = group;
-        chosen_[group.partition] = &other;
+        const auto own = std::ranges::find(node->groups, group.id, &GroupState::id);
+        if (own == node->groups.end() && !node->recovering &&
+            summary.value().shape_version > node->shape_version) {
+          return Status::InvalidArgument("the node of " + directory +
+                                         " knows of later splits or merges: recover that one, "
+                                         "and name this one by --with");
+        }
+        if (own == node->groups.end() || !IsFurther(group.last, own->last)) continue;
+        *own = group;
+        chosen_[group.id] = &other;
       }
     }
     return Status::Ok();
@@ -357,7 +420,8 @@ class Donors {
     storage::StoreBatch batch;
     batch.Delete(data::kLeftRecord);
     for (const auto& [partition, other] : chosen_) {
-      RETURN_IF_ERROR(node->stored().stores[partition]->Write(batch, /*sync=*/true));
+      RETURN_IF_ERROR(
+          node->stored().stores[node->map().PositionOf(partition)]->Write(batch, /*sync=*/true));
     }
     return Status::Ok();
   }
@@ -426,9 +490,12 @@ std::string RecoveryMark(uint64_t old_cluster_id) {
   return "recovered from " + std::to_string(old_cluster_id);
 }
 
-Result<Recovery> Recover(storage::FileSystem* fs, const std::string& directory,
-                         uint64_t sequence_leap, const Clock& clock,
-                         const std::vector<std::string>& others) {
+namespace {
+
+// Nothing: a partition has turned out to have heirs, with which it has to be done again.
+Result<std::optional<Recovery>> TryToRecover(storage::FileSystem* fs, const std::string& directory,
+                                             uint64_t sequence_leap, const Clock& clock,
+                                             const std::vector<std::string>& others) {
   Result<StoppedNode> opened = StoppedNode::Open(fs, directory);
   RETURN_IF_ERROR(opened.status());
   StoppedNode& node = opened.value();
@@ -456,12 +523,16 @@ Result<Recovery> Recover(storage::FileSystem* fs, const std::string& directory,
   const Result<std::vector<raft::LogPosition>> kept =
       EndLogs(fs, &node, RecoveryMark(recovery.before.identity.cluster_id), &log);
   RETURN_IF_ERROR(kept.status());
-  for (GroupState& group : recovery.before.groups) group.last = kept.value()[group.partition];
   RETURN_IF_ERROR(TakeWholeLogs(&node));
-  RETURN_IF_ERROR(EndFar(node.stored(), kept.value(), &recovery.ahead));
+  const Result<bool> has_heirs = EndChanges(&node);
+  RETURN_IF_ERROR(has_heirs.status());
+  if (has_heirs.value()) return std::optional<Recovery>();
+  RETURN_IF_ERROR(EndFar(&node, kept.value(), &recovery.ahead));
   storage::WalBatch closing;
-  for (const GroupState& group : recovery.before.groups) {
-    storage::Store* const store = node.stored().stores[group.partition].get();
+  for (GroupState& group : recovery.before.groups) {
+    const size_t position = node.map().PositionOf(group.id);
+    group.last = kept.value()[position];
+    storage::Store* const store = node.stored().stores[position].get();
     Result<data::DatabaseMap> databases = data::ReadDatabases(store);
     RETURN_IF_ERROR(databases.status());
     RETURN_IF_ERROR(data::NoteLastNumbers(store, &databases.value().histories));
@@ -471,13 +542,27 @@ Result<Recovery> Recover(storage::FileSystem* fs, const std::string& directory,
         group.is_meta
             ? ForgetNodes(store, databases.value(), self, &entry, &recovery.removed)
             : LeapSequences(store, databases.value(), sequence_leap, &entry, &recovery.sequences));
-    RETURN_IF_ERROR(EndGroup(store, node.stored().groups[group.partition], group.partition,
-                             recovery, entry.Finish(databases.value()), &closing));
+    RETURN_IF_ERROR(EndGroup(store, node.stored().groups[position], group.id, recovery,
+                             entry.Finish(databases.value()), &closing));
   }
   RETURN_IF_ERROR(log->Append(closing));
   RETURN_IF_ERROR(donors.EndGiving(&node));
   RETURN_IF_ERROR(node.directory().EndRecovery());
-  return recovery;
+  return std::optional(std::move(recovery));
+}
+
+}  // namespace
+
+Result<Recovery> Recover(storage::FileSystem* fs, const std::string& directory,
+                         uint64_t sequence_leap, const Clock& clock,
+                         const std::vector<std::string>& others) {
+  // Each time has later groups, of which the logs have only so many.
+  while (true) {
+    Result<std::optional<Recovery>> recovery =
+        TryToRecover(fs, directory, sequence_leap, clock, others);
+    RETURN_IF_ERROR(recovery.status());
+    if (recovery.value().has_value()) return *std::move(recovery).value();
+  }
 }
 
 }  // namespace holdfast::cluster

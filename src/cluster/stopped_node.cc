@@ -72,7 +72,10 @@ Result<StoppedNode> StoppedNode::Open(storage::FileSystem* fs, const std::string
   RETURN_IF_ERROR(CheckIsDataDirectory(fs, directory));
   Result<storage::DataDirectory> opened = storage::OpenDataDirectory(fs, directory, 0);
   RETURN_IF_ERROR(opened.status());
-  StoppedNode node(fs, std::move(opened).value());
+  const Result<engine::StoredShape> shape =
+      engine::SettleShape(fs, opened.value(), opened.value().identity().partitions);
+  RETURN_IF_ERROR(shape.status());
+  StoppedNode node(fs, std::move(opened).value(), shape.value().in_force);
   node.factory_ = storage::NewLevelStoreFactory(fs, storage::LevelStoreOptions());
   Result<engine::StoredGroups> stored = engine::OpenStoredGroups(
       fs, node.directory_, node.map_,
@@ -82,14 +85,16 @@ Result<StoppedNode> StoppedNode::Open(storage::FileSystem* fs, const std::string
   return node;
 }
 
-Status StoppedNode::TakeGroup(uint32_t partition, StoppedNode* other) {
-  raft::Restored group = std::move(other->stored_.groups[partition]);
-  const std::string path = engine::StorePath(directory_, map_, partition);
+Status StoppedNode::TakeGroup(uint32_t id, StoppedNode* other) {
+  const size_t here = map_.PositionOf(id);
+  const size_t there = other->map_.PositionOf(id);
+  raft::Restored group = std::move(other->stored_.groups[there]);
+  const std::string path = engine::StorePath(directory_, map_, id);
   data::SnapshotWriter writer(factory_.get(), storage::IncomingPath(path),
-                              directory_.identity().node_id, partition);
+                              directory_.identity().node_id, id);
   RETURN_IF_ERROR(writer.Open());
   if (group.applied.index > 0) {
-    const auto reader = data::SnapshotReader::Open(std::move(other->stored_.stores[partition]), 0);
+    const auto reader = data::SnapshotReader::Open(std::move(other->stored_.stores[there]), 0);
     RETURN_IF_ERROR(reader.status());
     for (bool has_more = true; has_more;) {
       std::string chunk;
@@ -103,15 +108,14 @@ Status StoppedNode::TakeGroup(uint32_t partition, StoppedNode* other) {
                                   raft::EncodeMembership(group.membership), UINT64_MAX));
   RETURN_IF_ERROR(writer.store()->Sync());
   writer.Close();
-  stored_.stores[partition] = nullptr;
+  stored_.stores[here] = nullptr;
   RETURN_IF_ERROR(storage::SwitchStores(factory_.get(), path));
   Result<std::unique_ptr<storage::Store>> store = factory_->Open(path);
   RETURN_IF_ERROR(store.status());
-  stored_.stores[partition] = std::move(store).value();
+  stored_.stores[here] = std::move(store).value();
   group.installed = true;
-  group.hard_state.term =
-      std::max(group.hard_state.term, stored_.groups[partition].hard_state.term);
-  stored_.groups[partition] = std::move(group);
+  group.hard_state.term = std::max(group.hard_state.term, stored_.groups[here].hard_state.term);
+  stored_.groups[here] = std::move(group);
   return Status::Ok();
 }
 
@@ -119,15 +123,17 @@ Result<NodeSummary> StoppedNode::Summarize() const {
   NodeSummary summary;
   summary.directory = directory_.path();
   summary.identity = directory_.identity();
+  summary.shape_version = shape_.version;
   const Result<bool> recovering = directory_.IsRecovering();
   RETURN_IF_ERROR(recovering.status());
   summary.recovering = recovering.value();
   summary.awaits_founders = directory_.founders() != 0;
-  for (uint32_t p = 0; p < stored_.groups.size(); ++p) {
+  for (uint32_t p = 0; p < map_.groups().size(); ++p) {
     const raft::Restored& restored = stored_.groups[p];
     GroupState group;
-    group.partition = map_.groups()[p].id;
-    group.is_meta = group.partition == map_.meta().id;
+    group.id = map_.groups()[p].id;
+    group.partition = map_.groups()[p].number;
+    group.is_meta = group.id == map_.meta().id;
     group.has_left = restored.left_at != 0;
     group.hard_state = restored.hard_state;
     group.applied = group.last = restored.applied;
@@ -149,8 +155,7 @@ Result<NodeSummary> StoppedNode::Summarize() const {
     if (group.revision != 0) {
       group.changed_ms = HybridLogicalClock::WallMsOf(group.revision) - group.ahead_ms;
     }
-    const Result<uint64_t> bytes =
-        FileBytes(fs_, engine::StorePath(directory_, map_, group.partition));
+    const Result<uint64_t> bytes = FileBytes(fs_, engine::StorePath(directory_, map_, group.id));
     RETURN_IF_ERROR(bytes.status());
     group.store_bytes = bytes.value();
     summary.groups.push_back(std::move(group));

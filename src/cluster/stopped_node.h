@@ -18,7 +18,8 @@ namespace holdfast::cluster {
 
 // What the node has of one group.
 struct GroupState {
-  uint32_t partition = 0;
+  uint32_t id = 0;
+  uint32_t partition = 0;  // its number
   bool is_meta = false;
   bool has_left = false;  // the partition has moved to other nodes, and nothing of it is here
   raft::HardState hard_state;
@@ -34,9 +35,10 @@ struct GroupState {
 struct NodeSummary {
   std::string directory;
   storage::Identity identity;
+  uint64_t shape_version = 0;
   bool recovering = false;       // a recovery was begun and not ended
   bool awaits_founders = false;  // it serves nobody before other nodes of the new cluster have come
-  std::vector<GroupState> groups;  // by partition; the meta group comes last
+  std::vector<GroupState> groups;  // those of SlotMap::groups
 };
 
 // An open directory with its stores and its log. No other process can use it meanwhile.
@@ -51,20 +53,24 @@ class StoppedNode {
   Result<NodeSummary> Summarize() const;
   // The other node's store and log of a group take the place of this one's. On the disk the group
   // counts as left (data::kLeftRecord) until the caller says otherwise: the log is in memory only.
-  Status TakeGroup(uint32_t partition, StoppedNode* other);
+  Status TakeGroup(uint32_t id, StoppedNode* other);
   storage::DataDirectory& directory() { return directory_; }
   engine::StoredGroups& stored() { return stored_; }
 
+  // With the changes done of which its stores tell.
+  const engine::Shape& shape() const { return shape_; }
   const engine::SlotMap& map() const { return map_; }
 
  private:
-  StoppedNode(storage::FileSystem* fs, storage::DataDirectory directory)
+  StoppedNode(storage::FileSystem* fs, storage::DataDirectory directory, engine::Shape shape)
       : fs_(fs),
         directory_(std::move(directory)),
-        map_(engine::SlotMap::Founded(directory_.identity().partitions)) {}
+        shape_(std::move(shape)),
+        map_(engine::SlotMap::Of(shape_)) {}
 
   storage::FileSystem* fs_;
   storage::DataDirectory directory_;
+  engine::Shape shape_;
   engine::SlotMap map_;
   std::unique_ptr<storage::StoreFactory> factory_;
   engine::StoredGroups stored_;  // closed before its factory goes
@@ -80,7 +86,7 @@ Result<NodeSummary> Inspect(const std::string& directory);
 bool IsFurther(const raft::LogPosition& a, const raft::LogPosition& b);
 
 // For each group the nodes that nobody is further than, as places in `nodes`. REQUIRES: at least
-// one node, and all have as many groups.
+// one node, and all have the same groups.
 std::vector<std::vector<size_t>> NewestByGroup(const std::vector<NodeSummary>& nodes);
 
 }  // namespace holdfast::cluster

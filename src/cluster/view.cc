@@ -228,6 +228,10 @@ Status ViewBuilder::Put(std::string_view key, std::string_view value) {
 void ViewBuilder::Erase(std::string_view key) {
   raft::NodeId id;
   if (ParseNodeKey(key, &id)) view_.nodes.erase(id);
+  if (uint64_t number;
+      IsPartitionKey(key) && ParseUint64(key.substr(kPartitionPrefix.size()), &number)) {
+    view_.partitions.erase(static_cast<uint32_t>(number));
+  }
   if (IsPlaceKey(key)) (void)view_.plans.Take(key, {});
 }
 

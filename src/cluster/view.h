@@ -11,6 +11,7 @@
 //                     2 <epoch> <voters> <learners> <ready>      from kVersionWithReady on
 //   version           1 <number>                         what all members can read
 //   place/…           see cluster/plans.h
+//   shape             see request/shape.h; <n> above is the id of a group
 //
 // Ids are 16 hexadecimal digits. Changes are commands of the table (CLUSTER ADDNODE …) that run on
 // the partition's leader like every other command, and are replicated as its effects.

@@ -165,6 +165,7 @@ struct Config {
   int64_t weight = 1;
   int64_t replace_after_s = 0;
   uint64_t borrow_max_bytes = 0;
+  uint64_t partition_max_bytes = 0;
   bool rebalance = true;
   int64_t rebalance_period_ms = 0;
   Reads reads = Reads::kQuorum;

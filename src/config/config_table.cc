@@ -228,11 +228,16 @@ constexpr Option kOptions[] = {
                 "may use. It may differ at every start.",
      .max = 1024, .field = &Config::cores},
     {.section = kData, .name = "partitions", .type = OptionType::kInteger, .default_value = "0",
-     .meaning = "Into how many parts the slots are divided. Fixed when the data directory is "
-                "created: another number later is refused at the start. 0: as many as the directory "
-                "or the cluster has; in a new one as many as cores, but one for two cores and 16 at "
-                "most.",
+     .meaning = "Into how many parts the slots of a new data directory are divided; they split and "
+                "merge by themselves later. Another number at a later start is refused. 0: the one "
+                "that the directory or the cluster began with; in a new one as many as cores, but "
+                "one for two cores and 16 at most.",
      .max = 1024, .field = &Config::partitions},
+    {.section = kData, .name = "partition-max-bytes", .type = OptionType::kMemory,
+     .default_value = "1gb", .unit = "bytes",
+     .meaning = "A partition with more is split, and idle neighbours that have less than a quarter "
+                "of it together are merged, if rebalance is on. 0: no size splits a partition.",
+     .flags = kRuntime | kShared, .field = &Config::partition_max_bytes},
     {.section = kData, .name = "durability", .type = OptionType::kEnum, .default_value = "fsync",
      .meaning = "When a write is acknowledged: fsync: once it is on disk; os: once the operating "
                 "system has it, so that a power loss loses the last writes. A node of a cluster "
@@ -402,14 +407,15 @@ constexpr Option kOptions[] = {
                 "needs one leader. It needs the memory and the disk for that.",
      .flags = kRuntime | kShared, .field = &Config::borrow_max_bytes},
     {.section = kCluster, .name = "rebalance", .type = OptionType::kBool, .default_value = "yes",
-     .meaning = "Whether partitions and their leaders move by themselves: apart until each node has "
-                "its share, and together where requests use them together. no: only nodes that are "
-                "gone are replaced.",
+     .meaning = "Whether partitions split, merge and move by themselves, and their leaders: apart "
+                "until each node and core has its share, and together where requests use them "
+                "together. no: only nodes that are gone are replaced.",
      .flags = kRuntime | kShared, .field = &Config::rebalance},
     {.section = kCluster, .name = "rebalance-period", .type = OptionType::kInteger,
      .default_value = "10000", .unit = "milliseconds",
-     .meaning = "How often a node measures its load. Leaders move by the mean of 30 periods, and a "
-                "copy that was borrowed stays for 6.",
+     .meaning = "How often a node measures its load. Leaders move by the mean of 30 periods, a "
+                "partition is split after 3 busy ones and merged after 360 idle ones, and a copy "
+                "that was borrowed stays for 6.",
      .flags = kRuntime | kShared, .min = 50, .max = 3600000, .field = &Config::rebalance_period_ms},
     {.section = kCluster, .name = "reads", .type = OptionType::kEnum, .default_value = "quorum",
      .meaning = "How a node makes sure that a read sees every write acknowledged before it: quorum: "

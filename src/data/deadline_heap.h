@@ -105,6 +105,12 @@ class BasicDeadlineHeap {
     SiftDown(Position::Get(last.object));
   }
 
+  // Of all objects.
+  void PutOff(int64_t ms) {
+    if (ms == 0) return;
+    for (Item& item : items_) item.deadline_ms += ms;
+  }
+
   // `fresh` takes the place of `old`, with the same deadline.
   void Replace(Node* old, Node* fresh) {
     const uint32_t at = Position::Get(old);

@@ -206,21 +206,21 @@ Result<std::vector<Footing>> ReadFootings(storage::Store* store) {
 }
 
 // Decisions stay, so that it can run again after an interruption.
-Status EndFarTransactions(std::span<storage::Store* const> stores) {
-  std::vector<OwnRecords> all;
-  for (storage::Store* const store : stores) {
+Status EndFarTransactions(const std::map<uint32_t, storage::Store*>& stores) {
+  std::map<uint32_t, OwnRecords> all;  // a group that is gone had no decisions left
+  for (const auto& [group, store] : stores) {
     Result<OwnRecords> records = ReadOwnRecords(store);
     RETURN_IF_ERROR(records.status());
-    all.push_back(std::move(records).value());
+    all[group] = std::move(records).value();
   }
-  for (size_t p = 0; p < stores.size(); ++p) {
+  for (const auto& [group, store] : stores) {
     PersistJob job;
-    for (const auto& [name, value] : all[p]) {
+    for (const auto& [name, value] : all[group]) {
       std::string payload;
       if (const std::optional<FarId> id = FarIdIn(name, kPreparedWord)) {
         Prepared prepared;
         FarPart part;
-        if (!DecodePrepared(value, &prepared, &part) || prepared.decider >= all.size()) {
+        if (!DecodePrepared(value, &prepared, &part)) {
           return Status::Corruption("the record of a far transaction is damaged");
         }
         if (HasDecided(all[prepared.decider], *id)) payload = std::move(part.effects);
@@ -232,12 +232,12 @@ Status EndFarTransactions(std::span<storage::Store* const> stores) {
       job.payloads.push_back(std::make_shared<const std::string>(std::move(payload)));
     }
     if (job.payloads.empty()) continue;
-    const Result<AppliedState> applied = ReadApplied(stores[p]);
+    const Result<AppliedState> applied = ReadApplied(store);
     RETURN_IF_ERROR(applied.status());
     job.applied_index = applied.value().index;
     job.applied_term = applied.value().term;
     job.piece_bytes = kPieceBytes;
-    RETURN_IF_ERROR(PersistEntries(stores[p], job, /*sync=*/true, nullptr));
+    RETURN_IF_ERROR(PersistEntries(store, job, /*sync=*/true, nullptr));
   }
   return Status::Ok();
 }

@@ -17,7 +17,6 @@
 #include <deque>
 #include <map>
 #include <optional>
-#include <span>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -139,7 +138,7 @@ class FarRecords {
 // What the store's last far transactions with each other partition stand on.
 Result<std::vector<Footing>> ReadFootings(storage::Store* store);
 // For a cluster of which nothing will be committed any more: carries out what is prepared in its
-// stores and decided, and drops the rest, and the footings. `stores`: of all partitions, by id.
-Status EndFarTransactions(std::span<storage::Store* const> stores);
+// stores and decided, and drops the rest, and the footings. `stores`: of all groups, by id.
+Status EndFarTransactions(const std::map<uint32_t, storage::Store*>& stores);
 
 }  // namespace holdfast::data

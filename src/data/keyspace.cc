@@ -8,6 +8,7 @@
 #include "data/lock_holders.h"
 #include "data/receipt_blocks.h"
 #include "data/source_record.h"
+#include "data/succession.h"
 
 namespace holdfast::data {
 namespace {
@@ -80,6 +81,8 @@ void Keyspace::NoteOwn(const Effect& effect) {
     if (is_put) CHECK(marks_.emplace().Decode(effect.value));
   } else if (effect.key == SourceName(options_.first_slot)) {
     has_source_ = is_put;
+  } else if (IsEndName(effect.key)) {
+    has_ended_ = is_put;
   } else {
     far_.Note(effect);
   }
@@ -90,8 +93,10 @@ const HistoryMarks& Keyspace::marks() const {
   return marks_.has_value() ? *marks_ : none;
 }
 
-std::string_view Keyspace::source() const {
-  const Object* object = own_->table.Find(HashReceipt(SourceName(options_.first_slot)));
+std::string_view Keyspace::source() const { return OwnValue(SourceName(options_.first_slot)); }
+
+std::string_view Keyspace::OwnValue(std::string_view name) const {
+  const Object* object = own_->table.Find(HashReceipt(name));
   return object == nullptr ? std::string_view() : object->value();
 }
 

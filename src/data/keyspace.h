@@ -113,6 +113,11 @@ class Keyspace {
   // The partition follows a Redis: see data/source_record.h, which has the record.
   bool has_source() const { return has_source_; }
   std::string_view source() const;
+  // Its group has ended (data/succession.h). The record may have gone to the heirs with the keys.
+  bool has_ended() const { return has_ended_; }
+  void NoteEnded() { has_ended_ = true; }
+  // The value of one of own()'s keys; empty without it.
+  std::string_view OwnValue(std::string_view name) const;
   FarRecords& far() { return far_; }
   const FarRecords& far() const { return far_; }
   // nullptr when no SELECT number means it any more.
@@ -177,6 +182,15 @@ class Keyspace {
   // Removes all keys of the databases that are in memory only.
   void EmptyDatabasesInMemory();
 
+  // ---- For heirs; see data/heritage.h. What `from` keeps for itself stays there.
+  // Takes the keys and receipts of these slots. REQUIRES: this has none there, and the same
+  // histories.
+  void TakeSlots(Keyspace* from, const SlotRange& slots);
+  // Takes all, with their databases. REQUIRES: this is new, and has all their slots.
+  void TakeRest(Keyspace* from);
+  // Sets their time forward, and lets them end so much later.
+  void PutOffReceipts(int64_t ms);
+
   // ---- Cold keys: their values are in the store only. A follower applies changes to them by their
   // metas alone, since the store gets the changes anyway.
   // Whether there are any.
@@ -233,6 +247,7 @@ class Keyspace {
 
  private:
   Object* ApplyPut(Database* database, const Effect& effect, Object* existing);
+  void TakeObject(Database* database, Object* object, Keyspace* from, Database* old);
   void NoteReceipt(const Meta& meta);
   // Before an effect on a key that no number of SELECT reaches.
   void NoteOwn(const Effect& effect);
@@ -279,11 +294,12 @@ class Keyspace {
   Options options_;
   DatabaseMap map_;
   std::array<std::unique_ptr<Database>, kLogicalDatabases> databases_;
-  const std::unique_ptr<Database> receipts_;
+  std::unique_ptr<Database> receipts_;
   ReceiptClock receipt_clock_;
   const std::unique_ptr<Database> own_;
   // What own_ has.
   bool has_source_ = false;
+  bool has_ended_ = false;
   std::optional<HistoryMarks> marks_;
   FarRecords far_;
   uint64_t released_revision_ = 0;

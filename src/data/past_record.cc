@@ -37,30 +37,15 @@ void AppendPastKey(std::string* out, uint32_t id, std::string_view name, uint64_
   AppendFixed64BE(out, ~revision);
 }
 
-// The changes of the block at the iterator; none when that is no block of this history.
-Status ReadBlockAt(storage::StoreIterator* records, uint32_t id, std::vector<Listed>* changes) {
-  changes->clear();
-  if (!records->Valid()) return records->status();
-  if (!records->key().starts_with(HistoryPrefix(kTimeKind, id))) return Status::Ok();
-  return ParseTimeBlock(records->value(), changes);
-}
-
 void PutTimeBlocks(uint32_t id, const std::vector<Change>& changes, Stamp end,
                    storage::StoreBatch* batch) {
-  std::string block;
-  Stamp before;
-  uint64_t last_named = 0;  // by the key of the last block
-  uint32_t number = 0;
+  TimeBlockWriter blocks(id, batch);
   for (const Change& change : changes) {
     end = {change.revision, std::max(end.ms, change.ms),
            end.bytes + BytesOf(change.name, change.record)};
-    AppendListed(&block, {end, change.previous, change.is_set(), change.name}, &before);
-    if (block.size() < kTimeBlockBytes && &change != &changes.back()) continue;
-    number = end.revision == last_named ? number + 1 : 0;
-    last_named = end.revision;
-    batch->Put(TimeKey(id, end.revision, number), block);
-    block.clear();
+    blocks.Add({end, change.previous, change.is_set(), change.name});
   }
+  blocks.EndBlock();
 }
 
 // In the order of their keys, which is what the store takes fastest.
@@ -198,6 +183,26 @@ Status ParseTimeBlock(std::string_view block, std::vector<Listed>* changes) {
   return Status::Ok();
 }
 
+Status ReadTimeBlockAt(storage::StoreIterator* records, uint32_t id, std::vector<Listed>* changes) {
+  changes->clear();
+  if (!records->Valid()) return records->status();
+  if (!records->key().starts_with(HistoryPrefix(kTimeKind, id))) return Status::Ok();
+  return ParseTimeBlock(records->value(), changes);
+}
+
+void TimeBlockWriter::Add(const Listed& change) {
+  AppendListed(&block_, change, &last_);
+  if (block_.size() >= kTimeBlockBytes) EndBlock();
+}
+
+void TimeBlockWriter::EndBlock() {
+  if (block_.empty()) return;
+  number_ = last_.revision == last_named_ ? number_ + 1 : 0;
+  last_named_ = last_.revision;
+  batch_->Put(TimeKey(id_, last_.revision, number_), block_);
+  block_.clear();
+}
+
 void PutHead(storage::StoreBatch* batch, uint32_t id, const Stamp& stamp) {
   std::string block;
   Stamp before;
@@ -208,7 +213,7 @@ void PutHead(storage::StoreBatch* batch, uint32_t id, const Stamp& stamp) {
 Result<Stamp> ReadEnd(storage::StoreIterator* records, uint32_t id) {
   records->SeekBefore(HistoryPrefix(kTimeKind, id + 1));
   std::vector<Listed> changes;
-  RETURN_IF_ERROR(ReadBlockAt(records, id, &changes));
+  RETURN_IF_ERROR(ReadTimeBlockAt(records, id, &changes));
   return changes.empty() ? Stamp() : changes.back().stamp;
 }
 
@@ -216,7 +221,7 @@ Result<Stamp> ReadHead(storage::StoreIterator* records, uint32_t id) {
   const std::string key = TimeKey(id, 0);
   records->Seek(key);
   std::vector<Listed> changes;
-  RETURN_IF_ERROR(ReadBlockAt(records, id, &changes));
+  RETURN_IF_ERROR(ReadTimeBlockAt(records, id, &changes));
   return changes.empty() || records->key() != key ? Stamp() : changes.back().stamp;
 }
 
@@ -231,7 +236,7 @@ Result<std::optional<Stamp>> FindLastEarly(storage::StoreIterator* records, uint
   uint64_t low = 0;
   for (uint64_t high = end.value().revision, at = 0; low <= high; at = low + (high - low) / 2) {
     records->Seek(TimeKey(id, at));
-    RETURN_IF_ERROR(ReadBlockAt(records, id, &changes));
+    RETURN_IF_ERROR(ReadTimeBlockAt(records, id, &changes));
     const auto late = std::ranges::partition_point(changes, is_early, &Listed::stamp);
     if (late == changes.begin()) {
       if (at == low) break;

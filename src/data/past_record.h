@@ -59,7 +59,26 @@ std::string TimeKey(uint32_t id, uint64_t revision, uint32_t number = 0);
 void AppendListed(std::string* block, const Listed& listed, Stamp* before);
 // Replaces `changes`, which are at least one and point into `block`.
 Status ParseTimeBlock(std::string_view block, std::vector<Listed>* changes);
+// The same for the block at the iterator; none when that is no block of this history.
+Status ReadTimeBlockAt(storage::StoreIterator* records, uint32_t id, std::vector<Listed>* changes);
 void PutHead(storage::StoreBatch* batch, uint32_t id, const Stamp& stamp);
+
+// Puts changes into time blocks, in their order.
+class TimeBlockWriter {
+ public:
+  TimeBlockWriter(uint32_t id, storage::StoreBatch* batch) : id_(id), batch_(batch) {}
+  void Add(const Listed& change);
+  // Also behind the last change.
+  void EndBlock();
+
+ private:
+  const uint32_t id_;
+  storage::StoreBatch* const batch_;
+  std::string block_;
+  Stamp last_;
+  uint64_t last_named_ = 0;  // the revision in the key of the last block
+  uint32_t number_ = 0;
+};
 
 // The stamp of a history's last change in the store, and of its head; zeros without one.
 Result<Stamp> ReadEnd(storage::StoreIterator* records, uint32_t id);

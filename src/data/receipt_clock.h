@@ -21,6 +21,7 @@ class ReceiptClock {
     made_ms_ = made_ms;
     monotonic_ms_ = monotonic_ms;
   }
+  void PutForward(int64_t ms) { made_ms_ += ms; }
   // Whether it is known when any receipt was made.
   bool is_set() const { return made_ms_ != 0; }
   int64_t At(int64_t monotonic_ms) const { return made_ms_ + monotonic_ms - monotonic_ms_; }

@@ -117,6 +117,13 @@ RecentChanges::Chunks RecentChanges::Stored(uint64_t index) {
   return dropped;
 }
 
+std::map<uint32_t, Stamp> RecentChanges::Ends() const {
+  const std::lock_guard lock(mutex_);
+  std::map<uint32_t, Stamp> ends;
+  for (const auto& [id, state] : histories_) ends[id] = {state.standing.last, state.last_ms, 0};
+  return ends;
+}
+
 std::optional<RecentChanges::Standing> RecentChanges::Find(uint32_t db,
                                                            std::string_view name) const {
   const std::lock_guard lock(mutex_);

@@ -57,6 +57,8 @@ class RecentChanges {
   // The store has all entries up to this one. Returns what isn't needed any more.
   Chunks Stored(uint64_t index);
   bool empty() const { return is_empty_; }
+  // The last change of each history, by id; see Keyspace::loaded_ends.
+  std::map<uint32_t, Stamp> Ends() const;
 
   // ---- Any thread.
   // Rises with each change.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <cstring>
+#include <utility>
 
 #include "base/check.h"
 #include "base/hash.h"
@@ -105,6 +106,62 @@ BasicTable<Node>::~BasicTable() {
     } else {
       free_all(slot.only);
     }
+  }
+}
+
+template <typename Node>
+void BasicTable<Node>::TakeSlots(BasicTable* from, uint16_t first, uint16_t last,
+                                 absl::FunctionRef<void(Node*)> see) {
+  if (from->size_ == 0) return;
+  if (slots_.empty()) MakeSlots();
+  size_t bytes = 0;
+  const auto take = [&bytes, see](const Segment* segment) {
+    bytes += sizeof(Segment) + segment->capacity * sizeof(uint64_t);
+    const std::span words(segment->words(), segment->capacity);
+    for (const uint64_t word : words) __builtin_prefetch(WordNode<Node>(word));
+    for (const uint64_t word : words) {
+      if (word != 0) see(WordNode<Node>(word));
+    }
+  };
+  for (uint16_t number = first; number <= last; ++number) {
+    const SlotTable slot = from->slots_[number - from->first_slot_];
+    if (slot.count == 0) continue;
+    from->Count(number, -static_cast<int>(slot.count));
+    from->slots_[number - from->first_slot_] = {};
+    CHECK(slots_[number - first_slot_].count == 0);
+    slots_[number - first_slot_] = {slot.directory, slot.only, 0};
+    Count(number, static_cast<int>(slot.count));
+    if (slot.directory == nullptr) {
+      take(slot.only);
+      continue;
+    }
+    const std::vector<Segment*>& segments = slot.directory->segments;
+    bytes += sizeof(Directory) + segments.size() * sizeof(Segment*);
+    for (size_t i = 0; i < segments.size(); ++i) {
+      if (i == 0 || segments[i] != segments[i - 1]) take(segments[i]);
+    }
+  }
+  from->memory_bytes_ -= bytes;
+  memory_bytes_ += bytes;
+}
+
+template <typename Node>
+void BasicTable<Node>::SetSlots(uint16_t first, uint16_t last) {
+  const std::vector<SlotTable> old = std::exchange(slots_, {});
+  const uint16_t old_first = std::exchange(first_slot_, first);
+  last_slot_ = last;
+  const size_t kept_bytes = memory_bytes_ - old.size() * sizeof(SlotTable) -
+                            std::exchange(groups_, {}).size() * sizeof(uint64_t);
+  memory_bytes_ = 0;
+  if (std::exchange(size_, 0) == 0) return;
+  MakeSlots();
+  memory_bytes_ += kept_bytes;
+  for (size_t i = 0; i < old.size(); ++i) {
+    if (old[i].count == 0) continue;
+    const auto number = static_cast<uint16_t>(old_first + i);
+    CHECK(number >= first && number <= last);
+    slots_[number - first] = {old[i].directory, old[i].only, 0};
+    Count(number, static_cast<int>(old[i].count));
   }
 }
 

@@ -14,6 +14,8 @@
 // them. Loop thread of the owning core only.
 #pragma once
 
+#include <absl/functional/function_ref.h>
+
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -52,6 +54,13 @@ class BasicTable {
   void Replace(const HashedKey& key, Node* old, Node* object);
   // Takes `object` out; does not free it. REQUIRES: it is in the table.
   void Erase(const HashedKey& key, Node* object);
+
+  // Takes the nodes of these slots from another table, and shows each to `see`. REQUIRES: both
+  // tables have the slots, and this one has no node there.
+  void TakeSlots(BasicTable* from, uint16_t first, uint16_t last,
+                 absl::FunctionRef<void(Node*)> see);
+  // REQUIRES: it has no node in the slots that it loses.
+  void SetSlots(uint16_t first, uint16_t last);
 
   uint64_t size() const { return size_; }
   uint64_t SlotSize(uint16_t slot) const;

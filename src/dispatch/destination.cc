@@ -60,12 +60,27 @@ std::vector<uint32_t> PartitionsOf(const Core& core, const std::vector<PeerComma
   for (const WatchedKey& key : watched) AddPartitions({map.OfKey(key.key).id}, &partitions);
   std::vector<int> positions;
   for (const PeerCommand& one : commands) {
-    if (RunsScript(*one.command)) return map.partition_ids();
+    if (RunsScript(*one.command) || one.command->needs_every_partition) return map.partition_ids();
     const Destination where =
         FindDestination(core.engine(), *one.command, one.args.args(), &positions);
     AddPartitions(where.Partitions(map), &partitions);
   }
+  if (partitions.empty()) partitions.push_back(map.first().id);
   return partitions;
+}
+
+void AddOwnPartition(const Core& core, std::vector<uint32_t>* partitions) {
+  const SlotMap& map = core.engine().map();
+  const auto is_own = [&](uint32_t id) { return map.Get(id).core == core.number(); };
+  if (std::ranges::any_of(*partitions, is_own)) return;
+  const PartitionStanding& first = *map.Get(partitions->front()).standing;
+  for (const auto& partition : core.partitions()) {
+    const PartitionStanding& own = *map.Get(partition->id()).standing;
+    if (!partition->is_meta() && map.Serves(partition->id()) && own.leader() == first.leader() &&
+        own.family() == first.family()) {
+      return AddPartitions({partition->id()}, partitions);
+    }
+  }
 }
 
 bool LeadsAll(const Core& core, const std::vector<uint32_t>& partitions) {
@@ -77,12 +92,13 @@ bool LeadsAll(const Core& core, const std::vector<uint32_t>& partitions) {
 
 bool RunsAtOnce(const Core& core, const Command& command, const std::vector<uint32_t>& partitions) {
   if (!MaySpread(command)) return false;
+  if (!core.engine().in_cluster()) return true;
   if (LeadsAll(core, partitions) && core.engine().map().first().standing->family() == 0)
     return true;
   // What only counts or lists keys isn't worth that leaders move, or stay together.
   const bool is_wanted =
       command.may_write() || command.route == Route::kKeys || command.route == Route::kSpread;
-  return core.engine().in_cluster() && core.WhyNoNewRecords().empty() && is_wanted;
+  return core.WhyNoNewRecords().empty() && is_wanted;
 }
 
 }  // namespace holdfast::engine

@@ -38,9 +38,13 @@ Destination FindDestination(const Engine& engine, const Command& command, Args a
 
 // Adds `more` to `partitions`, which stay in order.
 void AddPartitions(const std::vector<uint32_t>& more, std::vector<uint32_t>* partitions);
-// The partitions of commands that run together, in rising order. A script may want any key.
+// The partitions of commands that run together, in rising order; one at least. A script may want
+// any key.
 std::vector<uint32_t> PartitionsOf(const Core& core, const std::vector<PeerCommand>& commands,
                                    const std::vector<WatchedKey>& watched);
+// One of the core's own partitions runs the commands, if need be without having a key of them. It
+// is added unless it would make the request far.
+void AddOwnPartition(const Core& core, std::vector<uint32_t>* partitions);
 // Whether this node leads them all, and may run requests on all of them at once.
 bool LeadsAll(const Core& core, const std::vector<uint32_t>& partitions);
 // Whether the command is to run on all of them at one moment, here or at another node that leads

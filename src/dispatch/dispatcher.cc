@@ -228,11 +228,13 @@ bool ReadsPast(const Client& client, const Command& command, Args args) {
 }
 
 // Whether the request reads a history here, or runs a script that may come to keys of any partition
-// (LongRuns::ReachAll), and would overtake what the client has sent to other cores before.
+// (LongRuns::ReachAll), and would overtake what the client has sent to other cores before. So would
+// any request for the heir of a partition.
 bool MustWaitForOthers(const Client& client, const Command& command, Args args) {
   if (client.replies.pending_requests() == 0) return false;
   if (!client.in_multi && ReadsPast(client, command, args)) return true;
   const Engine& engine = client.core->engine();
+  if (client.map_epoch != engine.map().epoch()) return true;
   if (!engine.map().is_divided() || !client.core->WhyNoNewRecords().empty()) return false;
   if (command.name != "exec") return RunsScript(command) && !client.in_multi;
   return std::any_of(client.queued.begin(), client.queued.end(),
@@ -332,6 +334,10 @@ Dispatched DispatchTo(Client* client, const Command& row, Args args) {
       if (Client* const owner = core->FindClient(id)) core->ResumeLater(owner);
     };
     return later();
+  }
+  if (const uint32_t epoch = core->engine().map().epoch(); client->map_epoch != epoch) {
+    client->map_epoch = epoch;
+    client->last_writes.clear();
   }
   if (!ArityFits(*command, args.size())) {
     Refuse(client, *command,

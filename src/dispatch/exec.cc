@@ -433,7 +433,8 @@ void RunTransaction(Client* client, const Command& exec) {
     const bool same = number == -1 || number == int64_t{watch.partition};
     number = same ? int64_t{watch.partition} : -2;
   }
-  if (number == -2) {
+  const SlotMap& map = client->core->engine().map();
+  if (number == -2 || (number >= 0 && !map.Serves(static_cast<uint32_t>(number)))) {
     RunSpreadTransaction(client, exec, transaction);
     return;
   }
@@ -447,7 +448,7 @@ void RunTransaction(Client* client, const Command& exec) {
       ReplyTransaction(client, *transaction, nullptr, nullptr, {});
       return;
     }
-    number = client->core->engine().map().first().id;
+    number = map.first().id;
   }
   const std::vector<Request> requests = transaction->DataRequests();
   Partition* partition = FindFreePartition(*client, static_cast<uint32_t>(number), requests,

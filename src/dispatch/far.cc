@@ -23,10 +23,13 @@ uint64_t NextFarName() {
 }
 
 FarSetting FarSettingOf(Core* core) {
-  return {core, &core->engine().map(), core->revisions(), core->engine().collection_options(),
-          [core](uint64_t ms, absl::AnyInvocable<void()> task) {
-            core->RunAfter(ms, std::move(task));
-          }};
+  return {
+      core,
+      &core->engine().map(),
+      core->revisions(),
+      core->engine().collection_options(),
+      [core](uint64_t ms, absl::AnyInvocable<void()> task) { core->RunAfter(ms, std::move(task)); },
+      core->engine().shared_map()};
 }
 
 }  // namespace

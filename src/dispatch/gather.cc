@@ -39,6 +39,7 @@ struct Spread {
   std::vector<Part> parts;
   std::vector<std::string> replies;
   size_t missing = 0;
+  OwnedArgs whole = {};  // of a command that each partition gets as it is
 };
 
 std::string MergeArraysInOrder(const Spread& spread) {
@@ -91,27 +92,38 @@ void SplitByKey(const Engine& engine, Args args, const std::vector<int>& positio
   }
 }
 
+void SendParts(Client* client, const std::shared_ptr<Spread>& spread);
+
 // The reply of part `i` has come.
-void TakePart(Core* home, Spread* spread, size_t i, std::string reply) {
+void TakePart(Core* home, const std::shared_ptr<Spread>& spread, size_t i, std::string reply) {
   spread->replies[i] = std::move(reply);
   if (--spread->missing > 0) return;
-  if (Client* owner = home->FindClient(spread->client)) {
-    owner->ReplyArrived(spread->slot, MergeParts(*spread));
-  }
+  Client* const owner = home->FindClient(spread->client);
+  if (owner == nullptr) return;
+  const bool is_outdated =
+      std::ranges::count(spread->replies, PeerReply::Error(kReshaped).TakeBytes()) > 0;
+  if (is_outdated && spread->keys == 0) return SendParts(owner, spread);
+  owner->ReplyArrived(spread->slot, MergeParts(*spread));
 }
 
 void SendParts(Client* client, const std::shared_ptr<Spread>& spread) {
   Core* home = client->core;
   const Command& command = *spread->command;
-  spread->replies.resize(spread->parts.size());
-  spread->missing = spread->parts.size();
-  for (size_t i = 0; i < spread->parts.size(); ++i) {
+  if (spread->keys == 0) {
+    spread->parts.clear();
+    for (const SlotMap::Row& row : home->engine().map().partitions()) {
+      spread->parts.push_back({row.id, OwnedArgs(spread->whole.args()), {}});
+    }
+  }
+  const size_t parts = spread->missing = spread->parts.size();
+  spread->replies.resize(parts);
+  for (size_t i = 0; i < parts; ++i) {
     const uint32_t number = spread->parts[i].partition;
     std::unique_ptr<Routed> routed = MakeRouted(*client, number, PeerRequestType::kCommand);
     routed->request.commands.push_back({&command, client->db, std::move(spread->parts[i].args)});
     routed->is_write = command.may_write();
     routed->answer = [home, spread, i](PeerReply reply) {
-      TakePart(home, spread.get(), i, reply.TakeBytes());
+      TakePart(home, spread, i, reply.TakeBytes());
     };
     home->router().Submit(std::move(routed));
   }
@@ -145,6 +157,7 @@ void ScanNext(const Client& client, const std::shared_ptr<ScanWalk>& walk) {
   routed->answer = [home, walk, cursor, number](PeerReply reply) {
     Client* const owner = home->FindClient(walk->client);
     if (owner == nullptr) return;
+    if (reply.error == kReshaped) return ScanNext(*owner, walk);
     if (walk->pages.Add(reply.TakeBytes())) {
       *cursor = std::to_string(walk->pages.cursor());
       if (PartitionOfCursor(home->engine(), *cursor) != number) return ScanNext(*owner, walk);
@@ -186,15 +199,16 @@ void RunOnManyPartitions(Client* client, const Command& command, Args args) {
   spread->command = &command;
   spread->protocol = client->protocol;
   spread->client = client->id;
+  spread->slot = client->replies.Reserve();
+  NoteReserved(client, spread->slot);
   if (command.route == Route::kSpread) {
     SplitByKey(engine, args, client->key_positions, spread.get());
   } else {
-    for (const SlotMap::Row& row : engine.map().partitions()) {
-      spread->parts.push_back({row.id, OwnedArgs(args), {}});
-    }
+    // Heirs that are asked anew must not see what the client asks for after it.
+    spread->whole = OwnedArgs(args);
+    client->deferred_slots.push_back(spread->slot);
+    ++client->waiting;
   }
-  spread->slot = client->replies.Reserve();
-  NoteReserved(client, spread->slot);
   SendParts(client, spread);
 }
 

@@ -98,6 +98,27 @@ void ForwardSpread(Client* client, const SpreadRequest& request, const ReplyAddr
   core->router().Submit(std::move(routed));
 }
 
+void AnswerAsToPeer(SpreadRequest* request, Done done) {
+  auto answer = std::make_shared<Done>(std::move(done));
+  request->answer = [answer](Client* owner, const SpanResult& result,
+                             std::vector<std::string> replies) {
+    PeerReply reply;
+    reply.executed = result.executed;
+    reply.refused = !result.refusal.empty();
+    reply.error = reply.refused ? std::string(result.refusal) : result.guard_error;
+    reply.replies = std::move(replies);
+    if (reply.refused) return (*answer)(std::move(reply));
+    WhenInForce(owner, result,
+                [answer, is_write = result.is_write, reply = std::move(reply)](
+                    Client*, std::string_view error) mutable {
+                  if (!error.empty())
+                    reply = is_write ? PeerReply::Error(error) : PeerReply::NotTogether();
+                  (*answer)(std::move(reply));
+                });
+  };
+  request->answer_late = [answer](Client*, PeerReply reply) { (*answer)(std::move(reply)); };
+}
+
 void RunSpreadForPeer(Core& core, const ReplyAddress& place, PeerRequest request, Done done) {
   auto owned = std::make_unique<PeerClient>(&core, std::move(request));
   PeerClient* const client = owned.get();
@@ -116,24 +137,7 @@ void RunSpreadForPeer(Core& core, const ReplyAddress& place, PeerRequest request
     done(std::move(reply));
     core.Post(core.number(), [&core, place] { core.EndPeerClient(place); });
   };
-  auto answer = std::make_shared<decltype(end)>(std::move(end));
-  spread.answer = [answer](Client* owner, const SpanResult& result,
-                           std::vector<std::string> replies) {
-    PeerReply reply;
-    reply.executed = result.executed;
-    reply.refused = !result.refusal.empty();
-    reply.error = reply.refused ? std::string(result.refusal) : result.guard_error;
-    reply.replies = std::move(replies);
-    if (reply.refused) return (*answer)(std::move(reply));
-    WhenInForce(owner, result,
-                [answer, is_write = result.is_write, reply = std::move(reply)](
-                    Client*, std::string_view error) mutable {
-                  if (!error.empty())
-                    reply = is_write ? PeerReply::Error(error) : PeerReply::NotTogether();
-                  (*answer)(std::move(reply));
-                });
-  };
-  spread.answer_late = [answer](Client*, PeerReply reply) { (*answer)(std::move(reply)); };
+  AnswerAsToPeer(&spread, std::move(end));
   core.KeepPeerClient(place, {std::move(owned), asked.partition, nullptr});
   RunSpread(client, std::move(spread));
 }

@@ -35,4 +35,7 @@ void RunSpreadForPeer(Core& core, const ReplyAddress& place, PeerRequest request
 absl::AnyInvocable<void(PeerReply)> BehindCaches(Core* core, std::vector<uint32_t> partitions,
                                                  absl::AnyInvocable<void(PeerReply)> done);
 
+// Has `done` get the request's whole outcome when it is in force, wherever it runs.
+void AnswerAsToPeer(SpreadRequest* request, absl::AnyInvocable<void(PeerReply)> done);
+
 }  // namespace holdfast::engine

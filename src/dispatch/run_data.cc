@@ -306,13 +306,15 @@ void RunOnNamedPartition(Client* client, const Command& command, Args args) {
     Reject(client, &command, kNoCluster);
     return;
   }
-  uint64_t number = engine.map().meta().id;
-  if (command.route == Route::kPartition &&
-      (!ParseUint64(args[2], &number) || engine.map().Find(number) == nullptr)) {
-    Reject(client, &command, "ERR Invalid partition number");
-    return;
-  }
-  RunOn(client, command, args, static_cast<uint32_t>(number));
+  const SlotMap& map = engine.map();
+  if (command.route == Route::kMeta) return RunOn(client, command, args, map.meta().id);
+  // The node itself names groups.
+  const bool is_own = client->user == nullptr;
+  uint64_t number;
+  const SlotMap::Row* row = nullptr;
+  if (ParseUint64(args[2], &number)) row = is_own ? map.Find(number) : map.FindNumber(number);
+  if (row != nullptr) return RunOn(client, command, args, row->id);
+  Reject(client, &command, is_own ? kReshaped : "ERR Invalid partition number");
 }
 
 }  // namespace

@@ -28,27 +28,13 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
       : home_(client.core),
         client_(client.id),
         request_(std::move(request)),
-        began_ms_(client.core->clock().MonotonicMs()) {
+        slot_(request_.slot),
+        began_ms_(slot_ != 0 ? request_.began_ms : client.core->clock().MonotonicMs()) {
     const Caller caller =
         request_.of_peer.has_value() ? request_.of_peer->caller : CallerOf(client);
     user_ = caller.acl_user;
     rights_ = caller.acl_revision;
-    const SlotMap& map = home_->engine().map();
-    for (const uint32_t partition : request_.partitions) AddCore(map.Get(partition).core);
-    if (std::binary_search(cores_.begin(), cores_.end(), home_->number())) return;
-    // One of this core's partitions runs the commands, if need be without having a key of them.
-    const Engine& engine = home_->engine();
-    const uint32_t first = request_.partitions.front();
-    for (const auto& partition : home_->partitions()) {
-      // Not one that would make the request far.
-      if (partition->is_meta() || engine.LeaderOf(partition->id()) != engine.LeaderOf(first) ||
-          FamilyOf(partition->id()) != FamilyOf(first)) {
-        continue;
-      }
-      AddPartitions({partition->id()}, &request_.partitions);
-      AddCore(home_->number());
-      break;
-    }
+    FindPartitions();
   }
 
   // The arguments of its one command are the client's bytes, which stay until Dispatch returns.
@@ -74,6 +60,13 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
       EndEarly();
       return Finish(client, PeerReply::Error(request_.may_be_done ? kInDoubt : why));
     }
+    const auto serves = [this](uint32_t id) { return home_->engine().map().Serves(id); };
+    if (!std::ranges::all_of(request_.partitions, serves)) {
+      if (request_.of_peer.has_value()) return GiveBack();
+      // What the client has asked before is passed on to them as well.
+      if (slot_ == 0 && client->replies.pending_requests() > 0) return WaitForOthers(client);
+      TurnToHeirs();
+    }
     if (FamilyOf(request_.partitions.front()) == PartitionStanding::kGathered &&
         (NeedsOneNode() || WaitsInMemory(*home_, request_))) {
       home_->engine().host().BringTogether(*home_, request_.partitions, /*must=*/true);  // and stay
@@ -92,6 +85,27 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   }
 
  private:
+  void FindPartitions() {
+    AddOwnPartition(*home_, &request_.partitions);
+    for (const uint32_t id : request_.partitions) {
+      Core& there = home_->engine().CoreOf(id);
+      partitions_.push_back(there.FindPartition(id));
+      const auto behind = std::ranges::lower_bound(cores_, there.number());
+      if (behind == cores_.end() || *behind != there.number())
+        cores_.insert(behind, there.number());
+    }
+  }
+
+  void TurnToHeirs() {
+    if (std::exchange(in_line_, false)) LeaveLines();
+    KeepArgs();
+    kept_values_.clear();
+    request_.partitions = PartitionsOf(*home_, request_.commands, request_.watched);
+    partitions_.clear();
+    cores_.clear();
+    FindPartitions();
+  }
+
   // It may have waited since it was let through.
   std::string WhyRevoked(const Client& client) const {
     if (!borrowed_.empty()) return {};  // it hasn't
@@ -106,11 +120,6 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   }
   bool NeedsOneNode() const { return needs_one_node_ || !MayRunFar(*home_, request_); }
   bool IsNear() const { return MayRunNear(*home_, request_, needs_one_node_); }
-
-  void AddCore(uint32_t core) {
-    const auto behind = std::lower_bound(cores_.begin(), cores_.end(), core);
-    if (behind == cores_.end() || *behind != core) cores_.insert(behind, core);
-  }
 
   void Wait(Client* client) {
     if (!std::exchange(waits_, true)) ++client->waiting;
@@ -421,8 +430,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   // Begins a Visit.
   bool IsWaiting() const {
     home_->VisitFor(cores_);
-    const std::vector<Partition*> partitions = Partitions();
-    return std::any_of(partitions.begin(), partitions.end(), [this](Partition* partition) {
+    return std::ranges::any_of(partitions_, [this](Partition* partition) {
       return partition->id() == timed_at_ && partition->waits().IsWaiting(WaitingPlace());
     });
   }
@@ -439,7 +447,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
 
   void LeaveLines() {
     home_->VisitFor(cores_);
-    for (Partition* const partition : Partitions()) partition->waits().EndWait(WaitingPlace());
+    for (Partition* const partition : partitions_) partition->waits().EndWait(WaitingPlace());
   }
 
   // The request will not run here.
@@ -454,23 +462,13 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     has_run_ = true;
     // It may run once more, if a leader is lost meanwhile.
     const bool unwatched = std::exchange(unwatched_, true);
-    for (Partition* const partition : Partitions()) {
+    for (Partition* const partition : partitions_) {
       if (in_line_) partition->waits().EndWait(WaitingPlace());
       if (unwatched) continue;
       for (const WatchedKey& key : request_.watched) {
         if (partition->Owns(KeySlot(key.key))) partition->Unwatch(key.db, key.key);
       }
     }
-  }
-
-  std::vector<Partition*> Partitions() const {
-    std::vector<Partition*> partitions;
-    partitions.reserve(request_.partitions.size());
-    for (const uint32_t number : request_.partitions) {
-      Engine& engine = home_->engine();
-      partitions.push_back(engine.CoreOf(number).FindPartition(number));
-    }
-    return partitions;
   }
 
   // Runs the commands, which the client's core has a partition for.
@@ -527,7 +525,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     // below holds until Span::Execute has run. What Try has found out may hold no longer, since
     // other cores may have been let in here while this one waited for theirs.
     home_->VisitFor(cores_);
-    const std::vector<Partition*> partitions = Partitions();
+    const std::vector<Partition*>& partitions = partitions_;
     // A partition may be kept free for an earlier request, with others of this client behind that.
     const bool is_next = slot_ != 0 || client->replies.pending_requests() == 0;
     const bool has_all = partitions.size() == home_->engine().map().partitions().size();
@@ -628,12 +626,15 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   std::string user_;     // when it was let through; empty: everything is allowed
   uint64_t rights_ = 0;  // the revision of the rules by which it was let through
   SpreadRequest request_;
-  Args borrowed_;                // see Borrow
-  std::vector<uint32_t> cores_;  // in rising order
-  int64_t deadline_ms_ = 0;      // when a partition has to have a leader again; 0: all have
-  bool waits_ = false;           // the client takes no other request
-  bool fenced_ = false;          // earlier requests have run
-  size_t missing_ = 0;           // cores that the fence hasn't come back from
+  Args borrowed_;  // see Borrow
+  // Those of the request, of which one may have ended until Try has looked; their cores, in rising
+  // order.
+  std::vector<Partition*> partitions_;
+  std::vector<uint32_t> cores_;
+  int64_t deadline_ms_ = 0;  // when a partition has to have a leader again; 0: all have
+  bool waits_ = false;       // the client takes no other request
+  bool fenced_ = false;      // earlier requests have run
+  size_t missing_ = 0;       // cores that the fence hasn't come back from
   bool has_run_ = false;
   // Its watches have ended. Those of another node's client end when that node says so.
   bool unwatched_ = request_.of_peer.has_value();
@@ -645,7 +646,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   std::vector<ColdValues::Kept> kept_values_;
   bool in_line_ = false;    // waits for keys here
   uint32_t timed_at_ = 0;   // in_line_: the partition that ends the wait
-  uint64_t slot_ = 0;       // where the reply is wanted, when the request waits for keys
+  uint64_t slot_;           // where the reply is wanted, when the request waits for keys
   const int64_t began_ms_;  // monotonic
 };
 

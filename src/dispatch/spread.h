@@ -41,6 +41,10 @@ struct SpreadRequest {
   std::optional<OfPeer> of_peer;
   // A leader that vanished may have run it.
   bool may_be_done = false;
+  // Of one that has waited for keys in a partition that has ended: the place of its reply, which
+  // needs neither function below, and since when it waits (monotonic). Else 0.
+  uint64_t slot = 0;
+  int64_t began_ms = 0;
   // Gets one reply for each command. The partitions that the result waits for are in this
   // thread's hands.
   absl::AnyInvocable<void(Client* client, const SpanResult& result,

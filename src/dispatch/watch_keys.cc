@@ -20,6 +20,7 @@ namespace holdfast::engine {
 
 void Unwatch(Core* core, std::vector<WatchedKey> all) {
   if (all.empty()) return;
+  for (WatchedKey& key : all) key.partition = core->engine().map().OfKey(key.key).id;
   // Those of one partition at a time.
   const auto others = std::stable_partition(
       all.begin(), all.end(),
@@ -79,7 +80,15 @@ void RouteWatch(Client* client, std::vector<WatchedKey> wanted,
       Unwatch(home, std::move(wanted));
       return;
     }
-    if (watched) {
+    if (outcome.error == kReshaped) {
+      std::map<uint32_t, std::vector<WatchedKey>> of_heirs;
+      for (WatchedKey& key : wanted) {
+        key.partition = home->engine().map().OfKey(key.key).id;
+        of_heirs[key.partition].push_back(std::move(key));
+      }
+      watching->missing += of_heirs.size();
+      for (auto& [heir, keys] : of_heirs) RouteWatch(owner, std::move(keys), watching);
+    } else if (watched) {
       for (size_t i = 0; i < wanted.size(); ++i) {
         wanted[i].revision = outcome.revisions[i];
         owner->AddWatched(std::move(wanted[i]));

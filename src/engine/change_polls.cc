@@ -31,8 +31,13 @@ void ChangePolls::Tick(int64_t now_ms) {
   const bool is_wanted = core_->engine().counters().tracking_clients.load() > 0 &&
                          core_->AllRead(replica::kProtocolWithPlans);
   if (!is_wanted && polls_.empty()) return;
+  for (auto it = polls_.begin(); it != polls_.end();) {
+    const bool is_over = !it->second.is_asked && core_->engine().map().HasEnded(it->first);
+    is_over ? (void)polls_.erase(it++) : (void)++it;
+  }
+  const SlotMap& map = core_->engine().map();
   for (const auto& partition : core_->partitions()) {
-    if (partition->is_meta()) continue;
+    if (partition->is_meta() || !map.Serves(partition->id())) continue;
     Poll& poll = polls_[partition->id()];
     const int64_t waited_ms = now_ms - poll.asked_ms;
     if (!poll.is_asked) {
@@ -72,7 +77,7 @@ void ChangePolls::TakeAnswer(uint32_t partition, PeerReply reply) {
   if (DecodeChanged(reply.TakeBytes(), &changed)) {
     poll.index = changed.index;
     Partition* const own = core_->FindPartition(partition);
-    if (!own->has_copy()) own->HearDatabasesInMemory(changed.in_memory);
+    if (own != nullptr && !own->has_copy()) own->HearDatabasesInMemory(changed.in_memory);
     core_->tracking().Hear(changed);
   } else {
     core_->tracking().EverythingChanged();

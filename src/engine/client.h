@@ -186,6 +186,7 @@ class Client {
   }
   absl::flat_hash_map<uint32_t, uint64_t> last_writes;  // by partition; RouterHost::LastWrite
   std::vector<int> key_positions;                       // scratch
+  uint32_t map_epoch = 0;                               // of the map by which its requests went
   // Called once all earlier requests have run (replies.pending_requests()), or the client is gone.
   absl::AnyInvocable<void()> when_others_ran;
 

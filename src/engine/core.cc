@@ -36,6 +36,7 @@ Core::Core(Engine* engine, uint32_t number, const Config& config)
   forwarding_ = std::make_unique<Forwarding>(this);
   snapshots_ = std::make_unique<Snapshots>(this);
   durable_ = std::make_unique<net::Notifier>(&loop_, [this] { replicas_->OnDurable(); });
+  listeners_ = {&tracking_, &changed_keys()};
 }
 
 Core::~Core() {
@@ -69,8 +70,7 @@ Status Core::AddPartition(std::unique_ptr<Partition> partition, const raft::Grou
   persister_->AddPartition(partition.get(), std::move(store), applied,
                            partition->keyspace().found_dead_records());
   if (!partition->is_meta()) {
-    partition->Listen(&tracking_);
-    partition->Listen(&changed_keys());
+    for (CommitListener* const listener : listeners_) partition->Listen(listener);
   }
   engine_->map().Get(partition->id()).standing->NoteCopy(partition->has_copy());
   Adopt(std::move(partition));
@@ -152,7 +152,8 @@ int64_t Core::LingerNs() {
 void Core::CheckReady() {
   // In a cluster clients may come at once: leaders serve them, or their requests wait for one.
   for (const auto& partition : partitions()) {
-    if (!partition->ready() && !engine_->in_cluster()) return;
+    const bool has_to_lead = engine_->map().Serves(partition->id()) && !engine_->in_cluster();
+    if (has_to_lead && !partition->ready()) return;
   }
   ready_.store(true, std::memory_order_release);
   engine_->CoreReady();

@@ -61,7 +61,7 @@ class Core final : private CoreLoop,
   // ---- Start and stop; see Engine.
   // `log` ends before this does. Start-up thread.
   void OpenLog(storage::LogThread* log);
-  // Takes a partition over. Start-up thread.
+  // Takes a partition over. Start-up thread, or this core's.
   Status AddPartition(std::unique_ptr<Partition> partition, const raft::GroupConfig& config,
                       raft::Restored restored, std::unique_ptr<storage::Store> store);
   // Runs the loop until Stop. This core's thread.
@@ -80,6 +80,26 @@ class Core final : private CoreLoop,
   // Clients that wait for a reply, or haven't read theirs. On the loop thread, or when it has
   // ended.
   uint64_t CountUnanswered() const;
+
+  // ---- Groups that come and go; see engine/successions.h and core_groups.cc.
+  // The listener hears of all partitions of the keyspace that live here, now or later.
+  void ListenToAll(CommitListener* listener);
+  void StopListeningToAll(CommitListener* listener);
+  // A group that takes no part in anything any more. Requests and answers on their way may still
+  // point to it.
+  struct Closed {
+    std::unique_ptr<replica::Replica> replica;
+    std::unique_ptr<Partition> partition;
+  };
+  // Deletes the store of a group that is gone. Nothing: it is in use; to be called again.
+  std::optional<Closed> Close(Partition* partition);
+  // One that never was open.
+  Closed MakeClosed(std::unique_ptr<Partition> partition, const raft::GroupConfig& config,
+                    raft::Restored restored);
+  // An heir gets the entries that have come before its birth.
+  void DeliverEarly(uint32_t partition);
+  // The node has another map. `has_switched`: with other partitions.
+  void TakeMap(bool has_switched);
 
   // ---- Messages.
   // Runs `task(core)` on the core that has the partition: at once when it is this one, else as
@@ -234,7 +254,8 @@ class Core final : private CoreLoop,
   Status DeliverMessage(raft::NodeId from, uint32_t partition, raft::Message message);
   Status OnSnapshotItem(raft::NodeId from, std::string_view bytes);
   Status OnSnapshotAck(raft::NodeId from, std::string_view bytes);
-  Status CheckPartition(uint32_t partition) const;
+  // Whether the message is kept for DeliverEarly.
+  bool KeepIfEarly(uint32_t partition, raft::Message* message);
   // Whether this thread may write the log after the turn: no client seems to need it meanwhile.
   bool MayWaitForDisk();
   // For how long requests may gather before the loop looks for them. What comes while the log
@@ -256,6 +277,8 @@ class Core final : private CoreLoop,
   absl::flat_hash_map<uint64_t, Client*> internal_clients_;
   // By the numbers of link and request.
   absl::flat_hash_map<std::pair<uint64_t, uint64_t>, PeerClient> peer_clients_;
+  std::vector<CommitListener*> listeners_;
+  absl::flat_hash_map<uint32_t, std::vector<raft::Message>> early_;  // by heir
   std::vector<uint64_t> dirty_;
   std::vector<uint64_t> flushing_;
   std::unique_ptr<net::SendRing> send_ring_;  // may be null

@@ -110,7 +110,7 @@ Result<bool> ForgetEmptyNode(storage::FileSystem* fs, const std::string& directo
   const Result<storage::DataDirectory> opened = storage::OpenDataDirectory(fs, directory, 0);
   RETURN_IF_ERROR(opened.status());
   const storage::DataDirectory& node = opened.value();
-  if (node.identity().cluster_id != 0) return false;
+  if (node.identity().cluster_id != 0 || !node.identity().shape.empty()) return false;
 
   const SlotMap map = SlotMap::Founded(node.identity().partitions);
   const auto factory = storage::NewLevelStoreFactory(fs, storage::LevelStoreOptions());

@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "base/memory.h"
+#include "engine/successions.h"
 
 namespace holdfast::engine {
 
@@ -38,9 +39,16 @@ Engine::~Engine() {
   for (std::thread& thread : threads_) thread.join();
   AbandonRuns();
   if (log_ != nullptr) log_->Stop();
+  successions_.reset();
   cores_.clear();
   factories_.clear();
   if (started_) disk_room_->Close();
+}
+
+std::shared_ptr<const SlotMap> Engine::SetMap(SlotMap map) {
+  auto before = std::exchange(shared_map_, std::make_shared<const SlotMap>(std::move(map)));
+  map_.store(shared_map_.get(), std::memory_order_release);
+  return before;
 }
 
 void Engine::StopCores() {
@@ -74,7 +82,7 @@ void Engine::CoreReady() {
 }
 
 void Engine::NoteBusy(uint32_t partition, std::string_view why) {
-  if (partition == map().meta().id) return;
+  if (partition == map().meta().id || map().Find(partition) == nullptr) return;
   const bool was_busy = map().Get(partition).standing->NoteBusy(why);
   if (was_busy != why.empty()) return;
   if (!was_busy) {

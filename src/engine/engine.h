@@ -38,6 +38,9 @@
 
 namespace holdfast::engine {
 
+class Successions;
+struct StoredShape;
+
 // How a node that belongs to no cluster yet becomes part of one.
 struct ClusterEntry {
   uint64_t cluster_id = 0;
@@ -85,7 +88,12 @@ class Engine {
   NodeCounters& counters() const { return counters_; }
   WideScripts& wide_scripts() const { return wide_scripts_; }
   const CommandTable& commands() const { return *table_; }
-  const SlotMap& map() const { return *map_; }
+  // Another one takes its place only while the caller's core lets others in. It stays valid for a
+  // minute then.
+  const SlotMap& map() const { return *map_.load(std::memory_order_acquire); }
+  // The same for as long as it is held. Cores' threads only.
+  const std::shared_ptr<const SlotMap>& shared_map() const { return shared_map_; }
+  Successions& successions() const { return *successions_; }
   bool in_cluster() const { return identity_.cluster_id != 0; }
   // Bytes of requests of a core's clients that partitions hold (partition/value_loads.h). Any
   // thread.
@@ -121,11 +129,7 @@ class Engine {
   // that cores without partitions take a share, and visit those that have some
   // (dispatch/run_visiting.h). With two cores the one that would help is busy with what the other's
   // log and store have to do.
-  uint32_t client_cores() const {
-    constexpr uint32_t kFew = 2;
-    return cores() > kFew ? cores()
-                          : std::min(cores(), static_cast<uint32_t>(map().partitions().size()));
-  }
+  uint32_t client_cores() const { return client_cores_; }
   // See Partition::databases_in_memory; all partitions have the same. Any thread.
   uint32_t DatabasesInMemory() const;
   // See PartitionStanding.
@@ -181,18 +185,26 @@ class Engine {
   void SampleMemory();
 
  private:
+  friend class Successions;
+
   Engine(const Config& config, const CommandTable* table, EngineHost* host);
   Status Load(const EnterCluster& enter);
+  Status LoadGroups(const std::optional<ClusterEntry>& entry);
   Status Enter(const ClusterEntry& entry,
                const std::vector<std::unique_ptr<storage::Store>>& stores,
                std::vector<raft::Restored>* restored);
+  // Returns the one before.
+  std::shared_ptr<const SlotMap> SetMap(SlotMap map);
+  Partition::Options OptionsOf(const SlotMap::Row& row);
+  raft::GroupConfig GroupConfigOf(uint32_t id) const;
+  // `records` null: its keys aren't loaded, since its heirs have them.
   Status LoadPartition(const SlotMap::Row& row, std::unique_ptr<storage::Store> store,
                        raft::Restored restored, uint64_t* records);
   Status OpenLog();
   void StopCores();
   void AbandonRuns();
   Status LoadPartitions(std::vector<std::unique_ptr<storage::Store>> stores,
-                        std::vector<raft::Restored> restored);
+                        std::vector<raft::Restored> restored, const StoredShape& shape);
 
   static constexpr uint64_t kBootStride = 0x9e3779b97f4a7c15;
 
@@ -206,7 +218,9 @@ class Engine {
   EngineHost* const host_;
   mutable NodeCounters counters_;
   mutable WideScripts wide_scripts_;
-  std::optional<SlotMap> map_;  // made before any core
+  std::shared_ptr<const SlotMap> shared_map_;  // made before any core
+  std::atomic<const SlotMap*> map_{nullptr};
+  uint32_t client_cores_ = 0;
   std::atomic<uint32_t> busy_partitions_{0};
   PublishedRevision published_revision_;
   std::unique_ptr<txn::CommitBoard> board_;  // outlives the cores
@@ -218,6 +232,7 @@ class Engine {
   std::vector<std::unique_ptr<storage::StoreFactory>> factories_;  // one a core
   std::unique_ptr<storage::LogThread> log_;                        // of all cores
   std::vector<std::unique_ptr<Core>> cores_;
+  std::unique_ptr<Successions> successions_;
   std::vector<std::thread> threads_;
   std::atomic<uint64_t> next_client_id_{0};
   std::atomic<uint64_t> next_slow_id_{0};

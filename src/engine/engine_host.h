@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "engine/router.h"
 #include "request/caller.h"
 #include "request/peer_request.h"
 
@@ -30,6 +31,10 @@ class EngineHost {
   // known as `place` (dispatch/peer_spread.h).
   virtual void RunSpread(Core& core, const ReplyAddress& place, PeerRequest request,
                          absl::AnyInvocable<void(PeerReply)> done) = 0;
+  // See RouterHost (dispatch/pass_on.h).
+  virtual void PassOn(Core& core, RoutedRequests requests) = 0;
+  // The map has other partitions now. On each core.
+  virtual void OnReshaped(Core& core) = 0;
   // Has these partitions come to one leader. Takes its time, and is to be called until they have.
   // Unless a request `must` have that, it is a habit (the option `rebalance`).
   virtual Together BringTogether(Core& core, const std::vector<uint32_t>& partitions,

@@ -14,4 +14,8 @@ bool EpochGuard::Admit(uint64_t source, uint32_t partition, uint64_t epoch, uint
 
 void EpochGuard::Forget(uint64_t source) { sources_.erase(source); }
 
+void EpochGuard::ForgetPartition(uint32_t partition) {
+  for (auto& [source, bounds] : sources_) bounds.erase(partition);
+}
+
 }  // namespace holdfast::engine

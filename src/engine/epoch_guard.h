@@ -19,6 +19,8 @@ class EpochGuard {
   bool Admit(uint64_t source, uint32_t partition, uint64_t epoch, uint64_t term);
   // The source won't send any more.
   void Forget(uint64_t source);
+  // Nor will any for this partition.
+  void ForgetPartition(uint32_t partition);
 
  private:
   struct Bound {

@@ -25,8 +25,7 @@ PeerReply NotLeader() {
 
 }  // namespace
 
-Forwarding::Forwarding(Core* core)
-    : core_(core), router_(this, core->engine().map().group_ids()), server_(core) {}
+Forwarding::Forwarding(Core* core) : core_(core), router_(this), server_(core) {}
 
 void Forwarding::SetLinks(PeerLinks* links) {
   links_ = links;
@@ -61,10 +60,7 @@ void Forwarding::OnLinkDown(uint64_t link) {
 }
 
 void Forwarding::LeaderChanged(uint32_t partition, bool leads) {
-  if (!leads) {
-    server_.ForgetWatches(partition);
-    core_->GivePeersBack(partition);
-  }
+  if (!leads) core_->GivePeersBack(partition);
   router_.LeaderChanged(partition);
 }
 
@@ -179,7 +175,7 @@ void Forwarding::RunFor(uint32_t home, std::unique_ptr<Routed> routed) {
   const bool admitted = home == core_->number()
                             ? partition->ready()
                             : guard_.Admit(CoreSource(home), request.partition, request.epoch,
-                                           partition->leadership().period());
+                                           partition->ready_period());
   if (!admitted) {
     Return(home, std::move(routed), NotLeader());
     return;
@@ -230,7 +226,7 @@ void Forwarding::RunForPeer(uint32_t home, uint64_t caller, PeerRequest request)
     partition->Hold(std::move(admission), {origin.place, std::move(again)});
     return;
   }
-  if (!guard_.Admit(caller, request.partition, request.epoch, partition->leadership().period())) {
+  if (!guard_.Admit(caller, request.partition, request.epoch, partition->ready_period())) {
     PeerReply refusal = NotLeader();
     refusal.id = id;
     ReplyToPeer(home, caller, std::move(refusal));
@@ -293,6 +289,14 @@ raft::NodeId Forwarding::LeaderOf(uint32_t partition) const {
   return leader == core_->engine().identity().node_id ? raft::kNoNode : leader;
 }
 
+bool Forwarding::HasEnded(uint32_t partition) const {
+  return core_->engine().map().HasEnded(partition);
+}
+
+void Forwarding::PassOn(RoutedRequests requests) {
+  core_->engine().host().PassOn(*core_, std::move(requests));
+}
+
 uint64_t Forwarding::LinkTo(raft::NodeId node) const {
   return links_ == nullptr ? 0 : links_->LinkTo(node);
 }
@@ -339,7 +343,10 @@ void Forwarding::CatchUp(uint32_t partition, absl::AnyInvocable<void()> then) {
     auto tell = [&there, home, then = std::move(then)]() mutable {
       there.Post(home, std::move(then));
     };
-    if (own->has_copy() || !there.AllRead(replica::kProtocolWithPlans)) {
+    if (engine->map().HasEnded(partition)) {
+      there.tracking().EverythingChanged();
+      tell();
+    } else if (own->has_copy() || !there.AllRead(replica::kProtocolWithPlans)) {
       own->reads().CatchUp(std::move(tell));
     } else {
       there.change_polls().CatchUp(partition, std::move(tell));

@@ -44,6 +44,11 @@ class Forwarding final : public RouterHost {
   // Leads or LeaderOf have changed. On every core. `leads`: what Leads was then, whatever it is
   // now.
   void LeaderChanged(uint32_t partition, bool leads);
+  // What other nodes' clients have watched in these slots is watched here no more.
+  void ForgetWatches(const SlotRange& slots) { server_.ForgetWatches(slots); }
+  // The node has another map; a group of this core is gone.
+  void TakeMap() { router_.MapChanged(); }
+  void Forget(uint32_t partition) { guard_.ForgetPartition(partition); }
   // Once a turn, before the transport's Flush.
   void TurnEnd() { replies_wait_ = server_.SendWaiting(); }
   // Monotonic ms at which it wants to be called again at the latest; 0: no wish.
@@ -72,6 +77,8 @@ class Forwarding final : public RouterHost {
   int64_t RetryTimeoutMs() const override;
   bool Leads(uint32_t partition) const override;
   raft::NodeId LeaderOf(uint32_t partition) const override;
+  bool HasEnded(uint32_t partition) const override;
+  void PassOn(RoutedRequests requests) override;
   uint64_t LinkTo(raft::NodeId node) const override;
   bool Send(uint64_t link, replica::ItemKind kind, std::string_view bytes,
             uint64_t client) override;

@@ -31,6 +31,15 @@ void LentCore::Adopt(std::unique_ptr<Partition> partition) {
   partitions_.push_back(std::move(partition));
 }
 
+std::unique_ptr<Partition> LentCore::GiveUp(Partition* partition) {
+  const auto it = std::ranges::find(partitions_, partition, &std::unique_ptr<Partition>::get);
+  std::unique_ptr<Partition> given = std::move(*it);
+  partitions_.erase(it);
+  std::erase(settling_, partition);
+  heard_leaders_.erase(partition->id());
+  return given;
+}
+
 // ---- The end of a turn
 
 bool LentCore::EndPartitionTurns() {

@@ -13,6 +13,7 @@
 
 #include <absl/container/flat_hash_map.h>
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <memory>
@@ -79,10 +80,15 @@ class LentCore : public PartitionHost {
   bool EndVisit();
 
   // ---- Partitions.
+  // Also groups that have no slots yet, or none any more (SlotMap::Serves).
   const std::vector<std::unique_ptr<Partition>>& partitions() const { return partitions_; }
-  // nullptr when it lives on another core.
+  // nullptr when it lives on another core. For a group that is gone, one that has ended.
   Partition* FindPartition(uint32_t id) const { return id < by_id_.size() ? by_id_[id] : nullptr; }
+  // REQUIRES: no other core runs meanwhile, since they all may look.
+  void MakeRoomForIds(uint32_t end) { by_id_.resize(std::max<size_t>(end, by_id_.size())); }
+  void StandFor(uint32_t id, Partition* partition) { by_id_[id] = partition; }
   storage::Log& log() { return *log_; }
+  bool AwaitsLog(const replica::Replica* replica) const { return replicas_->AwaitsLog(replica); }
   Persister& persister() { return *persister_; }
   Evictor& evictor() { return evictor_; }
   // Of the partitions that live here.
@@ -196,6 +202,7 @@ class LentCore : public PartitionHost {
   void AskSessions(Partition* asking, std::vector<data::SessionId> sessions) final;
   void ContinueSoon(Partition* partition) final;
   void SendSnapshot(Partition* partition, raft::NodeId peer) final;
+  void SuccessionGoesOn() final;
 
  protected:
   LentCore(Core* owner, Engine* engine, uint32_t number, const Config& config);
@@ -203,6 +210,7 @@ class LentCore : public PartitionHost {
 
   // ---- For the core's own thread.
   void Adopt(std::unique_ptr<Partition> partition);
+  std::unique_ptr<Partition> GiveUp(Partition* partition);
   // The partitions propose what the turn gathered, and the log gets it. Whether some have committed
   // more, so that TellWaitingCores has to follow.
   bool EndPartitionTurns();

@@ -6,6 +6,7 @@
 #include "engine/core.h"
 #include "engine/engine.h"
 #include "engine/lent_core.h"
+#include "engine/successions.h"
 
 namespace holdfast::engine {
 
@@ -73,6 +74,8 @@ void LentCore::SendSnapshot(Partition* partition, raft::NodeId peer) {
   });
 }
 
+void LentCore::SuccessionGoesOn() { engine_->successions().Wake(); }
+
 // ---- At commits, elections and ticks, which no visitor causes
 
 void LentCore::PublishKeyEvent(const KeyEvent& event) { own().pubsub().PublishKeyEvent(event); }
@@ -82,7 +85,9 @@ void LentCore::GatesLost(Partition* partition) { own().LoseGates(partition); }
 void LentCore::StandingChanged(Partition* partition) {
   Core& core = own();
   const uint32_t id = partition->id();
-  PartitionStanding& standing = *engine_->map().Get(id).standing;
+  const SlotMap& map = engine_->map();
+  if (map.Find(id) == nullptr) return;
+  PartitionStanding& standing = *map.Get(id).standing;
   const bool had_leader = standing.leader() != raft::kNoNode;
   const bool has_copy = partition->has_copy();
   const bool is_own = has_copy || partition->is_meta() || partition->leadership().leads();
@@ -90,12 +95,21 @@ void LentCore::StandingChanged(Partition* partition) {
   standing.NoteLeader(is_own ? partition->replica()->group().leader() : heard_leaders_[id],
                       partition->ready());
   if (core.peer_events.on_standing) core.peer_events.on_standing(*partition);
-  // It may be this node that is cut off, and hears of no change any more.
-  if (had_leader && standing.leader() == raft::kNoNode) core.tracking().EverythingChanged();
+  if (!map.Serves(id)) {
+    SuccessionGoesOn();
+  } else if (had_leader && standing.leader() == raft::kNoNode) {
+    // It may be this node that is cut off, and hears of no change any more.
+    core.tracking().EverythingChanged();
+  }
+  const bool loses_watches = !partition->ready() && map.Serves(id) && !partition->is_meta() &&
+                             !partition->passes_watches_on() && !partition->is_unborn();
   // Before the cores run there is nothing to tell them.
   for (uint32_t i = 0; i < outboxes_.size(); ++i) {
     Forwarding* there = &engine_->core(i).forwarding();
-    Post(i, [there, id, leads = partition->ready()] { there->LeaderChanged(id, leads); });
+    Post(i, [there, id, leads = partition->ready(), loses_watches, slots = partition->slots()] {
+      if (loses_watches) there->ForgetWatches(slots);
+      there->LeaderChanged(id, leads);
+    });
   }
 }
 

@@ -1,4 +1,5 @@
-// Hands items from other nodes to the part of the engine that they are for, on whatever core.
+// Hands items from other nodes to the part of the engine that they are for, on whatever core. Those
+// for a group that this node doesn't have yet, or any more, are dropped.
 #include <utility>
 
 #include "engine/core.h"
@@ -54,12 +55,6 @@ void Core::OnLargeItem(replica::PeerLink& link, replica::ItemKind kind, std::str
   if (!status.ok()) link.Close(status);
 }
 
-Status Core::CheckPartition(uint32_t partition) const {
-  if (engine_->map().Find(partition) != nullptr) return Status::Ok();
-  return Status::Corruption("an item for partition " + std::to_string(partition) +
-                            ", which isn't there");
-}
-
 Status Core::OnRaftItem(raft::NodeId from, std::string_view bytes) {
   uint32_t partition;
   raft::Message message;
@@ -68,9 +63,10 @@ Status Core::OnRaftItem(raft::NodeId from, std::string_view bytes) {
 }
 
 Status Core::DeliverMessage(raft::NodeId from, uint32_t partition, raft::Message message) {
-  RETURN_IF_ERROR(CheckPartition(partition));
+  if (engine_->map().Find(partition) == nullptr) return Status::Ok();
   if (message.from != from) return Status::Corruption("a message that is another node's to send");
   AtPartition(partition, [partition, message = std::move(message)](Core& there) mutable {
+    if (there.KeepIfEarly(partition, &message)) return;
     there.replicas_->Deliver(partition, std::move(message));
   });
   return Status::Ok();
@@ -79,7 +75,6 @@ Status Core::DeliverMessage(raft::NodeId from, uint32_t partition, raft::Message
 Status Core::OnSnapshotItem(raft::NodeId from, std::string_view bytes) {
   replica::SnapshotItem item;
   RETURN_IF_ERROR(replica::DecodeSnapshotItem(bytes, &item));
-  RETURN_IF_ERROR(CheckPartition(item.partition));
   AtPartition(item.partition, [from, item = std::move(item)](Core& there) mutable {
     there.snapshots_->OnItem(from, std::move(item));
   });
@@ -89,7 +84,6 @@ Status Core::OnSnapshotItem(raft::NodeId from, std::string_view bytes) {
 Status Core::OnSnapshotAck(raft::NodeId from, std::string_view bytes) {
   replica::SnapshotAck ack;
   RETURN_IF_ERROR(replica::DecodeSnapshotAck(bytes, &ack));
-  RETURN_IF_ERROR(CheckPartition(ack.partition));
   AtPartition(ack.partition, [from, ack](Core& there) { there.snapshots_->OnAck(from, ack); });
   return Status::Ok();
 }

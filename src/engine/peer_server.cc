@@ -12,17 +12,15 @@
 namespace holdfast::engine {
 namespace {
 
-std::string WatchName(uint32_t partition, uint32_t db, std::string_view key) {
+std::string WatchName(uint32_t db, std::string_view key) {
   std::string name;
-  AppendFixed32(&name, partition);
   AppendFixed32(&name, db);
   name.append(key);
   return name;
 }
 
-uint32_t PartitionOfName(std::string_view name) { return LoadFixed32(name.data()); }
-uint32_t DatabaseOfName(std::string_view name) { return LoadFixed32(name.data() + 4); }
-std::string_view KeyOfName(std::string_view name) { return name.substr(8); }
+uint32_t DatabaseOfName(std::string_view name) { return LoadFixed32(name.data()); }
+std::string_view KeyOfName(std::string_view name) { return name.substr(4); }
 
 }  // namespace
 
@@ -40,7 +38,7 @@ PeerServer::Caller* PeerServer::CallerOf(uint64_t link) {
 }
 
 std::string PeerServer::Resolve(PeerRequest* request) const {
-  const Engine& engine = core_->engine();
+  const SlotRange slots = core_->engine().map().Get(request->partition).slots;
   std::vector<int> positions;
   for (PeerCommand& one : request->commands) {
     const Args args = one.args.args();
@@ -56,14 +54,11 @@ std::string PeerServer::Resolve(PeerRequest* request) const {
     // What doesn't fit is for the handler to refuse.
     if (!FindKeys(*command, args, &positions)) continue;
     for (const int i : positions) {
-      const uint16_t slot = KeySlot(args[static_cast<size_t>(i)]);
-      if (engine.map().OfSlot(slot).id != request->partition) return std::string(kCrossSlot);
+      if (!slots.Has(KeySlot(args[static_cast<size_t>(i)]))) return std::string(kCrossSlot);
     }
   }
   for (const WatchedKey& key : request->watched) {
-    if (!request->IsSpread() && engine.map().OfKey(key.key).id != request->partition) {
-      return std::string(kCrossSlot);
-    }
+    if (!request->IsSpread() && !slots.Has(KeySlot(key.key))) return std::string(kCrossSlot);
   }
   return {};
 }
@@ -72,13 +67,13 @@ bool PeerServer::CountWatches(Caller* caller, PeerRequest* request) {
   if (request->type == PeerRequestType::kWatch) {
     if (caller->watch_count + request->watched.size() > kMaxWatches) return false;
     for (const WatchedKey& key : request->watched) {
-      ++caller->watches[WatchName(request->partition, key.db, key.key)];
+      ++caller->watches[WatchName(key.db, key.key)];
     }
     caller->watch_count += request->watched.size();
     return true;
   }
   for (auto key = request->watched.begin(); key != request->watched.end();) {
-    const auto it = caller->watches.find(WatchName(request->partition, key->db, key->key));
+    const auto it = caller->watches.find(WatchName(key->db, key->key));
     if (it != caller->watches.end()) {
       --caller->watch_count;
       if (--it->second == 0) caller->watches.erase(it);
@@ -97,12 +92,16 @@ Status PeerServer::OnRequest(uint64_t link, std::string_view bytes) {
   PeerRequest request;
   RETURN_IF_ERROR(DecodePeerRequest(bytes, &request));
   Engine* engine = &core_->engine();
-  if (engine->map().Find(request.partition) == nullptr) {
-    return Status::Corruption("forwarded request: there is no such partition");
-  }
   ++core_->stats()->forwarded_received;
   Caller* caller = CallerOf(link);
   const uint64_t id = caller->id;
+  if (engine->map().HasEnded(request.partition)) {
+    PeerReply reply;
+    reply.outcome = PeerOutcome::kNotLeader;
+    reply.id = request.id;
+    Reply(id, std::move(reply));
+    return Status::Ok();
+  }
   std::string error = Resolve(&request);
   if (error.empty() && !request.IsSpread() && !CountWatches(caller, &request)) {
     error = "ERR the clients of this node watch too many keys of another one";
@@ -133,10 +132,7 @@ Status PeerServer::OnRequest(uint64_t link, std::string_view bytes) {
 Status PeerServer::OnCancel(uint64_t link, std::string_view bytes) {
   PeerCancel cancel;
   RETURN_IF_ERROR(DecodePeerCancel(bytes, &cancel));
-  Engine* engine = &core_->engine();
-  if (engine->map().Find(cancel.partition) == nullptr) {
-    return Status::Corruption("forwarded cancel: there is no such partition");
-  }
+  if (core_->engine().map().Find(cancel.partition) == nullptr) return Status::Ok();
   const auto it = by_link_.find(link);
   if (it == by_link_.end()) return Status::Ok();
   const ReplyAddress place{core_->number(), it->second.id, cancel.id};
@@ -170,7 +166,7 @@ void PeerServer::LinkDown(uint64_t link) {
   for (uint32_t i = 0; i < engine->cores(); ++i) {
     std::vector<WatchedKey> watched;
     for (const auto& [name, count] : it->second.watches) {
-      const uint32_t partition = PartitionOfName(name);
+      const uint32_t partition = engine->map().OfKey(KeyOfName(name)).id;
       if (engine->map().Get(partition).core != i) continue;
       const WatchedKey key{DatabaseOfName(name), std::string(KeyOfName(name)), partition, 0};
       watched.insert(watched.end(), count, key);
@@ -183,11 +179,11 @@ void PeerServer::LinkDown(uint64_t link) {
   by_link_.erase(it);
 }
 
-void PeerServer::ForgetWatches(uint32_t partition) {
+void PeerServer::ForgetWatches(const SlotRange& slots) {
   for (auto& [link, caller] : by_link_) {
     Caller* owner = &caller;
-    absl::erase_if(owner->watches, [owner, partition](const auto& watch) {
-      if (PartitionOfName(watch.first) != partition) return false;
+    absl::erase_if(owner->watches, [owner, slots](const auto& watch) {
+      if (!slots.Has(KeySlot(KeyOfName(watch.first)))) return false;
       owner->watch_count -= watch.second;
       return true;
     });

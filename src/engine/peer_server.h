@@ -18,6 +18,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/hash.h"
 #include "engine/peer_links.h"
 #include "request/peer_request.h"
 
@@ -43,8 +44,8 @@ class PeerServer {
 
   // The outcome of a request of `caller`. Ignored when its link is gone.
   void Reply(uint64_t caller, PeerReply reply);
-  // The partition is led elsewhere, so its keys aren't watched here any more.
-  void ForgetWatches(uint32_t partition);
+  // They are led elsewhere, so their keys aren't watched here any more.
+  void ForgetWatches(const SlotRange& slots);
   // Sends what waited for room. True when something still waits.
   bool SendWaiting();
   size_t callers() const { return by_link_.size(); }

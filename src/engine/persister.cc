@@ -16,8 +16,6 @@ namespace {
 constexpr size_t kCollectStep = 2000;
 // Between two looks at what histories have that is too old.
 constexpr int64_t kRemovePastMs = 1000;
-// How long a store counts as wanted by a snapshot, which asks for it ten times as often.
-constexpr int64_t kWantedMs = 100;
 // Bytes that one step of a compaction rewrites, roughly: a fraction of a second, for which the
 // core's stores are not written.
 constexpr uint64_t kCompactStep = uint64_t{32} << 20;
@@ -38,7 +36,9 @@ uint64_t MostLoad(uint64_t limit) { return limit / 4 * 3; }
 Persister::Persister(Core* core)
     : core_(core),
       thread_("hf-persist-" + std::to_string(core->number())),
-      reader_("hf-read-" + std::to_string(core->number()), kMaxReads) {}
+      reader_("hf-read-" + std::to_string(core->number()), kMaxReads) {
+  removed_->writing = true;
+}
 
 Persister::~Persister() { Stop(); }
 
@@ -176,17 +176,21 @@ void Persister::Written(Slot* slot, const data::PersistJob& job, uint64_t store_
   CheckWaiters();
   // Before the next write, or a store that is behind would keep all of its past.
   slot->effects_since_removal += stats.effects;
-  if (!slot->hold.has_value() && !slot->rebuild.has_value() && RemovalIsDue(*slot))
+  if (!slot->hold.has_value() && !slot->rebuild.has_value() && RemovalIsDue(*slot)) {
     RemovePast(slot);
+  }
   if (slot->pending.bytes >= core_->config().flush_max_bytes || !waiters_.empty()) Write(slot);
   slot->gauge.Written(stats.bytes_written, slot->partition->keyspace().MemoryBytes());
   Tidy(slot);
+  if (slot->partition->has_ended()) core_->SuccessionGoesOn();
   TellCaughtUp();
 }
 
 void Persister::Tidy(Slot* slot) {
   if (slot->hold.has_value()) return ShowIfThere(slot);
   ContinueRebuild(slot);
+  // Its heirs copy it as it is.
+  if (slot->partition->has_ended()) return;
   if (RemovalIsDue(*slot)) {
     RemovePast(slot);
   } else if (CollectIsDue(*slot)) {
@@ -222,8 +226,7 @@ void Persister::Rebuild(Partition* partition, RebuildRequest request) {
   CHECK(!slot->rebuild.has_value());
   slot->rebuild = std::move(request);
   // Nothing more comes before it has what it asks for.
-  if (slot->hold.has_value() && slot->hold->show) ShowNothing(std::move(slot->hold->show));
-  slot->hold.reset();
+  DropHold(slot);
   ContinueRebuild(slot);
 }
 
@@ -266,7 +269,11 @@ void Persister::LoadValues(Partition* partition, ValueRequest request) {
     Reading piece{slot, {request.period, false, {}}};
     for (size_t k = i; k < end; ++k) piece.request.values.push_back(std::move(request.values[k]));
     ++slot->reading;
-    reads_.push_back(std::move(piece));
+    if (slot->store == nullptr) {
+      slot->put_off.push_back(std::move(piece));
+    } else {
+      reads_.push_back(std::move(piece));
+    }
   }
   PumpReads();
 }
@@ -302,8 +309,7 @@ Persister::Slot* Persister::Find(const Partition* partition) const {
   for (const auto& slot : slots_) {
     if (slot->partition == partition) return slot.get();
   }
-  CHECK_MSG(false, "a partition without a store");
-  return nullptr;
+  return removed_.get();
 }
 
 bool Persister::CollectIsDue(const Slot& slot) const {
@@ -366,7 +372,8 @@ void Persister::CollectGarbage(Slot* slot) {
 }
 
 bool Persister::RemovalIsDue(const Slot& slot) const {
-  return !slot.writing && slot.partition->keyspace().map().next != slot.no_past_below &&
+  return !slot.writing && !slot.partition->has_ended() &&
+         slot.partition->keyspace().map().next != slot.no_past_below &&
          core_->clock().MonotonicMs() >= slot.past_at_ms && !core_->draining();
 }
 
@@ -481,7 +488,7 @@ void Persister::CollectDead(Partition* partition) {
 
 void Persister::Flush(absl::AnyInvocable<void()> done) {
   Waiter waiter;
-  for (const auto& slot : slots_) waiter.indexes.push_back(slot->pending.applied_index);
+  for (const auto& slot : slots_) waiter.indexes[slot.get()] = slot->pending.applied_index;
   waiter.done = std::move(done);
   waiters_.push_back(std::move(waiter));
   Pump(true);
@@ -491,10 +498,10 @@ void Persister::Flush(absl::AnyInvocable<void()> done) {
 void Persister::CheckWaiters() {
   for (size_t i = 0; i < waiters_.size();) {
     bool reached = true;
-    for (size_t s = 0; s < slots_.size(); ++s) {
-      if (slots_[s]->stored_index < waiters_[i].indexes[s]) {
+    for (const auto& [slot, index] : waiters_[i].indexes) {
+      if (slot->stored_index < index) {
         reached = false;
-        Write(slots_[s].get());
+        Write(slot);
       }
     }
     if (!reached) {
@@ -505,133 +512,6 @@ void Persister::CheckWaiters() {
     waiters_.erase(waiters_.begin() + static_cast<ptrdiff_t>(i));
     done();
   }
-}
-
-std::shared_ptr<storage::Store> Persister::HoldStore(const Partition* partition) {
-  const Slot* slot = Find(partition);
-  if (slot->store == nullptr || core_->clock().MonotonicMs() < slot->wanted_until_ms)
-    return nullptr;
-  ++*slot->holders;
-  return {slot->store.get(),
-          [store = slot->store, holders = slot->holders](storage::Store*) mutable {
-            store.reset();
-            --*holders;
-          }};
-}
-
-bool Persister::HoldStores(uint64_t holder, const Partition* only) {
-  const auto is_meant = [only](const Slot& slot) {
-    return only == nullptr || slot.partition == only;
-  };
-  for (const auto& slot : slots_) {
-    // A rebuild waits for a write, and its partition answers nobody until then.
-    const bool is_taken = slot->hold.has_value() || slot->rebuild.has_value();
-    if (is_meant(*slot) && (slot->store == nullptr || is_taken)) return false;
-  }
-  for (auto& slot : slots_) {
-    if (is_meant(*slot)) slot->hold.emplace(Slot::Hold{holder, {}, nullptr});
-  }
-  return true;
-}
-
-void Persister::ShowAt(const Partition* partition, uint64_t holder, const data::AppliedState& at,
-                       Show show) {
-  Slot* slot = Find(partition);
-  CHECK(at.index > 0);
-  // The partition may have stopped leading since, and read its store.
-  if (!slot->hold.has_value() || slot->hold->holder != holder) return ShowNothing(std::move(show));
-  slot->hold->at = at;
-  slot->hold->show = std::move(show);
-  ShowIfThere(slot);
-}
-
-void Persister::EndHold(uint64_t holder) {
-  for (auto& slot : slots_) {
-    if (slot->hold.has_value() && slot->hold->holder == holder) slot->hold.reset();
-  }
-  Pump(/*force=*/false);
-  CheckWaiters();  // SAVE, for one
-}
-
-void Persister::ShowNothing(Show show) {
-  CHECK(thread_.TryPost([show = std::move(show)]() mutable { show(nullptr); }));
-}
-
-// Writes what the store lacks to be shown, or shows it; else waits for further entries.
-void Persister::ShowIfThere(Slot* slot) {
-  const data::AppliedState at = slot->hold->at;
-  if (slot->writing || slot->hold->show == nullptr || slot->pending.applied_index < at.index)
-    return;
-  // Another leader may have put another entry there.
-  const bool is_it =
-      slot->stored_index <= at.index && slot->partition->replica()->TermAt(at.index) == at.term;
-  if (is_it && slot->stored_index < at.index) {
-    return WriteJob(slot, data::TakeUpTo(&slot->pending, at));
-  }
-  std::shared_ptr<storage::Store> store = is_it ? HoldStore(slot->partition) : nullptr;
-  Show show = std::exchange(slot->hold->show, nullptr);
-  slot->writing = true;
-  ++writing_;
-  const bool posted =
-      thread_.TryPost([this, slot, at, store = std::move(store), show = std::move(show)]() mutable {
-        show(std::move(store));
-        core_->PostFromAnyThread([this, slot, at] {
-          slot->writing = false;
-          --writing_;
-          // Unless the store is held anew, to be shown there once more.
-          const bool is_over = slot->hold.has_value() && slot->hold->at == at && !slot->hold->show;
-          if (is_over) slot->hold.reset();
-          CheckWaiters();
-          Tidy(slot);
-        });
-      });
-  CHECK_MSG(posted, "the persister's queue is bounded by its partitions");
-}
-
-bool Persister::AskToLend(const Partition* partition) {
-  Slot* slot = Find(partition);
-  slot->wanted_until_ms = core_->clock().MonotonicMs() + kWantedMs;
-  return !slot->writing && !slot->hold.has_value() && !slot->rebuild.has_value() &&
-         slot->reading == 0 && *slot->holders == 0;
-}
-
-std::shared_ptr<storage::Store> Persister::Lend(const Partition* partition) {
-  CHECK(AskToLend(partition));
-  Slot* slot = Find(partition);
-  slot->writing = true;
-  ++writing_;
-  slot->collector = nullptr;
-  slot->garbage_collector = nullptr;
-  slot->compactor = nullptr;
-  slot->past_remover = nullptr;
-  slot->no_past_below = 0;
-  return std::move(slot->store);
-}
-
-void Persister::Return(Partition* partition, std::shared_ptr<storage::Store> store, uint64_t index,
-                       uint64_t term, uint64_t bytes) {
-  Slot* slot = Find(partition);
-  CHECK(slot->writing && slot->store == nullptr && !slot->rebuild.has_value());
-  CHECK(index >= slot->pending.applied_index && pending_bytes_ >= slot->pending.bytes);
-  pending_bytes_ -= slot->pending.bytes;
-  pending_load_ -= slot->pending.load;
-  slot->pending = data::PersistJob();
-  slot->oldest_ms = 0;
-  slot->pending.applied_index = slot->stored_index = index;
-  slot->pending.applied_term = term;
-  slot->store = std::move(store);
-  slot->store_bytes = bytes;
-  slot->written_bytes = 0;
-  slot->collect_at.reset();
-  if (partition->keyspace().found_dead_records()) slot->collect_at = 0;
-  slot->has_garbage = partition->keyspace().found_garbage();
-  slot->in_pass = false;
-  slot->shrunk.reset();
-  slot->gauge = ShrinkGauge();
-  slot->gauge.Opened(bytes);
-  slot->writing = false;
-  --writing_;
-  CheckWaiters();
 }
 
 void Persister::FreeLater(std::shared_ptr<void> garbage, size_t keys) {
@@ -656,13 +536,6 @@ void Persister::FreeGarbage() {
     keys_freed_.fetch_add(keys, std::memory_order_relaxed);
     keys_to_free_.fetch_sub(keys, std::memory_order_relaxed);
   }
-}
-
-uint64_t Persister::stored_index(const Partition* partition) const {
-  for (const auto& slot : slots_) {
-    if (slot->partition == partition) return slot->stored_index;
-  }
-  return 0;
 }
 
 }  // namespace holdfast::engine

@@ -10,6 +10,7 @@
 #include <atomic>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -32,7 +33,7 @@ class Persister {
   ~Persister();
 
   // `store` holds everything up to `applied_index`. `collect_dead`: it was found to contain records
-  // of databases that were flushed. Before the core runs.
+  // of databases that were flushed.
   void AddPartition(Partition* partition, std::unique_ptr<storage::Store> store,
                     uint64_t applied_index, bool collect_dead);
 
@@ -72,7 +73,7 @@ class Persister {
   uint64_t CompactionBytes() const;
   bool idle() const { return pending_bytes_ == 0 && writing_ == 0; }
   // The last entry of the partition that its store holds.
-  uint64_t stored_index(const Partition* partition) const;
+  uint64_t stored_index(const Partition* partition) const { return Find(partition)->stored_index; }
   // What its tables take on the disk, roughly.
   uint64_t store_bytes(const Partition* partition) const { return Find(partition)->store_bytes; }
   int64_t last_flush_unix_s() const { return last_flush_unix_s_; }
@@ -122,13 +123,36 @@ class Persister {
   void Return(Partition* partition, std::shared_ptr<storage::Store> store, uint64_t index,
               uint64_t term, uint64_t bytes);
 
+  // ---- Successions (engine/successions.h).
+  // Whether the store could have all that is committed in a moment.
+  bool IsAtRest(const Partition* partition) const;
+  // As HoldStore, of a group that has ended for good. Null: it hasn't got all yet.
+  std::shared_ptr<storage::Store> HoldEndedStore(const Partition* partition);
+  // Hands an heir's empty store out. Nothing is written until it comes back with all that is
+  // inherited. Values are read from `ancestors` meanwhile; null: they wait.
+  std::shared_ptr<storage::Store> BeginInheriting(const Partition* partition,
+                                                  std::shared_ptr<storage::Store> ancestors);
+  void EndInheriting(const Partition* partition, std::shared_ptr<storage::Store> store);
+  bool inherits(const Partition* partition) const { return Find(partition)->inherits; }
+  // Gives the store up for good. REQUIRES: AskToLend.
+  std::shared_ptr<storage::Store> Remove(const Partition* partition);
+
  private:
   std::atomic<uint64_t> keys_to_free_{0};
   std::atomic<uint64_t> keys_freed_{0};
 
+  struct Slot;
+  // A piece of a value request.
+  struct Reading {
+    Slot* slot;
+    ValueRequest request;
+  };
   struct Slot {
     Partition* partition = nullptr;
     std::shared_ptr<storage::Store> store;
+    bool inherits = false;
+    bool has_store() const { return store != nullptr && !inherits; }
+    std::vector<Reading> put_off;  // until it has
     data::PersistJob pending;
     uint64_t stored_index = 0;
     uint64_t store_bytes = 0;    // in LevelDB's tables, roughly, as of the last write
@@ -173,21 +197,17 @@ class Persister {
     std::optional<Hold> hold;
   };
   struct Waiter {
-    std::vector<uint64_t> indexes;  // by slot
+    std::map<Slot*, uint64_t> indexes;
     absl::AnyInvocable<void()> done;
   };
 
-  // A piece of a value request.
-  struct Reading {
-    Slot* slot;
-    ValueRequest request;
-  };
   void PumpReads();
   bool WriteIsDue(const Slot& slot) const;
   void Write(Slot* slot);
   void WriteJob(Slot* slot, data::PersistJob job);
   void ShowIfThere(Slot* slot);
   void ShowNothing(Show show);
+  void DropHold(Slot* slot);
   void Written(Slot* slot, const data::PersistJob& job, uint64_t store_bytes,
                const data::PersistStats& stats);
   void Collect(Slot* slot);
@@ -208,6 +228,8 @@ class Persister {
 
   Core* const core_;
   std::vector<std::unique_ptr<Slot>> slots_;
+  // Of all partitions that were removed: it has no store, and is never free.
+  const std::unique_ptr<Slot> removed_ = std::make_unique<Slot>();
   std::vector<Waiter> waiters_;
   uint64_t pending_bytes_ = 0;
   uint64_t pending_load_ = 0;  // the same, but a large value counts less; see saturated()

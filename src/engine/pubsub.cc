@@ -346,7 +346,7 @@ void PubSub::PublishJointly(const std::shared_ptr<JointKeyEvents>& joint, bool i
 void PubSub::SendEventsOf(uint32_t partition, const JointKeyEvents& joint) {
   for (const KeyEvent& event : joint.events) {
     if (!joint.in_force) return;
-    if (core_->engine().map().OfKey(event.key).id != partition) continue;
+    if (!core_->FindPartition(partition)->Owns(KeySlot(event.key))) continue;
     ForEachMessage(event, [this](const Publication& publication) { SendToNodes(publication); });
   }
 }

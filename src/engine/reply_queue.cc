@@ -214,7 +214,12 @@ Partition* ReplyQueue::blocking_partition(Gate* gate) const {
 void ReplyQueue::LoseGates(Partition* partition) {
   for (size_t i = head_; i < nodes_.size(); ++i) {
     Node& node = nodes_[i];
-    if (node.state != State::kGated || node.partition != partition || IsOpen(node)) continue;
+    if (node.state != State::kGated || node.partition != partition) continue;
+    if (IsOpen(node)) {
+      node.state = State::kReady;
+      node.partition = nullptr;
+      continue;
+    }
     bytes_ -= node.bytes.size();
     node.bytes.clear();
     if (node.value != nullptr) {

@@ -57,7 +57,8 @@ class ReplyQueue {
   // What the first reply that may not leave waits for; nullptr when it is a slot or there is none.
   Partition* blocking_partition(Gate* gate) const;
   // Turns replies that wait for `partition` into errors, when it loses its leadership: INDOUBT for
-  // writes that were proposed, TRYAGAIN for reads and for writes that raft has not seen.
+  // writes that were proposed, TRYAGAIN for reads and for writes that raft has not seen. None
+  // points to it afterwards.
   void LoseGates(Partition* partition);
 
   bool empty() const { return head_ == nodes_.size(); }

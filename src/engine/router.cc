@@ -54,9 +54,7 @@ bool RefusesOnlyThisAttempt(const Routed& routed, const PeerReply& reply) {
 
 // ---- Counting
 
-Router::Router(RouterHost* host, const std::vector<uint32_t>& partitions) : host_(host) {
-  for (const uint32_t id : partitions) lanes_[id];
-}
+Router::Router(RouterHost* host) : host_(host) {}
 Router::~Router() = default;
 
 void Router::Enter(Routed* routed) {
@@ -89,7 +87,7 @@ void Router::Update(Lane* lane) {
 bool Router::Full(uint32_t partition, size_t bytes) {
   const bool large = bytes > kLargeBytes;
   size_t Load::*const kind = large ? &Load::large_bytes : &Load::small_bytes;
-  const Lane& lane = lanes_.at(partition);
+  const Lane& lane = Look(partition);
   const bool full = lane.load.requests >= kMaxLaneRequests || lane.load.*kind >= kMaxLaneBytes ||
                     (lane.busy && (load_.requests >= kMaxRequests || load_.*kind >= kMaxBytes));
   if (full) (large ? large_waits_ : small_waits_) = true;
@@ -118,7 +116,7 @@ bool Router::TakeRoom() {
 
 void Router::Submit(std::unique_ptr<Routed> routed) {
   const uint32_t partition = routed->request.partition;
-  Lane& lane = lanes_.at(partition);
+  Lane& lane = LaneOf(*routed);
   const int64_t now_ms = host_->NowMs();
   if (routed->began_ms == 0) routed->began_ms = now_ms;
   routed->deadline_ms = now_ms + (draining_ ? 0 : host_->RetryTimeoutMs());
@@ -183,7 +181,8 @@ void Router::Pump(uint32_t partition) {
   while (true) {
     const bool here = host_->Leads(partition);
     const raft::NodeId leader = here ? raft::kNoNode : host_->LeaderOf(partition);
-    if (!here && leader == raft::kNoNode) break;
+    const bool has_ended = !here && host_->HasEnded(partition);
+    if (!here && leader == raft::kNoNode && !has_ended) break;
     WatchFormerLeader(&lane, leader);
     if (leader != lane.refused_by) lane.refused_by = raft::kNoNode;
     if (lane.fencing || lane.over || lane.held.empty()) break;
@@ -202,6 +201,10 @@ void Router::Pump(uint32_t partition) {
       BeginFence(partition);
       break;
     }
+    if (has_ended) {
+      if (lane.sent == lane.sent_blocking) PassOn(partition);
+      break;
+    }
     if (lane.refused_by != raft::kNoNode && host_->NowMs() < lane.retry_at_ms) {
       host_->WakeAt(lane.retry_at_ms);
       break;
@@ -209,6 +212,14 @@ void Router::Pump(uint32_t partition) {
     if (!SendFront(&lane, leader)) break;
   }
   Update(&lane);
+}
+
+void Router::PassOn(uint32_t partition) {
+  Lane& lane = lanes_.at(partition);
+  Requests requests = std::exchange(lane.held, {});
+  for (const auto& routed : requests) Leave(*routed);
+  Update(&lane);
+  host_->PassOn(std::move(requests));
 }
 
 bool Router::SendFront(Lane* lane, raft::NodeId leader) {
@@ -272,7 +283,7 @@ void Router::BeginFence(uint32_t partition) {
 
 void Router::TakeBack(std::unique_ptr<Routed> routed) {
   const uint32_t partition = routed->request.partition;
-  Lane& lane = lanes_.at(partition);
+  Lane& lane = LaneOf(*routed);
   ++host_->stats()->forwarded_refused;
   BringBack(std::move(routed));
   if (lane.sent > 0) {
@@ -437,7 +448,14 @@ void Router::LinkDown(uint64_t link) {
 }
 
 void Router::LeaderChanged(uint32_t partition) {
-  if (lanes_.at(partition).busy) Pump(partition);
+  if (busy(partition)) Pump(partition);
+}
+
+void Router::MapChanged() {
+  for (const auto& [p, lane] : lanes_) LeaderChanged(p);
+  std::erase_if(lanes_, [this](const auto& one) {
+    return !one.second.busy && host_->HasEnded(one.first) && !host_->Leads(one.first);
+  });
 }
 
 int64_t Router::Tick() {
@@ -536,7 +554,7 @@ bool Router::SendCancel(const Routed& routed, PeerCancelMode mode) {
 }
 
 bool Router::Cancel(uint32_t partition, const ReplyAddress& reply) {
-  if (!lanes_.at(partition).busy) return false;
+  if (!busy(partition)) return false;
   if (const std::unique_ptr<Routed> held = TakeHeld(partition, reply)) {
     Leave(*held);
     Update(&lanes_.at(partition));
@@ -552,7 +570,7 @@ bool Router::Cancel(uint32_t partition, const ReplyAddress& reply) {
 }
 
 bool Router::Unblock(uint32_t partition, const ReplyAddress& reply, bool with_error) {
-  if (!lanes_.at(partition).busy) return false;
+  if (!busy(partition)) return false;
   if (std::unique_ptr<Routed> held = TakeHeld(partition, reply)) {
     if (MayBeDone(*held)) {
       FinishInDoubt(std::move(held));

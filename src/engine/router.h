@@ -27,6 +27,8 @@
 // what ended the leader, and would end one after the other. A request that only waited there is
 // sent again as often as need be.
 //
+// What a lane holds when its partition's group has ended is passed on, in its order.
+//
 // Loop thread of the owning core only; no sockets and no clients in here, so that it can be tested.
 #pragma once
 
@@ -78,6 +80,8 @@ struct Routed {
   bool over() const { return cancelled || !unblocked.empty(); }
 };
 
+using RoutedRequests = std::deque<std::unique_ptr<Routed>>;
+
 // What a router needs of its core and node.
 class RouterHost {
  public:
@@ -89,6 +93,10 @@ class RouterHost {
   virtual bool Leads(uint32_t partition) const = 0;
   // The node that leads the partition, as far as is known; 0: unknown.
   virtual raft::NodeId LeaderOf(uint32_t partition) const = 0;
+  // Others have the partition's slots now (SlotMap::HasEnded), and get these requests. None of
+  // them has been executed since it was submitted or came back.
+  virtual bool HasEnded(uint32_t /*partition*/) const { return false; }
+  virtual void PassOn(RoutedRequests /*requests*/) {}
   // The link to send to a node by; 0: none is up.
   virtual uint64_t LinkTo(raft::NodeId node) const = 0;
   // False: not taken, because it is down or too much waits. `client`: whose request or cancellation
@@ -141,8 +149,7 @@ class Router {
   // link would be down.
   static constexpr int64_t kSettlesMs = 5000;
 
-  // `partitions`: the ids of all that requests may be for.
-  Router(RouterHost* host, const std::vector<uint32_t>& partitions);
+  explicit Router(RouterHost* host);
   ~Router();
 
   // Nothing of the partition is under way, and this node leads it: a request may run at once, if
@@ -195,23 +202,25 @@ class Router {
   void LinkDown(uint64_t link);
   // Leads(partition) or LeaderOf(partition) has changed.
   void LeaderChanged(uint32_t partition);
+  // HasEnded has changed. Not inside another call.
+  void MapChanged();
   // Deadlines and retries. Returns when it wants to be called again at the latest; 0: no wish.
   int64_t Tick();
   // The node shuts down: nothing is held any more.
   void Drain();
 
   // ---- For RunHere's side, INFO and tests.
-  uint64_t epoch(uint32_t partition) const { return lanes_.at(partition).epoch; }
+  uint64_t epoch(uint32_t partition) const { return Look(partition).epoch; }
   // Above the ids of all requests that have left, and not above that of any later one.
   uint64_t next_id() const { return next_id_; }
-  bool busy(uint32_t partition) const { return lanes_.at(partition).busy; }
+  bool busy(uint32_t partition) const { return Look(partition).busy; }
   bool idle() const { return busy_lanes_ == 0; }
-  size_t held(uint32_t partition) const { return lanes_.at(partition).held.size(); }
+  size_t held(uint32_t partition) const { return Look(partition).held.size(); }
   size_t requests() const { return load_.requests + sent_blocking_; }
   size_t bytes() const { return load_.small_bytes + load_.large_bytes; }
 
  private:
-  using Requests = std::deque<std::unique_ptr<Routed>>;
+  using Requests = RoutedRequests;
 
   struct Load {
     size_t requests = 0;
@@ -247,7 +256,12 @@ class Router {
     int64_t abandon_at_ms = 0;  // when what was sent is given up; 0: it is waited for
   };
 
-  Lane& LaneOf(const Routed& routed) { return lanes_.at(routed.request.partition); }
+  // A lane is made when it gets its first request.
+  Lane& LaneOf(const Routed& routed) { return lanes_[routed.request.partition]; }
+  const Lane& Look(uint32_t partition) const {
+    const auto it = lanes_.find(partition);
+    return it == lanes_.end() ? unused_ : it->second;
+  }
   // Whether all lanes are well below their limits.
   bool HasRoom(size_t Load::*bytes) const;
   // Counts what enters or has left a lane.
@@ -260,6 +274,7 @@ class Router {
   // Gets the lane's held requests going, as far as possible.
   void Pump(uint32_t partition);
   bool SendFront(Lane* lane, raft::NodeId leader);
+  void PassOn(uint32_t partition);
   void BeginFence(uint32_t partition);
   // The leader that had the request is gone, or was given up: sends it again, or answers an error.
   void Lose(std::unique_ptr<Routed> routed);
@@ -284,6 +299,7 @@ class Router {
   RouterHost* const host_;
   std::map<uint32_t, Lane> lanes_;                               // by partition
   absl::flat_hash_map<uint64_t, std::unique_ptr<Routed>> sent_;  // by id
+  const Lane unused_ = {};
   std::vector<uint64_t> uncancelled_;  // whose cancel has to be sent again, by id
   uint64_t next_id_ = 1;
   Load load_;  // of all lanes

@@ -38,13 +38,26 @@ Snapshots::~Snapshots() { Stop(); }
 void Snapshots::Stop() { thread_.Stop(); }
 
 void Snapshots::Send(Partition* partition, raft::NodeId peer) {
+  if (core_->persister().inherits(partition)) {
+    put_off_[partition->id()][peer] = partition->replica()->term();
+    return;
+  }
   // To a node that has left the group it is no news, unless the store has its removal.
   core_->persister().WriteNow(partition);
   sender_.Start(partition->id(), peer, partition->replica()->term());
   Wake();
 }
 
+void Snapshots::SendPutOff(Partition* partition) {
+  const auto peers = put_off_.extract(partition->id());
+  if (peers.empty()) return;
+  for (const auto& [peer, term] : peers.mapped()) {
+    if (IsNeeded(partition->id(), peer, term)) Send(partition, peer);
+  }
+}
+
 void Snapshots::OnItem(raft::NodeId from, replica::SnapshotItem item) {
+  if (core_->engine().map().Find(item.partition) == nullptr) return;
   receiver_.OnItem(from, std::move(item));
   if (!receiver_.idle()) Wake();
 }
@@ -167,8 +180,7 @@ SnapshotReceiver::Switching Snapshots::SwitchIn(std::shared_ptr<ReceivedSnapshot
     const raft::LogPosition last = snapshot->install.last;
     partition->replica()->Install(snapshot->install);
     last_[snapshot->partition].installed_index = last.index;
-    LogNotice("partition {}: its state is the snapshot of index {} now", snapshot->partition,
-              last.index);
+    LogNotice("{}: its state is the snapshot of index {} now", partition->Name(), last.index);
     receiver_.Switched(snapshot->partition);
   });
   return SnapshotReceiver::Switching::kUnderWay;
@@ -204,6 +216,22 @@ void Snapshots::Leave(Partition* partition, uint64_t removed_at) {
     core_->log().RemoveObsolete({{partition->id(), index}});
     LogNotice("{}: lives on other nodes now, and its copy here is deleted", partition->Name());
   });
+}
+
+bool Snapshots::Destroy(Partition* partition) {
+  const uint32_t id = partition->id();
+  if (receiver_.Receives(id) || !core_->persister().AskToLend(partition)) return false;
+  sender_.Drop(id);
+  last_.erase(id);
+  RunIo(
+      [store = core_->persister().Remove(partition), path = core_->engine().StorePath(id),
+       factory = &core_->engine().store_factory(core_->number())]() mutable {
+        store.reset();
+        const Status status = factory->Destroy(path);
+        if (!status.ok()) LogWarning("{} stays until the next start: {}", path, status.message());
+      },
+      nullptr);
+  return true;
 }
 
 void Snapshots::Switch(Partition* partition, std::shared_ptr<ReceivedSnapshot> snapshot,

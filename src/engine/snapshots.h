@@ -15,6 +15,7 @@
 #include <absl/container/flat_hash_map.h>
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -36,12 +37,16 @@ class Snapshots final : private SnapshotSender::Host, private SnapshotReceiver::
 
   // `peer` waits for a snapshot of this partition, which is led here.
   void Send(Partition* partition, raft::NodeId peer);
+  // An heir has got its store.
+  void SendPutOff(Partition* partition);
   // Items and acknowledgements from other nodes, for partitions of this core.
   void OnItem(raft::NodeId from, replica::SnapshotItem item);
   void OnAck(raft::NodeId from, const replica::SnapshotAck& ack);
   // Throws this node's copy away, if it may (raft::Group::MayLeave): an empty state is switched in
   // as a snapshot is. Does nothing while the store is in use; to be called again.
   void Leave(Partition* partition, uint64_t removed_at);
+  // Deletes the store of a group that is gone. False: it is in use; to be called again.
+  bool Destroy(Partition* partition);
   // Ends the thread. REQUIRES: the loop does not run any more.
   void Stop();
 
@@ -85,6 +90,8 @@ class Snapshots final : private SnapshotSender::Host, private SnapshotReceiver::
   SnapshotReceiver receiver_;
   net::Timer timer_;
   absl::flat_hash_map<uint32_t, Last> last_;
+  // By partition and peer: the term in which it was wanted.
+  std::map<uint32_t, std::map<raft::NodeId, uint64_t>> put_off_;
   storage::IoThread thread_;  // last: ends before what it works for
 };
 

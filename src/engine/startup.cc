@@ -10,6 +10,7 @@
 #include "engine/empty_node.h"
 #include "engine/engine.h"
 #include "engine/stored_groups.h"
+#include "engine/successions.h"
 #include "raft/membership.h"
 
 namespace holdfast::engine {
@@ -21,26 +22,25 @@ constexpr uint64_t kMaxBallastBytes = uint64_t{128} << 20;
 // Reading from a core's clients stops while the log has this much of it that is not durable yet.
 constexpr uint64_t kMaxUndurableBytes = uint64_t{128} << 20;
 
+}  // namespace
+
 // Raft node ids of a group are node ids; the identity gives them.
-raft::GroupConfig GroupConfigFor(const storage::Identity& identity, uint32_t partition,
-                                 bool is_meta, const Config& config) {
+raft::GroupConfig Engine::GroupConfigOf(uint32_t id) const {
   raft::GroupConfig group;
-  group.self = identity.node_id;
-  group.election_timeout_ms = static_cast<uint64_t>(config.election_timeout_ms);
-  group.heartbeat_interval_ms = static_cast<uint64_t>(config.heartbeat_interval_ms);
+  group.self = identity_.node_id;
+  group.election_timeout_ms = static_cast<uint64_t>(config_.election_timeout_ms);
+  group.heartbeat_interval_ms = static_cast<uint64_t>(config_.heartbeat_interval_ms);
   // Every node keeps its promises, since any other may be set up to rely on them.
-  group.lease_promises = identity.cluster_id != 0;
-  group.lease_reads = group.lease_promises && config.reads == Reads::kLease;
+  group.lease_promises = in_cluster();
+  group.lease_reads = group.lease_promises && config_.reads == Reads::kLease;
   group.lease_drift_ms = group.election_timeout_ms / 10;
   // Clients are kept from sending more long before this; see LentCore::Overloaded.
   group.max_uncommitted_bytes = UINT64_MAX / 2;
   // A node whose disk is full confirms nothing, and still has to hear of changes of users.
-  if (is_meta) group.max_inflight_appends = 4096;
-  group.seed = identity.node_id ^ (static_cast<uint64_t>(partition) << 32);
+  if (id == map().meta().id) group.max_inflight_appends = 4096;
+  group.seed = identity_.node_id ^ (static_cast<uint64_t>(id) << 32);
   return group;
 }
-
-}  // namespace
 
 Result<std::unique_ptr<Engine>> Engine::Open(const Config& config, const CommandTable* table,
                                              EngineHost* host, const EnterCluster& enter) {
@@ -88,9 +88,19 @@ Status Engine::Load(const EnterCluster& enter) {
       identity_.hash_seed = entry->hash_seed;
     }
   }
-  const int64_t core_count = config_.CoreCount();
-  map_ = SlotMap::Founded(identity_.partitions, static_cast<uint32_t>(core_count));
-  held_bytes_ = std::make_unique<std::atomic<size_t>[]>(static_cast<size_t>(core_count));
+  return LoadGroups(entry);
+}
+
+Status Engine::LoadGroups(const std::optional<ClusterEntry>& entry) {
+  storage::FileSystem* fs = disk_room_->files();
+  const Result<StoredShape> shape = SettleShape(fs, *directory_, identity_.partitions);
+  RETURN_IF_ERROR(shape.status());
+  const auto core_count = static_cast<uint32_t>(config_.CoreCount());
+  SetMap(SlotMap::Of(shape.value().in_force, core_count));
+  constexpr uint32_t kFew = 2;
+  const auto partitions = static_cast<uint32_t>(map().partitions().size());
+  client_cores_ = core_count > kFew ? core_count : std::min(core_count, partitions);
+  held_bytes_ = std::make_unique<std::atomic<size_t>[]>(core_count);
   Config config = config_;
   config.partitions = identity_.partitions;  // for CONFIG GET
   if (in_cluster() && config.durability != Durability::kFsync) {
@@ -102,8 +112,8 @@ Status Engine::Load(const EnterCluster& enter) {
   }
   RETURN_IF_ERROR(MakeRoomForClients(&config));
   // A core object needs the number of all of them only when it runs.
-  for (int64_t i = 0; i < core_count; ++i) {
-    cores_.push_back(std::make_unique<Core>(this, static_cast<uint32_t>(i), config));
+  for (uint32_t i = 0; i < core_count; ++i) {
+    cores_.push_back(std::make_unique<Core>(this, i, config));
   }
   storage::LevelStoreOptions store_options;
   store_options.tables = std::make_shared<storage::TableFiles>(fs, TableDescriptors());
@@ -121,7 +131,11 @@ Status Engine::Load(const EnterCluster& enter) {
   recovery_ = std::move(groups.log);
   if (entry.has_value()) RETURN_IF_ERROR(Enter(*entry, groups.stores, &groups.groups));
   RETURN_IF_ERROR(OpenLog());
-  return LoadPartitions(std::move(groups.stores), std::move(groups.groups));
+  successions_ = std::make_unique<Successions>(this, shape.value());
+  RETURN_IF_ERROR(
+      LoadPartitions(std::move(groups.stores), std::move(groups.groups), shape.value()));
+  successions_->Begin(std::move(groups.gone));
+  return Status::Ok();
 }
 
 // The members come first, the cluster's id last: a crash between the two leaves a node that belongs
@@ -131,18 +145,20 @@ Status Engine::Enter(const ClusterEntry& entry,
                      std::vector<raft::Restored>* restored) {
   raft::Membership members;
   members.voters = {entry.joins ? entry.member : identity_.node_id};
-  for (raft::Restored& group : *restored) {
+  for (const raft::Restored& group : *restored) {
     if (entry.joins && (group.applied.index != 0 || !group.entries.empty())) {
       return Status::InvalidArgument(
           "data directory " + directory_path_ +
           " holds data of its own, or a log that isn't archived yet: join with an empty one");
     }
-    group.membership = members;
   }
-  for (const auto& store : stores) {
+  for (size_t i = 0; i < stores.size(); ++i) {
+    raft::Membership& own = (*restored)[i].membership;
+    if (own == MembersOfUnborn()) continue;
+    own = members;
     storage::StoreBatch batch;
     batch.Put(data::kMembershipRecord, raft::EncodeMembership(members));
-    RETURN_IF_ERROR(store->Write(batch, /*sync=*/true));
+    RETURN_IF_ERROR(stores[i]->Write(batch, /*sync=*/true));
   }
   RETURN_IF_ERROR(directory_->SetFounders(entry.founders));
   return directory_->JoinCluster(entry.cluster_id, identity_.partitions, identity_.hash_seed);
@@ -180,24 +196,16 @@ Status Engine::OpenLog() {
   return Status::Ok();
 }
 
-Status Engine::LoadPartition(const SlotMap::Row& row, std::unique_ptr<storage::Store> store,
-                             raft::Restored restored, uint64_t* records) {
+Partition::Options Engine::OptionsOf(const SlotMap::Row& row) {
   Core* const core = cores_[row.core].get();
   Partition::Options options;
   options.id = row.id;
+  options.number = row.number;
   options.slots = row.slots;
   options.is_meta = row.id == map().meta().id;
   options.founded = map().founded();
   options.host = core;
   options.revisions = core->revisions();
-  if (!options.is_meta) {
-    const Result<std::string> record = data::ReadTerms(store.get());
-    RETURN_IF_ERROR(record.status());
-    RETURN_IF_ERROR(
-        board_->Restore(row.id, record.value(), restored.applied.index, restored.applied.term));
-    options.board = board_.get();
-  }
-  options.applied_index = restored.applied.index;
   options.first_round = identity_.boot << 40;
   options.seed = RandomSeed();
   data::Keyspace::Options keyspace;
@@ -217,26 +225,44 @@ Status Engine::LoadPartition(const SlotMap::Row& row, std::unique_ptr<storage::S
     return std::make_unique<data::Keyspace>(keyspace);
   };
   options.keyspace = options.new_keyspace();
-  data::LoadStats stats;
-  RETURN_IF_ERROR(data::LoadKeyspace(store.get(), options.keyspace.get(), &stats));
-  *records += stats.records;
-  const raft::GroupConfig group = GroupConfigFor(identity_, row.id, options.is_meta, config_);
-  return core->AddPartition(std::make_unique<Partition>(std::move(options)), group,
-                            std::move(restored), std::move(store));
+  return options;
+}
+
+Status Engine::LoadPartition(const SlotMap::Row& row, std::unique_ptr<storage::Store> store,
+                             raft::Restored restored, uint64_t* records) {
+  Partition::Options options = OptionsOf(row);
+  if (!options.is_meta) {
+    const Result<std::string> record = data::ReadTerms(store.get());
+    RETURN_IF_ERROR(record.status());
+    RETURN_IF_ERROR(
+        board_->Restore(row.id, record.value(), restored.applied.index, restored.applied.term));
+    options.board = board_.get();
+  }
+  options.applied_index = restored.applied.index;
+  if (records == nullptr) {
+    options.keyspace->NoteEnded();
+  } else {
+    data::LoadStats stats;
+    RETURN_IF_ERROR(data::LoadKeyspace(store.get(), options.keyspace.get(), &stats));
+    *records += stats.records;
+  }
+  return core(row.core).AddPartition(std::make_unique<Partition>(std::move(options)),
+                                     GroupConfigOf(row.id), std::move(restored), std::move(store));
 }
 
 Status Engine::LoadPartitions(std::vector<std::unique_ptr<storage::Store>> stores,
-                              std::vector<raft::Restored> restored) {
+                              std::vector<raft::Restored> restored, const StoredShape& shape) {
   const int64_t begin_ms = SystemClock()->MonotonicMs();
   board_ = std::make_unique<txn::CommitBoard>(map().partition_ids());
+  for (const SlotMap::Row& idle : map().all().subspan(map().groups().size())) board_->Add(idle.id);
   std::vector<Status> outcomes(cores_.size());
   std::vector<uint64_t> records(cores_.size());
   const auto load_core = [&](size_t core) -> Status {
     for (size_t i = 0; i < stores.size(); ++i) {
-      const SlotMap::Row& row = map().groups()[i];
+      const SlotMap::Row& row = map().all()[i];
       if (row.core != core) continue;
-      RETURN_IF_ERROR(
-          LoadPartition(row, std::move(stores[i]), std::move(restored[i]), &records[core]));
+      RETURN_IF_ERROR(LoadPartition(row, std::move(stores[i]), std::move(restored[i]),
+                                    shape.bequeathed.contains(row.id) ? nullptr : &records[core]));
     }
     return Status::Ok();
   };

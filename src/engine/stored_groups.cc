@@ -1,9 +1,11 @@
 #include "engine/stored_groups.h"
 
 #include <algorithm>
+#include <charconv>
 #include <utility>
 
 #include "base/log.h"
+#include "data/heritage.h"
 #include "data/persist.h"
 #include "raft/membership.h"
 #include "replica/replay.h"
@@ -14,12 +16,13 @@ namespace {
 
 // What the store of one partition says of its group.
 Result<replica::LogReplay::Stored> ReadStored(storage::Store* store, uint64_t node_id,
-                                              uint32_t partition) {
+                                              uint32_t partition, bool is_heir) {
   const Result<data::AppliedState> applied = data::ReadApplied(store);
   RETURN_IF_ERROR(applied.status());
   const Result<std::string> record = data::ReadMembership(store);
   RETURN_IF_ERROR(record.status());
   raft::Membership members{{node_id}, {}, {}};
+  if (is_heir && applied.value().index == 0) members = MembersOfUnborn();
   if (!record.value().empty()) {
     Result<raft::Membership> decoded = raft::DecodeMembership(record.value());
     RETURN_IF_ERROR(decoded.status());
@@ -64,7 +67,7 @@ Status ReplayDamaged(storage::FileSystem* fs, const storage::Identity& identity,
 Status CheckNothingLost(storage::FileSystem* fs, const storage::DataDirectory& directory,
                         const SlotMap& map, const std::vector<raft::Restored>& groups) {
   for (size_t i = 0; i < groups.size(); ++i) {
-    const uint32_t id = map.groups()[i].id;
+    const uint32_t id = map.all()[i].id;
     const Result<uint64_t> had =
         storage::ReadNotedApplied(fs, directory.wal_path(), directory.identity().node_id, id);
     RETURN_IF_ERROR(had.status());
@@ -80,7 +83,110 @@ Status CheckNothingLost(storage::FileSystem* fs, const storage::DataDirectory& d
   return Status::Ok();
 }
 
+// A change, as far as the stores have it.
+class StoredChange {
+ public:
+  StoredChange(const storage::DataDirectory& directory, storage::StoreFactory* factory,
+               const data::Succession& succession)
+      : directory_(directory), factory_(factory), succession_(succession) {}
+
+  Status Settle(StoredShape* shape) {
+    for (const data::Share& ancestor : succession_.ancestors) RETURN_IF_ERROR(Look(ancestor));
+    const bool has_ended = ended_.size() == succession_.ancestors.size();
+    bool is_done = has_ended;
+    for (const data::Share& heir : succession_.heirs) {
+      Result<std::unique_ptr<storage::Store>> store = Open(heir);
+      RETURN_IF_ERROR(store.status());
+      const auto stored = ReadStored(store.value().get(), 0, heir.id, /*is_heir=*/true);
+      RETURN_IF_ERROR(stored.status());
+      is_done |= stored.value().applied.index > 0;
+      if (!has_ended || stored.value().applied.index > 0 || stored.value().left_at != 0) continue;
+      store.value().reset();
+      RETURN_IF_ERROR(Bear(heir));
+    }
+    if (is_done) shape->in_force.Finish(succession_.id());
+    for (const data::Share& ancestor : succession_.ancestors) {
+      if (has_ended) shape->bequeathed.insert(ancestor.id);
+    }
+    return Status::Ok();
+  }
+
+ private:
+  Result<std::unique_ptr<storage::Store>> Open(const data::Share& group) {
+    return OpenStore(factory_, directory_.partition_path(group.id), directory_.identity().node_id,
+                     group.id);
+  }
+
+  Status Look(const data::Share& ancestor) {
+    Result<std::unique_ptr<storage::Store>> store = Open(ancestor);
+    RETURN_IF_ERROR(store.status());
+    const auto end = data::ReadSuccessionEnd(store.value().get(), ancestor.first);
+    RETURN_IF_ERROR(end.status());
+    if (!end.value().has_value() || end.value()->succession != succession_) return Status::Ok();
+    end_ = *end.value();
+    ended_.push_back(std::move(store).value());
+    return Status::Ok();
+  }
+
+  // Whatever an earlier run had copied goes.
+  Status Bear(const data::Share& heir) {
+    RETURN_IF_ERROR(factory_->Destroy(directory_.partition_path(heir.id)));
+    const Result<std::unique_ptr<storage::Store>> store = Open(heir);
+    RETURN_IF_ERROR(store.status());
+    std::vector<storage::Store*> ancestors;
+    for (const auto& one : ended_) ancestors.push_back(one.get());
+    return data::InheritStore(end_, ancestors, heir, store.value().get(), [] { return true; });
+  }
+
+  const storage::DataDirectory& directory_;
+  storage::StoreFactory* const factory_;
+  const data::Succession& succession_;
+  data::End end_;
+  std::vector<std::unique_ptr<storage::Store>> ended_;
+};
+
+Status RemoveStoresOfGone(storage::FileSystem* fs, const storage::DataDirectory& directory,
+                          const Shape& shape) {
+  const std::string all = directory.path() + "/partitions";
+  RETURN_IF_ERROR(fs->CreateDirectory(all));
+  const Result<std::vector<std::string>> names = fs->List(all);
+  RETURN_IF_ERROR(names.status());
+  for (const std::string& name : names.value()) {
+    uint32_t id = 0;
+    const auto read = std::from_chars(name.data(), name.data() + name.size(), id);
+    if (read.ec != std::errc() || id >= shape.next_id || shape.HasGroup(id)) continue;
+    RETURN_IF_ERROR(storage::RemoveTree(fs, all + "/" + name));
+  }
+  return Status::Ok();
+}
+
 }  // namespace
+
+raft::Membership MembersOfUnborn() { return {{raft::kForgotten - 1}, {}, {}}; }
+
+Result<std::unique_ptr<storage::Store>> OpenStore(storage::StoreFactory* factory,
+                                                  const std::string& path, uint64_t node_id,
+                                                  uint32_t id) {
+  RETURN_IF_ERROR(storage::SettleSwitch(factory, path));
+  Result<std::unique_ptr<storage::Store>> store = factory->Open(path);
+  RETURN_IF_ERROR(store.status());
+  RETURN_IF_ERROR(data::CheckOrWriteIdentity(store.value().get(), node_id, id));
+  return store;
+}
+
+Result<StoredShape> SettleShape(storage::FileSystem* fs, const storage::DataDirectory& directory,
+                                uint32_t founded) {
+  const Result<Shape> known = Shape::Decode(directory.identity().shape, founded);
+  RETURN_IF_ERROR(known.status());
+  StoredShape shape{known.value(), known.value(), {}};
+  if (shape.known.version == 0) return shape;
+  RETURN_IF_ERROR(RemoveStoresOfGone(fs, directory, shape.known));
+  const auto factory = storage::NewLevelStoreFactory(fs, storage::LevelStoreOptions());
+  for (const Shape::Change& change : shape.known.changes) {
+    RETURN_IF_ERROR(StoredChange(directory, factory.get(), change.succession).Settle(&shape));
+  }
+  return shape;
+}
 
 std::string StorePath(const storage::DataDirectory& directory, const SlotMap& map,
                       uint32_t partition) {
@@ -95,26 +201,33 @@ Result<StoredGroups> OpenStoredGroups(
   RETURN_IF_ERROR(fs->SyncDirectory(directory.path()));
   StoredGroups result;
   std::vector<replica::LogReplay::Stored> stored;
-  for (const SlotMap::Row& row : map.groups()) {
-    storage::StoreFactory* const factory = factory_of(row);
-    const std::string path = StorePath(directory, map, row.id);
-    RETURN_IF_ERROR(storage::SettleSwitch(factory, path));
-    Result<std::unique_ptr<storage::Store>> store = factory->Open(path);
+  for (const SlotMap::Row& row : map.all()) {
+    Result<std::unique_ptr<storage::Store>> store =
+        OpenStore(factory_of(row), StorePath(directory, map, row.id), identity.node_id, row.id);
     RETURN_IF_ERROR(store.status());
-    RETURN_IF_ERROR(data::CheckOrWriteIdentity(store.value().get(), identity.node_id, row.id));
     Result<replica::LogReplay::Stored> group =
-        ReadStored(store.value().get(), identity.node_id, row.id);
+        ReadStored(store.value().get(), identity.node_id, row.id, row.id > map.meta().id);
     RETURN_IF_ERROR(group.status());
     stored.push_back(std::move(group).value());
     result.stores.push_back(std::move(store).value());
   }
   replica::LogReplay replay(std::move(stored));
   std::vector<storage::WalDamage> damages;
+  const auto take = [&](const storage::WalRecord& record) {
+    if (identity.shape.empty() || map.Find(record.partition) != nullptr) return replay.Take(record);
+    result.gone[record.partition] = UINT64_MAX;
+    return Status::Ok();
+  };
   Result<storage::WalRecovery> recovered = storage::RecoverWal(
-      fs, directory.wal_path(), identity.node_id, identity.boot,
-      [&replay](const storage::WalRecord& record) { return replay.Take(record); }, &damages);
+      fs, directory.wal_path(), identity.node_id, identity.boot, take, &damages);
   RETURN_IF_ERROR(recovered.status());
   result.log = std::move(recovered).value();
+  storage::HardStates needless;
+  for (const auto& [id, state] : result.log.hard_states) {
+    if (map.Find(id) == nullptr && !identity.shape.empty()) needless[id] = state;
+  }
+  for (const auto& [id, state] : needless) result.log.hard_states.erase(id);
+  if (!needless.empty()) result.log.old_segments->TakeOver(needless);
   if (!damages.empty()) {
     RETURN_IF_ERROR(ReplayDamaged(fs, identity, damages, &replay, &result));
     return result;

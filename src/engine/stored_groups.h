@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -18,12 +19,33 @@
 
 namespace holdfast::engine {
 
-// In the order of SlotMap::groups.
+struct StoredShape {
+  Shape known;  // as the meta group had it
+  // The same with the changes done of which the stores tell.
+  Shape in_force;
+  std::set<uint32_t> bequeathed;  // ancestors of which all heirs have what they get
+};
+
+// Makes the stores of heirs whose ancestors' stores have ended, and deletes those of groups that
+// are gone. `founded`: see Shape. REQUIRES: no store is open.
+Result<StoredShape> SettleShape(storage::FileSystem* fs, const storage::DataDirectory& directory,
+                                uint32_t founded);
+
+// In the order of SlotMap::all.
 struct StoredGroups {
   std::vector<std::unique_ptr<storage::Store>> stores;
   std::vector<raft::Restored> groups;
   storage::WalRecovery log;
+  storage::AppliedIndexes gone;  // groups of which only the log has something
 };
+
+// Whom an heir takes for its members until it is born: not this node, so that it never campaigns.
+raft::Membership MembersOfUnborn();
+
+// Opens a group's store, which is created when it is missing.
+Result<std::unique_ptr<storage::Store>> OpenStore(storage::StoreFactory* factory,
+                                                  const std::string& path, uint64_t node_id,
+                                                  uint32_t id);
 
 // Where a partition's store is.
 std::string StorePath(const storage::DataDirectory& directory, const SlotMap& map,

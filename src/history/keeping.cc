@@ -9,6 +9,7 @@
 #include "dispatch/internal_client.h"
 #include "engine/engine.h"
 #include "replica/hello.h"
+#include "request/errors.h"
 #include "request/history_request.h"
 
 namespace holdfast::history {
@@ -28,12 +29,19 @@ class Keepings::Keeping {
         bytes_(bytes),
         client_(&ctx.core) {
     client_.db = ctx.client.db;
-    for (const engine::SlotMap::Row& row : ctx.core.engine().map().partitions()) {
-      if (!data::HasHashTag(prefix_) || row.slots.Has(KeySlot(prefix_)))
-        partitions_.push_back(row.id);
-    }
   }
 
+  void FillAll() {
+    partitions_.clear();
+    for (const engine::SlotMap::Row& row : client_.core->engine().map().partitions()) {
+      if (!data::HasHashTag(prefix_) || row.slots.Has(KeySlot(prefix_))) {
+        partitions_.push_back(row.id);
+      }
+    }
+    Fill(0, "0");
+  }
+
+ private:
   // Goes on with the partition at this position in partitions_.
   void Fill(size_t at, const std::string& cursor) {
     const bool takes = opened_ != 0;
@@ -41,17 +49,17 @@ class Keepings::Keeping {
     client_.Call({"HISTORY", "FILL", std::to_string(partitions_[at]), prefix_, cursor,
                   takes ? "TAKE" : "CHECK"},
                  [this, at](const resp::Reply& reply) {
+                   if (reply.string == engine::kReshaped) return FillAll();
                    if (reply.is_error()) return GiveUp(reply.string);
                    Fill(reply.string == "0" ? at + 1 : at, reply.string);
                  });
   }
 
- private:
   void Open() {
     client_.Call({"HISTORY", "OPEN", prefix_, std::to_string(ms_), std::to_string(bytes_)},
                  [this](const resp::Reply& reply) {
                    opened_ = reply.integer;
-                   opened_ != 0 ? Fill(0, "0")
+                   opened_ != 0 ? FillAll()
                                 : Finish(reply.is_error() ? reply.string : std::string());
                  });
   }
@@ -120,7 +128,7 @@ void Keepings::Keep(engine::SessionContext& ctx) {
   Keeping* const started = keeping.get();
   all_[started] = std::move(keeping);
   // Not from inside the client's request.
-  core_->Post(core_->number(), [started] { started->Fill(0, "0"); });
+  core_->Post(core_->number(), [started] { started->FillAll(); });
 }
 
 }  // namespace holdfast::history

@@ -28,12 +28,10 @@ void Readers::Make(engine::Engine* engine, All* all) {
 }
 
 Readers::Readers(engine::Core* core, const All* all) : core_(core), all_(all), keepings_(core) {
-  for (const auto& partition : core->partitions()) partition->Listen(this);
+  core->ListenToAll(this);
 }
 
-Readers::~Readers() {
-  for (const auto& partition : core_->partitions()) partition->StopListening(this);
-}
+Readers::~Readers() { core_->StopListeningToAll(this); }
 
 // ---- Who advances when
 

@@ -65,6 +65,9 @@ class Readers final : public engine::CommitListener {
   }
   void OnReplaced(const data::Keyspace&) override { WakeAll(); }
 
+  // The map has other partitions.
+  void OnReshaped() { Wake(core_); }
+
  private:
   struct Viewed {
     std::unique_ptr<View> view;

@@ -18,7 +18,18 @@ constexpr uint64_t kRoundPauseMs = 10;
 View::View(engine::Core* core, uint32_t db, std::string prefix, absl::AnyInvocable<void()> wake)
     : core_(core), prefix_(std::move(prefix)), wake_(std::move(wake)), client_(core) {
   client_.db = db;
-  engine::Engine& engine = core->engine();
+  FindPartitions();
+}
+
+void View::FindPartitions() {
+  engine::Engine& engine = core_->engine();
+  map_epoch_ = engine.map().epoch();
+  partitions_.clear();
+  recents_.clear();
+  versions_ = UINT64_MAX;
+  // That this node had all of the ancestors tells nothing of their heirs.
+  rounds_done_ = 0;
+  round_.has_failed = true;
   for (const engine::SlotMap::Row& row : engine.map().partitions()) {
     if (data::HasHashTag(prefix_) && !row.slots.Has(KeySlot(prefix_))) continue;
     partitions_.push_back(row.id);
@@ -27,6 +38,7 @@ View::View(engine::Core* core, uint32_t db, std::string prefix, absl::AnyInvocab
 }
 
 View::News View::Refresh() {
+  if (map_epoch_ != core_->engine().map().epoch()) FindPartitions();
   uint64_t versions = 0;
   for (const data::RecentChanges* recent : recents_) versions += recent->version();
   const bool is_same = versions == std::exchange(versions_, versions);
@@ -90,6 +102,7 @@ void View::TakeReply(uint32_t partition, const resp::Reply& reply) {
 }
 
 void View::AwaitEntry(uint32_t partition, uint64_t index) {
+  if (core_->engine().map().HasEnded(partition)) return EndPart(/*has_failed=*/true);
   if (!core_->engine().HasCopy(partition)) {
     if (!core_->engine().host().Borrow(*core_, partitions_))
       round_.error = engine::kTooMuchToBorrow;

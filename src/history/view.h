@@ -69,6 +69,7 @@ class View {
     bool has_failed = false;  // it has to be repeated
   };
 
+  void FindPartitions();
   void Look();
   void TakeReply(uint32_t partition, const resp::Reply& reply);
   // Calls EndPart when this node has the partition's entries up to `index` in force, or can't soon.
@@ -79,6 +80,7 @@ class View {
   const std::string prefix_;
   absl::AnyInvocable<void()> wake_;
   engine::InternalClient client_;
+  uint32_t map_epoch_ = 0;
   std::vector<uint32_t> partitions_;
   std::vector<const data::RecentChanges*> recents_;  // in the same order
   std::optional<Known> known_;

@@ -174,6 +174,10 @@ void Partition::TakeCommitted() {
   job.terms = settlement_.TakeChangedTerms();
   host_->Persist(this, std::move(job));
   values_.NoteApplied();
+  if (!has_ended()) return;
+  // The heirs wait for their other members, which a round tells now what is committed.
+  if (leadership_.leads() && replica_->group().membership().voters.size() > 1) reads_.UseRound();
+  host_->SuccessionGoesOn();
 }
 
 // ---- Gates

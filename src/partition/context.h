@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "data/keyspace.h"
+#include "data/succession.h"
 #include "partition/cold_value.h"
 #include "request/caller.h"
 #include "request/command.h"
@@ -256,6 +257,11 @@ class ExecContext {
   void Notify(const Key& key, uint32_t event_class, std::string_view event,
               std::string_view elements = {});
   bool WantsElements(uint32_t event_class) const;
+
+  // ---- Successions; see partition/succession.cc.
+  // Ends the groups of all partitions that the request has.
+  void EndPartitions(const data::Succession& succession);
+  void DeclineSuccession(uint32_t id);
 
   // ---- Histories; see partition/histories.h.
 

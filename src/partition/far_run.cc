@@ -225,6 +225,8 @@ void FarRun::AskForKeys(const FarSessionKeys& session) {
   for (const uint32_t partition : setting_.map->partition_ids()) {
     auto take = [self = shared_from_this()](const PeerReply& reply) {
       if (const std::optional<FarAnswer> answer = FarAnswerIn(reply)) {
+        // Its heirs may have keys of the session.
+        if (answer->verdict == FarAnswer::Verdict::kNo) self->error_ = PeerReply::NotTogether();
         for (const FarKey& key : answer->keys) {
           if (!self->places_.contains({key.db, key.name})) self->AddKey(key);
         }

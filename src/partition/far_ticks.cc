@@ -84,7 +84,7 @@ void FarSteps::AskForOutcomes(int64_t now_ms) {
 void FarSteps::TellOutcomes(int64_t now_ms) {
   const auto& decided = partition_->keyspace().far().decided();
   if (telling_ == nullptr) {
-    if (decided.empty() || now_ms < tell_ms_) return;
+    if (decided.empty() || (now_ms < tell_ms_ && !partition_->holds().IsCalm())) return;
     telling_ = std::make_shared<Telling>();
     telling_->index = partition_->newest_index();
     for (auto it = decided.begin(); it != decided.end() && telling_->ids.size() < kMostTold; ++it) {

@@ -41,6 +41,8 @@ struct FarSetting {
   HybridLogicalClock* revisions = nullptr;
   data::CollectionOptions collections;
   std::function<void(uint64_t ms, absl::AnyInvocable<void()>)> run_after;
+  // Keeps `map`. Where that is out of date, a partition that has ended refuses the transaction.
+  std::shared_ptr<const void> map_owner = nullptr;
 };
 
 class Guest final : public PartitionHost {

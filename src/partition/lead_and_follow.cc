@@ -15,6 +15,13 @@ namespace holdfast::engine {
 
 void Partition::OnStanding(const raft::Standing& standing) {
   settlement_.EndHold();
+  const bool is_first = standing.term <= data::kInheritedTerm + 1 &&
+                        (standing.leader == raft::kNoNode || standing.role == raft::Role::kLeader);
+  if (!is_first && std::exchange(has_leaders_estate_, false)) {
+    // Another node may lead before this one does.
+    watches_ = txn::WatchTable();
+    keyspace_->EmptyDatabasesInMemory();
+  }
   if (leadership_.EndsWith(standing)) {
     const bool has_led = leadership_.leads();
     // First: requests that are given back below must not run here again.
@@ -64,7 +71,8 @@ bool Partition::LeadIfReady() {
   values_.NoteFollowed(keyspace_->max_revision());
   revisions_->Observe(std::max(keyspace_->max_revision(), keyspace_->marks().until));
   revisions_->Publish();
-  keyspace_->RestartLeases();
+  if (!std::exchange(has_leaders_estate_, false)) keyspace_->RestartLeases();
+  if (has_ended()) return true;
   sessions_.FindSessionsElsewhere();
   // A session and its keys may be in two entries, when a long command has found it over.
   Partition* const self = this;

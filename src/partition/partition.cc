@@ -25,6 +25,7 @@ bool MayChangeOtherDatabases(const Command& command) {
 
 Partition::Partition(Options options)
     : id_(options.id),
+      number_(options.number == UINT32_MAX ? options.id : options.number),
       slots_(options.slots),
       is_meta_(options.is_meta),
       host_(options.host),
@@ -58,7 +59,9 @@ void Partition::Attach(replica::Replica* replica) {
 }
 
 std::string Partition::Name() const {
-  return is_meta_ ? "group meta" : "partition " + std::to_string(id_);
+  if (is_meta_) return "group meta";
+  if (number_ == id_) return fmt::format("partition {}", id_);
+  return fmt::format("partition {} (group {})", number_, id_);
 }
 
 // ---- Executing
@@ -430,6 +433,7 @@ void Partition::NoteUse(data::Object* object, bool is_new, int64_t now_ns) {
 }
 
 bool Partition::AnswerNow(BlockedRequest* request) {
+  if (has_ended()) return false;
   if (const Request asked = request->request(); IsHeld({&asked, 1})) return false;
   const int64_t begin_ns = host_->clock().MonotonicNs();
   std::string reply;
@@ -446,7 +450,7 @@ bool Partition::AnswerNow(BlockedRequest* request) {
 }
 
 std::optional<data::StreamId> Partition::StreamEndHere(uint32_t db, std::string_view key) const {
-  if (memory_ != Memory::kWhole || !has_copy() || keyspace_->map().IsInMemory(db)) {
+  if (memory_ != Memory::kWhole || !has_copy() || has_ended() || keyspace_->map().IsInMemory(db)) {
     return std::nullopt;
   }
   const data::HashedKey hashed = keyspace_->Hash(key);

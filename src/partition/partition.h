@@ -37,6 +37,7 @@
 #include "base/rng.h"
 #include "data/keyspace.h"
 #include "data/stream_id.h"
+#include "data/succession.h"
 #include "partition/admission.h"
 #include "partition/cold_values.h"
 #include "partition/commit_listener.h"
@@ -49,6 +50,7 @@
 #include "partition/histories.h"
 #include "partition/holds.h"
 #include "partition/key_event_queue.h"
+#include "partition/key_sample.h"
 #include "partition/leadership.h"
 #include "partition/long_runs.h"
 #include "partition/open_batch.h"
@@ -81,6 +83,7 @@ class Partition : public replica::StateMachine {
   void StopListening(CommitListener* listener) { std::erase(listeners_, listener); }
 
   uint32_t id() const { return id_; }
+  uint32_t number() const { return number_; }
   std::string Name() const;  // for the log
   const SlotRange& slots() const { return slots_; }
   bool Owns(uint16_t slot) const { return slots_.Has(slot); }
@@ -88,7 +91,9 @@ class Partition : public replica::StateMachine {
   bool is_meta() const { return is_meta_; }
   // Leads, its memory contains every entry, and leadership isn't on its way to another node:
   // commands may be executed.
-  bool ready() const { return leadership_.serves(); }
+  bool ready() const { return leadership_.serves() && !has_ended(); }
+  // Leadership::period while it is ready, else 0.
+  uint64_t ready_period() const { return has_ended() ? 0 : leadership_.period(); }
   // Its memory contains exactly the entries up to applied_index(), which are all committed.
   bool follows() const { return !leadership_.leads() && memory_ == Memory::kWhole; }
 
@@ -114,6 +119,7 @@ class Partition : public replica::StateMachine {
   ColdValues& values() { return values_; }
   Histories& histories() { return histories_; }
   const Histories& histories() const { return histories_; }
+  KeySample& sample() { return sample_; }
   Holds& holds() { return holds_; }
   FarSteps& far() { return far_; }
   // Far transactions have some of its slots.
@@ -212,6 +218,36 @@ class Partition : public replica::StateMachine {
   // An empty keyspace for this partition. Any thread.
   std::unique_ptr<data::Keyspace> NewKeyspace() const { return new_keyspace_(); }
 
+  // ---- Its end, and its birth as an heir (data/succession.h); succession.cc.
+  // It executes nothing any more, unless the entry that says so is lost.
+  bool has_ended() const { return keyspace_->has_ended(); }
+  // That entry is in force, and memory has it.
+  bool has_ended_for_good() const {
+    return has_ended() && memory_ == Memory::kWhole && memory_end() <= applied_index_;
+  }
+  // Why these, which are all of its ancestors, can't end for a succession now; empty: they can.
+  // REQUIRES: they are ready, and nothing is suspended or held there.
+  static std::string WhyNotEnd(const std::vector<Partition*>& ancestors, uint32_t succession);
+  // Gives each its last effect. AfterEnd has to follow when the request is over.
+  static void End(const std::vector<Partition*>& ancestors, const data::Succession& succession);
+  void AfterEnd();
+  // It will never end for that succession. REQUIRES: ready().
+  void Decline(uint32_t succession);
+  // What it has in memory. Only a leader's has watches, leases that run and databases in memory.
+  struct Estate {
+    std::unique_ptr<data::Keyspace> keyspace;
+    txn::WatchTable watches = {};
+    bool is_leaders = false;
+  };
+  // It is empty afterwards, and has ended. REQUIRES: has_ended_for_good() or follows().
+  Estate Bequeath();
+  // It has never had any state, and may take one.
+  bool is_unborn() const;
+  // REQUIRES: is_unborn(); the store is going to have the same.
+  void Inherit(Estate estate, raft::Membership members);
+  // What clients watch here stays watched, although it doesn't serve.
+  bool passes_watches_on() const { return has_ended() || has_leaders_estate_; }
+
   // ---- For INFO, DEBUG, SCAN and tests.
   data::Keyspace& keyspace() { return *keyspace_; }
   const data::Keyspace& keyspace() const { return *keyspace_; }
@@ -300,6 +336,7 @@ class Partition : public replica::StateMachine {
     ++load_.commands;
     load_.ns += static_cast<uint64_t>(ns);
     load_.reply_bytes += reply.size();
+    sample_.Count(request, &rng_);
     host_->CommandDone(request, caller, ns, reply);
   }
 
@@ -385,6 +422,7 @@ class Partition : public replica::StateMachine {
   bool KnowsSource(std::string_view record) const;
 
   const uint32_t id_;
+  const uint32_t number_;
   const SlotRange slots_;
   const bool is_meta_;
   PartitionHost* const host_;
@@ -394,6 +432,7 @@ class Partition : public replica::StateMachine {
   std::vector<CommitListener*> listeners_;
   Rng rng_;
   PartitionLoad load_;
+  KeySample sample_;
 
   // Memory.
   const std::function<std::unique_ptr<data::Keyspace>()> new_keyspace_;
@@ -405,6 +444,7 @@ class Partition : public replica::StateMachine {
   };
   Memory memory_ = Memory::kWhole;
   txn::WatchTable watches_;
+  bool has_leaders_estate_ = false;  // and waits for its first office
   UnloggedKeys unlogged_;
   std::atomic<uint32_t> databases_in_memory_{keyspace_->map().in_memory};
 

@@ -112,6 +112,8 @@ class PartitionHost {
   virtual void GiveBack(class Partition* partition, BlockedRequest request) = 0;
   // The partition leads from now on, or follows another node.
   virtual void StandingChanged(class Partition* partition) = 0;
+  // An ancestor has come nearer to its end (data/succession.h).
+  virtual void SuccessionGoesOn() {}
   // A partition follows, and lacks changes that were acknowledged a while ago.
   virtual void FellBehind() {}
   // Reads the state as of the last entry handed to Persist from the store, and then calls

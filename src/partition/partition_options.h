@@ -14,7 +14,8 @@
 namespace holdfast::engine {
 
 struct PartitionOptions {
-  uint32_t id = 0;  // see request/slot_map.h
+  uint32_t id = 0;               // see request/slot_map.h
+  uint32_t number = UINT32_MAX;  // by default its id
   SlotRange slots;
   // Its keys aren't clients' data: they have no events, and stay when memory is full.
   bool is_meta = false;

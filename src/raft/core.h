@@ -91,6 +91,7 @@ class Group::Core {
   void On(const InstallSnapshot& snapshot);
   void On(const SignOfLife& sign);
   void On(const Leave& leave);
+  void On(const LeadFirst& first);
   void FinishUpdate(const Standing& before);
   void CheckInvariants() const;
 

@@ -85,6 +85,10 @@ void Group::Core::Campaign(bool transfer) {
   AskForVotes(MessageKind::kVote, hard_state_.term, transfer);
 }
 
+void Group::Core::On(const LeadFirst& first) {
+  if (hard_state_.term == first.founded_term && leader_ == kNoNode && MayCampaign()) Campaign(true);
+}
+
 void Group::Core::AskForVotes(MessageKind kind, uint64_t term, bool transfer) {
   const auto ask = [&](NodeId node) {
     if (node == config_.self) return;

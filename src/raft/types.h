@@ -292,10 +292,17 @@ struct Leave {
   uint64_t removed_at = 0;
 };
 
+// The group has just been founded, by an InstallSnapshot, and this node is to lead it first. It
+// campaigns at once, unless it has heard of a later term than the snapshot's: only then may others
+// have promised not to vote.
+struct LeadFirst {
+  uint64_t founded_term = 0;
+};
+
 // A Message is an event, too: it came from a peer.
 using Event = std::variant<Tick, Propose, Persisted, ReadIndex, Compact, Message, ChangeMembership,
                            TransferLeadership, EndTransferWait, SnapshotStatus, InstallSnapshot,
-                           SignOfLife, Leave>;
+                           SignOfLife, Leave, LeadFirst>;
 
 // --- Updates -----------------------------------------------------------------------------------
 

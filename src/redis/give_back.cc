@@ -28,8 +28,8 @@ data::SourceRecord RecordOf(const engine::Partition& partition) {
 
 // Whether nothing is written on this core any more, and all that was is committed.
 bool IsQuiet(engine::Core& core, uint64_t link) {
-  return std::ranges::all_of(core.partitions(), [link](const auto& partition) {
-    if (partition->is_meta()) return true;
+  return std::ranges::all_of(core.partitions(), [&core, link](const auto& partition) {
+    if (partition->is_meta() || !core.engine().map().Serves(partition->id())) return true;
     const data::SourceRecord source = RecordOf(*partition);
     return source.state == State::kGivingBack && source.link == link &&
            partition->commit_index() >= partition->memory_end();

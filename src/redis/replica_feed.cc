@@ -78,6 +78,8 @@ void ReplicaFeeds::Tap::Tell(absl::AnyInvocable<void()> task) {
 }
 
 void ReplicaFeeds::Tap::OnCommitted(const engine::Committed& entry) {
+  // An ancestor's last entries are in the snapshots of its heirs.
+  if (!core_->engine().map().Serves(entry.partition)) return;
   if (core_ == feeds_->core_) return feeds_->OnCommitted(entry);
   if (behind_) return;
   const size_t bytes = entry.payload->size() + kMessageBytes;
@@ -104,10 +106,7 @@ void ReplicaFeeds::Tap::Listen(bool on) {
   // Other replicas may be fed already, and have to hear of what was left out.
   if (std::exchange(listens_, on) == on) return;
   behind_ = false;
-  for (const auto& partition : core_->partitions()) {
-    if (partition->is_meta()) continue;
-    on ? partition->Listen(this) : partition->StopListening(this);
-  }
+  on ? core_->ListenToAll(this) : core_->StopListeningToAll(this);
 }
 
 void ReplicaFeeds::Listen(bool on, absl::AnyInvocable<void()> then) {
@@ -237,40 +236,43 @@ void ReplicaFeeds::Open(const FeedPtr& feed, SnapshotParts parts) {
       parts.options.about.end(),
       {{"repl-stream-db", "0"}, {"repl-id", feed->history}, {"repl-offset", "0"}});
   // The lists are known before the first entry behind the snapshot comes.
-  parts.options.see_list = [source = feed->source.get(), &map = engine_->map()](
+  parts.options.see_list = [source = feed->source.get(), map = parts.map](
                                size_t store, uint32_t db, data::Generation generation,
                                const data::ListObject& list) {
-    source->requests->NoteList(map.partitions()[store].id, db, generation, list);
+    source->requests->NoteList(map->partitions()[store].id, db, generation, list);
   };
   feed->source->writer =
       std::make_unique<data::RdbWriter>(std::move(parts.stores), std::move(parts.options));
   std::map<uint32_t, data::DatabaseMap> databases;
-  const engine::SlotMap& map = engine_->map();
+  const engine::SlotMap& map = *parts.map;
   for (const uint32_t id : map.partition_ids()) {
     databases[id] = feed->source->writer->databases(map.PositionOf(id));
   }
   feed->source->requests = std::make_unique<EffectRequests>(databases);
-  CHECK(thread_->TryPost([this, feed, source = feed->source, counts = feed->mark.empty()] {
-    uint64_t bytes = 0;
-    Status status;
-    // A replica that needs the length is told it, which takes a reading of its own.
-    for (bool more = counts; more;) {
-      std::string chunk;
-      const Result<bool> next = source->writer->Next(kChunkBytes, &chunk);
-      status = next.status();
-      bytes += chunk.size();
-      more = next.ok() && next.value();
-    }
-    if (counts && status.ok()) source->writer->Rewind(/*element_times=*/false);
-    core_->PostFromAnyThread([this, feed, status, bytes] { Opened(feed, status, bytes); });
-  }));
+  CHECK(thread_->TryPost(
+      [this, feed, source = feed->source, counts = feed->mark.empty(), map = parts.map] {
+        uint64_t bytes = 0;
+        Status status;
+        // A replica that needs the length is told it, which takes a reading of its own.
+        for (bool more = counts; more;) {
+          std::string chunk;
+          const Result<bool> next = source->writer->Next(kChunkBytes, &chunk);
+          status = next.status();
+          bytes += chunk.size();
+          more = next.ok() && next.value();
+        }
+        if (counts && status.ok()) source->writer->Rewind(/*element_times=*/false);
+        core_->PostFromAnyThread(
+            [this, feed, status, bytes, map] { Opened(feed, *map, status, bytes); });
+      }));
 }
 
-void ReplicaFeeds::Opened(const FeedPtr& feed, const Status& status, uint64_t bytes) {
+void ReplicaFeeds::Opened(const FeedPtr& feed, const engine::SlotMap& map, const Status& status,
+                          uint64_t bytes) {
   if (feed->over || stopped_) return;
   if (!status.ok()) return Drop(feed, status.message());
-  for (const uint32_t id : engine_->map().partition_ids()) {
-    feed->log.Skip(id, feed->source->writer->applied(engine_->map().PositionOf(id)).index);
+  for (const uint32_t id : map.partition_ids()) {
+    feed->log.Skip(id, feed->source->writer->applied(map.PositionOf(id)).index);
   }
   feed->phase = Phase::kSnapshot;
   feed->opened_ms = core_->clock().MonotonicMs();
@@ -434,7 +436,9 @@ bool ReplicaFeeds::HasAll(std::string_view history) {
   return feed->held >= *feed->asked;
 }
 
-void ReplicaFeeds::OnReplaced() { DropAll("this node got its data from another one"); }
+void ReplicaFeeds::OnReplaced() {
+  DropAll("a partition was split or merged, or came from another node");
+}
 
 void ReplicaFeeds::DropAll(std::string_view why) {
   for (const FeedPtr& feed : std::vector<FeedPtr>(feeds_)) Drop(feed, why);

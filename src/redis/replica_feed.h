@@ -127,7 +127,8 @@ class ReplicaFeeds {
   engine::Client* ClientOf(const Feed& feed) const;
   void Prepare(const FeedPtr& feed);
   void Open(const FeedPtr& feed, SnapshotParts parts);
-  void Opened(const FeedPtr& feed, const Status& status, uint64_t bytes);
+  void Opened(const FeedPtr& feed, const engine::SlotMap& map, const Status& status,
+              uint64_t bytes);
   void ReadMore(const FeedPtr& feed);
   void TakeChunk(const FeedPtr& feed, const Status& status, const std::string& chunk, bool more);
   void EndSnapshot(const FeedPtr& feed);

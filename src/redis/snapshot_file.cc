@@ -37,24 +37,26 @@ Status CheckReplaceable(storage::FileSystem* fs, const std::string& path) {
 void SeeStores(engine::InternalClient* self, data::RdbWriter::Options options,
                absl::AnyInvocable<void(Result<SnapshotParts>)> then) {
   using Part = data::RdbWriter::Part;
-  const auto seen = std::make_shared<std::vector<std::optional<Part>>>(
-      self->core->engine().map().partitions().size());
-  const auto see = [seen](size_t position, std::shared_ptr<storage::Store> store) {
-    if (position == seen->size()) return Status::Ok();  // that of the meta group
-    Result<Part> part = Part::See(std::move(store));
-    if (part.ok()) (*seen)[position].emplace(std::move(part).value());
-    return part.status();
+  const auto make_viewer = [options = std::move(options),
+                            then = std::make_shared<decltype(then)>(std::move(then))](
+                               std::shared_ptr<const engine::SlotMap> map) {
+    const auto seen = std::make_shared<std::vector<std::optional<Part>>>(map->partitions().size());
+    cluster::Viewer viewer;
+    viewer.see = [seen](size_t position, std::shared_ptr<storage::Store> store) {
+      if (position == seen->size()) return Status::Ok();  // that of the meta group
+      Result<Part> part = Part::See(std::move(store));
+      if (part.ok()) (*seen)[position].emplace(std::move(part).value());
+      return part.status();
+    };
+    viewer.done = [seen, options, then, map](const Status& status) {
+      if (!status.ok()) return (*then)(status);
+      SnapshotParts parts{options, {}, map};
+      for (std::optional<Part>& part : *seen) parts.stores.push_back(*std::move(part));
+      (*then)(std::move(parts));
+    };
+    return viewer;
   };
-  cluster::SeeOneMoment(
-      self, see,
-      [seen, options = std::move(options), then = std::move(then)](const Status& status) mutable {
-        if (!status.ok()) return then(status);
-        SnapshotParts parts{std::move(options), {}};
-        for (std::optional<Part>& part : *seen) {
-          parts.stores.push_back(*std::move(part));
-        }
-        then(std::move(parts));
-      });
+  cluster::SeeOneMoment(self, make_viewer);
 }
 
 }  // namespace

@@ -30,7 +30,8 @@ namespace holdfast::redis {
 // of itself, with the libraries of functions.
 struct SnapshotParts {
   data::RdbWriter::Options options;
-  std::vector<data::RdbWriter::Part> stores;
+  std::vector<data::RdbWriter::Part> stores;  // of the map's partitions
+  std::shared_ptr<const engine::SlotMap> map;
 };
 // `self` asks for them.
 void SeeSnapshot(engine::InternalClient* self,

@@ -61,11 +61,10 @@ SourceFollower::SourceFollower(engine::Engine* engine, const net::TlsSlot* tls)
     : engine_(engine),
       tls_(tls),
       core_(&engine->core(0)),
-      partition_(core_->FindPartition(engine_->map().first().id)),
       command_(engine->commands().FindSubcommand(*engine->commands().Find("cluster"), "source")),
       self_(std::make_unique<engine::InternalClient>(core_)),
       timer_(&core_->loop()) {
-  CHECK(partition_ != nullptr && command_ != nullptr);
+  CHECK(command_ != nullptr);
   timer_.Start(kTickMs, kTickMs, [this] { Tick(); });
 }
 
@@ -87,8 +86,8 @@ std::unique_ptr<net::TlsStream> SourceFollower::Encryption() const {
 
 void SourceFollower::Tick() {
   old_link_.reset();
-  const std::string_view record = partition_->keyspace().source();
-  if (record.empty() || !partition_->ready()) {
+  const std::string_view record = first().keyspace().source();
+  if (record.empty() || !first().ready()) {
     CloseLink();
     query_.reset();
     pause_ms_ = next_attempt_ms_ = 0;
@@ -175,7 +174,7 @@ void SourceFollower::Drop(const std::string& why, int64_t pause_ms) {
   const bool was_connected = number_ != 0;
   CloseLink();
   next_attempt_ms_ = core_->clock().MonotonicMs() + pause_ms;
-  if (stopped_ || !partition_->ready()) return;
+  if (stopped_ || !first().ready()) return;
   if (!was_connected && record_.fault == why) return;
   LogWarning("replicaof: {}", why);
   record_.fault = why;

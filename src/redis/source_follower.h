@@ -46,6 +46,7 @@ class SourceFollower final : public SourceLink::Handler {
   void Stop();
 
  private:
+  engine::Partition& first() const { return *core_->FindPartition(engine_->map().first().id); }
   // What of the connection's input comes next.
   enum class Part : uint8_t { kSnapshot, kMark, kStream };
 
@@ -100,7 +101,6 @@ class SourceFollower final : public SourceLink::Handler {
   engine::Engine* const engine_;
   const net::TlsSlot* const tls_;
   engine::Core* core_ = nullptr;
-  engine::Partition* partition_ = nullptr;
   const engine::Command* const command_;
   std::unique_ptr<engine::InternalClient> self_;
   net::Timer timer_;

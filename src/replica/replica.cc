@@ -79,6 +79,11 @@ void Replica::Compact(uint64_t index) {
   Step(raft::Compact{group_->CompactionIndex(index)});
 }
 
+bool Replica::Forget(uint64_t index) {
+  if (!frozen_ && group_->role() != raft::Role::kLeader) Step(raft::Compact{index});
+  return group_->first_index() > index;
+}
+
 void Replica::Tick(uint64_t now_ms) {
   Step(raft::Tick{now_ms});
   // What was kept for other members goes when they have it, also when nothing is written any more.
@@ -227,6 +232,21 @@ Result<Replica*> Host::Add(uint32_t partition, const raft::GroupConfig& config,
   replicas_.push_back(
       std::make_unique<Replica>(this, partition, std::move(group).value(), machine));
   return replicas_.back().get();
+}
+
+std::unique_ptr<Replica> Host::Remove(Replica* replica) {
+  replica->frozen_ = true;
+  replica->held_.clear();
+  std::erase(silent_, replica);
+  const auto it = std::ranges::find(replicas_, replica, &std::unique_ptr<Replica>::get);
+  std::unique_ptr<Replica> removed = std::move(*it);
+  replicas_.erase(it);
+  return removed;
+}
+
+bool Host::AwaitsLog(const Replica* replica) const {
+  return replica->has_unsubmitted_ ||
+         std::ranges::count(submitted_, replica, &Submitted::replica) > 0;
 }
 
 void Host::Tick() {

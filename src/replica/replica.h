@@ -83,6 +83,11 @@ class Replica {
   // Entries up to `index` are durable in the store: memory and log may drop them, except for what
   // other members may still need.
   void Compact(uint64_t index);
+  // Whether no other node will get entries up to `index` from this one. A leader keeps them while a
+  // member needs them; another node drops them now. REQUIRES: the store has them.
+  bool Forget(uint64_t index);
+  // See raft::LeadFirst.
+  void LeadFirst(uint64_t founded_term) { Step(raft::LeadFirst{founded_term}); }
   // A message of this group has come from another node.
   void Deliver(raft::Message message);
 
@@ -162,6 +167,11 @@ class Host {
   // Adds a group. InvalidArgument or Corruption from raft::Group::Create.
   Result<Replica*> Add(uint32_t partition, const raft::GroupConfig& config, raft::Restored restored,
                        StateMachine* machine);
+
+  // The group takes no event any more, and sends nothing. The result has to stay while it
+  // AwaitsLog.
+  std::unique_ptr<Replica> Remove(Replica* replica);
+  bool AwaitsLog(const Replica* replica) const;
 
   // Feeds the time to the groups that need it.
   void Tick();

@@ -31,6 +31,8 @@ inline constexpr std::string_view kInDoubt =
     "INDOUBT the write was proposed but its outcome is not known";
 inline constexpr std::string_view kTryAgain =
     "TRYAGAIN the partition has no leader yet; nothing was applied";
+inline constexpr std::string_view kReshaped =
+    "TRYAGAIN the partition has just been split or merged; nothing was applied";
 inline constexpr std::string_view kOvertaken =
     "TRYAGAIN the leader was lost with this request, and a later write of the connection may be "
     "done; nothing of this one was applied";

@@ -28,22 +28,49 @@ bool PartitionStanding::NoteBusy(std::string_view why) {
 }
 
 SlotMap SlotMap::Founded(uint32_t partitions, uint32_t cores) {
-  CHECK(partitions > 0 && partitions <= kSlots && cores > 0);
-  std::vector<Row> groups;
-  groups.reserve(partitions + 1);
-  for (uint32_t i = 0; i < partitions; ++i) {
-    groups.push_back({.id = i, .slots = EqualRange(i, partitions), .core = i % cores});
-  }
-  groups.push_back({.id = partitions});
-  return Make(std::move(groups), partitions + 1, partitions).value();
+  return Of(Shape::Founded(partitions), cores);
 }
 
-Result<SlotMap> SlotMap::Make(std::vector<Row> groups, uint32_t next_id, uint32_t founded) {
+SlotMap SlotMap::Of(const Shape& shape, uint32_t cores) {
+  uint32_t dealt = 0;
+  const auto deal = [&dealt, cores](const data::Share& share) {
+    const uint32_t core = dealt++ % cores;
+    return Row{.core = share.first == 0 ? 0 : core};
+  };
+  return Of(shape, deal, SlotMap());
+}
+
+SlotMap SlotMap::Of(const Shape& shape, absl::FunctionRef<Row(const data::Share&)> row_of,
+                    const SlotMap& before) {
+  const auto make = [row_of](const data::Share& share, bool has_ended) {
+    Row row = row_of(share);
+    return Row{share.id, share.slots(), row.core, share.number, has_ended, std::move(row.standing)};
+  };
+  std::vector<Row> groups;
+  for (const data::Share& share : shape.partitions) {
+    groups.emplace_back(make(share, false)).is_to_end = shape.PlannedFor(share.id) != nullptr;
+  }
+  groups.push_back(before.rows_.empty() ? Row{.id = shape.founded} : before.meta());
+  std::vector<Row> idle;
+  for (const auto& [succession, is_done, nodes] : shape.changes) {
+    for (const data::Share& share : is_done ? succession.ancestors : succession.heirs) {
+      idle.push_back(make(share, is_done));
+    }
+  }
+  SlotMap map = Make(std::move(groups), shape.next_id, shape.founded, idle).value();
+  map.epoch_ = before.epoch_ + (map.partition_ids_ == before.partition_ids_ ? 0 : 1);
+  return map;
+}
+
+Result<SlotMap> SlotMap::Make(std::vector<Row> groups, uint32_t next_id, uint32_t founded,
+                              const std::vector<Row>& idle) {
   if (groups.size() < 2 || groups.front().core != 0 || groups.back().core != 0) {
     return Status::InvalidArgument("core 0 has to have the first partition and the meta group");
   }
   SlotMap map;
   map.rows_ = std::move(groups);
+  map.meta_at_ = map.rows_.size() - 1;
+  map.rows_.insert(map.rows_.end(), idle.begin(), idle.end());
   map.founded_ = founded;
   map.by_id_.resize(next_id, kNoRow);
   for (size_t i = 0; i < map.rows_.size(); ++i) {
@@ -53,7 +80,7 @@ Result<SlotMap> SlotMap::Make(std::vector<Row> groups, uint32_t next_id, uint32_
       return Status::InvalidArgument("id " + std::to_string(row.id) + " isn't one group's own");
     }
     map.by_id_[row.id] = position;
-    if (&row == &map.meta()) break;
+    if (i >= map.meta_at_) continue;
     if (row.slots.first != map.by_slot_.size() || row.slots.last < row.slots.first) {
       return Status::InvalidArgument("the slots of partition " + std::to_string(row.id) +
                                      " don't follow those of the one before");
@@ -66,6 +93,24 @@ Result<SlotMap> SlotMap::Make(std::vector<Row> groups, uint32_t next_id, uint32_
   }
   std::sort(map.partition_ids_.begin(), map.partition_ids_.end());
   return map;
+}
+
+Shape SlotMap::ToShape() const {
+  Shape shape = Shape::Founded(founded_);
+  std::vector<data::Share> shares;
+  for (const Row& row : partitions()) {
+    shares.push_back({row.id, row.number, row.slots.first, row.slots.last});
+  }
+  if (shares == shape.partitions) return shape;
+  shape.version = 1;
+  shape.next_id = static_cast<uint32_t>(by_id_.size());
+  shape.partitions = std::move(shares);
+  return shape;
+}
+
+const SlotMap::Row* SlotMap::FindNumber(uint64_t number) const {
+  const auto it = std::ranges::find(groups(), number, &Row::number);
+  return it == groups().end() ? nullptr : &*it;
 }
 
 std::vector<uint32_t> SlotMap::group_ids() const {

@@ -81,6 +81,7 @@ Server::~Server() {
   snapshot_file_.reset();
   replica_feeds_.reset();
   follower_.reset();
+  reshaper_.reset();
   users_.reset();
   cluster_.reset();
 }
@@ -233,6 +234,8 @@ void Server::MakeServices(cluster::UserMap own_users) {
   users_ = std::make_unique<cluster::Users>(engine_.get(), std::move(own_users),
                                             cluster_ == nullptr ? nullptr : &cluster_->settings());
   services_.users = users_.get();
+  reshaper_ = std::make_unique<cluster::Reshaper>(engine_.get(), cluster_.get());
+  services_.reshaper = reshaper_.get();
   history::Readers::Make(engine_.get(), &history_readers_);
   services_.history_readers = &history_readers_;
   follower_ = std::make_unique<redis::SourceFollower>(engine_.get(), &tls_);
@@ -564,6 +567,7 @@ int Server::Run() {
       snapshot_file_->Stop();
       backups_->Stop();
       log_archive_->Stop();
+      reshaper_->Stop();
       users_->Stop();
     }
     if (cluster_ != nullptr) cluster_->Stop(core);
@@ -585,6 +589,7 @@ int Server::Run() {
   snapshot_file_.reset();
   replica_feeds_.reset();
   follower_.reset();
+  reshaper_.reset();
   users_.reset();
   cluster_.reset();
   scripting_.reset();

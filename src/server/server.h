@@ -17,6 +17,7 @@
 #include "backup/log_archive.h"
 #include "base/status.h"
 #include "cluster/cluster.h"
+#include "cluster/reshaper.h"
 #include "cluster/users.h"
 #include "engine/engine.h"
 #include "history/readers.h"
@@ -125,6 +126,7 @@ class Server final : private commands::Process {
   std::unique_ptr<script::Scripting> scripting_;
   std::unique_ptr<engine::Engine> engine_;
   std::unique_ptr<cluster::Users> users_;
+  std::unique_ptr<cluster::Reshaper> reshaper_;
   std::unique_ptr<redis::SourceFollower> follower_;
   history::Readers::All history_readers_;
   std::unique_ptr<redis::ReplicaFeeds> replica_feeds_;

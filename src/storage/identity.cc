@@ -13,7 +13,8 @@ namespace holdfast::storage {
 namespace {
 
 constexpr uint64_t kMagic = 0x00544e4544494648;  // "HFIDENT\0"
-constexpr uint32_t kFormatVersion = 1;
+constexpr uint32_t kFormatVersion = 2;
+constexpr uint32_t kFormatWithoutShape = 1;
 constexpr size_t kEncodedBytes = 8 + 4 + 4 + 4 * 8 + 8;
 constexpr const char* kRecoveringFile = "/recovering";
 constexpr const char* kCopiedFile = "/copied";
@@ -85,14 +86,14 @@ Result<bool> IsCopyInUse(FileSystem* fs, const std::string& path, uint64_t born_
 std::string EncodeIdentity(const Identity& identity) {
   std::string bytes;
   AppendFixed64(&bytes, kMagic);
-  AppendFixed32(&bytes, kFormatVersion);
+  AppendFixed32(&bytes, identity.shape.empty() ? kFormatWithoutShape : kFormatVersion);
   AppendFixed32(&bytes, identity.partitions);
   AppendFixed64(&bytes, identity.node_id);
   AppendFixed64(&bytes, identity.cluster_id);
   AppendFixed64(&bytes, identity.hash_seed);
   AppendFixed64(&bytes, identity.boot);
+  bytes.append(identity.shape);
   AppendFixed64(&bytes, Hash64(bytes));
-  CHECK(bytes.size() == kEncodedBytes);
   return bytes;
 }
 
@@ -109,16 +110,17 @@ Result<Identity> DecodeIdentity(std::string_view bytes) {
                                ", this one knows up to " + std::to_string(kFormatVersion) + ")");
   }
   Identity identity;
-  uint64_t checksum;
   const bool complete =
       reader.ReadFixed32(&identity.partitions) && reader.ReadFixed64(&identity.node_id) &&
       reader.ReadFixed64(&identity.cluster_id) && reader.ReadFixed64(&identity.hash_seed) &&
-      reader.ReadFixed64(&identity.boot) && reader.ReadFixed64(&checksum);
-  if (!complete || !reader.empty()) {
+      reader.ReadFixed64(&identity.boot) && bytes.size() >= kEncodedBytes;
+  if (!complete || (version == kFormatWithoutShape && bytes.size() != kEncodedBytes)) {
     return Status::Corruption("has " + std::to_string(bytes.size()) + " bytes instead of " +
                               std::to_string(kEncodedBytes));
   }
-  if (checksum != Hash64(bytes.substr(0, kEncodedBytes - 8))) {
+  identity.shape = reader.rest().substr(0, bytes.size() - kEncodedBytes);
+  const size_t end = bytes.size() - sizeof(uint64_t);
+  if (LoadFixed64(bytes.data() + end) != Hash64(bytes.substr(0, end))) {
     return Status::Corruption("the checksum does not match");
   }
   if (version == 0 || identity.node_id == 0 || identity.boot == 0 || identity.partitions == 0) {
@@ -187,6 +189,14 @@ Status DataDirectory::JoinCluster(uint64_t cluster_id, uint32_t partitions, uint
   changed.hash_seed = hash_seed;
   RETURN_IF_ERROR(WriteFileAtomically(fs_, path_ + "/identity", EncodeIdentity(changed)));
   identity_ = changed;
+  return Status::Ok();
+}
+
+Status DataDirectory::SetShape(std::string shape) {
+  Identity changed = identity_;
+  changed.shape = std::move(shape);
+  RETURN_IF_ERROR(WriteFileAtomically(fs_, path_ + "/identity", EncodeIdentity(changed)));
+  identity_.shape = std::move(changed.shape);
   return Status::Ok();
 }
 

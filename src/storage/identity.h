@@ -3,7 +3,9 @@
 // `<dir>/identity`, little-endian:
 //
 //     u64 magic "HFIDENT\0" | u32 format version | u32 partitions | u64 node id | u64 cluster id
-//     | u64 hash seed | u64 boot | u64 XXH3 of everything before
+//     | u64 hash seed | u64 boot | [shape] | u64 XXH3 of everything before
+//
+// With a shape it has format 2, so that 6e30b37 refuses the directory.
 //
 // `<dir>/lock` is locked while a process uses the directory. While a server does, it says which
 // file it is: a copy says that of another one, and its neighbours are of different moments. The
@@ -34,7 +36,8 @@ struct Identity {
   uint64_t cluster_id = 0;  // 0 until the node has joined or founded a cluster
   uint64_t hash_seed = 0;   // seeds the hash tables; the same on all nodes of a cluster
   uint64_t boot = 0;        // how often the node was started, 1 the first time
-  uint32_t partitions = 0;  // fixed when the directory is created
+  uint32_t partitions = 0;  // that the directory was created with
+  std::string shape = {};   // what has become of them (request/shape.h); empty: nothing
 };
 
 // The exclusive use of a data directory, until destroyed. One thread.
@@ -65,6 +68,8 @@ class DataDirectory {
   // REQUIRES: cluster_id != 0; nothing is stored yet that depends on another number of partitions
   // or another hash seed.
   Status JoinCluster(uint64_t cluster_id, uint32_t partitions, uint64_t hash_seed);
+  // Durable at return.
+  Status SetShape(std::string shape);
   // A server changes what is in the directory from now on, until this is destroyed.
   // InvalidArgument: it is a copy that was made while another one did, or after that had died.
   Status BeginUse();

@@ -278,6 +278,7 @@ Status WalWriter::RemoveObsolete(const AppliedIndexes& applied) {
   for (const auto& [partition, index] : applied) {
     uint64_t& known = applied_[partition];
     known = std::max(known, index);
+    if (index == UINT64_MAX) hard_states_.erase(partition);
   }
   OldSegments* const old = options_.old_segments.get();
   Status status = old == nullptr ? Status::Ok() : old->RemoveObsolete(applied);

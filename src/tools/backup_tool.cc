@@ -163,18 +163,17 @@ Status CheckGoesOn(const backup::Manifest& base, const backup::Writer& writer) {
   const bool shares_node = std::ranges::any_of(base.nodes, [&manifest](uint64_t node) {
     return std::ranges::count(manifest.nodes, node) > 0;
   });
-  if (!shares_node || base.partitions() != manifest.partitions()) {
+  if (!shares_node || base.Shape().founded != manifest.Shape().founded) {
     return Status::InvalidArgument(
         "that is a backup of another cluster, or all nodes were replaced since: make one without "
         "--since");
   }
   backup::Goal goal;
-  std::vector<backup::CommittedLog::Progress> places;
+  goal.positions = manifest.ById();
+  backup::CommittedLog::Places places = backup::PlacesOf(base);
   bool was_given_up = base.cluster_id != 0 && base.cluster_id != manifest.cluster_id;
-  for (size_t i = 0; i < manifest.groups.size(); ++i) {
-    was_given_up |= manifest.groups[i].applied.index < base.groups[i].applied.index;
-    goal.positions.push_back(manifest.groups[i].applied);
-    places.push_back({base.groups[i].applied, false, false});
+  for (const auto& [id, group] : goal.positions) {
+    was_given_up |= places.contains(id) && group.applied.index < places.at(id).at.index;
   }
   backup::Manifest of_base = manifest;  // as a restore will see the log
   of_base.cluster_id = base.cluster_id;
@@ -189,9 +188,12 @@ Status CheckGoesOn(const backup::Manifest& base, const backup::Writer& writer) {
         "was put back from a copy: make a backup without --since");
   }
   std::vector<std::string> idle;
-  RETURN_IF_ERROR(log.value().Walk(
-      &places, [](const auto&, backup::CommittedLog::Progress*) { return Status::Ok(); }, &idle));
-  if (!backup::CheckArrived(manifest, log.value(), goal, places).ok()) {
+  const auto follow = [&places](const storage::WalRecord& entry, backup::CommittedLog::Progress*) {
+    (void)backup::CommittedLog::FollowEnd(entry, entry.payload, &places);
+    return Status::Ok();
+  };
+  RETURN_IF_ERROR(log.value().Walk(&places, follow, &idle));
+  if (!backup::CheckArrived(log.value(), goal, places).ok()) {
     return Status::NotFound(
         "the server no longer has the whole log since then. Make a backup without --since; with "
         "log-archive-dir it keeps the log for the next one");
@@ -246,7 +248,7 @@ Result<std::unique_ptr<backup::RolledForward>> RollForward(const BackupCall& cal
   std::vector<std::string> logs = chain.logs;
   backup::Goal goal;
   if (!call.until_ms.has_value()) {
-    for (const backup::Group& group : chain.last.groups) goal.positions.push_back(group.applied);
+    goal.positions = chain.last.ById();
   } else {
     if (*call.until_ms < chain.whole.manifest().moment_ms) {
       return Status::InvalidArgument(chain.whole.directory() + " is later than that, as of " +

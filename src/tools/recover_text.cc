@@ -98,6 +98,13 @@ std::string CompareNodes(const std::vector<NodeSummary>& nodes) {
       return text + "These nodes aren't of one cluster, so none of them is the newest.\n";
     }
   }
+  const NodeSummary& latest = *std::ranges::max_element(nodes, {}, &NodeSummary::shape_version);
+  for (const NodeSummary& node : nodes) {
+    if (std::ranges::equal(node.groups, latest.groups, {}, &GroupState::id, &GroupState::id))
+      continue;
+    return text + "Not all have heard of the last splits and merges. Recover " + latest.directory +
+           ", which has, and name the others by --with.\n";
+  }
   const std::vector<std::vector<size_t>> newest = cluster::NewestByGroup(nodes);
   for (size_t i = 0; i < nodes.size(); ++i) {
     const bool everywhere = std::all_of(newest.begin(), newest.end(), [i](const auto& best) {

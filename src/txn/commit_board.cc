@@ -43,7 +43,9 @@ void CommitBoard::MarkVoid(uint32_t partition, uint64_t index, uint64_t term) {
 }
 
 Fate CommitBoard::FateOf(const data::Place& place) const {
-  const Line& line = lines_.at(place.partition);
+  const auto it = lines_.find(place.partition);
+  if (it == lines_.end()) return unknown_;
+  const Line& line = it->second;
   const std::lock_guard lock(line.mutex);
   Fate fate = line.terms.FateOf(place.term, place.index, line.committed);
   if (fate == Fate::kOpen)

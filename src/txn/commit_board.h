@@ -27,6 +27,14 @@ class CommitBoard {
     for (const uint32_t id : partitions) lines_[id];
   }
 
+  // REQUIRES: no other thread uses the board meanwhile. Places in a group that it doesn't have are
+  // open, since that may be one that this node is about to learn of.
+  void Add(uint32_t partition) { lines_[partition]; }
+  void Remove(uint32_t partition) { lines_.erase(partition); }
+  // They are kept instead: for those who know all groups, so that it can only be one that ended
+  // long ago.
+  void KnowAll() { unknown_ = Fate::kKept; }
+
   // What the partition's store says, or a snapshot that takes its place: `terms` is its record of
   // them (TermHistory::Encode), and may be empty. Corruption when it can't be read. All entries up
   // to `committed` are committed, and the last of them has the term `term`.
@@ -63,6 +71,7 @@ class CommitBoard {
   };
 
   absl::node_hash_map<uint32_t, Line> lines_;  // by partition
+  Fate unknown_ = Fate::kOpen;
 };
 
 }  // namespace holdfast::txn

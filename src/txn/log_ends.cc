@@ -13,10 +13,7 @@ Status LogEnds::Add(uint32_t partition, uint64_t index, uint64_t term, std::stri
       return Status::Ok();
     }
     const std::optional<data::Footing> footing = data::FootingOf(effect.key, effect.value);
-    if (!footing.has_value()) return Status::Ok();
-    if (footing->first >= ends_.size())
-      return Status::Corruption("an entry stands on no partition");
-    footings_.push_back({{partition, index}, *footing});
+    if (footing.has_value()) footings_.push_back({{partition, index}, *footing});
     return Status::Ok();
   }));
   return data::ForEachPart(payload, [&](size_t, const std::vector<data::Place>& needs) {
@@ -25,9 +22,19 @@ Status LogEnds::Add(uint32_t partition, uint64_t index, uint64_t term, std::stri
   });
 }
 
-const std::vector<uint64_t>& LogEnds::Find() {
+void LogEnds::AddHeir(const data::Footing& applied, const data::Footing& ancestor) {
+  ends_.insert(applied);
+  footings_.push_back({{applied.first, applied.second + 1}, ancestor});
+}
+
+bool LogEnds::Lacks(const data::Footing& entry) const {
+  const auto end = ends_.find(entry.first);
+  return end == ends_.end() ? entry.first > highest_ : entry.second > end->second;
+}
+
+const LogEnds::Indexes& LogEnds::Find() {
   const auto is_missing = [this](const data::Place& need) {
-    return need.index > ends_[need.partition] && board_->FateOf(need) != Fate::kLost;
+    return Lacks({need.partition, need.index}) && board_->FateOf(need) != Fate::kLost;
   };
   for (bool changed = true; changed;) {
     changed = false;
@@ -40,7 +47,7 @@ const std::vector<uint64_t>& LogEnds::Find() {
       changed = true;
     }
     for (const auto& [entry, footing] : footings_) {
-      if (entry.second > ends_[entry.first] || footing.second <= ends_[footing.first]) continue;
+      if (entry.second > ends_[entry.first] || !Lacks(footing)) continue;
       ends_[entry.first] = entry.second - 1;
       changed = true;
     }

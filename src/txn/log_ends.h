@@ -14,6 +14,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -26,16 +27,22 @@ namespace holdfast::txn {
 
 class LogEnds {
  public:
+  using Indexes = std::map<uint32_t, uint64_t>;  // by partition
+
   // `board` outlives this, and has of each partition what its store says; `applied`: the last entry
   // of each that the store contains. Tells the board of all entries, also of those behind the ends.
-  LogEnds(CommitBoard* board, std::vector<uint64_t> applied)
-      : board_(board), ends_(std::move(applied)) {}
+  // What names another one names a group that has ended, or one with a higher id, which is to come.
+  LogEnds(CommitBoard* board, Indexes applied)
+      : board_(board), ends_(std::move(applied)), highest_(ends_.rbegin()->first) {}
+
+  // An heir, whose log goes on behind `applied` only if this entry of an ancestor is taken.
+  void AddHeir(const data::Footing& applied, const data::Footing& ancestor);
 
   // The next entry of a partition's log; `payload`: what it does, or empty. Corruption when that
   // can't be read.
   Status Add(uint32_t partition, uint64_t index, uint64_t term, std::string_view payload);
   // All logs are there: the last entry to take of each.
-  const std::vector<uint64_t>& Find();
+  const Indexes& Find();
   // Whether any entry is a part of a transaction.
   bool has_parts() const { return !parts_.empty(); }
 
@@ -46,8 +53,11 @@ class LogEnds {
     std::vector<data::Place> needs;
   };
 
+  bool Lacks(const data::Footing& entry) const;
+
   CommitBoard* const board_;
-  std::vector<uint64_t> ends_;
+  Indexes ends_;
+  const uint32_t highest_;
   std::vector<Part> parts_;
   std::vector<std::pair<data::Footing, data::Footing>> footings_;  // the first stands on the second
 };

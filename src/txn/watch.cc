@@ -46,4 +46,11 @@ void WatchTable::TouchAll(uint32_t db, uint64_t revision,
   }
 }
 
+void WatchTable::TakeFrom(WatchTable* other, const SlotRange& slots) {
+  absl::erase_if(other->keys_, [this, slots](const auto& one) {
+    return slots.Has(KeySlot(std::string_view(one.first).substr(sizeof(uint32_t)))) &&
+           keys_.insert(one).second;
+  });
+}
+
 }  // namespace holdfast::txn

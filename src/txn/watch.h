@@ -13,6 +13,8 @@
 #include <string>
 #include <string_view>
 
+#include "base/hash.h"
+
 namespace holdfast::txn {
 
 class WatchTable {
@@ -32,6 +34,9 @@ class WatchTable {
   // Calls `exists` for each watched key of the database, and touches those for which it is true.
   void TouchAll(uint32_t db, uint64_t revision,
                 const std::function<bool(std::string_view key)>& exists);
+
+  // Takes the watches of another table whose keys are in these slots.
+  void TakeFrom(WatchTable* other, const SlotRange& slots);
 
   bool empty() const { return keys_.empty(); }
   size_t size() const { return keys_.size(); }

@@ -272,7 +272,7 @@ function showClients(list) {
 // Puts each reply where it belongs, or why the user may not see it.
 async function refresh() {
   if (!getSelection().isCollapsed) return; // somebody copies something
-  const [info, history, nodes, slow, clients] = await ask(['INFO'], ['INFO', 'history'], ['CLUSTER', 'NODES'], ['SLOWLOG', 'GET', 20], ['CLIENT', 'LIST']);
+  const [info, history, nodes, partitions, slow, clients] = await ask(['INFO'], ['INFO', 'history'], ['CLUSTER', 'NODES'], ['CLUSTER', 'PARTITIONS'], ['SLOWLOG', 'GET', 20], ['CLIENT', 'LIST']);
   const show = (selector, replies, work) => {
     const refused = replies.find((reply) => reply instanceof Refused);
     if (refused) $(selector).replaceChildren(notAllowed(refused));
@@ -282,6 +282,7 @@ async function refresh() {
   show('#now', [info], () => showNow(facts));
   show('#load .charts', [history], () => showHistory(parseInfo(history)));
   show('#nodes .table', [info, nodes], () => showNodes(facts, nodes));
+  show('#partitions .table', [partitions, nodes], () => showPartitions(partitions, nodes));
   show('#slow .table', [slow], () => showSlow(slow));
   show('#clients .table', [clients], () => showClients(clients));
 }

@@ -50,7 +50,7 @@ class Logs {
   std::string Read(uint64_t from, bool* has_gap = nullptr) {
     const Result<CommittedLog> log = CommittedLog::Open(&fs_, {"/logs"}, manifest_);
     REQUIRE(log.status().message() == "");
-    std::vector<CommittedLog::Progress> places = {{{from, 1}, false, false}, {}};
+    CommittedLog::Places places = {{0, {{from, 1}}}, {1, {}}};
     std::string names;
     const auto take = [&names](const storage::WalRecord& entry, CommittedLog::Progress*) {
       names.append(entry.payload).append(" ");

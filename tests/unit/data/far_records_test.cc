@@ -97,7 +97,7 @@ TEST_CASE("at the end of a cluster what is decided is carried out, and the rest 
   WriteOwn(other.get(), PreparedName(1, {1, 1}), EncodePrepared({0, 10, {}}, PartThatSets("yes")));
   WriteOwn(other.get(), PreparedName(1, {1, 2}), EncodePrepared({0, 10, {}}, PartThatSets("no")));
   CHECK(ReadFootings(decider.get()).value() == std::vector<Footing>{{1, 77}});
-  const std::vector<storage::Store*> stores{decider.get(), other.get()};
+  const std::map<uint32_t, storage::Store*> stores{{0, decider.get()}, {1, other.get()}};
   for (int run = 0; run < 2; ++run) {
     REQUIRE(EndFarTransactions(stores).ok());
     CHECK(StoreHas(other.get(), KeySlot("yes"), 0, "yes"));

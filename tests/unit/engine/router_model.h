@@ -53,7 +53,7 @@ class RouterModel final : public RouterHost {
     std::deque<std::string> in;
   };
 
-  RouterModel() : router(this, {0, 1}) {
+  RouterModel() : router(this) {
     for (const raft::NodeId node : {1, 2, 3}) nodes[node];
   }
 

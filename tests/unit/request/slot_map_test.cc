@@ -33,7 +33,7 @@ TEST_CASE("ids tell nothing of slots") {
   CHECK(map.OfSlot(99).id == 9);
   CHECK(map.OfSlot(100).id == 2);
   CHECK(map.OfKey("foo").id == 700);
-  CHECK(map.Get(700).epoch == 4);
+  CHECK(map.FindNumber(4)->id == 700);
   CHECK(map.PositionOf(2) == 1);
   CHECK(map.partition_ids() == std::vector<uint32_t>{2, 9, 700});
   CHECK(map.group_ids() == std::vector<uint32_t>{2, 4, 9, 700});

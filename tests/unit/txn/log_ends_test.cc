@@ -26,15 +26,16 @@ std::string StandsOn(uint32_t partition, uint64_t index) {
 TEST_CASE("a log ends before an entry whose footing is missing, and so do those that stand on it") {
   for (const bool is_prepared : {true, false}) {
     CommitBoard board({0, 1, 2});
-    LogEnds ends(&board, {0, 0, 0});
+    LogEnds ends(&board, {{0, 0}, {1, 0}, {2, 0}});
     // Partition 0 decides what 1 and 2 have prepared, and 1 has carried it out.
     REQUIRE(ends.Add(0, 1, 1, {}).ok());
     REQUIRE(ends.Add(0, 2, 1, StandsOn(2, 1)).ok());
     REQUIRE(ends.Add(1, 1, 1, {}).ok());
     REQUIRE(ends.Add(1, 2, 1, StandsOn(0, 2)).ok());
     if (is_prepared) REQUIRE(ends.Add(2, 1, 1, {}).ok());
-    using Ends = std::vector<uint64_t>;
-    CHECK(ends.Find() == (is_prepared ? Ends{2, 2, 1} : Ends{1, 1, 0}));
+    using Ends = LogEnds::Indexes;
+    CHECK(ends.Find() ==
+          (is_prepared ? Ends{{0, 2}, {1, 2}, {2, 1}} : Ends{{0, 1}, {1, 1}, {2, 0}}));
   }
 }
 

@@ -1,0 +1,347 @@
+#include "cluster/reshaper.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "request/errors.h"
+
+namespace holdfast::cluster {
+namespace {
+
+constexpr uint64_t kBusyTickMs = 10;
+constexpr uint64_t kIdleTickMs = 100;
+// For so long a client waits: a merge may have to copy a partition to other nodes first.
+constexpr int64_t kJobMs = 30'000;
+constexpr size_t kMostJobs = 64;
+// Of rebalance-period: for so long a partition stays where somebody has put it.
+constexpr int64_t kPinnedPeriods = 360;
+
+const engine::Command* ClusterCommand(const engine::Engine& engine, std::string_view name) {
+  return engine.commands().FindSubcommand(*engine.commands().Find("cluster"), name);
+}
+
+std::string NoPartition(uint32_t number) {
+  return fmt::format("ERR there is no partition {}: CLUSTER PARTITIONS lists them", number);
+}
+
+std::vector<raft::NodeId> Sorted(std::vector<raft::NodeId> ids) {
+  std::ranges::sort(ids);
+  return ids;
+}
+
+}  // namespace
+
+Reshaper::Reshaper(engine::Engine* engine, Cluster* cluster)
+    : engine_(engine),
+      core_(&engine->core(0)),
+      successions_(&engine->successions()),
+      cluster_(cluster),
+      node_(engine->identity().node_id),
+      set_shape_(ClusterCommand(*engine, "setshape")),
+      end_(ClusterCommand(*engine, "end")),
+      writer_(core_),
+      asker_(core_),
+      timer_(&core_->loop()) {
+  engine->meta().Listen(this);
+  OnReplaced(engine->meta().keyspace());
+}
+
+Reshaper::~Reshaper() = default;
+
+void Reshaper::Stop() {
+  stopped_ = true;
+  timer_.Stop();
+  for (Job& job : std::exchange(jobs_, {})) {
+    job.done(job.tried.has_value() ? "INDOUBT this node ends; CLUSTER PARTITIONS tells the outcome"
+                                   : "TRYAGAIN this node ends; nothing has changed",
+             0);
+  }
+}
+
+// ---- The shape
+
+void Reshaper::OnCommitted(const engine::Committed& entry) {
+  (void)data::ForEachEffect(*entry.payload, [this](const data::Effect& effect) {
+    if (effect.kind != data::EffectKind::kPut || effect.key != engine::kShapeKey) {
+      return Status::Ok();
+    }
+    Take(effect.value);
+    // A round tells the other nodes now what is committed.
+    if (cluster_ != nullptr && engine_->meta().ready()) engine_->meta().reads().UseRound();
+    return Status::Ok();
+  });
+}
+
+void Reshaper::OnReplaced(const data::Keyspace& keyspace) {
+  const data::Object* const record =
+      keyspace.Logical(0)->table.Find(keyspace.Hash(engine::kShapeKey));
+  Take(record == nullptr ? std::string_view() : record->value());
+}
+
+void Reshaper::Take(std::string_view record) {
+  Result<Shape> shape = Shape::Decode(record, engine_->map().founded());
+  if (!shape.ok()) Fatal(shape.status().message());
+  shape_ = std::move(shape).value();
+  successions_->Follow(shape_);
+  TickSoon();
+}
+
+void Reshaper::TickSoon() {
+  if (std::exchange(ticks_soon_, true)) return;
+  core_->PostFromAnyThread([this] {
+    ticks_soon_ = false;
+    Tick();
+  });
+}
+
+void Reshaper::Tick() {
+  if (stopped_) return;
+  Shape next = shape_;
+  // After a recovery or a restore only this node knows it.
+  if (successions_->shape().version > shape_.version) {
+    Write(successions_->shape());
+  } else {
+    MindChanges(&next);
+    std::erase_if(jobs_, [this, &next](Job& job) { return !Advance(&job, &next); });
+  }
+  if (next != shape_) {
+    ++next.version;
+    Write(std::move(next));
+  }
+  if (NowMs() - period_ms_ >= core_->config().rebalance_period_ms) EndPeriod();
+  const bool is_busy =
+      !jobs_.empty() || !std::ranges::all_of(shape_.changes, &Shape::Change::is_done);
+  const auto period_ms = static_cast<uint64_t>(core_->config().rebalance_period_ms);
+  timer_.Start(is_busy ? kBusyTickMs : std::min(kIdleTickMs, period_ms), 0, [this] { TickSoon(); });
+}
+
+// Of nodes that write the same version, the first one wins. The others begin anew from that.
+void Reshaper::Write(Shape next) {
+  if (writer_.pending() > 0 || written_ >= next.version) return;
+  writer_.CallOn(engine_->map().meta().id, *set_shape_, {"CLUSTER", "SETSHAPE", next.Encode()},
+                 [this, version = next.version](const resp::Reply& reply) {
+                   if (!reply.is_error()) written_ = version;
+                 });
+}
+
+// ---- What is asked for
+
+void Reshaper::Add(Job job) {
+  if (stopped_) return job.done("TRYAGAIN this node ends; nothing has changed", 0);
+  if (jobs_.size() >= kMostJobs) return job.done("TRYAGAIN too many splits and merges wait", 0);
+  if (!core_->AllRead(replica::kProtocolWithShapes)) {
+    const std::string_view why = core_->WhyNoNewRecords();
+    return job.done(std::string(why.empty() ? engine::kOldNodes : why), 0);
+  }
+  // Another node may have answered this client a moment ago.
+  core_->forwarding().CatchUp(engine_->map().meta().id, [this, job = std::move(job)]() mutable {
+    if (stopped_) return Add(std::move(job));
+    job.until_ms = NowMs() + kJobMs;
+    jobs_.push_back(std::move(job));
+    TickSoon();
+  });
+}
+
+bool Reshaper::Advance(Job* job, Shape* next) {
+  const auto end = [job](const std::string& error, uint32_t number = 0) {
+    job->done(error, number);
+    return false;
+  };
+  const auto cannot = [job](std::string_view code, std::string_view why) {
+    return fmt::format("{} partition {} can't be {}: {}", code, job->number, job->verb, why);
+  };
+  if (job->tried.has_value() && shape_.version >= job->version) {
+    const data::Succession& tried = *job->tried;
+    const Shape::Change* const change = shape_.FindChange(tried.id());
+    const bool is_done = !std::ranges::search(shape_.partitions, tried.heirs).empty() ||
+                         (change != nullptr && change->succession == tried && change->is_done);
+    if (is_done && engine_->map().Find(tried.id()) != nullptr &&
+        !engine_->map().Serves(tried.ancestors[0].id)) {
+      return end({}, tried.heirs.back().number);
+    }
+    if (shape_.dropped == tried.id()) return end(cannot("TRYAGAIN", shape_.why_dropped));
+    if (!is_done && (change == nullptr || change->succession != tried)) job->tried.reset();
+  }
+  if (NowMs() >= job->until_ms) {
+    if (!job->tried.has_value()) return end(cannot("TRYAGAIN", job->obstacle));
+    return end(fmt::format("INDOUBT partition {} isn't {} yet, and may be when all have leaders",
+                           job->number, job->verb));
+  }
+  const bool may_write = *next == shape_ && writer_.pending() == 0 && written_ <= shape_.version;
+  if (!may_write || (job->tried.has_value() && shape_.version >= job->version)) return true;
+  const auto share = std::ranges::find(shape_.partitions, job->number, &data::Share::number);
+  if (share == shape_.partitions.end()) return end(NoPartition(job->number));
+  if (engine_->LeaderOf(engine_->map().meta().id) == raft::kNoNode) {
+    job->obstacle = "the cluster has no leader";
+    return true;
+  }
+  job->obstacle = "an earlier split or merge of it is under way";
+  if (shape_.PlannedFor(share->id) != nullptr) return true;
+  const Result<uint32_t> planned = job->plan(*share, next);
+  job->obstacle = planned.status().message();
+  if (planned.status().code() == Code::kNotFound) return true;
+  if (!planned.ok()) return end(cannot("ERR", job->obstacle));
+  job->tried = next->FindChange(planned.value())->succession;
+  job->version = shape_.version + 1;
+  return true;
+}
+
+void Reshaper::Split(uint32_t number, std::optional<uint16_t> slot, Done done) {
+  const auto plan = [slot](const data::Share& share, Shape* shape) {
+    return shape->PlanSplit(share.id, slot.value_or((share.first + share.last + 1) / 2));
+  };
+  Add({"split", number, plan, std::move(done)});
+}
+
+void Reshaper::MoveToOtherCore(uint32_t number, Done done) {
+  const auto plan = [](const data::Share& share, Shape* shape) -> Result<uint32_t> {
+    if (share.first == 0) return Status::InvalidArgument("the first one stays on core 0");
+    return shape->PlanRenewal(share.id);
+  };
+  Add({"moved", number, plan, std::move(done)});
+}
+
+void Reshaper::Merge(uint32_t number, Done done) {
+  const auto plan = [this](const data::Share& share, Shape* shape) -> Result<uint32_t> {
+    const auto second = std::ranges::find(shape->partitions, share) + 1;
+    if (second != shape->partitions.end()) {
+      if (shape->PlannedFor(second->id) != nullptr) {
+        return Status::NotFound("a split or merge of the next one is under way");
+      }
+      RETURN_IF_ERROR(BringTogether(share, *second));
+    }
+    return shape->PlanMerge(share.id);
+  };
+  Add({"merged", number, plan, std::move(done)});
+}
+
+Status Reshaper::BringTogether(const data::Share& first, const data::Share& second) {
+  if (cluster_ == nullptr) return Status::Ok();
+  const View& view = cluster_->view(*core_);
+  for (const auto& [id, node] : view.nodes) {
+    const bool is_member = view.RecordOf(first.id).Has(id) || view.RecordOf(second.id).Has(id);
+    if (!is_member || id == node_ || core_->IsLinkedTo(id)) continue;
+    return Status::InvalidArgument(
+        fmt::format("node {} at {} has a copy, and is away: start it, or CLUSTER REMOVENODE it",
+                    FormatId(id), node.cluster_address));
+  }
+  const std::vector<raft::NodeId> voters = Sorted(view.RecordOf(first.id).voters);
+  if (!voters.empty() && voters == Sorted(view.RecordOf(second.id).voters) &&
+      Sorted(view.RecordOf(first.id).learners) == Sorted(view.RecordOf(second.id).learners)) {
+    return Status::Ok();
+  }
+  const Plan plan = view.plans.Of(first.id);
+  const bool is_planned = plan.voters == view.plans.Of(second.id).voters &&
+                          view.plans.pins.contains(first.id) && view.plans.pins.contains(second.id);
+  if (!plan.voters.empty() && !is_planned && asker_.pending() == 0) {
+    for (const uint32_t id : {first.id, second.id}) Place(id, plan, [](const resp::Reply&) {});
+  }
+  return Status::NotFound("the next one is still on its way to the same nodes");
+}
+
+void Reshaper::Place(uint32_t id, Plan plan, absl::AnyInvocable<void(const resp::Reply&)> done) {
+  const int64_t ms =
+      std::clamp<int64_t>(kPinnedPeriods * core_->config().rebalance_period_ms, kJobMs, INT32_MAX);
+  asker_.Call({"CLUSTER", "SETPLACE", std::to_string(ms), PinKey(id), PlaceValue(uint64_t{1})},
+              [](const resp::Reply&) {});
+  asker_.Call({"CLUSTER", "SETPLACE", "0", PlanKey(id), PlaceValue(plan)}, std::move(done));
+}
+
+void Reshaper::Move(uint32_t number, raft::NodeId from, raft::NodeId to, Done done) {
+  const engine::SlotMap::Row* const row = engine_->map().FindNumber(number);
+  if (row == nullptr || row == &engine_->map().meta()) return done(NoPartition(number), 0);
+  if (cluster_ == nullptr) return done(std::string(engine::kNoCluster), 0);
+  const View& view = cluster_->view(*core_);
+  if (!view.plans.has_places()) {
+    return done(
+        "ERR every node has every partition, since there are no more nodes than "
+        "replication-factor. CLUSTER TRANSFER moves a leader",
+        0);
+  }
+  const auto known = view.plans.of_partitions.find(row->id);
+  Plan plan =
+      known == view.plans.of_partitions.end() ? Plan{view.RecordOf(row->id).voters} : known->second;
+  const NodeRecord* const target = view.Find(to);
+  if (plan.voters.empty() || asker_.pending() >= kMostJobs) {
+    return done("TRYAGAIN it isn't known yet where the partition lives; nothing has changed", 0);
+  }
+  if (target == nullptr || !target->present()) return done("ERR Unknown node " + FormatId(to), 0);
+  if (!Contains(plan.voters, from) || Contains(plan.voters, to)) {
+    return done(
+        fmt::format("ERR partition {} lives on {}: move it from one of these to another node",
+                    number, FormatIds(plan.voters)),
+        0);
+  }
+  std::ranges::replace(plan.voters, from, to);
+  std::ranges::sort(plan.voters);
+  if (plan.leader == from) plan.leader = to;
+  Place(row->id, std::move(plan),
+        [number, done = std::move(done)](const resp::Reply& reply) mutable {
+          done(reply.is_error() ? reply.string : std::string(), number);
+        });
+}
+
+raft::NodeId Reshaper::FindAbsent() const {
+  if (cluster_ == nullptr) return raft::kNoNode;
+  for (const auto& [id, node] : cluster_->view(*core_).nodes) {
+    if (node.present() && id != node_ && !core_->IsLinkedTo(id)) return id;
+  }
+  return raft::kNoNode;
+}
+
+// ---- By itself
+
+void Reshaper::EndPeriod() {
+  period_ms_ = NowMs();
+  const auto measure = [](engine::Core& core) {
+    NodeFigures figures;
+    figures.turn_ns = {core.stats()->turn_ns};
+    for (const auto& partition : core.partitions()) {
+      if (partition->is_meta() || !core.engine().map().Serves(partition->id())) continue;
+      figures.partitions.push_back(MeasurePartition(*partition, core.config().partition_max_bytes));
+    }
+    return figures;
+  };
+  engine_->Gather<NodeFigures>(*core_, measure, [this](std::vector<NodeFigures> of_cores) {
+    NodeFigures all;
+    for (NodeFigures& one : of_cores) {
+      if (all.turn_ns.size() < engine_->client_cores()) all.turn_ns.push_back(one.turn_ns[0]);
+      std::ranges::move(one.partitions, std::back_inserter(all.partitions));
+    }
+    std::ranges::sort(all.partitions, {}, [](const auto& one) { return one.slots.first; });
+    Decide(std::move(all));
+  });
+}
+
+void Reshaper::Decide(NodeFigures figures) {
+  using enum ShapePolicy::Wish::Kind;
+  figures.at_ms = NowMs();
+  figures.nodes = cluster_ == nullptr ? 1 : cluster_->view(*core_).members();
+  figures.least_partitions = std::max<size_t>(engine_->map().founded(), figures.nodes);
+  figures.max_bytes = core_->config().partition_max_bytes;
+  const std::optional<ShapePolicy::Wish> wish = policy_.EndPeriod(figures);
+  for (const engine::SlotMap::Row& row : engine_->map().partitions()) {
+    row.standing->load = policy_.LoadOf(row.id);
+  }
+  if (!wish.has_value()) return;
+  if (wish->kind == kTell) return LogWarning("partition {}: {}", wish->number, wish->why);
+  // One at a time, and none that would have to wait for a node.
+  if (!core_->config().rebalance || !shape_.changes.empty() || !jobs_.empty() ||
+      FindAbsent() != raft::kNoNode || !core_->AllRead(replica::kProtocolWithShapes) ||
+      core_->FindPartition(engine_->map().first().id)->keyspace().has_source()) {
+    return;
+  }
+  Done tell = [why = wish->why, number = wish->number](const std::string& error, uint32_t) {
+    if (error.empty()) return LogNotice("partition {}: that was because {}", number, why);
+    LogNotice("{}; it is wanted because {}", error.substr(error.find(' ') + 1), why);
+  };
+  if (wish->kind == kSplit)
+    Split(wish->number, wish->slot, std::move(tell));
+  else if (wish->kind == kMerge)
+    Merge(wish->number, std::move(tell));
+  else
+    MoveToOtherCore(wish->number, std::move(tell));
+}
+
+}  // namespace holdfast::cluster

@@ -1,0 +1,227 @@
+#include "dispatch/pass_on.h"
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "dispatch/gather.h"
+#include "dispatch/peer_spread.h"
+#include "dispatch/spread.h"
+#include "engine/engine.h"
+#include "request/errors.h"
+#include "request/far_message.h"
+#include "resp/reply_parser.h"
+
+namespace holdfast::engine {
+namespace {
+
+bool IsOfClient(const Routed& routed) {
+  if (routed.request.type == PeerRequestType::kTransaction) return true;
+  if (routed.request.type != PeerRequestType::kCommand || routed.answer != nullptr) return false;
+  const Route route = routed.request.commands[0].command->route;
+  return route != Route::kPartition && route != Route::kSession;
+}
+
+// The heir that can run it as it is. REQUIRES: IsOfClient.
+std::optional<uint32_t> OnlyHeirOf(const Core& core, const Routed& routed) {
+  const PeerRequest& request = routed.request;
+  const SlotMap& map = core.engine().map();
+  if (map.is_divided() && request.type == PeerRequestType::kCommand &&
+      request.commands[0].command->route == Route::kSlot) {
+    return std::nullopt;
+  }
+  const std::vector<uint32_t> partitions = PartitionsOf(core, request.commands, request.watched);
+  return partitions.size() == 1 ? std::optional(partitions[0]) : std::nullopt;
+}
+
+// Null unless it waits for the reply of this request.
+Client* BlockedClientOf(const Core& core, const Routed& routed) {
+  Client* const client = core.FindClient(routed.reply.client);
+  const bool waits =
+      client != nullptr && client->blocked && client->blocked_slot == routed.reply.slot;
+  return waits ? client : nullptr;
+}
+
+SpreadRequest SpreadOf(const Core& core, const Routed& routed) {
+  SpreadRequest spread;
+  for (const PeerCommand& one : routed.request.commands) {
+    spread.commands.push_back({one.command, one.db, OwnedArgs(one.args.args())});
+  }
+  spread.watched = routed.request.watched;
+  spread.partitions = PartitionsOf(core, spread.commands, spread.watched);
+  spread.in_transaction = routed.request.type == PeerRequestType::kTransaction;
+  spread.once = routed.request.once;
+  spread.may_be_done = routed.is_write && Router::MayBeDone(routed);
+  return spread;
+}
+
+// REQUIRES: it has only one heir, or may wait for keys.
+void SubmitToHeirs(Core& core, std::unique_ptr<Routed> routed) {
+  Client* const blocked = BlockedClientOf(core, *routed);
+  if (routed->blocking && blocked == nullptr) return;
+  if (routed->blocking && !blocked->revoked.empty()) {
+    return core.forwarding().Answer(std::move(routed), PeerReply::Error(kUnblocked));
+  }
+  if (const std::optional<uint32_t> heir = OnlyHeirOf(core, *routed)) {
+    routed->request.partition = *heir;
+    if (blocked != nullptr) blocked->blocked_partition = *heir;
+    return core.router().Submit(std::move(routed));
+  }
+  SpreadRequest spread = SpreadOf(core, *routed);
+  spread.slot = routed->reply.slot;
+  spread.began_ms = routed->began_ms;
+  RunSpread(blocked, std::move(spread));
+}
+
+void RefusePart(Core& core, std::unique_ptr<Routed> routed) {
+  PeerReply reply = PeerReply::Error(kReshaped);
+  if (routed->request.type == PeerRequestType::kUnwatch) {
+    return Unwatch(&core, std::move(routed->request.watched));
+  }
+  if (routed->request.IsSpread()) reply = PeerReply::NotTogether();
+  // A group ends only when nothing is prepared there, and all know what it has decided.
+  if (routed->request.type == PeerRequestType::kFar) {
+    reply = PeerReply::Bytes(EncodeFarAnswer({.verdict = FarAnswer::Verdict::kNo}));
+  }
+  core.forwarding().Answer(std::move(routed), std::move(reply));
+}
+
+void PassOnAsItIs(Core& core, std::unique_ptr<Routed> routed) {
+  IsOfClient(*routed) ? SubmitToHeirs(core, std::move(routed))
+                      : RefusePart(core, std::move(routed));
+}
+
+// Is, for each request, what its client was when it asked. Plain commands follow each other as in a
+// pipeline; all others begin when those before them are answered.
+class StandIn final : public Client {
+ public:
+  explicit StandIn(Core* the_core) : Client(the_core, the_core->engine().NextClientId()) {
+    authenticated = true;
+  }
+  ReplyAddress place() const { return {core->number(), id, 0}; }
+  void Add(std::unique_ptr<Routed> routed) { requests_.push_back(std::move(routed)); }
+
+  // ---- Client
+  void Resume() override {
+    while (waiting == 0 && !closing && started_ < requests_.size() && MayBegin()) Begin();
+    if (requests_.empty() || closing) {
+      core->Post(core->number(), [home = core, place = place()] { home->EndPeerClient(place); });
+    } else if (!replies.empty()) {
+      MarkDirty();
+    }
+  }
+  void Flush() override {
+    while (const SharedBytes value = replies.TakeReady(&bytes_)) {
+      bytes_.append(*value).append("\r\n");
+    }
+    const size_t before = started_;
+    while (!closing && !bytes_.empty() && parser_.Next(bytes_) == resp::ParseOutcome::kRequest) {
+      AnswerFirst(PeerReply::Bytes(bytes_.substr(0, parser_.consumed())));
+      bytes_.erase(0, parser_.consumed());
+    }
+    FlushWhenOpen();
+    if (started_ != before) core->ResumeLater(this);
+  }
+  // For a reply that is too long.
+  void Close(std::string_view why) override {
+    if (requests_.empty() || std::exchange(closing, true)) return;
+    if (Client* const owner = core->FindClient(requests_[0]->reply.client)) owner->Close(why);
+    if (!core->draining()) core->ResumeLater(this);
+  }
+  size_t input_bytes() const override { return 0; }
+  size_t output_bytes() const override { return replies.bytes() + bytes_.size(); }
+
+ private:
+  bool MayBegin() const {
+    const Routed& next = *requests_[started_];
+    return started_ == 0 || (next.request.type == PeerRequestType::kCommand && IsOfClient(next) &&
+                             !next.blocking && !RunsScript(*next.request.commands[0].command) &&
+                             map_epoch == core->engine().map().epoch());
+  }
+
+  void Begin() {
+    map_epoch = core->engine().map().epoch();
+    const Routed& routed = *requests_[started_];
+    if (routed.blocking || !IsOfClient(routed)) {
+      PassOnAsItIs(*core, std::move(requests_.front()));
+      return requests_.pop_front();
+    }
+    ++started_;
+    const PeerRequest& request = routed.request;
+    protocol = request.protocol;
+    no_touch = request.no_touch;
+    address = request.address;
+    name = request.name;
+    unrestricted = request.acl_user.empty();
+    user = core->access().users().Find(request.acl_user);
+    const std::string refusal = core->forwarding().WhyRevoked(request);
+    if (request.type == PeerRequestType::kTransaction) return BeginTransaction(routed, refusal);
+    const PeerCommand& one = request.commands[0];
+    if (!refusal.empty()) return Reject(this, one.command, refusal);
+    db = one.db;
+    once = request.once.has_value() ? &*request.once : nullptr;
+    RunData(this, *one.command, one.args.args(),
+            FindDestination(core->engine(), *one.command, one.args.args(), &key_positions));
+    once = nullptr;
+  }
+
+  void BeginTransaction(const Routed& routed, const std::string& refusal) {
+    if (!refusal.empty()) return AnswerFirst(PeerReply::Error(refusal));
+    SpreadRequest spread = SpreadOf(*core, routed);
+    AnswerAsToPeer(&spread, [this](PeerReply reply) {
+      // Not while partitions are in this thread's hands.
+      core->Post(core->number(), [this, reply = std::move(reply)]() mutable {
+        AnswerFirst(std::move(reply));
+        Resume();
+      });
+    });
+    RunSpread(this, std::move(spread));
+  }
+
+  void AnswerFirst(PeerReply reply) {
+    std::unique_ptr<Routed> routed = std::move(requests_.front());
+    requests_.pop_front();
+    --started_;
+    const bool is_error = reply.replies.size() == 1 && reply.replies[0].starts_with('-') &&
+                          routed->request.type == PeerRequestType::kCommand;
+    if (is_error && routed->is_write && Router::MayBeDone(*routed) &&
+        SaysUndone(std::string_view(reply.replies[0]).substr(1))) {
+      reply = PeerReply::Error(kInDoubt);
+    }
+    core->forwarding().Answer(std::move(routed), std::move(reply));
+  }
+
+  RoutedRequests requests_;
+  size_t started_ = 0;
+  std::string bytes_;  // of replies
+  resp::ReplyParser parser_{resp::ReplyLimits::OfOwn()};
+};
+
+}  // namespace
+
+void PassOn(Core& core, RoutedRequests requests) {
+  std::map<uint64_t, StandIn*> stand_ins;  // by client
+  std::map<uint64_t, size_t> counts;
+  for (const auto& routed : requests) {
+    if (!IsOfClient(*routed)) continue;
+    const uint64_t client = routed->reply.client;
+    const bool is_only = ++counts[client] == 1 && routed->blocking;
+    if (is_only || stand_ins.contains(client) || OnlyHeirOf(core, *routed).has_value()) continue;
+    auto stand_in = std::make_unique<StandIn>(&core);
+    const ReplyAddress place = (stand_ins[client] = stand_in.get())->place();
+    core.KeepPeerClient(place, {std::move(stand_in), 0, nullptr});
+  }
+  for (auto& routed : requests) {
+    if (const auto it = stand_ins.find(routed->reply.client); it != stand_ins.end()) {
+      it->second->Add(std::move(routed));
+    } else {
+      PassOnAsItIs(core, std::move(routed));
+    }
+  }
+  for (const auto& [client, stand_in] : stand_ins) core.ResumeLater(stand_in);
+}
+
+}  // namespace holdfast::engine

@@ -1,0 +1,41 @@
+"""Partitions that are split, merged and moved."""
+
+import random
+
+from harness import Server, wait_for
+from resp import Client
+
+MOST_PARTITIONS = 6
+
+
+def shape(server: Server) -> list[tuple[int, int, int]]:
+    """Number, first and last slot of each partition."""
+    with server.client(resp=3) as c:
+        return [(row[b"id"], *row[b"slots"]) for row in c("CLUSTER", "PARTITIONS")]
+
+
+def open_changes(server: Server) -> int:
+    with server.client() as c:
+        return int(c.info("holdfast")["partition_changes_open"])
+
+
+def settled(*servers: Server) -> None:
+    """Until all have the same partitions, and nothing else on their disks."""
+
+    def is_so(server: Server) -> bool:
+        stores = len(list((server.directory / "partitions").iterdir()))
+        return open_changes(server) == 0 and stores == len(shape(server)) and shape(server) == shape(servers[0])
+
+    wait_for("the ancestors are gone", lambda: all(map(is_so, servers)), 40)
+
+
+def reshape(c: Client, draw: random.Random):
+    """One change, and its reply."""
+    rows = c("CLUSTER", "PARTITIONS")
+    at = draw.randrange(len(rows))
+    first, last = rows[at][b"slots"]
+    if at > 0 and draw.random() < 0.2:
+        return c.ask("CLUSTER", "MOVE", rows[at][b"id"])
+    if last > first and draw.random() * (MOST_PARTITIONS - 1) >= len(rows) - 1:
+        return c.ask("CLUSTER", "SPLIT", rows[at][b"id"], draw.randint(first + 1, last))
+    return c.ask("CLUSTER", "MERGE", rows[max(0, at - 1)][b"id"])

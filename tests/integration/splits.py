@@ -1,0 +1,405 @@
+#!/usr/bin/env python3
+"""Partitions are split, merged and moved while everything else goes on."""
+
+# also under: asan tsan
+
+import random
+import time
+
+from backups import ARCHIVE, archived, moment, recovered, restore, run, take
+from harness import Server, equal, long, main, scaled, temp_dir, test, wait_for, working
+from nodes import cluster, leader_of, members, node, node_id, others, spread_leaders
+from placed import placed, places
+from redis_servers import content, fill
+from resp import Client, ReplyError
+from shapes import open_changes, reshape, settled, shape
+from slots import key_of
+
+HOUR = 3_600_000
+A, B, C, D = (key_of(i, 4) for i in range(4))
+WHOLE = [(0, 0, 16383)]
+
+
+def both_kinds(**options):
+    """A node that is alone, and a follower of a cluster."""
+    options.setdefault("cores", 3)
+    yield Server(partitions=1, **options)
+    nodes = ready(cluster(partitions=1, **options))
+    yield others(nodes, leader_of(nodes))[0]
+
+
+def ready(nodes: list[Server]) -> list[Server]:
+    for each in nodes:
+        with each.client() as c:
+            wait_for("all know the cluster's version", lambda c=c: "no partition" in c.error("CLUSTER", "SPLIT", 999))
+    return nodes
+
+
+def blocks(server: Server, *request) -> Client:
+    with server.client() as c:
+        before = int(c.info("clients")["blocked_clients"])
+        waiter = server.client()
+        waiter.send(*request)
+        wait_for("it waits", lambda: int(c.info("clients")["blocked_clients"]) > before)
+    return waiter
+
+
+@test
+def every_type_stays_through_splits_merges_and_restarts():
+    server = Server(partitions=1, cores=4)
+    with server.client() as c:
+        fill(c)
+        expected = content(c)
+        equal(c("CLUSTER", "SPLIT", 0), 2)
+        equal(c("CLUSTER", "SPLIT", 2, 9000), 3)
+        equal(shape(server), [(0, 0, 8191), (2, 8192, 8999), (3, 9000, 16383)])
+        equal([row["core"] for row in places(server)], [0, 1, 2])
+        equal(sum(row["keys"] for row in places(server)), sum(int(line.split(",")[0][5:]) for line in c.info("keyspace").values()))
+        equal(content(c), expected)
+        equal(c("CLUSTER", "MOVE", 2), "OK")
+        equal([row["core"] for row in places(server)], [0, 3, 2])
+        equal(c("CLUSTER", "MERGE", 0), "OK")
+    server.kill()
+    with server.start().client() as c:
+        equal(shape(server), [(0, 0, 8999), (3, 9000, 16383)])
+        equal(content(c), expected)
+        equal(c("CLUSTER", "MERGE", 0), "OK")
+        equal((shape(server), content(c)), (WHOLE, expected))
+    settled(server)
+    with server.restart().client() as c:
+        equal(content(c), expected)
+
+
+@test
+def what_cant_be_done_changes_nothing():
+    server = Server(partitions=4)
+    before = shape(server)
+    with server.client() as c:
+        for request, words in [
+            (("SPLIT", 4), "there is no partition 4"),
+            (("SPLIT", "x"), "Invalid partition number"),
+            (("SPLIT", 1, 4096), "has to begin at a slot from 4097 to 8191"),
+            (("SPLIT", 1, 16384), "out of range slot"),
+            (("SPLIT", 1, 5000, 1), "syntax"),
+            (("MERGE", 3), "there is none behind it"),
+            (("MOVE", 0), "stays on core 0"),
+            (("MOVE", 1, "a"), "syntax"),
+            (("MOVE", 1, "a", "b"), "Invalid node id"),
+            (("SETSHAPE", ""), "unknown subcommand"),
+            (("END", 0, "DECLINE", 9), "unknown subcommand"),
+        ]:
+            error = c.error("CLUSTER", *request)
+            assert words in error, (request, error)
+        equal(shape(server), before)
+        equal(c("CLUSTER", "SPLIT", 1, 8191), 5)
+        assert "only one slot" in c.error("CLUSTER", "SPLIT", 5)
+
+
+@test
+def those_who_wait_go_on_waiting():
+    for server in both_kinds():
+        with server.client() as c:
+            token = c("LOCK", B, "me", HOUR)
+            both, one, stream = (blocks(server, *request) for request in [("BLPOP", A, D, 0), ("BLPOP", C, 0), ("XREAD", "BLOCK", 0, "STREAMS", "s", "$")])
+            in_turn = [blocks(server, "LOCK", B, f"next {i}", HOUR, "WAIT", HOUR) for i in range(3)]
+            brief = blocks(server, "BLPOP", f"{{{A}}}x", f"{{{D}}}x", 0.7)
+            ended = server.client()
+            ended_id = ended("CLIENT", "ID")
+            ended.send("BLPOP", f"{{{A}}}y", f"{{{D}}}y", 0)
+            equal(c("CLUSTER", "SPLIT", 0), 2)
+            equal(c("LOCK", B, "me", HOUR), token)
+            equal(c("RPUSH", D, "x", "y"), 2)
+            equal(both.read(), [D.encode(), b"x"])
+            equal(brief.read(), None)
+            wait_for("it is found", lambda c=c, ended_id=ended_id: c("CLIENT", "UNBLOCK", ended_id) == 1)
+            equal(ended.read(), None)
+            both = blocks(server, "BLPOP", A, f"{{{D}}}z", 0)
+            equal(c("CLUSTER", "MERGE", 0), "OK")
+            equal(c.pipeline([("RPUSH", A, 1), ("RPUSH", C, 2), ("XADD", "s", "1-1", "f", "v")]), [1, 1, b"1-1"])
+            equal((both.read()[1], one.read()[1], stream.read()[0][1][0][0]), (b"1", b"2", b"1-1"))
+            equal(c("LRANGE", D, 0, -1), [b"y"])
+            for owner, waiter in zip(["me", "next 0", "next 1"], in_turn):
+                c("UNLOCK", B, owner)
+                assert waiter.read() > token
+
+
+@test
+def receipts_watches_sessions_and_leases_go_along():
+    for server in both_kinds():
+        with server.client() as c, server.client() as untouched, server.client() as touched:
+            equal(c("ONCE", "id", "INCR", C), 1)
+            c("SESSION", "OPEN", A, HOUR)
+            token = c("LOCK", f"{{{D}}}lock", "me", "SESSION", A)
+            c("SET", f"{{{C}}}own", 1, "SESSION", A)
+            c("LOCK", f"{{{D}}}brief", "me", 600)
+            c("SET", f"{{{D}}}ttl", 1, "PX", 600)
+            for watcher, key in [(untouched, B), (touched, D)]:
+                equal(watcher.pipeline([("WATCH", key, f"{{{C}}}w"), ("MULTI",), ("SET", key, "new")]), ["OK", "OK", "QUEUED"])
+            equal(c("CLUSTER", "SPLIT", 0), 2)
+            c("SET", D, "meanwhile")
+            equal(c("CLUSTER", "SPLIT", 2), 3)
+            equal((untouched("EXEC"), touched("EXEC")), (["OK"], None))
+            equal(c("ONCE", "id", "INCR", C), 1)
+            c("SESSION", "KEEP", A)
+            equal(c("LOCK", f"{{{D}}}lock", "me", "SESSION", A), token)
+            wait_for("they run out", lambda c=c: c("EXISTS", f"{{{D}}}brief", f"{{{D}}}ttl") == 0)
+            equal(c("CLUSTER", "MERGE", 2), "OK")
+            equal((c("ONCE", "id", "INCR", C), c("EXISTS", f"{{{D}}}lock", f"{{{C}}}own")), (1, 2))
+            c("SESSION", "CLOSE", A)
+            equal(c("EXISTS", f"{{{D}}}lock", f"{{{C}}}own"), 0)
+
+
+@test
+def caches_and_feeds_miss_nothing():
+    for server in both_kinds():
+        with server.client() as c, server.client(resp=3) as cache, server.client(resp=3) as feed:
+            equal(c("HISTORY", "KEEP", "h:", HOUR), "OK")
+            equal(feed("FEED", "START", "f", "h:", "AFTER", c.pipeline([("SET", "h:first", 1), ("GETREV", "h:first")])[1][1]), "OK")
+            written = []
+            for change in [("SPLIT", 0), ("SPLIT", 0), ("MERGE", 0), ("MOVE", 2), ("MERGE", 0)]:
+                cache("CLIENT", "TRACKING", "ON")
+                cache("GET", D)
+                for _ in range(10):
+                    written.append(f"h:{len(written)}".encode())
+                    c("SET", written[-1], "v")
+                c("CLUSTER", *change)
+                c("SET", D, "new")
+                equal(cache.read()[0], b"invalidate")
+                cache.close()
+                cache = server.client(resp=3)
+            told = []
+            while len(told) < len(written):
+                told += [next(part for part in change if part in written) for change in feed.read()[3]]
+            equal(told, written)
+            first = c("GETREV", written[0])[1]
+            c("SET", written[0], "later")
+            equal(c("GETREV", written[0], "REV", first)[0], b"v")
+
+
+@test
+def values_that_are_only_in_the_store():
+    server = Server(partitions=1, resident_memory="1mb", flush_interval_ms=50)
+    values = {f"k{i}": random.randbytes(20_000) for i in range(300)} | {"large": random.randbytes(3_000_000)}
+    with server.client() as c:
+        c.pipeline([("SET", *item) for item in values.items()])
+        wait_for("they are cold", lambda: int(c.info("memory")["used_memory_dataset"]) < 3_000_000)
+        for change in [("SPLIT", 0), ("MERGE", 0), ("SPLIT", 0)]:
+            c("CLUSTER", *change)
+            assert c.pipeline([("GET", key) for key in values]) == list(values.values())
+
+
+def under_load(servers: list[Server], changes: int, watches=True) -> None:
+    """Each client's requests run once and in their order, and none gets an error."""
+
+    def pipelines(number: int):
+        c, keys, done = random.choice(servers).client(), [f"{number}:{i}" for i in range(4)], [0]
+        requests = [
+            *(("INCR", key) for key in keys),
+            ("MGET", *keys),
+            ("EVAL", "return redis.call('get', KEYS[1]) + 0", 2, *keys[:2]),
+            ("WATCH", *keys) if watches else ("UNWATCH",),
+            ("MULTI",),
+            *(("INCR", key) for key in keys),
+            ("EXEC",),
+            ("KEYS", f"{number}:*"),
+            ("GET", keys[3]),
+        ]
+
+        def work():
+            n = done[0] = done[0] + 2
+            *replies, listed, last = c.pipeline(requests)
+            equal(replies, [*[n - 1] * 4, [b"%d" % (n - 1)] * 4, n - 1, "OK", "OK", *["QUEUED"] * 4, [n] * 4])
+            equal((sorted(listed), last), ([key.encode() for key in keys], b"%d" % n))
+
+        return work
+
+    def plain(number: int):
+        c, keys, done = random.choice(servers).client(), [f"p{number}:{i}" for i in range(3)], [0]
+
+        def work():
+            done[0] += 5
+            requests = [each for i in range(done[0] - 4, done[0] + 1) for each in [*(("INCR", key) for key in keys), ("MGET", *keys)]]
+            equal(c.pipeline(requests), [each for i in range(done[0] - 4, done[0] + 1) for each in [i, i, i, [b"%d" % i] * 3]])
+
+        return work
+
+    producer, consumer, taken = servers[0].client(), servers[-1].client(), [0]
+
+    def queue():
+        taken[0] += 1
+        consumer.send("BLPOP", A, D, 0)
+        producer("RPUSH", random.choice((A, D)), taken[0])
+        equal(int(consumer.read()[1]), taken[0])
+
+    with working(pipelines(0), pipelines(1), plain(0), plain(1), queue), servers[-1].client(resp=3) as c:
+        for _ in range(changes):
+            reply = reshape(c, random)
+            assert not isinstance(reply, ReplyError), reply
+            time.sleep(0.03)
+    settled(*servers)
+
+
+@test
+def clients_notice_nothing():
+    under_load([Server(partitions=1, cores=4)], 25)
+
+
+@test
+def nor_in_a_cluster():
+    under_load(ready(cluster(partitions=1, cores=2)), 12)
+
+
+@long
+@test(400)
+def nor_with_leaders_apart():
+    nodes = ready(cluster(partitions=3, cores=3, rebalance="no"))
+    spread_leaders(nodes)
+    under_load(nodes, scaled(100), watches=False)  # a merge moves a leader, which ends them
+
+
+@long
+@test(400)
+def a_kill_at_any_moment_loses_nothing():
+    server = Server(partitions=1, cores=3)
+    with server.client() as c:
+        c.pipeline([("SET", f"k{i}", "x" * 500) for i in range(20_000)])
+    for done in range(scaled(40)):
+        with server.client(resp=3) as c, server.client() as shaper:
+            equal(c("DBSIZE"), 20_000 + 4 * done)
+            rows = shape(server)
+            shaper.send("CLUSTER", *(("SPLIT", rows[-1][0]) if len(rows) < 3 else ("MERGE", 0)))
+            time.sleep(random.random() ** 2 * 0.2)
+            c("MSET", *(part for key in (A, B, C, D) for part in (f"{{{key}}}{done}", 1)))
+            server.kill()
+        server.start()
+    settled(server)
+
+
+@test
+def a_node_that_was_away_catches_up():
+    nodes = ready(cluster(partitions=1))
+    away = others(nodes, leader_of(nodes))[0]
+    with leader_of(nodes).client() as c:
+        fill(c)
+        away_id = node_id(away)
+        away.kill()
+        equal((c("CLUSTER", "SPLIT", 0), c("CLUSTER", "SPLIT", 2)), (2, 3))
+        assert away_id in c.error("CLUSTER", "MERGE", 0)
+        c("MSET", A, 1, D, 2)
+        expected = content(c)
+        equal(open_changes(leader_of(nodes)), 2)
+    away.start()
+    settled(*nodes)
+    late = node(nodes[0])
+    wait_for("it has arrived", lambda: members(late, 4))
+    settled(*nodes, late)
+    for each in (away, late):
+        wait_for("it has all", lambda each=each: [row["keys"] for row in places(each)] == [row["keys"] for row in places(leader_of(nodes))])
+        with each.client() as c:
+            c("READONLY")
+            equal(content(c), expected)
+
+
+@long
+@test(200)
+def partitions_on_some_nodes():
+    nodes = ready(placed(size=5, factor=3, partitions=2))
+    by_id = {node_id(each): each for each in nodes}
+    with nodes[0].client() as c:
+        fill(c)
+        expected = content(c)
+    stopped_id = next(each for each in places(nodes[0])[0]["voters"] if by_id[each] is not nodes[0])
+    by_id[stopped_id].terminate()
+    with nodes[0].client() as c:
+        new = c("CLUSTER", "SPLIT", 0)
+        wait_for("it has told where it lives", lambda: places(nodes[0])[1]["voters"])
+        free = next(each for each in by_id if each not in places(nodes[0])[1]["planned"])
+        assert "move it from one of these" in c.error("CLUSTER", "MOVE", new, free, stopped_id)
+        equal(c("CLUSTER", "MOVE", new, stopped_id, free), "OK")
+        wait_for("it has moved", lambda: stopped_id not in (voters := places(nodes[0])[1]["voters"]) and free in voters)
+        by_id[stopped_id].start()
+        settled(*nodes)
+        wait_for("it has no copy", lambda: places(by_id[stopped_id])[1]["keys"] is None)
+        equal((c("CLUSTER", "MERGE", new), c("CLUSTER", "MERGE", 0)), ("OK", "OK"))
+    settled(*nodes)
+    for each in nodes:
+        with each.client() as c:
+            equal((shape(each), content(c)), (WHOLE, expected))
+
+
+@test
+def backups_go_on_over_splits():
+    archive = temp_dir() / "archive"
+    server = Server(partitions=1, log_archive_dir=archive, **ARCHIVE)
+    moments = []
+    with server.client() as c:
+        fill(c)
+        before = take(server)
+        for change in [("SPLIT", 0), ("SPLIT", 2), ("MERGE", 0)]:
+            c("CLUSTER", *change)
+            c("MSET", A, len(moments), D, len(moments))
+            moments.append((moment(), shape(server), content(c)))
+        since = temp_dir() / "since"
+        code, text = run("--backup", f"127.0.0.1:{server.port}", since, "--since", before)
+        equal(code, 0, text)
+        ways = [((before, "--until", until, "--log-archive-dir", archive), *state) for until, *state in moments]
+        after = take(server)
+        ways += [((after,), *moments[-1][1:]), ((since,), *moments[-1][1:]), ((after, "--partitions", 1), WHOLE, moments[-1][2])]
+    archived(server)
+    for way, partitions, expected in ways:
+        restored = Server(restore(*way)[0])
+        with restored.client() as c:
+            equal((shape(restored), content(c)), (partitions, expected), str(way))
+            c("CLUSTER", "SPLIT", 0)
+        restored.kill()
+
+
+@long
+@test
+def a_node_is_recovered_in_the_middle_of_a_split():
+    for delay_s in (0.11, 0.5):
+        nodes = ready(cluster(partitions=2))
+        survivor = leader_of(nodes)
+        with survivor.client() as c:
+            fill(c)
+            expected = content(c)
+            c.send("CLUSTER", "SPLIT", 0)
+            time.sleep(delay_s)
+            for each in nodes:
+                each.kill()
+        recovered(survivor)
+        with survivor.client() as c:
+            equal(content(c), expected)
+            wait_for("it splits", lambda c=c: isinstance(c.ask("CLUSTER", "SPLIT", 1), int))
+        settled(survivor)
+
+
+@long
+@test(200)
+def large_ones_split_and_idle_ones_merge_by_themselves():
+    server = Server(partitions=1, partition_max_bytes="1mb", rebalance_period=50, rebalance="no")
+    with server.client() as c:
+        c.pipeline([("SET", f"k{i}", "x" * 100) for i in range(20_000)])
+        time.sleep(0.2)
+        equal(shape(server), WHOLE)
+        c("CONFIG", "SET", "rebalance", "yes")
+        wait_for("all are small", lambda: max(row["bytes"] for row in places(server)) <= 1 << 20)
+        equal(c("DBSIZE"), 20_000)
+        c("FLUSHALL")
+        c("CONFIG", "SET", "partition-max-bytes", "100mb")
+        wait_for("it is one again", lambda: shape(server) == WHOLE, 100)
+
+
+@test
+def the_hottest_key_is_named():
+    server = Server(rebalance_period=200)
+    with server.client() as c, server.client() as writer, working(lambda: writer.pipeline([("INCR", "hot"), ("GET", random.random())] * 200)):
+        row = wait_for("it is found", lambda: (row := places(server)[0])["hot-key"] and 35 <= row["hot-key-percent"] <= 65 and row)
+        equal((row["hot-key"], row["hot-slot"]), (b"hot", c("CLUSTER", "KEYSLOT", "hot")))
+        c("ACL", "SETUSER", "other", "on", "nopass", "~other:*", "+@all")
+        with server.client(user="other", password="x", resp=3) as other:
+            equal(other("CLUSTER", "PARTITIONS")[0][b"hot-key"], None)
+
+
+if __name__ == "__main__":
+    main()

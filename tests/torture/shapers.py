@@ -1,0 +1,31 @@
+"""Splits, merges and moves partitions to other cores all the time, and counts how often that is done."""
+
+import contextlib
+import random
+import threading
+
+from resp import Client, Closed, ReplyError
+from shapes import reshape
+
+PAUSE_S = 0.4
+
+
+class Shapers:
+    def __init__(self, addresses: list[tuple[str, int]], seed: str):
+        self.addresses = addresses
+        self.random = random.Random(seed)
+        self.count = 0
+        self.stop = threading.Event()
+        self.thread = threading.Thread(target=self.run, daemon=True)
+        self.thread.start()
+
+    def run(self) -> None:
+        while not self.stop.wait(PAUSE_S):
+            host, port = self.random.choice(self.addresses)
+            with contextlib.suppress(OSError, Closed, ReplyError), Client(port, host=host, resp=3, timeout=2) as c:
+                self.count += not isinstance(reshape(c, self.random), ReplyError)
+
+    def end(self) -> int:
+        self.stop.set()
+        self.thread.join()
+        return self.count

@@ -1,0 +1,95 @@
+#include "cluster/shape_policy.h"
+
+#include <doctest/doctest.h>
+
+#include <algorithm>
+
+namespace holdfast::cluster {
+namespace {
+
+using WishKind = ShapePolicy::Wish::Kind;
+
+// A node whose cores are all busy, and whose slots are all asked for alike.
+class EvenlyBusyNode {
+ public:
+  explicit EvenlyBusyNode(uint32_t cores) {
+    now.turn_ns.resize(cores);
+    now.partitions.push_back({.slots = {0, kSlots - 1}, .leads = true});
+  }
+
+  std::optional<ShapePolicy::Wish> Pass(uint32_t hot_slot_percent = 0, uint32_t over_slots = 0) {
+    now.at_ms += 10'000;
+    for (uint64_t& ns : now.turn_ns) ns += 9'000'000'000;
+    for (PartitionFigures& one : now.partitions) {
+      one.ns += uint64_t{one.slots.size()} * 300'000;
+      one.heat.sampled = 1000;
+      one.heat.middle_slot = static_cast<uint16_t>((one.slots.first + one.slots.last + 1) / 2);
+      one.heat.of_hot_slot = one.heat.of_hot_key = hot_slot_percent;
+      one.heat.over_slots = over_slots;
+    }
+    return policy_.EndPeriod(now);
+  }
+  // The new one goes to the next free core.
+  void Split(const ShapePolicy::Wish& wish) {
+    const auto old = std::ranges::find(now.partitions, wish.number, &PartitionFigures::number);
+    const auto count = static_cast<uint32_t>(now.partitions.size());
+    const PartitionFigures upper{2 * count, count, {wish.slot, old->slots.last}, count, true};
+    *old = {2 * count + 1,
+            old->number,
+            {old->slots.first, static_cast<uint16_t>(wish.slot - 1)},
+            old->core,
+            true};
+    now.partitions.insert(old + 1, upper);
+  }
+
+  NodeFigures now;
+
+ private:
+  ShapePolicy policy_;
+};
+
+TEST_CASE("a busy partition is split until each core has one, within half an hour") {
+  EvenlyBusyNode node(4);
+  for (int period = 1; period <= 1000; ++period) {
+    const auto wish = node.Pass();
+    if (!wish.has_value()) continue;
+    REQUIRE(wish->kind == WishKind::kSplit);
+    REQUIRE((period >= 3 && period < 180));
+    node.Split(*wish);
+  }
+  REQUIRE(node.now.partitions.size() == 4);
+  for (const PartitionFigures& one : node.now.partitions) CHECK(one.slots.size() == kSlots / 4);
+}
+
+TEST_CASE("one hot key is told of once, and splits nothing") {
+  EvenlyBusyNode node(4);
+  int told = 0;
+  for (int period = 0; period < 100; ++period) {
+    const auto wish = node.Pass(/*hot_slot_percent=*/90);
+    if (!wish.has_value()) continue;
+    CHECK((wish->kind == WishKind::kTell && wish->why.find("one key") != std::string::npos));
+    ++told;
+  }
+  CHECK(told == 1);
+}
+
+TEST_CASE("nor is a partition split whose requests combine keys, or that has the only core") {
+  EvenlyBusyNode combining(4);
+  EvenlyBusyNode small(1);
+  for (int period = 0; period < 100; ++period) {
+    CHECK_FALSE(combining.Pass(0, /*over_slots=*/30).has_value());
+    CHECK_FALSE(small.Pass().has_value());
+  }
+}
+
+TEST_CASE("of two busy partitions on one core, the second goes to another one") {
+  EvenlyBusyNode node(2);
+  node.now.partitions = {{0, 0, {0, 8191}, 0, true}, {1, 1, {8192, kSlots - 1}, 0, true}};
+  std::optional<ShapePolicy::Wish> wish;
+  for (uint64_t period = 0; period < ShapePolicy::kBusyPeriods; ++period) wish = node.Pass();
+  REQUIRE(wish.has_value());
+  CHECK((wish->kind == WishKind::kOtherCore && wish->number == 1));
+}
+
+}  // namespace
+}  // namespace holdfast::cluster
