@@ -160,10 +160,16 @@ dir: ./data
 # differ at every start. (threads; 0 to 1024)
 cores: 0
 
-# Into how many parts the slots are divided. Fixed when the data directory is created: another
-# number later is refused at the start. 0: as many as the directory or the cluster has; in a new one
-# as many as cores, but one for two cores and 16 at most. (0 to 1024)
+# Into how many parts the slots of a new data directory are divided; they split and merge by
+# themselves later. Another number at a later start is refused. 0: the one that the directory or the
+# cluster began with; in a new one as many as cores, but one for two cores and 16 at most. (0 to
+# 1024)
 partitions: 0
+
+# A partition with more is split, and idle neighbours that have less than a quarter of it together
+# are merged, if rebalance is on. 0: no size splits a partition. (bytes; CONFIG SET, for the whole
+# cluster)
+partition-max-bytes: 1gb
 
 # When a write is acknowledged: fsync: once it is on disk; os: once the operating system has it, so
 # that a power loss loses the last writes. A node of a cluster always does as with fsync.
@@ -312,13 +318,14 @@ replace-after: 600
 # the memory and the disk for that. (bytes; CONFIG SET, for the whole cluster)
 borrow-max-bytes: 1gb
 
-# Whether partitions and their leaders move by themselves: apart until each node has its share, and
-# together where requests use them together. no: only nodes that are gone are replaced. (CONFIG SET,
-# for the whole cluster)
+# Whether partitions split, merge and move by themselves, and their leaders: apart until each node
+# and core has its share, and together where requests use them together. no: only nodes that are
+# gone are replaced. (CONFIG SET, for the whole cluster)
 rebalance: yes
 
-# How often a node measures its load. Leaders move by the mean of 30 periods, and a copy that was
-# borrowed stays for 6. (milliseconds; 50 to 3600000; CONFIG SET, for the whole cluster)
+# How often a node measures its load. Leaders move by the mean of 30 periods, a partition is split
+# after 3 busy ones and merged after 360 idle ones, and a copy that was borrowed stays for 6.
+# (milliseconds; 50 to 3600000; CONFIG SET, for the whole cluster)
 rebalance-period: 10000
 
 # How a node makes sure that a read sees every write acknowledged before it: quorum: a majority

@@ -273,6 +273,11 @@ def a_cluster_and_its_last_hour():
         log_in(browser, leader)
         text = shown(browser, "#nodes", "this one")
         equal(text.count("connected"), 2)
+        with leader.client() as c:
+            equal(c("CLUSTER", "SPLIT", 0, 4096), 2)
+        shown(browser, "#partitions", "4096 – 16383")
+        boxes = "return [...document.querySelectorAll('#partitions .band span')].map((box) => `${box.className} ${box.style.width}`).sort()"
+        equal(browser.run(boxes), ["follows 25%"] * 2 + ["follows 75%"] * 2 + ["leads 25%", "leads 75%"])
         others(nodes, leader)[0].kill()
         shown(browser, "#nodes", "can’t be reached")
         wait_for("the first figures", lambda: "Slowest of a hundred" in browser.text("#load"), 60)
