@@ -396,8 +396,11 @@ class Donors {
       }
       for (const GroupState& group : summary.value().groups) {
         const auto own = std::ranges::find(node->groups, group.id, &GroupState::id);
-        if (own == node->groups.end() && !node->recovering &&
-            summary.value().shape_version > node->shape_version) {
+        const auto is_ancestor = [&group](const GroupState& one) {
+          return !one.is_meta && one.id < group.id && one.slots.Has(group.slots.first);
+        };
+        if (!group.is_meta && group.last.index > 0 &&
+            std::ranges::any_of(node->groups, is_ancestor)) {
           return Status::InvalidArgument("the node of " + directory +
                                          " knows of later splits or merges: recover that one, "
                                          "and name this one by --with");

@@ -4,13 +4,15 @@
 #include <utility>
 
 #include "base/log.h"
+#include "config/descriptors.h"
 #include "request/errors.h"
 
 namespace holdfast::cluster {
 namespace {
 
 constexpr uint64_t kBusyTickMs = 10;
-constexpr uint64_t kIdleTickMs = 100;
+constexpr uint64_t kOpenTickMs = 100;  // while a change isn't closed
+constexpr uint64_t kIdleTickMs = 500;
 // For so long a client waits: a merge may have to copy a partition to other nodes first.
 constexpr int64_t kJobMs = 30'000;
 constexpr size_t kMostJobs = 64;
@@ -112,8 +114,9 @@ void Reshaper::Tick() {
   if (NowMs() - period_ms_ >= core_->config().rebalance_period_ms) EndPeriod();
   const bool is_busy =
       !jobs_.empty() || !std::ranges::all_of(shape_.changes, &Shape::Change::is_done);
+  const uint64_t ms = is_busy ? kBusyTickMs : shape_.changes.empty() ? kIdleTickMs : kOpenTickMs;
   const auto period_ms = static_cast<uint64_t>(core_->config().rebalance_period_ms);
-  timer_.Start(is_busy ? kBusyTickMs : std::min(kIdleTickMs, period_ms), 0, [this] { TickSoon(); });
+  timer_.Start(std::min(ms, period_ms), 0, [this] { TickSoon(); });
 }
 
 // Of nodes that write the same version, the first one wins. The others begin anew from that.
@@ -165,8 +168,10 @@ bool Reshaper::Advance(Job* job, Shape* next) {
   }
   if (NowMs() >= job->until_ms) {
     if (!job->tried.has_value()) return end(cannot("TRYAGAIN", job->obstacle));
-    return end(fmt::format("INDOUBT partition {} isn't {} yet, and may be when all have leaders",
-                           job->number, job->verb));
+    return end(
+        fmt::format("INDOUBT partition {} isn't {} yet: it has no leader, or runs a long script. "
+                    "CLUSTER PARTITIONS tells the outcome",
+                    job->number, job->verb));
   }
   const bool may_write = *next == shape_ && writer_.pending() == 0 && written_ <= shape_.version;
   if (!may_write || (job->tried.has_value() && shape_.version >= job->version)) return true;
@@ -178,7 +183,15 @@ bool Reshaper::Advance(Job* job, Shape* next) {
   }
   job->obstacle = "an earlier split or merge of it is under way";
   if (shape_.PlannedFor(share->id) != nullptr) return true;
-  const Result<uint32_t> planned = job->plan(*share, next);
+  const std::string_view busy = engine_->map().Get(share->id).standing->why_busy();
+  if (!busy.empty()) return end(cannot("TRYAGAIN", "a script keeps it busy"));
+  Result<uint32_t> planned = job->plan(*share, next);
+  if (planned.ok() && next->AllGroups().size() >= engine::MostStores(core_->config())) {
+    *next = shape_;
+    const std::string why = "the limit of open files (ulimit -n) has no room for more stores";
+    planned = shape_.changes.empty() ? Status::NoSpace(why + ": raise it on all nodes")
+                                     : Status::NotFound(why + " before old ones are deleted");
+  }
   job->obstacle = planned.status().message();
   if (planned.status().code() == Code::kNotFound) return true;
   if (!planned.ok()) return end(cannot("ERR", job->obstacle));

@@ -53,6 +53,7 @@ void Reshaper::MindChanges(Shape* next) {
   std::erase_if(let_go_, [this](uint32_t id) { return shape_.FindChange(id) == nullptr; });
   for (const Shape::Change& change : shape_.changes) {
     const uint32_t id = change.succession.id();
+    successions_->TellFates(next->FindChange(id));
     if (!change.is_done) {
       successions_->HasSwitched(id) ? next->Finish(id) : Drive(change.succession, next);
       continue;

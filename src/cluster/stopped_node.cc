@@ -123,7 +123,6 @@ Result<NodeSummary> StoppedNode::Summarize() const {
   NodeSummary summary;
   summary.directory = directory_.path();
   summary.identity = directory_.identity();
-  summary.shape_version = shape_.version;
   const Result<bool> recovering = directory_.IsRecovering();
   RETURN_IF_ERROR(recovering.status());
   summary.recovering = recovering.value();
@@ -133,6 +132,7 @@ Result<NodeSummary> StoppedNode::Summarize() const {
     GroupState group;
     group.id = map_.groups()[p].id;
     group.partition = map_.groups()[p].number;
+    group.slots = map_.groups()[p].slots;
     group.is_meta = group.id == map_.meta().id;
     group.has_left = restored.left_at != 0;
     group.hard_state = restored.hard_state;

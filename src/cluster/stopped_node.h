@@ -20,6 +20,7 @@ namespace holdfast::cluster {
 struct GroupState {
   uint32_t id = 0;
   uint32_t partition = 0;  // its number
+  SlotRange slots;
   bool is_meta = false;
   bool has_left = false;  // the partition has moved to other nodes, and nothing of it is here
   raft::HardState hard_state;
@@ -35,7 +36,6 @@ struct GroupState {
 struct NodeSummary {
   std::string directory;
   storage::Identity identity;
-  uint64_t shape_version = 0;
   bool recovering = false;       // a recovery was begun and not ended
   bool awaits_founders = false;  // it serves nobody before other nodes of the new cluster have come
   std::vector<GroupState> groups;  // those of SlotMap::groups

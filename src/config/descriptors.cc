@@ -26,8 +26,7 @@ constexpr int64_t kPerHttp = 3;
 
 int64_t OwnDescriptors(const Config& config) {
   const int64_t cores = config.CoreCount();
-  const int64_t stores = int64_t{config.NewPartitions()} + 1;  // and the meta group's
-  return kForProcess + kPerCore * cores + kPerStore * stores +
+  return kForProcess + kPerCore * cores + kPerStore * static_cast<int64_t>(MostStores(config)) +
          static_cast<int64_t>(TableDescriptors()) +
          (config.http_port != 0 ? kPerHttp * static_cast<int64_t>(HttpConnections()) : 0) +
          (config.cluster_port != 0 ? kForPeers : 0);
@@ -48,6 +47,11 @@ int64_t DescriptorLimit() {
 
 size_t TableDescriptors() {
   return static_cast<size_t>(std::clamp<int64_t>(DescriptorLimit() / 8, 16, 1000));
+}
+
+size_t MostStores(const Config& config) {
+  const int64_t spare = std::min<int64_t>(DescriptorLimit() / 48, 1024);
+  return static_cast<size_t>(config.NewPartitions() + 1 + spare);  // and the meta group's
 }
 
 size_t HttpConnections() {

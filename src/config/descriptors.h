@@ -18,6 +18,8 @@ int64_t DescriptorLimit();
 
 // How many tables all stores together may keep open (storage/table_files.h). Any thread.
 size_t TableDescriptors();
+// How many groups may have a store: those of a new directory, and what splits may add.
+size_t MostStores(const Config& config);
 
 // How many connections the HTTP port may have, each of which takes three descriptors. Any thread.
 size_t HttpConnections();

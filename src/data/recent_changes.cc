@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "data/keyspace.h"
+#include "data/succession.h"
 
 namespace holdfast::data {
 
@@ -54,6 +55,36 @@ void RecentChanges::Reset(const Keyspace& keyspace) {
   SetMarks(keyspace.marks());
   for (auto& [id, state] : histories_) state.stored = state.standing.last;
   ahead_ms_ = keyspace.ahead_ms();
+  ++version_;
+}
+
+void RecentChanges::Inherit(const std::vector<const RecentChanges*>& ancestors,
+                            const SlotRange& slots) {
+  const std::lock_guard lock(mutex_);
+  for (auto& [id, state] : histories_) {
+    const History& history = state.standing.history;
+    Chunk all{kInheritedIndex, nullptr, {}};
+    uint64_t stored = 0;
+    for (const RecentChanges* const ancestor : ancestors) {
+      const std::optional<Standing> old = ancestor->Find(history.db, history.prefix);
+      const Found found = old.has_value() ? ancestor->After(old->history.id, 0, PTRDIFF_MAX)
+                                          : Found{state.stored, {}};
+      stored = std::max(stored, found.stored);
+      all.inherited.insert(all.inherited.end(), found.chunks.begin(), found.chunks.end());
+    }
+    if (!history.has_past() || stored >= state.stored) continue;
+    for (const auto& chunk : all.inherited) {
+      all.inherited_bytes += chunk->bytes();
+      for (const Change& change : chunk->changes) {
+        if (change.revision > stored && slots.Has(KeySlot(change.name)))
+          all.changes.push_back(change);
+      }
+    }
+    std::ranges::stable_sort(all.changes, {}, &Change::revision);
+    state.stored = stored;
+    if (!all.changes.empty()) state.chunks.push_back(std::make_shared<const Chunk>(std::move(all)));
+  }
+  Count();
   ++version_;
 }
 

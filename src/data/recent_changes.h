@@ -17,6 +17,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/hash.h"
 #include "base/shared_bytes.h"
 #include "data/change.h"
 #include "data/history.h"
@@ -32,8 +33,14 @@ class RecentChanges {
     uint64_t index = 0;
     SharedBytes payload;          // that the changes point into
     std::vector<Change> changes;  // at least one
+    // Of an heir's first one, instead of a payload: its ancestors' chunks, and what they hold.
+    std::vector<std::shared_ptr<const Chunk>> inherited = {};
+    size_t inherited_bytes = 0;
 
-    size_t bytes() const { return payload->size() + changes.size() * sizeof(Change); }
+    size_t bytes() const {
+      return (payload == nullptr ? inherited_bytes : payload->size()) +
+             changes.size() * sizeof(Change);
+    }
   };
   using Chunks = std::vector<std::shared_ptr<const Chunk>>;
 
@@ -52,6 +59,9 @@ class RecentChanges {
   // ---- The partition's thread.
   // Begins anew, with a keyspace that was just loaded from the store.
   void Reset(const Keyspace& keyspace);
+  // For an heir, behind Reset: the ancestors' last changes in these slots. So readers that keep up
+  // needn't wait for its store. REQUIRES: the ancestors' stores have all of theirs.
+  void Inherit(const std::vector<const RecentChanges*>& ancestors, const SlotRange& slots);
   // An entry comes into force. Whether it concerns histories.
   bool Take(uint64_t index, const SharedBytes& payload);
   // The store has all entries up to this one. Returns what isn't needed any more.

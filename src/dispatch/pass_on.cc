@@ -118,9 +118,12 @@ class StandIn final : public Client {
       bytes_.append(*value).append("\r\n");
     }
     const size_t before = started_;
-    while (!closing && !bytes_.empty() && parser_.Next(bytes_) == resp::ParseOutcome::kRequest) {
-      AnswerFirst(PeerReply::Bytes(bytes_.substr(0, parser_.consumed())));
-      bytes_.erase(0, parser_.consumed());
+    while (!closing && !bytes_.empty()) {
+      // A script runs alone, and may answer what no parser takes.
+      const bool has_more = started_ > 1 && parser_.Next(bytes_) == resp::ParseOutcome::kRequest;
+      const size_t size = has_more ? parser_.consumed() : bytes_.size();
+      AnswerFirst(PeerReply::Bytes(bytes_.substr(0, size)));
+      bytes_.erase(0, size);
     }
     FlushWhenOpen();
     if (started_ != before) core->ResumeLater(this);
@@ -136,9 +139,11 @@ class StandIn final : public Client {
 
  private:
   bool MayBegin() const {
-    const Routed& next = *requests_[started_];
-    return started_ == 0 || (next.request.type == PeerRequestType::kCommand && IsOfClient(next) &&
-                             !next.blocking && !RunsScript(*next.request.commands[0].command) &&
+    const auto is_plain = [](const Routed& routed) {
+      return routed.request.type == PeerRequestType::kCommand && IsOfClient(routed) &&
+             !routed.blocking && !RunsScript(*routed.request.commands[0].command);
+    };
+    return started_ == 0 || (is_plain(*requests_.front()) && is_plain(*requests_[started_]) &&
                              map_epoch == core->engine().map().epoch());
   }
 

@@ -62,7 +62,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     }
     const auto serves = [this](uint32_t id) { return home_->engine().map().Serves(id); };
     if (!std::ranges::all_of(request_.partitions, serves)) {
-      if (request_.of_peer.has_value()) return GiveBack();
+      if (request_.of_peer.has_value() && request_.may_block()) return GiveBack();
       // What the client has asked before is passed on to them as well.
       if (slot_ == 0 && client->replies.pending_requests() > 0) return WaitForOthers(client);
       TurnToHeirs();
@@ -430,7 +430,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   // Begins a Visit.
   bool IsWaiting() const {
     home_->VisitFor(cores_);
-    return std::ranges::any_of(partitions_, [this](Partition* partition) {
+    return std::ranges::any_of(Living(), [this](Partition* partition) {
       return partition->id() == timed_at_ && partition->waits().IsWaiting(WaitingPlace());
     });
   }
@@ -447,7 +447,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
 
   void LeaveLines() {
     home_->VisitFor(cores_);
-    for (Partition* const partition : partitions_) partition->waits().EndWait(WaitingPlace());
+    for (Partition* const partition : Living()) partition->waits().EndWait(WaitingPlace());
   }
 
   // The request will not run here.
@@ -462,13 +462,22 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     has_run_ = true;
     // It may run once more, if a leader is lost meanwhile.
     const bool unwatched = std::exchange(unwatched_, true);
-    for (Partition* const partition : partitions_) {
+    for (Partition* const partition : Living()) {
       if (in_line_) partition->waits().EndWait(WaitingPlace());
       if (unwatched) continue;
       for (const WatchedKey& key : request_.watched) {
         if (partition->Owns(KeySlot(key.key))) partition->Unwatch(key.db, key.key);
       }
     }
+  }
+
+  // Nothing tells it of the end of a partition in which it waits for no key.
+  absl::InlinedVector<Partition*, 8> Living() const {
+    absl::InlinedVector<Partition*, 8> living;
+    for (size_t i = 0; i < partitions_.size(); ++i) {
+      if (home_->engine().map().Find(request_.partitions[i])) living.push_back(partitions_[i]);
+    }
+    return living;
   }
 
   // Runs the commands, which the client's core has a partition for.

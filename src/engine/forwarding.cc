@@ -104,7 +104,8 @@ void Forwarding::GiveBack(uint32_t partition, BlockedRequest request) {
   routed->blocking = blocking;
   routed->reply = place;
   routed->sent_ms = NowMs();
-  routed->began_ms = routed->sent_ms - request.caller.waited_ms;
+  // Its place in the line doesn't depend on how long it takes between cores.
+  routed->began_ms = (blocking ? request.began_ms : routed->sent_ms) - request.caller.waited_ms;
   routed->deadline_ms = routed->sent_ms + RetryTimeoutMs();
   if (blocking) {
     router_.TakeBack(std::move(routed));
@@ -184,6 +185,8 @@ void Forwarding::RunFor(uint32_t home, std::unique_ptr<Routed> routed) {
   if (std::string why = WhyRevoked(request); !why.empty()) {
     return Return(home, std::move(routed), PeerReply::Error(why));
   }
+  if (routed->blocking && request.waited_ms > 0)
+    routed->request.waited_ms = NowMs() - routed->began_ms;
   RunRequest(partition, request, origin,
              [this, home, routed = std::move(routed)](PeerReply reply) mutable {
                Return(home, std::move(routed), std::move(reply));

@@ -407,6 +407,10 @@ Status Router::OnReply(uint64_t link, std::string_view bytes) {
   Lane& lane = lanes_.at(partition);
   // It was only waiting there, whatever was in doubt before.
   if (reply.outcome == PeerOutcome::kLostRead) routed->request.in_doubt = false;
+  const bool is_back = reply.outcome != PeerOutcome::kDone || reply.IsNotTogether();
+  if (is_back && routed->blocking && !routed->repeatable && !MayBeDone(*routed)) {
+    routed->unblocked = std::move(routed->unblocked_if_back);
+  }
   if (reply.outcome != PeerOutcome::kDone && !MayGoOn(routed.get(), reply.outcome)) {
     FinishInDoubt(std::move(routed));
   } else if (reply.outcome == PeerOutcome::kDone || routed->over()) {
@@ -587,8 +591,10 @@ bool Router::Unblock(uint32_t partition, const ReplyAddress& reply, bool with_er
     sent->unblocked = UnblockedReply(sent->request.protocol, with_error);
     return true;
   }
-  return sent != nullptr &&
-         SendCancel(*sent, with_error ? PeerCancelMode::kError : PeerCancelMode::kTimeout);
+  const PeerCancelMode mode = with_error ? PeerCancelMode::kError : PeerCancelMode::kTimeout;
+  if (sent == nullptr || !SendCancel(*sent, mode)) return false;
+  sent->unblocked_if_back = UnblockedReply(sent->request.protocol, with_error);
+  return true;
 }
 
 }  // namespace holdfast::engine

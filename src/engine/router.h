@@ -75,6 +75,8 @@ struct Routed {
   // Not empty: the answer, whatever comes. The client was unblocked while this request, which waits
   // for nothing, was outstanding for one that is going to.
   std::string unblocked;
+  // The same if it comes back unserved: the leader that was to unblock it may have had it no more.
+  std::string unblocked_if_back;
 
   // Its answer doesn't matter any more.
   bool over() const { return cancelled || !unblocked.empty(); }

@@ -87,6 +87,27 @@ bool Successions::HasSwitched(uint32_t change) const {
   return it != births_.end() && it->second.has_switched;
 }
 
+void Successions::TellFates(Shape::Change* change) const {
+  const auto it = births_.find(change->succession.id());
+  const bool has_seen =
+      it != births_.end() && it->second.has_switched && it->second.stage != Birth::Stage::kAwaited;
+  if (!has_seen || !change->fates.empty()) return;
+  for (const data::Share& ancestor : change->succession.ancestors) {
+    const txn::CommitBoard::Told told = engine_->board()->Tell(ancestor.id);
+    change->fates.emplace_back(told.committed, told.terms.Encode());
+  }
+}
+
+void Successions::HearFates(const Shape::Change& change) {
+  for (size_t i = 0; i < change.fates.size(); ++i) {
+    txn::CommitBoard::Told told{{}, change.fates[i].first};
+    const Status status = txn::TermHistory::Decode(change.fates[i].second, &told.terms);
+    if (!status.ok()) Fatal("the table of partitions is damaged: " + status.message());
+    engine_->board()->Hear(change.succession.ancestors.at(i).id, std::move(told));
+  }
+  core_->TellWaiting();
+}
+
 bool Successions::IsSettled() const {
   const auto awaits = [this](const data::Share& heir) {
     return engine_->map().Get(heir.id).standing->awaits_birth.load();
@@ -128,6 +149,7 @@ void Successions::Look() {
   bool is_busy = wanted_.version > shape_.version;
   for (const Shape::Change& change : shape_.changes) {
     Birth& birth = births_.at(change.succession.id());
+    if (!change.fates.empty() && !std::exchange(birth.has_fates, true)) HearFates(change);
     Advance(change.succession, &birth);
     if (!birth.has_switched && MaySwitch(change.succession, &birth)) {
       switches = birth.has_switched = true;
@@ -181,7 +203,7 @@ uint32_t Successions::ChooseCore(const Shape& shape, const data::Share& share,
 void Successions::Open() {
   if (HaveSameGroups(wanted_, shape_)) {
     shape_ = wanted_;
-    return;
+    return Wake();
   }
   Rows fresh;
   for (const data::Share& share : wanted_.AllGroups()) {

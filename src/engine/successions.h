@@ -43,6 +43,8 @@ class Successions {
   const Shape& shape() const { return shape_; }
   // Whether the heirs have the slots in this node's map.
   bool HasSwitched(uint32_t change) const;
+  // Gives a change its fates, if it has none and this node has seen the ancestors end.
+  void TellFates(Shape::Change* change) const;
   // Whether no heir in the map waits for something that this node's ancestors have.
   bool IsSettled() const;
   // Takes the cores of these groups into this thread's hands, until Core::EndVisitHere.
@@ -66,6 +68,7 @@ class Successions {
     enum class Stage : uint8_t { kAwaited, kDealing, kDealt, kCopying, kOver };
     Stage stage = Stage::kAwaited;
     bool has_switched = false;
+    bool has_fates = false;
     int64_t ended_ms = 0;  // when this node learned that the ancestors have; monotonic
     data::End end = {};
     std::vector<Partition::Estate> estates = {};  // of the heirs
@@ -88,6 +91,7 @@ class Successions {
   void Copied(uint32_t change);
   bool MaySwitch(const data::Succession& succession, Birth* birth) const;
   // ---- successions.cc
+  void HearFates(const Shape::Change& change);
   bool MayOpen() const;
   void Open();
   uint32_t ChooseCore(const Shape& shape, const data::Share& share, const Rows& fresh) const;

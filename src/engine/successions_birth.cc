@@ -110,6 +110,11 @@ void Successions::Bear(Core& there, const data::End& end, const data::Share& sha
   std::shared_ptr<storage::Store> store =
       there.persister().BeginInheriting(heir, end.succession.merges() ? nullptr : ancestors[0]);
   heir->Inherit(std::move(estate), raft::DecodeMembership(end.membership).value());
+  std::vector<const data::RecentChanges*> recents;
+  for (const data::Share& one : end.succession.ancestors) {
+    recents.push_back(&engine_->CoreOf(one.id).FindPartition(one.id)->histories().recent());
+  }
+  heir->histories().recent().Inherit(recents, share.slots());
   there.DeliverEarly(share.id);
   there.TellWaiting();
   there.WakeAt(1);

@@ -194,7 +194,8 @@ void WaitingRequests::GiveBlockedBack() {
       blocked_.Add(std::move(request));
       continue;
     }
-    request.caller.waited_ms += host_->clock().MonotonicMs() - request.began_ms;
+    const int64_t now_ms = host_->clock().MonotonicMs();
+    request.caller.waited_ms += now_ms - std::exchange(request.began_ms, now_ms);
     host_->GiveBack(partition_, std::move(request));
   }
 }

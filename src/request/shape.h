@@ -12,6 +12,7 @@
 #include <string>
 #include <string_view>
 #include <tuple>
+#include <utility>
 #include <vector>
 
 #include "base/status.h"
@@ -32,7 +33,12 @@ struct Shape {
     data::Succession succession;
     bool is_done = false;              // the ancestors have ended
     std::vector<uint64_t> nodes = {};  // that need them no more
-    static auto Fields(auto& self) { return std::tie(self.succession, self.is_done, self.nodes); }
+    // By ancestor: its last committed entry, and its terms (txn/term_history.h). A node that is
+    // behind has to know what became of its entries, also when all its members are gone.
+    std::vector<std::pair<uint64_t, std::string>> fates = {};
+    static auto Fields(auto& self) {
+      return std::tie(self.succession, self.is_done, self.nodes, self.fates);
+    }
     bool operator==(const Change&) const = default;
   };
 

@@ -52,9 +52,10 @@ SlotMap SlotMap::Of(const Shape& shape, absl::FunctionRef<Row(const data::Share&
   }
   groups.push_back(before.rows_.empty() ? Row{.id = shape.founded} : before.meta());
   std::vector<Row> idle;
-  for (const auto& [succession, is_done, nodes] : shape.changes) {
-    for (const data::Share& share : is_done ? succession.ancestors : succession.heirs) {
-      idle.push_back(make(share, is_done));
+  for (const Shape::Change& change : shape.changes) {
+    const data::Succession& succession = change.succession;
+    for (const data::Share& share : change.is_done ? succession.ancestors : succession.heirs) {
+      idle.push_back(make(share, change.is_done));
     }
   }
   SlotMap map = Make(std::move(groups), shape.next_id, shape.founded, idle).value();

@@ -98,12 +98,12 @@ std::string CompareNodes(const std::vector<NodeSummary>& nodes) {
       return text + "These nodes aren't of one cluster, so none of them is the newest.\n";
     }
   }
-  const NodeSummary& latest = *std::ranges::max_element(nodes, {}, &NodeSummary::shape_version);
   for (const NodeSummary& node : nodes) {
-    if (std::ranges::equal(node.groups, latest.groups, {}, &GroupState::id, &GroupState::id))
+    if (std::ranges::equal(node.groups, nodes[0].groups, {}, &GroupState::id, &GroupState::id))
       continue;
-    return text + "Not all have heard of the last splits and merges. Recover " + latest.directory +
-           ", which has, and name the others by --with.\n";
+    return text +
+           "Not all have heard of the last splits and merges. Try --recover of one, with the "
+           "others named by --with: it says when another one has to be taken.\n";
   }
   const std::vector<std::vector<size_t>> newest = cluster::NewestByGroup(nodes);
   for (size_t i = 0; i < nodes.size(); ++i) {

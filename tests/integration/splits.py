@@ -101,7 +101,10 @@ def those_who_wait_go_on_waiting():
         with server.client() as c:
             token = c("LOCK", B, "me", HOUR)
             both, one, stream = (blocks(server, *request) for request in [("BLPOP", A, D, 0), ("BLPOP", C, 0), ("XREAD", "BLOCK", 0, "STREAMS", "s", "$")])
-            in_turn = [blocks(server, "LOCK", B, f"next {i}", HOUR, "WAIT", HOUR) for i in range(3)]
+            in_turn = []
+            for i in range(3):
+                in_turn.append(blocks(server, "LOCK", B, f"next {i}", HOUR, "WAIT", HOUR))
+                time.sleep(0.2)  # a new line is ordered by how long each has waited, which nodes tell each other
             brief = blocks(server, "BLPOP", f"{{{A}}}x", f"{{{D}}}x", 0.7)
             ended = server.client()
             ended_id = ended("CLIENT", "ID")
@@ -121,6 +124,19 @@ def those_who_wait_go_on_waiting():
             for owner, waiter in zip(["me", "next 0", "next 1"], in_turn):
                 c("UNLOCK", B, owner)
                 assert waiter.read() > token
+
+
+@long
+@test(200)
+def one_may_wait_for_longer_than_anything_of_the_ancestor_stays():
+    server = Server(partitions=4, cores=4)
+    with server.client() as c:
+        waiter = blocks(server, "BLMOVE", A, D, "LEFT", "LEFT", 0)
+        c("CLUSTER", "SPLIT", 3)
+        settled(server)
+        time.sleep(63)
+        c("RPUSH", A, "x")
+        equal((waiter.read(), c("LRANGE", D, 0, -1)), (b"x", [b"x"]))
 
 
 @test
@@ -223,6 +239,12 @@ def under_load(servers: list[Server], changes: int, watches=True) -> None:
 
         return work
 
+    scripted, calls = servers[-1].client(resp=3), [0]
+
+    def scripts():
+        calls[0] += 1
+        equal(scripted("EVAL", "redis.call('incr', KEYS[1]) return redis.call('incr', ARGV[1])", 1, f"{{{A}}}s", f"{{{D}}}s"), calls[0])
+
     producer, consumer, taken = servers[0].client(), servers[-1].client(), [0]
 
     def queue():
@@ -231,7 +253,7 @@ def under_load(servers: list[Server], changes: int, watches=True) -> None:
         producer("RPUSH", random.choice((A, D)), taken[0])
         equal(int(consumer.read()[1]), taken[0])
 
-    with working(pipelines(0), pipelines(1), plain(0), plain(1), queue), servers[-1].client(resp=3) as c:
+    with working(pipelines(0), pipelines(1), plain(0), plain(1), queue, scripts), servers[-1].client(resp=3) as c:
         for _ in range(changes):
             reply = reshape(c, random)
             assert not isinstance(reply, ReplyError), reply
@@ -298,6 +320,29 @@ def a_node_that_was_away_catches_up():
         with each.client() as c:
             c("READONLY")
             equal(content(c), expected)
+
+
+@long
+@test(200)
+def a_node_catches_up_when_the_other_members_of_the_ancestor_are_gone():
+    old = ready(cluster(partitions=2))
+    away = others(old, leader_of(old))[0]
+    gone = others(old, away)
+    away.kill()
+    with gone[0].client() as c:
+        for i in range(10):
+            c("MSET", A, i, D, i)
+        c("CLUSTER", "SPLIT", 1)
+    new = [node(gone[0]) for _ in range(2)]
+    wait_for("they have arrived", lambda: members(new[1], 5))
+    with new[0].client() as c:
+        for count, each in zip((4, 3), gone):
+            c("CLUSTER", "REMOVENODE", node_id(each))
+            wait_for("it has left", lambda count=count: members(new[0], count))
+            each.kill()
+    away.start()
+    settled(away, *new)
+    equal([row["keys"] for row in places(away)], [row["keys"] for row in places(new[0])])
 
 
 @long

@@ -590,7 +590,7 @@ def damaged_and_newer_identity():
     good = path.read_bytes()
     # The format's number stands behind the magic. A newer one need not have our checksum.
     newer = bytearray(good)
-    newer[8] += 1
+    newer[8] = 3
     path.write_bytes(newer)
     says(refused_start(base(server.directory)), "newer")
     for bad in (good[:-1], b"", good[:20] + bytes([good[20] ^ 1]) + good[21:], b"X" * len(good)):

@@ -94,7 +94,7 @@ TEST_CASE("a manifest is read as it was written, and not otherwise") {
     }
   }
   std::string newer = EncodeManifest(manifest);
-  newer.replace(newer.find(" 1\n"), 3, " 2\n");
+  newer.replace(newer.find(" 1\n"), 3, " 3\n");
   CHECK(DecodeManifest(newer).status().code() == Code::kUnsupported);
 }
 

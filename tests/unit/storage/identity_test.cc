@@ -93,7 +93,7 @@ TEST_CASE("a newer format says so, whatever else it holds") {
   SimFileSystem fs;
   REQUIRE(OpenDataDirectory(&fs, "/data", 2).ok());
   std::string newer = fs.Contents("/data/identity").substr(0, 8);
-  AppendFixed32(&newer, 2);
+  AppendFixed32(&newer, 3);
   newer += "something else";
   fs.SetContents("/data/identity", newer);
   const auto directory = OpenDataDirectory(&fs, "/data", 2);
