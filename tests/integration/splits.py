@@ -11,7 +11,7 @@ from harness import Server, equal, long, main, scaled, temp_dir, test, wait_for,
 from nodes import cluster, leader_of, members, node, node_id, others, spread_leaders
 from placed import placed, places
 from redis_servers import content, fill
-from resp import Client, ReplyError
+from resp import Client, Push, ReplyError
 from shapes import open_changes, reshape, settled, shape
 from slots import key_of
 
@@ -173,8 +173,11 @@ def caches_and_feeds_miss_nothing():
             equal(feed("FEED", "START", "f", "h:", "AFTER", c.pipeline([("SET", "h:first", 1), ("GETREV", "h:first")])[1][1]), "OK")
             written = []
             for change in [("SPLIT", 0), ("SPLIT", 0), ("MERGE", 0), ("MOVE", 2), ("MERGE", 0)]:
-                cache("CLIENT", "TRACKING", "ON")
-                cache("GET", D)
+                # The last change may yet tell it to forget everything.
+                for request in [("CLIENT", "TRACKING", "ON"), ("GET", D)]:
+                    cache.send(*request)
+                    while isinstance(cache.read(), Push):
+                        pass
                 for _ in range(10):
                     written.append(f"h:{len(written)}".encode())
                     c("SET", written[-1], "v")
@@ -297,6 +300,7 @@ def a_kill_at_any_moment_loses_nothing():
     settled(server)
 
 
+@long
 @test
 def a_node_that_was_away_catches_up():
     nodes = ready(cluster(partitions=1))
