@@ -317,6 +317,11 @@ constexpr InfoRow kRaft[] = {
        return uint64_t{cluster == nullptr ? replica::kProtocolMax
                                           : cluster->view(info.core).version};
      }},
+    {"partitions_placed",
+     [](const InfoContext& info) -> InfoValue {
+       const cluster::Cluster* cluster = info.services.cluster;
+       return Flag(cluster != nullptr && cluster->view(info.core).plans.has_places());
+     }},
     {"", RaftLines},
 };
 

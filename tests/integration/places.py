@@ -80,10 +80,10 @@ def a_node_that_comes_gets_its_share_and_one_that_leaves_gives_it_back():
     expected[0, b"count"] = (str(count[0]).encode(), -1)
     wait_for("three copies of each key", lambda: sum(map(stored_keys, nodes)) == 3 * len(expected))
     with nodes[3].client() as c:
-        equal(content(c), expected)
+        equal((content(c), c.info("raft")["partitions_placed"]), (expected, "1"))
         equal(c("CLUSTER", "REMOVENODE", node_id(nodes[0])), "OK")
         wait_for("the others have everything", lambda: members(nodes[3], 3) and rests(nodes[1:], 3, [8] * 3))
-        wait_for("nothing is planned", lambda: places(nodes[3])[0]["bytes"] is None and voters(nodes[3], 3))
+        wait_for("nothing is planned", lambda: c.info("raft")["partitions_placed"] == "0" and voters(nodes[3], 3))
         equal(content(c), expected)
 
 
@@ -246,6 +246,15 @@ def waiting_clients_locks_and_receipts_move_along():
         equal((waiter.read()[1], reader.read()[0][1]), (b"job", [[b"2-1", [b"new", b"1"]]]))
 
 
+def hears_no_more(c) -> bool:
+    """Whether nothing comes for a while. Only word to forget everything may come."""
+    try:
+        equal(c.read(0.5), Push([b"invalidate", None]))
+    except TimeoutError:
+        return True
+    return False
+
+
 @test
 def caches_hear_of_partitions_that_their_node_lacks():
     nodes = placed()
@@ -254,6 +263,8 @@ def caches_hear_of_partitions_that_their_node_lacks():
     with outside.client(resp=3) as c, outside.client(resp=3) as quiet, outside.client() as near:
         c("CLIENT", "TRACKING", "ON")
         quiet("CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", A, "NOLOOP")
+        for each in (c, quiet):
+            wait_for("the last move has emptied the caches", lambda each=each: hears_no_more(each))
         for i in range(5):
             c("GET", A)
             assert c.is_silent(0.1)
