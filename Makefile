@@ -48,7 +48,7 @@ endif
 CCACHE := $(shell command -v ccache 2>/dev/null)
 LINKER := $(if $(shell command -v ld.lld 2>/dev/null),-fuse-ld=lld,$(if $(shell command -v ld.gold 2>/dev/null),-fuse-ld=gold))
 
-PACKAGES := libuv liburing hiredis libssl libcrypto zlib lua5.1 libxxhash yaml-cpp spdlog fmt cpp-httplib absl_flat_hash_map absl_flat_hash_set \
+PACKAGES := libuv liburing hiredis libssl libcrypto zlib lua5.1 libxxhash yaml-cpp spdlog fmt cpp-httplib libnghttp2 protobuf absl_flat_hash_map absl_flat_hash_set \
             absl_node_hash_map absl_inlined_vector absl_strings
 # Lua is linked statically, so that src/script/string_hash.cc can take the place of one of its functions.
 PACKAGE_LIBS := $(patsubst -llua5.1,-l:liblua5.1.a -Xlinker --wrap=luaS_newlstr,$(shell pkg-config --libs $(PACKAGES) 2>/dev/null))
@@ -65,14 +65,15 @@ WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wnon-virtual-dtor -Werror
 # g++ 12 warns of impossible overlaps inside `"text" + std::string` (gcc bug 105651).
 NOT_WARNED := $(if $(findstring g++,$(COMPILER:clang%=)),-Wno-restrict)
 # cpp-httplib's classes have other members without its own flags.
-CPPFLAGS := -Isrc -iquote . -DSPDLOG_COMPILED_LIB -DSPDLOG_FMT_EXTERNAL \
+GENERATED := $(BUILD)/generated
+CPPFLAGS := -Isrc -iquote . -isystem $(GENERATED) -DSPDLOG_COMPILED_LIB -DSPDLOG_FMT_EXTERNAL \
             $(shell pkg-config --cflags-only-other cpp-httplib 2>/dev/null)
 # Line tables: enough for a backtrace and a profile, and a fifth less time to build.
 DEBUG_FLAGS ?= -g1
 CXXFLAGS := -std=c++20 $(OPTIMIZE) $(DEBUG_FLAGS) $(WARNINGS) $(NOT_WARNED) -pthread $(SANITIZE)
 LDFLAGS := $(LINKER) -pthread $(SANITIZE)
 # A sanitizer brings its own allocator.
-LIBS := -lleveldb $(PACKAGE_LIBS) $(if $(filter release,$(MODE)),-ljemalloc)
+LIBS := -lleveldb -lhttp_parser $(PACKAGE_LIBS) $(if $(filter release,$(MODE)),-ljemalloc)
 
 # --- Sources and objects -----------------------------------------------------------------------
 
@@ -125,6 +126,7 @@ headers_first = cat $(1)/*.h $(1)/*.cc 2>/dev/null | sed -n '/^\#include "[a-z]*
 batch_rest = $(filter-out $(wordlist 1,$(BATCH),$(2)),$(2))
 make_batches = $(if $(2),$(eval $(call batch,$(1),$(wordlist 1,$(BATCH),$(2))))$(call make_batches,$(1),$(batch_rest)))
 $(foreach layer,$(LAYERS),$(call make_batches,src/$(layer),$(filter-out $(TWINS),$(filter src/$(layer)/%,$(SOURCES)))))
+BATCHES_src/etcd += $(O)/obj/etcd.pb.o
 SERVER_OBJECTS := $(foreach layer,$(LAYERS),$(BATCHES_src/$(layer)))
 UNIT_FOLDERS := $(patsubst %/,%,$(wildcard tests/unit/*/))
 $(foreach folder,$(UNIT_FOLDERS),$(call make_batches,$(folder),$(filter $(folder)/%,$(UNIT_SOURCES))))
@@ -200,6 +202,18 @@ $(O)/obj/%.o: %.cc $(O)/flags.txt | $(O)/tools.txt
 $(O)/batch/%.o: $(O)/batch/%.cc $(O)/flags.txt | $(O)/tools.txt
 	$(compile)
 $(O)/batch/tests/unit/%.o: private CXXFLAGS += $(OPTIMIZE_UNIT)
+
+# The classes of etcd's messages.
+MESSAGES := $(GENERATED)/etcd/etcd.pb.h
+$(MESSAGES): src/etcd/etcd.proto | $(O)/tools.txt
+	@mkdir -p $(@D)
+	@echo "protoc $<"
+	@protoc -Isrc --cpp_out=$(GENERATED) $<
+$(O)/obj/etcd.pb.o: $(O)/flags.txt
+	@mkdir -p $(@D)
+	@echo "c++  $(MESSAGES:.h=.cc)"
+	@$(CCACHE) $(COMPILER) $(CPPFLAGS) $(CXXFLAGS) -w -c -o $@ $(MESSAGES:.h=.cc)
+$(BATCHES_src/etcd) $(BATCHES_src/tools) $(BATCHES_tests/unit/etcd): $(MESSAGES)
 
 # src/http/console.cc has them in it.
 $(BATCHES_src/http): $(wildcard src/http/console/*)
@@ -305,6 +319,7 @@ bench: build $(O)/load
 bench-cluster: build $(O)/load
 	@deps/install.sh bench
 	tests/bench/cluster $(ARGS)
+	$(if $(ARGS),,tests/bench/etcd)
 
 # --- Running and installing --------------------------------------------------------------------
 
@@ -358,9 +373,9 @@ clean:
 	rm -rf $(BUILD)
 
 # For utils/lint and editors.
-print-flags:
+print-flags: $(MESSAGES)
 	@echo '$(CPPFLAGS) -std=c++20 $(WARNINGS) -pthread'
-batches: $(BATCHES:.o=.cc)
+batches: $(filter $(O)/batch/%,$(BATCHES:.o=.cc))
 
 help:
 	@echo 'make              build/holdfast'

@@ -60,6 +60,27 @@ http-max-body: 100mb
 # with 504. (seconds; 1 to 3600)
 http-timeout: 60
 
+# --- etcd ---
+
+# The TCP port for clients of etcd, at the addresses of bind; etcd's own is 2379. 0: none. (0 to
+# 65535)
+etcd-port: 0
+
+# Whether it speaks TLS, with the certificates and rules of tls-port.
+etcd-tls: no
+
+# The URL at which the list of members sends clients to this node, such as
+# https://node-1.example:2379. Empty: its address for clients, with etcd-port.
+etcd-announce: ""
+
+# Users who have another keyspace than etcd, as user=keyspace, separated by blanks. Each keyspace is
+# an etcd of its own, whose keys begin with {keyspace}: for Redis clients. Give all nodes the same.
+etcd-keyspaces: ""
+
+# The most compares, and the most operations of one list, in a transaction. (1 to 100000; CONFIG
+# SET)
+etcd-max-txn-ops: 128
+
 # --- Encryption ---
 
 # The TCP port for clients that speak TLS; 0: none. (0 to 65535; CONFIG SET)

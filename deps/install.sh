@@ -94,7 +94,7 @@ apt update
 apt install --no-install-recommends "${missing[@]}"
 
 # Nor should it start with the next boot, whichever init there is.
-for pair in redis-server:redis-server prometheus:prometheus etcd-server:etcd; do
+for pair in redis-server:redis-server prometheus:prometheus etcd-server:etcd patroni:patroni; do
   if [[ " ${missing[*]} " != *" ${pair%:*} "* ]]; then continue; fi
   "${as_root[@]}" update-rc.d "${pair#*:}" disable >/dev/null 2>&1 || true
   if command -v systemctl >/dev/null; then

@@ -150,6 +150,16 @@ int MergeSelectors(std::span<const std::string_view> rules, std::vector<std::str
 
 bool HasBlanks(std::string_view text) { return std::any_of(text.begin(), text.end(), IsBlank); }
 
+std::string QuoteWord(std::string word) {
+  if (word.find_first_of("\"')") == std::string::npos) return word;
+  std::string quoted = "\"";
+  for (const char c : word) {
+    if (c == '"' || c == '\\') quoted += '\\';
+    quoted += c;
+  }
+  return quoted + "\"";
+}
+
 std::string_view WhyBadUserName(std::string_view name) {
   // Unlike in Redis, since a forwarded request without a user's name may do everything.
   if (name.empty()) return "ERR Usernames can't be empty";

@@ -44,4 +44,7 @@ std::string HideSecret(std::string_view rule);
 std::string ReadAclFile(const CommandTable& table, std::string_view file, std::string_view text,
                         bool all_channels, std::vector<AclUser>* users);
 
+// A word of a selector's text, which is split like an inline request and ends with a parenthesis.
+std::string QuoteWord(std::string word);
+
 }  // namespace holdfast::engine

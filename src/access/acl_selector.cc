@@ -79,17 +79,6 @@ size_t FindAclCategory(std::string_view name) {
   return static_cast<size_t>(it - std::begin(kAclCategoryNames));
 }
 
-// A word of a selector's text, which is split like an inline request and ends with a parenthesis.
-std::string QuoteWord(std::string word) {
-  if (word.find_first_of("\"')") == std::string::npos) return word;
-  std::string quoted = "\"";
-  for (const char c : word) {
-    if (c == '"' || c == '\\') quoted += '\\';
-    quoted += c;
-  }
-  return quoted + "\"";
-}
-
 // Which rows each category has, by the commands' ids. Users are described by the thousand on a
 // loop, for which going through the table again and again takes too long.
 struct CategorySets {
@@ -171,6 +160,14 @@ AclFault AclSelector::Apply(const CommandTable& table, std::string_view rule) {
     rules_.clear();
   } else if (rule.starts_with('~') || rule.starts_with('%')) {
     return ApplyToKeys(rule);
+  } else if (constexpr std::string_view kForget = "forget~"; rule.starts_with(kForget)) {
+    if (all_keys_) return AclFault::kKeyAfterAll;
+    std::erase_if(keys_, [rule, kForget](const auto& one) {
+      return one.pattern == rule.substr(kForget.size());
+    });
+    key_positions_.clear();
+    for (const AclKeyPattern& one : keys_)
+      key_positions_.emplace(one.pattern, key_positions_.size());
   } else if (rule.starts_with('&')) {
     return ApplyToChannels(rule);
   } else if (rule.starts_with("+@") || rule.starts_with("-@")) {

@@ -97,6 +97,13 @@ bool AclUser::Accepts(std::string_view password) const {
 AclFault AclUser::Apply(const CommandTable& table, std::string_view rule, bool all_channels) {
   if (rule.empty() || ApplyFlag(rule, all_channels)) return AclFault::kNone;
   if (rule.starts_with("rate:") || rule.starts_with("bytes:")) return ApplyLimit(rule);
+  if (constexpr std::string_view kForget = "forget&"; rule.starts_with(kForget)) {
+    const std::vector<std::string> channels = {std::string(rule.substr(kForget.size()))};
+    const auto is_it = [&channels](const AclSelector& one) { return one.channels() == channels; };
+    selectors_.erase(std::remove_if(selectors_.begin() + 1, selectors_.end(), is_it),
+                     selectors_.end());
+    return AclFault::kNone;
+  }
   switch (rule.front()) {
     case '>':
     case '#':

@@ -99,19 +99,24 @@ std::string NodeLine(const ToldNode& node, raft::NodeId leader) {
 
 // ---- On the meta partition
 
-// CLUSTER ADDNODE id cluster-address [client-address [tls-port]]
+// CLUSTER ADDNODE id cluster-address [client-address [tls-port [etcd-url]]]
 void ClusterAddnode(ExecContext& ctx) {
   raft::NodeId id;
   if (!ParseNode(ctx, 2, &id)) return;
-  if (ctx.args.size() > 6) return ctx.ErrorArity();
+  if (ctx.args.size() > 7) return ctx.ErrorArity();
   NodeRecord wanted;
+  if (ctx.args.size() > 6) {
+    if (VersionOf(ctx) < cluster::kVersionWithEtcd) return ctx.Error(engine::kOldNodes);
+    wanted.etcd_url = ctx.args[6];
+    if (!IsPlain(wanted.etcd_url)) return ctx.Error("ERR Invalid URL for etcd");
+  }
   wanted.cluster_address = ctx.args[3];
   if (ctx.args.size() > 4) wanted.client_address = ctx.args[4];
   if (!IsPlain(wanted.cluster_address) || !IsPlain(wanted.client_address) ||
       wanted.cluster_address.rfind(':') == std::string::npos) {
     return ctx.Error("ERR Invalid node address: an address or name with a port is expected");
   }
-  if (ctx.args.size() > 5) {
+  if (ctx.args.size() > 5 && (ctx.args[5] != "0" || wanted.etcd_url.empty())) {
     uint64_t port;
     if (!ParseUint64(ctx.args[5], &port) || port == 0 || port > UINT16_MAX) {
       return ctx.Error("ERR Invalid port for TLS");

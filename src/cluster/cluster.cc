@@ -38,6 +38,12 @@ std::string Cluster::ClientAddress(const engine::Config& config) {
   return HostAndPort(config.bind.front(), config.port != 0 ? config.port : config.tls_port);
 }
 
+std::string Cluster::EtcdUrl(const engine::Config& config) {
+  if (config.etcd_port == 0) return {};
+  if (!config.etcd_announce.empty()) return config.etcd_announce;
+  return (config.etcd_tls ? "https://:" : "http://:") + std::to_string(config.etcd_port);
+}
+
 replica::Credentials Cluster::CredentialsOf(const engine::Config& config,
                                             const storage::Identity& identity,
                                             const net::TlsSlot* tls) {

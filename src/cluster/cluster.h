@@ -75,6 +75,7 @@ class Cluster final : private engine::CommitListener {
   // Where other nodes and clients reach this one.
   static std::string ClusterAddress(const engine::Config& config);
   static std::string ClientAddress(const engine::Config& config);
+  static std::string EtcdUrl(const engine::Config& config);  // see NodeRecord
   // What the node says about itself, and how it proves to belong to the cluster. `tls`: used when
   // links are encrypted.
   static replica::Credentials CredentialsOf(const engine::Config& config,

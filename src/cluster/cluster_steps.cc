@@ -277,6 +277,7 @@ NodeRecord Cluster::OwnRecord(const Side& side) const {
   if (side.view->version >= kVersionWithTlsPort && config.port != 0) {
     own.tls_port = static_cast<uint16_t>(config.tls_port);
   }
+  if (side.view->version >= kVersionWithEtcd) own.etcd_url = EtcdUrl(config);
   return own;
 }
 
@@ -297,7 +298,9 @@ void Cluster::KeepRecords(Side* side) {
   if (unknown || (own != nullptr && own->present() && *own != wanted)) {
     std::vector<std::string> call = {"CLUSTER", "ADDNODE", FormatId(node_), wanted.cluster_address,
                                      wanted.client_address};
-    if (wanted.tls_port != 0) call.push_back(std::to_string(wanted.tls_port));
+    const bool has_url = !wanted.etcd_url.empty();
+    if (wanted.tls_port != 0 || has_url) call.push_back(std::to_string(wanted.tls_port));
+    if (has_url) call.push_back(wanted.etcd_url);
     side->self->Call(std::move(call), LogRefusal);
     return;
   }

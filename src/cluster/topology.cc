@@ -42,6 +42,7 @@ ToldNode TellSelf(const engine::Client& client) {
   if (!announced.empty() && core.config().port != 0) {
     record.tls_port = static_cast<uint16_t>(core.config().tls_port);
   }
+  record.etcd_url = Cluster::EtcdUrl(core.config());
   ToldNode node = TellAddress(record, client.encrypted);
   node.id = core.engine().identity().node_id;
   node.cluster_port = "0";
@@ -61,9 +62,15 @@ ToldNode TellAddress(const NodeRecord& record, bool encrypted) {
   if (!address.ok()) return node;
   node.host = address.value().host;
   node.port = encrypted && record.tls_port != 0 ? record.tls_port : address.value().port;
-  if (!net::IsEveryAddress(node.host)) return node;
-  const Result<net::HostPort> cluster_address = net::SplitAddress(record.cluster_address);
-  if (cluster_address.ok()) node.host = cluster_address.value().host;
+  if (net::IsEveryAddress(node.host)) {
+    const Result<net::HostPort> cluster_address = net::SplitAddress(record.cluster_address);
+    if (cluster_address.ok()) node.host = cluster_address.value().host;
+  }
+  node.etcd_url = record.etcd_url;
+  if (const size_t gap = node.etcd_url.find("//:"); gap != std::string::npos) {
+    const bool v6 = node.host.find(':') != std::string::npos;
+    node.etcd_url.insert(gap + 2, v6 ? "[" + node.host + "]" : node.host);
+  }
   return node;
 }
 

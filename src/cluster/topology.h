@@ -28,6 +28,7 @@ struct ToldNode {
   std::string host;            // an address without brackets, or a name; empty: unknown
   uint16_t port = 0;           // the one that speaks TLS, if the client does; 0: unknown
   std::string cluster_port;    // "0": it has none
+  std::string etcd_url;        // empty: it has no etcd-port
   bool myself = false;         // the node that is asked
   bool connected = false;      // which can reach this one
   std::vector<SlotRange> led;  // slots of the partitions that it leads, as far as is known

@@ -13,6 +13,7 @@ namespace {
 constexpr std::string_view kFormat = "1";
 constexpr std::string_view kFormatWithReady = "2";
 constexpr std::string_view kFormatWithTlsPort = "2";
+constexpr std::string_view kFormatWithEtcd = "3";
 constexpr std::string_view kNone = "-";
 constexpr std::string_view kNodePrefix = "node/";
 constexpr std::string_view kPartitionPrefix = "partition/";
@@ -28,6 +29,17 @@ bool Split(std::string_view text, std::array<std::string_view, N>* words) {
     text.remove_prefix(i + 1 == N ? end : end + 1);
   }
   return (*words)[N - 1].find(' ') == std::string_view::npos;
+}
+
+std::string_view TakeLastWord(std::string_view* text) {
+  const size_t blank = text->rfind(' ');
+  if (blank == std::string_view::npos) return {};
+  return std::exchange(*text, text->substr(0, blank)).substr(blank + 1);
+}
+
+std::string_view FormatOf(const NodeRecord& record) {
+  if (!record.etcd_url.empty()) return kFormatWithEtcd;
+  return record.tls_port == 0 ? kFormat : kFormatWithTlsPort;
 }
 
 Status Damaged(std::string_view what) {
@@ -96,14 +108,15 @@ bool ParseNodeKey(std::string_view key, raft::NodeId* id) {
 bool IsPartitionKey(std::string_view key) { return key.starts_with(kPartitionPrefix); }
 
 std::string EncodeNode(const NodeRecord& record) {
-  std::string value(record.tls_port == 0 ? kFormat : kFormatWithTlsPort);
+  std::string value(FormatOf(record));
   value += ' ';
   value += NameOf(record.state);
   value += ' ';
   value += record.cluster_address;
   value += ' ';
   value += record.client_address.empty() ? kNone : std::string_view(record.client_address);
-  if (record.tls_port != 0) value += ' ' + std::to_string(record.tls_port);
+  if (FormatOf(record) != kFormat) value += ' ' + std::to_string(record.tls_port);
+  if (!record.etcd_url.empty()) value += ' ' + record.etcd_url;
   return value;
 }
 
@@ -120,19 +133,16 @@ std::string EncodeVersion(uint16_t version) {
 
 Status DecodeNode(std::string_view value, NodeRecord* record) {
   std::array<std::string_view, 4> words;
-  record->tls_port = 0;
-  if (value.starts_with(kFormatWithTlsPort)) {
-    const size_t last = value.rfind(' ');
-    uint64_t port;
-    if (last == std::string_view::npos || !ParseUint64(value.substr(last + 1), &port) ||
-        port == 0 || port > UINT16_MAX) {
-      return Damaged("node");
-    }
-    record->tls_port = static_cast<uint16_t>(port);
-    value = value.substr(0, last);
+  const bool has_url = value.starts_with(kFormatWithEtcd);
+  record->etcd_url = has_url ? TakeLastWord(&value) : std::string_view();
+  uint64_t port = 0;
+  if ((has_url || value.starts_with(kFormatWithTlsPort)) &&
+      (!ParseUint64(TakeLastWord(&value), &port) || (port == 0 && !has_url) || port > UINT16_MAX)) {
+    return Damaged("node");
   }
+  record->tls_port = static_cast<uint16_t>(port);
   if (!Split(value, &words)) return Damaged("node");
-  if (words[0] != (record->tls_port == 0 ? kFormat : kFormatWithTlsPort)) {
+  if (words[0] != FormatOf(*record)) {
     return Status::Unsupported("a node record of a newer format");
   }
   for (size_t i = 0; i < kStates.size(); ++i) {

@@ -7,6 +7,8 @@
 //   node/<id>         1 <state> <cluster address> <client address or ->
 //                     2 <state> <cluster address> <client address> <tls port>   from
 //                     kVersionWithTlsPort on, when clients have a port of their own for TLS
+//                     3 <state> <cluster address> <client address> <tls port or 0> <etcd url>
+//                     from kVersionWithEtcd on, with an etcd-port
 //   partition/<n>     1 <epoch> <voters> <learners>      ids separated by commas, - for none
 //                     2 <epoch> <voters> <learners> <ready>      from kVersionWithReady on
 //   version           1 <number>                         what all members can read
@@ -48,6 +50,7 @@ struct NodeRecord {
   std::string cluster_address;  // an address or name, with a port
   std::string client_address;   // empty: unknown
   uint16_t tls_port = 0;        // for clients that speak TLS; 0: client_address has the only one
+  std::string etcd_url = {};    // empty: it has no etcd-port. Without a host: that of the others
   bool operator==(const NodeRecord&) const = default;
 
   bool present() const { return state == NodeState::kJoining || state == NodeState::kMember; }
@@ -79,6 +82,8 @@ inline constexpr uint16_t kFirstVersion = 3;
 inline constexpr uint16_t kVersionWithReady = 4;
 // And nodes' records may have a port for TLS.
 inline constexpr uint16_t kVersionWithTlsPort = 4;
+// And a URL for clients of etcd.
+inline constexpr uint16_t kVersionWithEtcd = 5;
 
 std::string NodeKey(raft::NodeId id);
 std::string PartitionKey(uint32_t partition);

@@ -11,6 +11,7 @@ std::span<const engine::Command> AclRows();          // table_acl.cc
 std::span<const engine::Command> BackupRows();       // table_backup.cc
 std::span<const engine::Command> ClusterRows();      // table_cluster.cc
 std::span<const engine::Command> ConnectionRows();   // table_connection.cc
+std::span<const engine::Command> EtcdRows();         // table_etcd.cc
 std::span<const engine::Command> GeoRows();          // table_geo.cc
 std::span<const engine::Command> HashRows();         // table_hashes.cc
 std::span<const engine::Command> HistoryRows();      // table_history.cc

@@ -38,7 +38,7 @@ class JoinedTable final : public engine::CommandTable {
           GeoRows(),        StreamRows(),   HyperloglogRows(), KeyRows(),         HoldfastRows(),
           ConnectionRows(), ServerRows(),   ReplicationRows(), TransactionRows(), PubsubRows(),
           ScriptingRows(),  FunctionRows(), ClusterRows(),     SentinelRows(),    AclRows(),
-          BackupRows(),     HistoryRows()}) {
+          BackupRows(),     HistoryRows(),  EtcdRows()}) {
       for (const Command& row : rows) {
         // A row without any handler is a mistake.
         CHECK(row.data != nullptr || row.session != nullptr || !row.subcommands.empty());

@@ -134,6 +134,7 @@ constexpr Command kHistorySubcommands[] = {
 
 constexpr std::string_view kFeedHelp[] = {
     "START <id> <prefix> AFTER <revision> [FROM <name>] [TO <name>] [PREV] [NOVALUES]",
+    "      [WITHSESSION]",
     "    Push each change behind this revision to the connection, which has to speak RESP3.",
     "STOP <id>",
     "    End a feed of this connection.",
@@ -159,7 +160,7 @@ constexpr Command kFeedSubcommands[] = {
      .group = "history",
      .complexity = "O(1)",
      .summary = "Have the changes of a history pushed",
-     .syntax = "id prefix AFTER revision [FROM name] [TO name] [PREV] [NOVALUES]"},
+     .syntax = "id prefix AFTER revision [FROM name] [TO name] [PREV] [NOVALUES] [WITHSESSION]"},
     {.name = "stop",
      .arity = 3,
      .flags = kByItself | kFast,
@@ -185,7 +186,7 @@ constexpr Command kHistoryRows[] = {
      .complexity = "O(N) where N is the number of changes.",
      .summary = "Get the changes of a history behind a revision, or wait for the next one",
      .syntax = "prefix AFTER revision [FROM name] [TO name] [LIMIT count] [BLOCK milliseconds] "
-               "[PREV] [NOVALUES]"},
+               "[PREV] [NOVALUES] [WITHSESSION]"},
     {.name = "feed",
      .arity = -2,
      .since = "0.3.0",
@@ -217,8 +218,8 @@ constexpr Command kHistoryRows[] = {
      .complexity =
          "O(log(N)+M) where N is the number of its keys and M the number of those returned.",
      .summary = "Get the keys of a history in the order of their names, as they are or were",
-     .syntax = "prefix [FROM name] [TO name] [REVERSE] [LIMIT count] [NOVALUES | COUNT] [REV "
-               "revision | ASOF unix-time-milliseconds]"},
+     .syntax = "prefix [FROM name] [TO name] [REVERSE] [LIMIT count] [NOVALUES | COUNT] "
+               "[WITHSESSION] [REV revision | ASOF unix-time-milliseconds]"},
     {.name = "revision",
      .arity = -1,
      .flags = kReadonly | kFast,

@@ -8,6 +8,7 @@
 
 #include <array>
 #include <cstdint>
+#include <map>
 #include <span>
 #include <string>
 #include <string_view>
@@ -100,6 +101,13 @@ struct Config {
   int64_t http_timeout_s = 0;
   uint64_t http_max_body_bytes = 0;
   std::string http_hosts;  // separated by blanks
+
+  // etcd
+  int64_t etcd_port = 0;  // 0: none
+  bool etcd_tls = false;
+  std::string etcd_announce;                                       // a URL; empty: none
+  std::map<std::string, std::string, std::less<>> etcd_keyspaces;  // their names, by user
+  int64_t etcd_max_txn_ops = 0;
 
   // Encryption
   int64_t tls_port = 0;      // 0: none
@@ -236,7 +244,8 @@ struct Config {
   bool MayLack(const std::string& address) const;
   // Something of this node is encrypted.
   bool UsesTls() const {
-    return tls_port != 0 || tls_cluster || tls_replication || (http_port != 0 && http_tls);
+    return tls_port != 0 || tls_cluster || tls_replication || (http_port != 0 && http_tls) ||
+           (etcd_port != 0 && etcd_tls);
   }
   // `cores`, with 0 resolved.
   int64_t CoreCount() const;

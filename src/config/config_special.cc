@@ -1,5 +1,8 @@
 // The options that are read and shown by functions of their own.
+#include <absl/strings/ascii.h>
 #include <absl/strings/str_join.h>
+#include <absl/strings/str_split.h>
+#include <absl/strings/strip.h>
 
 #include <algorithm>
 #include <cstdio>
@@ -127,6 +130,45 @@ Status SetHttpBind(Config* config, std::string_view value) {
 }
 
 std::string GetHttpBind(const Config& config) { return absl::StrJoin(config.http_bind, " "); }
+
+Status SetEtcdAnnounce(Config* config, std::string_view text) {
+  absl::string_view address(text.data(), text.size());
+  const bool is_url =
+      (absl::ConsumePrefix(&address, "http://") || absl::ConsumePrefix(&address, "https://")) &&
+      net::SplitAddress(std::string(address)).ok();
+  if (!text.empty() && !is_url) {
+    return Status::InvalidArgument("a URL with a port is expected, such as http://10.0.0.1:2379");
+  }
+  config->etcd_announce = text;
+  return Status::Ok();
+}
+std::string GetEtcdAnnounce(const Config& config) { return config.etcd_announce; }
+
+Status SetEtcdKeyspaces(Config* config, std::string_view text) {
+  constexpr size_t kLongestName = 64;
+  const auto is_plain = [](char c) {
+    return absl::ascii_isalnum(c) || c == '-' || c == '_' || c == '.';
+  };
+  const std::vector<std::string> words = absl::StrSplit(std::string(text), ' ', absl::SkipEmpty());
+  decltype(config->etcd_keyspaces) keyspaces;
+  for (const std::string& word : words) {
+    const size_t sign = word.rfind('=');
+    const std::string name = sign == std::string::npos || sign == 0 ? "" : word.substr(sign + 1);
+    if (name.empty() || name.size() > kLongestName || !std::ranges::all_of(name, is_plain)) {
+      return Status::InvalidArgument(
+          "'" + word +
+          "' isn't user=keyspace, with up to 64 letters, digits, - _ and . behind the =");
+    }
+    if (!keyspaces.emplace(word.substr(0, sign), name).second) {
+      return Status::InvalidArgument("the user " + word.substr(0, sign) + " has two keyspaces");
+    }
+  }
+  config->etcd_keyspaces = std::move(keyspaces);
+  return Status::Ok();
+}
+std::string GetEtcdKeyspaces(const Config& config) {
+  return absl::StrJoin(config.etcd_keyspaces, " ", absl::PairFormatter("="));
+}
 
 // --- dir ----------------------------------------------------------------------------------------
 

@@ -34,6 +34,7 @@ std::string GetZero(const Config&) { return "0"; }
 
 constexpr std::string_view kNetwork = "Network";
 constexpr std::string_view kHttp = "HTTP";
+constexpr std::string_view kEtcd = "etcd";
 constexpr std::string_view kEncryption = "Encryption";
 constexpr std::string_view kAccess = "Access control";
 constexpr std::string_view kData = "Data and threads";
@@ -105,6 +106,27 @@ constexpr Option kOptions[] = {
      .meaning = "A request that takes longer to arrive is answered with status 408, and a command "
                 "that takes longer with 504.",
      .min = 1, .max = 3600, .field = &Config::http_timeout_s},
+
+    {.section = kEtcd, .name = "etcd-port", .type = OptionType::kInteger, .default_value = "0",
+     .meaning = "The TCP port for clients of etcd, at the addresses of bind; etcd's own is 2379. "
+                "0: none.",
+     .max = 65535, .field = &Config::etcd_port},
+    {.section = kEtcd, .name = "etcd-tls", .type = OptionType::kBool, .default_value = "no",
+     .meaning = "Whether it speaks TLS, with the certificates and rules of tls-port.",
+     .field = &Config::etcd_tls},
+    {.section = kEtcd, .name = "etcd-announce", .type = OptionType::kSpecial, .default_value = "",
+     .meaning = "The URL at which the list of members sends clients to this node, such as "
+                "https://node-1.example:2379. Empty: its address for clients, with etcd-port.",
+     .field = SpecialField{SetEtcdAnnounce, GetEtcdAnnounce}},
+    {.section = kEtcd, .name = "etcd-keyspaces", .type = OptionType::kSpecial, .default_value = "",
+     .meaning = "Users who have another keyspace than etcd, as user=keyspace, separated by blanks. "
+                "Each keyspace is an etcd of its own, whose keys begin with {keyspace}: for Redis "
+                "clients. Give all nodes the same.",
+     .flags = kList, .field = SpecialField{SetEtcdKeyspaces, GetEtcdKeyspaces}},
+    {.section = kEtcd, .name = "etcd-max-txn-ops", .type = OptionType::kInteger,
+     .default_value = "128",
+     .meaning = "The most compares, and the most operations of one list, in a transaction.",
+     .flags = kRuntime, .min = 1, .max = 100'000, .field = &Config::etcd_max_txn_ops},
 
     {.section = kEncryption, .name = "tls-port", .type = OptionType::kInteger,
      .default_value = "0",

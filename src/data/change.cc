@@ -25,6 +25,7 @@ void ChangeList::Add(const Effect& effect) {
   if (effect.kind == EffectKind::kPut) {
     change.version = effect.meta.version;
     change.created = effect.meta.created;
+    change.session = effect.meta.session();
     change.value = effect.value;
     change.record = effect.record;
   } else {

@@ -21,6 +21,7 @@ struct Change {
   uint64_t revision = 0;
   uint64_t created = 0;
   uint64_t previous = 0;  // see OfHistory
+  uint64_t session = 0;   // SessionId::number of the one that the key ends with; 0: none
   int64_t ms = 0;
   std::string_view name;
   std::string_view value;

@@ -137,6 +137,11 @@ Meta Keyspace::MetaOf(const Database& database, const Object* object) {
   return meta;
 }
 
+std::pair<uint64_t, uint16_t> Keyspace::PlaceOfSession(const Object& session) {
+  const SessionId id = SessionId::Of(session.key(), session.value(), session.created(), 1);
+  return {id.created(), id.slot};
+}
+
 void Keyspace::SetDeadline(Database* database, Object* object, const Meta& meta) {
   if (meta.expire_at_ms < 0) {
     if (object->heap_position != kInSession) DropDeadline(database, object);
@@ -151,8 +156,7 @@ void Keyspace::SetDeadline(Database* database, Object* object, const Meta& meta)
     LockValue lock;
     CHECK(DecodeLock(object->value(), &lock));
     leases_.Set(object, options_.clock->MonotonicMs() + static_cast<int64_t>(lock.lease_ms));
-    if (object->type() == ObjectType::kSession)
-      sessions_[{object->created(), KeySlot(object->key())}] = object;
+    if (object->type() == ObjectType::kSession) sessions_[PlaceOfSession(*object)] = object;
   } else if (meta.expire_at_ms != 0) {
     const bool is_fresh = object->heap_position == kNotInHeap;
     if (is_fresh && !object->may_be_evicted()) ++database->kept_expiries;
@@ -184,8 +188,7 @@ void Keyspace::DropDeadline(Database* database, Object* object) {
     database->sessions.Remove(object);
   } else if (HasLease(object->type())) {
     leases_.Remove(object);
-    if (object->type() == ObjectType::kSession)
-      sessions_.erase({object->created(), KeySlot(object->key())});
+    if (object->type() == ObjectType::kSession) sessions_.erase(PlaceOfSession(*object));
   } else {
     RemoveExpiry(database, object);
   }
@@ -260,9 +263,10 @@ Object* Keyspace::ApplyPut(Database* database, const Effect& effect, Object* exi
     SetDeadline(database, object, effect.meta);
     return object;
   }
-  if (existing->type() == effect.meta.type && existing->CanHoldMeta(effect.meta) &&
-      existing->CanHoldValue(effect.value.size()) && !MayShare(effect) &&
-      existing->in_history() == effect.meta.in_history) {
+  // A session's place in sessions_ depends on its value.
+  if (existing->type() == effect.meta.type && effect.meta.type != ObjectType::kSession &&
+      existing->CanHoldMeta(effect.meta) && existing->CanHoldValue(effect.value.size()) &&
+      !MayShare(effect) && existing->in_history() == effect.meta.in_history) {
     SetMeta(database, existing, effect.meta);
     if (existing->type() == ObjectType::kString) {
       database->sizes.Resize(existing->value_size(), effect.value.size());

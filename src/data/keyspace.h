@@ -242,6 +242,8 @@ class Keyspace {
     return it != sessions_.end() && it->first <= std::pair(created, slots.last) ? it->second
                                                                                 : nullptr;
   }
+  // All of them, by SessionId::created and slot.
+  const auto& sessions() const { return sessions_; }
   // The database whose table holds `object`, which is in the lease heap.
   Database* DatabaseOfLease(const Object* object) const;
 
@@ -285,6 +287,7 @@ class Keyspace {
   static Status CheckExpiries(const Object& object, std::string_view changes);
   Status CheckCopy(const Effect& effect, const Object* existing) const;
   void Swap(Database* database, const HashedKey& key, Object* old, Object* fresh);
+  static std::pair<uint64_t, uint16_t> PlaceOfSession(const Object& session);  // created(), slot
   void SetDeadline(Database* database, Object* object, const Meta& meta);
   // Takes note of when the next element expires: the collection's head says it. Does nothing for a
   // type whose elements don't.
@@ -304,7 +307,7 @@ class Keyspace {
   FarRecords far_;
   uint64_t released_revision_ = 0;
   DeadlineHeap leases_;
-  std::map<std::pair<uint64_t, uint16_t>, Object*> sessions_;  // by created revision and slot
+  std::map<std::pair<uint64_t, uint16_t>, Object*> sessions_;  // by PlaceOfSession
   uint64_t max_revision_ = 0;
   int64_t ahead_ms_ = 0;
   uint64_t cold_keys_ = 0;  // of all databases

@@ -76,6 +76,9 @@ struct Meta {
   int64_t expire_at_ms = 0;
   uint64_t fence = 0;                    // highest fencing token that has written the key; 0 = none
   uint16_t session_slot = kUnknownSlot;  // counts only with a session: SessionId::slot
+
+  // SessionId::number; 0: it ends with none.
+  uint64_t session() const { return expire_at_ms < 0 ? static_cast<uint64_t>(-expire_at_ms) : 0; }
 };
 
 inline constexpr uint32_t kNotInHeap = UINT32_MAX;

@@ -130,6 +130,7 @@ Status ParsePast(std::string_view record, Change* change) {
   }
   change->created = meta.created;
   change->version = meta.version;
+  change->session = meta.session();
   return Status::Ok();
 }
 

@@ -1,6 +1,7 @@
 #include "data/record.h"
 
 #include <algorithm>
+#include <charconv>
 #include <cstring>
 
 #include "base/bytes.h"
@@ -314,6 +315,14 @@ bool DecodeLock(std::string_view bytes, LockValue* lock) {
   if (!in.ReadVarint(&lock->lease_ms) || lock->lease_ms > kMaxLeaseMs) return false;
   lock->owner = in.rest();
   return true;
+}
+
+uint64_t ChosenNumberOf(std::string_view name, std::string_view value) {
+  LockValue lease;
+  if (!DecodeLock(value, &lease) || !name.ends_with(lease.owner)) return 0;
+  uint64_t number = 0;
+  std::from_chars(lease.owner.data(), lease.owner.data() + lease.owner.size(), number, 16);
+  return number <= INT64_MAX ? number : 0;
 }
 
 std::string EncodeSequence(const SequenceValue& sequence) {

@@ -181,6 +181,8 @@ struct LockValue {
 std::string EncodeLock(const LockValue& lock);
 // False for damaged bytes and for a lease above kMaxLeaseMs.
 [[nodiscard]] bool DecodeLock(std::string_view bytes, LockValue* lock);
+// Of the session with this key and value; 0 unless it has one (data/session_keys.h).
+uint64_t ChosenNumberOf(std::string_view name, std::string_view value);
 
 // The value of a sequence: the next number it gives out, the step between numbers, the last
 // number it may give out.

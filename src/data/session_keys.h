@@ -14,6 +14,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "data/object.h"
+#include "data/record.h"
 
 namespace holdfast::data {
 
@@ -23,6 +24,10 @@ namespace holdfast::data {
 // Keys of release 0.2.0, and those that are written beside its nodes, lack the slot. They tell in
 // which of the equal ranges it is that the keyspace began with (SlotMap::founded), so that each
 // partition with slots of that range has to be asked.
+//
+// A lease of etcd is a session whose number was chosen, so that each record of its keys has the
+// lease's id, also in the past. Its owner (LockValue) is that number in hexadecimal digits, and its
+// name ends with them. So no other session has it.
 struct SessionId {
   // A revision is below 2^53 (base/hlc.h), and there are at most 1024 of these ranges.
   static constexpr int kCreatedBits = 53;
@@ -33,12 +38,17 @@ struct SessionId {
   static SessionId Of(uint16_t slot, uint64_t created, uint32_t founded) {
     return {uint64_t{EqualRangeOf(slot, founded)} << kCreatedBits | created, slot};
   }
-  // REQUIRES: meta.expire_at_ms < 0.
-  static SessionId Of(const Meta& meta) {
-    return {static_cast<uint64_t>(-meta.expire_at_ms), meta.session_slot};
+  // Of the session with this key and value.
+  static SessionId Of(std::string_view name, std::string_view value, uint64_t created,
+                      uint32_t founded) {
+    const uint64_t chosen = ChosenNumberOf(name, value);
+    return chosen != 0 ? SessionId{chosen, KeySlot(name)} : Of(KeySlot(name), created, founded);
   }
+  // REQUIRES: meta.expire_at_ms < 0.
+  static SessionId Of(const Meta& meta) { return {meta.session(), meta.session_slot}; }
 
   explicit operator bool() const { return number != 0; }
+  // What no two sessions of a slot have in common.
   uint64_t created() const { return number & ((uint64_t{1} << kCreatedBits) - 1); }
   // Where its key is, or was.
   SlotRange Slots(uint32_t founded) const {

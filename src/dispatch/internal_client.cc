@@ -19,9 +19,9 @@ InternalClient::InternalClient(Core* the_core)
 
 InternalClient::~InternalClient() { core->RemoveClient(this); }
 
-void InternalClient::Call(const std::vector<std::string>& args,
+void InternalClient::Call(std::vector<std::string> args,
                           absl::AnyInvocable<void(const resp::Reply&)> done) {
-  calls_.push_back({args, std::move(done)});
+  calls_.push_back({std::move(args), std::move(done)});
   Run();
 }
 
@@ -35,6 +35,7 @@ void InternalClient::CallOn(uint32_t partition, const Command& command,
 
 void InternalClient::Run() {
   while (waiting == 0 && started_ < calls_.size()) {
+    if (heeds_load && core->Overloaded()) return core->WaitUntilCalm(this);
     const PendingCall& call = calls_[started_];
     const std::vector<std::string_view> args(call.args.begin(), call.args.end());
     if (call.command != nullptr && call.command->needs_every_partition &&
@@ -59,6 +60,10 @@ void InternalClient::Flush() {
   }
   while (!replies_.empty() && parser_.Next(replies_) == resp::ParseOutcome::kRequest) {
     replies_.erase(0, parser_.consumed());
+    if (parser_.reply().type == resp::ReplyType::kPush) {
+      on_push(parser_.reply());
+      continue;
+    }
     CHECK(started_ > 0);
     PendingCall call = std::move(calls_.front());
     calls_.pop_front();

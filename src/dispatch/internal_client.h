@@ -20,8 +20,7 @@ class InternalClient final : public Client {
   ~InternalClient() override;
 
   // Runs the command; `done` gets its reply, later or at once. Calls are answered in their order.
-  void Call(const std::vector<std::string>& args,
-            absl::AnyInvocable<void(const resp::Reply&)> done);
+  void Call(std::vector<std::string> args, absl::AnyInvocable<void(const resp::Reply&)> done);
   // The same with the command's data handler on this partition, whatever the command's route is; on
   // all together if the command needs them.
   void CallOn(uint32_t partition, const Command& command, std::vector<std::string> args,
@@ -29,13 +28,21 @@ class InternalClient final : public Client {
   // Calls without an answer yet.
   size_t pending() const { return calls_.size(); }
 
+  // It works for a client: its calls wait while the core is overloaded.
+  bool heeds_load = false;
+  // For one that has feeds. They rest while much is unread of what it has passed on.
+  absl::AnyInvocable<void(const resp::Reply&)> on_push;
+  absl::AnyInvocable<size_t() const> unread_bytes;
+
   // ---- Client
   void Flush() override;
   // Forgets the calls that have no answer yet. REQUIRES: the core ends.
   void Close(std::string_view) override;
   void Resume() override { Run(); }
   size_t input_bytes() const override { return 0; }
-  size_t output_bytes() const override { return replies.bytes() + replies_.size(); }
+  size_t output_bytes() const override {
+    return replies.bytes() + replies_.size() + (unread_bytes ? unread_bytes() : 0);
+  }
 
  private:
   struct PendingCall {

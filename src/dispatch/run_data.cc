@@ -33,8 +33,9 @@ namespace {
 bool ReadsAsFollower(const Client& client, const Command& command, uint32_t partition) {
   const Engine& engine = client.core->engine();
   return (client.readonly || client.core->config().reads == Reads::kLocal) && IsKeyRead(command) &&
-         partition != engine.map().meta().id && !engine.Leads(partition) &&
-         engine.HasCopy(partition) && client.replies.open_slots() == client.follower_slots.size();
+         !command.has(kInternal) && partition != engine.map().meta().id &&
+         !engine.Leads(partition) && engine.HasCopy(partition) &&
+         client.replies.open_slots() == client.follower_slots.size();
 }
 
 void ReadAsFollower(Client* client, const Command& command, Args args, uint32_t number) {

@@ -184,6 +184,18 @@ AclUserPtr AccessControl::Verify(const Client& client, std::string_view name,
   return nullptr;
 }
 
+void AccessControl::LogRefusal(const Client& client, std::string_view user,
+                               std::string_view object) {
+  ++core_->stats()->acl_denied_commands;
+  AclLogEntry entry;
+  entry.reason = "command";
+  entry.context = "toplevel";
+  entry.object = object;
+  entry.username = user;
+  entry.client = LineOf(client);
+  Log(std::move(entry));
+}
+
 bool AccessControl::Authenticate(Client* client, std::string_view name, std::string_view password,
                                  std::string_view command) {
   const AclUserPtr user = Verify(*client, name, password, command);

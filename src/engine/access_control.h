@@ -68,6 +68,8 @@ class AccessControl {
   // `client` asks by `command`.
   AclUserPtr Verify(const Client& client, std::string_view name, std::string_view password,
                     std::string_view command);
+  // Has ACL LOG show that the user was refused something that is no command.
+  void LogRefusal(const Client& client, std::string_view user, std::string_view object);
   // Whether the client has to log in first.
   bool MustAuthenticate(const Client& client) const;
   // Why the client may not run the request: the error that it gets; empty: it may. REQUIRES: the

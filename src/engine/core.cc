@@ -1,5 +1,7 @@
 #include "engine/core.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -78,6 +80,7 @@ Status Core::AddPartition(std::unique_ptr<Partition> partition, const raft::Grou
 }
 
 void Core::Run() {
+  thread_id_ = ::gettid();
   for (uint32_t i = 0; i < engine_->cores(); ++i) {
     outboxes_.push_back(std::make_unique<net::Outbox>(&engine_->core(i).mailbox_));
   }
@@ -198,14 +201,19 @@ void Core::EndUnwelcomeVisit() {
 void Core::FlushClients() {
   flushing_.swap(dirty_);
   gathers_sends_ = flushing_.size() > 1 && send_ring_ != nullptr;
-  for (const uint64_t id : flushing_) {
-    if (Client* client = FindClient(id)) {
+  for (size_t i = 0; i < flushing_.size(); ++i) {  // it may grow
+    if (Client* client = FindClient(flushing_[i])) {
       client->dirty = false;
       client->Flush();
     }
   }
   flushing_.clear();
   if (std::exchange(gathers_sends_, false)) send_ring_->Send(&loop_);
+}
+
+void Core::FlushBehindOthers(Client* client) {
+  if (flushing_.empty()) return client->MarkDirty();
+  if (!std::exchange(client->dirty, true)) flushing_.push_back(client->id);
 }
 
 void Core::FlushEarly(Client* client) {
@@ -235,7 +243,9 @@ void Core::Tick() {
   if (replicas_->NeedsTicks()) next = now_ms + 10;
   for (auto& partition : partitions()) {
     const raft::Membership& members = partition->replica()->group().membership();
-    engine_->map().Get(partition->id()).standing->NoteVoters(members.voters);
+    PartitionStanding& standing = *engine_->map().Get(partition->id()).standing;
+    standing.NoteVoters(members.voters);
+    standing.term.store(partition->replica()->group().term(), std::memory_order_relaxed);
     const int64_t wish = partition->Tick();
     if (wish != 0) next = std::min(next, std::max(wish, now_ms + 1));
   }

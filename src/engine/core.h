@@ -66,6 +66,8 @@ class Core final : private CoreLoop,
                       raft::Restored restored, std::unique_ptr<storage::Store> store);
   // Runs the loop until Stop. This core's thread.
   void Run();
+  // Of that thread, for the kernel.
+  int thread_id() const { return thread_id_; }
   // Whether clients may be served. If the node is alone, all partitions lead and have every entry
   // in memory; in a cluster, the loop runs. Any thread.
   bool ready() const { return ready_.load(std::memory_order_acquire); }
@@ -131,6 +133,8 @@ class Core final : private CoreLoop,
   const absl::flat_hash_map<uint64_t, Client*>& clients() const { return clients_; }
   // For Client::MarkDirty.
   void AddDirty(Client* client) { dirty_.push_back(client->id); }
+  // As Client::MarkDirty, but still in this turn when another client's Flush asks for it.
+  void FlushBehindOthers(Client* client);
   // Client::Resume is called before this turn ends, outside of whatever is running now.
   void ResumeLater(Client* client);
   // Whether reads on other cores may be answered before these end their turns. A node that is alone
@@ -294,6 +298,7 @@ class Core final : private CoreLoop,
   Pause pause_;
   std::map<uint64_t, uint64_t> paused_clients_;  // ids by Client::pause_ticket
   uint64_t last_pause_ticket_ = 0;
+  int thread_id_ = 0;
   net::Timer tick_;
   int64_t tick_at_ms_ = 0;
   std::optional<engine::Visit> visit_;  // this core's to others

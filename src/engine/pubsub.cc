@@ -231,7 +231,9 @@ void PubSub::PutBefore(Client* client, std::string_view bytes) {
     client->replies.CommitReady();
   }
   client->MarkDirty();
-  if (client->replies.bytes() / kWriteEarlyBytes > before / kWriteEarlyBytes) {
+  // An InternalClient would go on with its calls, in the middle of what has sent this.
+  const bool has_socket = client->user != nullptr;
+  if (has_socket && client->replies.bytes() / kWriteEarlyBytes > before / kWriteEarlyBytes) {
     core_->FlushEarly(client);
   }
 }

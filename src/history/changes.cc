@@ -18,7 +18,7 @@ using engine::SessionContext;
 constexpr uint64_t kPageBytes = uint64_t{256} << 10;
 // Changes that one page looks at, with those of other names.
 constexpr uint64_t kMostSeen = 20'000;
-// What it counts that something is sent to a client; see Readers::NoteWork.
+// What it counts that something is sent to a client in this turn; see Readers::NoteWork.
 constexpr size_t kSendBytes = 4096;
 
 constexpr int64_t kMaxFeeds = 10'000;
@@ -55,7 +55,7 @@ class Follower : public Reader {
       return ReadPage(sources, *request, wanted, protocol);
     };
     Page page = work(known.sources);
-    readers_->NoteWork(page.bytes.size() + (page.count > 0 ? kSendBytes : 0));
+    readers_->NoteWork(page.bytes.size() + (page.count > 0 && !client_->dirty ? kSendBytes : 0));
     needs_stores_ = page.outcome == data::PastOutcome::kNeedsStores;
     needs_stores_ ? ReadStores(known, std::move(work)) : PageRead(std::move(page));
     return true;

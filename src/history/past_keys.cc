@@ -55,8 +55,7 @@ Page ReadPastKeys(std::span<const data::PastSource> sources, const KeysWanted& w
         if (has_more) return false;
         ++page.count;
         if (request.only_count) return true;
-        wanted.is_getrev ? WriteGetrev(writer, key)
-                         : engine::WriteKey(writer, key, request.with_values);
+        wanted.is_getrev ? WriteGetrev(writer, key) : engine::WriteKey(writer, request, key);
         return !wanted.is_getrev && page.bytes.size() <= wanted.most_bytes;
       });
   if (!outcome.ok()) return UnreadablePage(outcome.status());

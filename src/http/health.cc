@@ -8,6 +8,7 @@
 
 #include "dispatch/internal_client.h"
 #include "engine/engine.h"
+#include "etcd/port.h"
 #include "http/ask.h"
 
 namespace holdfast::http {
@@ -19,24 +20,25 @@ using engine::Core;
 struct Room {
   bool on_disk = false;
   bool in_memory = false;
+  std::string etcd_prefix;  // of the usual keyspace; empty without an etcd-port
 };
 
 Room RoomOf(Core& core) {
-  return {!core.DiskIsFull() && core.engine().writes_without_room() == 0,
-          core.evictor().MayWrite()};
+  return {!core.DiskIsFull() && core.engine().writes_without_room() == 0, core.evictor().MayWrite(),
+          core.config().etcd_port == 0 ? "" : etcd::PrefixOf(core.config(), "default")};
 }
 
 std::string Busy(int64_t ms) {
   return "one of them has been busy for " + std::to_string(ms) + " ms";
 }
 
-// Why requests aren't answered; empty: they are. CLUSTER READY is what other health checks ask,
-// too.
-std::string WhyNotReady(engine::Engine& engine, int64_t ms) {
+// Why the command isn't answered; empty: it is.
+std::string WhyFails(engine::Engine& engine, int64_t ms, std::vector<std::string> command) {
   const std::optional<std::string> fault = AskEngine<std::string>(
-      engine, ms, [](Core& first, const std::function<void(std::string)>& answer) {
+      engine, ms,
+      [command = std::move(command)](Core& first, const std::function<void(std::string)>& answer) {
         const auto asker = std::make_shared<engine::InternalClient>(&first);
-        asker->Call({"cluster", "ready"}, [&first, asker, answer](const resp::Reply& reply) {
+        asker->Call(command, [&first, asker, answer](const resp::Reply& reply) {
           answer(reply.is_error() ? reply.string : std::string());
           // Not inside its own call.
           first.RunAfter(0, [asker] {});
@@ -68,10 +70,15 @@ std::vector<HealthCheck> CheckReadiness(engine::Engine& engine, int64_t ms) {
   const auto have = [&rooms](bool Room::*room) {
     return std::all_of(rooms->begin(), rooms->end(), [room](const Room& one) { return one.*room; });
   };
-  checks.push_back({"leaders", WhyNotReady(engine, ms)});
+  // What other health checks ask, too.
+  checks.push_back({"leaders", WhyFails(engine, ms, {"cluster", "ready"})});
   checks.push_back({"disk", have(&Room::on_disk) ? "" : "writes are refused: it is nearly full"});
   checks.push_back(
       {"memory", have(&Room::in_memory) ? "" : "writes are refused: maxmemory is reached"});
+  if (const std::string& prefix = rooms->front().etcd_prefix; !prefix.empty()) {
+    const std::string fault = WhyFails(engine, ms, {"etcd", "txnread", prefix, ""});
+    checks.push_back({"etcd", etcd::IsNotMade(fault) ? "" : fault});
+  }
   return checks;
 }
 

@@ -212,6 +212,8 @@ class TlsContext {
 
   // A client has connected.
   std::unique_ptr<TlsStream> Accept() const;
+  // The same where HTTP/2 is spoken: a client that offers it (ALPN) is told so, which gRPC needs.
+  std::unique_ptr<TlsStream> AcceptHttp2() const;
   // Another node has connected, or is dialed. Either way it has to show a certificate of the CA.
   // The certificate's address or name doesn't matter: replica/hello.h finds out which node it is.
   std::unique_ptr<TlsStream> AcceptPeer() const;

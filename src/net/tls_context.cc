@@ -131,6 +131,19 @@ void SetSessions(SSL_CTX* context, const TlsOptions& options) {
   SSL_CTX_set_timeout(context, options.session_cache_timeout_s);
 }
 
+// Streams of AcceptHttp2 have this as their app data.
+char speaks_http2;
+
+int ChooseProtocol(SSL* ssl, const unsigned char** chosen, unsigned char* size,
+                   const unsigned char* offered, unsigned offered_size, void*) {
+  constexpr std::string_view kOwn = "\x02h2\x08http/1.1";
+  const bool agrees =
+      SSL_get_app_data(ssl) == &speaks_http2 && offered_size > 0 &&
+      SSL_select_next_proto(const_cast<unsigned char**>(chosen), size, Bytes(kOwn), kOwn.size(),
+                            offered, offered_size) == OPENSSL_NPN_NEGOTIATED;
+  return agrees ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
+}
+
 // What the contexts for accepting and for dialing have in common.
 Result<ContextPtr> NewContext(const TlsOptions& options) {
   ERR_clear_error();
@@ -174,6 +187,7 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::Build(const TlsOptions& op
     SSL_CTX_set_options(context, SSL_OP_CIPHER_SERVER_PREFERENCE);
   }
   SetSessions(context, options);
+  SSL_CTX_set_alpn_select_cb(context, ChooseProtocol, nullptr);
   made->client_verify_ = options.auth_clients == TlsAuth::kNo ? SSL_VERIFY_NONE
                          : options.auth_clients == TlsAuth::kOptional
                              ? SSL_VERIFY_PEER
@@ -213,6 +227,12 @@ std::unique_ptr<TlsStream> TlsContext::Stream(ssl_ctx_st* context, bool accepts,
 
 std::unique_ptr<TlsStream> TlsContext::Accept() const {
   return Stream(server_, true, client_verify_);
+}
+
+std::unique_ptr<TlsStream> TlsContext::AcceptHttp2() const {
+  std::unique_ptr<TlsStream> stream = Accept();
+  SSL_set_app_data(stream->ssl_, &speaks_http2);
+  return stream;
 }
 
 std::unique_ptr<TlsStream> TlsContext::AcceptPeer() const {

@@ -276,6 +276,10 @@ class ExecContext {
   void GoOnAboveRevision();
   // Gives a string that was there before its history a first past value, with a new revision.
   void TakeIntoHistory(Key* key);
+  // Puts a string of a numbered history, with the creation and version that it has in another
+  // store. REQUIRES: the key is missing or a string; version > 0.
+  void PutFromElsewhere(Key* key, std::string_view value, Expiry expiry, uint64_t created,
+                        uint32_t version);
 
   // ---- Blocking.
 

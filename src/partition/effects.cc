@@ -31,7 +31,7 @@ void Partition::Emit(data::Effect* effect, Key* key, int64_t now_ms, const data:
   data::SessionId ended_session;
   if (effect->kind == data::EffectKind::kDelete) {
     if (key->object->type() == data::ObjectType::kSession) {
-      ended_session = sessions_.IdOf(effect->slot, *key->object);
+      ended_session = sessions_.IdOf(*key->object);
     }
     effect->meta.revision = revision;
     if (data::HasElements(key->object->type())) {
@@ -81,8 +81,7 @@ data::SessionId Partition::Adopt(data::Effect effect, int64_t now_ms) noexcept {
       effect.kind == data::EffectKind::kDelete || effect.kind == data::EffectKind::kRemove;
   CHECK(existing != nullptr || !deletes);
   const bool ends_session = deletes && existing->type() == data::ObjectType::kSession;
-  const data::SessionId ended =
-      ends_session ? sessions_.IdOf(key.slot, *existing) : data::SessionId();
+  const data::SessionId ended = ends_session ? sessions_.IdOf(*existing) : data::SessionId();
   const bool keeps_revision =
       !deletes && existing != nullptr && existing->revision() == effect.meta.revision;
   if (effect.history.id != 0) histories_.NoteChange(effect.history.id, effect.meta.revision);

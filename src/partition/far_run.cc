@@ -212,7 +212,7 @@ void FarRun::FindKeysOfSessions() {
       continue;
     }
     const data::SessionId id =
-        data::SessionId::Of(KeySlot(name), meta.created, setting_.map->founded());
+        data::SessionId::Of(name, value, meta.created, setting_.map->founded());
     // A hold that was given back may have let the session get more keys.
     if (!asked_sessions_.emplace(id.number, site.lent.ticket).second) continue;
     return AskForKeys({id.number, id.slot, site.lent.ticket.second});

@@ -197,6 +197,17 @@ void ExecContext::GoOnAboveRevision() {
   if (span_ != nullptr) Histories::BeginTogether(all);
 }
 
+void ExecContext::PutFromElsewhere(Key* key, std::string_view value, Expiry expiry,
+                                   uint64_t created, uint32_t version) {
+  data::Effect effect = EffectOn(data::EffectKind::kPut, *key);
+  effect.meta.type = data::ObjectType::kString;
+  effect.meta.created = created;
+  effect.meta.version = version - 1;  // Emit counts this one
+  expiry.WriteTo(&effect.meta);
+  effect.value = value;
+  Emit(&effect, key);
+}
+
 void ExecContext::TakeIntoHistory(Key* key) {
   const std::string value(key->object->value());
   data::Effect effect = EffectOn(data::EffectKind::kPut, *key);

@@ -132,7 +132,7 @@ void Sessions::MindSessionsElsewhere() {
 // ---- For the handlers
 
 data::SessionId ExecContext::SessionIdOf(const Key& session) const {
-  data::SessionId id = OwnerOf(session)->sessions().IdOf(session.hashed.slot, *session.object);
+  data::SessionId id = OwnerOf(session)->sessions().IdOf(*session.object);
   if (!partition_->host_->AllRead(replica::kProtocolWithSessionSlots)) id.slot = data::kUnknownSlot;
   return id;
 }

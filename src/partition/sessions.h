@@ -27,8 +27,8 @@ class Sessions {
       : partition_(partition), host_(host), founded_(founded) {}
 
   // Of a session whose key is in this partition.
-  data::SessionId IdOf(uint16_t slot, const data::Object& session) const {
-    return data::SessionId::Of(slot, session.created(), founded_);
+  data::SessionId IdOf(const data::Object& session) const {
+    return data::SessionId::Of(session.key(), session.value(), session.created(), founded_);
   }
   // Whether this partition has all slots where the session's key may be, and so knows whether it is
   // over.

@@ -142,7 +142,10 @@ bool AppendKeys(const Command& command, const KeySpec& spec, Args args,
 
 bool UsesOtherKeys(const Command& command, Args args) {
   if (command.needs_every_partition) return true;
-  if (command.names_prefix()) return args.size() < 2 || !data::HasHashTag(args[1]);
+  if (command.names_prefix()) {
+    const auto at = static_cast<size_t>(command.keys.first);
+    return args.size() <= at || !data::HasHashTag(args[at]);
+  }
   const auto is_pattern = [](std::string_view arg) {
     return arg.find('*') != std::string_view::npos;
   };
@@ -158,6 +161,7 @@ std::string FullName(const Command& command) {
 }
 
 int64_t SafeToRepeatMs(const Command& command, Args args) {
+  if (command.parent == "etcd" && command.name == "keepalive") return kAlwaysSafeMs;
   if ((command.acl & kAclLock) == 0) return 0;
   constexpr size_t kWithOption = 5;  // EXTEND … OWNER owner, UNLOCK … TOKEN token
   if (command.name == "extend" || command.name == "unlock") {

@@ -64,11 +64,13 @@ class HistoryOptions {
   std::string_view error_;
 };
 
-void WriteState(resp::Writer& writer, const data::Change& change, bool with_value) {
-  with_value&& change.is_set() ? writer.Bulk(change.value) : writer.Null();
+template <typename Request>
+void WriteState(resp::Writer& writer, const Request& request, const data::Change& change) {
+  (request.with_values && change.is_set()) ? writer.Bulk(change.value) : writer.Null();
   writer.Integer(static_cast<int64_t>(change.revision));
   writer.Integer(static_cast<int64_t>(change.created));
   writer.Integer(change.version);
+  if (request.with_session) writer.Integer(static_cast<int64_t>(change.session));
 }
 
 }  // namespace
@@ -93,6 +95,8 @@ std::string_view ParseRange(Args args, RangeRequest* request) {
       request->limit = options.TakeNumber(1, kBadLimit);
     } else if (options.Take("NOVALUES")) {
       request->with_values = false;
+    } else if (options.Take("WITHSESSION")) {
+      request->with_session = true;
     } else if (options.Take("COUNT")) {
       request->only_count = true;
     } else if (!options.TakeBound(&request->names) && !options.TakeMoment(&request->moment)) {
@@ -117,6 +121,8 @@ std::string_view ParseChanges(Args args, bool is_feed, ChangesRequest* request) 
       request->with_previous = true;
     } else if (options.Take("NOVALUES")) {
       request->with_values = false;
+    } else if (options.Take("WITHSESSION")) {
+      request->with_session = true;
     } else if (!options.TakeBound(&request->names)) {
       options.Refuse(kSyntaxError);
     }
@@ -124,24 +130,25 @@ std::string_view ParseChanges(Args args, bool is_feed, ChangesRequest* request) 
   return options.error();
 }
 
-void WriteKey(resp::Writer& writer, const data::Change& key, bool with_value) {
-  writer.Raw("*5\r\n");
+void WriteKey(resp::Writer& writer, const RangeRequest& request, const data::Change& key) {
+  writer.Raw(request.with_session ? "*6\r\n" : "*5\r\n");
   writer.Bulk(key.name);
-  WriteState(writer, key, with_value);
+  WriteState(writer, request, key);
 }
 
 void WriteChange(resp::Writer& writer, const ChangesRequest& request, const data::Change& change,
                  const data::Change* previous) {
-  writer.Array(request.with_previous ? 7 : 6);
+  const size_t fields = request.with_session ? 5 : 4;
+  writer.Array(fields + (request.with_previous ? 3 : 2));
   writer.Bulk(change.is_set()                               ? "set"
               : change.kind == data::Change::Kind::kExpired ? "expired"
                                                             : "del");
   writer.Bulk(change.name);
-  WriteState(writer, change, request.with_values);
+  WriteState(writer, request, change);
   if (!request.with_previous) return;
   if (previous == nullptr) return writer.NullArray();
-  writer.Array(4);
-  WriteState(writer, *previous, request.with_values);
+  writer.Array(fields);
+  WriteState(writer, request, *previous);
 }
 
 }  // namespace holdfast::engine

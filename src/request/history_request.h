@@ -43,6 +43,7 @@ struct RangeRequest {
   bool reverse = false;
   uint64_t limit = UINT64_MAX;
   bool with_values = true;
+  bool with_session = false;
   bool only_count = false;
   std::optional<PastMoment> moment;
 };
@@ -54,6 +55,7 @@ struct ChangesRequest {
   std::optional<int64_t> block_ms;  // 0: for ever
   bool with_previous = false;
   bool with_values = true;
+  bool with_session = false;
 };
 
 // These return an error, or an empty text. REQUIRES: the arity fits.
@@ -63,7 +65,7 @@ std::string_view ParseRange(Args args, RangeRequest* request);
 std::string_view ParseChanges(Args args, bool is_feed, ChangesRequest* request);
 
 // One key of a RANGE.
-void WriteKey(resp::Writer& writer, const data::Change& key, bool with_value);
+void WriteKey(resp::Writer& writer, const RangeRequest& request, const data::Change& key);
 // One change of CHANGES or a feed.
 void WriteChange(resp::Writer& writer, const ChangesRequest& request, const data::Change& change,
                  const data::Change* previous);

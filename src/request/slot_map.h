@@ -58,7 +58,8 @@ class PartitionStanding {
   std::atomic<uint32_t> load{0};
   // Of an heir: this node has its ancestors, and needs no snapshot.
   std::atomic<bool> awaits_birth{false};
-  // Ids of nodes, as of the core's last tick.
+  // The term, and ids of nodes, as of the core's last tick.
+  std::atomic<uint64_t> term{0};
   std::vector<uint64_t> voters() const;
   void NoteVoters(const std::vector<uint64_t>& voters);
 

@@ -23,6 +23,7 @@ std::string MissingFiles(const engine::Config& config) {
   const std::string for_what = config.tls_port != 0 ? "tls-port"
                                : config.tls_cluster ? "tls-cluster"
                                : config.http_tls    ? "http-tls"
+                               : config.etcd_tls    ? "etcd-tls"
                                                     : "tls-replication";
   std::string missing;
   const auto need = [&](bool there, const std::string& name) {

@@ -31,7 +31,8 @@ Status CheckPorts(const engine::Config& config) {
   const std::pair<const char*, int64_t> ports[] = {{"port", config.port},
                                                    {"tls-port", config.tls_port},
                                                    {"cluster-port", config.cluster_port},
-                                                   {"http-port", config.http_port}};
+                                                   {"http-port", config.http_port},
+                                                   {"etcd-port", config.etcd_port}};
   for (size_t i = 0; i < std::size(ports); ++i) {
     for (size_t j = 0; j < i; ++j) {
       if (ports[i].second == 0 || ports[i].second != ports[j].second) continue;

@@ -114,6 +114,10 @@ std::vector<Server::Door> Server::DoorsOf(const engine::Config& config) {
     if (port == 0) continue;
     for (const std::string& host : config.bind) doors.push_back({host, port, tls});
   }
+  if (config.etcd_port == 0) return doors;
+  for (const std::string& host : config.bind) {
+    doors.push_back({host, static_cast<uint16_t>(config.etcd_port), config.etcd_tls, true});
+  }
   return doors;
 }
 
@@ -199,6 +203,7 @@ Status Server::Start() {
   sides_.resize(engine_->cores());
   OnEveryCore([this](engine::Core& core, CoreSide& side) {
     side.sessions = std::make_unique<SessionList>(&core, sides_[0].sessions.get());
+    if (core.config().etcd_port != 0) side.etcd = std::make_unique<etcd::Port>(&core);
   });
   LearnUsers();
   RETURN_IF_ERROR(AwaitFounders());
@@ -225,8 +230,8 @@ void Server::TellOfDoors(const engine::Config& config, const std::vector<Door>& 
       LogNotice("{} of bind is left out: this machine doesn't have it", door.host);
       continue;
     }
-    LogNotice("ready to accept connections on {}:{}{}", door.host, door.port,
-              door.tls ? " (TLS)" : "");
+    LogNotice("ready to accept {} on {}:{}{}", door.is_etcd ? "clients of etcd" : "connections",
+              door.host, door.port, door.tls ? " (TLS)" : "");
   }
 }
 
@@ -445,7 +450,10 @@ void Server::OpenDoor(uint32_t core, const Door& door, net::Socket socket) {
   sides_[core].listeners.emplace_back(
       door, std::make_unique<net::Listener>(
                 &engine_->core(core).loop(), std::move(socket),
-                [this, core, tls](net::Socket s) { Assign(core, std::move(s), tls); }));
+                [this, core, tls, is_etcd = door.is_etcd](net::Socket client) {
+                  is_etcd ? sides_[core].etcd->Accept(std::move(client), tls)
+                          : Assign(core, std::move(client), tls);
+                }));
 }
 
 void Server::OnEveryCore(const std::function<void(engine::Core&, CoreSide&)>& work) {
@@ -537,7 +545,7 @@ void Server::LetGo() {
     size_t left = 0;
     OnEveryCore([&](engine::Core&, CoreSide& side) {
       side.listeners.clear();
-      left += side.sessions->LetGo();
+      left += side.sessions->LetGo() + (side.etcd == nullptr ? 0 : side.etcd->End());
     });
     if (left == 0 || --ticks_left <= 0) loop_.Stop();
   });

@@ -20,6 +20,7 @@
 #include "cluster/reshaper.h"
 #include "cluster/users.h"
 #include "engine/engine.h"
+#include "etcd/port.h"
 #include "history/readers.h"
 #include "http/site.h"
 #include "net/event_loop.h"
@@ -51,6 +52,7 @@ class Server final : private commands::Process {
     std::string host;
     uint16_t port = 0;
     bool tls = false;
+    bool is_etcd = false;
     bool operator==(const Door&) const = default;
   };
   // A door with one socket for each core that accepts.
@@ -61,6 +63,7 @@ class Server final : private commands::Process {
   // The clients' side of one core.
   struct CoreSide {
     std::unique_ptr<SessionList> sessions;
+    std::unique_ptr<etcd::Port> etcd;  // null without an etcd-port
     std::vector<std::pair<Door, std::unique_ptr<net::Listener>>> listeners;
   };
 

@@ -8,6 +8,7 @@ namespace {
 
 constexpr std::string_view kImport =
     "To bring in the data of a Redis or Valkey, with its dump.rdb or appendonlydir";
+constexpr std::string_view kImportEtcd = "To take over from an etcd that runs";
 constexpr std::string_view kBackup = "To have a backup, and a new node from it";
 constexpr std::string_view kRecover =
     "When the majority of a cluster is lost for good, with nodes that are stopped";
@@ -34,6 +35,11 @@ constexpr Form kForms[] = {
      "changes meanwhile, into a running server; SOURCE_AUTH may have its password"},
     {kImport, "--check-source HOST:PORT [--user NAME] [--tls]",
      "say whether REPLICAOF can take over from a Redis that runs"},
+    {kImportEtcd,
+     "--import-etcd HOST:PORT --to HOST:PORT [--replace] [--user NAME] [--cacert FILE] "
+     "[--cert FILE] [--key FILE]",
+     "copy its keys and leases into the etcd-port of a running server, and its changes until "
+     "Ctrl-C; it is logged in to by the variables of etcdctl"},
     {kBackup, "--backup HOST:PORT DIR [--since DIR] [--user NAME] [--tls]",
      "write all data of a running server into a new directory, as of one moment, or what changed "
      "since another backup; REDISCLI_AUTH has the password"},

@@ -10,6 +10,7 @@
 #include "tools/backup_tool.h"
 #include "tools/check_source_tool.h"
 #include "tools/copy_tool.h"
+#include "tools/etcd_import_tool.h"
 #include "tools/import_tool.h"
 #include "tools/manual_tool.h"
 #include "tools/ping_tool.h"
@@ -29,6 +30,7 @@ int main(int argc, char** argv) {
   if (const std::optional<int> code = holdfast::server::RunPingTool(argc, argv, environ)) {
     return *code;
   }
+  if (const std::optional<int> code = holdfast::server::RunEtcdImportTool(argc, argv)) return *code;
   if (const std::optional<int> code = holdfast::server::RunImportTool(argc, argv, environ)) {
     return *code;
   }

@@ -125,6 +125,9 @@ std::string Program() {
              "Options, by their names in capitals with _ for -.");
   page.Entry("REDISCLI_AUTH", "", "The password that tools give to a server.");
   page.Entry("SOURCE_AUTH", "", "With --copy, the password of the Redis, unless its URL has it.");
+  page.Entry(
+      "ETCDCTL_USER", "and the like",
+      "With --import-etcd, how to log in at the etcd: also _PASSWORD, _CACERT, _CERT, _KEY.");
   page.Section("See also");
   page.Paragraph("holdfast.yaml(5), holdfast-commands(7), redis-cli(1)");
   return page.Take();

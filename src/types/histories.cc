@@ -151,12 +151,13 @@ HistoryParts FindHistory(ExecContext& ctx, std::string_view prefix) {
   for (Partition* const partition : ctx.partitions()) {
     if (is_tagged && !partition->Owns(KeySlot(prefix))) continue;
     ctx.DependsOn(partition);
-    const data::NameIndex* const index = partition->keyspace().Logical(ctx.db())->HistoryOf(prefix);
+    const data::Database* const database = partition->keyspace().Logical(ctx.db());
+    const data::NameIndex* const index = database->HistoryOf(prefix);
     if (index == nullptr || index->history.opened != 0) {
       ctx.Error(index == nullptr ? engine::kNoHistory : engine::kHistoryNotReady);
       return {};
     }
-    parts.push_back({partition, index});
+    parts.push_back({partition, database, index});
   }
   CHECK(!parts.empty());
   return parts;

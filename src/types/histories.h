@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "data/change.h"
 #include "data/name_index.h"
 #include "data/record.h"
 #include "partition/context.h"
@@ -14,6 +15,7 @@ namespace holdfast::commands {
 // What one partition has of a history.
 struct HistoryPart {
   engine::Partition* partition = nullptr;
+  const data::Database* database = nullptr;
   const data::NameIndex* index = nullptr;
 };
 using HistoryParts = std::vector<HistoryPart>;
@@ -23,6 +25,11 @@ using HistoryParts = std::vector<HistoryPart>;
 HistoryParts FindHistory(engine::ExecContext& ctx, std::string_view prefix);
 // The revision of their last change.
 uint64_t NewestOf(const HistoryParts& parts);
+// A reply tells that keys are gone, so that has to be a change which it waits for.
+void DeleteExpiredIn(engine::ExecContext& ctx, const HistoryParts& parts,
+                     const data::NameRange& names);
+// A key of a history as its last change has left it.
+data::Change PresentKey(const data::Database& database, const data::Object& object);
 
 // False, with an error replied, when the request has fewer partitions than all: then the node
 // doesn't know yet that all members can run it on several.

@@ -15,6 +15,7 @@ using engine::ExecContext;
 
 // What is left of one partition's names in a range, by their ranks.
 struct NamesLeft {
+  const data::Database* database = nullptr;
   const data::NameIndex* index = nullptr;
   uint64_t begin = 0;
   uint64_t end = 0;
@@ -38,24 +39,10 @@ uint64_t FindRanks(const HistoryParts& parts, const data::NameRange& names,
     const uint64_t begin = index.RankOf(names.from);
     const uint64_t end = names.to.has_value() ? index.RankOf(*names.to) : index.names.size();
     if (begin >= end) continue;
-    all->push_back({&index, begin, end});
+    all->push_back({part.database, &index, begin, end});
     count += end - begin;
   }
   return count;
-}
-
-// The reply tells that they are gone, so that has to be a change which it waits for.
-void DeleteExpiredIn(ExecContext& ctx, const HistoryParts& parts, const data::NameRange& names) {
-  std::vector<std::string> expired;
-  for (const HistoryPart& part : parts) {
-    const data::DeadlineHeap& expiries = part.partition->keyspace().Logical(ctx.db())->expiries;
-    expiries.VisitUntil(ctx.now_ms(), [&](const auto& item) {
-      if (item.object->in_history() && names.Has(item.object->key()))
-        expired.emplace_back(item.object->key());
-      return true;
-    });
-  }
-  for (const std::string& name : expired) (void)ctx.Peek(name);
 }
 
 // The parts of the request's prefix; see FindHistory.
@@ -97,17 +84,10 @@ bool ReplyKeys(ExecContext& ctx, const engine::RangeRequest& request, std::vecto
   for (NamesLeft& ranks : heap) ranks.Advance(request.reverse);
   std::ranges::make_heap(heap, is_later);
   ctx.reply.Array(count);
-  data::Change key;
   for (; count > 0; --count) {
     ctx.GiveWay();
     std::ranges::pop_heap(heap, is_later);
-    const data::Object& object = *heap.back().next;
-    key.name = object.key();
-    key.value = object.value();
-    key.revision = object.revision();
-    key.created = object.created();
-    key.version = object.version();
-    engine::WriteKey(ctx.reply, key, request.with_values);
+    engine::WriteKey(ctx.reply, request, PresentKey(*heap.back().database, *heap.back().next));
     if (ctx.ReplyTooLong(UINT64_MAX)) return false;
     if (heap.back().Advance(request.reverse)) {
       std::ranges::push_heap(heap, is_later);
@@ -142,6 +122,31 @@ void ReplyRevisionOfAll(ExecContext& ctx) {
 }
 
 }  // namespace
+
+void DeleteExpiredIn(ExecContext& ctx, const HistoryParts& parts, const data::NameRange& names) {
+  std::vector<std::string> expired;
+  for (const HistoryPart& part : parts) {
+    const data::DeadlineHeap& expiries = part.database->expiries;
+    expiries.VisitUntil(ctx.now_ms(), [&](const auto& item) {
+      if (item.object->in_history() && names.Has(item.object->key()))
+        expired.emplace_back(item.object->key());
+      return true;
+    });
+  }
+  for (const std::string& name : expired) (void)ctx.Peek(name);
+}
+
+data::Change PresentKey(const data::Database& database, const data::Object& object) {
+  data::Change key;
+  key.name = object.key();
+  key.value = object.value();
+  key.revision = object.revision();
+  key.created = object.created();
+  key.version = object.version();
+  if (object.heap_position == data::kInSession)
+    key.session = database.sessions.SessionOf(&object).number;
+  return key;
+}
 
 void Range(ExecContext& ctx) {
   engine::RangeRequest request;

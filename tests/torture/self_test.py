@@ -24,6 +24,7 @@ HERE = Path(__file__).resolve().parent
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(HERE))
 import cache_histories  # noqa: E402
+import etcd_records  # noqa: E402
 import history_records  # noqa: E402
 import lock_histories  # noqa: E402
 
@@ -340,6 +341,25 @@ class HistoryRulesTest(unittest.TestCase):
         for name, records in history_records.RIGHT.items():
             with self.subTest(name):
                 self.assertEqual(run.history_rules.check(records)[0], [])
+
+
+class EtcdRulesTest(unittest.TestCase):
+    def test_what_is_wrong_is_rejected(self):
+        for fault, cases in etcd_records.WRONG.items():
+            for name, records in cases.items():
+                with self.subTest(f"{fault}: {name}"):
+                    faults, _ = run.etcd_rules.check(records)
+                    self.assertTrue(any(fault in found for found in faults), faults)
+
+    def test_what_may_happen_is_accepted(self):
+        for name, records in etcd_records.RIGHT.items():
+            with self.subTest(name):
+                self.assertEqual(run.etcd_rules.check(records)[0], [])
+
+    def test_each_known_fault_of_etcd_has_a_case(self):
+        rows = [line for line in (ROOT / "docs/pitfalls.md").read_text().splitlines() if line.startswith("| etcd #")]
+        cases = [name for cases in etcd_records.WRONG.values() for name in cases if name.startswith("#")]
+        self.assertEqual(sorted(name.split()[0] for name in cases), sorted(row.split()[2] for row in rows))
 
 
 class CacheRulesTest(unittest.TestCase):

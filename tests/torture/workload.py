@@ -6,8 +6,8 @@ Each client is a thread with one connection; several processes have a few of the
   failed   -TRYAGAIN, -CLUSTERDOWN, -NOTLEADER, -LOADING, -READONLY, -MISCONF: certainly not applied
   doubt    -INDOUBT; no reply in time, or the connection was lost behind the sending
 
-Any other error reply is unexpected and fails the round. What lock_load.py, history_load.py and cache_load.py ask is
-in files of their own.
+Any other error reply is unexpected and fails the round. What lock_load.py, history_load.py, cache_load.py and
+etcd_load.py ask is in files of their own.
 """
 
 import multiprocessing
@@ -20,6 +20,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "integration"))
 from cache_load import CacheUser  # noqa: E402
+from etcd_load import EtcdUser, Keyspace  # noqa: E402
 from history_load import FUTURE, HistoryUser  # noqa: E402
 from list_load import ListUser, show_elements  # noqa: E402
 from lock_load import LockUser, SessionUser  # noqa: E402
@@ -34,7 +35,7 @@ APPEND_SECONDS = 2  # after so long another key is appended to: reads of long on
 
 REGISTERS, COUNTERS, LOCKS, APPENDS = 16, 6, 6, 4
 EXACT_COUNTERS = 4  # changed with ONCE only
-LOADS = ("mix", "lists", "histories", "caches")
+LOADS = ("mix", "lists", "histories", "caches", "etcd")
 
 
 def text(value) -> str:
@@ -55,6 +56,7 @@ class Load:
 
     kinds: list[str]  # of LOADS
     begins: dict[str, int]  # the first revision of each history
+    etcd: Keyspace | None = None
 
 
 class Duration:
@@ -84,6 +86,7 @@ class Recorder:
         self.lock_lines: list[str] = []  # as in lock_rules.py
         self.history_lines: list[str] = []  # as in history_rules.py
         self.cache_lines: list[str] = []  # as in cache_rules.py
+        self.etcd_lines: list[str] = []  # as in etcd_rules.py
         self.duration = duration
         self.counts = {"ok": 0, "failed": 0, "doubt": 0}
         self.faults: list[str] = []  # after which the client goes on
@@ -147,9 +150,12 @@ class Recorder:
             else:
                 raise Unexpected(f"{' '.join(map(str, requests[-1]))} was answered -{reply}")
             reply = None
+        self.add(outcome)
+        return outcome, reply, started, "-" if outcome == "doubt" else ended
+
+    def add(self, outcome: str) -> None:
         self.counts[outcome] += 1
         self.duration.succeeded[self.number] = self.counts["ok"]
-        return outcome, reply, started, "-" if outcome == "doubt" else ended
 
     def repeat(self, *requests):
         """Sends them again, by whatever node, until there is an answer or the time is over: they have ONCE and an
@@ -217,6 +223,7 @@ class Worker:
         self.lists = ListUser(recorder, prefix, self.random)
         self.histories = HistoryUser(recorder, prefix, self.random, load.begins) if "histories" in load.kinds else None
         self.caches = CacheUser(recorder, prefix, self.random)
+        self.etcd = EtcdUser(recorder, self.random, load.etcd.addresses, load.etcd.begin) if load.etcd else None
         self.load = load
 
     def run(self) -> None:
@@ -226,12 +233,15 @@ class Worker:
             kinds += [self.lock, self.exact_counter] + [self.locks.step, self.sessions.step] * 2
         if self.histories is not None:
             kinds += [self.histories.step] * max(1, len(kinds) // 2)
+        if self.etcd is not None:
+            kinds += [self.etcd.step] * max(1, len(kinds) // 2)
         if "caches" in self.load.kinds:
             kinds = [self.caches.step]
         while not self.recorder.duration.is_over():
             self.random.choice(kinds)()
-        if self.histories is not None:
-            self.histories.close()
+        for user in (self.histories, self.etcd):
+            if user is not None:
+                user.close()
         self.recorder.disconnect()
 
     def key(self, kind: str, count: int) -> str:
@@ -352,7 +362,7 @@ def run_threads(numbers, addresses, prefix, seed, load, duration, paths, results
         thread.start()
     for thread in threads:
         thread.join()
-    for path, lines in zip(paths, ("lines", "lock_lines", "history_lines", "cache_lines")):
+    for path, lines in zip(paths, ("lines", "lock_lines", "history_lines", "cache_lines", "etcd_lines")):
         path.write_text("".join(line + "\n" for recorder in recorders for line in getattr(recorder, lines)))
     faults += [fault for recorder in recorders for fault in recorder.faults]
     results.put(({k: sum(r.counts[k] for r in recorders) for k in ("ok", "failed", "doubt")}, faults))
@@ -380,8 +390,9 @@ class Clients:
         self.lock_files = [directory / f"locks{i}" for i in range(processes)]
         self.history_files = [directory / f"histories{i}" for i in range(processes)]
         self.cache_files = [directory / f"caches{i}" for i in range(processes)]
+        self.etcd_files = [directory / f"etcd{i}" for i in range(processes)]
         self.processes = []
-        for i, paths in enumerate(zip(self.files, self.lock_files, self.history_files, self.cache_files)):
+        for i, paths in enumerate(zip(self.files, self.lock_files, self.history_files, self.cache_files, self.etcd_files)):
             numbers = range(i * threads, (i + 1) * threads)
             args = (numbers, addresses, prefix, seed, load, self.duration, paths, self.results)
             self.processes.append(context.Process(target=run_threads, args=args, daemon=True))

@@ -43,6 +43,9 @@ TEST_CASE("records come back as they were, and nothing else is taken for one") {
   const NodeRecord encrypted{NodeState::kMember, "a:16379", "a:6379", 6380};
   REQUIRE(DecodeNode(EncodeNode(encrypted), &node_back).ok());
   CHECK(node_back == encrypted);
+  const NodeRecord with_etcd{NodeState::kMember, "a:16379", "a:6379", 0, "http://:2379"};
+  REQUIRE(DecodeNode(EncodeNode(with_etcd), &node_back).ok());
+  CHECK(node_back == with_etcd);
   PartitionRecord partition{12, {1, 2, 3}, {4}, {}};
   PartitionRecord partition_back;
   CHECK(EncodePartition(partition).starts_with("1 "));  // as the first release reads it
@@ -54,11 +57,11 @@ TEST_CASE("records come back as they were, and nothing else is taken for one") {
 
   for (const char* bad : {"", "1", "1 member", "1 member a:1", "1 nobody a:1 -", "1 member a:1 - x",
                           "1  member a:1 -", "2 member a:1 b:2", "2 member a:1 b:2 0",
-                          "2 member a:1 b:2 65536", "2 member a:1 b:2 3 4"}) {
+                          "2 member a:1 b:2 65536", "2 member a:1 b:2 3 4", "3 member a:1 b:2 0"}) {
     CAPTURE(bad);
     CHECK(DecodeNode(bad, &node_back).code() == Code::kCorruption);
   }
-  CHECK(DecodeNode("3 member a:1 -", &node_back).code() == Code::kUnsupported);
+  CHECK(DecodeNode("4 member a:1 -", &node_back).code() == Code::kUnsupported);
   for (const char* bad : {"", "1 x - -", "1 5 zz -", "1 5 -", "2 5 - -", "2 5 - - zz"}) {
     CAPTURE(bad);
     CHECK(DecodePartition(bad, &partition_back).code() == Code::kCorruption);

@@ -1,0 +1,282 @@
+#include "etcd/call.h"
+
+#include <algorithm>
+
+#include "base/log.h"
+#include "engine/engine.h"
+#include "etcd/connection.h"
+#include "etcd/port.h"
+
+namespace holdfast::etcd {
+namespace {
+
+// Requests of one connection that have no answer yet.
+constexpr size_t kMostInputBytes = size_t{64} << 20;
+constexpr size_t kRequestOverhead = 64;
+// A stream's requests wait while so much of its answers is unsent. Its feeds rest far earlier.
+constexpr size_t kMostUnsentBytes = size_t{32} << 20;
+// A client that reads nothing of a large answer for so many seconds, while others wait, is closed.
+constexpr int kMostStuckTicks = 10;
+constexpr size_t kLongestHeader = 4096;
+constexpr size_t kKeptOutputBytes = size_t{16} << 10;
+
+}  // namespace
+
+Call::Call(Connection* connection, int32_t stream)
+    : connection_(connection), stream_(stream), client_(connection->core) {
+  client_.heeds_load = true;
+  connection_->Add(this);
+}
+
+Call::~Call() {
+  is_finished_ = true;
+  ongoing.reset();
+  LeaveRoom();
+  connection_->NoteBytes(-noted_input_, -noted_output_);
+  connection_->Remove(this);
+}
+
+Port& Call::port() const { return connection_->port(); }
+
+// ---- Requests
+
+void Call::TakeHeader(std::string_view name, std::string_view value) {
+  value = value.substr(0, kLongestHeader);
+  if (name == ":path") {
+    path_ = value.substr(0, value.find('?'));
+  } else if (name == ":method") {
+    is_post_ = value == "POST";
+  } else if (name == "content-type") {
+    is_grpc_ = stream_ != 0 && value.starts_with("application/grpc");
+  } else if (name == "token" || name == "authorization") {
+    constexpr std::string_view kBearer = "Bearer ";
+    token_ = value.substr(value.starts_with(kBearer) ? kBearer.size() : 0);
+  } else if (name == "hasleader" || name == "grpc-metadata-hasleader") {
+    needs_leader_ = value == "true";
+  } else if (name == "origin") {
+    is_from_browser_ = true;
+  }
+}
+
+void Call::Begin() {
+  if (is_grpc_) content_type_ = "application/grpc";
+  input_ = Unframer(is_grpc_);
+  method_ = is_grpc_ ? FindGrpcMethod(path_) : FindHttpMethod(path_);
+  if (const Error error = Admit()) return Finish(error);
+  connection_->NoteCall(user_);
+}
+
+Error Call::Admit() {
+  if (method_ == nullptr) {
+    return is_grpc_ ? Error{Code::kUnimplemented, "unknown method"}
+                    : Error{Code::kNotFound, "Not Found"};
+  }
+  // Any page can have a browser send a POST to any port.
+  if (is_from_browser_) return {Code::kPermissionDenied, "browsers may not use the etcd port"};
+  if (!is_post_ && !method_->is_page())
+    return {Code::kUnimplemented, "Method Not Allowed: use POST"};
+  if (connection_->is_ending()) return kStopped;
+  const Error unknown = connection_->FindUser(token_, &user_);
+  if (unknown && !method_->is_open) return unknown;
+  prefix_ = PrefixOf(core().config(), user_ == nullptr ? "default" : user_->name());
+  return needs_leader_ && port().HasNoLeader(prefix_) ? kNoLeader : Error();
+}
+
+bool Call::StillLoggedIn() {
+  const Error unknown = connection_->FindUser(token_, &user_);
+  if (unknown) Finish(unknown);
+  return !unknown;
+}
+
+void Call::TakeBody(std::string_view bytes) {
+  if (is_finished_ || method_->is_page()) return;
+  const Error error = input_.Take(bytes, [this](std::string one) { TakeMessage(std::move(one)); });
+  NoteBytes();
+  if (error) return Finish(error);
+  if (connection_->input_bytes() > kMostInputBytes) return Finish(kTooManyRequests);
+  Deliver();
+}
+
+void Call::TakeMessage(std::string message) {
+  if (is_finished_ || (std::exchange(has_request_, true) && !method_->has_requests())) return;
+  if (!is_grpc_) {
+    std::string why;
+    const std::string json = std::exchange(message, {});
+    if (!FromJson(method_->request(), json, &message, &why)) {
+      return Finish({Code::kInvalidArgument, why});
+    }
+  }
+  request_bytes_ += message.size() + kRequestOverhead;
+  requests_.push_back(std::move(message));
+}
+
+void Call::EndBody() {
+  has_input_ended_ = true;
+  if (is_finished_) return;
+  if (input_.bytes() > 0 || (!has_request_ && is_grpc_ && !method_->has_requests())) {
+    return Finish({Code::kInvalidArgument, "the request ends before its message does"});
+  }
+  if (!has_request_ && !method_->has_requests()) requests_.emplace_back();
+  Deliver();
+}
+
+void Call::Deliver() {
+  if (std::exchange(delivers_, true)) return;
+  while (!is_finished_ && !requests_.empty() && at_work_ < std::max(method_->at_once, 1u) &&
+         unsent_bytes() < kMostUnsentBytes) {
+    if (method_->has_requests() && !StillLoggedIn()) break;
+    const std::string request = std::move(requests_.front());
+    if (engine::UserShare* const share = user_ == nullptr ? nullptr : user_->share()) {
+      const int64_t now_ns = core().clock().MonotonicNs();
+      if (share->WaitNs(now_ns) > 0) {
+        Finish(kTooManyRequests);
+        break;
+      }
+      share->Take(now_ns, 1, request.size());
+    }
+    requests_.pop_front();
+    if (method_->has_requests()) request_bytes_ -= request.size() + kRequestOverhead;
+    ++at_work_;
+    method_->take(*this, request);
+  }
+  delivers_ = false;
+  NoteBytes();
+  // Watches go on when their client has nothing more to say.
+  if (has_input_ended_ && requests_.empty() && at_work_ == 0 && ongoing == nullptr) Finish();
+}
+
+void Call::RequestDone() {
+  --at_work_;
+  Deliver();
+}
+
+void Call::Tick() {
+  if (is_finished_) return CheckReading();
+  if (method_ == nullptr) return;
+  if (needs_leader_ && lasts() && port().HasLongHadNoLeader(prefix_)) return Finish(kNoLeader);
+  if (ongoing != nullptr) ongoing->Tick();
+  if (!requests_.empty()) Deliver();
+}
+
+// ---- Commands
+
+void Call::Ask(std::vector<std::string> command, Replied done, bool hears_errors) {
+  if (is_finished_) return;
+  std::vector<std::string> again = command;
+  client_.Call(std::move(command), [this, again = std::move(again), done = std::move(done),
+                                    hears_errors](const resp::Reply& reply) mutable {
+    if (is_finished_) return;
+    if (!reply.is_error() || !IsNotMade(reply.string)) {
+      return reply.is_error() && !hears_errors ? Finish(ErrorOf(reply.string)) : done(reply);
+    }
+    port().MakeKeyspace(prefix_, WhileAlive([this, again = std::move(again), done = std::move(done),
+                                             hears_errors](const Error& error) mutable {
+                          error ? Finish(error)
+                                : Ask(std::move(again), std::move(done), hears_errors);
+                        }));
+  });
+}
+
+void Call::AwaitRoom(Room* room, absl::AnyInvocable<void()> read) {
+  room_ = room;
+  room->TryEnter() ? read() : void(ticket_ = room->Await(std::move(read)));
+}
+
+void Call::LeaveRoom() {
+  if (room_ != nullptr) std::exchange(room_, nullptr)->Leave(ticket_);
+}
+
+void Call::CheckReading() {
+  const bool is_stuck = room_ != nullptr && room_ == port().room() && room_->is_wanted() &&
+                        unsent_bytes() == std::exchange(ticked_bytes_, unsent_bytes());
+  stuck_ticks_ = is_stuck ? stuck_ticks_ + 1 : 0;
+  if (stuck_ticks_ < kMostStuckTicks || connection_->closing) return;
+  LogNotice("client {}: closed, others wait while it leaves {} bytes of answers unread",
+            connection_->address, connection_->output_bytes());
+  ++core().stats()->output_buffer_limit_disconnections;
+  connection_->Close("it doesn't read its answers");
+}
+
+// ---- Responses
+
+void Call::Send(int64_t revision, std::string_view rest) {
+  const engine::Engine& engine = core().engine();
+  pb::Done first;
+  pb::Header& header = *first.mutable_header();
+  // Clients take 0 for none. A node that is alone has none.
+  const storage::Identity& identity = engine.identity();
+  header.set_cluster_id(identity.cluster_id != 0 ? identity.cluster_id : identity.node_id);
+  header.set_member_id(identity.node_id);
+  header.set_revision(revision);
+  const uint64_t term = engine.map().OfKey(prefix_).standing->term.load(std::memory_order_relaxed);
+  header.set_raft_term(std::max<uint64_t>(term, 1));
+  // Fields may come one after the other.
+  SendAsItIs(first.SerializeAsString().append(rest));
+}
+
+void Call::SendAsItIs(std::string_view message) {
+  if (is_finished_) return;
+  if (is_grpc_) {
+    Append(GrpcFrameOf(message.size()));
+    Append(message);
+  } else {
+    const std::string json = ToJson(method_->response(), message);
+    if (json.empty()) return Finish({Code::kUnknown, "the answer can't be written as JSON"});
+    if (method_->has_responses) Append(R"({"result":)");
+    Append(json);
+    if (method_->has_responses) Append("}\n");
+  }
+  // Answers that come unasked can't be slowed by refusing requests.
+  if (user_ != nullptr && user_->share() != nullptr && !lasts()) {
+    user_->share()->Take(core().clock().MonotonicNs(), 0, message.size());
+  }
+  NoteBytes();
+  // A single answer leaves with the call's end.
+  has_streamed_ = method_->has_responses;
+  if (has_streamed_) connection_->Wake(this);
+}
+
+void Call::AnswerPage(int status, std::string_view content_type, std::string_view body) {
+  http_status_ = status;
+  content_type_ = content_type;
+  Append(body);
+  Finish();
+}
+
+void Call::Finish(Error error) {
+  if (std::exchange(is_finished_, true)) return;
+  if (error && has_written) error = kInDoubt;
+  code_ = error.code;
+  error_text_ = error.text;
+  if (error && !is_grpc_) {
+    if (!has_streamed_) http_status_ = HttpStatusOf(error.code);
+    Append(ErrorAsJson(error, /*in_stream=*/has_streamed_));
+  }
+  requests_.clear();
+  request_bytes_ = 0;
+  NoteBytes();
+  connection_->Wake(this);
+}
+
+void Call::Append(std::string_view bytes) {
+  if (sent_ > 0 && sent_ >= output_.size() / 2) output_.erase(0, std::exchange(sent_, 0));
+  if (output_.empty() && output_.capacity() > kKeptOutputBytes) std::string().swap(output_);
+  output_.append(bytes);
+}
+
+std::string_view Call::TakeOutput(size_t most) {
+  const std::string_view bytes = unsent().substr(0, most);
+  sent_ += bytes.size();
+  NoteBytes();
+  return bytes;
+}
+
+void Call::NoteBytes() {
+  const size_t input = input_.bytes() + request_bytes_;
+  const size_t output = unsent_bytes();
+  if (is_finished_ && output <= kKeptOutputBytes) LeaveRoom();
+  connection_->NoteBytes(input - std::exchange(noted_input_, input),
+                         output - std::exchange(noted_output_, output));
+}
+
+}  // namespace holdfast::etcd

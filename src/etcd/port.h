@@ -1,0 +1,79 @@
+// One core's part of the etcd port (docs/etcd.md, README.md of this folder): its connections, and
+// what they share. Loop thread of that core only.
+#pragma once
+
+#include <absl/container/flat_hash_map.h>
+#include <absl/functional/any_invocable.h>
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "config/config.h"
+#include "dispatch/internal_client.h"
+#include "etcd/errors.h"
+#include "etcd/room.h"
+#include "net/event_loop.h"
+#include "net/socket.h"
+#include "net/tls.h"
+
+namespace holdfast::etcd {
+
+class Connection;
+
+// Of this user's keyspace (etcd/keys.h). Any thread.
+std::string PrefixOf(const engine::Config& config, std::string_view user);
+// Whether this error of a command asks for Port::MakeKeyspace. Any thread.
+bool IsNotMade(std::string_view error);
+
+class Port {
+ public:
+  explicit Port(engine::Core* core);
+  ~Port();
+
+  // `tls`: null for plain text.
+  void Accept(net::Socket socket, const net::TlsSlot* tls);
+  // The node is about to end. Returns how many connections are left.
+  size_t End();
+
+  // ---- For connections and calls
+  engine::Core* core() const { return core_; }
+  // Destroys it.
+  void Remove(Connection* connection);
+  // Runs an ETCD that goes on when the call is gone that it is for. Nothing when the node ends.
+  void Send(std::vector<std::string> command, absl::AnyInvocable<void(const resp::Reply&)> done);
+
+  // Gives the keyspace its history and its first revision, unless it has them.
+  void MakeKeyspace(const std::string& prefix, absl::AnyInvocable<void(const Error&)> done);
+  bool HasNoLeader(std::string_view prefix) const;
+  // For longer than an election takes. To be asked once a second.
+  bool HasLongHadNoLeader(const std::string& prefix);
+
+  // For reads of many keys.
+  Room* room() { return &room_; }
+
+ private:
+  void Tick();
+  void Advance(const std::string& prefix, bool may_keep);
+
+  engine::Core* const core_;
+  engine::InternalClient client_;  // makes keyspaces
+  std::map<std::string, engine::InternalClient>
+      senders_;  // by prefix, so that none waits for another leader
+  bool has_ended_ = false;
+  std::map<std::string, std::vector<absl::AnyInvocable<void(const Error&)>>> makings_;  // by prefix
+  struct Leaderless {
+    int64_t since_ms = 0;
+    int64_t seen_ms = 0;
+  };
+  std::map<std::string, Leaderless> leaderless_;  // by prefix; monotonic
+
+  Room room_;
+  net::Timer tick_;
+  absl::flat_hash_map<const Connection*, std::unique_ptr<Connection>> connections_;
+};
+
+}  // namespace holdfast::etcd

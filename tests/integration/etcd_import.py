@@ -1,0 +1,131 @@
+#!/usr/bin/env python3
+"""holdfast --import-etcd, from Debian's etcd."""
+
+# also under: asan
+
+import random
+import signal
+import subprocess
+
+from etcd_json import Etcd, etcd_of, etcd_server, prefix, real_etcd, revision
+from harness import BINARY, SLOWNESS, clean_environment, equal, main, ports, temp_dir, test, wait_for, working
+
+
+class Import:
+    def __init__(self, source: int, target: int, *flags: str, **environment):
+        self.log = temp_dir() / "import"
+        command = [BINARY, "--import-etcd", f"127.0.0.1:{source}", "--to", f"127.0.0.1:{target}", *flags]
+        with self.log.open("w") as out:
+            self.process = subprocess.Popen(command, stdout=out, stderr=out, env=clean_environment() | environment)
+
+    def __enter__(self) -> "Import":
+        return self
+
+    def __exit__(self, *_):
+        self.process.kill()
+        self.process.wait()
+
+    def follows(self) -> None:
+        wait_for("it follows", lambda: "press Ctrl-C" in self.log.read_text() or self.process.poll() is not None)
+        assert self.process.poll() is None, self.log.read_text()
+
+    def ends(self, code: int) -> str:
+        equal(self.process.wait(60 * SLOWNESS), code, self.log.read_text())
+        return self.log.read_text()
+
+    def switch(self, code=0) -> str:
+        self.follows()
+        self.process.send_signal(signal.SIGINT)
+        return self.ends(code)
+
+
+def everything(etcd: Etcd, **more) -> tuple[int, list]:
+    answer = etcd("kv/range", **prefix(""), **more)
+    return revision(answer), answer.get("kvs", [])
+
+
+def change(etcd: Etcd, leases: list[int]) -> None:
+    keys = [f"key/{i}" for i in random.sample(range(700), 3)]
+    operations = [{"request_put": {"key": key, "value": "x" * random.choice([0, 10, 5000]), "lease": random.choice(leases)}} for key in keys[:2]]
+    etcd("kv/txn", success=[*operations, {"request_delete_range": {"key": keys[2]}}][: random.randint(1, 3)])
+
+
+@test
+def keys_keep_their_revisions_and_leases_while_the_etcd_is_written_to():
+    server = etcd_server()
+    ours = etcd_of(server)
+    with real_etcd() as port:
+        theirs = Etcd(port)
+        leases = [0, theirs("lease/grant", TTL=300)["ID"], theirs("lease/grant", TTL=400)["ID"]]
+        for first in range(0, 700, 100):
+            theirs("kv/txn", success=[{"request_put": {"key": f"key/{i}", "value": "v" * 2000}} for i in range(first, first + 100)])
+        with working(lambda: change(theirs, leases)), Import(port, ours.port) as running:
+            running.follows()
+            copied = everything(ours)[0]
+            server.restart()
+            ours = etcd_of(server)
+            wait_for("changes follow", lambda: everything(ours)[0] > copied + 20)
+            running.process.kill()
+        with Import(port, ours.port) as again:
+            assert "--replace" in again.ends(1)
+        with Import(port, ours.port, "--replace") as running:
+            running.follows()
+            middle = revision(theirs("lease/revoke", ID=leases.pop()))
+            without_keys = theirs("lease/grant", TTL=500)["ID"]
+            for _ in range(20):
+                change(theirs, leases)
+            text = running.switch()
+        assert "2 leases" in text and "Left out" in text and "higher mod_revision" not in text, text
+        assert everything(ours) == everything(theirs) and everything(ours, revision=middle) == everything(theirs, revision=middle)
+        equal([ours("lease/timetolive", ID=one)["grantedTTL"] for one in (leases[1], without_keys)], [300, 500])
+        wait_for("the lease that was revoked ends", lambda: len(ours("lease/leases")["leases"]) == 2)
+        equal(ours.error("kv/range", key="a", revision=2), "mvcc: required revision has been compacted")
+        equal(ours.put("next"), theirs.put("next"))
+
+
+@test
+def leases_of_an_earlier_import_have_no_end_during_the_next_one():
+    ours = etcd_of(etcd_server())
+    with real_etcd() as port:
+        theirs = Etcd(port)
+        lease = theirs("lease/grant", TTL=300)["ID"]
+        theirs.put("a", lease=lease)
+        for _ in range(2):
+            with Import(port, ours.port, "--replace") as running:
+                running.follows()
+                assert ours("lease/timetolive", ID=lease)["TTL"] > 10**8
+                running.switch()
+            equal(ours("lease/timetolive", ID=lease)["grantedTTL"], 300)
+
+
+@test
+def a_keyspace_that_was_in_use_and_passwords_on_both_sides():
+    server = etcd_server(requirepass="ours", login={"password": "ours"})
+    ours = etcd_of(server).logged_in("default", "ours")
+    for _ in range(5):
+        used = ours.put("trial")
+    with real_etcd() as port:
+        theirs = Etcd(port)
+        theirs.put("a", "1")
+        theirs("auth/user/add", name="root", password="theirs")
+        theirs("auth/user/grant", user="root", role="root")
+        theirs("auth/enable")
+        passwords = {"ETCDCTL_USER": "root:theirs", "REDISCLI_AUTH": "ours"}
+        for source, target, wrong, words in (
+            (port, ours.port, {"ETCDCTL_USER": "root:wrong"}, "authentication failed"),
+            (ports.take(), ours.port, {}, "doesn't answer"),
+            (port, server.port, {}, "doesn't answer"),
+            (port, port, {"REDISCLI_AUTH": ""}, "user name is empty"),
+        ):
+            with Import(source, target, "--replace", **passwords | wrong) as refused:
+                assert words in refused.ends(1), (words, refused.log.read_text())
+        equal(ours.keys(), ["trial"])
+        with Import(port, ours.port, "--replace", **passwords) as running:
+            running.follows()
+            theirs.logged_in("root", "theirs").put("b", "2")
+            assert "higher mod_revision" in running.switch()
+    equal([(one["key"], one["create_revision"], one["mod_revision"]) for one in everything(ours)[1]], [("a", 2, used + 1), ("b", 3, used + 2)])
+
+
+if __name__ == "__main__":
+    main()
