@@ -35,7 +35,11 @@ void Group::Core::TickLeader(uint64_t elapsed_ms) {
 
 void Group::Core::SendHeartbeats(bool urgent) {
   CHECK(role_ == Role::kLeader);
-  for (Peer& peer : peers_) SendHeartbeat(&peer, urgent);
+  for (Peer& peer : peers_) {
+    // A round is also how the caller has followers told what is committed.
+    if (urgent) peer.wanted_commit = commit_index_;
+    SendHeartbeat(&peer, urgent);
+  }
 }
 
 void Group::Core::SendHeartbeat(Peer* peer, bool urgent) {
