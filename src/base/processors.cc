@@ -65,6 +65,14 @@ uint32_t ProcessorQuota(std::string_view own_groups, const std::string& root) {
   return least;
 }
 
+uint64_t RunnableNs(int thread_id) {
+  std::istringstream in(
+      ReadSmallFile("/proc/self/task/" + std::to_string(thread_id) + "/schedstat"));
+  uint64_t ran_ns = 0;
+  uint64_t waited_ns = 0;
+  return in >> ran_ns >> waited_ns ? ran_ns + waited_ns : 0;
+}
+
 uint32_t UsableProcessors() {
   const uint32_t there = std::max(1u, std::thread::hardware_concurrency());
   return Smaller(there, ProcessorQuota(ReadSmallFile("/proc/self/cgroup"), "/sys/fs/cgroup"));

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/processors.h"
 #include "config/descriptors.h"
 #include "request/errors.h"
 
@@ -309,7 +310,7 @@ void Reshaper::EndPeriod() {
   period_ms_ = NowMs();
   const auto measure = [](engine::Core& core) {
     NodeFigures figures;
-    figures.turn_ns = {core.stats()->turn_ns};
+    figures.cores = {{core.stats()->turn_ns, RunnableNs(core.thread_id())}};
     for (const auto& partition : core.partitions()) {
       if (partition->is_meta() || !core.engine().map().Serves(partition->id())) continue;
       figures.partitions.push_back(MeasurePartition(*partition, core.config().partition_max_bytes));
@@ -319,7 +320,7 @@ void Reshaper::EndPeriod() {
   engine_->Gather<NodeFigures>(*core_, measure, [this](std::vector<NodeFigures> of_cores) {
     NodeFigures all;
     for (NodeFigures& one : of_cores) {
-      if (all.turn_ns.size() < engine_->client_cores()) all.turn_ns.push_back(one.turn_ns[0]);
+      if (all.cores.size() < engine_->client_cores()) all.cores.push_back(one.cores[0]);
       std::ranges::move(one.partitions, std::back_inserter(all.partitions));
     }
     std::ranges::sort(all.partitions, {}, [](const auto& one) { return one.slots.first; });

@@ -99,9 +99,12 @@ uint32_t ShapePolicy::LoadOf(uint32_t id) const {
 void ShapePolicy::Note(const NodeFigures& now) {
   const int64_t ms = now.at_ms - std::exchange(at_ms_, now.at_ms);
   const bool is_first = ++period_ == 1;
-  cores_.resize(now.turn_ns.size());
+  cores_.resize(now.cores.size());
   for (size_t i = 0; i < cores_.size(); ++i) {
-    const bool is_busy = MillionthsOf(&cores_[i].turn_ns, now.turn_ns[i], ms) > kBusyCore;
+    CoreTimes& before = cores_[i].times;
+    const bool is_busy =
+        std::max(MillionthsOf(&before.turn_ns, now.cores[i].turn_ns, ms),
+                 MillionthsOf(&before.runnable_ns, now.cores[i].runnable_ns, ms)) > kBusyCore;
     cores_[i].busy_periods = is_busy ? cores_[i].busy_periods + 1 : 0;
     cores_[i].load = 0;
   }

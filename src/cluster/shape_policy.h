@@ -27,9 +27,15 @@ struct PartitionFigures {
   uint16_t halving_slot = 0;
 };
 
+// Ever.
+struct CoreTimes {
+  uint64_t turn_ns = 0;      // at work, or waiting for its visitors
+  uint64_t runnable_ns = 0;  // running, or waiting for a processor
+};
+
 struct NodeFigures {
   int64_t at_ms = 0;                         // monotonic
-  std::vector<uint64_t> turn_ns;             // by core that may get partitions: at work, ever
+  std::vector<CoreTimes> cores;              // those that may get partitions
   std::vector<PartitionFigures> partitions;  // all, in the order of their slots
   size_t least_partitions = 1;               // merges end there
   size_t nodes = 1;
@@ -74,7 +80,7 @@ class ShapePolicy {
     std::optional<uint16_t> told_slot = {};
   };
   struct Core {
-    uint64_t turn_ns = 0;
+    CoreTimes times;
     uint64_t busy_periods = 0;
     uint64_t load = 0;  // of its partitions
   };

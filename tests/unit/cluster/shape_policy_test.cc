@@ -13,13 +13,13 @@ using WishKind = ShapePolicy::Wish::Kind;
 class EvenlyBusyNode {
  public:
   explicit EvenlyBusyNode(uint32_t cores) {
-    now.turn_ns.resize(cores);
+    now.cores.resize(cores);
     now.partitions.push_back({.slots = {0, kSlots - 1}, .leads = true});
   }
 
   std::optional<ShapePolicy::Wish> Pass(uint32_t hot_slot_percent = 0, uint32_t over_slots = 0) {
     now.at_ms += 10'000;
-    for (uint64_t& ns : now.turn_ns) ns += 9'000'000'000;
+    for (CoreTimes& core : now.cores) core.*busy += 9'000'000'000;
     for (PartitionFigures& one : now.partitions) {
       one.ns += uint64_t{one.slots.size()} * 300'000;
       one.heat.sampled = 1000;
@@ -43,6 +43,7 @@ class EvenlyBusyNode {
   }
 
   NodeFigures now;
+  uint64_t CoreTimes::*busy = &CoreTimes::turn_ns;
 
  private:
   ShapePolicy policy_;
@@ -50,6 +51,8 @@ class EvenlyBusyNode {
 
 TEST_CASE("a busy partition is split until each core has one, within half an hour") {
   EvenlyBusyNode node(4);
+  SUBCASE("its cores work") {}
+  SUBCASE("they wait for processors") { node.busy = &CoreTimes::runnable_ns; }
   for (int period = 1; period <= 1000; ++period) {
     const auto wish = node.Pass();
     if (!wish.has_value()) continue;
