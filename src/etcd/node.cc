@@ -8,6 +8,7 @@
 #include "engine/engine.h"
 #include "etcd/connection.h"
 #include "etcd/port.h"
+#include "etcd/rights.h"
 #include "etcd/services.h"
 
 namespace holdfast::etcd {
@@ -71,7 +72,9 @@ void Alarms(Call& call, pb::AlarmRequest& request) {
 }
 
 // The store gives room back as it goes.
-void Defragment(Call& call, pb::Nothing&) { AnswerAsOfOwnCopy(call, pb::Done()); }
+void Defragment(Call& call, pb::Nothing&) {
+  Allows(call, "save") ? AnswerAsOfOwnCopy(call, pb::Done()) : Deny(call);
+}
 
 void CheckHealth(Call& call, pb::Nothing&) {
   pb::Health health;

@@ -230,7 +230,7 @@ def users_of_acl_have_their_rights_and_their_keyspaces():
         admin.put("hidden", lease=1)
         denied = [("kv/put", {"key": "conf/a"}), ("kv/range", prefix("")), ("kv/range", {"key": "app/", "range_end": "app1"}), ("kv/compaction", {"revision": 2})]
         denied += [("kv/txn", {"failure": [{"request_txn": {"success": puts("x")}}]}), ("lease/revoke", {"ID": 1}), ("lease/timetolive", {"ID": 1, "keys": True})]
-        denied += [("lock/lock", {"name": b"x"}), ("auth/user/add", {"name": "eve"}), ("maintenance/hash", {})]
+        denied += [("lock/lock", {"name": b"x"}), ("auth/user/add", {"name": "eve"}), ("maintenance/defragment", {}), ("maintenance/hash", {})]
         equal([ann.error(path, **request) for path, request in denied], ["permission denied"] * len(denied))
         equal(len(admin("lease/leases")["leases"]), 1)
         assert b"/v3/maintenance/hash" in c("ACL", "LOG", 1)[0]

@@ -361,9 +361,10 @@ def partitions_on_some_nodes():
     by_id[stopped_id].terminate()
     with nodes[0].client() as c:
         new = c("CLUSTER", "SPLIT", 0)
-        wait_for("it has told where it lives", lambda: places(nodes[0])[1]["voters"])
+        wait_for("it has told where it lives", lambda: not c.error("CLUSTER", "MOVE", new, stopped_id, stopped_id).startswith("TRYAGAIN"))
         free = next(each for each in by_id if each not in places(nodes[0])[1]["planned"])
-        assert "move it from one of these" in c.error("CLUSTER", "MOVE", new, free, stopped_id)
+        refusal = c.error("CLUSTER", "MOVE", new, free, stopped_id)
+        assert "move it from one of these" in refusal, refusal
         equal(c("CLUSTER", "MOVE", new, stopped_id, free), "OK")
         wait_for("it has moved", lambda: stopped_id not in (voters := places(nodes[0])[1]["voters"]) and free in voters)
         by_id[stopped_id].start()
