@@ -1,7 +1,6 @@
 // The options that are read and shown by functions of their own.
 #include <absl/strings/ascii.h>
 #include <absl/strings/str_join.h>
-#include <absl/strings/str_split.h>
 #include <absl/strings/strip.h>
 
 #include <algorithm>
@@ -149,9 +148,9 @@ Status SetEtcdKeyspaces(Config* config, std::string_view text) {
   const auto is_plain = [](char c) {
     return absl::ascii_isalnum(c) || c == '-' || c == '_' || c == '.';
   };
-  const std::vector<std::string> words = absl::StrSplit(std::string(text), ' ', absl::SkipEmpty());
   decltype(config->etcd_keyspaces) keyspaces;
-  for (const std::string& word : words) {
+  for (const std::string_view found : SplitWords(text)) {
+    const std::string word(found);
     const size_t sign = word.rfind('=');
     const std::string name = sign == std::string::npos || sign == 0 ? "" : word.substr(sign + 1);
     if (name.empty() || name.size() > kLongestName || !std::ranges::all_of(name, is_plain)) {

@@ -130,7 +130,7 @@ class Call : public std::enable_shared_from_this<Call> {
   // Hands requests to the method, as many as it may have.
   void Deliver();
   void Append(std::string_view bytes);
-  // Tells connection and port how much it holds.
+  // Tells the connection how much it holds.
   void NoteBytes();
   void LeaveRoom();
   // Closes a client that keeps its place in the port's room by not reading.

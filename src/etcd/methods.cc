@@ -49,7 +49,7 @@ void RefuseSnapshot(Call& call, pb::Nothing&) {
   call.Finish({Code::kUnimplemented, "this is Holdfast: holdfast --backup makes a backup"});
 }
 void RefuseMoveLeader(Call& call, pb::Nothing&) {
-  call.Finish({Code::kUnimplemented, "this is Holdfast: CLUSTER FAILOVER has a node lead"});
+  call.Finish({Code::kUnimplemented, "this is Holdfast: CLUSTER TRANSFER has a node lead"});
 }
 
 // clang-format off

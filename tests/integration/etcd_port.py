@@ -299,7 +299,7 @@ def limits_and_what_is_refused():
     now += 2
     assert "reply would be longer" in etcd.error("kv/txn", success=[*puts("d"), {"request_range": prefix("")}])
     equal(revision(etcd("kv/range", key="d")), now, "nothing has changed")
-    for path, remedy in (("cluster/member/add", "join"), ("maintenance/snapshot", "--backup"), ("maintenance/transfer-leadership", "CLUSTER FAILOVER")):
+    for path, remedy in (("cluster/member/add", "join"), ("maintenance/snapshot", "--backup"), ("maintenance/transfer-leadership", "CLUSTER TRANSFER")):
         assert remedy in etcd.error(path)
     for body in ("[]", "{", '{"key": 1}', '{"key":"!"}', '{"key":"YQ==","limit":"x"}', '{"key":"YQ==","sort_order":9}', b'{"key":"\xff"}'):
         status, _, text = get(port, "/v3/kv/range", "POST", body)
