@@ -8,25 +8,12 @@ import http.client
 import json
 import signal
 
-from etcd_json import Refused, etcd_cluster, etcd_of, etcd_server, on_wire, plain, prefix, revision
+from etcd_json import UNAVAILABLE, Refused, etcd_cluster, etcd_of, etcd_server, on_wire, plain, prefix, revision, until_done
 from harness import Server, equal, main, ports, test, wait_for, working
 from nodes import lead_all, leader_of, members, node, others, raft
 
 COMPACTED = "etcdserver: mvcc: required revision has been compacted"
-UNAVAILABLE = 14  # a write is in doubt
 INSTALLED = "its state is the snapshot"
-
-
-def until_done(work):
-    """Tries again while the node is unavailable."""
-
-    def tries():
-        try:
-            return [work()]
-        except Refused as refused:
-            equal(refused.code, UNAVAILABLE, refused.text)
-
-    return wait_for("an answer", tries)[0]
 
 
 def revisions(events: list[dict]) -> list[int]:

@@ -7,9 +7,10 @@ import json
 import socket
 import subprocess
 
-from harness import SLOWNESS, Server, ports, temp_dir, wait_for
+from harness import SLOWNESS, Server, equal, ports, temp_dir, wait_for
 from nodes import cluster
 
+UNAVAILABLE = 14  # a write is in doubt
 BYTES = {"key", "range_end", "value", "keys"}
 NUMBERS = {"revision", "create_revision", "mod_revision", "version", "lease", "count", "deleted", "watch_id", "compact_revision", "rev", "ID", "TTL", "grantedTTL"}
 
@@ -47,6 +48,18 @@ class Refused(Exception):
     def __init__(self, status: int, code: int, text: str):
         super().__init__(text)
         self.status, self.code, self.text = status, code, text
+
+
+def until_done(work):
+    """Tries again while the node is unavailable."""
+
+    def tries():
+        try:
+            return [work()]
+        except Refused as refused:
+            equal(refused.code, UNAVAILABLE, refused.text)
+
+    return wait_for("an answer", tries)[0]
 
 
 class Etcd:

@@ -6,22 +6,12 @@
 import time
 
 from backups import restore, take
-from etcd_json import Refused, etcd_cluster, etcd_of, etcd_server, prefix, revision
+from etcd_json import etcd_cluster, etcd_of, etcd_server, prefix, revision, until_done
 from harness import Server, equal, main, ports, test, wait_for, working
 from nodes import leader_of, node_id, others
 from placed import copies, placed, without
 from shapes import settled
 from web import get
-
-
-def until_done(work):
-    def tries():
-        try:
-            return [work()]
-        except Refused as refused:
-            equal(refused.code, 14, refused.text)
-
-    return wait_for("an answer", tries)[0]
 
 
 @test

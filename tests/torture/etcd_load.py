@@ -13,7 +13,7 @@ import time
 from collections import deque
 from random import Random
 
-from etcd_json import Etcd, Refused, Stream, prefix, revision
+from etcd_json import UNAVAILABLE, Etcd, Refused, Stream, prefix, revision
 from etcd_rules import ALL, COMPACTED, FUTURE, NO_KEY, NO_LEASE, RESULTS, TARGETS
 
 KEYS = [f"{group}{number}" for group in "ab" for number in range(6)]
@@ -24,7 +24,6 @@ COMPACT_EVERY_S = 1
 REMEMBERED = 300  # revisions that a client may ask for again
 REPLY_TIMEOUT_S = 5
 DEADLINE_S = 60  # where no fault is under way
-UNAVAILABLE = 14  # a write is in doubt
 NO_SPACE = "mvcc: database space exceeded"
 LOST = (OSError, http.client.HTTPException)
 
