@@ -158,7 +158,7 @@ bool Reshaper::Advance(Job* job, Shape* next) {
   if (job->tried.has_value() && shape_.version >= job->version) {
     const data::Succession& tried = *job->tried;
     const Shape::Change* const change = shape_.FindChange(tried.id());
-    const bool is_done = !std::ranges::search(shape_.partitions, tried.heirs).empty() ||
+    const bool is_done = std::ranges::count(shape_.partitions, tried.heirs.back()) > 0 ||
                          (change != nullptr && change->succession == tried && change->is_done);
     if (is_done && engine_->map().Find(tried.id()) != nullptr &&
         !engine_->map().Serves(tried.ancestors[0].id)) {

@@ -14,7 +14,7 @@ constexpr size_t kMostNameBytes = size_t{8} << 20;
 int64_t Milliseconds(const timeval& time) { return time.tv_sec * 1000 + time.tv_usec / 1000; }
 
 // What stands around an argument in a request, roughly.
-constexpr size_t kAround = 6;
+constexpr size_t kFramingBytes = 6;
 
 // Keeps the `count` first ones in the order of `before`.
 template <typename Before>
@@ -47,7 +47,7 @@ HotKeys::HotKeys(Options options, int64_t monotonic_ms, int64_t unix_ms)
 
 void HotKeys::Note(const Request& request, int64_t ns, size_t reply_bytes) {
   Cost cost{static_cast<uint64_t>(ns), reply_bytes};
-  for (const std::string_view arg : request.args) cost.bytes += arg.size() + kAround;
+  for (const std::string_view arg : request.args) cost.bytes += arg.size() + kFramingBytes;
   all_.Add(cost);
   positions_.clear();
   if (!FindKeys(*request.command, request.args, &positions_)) return;

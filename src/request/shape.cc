@@ -47,7 +47,9 @@ bool Shape::IsSound() const {
   for (const Change& change : changes) {
     const std::vector<data::Share>& ancestors = change.succession.ancestors;
     if (!change.succession.IsSound()) return false;
-    if (!change.is_done && std::ranges::search(partitions, ancestors).empty()) return false;
+    const auto old =
+        std::search(partitions.begin(), partitions.end(), ancestors.begin(), ancestors.end());
+    if (!change.is_done && old == partitions.end()) return false;
   }
   std::set<uint32_t> ids = {founded};
   const auto is_new = [&](const data::Share& one) {
@@ -158,9 +160,9 @@ void Shape::Finish(uint32_t id) {
   Change* const change = FindChange(id);
   if (change == nullptr || std::exchange(change->is_done, true)) return;
   const data::Succession& succession = change->succession;
-  const auto old = std::ranges::search(partitions, succession.ancestors);
-  partitions.insert(partitions.erase(old.begin(), old.end()), succession.heirs.begin(),
-                    succession.heirs.end());
+  const auto old = std::ranges::find(partitions, succession.ancestors.front());
+  partitions.insert(partitions.erase(old, old + std::ssize(succession.ancestors)),
+                    succession.heirs.begin(), succession.heirs.end());
 }
 
 void Shape::Drop(uint32_t id, std::string_view why) {
