@@ -144,9 +144,7 @@ class HeirWriter {
       }
       if (!heir_.slots().Has(effect.slot)) return Status::Ok();
       RETURN_IF_ERROR(ParseMeta(stored, &effect.meta, &effect.value));
-      effect.meta.expire_at_ms += later_ms;
-      effect.meta.created += static_cast<uint64_t>(later_ms) << kRevisionLogicalBits;
-      effect.meta.revision = std::max(effect.meta.revision, effect.meta.created);
+      PutOffReceipt(&effect.meta, later_ms);
       std::string record;
       AppendMeta(&record, effect.meta);
       effect.record_key = record_key;

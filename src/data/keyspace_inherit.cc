@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "data/keyspace.h"
+#include "data/receipt_blocks.h"
 
 namespace holdfast::data {
 
@@ -52,6 +53,16 @@ void Keyspace::TakeRest(Keyspace* from) {
 }
 
 void Keyspace::PutOffReceipts(int64_t ms) {
+  if (ms == 0) return;
+  const auto put_off = [this, ms](Object* receipt) {
+    Meta meta = MetaOf(*receipts_, receipt);
+    PutOffReceipt(&meta, ms);
+    receipt->SetMeta(meta);
+  };
+  uint64_t cursor = 0;
+  do {
+    cursor = receipts_->table.Scan(cursor, /*count=*/1000, put_off);
+  } while (cursor != 0);
   receipts_->expiries.PutOff(ms);
   receipt_clock_.PutForward(ms);
 }

@@ -58,6 +58,9 @@ class ReceiptBlocks {
 // revisions are ahead of the clock.
 int64_t ReceiptMadeMs(const Meta& meta, int64_t ahead_ms);
 
+// As if it had been made so much later, by the time of receipts.
+void PutOffReceipt(Meta* meta, int64_t ms);
+
 // Brings the receipts of a store into memory. REQUIRES: the keyspace has all else.
 Status LoadReceipts(storage::Store* store, Keyspace* keyspace);
 
