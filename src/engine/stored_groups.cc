@@ -83,68 +83,6 @@ Status CheckNothingLost(storage::FileSystem* fs, const storage::DataDirectory& d
   return Status::Ok();
 }
 
-// A change, as far as the stores have it.
-class StoredChange {
- public:
-  StoredChange(const storage::DataDirectory& directory, storage::StoreFactory* factory,
-               const data::Succession& succession)
-      : directory_(directory), factory_(factory), succession_(succession) {}
-
-  Status Settle(StoredShape* shape) {
-    for (const data::Share& ancestor : succession_.ancestors) RETURN_IF_ERROR(Look(ancestor));
-    const bool has_ended = ended_.size() == succession_.ancestors.size();
-    bool is_done = has_ended;
-    for (const data::Share& heir : succession_.heirs) {
-      Result<std::unique_ptr<storage::Store>> store = Open(heir);
-      RETURN_IF_ERROR(store.status());
-      const auto stored = ReadStored(store.value().get(), 0, heir.id, /*is_heir=*/true);
-      RETURN_IF_ERROR(stored.status());
-      is_done |= stored.value().applied.index > 0;
-      if (!has_ended || stored.value().applied.index > 0 || stored.value().left_at != 0) continue;
-      store.value().reset();
-      RETURN_IF_ERROR(Bear(heir));
-    }
-    if (is_done) shape->in_force.Finish(succession_.id());
-    for (const data::Share& ancestor : succession_.ancestors) {
-      if (has_ended) shape->bequeathed.insert(ancestor.id);
-    }
-    return Status::Ok();
-  }
-
- private:
-  Result<std::unique_ptr<storage::Store>> Open(const data::Share& group) {
-    return OpenStore(factory_, directory_.partition_path(group.id), directory_.identity().node_id,
-                     group.id);
-  }
-
-  Status Look(const data::Share& ancestor) {
-    Result<std::unique_ptr<storage::Store>> store = Open(ancestor);
-    RETURN_IF_ERROR(store.status());
-    const auto end = data::ReadSuccessionEnd(store.value().get(), ancestor.first);
-    RETURN_IF_ERROR(end.status());
-    if (!end.value().has_value() || end.value()->succession != succession_) return Status::Ok();
-    end_ = *end.value();
-    ended_.push_back(std::move(store).value());
-    return Status::Ok();
-  }
-
-  // Whatever an earlier run had copied goes.
-  Status Bear(const data::Share& heir) {
-    RETURN_IF_ERROR(factory_->Destroy(directory_.partition_path(heir.id)));
-    const Result<std::unique_ptr<storage::Store>> store = Open(heir);
-    RETURN_IF_ERROR(store.status());
-    std::vector<storage::Store*> ancestors;
-    for (const auto& one : ended_) ancestors.push_back(one.get());
-    return data::InheritStore(end_, ancestors, heir, store.value().get(), [] { return true; });
-  }
-
-  const storage::DataDirectory& directory_;
-  storage::StoreFactory* const factory_;
-  const data::Succession& succession_;
-  data::End end_;
-  std::vector<std::unique_ptr<storage::Store>> ended_;
-};
-
 Status RemoveStoresOfGone(storage::FileSystem* fs, const storage::DataDirectory& directory,
                           const Shape& shape) {
   const std::string all = directory.path() + "/partitions";
@@ -174,6 +112,43 @@ Result<std::unique_ptr<storage::Store>> OpenStore(storage::StoreFactory* factory
   return store;
 }
 
+Result<StoredChange> SettleChange(const data::Succession& succession,
+                                  storage::StoreFactory* factory, uint64_t node_id,
+                                  absl::FunctionRef<std::string(uint32_t id)> path_of) {
+  const auto open = [&](const data::Share& group) {
+    return OpenStore(factory, path_of(group.id), node_id, group.id);
+  };
+  data::End end;
+  std::vector<std::unique_ptr<storage::Store>> owned;
+  std::vector<storage::Store*> ended;
+  for (const data::Share& ancestor : succession.ancestors) {
+    Result<std::unique_ptr<storage::Store>> store = open(ancestor);
+    RETURN_IF_ERROR(store.status());
+    const auto own = data::ReadSuccessionEnd(store.value().get(), ancestor.first);
+    RETURN_IF_ERROR(own.status());
+    if (!own.value().has_value() || own.value()->succession != succession) continue;
+    end = *own.value();
+    ended.push_back(owned.emplace_back(std::move(store).value()).get());
+  }
+  const bool has_ended = ended.size() == succession.ancestors.size();
+  StoredChange change{has_ended, has_ended};
+  for (const data::Share& heir : succession.heirs) {
+    Result<std::unique_ptr<storage::Store>> store = open(heir);
+    RETURN_IF_ERROR(store.status());
+    const auto stored = ReadStored(store.value().get(), 0, heir.id, /*is_heir=*/true);
+    RETURN_IF_ERROR(stored.status());
+    change.is_done |= stored.value().applied.index > 0;
+    if (!has_ended || stored.value().applied.index > 0 || stored.value().left_at != 0) continue;
+    // Whatever an earlier run had copied goes.
+    store.value().reset();
+    RETURN_IF_ERROR(factory->Destroy(path_of(heir.id)));
+    const Result<std::unique_ptr<storage::Store>> fresh = open(heir);
+    RETURN_IF_ERROR(fresh.status());
+    RETURN_IF_ERROR(data::InheritStore(end, ended, heir, fresh.value().get(), [] { return true; }));
+  }
+  return change;
+}
+
 Result<StoredShape> SettleShape(storage::FileSystem* fs, const storage::DataDirectory& directory,
                                 uint32_t founded) {
   const Result<Shape> known = Shape::Decode(directory.identity().shape, founded);
@@ -183,7 +158,14 @@ Result<StoredShape> SettleShape(storage::FileSystem* fs, const storage::DataDire
   RETURN_IF_ERROR(RemoveStoresOfGone(fs, directory, shape.known));
   const auto factory = storage::NewLevelStoreFactory(fs, storage::LevelStoreOptions());
   for (const Shape::Change& change : shape.known.changes) {
-    RETURN_IF_ERROR(StoredChange(directory, factory.get(), change.succession).Settle(&shape));
+    const Result<StoredChange> stored =
+        SettleChange(change.succession, factory.get(), directory.identity().node_id,
+                     [&directory](uint32_t id) { return directory.partition_path(id); });
+    RETURN_IF_ERROR(stored.status());
+    if (stored.value().is_done) shape.in_force.Finish(change.succession.id());
+    for (const data::Share& ancestor : change.succession.ancestors) {
+      if (stored.value().has_ended) shape.bequeathed.insert(ancestor.id);
+    }
   }
   return shape;
 }

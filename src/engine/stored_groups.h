@@ -26,7 +26,17 @@ struct StoredShape {
   std::set<uint32_t> bequeathed;  // ancestors of which all heirs have what they get
 };
 
-// Makes the stores of heirs whose ancestors' stores have ended, and deletes those of groups that
+// A change, as far as the stores have it.
+struct StoredChange {
+  bool has_ended = false;  // in the stores of all ancestors; then the heirs have theirs
+  bool is_done = false;    // that, or an heir's store has come from another node
+};
+// Makes the stores of heirs whose ancestors' stores have ended. REQUIRES: none of them is open.
+Result<StoredChange> SettleChange(const data::Succession& succession,
+                                  storage::StoreFactory* factory, uint64_t node_id,
+                                  absl::FunctionRef<std::string(uint32_t id)> path_of);
+
+// The same for each change that the node knows of, and deletes the stores of groups that
 // are gone. `founded`: see Shape. REQUIRES: no store is open.
 Result<StoredShape> SettleShape(storage::FileSystem* fs, const storage::DataDirectory& directory,
                                 uint32_t founded);

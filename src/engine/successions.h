@@ -26,6 +26,11 @@
 
 namespace holdfast::engine {
 
+// The heirs' estates, for which those of the ancestors are emptied. `empty`: a new keyspace of each
+// heir. Any thread.
+std::vector<Partition::Estate> DealOut(const data::End& end, std::vector<Partition::Estate> estates,
+                                       std::vector<std::unique_ptr<data::Keyspace>> empty);
+
 class Successions {
  public:
   // Both before the cores run: before the partitions are loaded, and after.

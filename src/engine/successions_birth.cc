@@ -15,7 +15,8 @@ namespace {
 // For so long the map waits for the heirs' leaders, so that nobody is told that they have none.
 constexpr int64_t kElectionMs = 100;
 
-// Those of the heirs, into which `estates` are emptied.
+}  // namespace
+
 std::vector<Partition::Estate> DealOut(const data::End& end, std::vector<Partition::Estate> estates,
                                        std::vector<std::unique_ptr<data::Keyspace>> empty) {
   std::vector<std::unique_ptr<data::Keyspace>> keyspaces;
@@ -31,8 +32,6 @@ std::vector<Partition::Estate> DealOut(const data::End& end, std::vector<Partiti
   }
   return dealt;
 }
-
-}  // namespace
 
 void Successions::Advance(const data::Succession& succession, Birth* birth) {
   using enum Birth::Stage;

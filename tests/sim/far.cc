@@ -28,11 +28,7 @@ bool Decides(const FarMessage& message) {
 
 }  // namespace
 
-Far::Far(Node* node)
-    : node_(node),
-      map_(engine::SlotMap::Founded(node->partitions())),
-      rng_(node->options().seed),
-      next_id_(rng_.Next()) {}
+Far::Far(Node* node) : node_(node), rng_(node->options().seed), next_id_(rng_.Next()) {}
 
 bool Far::Run(uint32_t db, const std::vector<Command>& commands, const std::string& once,
               const engine::ReplyAddress& address, bool must) {
@@ -60,7 +56,8 @@ bool Far::Run(uint32_t db, const std::vector<Command>& commands, const std::stri
     const bool is_array = result.task.in_transaction && reply.error.empty();
     node->Deliver(address, is_array ? JoinReplies({}, reply.replies) : reply.TakeBytes());
   };
-  const engine::FarSetting setting{node_, &map_, node_->revisions(), {kHashSeed}, run_after};
+  const engine::FarSetting setting{
+      node_, &node_->map(), node_->revisions(), {kHashSeed}, run_after};
   std::make_shared<engine::FarRun>(setting, std::move(task), caller, answer)->Start();
   return true;
 }
@@ -83,6 +80,10 @@ void Far::Attempt(uint64_t id) {
   const auto it = sent_.find(id);
   if (it == sent_.end()) return;
   Sent& sent = it->second;
+  // As dispatch/pass_on.cc.
+  if (node_->map().HasEnded(sent.request.partition)) {
+    return End(id, PeerReply::Bytes(engine::EncodeFarAnswer({.verdict = FarAnswer::Verdict::kNo})));
+  }
   const raft::NodeId leader = node_->LeaderOf(sent.request.partition);
   if (leader == raft::kNoNode) return Again(id);
   Surroundings* const world = node_->options().surroundings;

@@ -52,7 +52,6 @@ class Far {
   void Distort(const engine::FarMessage& message, engine::PeerReply* reply) const;
 
   Node* const node_;
-  const engine::SlotMap map_;
   Rng rng_;
   // They end with the process.
   std::map<uint64_t, Sent> sent_;

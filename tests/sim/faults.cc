@@ -34,7 +34,7 @@ void World::Fault() {
     cut_.clear();
   } else if (is(w.pause)) {
     ++report_[Count::kPauses];
-    Machine* const leader = Leader(static_cast<uint32_t>(rng_.Below(partitions_)));
+    Machine* const leader = Leader(AnyPartition());
     Machine& paused = leader != nullptr && rng_.Chance(1, 2) ? *leader : machine;
     const uint64_t us = 1000 + rng_.Below(1'500'000);
     const bool busy = has_signs_ && signs_rng_.Chance(1, 2);
@@ -73,7 +73,7 @@ void World::CutSome() {
 void World::Isolate() {
   ++report_[Count::kCuts];
   std::vector<bool> inside;
-  const Machine* const leader = Leader(static_cast<uint32_t>(rng_.Below(partitions_)));
+  const Machine* const leader = Leader(AnyPartition());
   const bool alone = leader != nullptr && rng_.Chance(1, 2);
   for (const auto& machine : machines_) {
     inside.push_back(alone ? machine.get() == leader : rng_.Chance(1, 3));
@@ -127,7 +127,7 @@ void World::DisturbClock(Machine* machine) {
 }
 
 void World::Transfer() {
-  const auto partition = static_cast<uint32_t>(rng_.Below(partitions_));
+  const uint32_t partition = AnyPartition();
   Machine* const leader = Leader(partition);
   if (leader == nullptr) return;
   const raft::NodeId to = AnyNode();
@@ -139,7 +139,7 @@ void World::Transfer() {
 
 // Most nodes keep their part, one gets another.
 void World::ChangeMembership() {
-  const auto partition = static_cast<uint32_t>(rng_.Below(partitions_));
+  const uint32_t partition = AnyPartition();
   Machine* const leader = Leader(partition);
   if (leader == nullptr) return;
   const raft::Membership now = leader->node()->group(partition).membership();

@@ -20,17 +20,16 @@ constexpr uint64_t kLateViewUs = 3'000'000;  // at most, sometimes
 // ---- The meta group
 
 void World::AddMoves() {
-  map_.emplace(engine::SlotMap::Founded(partitions_));
   cluster::View view;
   for (const auto& machine : machines_) {
     view.nodes[machine->id()].state = cluster::NodeState::kMember;
   }
-  for (uint32_t p = 0; p < partitions_; ++p) {
+  for (uint32_t p = 0; p < lineage_.founded(); ++p) {
     for (raft::NodeId id = 1; id <= founders_; ++id) view.partitions[p].voters.push_back(id);
     view.plans.of_partitions[p].voters = view.partitions[p].voters;
   }
   views_.push_back(std::move(view));
-  for (uint32_t p = 0; p < partitions_; ++p) Move(p);
+  for (uint32_t p = 0; p < lineage_.founded(); ++p) Move(p);
   Gather(AnyNode());
 }
 
@@ -39,15 +38,26 @@ cluster::View& World::NewView() { return views_.emplace_back(views_.back()); }
 // No plan waits for the one before it.
 void World::ChangePlans() {
   if (rng_.Chance(1, 6)) return Gather(rng_.Chance(1, 4) ? raft::kNoNode : AnyNode());
-  Move(static_cast<uint32_t>(rng_.Below(partitions_)));
+  Move(AnyPartition());
 }
 
 void World::Move(uint32_t partition) {
   std::vector<raft::NodeId>& voters = NewView().plans.of_partitions[partition].voters;
+  if (voters.empty()) return;  // an heir that hasn't reported yet
   raft::NodeId to = AnyNode();
   while (cluster::Contains(voters, to)) to = AnyNode();
   voters[rng_.Below(voters.size())] = to;
   std::ranges::sort(voters);
+}
+
+// As cluster::Reshaper::BringTogether.
+void World::PlaceTogether(uint32_t first, uint32_t second) {
+  const cluster::Plans& plans = views_.back().plans;
+  const std::vector<raft::NodeId> voters = plans.Of(first).voters;
+  if (voters.empty() || (voters == plans.Of(second).voters && plans.IsGathered(first))) return;
+  cluster::Plans& next = NewView().plans;
+  next.of_partitions[second] = next.of_partitions[first];
+  if (!next.IsGathered(first)) Gather(voters.front());
 }
 
 void World::Gather(raft::NodeId node) {
@@ -95,6 +105,7 @@ void World::Machine::FollowPlans() {
     const bool is_heard = leader != nullptr && !world_->cut_.contains({leader->id(), id_});
     node_->HearLeader(p, is_heard ? leader->id() : raft::kNoNode);
     AskForFates(p, record);
+    if (!node_->map().Serves(p)) continue;
     if (partition->ready()) {
       ReportMembers(p, record);
       Reconcile(p, view);
@@ -116,17 +127,22 @@ void World::Machine::ReportMembers(uint32_t partition, const cluster::PartitionR
   const cluster::PartitionRecord record{group.commit_index(), members.voters, members.learners, {}};
   world_->After(world_->Latency(), [world = world_, partition, record] {
     if (record.epoch <= world->views_.back().RecordOf(partition).epoch) return;
-    world->NewView().partitions[partition] = record;
+    cluster::View& view = world->NewView();
+    view.partitions[partition] = record;
+    // An heir is to stay where it is born, if that are as many nodes as it needs.
+    std::vector<raft::NodeId>& planned = view.plans.of_partitions[partition].voters;
+    if (planned.empty()) planned.assign(record.voters.begin(), record.voters.begin() + 3);
   });
 }
 
 void World::Machine::Reconcile(uint32_t partition, const cluster::View& view) {
   replica::Replica* const replica = node_->partition(partition)->replica();
   const raft::Group& group = replica->group();
+  if (view.plans.Of(partition).voters.empty()) return;
   if (group.changing() || group.standing().transferring_to != raft::kNoNode) return;
   const auto status_of = [&group](raft::NodeId id) { return group.StatusOf(id); };
   cluster::ReconcileStep step =
-      cluster::NextPlannedStep(id_, partition, *world_->map_, group.membership(), view, status_of);
+      cluster::NextPlannedStep(id_, partition, node_->map(), group.membership(), view, status_of);
   if (step.nothing() && world_->rng_.Chance(1, 4)) {
     step.transfer_to = cluster::PlannedLeader(id_, partition, group.membership(), view, status_of);
   }

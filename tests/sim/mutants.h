@@ -76,6 +76,14 @@ enum class Mutant : uint8_t {
   kForgottenEarly,    // a decision is forgotten before all know it
   kReadsNotHeld,      // what only reads is answered although a hold has ended
 
+  // ---- Splits and merges.
+  kBornEarly,        // heirs take the keys before the end is committed
+  kCopiedEarly,      // their stores are copied before those of the ancestors have the end
+  kBirthNotSettled,  // a copy that a crash has interrupted isn't made again
+  kEndsWhileFar,     // a group ends although far transactions wait there
+  kHeirsOfFounders,  // heirs begin with the founding members
+  kMergesApart,      // groups with different members are merged
+
   // ---- Histories; these are the last ones.
   kClockNotPassed,   // a leader closes a revision, and its clock stays below it
   kUntilNotLogged,   // the log doesn't say how far a leader may have closed revisions
@@ -92,10 +100,15 @@ enum class Mutant : uint8_t {
 };
 
 inline bool IsOfMoves(Mutant mutant) {
-  return mutant >= Mutant::kLeftVotes && mutant <= Mutant::kFatesToldEarly;
+  return (mutant >= Mutant::kLeftVotes && mutant <= Mutant::kFatesToldEarly) ||
+         mutant == Mutant::kHeirsOfFounders || mutant == Mutant::kMergesApart;
 }
 inline bool IsOfFar(Mutant mutant) {
-  return mutant >= Mutant::kPreparedEarly && mutant <= Mutant::kReadsNotHeld;
+  return (mutant >= Mutant::kPreparedEarly && mutant <= Mutant::kReadsNotHeld) ||
+         mutant == Mutant::kEndsWhileFar;
+}
+inline bool IsOfSplits(Mutant mutant) {
+  return mutant >= Mutant::kBornEarly && mutant <= Mutant::kMergesApart;
 }
 inline bool IsOfHistories(Mutant mutant) { return mutant >= Mutant::kClockNotPassed; }
 

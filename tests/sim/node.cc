@@ -6,6 +6,8 @@
 
 #include "base/check.h"
 #include "commands/table.h"
+#include "engine/stored_groups.h"
+#include "heirs.h"
 #include "raft/membership.h"
 #include "replica/replay.h"
 #include "request/slot_map.h"
@@ -16,94 +18,9 @@ namespace holdfast::sim {
 namespace {
 
 constexpr uint64_t kSegmentBytes = 4096;  // small, so that segments come and go
+constexpr uint64_t kPutOffUs = 20'000;    // between two looks whether a store is there to be sent
 
 }  // namespace
-
-std::unique_ptr<data::Keyspace> EmptyKeyspace(uint32_t partition, uint32_t partitions,
-                                              const Clock* clock, size_t resident_bytes) {
-  data::Keyspace::Options options;
-  options.resident_bytes = resident_bytes;
-  options.first_slot = EqualRange(partition, partitions).first;
-  options.last_slot = EqualRange(partition, partitions).last;
-  options.hash_seed = kHashSeed;
-  options.clock = clock;
-  return std::make_unique<data::Keyspace>(std::move(options));
-}
-
-namespace {
-
-using ColdReader = std::function<std::string(const data::Database&, const data::Object&)>;
-
-// Elements are in the order of their names: that of a collection depends on its history.
-std::string DumpCollection(const data::Collection& collection) {
-  std::vector<std::string> elements;
-  collection.ForEach([&elements](std::string_view element, std::string_view value) {
-    elements.push_back(std::string(element) + " " + std::string(value));
-  });
-  std::sort(elements.begin(), elements.end());
-  std::string dump = collection.Head();
-  for (const std::string& element : elements) dump += " " + element;
-  return dump;
-}
-
-std::string DumpWith(const data::Keyspace& keyspace, const ColdReader& read_cold) {
-  std::string dump;
-  for (uint32_t db = 0; db <= data::kLogicalDatabases; ++db) {
-    const data::Database* database =
-        db < data::kLogicalDatabases ? keyspace.Logical(db) : keyspace.receipts();
-    uint64_t cursor = 0;
-    do {
-      cursor = database->table.Scan(cursor, 1000, [&](data::Object* object) {
-        const data::Meta meta = data::Keyspace::MetaOf(*database, object);
-        dump += std::to_string(db) + " " + std::string(object->key()) + " ";
-        data::AppendMeta(&dump, meta);
-        if (object->cold()) {
-          dump += read_cold(*database, *object);
-        } else if (object->collection() != nullptr) {
-          dump += DumpCollection(*object->collection());
-        } else {
-          dump += object->value();
-        }
-        dump += '\n';
-      });
-    } while (cursor != 0);
-  }
-  return dump;
-}
-
-}  // namespace
-
-std::string Dump(const data::Keyspace& keyspace) {
-  return DumpWith(keyspace, [](const data::Database&, const data::Object&) {
-    CHECK_MSG(false, "a value is not in memory");
-    return std::string();
-  });
-}
-
-std::optional<std::string> Node::DumpOf(uint32_t number) const {
-  const Slot& slot = slots_[number];
-  const data::Keyspace& keyspace = slot.partition->keyspace();
-  if (!keyspace.has_cold()) return Dump(keyspace);
-  if (slot.store == nullptr || !slot.jobs.empty()) return std::nullopt;
-  bool read = true;
-  std::string dump = DumpWith(keyspace, [&](const data::Database& database,
-                                            const data::Object& object) {
-    std::string key;
-    data::AppendMetaKey(&key, KeySlot(object.key()), database.physical, object.key());
-    std::vector<data::StoredRecord> records;
-    read &=
-        data::ReadRecords(slot.store.get(), {key}, keyspace.collection_options(), &records).ok();
-    if (!read || !records[0].value.has_value()) return std::string("none");
-    if (records[0].collection != nullptr) return DumpCollection(*records[0].collection);
-    data::Meta meta;
-    std::string_view value;
-    if (!data::ParseMeta(*records[0].value, &meta, &value).ok()) return std::string("none");
-    return std::string(value);
-  });
-  // The disk failed: the node will notice.
-  if (!read) return std::nullopt;
-  return dump;
-}
 
 // ---- DirectoryFaults
 
@@ -166,7 +83,8 @@ Node::Node(Disks* disks, NodeOptions options)
     : disks_(disks),
       options_(std::move(options)),
       mutant_(options_.mutant),
-      slots_(options_.partitions) {
+      slots_(options_.lineage.groups().size()),
+      heirs_(std::make_unique<Heirs>(this)) {
   config_.resident_memory_bytes = options_.drops_values ? 1 : 0;
   config_.once_max_memory_bytes = UINT64_MAX;
   CHECK((options_.journals == nullptr) != (options_.surroundings == nullptr));
@@ -179,6 +97,7 @@ Node::~Node() = default;
 
 Status Node::Boot() {
   ++disks_->boot;
+  RETURN_IF_ERROR(heirs_->Settle());
   RETURN_IF_ERROR(OpenStores());
   storage::WalRecovery recovery;
   Result<std::vector<raft::Restored>> groups = Replay(&recovery);
@@ -198,6 +117,7 @@ Status Node::Boot() {
   RETURN_IF_ERROR(MakePartitions(std::move(groups).value()));
   if (options_.surroundings == nullptr) return Elect();
   snapshots_ = std::make_unique<Snapshots>(this, options_.seed);
+  heirs_->Switch();
   for (uint32_t p = 0; p < partitions(); ++p) {
     // Its store is never written, which is what frees the log otherwise.
     if (slots_[p].left_at != 0) log_->RemoveObsolete({{p, slots_[p].stored}});
@@ -220,17 +140,21 @@ Status Node::OpenStores() {
     const Result<uint64_t> left_at = data::ReadLeft(slot.store.get());
     RETURN_IF_ERROR(left_at.status());
     if (mutant_ != Mutant::kLeftForgotten) slot.left_at = left_at.value();
-    RETURN_IF_ERROR(FoundGroup(&slot));
+    RETURN_IF_ERROR(FoundGroup(&slot, lineage().IsHeir(p)));
   }
   return Status::Ok();
 }
 
 // As engine::Engine::Enter.
-Status Node::FoundGroup(Slot* slot) {
+Status Node::FoundGroup(Slot* slot, bool is_heir) {
   slot->membership = {{options_.id}, {}, {}};
   if (options_.surroundings == nullptr) return Status::Ok();
   Result<std::string> record = data::ReadMembership(slot->store.get());
   if (!record.ok()) return record.status();
+  if (record.value().empty() && is_heir) {
+    slot->membership = engine::MembersOfUnborn();
+    return Status::Ok();
+  }
   if (record.value().empty()) {
     storage::StoreBatch batch;
     batch.Put(data::kMembershipRecord, raft::EncodeMembership(options_.founding));
@@ -304,23 +228,21 @@ Status Node::OpenLog(const storage::WalRecovery& recovery) {
 }
 
 Status Node::MakePartitions(std::vector<raft::Restored> groups) {
-  if (options_.spreads)
-    board_ =
-        std::make_unique<txn::CommitBoard>(engine::SlotMap::Founded(partitions()).partition_ids());
+  if (options_.spreads) board_ = std::make_unique<txn::CommitBoard>(lineage().ids());
   for (uint32_t p = 0; p < partitions(); ++p) {
     Slot& slot = slots_[p];
     engine::Partition::Options partition;
     partition.id = p;
-    partition.slots = EqualRange(p, partitions());
-    partition.founded = partitions();
+    partition.slots = lineage().groups()[p].slots();
+    partition.founded = lineage().founded();
     partition.host = this;
     partition.revisions = &revisions_;
     partition.applied_index = slot.applied.index;
     partition.first_round = disks_->boot << 40;
     partition.seed = options_.seed + p;
-    partition.new_keyspace = [this, p] {
+    partition.new_keyspace = [this, slots = partition.slots] {
       const Clock* const clock = late_clock_ != nullptr ? late_clock_.get() : options_.clock;
-      return EmptyKeyspace(p, partitions(), clock, options_.drops_values ? 1 : 0);
+      return EmptyKeyspace(slots, clock, options_.drops_values ? 1 : 0);
     };
     partition.smallest_dropped = 1;
     if (options_.gives_way) {
@@ -332,7 +254,11 @@ Status Node::MakePartitions(std::vector<raft::Restored> groups) {
       partition.board = board_.get();
     }
     partition.keyspace = partition.new_keyspace();
-    RETURN_IF_ERROR(data::LoadKeyspace(slot.store.get(), partition.keyspace.get(), nullptr));
+    if (heirs_->IsBequeathed(p)) {
+      partition.keyspace->NoteEnded();
+    } else {
+      RETURN_IF_ERROR(data::LoadKeyspace(slot.store.get(), partition.keyspace.get(), nullptr));
+    }
     slot.partition = std::make_unique<engine::Partition>(std::move(partition));
     raft::GroupConfig config = options_.group;
     config.self = options_.id;
@@ -371,6 +297,7 @@ void Node::ContinueLater(engine::Partition* partition) { continued_.push_back(pa
 void Node::TurnEnd() {
   for (engine::Partition* partition : std::exchange(continued_, {})) partition->runs().Continue();
   SettleMore();
+  heirs_->Switch();
   for (size_t i = 0; i < turn_end_.size(); ++i) turn_end_[i]->TurnEnd();
   turn_end_.clear();
   NoteProposals();
@@ -411,6 +338,10 @@ void Node::Completions() {
 void Node::Tick() {
   host_->Tick();
   for (const Slot& slot : slots_) slot.partition->Tick();
+  for (uint32_t p = 0; p < partitions(); ++p) {
+    // Its store may never be written again; a real node frees the log when it deletes that.
+    if (heirs_->IsBequeathed(p)) log_->RemoveObsolete({{p, slots_[p].stored}});
+  }
   // Leaders with clocks of their own close revisions, too.
   const int64_t third = clock().MonotonicMs() / 1500 % 3;
   const bool stay_apart = options_.runs_far ? third != 0 : options_.has_histories && third == 2;
@@ -442,6 +373,7 @@ bool Node::PersistStep(Rng* rng) {
   const auto number = static_cast<uint32_t>(rng->Below(slots_.size()));
   Slot& slot = slots_[number];
   if (slot.store == nullptr) return false;
+  if (Inherits(number)) return ReadValues(&slot, rng);
   if (options_.drops_values && rng->Chance(1, 2) && ReadValues(&slot, rng)) return true;
   if (slot.rebuilt != nullptr) {
     const std::unique_ptr<engine::Rebuilt> rebuilt = std::move(slot.rebuilt);
@@ -551,7 +483,7 @@ void Node::ReadForRebuild(Slot* slot) {
 
 void Node::CollectStep(Rng* rng) {
   Slot& slot = slots_[rng->Below(slots_.size())];
-  if (slot.store == nullptr) return;
+  if (slot.store == nullptr || slot.own != nullptr) return;
   if (slot.collector == nullptr) {
     Result<data::DatabaseMap> live = data::ReadDatabases(slot.store.get());
     if (!live.ok()) {
@@ -577,7 +509,7 @@ void Node::CollectStep(Rng* rng) {
 bool Node::CanLend(uint32_t partition) const {
   const Slot& slot = slots_[partition];
   return slot.store != nullptr && !slot.rebuild.has_value() && slot.rebuilt == nullptr &&
-         slot.wanted.empty();
+         slot.wanted.empty() && !Inherits(partition) && !heirs_->NeedStoreOf(partition);
 }
 
 std::shared_ptr<storage::Store> Node::Lend(uint32_t partition) {
@@ -597,11 +529,31 @@ void Node::Return(uint32_t partition, std::shared_ptr<storage::Store> store, uin
   slot.left_at = 0;
 }
 
+void Node::BeginInheriting(uint32_t partition, std::shared_ptr<storage::Store> ancestors) {
+  Slot& slot = slots_[partition];
+  CHECK(slot.jobs.empty());
+  slot.own = Lend(partition);
+  slot.store = std::move(ancestors);
+}
+
+storage::Store* Node::EndInheriting(uint32_t partition) {
+  Slot& slot = slots_[partition];
+  slot.store = std::move(slot.own);
+  slot.stored = data::kInheritedIndex;
+  return slot.store.get();
+}
+
 void Node::Leave(uint32_t partition, uint64_t removed_at) {
   Slot& slot = slots_[partition];
   slot.left_at = removed_at;
   slot.partition->replica()->Leave(removed_at);
   log_->RemoveObsolete({{partition, slot.stored}});
+}
+
+const engine::SlotMap& Node::map() const { return heirs_->map(); }
+
+uint32_t Node::GroupOf(uint32_t range) const {
+  return map().OfSlot(EqualRange(range, lineage().ranges()).first).id;
 }
 
 raft::NodeId Node::LeaderOf(uint32_t partition) const {
@@ -612,7 +564,12 @@ raft::NodeId Node::LeaderOf(uint32_t partition) const {
 
 void Node::SendSnapshot(engine::Partition* partition, raft::NodeId peer) {
   CHECK(snapshots_ != nullptr);
-  snapshots_->Send(partition, peer);
+  if (!Inherits(partition->id())) return snapshots_->Send(partition, peer);
+  options_.surroundings->After(
+      kPutOffUs, [id = partition->id(), peer, term = partition->replica()->term()](Node* node) {
+        if (node->snapshots()->IsNeeded(id, peer, term))
+          node->SendSnapshot(node->partition(id), peer);
+      });
 }
 
 }  // namespace holdfast::sim

@@ -20,6 +20,7 @@
 #include "data/collect.h"
 #include "data/past_removal.h"
 #include "data/persist.h"
+#include "lineage.h"
 #include "mutants.h"
 #include "partition/partition.h"
 #include "replica/frame.h"
@@ -32,6 +33,7 @@
 namespace holdfast::sim {
 
 class Far;
+class Heirs;
 class Node;
 class Snapshots;
 
@@ -100,7 +102,7 @@ class Surroundings : public replica::MessageSink {
 struct NodeOptions {
   bool notes_synced = false;  // tells beside its log how far that is durable, as storage::LogThread
   raft::NodeId id = 77;
-  uint32_t partitions = 1;
+  Lineage lineage{1};
   uint64_t seed = 0;
   const Clock* clock = nullptr;
   Mutant mutant = Mutant::kNone;
@@ -124,11 +126,15 @@ struct NodeOptions {
 
 inline constexpr uint64_t kHashSeed = 12345;
 
-// An empty keyspace of one of so many partitions.
 // `resident_bytes`: see data::Keyspace::Options.
-std::unique_ptr<data::Keyspace> EmptyKeyspace(uint32_t partition, uint32_t partitions,
-                                              const Clock* clock, size_t resident_bytes = 0);
-// Everything a client could see in a partition, in one string. REQUIRES: all values are in memory.
+std::unique_ptr<data::Keyspace> EmptyKeyspace(SlotRange slots, const Clock* clock,
+                                              size_t resident_bytes = 0);
+// Receipts are in the database behind the last logical one.
+using KeyVisitor = absl::FunctionRef<void(uint32_t db, const data::Database&, data::Object*)>;
+void ForEachKey(const data::Keyspace& keyspace, KeyVisitor visit);
+// Everything a client could see of a key, or in a partition, in one string. REQUIRES: all values
+// are in memory.
+std::string DumpKey(uint32_t db, const data::Database& database, data::Object* object);
 std::string Dump(const data::Keyspace& keyspace);
 
 class Node final : public engine::PartitionHost {
@@ -165,7 +171,12 @@ class Node final : public engine::PartitionHost {
     return slots_[number].partition.get();
   }
   const raft::Group& group(uint32_t number) const { return host_->replicas()[number]->group(); }
-  uint32_t partitions() const { return options_.partitions; }
+  // All groups, also those that have ended or aren't born.
+  uint32_t partitions() const { return static_cast<uint32_t>(slots_.size()); }
+  const Lineage& lineage() const { return options_.lineage; }
+  const engine::SlotMap& map() const;
+  // The group that has one of the lineage's ranges, as far as this node knows.
+  uint32_t GroupOf(uint32_t range) const;
   // What recovery found in store and log.
   const raft::LogPosition& recovered_applied(uint32_t number) const {
     return slots_[number].applied;
@@ -190,6 +201,7 @@ class Node final : public engine::PartitionHost {
   const replica::Host* host() const { return host_.get(); }
   Snapshots* snapshots() { return snapshots_.get(); }
   Far* far() { return far_.get(); }
+  Heirs* heirs() { return heirs_.get(); }
   txn::CommitBoard* board() { return board_.get(); }
   // By its group, or by what it has heard if it has no copy of the partition.
   raft::NodeId LeaderOf(uint32_t partition) const;
@@ -199,16 +211,25 @@ class Node final : public engine::PartitionHost {
   // Runs the commands as they come from a client, several as one transaction; the reply goes to
   // Surroundings::Deliver when it may leave.
   // `once`: not empty: the id of a request that may come again.
-  void Serve(uint32_t partition, uint32_t db, const std::vector<std::vector<std::string>>& commands,
+  void Serve(uint32_t range, uint32_t db, const std::vector<std::vector<std::string>>& commands,
              const std::string& once, const engine::ReplyAddress& address);
   // The same for a transaction on keys of several partitions.
   void ServeSpread(uint32_t db, const std::vector<std::vector<std::string>>& commands,
                    const engine::ReplyAddress& address);
-  std::shared_ptr<storage::Store> StoreOf(uint32_t partition) { return slots_[partition].store; }
+  // Null while it is lent, or not copied yet.
+  std::shared_ptr<storage::Store> StoreOf(uint32_t partition) {
+    return Inherits(partition) ? nullptr : slots_[partition].store;
+  }
+  bool IsStored(uint32_t partition) const { return slots_[partition].jobs.empty(); }
   // As engine::Persister's.
   bool CanLend(uint32_t partition) const;
   std::shared_ptr<storage::Store> Lend(uint32_t partition);
   void Return(uint32_t partition, std::shared_ptr<storage::Store> store, uint64_t index);
+  bool Inherits(uint32_t partition) const { return slots_[partition].own != nullptr; }
+  // Until its own store is there, values are read from `ancestors`, or wait if that is null.
+  void BeginInheriting(uint32_t partition, std::shared_ptr<storage::Store> ancestors);
+  // The result has to get what is inherited, before the next step.
+  storage::Store* EndInheriting(uint32_t partition);
   // The store that was returned is empty.
   void Leave(uint32_t partition, uint64_t removed_at);
   // As after a write of the meta group's store, which frees the log of a node without partitions.
@@ -256,6 +277,7 @@ class Node final : public engine::PartitionHost {
   // A partition and what the persister knows of it.
   struct Slot {
     std::shared_ptr<storage::Store> store;  // null while lent
+    std::shared_ptr<storage::Store> own;    // while `store` is an ancestor's
     std::unique_ptr<engine::Partition> partition;
     raft::LogPosition applied;
     raft::Membership membership;
@@ -280,7 +302,7 @@ class Node final : public engine::PartitionHost {
                                                     replica::LogReplay* replay,
                                                     storage::HardStates* hard_states);
   Status OpenStores();
-  Status FoundGroup(Slot* slot);
+  Status FoundGroup(Slot* slot, bool is_heir);
   Result<std::vector<raft::Restored>> Replay(storage::WalRecovery* recovery);
   // What a mutant remembers wrongly.
   void Distort(std::vector<raft::Restored>* groups) const;
@@ -325,6 +347,7 @@ class Node final : public engine::PartitionHost {
   mutable uint64_t memory_asked_ = 0;
   bool dead_ = false;
   // Last: they use the rest.
+  std::unique_ptr<Heirs> heirs_;
   std::unique_ptr<Far> far_;
   std::unique_ptr<Snapshots> snapshots_;
 };

@@ -8,10 +8,9 @@
 
 namespace holdfast::sim {
 
-void Node::Serve(uint32_t number, uint32_t db,
-                 const std::vector<std::vector<std::string>>& commands, const std::string& once,
-                 const engine::ReplyAddress& address) {
-  engine::Partition* const partition = slots_[number].partition.get();
+void Node::Serve(uint32_t range, uint32_t db, const std::vector<std::vector<std::string>>& commands,
+                 const std::string& once, const engine::ReplyAddress& address) {
+  engine::Partition* const partition = slots_[GroupOf(range)].partition.get();
   if (mutant_ == Mutant::kFollowersRead && !partition->ready() && commands.size() == 1 &&
       AnswerFromMemory(partition, commands.front(), address)) {
     return;
@@ -41,8 +40,8 @@ void Node::Serve(uint32_t number, uint32_t db,
     partition->reads().ReadAsFollower(std::move(read), true);
     return;
   }
-  const auto again = [this, number, db, commands, once, address] {
-    Serve(number, db, commands, once, address);
+  const auto again = [this, range, db, commands, once, address] {
+    Serve(range, db, commands, once, address);
   };
   const engine::Origin origin{address, {}};
   if (engine::Admission admission = partition->Admit(origin, requests, false); admission.waits()) {

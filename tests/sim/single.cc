@@ -33,7 +33,7 @@ class SingleRun {
   // From one start of the node to its crash.
   void Live() {
     NodeOptions options;
-    options.partitions = partitions_;
+    options.lineage = Lineage(partitions_);
     options.seed = seed_ + 1000 * disks_.boot;
     options.clock = &clock_;
     options.mutant = mutant_;
@@ -157,7 +157,8 @@ class SingleRun {
                             ", recovered up to " + std::to_string(node->recovered_index(p));
         return;
       }
-      const std::unique_ptr<data::Keyspace> expected = EmptyKeyspace(p, partitions_, &clock_);
+      const std::unique_ptr<data::Keyspace> expected =
+          EmptyKeyspace(EqualRange(p, partitions_), &clock_);
       for (const auto& [index, payload] : journal.entries) {
         const Status status = expected->ApplyPayload(*payload);
         if (!status.ok()) {

@@ -25,6 +25,7 @@ class Snapshots final : private engine::SnapshotSender::Host,
   Snapshots(Node* node, uint64_t first_transfer);
 
   void Send(engine::Partition* partition, raft::NodeId peer);
+  bool IsNeeded(uint32_t partition, raft::NodeId peer, uint64_t term) const override;
   void OnItem(raft::NodeId from, replica::SnapshotItem item);
   void OnAck(raft::NodeId from, const replica::SnapshotAck& ack);
   void Tick();
@@ -54,7 +55,6 @@ class Snapshots final : private engine::SnapshotSender::Host,
   void RunIo(Work work, Work done) override;
   bool SendItem(raft::NodeId to, std::string_view item) override;
   std::shared_ptr<storage::Store> StoreOf(uint32_t partition) override;
-  bool IsNeeded(uint32_t partition, raft::NodeId peer, uint64_t term) const override;
   void Ended(uint32_t partition, const raft::SnapshotStatus& status) override;
   uint64_t BytesPerSecond() const override;
   size_t PieceBytes() const override;

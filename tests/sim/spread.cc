@@ -89,7 +89,7 @@ void Node::SettleMore() {
 
 bool Node::BringTogether(bool) {
   if (options_.has_moves) return true;  // plans do that
-  const raft::NodeId first = group(0).leader();
+  const raft::NodeId first = group(map().first().id).leader();
   if (first == raft::kNoNode || first == options_.id) return true;
   for (const Slot& slot : slots_) {
     // Refused when it doesn't lead, or does this already.
@@ -111,8 +111,8 @@ void Node::ServeSpread(uint32_t db, const std::vector<std::vector<std::string>>&
   for (const auto& command : commands) views.emplace_back(command.begin(), command.end());
   for (const auto& view : views) {
     requests.push_back({RowOf(view), view, db});
-    for (const Slot& slot : slots_) {
-      engine::Partition* const partition = slot.partition.get();
+    for (const engine::SlotMap::Row& row : map().partitions()) {
+      engine::Partition* const partition = slots_[row.id].partition.get();
       const bool known = std::find(involved.begin(), involved.end(), partition) != involved.end();
       const bool is_needed =
           requests.back().command->needs_every_partition || partition->Owns(KeySlot(view[1]));

@@ -1,9 +1,12 @@
 #include "truth.h"
 
 #include <algorithm>
+#include <set>
 
 #include "base/hash.h"
 #include "data/effect.h"
+#include "data/heritage.h"
+#include "engine/stored_groups.h"
 #include "raft/membership.h"
 #include "request/slot_map.h"
 
@@ -30,17 +33,39 @@ bool CarriesOutFar(std::string_view payload) {
   return carries_out;
 }
 
+// The lines of Dump, but for receipts, whose times a merge may put off.
+std::multiset<std::string> KeysOf(const data::Keyspace& keyspace) {
+  std::multiset<std::string> keys;
+  ForEachKey(keyspace, [&keys](uint32_t db, const data::Database& database, data::Object* object) {
+    if (db < data::kLogicalDatabases) keys.insert(DumpKey(db, database, object));
+  });
+  return keys;
+}
+
+// By record key.
+std::map<std::string, uint64_t> RevisionsOf(const data::Keyspace& keyspace) {
+  std::map<std::string, uint64_t> revisions;
+  ForEachKey(keyspace, [&](uint32_t, const data::Database& database, data::Object* object) {
+    std::string key;
+    data::AppendMetaKey(&key, KeySlot(object->key()), database.physical, object->key());
+    revisions[key] = data::Keyspace::MetaOf(database, object).revision;
+  });
+  return revisions;
+}
+
 }  // namespace
 
-Truth::Truth(uint32_t partitions, raft::Membership founding, Report* report)
-    : report_(report),
+Truth::Truth(const Lineage* lineage, raft::Membership founding, Report* report)
+    : lineage_(lineage),
+      map_(lineage->FirstMap()),
+      report_(report),
       clock_(kRevisionEpochMs),
-      board_(engine::SlotMap::Founded(partitions).partition_ids()),
-      groups_(partitions) {
-  for (uint32_t p = 0; p < partitions; ++p) {
-    groups_[p].keyspace = EmptyKeyspace(p, partitions, &clock_);
+      board_(lineage->ids()),
+      groups_(lineage->groups().size()) {
+  for (uint32_t p = 0; p < groups_.size(); ++p) {
+    groups_[p].keyspace = EmptyKeyspace(lineage->groups()[p].slots(), &clock_);
     groups_[p].states.push_back(Hash64(Dump(*groups_[p].keyspace)));
-    groups_[p].memberships[0] = founding;
+    groups_[p].memberships[0] = lineage->IsHeir(p) ? engine::MembersOfUnborn() : founding;
     groups_[p].settling = std::make_unique<txn::Settling>(&board_, p);
   }
 }
@@ -126,6 +151,9 @@ void Truth::Watch(const Node& node) {
                       std::to_string(it->second));
       }
     }
+    if (raft.last_index() > 0 && lineage_->IsHeir(p) && groups_[p].entries.empty()) {
+      return Violation(p, id, "is born, but its ancestors haven't ended");
+    }
     known.durable = raft.durable_index();
     known.stored = node.stored_index(p);
     known.frozen = node.host()->replicas()[p]->frozen();
@@ -210,6 +238,7 @@ bool Truth::Advance(uint32_t partition) {
     if (!verdict.ok() || verdict.value().open) return false;
     if (verdict.value().is_void) payload = payload.substr(0, verdict.value().in_force);
     if (!payload.empty()) {
+      if (group.has_ended) Violation(partition, raft::kNoNode, "goes on behind its end");
       const bool is_far = CarriesOutFar(payload);
       (*report_)[Count::kFar] += is_far ? 1 : 0;
       const uint64_t before = is_far ? 0 : group.revision;
@@ -225,13 +254,76 @@ bool Truth::Advance(uint32_t partition) {
     }
   }
   group.states.push_back(state);
+  if (!group.has_ended && group.keyspace->has_ended()) MindEnd(partition);
   return true;
+}
+
+void Truth::MindEnd(uint32_t partition) {
+  Group& group = groups_[partition];
+  group.has_ended = true;
+  const std::string name = data::EndName(lineage_->groups()[partition].first);
+  const data::End end = data::DecodeEnd(group.keyspace->OwnValue(name)).value();
+  const auto has_ended = [this](const data::Succession& succession) {
+    return std::ranges::all_of(succession.ancestors,
+                               [this](const auto& one) { return groups_[one.id].has_ended; });
+  };
+  // A merge with others would lose the majorities that have the ancestors' entries.
+  if (raft::DecodeMembership(end.membership).value() !=
+      std::prev(group.memberships.upper_bound(group.states.size() - 1))->second) {
+    Violation(partition, raft::kNoNode, "its heirs have other members than it had");
+  }
+  if (!has_ended(end.succession)) return;
+  Bear(end);
+  map_ = lineage_->Map(has_ended);
+  const data::Succession& done = end.succession;
+  ++(*report_)[done.splits() ? Count::kSplits : done.merges() ? Count::kMerges : Count::kRenewals];
+}
+
+void Truth::Bear(const data::End& end) {
+  std::vector<std::unique_ptr<data::Keyspace>> ancestors;
+  std::vector<std::unique_ptr<data::Keyspace>> heirs;
+  std::multiset<std::string> keys;
+  uint64_t revision = 0;
+  for (const data::Share& one : end.succession.ancestors) {
+    Group& group = groups_[one.id];
+    keys.merge(KeysOf(*group.keyspace));
+    revision = std::max(revision, group.revision);
+    ancestors.push_back(std::exchange(group.keyspace, EmptyKeyspace(one.slots(), &clock_)));
+  }
+  for (const data::Share& one : end.succession.heirs) {
+    heirs.push_back(std::move(groups_[one.id].keyspace));
+  }
+  data::InheritKeyspaces(end, ancestors, heirs);
+  std::multiset<std::string> inherited;
+  for (size_t i = 0; i < heirs.size(); ++i) {
+    const uint32_t id = end.succession.heirs[i].id;
+    Group& group = groups_[id];
+    group.keyspace = std::move(heirs[i]);
+    inherited.merge(KeysOf(*group.keyspace));
+    group.revision = revision;
+    group.revisions = RevisionsOf(*group.keyspace);
+    for (const data::Share& one : end.succession.ancestors) {
+      const std::map<uint16_t, uint64_t>& of_slots = groups_[one.id].slot_revisions;
+      group.slot_revisions.insert(of_slots.begin(), of_slots.end());
+    }
+    raft::Entry& first = group.entries.emplace_back();
+    first.index = data::kInheritedIndex;
+    first.term = data::kInheritedTerm;
+    group.states.push_back(Hash64(Dump(*group.keyspace)));
+    group.memberships[first.index] = raft::DecodeMembership(end.membership).value();
+    board_.AddTerm(id, first.index, first.term);
+  }
+  if (inherited != keys) {
+    Violation(end.succession.id(), raft::kNoNode, "heirs have other keys than their ancestors had");
+  }
 }
 
 void Truth::CheckRevisions(uint32_t partition, const raft::Entry& entry, std::string_view payload,
                            bool is_far) {
   Group& group = groups_[partition];
   const Status status = data::ForEachEffect(payload, [&](const data::Effect& effect) {
+    // No client sees that of an end, and heirs go on from the one that it names.
+    if (effect.database == data::kOwnDatabase && data::IsEndName(effect.key)) return Status::Ok();
     const uint64_t revision = effect.meta.revision;
     // EXTEND keeps the revision that the key has.
     uint64_t& latest = group.revisions[std::string(effect.record_key)];
@@ -277,6 +369,7 @@ void Truth::CompareState(const Node& node) {
     const uint64_t applied = partition->applied_index();
     const bool idle_leader = partition->ready() && partition->memory_end() == applied;
     if (!partition->follows() && !idle_leader) continue;
+    if (partition->has_ended()) continue;               // its heirs may have taken the keys
     if (applied >= groups_[p].states.size()) continue;  // a violation already
     const std::optional<std::string> state = node.DumpOf(p);
     if (!state.has_value()) continue;

@@ -21,7 +21,7 @@ namespace holdfast::sim {
 
 class Truth {
  public:
-  Truth(uint32_t partitions, raft::Membership founding, Report* report);
+  Truth(const Lineage* lineage, raft::Membership founding, Report* report);
 
   // The node has recovered: what it found is compared with what it had promised.
   void Booted(const Node& node);
@@ -35,6 +35,8 @@ class Truth {
   // What is in force in histories, which is compared with their keys first.
   const Past& CheckedPast() const;
 
+  // Who has the slots by the entries that are in force.
+  const engine::SlotMap& map() const { return map_; }
   uint64_t committed(uint32_t partition) const { return groups_[partition].entries.size(); }
   uint64_t terms() const;
 
@@ -46,9 +48,10 @@ class Truth {
     std::map<uint64_t, raft::NodeId> leaders;          // by term
     std::unique_ptr<data::Keyspace> keyspace;          // the state behind the last of `states`
     std::unique_ptr<txn::Settling> settling;           // what of the entries is in force
-    uint64_t revision = 0;                             // the last one given out
-    std::map<std::string, uint64_t> revisions;         // by record key
-    std::map<uint16_t, uint64_t> slot_revisions;       // the last one of clients' keys, by slot
+    bool has_ended = false;
+    uint64_t revision = 0;                        // the last one given out
+    std::map<std::string, uint64_t> revisions;    // by record key
+    std::map<uint16_t, uint64_t> slot_revisions;  // the last one of clients' keys, by slot
   };
   // Of one node in one group.
   struct Known {
@@ -67,10 +70,15 @@ class Truth {
   void Append(uint32_t partition, const raft::Entry& entry);
   // Goes on to the state behind the next entry. False: it isn't known yet what that does.
   bool Advance(uint32_t partition);
+  // Bears its heirs when all ancestors have ended.
+  void MindEnd(uint32_t partition);
+  void Bear(const data::End& end);
   void CheckRevisions(uint32_t partition, const raft::Entry& entry, std::string_view payload,
                       bool is_far);
   void Violation(uint32_t partition, raft::NodeId node, const std::string& what);
 
+  const Lineage* const lineage_;
+  engine::SlotMap map_;
   Report* const report_;
   ManualClock clock_;
   txn::CommitBoard board_;

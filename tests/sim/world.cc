@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "group.h"
+#include "heirs.h"
 #include "raft/membership.h"
 #include "replica/message_codec.h"
 #include "snapshots.h"
@@ -37,6 +38,12 @@ bool HasMoves(uint64_t seed, Mutant mutant) {
 bool RunsFar(uint64_t seed, Mutant mutant) {
   if (mutant != Mutant::kNone) return IsOfFar(mutant);
   return seed % 7 == 0 || (HasMoves(seed, mutant) && seed % 7 < 3);
+}
+
+// Three seeds of seventeen, but none with histories. Other mutants are caught without.
+bool HasSplits(uint64_t seed, Mutant mutant) {
+  if (mutant != Mutant::kNone) return IsOfSplits(mutant);
+  return seed % 17 >= 1 && seed % 17 <= 3 && !HasHistories(seed, mutant);
 }
 
 }  // namespace
@@ -77,7 +84,7 @@ void World::Machine::Start() {
   const Status booted = node_->Boot();
   if (booted.ok()) {
     world_->truth_->Booted(*node_);
-    turn_ = log_ = persist_ = io_ = false;
+    turn_ = log_ = persist_ = io_ = heirs_ = false;
     ScheduleTick();
     if (options_.has_histories) SchedulePast();
     Touched();
@@ -228,6 +235,13 @@ void World::Machine::ScheduleWork() {
       if (world_->rng_.Chance(1, 10)) node->CollectStep(&world_->rng_);
     });
   }
+  if (!heirs_ && node_->heirs()->HasWork()) {
+    heirs_ = true;
+    Later(1 + rng.Below(rng.Chance(1, 2) ? weather.disk_us : weather.io_us), [this](Node* node) {
+      heirs_ = false;
+      node->heirs()->Step(&world_->rng_);
+    });
+  }
   if (!io_ && node_->snapshots()->HasWork()) {
     io_ = true;
     Later(1 + rng.Below(weather.io_us), [this](Node* node) {
@@ -282,19 +296,21 @@ World::World(uint64_t seed, Mutant mutant)
   const bool moves = HasMoves(seed, mutant);
   if (moves) founders_ = 3;  // and as many have each partition
   const size_t nodes = moves ? 5 : std::min(kMostNodes, founders_ + rng_.Below(3));
-  partitions_ = rng_.Chance(1, 4) ? 2 : 1;
+  lineage_ = Lineage(rng_.Chance(1, 4) ? 2 : 1);
+  const bool splits = HasSplits(seed, mutant);
   // None of those in regressions.txt.
-  const bool has_lists = seed % 7 == 2 || seed % 7 == 6 || RunsFar(seed, mutant) || moves;
+  const bool has_lists = seed % 7 == 2 || seed % 7 == 6 || RunsFar(seed, mutant) || moves || splits;
   const bool spreads = has_lists || HasHistories(seed, mutant);
   if (spreads) {
-    partitions_ = 2 + static_cast<uint32_t>(seed % 2);
+    lineage_ = splits ? Lineage::Random(&rng_) : Lineage(2 + static_cast<uint32_t>(seed % 2));
     // A node votes nowhere before it has the data of all partitions (cluster/reconcile.h), and so
     // it can tell what is in force. Here each group would have members of its own, which takes
     // plans.
     weather_.membership = moves ? 5 + rng_.Below(20) : 0;
   }
+  partitions_ = static_cast<uint32_t>(lineage_.groups().size());
   NodeOptions options;
-  options.partitions = partitions_;
+  options.lineage = lineage_;
   options.mutant = mutant;
   options.spreads = spreads;
   options.has_histories = HasHistories(seed, mutant);
@@ -309,7 +325,7 @@ World::World(uint64_t seed, Mutant mutant)
   if (!rng_.Chance(1, 2)) snapshot_rate_ = 50'000;
   raft::Membership founding;
   for (raft::NodeId id = 1; id <= founders_; ++id) founding.voters.push_back(id);
-  truth_ = std::make_unique<Truth>(partitions_, founding, &report_);
+  truth_ = std::make_unique<Truth>(&lineage_, founding, &report_);
   for (raft::NodeId id = 1; id <= nodes; ++id) {
     options.founding = founding;
     // As a node that joins: it knows of somebody else.
@@ -320,7 +336,7 @@ World::World(uint64_t seed, Mutant mutant)
     machines_.back()->clock().JumpWall(static_cast<int64_t>(rng_.Below(2'000'000)));
   }
   Clients::Options clients;
-  clients.partitions = partitions_;
+  clients.partitions = lineage_.ranges();
   clients.long_commands = options.gives_way;
   clients.repeats = seed % 5 == 2;
   clients.spreads = has_lists;
@@ -438,6 +454,7 @@ Report World::Run() {
     weather_.bytes_per_second = 125'000 << signs_rng_.Below(8);  // from 1 Mbit/s on
   }
   NextFault();
+  NextSuccession(0);
   RunUntil(weather_.run_us);
   if (report_.violation.empty()) Repair();
   for (const auto& machine : machines_) {
@@ -479,10 +496,10 @@ World::Machine* World::Leader(uint32_t partition) {
   return leader;
 }
 
-raft::NodeId World::LeaderAt(raft::NodeId node, uint32_t partition) {
+raft::NodeId World::LeaderAt(raft::NodeId node, uint32_t range) {
   Machine& machine = At(node);
   if (machine.node() == nullptr) return raft::kNoNode;
-  return machine.node()->LeaderOf(partition);
+  return machine.node()->LeaderOf(machine.node()->GroupOf(range));
 }
 
 void World::AtNode(raft::NodeId node, uint64_t us, std::function<void(Node*)> what) {
@@ -524,7 +541,7 @@ void World::Repair() {
 
 // One leads, and the members have everything, in their stores, too.
 bool World::Converged() {
-  for (uint32_t p = 0; p < partitions_; ++p) {
+  for (const uint32_t p : truth_->map().partition_ids()) {
     Machine* const leader = Leader(p);
     if (leader == nullptr || !leader->node()->partition(p)->ready()) return false;
     const raft::Group& best = leader->node()->group(p);
@@ -556,7 +573,7 @@ void World::CheckBounds() {
   const bool files_are_bounded = histories_ == nullptr || !histories_->has_ballast();
   for (const auto& machine : machines_) {
     bool member = true;
-    for (uint32_t p = 0; p < partitions_; ++p) {
+    for (const uint32_t p : truth_->map().partition_ids()) {
       const raft::Group& group = machine->node()->group(p);
       const raft::Group& best = Leader(p)->node()->group(p);
       member &= has_moves() || raft::IsMemberOf(best.membership(), machine->id());  // or has left
@@ -569,7 +586,8 @@ void World::CheckBounds() {
     }
     if (member && files_are_bounded && machine->disks().files.UsedBytes() > kMostFileBytes) {
       report_.Violation("node " + std::to_string(machine->id()) + " keeps " +
-                        std::to_string(machine->disks().files.UsedBytes()) + " bytes of log");
+                        std::to_string(machine->disks().files.UsedBytes()) +
+                        " bytes of log:" + Describe());
     }
   }
 }
@@ -589,7 +607,8 @@ std::string World::Describe() {
     for (uint32_t p = 0; p < partitions_; ++p) {
       const engine::Partition* const partition = machine->node()->partition(p);
       const raft::Group& group = machine->node()->group(p);
-      text += ": role " + std::to_string(static_cast<int>(group.role())) + ", term " +
+      text += "\n    group " + std::to_string(p) + ": role " +
+              std::to_string(static_cast<int>(group.role())) + ", term " +
               std::to_string(group.term()) + ", leader " + std::to_string(group.leader()) +
               ", log " + std::to_string(group.first_index()) + " to " +
               std::to_string(group.last_index()) + ", committed " +
@@ -597,6 +616,7 @@ std::string World::Describe() {
               std::to_string(partition->applied_index()) + ", stored " +
               std::to_string(machine->node()->stored_index(p)) +
               (partition->ready() ? ", ready" : "") + (partition->follows() ? ", follows" : "") +
+              (partition->has_ended() ? ", has ended" : "") +
               (group.has_left() ? ", has left" : "") + (group.changing() ? ", changing;" : ";");
       list("voters", group.membership().voters);
       list("outgoing", group.membership().outgoing);

@@ -126,7 +126,7 @@ class World final : public HistoryClients::Host {
   void SendRequest(raft::NodeId node, const Request& request,
                    const engine::ReplyAddress& address) override;
   raft::NodeId AnyNode() override { return 1 + rng_.Below(machines_.size()); }
-  raft::NodeId LeaderAt(raft::NodeId node, uint32_t partition) override;
+  raft::NodeId LeaderAt(raft::NodeId node, uint32_t range) override;
   void AtNode(raft::NodeId node, uint64_t us, std::function<void(Node*)> what) override;
 
   // ---- network.cc
@@ -160,10 +160,18 @@ class World final : public HistoryClients::Host {
   void ChangePlans();
   // Another node is to have the partition in the place of one of its voters.
   void Move(uint32_t partition);
+  void PlaceTogether(uint32_t first, uint32_t second);
   // The node is to vote in all partitions and to lead them, so that transactions are near.
   void Gather(raft::NodeId node);
   // REQUIRES: all nodes run, and one leads it.
   bool IsPlaced(uint32_t partition);
+
+  // ---- splits.cc
+  // The succession at this place of the lineage comes after a while, and then the later ones.
+  void NextSuccession(size_t number);
+  void End(size_t number);
+  // One that has slots.
+  uint32_t AnyPartition();
 
   // ---- faults.cc
   void NextFault();
@@ -190,15 +198,15 @@ class World final : public HistoryClients::Host {
   uint64_t now_us_ = 0;
   uint64_t next_sequence_ = 0;
   std::priority_queue<Event> events_;
-  uint32_t partitions_ = 1;
+  Lineage lineage_{1};
+  uint32_t partitions_ = 1;  // all groups of it
   size_t founders_ = 3;
   std::vector<std::unique_ptr<Machine>> machines_;
   std::set<Link> cut_;
   std::map<Link, uint64_t> in_order_us_;  // when the last one of SendInOrder arrives
   std::map<Link, uint64_t> slow_us_;      // when the last one of SendSlowly has left
   std::vector<Frame> old_frames_;
-  std::deque<cluster::View> views_;     // all that the meta group has known; none in most seeds
-  std::optional<engine::SlotMap> map_;  // with views_
+  std::deque<cluster::View> views_;  // all that the meta group has known; none in most seeds
   bool has_signs_ = false;
   bool repaired_ = false;
   std::unique_ptr<Truth> truth_;
@@ -279,7 +287,7 @@ class World::Machine final : public Surroundings {
   size_t view_ = 0;  // the one of views_ that it goes by
   uint64_t view_due_us_ = 0;
   // Steps that are in the queue.
-  bool turn_ = false, log_ = false, persist_ = false, io_ = false;
+  bool turn_ = false, log_ = false, persist_ = false, io_ = false, heirs_ = false;
   bool rested_ = false;  // nothing was done since the turn ended
   // What the turn has for others.
   std::map<raft::NodeId, replica::FrameWriter> outbox_;

@@ -1,0 +1,109 @@
+// Keyspaces as texts, by which states are compared; see node.h.
+#include <algorithm>
+#include <utility>
+
+#include "base/check.h"
+#include "node.h"
+
+namespace holdfast::sim {
+
+std::unique_ptr<data::Keyspace> EmptyKeyspace(SlotRange slots, const Clock* clock,
+                                              size_t resident_bytes) {
+  data::Keyspace::Options options;
+  options.resident_bytes = resident_bytes;
+  options.first_slot = slots.first;
+  options.last_slot = slots.last;
+  options.hash_seed = kHashSeed;
+  options.clock = clock;
+  return std::make_unique<data::Keyspace>(std::move(options));
+}
+
+namespace {
+
+using ColdReader = std::function<std::string(const data::Database&, const data::Object&)>;
+
+// Elements are in the order of their names: that of a collection depends on its history.
+std::string DumpCollection(const data::Collection& collection) {
+  std::vector<std::string> elements;
+  collection.ForEach([&elements](std::string_view element, std::string_view value) {
+    elements.push_back(std::string(element) + " " + std::string(value));
+  });
+  std::sort(elements.begin(), elements.end());
+  std::string dump = collection.Head();
+  for (const std::string& element : elements) dump += " " + element;
+  return dump;
+}
+
+std::string NoColdReader(const data::Database&, const data::Object&) {
+  CHECK_MSG(false, "a value is not in memory");
+  return {};
+}
+
+std::string DumpKeyWith(uint32_t db, const data::Database& database, data::Object* object,
+                        const ColdReader& read_cold) {
+  std::string dump = std::to_string(db) + " " + std::string(object->key()) + " ";
+  data::AppendMeta(&dump, data::Keyspace::MetaOf(database, object));
+  if (object->cold()) {
+    dump += read_cold(database, *object);
+  } else if (object->collection() != nullptr) {
+    dump += DumpCollection(*object->collection());
+  } else {
+    dump += object->value();
+  }
+  return dump + '\n';
+}
+
+std::string DumpWith(const data::Keyspace& keyspace, const ColdReader& read_cold) {
+  std::string dump;
+  ForEachKey(keyspace, [&](uint32_t db, const data::Database& database, data::Object* object) {
+    dump += DumpKeyWith(db, database, object, read_cold);
+  });
+  return dump;
+}
+
+}  // namespace
+
+void ForEachKey(const data::Keyspace& keyspace, KeyVisitor visit) {
+  for (uint32_t db = 0; db <= data::kLogicalDatabases; ++db) {
+    const data::Database* database =
+        db < data::kLogicalDatabases ? keyspace.Logical(db) : keyspace.receipts();
+    uint64_t cursor = 0;
+    do {
+      cursor = database->table.Scan(cursor, 1000,
+                                    [&](data::Object* object) { visit(db, *database, object); });
+    } while (cursor != 0);
+  }
+}
+
+std::string DumpKey(uint32_t db, const data::Database& database, data::Object* object) {
+  return DumpKeyWith(db, database, object, NoColdReader);
+}
+
+std::string Dump(const data::Keyspace& keyspace) { return DumpWith(keyspace, NoColdReader); }
+
+std::optional<std::string> Node::DumpOf(uint32_t number) const {
+  const Slot& slot = slots_[number];
+  const data::Keyspace& keyspace = slot.partition->keyspace();
+  if (!keyspace.has_cold()) return Dump(keyspace);
+  if (slot.store == nullptr || !slot.jobs.empty()) return std::nullopt;
+  bool read = true;
+  std::string dump = DumpWith(keyspace, [&](const data::Database& database,
+                                            const data::Object& object) {
+    std::string key;
+    data::AppendMetaKey(&key, KeySlot(object.key()), database.physical, object.key());
+    std::vector<data::StoredRecord> records;
+    read &=
+        data::ReadRecords(slot.store.get(), {key}, keyspace.collection_options(), &records).ok();
+    if (!read || !records[0].value.has_value()) return std::string("none");
+    if (records[0].collection != nullptr) return DumpCollection(*records[0].collection);
+    data::Meta meta;
+    std::string_view value;
+    if (!data::ParseMeta(*records[0].value, &meta, &value).ok()) return std::string("none");
+    return std::string(value);
+  });
+  // The disk failed: the node will notice.
+  if (!read) return std::nullopt;
+  return dump;
+}
+
+}  // namespace holdfast::sim
