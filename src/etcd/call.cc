@@ -124,7 +124,8 @@ void Call::Deliver() {
   if (std::exchange(delivers_, true)) return;
   while (!is_finished_ && !requests_.empty() && at_work_ < std::max(method_->at_once, 1u) &&
          unsent_bytes() < kMostUnsentBytes) {
-    if (method_->has_requests() && !StillLoggedIn()) break;
+    // A request may come long after the headers.
+    if (!method_->is_open && !StillLoggedIn()) break;
     const std::string request = std::move(requests_.front());
     if (engine::UserShare* const share = user_ == nullptr ? nullptr : user_->share()) {
       const int64_t now_ns = core().clock().MonotonicNs();
@@ -183,7 +184,7 @@ void Call::AwaitRoom(Room* room, absl::AnyInvocable<void()> read) {
 }
 
 void Call::LeaveRoom() {
-  if (room_ != nullptr) std::exchange(room_, nullptr)->Leave(ticket_);
+  if (room_ != nullptr) std::exchange(room_, nullptr)->Leave(std::exchange(ticket_, 0));
 }
 
 void Call::CheckReading() {
@@ -246,6 +247,8 @@ void Call::AnswerPage(int status, std::string_view content_type, std::string_vie
 void Call::Finish(Error error) {
   if (std::exchange(is_finished_, true)) return;
   if (error && has_written) error = kInDoubt;
+  // A client gives its watches up for good at this error, so it is for those who have asked for it.
+  if (error == kNoLeader && !needs_leader_ && method_->has_responses) error = kLeaderChanged;
   code_ = error.code;
   error_text_ = error.text;
   if (error && !is_grpc_) {

@@ -102,8 +102,10 @@ class Call : public std::enable_shared_from_this<Call> {
       if (call != nullptr && !call->is_finished_) task(std::forward<decltype(args)>(args)...);
     };
   }
-  // Runs `read` when it has a place there. Once in a call.
+  // Runs `read` when it has a place there, which it keeps until its last answer has all but left,
+  // or until LeaveRoom. REQUIRES: it has no other.
   void AwaitRoom(Room* room, absl::AnyInvocable<void()> read);
+  void LeaveRoom();
 
   // `rest`: a response without its header.
   void Send(int64_t revision, std::string_view rest);
@@ -132,7 +134,6 @@ class Call : public std::enable_shared_from_this<Call> {
   void Append(std::string_view bytes);
   // Tells the connection how much it holds.
   void NoteBytes();
-  void LeaveRoom();
   // Closes a client that keeps its place in the port's room by not reading.
   void CheckReading();
 

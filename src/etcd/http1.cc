@@ -90,7 +90,7 @@ class Http1 final : public Wire {
   }
   void EndHeader() {
     absl::AsciiStrToLower(&name_);
-    if (name_ == "expect") aside_ = "HTTP/1.1 100 Continue\r\n\r\n";
+    if (name_ == "expect" && !has_headers_) aside_ = "HTTP/1.1 100 Continue\r\n\r\n";
     if (!has_headers_) call_->TakeHeader(name_, value_);
     name_.clear();
     value_.clear();

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "etcd/port.h"
 #include "etcd/rights.h"
 #include "etcd/services.h"
 
@@ -16,6 +17,14 @@ bool AllowsKeys(const Call& call, const pb::TimeToLiveResponse& lease, std::stri
   });
 }
 
+template <typename Done>
+void FindLease(Call& call, const pb::Lease& request, Done done) {
+  const auto find = [&call, request, done] {
+    RunStep<pb::TimeToLiveResponse>(call, "TIMETOLIVE", request, done);
+  };
+  request.keys() ? call.AwaitRoom(call.port().room(), find) : find();
+}
+
 }  // namespace
 
 void Grant(Call& call, pb::GrantRequest& request) {
@@ -27,11 +36,11 @@ void Revoke(Call& call, pb::Lease& request) {
   const data::NameRange all = NamesOf(call.prefix(), kToTheEnd, kToTheEnd);
   if (Allows(call, "del", &all, engine::kMayWrite)) return AnswerBy(call, "REVOKE", request);
   request.set_keys(true);
-  RunStep<pb::TimeToLiveResponse>(
-      call, "TIMETOLIVE", request, [&call, request](int64_t, pb::TimeToLiveResponse& lease) {
-        AllowsKeys(call, lease, "del", engine::kMayWrite) ? AnswerBy(call, "REVOKE", request)
-                                                          : Deny(call);
-      });
+  FindLease(call, request, [&call, request](int64_t, pb::TimeToLiveResponse& lease) {
+    call.LeaveRoom();
+    AllowsKeys(call, lease, "del", engine::kMayWrite) ? AnswerBy(call, "REVOKE", request)
+                                                      : Deny(call);
+  });
 }
 
 void KeepAlive(Call& call, pb::Lease& request) {
@@ -45,15 +54,14 @@ void KeepAlive(Call& call, pb::Lease& request) {
 
 void TimeToLive(Call& call, pb::Lease& request) {
   if (!Allows(call, "session|info")) return Deny(call);
-  RunStep<pb::TimeToLiveResponse>(
-      call, "TIMETOLIVE", request, [&call](int64_t revision, pb::TimeToLiveResponse& lease) {
-        AllowsKeys(call, lease, "get", engine::kMayRead) ? call.Answer(revision, lease)
-                                                         : Deny(call);
-      });
+  FindLease(call, request, [&call](int64_t revision, pb::TimeToLiveResponse& lease) {
+    AllowsKeys(call, lease, "get", engine::kMayRead) ? call.Answer(revision, lease) : Deny(call);
+  });
 }
 
 void Leases(Call& call, pb::Nothing& request) {
-  Allows(call, "session|info") ? AnswerBy(call, "LEASES", request) : Deny(call);
+  if (!Allows(call, "session|info")) return Deny(call);
+  call.AwaitRoom(call.port().room(), [&call, request] { AnswerBy(call, "LEASES", request); });
 }
 
 }  // namespace holdfast::etcd

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "engine/engine.h"
+#include "etcd/connection.h"
 #include "etcd/port.h"
 #include "etcd/rights.h"
 #include "etcd/services.h"
@@ -76,14 +77,24 @@ void AwaitChange(Call& call, data::NameRange names, int64_t after,
       /*hears_errors=*/true);
 }
 
-// Deletes the key, unless somebody has claimed it again, who may have the lock by now.
+// Deletes the key, unless another call with its lease may have been told that it has the lock: a
+// later one, or an earlier one when nobody is ahead of it any more.
 void LeaveLine(Port* port, const std::string& prefix, const pb::KeyValue& own) {
   pb::TxnRequest txn;
   pb::Compare* const compare = txn.add_compare();
   compare->set_key(own.key());
   compare->set_target(pb::Compare::MOD);
   compare->set_mod_revision(own.mod_revision());
-  txn.add_success()->mutable_request_delete_range()->set_key(own.key());
+  pb::Operation* deletion = txn.add_success();
+  if (own.version() > 1) {
+    pb::TxnRequest* const if_first = deletion->mutable_request_txn();
+    *if_first = IfCreated(own.key().substr(0, own.key().rfind('/') + 1), own.create_revision() - 1);
+    pb::Compare* const all = if_first->mutable_compare(0);
+    all->set_range_end(EndOfPrefix(all->key()));
+    all->set_result(pb::Compare::GREATER);
+    deletion = if_first->add_failure();
+  }
+  deletion->mutable_request_delete_range()->set_key(own.key());
   port->Send({"ETCD", "TXNDELETE", prefix, txn.SerializeAsString()}, [](const resp::Reply&) {});
 }
 
@@ -125,6 +136,7 @@ class Place final : public Ongoing {
 
   // A key that is there keeps its place, but is written again: see LeaveLine.
   void Enter() {
+    if (call_.port().IsCongested(call_.prefix())) return call_.Finish(kTooManyRequests);
     own_.set_name(claim_.name());
     own_.set_key(claim_.name() + fmt::format("/{:x}", claim_.lease()));
     own_.set_lease(claim_.lease());
@@ -141,11 +153,9 @@ class Place final : public Ongoing {
         return;
       }
       const pb::KeyValue& key = response.responses(1).response_range().kvs(0);
-      // An older one may have the lock.
-      const bool is_new = key.version() == 1;
-      if (call == nullptr) return is_new ? LeaveLine(port, prefix, key) : void();
+      if (call == nullptr) return LeaveLine(port, prefix, key);
       key_ = key;
-      may_leave_ = is_new;
+      may_leave_ = true;
       own_.set_rev(key.create_revision());
       AwaitTurn();
     };
@@ -159,7 +169,6 @@ class Place final : public Ongoing {
     RunTxn(call_, std::move(txn), [this](int64_t revision, pb::TxnResponse& response) {
       if (!response.succeeded()) return call_.Finish(kSessionOver);
       if (const pb::KeyValue* const before = KeyIn(response)) {
-        may_leave_ = true;
         return AwaitChange(call_, NamesOf(call_.prefix(), before->key(), ""), revision,
                            [this](int64_t) { AwaitTurn(); });
       }
@@ -181,10 +190,13 @@ void FindLeader(Call& call, const std::string& name, int64_t at,
                 absl::AnyInvocable<void(int64_t revision, const pb::KeyValue* leader)> done) {
   pb::TxnRequest txn;
   AddFirstOf(name, pb::RangeRequest::ASCEND, &txn)->set_revision(at);
-  RunTxn(call, std::move(txn),
-         [at, done = std::move(done)](int64_t now, pb::TxnResponse& response) mutable {
-           done(at != 0 ? at : now, KeyIn(response));
-         });
+  auto found = [at, done = std::move(done)](int64_t now, pb::TxnResponse& response) mutable {
+    done(at != 0 ? at : now, KeyIn(response));
+  };
+  call.AwaitRoom(call.connection().room(),
+                 [&call, txn = std::move(txn), found = std::move(found)]() mutable {
+                   RunTxn(call, std::move(txn), std::move(found));
+                 });
 }
 
 void TellLeader(Call& call, int64_t revision, const pb::KeyValue& leader) {
@@ -206,6 +218,7 @@ void ObserveAt(Call& call, const std::string& name, int64_t at,
           told = {leader->key(), leader->mod_revision()};
           TellLeader(call, revision, *leader);
         }
+        call.LeaveRoom();
         AwaitChange(call, LineOf(call, name), revision,
                     [&call, name, told](int64_t next) { ObserveAt(call, name, next, told); });
       });

@@ -7,6 +7,7 @@
 
 #include "cluster/shape_policy.h"
 #include "engine/engine.h"
+#include "etcd/port.h"
 #include "etcd/rights.h"
 #include "etcd/services.h"
 
@@ -127,7 +128,7 @@ void HashKeys(Call& call, pb::AtRevision& request) {
     if (all.revision() <= 0) all.set_revision(now);
     FindOwnCopy(call, [&call, all, now](OwnCopy copy) {
       copy.revision = now;
-      HashFrom(call, copy, all, 0);
+      call.AwaitRoom(call.port().room(), [&call, copy, all] { HashFrom(call, copy, all, 0); });
     });
   });
 }

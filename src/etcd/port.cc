@@ -18,6 +18,8 @@ constexpr int64_t kTickMs = 1000;
 constexpr std::string_view kKeepMs = "3600000";
 constexpr int64_t kLeaderlessElections = 3;  // as etcd
 constexpr size_t kLargeReads = 8;
+constexpr size_t kMostSentBytes = size_t{32} << 20;
+constexpr size_t kSentOverhead = 512;
 
 }  // namespace
 
@@ -66,8 +68,19 @@ void Port::Remove(Connection* connection) { connections_.extract(connection); }
 void Port::Send(std::vector<std::string> command,
                 absl::AnyInvocable<void(const resp::Reply&)> done) {
   if (has_ended_) return;
-  engine::InternalClient& sender = senders_.try_emplace(command[2], core_).first->second;
-  sender.Call(std::move(command), std::move(done));
+  Sender& sender = senders_.try_emplace(command[2], core_).first->second;
+  const size_t bytes = command.back().size() + kSentOverhead;
+  sender.bytes += bytes;
+  sender.client.Call(std::move(command),
+                     [&sender, bytes, done = std::move(done)](const resp::Reply& reply) mutable {
+                       sender.bytes -= bytes;
+                       done(reply);
+                     });
+}
+
+bool Port::IsCongested(const std::string& prefix) const {
+  const auto it = senders_.find(prefix);
+  return it != senders_.end() && it->second.bytes >= kMostSentBytes;
 }
 
 size_t Port::End() {

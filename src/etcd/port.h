@@ -45,6 +45,8 @@ class Port {
   void Remove(Connection* connection);
   // Runs an ETCD that goes on when the call is gone that it is for. Nothing when the node ends.
   void Send(std::vector<std::string> command, absl::AnyInvocable<void(const resp::Reply&)> done);
+  // Whether so much of that waits for this keyspace that no call should add to it.
+  bool IsCongested(const std::string& prefix) const;
 
   // Gives the keyspace its history and its first revision, unless it has them.
   void MakeKeyspace(const std::string& prefix, absl::AnyInvocable<void(const Error&)> done);
@@ -61,8 +63,12 @@ class Port {
 
   engine::Core* const core_;
   engine::InternalClient client_;  // makes keyspaces
-  std::map<std::string, engine::InternalClient>
-      senders_;  // by prefix, so that none waits for another leader
+  struct Sender {
+    explicit Sender(engine::Core* core) : client(core) {}
+    size_t bytes = 0;  // of commands without an answer
+    engine::InternalClient client;
+  };
+  std::map<std::string, Sender> senders_;  // by prefix, so that none waits for another leader
   bool has_ended_ = false;
   std::map<std::string, std::vector<absl::AnyInvocable<void(const Error&)>>> makings_;  // by prefix
   struct Leaderless {

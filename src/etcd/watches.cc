@@ -19,6 +19,19 @@ constexpr size_t kFragmentBytes = size_t{1536} << 10;
 // A watch with progress_notify that has heard nothing for so many seconds is told the revision.
 constexpr int kQuietTicks = 5;
 
+// A watch keeps its request, so that has nothing but what is needed.
+pb::WatchCreate Trimmed(pb::WatchCreate request) {
+  const auto has = [all = std::move(*request.mutable_filters())](int filter) {
+    return std::ranges::count(all, filter) > 0;
+  };
+  request.clear_filters();
+  for (const auto filter : {pb::WatchCreate::NOPUT, pb::WatchCreate::NODELETE}) {
+    if (has(filter)) request.add_filters(filter);
+  }
+  request.DiscardUnknownFields();
+  return pb::WatchCreate(request);  // without the room of what is gone
+}
+
 class Watches final : public Ongoing {
  public:
   explicit Watches(Call* call) : call_(*call), feeds_(&call->core()) {
@@ -247,7 +260,7 @@ void Watch(Call& call, pb::WatchRequest& request) {
   if (call.ongoing == nullptr) call.ongoing = std::make_unique<Watches>(&call);
   auto& watches = static_cast<Watches&>(*call.ongoing);
   if (request.has_create_request())
-    return watches.Create(std::move(*request.mutable_create_request()));
+    return watches.Create(Trimmed(std::move(*request.mutable_create_request())));
   if (request.has_cancel_request()) return watches.Cancel(request.cancel_request().watch_id());
   request.has_progress_request() ? watches.AskProgress() : call.RequestDone();
 }

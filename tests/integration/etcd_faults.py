@@ -6,11 +6,10 @@
 import contextlib
 import http.client
 import json
-import signal
 
 from etcd_json import UNAVAILABLE, Refused, etcd_cluster, etcd_of, etcd_server, on_wire, plain, prefix, revision, until_done
-from harness import Server, equal, main, ports, test, wait_for, working
-from nodes import lead_all, leader_of, members, node, others, raft
+from harness import equal, main, ports, test, wait_for, working
+from nodes import lead_all, leader_of, members, node, others, paused, raft
 
 COMPACTED = "etcdserver: mvcc: required revision has been compacted"
 INSTALLED = "its state is the snapshot"
@@ -18,15 +17,6 @@ INSTALLED = "its state is the snapshot"
 
 def revisions(events: list[dict]) -> list[int]:
     return [event["kv"]["mod_revision"] for event in events]
-
-
-@contextlib.contextmanager
-def paused(server: Server):
-    server.process.send_signal(signal.SIGSTOP)
-    try:
-        yield
-    finally:
-        server.process.send_signal(signal.SIGCONT)
 
 
 @test

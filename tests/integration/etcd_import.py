@@ -7,14 +7,15 @@ import random
 import signal
 import subprocess
 
+from encrypted import certificates, context, flags
 from etcd_json import Etcd, etcd_of, etcd_server, prefix, real_etcd, revision
 from harness import BINARY, SLOWNESS, clean_environment, equal, main, ports, temp_dir, test, wait_for, working
 
 
 class Import:
-    def __init__(self, source: int, target: int, *flags: str, **environment):
+    def __init__(self, source: int, target: int, *more: str, **environment):
         self.log = temp_dir() / "import"
-        command = [BINARY, "--import-etcd", f"127.0.0.1:{source}", "--to", f"127.0.0.1:{target}", *flags]
+        command = [BINARY, "--import-etcd", f"127.0.0.1:{source}", "--to", f"127.0.0.1:{target}", *more]
         with self.log.open("w") as out:
             self.process = subprocess.Popen(command, stdout=out, stderr=out, env=clean_environment() | environment)
 
@@ -125,6 +126,49 @@ def a_keyspace_that_was_in_use_and_passwords_on_both_sides():
             theirs.logged_in("root", "theirs").put("b", "2")
             assert "higher mod_revision" in running.switch()
     equal([(one["key"], one["create_revision"], one["mod_revision"]) for one in everything(ours)[1]], [("a", 2, used + 1), ("b", 3, used + 2)])
+
+
+@test
+def both_sides_are_encrypted_and_the_user_has_only_the_rights_that_are_named():
+    folder = certificates()
+    server = etcd_server(etcd_tls="yes", **flags(folder))
+    with server.client() as c:
+        c("ACL", "SETUSER", "mover", "on", ">password", "~{etcd}:*", "+restore", "+range", "+history|trim", "+session")
+        c("ACL", "SETUSER", "default", "-flushall")  # else nobody gets a token
+    ca, certificate, key = (str(folder / name) for name in ("ca.crt", "client.crt", "client.key"))
+    with real_etcd("--cert-file", folder / "server.crt", "--key-file", folder / "server.key", tls=context(folder)) as port:
+        theirs = Etcd(port, context(folder))
+        theirs.put("a", "1", lease=theirs("lease/grant", TTL=300)["ID"])
+        login = ["--cacert", ca, "--cert", certificate, "--key", key, "--user", "mover"]
+        target = server.options["etcd_port"]
+        with Import(port, target, *login, REDISCLI_AUTH="password", ETCDCTL_CACERT=str(certificates() / "ca.crt")) as refused:
+            refused.ends(1)
+        with Import(port, target, *login, REDISCLI_AUTH="password", ETCDCTL_CACERT=ca) as running:
+            running.follows()
+            theirs.put("b", "2")
+            running.switch()
+        equal(everything(etcd_of(server, tls=context(folder))), everything(theirs))
+
+
+@test
+def the_way_back_is_make_mirror():
+    ours = etcd_of(etcd_server())
+    for i in range(0, 1100, 100):  # more than one of its pages
+        ours("kv/txn", success=[{"request_put": {"key": f"key/{i + j}", "value": str(j)}} for j in range(100)])
+
+    def values(etcd: Etcd) -> dict:
+        return {one["key"]: one.get("value") for one in everything(etcd)[1]}
+
+    with real_etcd() as port:
+        command = ["etcdctl", "--endpoints", f"127.0.0.1:{ours.port}", "make-mirror", f"127.0.0.1:{port}"]
+        with subprocess.Popen(command, stdout=subprocess.DEVNULL) as mirror:
+            try:
+                wait_for("it has the keys", lambda: values(Etcd(port)) == values(ours), 60)
+                ours.put("later", "1")
+                ours("kv/deleterange", key="key/7")
+                wait_for("and the changes", lambda: values(Etcd(port)) == values(ours))
+            finally:
+                mirror.kill()
 
 
 if __name__ == "__main__":

@@ -119,7 +119,8 @@ class Stream(contextlib.AbstractContextManager):
         headers = "".join(f"{name}: {value}\r\n" for name, value in etcd.headers.items())
         self.socket.sendall(f"POST /v3/{path} HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n{headers}\r\n".encode())
         self.answer = None
-        self.send(**first)
+        if first:
+            self.send(**first)
 
     def __exit__(self, *_):
         if self.answer is not None:
@@ -175,10 +176,10 @@ def etcd_of(server: Server, **more) -> Etcd:
 
 
 @contextlib.contextmanager
-def real_etcd(*flags: str):
-    """Gives its port."""
+def real_etcd(*flags: str, tls=None):
+    """Gives its port. `tls`: a client's context, if the flags give it a certificate."""
     port, peer = ports.take(), f"http://127.0.0.1:{ports.take()}"
-    own = f"http://127.0.0.1:{port}"
+    own = f"{'http' if tls is None else 'https'}://127.0.0.1:{port}"
     command = ["etcd", "--data-dir", temp_dir() / "etcd", "--listen-client-urls", own, "--advertise-client-urls", own, *flags]
     command += ["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", f"default={peer}"]
     with subprocess.Popen([*command, "--heartbeat-interval", "10", "--election-timeout", "100", "--bcrypt-cost", "4"], stderr=subprocess.DEVNULL) as process:
@@ -186,7 +187,7 @@ def real_etcd(*flags: str):
 
             def answers():
                 with contextlib.suppress(OSError, Refused):
-                    return Etcd(port)("kv/range", key="a")
+                    return Etcd(port, tls)("kv/range", key="a")
 
             wait_for("etcd answers", answers)
             yield port

@@ -8,7 +8,7 @@ import time
 from backups import restore, take
 from etcd_json import etcd_cluster, etcd_of, etcd_server, prefix, revision, until_done
 from harness import Server, equal, main, ports, test, wait_for, working
-from nodes import leader_of, node_id, others
+from nodes import leader_of, node_id, others, paused
 from placed import copies, placed, without
 from shapes import settled
 from web import get
@@ -65,6 +65,27 @@ def watches_leases_and_locks_go_on_when_the_leader_is_lost():
 
 
 @test
+def a_call_that_is_given_up_takes_no_lock_from_another_one_with_its_lease():
+    nodes = etcd_cluster(partitions=1)
+    late = others(nodes, leader_of(nodes))[0]
+    etcd = etcd_of(leader_of(nodes))
+    for lease in (1, 2):
+        etcd("lease/grant", ID=lease, TTL=600)
+    etcd("lock/lock", name=b"door", lease=1)
+    with etcd.stream("lock/lock", name=b"door", lease=2).end() as first, late.client() as c:
+        wait_for("it waits", lambda: etcd.get("door/2"))
+        with etcd_of(late).stream("lock/lock", name=b"door", lease=2).end() as second:
+            wait_for("so does the other", lambda: c.info("clients")["blocked_clients"] == "1")
+            with paused(late):
+                etcd("lock/unlock", key="door/1")
+                equal(first.read()["key"], "door/2")
+                second.socket.close()
+        wait_for("the call is gone", lambda: b"laddr=127.0.0.1:%d " % late.options["etcd_port"] not in c("CLIENT", "LIST"))
+    etcd_of(late).put("behind its leaving")
+    equal(etcd.keys("door/"), ["door/2"])
+
+
+@test
 def a_node_that_is_cut_off_says_so():
     nodes = etcd_cluster(partitions=1, cluster_retry_timeout=500)
     alone = others(nodes, leader_of(nodes))[0]
@@ -80,6 +101,8 @@ def a_node_that_is_cut_off_says_so():
     equal(impatient.error("kv/put", key="a"), "no leader")
     assert time.monotonic() - began < 0.5
     equal(etcd.error("kv/range", key="a"), "no leader")
+    with etcd.stream("watch", create_request={"key": "a"}) as watch:
+        equal(watch.error(), "leader changed", "at which clients try again")
     equal([etcd.get("a", serializable=True, revision=at)["value"] for at in (0, first)], ["2", "1"])
     equal((etcd("maintenance/status")["errors"], get(etcd.port, "/health")[0]), (["etcdserver: no leader"], 503))
 

@@ -10,8 +10,9 @@ import socket
 import time
 
 from encrypted import certificates, context, flags
+from etcd_frames import PREFACE, grpc_call
 from etcd_json import Etcd, etcd_of, etcd_server, prefix, revision
-from harness import SLOWNESS, equal, long, main, ports, refused_start, scaled, temp_dir, test, wait_for
+from harness import SLOWNESS, equal, main, ports, refused_start, scaled, temp_dir, test, wait_for
 from web import get
 
 MB = 1 << 20
@@ -250,6 +251,23 @@ def users_of_acl_have_their_rights_and_their_keyspaces():
 
 
 @test
+def a_request_has_the_rights_of_its_own_time_not_those_of_its_headers():
+    server = etcd_server(cores=1)
+    etcd = etcd_of(server)
+    etcd.put("a", "secret")
+    with server.client() as c:
+        c("ACL", "SETUSER", "ann", "on", ">password", "~*", "+@all")
+        c("ACL", "SETUSER", "default", "-flushall")  # else nobody gets a token
+        with etcd.stream("kv/range") as nobody, etcd.logged_in("ann", "password").stream("kv/range") as ann:
+            wait_for("the headers are there", lambda: b"user=ann" in c("CLIENT", "LIST"))
+            c("ACL", "SETUSER", "ann", "resetkeys")
+            c("CONFIG", "SET", "requirepass", "other")
+            for late, error in ((nobody, "user name is empty"), (ann, "permission denied")):
+                late.send(key="a")
+                equal(late.end().error(), error)
+
+
+@test
 def revocations_at_the_same_time_all_count():
     server = etcd_server()
     etcd = etcd_of(server)
@@ -346,16 +364,6 @@ def it_is_encrypted_like_clients():
         equal(connection.selected_alpn_protocol(), "h2")
 
 
-def frame(kind: int, bits: int, stream: int, payload: bytes) -> bytes:
-    return len(payload).to_bytes(3, "big") + bytes([kind, bits]) + stream.to_bytes(4, "big") + payload
-
-
-def grpc_call(stream: int, path: str, message: bytes) -> bytes:
-    fields = {":method": "POST", ":scheme": "http", ":authority": "a", ":path": path, "content-type": "application/grpc"}
-    headers = b"".join(bytes([0, len(name)]) + name.encode() + bytes([len(value)]) + value.encode() for name, value in fields.items())
-    return frame(1, 4, stream, headers) + frame(0, random.choice([0, 1, 1]), stream, b"\0" + len(message).to_bytes(4, "big") + message)
-
-
 def any_message(depth=0) -> bytes:
     parts = []
     for number in random.sample(range(1, 9), random.randint(0, 4)):
@@ -376,7 +384,7 @@ def no_bytes_end_the_node():
     body = b'{"create_request":{"key":"YQ=="},"key":"YQ=="}'
     for _ in range(scaled(300)):
         if random.random() < 0.7:
-            sent = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0, b"") + b"".join(grpc_call(2 * i + 1, random.choice(paths), any_message()) for i in range(30))
+            sent = PREFACE + b"".join(grpc_call(2 * i + 1, random.choice(paths), any_message(), random.random() < 0.7) for i in range(30))
         else:
             sent = b"".join(b"POST /v3/%s HTTP/1.1\r\nContent-Length: %d\r\n\r\n%s" % (random.choice([b"kv/put", b"kv/range", b"watch"]), len(body), body) for _ in range(3))
         if random.random() < 0.4:
@@ -401,22 +409,6 @@ def requests_in_one_piece_are_answered_in_order():
         answers = connection.makefile("rb").read().split(b"HTTP/1.1 ")[1:]
     equal([answer[:3] for answer in answers], [b"200", b"404", b"200"])
     assert b'"revision":"3"' in answers[2]
-
-
-@long
-@test
-def lists_of_everything_take_turns():
-    server = etcd_server(cores=1)
-    etcd = etcd_of(server)
-    etcd.put("first")
-    with server.client() as c, contextlib.ExitStack() as stack:
-        c.pipeline([("SET", f"{{etcd}}:{i}", "x" * 100_000) for i in range(150)])
-        for _ in range(100):
-            stack.enter_context(etcd.stream("kv/range", **prefix("")).end())
-        equal(etcd.get("first")["version"], 1, "small ones go on")
-        wait_for("who reads nothing is closed", lambda: "others wait while it leaves" in server.log_text())
-        assert SLOWNESS > 1 or server.peak_kb() < 700_000, server.peak_kb()
-    equal(len(Etcd(etcd.port).keys()), 151)
 
 
 if __name__ == "__main__":

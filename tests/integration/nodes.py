@@ -1,5 +1,8 @@
 """Clusters of real processes."""
 
+import contextlib
+import signal
+
 from harness import SANITIZER, SLOWNESS, Server, equal, ports, wait_for
 from resp import Client
 
@@ -108,3 +111,12 @@ def leader_of(nodes: list[Server]) -> Server:
 
 def others(nodes: list[Server], one: Server) -> list[Server]:
     return [each for each in nodes if each is not one]
+
+
+@contextlib.contextmanager
+def paused(server: Server):
+    server.process.send_signal(signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        server.process.send_signal(signal.SIGCONT)
