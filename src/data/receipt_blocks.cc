@@ -118,14 +118,14 @@ Status ReceiptBlocks::Write(storage::Store* store, storage::StoreBatch* batch) {
   return Status::Ok();
 }
 
-// Releases before this one took the time in revisions for that of receipts, and the wall clock for
-// their ends. Then that is the time that is known, if it makes sense.
 void PutOffReceipt(Meta* meta, int64_t ms) {
   meta->expire_at_ms += ms;
   meta->created += static_cast<uint64_t>(ms) << kRevisionLogicalBits;
   meta->revision = std::max(meta->revision, meta->created);
 }
 
+// Releases before this one took the time in revisions for that of receipts, and the wall clock for
+// their ends. Then that is the time that is known, if it makes sense.
 int64_t ReceiptMadeMs(const Meta& meta, int64_t ahead_ms) {
   const int64_t created_ms = HybridLogicalClock::WallMsOf(meta.created);
   if (created_ms < meta.expire_at_ms) return created_ms;

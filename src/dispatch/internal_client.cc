@@ -70,6 +70,12 @@ void InternalClient::Flush() {
     --started_;
     call.done(parser_.reply());
   }
+  // There may be thousands of these clients, which wait for long behind a large reply.
+  constexpr size_t kKeptBytes = size_t{16} << 10;
+  if (replies_.empty() && replies_.capacity() > kKeptBytes) {
+    std::string().swap(replies_);
+    (void)std::exchange(parser_.reply(), {});
+  }
   FlushWhenOpen();
 }
 

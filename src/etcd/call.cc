@@ -122,7 +122,7 @@ void Call::EndBody() {
 
 void Call::Deliver() {
   if (std::exchange(delivers_, true)) return;
-  while (!is_finished_ && !requests_.empty() && at_work_ < std::max(method_->at_once, 1u) &&
+  while (!is_finished_ && !requests_.empty() && at_work_.size() < std::max(method_->at_once, 1u) &&
          unsent_bytes() < kMostUnsentBytes) {
     // A request may come long after the headers.
     if (!method_->is_open && !StillLoggedIn()) break;
@@ -136,18 +136,19 @@ void Call::Deliver() {
       share->Take(now_ns, 1, request.size());
     }
     requests_.pop_front();
-    if (method_->has_requests()) request_bytes_ -= request.size() + kRequestOverhead;
-    ++at_work_;
+    at_work_.push_back(request.size() + kRequestOverhead);
     method_->take(*this, request);
   }
   delivers_ = false;
   NoteBytes();
   // Watches go on when their client has nothing more to say.
-  if (has_input_ended_ && requests_.empty() && at_work_ == 0 && ongoing == nullptr) Finish();
+  if (has_input_ended_ && requests_.empty() && at_work_.empty() && ongoing == nullptr) Finish();
 }
 
 void Call::RequestDone() {
-  --at_work_;
+  if (is_finished_) return;
+  request_bytes_ -= at_work_.front();
+  at_work_.pop_front();
   Deliver();
 }
 
@@ -155,6 +156,7 @@ void Call::Tick() {
   if (is_finished_) return CheckReading();
   if (method_ == nullptr) return;
   if (needs_leader_ && lasts() && port().HasLongHadNoLeader(prefix_)) return Finish(kNoLeader);
+  if (unsent_bytes() == 0) Append({});  // gives room back
   if (ongoing != nullptr) ongoing->Tick();
   if (!requests_.empty()) Deliver();
 }

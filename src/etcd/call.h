@@ -153,8 +153,8 @@ class Call : public std::enable_shared_from_this<Call> {
 
   Unframer input_;
   std::deque<std::string> requests_;  // that wait for the method
-  size_t request_bytes_ = 0;          // of these, and of the one of a call that has just one
-  size_t at_work_ = 0;                // requests that the method has
+  std::deque<size_t> at_work_;        // what those count for that the method has
+  size_t request_bytes_ = 0;          // of both
   bool has_request_ = false;
   bool has_input_ended_ = false;
   bool delivers_ = false;

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "etcd/connection.h"
 #include "etcd/port.h"
 #include "etcd/rights.h"
 #include "etcd/services.h"
@@ -17,12 +18,13 @@ bool AllowsKeys(const Call& call, const pb::TimeToLiveResponse& lease, std::stri
   });
 }
 
+// `room`: for its keys, if they are asked for.
 template <typename Done>
-void FindLease(Call& call, const pb::Lease& request, Done done) {
+void FindLease(Call& call, const pb::Lease& request, Room* room, Done done) {
   const auto find = [&call, request, done] {
     RunStep<pb::TimeToLiveResponse>(call, "TIMETOLIVE", request, done);
   };
-  request.keys() ? call.AwaitRoom(call.port().room(), find) : find();
+  request.keys() ? call.AwaitRoom(room, find) : find();
 }
 
 }  // namespace
@@ -36,11 +38,13 @@ void Revoke(Call& call, pb::Lease& request) {
   const data::NameRange all = NamesOf(call.prefix(), kToTheEnd, kToTheEnd);
   if (Allows(call, "del", &all, engine::kMayWrite)) return AnswerBy(call, "REVOKE", request);
   request.set_keys(true);
-  FindLease(call, request, [&call, request](int64_t, pb::TimeToLiveResponse& lease) {
-    call.LeaveRoom();
-    AllowsKeys(call, lease, "del", engine::kMayWrite) ? AnswerBy(call, "REVOKE", request)
-                                                      : Deny(call);
-  });
+  // It gives locks up, and so waits for no other client.
+  FindLease(call, request, call.connection().room(),
+            [&call, request](int64_t, pb::TimeToLiveResponse& lease) {
+              call.LeaveRoom();
+              AllowsKeys(call, lease, "del", engine::kMayWrite) ? AnswerBy(call, "REVOKE", request)
+                                                                : Deny(call);
+            });
 }
 
 void KeepAlive(Call& call, pb::Lease& request) {
@@ -54,9 +58,11 @@ void KeepAlive(Call& call, pb::Lease& request) {
 
 void TimeToLive(Call& call, pb::Lease& request) {
   if (!Allows(call, "session|info")) return Deny(call);
-  FindLease(call, request, [&call](int64_t revision, pb::TimeToLiveResponse& lease) {
-    AllowsKeys(call, lease, "get", engine::kMayRead) ? call.Answer(revision, lease) : Deny(call);
-  });
+  FindLease(call, request, call.port().room(),
+            [&call](int64_t revision, pb::TimeToLiveResponse& lease) {
+              AllowsKeys(call, lease, "get", engine::kMayRead) ? call.Answer(revision, lease)
+                                                               : Deny(call);
+            });
 }
 
 void Leases(Call& call, pb::Nothing& request) {

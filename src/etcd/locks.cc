@@ -2,6 +2,7 @@
 // with those: each who wants `name` makes the key name/<lease>, and the oldest key has it.
 #include <fmt/format.h>
 
+#include <functional>
 #include <memory>
 #include <utility>
 
@@ -19,8 +20,8 @@ constexpr Error kNotLeader{Code::kUnknown, "election: not leader"};
 constexpr Error kNobodyLeads{Code::kUnknown, "election: no leader"};
 constexpr Error kNoLeaderKey{Code::kUnknown, R"("leader" field must be provided)"};
 constexpr int64_t kOwnLeaseS = 60;  // of who names none
-constexpr size_t kMostUnreadLeaders = size_t{1} << 20;
-constexpr uint64_t kUnreadRestMs = 100;
+constexpr size_t kMostUnreadLeaders = size_t{16} << 10;
+constexpr uint64_t kUnreadRestMs = 20;
 
 // If the key was made at this revision; 0: if there is none.
 pb::TxnRequest IfCreated(const std::string& key, int64_t revision) {
@@ -112,6 +113,7 @@ class Place final : public Ongoing {
       return Deny(call);
     }
     if (claim.value().size() > data::kMaxHistoryValue) return call.Finish(kTooLarge);
+    if (call.port().IsCongested(call.prefix())) return call.Finish(kTooManyRequests);
     auto place = std::make_unique<Place>(&call, std::move(claim), std::move(won));
     Place* const taken = place.get();
     call.ongoing = std::move(place);
@@ -136,7 +138,6 @@ class Place final : public Ongoing {
 
   // A key that is there keeps its place, but is written again: see LeaveLine.
   void Enter() {
-    if (call_.port().IsCongested(call_.prefix())) return call_.Finish(kTooManyRequests);
     own_.set_name(claim_.name());
     own_.set_key(claim_.name() + fmt::format("/{:x}", claim_.lease()));
     own_.set_lease(claim_.lease());
@@ -205,22 +206,26 @@ void TellLeader(Call& call, int64_t revision, const pb::KeyValue& leader) {
   call.Send(revision, response);
 }
 
+// Runs `then` when the client has read most of what it was told.
+void WhenRead(Call& call, std::function<void()> then) {
+  if (call.unsent_bytes() <= kMostUnreadLeaders) return then();
+  call.core().RunAfter(kUnreadRestMs, call.WhileAlive([&call, then] { WhenRead(call, then); }));
+}
+
 // Looks who leads at each change of the name's keys. `told`: the last leader's key and revision.
 void ObserveAt(Call& call, const std::string& name, int64_t at,
                std::pair<std::string, int64_t> told) {
-  if (call.unsent_bytes() > kMostUnreadLeaders) {
-    return call.core().RunAfter(kUnreadRestMs,
-                                call.WhileAlive([=, &call] { ObserveAt(call, name, at, told); }));
-  }
   FindLeader(
       call, name, at, [&call, name, told](int64_t revision, const pb::KeyValue* leader) mutable {
         if (leader != nullptr && told != std::pair(leader->key(), leader->mod_revision())) {
           told = {leader->key(), leader->mod_revision()};
           TellLeader(call, revision, *leader);
         }
-        call.LeaveRoom();
-        AwaitChange(call, LineOf(call, name), revision,
-                    [&call, name, told](int64_t next) { ObserveAt(call, name, next, told); });
+        WhenRead(call, [&call, name, revision, told] {
+          call.LeaveRoom();
+          AwaitChange(call, LineOf(call, name), revision,
+                      [&call, name, told](int64_t next) { ObserveAt(call, name, next, told); });
+        });
       });
 }
 

@@ -124,11 +124,13 @@ void HashKeys(Call& call, pb::AtRevision& request) {
   all.set_limit(kHashedAtOnce);
   all.set_revision(request.revision());
   if (!Allows(call, all)) return Deny(call);
-  FindRevision(call, [&call, all](int64_t now) mutable {
-    if (all.revision() <= 0) all.set_revision(now);
-    FindOwnCopy(call, [&call, all, now](OwnCopy copy) {
-      copy.revision = now;
-      call.AwaitRoom(call.port().room(), [&call, copy, all] { HashFrom(call, copy, all, 0); });
+  call.AwaitRoom(call.port().room(), [&call, all] {
+    FindRevision(call, [&call, all = all](int64_t now) mutable {
+      if (all.revision() <= 0) all.set_revision(now);
+      FindOwnCopy(call, [&call, all, now](OwnCopy copy) {
+        copy.revision = now;
+        HashFrom(call, copy, all, 0);
+      });
     });
   });
 }

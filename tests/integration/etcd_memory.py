@@ -34,12 +34,15 @@ def large_answers_that_nobody_reads_wait_for_room():
     etcd("kv/txn", success=[{"request_put": {"key": str(i).ljust(1000, "k"), "lease": 1}} for i in range(100)])
     for path, message, step, places in (
         ("/v3electionpb.Election/Leader", field(1, b"e"), "txnread", 128),
+        ("/v3electionpb.Election/Observe", field(1, b"e"), "txnread", 128),
         ("/etcdserverpb.Lease/LeaseTimeToLive", field(1, 1) + field(2, 1), "timetolive", 8),
     ):
         with server.client() as c, connect(etcd) as connection:
+            c("CONFIG", "RESETSTAT")
+            c("DEL", "{etcd}:last")
             calls = b"".join(grpc_call(2 * i + 1, path, message) for i in range(1000))
-            connection.sendall(calls + grpc_call(2001, "/etcdserverpb.KV/Put", field(1, step.encode())))
-            wait_for("the call behind them is done", lambda c=c, step=step: c("EXISTS", "{etcd}:" + step))
+            connection.sendall(calls + grpc_call(2001, "/etcdserverpb.KV/Put", field(1, b"last")))
+            wait_for("the call behind them is done", lambda c=c: c("EXISTS", "{etcd}:last"))
             assert 0 < calls_of(c, step) <= places + 1, c.info("commandstats")
 
 
@@ -68,6 +71,22 @@ def a_watch_keeps_only_what_it_needs_of_its_request():
             connection.sendall(grpc_message(1, create, False) if count > 1 else grpc_call(1, "/etcdserverpb.Watch/Watch", create, False))
             wait_for("it is made", lambda count=count: int(c.info("holdfast")["history_feeds"]) == count)
         assert SLOWNESS > 1 or int(c.info("memory")["allocator_allocated"]) < 35 << 20, c.info("memory")
+
+
+@test
+def requests_of_a_stream_count_until_they_are_answered():
+    server = etcd_server(cores=1)
+    etcd = etcd_of(server)
+    etcd("lease/grant", ID=1, TTL=1000)
+    keep = field(1, 1) + field(99, b"x" * 900_000)
+    with server.client() as c, connect(etcd) as connection:
+        c("CLIENT", "PAUSE", 600_000, "WRITE")
+        connection.sendall(grpc_call(1, "/etcdserverpb.Lease/LeaseKeepAlive", keep, False) + grpc_message(1, keep, False) * 90)
+        # The only frame of headers that can come is the call's end.
+        answers = connection.makefile("rb")
+        while (head := answers.read(9))[3] != 1:
+            answers.read(int.from_bytes(head[:3], "big"))
+        equal(head[4] & 1, 1)
 
 
 @test
