@@ -207,7 +207,7 @@ void TellLeader(Call& call, int64_t revision, const pb::KeyValue& leader) {
 }
 
 // Runs `then` when the client has read most of what it was told.
-void WhenRead(Call& call, std::function<void()> then) {
+void WhenRead(Call& call, const std::function<void()>& then) {
   if (call.unsent_bytes() <= kMostUnreadLeaders) return then();
   call.core().RunAfter(kUnreadRestMs, call.WhileAlive([&call, then] { WhenRead(call, then); }));
 }
