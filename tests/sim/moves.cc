@@ -129,9 +129,11 @@ void World::Machine::ReportMembers(uint32_t partition, const cluster::PartitionR
     if (record.epoch <= world->views_.back().RecordOf(partition).epoch) return;
     cluster::View& view = world->NewView();
     view.partitions[partition] = record;
-    // An heir is to stay where it is born, if that are as many nodes as it needs.
+    // An heir is to stay at nodes where it is born. Voters are added before others go.
     std::vector<raft::NodeId>& planned = view.plans.of_partitions[partition].voters;
-    if (planned.empty()) planned.assign(record.voters.begin(), record.voters.begin() + 3);
+    if (!planned.empty()) return;
+    planned = record.voters;
+    planned.resize(world->founders_);
   });
 }
 

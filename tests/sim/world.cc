@@ -447,7 +447,7 @@ Report World::Run() {
   for (const auto& machine : machines_) machine->Start();
   clients_->Start();
   if (histories_ != nullptr) BeginHistories();
-  // Two seeds of five, none of those in regressions.txt.
+  // Two seeds of five.
   has_signs_ = seed_ % 5 == 2 || seed_ % 5 == 4;
   if (has_signs_) Beat();
   if (has_signs_ && signs_rng_.Chance(1, 2)) {
