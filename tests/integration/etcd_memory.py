@@ -57,7 +57,9 @@ def more_observers_than_places_all_hear_of_a_leader():
         etcd.put("e/1", "the leader")
         heard = b""
         while heard.count(b"the leader") < 300:
-            heard += connection.recv(1 << 16)
+            more = connection.recv(1 << 16)
+            assert more, "the connection is closed"
+            heard += more
 
 
 @test

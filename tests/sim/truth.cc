@@ -322,8 +322,6 @@ void Truth::CheckRevisions(uint32_t partition, const raft::Entry& entry, std::st
                            bool is_far) {
   Group& group = groups_[partition];
   const Status status = data::ForEachEffect(payload, [&](const data::Effect& effect) {
-    // No client sees that of an end, and heirs go on from the one that it names.
-    if (effect.database == data::kOwnDatabase && data::IsEndName(effect.key)) return Status::Ok();
     const uint64_t revision = effect.meta.revision;
     // EXTEND keeps the revision that the key has.
     uint64_t& latest = group.revisions[std::string(effect.record_key)];
@@ -339,7 +337,9 @@ void Truth::CheckRevisions(uint32_t partition, const raft::Entry& entry, std::st
                 "revision " + std::to_string(revision) + " of entry " +
                     Text({entry.index, entry.term}) + " comes behind " + std::to_string(before));
     }
-    group.revision = std::max(group.revision, revision);
+    // No client sees that of an end, and heirs go on from the one that it names.
+    const bool is_end = effect.database == data::kOwnDatabase && data::IsEndName(effect.key);
+    if (!is_end) group.revision = std::max(group.revision, revision);
     return Status::Ok();
   });
   if (!status.ok()) Violation(partition, raft::kNoNode, "an entry is damaged");
