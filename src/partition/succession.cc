@@ -105,7 +105,7 @@ void Partition::Inherit(Estate estate, raft::Membership members) {
   } else {
     keyspace_->EmptyDatabasesInMemory();
   }
-  replica_->Install({{data::kInheritedIndex, data::kInheritedTerm},
+  replica_->Inherit({{data::kInheritedIndex, data::kInheritedTerm},
                      std::move(members),
                      data::kInheritedTerm,
                      raft::kNoNode});

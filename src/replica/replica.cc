@@ -91,6 +91,11 @@ void Replica::Tick(uint64_t now_ms) {
   if (stored_index_ >= first && group_->CompactionIndex(stored_index_) >= first) {
     Compact(stored_index_);
   }
+  // Not before the log has begun anew on disk: until then its entry at the snapshot's end shows a
+  // restart that those behind it are left over (docs/pitfalls.md P15).
+  if (installed_index_ != 0 && !host_->AwaitsLog(this)) {
+    host_->log_->RemoveObsolete({{partition_, std::exchange(installed_index_, 0)}});
+  }
 }
 
 void Replica::Deliver(raft::Message message) {
@@ -111,6 +116,11 @@ void Replica::Freeze() {
 }
 
 void Replica::Install(raft::InstallSnapshot snapshot) {
+  installed_index_ = snapshot.last.index;
+  Inherit(std::move(snapshot));
+}
+
+void Replica::Inherit(raft::InstallSnapshot snapshot) {
   CHECK_MSG(group_->WantsSnapshot(snapshot.last), "a snapshot that is no news was switched in");
   Thaw(std::move(snapshot));
 }

@@ -101,8 +101,11 @@ class Replica {
   // come later. REQUIRES: group().WantsSnapshot of what is to be installed.
   void Freeze();
   bool frozen() const { return frozen_; }
-  // The state machine is the snapshot now. REQUIRES: frozen.
+  // The state machine is the snapshot now, durably: the log may drop what lies before its end.
+  // REQUIRES: frozen.
   void Install(raft::InstallSnapshot snapshot);
+  // The same for a state that is in memory only as yet, so that the log keeps all that it gets.
+  void Inherit(raft::InstallSnapshot snapshot);
   // The same for a state machine that is empty now; see raft::Leave.
   void Leave(uint64_t removed_at);
 
@@ -141,7 +144,8 @@ class Replica {
   StateMachine* machine_;
   raft::Update update_;
   bool stepping_ = false;
-  uint64_t stored_index_ = 0;  // see Compact
+  uint64_t stored_index_ = 0;     // see Compact
+  uint64_t installed_index_ = 0;  // of a snapshot for which the log hasn't been freed yet
   uint64_t elections_won_ = 0;
   uint64_t leader_changes_ = 0;
   raft::NodeId last_leader_ = raft::kNoNode;
