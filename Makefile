@@ -373,7 +373,8 @@ clean:
 	rm -rf $(BUILD)
 
 # For utils/lint and editors.
-print-flags: $(MESSAGES)
+print-flags:
+	@$(MAKE) -s $(MESSAGES) >&2
 	@echo '$(CPPFLAGS) -std=c++20 $(WARNINGS) -pthread'
 batches: $(filter $(O)/batch/%,$(BATCHES:.o=.cc))
 
