@@ -29,12 +29,14 @@ void ReadDatabases(const Partition& partition, int64_t now_ms, CoreReport* repor
     if (database == nullptr) continue;
     DatabaseReport& sum = report->databases[db];
     sum.keys += database->table.size();
-    sum.cold_keys += database->cold_keys;
-    sum.blessed_keys += database->blessed_keys;
+    for (const data::Tally& tally : database->tallies) {
+      sum.cold_keys += tally.cold_keys;
+      sum.blessed_keys += tally.blessed_keys;
+      sum.object_bytes += tally.object_bytes;
+      sum.sizes.Merge(tally.sizes);
+    }
     sum.expires += database->expiries.size();
     sum.subexpiry += database->element_expiries.size();
-    sum.object_bytes += database->object_bytes;
-    sum.sizes.Merge(database->sizes);
     sum.table_bytes += database->table.MemoryBytes();
     for (const auto& index : database->histories) {
       report->history_keys += index->names.size();

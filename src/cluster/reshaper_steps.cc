@@ -12,6 +12,8 @@ namespace {
 
 // For so long other nodes get to open the heirs. One that hasn't misses their first election.
 constexpr int64_t kOpeningMs = 100;
+// For so long it waits until the keys are divided; the times below count from then.
+constexpr int64_t kDividingMs = 20'000;
 // For so long the end waits for stores that have much to write.
 constexpr int64_t kFlushingMs = 1000;
 // After so long it is given up.
@@ -101,14 +103,18 @@ void Reshaper::Drive(const data::Succession& succession, Shape* next) {
   ending.obstacle = TryToEnd(succession);
 }
 
-std::string Reshaper::WhyNotYet(const std::vector<engine::Partition*>& ancestors,
-                                const Ending& ending) {
+std::string Reshaper::WhyNotYet(const std::vector<engine::Partition*>& ancestors, Ending* ending) {
   uint64_t bytes = 0;
   for (engine::Partition* const one : ancestors) {
     const engine::Persister& persister = one->host()->core()->persister();
     if (!one->ready()) return "its leader has changed";
     if (persister.inherits(one)) return "its store is still being copied since the last time";
-    if (!persister.IsAtRest(one) && NowMs() - ending.opened_ms < kFlushingMs) {
+    if (!one->keyspace().is_divided() && NowMs() - ending->opened_ms < kDividingMs) {
+      ending->since_ms = NowMs();
+      return "its keys are still being divided";
+    }
+    if (!persister.IsAtRest(one) &&
+        NowMs() - std::max(ending->opened_ms, ending->since_ms) < kFlushingMs) {
       return "its store is behind";
     }
     bytes += persister.store_bytes(one);
@@ -128,7 +134,7 @@ std::string Reshaper::TryToEnd(const data::Succession& succession) {
   const std::vector<std::string_view> args = {"CLUSTER", "END", id, "FOR", bytes};
   const std::vector<engine::Request> requests = {{end_, args, 0}};
   const engine::Origin origin{{0, asker_.id, 0}, {}, /*is_spread=*/true};
-  std::string why = WhyNotYet(ancestors, ending);
+  std::string why = WhyNotYet(ancestors, &ending);
   for (size_t i = 0; i < ancestors.size() && why.empty(); ++i) {
     engine::Admission admission = ancestors[i]->Admit(origin, requests, /*passes_script=*/false);
     if (admission.runs()) continue;

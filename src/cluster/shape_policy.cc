@@ -35,7 +35,7 @@ bool HasEvenKeys(engine::Partition& partition) {
     }
     // With fewer the large ones would be drawn.
     if (database.table.size() >= 4 * kDrawn) estimate += drawn * database.table.size() / kDrawn;
-    all += database.object_bytes;
+    all += database.Total(&data::Tally::object_bytes);
   }
   return estimate >= all / 2;
 }

@@ -3,6 +3,7 @@
 // than a chunk's pointer, so no push takes long. Loop thread of the owning core only.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -35,19 +36,20 @@ class BasicDeadlineHeap {
     return item.deadline_ms;
   }
   // Visits those whose deadline is at most `until_ms`, in no order, until `visit` returns false.
-  // Looks at hardly more than these.
+  // Looks at hardly more than these. False if it was stopped.
   template <typename Visit>
-  void VisitUntil(int64_t until_ms, Visit visit) const {
+  bool VisitUntil(int64_t until_ms, Visit visit) const {
     std::vector<size_t> places{0};
     while (!places.empty()) {
       const size_t at = places.back();
       places.pop_back();
       if (at >= items_.size() || items_[at].deadline_ms > until_ms) continue;
-      if (!visit(items_[at])) return;
+      if (!visit(items_[at])) return false;
       for (size_t child = at * kArity + kArity; child > at * kArity; --child) {
         places.push_back(child);
       }
     }
+    return true;
   }
   // The first deadline of those that `counts` accepts; `otherwise` without one. Looks at hardly
   // more than those that it doesn't accept.
@@ -158,18 +160,68 @@ class BasicDeadlineHeap {
   std::deque<Item> items_;
 };
 
+// The same for keys, with a heap for each Object::side(), so that a side changes hands at once.
+template <typename Position>
+class TwoSidedHeap {
+ public:
+  using Side = BasicDeadlineHeap<Object, Position>;
+  using Item = typename Side::Item;
+
+  Side& side(size_t side) { return sides_[side]; }
+  size_t size() const { return sides_[0].size() + sides_[1].size(); }
+  bool empty() const { return sides_[0].empty() && sides_[1].empty(); }
+  const Item& top() const {
+    const auto& [lower, upper] = sides_;
+    const bool is_lower =
+        upper.empty() || (!lower.empty() && lower.top().deadline_ms <= upper.top().deadline_ms);
+    return is_lower ? lower.top() : upper.top();
+  }
+  const Item& at(size_t position) const {
+    const size_t lower = sides_[0].size();
+    return position < lower ? sides_[0].at(position) : sides_[1].at(position - lower);
+  }
+  int64_t DeadlineOf(const Object* object) const {
+    return sides_[object->side()].DeadlineOf(object);
+  }
+  template <typename Visit>
+  void VisitUntil(int64_t until_ms, const Visit& visit) const {
+    if (sides_[0].VisitUntil(until_ms, visit)) sides_[1].VisitUntil(until_ms, visit);
+  }
+  template <typename Counts>
+  int64_t FirstOf(int64_t otherwise, const Counts& counts) const {
+    return sides_[1].FirstOf(sides_[0].FirstOf(otherwise, counts), counts);
+  }
+
+  void Set(Object* object, int64_t deadline_ms) { sides_[object->side()].Set(object, deadline_ms); }
+  void Remove(Object* object) { sides_[object->side()].Remove(object); }
+  void PutOff(int64_t ms) {
+    for (Side& side : sides_) side.PutOff(ms);
+  }
+  // REQUIRES: both are on one side.
+  void Replace(Object* old, Object* fresh) { sides_[old->side()].Replace(old, fresh); }
+  // Into the other side's heap, for an object that is about to change sides.
+  void Cross(Object* object) {
+    const int64_t deadline_ms = DeadlineOf(object);
+    Remove(object);
+    sides_[1 - object->side()].Set(object, deadline_ms);
+  }
+
+ private:
+  std::array<Side, 2> sides_;
+};
+
 // The deadline of a key as a whole: its expiry, or its lease.
 struct KeyPosition {
   static uint32_t Get(const Object* object) { return object->heap_position; }
   static void Set(Object* object, uint32_t position) { object->heap_position = position; }
 };
-using DeadlineHeap = BasicDeadlineHeap<Object, KeyPosition>;
+using DeadlineHeap = TwoSidedHeap<KeyPosition>;
 
 // When the next element of a collection expires.
 struct ElementsPosition {
   static uint32_t Get(const Object* object) { return object->elements_position(); }
   static void Set(Object* object, uint32_t position) { object->set_elements_position(position); }
 };
-using ElementDeadlineHeap = BasicDeadlineHeap<Object, ElementsPosition>;
+using ElementDeadlineHeap = TwoSidedHeap<ElementsPosition>;
 
 }  // namespace holdfast::data

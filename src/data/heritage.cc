@@ -8,18 +8,6 @@
 namespace holdfast::data {
 namespace {
 
-uint64_t KeysIn(const Keyspace& keyspace, const Share& share) {
-  uint64_t keys = 0;
-  for (uint32_t db = 0; db < kLogicalDatabases; ++db) {
-    const Table& table = keyspace.Logical(db)->table;
-    if (table.size() == 0) continue;
-    for (uint32_t slot = share.first; slot <= share.last; ++slot) {
-      keys += table.SlotSize(static_cast<uint16_t>(slot));
-    }
-  }
-  return keys;
-}
-
 // The last change of each history, as far as the heirs' stores are going to have them.
 std::map<uint32_t, Stamp> EndsOf(const Heritage& heritage,
                                  std::span<const std::unique_ptr<Keyspace>> ancestors) {
@@ -112,6 +100,10 @@ std::string Heritage::FirstPayload(const Share& heir) const {
   return payload;
 }
 
+void PrepareKeyspace(const Succession& succession, Keyspace* ancestor) {
+  if (succession.splits() || succession.merges()) ancestor->SetBoundary(succession.boundary());
+}
+
 void InheritKeyspaces(const End& end, std::span<const std::unique_ptr<Keyspace>> ancestors,
                       std::span<const std::unique_ptr<Keyspace>> heirs) {
   std::vector<Heritage::Ancestor> told;
@@ -121,19 +113,17 @@ void InheritKeyspaces(const End& end, std::span<const std::unique_ptr<Keyspace>>
   const std::map<uint32_t, Stamp> ends = EndsOf(heritage, ancestors);
   for (size_t i = 0; i < ancestors.size(); ++i) {
     ancestors[i]->PutOffReceipts(heritage.ReceiptsPutOffMs(i));
+    PrepareKeyspace(succession, ancestors[i].get());
+    ancestors[i]->Divide(SIZE_MAX);
   }
-  // One heir takes the first ancestor's databases as they are, when the other has its keys.
-  Keyspace* const first = ancestors.front().get();
-  size_t main = 0;
+  // The first heir takes the first ancestor's databases as they are, when the other has its keys.
   if (succession.splits()) {
-    main = KeysIn(*first, succession.heirs[1]) > KeysIn(*first, succession.heirs[0]) ? 1 : 0;
-    heirs[1 - main]->SetDatabases(heritage.map(), /*revision=*/0);
-    heirs[1 - main]->TakeSlots(first, succession.heirs[1 - main].slots());
+    heirs[1]->SetDatabases(heritage.map(), /*revision=*/0);
+    heirs[1]->SetBoundary(succession.boundary());
+    heirs[1]->TakeSlots(ancestors[0].get(), succession.heirs[1].slots());
   }
-  heirs[main]->TakeRest(first);
-  if (succession.merges()) {
-    heirs[main]->TakeSlots(ancestors[1].get(), succession.ancestors[1].slots());
-  }
+  heirs[0]->TakeRest(ancestors[0].get());
+  if (succession.merges()) heirs[0]->TakeSlots(ancestors[1].get(), succession.ancestors[1].slots());
   for (size_t i = 0; i < heirs.size(); ++i) {
     CHECK(heirs[i]->ApplyPayload(heritage.FirstPayload(succession.heirs[i])).ok());
     heirs[i]->loaded_ends = ends;

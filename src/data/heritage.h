@@ -54,8 +54,11 @@ class Heritage {
   HistoryMarks marks_;
 };
 
-// Moves the keys by their pointers. Takes time for each key of a split's smaller half, or of a
-// merge's second ancestor. REQUIRES: the heirs are new; both are in the order of the succession's.
+// Ahead of the end: what Keyspace::Divide does from now on, InheritKeyspaces needn't.
+void PrepareKeyspace(const Succession& succession, Keyspace* ancestor);
+// Moves the keys by their pointers. Takes time for each one that isn't divided yet, is in a history
+// of several slots, or ends with a session. REQUIRES: the heirs are new; both are in the order of
+// the succession's.
 void InheritKeyspaces(const End& end, std::span<const std::unique_ptr<Keyspace>> ancestors,
                       std::span<const std::unique_ptr<Keyspace>> heirs);
 

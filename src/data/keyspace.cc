@@ -159,7 +159,7 @@ void Keyspace::SetDeadline(Database* database, Object* object, const Meta& meta)
     if (object->type() == ObjectType::kSession) sessions_[PlaceOfSession(*object)] = object;
   } else if (meta.expire_at_ms != 0) {
     const bool is_fresh = object->heap_position == kNotInHeap;
-    if (is_fresh && !object->may_be_evicted()) ++database->kept_expiries;
+    if (is_fresh && !object->may_be_evicted()) ++database->TallyOf(*object).kept_expiries;
     database->expiries.Set(object, meta.expire_at_ms);
   } else if (object->heap_position != kNotInHeap) {
     RemoveExpiry(database, object);
@@ -167,7 +167,7 @@ void Keyspace::SetDeadline(Database* database, Object* object, const Meta& meta)
 }
 
 void Keyspace::RemoveExpiry(Database* database, Object* object) {
-  if (!object->may_be_evicted()) --database->kept_expiries;
+  if (!object->may_be_evicted()) --database->TallyOf(*object).kept_expiries;
   database->expiries.Remove(object);
 }
 
@@ -198,6 +198,7 @@ void Keyspace::DropDeadline(Database* database, Object* object) {
 // of its elements stays as it is.
 void Keyspace::Swap(Database* database, const HashedKey& key, Object* old, Object* fresh) {
   DropDeadline(database, old);
+  fresh->set_side(old->side());
   if (old->elements_position() != kNotInHeap) {
     CHECK(fresh->type() == old->type());
     database->element_expiries.Replace(old, fresh);
@@ -209,38 +210,45 @@ void Keyspace::Swap(Database* database, const HashedKey& key, Object* old, Objec
   Discard(old);
 }
 
+void Keyspace::Insert(Database* database, const Effect& effect, Object* object) {
+  object->set_side(database->SideOf(effect.slot));
+  database->table.Insert({effect.key, effect.hash, effect.slot}, object);
+  Count(database, object);
+}
+
 void Keyspace::Count(Database* database, Object* object) {
   if (object->in_history()) {
     // The record of a key says so also when its history has been dropped.
     NameIndex* const index = object->cold() ? nullptr : database->HistoryOf(object->key());
     index != nullptr ? index->names.Insert({object}) : object->LeaveHistory();
   }
-  database->Enter(*object);
-  if (!object->may_be_evicted()) ++database->kept_keys;
-  if (object->blessed()) ++database->blessed_keys;
-  if (!object->cold()) return;
-  ++database->cold_keys;
-  ++cold_keys_;
+  AddToTally(database, *object, 1);
 }
 
 void Keyspace::Uncount(Database* database, Object* object) {
   if (object->in_history()) database->HistoryOf(object->key())->names.Erase({object});
-  database->Leave(*object);
-  if (!object->may_be_evicted()) --database->kept_keys;
-  if (object->blessed()) --database->blessed_keys;
-  if (!object->cold()) return;
-  --database->cold_keys;
-  --cold_keys_;
+  AddToTally(database, *object, -1);
+}
+
+void Keyspace::AddToTally(Database* database, const Object& object, int by) {
+  by > 0 ? database->Enter(object) : database->Leave(object);
+  Tally& tally = database->TallyOf(object);
+  if (!object.may_be_evicted()) tally.kept_keys += by;
+  if (object.blessed()) tally.blessed_keys += by;
+  if (!object.cold()) return;
+  tally.cold_keys += by;
+  cold_keys_ += by;
 }
 
 void Keyspace::SetMeta(Database* database, Object* object, const Meta& meta) {
   if (object->blessed() != meta.blessed) {
     const int change = meta.blessed ? 1 : -1;
     const bool expires = object->heap_position != kNotInHeap && object->heap_position != kInSession;
-    database->blessed_keys += change;
+    Tally& tally = database->TallyOf(*object);
+    tally.blessed_keys += change;
     if (MayBeEvicted(object->type()) && !object->in_history()) {
-      database->kept_keys += change;
-      if (expires) database->kept_expiries += change;
+      tally.kept_keys += change;
+      if (expires) tally.kept_expiries += change;
     }
   }
   object->SetMeta(meta);
@@ -255,11 +263,9 @@ void Keyspace::Discard(Object* object) {
 }
 
 Object* Keyspace::ApplyPut(Database* database, const Effect& effect, Object* existing) {
-  const HashedKey key{effect.key, effect.hash, effect.slot};
   if (existing == nullptr) {
     Object* object = CreateFrom(effect);
-    database->table.Insert(key, object);
-    Count(database, object);
+    Insert(database, effect, object);
     SetDeadline(database, object, effect.meta);
     return object;
   }
@@ -269,14 +275,14 @@ Object* Keyspace::ApplyPut(Database* database, const Effect& effect, Object* exi
       !MayShare(effect) && existing->in_history() == effect.meta.in_history) {
     SetMeta(database, existing, effect.meta);
     if (existing->type() == ObjectType::kString) {
-      database->sizes.Resize(existing->value_size(), effect.value.size());
+      database->TallyOf(*existing).sizes.Resize(existing->value_size(), effect.value.size());
     }
     existing->SetValue(effect.value);
     SetDeadline(database, existing, effect.meta);
     return existing;
   }
   Object* fresh = CreateFrom(effect);
-  Swap(database, key, existing, fresh);
+  Swap(database, {effect.key, effect.hash, effect.slot}, existing, fresh);
   SetDeadline(database, fresh, effect.meta);
   return fresh;
 }
@@ -323,7 +329,7 @@ Object* Keyspace::ApplyInPlace(Database* database, const Effect& effect, Object*
     SetMeta(database, object, effect.meta);
   }
   if (patch) {
-    database->sizes.Resize(object->value_size(), size);
+    database->TallyOf(*object).sizes.Resize(object->value_size(), size);
     object->Patch(effect.offset, effect.value, size);
   }
   SetDeadline(database, object, effect.meta);
@@ -363,8 +369,7 @@ Object* Keyspace::ApplyCopy(Database* database, const Effect& effect, Object* ex
   Swap(from, key, source, emptied);
   SetDeadline(from, emptied, meta);
   Object* object = Object::CreateCollection(effect.key, effect.meta, std::move(collection));
-  database->table.Insert({effect.key, effect.hash, effect.slot}, object);
-  Count(database, object);
+  Insert(database, effect, object);
   SetDeadline(database, object, effect.meta);
   SetElementExpiry(database, object, effect.value);
   return object;
@@ -393,8 +398,7 @@ Object* Keyspace::ApplyElements(Database* database, const Effect& effect, Object
     std::unique_ptr<Collection> fresh =
         is_made ? std::move(*effect.made) : NewCollection(effect.meta.type, collection_options());
     object = Object::CreateCollection(effect.key, effect.meta, std::move(fresh));
-    database->table.Insert({effect.key, effect.hash, effect.slot}, object);
-    Count(database, object);
+    Insert(database, effect, object);
   }
   CHECK(object->type() == effect.meta.type);
   database->Leave(*object);
@@ -432,7 +436,7 @@ void Keyspace::SetDatabases(DatabaseMap map, uint64_t revision) {
   map_ = std::move(map);
   for (uint32_t i = 0; i < kLogicalDatabases; ++i) IndexHistories(i, revision);
   cold_keys_ = 0;
-  for (const auto& database : databases_) cold_keys_ += database->cold_keys;
+  for (const auto& database : databases_) cold_keys_ += database->Total(&Tally::cold_keys);
   bool flushed = false;
   for (auto& database : old) {
     if (database == nullptr || database->table.size() == 0) continue;
@@ -468,8 +472,9 @@ void Keyspace::IndexHistories(uint32_t logical, uint64_t revision) {
     dropped->names.Walk(0, /*backwards=*/false, [database](const NameEntry& entry) {
       entry.object->LeaveHistory();
       if (!entry.object->may_be_evicted()) return true;
-      --database->kept_keys;
-      if (ExpireAt(*database, entry.object) > 0) --database->kept_expiries;
+      Tally& tally = database->TallyOf(*entry.object);
+      --tally.kept_keys;
+      if (ExpireAt(*database, entry.object) > 0) --tally.kept_expiries;
       return true;
     });
   }

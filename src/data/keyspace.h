@@ -20,60 +20,12 @@
 #include "base/hash.h"
 #include "base/status.h"
 #include "data/collection.h"
-#include "data/deadline_heap.h"
+#include "data/database.h"
 #include "data/effect.h"
 #include "data/far_records.h"
-#include "data/name_index.h"
 #include "data/receipt_clock.h"
-#include "data/session_keys.h"
-#include "data/size_counts.h"
-#include "data/table.h"
 
 namespace holdfast::data {
-
-// The keys of one physical database.
-struct Database {
-  Database(uint32_t number, uint16_t first_slot, uint16_t last_slot, uint64_t seed)
-      : physical(number), table(first_slot, last_slot, seed) {}
-
-  const uint32_t physical;
-  bool in_memory = false;  // see DatabaseMap
-  Table table;
-  DeadlineHeap expiries;  // keys with an expiry time; deadline in wall-clock ms since 1970
-  SessionKeys sessions;   // keys that end with a session
-  // Collections with elements that expire, by the first of their times; the same clock.
-  ElementDeadlineHeap element_expiries;
-  size_t object_bytes = 0;     // memory of all objects
-  SizeCounts sizes;            // of their values
-  uint64_t cold_keys = 0;      // keys whose values are in the store only
-  uint64_t kept_keys = 0;      // keys that are never evicted
-  uint64_t kept_expiries = 0;  // those of them that are in `expiries`
-  uint64_t blessed_keys = 0;
-
-  std::vector<std::unique_ptr<NameIndex>> histories;
-
-  // The history of a key, or of all keys with this prefix; null without one.
-  NameIndex* HistoryOf(std::string_view name) const {
-    for (const auto& index : histories) {
-      if (name.starts_with(index->history.prefix)) return index.get();
-    }
-    return nullptr;
-  }
-  size_t MemoryBytes() const {
-    size_t bytes = object_bytes + table.MemoryBytes();
-    for (const auto& index : histories) bytes += index->names.MemoryBytes();
-    return bytes;
-  }
-  // An object's memory and size leave the account before they change, and come back afterwards.
-  void Enter(const Object& object) {
-    object_bytes += object.MemoryBytes();
-    sizes.Add(object, 1);
-  }
-  void Leave(const Object& object) {
-    object_bytes -= object.MemoryBytes();
-    sizes.Add(object, -1);
-  }
-};
 
 class Keyspace {
  public:
@@ -183,8 +135,13 @@ class Keyspace {
   void EmptyDatabasesInMemory();
 
   // ---- For heirs; see data/heritage.h. What `from` keeps for itself stays there.
-  // Takes the keys and receipts of these slots. REQUIRES: this has none there, and the same
-  // histories.
+  // Moves Database::boundary. The keys follow by Divide.
+  void SetBoundary(uint32_t slot);
+  // Looks at about so many keys, and brings them to their sides. True if more are left.
+  bool Divide(size_t keys);
+  bool is_divided() const { return is_divided_; }
+  // Takes the keys and receipts of these slots. REQUIRES: both are divided, at the same end of the
+  // slots, so that these are a side; this has none there, and the same histories.
   void TakeSlots(Keyspace* from, const SlotRange& slots);
   // Takes all, with their databases. REQUIRES: this is new, and has all their slots.
   void TakeRest(Keyspace* from);
@@ -249,7 +206,11 @@ class Keyspace {
 
  private:
   Object* ApplyPut(Database* database, const Effect& effect, Object* existing);
-  void TakeObject(Database* database, Object* object, Keyspace* from, Database* old);
+  // Puts a new key into the table, and counts it.
+  void Insert(Database* database, const Effect& effect, Object* object);
+  // The logical ones, and that of receipts.
+  std::array<Database*, kLogicalDatabases + 1> InheritedDatabases() const;
+  void Cross(Database* database, Object* object);
   void NoteReceipt(const Meta& meta);
   // Before an effect on a key that no number of SELECT reaches.
   void NoteOwn(const Effect& effect);
@@ -271,6 +232,8 @@ class Keyspace {
   }
   // Updates the database's numbers when `object` comes into it, or leaves it.
   void Count(Database* database, Object* object);
+  // The part of that which concerns its tally; `by` is 1 or -1.
+  void AddToTally(Database* database, const Object& object, int by);
   // Object::SetMeta, for an object that is counted.
   static void SetMeta(Database* database, Object* object, const Meta& meta);
   // It has no expiry time any more. REQUIRES: it is in `expiries`.
@@ -311,6 +274,7 @@ class Keyspace {
   uint64_t max_revision_ = 0;
   int64_t ahead_ms_ = 0;
   uint64_t cold_keys_ = 0;  // of all databases
+  bool is_divided_ = true;
   bool found_dead_records_ = false;
   bool found_garbage_ = false;
   // While loading: collections by slot, physical database and generation, and what their heads say;

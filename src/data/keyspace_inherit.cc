@@ -7,33 +7,118 @@
 #include "data/receipt_blocks.h"
 
 namespace holdfast::data {
+namespace {
 
-void Keyspace::TakeSlots(Keyspace* from, const SlotRange& slots) {
-  const auto take = [this, from, slots](Database* database, Database* old) {
-    database->table.TakeSlots(&old->table, slots.first, slots.last,
-                              [&](Object* object) { TakeObject(database, object, from, old); });
-  };
-  for (uint32_t db = 0; db < kLogicalDatabases; ++db) take(Logical(db), from->Logical(db));
-  if (receipts_->table.size() == 0) receipt_clock_ = from->receipt_clock_;
-  take(receipts_.get(), from->receipts_.get());
-  ahead_ms_ = std::max(ahead_ms_, from->ahead_ms_);
+void TakeNames(Database* database, Database* old, size_t side) {
+  for (std::unique_ptr<NameIndex>& theirs : old->histories) {
+    if (theirs->names.size() == 0) continue;
+    const auto own = std::ranges::find(database->histories, theirs->history.prefix,
+                                       [](const auto& index) { return index->history.prefix; });
+    if (theirs->history.is_numbered) {  // all of its keys have one slot
+      if (theirs->names.At(0).object->side() != side) continue;
+      CHECK((*own)->names.size() == 0);
+      std::swap((*own)->history, theirs->history);
+      own->swap(theirs);
+      continue;
+    }
+    std::vector<NameEntry> taken;
+    theirs->names.Walk(0, /*backwards=*/false, [&](const NameEntry& entry) {
+      if (entry.object->side() == side) taken.push_back(entry);
+      return true;
+    });
+    for (const NameEntry& entry : taken) {
+      theirs->names.Erase(entry);
+      (*own)->names.Insert(entry);
+    }
+  }
 }
 
-void Keyspace::TakeObject(Database* database, Object* object, Keyspace* from, Database* old) {
-  const bool has_deadline = object->heap_position != kNotInHeap;
-  const bool has_lease =
-      has_deadline && object->heap_position != kInSession && HasLease(object->type());
-  const int64_t lease_end_ms = has_lease ? from->leases_.DeadlineOf(object) : 0;
-  const Meta meta = has_deadline ? MetaOf(*old, object) : Meta();
-  from->DropDeadline(old, object);
-  from->Uncount(old, object);
-  Count(database, object);
-  if (has_deadline) SetDeadline(database, object, meta);
-  if (has_lease) leases_.Set(object, lease_end_ms);
-  if (object->elements_position() == kNotInHeap) return;
-  const int64_t next_ms = old->element_expiries.DeadlineOf(object);
-  old->element_expiries.Remove(object);
-  database->element_expiries.Set(object, next_ms);
+template <typename Heap>
+void TakeSide(Heap* heap, Heap* from, size_t side) {
+  CHECK(heap->side(side).empty());
+  std::swap(heap->side(side), from->side(side));
+}
+
+}  // namespace
+
+std::array<Database*, kLogicalDatabases + 1> Keyspace::InheritedDatabases() const {
+  std::array<Database*, kLogicalDatabases + 1> all;
+  std::ranges::transform(databases_, all.begin(), &std::unique_ptr<Database>::get);
+  all.back() = receipts_.get();
+  return all;
+}
+
+void Keyspace::SetBoundary(uint32_t slot) {
+  for (Database* const database : InheritedDatabases()) {
+    const uint32_t old = std::exchange(database->boundary, slot);
+    if (old == slot || database->table.size() == 0) continue;
+    const uint64_t from = Table::SlotCursor(static_cast<uint16_t>(std::min(old, slot)));
+    const uint64_t to = Table::SlotCursor(static_cast<uint16_t>(std::max(old, slot)));
+    database->undivided_from =
+        database->undivided_to == 0 ? from : std::min(from, database->undivided_from);
+    database->undivided_to = std::max(to, database->undivided_to);
+    is_divided_ = false;
+  }
+}
+
+bool Keyspace::Divide(size_t keys) {
+  if (is_divided_) return false;
+  for (Database* const database : InheritedDatabases()) {
+    constexpr size_t kStep = 1000;  // so many may be looked at in vain, behind the end
+    size_t seen = 0;
+    const auto see = [this, database, &seen](Object* object) {
+      ++seen;
+      const size_t side = database->SideOf(SlotIn(database->physical, object->key()));
+      if (object->side() != side) Cross(database, object);
+    };
+    while (database->undivided_to != 0) {
+      if (seen >= keys) return true;
+      const uint64_t next =
+          database->table.Scan(database->undivided_from, std::min(keys - seen, kStep), see);
+      database->undivided_from = next;
+      if (next == 0 || next >= database->undivided_to) database->undivided_to = 0;
+    }
+    keys -= std::min(keys, seen);
+  }
+  is_divided_ = true;
+  return false;
+}
+
+void Keyspace::Cross(Database* database, Object* object) {
+  const bool has_deadline = object->heap_position < kInSession;
+  const bool expires = has_deadline && !HasLease(object->type());
+  if (has_deadline) (expires ? database->expiries : leases_).Cross(object);
+  if (object->elements_position() != kNotInHeap) database->element_expiries.Cross(object);
+  const bool is_kept_expiry = expires && !object->may_be_evicted();
+  AddToTally(database, *object, -1);
+  if (is_kept_expiry) --database->TallyOf(*object).kept_expiries;
+  object->set_side(1 - object->side());
+  AddToTally(database, *object, 1);
+  if (is_kept_expiry) ++database->TallyOf(*object).kept_expiries;
+}
+
+void Keyspace::TakeSlots(Keyspace* from, const SlotRange& slots) {
+  CHECK(is_divided_ && from->is_divided_);
+  const size_t side = from->receipts_->SideOf(slots.first);
+  if (receipts_->table.size() == 0) receipt_clock_ = from->receipt_clock_;
+  const auto theirs = from->InheritedDatabases();
+  for (size_t i = 0; Database* const database : InheritedDatabases()) {
+    Database* const old = theirs[i++];
+    CHECK(database->boundary == old->boundary);
+    database->table.TakeSlots(&old->table, slots.first, slots.last);
+    std::swap(database->tallies[side], old->tallies[side]);
+    cold_keys_ += database->tallies[side].cold_keys;
+    from->cold_keys_ -= database->tallies[side].cold_keys;
+    TakeSide(&database->expiries, &old->expiries, side);
+    TakeSide(&database->element_expiries, &old->element_expiries, side);
+    database->sessions.TakeSide(&old->sessions, side);
+    TakeNames(database, old, side);
+  }
+  TakeSide(&leases_, &from->leases_, side);
+  std::erase_if(from->sessions_, [this, slots](const auto& session) {
+    return slots.Has(session.first.second) && sessions_.insert(session).second;
+  });
+  ahead_ms_ = std::max(ahead_ms_, from->ahead_ms_);
 }
 
 void Keyspace::TakeRest(Keyspace* from) {
@@ -48,6 +133,7 @@ void Keyspace::TakeRest(Keyspace* from) {
   std::swap(leases_, from->leases_);
   sessions_.swap(from->sessions_);
   std::swap(cold_keys_, from->cold_keys_);
+  std::swap(is_divided_, from->is_divided_);
   receipt_clock_ = from->receipt_clock_;
   ahead_ms_ = from->ahead_ms_;
 }

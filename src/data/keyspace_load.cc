@@ -63,8 +63,7 @@ Status Keyspace::Load(std::string_view record_key, std::string_view record_value
 
 Object* Keyspace::InsertCold(Database* database, const Effect& effect) {
   Object* object = Object::CreateCold(effect.key, effect.meta);
-  database->table.Insert({effect.key, effect.hash, effect.slot}, object);
-  Count(database, object);
+  Insert(database, effect, object);
   SetDeadline(database, object, effect.meta);
   SetElementExpiry(database, object, effect.value);
   return object;
@@ -74,8 +73,7 @@ Object* Keyspace::InsertEmpty(Database* database, const Effect& effect, size_t c
   // A value inside of its object has no room to grow.
   Object* object =
       Object::Create(effect.key, effect.meta, {}, std::max(capacity, Object::kInlineLimit + 1));
-  database->table.Insert({effect.key, effect.hash, effect.slot}, object);
-  Count(database, object);
+  Insert(database, effect, object);
   SetDeadline(database, object, effect.meta);
   return object;
 }
@@ -89,7 +87,7 @@ Status Keyspace::LoadPiece(Loading* loading, std::string_view name, std::string_
     return Status::Corruption("a value's pieces are not those that it had");
   }
   if (object->cold()) return Status::Ok();
-  loading->database->sizes.Resize(size, size + bytes.size());
+  loading->database->TallyOf(*object).sizes.Resize(size, size + bytes.size());
   object->Patch(size, bytes, size + bytes.size());
   return Status::Ok();
 }
@@ -197,8 +195,7 @@ Status Keyspace::Restore(std::string_view record_key, const std::string* record_
   }
   max_revision_ = std::max(max_revision_, effect.meta.revision);
   Object* object = Object::CreateCollection(effect.key, effect.meta, std::move(collection));
-  database->table.Insert({effect.key, effect.hash, effect.slot}, object);
-  Count(database, object);
+  Insert(database, effect, object);
   SetDeadline(database, object, effect.meta);
   SetElementExpiry(database, object, effect.value);
   return Status::Ok();

@@ -125,6 +125,12 @@ class Object {
   bool in_history() const { return (flags_ & kInHistory) != 0; }
   void LeaveHistory() { flags_ = static_cast<uint8_t>(flags_ & ~kInHistory); }
   bool may_be_evicted() const { return MayBeEvicted(type_) && !blessed() && !in_history(); }
+  // Of its database's boundary, 0 or 1: see Database::boundary.
+  size_t side() const { return (flags_ & kUpperSide) != 0 ? 1 : 0; }
+  // Tallies and heaps have to follow.
+  void set_side(size_t side) {
+    flags_ = static_cast<uint8_t>((flags_ & ~kUpperSide) | (side != 0 ? kUpperSide : 0));
+  }
   uint64_t fence() const;
   std::string_view key() const { return {key_data(), key_size_}; }
   // REQUIRES: it is no collection; the same for value_size().
@@ -172,7 +178,8 @@ class Object {
     kCold = 8,
     kShared = 16,
     kBlessed = 32,
-    kInHistory = 64
+    kInHistory = 64,
+    kUpperSide = 128
   };
   struct Large {
     char* data;

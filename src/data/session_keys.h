@@ -91,6 +91,19 @@ class SessionKeys {
     session_of_.erase(it);
     object->heap_position = kNotInHeap;
   }
+  // Takes those of an Object::side().
+  void TakeSide(SessionKeys* from, size_t side) {
+    std::vector<std::pair<Object*, SessionId>> taken;
+    for (const auto& [session, keys] : from->keys_) {
+      for (Object* const object : keys) {
+        if (object->side() == side) taken.emplace_back(object, session);
+      }
+    }
+    for (const auto& [object, session] : taken) {
+      from->Remove(object);
+      Set(object, session);
+    }
+  }
   SessionId SessionOf(const Object* object) const { return session_of_.at(object); }
   size_t size() const { return session_of_.size(); }
 

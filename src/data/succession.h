@@ -44,6 +44,8 @@ struct Succession {
   uint32_t id() const { return heirs.back().id; }
   bool splits() const { return heirs.size() > 1; }
   bool merges() const { return ancestors.size() > 1; }
+  // The first slot of the second heir or ancestor. REQUIRES: it splits or merges.
+  uint16_t boundary() const { return (splits() ? heirs : ancestors)[1].first; }
   bool HasAncestor(uint32_t group) const;
   bool IsSound() const;
   bool operator==(const Succession&) const = default;

@@ -110,18 +110,12 @@ BasicTable<Node>::~BasicTable() {
 }
 
 template <typename Node>
-void BasicTable<Node>::TakeSlots(BasicTable* from, uint16_t first, uint16_t last,
-                                 absl::FunctionRef<void(Node*)> see) {
+void BasicTable<Node>::TakeSlots(BasicTable* from, uint16_t first, uint16_t last) {
   if (from->size_ == 0) return;
   if (slots_.empty()) MakeSlots();
   size_t bytes = 0;
-  const auto take = [&bytes, see](const Segment* segment) {
+  const auto take = [&bytes](const Segment* segment) {
     bytes += sizeof(Segment) + segment->capacity * sizeof(uint64_t);
-    const std::span words(segment->words(), segment->capacity);
-    for (const uint64_t word : words) __builtin_prefetch(WordNode<Node>(word));
-    for (const uint64_t word : words) {
-      if (word != 0) see(WordNode<Node>(word));
-    }
   };
   for (uint16_t number = first; number <= last; ++number) {
     const SlotTable slot = from->slots_[number - from->first_slot_];

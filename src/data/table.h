@@ -14,8 +14,6 @@
 // them. Loop thread of the owning core only.
 #pragma once
 
-#include <absl/functional/function_ref.h>
-
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -55,10 +53,9 @@ class BasicTable {
   // Takes `object` out; does not free it. REQUIRES: it is in the table.
   void Erase(const HashedKey& key, Node* object);
 
-  // Takes the nodes of these slots from another table, and shows each to `see`. REQUIRES: both
-  // tables have the slots, and this one has no node there.
-  void TakeSlots(BasicTable* from, uint16_t first, uint16_t last,
-                 absl::FunctionRef<void(Node*)> see);
+  // Takes the nodes of these slots from another table. REQUIRES: both tables have the slots, and
+  // this one has no node there.
+  void TakeSlots(BasicTable* from, uint16_t first, uint16_t last);
   // REQUIRES: it has no node in the slots that it loses.
   void SetSlots(uint16_t first, uint16_t last);
 

@@ -242,7 +242,7 @@ uint64_t LentCore::ReceiptBytesNow() const {
   uint64_t bytes = 0;
   for (const auto& partition : partitions_) {
     const data::Database& receipts = *partition->keyspace().receipts();
-    bytes += receipts.object_bytes + receipts.table.size() * kPlaceBytes;
+    bytes += receipts.Total(&data::Tally::object_bytes) + receipts.table.size() * kPlaceBytes;
   }
   return bytes;
 }

@@ -40,8 +40,12 @@ void Successions::Advance(const data::Succession& succession, Birth* birth) {
   if (birth->stage == kAwaited && wanted_.FindChange(succession.id()) == nullptr) return;
   const std::vector<Partition*> ancestors = Visit(succession.ancestors);
   if (birth->stage == kAwaited) {
-    // So the store lacks little when the end comes.
-    for (Partition* const one : ancestors) one->host()->core()->persister().WriteNow(one);
+    // So little is left to do in store and memory when the end comes.
+    for (Partition* const one : ancestors) {
+      one->host()->core()->persister().WriteNow(one);
+      data::PrepareKeyspace(succession, &one->keyspace());
+      if (!one->keyspace().is_divided()) one->host()->core()->WakeAt(1);
+    }
     const auto has_ended = [&](Partition* one) {
       if (!one->has_ended_for_good()) return false;
       const auto end = data::DecodeEnd(one->keyspace().OwnValue(data::EndName(one->slots().first)));

@@ -11,6 +11,9 @@
 namespace holdfast::engine {
 namespace {
 
+// Ahead of a split or a merge; they take about half a millisecond.
+constexpr size_t kDividedPerTick = 2000;
+
 // data::DatabaseMap::in_memory behind an entry, given what it is in front of it.
 uint32_t InMemoryAfter(std::string_view payload, uint32_t in_memory) {
   const auto note = [&in_memory](const data::Effect& effect) {
@@ -49,6 +52,7 @@ int64_t Partition::Tick() {
   if (leadership_.gives_up()) host_->NeedsTurnEnd(this);
   reads_.Tick(now_ms);
   bool more = values_.DropValues();
+  more |= keyspace_->Divide(kDividedPerTick);
   if (!ready()) return more ? now_ms + 1 : 0;
   // While a request is suspended, everything has to stay as it left it.
   runs_.NoteTick();

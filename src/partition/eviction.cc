@@ -29,6 +29,10 @@ bool MayBeVictim(const Partition& partition, const data::Database& database,
   return object.may_be_evicted() && !partition.Keeps(database, object.key());
 }
 
+uint64_t KeptIn(const data::Database& database, bool only_volatile) {
+  return database.Total(only_volatile ? &data::Tally::kept_expiries : &data::Tally::kept_keys);
+}
+
 // The key that expires next of those that may be evicted; nullptr without one.
 data::Object* FirstToExpire(const Partition& partition, const data::Database& database) {
   const data::DeadlineHeap& expiries = database.expiries;
@@ -51,9 +55,10 @@ data::Object* Eviction::Candidate(uint32_t logical, int64_t* score) {
   const MaxmemoryPolicy policy = config.maxmemory_policy;
   const bool only_volatile = OnlyVolatile(policy);
   const size_t keys = only_volatile ? database->expiries.size() : database->table.size();
-  if (keys == (only_volatile ? database->kept_expiries : database->kept_keys)) return nullptr;
+  const uint64_t kept_keys = KeptIn(*database, only_volatile);
+  if (keys == kept_keys) return nullptr;
   const bool by_expiry = policy == MaxmemoryPolicy::kVolatileTtl;
-  if (by_expiry && database->kept_expiries <= kMostPassed) {
+  if (by_expiry && kept_keys <= kMostPassed) {
     data::Object* const first = FirstToExpire(*partition_, *database);
     if (first != nullptr) *score = database->expiries.DeadlineOf(first);
     return first;
@@ -95,8 +100,8 @@ size_t Eviction::EvictableKeys() const {
   size_t keys = 0;
   for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
     const data::Database& database = *partition_->keyspace().Logical(db);
-    keys += only_volatile ? database.expiries.size() - database.kept_expiries
-                          : database.table.size() - database.kept_keys;
+    keys += (only_volatile ? database.expiries.size() : database.table.size()) -
+            KeptIn(database, only_volatile);
   }
   return keys;
 }

@@ -74,6 +74,7 @@ void Heirs::TryToEnd(const data::Succession& succession) {
   const std::vector<std::string_view> args = {"cluster", "end", id, "FOR", bytes};
   const std::vector<engine::Request> requests = {{RowOf(args), args, 0}};
   for (engine::Partition* const one : ancestors) {
+    data::PrepareKeyspace(succession, &one->keyspace());
     if (!one->ready() || node_->Inherits(one->id())) return;
     if (!one->Admit({{}, {}, /*is_spread=*/true}, requests, false).runs()) return;
   }

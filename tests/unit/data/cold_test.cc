@@ -204,7 +204,7 @@ TEST_CASE("a value comes back only where it belongs") {
   keyspace.Apply(effect, find());
   CHECK(find() == nullptr);
   CHECK(keyspace.cold_keys() == 0);
-  CHECK(database->object_bytes == 0);
+  CHECK(database->Total(&Tally::object_bytes) == 0);
 }
 
 }  // namespace

@@ -128,7 +128,7 @@ TEST_CASE("only a large collection is freed elsewhere") {
     REQUIRE(fixture.keyspace->ApplyPayload(PayloadOf(remove)).ok());
     CHECK(fixture.Find("k") == nullptr);
     CHECK(fixture.retired.size() == (fields > 1000 ? 1 : 0));
-    CHECK(fixture.keyspace->Logical(0)->object_bytes == 0);
+    CHECK(fixture.keyspace->Logical(0)->Total(&Tally::object_bytes) == 0);
   }
 }
 

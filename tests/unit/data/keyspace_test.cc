@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/rng.h"
+#include "data/heritage.h"
 #include "world.h"
 
 // Last, because its CHECK replaces the one of base/check.h.
@@ -120,6 +121,76 @@ TEST_CASE("leader, follower and a dumb model agree after every entry") {
   }
 }
 
+using Keyspaces = std::vector<std::unique_ptr<Keyspace>>;
+
+Keyspaces Inherit(const Succession& succession, const Keyspaces& ancestors, const Clock* clock) {
+  Keyspaces heirs;
+  for (const Share& heir : succession.heirs) {
+    Keyspace::Options options = WithClock(clock);
+    options.first_slot = heir.first;
+    options.last_slot = heir.last;
+    heirs.push_back(std::make_unique<Keyspace>(options));
+  }
+  const End end{succession, {}, 1, std::vector<int64_t>(ancestors.size())};
+  InheritKeyspaces(end, ancestors, heirs);
+  return heirs;
+}
+
+TEST_CASE("heirs have their keys with counts and times, however far these were divided ahead") {
+  for (uint64_t seed = 1; seed <= 10; ++seed) {
+    CAPTURE(seed);
+    ManualClock clock(1'700'000'000'000);
+    World world(seed, 200);
+    world.flush_chance = 1;
+    Rng rng(seed);
+    Keyspaces whole;
+    whole.push_back(std::make_unique<Keyspace>(WithClock(&clock)));
+    for (int round = 0; round < 8; ++round) {
+      const auto slot = static_cast<uint16_t>(1 + rng.Below(kSlots - 1));
+      for (int i = 0; i < 400; ++i) {
+        ApplyAsLeader(whole[0].get(), world.Next());
+        // Some plans are dropped.
+        if (rng.Chance(1, 100)) whole[0]->SetBoundary(rng.Chance(1, 2) ? slot : rng.Below(kSlots));
+        if (rng.Chance(1, 10)) whole[0]->Divide(1 + rng.Below(20));
+        clock.AdvanceMs(1);
+      }
+      const auto leases = Leases(*whole[0]);
+      const auto sessions = whole[0]->sessions();
+      const auto check = [&](const Keyspaces& all, const std::vector<Share>& shares) {
+        State state;
+        std::remove_const_t<decltype(leases)> their_leases;
+        std::remove_const_t<decltype(sessions)> their_sessions;
+        for (size_t i = 0; i < all.size(); ++i) {
+          bool is_consistent;
+          State own = ReadOut(*all[i], &is_consistent);
+          REQUIRE(is_consistent);
+          for (const auto& [key, seen] : own) REQUIRE(shares[i].slots().Has(KeySlot(key.second)));
+          REQUIRE(all[i]->cold_keys() ==
+                  std::ranges::count_if(own, [](const auto& key) { return key.second.cold; }));
+          state.merge(own);
+          for (auto& lease : Leases(*all[i])) their_leases.push_back(std::move(lease));
+          for (const auto& session : all[i]->sessions()) {
+            REQUIRE(shares[i].slots().Has(session.first.second));
+            their_sessions.insert(session);
+          }
+        }
+        std::ranges::sort(their_leases);
+        REQUIRE(state == world.state());
+        REQUIRE(their_leases == leases);
+        REQUIRE(their_sessions == sessions);
+      };
+      const std::vector<Share> one = {{0, 0}};
+      const std::vector<Share> two = {{1, 0, 0, static_cast<uint16_t>(slot - 1)}, {2, 1, slot}};
+      const Keyspaces halves = Inherit({one, two}, whole, &clock);
+      check(halves, two);
+      if (rng.Chance(1, 2)) halves[rng.Below(2)]->SetBoundary(rng.Below(kSlots));
+      for (const auto& half : halves) half->Divide(rng.Below(200));
+      whole = Inherit({two, one}, halves, &clock);
+      check(whole, one);
+    }
+  }
+}
+
 TEST_CASE("the account of memory is zero when everything was deleted") {
   ManualClock clock(1000);
   Keyspace keyspace(WithClock(&clock));
@@ -137,7 +208,7 @@ TEST_CASE("the account of memory is zero when everything was deleted") {
     ApplyAsLeader(&keyspace, effect);
   }
   for (uint32_t i = 0; i < kLogicalDatabases; ++i) {
-    CHECK(keyspace.Logical(i)->object_bytes == 0);
+    CHECK(keyspace.Logical(i)->Total(&Tally::object_bytes) == 0);
     CHECK(keyspace.Logical(i)->expiries.empty());
     CHECK(keyspace.Logical(i)->table.size() == 0);
   }
@@ -165,12 +236,12 @@ TEST_CASE("a value that grows by appends is not copied each time, and gives room
   }
   CHECK(Get(keyspace, "k")->value_size() == 1'000'000);
   CHECK(moves < 40);
-  CHECK(keyspace.Logical(0)->object_bytes < 2'200'000);
+  CHECK(keyspace.Logical(0)->Total(&Tally::object_bytes) < 2'200'000);
   effect.value = "";
   effect.offset = effect.new_size = 10;
   ApplyAsLeader(&keyspace, effect);
   CHECK(Get(keyspace, "k")->value() == "pppppppppp");
-  CHECK(keyspace.Logical(0)->object_bytes < 200);
+  CHECK(keyspace.Logical(0)->Total(&Tally::object_bytes) < 200);
 }
 
 TEST_CASE("expiry times are seen and dropped; locks have none") {
@@ -498,7 +569,7 @@ TEST_CASE("a large value stays in its payload until it is changed") {
     gone.kind = EffectKind::kDelete;
     apply({gone});
     CHECK(Get(keyspace, "k") == nullptr);
-    CHECK(keyspace.Logical(0)->object_bytes == 0);
+    CHECK(keyspace.Logical(0)->Total(&Tally::object_bytes) == 0);
   }
   CHECK(*payload == before);
 }

@@ -101,11 +101,11 @@ inline State ReadOut(const Keyspace& keyspace, bool* consistent) {
         *consistent = *consistent && database->table.Find(keyspace.Hash(object->key())) == object;
       });
     } while (cursor != 0);
-    *consistent = *consistent && bytes == database->object_bytes;
+    *consistent = *consistent && bytes == database->Total(&Tally::object_bytes);
     *consistent = *consistent && count == database->table.size();
-    *consistent = *consistent && kept == database->kept_keys;
+    *consistent = *consistent && kept == database->Total(&Tally::kept_keys);
     *consistent = *consistent && expiring == database->expiries.size();
-    *consistent = *consistent && kept_expiring == database->kept_expiries;
+    *consistent = *consistent && kept_expiring == database->Total(&Tally::kept_expiries);
     *consistent = *consistent && in_session == database->sessions.size();
     *consistent = *consistent && with_expiring == database->element_expiries.size();
   }
