@@ -69,7 +69,12 @@ int64_t Keyspace::ReceiptsMs(int64_t wall_ms) const {
 void Keyspace::NoteReceipt(const Meta& meta) {
   const int64_t made_ms = ReceiptMadeMs(meta, ahead_ms_);
   if (made_ms == 0) return;
-  receipt_clock_.Observe(made_ms, receipts_->table.size() == 0, options_.clock->MonotonicMs());
+  const int64_t now_ms = options_.clock->MonotonicMs();
+  // No key is created above its revision: a receipt that has the same one may have been made later.
+  const bool is_exact = meta.created < meta.revision && meta.revision >= receipt_clock_.revision();
+  if (is_exact || receipts_->table.size() == 0 || made_ms > receipt_clock_.At(now_ms)) {
+    receipt_clock_.Set(made_ms, meta.revision, now_ms);
+  }
 }
 
 void Keyspace::NoteOwn(const Effect& effect) {

@@ -145,8 +145,10 @@ class Keyspace {
   void TakeSlots(Keyspace* from, const SlotRange& slots);
   // Takes all, with their databases. REQUIRES: this is new, and has all their slots.
   void TakeRest(Keyspace* from);
-  // Sets their time forward, and lets them end so much later.
+  // They end so much later.
   void PutOffReceipts(int64_t ms);
+  // Their time, as of this revision.
+  void SetReceiptsMs(int64_t ms, uint64_t revision);
 
   // ---- Cold keys: their values are in the store only. A follower applies changes to them by their
   // metas alone, since the store gets the changes anyway.

@@ -100,7 +100,7 @@ void Keyspace::Cross(Database* database, Object* object) {
 void Keyspace::TakeSlots(Keyspace* from, const SlotRange& slots) {
   CHECK(is_divided_ && from->is_divided_);
   const size_t side = from->receipts_->SideOf(slots.first);
-  if (receipts_->table.size() == 0) receipt_clock_ = from->receipt_clock_;
+  if (!receipt_clock_.is_set()) receipt_clock_ = from->receipt_clock_;
   const auto theirs = from->InheritedDatabases();
   for (size_t i = 0; Database* const database : InheritedDatabases()) {
     Database* const old = theirs[i++];
@@ -150,7 +150,10 @@ void Keyspace::PutOffReceipts(int64_t ms) {
     cursor = receipts_->table.Scan(cursor, /*count=*/1000, put_off);
   } while (cursor != 0);
   receipts_->expiries.PutOff(ms);
-  receipt_clock_.PutForward(ms);
+}
+
+void Keyspace::SetReceiptsMs(int64_t ms, uint64_t revision) {
+  receipt_clock_.Set(ms, revision, options_.clock->MonotonicMs());
 }
 
 }  // namespace holdfast::data

@@ -15,13 +15,16 @@ namespace holdfast::data {
 
 class ReceiptClock {
  public:
-  // A receipt was made at `made_ms`. `first`: there is no other one, so the time may begin anew.
-  void Observe(int64_t made_ms, bool first, int64_t monotonic_ms) {
-    if (!first && made_ms <= At(monotonic_ms)) return;
-    made_ms_ = made_ms;
+  // It was `ms` at this revision. The latest one tells the time, also if that is earlier: its
+  // leader may have been down, and counts the lives of receipts from there.
+  void Set(int64_t ms, uint64_t revision, int64_t monotonic_ms) {
+    revision_ = revision;
+    // A leader's own time may just have gone on by a tick.
+    if (ms == At(monotonic_ms) - 1) return;
+    made_ms_ = ms;
     monotonic_ms_ = monotonic_ms;
   }
-  void PutForward(int64_t ms) { made_ms_ += ms; }
+  uint64_t revision() const { return revision_; }
   // Whether it is known when any receipt was made.
   bool is_set() const { return made_ms_ != 0; }
   int64_t At(int64_t monotonic_ms) const { return made_ms_ + monotonic_ms - monotonic_ms_; }
@@ -29,6 +32,7 @@ class ReceiptClock {
  private:
   int64_t made_ms_ = 0;  // since 1970
   int64_t monotonic_ms_ = 0;
+  uint64_t revision_ = 0;
 };
 
 }  // namespace holdfast::data

@@ -5,8 +5,8 @@
 
 import time
 
-from harness import SLOWNESS, Client, Server, equal, main, test, wait_for
-from nodes import cluster, leader_of, node, others, raft
+from harness import SLOWNESS, Client, Server, equal, long, main, test, wait_for
+from nodes import cluster, lead_all, leader_of, node, others, raft
 from slots import key_of
 
 MISMATCH = "ONCEMISMATCH another command on these keys had this id: give each request one of its own"
@@ -423,6 +423,23 @@ def through_every_node_and_a_failover():
             equal(b("ONCE", f"w{round}", "BLPOP", "q", 0), [b"q", str(round).encode()])
         leader.start()
         wait_for("it follows again", lambda leader=leader: raft(leader)["leader"] != "0" * 16)
+
+
+@long
+@test
+def a_receipt_lasts_when_its_leader_had_been_down():
+    """That one's time of receipts is behind the others' by what lay between the last one and its start."""
+    a, b, c = cluster(partitions=1)
+    client = c.client()
+    lead_all(b, 1)
+    client("ONCE", "old", "INCR", "other")
+    time.sleep(6 * SLOWNESS)
+    a.restart()
+    lead_all(a, 1)
+    request = ("ONCE", "pay", "PX", int(5000 * SLOWNESS), "INCR", "n")
+    equal(client(*request), 1)
+    lead_all(b, 1)
+    equal(client(*request), 1)
 
 
 @test
