@@ -13,10 +13,6 @@
 namespace holdfast::backup {
 namespace {
 
-bool IsEntry(const storage::WalRecord& record) {
-  return record.index != 0 && record.kind != storage::WalKind::kReset;
-}
-
 bool IsOfCluster(storage::FileSystem* fs, const std::string& segment, uint64_t cluster_id) {
   if (cluster_id == 0) return false;
   const Result<std::string> told =
@@ -163,6 +159,12 @@ Status CommittedLog::Note(const storage::WalRecord& record, Reading* reading,
   const Begin here{record.index, before < record.term ? before : std::nullopt};
   Begin& begin = terms_[record.partition].try_emplace(record.term, here).first->second;
   if (here.index < begin.index || (here.index == begin.index && !begin.term_before)) begin = here;
+  if (record.kind == storage::WalKind::kData) {
+    const Result<uint64_t> revision = cluster::RevisionOf(record.payload);
+    if (!revision.ok() || revision.value() == 0) return Status::Ok();  // for Walk to judge
+    Revisions& known = reach_[{reading->segment.node_id, record.partition}];
+    known = {std::min(known.first, revision.value()), std::max(known.last, revision.value())};
+  }
   if (record.kind != storage::WalKind::kConfiguration) return Status::Ok();
   // Earlier members may have gone on without this cluster, which was recovered from one of them.
   const data::AppliedState& backup_at = backup_at_[record.partition];
@@ -225,11 +227,12 @@ Status CommittedLog::Walk(
     // An heir whose ancestors are yet to end, or a group that had ended before the backup.
     if (!places->contains(record.partition)) return Status::Ok();
     Progress& place = places->at(record.partition);
-    if (!IsEntry(record) || place.arrived || record.index <= place.at.index ||
-        record.term < place.at.term || IsVoid(record)) {
+    if (place.arrived || record.index <= place.at.index || record.term < place.at.term ||
+        IsVoid(record)) {
       return Status::Ok();
     }
-    place.has_gap = record.index > place.at.index + 1;
+    // A snapshot stands for entries that this log never had.
+    place.has_gap = record.index > place.at.index + 1 || record.kind == storage::WalKind::kReset;
     skipped |= place.has_gap;
     if (place.has_gap) return Status::Ok();
     const Status taken = take(record, &place);

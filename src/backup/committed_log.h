@@ -59,6 +59,14 @@ class CommittedLog {
   // Whether it has a change in the place of one of that backup's: then it is of another history.
   Result<bool> Contradicts(const Manifest& earlier) const;
 
+  // The least and the largest revision of a group's entries in one node's log.
+  struct Revisions {
+    uint64_t first = UINT64_MAX;
+    uint64_t last = 0;
+  };
+  using Reach = std::map<std::pair<uint64_t, uint32_t>, Revisions>;  // by node and group
+  const Reach& reach() const { return reach_; }
+
   bool empty() const { return segments_.empty(); }
   // A node was made a new cluster (cluster/recovery.h). What it has written since is left out.
   bool ends_by_recovery() const { return !left_at_.empty(); }
@@ -92,6 +100,7 @@ class CommittedLog {
   std::vector<storage::SegmentFile> segments_;
   std::map<uint32_t, std::map<uint64_t, Begin>> terms_;  // by group and term
   std::map<uint32_t, data::AppliedState> backup_at_;     // by group
+  Reach reach_;
   std::vector<Torn> torn_;
   std::string recovery_mark_;             // empty: any, since the backup is from before the cluster
   std::map<uint64_t, uint64_t> left_at_;  // by node: the boot in which it was recovered

@@ -28,6 +28,12 @@ constexpr int64_t kLongAgoMs = 1;
 // The node's log begins behind it.
 constexpr data::AppliedState kFirstEntry{1, 1};
 
+// Sessions are named by the ranges that the keyspace began with (data/session_keys.h).
+bool HaveSameSlots(const engine::Shape& a, const engine::Shape& b) {
+  return a.founded == b.founded && std::ranges::equal(a.partitions, b.partitions, {},
+                                                      &data::Share::first, &data::Share::first);
+}
+
 // The records of one group on their way into the new stores.
 class Mover {
  public:
@@ -35,7 +41,7 @@ class Mover {
       : databases_(manifest.groups[group].databases),
         group_(group),
         is_meta_(group == manifest.partitions()),
-        same_partitions_(node->map().ToShape().partitions == manifest.Shape().partitions),
+        same_partitions_(HaveSameSlots(node->map().ToShape(), manifest.Shape())),
         node_(node),
         restored_(restored),
         batches_(node->stores().size()),

@@ -1,5 +1,7 @@
 #include "backup/roll_forward.h"
 
+#include <spdlog/fmt/fmt.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -9,6 +11,7 @@
 #include "data/far_records.h"
 #include "data/heritage.h"
 #include "data/value_pieces.h"
+#include "raft/membership.h"
 #include "request/slot_map.h"
 #include "snapshot/snapshot.h"
 #include "txn/log_ends.h"
@@ -152,7 +155,7 @@ Status RolledForward::LookAhead(const CommittedLog& log, const Goal& goal) {
     return end.has_value() ? add_heirs(end->succession) : Status::Ok();
   });
   RETURN_IF_ERROR(walked);
-  goes_on_ = std::ranges::any_of(places, [](const auto& one) { return one.second.arrived; });
+  for (const auto& [id, place] : places) parts_.at(id).goes_on = place.arrived;
   for (const auto& [id, end] : ends.Find()) {
     parts_.at(id).end = end;
     parts_.at(id).settling = std::make_unique<txn::Settling>(board_.get(), id);
@@ -169,16 +172,17 @@ Status RolledForward::Apply(const CommittedLog& log, const Goal& goal) {
   }));
   Status arrived = CheckArrived(log, goal, places);
   if (!arrived.ok() && !goal.positions.empty()) return arrived;
+  const bool has_gaps = !arrived.ok();
+  if (!has_gaps && goal.positions.empty()) arrived = CheckHeirs(log, goal);
   if (!arrived.ok()) {
     int64_t whole_ms = INT64_MAX;
     for (const auto& [id, place] : places) {
-      if (!place.has_gap) continue;
+      if (has_gaps ? !place.has_gap : place.arrived || place.succession != 0) continue;
       whole_ms = std::min(whole_ms, std::max(backup_ms, parts_.at(id).changed_ms));
     }
     return Status(arrived.code(),
                   arrived.message() + ". It is whole up to " + UtcTime(whole_ms) + " UTC");
   }
-  RETURN_IF_ERROR(CheckReaches(log, goal));
   // Their number only tells how far a restore has come.
   const uint64_t keys = manifest_.keys();
   if (manifest_.Shape() != shape_) {
@@ -190,14 +194,54 @@ Status RolledForward::Apply(const CommittedLog& log, const Goal& goal) {
     RETURN_IF_ERROR(Write(&parts_.at(IdAt(shape_, i))));
     manifest_.groups[i].applied = places.at(IdAt(shape_, i)).at;
   }
+  return CheckReaches(log, goal);
+}
+
+// A node writes what all of its partitions do into one log. So that is whole up to a time when any
+// of them has done something later, be it to write down the time (Partition::MarkTime).
+Result<int64_t> RolledForward::KnownMs(const CommittedLog& log, const Goal& goal,
+                                       uint32_t id) const {
+  const Part& part = parts_.at(id);
+  if (part.goes_on) return INT64_MAX;
+  const Result<std::string> record = data::ReadMembership(part.store.get());
+  RETURN_IF_ERROR(record.status());
+  // Without one, the node has always been alone.
+  const Result<raft::Membership> members = raft::DecodeMembership(record.value());
+  int64_t known_ms = std::max(goal.known_ms, part.changed_ms);
+  for (const auto& [whose, revisions] : log.reach()) {
+    const auto [node, group] = whose;
+    if (members.ok() && !raft::IsMemberOf(members.value(), node)) continue;
+    const int64_t ahead_ms = (parts_.contains(group) ? parts_.at(group) : part).ahead_ms;
+    known_ms = std::max(known_ms, HybridLogicalClock::WallMsOf(revisions.last) - ahead_ms);
+  }
+  return known_ms;
+}
+
+// No later entry of an ancestor shows that its end is missing, but those of its heirs do. They have
+// higher ids than all that had ended before the backup.
+Status RolledForward::CheckHeirs(const CommittedLog& log, const Goal& goal) const {
+  const uint32_t last_id = manifest_.ById().rbegin()->first;
+  const int64_t ahead_ms = parts_.begin()->second.ahead_ms;
+  for (const auto& [whose, revisions] : log.reach()) {
+    const uint32_t id = whose.second;
+    const int64_t first_ms = HybridLogicalClock::WallMsOf(revisions.first) - ahead_ms;
+    if (id <= last_id || parts_.contains(id) || first_ms > goal.until_ms.value_or(INT64_MAX))
+      continue;
+    return Status::Corruption(
+        fmt::format("the log lacks the split or merge that made group {}", id));
+  }
   return Status::Ok();
 }
 
-// A node writes what all partitions do into one log. So it is whole up to a time when any of them
-// has done something later, be it to write down the time (Partition::MarkTime).
 Status RolledForward::CheckReaches(const CommittedLog& log, const Goal& goal) const {
-  if (goes_on_ || !goal.positions.empty()) return Status::Ok();
-  const int64_t known_ms = std::max(goal.known_ms, manifest_.moment_ms);
+  if (!goal.positions.empty()) return Status::Ok();
+  int64_t known_ms = INT64_MAX;
+  for (size_t i = 0; i < manifest_.groups.size(); ++i) {
+    const Result<int64_t> own_ms = KnownMs(log, goal, IdAt(shape_, i));
+    RETURN_IF_ERROR(own_ms.status());
+    known_ms = std::min(known_ms, own_ms.value());
+  }
+  if (known_ms == INT64_MAX) return Status::Ok();
   // Times are told to the second.
   if (goal.until_ms.has_value() && *goal.until_ms / 1000 <= known_ms / 1000) return Status::Ok();
   if (log.ends_by_recovery()) {

@@ -51,6 +51,7 @@ class RolledForward final : public Contents {
     int64_t ahead_ms = 0;    // of its revisions
     int64_t changed_ms = 0;  // when its last change was made
     uint64_t end = 0;        // the last entry to take
+    bool goes_on = false;    // its log has something behind the goal
     std::unique_ptr<txn::Settling> settling;
   };
 
@@ -68,6 +69,9 @@ class RolledForward final : public Contents {
   Status Take(const storage::WalRecord& entry, const Goal& goal, CommittedLog::Places* places);
   Status OpenStore(uint32_t id);
   Status Inherit(const data::End& end);
+  // Up to when the log has all that the group did.
+  Result<int64_t> KnownMs(const CommittedLog& log, const Goal& goal, uint32_t id) const;
+  Status CheckHeirs(const CommittedLog& log, const Goal& goal) const;
   Status CheckReaches(const CommittedLog& log, const Goal& goal) const;
   static Status Write(Part* part);
   Status Finish();
@@ -80,7 +84,6 @@ class RolledForward final : public Contents {
   engine::Shape shape_;
   std::unique_ptr<txn::CommitBoard> board_;
   Manifest manifest_;
-  bool goes_on_ = false;  // the log has something behind the goal
 };
 
 // OK when each group is where it was to go. `places`: after CommittedLog::Walk.
