@@ -378,9 +378,10 @@ Status EndGroup(storage::Store* store, const raft::Restored& group, uint32_t par
 class Donors {
  public:
   // `node` gets what they say of those groups.
-  Status Choose(const std::vector<std::string>& directories, NodeSummary* node) {
+  Status Choose(const std::vector<std::string>& directories, const std::set<uint32_t>& held,
+                NodeSummary* node) {
     for (const std::string& directory : directories) {
-      Result<StoppedNode> opened = StoppedNode::Open(&unchanged_, directory);
+      Result<StoppedNode> opened = StoppedNode::Open(&unchanged_, directory, &held);
       RETURN_IF_ERROR(opened.status());
       StoppedNode& other = nodes_.emplace_back(std::move(opened).value());
       const Result<NodeSummary> summary = other.Summarize();
@@ -495,11 +496,30 @@ std::string RecoveryMark(uint64_t old_cluster_id) {
 
 namespace {
 
+// A node may have heard of heirs without having got them. Then their ancestors are what there is.
+Result<std::set<uint32_t>> HeldGroups(storage::FileSystem* fs, const std::string& directory,
+                                      const std::vector<std::string>& others) {
+  std::set<uint32_t> held;
+  const auto add = [&held](storage::FileSystem* in, const std::string& one) {
+    const Result<StoppedNode> node = StoppedNode::Open(in, one);
+    if (node.ok()) node.value().AddHeldGroups(&held);
+    return node.status();
+  };
+  RETURN_IF_ERROR(add(fs, directory));
+  for (const std::string& other : others) {
+    storage::OverlayFileSystem unchanged(storage::PosixFileSystem());
+    RETURN_IF_ERROR(add(&unchanged, other));
+  }
+  return held;
+}
+
 // Nothing: a partition has turned out to have heirs, with which it has to be done again.
 Result<std::optional<Recovery>> TryToRecover(storage::FileSystem* fs, const std::string& directory,
                                              uint64_t sequence_leap, const Clock& clock,
                                              const std::vector<std::string>& others) {
-  Result<StoppedNode> opened = StoppedNode::Open(fs, directory);
+  const Result<std::set<uint32_t>> held = HeldGroups(fs, directory, others);
+  RETURN_IF_ERROR(held.status());
+  Result<StoppedNode> opened = StoppedNode::Open(fs, directory, &held.value());
   RETURN_IF_ERROR(opened.status());
   StoppedNode& node = opened.value();
   Result<NodeSummary> summary = node.Summarize();
@@ -507,7 +527,7 @@ Result<std::optional<Recovery>> TryToRecover(storage::FileSystem* fs, const std:
   Recovery recovery;
   recovery.before = std::move(summary).value();
   Donors donors;
-  RETURN_IF_ERROR(donors.Choose(others, &recovery.before));
+  RETURN_IF_ERROR(donors.Choose(others, held.value(), &recovery.before));
   RETURN_IF_ERROR(CheckNeedsRecovery(recovery.before));
 
   while (recovery.cluster_id == 0) recovery.cluster_id = RandomSeed();

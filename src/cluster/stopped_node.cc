@@ -68,14 +68,23 @@ Result<uint64_t> RevisionOf(std::string_view payload) {
   return revision;
 }
 
-Result<StoppedNode> StoppedNode::Open(storage::FileSystem* fs, const std::string& directory) {
+Result<StoppedNode> StoppedNode::Open(storage::FileSystem* fs, const std::string& directory,
+                                      const std::set<uint32_t>* held) {
   RETURN_IF_ERROR(CheckIsDataDirectory(fs, directory));
   Result<storage::DataDirectory> opened = storage::OpenDataDirectory(fs, directory, 0);
   RETURN_IF_ERROR(opened.status());
   const Result<engine::StoredShape> shape =
       engine::SettleShape(fs, opened.value(), opened.value().identity().partitions);
   RETURN_IF_ERROR(shape.status());
-  StoppedNode node(fs, std::move(opened).value(), shape.value().in_force);
+  engine::Shape in_force = shape.value().in_force;
+  const auto is_held = [held](const data::Share& heir) {
+    return held == nullptr || held->contains(heir.id);
+  };
+  for (size_t i = in_force.changes.size(); i-- > 0;) {
+    const data::Succession& succession = in_force.changes[i].succession;
+    if (std::ranges::none_of(succession.heirs, is_held)) in_force.Unfinish(succession.id());
+  }
+  StoppedNode node(fs, std::move(opened).value(), std::move(in_force));
   node.factory_ = storage::NewLevelStoreFactory(fs, storage::LevelStoreOptions());
   Result<engine::StoredGroups> stored = engine::OpenStoredGroups(
       fs, node.directory_, node.map_,
@@ -83,6 +92,14 @@ Result<StoppedNode> StoppedNode::Open(storage::FileSystem* fs, const std::string
   RETURN_IF_ERROR(stored.status());
   node.stored_ = std::move(stored).value();
   return node;
+}
+
+void StoppedNode::AddHeldGroups(std::set<uint32_t>* held) const {
+  for (size_t p = 0; p < map_.all().size(); ++p) {
+    const raft::Restored& group = stored_.groups[p];
+    if (!group.entries.empty() || (group.left_at == 0 && group.applied.index > 0))
+      held->insert(map_.all()[p].id);
+  }
 }
 
 Status StoppedNode::TakeGroup(uint32_t id, StoppedNode* other) {

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -48,7 +49,11 @@ class StoppedNode {
   //  - kNotFound, kInvalidArgument: no such directory, not one of Holdfast, in use.
   //  - kUnsupported: of a newer Holdfast. kCorruption: damaged.
   // Opening changes the directory as a start does: a look goes through an OverlayFileSystem.
-  static Result<StoppedNode> Open(storage::FileSystem* fs, const std::string& directory);
+  // With `held`, a split or merge counts as not done unless one of its heirs is among those groups.
+  static Result<StoppedNode> Open(storage::FileSystem* fs, const std::string& directory,
+                                  const std::set<uint32_t>* held = nullptr);
+  // Those of which it has anything, also ancestors.
+  void AddHeldGroups(std::set<uint32_t>* held) const;
 
   Result<NodeSummary> Summarize() const;
   // The other node's store and log of a group take the place of this one's. On the disk the group

@@ -165,6 +165,17 @@ void Shape::Finish(uint32_t id) {
                     succession.heirs.begin(), succession.heirs.end());
 }
 
+void Shape::Unfinish(uint32_t id) {
+  Change* const change = FindChange(id);
+  if (change == nullptr) return;
+  const auto& [ancestors, heirs] = change->succession;
+  const auto first = std::search(partitions.begin(), partitions.end(), heirs.begin(), heirs.end());
+  if (first == partitions.end()) return;
+  partitions.insert(partitions.erase(first, first + std::ssize(heirs)), ancestors.begin(),
+                    ancestors.end());
+  change->is_done = false;
+}
+
 void Shape::Drop(uint32_t id, std::string_view why) {
   const auto is_it = [id](const Change& one) { return one.succession.id() == id && !one.is_done; };
   if (std::erase_if(changes, is_it) == 0) return;

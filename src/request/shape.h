@@ -81,6 +81,8 @@ struct Shape {
   Result<uint32_t> PlanRenewal(uint32_t id);
   // Each does nothing unless the change is there, and in the state that it needs.
   void Finish(uint32_t change);
+  // The other way, if its heirs are partitions.
+  void Unfinish(uint32_t change);
   void Drop(uint32_t change, std::string_view why);
   void Close(uint32_t change);
 

@@ -58,9 +58,9 @@ def archived(*servers: Server, write=()) -> None:
         )
 
 
-def recovered(survivor: Server) -> None:
+def recovered(survivor: Server, *options) -> None:
     """Makes the stopped node a cluster of its own, and starts it."""
-    code, text = run("--recover", survivor.directory, "--yes")
+    code, text = run("--recover", survivor.directory, "--yes", *options)
     equal(code, 0, text)
     survivor.options.pop("bootstrap", None)
     survivor.options.pop("join", None)
