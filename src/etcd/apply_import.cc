@@ -24,6 +24,13 @@ Error CheckImport(const pb::ImportRequest& request) {
   const auto is_lease = [](const pb::GrantRequest& lease) {
     return lease.id() > 0 && lease.ttl() > 0;
   };
+  const auto is_large = [](const pb::Event& event) {
+    return event.kv().value().size() > data::kMaxHistoryValue;
+  };
+  // Before a revision is drawn.
+  if (std::ranges::any_of(request.events(), is_large)) {
+    return {Code::kInvalidArgument, "an import has a value of more than 2 MB"};
+  }
   const bool is_well = is_revision(request.revision()) &&
                        std::ranges::all_of(request.events(), is_event) &&
                        std::ranges::all_of(request.leases(), is_lease);

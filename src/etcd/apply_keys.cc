@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <compare>
 #include <deque>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -132,10 +133,10 @@ class KeyRun {
   Error PlanLease(const pb::PutRequest& put) {
     const engine::Key lease = store_.FindLease(put.lease());
     if (!lease) return kNoLease;
-    if (ctx_.CountOfSession(lease) < engine::kMaxSessionKeys) return {};
     const std::string key_name = NameOf(put);
     const engine::Key key = ctx_.Peek(key_name);
     if (key && ctx_.ExpireAt(key) == -put.lease()) return {};
+    if (ctx_.CountOfSession(lease) + new_keys_[put.lease()]++ < engine::kMaxSessionKeys) return {};
     return {Code::kResourceExhausted, "the lease has 10000 keys already: grant another one"};
   }
 
@@ -228,8 +229,9 @@ class KeyRun {
 
   Store store_;
   ExecContext& ctx_;
-  std::deque<bool> path_;  // whether each transaction on the way succeeds
-  uint64_t bytes_ = 0;     // of the response, roughly
+  std::map<int64_t, size_t> new_keys_;  // that are planned, by lease
+  std::deque<bool> path_;               // whether each transaction on the way succeeds
+  uint64_t bytes_ = 0;                  // of the response, roughly
   bool lacks_past_ = false;
 };
 

@@ -30,7 +30,8 @@ Connection::Connection(Port* port, net::Socket socket, std::unique_ptr<net::TlsS
     : Client(port->core(), port->core()->engine().NextClientId()),
       port_(port),
       socket_(&core->loop(), std::move(socket), this, std::move(tls)),
-      room_(&core->loop(), kSmallReads) {
+      room_(&core->loop(), kSmallReads),
+      observers_room_(&core->loop(), kSmallReads) {
   address = socket_.peer_address();
   local_address = socket_.local_address();
   encrypted = socket_.tls() != nullptr;

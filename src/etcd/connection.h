@@ -45,6 +45,8 @@ class Connection final : public engine::Client, public net::ConnectionHandler {
   void NoteBytes(size_t input, size_t output);
   // For reads of a key or two.
   Room* room() { return &room_; }
+  // Observers keep their places for as long as the client leaves their streams unread.
+  Room* observers_room() { return &observers_room_; }
 
   // ---- engine::Client
   void Flush() override;
@@ -68,6 +70,7 @@ class Connection final : public engine::Client, public net::ConnectionHandler {
   size_t input_bytes_ = 0;
   size_t unsent_bytes_ = 0;
   Room room_;
+  Room observers_room_;
   // The last token that was right, and for which rules of its user.
   std::string token_;
   engine::AclUserPtr token_user_;

@@ -187,17 +187,16 @@ class Place final : public Ongoing {
 };
 
 // `done` gets null when nobody leads. `at`: a revision, or 0 for now.
-void FindLeader(Call& call, const std::string& name, int64_t at,
+void FindLeader(Call& call, Room* room, const std::string& name, int64_t at,
                 absl::AnyInvocable<void(int64_t revision, const pb::KeyValue* leader)> done) {
   pb::TxnRequest txn;
   AddFirstOf(name, pb::RangeRequest::ASCEND, &txn)->set_revision(at);
   auto found = [at, done = std::move(done)](int64_t now, pb::TxnResponse& response) mutable {
     done(at != 0 ? at : now, KeyIn(response));
   };
-  call.AwaitRoom(call.connection().room(),
-                 [&call, txn = std::move(txn), found = std::move(found)]() mutable {
-                   RunTxn(call, std::move(txn), std::move(found));
-                 });
+  call.AwaitRoom(room, [&call, txn = std::move(txn), found = std::move(found)]() mutable {
+    RunTxn(call, std::move(txn), std::move(found));
+  });
 }
 
 void TellLeader(Call& call, int64_t revision, const pb::KeyValue& leader) {
@@ -215,18 +214,19 @@ void WhenRead(Call& call, const std::function<void()>& then) {
 // Looks who leads at each change of the name's keys. `told`: the last leader's key and revision.
 void ObserveAt(Call& call, const std::string& name, int64_t at,
                std::pair<std::string, int64_t> told) {
-  FindLeader(
-      call, name, at, [&call, name, told](int64_t revision, const pb::KeyValue* leader) mutable {
-        if (leader != nullptr && told != std::pair(leader->key(), leader->mod_revision())) {
-          told = {leader->key(), leader->mod_revision()};
-          TellLeader(call, revision, *leader);
-        }
-        WhenRead(call, [&call, name, revision, told] {
-          call.LeaveRoom();
-          AwaitChange(call, LineOf(call, name), revision,
-                      [&call, name, told](int64_t next) { ObserveAt(call, name, next, told); });
-        });
-      });
+  FindLeader(call, call.connection().observers_room(), name, at,
+             [&call, name, told](int64_t revision, const pb::KeyValue* leader) mutable {
+               if (leader != nullptr && told != std::pair(leader->key(), leader->mod_revision())) {
+                 told = {leader->key(), leader->mod_revision()};
+                 TellLeader(call, revision, *leader);
+               }
+               WhenRead(call, [&call, name, revision, told] {
+                 call.LeaveRoom();
+                 AwaitChange(call, LineOf(call, name), revision, [&call, name, told](int64_t next) {
+                   ObserveAt(call, name, next, told);
+                 });
+               });
+             });
 }
 
 void AnswerDone(Call& call, pb::TxnRequest txn, const Error& unless_succeeded = {}) {
@@ -278,10 +278,11 @@ void Resign(Call& call, pb::AsLeader& request) {
 }
 
 void Leader(Call& call, pb::Claim& request) {
-  FindLeader(call, request.name(), 0, [&call](int64_t revision, const pb::KeyValue* leader) {
-    if (leader != nullptr) TellLeader(call, revision, *leader);
-    call.Finish(leader != nullptr ? Error() : kNobodyLeads);
-  });
+  FindLeader(call, call.connection().room(), request.name(), 0,
+             [&call](int64_t revision, const pb::KeyValue* leader) {
+               if (leader != nullptr) TellLeader(call, revision, *leader);
+               call.Finish(leader != nullptr ? Error() : kNobodyLeads);
+             });
 }
 
 void Observe(Call& call, pb::Claim& request) { ObserveAt(call, request.name(), 0, {}); }

@@ -96,8 +96,9 @@ void HealthPage(Call& call, std::string_view) {
                     fmt::format(R"({{"health":"{}"}})", is_well));
   };
   if (call.port().HasNoLeader(call.prefix())) return answer(false);
+  // A read that the leader confirms. One of the keyspace would make that, if there is none yet.
   call.Ask(
-      {"ETCD", "TXNREAD", call.prefix(), ""},
+      {"EXISTS", call.prefix()},
       [&call, answer](const resp::Reply& reply) {
         if (reply.is_error()) return answer(false);
         FindOwnCopy(call, [answer](const OwnCopy& copy) { answer(!copy.has_no_room); });

@@ -6,7 +6,7 @@
 import contextlib
 import socket
 
-from etcd_frames import PREFACE, cancel, field, grpc_call, grpc_message
+from etcd_frames import PREFACE, cancel, field, frame, grpc_call, grpc_message
 from etcd_json import Etcd, etcd_of, etcd_server, prefix
 from harness import SLOWNESS, Server, equal, long, main, test, wait_for
 
@@ -44,6 +44,24 @@ def large_answers_that_nobody_reads_wait_for_room():
             connection.sendall(calls + grpc_call(2001, "/etcdserverpb.KV/Put", field(1, b"last")))
             wait_for("the call behind them is done", lambda c=c: c("EXISTS", "{etcd}:last"))
             assert 0 < calls_of(c, step) <= places + 1, c.info("commandstats")
+
+
+@test
+def observers_that_are_not_read_hold_up_no_read():
+    server = etcd_server(cores=1)
+    etcd = etcd_of(server)
+    etcd.put("e/1", "x" * 100_000)
+    etcd.put("a", "the value")
+    with server.client() as c, connect(etcd) as connection:
+        connection.sendall(frame(8, 0, 0, (1 << 30).to_bytes(4, "big")))  # a window for the connection, not for its streams
+        connection.sendall(b"".join(grpc_call(2 * i + 1, "/v3electionpb.Election/Observe", field(1, b"e")) for i in range(200)))
+        wait_for("they have all places", lambda: calls_of(c, "txnread") >= 128)
+        connection.sendall(grpc_call(1001, "/etcdserverpb.KV/Range", field(1, b"a")))
+        heard = b""
+        while b"the value" not in heard:
+            more = connection.recv(1 << 20)
+            assert more, "it is closed"
+            heard = heard[-10:] + more
 
 
 @test

@@ -335,6 +335,22 @@ def limits_and_what_is_refused():
 
 
 @test
+def what_is_refused_for_its_size_changes_nothing():
+    etcd = etcd_of(etcd_server())
+    lease = etcd("lease/grant", TTL=1000)["ID"]
+
+    def puts(first: int, count: int) -> list[dict]:
+        return [{"request_put": {"key": f"k{i}", "lease": lease}} for i in range(first, first + count)]
+
+    for first in range(0, 9990, 111):
+        now = revision(etcd("kv/txn", success=puts(first, 111)))
+    assert "10000 keys" in etcd.error("kv/txn", success=puts(9990, 11))
+    large = {"key": "k", "value": "x" * 3_000_000, "version": 1, "create_revision": 500, "mod_revision": 500}
+    assert "2 MB" in etcd.error("holdfast/import", events=[{"kv": large}])
+    equal(revision(etcd("kv/txn", success=puts(9980, 20))), now + 1)
+
+
+@test
 def pages():
     web = ports.take()
     server = etcd_server(http_port=web, etcd_announce="http://node-1.example:2379")
@@ -342,6 +358,8 @@ def pages():
     assert "[+]etcd ok" in get(web, "/readyz?verbose")[2]
     equal(json.loads(get(port, "/version")[2])["etcdcluster"], "3.5.0")
     equal(get(port, "/health")[::2], (200, '{"health":"true"}'))
+    with server.client() as c:
+        equal(c("HISTORY", "LIST"), [], "a look at its health makes no keyspace")
     assert "\netcd_server_has_leader" in get(port, "/metrics")[2]
     member, status = etcd("cluster/member/list")["members"][0], etcd("maintenance/status")
     equal((member["clientURLs"], member["ID"]), (["http://node-1.example:2379"], int(status["leader"])))
