@@ -228,7 +228,7 @@ struct BlockedAt {
 // Finds where a client's blocked request waits. Ends the wait at once if the request is at another
 // node, or on its way there.
 BlockedAt FindBlocked(Core& core, uint64_t id, bool with_error) {
-  const Client* client = core.FindClient(id);
+  Client* const client = core.FindClient(id);
   if (client != nullptr && client->waits_for_changes()) {
     client->history->Unblock(with_error);
     return {{}, 0, /*found=*/true, /*ended=*/true};
@@ -236,10 +236,12 @@ BlockedAt FindBlocked(Core& core, uint64_t id, bool with_error) {
   if (client == nullptr || !client->blocked) return {};
   if (client->unblock_far) {
     client->unblock_far(with_error);
+    client->KeepEndingWait(with_error);
     return {{}, 0, /*found=*/true, /*ended=*/true};
   }
   BlockedAt place{{core.number(), id, client->blocked_slot}, client->blocked_partition, true};
   place.ended = core.router().Unblock(place.partition, place.address, with_error);
+  if (place.ended && client->blocked) client->KeepEndingWait(with_error);
   return place;
 }
 

@@ -36,7 +36,8 @@ class SourceQuestion : public std::enable_shared_from_this<SourceQuestion> {
     const engine::CommandTable& table = deferred_->home().engine().commands();
     words.insert(words.begin(), {"CLUSTER", "SOURCE"});
     asker_->CallOn(
-        0, *table.FindSubcommand(*table.Find("cluster"), "source"), words,
+        deferred_->home().engine().map().first().id,
+        *table.FindSubcommand(*table.Find("cluster"), "source"), words,
         [self = shared_from_this()](const resp::Reply& result) {
           self->deferred_->Finish([&](resp::Writer& reply) { self->answer_(result, reply); });
           // The client that has brought the answer outlives this call.

@@ -38,10 +38,11 @@ struct Plan {
 struct NodeReport {
   uint32_t weight = 1;
   std::string zone;
-  uint32_t busy = 0;    // percent of the time, of its busiest core, over some minutes
-  uint32_t spread = 0;  // percent of its requests that have keys of several partitions
+  uint32_t busy = 0;           // percent of the time, of its busiest core, over some minutes
+  uint32_t spread = 0;         // percent of its requests that have keys of several partitions
+  uint64_t room = UINT64_MAX;  // LentCore::DiskRoom, give or take a tenth
   static auto Fields(auto& self) {
-    return std::tie(self.weight, self.zone, self.busy, self.spread);
+    return std::tie(self.weight, self.zone, self.busy, self.spread, self.room);
   }
   bool operator==(const NodeReport&) const = default;
 };

@@ -31,6 +31,11 @@ double GrowthOf(uint64_t* before, uint64_t now) {
   return static_cast<double>(now - (last <= now ? last : 0));
 }
 
+// Whether the change isn't worth a report.
+bool IsAbout(uint64_t known, uint64_t bytes) {
+  return std::max(bytes, known) - std::min(bytes, known) <= std::max(kLeastBytesChange, known / 10);
+}
+
 // Of the partitions that the node has no copy of; not 0 if there are any.
 uint64_t BytesLacked(const View& view, raft::NodeId node, const std::vector<uint32_t>& partitions) {
   uint64_t bytes = 0;
@@ -139,9 +144,7 @@ void Rebalancer::ReportBytes(Side* side) {
     if (!partition->ready() || partition->is_meta()) continue;
     const uint64_t bytes = BytesOf(*partition);
     const uint64_t known = view.plans.BytesOf(partition->id());
-    if (std::max(bytes, known) - std::min(bytes, known) > std::max(kLeastBytesChange, known / 10)) {
-      records.emplace_back(BytesKey(partition->id()), PlaceValue(bytes));
-    }
+    if (!IsAbout(known, bytes)) records.emplace_back(BytesKey(partition->id()), PlaceValue(bytes));
   }
   Write(side, records, /*lasts=*/true);
 }
@@ -152,13 +155,14 @@ void Rebalancer::ReportNode(Side* side) {
   const engine::Config& config = side->core->config();
   const NodeReport report{static_cast<uint32_t>(config.weight), config.zone,
                           static_cast<uint32_t>(busiest.busy),
-                          static_cast<uint32_t>(busiest.spread)};
+                          static_cast<uint32_t>(busiest.spread), side->core->DiskRoom()};
   const auto it = side->view->plans.reports.find(node_);
   if (it != side->view->plans.reports.end()) {
     const NodeReport& known = it->second;
     const auto is_near = [](double a, double b) { return std::abs(a - b) < kLeastLoadChange; };
     if (known.weight == report.weight && known.zone == report.zone &&
-        is_near(known.busy, report.busy) && is_near(known.spread, report.spread)) {
+        is_near(known.busy, report.busy) && is_near(known.spread, report.spread) &&
+        IsAbout(known.room, report.room)) {
       return;
     }
   }
@@ -175,10 +179,29 @@ bool Rebalancer::Borrow(const engine::Core& core, const std::vector<uint32_t>& p
   return true;
 }
 
+// Two that are merged have to have the same learners. Reshaper::BringTogether pins them to the same
+// nodes.
+void Rebalancer::NeedBothOfMerges(const Side& side) {
+  const Plans& plans = side.view->plans;
+  const std::span<const engine::SlotMap::Row> all = engine_->map().partitions();
+  for (size_t i = 1; i < all.size(); ++i) {
+    const engine::SlotMap::Row& a = all[i - 1];
+    const engine::SlotMap::Row& b = all[i];
+    if (a.standing->needed_ms == b.standing->needed_ms || !plans.pins.contains(a.id) ||
+        !plans.pins.contains(b.id) || plans.Of(a.id).voters != plans.Of(b.id).voters ||
+        !HasRoomFor(*side.core, *side.view, node_, {a.id, b.id})) {
+      continue;
+    }
+    const int64_t at_ms = std::max(a.standing->needed_ms.load(), b.standing->needed_ms.load());
+    a.standing->needed_ms = b.standing->needed_ms = at_ms;
+  }
+}
+
 // The record is renewed while they were needed in the last third of the time that it lasts.
 void Rebalancer::ReportBorrowed(Side* side, int64_t now_ms) {
   const Plans& plans = side->view->plans;
   if (!plans.has_places()) return;
+  NeedBothOfMerges(*side);
   const int64_t copy_ms = CopyMs(side->core->config());
   std::vector<uint32_t> needed;
   bool is_due = false;

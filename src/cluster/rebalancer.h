@@ -59,6 +59,7 @@ class Rebalancer {
   static void ReportBytes(Side* side);
   // ---- Core 0.
   void ReportNode(Side* side);
+  void NeedBothOfMerges(const Side& side);
   void ReportBorrowed(Side* side, int64_t now_ms);
   void MakePlans(Side* side, int64_t now_ms);
 

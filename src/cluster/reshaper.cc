@@ -241,7 +241,8 @@ Status Reshaper::BringTogether(const data::Share& first, const data::Share& seco
                     FormatId(id), node.cluster_address));
   }
   const std::vector<raft::NodeId> voters = Sorted(view.RecordOf(first.id).voters);
-  if (!voters.empty() && voters == Sorted(view.RecordOf(second.id).voters) &&
+  const bool has_same_voters = !voters.empty() && voters == Sorted(view.RecordOf(second.id).voters);
+  if (has_same_voters &&
       Sorted(view.RecordOf(first.id).learners) == Sorted(view.RecordOf(second.id).learners)) {
     return Status::Ok();
   }
@@ -251,7 +252,8 @@ Status Reshaper::BringTogether(const data::Share& first, const data::Share& seco
   if (!plan.voters.empty() && !is_planned && asker_.pending() == 0) {
     for (const uint32_t id : {first.id, second.id}) Place(id, plan, [](const resp::Reply&) {});
   }
-  return Status::NotFound("the next one is still on its way to the same nodes");
+  return Status::NotFound(has_same_voters ? "a node has borrowed a copy of only one of the two"
+                                          : "the next one is still on its way to the same nodes");
 }
 
 void Reshaper::Place(uint32_t id, Plan plan, absl::AnyInvocable<void(const resp::Reply&)> done) {

@@ -100,7 +100,8 @@ class Reshaper final : private engine::CommitListener {
   void Drive(const data::Succession& succession, Shape* next);
   // Why they haven't ended; empty: they have, or wait for their turn.
   std::string TryToEnd(const data::Succession& succession);
-  std::string WhyNotYet(const std::vector<engine::Partition*>& ancestors, Ending* ending);
+  std::string WhyNotYet(uint32_t change, const std::vector<engine::Partition*>& ancestors,
+                        Ending* ending);
   bool AllHaveLetGo(const Shape::Change& change) const;
   void BeginRound();
   void AwaitStores(const std::shared_ptr<Round>& round);

@@ -103,8 +103,8 @@ void Reshaper::Drive(const data::Succession& succession, Shape* next) {
   ending.obstacle = TryToEnd(succession);
 }
 
-std::string Reshaper::WhyNotYet(const std::vector<engine::Partition*>& ancestors, Ending* ending) {
-  uint64_t bytes = 0;
+std::string Reshaper::WhyNotYet(uint32_t change, const std::vector<engine::Partition*>& ancestors,
+                                Ending* ending) {
   for (engine::Partition* const one : ancestors) {
     const engine::Persister& persister = one->host()->core()->persister();
     if (!one->ready()) return "its leader has changed";
@@ -117,10 +117,17 @@ std::string Reshaper::WhyNotYet(const std::vector<engine::Partition*>& ancestors
         NowMs() - std::max(ending->opened_ms, ending->since_ms) < kFlushingMs) {
       return "its store is behind";
     }
-    bytes += persister.store_bytes(one);
   }
-  if (core_->log().free_bytes() < core_->config().disk_reserve_bytes + bytes) {
-    return "its leader's disk has no room for a copy of it";
+  // A copy claims all of its room until it is done, and clients' writes need what is left.
+  const uint64_t bytes = 2 * successions_->PlannedBytes(change);
+  if (core_->DiskRoom() < bytes) return "its leader's disk has no room for a copy of it";
+  if (cluster_ == nullptr) return {};
+  const View& view = cluster_->view(*core_);
+  for (const auto& [id, report] : view.plans.reports) {
+    if (id != node_ && report.room < bytes && view.RecordOf(ancestors[0]->id()).Has(id) &&
+        core_->IsLinkedTo(id)) {
+      return fmt::format("the disk of node {} has no room for a copy of it", FormatId(id));
+    }
   }
   return {};
 }
@@ -134,7 +141,7 @@ std::string Reshaper::TryToEnd(const data::Succession& succession) {
   const std::vector<std::string_view> args = {"CLUSTER", "END", id, "FOR", bytes};
   const std::vector<engine::Request> requests = {{end_, args, 0}};
   const engine::Origin origin{{0, asker_.id, 0}, {}, /*is_spread=*/true};
-  std::string why = WhyNotYet(ancestors, &ending);
+  std::string why = WhyNotYet(succession.id(), ancestors, &ending);
   for (size_t i = 0; i < ancestors.size() && why.empty(); ++i) {
     engine::Admission admission = ancestors[i]->Admit(origin, requests, /*passes_script=*/false);
     if (admission.runs()) continue;

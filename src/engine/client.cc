@@ -40,15 +40,32 @@ void Client::FlushWhenOpen() {
   partition->WakeAt(gate, id);
 }
 
-void Client::EndWait() const {
-  if (unblock_far) return unblock_far(/*with_error=*/true);
+void Client::EndWait() {
+  TryToEndWait(/*with_error=*/true);
+  KeepEndingWait(/*with_error=*/true);
+}
+
+void Client::KeepEndingWait(bool with_error) {
+  constexpr uint64_t kAgainMs = 20;
+  if (std::exchange(ending_slot_, blocked_slot) == blocked_slot) return;
+  core->RunAfter(kAgainMs, [home = core, client = id, slot = blocked_slot, with_error] {
+    Client* const self = home->FindClient(client);
+    if (self == nullptr || !self->blocked || self->blocked_slot != slot) return;
+    self->ending_slot_ = 0;
+    self->KeepEndingWait(with_error);
+    self->TryToEndWait(with_error);
+  });
+}
+
+void Client::TryToEndWait(bool with_error) const {
+  if (unblock_far) return unblock_far(with_error);
   const ReplyAddress place{core->number(), id, blocked_slot};
   const uint32_t number = blocked_partition;
-  if (core->router().Unblock(number, place, /*with_error=*/true)) return;
+  if (core->router().Unblock(number, place, with_error)) return;
   Engine* engine = &core->engine();
   const uint32_t target = engine->map().Get(number).core;
-  core->Post(target, [engine, target, number, place] {
-    engine->core(target).FindPartition(number)->waits().Unblock(place, /*with_error=*/true);
+  core->Post(target, [engine, target, number, place, with_error] {
+    engine->core(target).FindPartition(number)->waits().Unblock(place, with_error);
   });
 }
 

@@ -168,7 +168,10 @@ class Client {
   void FlushWhenOpen();
   // Ends the wait of a blocked client with the error of CLIENT UNBLOCK, unless it is over and the
   // reply on its way.
-  void EndWait() const;
+  void EndWait();
+  // A request that is held somewhere, or on its way, misses the word to end its wait. So that is
+  // repeated until it has ended. REQUIRES: blocked.
+  void KeepEndingWait(bool with_error);
   bool dirty = false;                    // in the core's list of clients to flush
   bool wake_registered = false;          // a partition will call GateOpened
   std::vector<uint64_t> muted_slots;     // reserved while CLIENT REPLY was off
@@ -226,6 +229,11 @@ class Client {
   size_t subscription_bytes() const {
     return subscriptions == nullptr ? 0 : subscriptions->bytes();
   }
+
+ private:
+  void TryToEndWait(bool with_error) const;
+
+  uint64_t ending_slot_ = 0;  // of the wait for which KeepEndingWait has set a timer
 };
 
 }  // namespace holdfast::engine

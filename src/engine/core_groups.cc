@@ -56,7 +56,9 @@ void Core::TakeMap(bool has_switched) {
 
 std::optional<Core::Closed> Core::Close(Partition* partition) {
   const uint32_t id = partition->id();
-  if (partition->waiting() > 0 || !snapshots_->Destroy(partition)) return std::nullopt;
+  if (partition->waiting() > 0 || partition->runs().awaits_answers() ||
+      !snapshots_->Destroy(partition))
+    return std::nullopt;
   Closed closed{replicas_->Remove(partition->replica()), GiveUp(partition)};
   for (CommitListener* const listener : listeners_) partition->StopListening(listener);
   partition->reads().GiveReadsBack();

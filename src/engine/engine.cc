@@ -134,7 +134,7 @@ uint64_t Engine::ClientBytes() const {
 }
 
 uint64_t Engine::DiskClaims() const {
-  uint64_t bytes = 0;
+  uint64_t bytes = successions_ == nullptr ? 0 : successions_->disk_claim();
   for (const auto& core : cores_) bytes += core->disk_claim();
   return bytes;
 }

@@ -346,7 +346,7 @@ void Forwarding::CatchUp(uint32_t partition, absl::AnyInvocable<void()> then) {
     auto tell = [&there, home, then = std::move(then)]() mutable {
       there.Post(home, std::move(then));
     };
-    if (engine->map().HasEnded(partition)) {
+    if (engine->map().Find(partition) == nullptr || engine->map().HasEnded(partition)) {
       there.tracking().EverythingChanged();
       tell();
     } else if (own->has_copy() || !there.AllRead(replica::kProtocolWithPlans)) {

@@ -203,6 +203,11 @@ bool LentCore::DiskIsFull() const {
   return log_->free_bytes() < config_.disk_reserve_bytes + all_disk_claims_;
 }
 
+uint64_t LentCore::DiskRoom() const {
+  const uint64_t free_bytes = log_->free_bytes();
+  return free_bytes - std::min(free_bytes, config_.disk_reserve_bytes + engine_->DiskClaims());
+}
+
 bool LentCore::StoreIsBehind() const { return persister_->saturated(); }
 
 // ---- Counters

@@ -143,6 +143,8 @@ class LentCore : public PartitionHost {
   uint64_t log_bytes() const { return log_bytes_.load(std::memory_order_relaxed); }
   // What the disk has yet to take: those entries, and LevelDB's next compaction.
   uint64_t disk_claim() const { return disk_claim_.load(std::memory_order_relaxed); }
+  // What is free beyond the reserve and all claims.
+  uint64_t DiskRoom() const;
 
   // ---- PartitionHost: what is lent as well.
   LentCore* core() final { return this; }

@@ -95,7 +95,8 @@ Status PeerServer::OnRequest(uint64_t link, std::string_view bytes) {
   ++core_->stats()->forwarded_received;
   Caller* caller = CallerOf(link);
   const uint64_t id = caller->id;
-  if (engine->map().HasEnded(request.partition)) {
+  if (engine->map().Find(request.partition) == nullptr ||
+      engine->map().HasEnded(request.partition)) {
     PeerReply reply;
     reply.outcome = PeerOutcome::kNotLeader;
     reply.id = request.id;

@@ -119,6 +119,15 @@ bool Successions::IsSettled() const {
   });
 }
 
+uint64_t Successions::PlannedBytes(uint32_t change) const {
+  uint64_t bytes = 0;
+  for (const auto& [id, birth] : births_) {
+    if (id <= change && birth.stage == Birth::Stage::kAwaited && !birth.has_switched)
+      bytes += birth.bytes;
+  }
+  return bytes;
+}
+
 std::vector<Partition*> Successions::Visit(const std::vector<data::Share>& groups) {
   std::vector<uint32_t> cores;
   std::vector<Partition*> partitions;

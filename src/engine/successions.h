@@ -52,6 +52,10 @@ class Successions {
   void TellFates(Shape::Change* change) const;
   // Whether no heir in the map waits for something that this node's ancestors have.
   bool IsSettled() const;
+  // The room on the disk that copies under way may yet take. Any thread.
+  uint64_t disk_claim() const { return disk_claim_.load(std::memory_order_relaxed); }
+  // What those are going to take that are planned, up to this change.
+  uint64_t PlannedBytes(uint32_t change) const;
   // Takes the cores of these groups into this thread's hands, until Core::EndVisitHere.
   std::vector<Partition*> Visit(const std::vector<data::Share>& groups);
 
@@ -75,6 +79,7 @@ class Successions {
     bool has_switched = false;
     bool has_fates = false;
     int64_t ended_ms = 0;  // when this node learned that the ancestors have; monotonic
+    uint64_t bytes = 0;    // of the ancestors' stores
     data::End end = {};
     std::vector<Partition::Estate> estates = {};  // of the heirs
     size_t copies = 0;                            // that are under way
@@ -118,6 +123,7 @@ class Successions {
   std::deque<Relic> relics_;
   Core::Closed tombstone_;  // stands for all groups that are gone
   Counts counts_;
+  std::atomic<uint64_t> disk_claim_{0};
   std::atomic<bool> is_woken_{false};
   std::atomic<bool> ends_{false};
   net::Timer timer_;

@@ -14,6 +14,9 @@ namespace {
 
 // For so long the map waits for the heirs' leaders, so that nobody is told that they have none.
 constexpr int64_t kElectionMs = 100;
+// For so long behind the switch this node hopes for its ancestors' ends. Those who could send them
+// may be gone, and no leader of an heir speaks to a node that isn't its member.
+constexpr int64_t kHopeMs = 5000;
 
 }  // namespace
 
@@ -22,9 +25,11 @@ std::vector<Partition::Estate> DealOut(const data::End& end, std::vector<Partiti
   std::vector<std::unique_ptr<data::Keyspace>> keyspaces;
   for (Partition::Estate& estate : estates) keyspaces.push_back(std::move(estate.keyspace));
   data::InheritKeyspaces(end, keyspaces, empty);
+  if (estates.size() > 1) estates[0].served.Merge(estates[1].served);
   std::vector<Partition::Estate> dealt;
   for (size_t i = 0; i < empty.size(); ++i) {
-    Partition::Estate& own = dealt.emplace_back(Partition::Estate{std::move(empty[i])});
+    Partition::Estate& own =
+        dealt.emplace_back(Partition::Estate{std::move(empty[i]), estates[0].served});
     own.is_leaders = std::ranges::all_of(estates, &Partition::Estate::is_leaders);
     for (Partition::Estate& estate : estates) {
       own.watches.TakeFrom(&estate.watches, end.succession.heirs[i].slots());
@@ -41,8 +46,11 @@ void Successions::Advance(const data::Succession& succession, Birth* birth) {
   const std::vector<Partition*> ancestors = Visit(succession.ancestors);
   if (birth->stage == kAwaited) {
     // So little is left to do in store and memory when the end comes.
+    birth->bytes = 0;
     for (Partition* const one : ancestors) {
-      one->host()->core()->persister().WriteNow(one);
+      Persister& persister = one->host()->core()->persister();
+      birth->bytes += persister.store_bytes(one);
+      persister.WriteNow(one);
       data::PrepareKeyspace(succession, &one->keyspace());
       if (!one->keyspace().is_divided()) one->host()->core()->WakeAt(1);
     }
@@ -53,11 +61,14 @@ void Successions::Advance(const data::Succession& succession, Birth* birth) {
       return end.has_value() && end->succession == succession;
     };
     if (std::ranges::all_of(ancestors, has_ended)) Deal(ancestors, birth);
+    const int64_t now_ms = core_->clock().MonotonicMs();
+    if (birth->has_switched && birth->ended_ms == 0) birth->ended_ms = now_ms;
+    const bool is_late =
+        birth->stage == kAwaited && birth->has_switched && now_ms - birth->ended_ms >= kHopeMs;
+    const bool may_bear = !is_late && std::ranges::all_of(ancestors, &Partition::has_copy);
     for (const data::Share& heir : succession.heirs) {
       PartitionStanding& standing = *engine_->map().Get(heir.id).standing;
-      if (standing.has_copy() || !std::ranges::all_of(ancestors, &Partition::has_copy)) {
-        standing.awaits_birth = false;
-      }
+      if (standing.has_copy() || !may_bear) standing.awaits_birth = false;
     }
   }
   Stores stores;
@@ -80,6 +91,7 @@ void Successions::Advance(const data::Succession& succession, Birth* birth) {
 
 void Successions::Deal(const std::vector<Partition*>& ancestors, Birth* birth) {
   birth->stage = Birth::Stage::kDealing;
+  disk_claim_ += birth->bytes;
   std::vector<Partition::Estate> estates;
   for (Partition* const one : ancestors) estates.push_back(one->Bequeath());
   std::vector<std::unique_ptr<data::Keyspace>> empty;
@@ -141,7 +153,10 @@ void Successions::Bear(Core& there, const data::End& end, const data::Share& sha
 
 void Successions::Copied(uint32_t change) {
   Birth& birth = births_.at(change);
-  if (--birth.copies == 0) birth.stage = Birth::Stage::kOver;
+  if (--birth.copies == 0) {
+    birth.stage = Birth::Stage::kOver;
+    disk_claim_ -= birth.bytes;
+  }
   Wake();
 }
 

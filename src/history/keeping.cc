@@ -6,6 +6,7 @@
 
 #include "base/numbers.h"
 #include "data/history.h"
+#include "data/table.h"
 #include "dispatch/internal_client.h"
 #include "engine/engine.h"
 #include "replica/hello.h"
@@ -32,26 +33,25 @@ class Keepings::Keeping {
   }
 
   void FillAll() {
-    partitions_.clear();
-    for (const engine::SlotMap::Row& row : client_.core->engine().map().partitions()) {
-      if (!data::HasHashTag(prefix_) || row.slots.Has(KeySlot(prefix_))) {
-        partitions_.push_back(row.id);
-      }
-    }
-    Fill(0, "0");
+    Fill(data::Table::SlotCursor(data::HasHashTag(prefix_) ? KeySlot(prefix_) : 0));
   }
 
  private:
-  // Goes on with the partition at this position in partitions_.
-  void Fill(size_t at, const std::string& cursor) {
-    const bool takes = opened_ != 0;
-    if (at == partitions_.size()) return takes ? Ready() : Open();
-    client_.Call({"HISTORY", "FILL", std::to_string(partitions_[at]), prefix_, cursor,
-                  takes ? "TAKE" : "CHECK"},
-                 [this, at](const resp::Reply& reply) {
-                   if (reply.string == engine::kReshaped) return FillAll();
-                   if (reply.is_error()) return GiveUp(reply.string);
-                   Fill(reply.string == "0" ? at + 1 : at, reply.string);
+  // Cursors go by slots, and so hold in whichever partition has theirs by now.
+  void Fill(uint64_t cursor) {
+    const engine::SlotMap::Row& row =
+        client_.core->engine().map().OfSlot(data::Table::CursorSlot(cursor));
+    client_.Call({"HISTORY", "FILL", std::to_string(row.id), prefix_, std::to_string(cursor),
+                  opened_ != 0 ? "TAKE" : "CHECK"},
+                 [this, cursor, last = row.slots.last](const resp::Reply& reply) {
+                   if (reply.string == engine::kReshaped) return Fill(cursor);
+                   uint64_t next = 0;
+                   if (reply.is_error() || !ParseUint64(reply.string, &next))
+                     return GiveUp(reply.string);
+                   if (next != 0) return Fill(next);
+                   if (last + 1U < kSlots && !data::HasHashTag(prefix_))
+                     return Fill(data::Table::SlotCursor(last + 1));
+                   opened_ != 0 ? Ready() : Open();
                  });
   }
 
@@ -97,7 +97,6 @@ class Keepings::Keeping {
   const uint64_t ms_;
   const uint64_t bytes_;
   engine::InternalClient client_;
-  std::vector<uint32_t> partitions_;
   int64_t opened_ = 0;  // see data::History
 };
 

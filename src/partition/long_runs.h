@@ -56,6 +56,8 @@ class LongRuns {
   // ---- What others may do meanwhile.
   // A request is suspended, and doesn't run at this moment.
   bool suspended() const { return run_ != nullptr && IsSuspended(); }
+  // The answer to a script that goes on with all partitions is going to come here.
+  bool awaits_answers() const { return handed_over_.use_count() > 1; }
   // The same, and it has the partition for itself.
   bool runs_alone() const { return run_ != nullptr && IsAlone(); }
   // The open batch belongs to it, and must not be proposed.
@@ -217,8 +219,9 @@ class LongRuns {
   PartitionHost* const host_;
   const uint64_t long_elements_;
   const int64_t long_slice_ns_;
-  HeldLine line_;                    // behind run_
-  std::unique_ptr<FiberRun> run_;    // null: nothing runs on another stack, or is suspended
+  HeldLine line_;                  // behind run_
+  std::unique_ptr<FiberRun> run_;  // null: nothing runs on another stack, or is suspended
+  const std::shared_ptr<char> handed_over_ = std::make_shared<char>();  // each such script holds it
   std::unique_ptr<FiberRun> aside_;  // lets others in, and run_ is one of them
   std::unique_ptr<Fiber> spare_;     // a stack for the next run
   Postponed* unanswered_ = nullptr;  // was postponed, and WhenOver comes next

@@ -433,7 +433,6 @@ void Partition::NoteUse(data::Object* object, bool is_new, int64_t now_ns) {
 }
 
 bool Partition::AnswerNow(BlockedRequest* request) {
-  if (has_ended()) return false;
   if (const Request asked = request->request(); IsHeld({&asked, 1})) return false;
   const int64_t begin_ns = host_->clock().MonotonicNs();
   std::string reply;

@@ -236,6 +236,7 @@ class Partition : public replica::StateMachine {
   // What it has in memory. Only a leader's has watches, leases that run and databases in memory.
   struct Estate {
     std::unique_ptr<data::Keyspace> keyspace;
+    ServedRequests served;
     txn::WatchTable watches = {};
     bool is_leaders = false;
   };

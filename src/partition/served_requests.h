@@ -31,6 +31,8 @@ class ServedRequests {
   explicit ServedRequests(int64_t now_ms) : known_since_ms_(now_ms), young_since_ms_(now_ms) {}
 
   void Add(const data::Author& mark, int64_t now_ms);
+  // Of two partitions that become one.
+  void Merge(const ServedRequests& other);
   // Whether the request was served, or may have been so long ago that its mark is forgotten.
   // `asked_ms`: when its client asked.
   bool MayHave(const data::Author& mark, int64_t asked_ms, int64_t now_ms) const;

@@ -83,8 +83,8 @@ void Partition::Decline(uint32_t succession) {
 }
 
 Partition::Estate Partition::Bequeath() {
-  Estate estate{std::exchange(keyspace_, NewKeyspace()), std::exchange(watches_, {}),
-                leadership_.leads()};
+  Estate estate{std::exchange(keyspace_, NewKeyspace()), waits_.ForgetServed(),
+                std::exchange(watches_, {}), leadership_.leads()};
   estate.keyspace->loaded_ends = histories_.recent().Ends();
   keyspace_->NoteEnded();
   values_.StoreReplaced(estate.keyspace->max_revision());
@@ -98,6 +98,7 @@ bool Partition::is_unborn() const {
 void Partition::Inherit(Estate estate, raft::Membership members) {
   replica_->Freeze();
   Replace(std::move(estate.keyspace), data::kInheritedIndex);
+  waits_.InheritServed(std::move(estate.served));
   const raft::Group& group = replica_->group();
   has_leaders_estate_ = estate.is_leaders && group.term() <= data::kInheritedTerm;
   if (has_leaders_estate_) {

@@ -103,7 +103,8 @@ void LongRuns::HandOver() {
     one.revision = partition_->Watch(one.db, one.key);
     request.watched.push_back(std::move(one));
   }
-  auto answer = [partition = partition_, done = std::move(ended->done), watched = request.watched,
+  auto answer = [partition = partition_, stays = handed_over_, done = std::move(ended->done),
+                 watched = request.watched,
                  is_one = !caller.in_transaction](PeerReply reply) mutable {
     for (const WatchedKey& one : watched) partition->Unwatch(one.db, one.key);
     if (!done) return;

@@ -213,6 +213,8 @@ bool WaitingRequests::MayServeAgain(const data::Author& mark, int64_t waited_ms)
   return true;
 }
 
-void WaitingRequests::ForgetServed() { served_ = ServedRequests(host_->clock().MonotonicMs()); }
+ServedRequests WaitingRequests::ForgetServed() {
+  return std::exchange(served_, ServedRequests(host_->clock().MonotonicMs()));
+}
 
 }  // namespace holdfast::engine

@@ -91,7 +91,9 @@ class WaitingRequests {
   // the client asked. False: that leader may have served it.
   bool MayServeAgain(const data::Author& mark, int64_t waited_ms);
   // The state was replaced: what was served before now is unknown.
-  void ForgetServed();
+  // Returns what was known.
+  ServedRequests ForgetServed();
+  void InheritServed(ServedRequests served) { served_ = std::move(served); }
 
  private:
   struct CopyWait {

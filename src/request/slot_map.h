@@ -140,8 +140,8 @@ class SlotMap {
   const Row& Get(uint32_t id) const { return Has(id) ? rows_[by_id_[id]] : gone_; }
   // Whether it is among groups().
   bool Serves(uint32_t id) const { return Has(id) && by_id_[id] <= meta_at_; }
-  // Whether others have its slots now.
-  bool HasEnded(uint32_t id) const { return Get(id).has_ended; }
+  // Whether others have its slots now. Not so for an heir that this node has yet to hear of.
+  bool HasEnded(uint32_t id) const { return id < by_id_.size() && Get(id).has_ended; }
   // In all().
   size_t PositionOf(uint32_t id) const {
     CHECK(Has(id));

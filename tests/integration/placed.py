@@ -1,6 +1,6 @@
 """Clusters with more nodes than copies of a partition."""
 
-from harness import Server, wait_for
+from harness import Server, equal, wait_for
 from nodes import members, node, node_id, raft
 
 
@@ -48,6 +48,13 @@ def placed(size=4, factor=2, partitions=4, own=lambda _: {}, even=True, **option
     nodes += [node(nodes[0], **options, **own(i)) for i in range(1, size)]
     wait_for("all are members", lambda: all(members(each, size) for each in nodes))
     wait_for("each has its share", lambda: rests(nodes, factor, shares(size, factor, partitions) if even else None), 40)
+    return nodes
+
+
+def stay(nodes: list[Server]) -> list[Server]:
+    """Nothing moves by itself any more."""
+    with nodes[0].client() as c:
+        equal(c("CONFIG", "SET", "rebalance", "no"), "OK")
     return nodes
 
 

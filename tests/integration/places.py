@@ -12,7 +12,7 @@ from backups import ARCHIVE, archived, restore, run, take
 from far_loads import KEYS, PARTITIONS, A, B, Bank, C, D, far, random_command, transaction, wait_blocked, whole, whole_partitions
 from harness import ReplyError, Server, equal, long, main, ports, scaled, temp_dir, test, wait_for, working
 from nodes import cluster, members, node, node_id, others, raft, voters
-from placed import copies, move, placed, places, plan, rests, shares, without
+from placed import copies, move, placed, places, plan, rests, stay, without
 from redis_servers import Redis, content, import_data
 from resp import Push
 from web import get
@@ -41,11 +41,6 @@ def filled(nodes: list[Server], count=200) -> dict:
 def stored_keys(server: Server) -> int:
     with server.client() as c:
         return int(c.info("keyspace").get("db0", "keys=0").split(",")[0].split("=")[1])
-
-
-def stay(nodes: list[Server]) -> None:
-    with nodes[0].client() as c:
-        equal(c("CONFIG", "SET", "rebalance", "no"), "OK")
 
 
 @test

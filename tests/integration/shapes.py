@@ -8,6 +8,13 @@ from resp import Client
 MOST_PARTITIONS = 6
 
 
+def ready(nodes: list[Server]) -> list[Server]:
+    for each in nodes:
+        with each.client() as c:
+            wait_for("all know the cluster's version", lambda c=c: "no partition" in c.error("CLUSTER", "SPLIT", 999))
+    return nodes
+
+
 def shape(server: Server) -> list[tuple[int, int, int]]:
     """Number, first and last slot of each partition."""
     with server.client(resp=3) as c:

@@ -10,9 +10,9 @@ from backups import ARCHIVE, archived, moment, recovered, restore, run, take
 from harness import Server, equal, long, main, scaled, temp_dir, test, wait_for, working
 from nodes import cluster, leader_of, members, node, node_id, others, spread_leaders
 from placed import placed, places
-from redis_servers import content, fill
+from redis_servers import Redis, content, fill
 from resp import Client, Push, ReplyError
-from shapes import open_changes, reshape, settled, shape
+from shapes import open_changes, ready, reshape, settled, shape
 from slots import key_of
 
 HOUR = 3_600_000
@@ -26,13 +26,6 @@ def both_kinds(**options):
     yield Server(partitions=1, **options)
     nodes = ready(cluster(partitions=1, **options))
     yield others(nodes, leader_of(nodes))[0]
-
-
-def ready(nodes: list[Server]) -> list[Server]:
-    for each in nodes:
-        with each.client() as c:
-            wait_for("all know the cluster's version", lambda c=c: "no partition" in c.error("CLUSTER", "SPLIT", 999))
-    return nodes
 
 
 def blocks(server: Server, *request) -> Client:
@@ -124,6 +117,58 @@ def those_who_wait_go_on_waiting():
             for owner, waiter in zip(["me", "next 0", "next 1"], in_turn):
                 c("UNLOCK", B, owner)
                 assert waiter.read() > token
+
+
+@test
+def also_at_a_follower_with_once_and_when_the_leader_is_lost_then():
+    nodes = ready(cluster(partitions=1))
+    follower = others(nodes, leader_of(nodes))[0]
+    with follower.client() as c:
+        c("LOCK", B, "me", HOUR)
+        requests = [("BLPOP", f"{{{A}}}x", 0), ("ONCE", "id", "BLPOP", A, D, 0), ("LOCKM", 2, B, C, "next", HOUR, "WAIT", HOUR)]
+        one, once, locks = (blocks(follower, *request) for request in requests)
+        c("CLUSTER", "SPLIT", 0)
+        c("RPUSH", D, "x")
+        equal(once.read(), [D.encode(), b"x"])
+        settled(*nodes)
+        leader_of(nodes).kill()
+        wait_for("another one leads", lambda: c.ask("SET", "k", 1) == "OK")
+        c.pipeline([("RPUSH", f"{{{A}}}x", "y"), ("UNLOCK", B, "me")])
+        equal((one.read()[1], len(locks.read())), (b"y", 4))
+
+
+@test
+def wait_is_answered_by_a_partition_that_has_just_ended():
+    nodes = ready(cluster(partitions=2, cores=3))
+
+    def writer(c: Client):
+        return lambda: equal([type(reply) for reply in c.pipeline([("INCR", D), ("WAIT", 2, 1000)])], [int, int])
+
+    with nodes[0].client() as c, working(*(writer(nodes[i % 3].client()) for i in range(8))):
+        for _ in range(8):
+            equal(c("CLUSTER", "MOVE", 1), "OK")
+
+
+@test
+def a_redis_is_followed_when_the_first_group_is_long_gone():
+    server, redis = Server(partitions=1), Redis()
+    redis.client()("SET", "k", "theirs")
+    with server.client() as c:
+        equal((c("CLUSTER", "SPLIT", 0), c("CLUSTER", "MERGE", 0), c("REPLICAOF", "127.0.0.1", redis.port)), (2, "OK", "OK"))
+        wait_for("it has the key", lambda: c.ask("GET", "k") == b"theirs")
+        equal((c("REPLICAOF", "NO", "ONE"), c("SET", "k", "ours")), ("OK", "OK"))
+
+
+@test
+def a_history_takes_keys_in_while_partitions_change():
+    server = Server(partitions=1)
+    with server.client(resp=3) as c, server.client(resp=3) as other:
+        for first in range(0, 20_000, 1000):
+            c("MSET", *(part for i in range(first, first + 1000) for part in (f"h:{i}", i)))
+        draw = random.Random(1)
+        with working(lambda: reshape(other, draw)):
+            equal(c("HISTORY", "KEEP", "h:", HOUR), "OK")
+        equal(int(c.info("holdfast")["history_keys"]), 20_000)
 
 
 @long
@@ -402,6 +447,16 @@ def backups_go_on_over_splits():
             equal((shape(restored), content(c)), (partitions, expected), str(way))
             c("CLUSTER", "SPLIT", 0)
         restored.kill()
+
+
+@test
+def a_restore_into_the_same_slots_keeps_sessions():
+    server = Server(partitions=2, cores=2)
+    with server.client() as c:
+        c("SESSION", "OPEN", "me", HOUR)
+        c("CLUSTER", "MOVE", 1)
+    with Server(restore(take(server), "--partitions", 2)[0]).client() as c:
+        equal(c("EXISTS", "me"), 1)
 
 
 @long

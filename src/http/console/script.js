@@ -546,7 +546,7 @@ function leave(why = '') {
   Object.assign(past, { lines: [], at: 0, draft: '' });
   shell.database = 0;
   showDatabase();
-  for (const selector of ['#now', '#load .charts', '#nodes .table', '#slow .table', '#clients .table', '#names', '#value', '#changes .table', '#output', '#hint', '#fault']) {
+  for (const selector of ['#now', '#load .charts', '#nodes .table', '#partitions .table', '#slow .table', '#clients .table', '#names', '#value', '#changes .table', '#output', '#hint', '#fault']) {
     $(selector).replaceChildren();
   }
   for (const form of document.querySelectorAll('#console form')) form.reset();

@@ -12,6 +12,7 @@ namespace {
 
 TEST_CASE("a split gives the new partition the next number, and both halves new groups") {
   Shape shape = Shape::Founded(4);
+  CHECK_FALSE(SlotMap::Of(shape).HasEnded(5));  // as a node has it that is late
   const uint32_t change = shape.PlanSplit(1, 6000).value();
   const SlotMap planned = SlotMap::Of(shape);
   CHECK(planned.OfSlot(6000).id == 1);

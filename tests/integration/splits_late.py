@@ -1,0 +1,281 @@
+#!/usr/bin/env python3
+"""Splits and merges beside nodes that are late, away, lost or short of room."""
+
+import random
+import resource
+import shutil
+import time
+from pathlib import Path
+
+from backups import ARCHIVE, archived, moment, recovered, restore, run, take
+from harness import Server, equal, long, main, ports, temp_dir, test, wait_for, working
+from nodes import cluster, leader_of, members, node, node_id, others, spread_leaders, voters
+from placed import move, placed, places, stay, without
+from shapes import open_changes, ready, settled, shape
+from slots import key_of
+from small_disk import MIB, SmallDisk
+
+KEYS = [key_of(i, 4) for i in range(4)]
+SPIN = "for i = 1, ARGV[1] do end"
+
+
+def write(server: Server, megabytes: int) -> None:
+    with server.client() as c:
+        for first in range(0, 10 * megabytes, 10):
+            c.pipeline([("SET", f"large:{i}", random.randbytes(100_000)) for i in range(first, first + 10)])
+
+
+def turns_in(c, seconds: float) -> int:
+    """Of SPIN."""
+    began = time.monotonic()
+    c("EVAL", SPIN, 0, 5_000_000)
+    return int(5_000_000 * seconds / (time.monotonic() - began))
+
+
+@long
+@test
+def a_node_that_hasnt_opened_an_heir_waits_for_its_decisions():
+    nodes = ready(cluster(partitions=2, cores=2, rebalance="no"))
+    spread_leaders(nodes)
+    first, beside, last = key_of(0, 8), key_of(1, 8), key_of(7, 8)
+    limits = resource.prlimit(nodes[1].pid, resource.RLIMIT_NOFILE)
+    with nodes[0].client() as c, nodes[0].client() as busy:
+        c("MSET", first, 0, last, 0)
+        resource.prlimit(nodes[1].pid, resource.RLIMIT_NOFILE, (8, limits[1]))
+        c("CLUSTER", "SPLIT", 0)
+        turns = turns_in(busy, 0.3)
+
+        for i in range(1, 31):
+            c.send("MSET", first, i, last, i)
+            time.sleep(i / 10_000)  # some scripts come between the hold and the decision
+            busy("EVAL", SPIN, 1, beside, turns)
+            equal((c.read(), c("GET", first), c("GET", last)), ("OK", b"%d" % i, b"%d" % i))
+    resource.prlimit(nodes[1].pid, resource.RLIMIT_NOFILE, limits)
+    settled(*nodes)
+
+
+@test
+def a_request_that_its_leader_still_holds_is_unblocked():
+    nodes = cluster(partitions=2, cores=2, rebalance="no")
+    leader = leader_of(nodes)
+    follower = others(nodes, leader)[0]
+    with follower.client() as c, follower.client() as waiter, leader.client() as busy:
+        turns, waiter_id = turns_in(busy, 0.7), waiter("CLIENT", "ID")
+        for keys, how, reply in [(KEYS[:1], "TIMEOUT", "None"), (KEYS, "TIMEOUT", "None"), (KEYS, "ERROR", "UNBLOCKED")]:
+            busy.send("EVAL", SPIN, 1, KEYS[0], turns)
+            time.sleep(0.1)
+            waiter.send("BLPOP", *keys, 0)
+            wait_for("it is found", lambda how=how: c("CLIENT", "UNBLOCK", waiter_id, how) == 1)
+            assert str(waiter.read()).startswith(reply)
+            busy.read()
+
+
+@long
+@test
+def a_merge_takes_a_borrower_along():
+    nodes = ready(placed(size=3, factor=2, partitions=3, rebalance_period=100))
+    prefix = f"{{{KEYS[0]}}}h:"
+    with without(nodes, 0).client(resp=3) as reader, nodes[0].client() as c:
+        c("HISTORY", "KEEP", prefix, 1000)
+        wait_for("it has borrowed a copy", lambda: reader.ask("FEED", "START", "f", prefix, "AFTER", 0) == "OK")
+        equal(c("CLUSTER", "MERGE", 0), "OK")
+        c("SET", f"{prefix}k", 1)
+        equal(reader.read()[2], 1)
+
+
+@long
+@test(200)
+def a_split_is_closed_although_a_member_never_hears_of_the_end():
+    nodes = stay(ready(placed(size=6, factor=3, partitions=1, even=False)))
+    by_id = {node_id(each): each for each in nodes}
+    old = sorted(places(nodes[0])[0]["voters"])
+    new = [each for each in by_id if each not in old]
+    by_id[old[0]].terminate()
+    with by_id[new[0]].client() as c:
+        wait_for("it is split", lambda: c.ask("CLUSTER", "SPLIT", 0) == 2)
+        for partition in (0, 2):
+            for move_ in zip(old, new):
+                wait_for("it is planned", lambda words=(partition, *move_): c.ask("CLUSTER", "MOVE", *words) == "OK")
+                wait_for("it has moved", lambda at=partition // 2, gone=move_[0]: gone not in places(by_id[new[0]])[at]["voters"])
+        for count, gone in zip((5, 4), old[1:]):
+            c("CLUSTER", "REMOVENODE", gone)
+            wait_for("it has left", lambda count=count: members(by_id[new[0]], count))
+            by_id[gone].kill()
+    by_id[old[0]].start()
+    settled(*(by_id[each] for each in [*new, old[0]]))
+
+
+# --- Room on the disks --------------------------------------------------------------------------
+
+SMALL = {"disk_reserve_bytes": "8mb", "cores": 1, "flush_interval_ms": 200, "wal_segment_bytes": "2mb"}
+
+
+def leave(disk: SmallDisk, megabytes: int) -> None:
+    disk.restart()  # the stores have all in tables, and the log has given its room back
+    with disk.server.client() as c:
+
+        def is_so() -> bool:
+            free = int(c.info("holdfast")["disk_free_bytes"])
+            if abs(free - megabytes * MIB) > MIB:
+                disk.size -= free - megabytes * MIB
+                disk.others(0)
+            time.sleep(1.2)
+            return abs(free - megabytes * MIB) <= MIB
+
+        wait_for("so much is free", is_so)
+
+
+@long
+@test(200)
+def splits_that_come_together_dont_fill_the_disk():
+    disk = SmallDisk(1000 * MIB, partitions=4, **SMALL)
+    write(disk.server, 160)
+    leave(disk, 150)
+    clients = [disk.server.client() for _ in range(4)]
+    for partition, c in enumerate(clients):
+        c.send("CLUSTER", "SPLIT", partition)
+    replies = [c.read() for c in clients]
+    refusals = [str(reply) for reply in replies if not isinstance(reply, int)]
+    assert len(refusals) < 4 and all("no room" in refusal for refusal in refusals), replies
+    with working(lambda: (clients[0]("SET", "k", 1), time.sleep(0.01))):
+        settled(disk.server)
+
+
+@long
+@test(200)
+def a_follower_without_room_keeps_a_split_from_being_made():
+    first = node(partitions=1, **SMALL)
+    node(first, partitions=1, **SMALL)
+    joining = {"cluster_port": ports.take(), "cluster_secret": "secret", "join": f"127.0.0.1:{first.options['cluster_port']}"}
+    disk = SmallDisk(1000 * MIB, partitions=1, **joining, **SMALL)
+    wait_for("it has arrived", lambda: voters(first, 3))
+    write(ready([first])[0], 60)
+    leave(disk, 100)
+    with first.client() as c:
+        assert f"the disk of node {node_id(disk.server)} has no room" in c.error("CLUSTER", "SPLIT", 0)
+        leave(disk, 300)
+        equal(c("CLUSTER", "SPLIT", 0), 2)
+
+
+# --- Restores and recoveries --------------------------------------------------------------------
+
+
+def refusal_of(backup: Path, archive: Path, until: str) -> str:
+    code, text = run("--restore", backup, "--until", until, "--log-archive-dir", archive, "--dir", temp_dir() / "data")
+    equal(code, 1, text)
+    return text
+
+
+def values_in(backup: Path, archive: Path, until: str) -> list:
+    with Server(restore(backup, "--until", until, "--log-archive-dir", archive)[0]).client() as c:
+        return c("MGET", *KEYS)
+
+
+def set_all(server: Server, value: str) -> None:
+    with server.client() as c:
+        for key in KEYS:
+            c("SET", key, value)
+
+
+@long
+@test
+def an_archive_that_lacks_a_split_restores_nothing():
+    archive = temp_dir()
+    nodes = ready(cluster(partitions=1, cores=1, log_archive_dir=archive, **ARCHIVE))
+    leader = leader_of(nodes)
+    away = others(nodes, leader)[0]
+    away_id = node_id(away)
+    set_all(leader, "old")
+    backup = take(leader)
+    away.terminate()
+    write(leader, 20)
+    with leader.client() as c:
+        c("CLUSTER", "SPLIT", 0)
+    time.sleep(1)  # the ancestor's log is gone
+    away.start()
+    settled(*nodes)
+    set_all(leader, "new")
+    until = moment()
+    archived(*nodes)
+    for each in nodes:
+        each.terminate()
+    equal(values_in(backup, archive, until), [b"new"] * 4)
+    own = temp_dir()
+    shutil.copytree(archive / away_id, own / away_id)
+    for goal in (until, "latest"):
+        assert "It is whole up to" in refusal_of(backup, own, goal)
+
+
+@long
+@test
+def nor_do_those_of_nodes_that_lack_a_partition():
+    archive = temp_dir()
+    nodes = stay(placed(size=4, factor=2, partitions=2, log_archive_dir=archive, **ARCHIVE))
+    move(nodes, 0, nodes[:2])
+    move(nodes, 1, nodes[2:])
+    ids = [node_id(each) for each in nodes]
+    set_all(nodes[0], "old")
+    backup = take(nodes[0])
+    time.sleep(1)  # times are compared to the second
+    set_all(nodes[0], "new")
+    until = moment()
+    archived(*nodes[:2], write=("SET", f"{{{KEYS[0]}}}x", 1))
+    archived(*nodes[2:], write=("SET", f"{{{KEYS[3]}}}x", 1))
+    for each in nodes:
+        each.kill()
+    equal(values_in(backup, archive, until), [b"new"] * 4)
+    for each in ids[2:]:
+        shutil.rmtree(archive / each)
+    assert "the log that is there ends at" in refusal_of(backup, archive, until)
+
+
+@long
+@test
+def a_node_that_has_only_heard_of_heirs_is_recovered():
+    nodes = ready(cluster(partitions=1, cores=1, flush_interval_ms=100, cluster_snapshot_rate="1mb"))
+    leader = leader_of(nodes)
+    survivor = others(nodes, leader)[0]
+    set_all(leader, "old")
+    with leader.client() as c:
+        c.pipeline([("SET", "k", 1), ("WAIT", 2, 0)])
+        survivor.terminate()
+        write(leader, 20)
+        c("CLUSTER", "SPLIT", 0)
+    time.sleep(1)  # the ancestor's log is gone
+    survivor.start()
+    wait_for("it has heard", lambda: len(shape(survivor)) == 2)
+    for each in nodes:
+        each.kill()
+    recovered(survivor)
+    with survivor.client() as c:
+        equal((len(shape(survivor)), c("MGET", *KEYS)), (1, [b"old"] * 4))
+        wait_for("it splits", lambda: isinstance(c.ask("CLUSTER", "SPLIT", 0), int))
+    settled(survivor)
+
+
+@long
+@test(200)
+def one_with_heirs_and_one_with_an_ancestor_are_recovered_together():
+    nodes = stay(placed(size=6, factor=3, partitions=2, even=False, flush_interval_ms=100))
+    move(nodes, 0, nodes[:3])
+    move(nodes, 1, nodes[3:])
+    survivor, donor = nodes[0], nodes[5]
+    set_all(survivor, "old")
+    with donor.client() as c:
+        equal(c.pipeline([("SET", KEYS[3], "old"), ("WAIT", 2, 0)]), ["OK", 2])
+    donor.kill()
+    with survivor.client() as c:
+        for partition in (0, 1):
+            wait_for("it is split", lambda partition=partition: isinstance(c.ask("CLUSTER", "SPLIT", partition), int))
+        c("SET", KEYS[0], "new")
+        time.sleep(1)  # the heirs have their stores
+        equal(open_changes(survivor), 2)
+    for each in nodes[:5]:
+        each.kill()
+    recovered(survivor, "--with", donor.directory)
+    with survivor.client() as c:
+        equal((len(shape(survivor)), c("MGET", *KEYS)), (3, [b"new", b"old", b"old", b"old"]))
+
+
+if __name__ == "__main__":
+    main()
