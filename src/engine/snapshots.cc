@@ -188,6 +188,10 @@ SnapshotReceiver::Switching Snapshots::SwitchIn(std::shared_ptr<ReceivedSnapshot
 
 void Snapshots::Leave(Partition* partition, uint64_t removed_at) {
   const raft::Group& group = partition->replica()->group();
+  // A snapshot may have brought it beyond the entry that the meta group knows of.
+  if (!raft::IsMemberOf(group.membership(), core_->engine().identity().node_id)) {
+    removed_at = std::max(removed_at, group.commit_index());
+  }
   if (!partition->follows() || partition->replica()->frozen() || !group.MayLeave(removed_at))
     return;
   // Both would use the place beside the store.

@@ -124,6 +124,9 @@ Switching Snapshots::SwitchIn(std::shared_ptr<engine::ReceivedSnapshot> snapshot
 
 void Snapshots::Leave(uint32_t partition, uint64_t removed_at) {
   const raft::Group& group = node_->group(partition);
+  if (!raft::IsMemberOf(group.membership(), node_->options().id)) {
+    removed_at = std::max(removed_at, group.commit_index());
+  }
   if (mutant_ == Mutant::kLeavesAsMember && !group.MayLeave(removed_at)) {
     removed_at = group.commit_index();
   }
