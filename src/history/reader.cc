@@ -16,6 +16,7 @@ namespace {
 
 // Until a store is back whose place a snapshot takes.
 constexpr int64_t kStoreAwayMs = 10;
+constexpr int64_t kLookAgainMs = 1000;
 constexpr std::string_view kNotUpToDate =
     "TRYAGAIN this node can't get up to date with the history's leaders: ask another one, or later";
 
@@ -73,6 +74,8 @@ void Reader::AskLeadersAgain() {
 void Reader::AdvanceIn(int64_t ms) { readers_->AdvanceIn(this, ms); }
 
 void Reader::BePatient() {
+  // A feed that has started is silent meanwhile: its end would say that the history was dropped.
+  if (!MayChangeHistory()) return AdvanceIn(kLookAgainMs);
   const int64_t now_ms = core_->clock().MonotonicMs();
   if (patience_ends_ms_ == 0)
     patience_ends_ms_ = now_ms + core_->config().cluster_retry_timeout_ms + 1;
