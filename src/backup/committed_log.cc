@@ -8,10 +8,23 @@
 
 #include "backup/log_files.h"
 #include "cluster/recovery.h"
+#include "data/effect.h"
 #include "raft/membership.h"
 
 namespace holdfast::backup {
 namespace {
+
+// The one that tells when an entry was made; 0: none does. Receipts end by a time of their own.
+uint64_t DatingRevisionOf(std::string_view payload) {
+  uint64_t revision = 0;
+  // What can't be read is for Walk to report.
+  (void)data::ForEachEffect(payload, [&revision](const data::Effect& effect) {
+    if (effect.database != data::kReceiptsDatabase)
+      revision = std::max(revision, effect.meta.revision);
+    return Status::Ok();
+  });
+  return revision;
+}
 
 bool IsOfCluster(storage::FileSystem* fs, const std::string& segment, uint64_t cluster_id) {
   if (cluster_id == 0) return false;
@@ -160,10 +173,10 @@ Status CommittedLog::Note(const storage::WalRecord& record, Reading* reading,
   Begin& begin = terms_[record.partition].try_emplace(record.term, here).first->second;
   if (here.index < begin.index || (here.index == begin.index && !begin.term_before)) begin = here;
   if (record.kind == storage::WalKind::kData) {
-    const Result<uint64_t> revision = cluster::RevisionOf(record.payload);
-    if (!revision.ok() || revision.value() == 0) return Status::Ok();  // for Walk to judge
+    const uint64_t revision = DatingRevisionOf(record.payload);
+    if (revision == 0) return Status::Ok();
     Revisions& known = reach_[{reading->segment.node_id, record.partition}];
-    known = {std::min(known.first, revision.value()), std::max(known.last, revision.value())};
+    known = {std::min(known.first, revision), std::max(known.last, revision)};
   }
   if (record.kind != storage::WalKind::kConfiguration) return Status::Ok();
   // Earlier members may have gone on without this cluster, which was recovered from one of them.

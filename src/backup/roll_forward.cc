@@ -173,11 +173,15 @@ Status RolledForward::Apply(const CommittedLog& log, const Goal& goal) {
   Status arrived = CheckArrived(log, goal, places);
   if (!arrived.ok() && !goal.positions.empty()) return arrived;
   const bool has_gaps = !arrived.ok();
-  if (!has_gaps && goal.positions.empty()) arrived = CheckHeirs(log, goal);
+  const auto stops_short = [](const Progress& place) {
+    return !place.arrived && place.succession == 0;
+  };
+  const bool may_lack_end = std::ranges::any_of(places, stops_short, &Places::value_type::second);
+  if (!has_gaps && may_lack_end && goal.positions.empty()) arrived = CheckHeirs(log, goal);
   if (!arrived.ok()) {
     int64_t whole_ms = INT64_MAX;
     for (const auto& [id, place] : places) {
-      if (has_gaps ? !place.has_gap : place.arrived || place.succession != 0) continue;
+      if (has_gaps ? !place.has_gap : !stops_short(place)) continue;
       whole_ms = std::min(whole_ms, std::max(backup_ms, parts_.at(id).changed_ms));
     }
     return Status(arrived.code(),

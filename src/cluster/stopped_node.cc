@@ -82,6 +82,8 @@ Result<StoppedNode> StoppedNode::Open(storage::FileSystem* fs, const std::string
   };
   for (size_t i = in_force.changes.size(); i-- > 0;) {
     const data::Succession& succession = in_force.changes[i].succession;
+    // A store that has ended is no partition again, also if its heirs were given away.
+    if (shape.value().bequeathed.contains(succession.ancestors.front().id)) continue;
     if (std::ranges::none_of(succession.heirs, is_held)) in_force.Unfinish(succession.id());
   }
   StoppedNode node(fs, std::move(opened).value(), std::move(in_force));

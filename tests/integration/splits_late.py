@@ -9,7 +9,7 @@ from pathlib import Path
 
 from backups import ARCHIVE, archived, moment, recovered, restore, run, take
 from harness import Server, equal, long, main, ports, temp_dir, test, wait_for, working
-from nodes import cluster, leader_of, members, node, node_id, others, spread_leaders, voters
+from nodes import cluster, leader_of, members, node, node_id, others, paused, spread_leaders, voters
 from placed import move, placed, places, stay, without
 from shapes import open_changes, ready, settled, shape
 from slots import key_of
@@ -68,6 +68,23 @@ def a_request_that_its_leader_still_holds_is_unblocked():
             wait_for("it is found", lambda how=how: c("CLIENT", "UNBLOCK", waiter_id, how) == 1)
             assert str(waiter.read()).startswith(reply)
             busy.read()
+
+
+@long
+@test
+def a_feed_waits_for_as_long_as_its_node_lacks_an_heir():
+    nodes = ready(cluster(partitions=1, cores=1, flush_interval_ms=100, cluster_retry_timeout=500, cluster_snapshot_rate="5mb"))
+    leader = leader_of(nodes)
+    late = others(nodes, leader)[0]
+    with leader.client() as c, late.client(resp=3) as reader:
+        c("HISTORY", "KEEP", "{h}:", 60_000)
+        wait_for("it has started", lambda: reader.ask("FEED", "START", "f", "{h}:", "AFTER", 0) == "OK")
+        with paused(late):
+            write(leader, 20)
+            c("CLUSTER", "SPLIT", 0)
+            c("SET", "{h}:k", "v")
+            time.sleep(3)  # the link is down, and the ancestor's log is gone
+        equal(reader.read()[2], 1)
 
 
 @long
@@ -227,6 +244,47 @@ def nor_do_those_of_nodes_that_lack_a_partition():
     for each in ids[2:]:
         shutil.rmtree(archive / each)
     assert "the log that is there ends at" in refusal_of(backup, archive, until)
+
+
+@long
+@test
+def a_receipt_that_ends_in_an_heir_doesnt_date_its_birth():
+    archive = temp_dir()
+    server = Server(partitions=2, log_archive_dir=archive, **ARCHIVE)
+    set_all(server, "old")
+    backup = take(server)
+    with server.client() as c:
+        c("ONCE", "id", "PX", 1500, "INCR", f"{{{KEYS[0]}}}n")
+    server.terminate()
+    time.sleep(3)  # the time of receipts stands still
+    server.start()
+    until = moment()
+    with server.client() as c:
+        c("CLUSTER", "SPLIT", 0)
+    time.sleep(2)
+    archived(server)
+    equal(values_in(backup, archive, until), [b"old"] * 4)
+
+
+@long
+@test
+def a_node_that_has_given_its_heirs_away_is_not_recovered():
+    nodes = stay(ready(placed(size=4, factor=2, partitions=1, even=False)))
+    move(nodes, 0, nodes[:2])
+    giver_id, taker_id = node_id(nodes[0]), node_id(nodes[2])
+    deleted = nodes[0].log_text().count("its copy here is deleted")
+    nodes[3].kill()  # so the ancestor stays
+    with nodes[1].client() as c:
+        wait_for("it is split", lambda: c.ask("CLUSTER", "SPLIT", 0) == 2)
+        wait_for("it has both", lambda: [row["keys"] for row in places(nodes[0])] == [0, 0])
+        for partition in (0, 2):
+            wait_for("it is planned", lambda partition=partition: c.ask("CLUSTER", "MOVE", partition, giver_id, taker_id) == "OK")
+    wait_for("it has no copy", lambda: nodes[0].log_text().count("its copy here is deleted") >= deleted + 2)
+    for each in nodes[:3]:
+        each.kill()
+    code, text = run("--recover", nodes[0].directory, "--yes")
+    assert code == 1 and "has given it away" in text, text
+    recovered(nodes[0], "--with", nodes[2].directory)
 
 
 @long
