@@ -95,7 +95,8 @@ class HeirWriter {
   Status Write() {
     if (!goes_on_()) return Status::IoError("the node ends");
     RETURN_IF_ERROR(receipts_.Write(store_, &batch_));
-    RETURN_IF_ERROR(store_->Write(batch_, /*sync=*/false));
+    // A sync of all at once would hold up those of the log.
+    RETURN_IF_ERROR(store_->Write(batch_, /*sync=*/true));
     batch_.Clear();
     receipt_bytes_ = 0;
     return Status::Ok();

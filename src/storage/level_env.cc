@@ -23,6 +23,8 @@ using wal_internal::FrameHeader;
 using wal_internal::FrameReader;
 
 constexpr size_t kBufferBytes = 64 << 10;
+// A table is synced in such steps, since the syncs of the log wait behind each.
+constexpr size_t kTableStepBytes = 2 << 20;
 
 leveldb::Status ToLevel(const Status& status) {
   switch (status.code()) {
@@ -298,9 +300,12 @@ class LevelWritableFile final : public leveldb::WritableFile {
       RETURN_IF_ERROR(WriteFrame());
     } else {
       RETURN_IF_ERROR(file_->Append(buffer_));
+      step_bytes_ += buffer_.size();
     }
     buffer_.clear();
-    return Status::Ok();
+    if (step_bytes_ < kTableStepBytes) return Status::Ok();
+    step_bytes_ = 0;
+    return file_->Sync();
   }
 
   // Appends at the file's end, whatever is there, and forgets the buffer even if that failed
@@ -352,9 +357,10 @@ class LevelWritableFile final : public leveldb::WritableFile {
   bool framed_ = false;
   uint64_t seed_ = 0;
   std::string buffer_;
-  uint64_t end_ = 0;      // of the frames written
-  uint64_t durable_ = 0;  // of the frames synced
-  bool synced_ = false;   // what was written is durable
+  size_t step_bytes_ = 0;  // of a table, since its last sync
+  uint64_t end_ = 0;       // of the frames written
+  uint64_t durable_ = 0;   // of the frames synced
+  bool synced_ = false;    // what was written is durable
   bool directory_synced_ = false;
 };
 
