@@ -11,7 +11,7 @@
 namespace holdfast::engine {
 namespace {
 
-// Ahead of a split or a merge; they take about half a millisecond.
+// Keys, ahead of a split or a merge. Requests run between two ticks.
 constexpr size_t kDividedPerTick = 2000;
 
 // data::DatabaseMap::in_memory behind an entry, given what it is in front of it.

@@ -54,10 +54,10 @@ class LongRuns {
   ~LongRuns();
 
   // ---- What others may do meanwhile.
-  // A request is suspended, and doesn't run at this moment.
-  bool suspended() const { return run_ != nullptr && IsSuspended(); }
   // The answer to a script that goes on with all partitions is going to come here.
   bool awaits_answers() const { return handed_over_.use_count() > 1; }
+  // A request is suspended, and doesn't run at this moment.
+  bool suspended() const { return run_ != nullptr && IsSuspended(); }
   // The same, and it has the partition for itself.
   bool runs_alone() const { return run_ != nullptr && IsAlone(); }
   // The open batch belongs to it, and must not be proposed.

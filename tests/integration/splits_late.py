@@ -79,11 +79,13 @@ def a_feed_waits_for_as_long_as_its_node_lacks_an_heir():
     with leader.client() as c, late.client(resp=3) as reader:
         c("HISTORY", "KEEP", "{h}:", 60_000)
         wait_for("it has started", lambda: reader.ask("FEED", "START", "f", "{h}:", "AFTER", 0) == "OK")
+        lost = f"no link to node {node_id(late)}"
+        before = leader.log_text().count(lost)
         with paused(late):
             write(leader, 20)
             c("CLUSTER", "SPLIT", 0)
             c("SET", "{h}:k", "v")
-            time.sleep(3)  # the link is down, and the ancestor's log is gone
+            wait_for("the link is down", lambda: leader.log_text().count(lost) > before)
         equal(reader.read()[2], 1)
 
 
