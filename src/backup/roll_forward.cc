@@ -211,6 +211,7 @@ Result<int64_t> RolledForward::KnownMs(const CommittedLog& log, const Goal& goal
   RETURN_IF_ERROR(record.status());
   // Without one, the node has always been alone.
   const Result<raft::Membership> members = raft::DecodeMembership(record.value());
+  if (!record.value().empty()) RETURN_IF_ERROR(members.status());
   int64_t known_ms = std::max(goal.known_ms, part.changed_ms);
   for (const auto& [whose, revisions] : log.reach()) {
     const auto [node, group] = whose;
