@@ -207,6 +207,11 @@ class Feed final : public Follower {
     if (!is_done) AdvanceIn(0);
   }
 
+  void GiveWay() override {
+    page_ticket_.reset();
+    SetResting(false);
+  }
+
   bool MayChangeHistory() const override { return !has_started_; }
 
   void Fail(std::string_view error, uint64_t begin) override {

@@ -74,6 +74,7 @@ void Reader::AskLeadersAgain() {
 void Reader::AdvanceIn(int64_t ms) { readers_->AdvanceIn(this, ms); }
 
 void Reader::BePatient() {
+  GiveWay();
   // A feed that has started is silent meanwhile: its end would say that the history was dropped.
   if (!MayChangeHistory()) return AdvanceIn(kLookAgainMs);
   const int64_t now_ms = core_->clock().MonotonicMs();

@@ -62,6 +62,8 @@ class Reader : public std::enable_shared_from_this<Reader> {
   // The leaders have answered, and the history is there.
   virtual void Read(const View::Known& known) = 0;
   virtual void TakePage(Page page) = 0;
+  // It can't read for now, and maybe for long: its node is behind.
+  virtual void GiveWay() {}
   // Whether what this node has is enough, without a round.
   virtual bool NeedsNoLeaders(const View::Known&) const { return false; }
   // It ends. `begin`: of the history, when that is the reason; else 0.
