@@ -48,20 +48,23 @@ void ReadPastKeys(Call& call, const pb::RangeRequest& range,
       });
 }
 
-void HashFrom(Call& call, const OwnCopy& copy, pb::RangeRequest range, uint64_t hash) {
-  ReadPastKeys(call, range, [&call, copy, range, hash](pb::RangeResponse& page) mutable {
+void HashFrom(Call& call, int64_t now, pb::RangeRequest range, uint64_t hash) {
+  ReadPastKeys(call, range, [&call, now, range, hash](pb::RangeResponse& page) mutable {
     for (const pb::KeyValue& key : page.kvs()) {
       const std::string bytes = key.SerializeAsString();
       hash = XXH3_64bits_withSeed(bytes.data(), bytes.size(), hash);
     }
     if (page.more()) {
       range.set_key(page.kvs().rbegin()->key() + '\0');
-      return HashFrom(call, copy, std::move(range), hash);
+      return HashFrom(call, now, std::move(range), hash);
     }
-    pb::HashResponse response;
-    response.set_hash(static_cast<uint32_t>(hash));
-    response.set_compact_revision(copy.compacted == 0 ? -1 : copy.compacted);
-    call.Answer(copy.revision, response);
+    // Not before: a node that had no copy has borrowed one for the reads.
+    FindOwnCopy(call, [&call, now, hash](const OwnCopy& copy) {
+      pb::HashResponse response;
+      response.set_hash(static_cast<uint32_t>(hash));
+      response.set_compact_revision(copy.compacted == 0 ? -1 : copy.compacted);
+      call.Answer(now, response);
+    });
   });
 }
 
@@ -127,10 +130,7 @@ void HashKeys(Call& call, pb::AtRevision& request) {
   call.AwaitRoom(call.port().room(), [&call, all] {
     FindRevision(call, [&call, all = all](int64_t now) mutable {
       if (all.revision() <= 0) all.set_revision(now);
-      FindOwnCopy(call, [&call, all, now](OwnCopy copy) {
-        copy.revision = now;
-        HashFrom(call, copy, all, 0);
-      });
+      HashFrom(call, now, std::move(all), 0);
     });
   });
 }

@@ -147,6 +147,17 @@ def a_node_without_a_copy_serves_it():
 
 
 @test
+def a_node_without_a_copy_has_the_same_hash():
+    nodes = placed(size=3, factor=1, partitions=1, own=lambda _: {"etcd_port": ports.take()})
+    owner = etcd_of(next(each for each in nodes if 0 in copies(each)))
+    until_done(lambda: owner.put("a", "1"))
+    compacted = owner.put("a", "2")
+    owner("kv/compaction", revision=compacted)
+    other = until_done(lambda: etcd_of(without(nodes, 0))("maintenance/hashkv"))
+    equal((other["hash"], other["compact_revision"]), (owner("maintenance/hashkv")["hash"], compacted))
+
+
+@test
 def it_needs_no_other_partition_than_its_own():
     nodes = placed(size=3, factor=1, partitions=3, own=lambda _: {"etcd_port": ports.take()})
     with nodes[0].client() as c:
