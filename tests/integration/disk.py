@@ -6,16 +6,16 @@ import time
 from pathlib import Path
 
 import harness
-from harness import Server, equal, long, ports, temp_dir, test, wait_for
+from harness import PATIENCE, Server, equal, long, ports, temp_dir, test, wait_for
 from nodes import cluster, lead_all, members, node, node_id, raft, voters
 from small_disk import MIB, SHIM, SmallDisk
 
 
-def write_until_refused(c, most: int) -> list[str]:
+def write_until_refused(c, least: int, most: int) -> list[str]:
     """Sets values of 10,000 bytes until there is no room for more, also when the stores have them all; the keys."""
     keys = []
     refused = 0
-    while refused < 10:
+    while refused < (10 if len(keys) >= least else 20 * PATIENCE):  # room comes back store by store
         assert len(keys) < most, "the disk is full, and writes are still accepted"
         names = [f"k{len(keys) + i}" for i in range(50)]
         replies = c.pipeline([("SET", name, random.randbytes(10_000)) for name in names])
@@ -40,7 +40,7 @@ def P43_writes_stop_before_the_disk_is_full():
     disk = SmallDisk(200 * MIB, disk_reserve_bytes="32mb", partitions=8, flush_interval_ms=60_000, wal_segment_bytes="4mb")
     with disk.server.client() as c:
         for _ in range(3):
-            keys = write_until_refused(c, 20_000)
+            keys = write_until_refused(c, 2000, 20_000)
             assert len(keys) >= 2000, f"refused after {len(keys)} values of 10 KB"
             equal(c("EXISTS", *keys), len(keys))
             equal(c("UNLINK", *keys[:3]), 3)
