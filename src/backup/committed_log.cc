@@ -173,6 +173,7 @@ Status CommittedLog::Note(const storage::WalRecord& record, Reading* reading,
   Begin& begin = terms_[record.partition].try_emplace(record.term, here).first->second;
   if (here.index < begin.index || (here.index == begin.index && !begin.term_before)) begin = here;
   if (record.kind == storage::WalKind::kData) {
+    NoteEnd(record);
     const uint64_t revision = DatingRevisionOf(record.payload);
     if (revision == 0) return Status::Ok();
     Revisions& known = reach_[{reading->segment.node_id, record.partition}];
@@ -188,6 +189,15 @@ Status CommittedLog::Note(const storage::WalRecord& record, Reading* reading,
     nodes->insert(ids->begin(), ids->end());
   }
   return Status::Ok();
+}
+
+void CommittedLog::NoteEnd(const storage::WalRecord& record) {
+  const auto end = record.payload.empty() ? std::nullopt : data::EndIn(record.payload);
+  if (!end.has_value()) return;
+  ended_.insert(record.partition);
+  const auto has_ended = [this](const data::Share& one) { return ended_.contains(one.id); };
+  if (!std::ranges::all_of(end->succession.ancestors, has_ended)) return;
+  for (const data::Share& heir : end->succession.heirs) born_.insert(heir.id);
 }
 
 void CommittedLog::DropOverruledTerms() {

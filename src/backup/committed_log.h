@@ -66,6 +66,8 @@ class CommittedLog {
   };
   using Reach = std::map<std::pair<uint64_t, uint32_t>, Revisions>;  // by node and group
   const Reach& reach() const { return reach_; }
+  // Whether it has the ends of all of this group's ancestors.
+  bool HasBirthOf(uint32_t id) const { return born_.contains(id); }
 
   bool empty() const { return segments_.empty(); }
   // A node was made a new cluster (cluster/recovery.h). What it has written since is left out.
@@ -92,6 +94,7 @@ class CommittedLog {
   Status NoteSegment(const storage::SegmentFile& segment, Reading* reading,
                      std::set<uint64_t>* nodes);
   Status Note(const storage::WalRecord& record, Reading* reading, std::set<uint64_t>* nodes);
+  void NoteEnd(const storage::WalRecord& record);
   bool HasLeft(const storage::SegmentFile& segment) const;
   void DropOverruledTerms();
   bool IsVoid(const storage::WalRecord& record) const;
@@ -101,6 +104,8 @@ class CommittedLog {
   std::map<uint32_t, std::map<uint64_t, Begin>> terms_;  // by group and term
   std::map<uint32_t, data::AppliedState> backup_at_;     // by group
   Reach reach_;
+  std::set<uint32_t> ended_;  // groups
+  std::set<uint32_t> born_;
   std::vector<Torn> torn_;
   std::string recovery_mark_;             // empty: any, since the backup is from before the cluster
   std::map<uint64_t, uint64_t> left_at_;  // by node: the boot in which it was recovered

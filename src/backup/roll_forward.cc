@@ -173,17 +173,14 @@ Status RolledForward::Apply(const CommittedLog& log, const Goal& goal) {
   Status arrived = CheckArrived(log, goal, places);
   if (!arrived.ok() && !goal.positions.empty()) return arrived;
   const bool has_gaps = !arrived.ok();
-  const auto stops_short = [](const Progress& place) {
-    return !place.arrived && place.succession == 0;
-  };
-  const bool may_lack_end = std::ranges::any_of(places, stops_short, &Places::value_type::second);
-  if (!has_gaps && may_lack_end && goal.positions.empty()) arrived = CheckHeirs(log, goal);
+  int64_t whole_ms = INT64_MAX;  // the last change of the group that may lack most
+  for (const auto& [id, place] : places) {
+    const bool may_lack = has_gaps ? place.has_gap : !place.arrived && place.succession == 0;
+    if (may_lack) whole_ms = std::min(whole_ms, std::max(backup_ms, parts_.at(id).changed_ms));
+  }
+  if (!has_gaps && whole_ms != INT64_MAX && goal.positions.empty())
+    arrived = CheckHeirs(log, goal, whole_ms);
   if (!arrived.ok()) {
-    int64_t whole_ms = INT64_MAX;
-    for (const auto& [id, place] : places) {
-      if (has_gaps ? !place.has_gap : !stops_short(place)) continue;
-      whole_ms = std::min(whole_ms, std::max(backup_ms, parts_.at(id).changed_ms));
-    }
     return Status(arrived.code(),
                   arrived.message() + ". It is whole up to " + UtcTime(whole_ms) + " UTC");
   }
@@ -224,14 +221,18 @@ Result<int64_t> RolledForward::KnownMs(const CommittedLog& log, const Goal& goal
 
 // No later entry of an ancestor shows that its end is missing, but those of its heirs do. They have
 // higher ids than all that had ended before the backup.
-Status RolledForward::CheckHeirs(const CommittedLog& log, const Goal& goal) const {
+Status RolledForward::CheckHeirs(const CommittedLog& log, const Goal& goal,
+                                 int64_t whole_ms) const {
   const uint32_t last_id = manifest_.ById().rbegin()->first;
   const int64_t ahead_ms = parts_.begin()->second.ahead_ms;
+  const int64_t until_ms = goal.until_ms.value_or(INT64_MAX);
   for (const auto& [whose, revisions] : log.reach()) {
     const uint32_t id = whose.second;
+    if (id <= last_id || parts_.contains(id)) continue;
     const int64_t first_ms = HybridLogicalClock::WallMsOf(revisions.first) - ahead_ms;
-    if (id <= last_id || parts_.contains(id) || first_ms > goal.until_ms.value_or(INT64_MAX))
-      continue;
+    // An end that comes too late to matter may be missing together with entries that don't.
+    const bool lacks_nothing = log.HasBirthOf(id) || until_ms / 1000 <= whole_ms / 1000;
+    if (first_ms > until_ms && lacks_nothing) continue;
     return Status::Corruption(
         fmt::format("the log lacks the split or merge that made group {}", id));
   }

@@ -71,7 +71,7 @@ class RolledForward final : public Contents {
   Status Inherit(const data::End& end);
   // Up to when the log has all that the group did.
   Result<int64_t> KnownMs(const CommittedLog& log, const Goal& goal, uint32_t id) const;
-  Status CheckHeirs(const CommittedLog& log, const Goal& goal) const;
+  Status CheckHeirs(const CommittedLog& log, const Goal& goal, int64_t whole_ms) const;
   Status CheckReaches(const CommittedLog& log, const Goal& goal) const;
   static Status Write(Part* part);
   Status Finish();
