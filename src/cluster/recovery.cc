@@ -381,7 +381,7 @@ class Donors {
   Status Choose(const std::vector<std::string>& directories, const std::set<uint32_t>& held,
                 NodeSummary* node) {
     for (const std::string& directory : directories) {
-      Result<StoppedNode> opened = StoppedNode::Open(&unchanged_, directory, &held);
+      Result<StoppedNode> opened = StoppedNode::Open(&unchanged_, directory, &held, /*gives=*/true);
       RETURN_IF_ERROR(opened.status());
       StoppedNode& other = nodes_.emplace_back(std::move(opened).value());
       const Result<NodeSummary> summary = other.Summarize();

@@ -69,7 +69,7 @@ Result<uint64_t> RevisionOf(std::string_view payload) {
 }
 
 Result<StoppedNode> StoppedNode::Open(storage::FileSystem* fs, const std::string& directory,
-                                      const std::set<uint32_t>* held) {
+                                      const std::set<uint32_t>* held, bool gives) {
   RETURN_IF_ERROR(CheckIsDataDirectory(fs, directory));
   Result<storage::DataDirectory> opened = storage::OpenDataDirectory(fs, directory, 0);
   RETURN_IF_ERROR(opened.status());
@@ -83,7 +83,7 @@ Result<StoppedNode> StoppedNode::Open(storage::FileSystem* fs, const std::string
   for (size_t i = in_force.changes.size(); i-- > 0;) {
     const data::Succession& succession = in_force.changes[i].succession;
     // A store that has ended is no partition again, also if its heirs were given away.
-    if (shape.value().bequeathed.contains(succession.ancestors.front().id)) continue;
+    if (!gives && shape.value().bequeathed.contains(succession.ancestors.front().id)) continue;
     if (std::ranges::none_of(succession.heirs, is_held)) in_force.Unfinish(succession.id());
   }
   StoppedNode node(fs, std::move(opened).value(), std::move(in_force));

@@ -50,8 +50,9 @@ class StoppedNode {
   //  - kUnsupported: of a newer Holdfast. kCorruption: damaged.
   // Opening changes the directory as a start does: a look goes through an OverlayFileSystem.
   // With `held`, a split or merge counts as not done unless one of its heirs is among those groups.
+  // One whose ancestors have ended here stays done, unless the node only `gives` to another one.
   static Result<StoppedNode> Open(storage::FileSystem* fs, const std::string& directory,
-                                  const std::set<uint32_t>* held = nullptr);
+                                  const std::set<uint32_t>* held = nullptr, bool gives = false);
   // Those of which it has anything, also ancestors.
   void AddHeldGroups(std::set<uint32_t>* held) const;
 
