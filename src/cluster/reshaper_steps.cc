@@ -118,8 +118,9 @@ std::string Reshaper::WhyNotYet(uint32_t change, const std::vector<engine::Parti
       return "its store is behind";
     }
   }
-  // A copy claims all of its room until it is done, and clients' writes need what is left.
-  const uint64_t bytes = 2 * successions_->PlannedBytes(change);
+  // A copy claims all of its room until it is done, beside what it has written by then. That is a
+  // little more than the original, and clients' writes need what is left.
+  const uint64_t bytes = successions_->PlannedBytes(change) * 9 / 4;
   if (core_->DiskRoom() < bytes) return "its leader's disk has no room for a copy of it";
   if (cluster_ == nullptr) return {};
   const View& view = cluster_->view(*core_);
