@@ -94,16 +94,27 @@ void ClusterSetplace(engine::ExecContext& ctx) {
   if (ctx.args.size() % 2 == 0 || !ParseUint64(ctx.args[2], &ms) || ms > INT32_MAX) {
     return ctx.Error(engine::kSyntaxError);
   }
-  cluster::Plans scratch;
+  cluster::Plans written, expected, found;
   for (size_t i = 3; i < ctx.args.size(); i += 2) {
-    if (!cluster::IsPlaceKey(ctx.args[i]) || !scratch.Take(ctx.args[i], ctx.args[i + 1]).ok()) {
+    const bool is_condition = ctx.args[i].starts_with(cluster::kIfPrefix);
+    const std::string_view name = ctx.args[i].substr(is_condition ? cluster::kIfPrefix.size() : 0);
+    if (!cluster::IsPlaceKey(name) ||
+        !(is_condition ? expected : written).Take(name, ctx.args[i + 1]).ok()) {
       return ctx.Error("ERR Invalid record of the cluster's plans");
     }
+    if (!is_condition) continue;
+    // What is stored has passed the check above.
+    if (const engine::Key key = ctx.FindForWriteIn(0, name))
+      (void)found.Take(name, key.object->value());
+  }
+  if (found.of_partitions != expected.of_partitions) {
+    return ctx.Error("TRYAGAIN a plan has changed meanwhile; nothing was written");
   }
   const engine::Expiry expiry = ms == 0
                                     ? engine::Expiry::Clear()
                                     : engine::Expiry::At(ctx.now_ms() + static_cast<int64_t>(ms));
   for (size_t i = 3; i < ctx.args.size(); i += 2) {
+    if (ctx.args[i].starts_with(cluster::kIfPrefix)) continue;
     engine::Key key = ctx.FindForWriteIn(0, ctx.args[i]);
     if (!ctx.args[i + 1].empty()) {
       ctx.Put(&key, data::ObjectType::kString, ctx.args[i + 1], expiry);

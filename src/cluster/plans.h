@@ -12,7 +12,8 @@
 //   place/gather        Gathering    a node with a request that needs one leader; it expires
 //
 // Values are format(1) and the fields, as base/fields.h has them. CLUSTER SETPLACE writes them,
-// from replica::kProtocolWithPlans on.
+// from replica::kProtocolWithPlans on. It writes nothing unless each plan that is named behind
+// kIfPrefix has the value given there: the planner mustn't undo a CLUSTER MOVE that it hasn't seen.
 #pragma once
 
 #include <cstdint>
@@ -80,6 +81,7 @@ struct Plans {
 
 inline constexpr uint32_t kMostWeight = 100;
 
+inline constexpr std::string_view kIfPrefix = "if:";
 inline constexpr std::string_view kApartKey = "place/apart";
 inline constexpr std::string_view kNewClusterKey = "place/new";
 inline constexpr std::string_view kGatherKey = "place/gather";

@@ -66,6 +66,17 @@ uint64_t FamilyOf(const View& view, uint32_t partition) {
   return Hash64(FormatIds(view.RecordOf(partition).voters)) | uint64_t{1} << 63;
 }
 
+// Each plan among the records replaces only the one that was seen.
+void AddConditions(const Plans& seen, const engine::SlotMap& map, PlaceRecords* records) {
+  const std::map<std::string, std::string> written(records->begin(), records->end());
+  for (const uint32_t id : map.group_ids()) {
+    if (!written.contains(PlanKey(id))) continue;
+    const auto plan = seen.of_partitions.find(id);
+    records->emplace_back(std::string(kIfPrefix) + PlanKey(id),
+                          plan == seen.of_partitions.end() ? "" : PlaceValue(plan->second));
+  }
+}
+
 }  // namespace
 
 Rebalancer::Rebalancer(engine::Engine* engine)
@@ -274,7 +285,8 @@ void Rebalancer::MakePlans(Side* side, int64_t now_ms) {
     now.absent[id] = is_gone ? PlacementNode::State::kGone : PlacementNode::State::kAway;
   }
   if (!engine_->meta().ready() || (side->view == settled_view_ && now == settled_)) return;
-  const PlaceRecords records = NextPlans(*side->view, engine_->map(), now);
+  PlaceRecords records = NextPlans(*side->view, engine_->map(), now);
+  AddConditions(side->view->plans, engine_->map(), &records);
   Write(side, records, /*lasts=*/true);
   if (!records.empty()) return;
   settled_view_ = side->view;

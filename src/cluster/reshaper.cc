@@ -265,6 +265,17 @@ void Reshaper::Place(uint32_t id, Plan plan, absl::AnyInvocable<void(const resp:
 }
 
 void Reshaper::Move(uint32_t number, raft::NodeId from, raft::NodeId to, Done done) {
+  // The plan may have been changed a moment ago. The view with that is posted to this core first.
+  core_->forwarding().CatchUp(engine_->map().meta().id,
+                              [=, this, done = std::move(done)]() mutable {
+                                core_->Post(0, [=, this, done = std::move(done)]() mutable {
+                                  PlanMove(number, from, to, std::move(done));
+                                });
+                              });
+}
+
+void Reshaper::PlanMove(uint32_t number, raft::NodeId from, raft::NodeId to, Done done) {
+  if (stopped_) return done("TRYAGAIN this node ends; nothing has changed", 0);
   const engine::SlotMap::Row* const row = engine_->map().FindNumber(number);
   if (row == nullptr || row == &engine_->map().meta()) return done(NoPartition(number), 0);
   if (cluster_ == nullptr) return done(std::string(engine::kNoCluster), 0);

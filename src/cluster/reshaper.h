@@ -89,6 +89,7 @@ class Reshaper final : private engine::CommitListener {
   // False: it is over, and answered.
   bool Advance(Job* job, Shape* next);
   Status BringTogether(const data::Share& first, const data::Share& second);
+  void PlanMove(uint32_t number, raft::NodeId from, raft::NodeId to, Done done);
   void Place(uint32_t id, Plan plan, absl::AnyInvocable<void(const resp::Reply&)> done);
   // The first one that belongs to the cluster and can't be reached; kNoNode: there is none.
   raft::NodeId FindAbsent() const;

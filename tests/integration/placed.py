@@ -78,7 +78,6 @@ def move(nodes: list[Server], partition: int, voters: list[Server]) -> None:
 
     def has_moved() -> bool:
         row = places(voters[0])[partition]
-        # A plan that the meta group's leader had under way may have replaced this one.
         if row["planned"] != set(ids):
             plan(voters[0], partition, ids)
         return row["voters"] == row["planned"] == set(ids) and all((partition in copies(each)) == (each in voters) for each in nodes)

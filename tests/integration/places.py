@@ -12,7 +12,7 @@ from backups import ARCHIVE, archived, restore, run, take
 from far_loads import KEYS, PARTITIONS, A, B, Bank, C, D, far, random_command, transaction, wait_blocked, whole, whole_partitions
 from harness import ReplyError, Server, equal, long, main, ports, scaled, temp_dir, test, wait_for, working
 from nodes import cluster, members, node, node_id, others, raft, voters
-from placed import copies, move, placed, places, plan, rests, stay, without
+from placed import copies, move, placed, places, plan, plan_value, rests, stay, without
 from redis_servers import Redis, content, import_data
 from resp import Push
 from web import get
@@ -120,6 +120,8 @@ def the_factor_changes_while_the_cluster_runs():
         assert "between 0 and 15" in c.error("CONFIG", "SET", "replication-factor", 16)
         assert "Invalid record" in c.error("CLUSTER", "SETPLACE", 0, "place/plan/0", "nonsense")
         assert "Invalid record" in c.error("CLUSTER", "SETPLACE", 0, "version", "1 3")
+        stale = ("if:place/plan/0", plan_value(["1"]))
+        assert "has changed meanwhile" in c.error("CLUSTER", "SETPLACE", 0, "place/plan/0", plan_value(["2"]), *stale)
 
 
 @test

@@ -2,6 +2,7 @@
 """Splits and merges beside nodes that are late, away, lost or short of room."""
 
 import random
+import re
 import resource
 import shutil
 import time
@@ -9,7 +10,7 @@ from pathlib import Path
 
 from backups import ARCHIVE, archived, moment, recovered, restore, run, take
 from harness import Server, equal, long, main, ports, temp_dir, test, wait_for, working
-from nodes import cluster, leader_of, members, node, node_id, others, paused, spread_leaders, voters
+from nodes import cluster, lead_all, leader_of, members, node, node_id, others, paused, raft, spread_leaders, voters
 from placed import move, placed, places, stay, without
 from shapes import open_changes, ready, settled, shape
 from slots import key_of
@@ -91,6 +92,33 @@ def a_feed_waits_for_as_long_as_its_node_lacks_an_heir():
 
 @long
 @test
+def nor_does_it_hold_up_the_other_feeds_of_its_client():
+    nodes = ready(cluster(partitions=2, cores=1, flush_interval_ms=100, cluster_snapshot_rate="1mb"))
+    leader = leader_of(nodes)
+    lead_all(leader, 2)
+    late = others(nodes, leader)[0]
+    prefixes = {"waits": f"{{{KEYS[0]}}}:", "other": f"{{{KEYS[3]}}}:"}
+    with leader.client() as c, late.client(resp=3) as reader, late.client() as there:
+        for name, prefix in prefixes.items():
+            c("HISTORY", "KEEP", prefix, 600_000)
+            wait_for("it has started", lambda words=(name, prefix): reader.ask("FEED", "START", *words, "AFTER", 0) == "OK")
+        for _ in range(120):
+            c("SET", prefixes["waits"], random.randbytes(100_000))
+        wait_for("it rests", lambda: there.info("holdfast")["history_feeds_behind"] == "1")
+        with paused(late):
+            for i in range(300):
+                c("SET", f"{{{KEYS[0]}}}{i}", random.randbytes(100_000))
+            c("CLUSTER", "SPLIT", 0)
+            time.sleep(3)  # the ancestor's log is gone
+        wait_for("it has heard", lambda: len(shape(late)) == 3)
+        for i in range(3):
+            c("SET", prefixes["other"], i)
+            wait_for("it is told", lambda: (push := reader.read())[1] == b"other" and push[3])
+        assert raft(late)["applied"] == "0", "not before the heir is there"
+
+
+@long
+@test
 def a_merge_takes_a_borrower_along():
     nodes = ready(placed(size=3, factor=2, partitions=3, rebalance_period=100))
     prefix = f"{{{KEYS[0]}}}h:"
@@ -122,6 +150,22 @@ def a_split_is_closed_although_a_member_never_hears_of_the_end():
             by_id[gone].kill()
     by_id[old[0]].start()
     settled(*(by_id[each] for each in [*new, old[0]]))
+
+
+@long
+@test
+def moves_that_follow_a_split_and_each_other_all_count():
+    nodes = stay(ready(placed(size=5, factor=3, partitions=1, even=False)))
+    ids = {node_id(each) for each in nodes}
+    clients = [each.client() for each in nodes]
+    for _ in range(8):
+        *leaving, staying = places(nodes[0])[0]["voters"]
+        free = ids - {*leaving, staying}
+        new = wait_for("it is split", lambda: isinstance(reply := clients[0].ask("CLUSTER", "SPLIT", 0), int) and reply)
+        for c, *words in zip(random.sample(clients, 2), leaving, free):
+            while (reply := c.ask("CLUSTER", "MOVE", new, *words)) != "OK":
+                assert "isn't known yet" in str(reply) or "no partition" in str(reply), reply
+        wait_for("it has moved", lambda wanted=free | {staying}: places(nodes[0])[1]["voters"] == wanted)
 
 
 # --- Room on the disks --------------------------------------------------------------------------
@@ -227,6 +271,41 @@ def an_archive_that_lacks_a_split_restores_nothing():
 
 @long
 @test
+def nor_does_one_that_lacks_a_later_split_and_what_came_before_it():
+    archive = temp_dir()
+    nodes = ready(cluster(partitions=1, cores=1, log_archive_dir=archive, cluster_snapshot_rate="2mb", **ARCHIVE))
+    leader = leader_of(nodes)
+    away, third = others(nodes, leader)
+    away_id = node_id(away)
+    set_all(leader, "old")
+    backup = take(leader)
+    away.terminate()
+    set_all(leader, "new")
+    time.sleep(2)  # times are compared to the second
+    until = moment()
+    write(leader, 20)
+    with leader.client() as c:
+        c("CLUSTER", "SPLIT", 0)
+        c("DEL", *(f"large:{i}" for i in range(200)))
+        for partition in (0, 2):  # so that the heirs' snapshots overtake the ancestor's
+            words, name = ("CLUSTER", "TRANSFER", partition, node_id(third)), f"partition_{partition}"
+            wait_for("it leads", lambda words=words, name=name: c.ask(*words) and raft(third, name)["role"] == "leader")
+    time.sleep(1)  # the ancestor's log is gone
+    away.start()
+    settled(*nodes)
+    set_all(leader, "newer")
+    archived(*nodes)
+    for each in nodes:
+        each.terminate()
+    equal(values_in(backup, archive, until), [b"new"] * 4)
+    own = temp_dir()
+    shutil.copytree(archive / away_id, own / away_id)
+    whole = re.search("It is whole up to (.*) UTC", refusal_of(backup, own, until))[1]
+    equal(values_in(backup, own, whole), [b"old"] * 4)
+
+
+@long
+@test
 def nor_do_those_of_nodes_that_lack_a_partition():
     archive = temp_dir()
     nodes = stay(placed(size=4, factor=2, partitions=2, log_archive_dir=archive, **ARCHIVE))
@@ -287,6 +366,32 @@ def a_node_that_has_given_its_heirs_away_is_not_recovered():
     code, text = run("--recover", nodes[0].directory, "--yes")
     assert code == 1 and "has given it away" in text, text
     recovered(nodes[0], "--with", nodes[2].directory)
+
+
+@long
+@test
+def but_it_gives_their_ancestor_to_one_that_has_less():
+    nodes = stay(ready(placed(size=5, factor=3, partitions=1, even=False, flush_interval_ms=100)))
+    move(nodes, 0, nodes[:3])
+    giver, late = nodes[0], nodes[2]
+    words = (node_id(giver), node_id(nodes[3]))
+    set_all(giver, "old")
+    with giver.client() as c:
+        equal(c.pipeline([("SET", "k", 1), ("WAIT", 2, 0)]), ["OK", 2])
+    deleted = giver.log_text().count("its copy here is deleted")
+    late.kill()  # so the ancestor stays
+    with nodes[1].client() as c:
+        wait_for("it is written", lambda: c.ask("MSET", *(word for key in KEYS for word in (key, "new"))) == "OK")
+        wait_for("it is split", lambda: c.ask("CLUSTER", "SPLIT", 0) == 2)
+        wait_for("it has both", lambda: [row["keys"] is not None for row in places(giver)] == [True, True])
+        for partition in (0, 2):
+            wait_for("it is planned", lambda partition=partition: c.ask("CLUSTER", "MOVE", partition, *words) == "OK")
+    wait_for("it has no copy", lambda: giver.log_text().count("its copy here is deleted") >= deleted + 2)
+    for each in others(nodes, late):
+        each.kill()
+    recovered(late, "--with", giver.directory)
+    with late.client() as c:
+        equal(c("MGET", *KEYS), [b"new"] * 4)
 
 
 @long
