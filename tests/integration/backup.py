@@ -261,7 +261,9 @@ def a_backup_has_all_of_a_script_or_nothing():
         thread.start()
     try:
         with server.client() as c:
-            made = [c.ask("BACKUP", "TO", f"b{i}") == "OK" for i in range(scaled(6))]
+            made = []
+            while len(made) < 6 and sum(made) < scaled(6):
+                made.append(c.ask("BACKUP", "TO", f"b{len(made)}") == "OK")
     finally:
         stop.set()
         for thread in threads:

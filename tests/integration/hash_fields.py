@@ -194,9 +194,9 @@ def expires(server, size):
     with server.client() as client:
         words = [word for i in range(size) for word in (f"f{i}", i)]
         client("HSET", "h", *words)
+        before = int(client.info("stats")["expired_subkeys"])
         client("HPEXPIRE", "h", 50, "FIELDS", size // 2, *[f"f{i}" for i in range(size // 2)])
         client("HPEXPIREAT", "h", FAR, "FIELDS", 1, f"f{size - 1}")
-        before = int(client.info("stats")["expired_subkeys"])
         # Nobody touches the hash.
         wait_for("they are gone", lambda: int(client.info("stats")["expired_subkeys"]) == before + size // 2)
         equal(client("HLEN", "h"), size - size // 2)

@@ -264,7 +264,7 @@ def the_past_ends_by_time_and_by_bytes_but_a_silent_history_loses_no_client():
         wait_for("all is too old", lambda: begin_of(c, "brief:") == newest)
         equal((c("CHANGES", "brief:", "AFTER", newest), c("RANGE", "brief:", "REV", newest)[2]), ([newest, []], keys))
         wait_for("the past is removed", lambda: 0 < int(c.info("holdfast")["history_disk_bytes"]) < 110_000)
-        assert 890 < begin_of(c, "{small}:") < 920
+        wait_for("so is what was too much", lambda: 890 < begin_of(c, "{small}:") < 920)
         equal(len(c("CHANGES", "{small}:", "AFTER", 920)[1]), 80)
 
 

@@ -7,12 +7,14 @@ import random
 import threading
 import time
 
-from harness import PATIENCE, Server, equal, long, main, scaled, test, wait_for
+from harness import PATIENCE, SLOWNESS, Server, equal, long, main, scaled, test, wait_for
 from nodes import cluster, hand_over, leader_of, others
 from resp import Client
 from slots import key_of
 
 MEMBERS = 40_000
+# For servers whose stores have many large results to take when they end.
+SLOW_END = {"shutdown_timeout": 10 * SLOWNESS}
 
 
 def fill(c: Client, members=MEMBERS) -> None:
@@ -132,7 +134,7 @@ def others_run_while_many_elements_go():
 @test
 def who_needs_other_partitions_gets_his_turn():
     """Also where clients always have a long command waiting."""
-    server = Server(partitions=2, cores=2)
+    server = Server(partitions=2, cores=2, **SLOW_END)
     here, there = (key_of(partition, 2) for partition in (0, 1))
     stop = threading.Event()
 
@@ -370,7 +372,7 @@ def a_change_of_leader_in_between():
 @test
 def a_node_that_leads_no_more_ends_what_it_was_making():
     """Nobody wants it, and nobody else runs until it has ended."""
-    nodes = cluster(cores=1, partitions=1)
+    nodes = cluster(cores=1, partitions=1, **SLOW_END)
     leader = leader_of(nodes)
     with leader.client(timeout=15 * PATIENCE) as busy, leader.client(timeout=15 * PATIENCE) as c:
         for first in range(0, 300_000, 20_000):
@@ -394,7 +396,7 @@ def a_node_that_leads_no_more_ends_what_it_was_making():
 
 @test
 def clients_that_leave():
-    server = Server()
+    server = Server(**SLOW_END)
     with server.client() as c:
         fill(c)
         for _ in range(10):
