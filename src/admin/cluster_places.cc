@@ -94,21 +94,18 @@ void ClusterSetplace(engine::ExecContext& ctx) {
   if (ctx.args.size() % 2 == 0 || !ParseUint64(ctx.args[2], &ms) || ms > INT32_MAX) {
     return ctx.Error(engine::kSyntaxError);
   }
-  cluster::Plans written, expected, found;
+  cluster::Plans scratch;
   for (size_t i = 3; i < ctx.args.size(); i += 2) {
     const bool is_condition = ctx.args[i].starts_with(cluster::kIfPrefix);
     const std::string_view name = ctx.args[i].substr(is_condition ? cluster::kIfPrefix.size() : 0);
-    if (!cluster::IsPlaceKey(name) ||
-        !(is_condition ? expected : written).Take(name, ctx.args[i + 1]).ok()) {
+    if (!cluster::IsPlaceKey(name) || !scratch.Take(name, ctx.args[i + 1]).ok()) {
       return ctx.Error("ERR Invalid record of the cluster's plans");
     }
     if (!is_condition) continue;
-    // What is stored has passed the check above.
-    if (const engine::Key key = ctx.FindForWriteIn(0, name))
-      (void)found.Take(name, key.object->value());
-  }
-  if (found.of_partitions != expected.of_partitions) {
-    return ctx.Error("TRYAGAIN a plan has changed meanwhile; nothing was written");
+    const engine::Key key = ctx.FindForWriteIn(0, name);
+    if (key ? key.object->value() != ctx.args[i + 1] : !ctx.args[i + 1].empty()) {
+      return ctx.Error("TRYAGAIN a record has changed meanwhile; nothing was written");
+    }
   }
   const engine::Expiry expiry = ms == 0
                                     ? engine::Expiry::Clear()

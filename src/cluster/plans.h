@@ -12,7 +12,7 @@
 //   place/gather        Gathering    a node with a request that needs one leader; it expires
 //
 // Values are format(1) and the fields, as base/fields.h has them. CLUSTER SETPLACE writes them,
-// from replica::kProtocolWithPlans on. It writes nothing unless each plan that is named behind
+// from replica::kProtocolWithPlans on. It writes nothing unless each record named behind
 // kIfPrefix has the value given there: the planner mustn't undo a CLUSTER MOVE that it hasn't seen.
 #pragma once
 

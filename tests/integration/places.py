@@ -120,8 +120,8 @@ def the_factor_changes_while_the_cluster_runs():
         assert "between 0 and 15" in c.error("CONFIG", "SET", "replication-factor", 16)
         assert "Invalid record" in c.error("CLUSTER", "SETPLACE", 0, "place/plan/0", "nonsense")
         assert "Invalid record" in c.error("CLUSTER", "SETPLACE", 0, "version", "1 3")
-        stale = ("if:place/plan/0", plan_value(["1"]))
-        assert "has changed meanwhile" in c.error("CLUSTER", "SETPLACE", 0, "place/plan/0", plan_value(["2"]), *stale)
+        for stale in (("if:place/plan/0", plan_value(["1"])), ("if:place/pin/77", b"\1\1")):
+            assert "has changed meanwhile" in c.error("CLUSTER", "SETPLACE", 0, "place/plan/0", plan_value(["2"]), *stale)
 
 
 @test

@@ -234,6 +234,16 @@ def values_in(backup: Path, archive: Path, until: str) -> list:
         return c("MGET", *KEYS)
 
 
+def end_and_copy_archive(nodes: list[Server], archive: Path, only_id: str) -> Path:
+    """Ends the nodes. Returns an archive with nothing but the files of one of them."""
+    archived(*nodes)
+    for each in nodes:
+        each.terminate()
+    own = temp_dir()
+    shutil.copytree(archive / only_id, own / only_id)
+    return own
+
+
 def set_all(server: Server, value: str) -> None:
     with server.client() as c:
         for key in KEYS:
@@ -259,12 +269,8 @@ def an_archive_that_lacks_a_split_restores_nothing():
     settled(*nodes)
     set_all(leader, "new")
     until = moment()
-    archived(*nodes)
-    for each in nodes:
-        each.terminate()
+    own = end_and_copy_archive(nodes, archive, away_id)
     equal(values_in(backup, archive, until), [b"new"] * 4)
-    own = temp_dir()
-    shutil.copytree(archive / away_id, own / away_id)
     for goal in (until, "latest"):
         assert "It is whole up to" in refusal_of(backup, own, goal)
 
@@ -294,12 +300,8 @@ def nor_does_one_that_lacks_a_later_split_and_what_came_before_it():
     away.start()
     settled(*nodes)
     set_all(leader, "newer")
-    archived(*nodes)
-    for each in nodes:
-        each.terminate()
+    own = end_and_copy_archive(nodes, archive, away_id)
     equal(values_in(backup, archive, until), [b"new"] * 4)
-    own = temp_dir()
-    shutil.copytree(archive / away_id, own / away_id)
     whole = re.search("It is whole up to (.*) UTC", refusal_of(backup, own, until))[1]
     equal(values_in(backup, own, whole), [b"old"] * 4)
 
