@@ -220,9 +220,10 @@ Partition::Options Engine::OptionsOf(const SlotMap::Row& row) {
     core->persister().FreeLater(std::move(collection), 1);
   };
   keyspace.limits = &encoding_limits_;
-  options.new_keyspace = [this, keyspace, is_meta = options.is_meta]() mutable {
-    keyspace.resident_bytes = is_meta ? 0 : resident_memory_bytes_ / map().partitions().size();
-    return std::make_unique<data::Keyspace>(keyspace);
+  options.new_keyspace = [this, keyspace, is_meta = options.is_meta] {
+    data::Keyspace::Options own = keyspace;  // several threads may be here
+    own.resident_bytes = is_meta ? 0 : resident_memory_bytes_ / map().partitions().size();
+    return std::make_unique<data::Keyspace>(std::move(own));
   };
   options.keyspace = options.new_keyspace();
   return options;

@@ -129,15 +129,15 @@ void SnapshotReceiver::TakeChunk(Incoming* incoming, SnapshotItem item) {
 
 void SnapshotReceiver::TakeEnd(Incoming* incoming, const SnapshotItem& item) {
   incoming->state = State::kLoading;
+  incoming->snapshot->keyspace = host_->NewKeyspace(item.partition);
   auto status = std::make_shared<Status>();
   host_->RunIo(
-      [snapshot = incoming->snapshot, count = item.record_count, host = host_, status] {
+      [snapshot = incoming->snapshot, count = item.record_count, status] {
         if (snapshot->writer->store() == nullptr) return;
         const raft::LogPosition last = snapshot->install.last;
         *status = snapshot->writer->Finish(
             {last.index, last.term}, raft::EncodeMembership(snapshot->install.membership), count);
         if (!status->ok()) return;
-        snapshot->keyspace = host->NewKeyspace(snapshot->partition);
         *status = data::LoadKeyspace(snapshot->writer->store(), snapshot->keyspace.get(), nullptr);
       },
       [this, partition = item.partition, transfer = item.transfer, number = item.sequence, status] {

@@ -59,7 +59,6 @@ class SnapshotReceiver {
     virtual bool HasRoom() const = 0;
     virtual bool GoesFirst(uint32_t /*partition*/) const { return false; }  // as SnapshotSender's
     virtual std::shared_ptr<data::SnapshotWriter> NewWriter(uint32_t partition) = 0;
-    // Any thread.
     virtual std::unique_ptr<data::Keyspace> NewKeyspace(uint32_t partition) const = 0;
     virtual Switching SwitchIn(std::shared_ptr<ReceivedSnapshot> snapshot) = 0;
   };
