@@ -5,7 +5,7 @@
 import threading
 import time
 
-from harness import PATIENCE, SLOWNESS, Server, equal, long, main, test, wait_for
+from harness import PATIENCE, SLOWNESS, Server, equal, long, main, scaled, test, wait_for
 from nodes import cluster, leader_of, others, raft
 
 LENGTH = 200_000
@@ -91,7 +91,7 @@ def a_pipeline_of_slow_commands_lets_others_in():
     server = Server()
     with server.client(timeout=15 * PATIENCE) as busy, server.client() as c:
         fill(busy)
-        commands = [read_for(busy, 0.01)] * 300
+        commands = [read_for(busy, 0.01)] * scaled(300)
         began = time.monotonic()
         pipeline = threading.Thread(target=lambda: busy.pipeline(commands))
         pipeline.start()
