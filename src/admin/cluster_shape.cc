@@ -42,9 +42,42 @@ void AskReshaper(engine::SessionContext& ctx, bool tells_number,
   });
 }
 
-void ForgetGoneGroups(engine::ExecContext& ctx, const engine::Shape& shape) {
-  cluster::ViewBuilder all;
-  CHECK(all.Reset(ctx.partition().keyspace()).ok());
+// As the meta group has it now.
+engine::Shape ReadShape(engine::ExecContext& ctx) {
+  const engine::Key key = ctx.FindForWriteIn(0, engine::kShapeKey);
+  return engine::Shape::Decode(key ? key.object->value() : "", ctx.partition().id()).value();
+}
+
+void PutRecord(engine::ExecContext& ctx, std::string_view name, std::string_view value,
+               engine::Expiry expiry = engine::Expiry::Clear()) {
+  engine::Key key = ctx.FindForWriteIn(0, name);
+  ctx.Put(&key, data::ObjectType::kString, value, expiry);
+}
+
+void PinMoved(engine::ExecContext& ctx, uint32_t id, engine::Expiry expiry) {
+  PutRecord(ctx, cluster::PinKey(id), cluster::PlaceValue(uint64_t{cluster::kPinOfMove}), expiry);
+}
+
+// The planner may know of the heirs already, but its plans give way to a move.
+void BequeathPlan(engine::ExecContext& ctx, const cluster::Plans& plans,
+                  const data::Succession& succession) {
+  const uint32_t old =
+      plans.HostOf(succession.ancestors.front().id, succession.ancestors.back().id);
+  const auto plan = plans.of_partitions.find(old);
+  if (plan == plans.of_partitions.end()) return;
+  const std::string pin_name = cluster::PinKey(old);
+  for (const data::Share& heir : succession.heirs) {
+    const engine::Key pin = ctx.FindForWriteIn(0, pin_name);
+    const bool was_moved = pin && plans.WasMoved(old);
+    if (was_moved) PinMoved(ctx, heir.id, ctx.ExpiryOf(pin));
+    if (was_moved || !plans.of_partitions.contains(heir.id)) {
+      PutRecord(ctx, cluster::PlanKey(heir.id), cluster::PlaceValue(plan->second));
+    }
+  }
+}
+
+void ForgetGoneGroups(engine::ExecContext& ctx, const cluster::View& view,
+                      const engine::Shape& shape) {
   const auto forget = [&](const auto& records, std::string (*name_of)(uint32_t)) {
     for (const auto& [id, record] : records) {
       if (shape.HasGroup(id)) continue;
@@ -52,9 +85,10 @@ void ForgetGoneGroups(engine::ExecContext& ctx, const engine::Shape& shape) {
       if (engine::Key key = ctx.FindForWriteIn(0, name)) ctx.Delete(&key);
     }
   };
-  forget(all.view().partitions, cluster::PartitionKey);
-  forget(all.view().plans.of_partitions, cluster::PlanKey);
-  forget(all.view().plans.bytes, cluster::BytesKey);
+  forget(view.partitions, cluster::PartitionKey);
+  forget(view.plans.of_partitions, cluster::PlanKey);
+  forget(view.plans.bytes, cluster::BytesKey);
+  forget(view.plans.pins, cluster::PinKey);
 }
 
 }  // namespace
@@ -103,15 +137,67 @@ void ClusterMove(engine::SessionContext& ctx) {
   });
 }
 
+// CLUSTER SETMOVE partition from to milliseconds
+void ClusterSetmove(engine::ExecContext& ctx) {
+  uint64_t number;
+  uint64_t ms;
+  raft::NodeId from;
+  raft::NodeId to;
+  if (!ParseUint64(ctx.args[2], &number) || !cluster::ParseId(ctx.args[3], &from) ||
+      !cluster::ParseId(ctx.args[4], &to) || !ParseUint64(ctx.args[5], &ms) || ms > INT32_MAX) {
+    return ctx.Error(engine::kSyntaxError);
+  }
+  const engine::Shape shape = ReadShape(ctx);
+  const auto share = std::ranges::find(shape.partitions, number, &data::Share::number);
+  if (share == shape.partitions.end()) {
+    return ctx.Error(cluster::NoPartition(static_cast<uint32_t>(number)));
+  }
+  cluster::ViewBuilder all;
+  CHECK(all.Reset(ctx.partition().keyspace()).ok());
+  const cluster::View& view = all.view();
+  if (!view.plans.has_places()) {
+    return ctx.Error(
+        "ERR every node has every partition, since there are no more nodes than "
+        "replication-factor. CLUSTER TRANSFER moves a leader");
+  }
+  const auto known = view.plans.of_partitions.find(share->id);
+  if (known == view.plans.of_partitions.end() || known->second.voters.empty()) {
+    return ctx.Error("TRYAGAIN it isn't known yet where the partition lives; nothing has changed");
+  }
+  const cluster::NodeRecord* const target = view.Find(to);
+  if (target == nullptr || !target->present()) {
+    return ctx.Error("ERR Unknown node " + cluster::FormatId(to));
+  }
+  cluster::Plan plan = known->second;
+  if (!cluster::Contains(plan.voters, from) || cluster::Contains(plan.voters, to)) {
+    return ctx.Error(
+        fmt::format("ERR partition {} lives on {}: move it from one of these to another node",
+                    number, cluster::FormatIds(plan.voters)));
+  }
+  std::ranges::replace(plan.voters, from, to);
+  std::ranges::sort(plan.voters);
+  if (plan.leader == from) plan.leader = to;
+  PutRecord(ctx, cluster::PlanKey(share->id), cluster::PlaceValue(plan));
+  PinMoved(ctx, share->id, engine::Expiry::At(ctx.now_ms() + static_cast<int64_t>(ms)));
+  ctx.reply.Ok();
+}
+
 // CLUSTER SETSHAPE shape
 void ClusterSetshape(engine::ExecContext& ctx) {
   const Result<engine::Shape> wanted = engine::Shape::Decode(ctx.args[2], 1);
   if (!wanted.ok()) return ctx.Error("ERR " + wanted.status().message());
-  engine::Key key = ctx.FindForWriteIn(0, engine::kShapeKey);
-  const uint64_t present = key ? engine::Shape::Decode(key.object->value(), 1).value().version : 0;
-  if (wanted.value().version <= present) return ctx.Error("ERR A later shape is known");
-  ctx.Put(&key, data::ObjectType::kString, ctx.args[2], engine::Expiry::Clear());
-  ForgetGoneGroups(ctx, wanted.value());
+  const engine::Shape present = ReadShape(ctx);
+  if (wanted.value().version <= present.version) return ctx.Error("ERR A later shape is known");
+  PutRecord(ctx, engine::kShapeKey, ctx.args[2]);
+  cluster::ViewBuilder all;
+  CHECK(all.Reset(ctx.partition().keyspace()).ok());
+  for (const engine::Shape::Change& change : wanted.value().changes) {
+    const engine::Shape::Change* const before = present.FindChange(change.succession.id());
+    if (change.is_done && before != nullptr && !before->is_done) {
+      BequeathPlan(ctx, all.view().plans, change.succession);
+    }
+  }
+  ForgetGoneGroups(ctx, all.view(), wanted.value());
   ctx.reply.Ok();
 }
 

@@ -19,6 +19,7 @@ void ClusterSetoption(engine::ExecContext& ctx);
 void ClusterSetusers(engine::ExecContext& ctx);
 void ClusterSetpartition(engine::ExecContext& ctx);
 void ClusterSetplace(engine::ExecContext& ctx);
+void ClusterSetmove(engine::ExecContext& ctx);
 void ClusterSetshape(engine::ExecContext& ctx);
 void ClusterEnd(engine::ExecContext& ctx);
 void ClusterChanged(engine::ExecContext& ctx);

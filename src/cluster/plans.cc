@@ -81,6 +81,17 @@ uint64_t Plans::BytesOf(uint32_t partition) const {
   return it == bytes.end() ? 0 : it->second;
 }
 
+bool Plans::WasMoved(uint32_t partition) const {
+  const auto it = pins.find(partition);
+  return it != pins.end() && it->second == kPinOfMove;
+}
+
+std::pair<std::string, std::string> Plans::IfUnchanged(uint32_t partition) const {
+  const auto it = of_partitions.find(partition);
+  return {std::string(kIfPrefix) + PlanKey(partition),
+          it == of_partitions.end() ? "" : PlaceValue(it->second)};
+}
+
 std::string PlanKey(uint32_t partition) {
   return std::string(kPlanPrefix) + std::to_string(partition);
 }

@@ -2,8 +2,8 @@
 // and each partition's leader brings that about (cluster/reconcile.h).
 //
 //   name                value        written by
-//   place/plan/<n>      Plan         the meta group's leader
-//   place/pin/<n>       a number     CLUSTER MOVE, MERGE: it isn't moved for balance; it expires
+//   place/plan/<n>      Plan         the meta group's leader, CLUSTER MOVE, MERGE
+//   place/pin/<n>       a Pin        CLUSTER MOVE, MERGE: it isn't moved for balance; it expires
 //   place/apart         -            the same: leaders are spread even among the same voters
 //   place/new           -            the founder: replication-factor counts without being set
 //   place/node/<id>     NodeReport   that node
@@ -13,7 +13,8 @@
 //
 // Values are format(1) and the fields, as base/fields.h has them. CLUSTER SETPLACE writes them,
 // from replica::kProtocolWithPlans on. It writes nothing unless each record named behind
-// kIfPrefix has the value given there: the planner mustn't undo a CLUSTER MOVE that it hasn't seen.
+// kIfPrefix has the value given there: nobody may undo a CLUSTER MOVE that it hasn't seen. Heirs
+// get their ancestor's plan, and the pin of a move, in the entry that makes them partitions.
 #pragma once
 
 #include <cstdint>
@@ -21,6 +22,7 @@
 #include <string>
 #include <string_view>
 #include <tuple>
+#include <utility>
 #include <vector>
 
 #include "base/fields.h"
@@ -55,6 +57,8 @@ struct Gathering {
   static auto Fields(auto& self) { return std::tie(self.node, self.partitions); }
 };
 
+enum Pin : uint64_t { kPinOfMerge = 1, kPinOfMove = 2 };
+
 struct Plans {
   std::map<uint32_t, Plan> of_partitions;  // the meta group's among them
   bool apart = false;
@@ -77,6 +81,14 @@ struct Plans {
   bool IsGathered(uint32_t partition) const;
   bool Borrows(raft::NodeId node, uint32_t partition) const;
   uint64_t BytesOf(uint32_t partition) const;
+  // By CLUSTER MOVE, and the pin still holds.
+  bool WasMoved(uint32_t partition) const;
+  // Of two that are merged, the one on whose nodes that happens.
+  uint32_t HostOf(uint32_t first, uint32_t second) const {
+    return WasMoved(second) && !WasMoved(first) ? second : first;
+  }
+  // For CLUSTER SETPLACE, name and value: the partition's plan is still this one.
+  std::pair<std::string, std::string> IfUnchanged(uint32_t partition) const;
 };
 
 inline constexpr uint32_t kMostWeight = 100;

@@ -70,10 +70,7 @@ uint64_t FamilyOf(const View& view, uint32_t partition) {
 void AddConditions(const Plans& seen, const engine::SlotMap& map, PlaceRecords* records) {
   const std::map<std::string, std::string> written(records->begin(), records->end());
   for (const uint32_t id : map.group_ids()) {
-    if (!written.contains(PlanKey(id))) continue;
-    const auto plan = seen.of_partitions.find(id);
-    records->emplace_back(std::string(kIfPrefix) + PlanKey(id),
-                          plan == seen.of_partitions.end() ? "" : PlaceValue(plan->second));
+    if (written.contains(PlanKey(id))) records->push_back(seen.IfUnchanged(id));
   }
 }
 

@@ -24,16 +24,26 @@ const engine::Command* ClusterCommand(const engine::Engine& engine, std::string_
   return engine.commands().FindSubcommand(*engine.commands().Find("cluster"), name);
 }
 
-std::string NoPartition(uint32_t number) {
-  return fmt::format("ERR there is no partition {}: CLUSTER PARTITIONS lists them", number);
-}
-
 std::vector<raft::NodeId> Sorted(std::vector<raft::NodeId> ids) {
   std::ranges::sort(ids);
   return ids;
 }
 
+// Until then INFO and CLUSTER PARTITIONS wouldn't count the heirs' keys.
+bool AreServedHere(const engine::SlotMap& map, const data::Succession& succession) {
+  const auto is_unborn = [&map](const data::Share& heir) {
+    const engine::SlotMap::Row* const row = map.Find(heir.id);
+    return row != nullptr && row->standing->awaits_birth.load();
+  };
+  return map.Find(succession.id()) != nullptr && !map.Serves(succession.ancestors[0].id) &&
+         std::ranges::none_of(succession.heirs, is_unborn);
+}
+
 }  // namespace
+
+std::string NoPartition(uint32_t number) {
+  return fmt::format("ERR there is no partition {}: CLUSTER PARTITIONS lists them", number);
+}
 
 Reshaper::Reshaper(engine::Engine* engine, Cluster* cluster)
     : engine_(engine),
@@ -42,6 +52,7 @@ Reshaper::Reshaper(engine::Engine* engine, Cluster* cluster)
       cluster_(cluster),
       node_(engine->identity().node_id),
       set_shape_(ClusterCommand(*engine, "setshape")),
+      set_move_(ClusterCommand(*engine, "setmove")),
       end_(ClusterCommand(*engine, "end")),
       writer_(core_),
       asker_(core_),
@@ -131,12 +142,17 @@ void Reshaper::Write(Shape next) {
 
 // ---- What is asked for
 
+std::string_view Reshaper::WhyRefuse(size_t waiting) const {
+  if (stopped_) return "TRYAGAIN this node ends; nothing has changed";
+  if (waiting >= kMostJobs) return "TRYAGAIN too many splits, merges or moves wait at this node";
+  if (core_->AllRead(replica::kProtocolWithShapes)) return {};
+  const std::string_view why = core_->WhyNoNewRecords();
+  return why.empty() ? engine::kOldNodes : why;
+}
+
 void Reshaper::Add(Job job) {
-  if (stopped_) return job.done("TRYAGAIN this node ends; nothing has changed", 0);
-  if (jobs_.size() >= kMostJobs) return job.done("TRYAGAIN too many splits and merges wait", 0);
-  if (!core_->AllRead(replica::kProtocolWithShapes)) {
-    const std::string_view why = core_->WhyNoNewRecords();
-    return job.done(std::string(why.empty() ? engine::kOldNodes : why), 0);
+  if (const std::string_view why = WhyRefuse(jobs_.size()); !why.empty()) {
+    return job.done(std::string(why), 0);
   }
   // Another node may have answered this client a moment ago.
   core_->forwarding().CatchUp(engine_->map().meta().id, [this, job = std::move(job)]() mutable {
@@ -160,10 +176,7 @@ bool Reshaper::Advance(Job* job, Shape* next) {
     const Shape::Change* const change = shape_.FindChange(tried.id());
     const bool is_done = std::ranges::count(shape_.partitions, tried.heirs.back()) > 0 ||
                          (change != nullptr && change->succession == tried && change->is_done);
-    if (is_done && engine_->map().Find(tried.id()) != nullptr &&
-        !engine_->map().Serves(tried.ancestors[0].id)) {
-      return end({}, tried.heirs.back().number);
-    }
+    if (is_done && AreServedHere(engine_->map(), tried)) return end({}, tried.heirs.back().number);
     if (shape_.dropped == tried.id()) return end(cannot("TRYAGAIN", shape_.why_dropped));
     if (!is_done && (change == nullptr || change->succession != tried)) job->tried.reset();
   }
@@ -241,72 +254,50 @@ Status Reshaper::BringTogether(const data::Share& first, const data::Share& seco
                     FormatId(id), node.cluster_address));
   }
   const std::vector<raft::NodeId> voters = Sorted(view.RecordOf(first.id).voters);
-  const bool has_same_voters = !voters.empty() && voters == Sorted(view.RecordOf(second.id).voters);
+  const Plans& plans = view.plans;
+  const Plan plan = plans.Of(plans.HostOf(first.id, second.id));
+  const bool was_moved = plans.WasMoved(first.id) || plans.WasMoved(second.id);
+  const bool has_same_voters = !voters.empty() &&
+                               voters == Sorted(view.RecordOf(second.id).voters) &&
+                               (!was_moved || plan.voters.empty() || plan.voters == voters);
   if (has_same_voters &&
       Sorted(view.RecordOf(first.id).learners) == Sorted(view.RecordOf(second.id).learners)) {
     return Status::Ok();
   }
-  const Plan plan = view.plans.Of(first.id);
-  const bool is_planned = plan.voters == view.plans.Of(second.id).voters &&
-                          view.plans.pins.contains(first.id) && view.plans.pins.contains(second.id);
+  const bool is_planned = plans.Of(first.id).voters == plans.Of(second.id).voters &&
+                          plans.pins.contains(first.id) && plans.pins.contains(second.id);
   if (!plan.voters.empty() && !is_planned && asker_.pending() == 0) {
-    for (const uint32_t id : {first.id, second.id}) Place(id, plan, [](const resp::Reply&) {});
+    std::vector<std::string> call = {"CLUSTER", "SETPLACE", "0"};
+    for (const uint32_t id : {first.id, second.id}) {
+      asker_.Call({"CLUSTER", "SETPLACE", PinnedMs(), std::string(kIfPrefix) + PinKey(id), "",
+                   PinKey(id), PlaceValue(uint64_t{kPinOfMerge})},
+                  [](const resp::Reply&) {});
+      const auto [condition, seen] = plans.IfUnchanged(id);
+      call.insert(call.end(), {condition, seen, PlanKey(id), PlaceValue(plan)});
+    }
+    asker_.Call(std::move(call), [](const resp::Reply&) {});
   }
   return Status::NotFound(has_same_voters ? "a node has borrowed a copy of only one of the two"
-                                          : "the next one is still on its way to the same nodes");
+                                          : "the two are still on their way to the same nodes");
 }
 
-void Reshaper::Place(uint32_t id, Plan plan, absl::AnyInvocable<void(const resp::Reply&)> done) {
-  const int64_t ms =
-      std::clamp<int64_t>(kPinnedPeriods * core_->config().rebalance_period_ms, kJobMs, INT32_MAX);
-  asker_.Call({"CLUSTER", "SETPLACE", std::to_string(ms), PinKey(id), PlaceValue(uint64_t{1})},
-              [](const resp::Reply&) {});
-  asker_.Call({"CLUSTER", "SETPLACE", "0", PlanKey(id), PlaceValue(plan)}, std::move(done));
+std::string Reshaper::PinnedMs() const {
+  return std::to_string(
+      std::clamp<int64_t>(kPinnedPeriods * core_->config().rebalance_period_ms, kJobMs, INT32_MAX));
 }
 
+// The meta group decides, since only it knows the latest plan and shape.
 void Reshaper::Move(uint32_t number, raft::NodeId from, raft::NodeId to, Done done) {
-  // The plan may have been changed a moment ago. The view with that is posted to this core first.
-  core_->forwarding().CatchUp(engine_->map().meta().id,
-                              [=, this, done = std::move(done)]() mutable {
-                                core_->Post(0, [=, this, done = std::move(done)]() mutable {
-                                  PlanMove(number, from, to, std::move(done));
-                                });
-                              });
-}
-
-void Reshaper::PlanMove(uint32_t number, raft::NodeId from, raft::NodeId to, Done done) {
-  if (stopped_) return done("TRYAGAIN this node ends; nothing has changed", 0);
-  const engine::SlotMap::Row* const row = engine_->map().FindNumber(number);
-  if (row == nullptr || row == &engine_->map().meta()) return done(NoPartition(number), 0);
   if (cluster_ == nullptr) return done(std::string(engine::kNoCluster), 0);
-  const View& view = cluster_->view(*core_);
-  if (!view.plans.has_places()) {
-    return done(
-        "ERR every node has every partition, since there are no more nodes than "
-        "replication-factor. CLUSTER TRANSFER moves a leader",
-        0);
+  if (const std::string_view why = WhyRefuse(asker_.pending()); !why.empty()) {
+    return done(std::string(why), 0);
   }
-  const auto known = view.plans.of_partitions.find(row->id);
-  Plan plan =
-      known == view.plans.of_partitions.end() ? Plan{view.RecordOf(row->id).voters} : known->second;
-  const NodeRecord* const target = view.Find(to);
-  if (plan.voters.empty() || asker_.pending() >= kMostJobs) {
-    return done("TRYAGAIN it isn't known yet where the partition lives; nothing has changed", 0);
-  }
-  if (target == nullptr || !target->present()) return done("ERR Unknown node " + FormatId(to), 0);
-  if (!Contains(plan.voters, from) || Contains(plan.voters, to)) {
-    return done(
-        fmt::format("ERR partition {} lives on {}: move it from one of these to another node",
-                    number, FormatIds(plan.voters)),
-        0);
-  }
-  std::ranges::replace(plan.voters, from, to);
-  std::ranges::sort(plan.voters);
-  if (plan.leader == from) plan.leader = to;
-  Place(row->id, std::move(plan),
-        [number, done = std::move(done)](const resp::Reply& reply) mutable {
-          done(reply.is_error() ? reply.string : std::string(), number);
-        });
+  asker_.CallOn(
+      engine_->map().meta().id, *set_move_,
+      {"CLUSTER", "SETMOVE", std::to_string(number), FormatId(from), FormatId(to), PinnedMs()},
+      [number, done = std::move(done)](const resp::Reply& reply) mutable {
+        done(reply.is_error() ? reply.string : std::string(), number);
+      });
 }
 
 raft::NodeId Reshaper::FindAbsent() const {
@@ -347,6 +338,9 @@ void Reshaper::Decide(NodeFigures figures) {
   figures.nodes = cluster_ == nullptr ? 1 : cluster_->view(*core_).members();
   figures.least_partitions = std::max<size_t>(engine_->map().founded(), figures.nodes);
   figures.max_bytes = core_->config().partition_max_bytes;
+  for (PartitionFigures& one : figures.partitions) {
+    one.was_moved = cluster_ != nullptr && cluster_->view(*core_).plans.WasMoved(one.id);
+  }
   const std::optional<ShapePolicy::Wish> wish = policy_.EndPeriod(figures);
   for (const engine::SlotMap::Row& row : engine_->map().partitions()) {
     row.standing->load = policy_.LoadOf(row.id);

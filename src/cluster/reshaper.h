@@ -30,6 +30,9 @@
 
 namespace holdfast::cluster {
 
+// The error for a client.
+std::string NoPartition(uint32_t number);
+
 class Reshaper final : private engine::CommitListener {
  public:
   // `cluster`: null when the node is alone.
@@ -85,12 +88,13 @@ class Reshaper final : private engine::CommitListener {
   void TickSoon();
   void Tick();
   void Write(Shape next);
+  // The error for one more beside so many that wait; empty: it is taken.
+  std::string_view WhyRefuse(size_t waiting) const;
   void Add(Job job);
   // False: it is over, and answered.
   bool Advance(Job* job, Shape* next);
   Status BringTogether(const data::Share& first, const data::Share& second);
-  void PlanMove(uint32_t number, raft::NodeId from, raft::NodeId to, Done done);
-  void Place(uint32_t id, Plan plan, absl::AnyInvocable<void(const resp::Reply&)> done);
+  std::string PinnedMs() const;
   // The first one that belongs to the cluster and can't be reached; kNoNode: there is none.
   raft::NodeId FindAbsent() const;
   void EndPeriod();
@@ -113,6 +117,7 @@ class Reshaper final : private engine::CommitListener {
   Cluster* const cluster_;
   const raft::NodeId node_;
   const engine::Command* const set_shape_;
+  const engine::Command* const set_move_;
   const engine::Command* const end_;
   // One for each thing that may have to wait.
   engine::InternalClient writer_;

@@ -173,7 +173,7 @@ std::optional<Wish> ShapePolicy::Relieve(const NodeFigures& now, uint32_t core) 
 std::optional<Wish> ShapePolicy::FindMerge(const NodeFigures& now) const {
   if (now.partitions.size() <= now.least_partitions) return std::nullopt;
   const auto is_idle = [this](const PartitionFigures& one) {
-    return period_ - known_.at(one.id).idle_since >= kIdlePeriods;
+    return !one.was_moved && period_ - known_.at(one.id).idle_since >= kIdlePeriods;
   };
   for (size_t i = 0; i + 1 < now.partitions.size(); ++i) {
     const PartitionFigures& first = now.partitions[i];

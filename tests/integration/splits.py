@@ -79,6 +79,7 @@ def what_cant_be_done_changes_nothing():
             (("MOVE", 1, "a"), "syntax"),
             (("MOVE", 1, "a", "b"), "Invalid node id"),
             (("SETSHAPE", ""), "unknown subcommand"),
+            (("SETMOVE", 0, "1" * 16, "2" * 16, 1000), "unknown subcommand"),
             (("END", 0, "DECLINE", 9), "unknown subcommand"),
         ]:
             error = c.error("CLUSTER", *request)
@@ -406,7 +407,6 @@ def partitions_on_some_nodes():
     by_id[stopped_id].terminate()
     with nodes[0].client() as c:
         new = c("CLUSTER", "SPLIT", 0)
-        wait_for("it has told where it lives", lambda: not c.error("CLUSTER", "MOVE", new, stopped_id, stopped_id).startswith("TRYAGAIN"))
         free = next(each for each in by_id if each not in places(nodes[0])[1]["planned"])
         refusal = c.error("CLUSTER", "MOVE", new, free, stopped_id)
         assert "move it from one of these" in refusal, refusal

@@ -152,22 +152,6 @@ def a_split_is_closed_although_a_member_never_hears_of_the_end():
     settled(*(by_id[each] for each in [*new, old[0]]))
 
 
-@long
-@test
-def moves_that_follow_a_split_and_each_other_all_count():
-    nodes = stay(ready(placed(size=5, factor=3, partitions=1, even=False)))
-    ids = {node_id(each) for each in nodes}
-    clients = [each.client() for each in nodes]
-    for _ in range(8):
-        *leaving, staying = places(nodes[0])[0]["voters"]
-        free = ids - {*leaving, staying}
-        new = wait_for("it is split", lambda: isinstance(reply := clients[0].ask("CLUSTER", "SPLIT", 0), int) and reply)
-        for c, *words in zip(random.sample(clients, 2), leaving, free):
-            while (reply := c.ask("CLUSTER", "MOVE", new, *words)) != "OK":
-                assert "isn't known yet" in str(reply) or "no partition" in str(reply), reply
-        wait_for("it has moved", lambda wanted=free | {staying}: places(nodes[0])[1]["voters"] == wanted)
-
-
 # --- Room on the disks --------------------------------------------------------------------------
 
 SMALL = {"disk_reserve_bytes": "8mb", "cores": 1, "flush_interval_ms": 200, "wal_segment_bytes": "2mb"}

@@ -94,5 +94,23 @@ TEST_CASE("of two busy partitions on one core, the second goes to another one") 
   CHECK((wish->kind == WishKind::kOtherCore && wish->number == 1));
 }
 
+TEST_CASE("idle neighbours are merged, but not while one stays where it was put") {
+  NodeFigures now;
+  now.cores.resize(1);
+  now.max_bytes = 1000;
+  now.partitions = {{0, 0, {0, 8191}, 0, true}, {1, 1, {8192, kSlots - 1}, 0, true}};
+  now.partitions[1].was_moved = true;
+  ShapePolicy policy;
+  for (uint64_t period = 0; period < 2 * ShapePolicy::kIdlePeriods; ++period) {
+    now.at_ms += 10'000;
+    REQUIRE_FALSE(policy.EndPeriod(now).has_value());
+  }
+  now.at_ms += 10'000;
+  now.partitions[1].was_moved = false;
+  const auto wish = policy.EndPeriod(now);
+  REQUIRE(wish.has_value());
+  CHECK((wish->kind == WishKind::kMerge && wish->number == 0));
+}
+
 }  // namespace
 }  // namespace holdfast::cluster
