@@ -54,24 +54,22 @@ void PutRecord(engine::ExecContext& ctx, std::string_view name, std::string_view
   ctx.Put(&key, data::ObjectType::kString, value, expiry);
 }
 
-void PinMoved(engine::ExecContext& ctx, uint32_t id, engine::Expiry expiry) {
-  PutRecord(ctx, cluster::PinKey(id), cluster::PlaceValue(uint64_t{cluster::kPinOfMove}), expiry);
-}
-
-// The planner may know of the heirs already, but its plans give way to a move.
+// The planner may know of the heirs already, but its plans give way to the latest move.
 void BequeathPlan(engine::ExecContext& ctx, const cluster::Plans& plans,
                   const data::Succession& succession) {
-  const uint32_t old =
-      plans.HostOf(succession.ancestors.front().id, succession.ancestors.back().id);
-  const auto plan = plans.of_partitions.find(old);
-  if (plan == plans.of_partitions.end()) return;
+  const auto moved_ms = [&plans](const data::Share& one) { return plans.MovedMs(one.id); };
+  const uint32_t old = std::ranges::max(succession.ancestors, {}, moved_ms).id;
+  if (!plans.of_partitions.contains(old)) return;
   const std::string pin_name = cluster::PinKey(old);
   for (const data::Share& heir : succession.heirs) {
     const engine::Key pin = ctx.FindForWriteIn(0, pin_name);
-    const bool was_moved = pin && plans.WasMoved(old);
-    if (was_moved) PinMoved(ctx, heir.id, ctx.ExpiryOf(pin));
+    const bool was_moved = pin && plans.MovedMs(old) != 0;
+    if (was_moved) {
+      PutRecord(ctx, cluster::PinKey(heir.id), cluster::PlaceValue(plans.MovedMs(old)),
+                ctx.ExpiryOf(pin));
+    }
     if (was_moved || !plans.of_partitions.contains(heir.id)) {
-      PutRecord(ctx, cluster::PlanKey(heir.id), cluster::PlaceValue(plan->second));
+      PutRecord(ctx, cluster::PlanKey(heir.id), cluster::PlaceValue(plans.Lasting(old)));
     }
   }
 }
@@ -116,7 +114,7 @@ void ClusterMerge(engine::SessionContext& ctx) {
   uint32_t number;
   if (!ParsePartitionNumber(ctx, &number)) return;
   AskReshaper(ctx, /*tells_number=*/false, [number](Reshaper& reshaper, Reshaper::Done done) {
-    reshaper.Merge(number, std::move(done));
+    reshaper.Merge(number, /*is_asked=*/true, std::move(done));
   });
 }
 
@@ -160,15 +158,14 @@ void ClusterSetmove(engine::ExecContext& ctx) {
         "ERR every node has every partition, since there are no more nodes than "
         "replication-factor. CLUSTER TRANSFER moves a leader");
   }
-  const auto known = view.plans.of_partitions.find(share->id);
-  if (known == view.plans.of_partitions.end() || known->second.voters.empty()) {
+  cluster::Plan plan = view.plans.Lasting(share->id);
+  if (plan.voters.empty()) {
     return ctx.Error("TRYAGAIN it isn't known yet where the partition lives; nothing has changed");
   }
   const cluster::NodeRecord* const target = view.Find(to);
   if (target == nullptr || !target->present()) {
     return ctx.Error("ERR Unknown node " + cluster::FormatId(to));
   }
-  cluster::Plan plan = known->second;
   if (!cluster::Contains(plan.voters, from) || cluster::Contains(plan.voters, to)) {
     return ctx.Error(
         fmt::format("ERR partition {} lives on {}: move it from one of these to another node",
@@ -178,7 +175,9 @@ void ClusterSetmove(engine::ExecContext& ctx) {
   std::ranges::sort(plan.voters);
   if (plan.leader == from) plan.leader = to;
   PutRecord(ctx, cluster::PlanKey(share->id), cluster::PlaceValue(plan));
-  PinMoved(ctx, share->id, engine::Expiry::At(ctx.now_ms() + static_cast<int64_t>(ms)));
+  PutRecord(ctx, cluster::PinKey(share->id),
+            cluster::PlaceValue(static_cast<uint64_t>(ctx.now_ms())),
+            engine::Expiry::At(ctx.now_ms() + static_cast<int64_t>(ms)));
   ctx.reply.Ok();
 }
 

@@ -45,11 +45,9 @@ std::vector<PlacementNode> NodesToPlan(const View& view, const Circumstances& no
 
 PlacedPartition AsPlanned(const View& view, uint32_t id) {
   PlacedPartition partition{id, view.plans.BytesOf(id) + kEmptyPartitionBytes};
-  if (const auto plan = view.plans.of_partitions.find(id); plan != view.plans.of_partitions.end()) {
-    partition.voters = plan->second.voters;
-    partition.leader = plan->second.leader;
-  }
-  if (partition.voters.empty()) partition.voters = view.RecordOf(id).voters;
+  const Plan plan = view.plans.Lasting(id);
+  partition.voters = plan.voters.empty() ? view.RecordOf(id).voters : plan.voters;
+  partition.leader = plan.leader;
   std::ranges::sort(partition.voters);
   partition.is_pinned = view.plans.pins.contains(id);
   return partition;
@@ -158,9 +156,12 @@ PlaceRecords NextPlans(const View& view, const engine::SlotMap& map, const Circu
     Plan plan;
     if (has_places) plan.voters = std::move(partition.voters);
     if (has_leaders) plan.leader = partition.leader;
-    const auto known = view.plans.of_partitions.find(partition.id);
-    if (plan == (known == view.plans.of_partitions.end() ? Plan() : known->second)) continue;
+    if (plan == view.plans.Lasting(partition.id)) continue;
     records.emplace_back(PlanKey(partition.id), plan == Plan() ? "" : PlaceValue(plan));
+  }
+  // Plans::has_places may go by that of an ancestor, which stays as long as a node is away.
+  for (const auto& [id, plan] : view.plans.of_partitions) {
+    if (!map.Serves(id) && plan.voters.empty() == has_places) records.emplace_back(PlanKey(id), "");
   }
   ForgetReports(view, &records);
   return records;

@@ -56,9 +56,13 @@ Status Plans::Take(std::string_view name, std::string_view value) {
   return is_sound ? Status::Ok() : Status::Corruption("a record of the cluster's plans is damaged");
 }
 
-Plan Plans::Of(uint32_t partition) const {
+Plan Plans::Lasting(uint32_t partition) const {
   const auto it = of_partitions.find(partition);
-  Plan plan = it == of_partitions.end() ? Plan() : it->second;
+  return it == of_partitions.end() ? Plan() : it->second;
+}
+
+Plan Plans::Of(uint32_t partition) const {
+  Plan plan = Lasting(partition);
   if (!IsGathered(partition)) return plan;
   plan.leader = gathering.node;
   if (!plan.voters.empty() && !std::ranges::binary_search(plan.voters, plan.leader)) {
@@ -81,9 +85,9 @@ uint64_t Plans::BytesOf(uint32_t partition) const {
   return it == bytes.end() ? 0 : it->second;
 }
 
-bool Plans::WasMoved(uint32_t partition) const {
+uint64_t Plans::MovedMs(uint32_t partition) const {
   const auto it = pins.find(partition);
-  return it != pins.end() && it->second == kPinOfMove;
+  return it == pins.end() || it->second == kPinOfMerge ? 0 : it->second;
 }
 
 std::pair<std::string, std::string> Plans::IfUnchanged(uint32_t partition) const {

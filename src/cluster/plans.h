@@ -3,7 +3,7 @@
 //
 //   name                value        written by
 //   place/plan/<n>      Plan         the meta group's leader, CLUSTER MOVE, MERGE
-//   place/pin/<n>       a Pin        CLUSTER MOVE, MERGE: it isn't moved for balance; it expires
+//   place/pin/<n>       a number     CLUSTER MOVE, MERGE: it isn't moved for balance; it expires
 //   place/apart         -            the same: leaders are spread even among the same voters
 //   place/new           -            the founder: replication-factor counts without being set
 //   place/node/<id>     NodeReport   that node
@@ -57,8 +57,6 @@ struct Gathering {
   static auto Fields(auto& self) { return std::tie(self.node, self.partitions); }
 };
 
-enum Pin : uint64_t { kPinOfMerge = 1, kPinOfMove = 2 };
-
 struct Plans {
   std::map<uint32_t, Plan> of_partitions;  // the meta group's among them
   bool apart = false;
@@ -76,22 +74,21 @@ struct Plans {
   bool has_places() const {
     return !of_partitions.empty() && !of_partitions.begin()->second.voters.empty();
   }
+  Plan Lasting(uint32_t partition) const;
   // With what is gathered.
   Plan Of(uint32_t partition) const;
   bool IsGathered(uint32_t partition) const;
   bool Borrows(raft::NodeId node, uint32_t partition) const;
   uint64_t BytesOf(uint32_t partition) const;
-  // By CLUSTER MOVE, and the pin still holds.
-  bool WasMoved(uint32_t partition) const;
-  // Of two that are merged, the one on whose nodes that happens.
-  uint32_t HostOf(uint32_t first, uint32_t second) const {
-    return WasMoved(second) && !WasMoved(first) ? second : first;
-  }
+  // When CLUSTER MOVE moved it. 0: not so lately that the pin holds.
+  uint64_t MovedMs(uint32_t partition) const;
   // For CLUSTER SETPLACE, name and value: the partition's plan is still this one.
   std::pair<std::string, std::string> IfUnchanged(uint32_t partition) const;
 };
 
 inline constexpr uint32_t kMostWeight = 100;
+// That of a move is its time.
+inline constexpr uint64_t kPinOfMerge = 1;
 
 inline constexpr std::string_view kIfPrefix = "if:";
 inline constexpr std::string_view kApartKey = "place/apart";

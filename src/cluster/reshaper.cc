@@ -56,6 +56,7 @@ Reshaper::Reshaper(engine::Engine* engine, Cluster* cluster)
       end_(ClusterCommand(*engine, "end")),
       writer_(core_),
       asker_(core_),
+      mover_(core_),
       timer_(&core_->loop()) {
   engine->meta().Listen(this);
   OnReplaced(engine->meta().keyspace());
@@ -177,7 +178,14 @@ bool Reshaper::Advance(Job* job, Shape* next) {
     const bool is_done = std::ranges::count(shape_.partitions, tried.heirs.back()) > 0 ||
                          (change != nullptr && change->succession == tried && change->is_done);
     if (is_done && AreServedHere(engine_->map(), tried)) return end({}, tried.heirs.back().number);
-    if (shape_.dropped == tried.id()) return end(cannot("TRYAGAIN", shape_.why_dropped));
+    if (shape_.dropped == tried.id()) {
+      // A merge may have been planned before the meta group heard that a move had begun.
+      Shape scratch = shape_;
+      const bool is_early =
+          tried.merges() && std::ranges::count(shape_.partitions, tried.ancestors[0]) > 0 &&
+          job->plan(tried.ancestors[0], &scratch).status().code() == Code::kNotFound;
+      if (!is_early) return end(cannot("TRYAGAIN", shape_.why_dropped));
+    }
     if (!is_done && (change == nullptr || change->succession != tried)) job->tried.reset();
   }
   if (NowMs() >= job->until_ms) {
@@ -229,12 +237,15 @@ void Reshaper::MoveToOtherCore(uint32_t number, Done done) {
   Add({"moved", number, plan, std::move(done)});
 }
 
-void Reshaper::Merge(uint32_t number, Done done) {
-  const auto plan = [this](const data::Share& share, Shape* shape) -> Result<uint32_t> {
+void Reshaper::Merge(uint32_t number, bool is_asked, Done done) {
+  const auto plan = [this, is_asked](const data::Share& share, Shape* shape) -> Result<uint32_t> {
     const auto second = std::ranges::find(shape->partitions, share) + 1;
     if (second != shape->partitions.end()) {
       if (shape->PlannedFor(second->id) != nullptr) {
         return Status::NotFound("a split or merge of the next one is under way");
+      }
+      if (!is_asked && WasMoved(second->id)) {
+        return Status::InvalidArgument("the next one has been moved meanwhile");
       }
       RETURN_IF_ERROR(BringTogether(share, *second));
     }
@@ -253,32 +264,42 @@ Status Reshaper::BringTogether(const data::Share& first, const data::Share& seco
         fmt::format("node {} at {} has a copy, and is away: start it, or CLUSTER REMOVENODE it",
                     FormatId(id), node.cluster_address));
   }
-  const std::vector<raft::NodeId> voters = Sorted(view.RecordOf(first.id).voters);
   const Plans& plans = view.plans;
-  const Plan plan = plans.Of(plans.HostOf(first.id, second.id));
-  const bool was_moved = plans.WasMoved(first.id) || plans.WasMoved(second.id);
-  const bool has_same_voters = !voters.empty() &&
-                               voters == Sorted(view.RecordOf(second.id).voters) &&
-                               (!was_moved || plan.voters.empty() || plan.voters == voters);
+  const std::vector<raft::NodeId> voters = Sorted(view.RecordOf(first.id).voters);
+  const auto rests_there = [&](uint32_t id) {
+    const Plan plan = plans.Of(id);
+    return voters == Sorted(view.RecordOf(id).voters) &&
+           (plan.voters.empty() || plan.voters == voters);
+  };
+  const bool has_same_voters = !voters.empty() && rests_there(first.id) && rests_there(second.id);
   if (has_same_voters &&
       Sorted(view.RecordOf(first.id).learners) == Sorted(view.RecordOf(second.id).learners)) {
     return Status::Ok();
   }
-  const bool is_planned = plans.Of(first.id).voters == plans.Of(second.id).voters &&
+  const Plan plan = plans.Lasting(first.id);
+  const bool is_planned = plan.voters == plans.Lasting(second.id).voters &&
                           plans.pins.contains(first.id) && plans.pins.contains(second.id);
   if (!plan.voters.empty() && !is_planned && asker_.pending() == 0) {
-    std::vector<std::string> call = {"CLUSTER", "SETPLACE", "0"};
+    const auto ignore = [](const resp::Reply&) {};
+    std::vector<std::string> call = {"CLUSTER", "SETPLACE", "0", PlanKey(second.id),
+                                     PlaceValue(plan)};
     for (const uint32_t id : {first.id, second.id}) {
       asker_.Call({"CLUSTER", "SETPLACE", PinnedMs(), std::string(kIfPrefix) + PinKey(id), "",
-                   PinKey(id), PlaceValue(uint64_t{kPinOfMerge})},
-                  [](const resp::Reply&) {});
+                   PinKey(id), PlaceValue(kPinOfMerge)},
+                  ignore);
       const auto [condition, seen] = plans.IfUnchanged(id);
-      call.insert(call.end(), {condition, seen, PlanKey(id), PlaceValue(plan)});
+      call.insert(call.end(), {condition, seen});
     }
-    asker_.Call(std::move(call), [](const resp::Reply&) {});
+    asker_.Call(std::move(call), ignore);
   }
-  return Status::NotFound(has_same_voters ? "a node has borrowed a copy of only one of the two"
-                                          : "the two are still on their way to the same nodes");
+  const bool is_borrowed =
+      has_same_voters || plans.IsGathered(first.id) != plans.IsGathered(second.id);
+  return Status::NotFound(is_borrowed ? "a node has borrowed a copy of only one of the two"
+                                      : "the two are still on their way to the same nodes");
+}
+
+bool Reshaper::WasMoved(uint32_t id) const {
+  return cluster_ != nullptr && cluster_->view(*core_).plans.MovedMs(id) != 0;
 }
 
 std::string Reshaper::PinnedMs() const {
@@ -289,10 +310,10 @@ std::string Reshaper::PinnedMs() const {
 // The meta group decides, since only it knows the latest plan and shape.
 void Reshaper::Move(uint32_t number, raft::NodeId from, raft::NodeId to, Done done) {
   if (cluster_ == nullptr) return done(std::string(engine::kNoCluster), 0);
-  if (const std::string_view why = WhyRefuse(asker_.pending()); !why.empty()) {
+  if (const std::string_view why = WhyRefuse(mover_.pending()); !why.empty()) {
     return done(std::string(why), 0);
   }
-  asker_.CallOn(
+  mover_.CallOn(
       engine_->map().meta().id, *set_move_,
       {"CLUSTER", "SETMOVE", std::to_string(number), FormatId(from), FormatId(to), PinnedMs()},
       [number, done = std::move(done)](const resp::Reply& reply) mutable {
@@ -338,9 +359,7 @@ void Reshaper::Decide(NodeFigures figures) {
   figures.nodes = cluster_ == nullptr ? 1 : cluster_->view(*core_).members();
   figures.least_partitions = std::max<size_t>(engine_->map().founded(), figures.nodes);
   figures.max_bytes = core_->config().partition_max_bytes;
-  for (PartitionFigures& one : figures.partitions) {
-    one.was_moved = cluster_ != nullptr && cluster_->view(*core_).plans.WasMoved(one.id);
-  }
+  for (PartitionFigures& one : figures.partitions) one.was_moved = WasMoved(one.id);
   const std::optional<ShapePolicy::Wish> wish = policy_.EndPeriod(figures);
   for (const engine::SlotMap::Row& row : engine_->map().partitions()) {
     row.standing->load = policy_.LoadOf(row.id);
@@ -360,7 +379,7 @@ void Reshaper::Decide(NodeFigures figures) {
   if (wish->kind == kSplit)
     Split(wish->number, wish->slot, std::move(tell));
   else if (wish->kind == kMerge)
-    Merge(wish->number, std::move(tell));
+    Merge(wish->number, /*is_asked=*/false, std::move(tell));
   else
     MoveToOtherCore(wish->number, std::move(tell));
 }

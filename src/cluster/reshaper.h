@@ -45,8 +45,8 @@ class Reshaper final : private engine::CommitListener {
   using Done = absl::AnyInvocable<void(const std::string& error, uint32_t number)>;
   // Without a slot, in the middle.
   void Split(uint32_t number, std::optional<uint16_t> slot, Done done);
-  // With the one behind it.
-  void Merge(uint32_t number, Done done);
+  // With the one behind it. Only a client may undo a CLUSTER MOVE of that one: `is_asked`.
+  void Merge(uint32_t number, bool is_asked, Done done);
   void MoveToOtherCore(uint32_t number, Done done);
   // Done when it is planned.
   void Move(uint32_t number, raft::NodeId from, raft::NodeId to, Done done);
@@ -94,6 +94,7 @@ class Reshaper final : private engine::CommitListener {
   // False: it is over, and answered.
   bool Advance(Job* job, Shape* next);
   Status BringTogether(const data::Share& first, const data::Share& second);
+  bool WasMoved(uint32_t id) const;
   std::string PinnedMs() const;
   // The first one that belongs to the cluster and can't be reached; kNoNode: there is none.
   raft::NodeId FindAbsent() const;
@@ -122,6 +123,7 @@ class Reshaper final : private engine::CommitListener {
   // One for each thing that may have to wait.
   engine::InternalClient writer_;
   engine::InternalClient asker_;
+  engine::InternalClient mover_;
   Shape shape_;           // the meta group's
   uint64_t written_ = 0;  // its version, as far as this node has written it
   std::list<Job> jobs_;

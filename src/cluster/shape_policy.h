@@ -25,7 +25,7 @@ struct PartitionFigures {
   // With this slot and those behind it, a new partition would get a good part of the bytes. 0:
   // there is none, since a few keys or slots have nearly all; or it wasn't looked for.
   uint16_t halving_slot = 0;
-  bool was_moved = false;  // see Plans::WasMoved
+  bool was_moved = false;  // see Plans::MovedMs
 };
 
 // Ever.

@@ -4,6 +4,7 @@
 # also under: asan
 
 import random
+import time
 
 from harness import Server, equal, long, main, test, wait_for
 from nodes import node_id, others, paused, raft
@@ -96,17 +97,44 @@ def heirs_stay_where_their_ancestor_was_put():
 
 
 @long
-@test
-def a_merge_goes_to_the_one_that_was_moved():
+@test(120)
+def a_merge_behind_a_move_ends_on_the_nodes_of_the_first():
     nodes, ids = five()
     with nodes[0].client() as c:
-        new = c("CLUSTER", "SPLIT", 0)
-        moves, wanted = two_moves(nodes[0], ids)
-        for *_, old_node, new_node in moves:
-            equal(c("CLUSTER", "MOVE", new, old_node, new_node), "OK")
+        for turn in range(6):
+            number = (0, c("CLUSTER", "SPLIT", 0))[turn % 2]
+            before = places(nodes[0])[0]["voters"]
+            moves, after = two_moves(nodes[0], ids)
+            for *_, old_node, new_node in moves:
+                equal(c("CLUSTER", "MOVE", number, old_node, new_node), "OK")
+            time.sleep(turn * 0.01)  # the move may have begun, or not
+            equal(c("CLUSTER", "MERGE", 0), "OK")
+            settled(*nodes)
+            arrive(nodes[0], after if number == 0 else before)
+
+
+@long
+@test
+def a_node_that_has_gathered_them_takes_nobodys_place_in_a_merge():
+    nodes = stay(ready(placed(size=5, factor=2, partitions=3, even=False, rebalance_period=700)))
+    ids = {node_id(each) for each in nodes}
+    with nodes[0].client(timeout=60) as c:
+
+        def planned(partition: int) -> set[str]:
+            return places(nodes[0])[partition]["planned"]
+
+        c("EVAL", "return redis.call('DBSIZE')", 3, "a", "b", "c")
+        gatherer = places(nodes[0])[0]["leader"]
+        for partition in (0, 2):
+            c.ask("CLUSTER", "MOVE", partition, gatherer, min(ids - planned(partition)))  # if it has a place there
+        old, staying = planned(0) - {gatherer}
+        new = min(ids - planned(0))
+        equal(c("CLUSTER", "MOVE", 0, old, new), "OK")
+        # As the fuller one it would have to go if the plan had three.
+        c.ask("CLUSTER", "MOVE", 2, min(planned(2) - {gatherer}), new)
         equal(c("CLUSTER", "MERGE", 0), "OK")
     settled(*nodes)
-    arrive(nodes[0], wanted)
+    arrive(nodes[0], {staying, new})
 
 
 @long

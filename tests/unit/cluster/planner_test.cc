@@ -69,6 +69,16 @@ TEST_CASE(
   CHECK(!planned.view.plans.reports.contains(1));
 }
 
+TEST_CASE("the plan of an ancestor doesn't say whether partitions have places") {
+  Planned planned;
+  planned.view.plans.of_partitions[7] = {{1, 2, 3}};
+  REQUIRE(NextPlans(planned.view, planned.map, planned.now).size() == 1);
+  CHECK((planned.Settle() && !planned.view.plans.has_places()));
+  planned.Add(4);
+  planned.view.plans.of_partitions[7] = {{}, 1};
+  CHECK((planned.Settle() && !planned.view.plans.of_partitions.contains(7)));
+}
+
 TEST_CASE("seven nodes vote in the meta group") {
   Planned planned;
   for (raft::NodeId id = 4; id <= 9; ++id) planned.Add(id);
