@@ -104,7 +104,8 @@ def while_leaders_die() -> None:
     workers, rounds = 4, 40
     log = ChangeLog("log", client=client)
     seen = []
-    reader = threading.Thread(target=lambda: seen.extend(log.read(log.last_id(), wait_s=10)), daemon=True)
+    last = log.last_id()
+    reader = threading.Thread(target=lambda: seen.extend(log.read(last, wait_s=10)), daemon=True)
     reader.start()
     counting = [Counting(rounds) for _ in range(workers)]
     for number in range(60):
