@@ -102,8 +102,8 @@ def a_merge_behind_a_move_ends_on_the_nodes_of_the_first():
     nodes, ids = five()
     with nodes[0].client() as c:
         for turn in range(6):
-            number = (0, c("CLUSTER", "SPLIT", 0))[turn % 2]
             before = places(nodes[0])[0]["voters"]
+            number = (0, c("CLUSTER", "SPLIT", 0))[turn % 2]
             moves, after = two_moves(nodes[0], ids)
             for *_, old_node, new_node in moves:
                 equal(c("CLUSTER", "MOVE", number, old_node, new_node), "OK")
