@@ -271,12 +271,12 @@ sim: $(O)/sim
 sim-soak: $(O)/sim
 	$(O)/sim --groups --no-mutants --jobs 2 --seed $$(date +%s) --seconds $(or $(SECONDS),3600) $(ARGS)
 
-# What CI runs, in twenty minutes. The last line of the output is `N passed, N failed`.
+# What CI runs. The last line of the output is `N passed, N failed`.
 test:
 	@deps/install.sh test
 	@utils/test-all
 
-# The rest, with new seeds, in ninety: before a change of threads, memory, formats or raft lands.
+# The rest, with new seeds, in several hours: before a change of threads, memory, formats or raft lands.
 test-long:
 	@deps/install.sh test
 	@utils/test-all --long

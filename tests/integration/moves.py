@@ -4,6 +4,7 @@
 # also under: asan
 
 import random
+import select
 import time
 
 from harness import Server, equal, long, main, test, wait_for
@@ -147,7 +148,8 @@ def too_many_that_wait_are_told_so():
     with paused(others(nodes, follower)[0]), paused(others(nodes, follower)[1]):
         for c in clients:
             c.send("CLUSTER", "MOVE", 0, ids[0], ids[0])
-        refusal = follower.client().error("CLUSTER", "MOVE", 0, ids[0], ids[0])
+        refused = wait_for("one is answered", lambda: next((c for c in clients if select.select([c.socket], [], [], 0)[0]), None))
+        refusal = str(refused.read())
     assert "too many splits, merges or moves wait" in refusal, refusal
 
 
