@@ -2,10 +2,13 @@
 
 Every step's output goes to build/test-logs; that of a failing step is also printed. A step that may be
 disturbed by what else the machine does is run once more, alone, when it fails: if it passes then, it
-counts as passed, and the sum calls it UNSTEADY.
+counts as passed, and the sum calls it UNSTEADY. Groups run one after the other, except those that only
+compute: they get the processor time that the others leave while they wait.
 """
 
 import concurrent.futures
+import contextlib
+import functools
 import os
 import re
 import signal
@@ -13,6 +16,7 @@ import subprocess
 import sys
 import threading
 import time
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -22,6 +26,7 @@ JOBS = os.cpu_count() or 1
 PRINTED_LINES = 400  # of a failing step; the log has everything
 PRINTED_FAILURES = 5
 LONGEST_STEPS = 8  # that the end names with their seconds
+LOWEST_PRIORITY = 19
 
 # What the step's last matching line says.
 COUNTS = [
@@ -57,8 +62,8 @@ class Group:
     jobs: int = 1  # steps at a time
     # Without it the steps of the group have nothing to run.
     prerequisite: Step | None = None
-    # When one of its steps fails, no later group is run.
-    decides: bool = False
+    # Nothing in it depends on time: it runs beside the later groups, at the lowest priority.
+    background: bool = False
 
 
 @dataclass
@@ -75,6 +80,8 @@ class Runner:
         self.unsteady: list[str] = []
         self.digest: list[str] = []  # what failed, in few lines
         self.lock = threading.Lock()
+        self.builds: dict[str, threading.Lock] = {}  # held while the prerequisite of this name runs
+        self.stopped = False
         self.processes: set[subprocess.Popen] = set()
         self.began = time.monotonic()
 
@@ -87,33 +94,46 @@ class Runner:
         return sum(outcome.failed for outcome in self.outcomes.values())
 
     def run_groups(self, groups: list[Group]) -> None:
-        for at, group in enumerate(groups):
-            if not self.run_group(group) and group.decides and groups[at + 1 :]:
-                left = ", ".join(later.name for later in groups[at + 1 :])
-                self.say(f"stopped  {group.name} failed; not run: {left}")
-                return
+        with self.pool(1) as background:
+            begun = []
+            for group in groups:
+                if group.background:
+                    begun.append(background.submit(self.run_group, group))
+                else:
+                    self.run_group(group)
+            for each in begun:
+                each.result()
 
-    def run_group(self, group: Group) -> bool:
-        """Whether all of it passed."""
+    @contextlib.contextmanager
+    def pool(self, jobs: int) -> Iterator[concurrent.futures.Executor]:
+        """Its end waits for the threads, so an interrupt ends their steps first."""
+        with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
+            try:
+                yield pool
+            except KeyboardInterrupt:
+                self.stop()
+                raise
+
+    def run_group(self, group: Group) -> None:
         if not group.steps:
             # Tests that were lost must not look like tests that passed.
             self.outcomes[group.name] = Outcome(0, 1, 0)
             self.say(f"FAILED   {group.name}: there is nothing to run")
-            return False
-        if group.prerequisite and not self.run_once(group.prerequisite):
+            return
+        if group.prerequisite and not self.run_once(group.prerequisite, group.background):
             self.outcomes[group.name] = Outcome(0, len(group.steps), 0)
             self.say(f"FAILED   {group.name}: not built, so {len(group.steps)} steps can't run")
-            return False
-        with concurrent.futures.ThreadPoolExecutor(min(group.jobs, self.jobs)) as pool:
-            results = list(pool.map(self.run, group.steps))
+            return
+        with self.pool(min(group.jobs, self.jobs)) as pool:
+            results = list(pool.map(functools.partial(self.run, background=group.background), group.steps))
         again = [step for step, ok in zip(group.steps, results) if not ok and step.once_more]
         for step in again:
             self.run_again(step)
-        return all(self.outcomes[step.name].failed == 0 for step in group.steps)
 
-    def run_once(self, step: Step) -> bool:
+    def run_once(self, step: Step, background: bool) -> bool:
         """Several groups may share a build."""
-        return self.outcomes[step.name].failed == 0 if step.name in self.outcomes else self.run(step)
+        with self.builds.setdefault(step.name, threading.Lock()):
+            return self.outcomes[step.name].failed == 0 if step.name in self.outcomes else self.run(step, background)
 
     def run_again(self, step: Step) -> None:
         first = LOGS / f"{step.name}.log"
@@ -125,11 +145,13 @@ class Runner:
         minutes, seconds = divmod(int(time.monotonic() - self.began), 60)
         print(f"{minutes:3}:{seconds:02}  {text}", flush=True)
 
-    def run(self, step: Step) -> bool:
+    def run(self, step: Step, background: bool = False) -> bool:
+        if self.stopped:
+            return False
         log = LOGS / f"{step.name}.log"
         started = time.monotonic()
         self.say(f"run      {step.name}")
-        code = self.execute(step, log)
+        code = self.execute(step, log, background)
         seconds = time.monotonic() - started
         lines = log.read_text(errors="replace").splitlines()
         passed, failed = count(lines, code)
@@ -161,7 +183,7 @@ class Runner:
             print(f"        | {line}")
         sys.stdout.flush()
 
-    def execute(self, step: Step, log: Path) -> int:
+    def execute(self, step: Step, log: Path, background: bool) -> int:
         """Runs the step in a process group of its own, which ends with it."""
         environment = {**os.environ, **SANITIZER_OPTIONS, **step.environment}
         # What this make was called with must not reach the builds.
@@ -170,7 +192,7 @@ class Runner:
         with log.open("w") as out:
             try:
                 process = subprocess.Popen(
-                    step.command,
+                    ["nice", "-n", str(LOWEST_PRIORITY), *step.command] if background else step.command,
                     cwd=ROOT,
                     env=environment,
                     stdin=subprocess.DEVNULL,
@@ -182,6 +204,10 @@ class Runner:
                 print(f"can't be run: {error}", file=out)
                 return 127
             self.processes.add(process)
+            if background:
+                # Where Linux divides time among sessions first, `nice` counts only within one: see sched(7).
+                with contextlib.suppress(OSError):
+                    Path(f"/proc/{process.pid}/autogroup").write_text(str(LOWEST_PRIORITY))
             try:
                 code = process.wait(step.timeout_s)
             except subprocess.TimeoutExpired:
@@ -194,6 +220,7 @@ class Runner:
             return code
 
     def stop(self) -> None:
+        self.stopped = True
         for process in list(self.processes):
             end_group(process)
 
