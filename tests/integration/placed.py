@@ -22,17 +22,19 @@ def copies(server: Server) -> set[int]:
         return {p for p in range(int(c.config("partitions"))) if "role=none" not in lines[f"partition_{p}"]}
 
 
-def rests(nodes: list[Server], factor: int, counts: list[int] | None = None) -> bool:
-    """Whether nothing moves, and each node has just what it should, as all see it."""
+def rests(nodes: list[Server], factor: int, counts: list[int] | None = None, leaders=True) -> bool:
+    """Whether nothing moves, and each node has just what it should, as all see it. Without `leaders` these may be changing."""
     ids = [node_id(each) for each in nodes]
     rows = places(nodes[0])
-    if not all(row["voters"] == row["planned"] <= set(ids) and len(row["voters"]) == factor and row["leader"] and not row["learners"] for row in rows):
+    if not all(row["voters"] == row["planned"] <= set(ids) and len(row["voters"]) == factor and not row["learners"] for row in rows):
+        return False
+    if leaders and not all(row["leader"] for row in rows):
         return False
     held = [{row["id"] for row in rows if each in row["voters"]} for each in ids]
     if counts is not None and sorted(map(len, held)) != sorted(counts):
         return False
-    told = [(row["voters"], row["leader"]) for row in rows]
-    return all(copies(each) == own and [(row["voters"], row["leader"]) for row in places(each)] == told for each, own in zip(nodes, held))
+    told = [(row["voters"], leaders and row["leader"]) for row in rows]
+    return all(copies(each) == own and [(row["voters"], leaders and row["leader"]) for row in places(each)] == told for each, own in zip(nodes, held))
 
 
 def shares(size: int, factor: int, partitions: int) -> list[int]:

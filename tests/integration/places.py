@@ -56,7 +56,7 @@ def every_node_serves_every_command():
     equal(whole(clients[1]), whole(alone))
     whole_partitions(nodes[2])
     equal([c("CLUSTER", "READY") for c in clients], ["OK"] * 4)
-    assert far(nodes) > 0 and rests(nodes, 2), "nothing was copied for that"
+    assert far(nodes) > 0 and rests(nodes, 2, leaders=False), "nothing was copied for that"
 
 
 @test
@@ -292,7 +292,7 @@ def a_history_is_read_from_a_borrowed_copy():
         equal(c("HISTORY", "KEEP", prefix, HOUR), "OK")
         for i in range(3):
             writer("SET", f"{prefix}k", i)
-        assert "not kept" in c.error("CHANGES", "none:", "AFTER", 0) and rests(nodes, 2)
+        assert "not kept" in c.error("CHANGES", "none:", "AFTER", 0) and rests(nodes, 2, leaders=False)
         equal(answer(c, "GETREV", f"{prefix}k", "REV", 2)[0], b"1")
         equal(c("FEED", "START", "f", prefix, "AFTER", 3), "OK")
         time.sleep(4)  # longer than a copy that nobody needs stays
@@ -353,7 +353,7 @@ def backups_and_snapshot_files_have_everything():
         c("MSET", *(word for key in KEYS for word in (key, random.randbytes(1_200_000))))
     expected = filled(nodes)
     backup = take(nodes[1])
-    assert rests(nodes, 2), "nothing was borrowed for that"
+    assert rests(nodes, 2, leaders=False), "nothing was borrowed for that"
     equal(content(Server(restore(backup)[0]).client()), expected)
     code, text = run("--backup", f"127.0.0.1:{nodes[1].port}", temp_dir() / "more", "--since", backup)
     assert code != 0 and "log-archive-dir" in text, text
