@@ -92,9 +92,8 @@ Cluster::Cluster(engine::Engine* engine, const engine::Config& config, const net
     replica::TransportOptions options;
     options.link.max_frame_bytes = kMaxFrameBytes;
     options.link.busy_ms = static_cast<uint64_t>(config.loop_stall_limit_ms);
-    options.link.lives = [this, silence_ms = options.link.silence_ms](const replica::Hello& peer) {
-      return signs_.Lives(peer.node_id, peer.run(), SystemClock()->MonotonicMs(),
-                          static_cast<int64_t>(silence_ms));
+    options.link.lives = [this](const replica::Hello& peer, int64_t ms) {
+      return signs_.Lives(peer.node_id, peer.run(), SystemClock()->MonotonicMs(), ms);
     };
     core->OpenTransport(std::move(credentials), std::move(options));
     // At once: what the new leader does first may take long.

@@ -313,6 +313,11 @@ bool Forwarding::TakesDoubt(uint64_t link) const {
   return links_ != nullptr && links_->ProtocolOf(link) >= replica::kProtocolWithDoubt;
 }
 
+bool Forwarding::PeerLives(uint64_t link) const {
+  const int64_t ms = std::max(Router::kAbandonMs, 2 * core_->config().heartbeat_interval_ms);
+  return links_ != nullptr && links_->PeerLives(link, ms);
+}
+
 uint64_t Forwarding::AuthorNode() const { return core_->engine().author_node(); }
 
 size_t Forwarding::MaxItemBytes() const { return links_ == nullptr ? 0 : links_->max_item_bytes(); }

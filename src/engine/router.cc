@@ -174,6 +174,13 @@ void Router::WatchFormerLeader(Lane* lane, raft::NodeId leader) {
   }
 }
 
+// After a transfer, a split or a merge it may be at work on a request, such as a script that came
+// to keys of other partitions. Those that are held meanwhile keep half of their time.
+bool Router::MayStillAnswer(const Lane& lane, int64_t now_ms) const {
+  const int64_t waited_ms = now_ms - lane.abandon_at_ms + kAbandonMs;
+  return waited_ms < host_->RetryTimeoutMs() / 2 && host_->PeerLives(lane.link);
+}
+
 void Router::Pump(uint32_t partition) {
   Lane& lane = lanes_.at(partition);
   // Requests can't overtake each other: all that are outstanding are at one place, this node or
@@ -477,7 +484,7 @@ int64_t Router::Tick() {
   for (auto& [p, lane] : lanes_) {
     if (!lane.busy) continue;
     const bool led_there = !host_->Leads(p) && host_->LeaderOf(p) == lane.node;
-    if (lane.abandon_at_ms != 0 && lane.abandon_at_ms <= now_ms) {
+    if (lane.abandon_at_ms != 0 && lane.abandon_at_ms <= now_ms && !MayStillAnswer(lane, now_ms)) {
       lane.abandon_at_ms = 0;
       if (!led_there) LoseAll(p);  // else it is the leader again
     }

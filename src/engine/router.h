@@ -107,6 +107,8 @@ class RouterHost {
                     uint64_t client) = 0;
   // Whether the node at the other end can tell if a vanished leader has served a request.
   virtual bool TakesDoubt(uint64_t link) const = 0;
+  // Whether the node at the other end still shows signs of life.
+  virtual bool PeerLives(uint64_t link) const = 0;
   // This node as author of changes; see MarkOf.
   virtual uint64_t AuthorNode() const = 0;
   // Larger items can't be sent.
@@ -142,7 +144,7 @@ class Router {
   static constexpr int64_t kRetryMs = 10;
   // How long a node isn't asked whose link has gone down, unless a link comes up.
   static constexpr int64_t kLostLinkMs = 50;
-  // How long the answers of a node that doesn't lead any more are waited for.
+  // How long the answers of a node that doesn't lead any more are waited for, unless it lives.
   static constexpr int64_t kAbandonMs = 250;
   // A blocking request that a leader has had for longer only waits there.
   static constexpr int64_t kOnlyWaitsMs = 250;
@@ -255,7 +257,7 @@ class Router {
     raft::NodeId refused_by = raft::kNoNode;
     int64_t retry_at_ms = 0;    // not before that, unless another node leads
     bool link_lost = false;     // that is because its link went down: a new one ends the pause
-    int64_t abandon_at_ms = 0;  // when what was sent is given up; 0: it is waited for
+    int64_t abandon_at_ms = 0;  // from then on what was sent may be given up; 0: it is waited for
   };
 
   // A lane is made when it gets its first request.
@@ -292,6 +294,7 @@ class Router {
   void AnswerOverdue(uint32_t partition, int64_t now_ms);
   // Limits how long the answers of a node that leads no more are waited for.
   void WatchFormerLeader(Lane* lane, raft::NodeId leader);
+  bool MayStillAnswer(const Lane& lane, int64_t now_ms) const;
   Routed* FindSent(uint32_t partition, const ReplyAddress& reply);
   // Takes a held request out; nullptr when there is none.
   std::unique_ptr<Routed> TakeHeld(uint32_t partition, const ReplyAddress& reply);

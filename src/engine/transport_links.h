@@ -34,6 +34,10 @@ class TransportLinks final : public PeerLinks {
     const replica::PeerLink* found = transport_->FindLink(link);
     return found == nullptr ? 0 : found->protocol();
   }
+  bool PeerLives(uint64_t link, int64_t ms) const override {
+    const replica::PeerLink* found = transport_->FindLink(link);
+    return found != nullptr && found->PeerLives(ms);
+  }
   size_t max_item_bytes() const override { return max_item_bytes_; }
 
  private:

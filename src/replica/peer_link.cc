@@ -382,7 +382,9 @@ size_t PeerLink::pending_bytes() const {
 // ---- Life and death
 
 bool PeerLink::PeerIsBusy() const {
-  if (silent_ms_ >= options_->busy_ms || !options_->lives || !options_->lives(peer_)) return false;
+  if (silent_ms_ >= options_->busy_ms || !PeerLives(static_cast<int64_t>(options_->silence_ms))) {
+    return false;
+  }
   // A peer that reads nothing is asked for room less and less often: the last pause may have been
   // as long as everything before it.
   const auto most_ms = static_cast<int64_t>(std::max(options_->silence_ms, silent_ms_ * 3 / 4));

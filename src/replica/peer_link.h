@@ -70,9 +70,10 @@ struct PeerLinkOptions {
   // A link that has received nothing for so long goes down. As counted by calls to Tick, so a
   // process that was stopped for a while doesn't blame its peers (P19).
   uint64_t silence_ms = 2000;
-  // Whether a process shows signs of life by other means (signs.h). Then it may be busy, and the
-  // link stays up for `busy_ms`, as long as the other system acknowledges what it gets. Empty: no.
-  std::function<bool(const Hello& peer)> lives;
+  // Whether a process has shown signs of life by other means (signs.h) in the last `ms`. Then it
+  // may be busy, and the link stays up for `busy_ms`, as long as the other system acknowledges what
+  // it gets. Empty: no.
+  std::function<bool(const Hello& peer, int64_t ms)> lives;
   uint64_t busy_ms = 0;
   // Gives the clock that frames carry (HybridLogicalClock::last); empty: 0.
   std::function<uint64_t()> clock;
@@ -143,6 +144,8 @@ class PeerLink {
   // Bytes that wait: for Flush, or for the peer to read.
   size_t pending_bytes() const;
 
+  // See PeerLinkOptions::lives.
+  bool PeerLives(int64_t ms) const { return options_->lives && options_->lives(peer_, ms); }
   // Keeps the link alive, and finds out when the peer isn't. Call it every `ms` milliseconds.
   void Tick(uint64_t ms);
   // Takes the link down; OnDown(why) follows in a later turn.

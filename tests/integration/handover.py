@@ -12,8 +12,9 @@ import threading
 import time
 
 from harness import Server, equal, main, scaled, test, wait_for
-from nodes import cluster, leader_of, node_id, others
+from nodes import cluster, leader_of, node_id, others, spread_leaders
 from resp import Client, Closed
+from slots import key_of
 
 
 class Caller:
@@ -118,6 +119,24 @@ def functions_go_to_the_next_leader():
     for thread in threads:
         thread.join(60)
     equal(faults, [])
+
+
+@test
+def a_former_leader_may_answer_late():
+    """It has a script that came to a key of another partition, and waits for a script there."""
+    nodes = cluster(partitions=2, cores=2, rebalance="no", cluster_retry_timeout=20_000)
+    spread_leaders(nodes)
+    first, second = key_of(0, 2), key_of(1, 2)
+    with nodes[1].client() as spinner, nodes[1].client() as admin, nodes[2].client() as c:
+        spinner.send("EVAL", "while true do end", 1, second)
+        assert spinner.is_silent(0.2)
+        c.send("EVAL", "redis.call('incr', KEYS[1]) return redis.call('incr', ARGV[1])", 1, first, second)
+        assert c.is_silent(0.2)
+        wait_for("it is taken", lambda: admin.ask("CLUSTER", "TRANSFER", 0, node_id(nodes[2])) == "OK")
+        assert c.is_silent(1), c.read()
+        equal(admin("SCRIPT", "KILL"), "OK")
+        equal(c.read(), 1)
+        equal(c("MGET", first, second), [b"1", b"1"])
 
 
 @test

@@ -267,6 +267,7 @@ class RouterModel final : public RouterHost {
   }
   size_t MaxItemBytes() const override { return 1000; }
   bool TakesDoubt(uint64_t) const override { return takes_doubt; }
+  bool PeerLives(uint64_t) const override { return peers_live; }
   uint64_t AuthorNode() const override { return 7; }
   void RunHere(std::unique_ptr<Routed> routed) override { to_core.push_back(std::move(routed)); }
   void Fence(uint32_t) override { to_core.push_back(nullptr); }
@@ -299,6 +300,7 @@ class RouterModel final : public RouterHost {
   int64_t last_waited_ms = 0;
   bool last_in_doubt = false;
   bool takes_doubt = true;
+  bool peers_live = false;
   std::vector<std::string> executed;           // with effect, in this order
   std::map<std::string, std::string> answers;  // by name
 

@@ -179,6 +179,34 @@ TEST_CASE("a former leader that says nothing is not waited for") {
   CHECK(model.answers.size() == 3);
 }
 
+TEST_CASE("a former leader that lives has half of the retry timeout to answer") {
+  Led led;
+  RouterModel& model = led.model;
+  model.peers_live = true;
+  model.Submit("w1");
+  model.DeliverOut(led.link);
+  model.Commit(2);
+  model.Connect(3);
+  model.Lead(3);
+  model.Hint(3);
+  model.Submit("w2");
+  model.Advance(model.retry_timeout_ms / 2 - 2 * Router::kRetryMs);
+  CHECK(model.answers.empty());
+  bool is_lost = true;
+  SUBCASE("it answers") { is_lost = false; }
+  SUBCASE("it doesn't") { model.Advance(2 * Router::kRetryMs); }
+  SUBCASE("it falls silent") {
+    model.peers_live = false;
+    model.Advance(Router::kRetryMs);
+  }
+  model.Settle();
+  model.Commit(3);
+  model.Settle();
+  CHECK(model.answers.size() == 2);
+  CHECK((model.AnswerOf("w1") == kInDoubt) == is_lost);
+  CHECK(model.executed == Names{"w1", "w2"});
+}
+
 TEST_CASE("leadership comes here when nothing is outstanding elsewhere, and goes with a fence") {
   Led led;
   RouterModel& model = led.model;
