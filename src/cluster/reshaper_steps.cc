@@ -158,7 +158,10 @@ std::string Reshaper::TryToEnd(const data::Succession& succession) {
     ancestors[i]->Hold(std::move(admission), {origin.place, std::move(again), {}, true});
   }
   if (why.empty()) {
-    for (engine::Partition* const one : ancestors) one->holds().Calm(kCalmForEndMs);
+    for (engine::Partition* const one : ancestors) {
+      one->runs().line().NoteCame(origin);
+      one->holds().Calm(kCalmForEndMs);
+    }
     why = engine::Partition::WhyNotEnd(ancestors, succession.id());
   }
   if (why.empty()) {

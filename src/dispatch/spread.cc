@@ -542,6 +542,11 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     for (Partition* const partition : partitions) {
       Admission admission = partition->Admit(origin, requests, /*passes_script=*/false);
       if (admission.waits()) {
+        if (partition->runs().line().kept_until_ns() != 0) {
+          for (Partition* const other : partitions) {
+            if (other != partition) other->runs().line().GiveWay(origin);
+          }
+        }
         Wait(client);
         HoldAt(partition, std::move(admission));
         return false;
@@ -552,7 +557,10 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
         return false;
       }
     }
-    for (Partition* const partition : partitions) partition->holds().NoteNearRuns();
+    for (Partition* const partition : partitions) {
+      partition->holds().NoteNearRuns();
+      partition->runs().line().NoteCame(origin);
+    }
     deadline_ms_ = 0;
     Caller caller = request_.of_peer.has_value() ? request_.of_peer->caller : CallerOf(*client);
     if (request_.may_block() && std::exchange(request_.may_be_done, false) &&

@@ -34,6 +34,15 @@ void HeldLine::KeepFor(std::string origin, int64_t until_ns) {
   kept_until_ns_ = until_ns;
 }
 
+void HeldLine::GiveWay(const Origin& origin) {
+  if (kept_until_ns_ != 0 && IsKeptFor(origin)) EndTurn();
+}
+
+void HeldLine::NoteCame(const Origin& origin) {
+  called_.erase({origin.place.core, origin.place.client});
+  GiveWay(origin);
+}
+
 void HeldLine::Serve(const Clock& clock, absl::FunctionRef<Fiber()> fiber) {
   if (fiber() == Fiber::kFree && std::exchange(script_wants_, false)) {
     for_script_ns_ = NextTurnNs(for_script_ns_);
@@ -54,14 +63,13 @@ void HeldLine::Serve(const Clock& clock, absl::FunctionRef<Fiber()> fiber) {
       held_.push_back(std::move(request));
       continue;
     }
-    std::string name = comes_later ? Origin{request.place, {}}.Name() : std::string();
     request.task();
     if (!comes_later) continue;
-    Call& call = called_[name];
+    Call& call = called_[{request.place.core, request.place.client}];
     const bool was_late = call.at_ns != 0;
     call = {now_ns, was_late ? NextTurnNs(call.kept_ns) : 0};
     if (was_late && fiber() == Fiber::kFree) {
-      KeepFor(std::move(name), clock.MonotonicNs() + call.kept_ns);
+      KeepFor(Origin{request.place, {}}.Name(), clock.MonotonicNs() + call.kept_ns);
     }
   }
 }

@@ -50,6 +50,10 @@ class HeldLine {
     return origin.is_spread && expected_ == origin.Name();
   }
   void EndTurn() { kept_until_ns_ = 0; }
+  // The request waits for a partition that is kept for another one, which may want this one next.
+  void GiveWay(const Origin& origin);
+  // The request has got all its partitions: its client's next one has not come late yet.
+  void NoteCame(const Origin& origin);
   // A request over several partitions has got this one.
   void EndScriptTurn() { kept_until_ns_ = for_script_ns_ = 0; }
 
@@ -59,13 +63,13 @@ class HeldLine {
   std::vector<HeldRequest> held_;
   absl::flat_hash_set<std::string> origins_;  // of those that are held
 
-  // Requests that were called, by their origins: when, and for how long the partition was kept free
-  // for them then. One that is called again has come too late, and gets more time.
+  // Requests that were called, by core and client: when, and for how long the partition was kept
+  // free for them then. One that is called again has come too late, and gets more time.
   struct Call {
     int64_t at_ns = 0;
     int64_t kept_ns = 0;
   };
-  absl::flat_hash_map<std::string, Call> called_;
+  absl::flat_hash_map<std::pair<uint32_t, uint64_t>, Call> called_;
   bool script_wants_ = false;
   int64_t for_script_ns_ = 0;  // the same for scripts of other partitions
   std::string expected_;       // the origin of the one that it is kept for; empty: for that script

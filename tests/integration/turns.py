@@ -87,6 +87,29 @@ def the_turn_of_a_wait_that_is_over_lets_no_later_request_pass():
         equal(c("GET", B), b"second")
 
 
+@test
+def a_turn_doesnt_grow_with_a_clients_earlier_waits():
+    server = patient_server()
+    with server.client() as c, server.client() as waiter, server.client() as script:
+        for _ in range(8):  # a turn that doubled each time would last a second now
+            end = held_by_a_script(server, B)
+            waiter.send("MSET", A, "x", B, "x")
+            assert waiter.is_silent(0.02)
+            end()
+            equal(waiter.read(), "OK")
+        script.send("EVAL", "for i = 1, 4e7 do end", 1, B)
+        assert script.is_silent(0.02)
+        waiter.send("MSET", A, "y", B, "y")
+        assert waiter.is_silent(0.02)
+        end = held_by_a_script(server, A)
+        script.read()
+        began = time.monotonic()
+        c("GET", B)
+        assert time.monotonic() - began < 0.7, "B was kept for a request that waits for A"
+        end()
+        equal(waiter.read(), "OK")
+
+
 def while_its_leader_steps_down(held: list[tuple], later: list[tuple]) -> tuple[list, bytes | None]:
     """The replies, and what A is in the end. A script holds the first requests, so that they go by the router."""
     nodes = cluster(3, partitions=2, cores=1, busy_reply_threshold=60_000, cluster_retry_timeout=8000)

@@ -83,6 +83,26 @@ TEST_CASE("a partition is kept free for a request that came too late, longer eac
   CHECK(last_ns > 0);
 }
 
+TEST_CASE("a request gives up its own turn only, and one that came leaves nothing to the next") {
+  Line held;
+  const Origin own{{0, 1, 0}, {}, /*is_spread=*/true};
+  const auto call = [&held] {
+    held.Add("wide", 1);
+    held.Serve();
+    return held.line.kept_until_ns();
+  };
+  CHECK(call() == 0);
+  const int64_t first_ns = call();
+  held.line.GiveWay({{0, 2, 0}, {}, /*is_spread=*/true});
+  CHECK(held.line.kept_until_ns() != 0);
+  held.line.GiveWay(own);
+  CHECK(held.line.kept_until_ns() == 0);
+  CHECK(call() > first_ns);
+  held.line.NoteCame(own);
+  CHECK(held.line.kept_until_ns() == 0);
+  CHECK(call() == 0);
+}
+
 TEST_CASE("a script of another partition goes before all that is held") {
   Line held;
   held.Add("a", 1);
