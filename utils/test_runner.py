@@ -1,9 +1,9 @@
 """Runs groups of steps, counts their tests and says what failed. What the steps are: utils/test-all.
 
 Every step's output goes to build/test-logs; that of a failing step is also printed. A step that may be
-disturbed by what else the machine does is run once more, alone, when it fails: if it passes then, it
-counts as passed, and the sum calls it UNSTEADY. Groups run one after the other, except those that only
-compute: they get the processor time that the others leave while they wait.
+disturbed by what else the machine does is run once more, without the rest of its group, when it fails:
+if it passes then, it counts as passed, and the sum calls it UNSTEADY. Groups run one after the other,
+except those that only compute: they get the processor time that the others leave while they wait.
 """
 
 import concurrent.futures
@@ -96,8 +96,12 @@ class Runner:
     def run_groups(self, groups: list[Group]) -> None:
         with self.pool(1) as background:
             begun = []
-            for group in groups:
+            for at, group in enumerate(groups):
                 if group.background:
+                    # Two makes must not work on the same files.
+                    for later in groups[at + 1 :]:
+                        if later.prerequisite not in (None, group.prerequisite):
+                            self.run_once(later.prerequisite)
                     begun.append(background.submit(self.run_group, group))
                 else:
                     self.run_group(group)
@@ -110,7 +114,7 @@ class Runner:
         with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
             try:
                 yield pool
-            except KeyboardInterrupt:
+            except BaseException:
                 self.stop()
                 raise
 
@@ -130,7 +134,7 @@ class Runner:
         for step in again:
             self.run_again(step)
 
-    def run_once(self, step: Step, background: bool) -> bool:
+    def run_once(self, step: Step, background: bool = False) -> bool:
         """Several groups may share a build."""
         with self.builds.setdefault(step.name, threading.Lock()):
             return self.outcomes[step.name].failed == 0 if step.name in self.outcomes else self.run(step, background)
@@ -204,6 +208,8 @@ class Runner:
                 print(f"can't be run: {error}", file=out)
                 return 127
             self.processes.add(process)
+            if self.stopped:
+                end_group(process)
             if background:
                 # Where Linux divides time among sessions first, `nice` counts only within one: see sched(7).
                 with contextlib.suppress(OSError):

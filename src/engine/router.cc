@@ -17,6 +17,9 @@ bool OnlyWaited(const Routed& routed, int64_t now_ms) {
   return routed.blocking && now_ms - routed.sent_ms > Router::kOnlyWaitsMs;
 }
 
+// Of a former leader that lives. Renewals of leases may wait behind it.
+constexpr int64_t kLatestAnswerMs = 2000;
+
 // Requests in the order in which they were sent.
 void SortById(std::deque<std::unique_ptr<Routed>>* requests) {
   std::stable_sort(requests->begin(), requests->end(),
@@ -175,10 +178,13 @@ void Router::WatchFormerLeader(Lane* lane, raft::NodeId leader) {
 }
 
 // After a transfer, a split or a merge it may be at work on a request, such as a script that came
-// to keys of other partitions. Those that are held meanwhile keep half of their time.
+// to keys of other partitions. Those that are held meanwhile keep half of their time. But it may be
+// waiting for the slots of a far transaction whose next step is among them.
 bool Router::MayStillAnswer(const Lane& lane, int64_t now_ms) const {
   const int64_t waited_ms = now_ms - lane.abandon_at_ms + kAbandonMs;
-  return waited_ms < host_->RetryTimeoutMs() / 2 && host_->PeerLives(lane.link);
+  const auto is_far = [](const auto& routed) { return routed->request.far != nullptr; };
+  return waited_ms < std::min(host_->RetryTimeoutMs() / 2, kLatestAnswerMs) &&
+         std::ranges::none_of(lane.held, is_far) && host_->PeerLives(lane.link);
 }
 
 void Router::Pump(uint32_t partition) {

@@ -1,6 +1,7 @@
 #include "engine/router.h"
 
 #include "base/numbers.h"
+#include "request/far_message.h"
 #include "router_model.h"
 
 #include <doctest/doctest.h>
@@ -195,6 +196,15 @@ TEST_CASE("a former leader that lives has half of the retry timeout to answer") 
   bool is_lost = true;
   SUBCASE("it answers") { is_lost = false; }
   SUBCASE("it doesn't") { model.Advance(2 * Router::kRetryMs); }
+  SUBCASE("a step of a far transaction waits behind it") {
+    auto step = std::make_unique<Routed>();
+    step->request.type = PeerRequestType::kFar;
+    step->request.far = std::make_shared<const FarMessage>(FarMessage{{1, 1}, FarRelease()});
+    model.router.Submit(std::move(step));
+    model.Advance(1);
+    CHECK(model.AnswerOf("w1") == kInDoubt);
+    return;
+  }
   SUBCASE("it falls silent") {
     model.peers_live = false;
     model.Advance(Router::kRetryMs);
