@@ -37,6 +37,16 @@ std::string UnblockedReply(int protocol, bool with_error) {
   return bytes;
 }
 
+bool IsFarStep(const std::unique_ptr<Routed>& routed) { return routed->request.far != nullptr; }
+
+// Appends them to `steps`.
+void TakeFarSteps(RoutedRequests* requests, RoutedRequests* steps) {
+  for (std::unique_ptr<Routed>& routed : *requests) {
+    if (IsFarStep(routed)) steps->push_back(std::move(routed));
+  }
+  std::erase(*requests, nullptr);
+}
+
 bool SamePlace(const ReplyAddress& a, const ReplyAddress& b) {
   return a.core == b.core && a.client == b.client && a.slot == b.slot;
 }
@@ -182,9 +192,9 @@ void Router::WatchFormerLeader(Lane* lane, raft::NodeId leader) {
 // waiting for the slots of a far transaction whose next step is among them.
 bool Router::MayStillAnswer(const Lane& lane, int64_t now_ms) const {
   const int64_t waited_ms = now_ms - lane.abandon_at_ms + kAbandonMs;
-  const auto is_far = [](const auto& routed) { return routed->request.far != nullptr; };
   return waited_ms < std::min(host_->RetryTimeoutMs() / 2, kLatestAnswerMs) &&
-         std::ranges::none_of(lane.held, is_far) && host_->PeerLives(lane.link);
+         std::ranges::none_of(lane.held, IsFarStep) && std::ranges::none_of(lane.back, IsFarStep) &&
+         host_->PeerLives(lane.link);
 }
 
 void Router::Pump(uint32_t partition) {
@@ -197,6 +207,14 @@ void Router::Pump(uint32_t partition) {
     const bool has_ended = !here && host_->HasEnded(partition);
     if (!here && leader == raft::kNoNode && !has_ended) break;
     WatchFormerLeader(&lane, leader);
+    if (has_ended && lane.sent > 0) {
+      // They will be refused, and what is outstanding may wait for their transactions' other slots.
+      Requests steps;
+      TakeFarSteps(&lane.back, &steps);
+      TakeFarSteps(&lane.held, &steps);
+      for (const auto& step : steps) Leave(*step);
+      if (!steps.empty()) host_->PassOn(std::move(steps));
+    }
     if (leader != lane.refused_by) lane.refused_by = raft::kNoNode;
     if (lane.fencing || lane.over || lane.held.empty()) break;
     // It has to be known first what the former leader did with those that it has.

@@ -11,6 +11,13 @@ namespace {
 
 using Names = std::vector<std::string>;
 
+std::unique_ptr<Routed> FarStep() {
+  auto step = std::make_unique<Routed>();
+  step->request.type = PeerRequestType::kFar;
+  step->request.far = std::make_shared<const FarMessage>(FarMessage{{1, 1}, FarRelease()});
+  return step;
+}
+
 TEST_CASE("requests go to the leader without waiting for each other") {
   Led led;
   RouterModel& model = led.model;
@@ -197,10 +204,7 @@ TEST_CASE("a former leader that lives has half of the retry timeout to answer") 
   SUBCASE("it answers") { is_lost = false; }
   SUBCASE("it doesn't") { model.Advance(2 * Router::kRetryMs); }
   SUBCASE("a step of a far transaction waits behind it") {
-    auto step = std::make_unique<Routed>();
-    step->request.type = PeerRequestType::kFar;
-    step->request.far = std::make_shared<const FarMessage>(FarMessage{{1, 1}, FarRelease()});
-    model.router.Submit(std::move(step));
+    model.router.Submit(FarStep());
     model.Advance(1);
     CHECK(model.AnswerOf("w1") == kInDoubt);
     return;
@@ -215,6 +219,23 @@ TEST_CASE("a former leader that lives has half of the retry timeout to answer") 
   CHECK(model.answers.size() == 2);
   CHECK((model.AnswerOf("w1") == kInDoubt) == is_lost);
   CHECK(model.executed == Names{"w1", "w2"});
+}
+
+TEST_CASE("steps of far transactions don't wait behind what a group that has ended still has") {
+  Led led;
+  RouterModel& model = led.model;
+  model.Submit("w1");
+  model.DeliverOut(led.link);
+  model.Commit(2);
+  model.has_ended = true;
+  model.Hint(raft::kNoNode);
+  model.Submit("w2");
+  model.router.Submit(FarStep());
+  CHECK(model.passed_on == 1);
+  CHECK(model.router.held(0) == 1);
+  model.Settle();
+  CHECK(model.passed_on == 2);
+  CHECK_FALSE(model.router.busy(0));
 }
 
 TEST_CASE("leadership comes here when nothing is outstanding elsewhere, and goes with a fence") {
