@@ -173,7 +173,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     client->blocked_partition = request_.partitions.front();
     GoOn(client);  // it waits for its reply
     if (is_far) return SendFar(client);
-    NameStreamEnds(client, request_.partitions,
+    NameStreamEnds(client, request_.partitions, ReplyPlace(), &request_.commands[0],
                    [self = shared_from_this()](Client* owner) { self->Send(owner); });
   }
 
@@ -199,28 +199,6 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     slot_ = client->replies.Reserve();
     NoteReserved(client, slot_);
     NoteBlocked(client, request_.commands[0].args.args(), partition, slot_);
-  }
-
-  // An XREAD that waits from `$` leaves with ids instead (stream_ends.h), which it gets from one
-  // partition after the other.
-  void NameStreamEnds(Client* client, std::vector<uint32_t> partitions,
-                      absl::AnyInvocable<void(Client* client)> then) {
-    PeerCommand& one = request_.commands[0];
-    std::vector<EndPlace> ends = FindStreamEnds(*one.command, one.args.args());
-    if (ends.empty()) return then(client);
-    const uint32_t partition = partitions.back();
-    partitions.pop_back();
-    std::erase_if(ends, [&](const EndPlace& end) {
-      const std::string_view key = one.args.args()[end.key];
-      return home_->engine().map().OfKey(key).id != partition;
-    });
-    if (ends.empty()) return NameStreamEnds(client, std::move(partitions), std::move(then));
-    ReplaceStreamEnds(client, partition, ReplyPlace(), std::move(one.args), std::move(ends),
-                      [self = shared_from_this(), partitions = std::move(partitions),
-                       then = std::move(then)](Client* owner, OwnedArgs args) mutable {
-                        self->request_.commands[0].args = std::move(args);
-                        self->NameStreamEnds(owner, std::move(partitions), std::move(then));
-                      });
   }
 
   void Send(Client* client) {
@@ -338,6 +316,13 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     partition->Hold(
         std::move(admission),
         {{home_->number(), client_, 0}, std::move(again), std::move(charge), /*is_spread=*/true});
+  }
+
+  // That partition is kept for another request, which may need the others next. REQUIRES: a Visit.
+  void GiveWayTo(const Partition& kept, const Origin& origin) {
+    for (Partition* const other : partitions_) {
+      if (other != &kept) other->runs().line().GiveWay(origin);
+    }
   }
 
   // A partition where the request waits for some of its keys.
@@ -542,11 +527,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     for (Partition* const partition : partitions) {
       Admission admission = partition->Admit(origin, requests, /*passes_script=*/false);
       if (admission.waits()) {
-        if (partition->runs().line().kept_until_ns() != 0) {
-          for (Partition* const other : partitions) {
-            if (other != partition) other->runs().line().GiveWay(origin);
-          }
-        }
+        if (partition->runs().line().kept_until_ns() != 0) GiveWayTo(*partition, origin);
         Wait(client);
         HoldAt(partition, std::move(admission));
         return false;

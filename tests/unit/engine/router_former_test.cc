@@ -1,0 +1,93 @@
+// Requests that a node has when it leads no more, and those that wait behind them.
+#include "engine/router.h"
+#include "request/far_message.h"
+#include "router_model.h"
+
+#include <doctest/doctest.h>
+
+namespace holdfast::engine {
+namespace {
+
+using Names = std::vector<std::string>;
+
+std::unique_ptr<Routed> FarStep() {
+  auto step = std::make_unique<Routed>();
+  step->request.type = PeerRequestType::kFar;
+  step->request.far = std::make_shared<const FarMessage>(FarMessage{{1, 1}, FarRelease()});
+  return step;
+}
+
+TEST_CASE("a former leader that says nothing is not waited for") {
+  Led led;
+  RouterModel& model = led.model;
+  model.Submit("w1");
+  model.Submit("r2");
+  model.Connect(3);
+  model.Lead(3);
+  model.Hint(3);
+  model.Submit("w3");
+  model.Advance(Router::kAbandonMs - 1);
+  CHECK(model.answers.empty());
+  model.Advance(1);
+  CHECK(model.AnswerOf("w1") == kInDoubt);
+  model.DeliverOut(3 - 1);
+  model.DeliverOut(3 - 1);
+  model.Commit(3);
+  CHECK(model.executed == Names{"r2", "w3"});
+  model.Settle();  // what the old one says at last changes nothing
+  CHECK(model.answers.size() == 3);
+}
+
+TEST_CASE("a former leader that lives has half of the retry timeout to answer") {
+  Led led;
+  RouterModel& model = led.model;
+  model.peers_live = true;
+  model.Submit("w1");
+  model.DeliverOut(led.link);
+  model.Commit(2);
+  model.Connect(3);
+  model.Lead(3);
+  model.Hint(3);
+  model.Submit("w2");
+  model.Advance(model.retry_timeout_ms / 2 - 2 * Router::kRetryMs);
+  CHECK(model.answers.empty());
+  bool is_lost = true;
+  SUBCASE("it answers") { is_lost = false; }
+  SUBCASE("it doesn't") { model.Advance(2 * Router::kRetryMs); }
+  SUBCASE("a step of a far transaction waits behind it") {
+    model.router.Submit(FarStep());
+    model.Advance(1);
+    CHECK(model.AnswerOf("w1") == kInDoubt);
+    return;
+  }
+  SUBCASE("it falls silent") {
+    model.peers_live = false;
+    model.Advance(Router::kRetryMs);
+  }
+  model.Settle();
+  model.Commit(3);
+  model.Settle();
+  CHECK(model.answers.size() == 2);
+  CHECK((model.AnswerOf("w1") == kInDoubt) == is_lost);
+  CHECK(model.executed == Names{"w1", "w2"});
+}
+
+TEST_CASE("steps of far transactions don't wait behind what a group that has ended still has") {
+  Led led;
+  RouterModel& model = led.model;
+  model.Submit("w1");
+  model.DeliverOut(led.link);
+  model.Commit(2);
+  model.has_ended = true;
+  model.Hint(raft::kNoNode);
+  model.Submit("w2");
+  model.router.Submit(FarStep());
+  CHECK(model.passed_on == 1);
+  CHECK(model.router.held(0) == 1);
+  model.Settle();
+  CHECK(model.passed_on == 2);
+  CHECK_FALSE(model.router.busy(0));
+}
+
+}  // namespace
+}  // namespace holdfast::engine
