@@ -9,7 +9,7 @@ import socket
 import subprocess
 import threading
 
-from harness import SLOWNESS, ReplyError, Server, equal, main, ports, refused_start, scaled, temp_dir, test, wait_for
+from harness import SLOWNESS, ReplyError, Server, equal, long, main, ports, refused_start, scaled, temp_dir, test, wait_for
 from nodes import cluster, leader_of, node, others, voters
 from resp import Client, Closed
 
@@ -784,11 +784,13 @@ def returns_behind_a_new_password(reserve: str) -> None:
     assert away.log_text().count("its state") - before < 3, "it has waited for the data"
 
 
+@long
 @test
 def a_node_that_needs_snapshots_gets_the_users_first():
     returns_behind_a_new_password(reserve="1mb")
 
 
+@long
 @test
 def also_when_its_disk_is_full():
     returns_behind_a_new_password(reserve="1000000gb")

@@ -282,6 +282,7 @@ def a_clock_that_was_set_back():
         equal(c("GET", "k"), b"2")
 
 
+@long
 @test
 def a_log_that_does_not_go_on_from_the_backup():
     """That of the restored node, and that of a data directory which was put back from a copy."""

@@ -576,6 +576,7 @@ def copies_survive_their_leader():
         equal(client("HGET", "copy", "field1"), b"too")
 
 
+@long
 @test
 def copies_in_a_row_answer_everybody():
     server = Server(cores=1)

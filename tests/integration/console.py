@@ -59,6 +59,7 @@ def only_a_login_until_one_has_logged_in():
         equal(browser.text("#now"), "")
 
 
+@long
 @test
 def keys_are_found_and_shown_as_text():
     server = RestServer(partitions=2)
@@ -195,6 +196,7 @@ def changes_come_and_none_is_missed_in_a_break():
         equal((rows(browser, "#changes"), browser.run("return document.title")), ([], "Holdfast"))
 
 
+@long
 @test
 def commands_run_and_are_completed():
     server = RestServer()

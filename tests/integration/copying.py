@@ -422,6 +422,7 @@ def a_source_that_was_copied_to_itself():
         equal(here("KEYS", "*"), [b"a"])
 
 
+@long
 @test
 def large_values_and_many_databases():
     redis, target = Redis(databases=20), Server()

@@ -10,7 +10,7 @@ import time
 import crash_model
 from crash_load import DATABASES, TAGS, Connection, Generator, now_ms, run_load
 from crash_model import Mismatch, Object, Operation, Window, check_connection
-from harness import IS_REDIS, Server, equal, main, scaled, temp_dir, test
+from harness import IS_REDIS, Server, equal, long, main, scaled, temp_dir, test
 
 CONNECTIONS = 4
 WITNESS_DB = 15
@@ -230,6 +230,7 @@ def run_rounds(count: int, partitions: int, cores: list[int]) -> None:
     rounds.report()
 
 
+@long
 @test(600)
 def one_partition():
     run_rounds(100, 1, [1])
@@ -240,6 +241,7 @@ def eight_partitions_on_two_cores():
     run_rounds(40, 8, [2])
 
 
+@long
 @test(600)
 def another_number_of_cores_at_each_start():
     run_rounds(30, 8, [1, 3, 2])

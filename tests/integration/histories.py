@@ -7,7 +7,7 @@ import random
 import time
 
 from backups import restore, take
-from harness import Server, equal, main, scaled, test, wait_for
+from harness import Server, equal, long, main, scaled, test, wait_for
 from history_model import Past, changes_after, keys_at, names_in_two_partitions
 from resp import ReplyError
 
@@ -123,6 +123,7 @@ def ranges_have_bounds_an_order_and_pages():
         equal((count, c("CHANGES", "k:", "AFTER", newest - 1)[1]), (9, [[b"expired", b"k:a", None, newest, 0, 0]]))
 
 
+@long
 @test
 def a_long_range_is_one_moment():
     with (server := Server(partitions=4, cores=2)).client() as c, server.client() as writer:

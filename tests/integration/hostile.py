@@ -129,6 +129,7 @@ def weather(server: Server, steady: Client, attack, times: int) -> None:
     )
 
 
+@long
 @test
 def a_storm_of_plain_connections():
     server = Server()
@@ -292,6 +293,7 @@ def the_limit_of_open_files_is_raised_for_maxclients():
             connection.close()
 
 
+@long
 @test
 def many_stores_share_few_descriptors():
     """200 partitions, all with tables, and as many clients as are let in; then a start."""

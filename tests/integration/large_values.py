@@ -158,6 +158,7 @@ def small_changes_survive_kills():
         value = found
 
 
+@long
 @test
 def nodes_join_by_snapshot_and_nobody_waits():
     first = node(cores=1, flush_interval_ms=50, wal_segment_bytes="256kb")

@@ -100,6 +100,7 @@ class Lists(Model):
         equal(client("LRANGE", key, 0, -1), value, key)
 
 
+@long
 @test
 def every_command_against_a_list_with_kills_in_between():
     check_with_kills(Lists)

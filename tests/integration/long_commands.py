@@ -90,6 +90,7 @@ def others_run_while_random_elements_are_picked():
         others_run_during(server, "ZRANDMEMBER", f"sorted:{name}", -200_000)
 
 
+@long
 @test
 def others_run_while_many_names_are_looked_up():
     server = Server()
@@ -113,6 +114,7 @@ def others_run_while_many_names_are_looked_up():
     others_run_during(server, "ZMSCORE", "sorted", *["m99"] * times * 5)
 
 
+@long
 @test
 def others_run_while_many_elements_go():
     server = Server()
@@ -131,6 +133,7 @@ def others_run_while_many_elements_go():
     others_run_during(server, "SPOP", "a{}", MEMBERS - 1)
 
 
+@long
 @test
 def who_needs_other_partitions_gets_his_turn():
     """Also where clients always have a long command waiting."""
@@ -271,6 +274,7 @@ def nobody_sees_half_of_a_change():
     half_of_a_change(Server(partitions=1), rounds=30)
 
 
+@long
 @test
 def nobody_sees_half_of_one_over_partitions():
     half_of_a_change(Server(partitions=4, cores=2), rounds=8, has_keys=False)  # KEYS sees one partition after the other
@@ -326,6 +330,7 @@ def keys_in_a_transaction_over_partitions():
         equal([len(set(everything[0])), *everything[1:]], [20_000, "OK", 20_001])
 
 
+@long
 @test
 def one_client_gets_its_replies_in_order():
     """Also at a node that passes its requests on."""
@@ -351,6 +356,7 @@ def one_client_gets_its_replies_in_order():
                     equal(replies[6], 20_000)
 
 
+@long
 @test
 def a_change_of_leader_in_between():
     """The next leader runs what the last one had begun."""
@@ -369,6 +375,7 @@ def a_change_of_leader_in_between():
             equal(c.read(), 30_000)
 
 
+@long
 @test
 def a_node_that_leads_no_more_ends_what_it_was_making():
     """Nobody wants it, and nobody else runs until it has ended."""
@@ -394,6 +401,7 @@ def a_node_that_leads_no_more_ends_what_it_was_making():
         c("FLUSHALL")  # so that the stores needn't have it at the end
 
 
+@long
 @test
 def clients_that_leave():
     server = Server(**SLOW_END)
@@ -413,6 +421,7 @@ def clients_that_leave():
         equal(c("SUNIONSTORE", "t", "a", "b"), MEMBERS * 3 // 2)
 
 
+@long
 @test
 def keys_that_expire_meanwhile():
     server = Server()

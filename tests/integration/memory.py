@@ -489,6 +489,7 @@ COLLECTIONS = {
 }  # fmt: skip
 
 
+@long
 @test
 def P35_disk_use_returns_from_collections_of_every_type():
     server = small_disk_server(cores=1)

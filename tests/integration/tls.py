@@ -453,6 +453,7 @@ def more_clients_than_maxclients():
         wait_for("there is room", lambda: server.takes("client"))
 
 
+@long
 @test
 def idle_clients_are_small():
     server = TlsServer(certificates())

@@ -352,6 +352,7 @@ def replies_of_both_protocols():
         equal(three("GEOPOS", "g", "Palermo"), [[13.36138933897018433, 38.11555639549629859]])
 
 
+@long
 @test
 def searches_find_what_is_there():
     """Against every member's distance, at random places: near poles, the date line and anywhere."""
