@@ -498,7 +498,8 @@ def large_ones_split_and_idle_ones_merge_by_themselves():
 @test
 def the_hottest_key_is_named():
     server = Server(rebalance_period=200)
-    with server.client() as c, server.client() as writer, working(lambda: writer.pipeline([("INCR", "hot"), ("GET", random.random())] * 200)):
+    requests = [each for i in range(200) for each in [("INCR", "hot"), ("GET", i)]]
+    with server.client() as c, server.client() as writer, working(lambda: writer.pipeline(requests)):
         row = wait_for("it is found", lambda: (row := places(server)[0])["hot-key"] and 35 <= row["hot-key-percent"] <= 65 and row)
         equal((row["hot-key"], row["hot-slot"]), (b"hot", c("CLUSTER", "KEYSLOT", "hot")))
         c("ACL", "SETUSER", "other", "on", "nopass", "~other:*", "+@all")
