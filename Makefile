@@ -72,8 +72,10 @@ CPPFLAGS := -Isrc -iquote . -isystem $(GENERATED) -DSPDLOG_COMPILED_LIB -DSPDLOG
 DEBUG_FLAGS ?= -g1
 CXXFLAGS := -std=c++20 $(OPTIMIZE) $(DEBUG_FLAGS) $(WARNINGS) $(NOT_WARNED) -pthread $(SANITIZE)
 LDFLAGS := $(LINKER) -pthread $(SANITIZE)
+# LevelDB is linked statically, too, for src/storage/level_checksum.h.
+LEVELDB_LIBS := -l:libleveldb.a -lsnappy -Xlinker --wrap=_ZN7leveldb6crc32c6ExtendEjPKcm
 # A sanitizer brings its own allocator.
-LIBS := -lleveldb -lhttp_parser $(PACKAGE_LIBS) $(if $(filter release,$(MODE)),-ljemalloc)
+LIBS := $(LEVELDB_LIBS) -lhttp_parser $(PACKAGE_LIBS) $(if $(filter release,$(MODE)),-ljemalloc)
 
 # --- Sources and objects -----------------------------------------------------------------------
 

@@ -7,7 +7,7 @@
 // of cpp-httplib's table of methods, which the first request fills. What they call of ours stays
 // under watch.
 extern "C" const char* __tsan_default_suppressions() {  // NOLINT: the runtime's name
-  return "race:libleveldb.so\n"
+  return "race:^leveldb::\n"
          "called_from_lib:libcrypto.so\n"
          "called_from_lib:libssl.so\n"
          "called_from_lib:libcpp-httplib.so\n";
