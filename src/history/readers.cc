@@ -47,7 +47,7 @@ View* Readers::Attach(Reader* reader, uint32_t db, std::string_view prefix) {
     viewed.view = std::make_unique<View>(core_, db, name, [this] { Wake(core_); });
     viewed_[viewed.view.get()] = &viewed;
   }
-  viewed.readers.insert(reader);
+  viewed.readers.emplace(reader->client_->id, reader);
   ++readers_;
   if (engine.in_cluster()) KeepCopies(*viewed.view);
   return viewed.view.get();
@@ -67,7 +67,7 @@ void Readers::KeepCopies(const View& view) {
 
 void Readers::Detach(Reader* reader) {
   Viewed& viewed = *viewed_.at(reader->view());
-  viewed.readers.erase(reader);
+  viewed.readers.erase({reader->client_->id, reader});
   if (viewed.readers.empty()) viewed.view->ForgetWishes();
   timed_.erase({std::exchange(reader->advance_at_ms_, 0), reader});
   --readers_;
@@ -125,7 +125,7 @@ void Readers::Serve() {
     const View::News news = viewed.view->Refresh();
     if (news == View::News::kNone) continue;
     // Each new reader costs a round, which is nothing to thousands that wait for changes.
-    for (Reader* const reader : viewed.readers) {
+    for (const auto& [client, reader] : viewed.readers) {
       if (news == View::News::kKnown || reader->round_ != 0) MakeDue(reader);
     }
   }

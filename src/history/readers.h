@@ -11,7 +11,8 @@
 // Loop thread of its core only.
 #pragma once
 
-#include <absl/container/flat_hash_set.h>
+#include <absl/container/btree_set.h>
+#include <absl/container/flat_hash_map.h>
 
 #include <atomic>
 #include <cstdint>
@@ -71,7 +72,8 @@ class Readers final : public engine::CommitListener {
  private:
   struct Viewed {
     std::unique_ptr<View> view;
-    absl::flat_hash_set<Reader*> readers;
+    // By client: what its feeds have to tell leaves in a few writes, not in one for each turn.
+    absl::btree_set<std::pair<uint64_t, Reader*>> readers;
   };
   using Stores = std::vector<std::pair<uint32_t, std::shared_ptr<storage::Store>>>;  // by partition
 
