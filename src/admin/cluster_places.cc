@@ -40,15 +40,29 @@ CopiesHere FindCopies(engine::Core& core) {
   return copies;
 }
 
+// Until an heir's are known they are its ancestor's, which it begins with.
+cluster::PartitionRecord MembersOf(const engine::Core& core, const engine::SlotMap::Row& row) {
+  const cluster::Cluster* const all = ServicesOf(core).cluster;
+  cluster::PartitionRecord record;
+  if (all != nullptr) record = all->view(core).RecordOf(row.id);
+  if (record.voters.empty() && row.standing->has_copy()) record.voters = row.standing->voters();
+  if (!record.voters.empty()) return record;
+  const engine::SlotMap::Row* ancestor = nullptr;
+  for (const engine::SlotMap::Row& other : core.engine().map().all()) {
+    const bool is_one = other.has_ended && other.id < row.id && other.slots.Has(row.slots.first);
+    if (is_one && (ancestor == nullptr || other.id > ancestor->id)) ancestor = &other;
+  }
+  return ancestor == nullptr ? record : MembersOf(core, *ancestor);
+}
+
 // `copy`: null when this node has none.
 void ReplyPartition(resp::Writer& reply, const engine::Core& core, const engine::SlotMap::Row& row,
                     const CopyHere* copy, bool tells_keys) {
-  cluster::PartitionRecord record{0, row.standing->voters(), {}, {}};
+  const cluster::PartitionRecord record = MembersOf(core, row);
   std::vector<raft::NodeId> planned;
   uint64_t bytes = copy == nullptr ? 0 : copy->bytes;
   if (const cluster::Cluster* const all = ServicesOf(core).cluster) {
     const cluster::View& view = all->view(core);
-    if (copy == nullptr || !view.RecordOf(row.id).voters.empty()) record = view.RecordOf(row.id);
     planned = view.plans.Of(row.id).voters;
     if (copy == nullptr) bytes = view.plans.BytesOf(row.id);
   }

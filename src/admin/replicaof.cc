@@ -13,6 +13,7 @@
 #include "dispatch/internal_client.h"
 #include "redis/give_back.h"
 #include "redis/replica_feed.h"
+#include "redis/source_changes.h"
 
 namespace holdfast::commands {
 namespace {
@@ -33,19 +34,35 @@ class SourceQuestion : public std::enable_shared_from_this<SourceQuestion> {
         asker_(std::make_unique<engine::InternalClient>(&deferred_->home())) {}
 
   void Ask(std::vector<std::string> words) {
-    const engine::CommandTable& table = deferred_->home().engine().commands();
-    words.insert(words.begin(), {"CLUSTER", "SOURCE"});
-    asker_->CallOn(
-        deferred_->home().engine().map().first().id,
-        *table.FindSubcommand(*table.Find("cluster"), "source"), words,
-        [self = shared_from_this()](const resp::Reply& result) {
-          self->deferred_->Finish([&](resp::Writer& reply) { self->answer_(result, reply); });
-          // The client that has brought the answer outlives this call.
-          self->deferred_->home().RunAfter(0, [self] {});
-        });
+    Call("source", std::move(words),
+         [self = shared_from_this()](const resp::Reply& result) { self->Finish(result); });
+  }
+
+  // CLUSTER SOURCE brings all partitions to one node. That is spared when no Redis is followed.
+  void AskIfFollowing(std::vector<std::string> words) {
+    Call("following", {},
+         [self = shared_from_this(), words = std::move(words)](const resp::Reply& result) {
+           result.string == redis::kNoSource ? self->Finish(result) : self->Ask(words);
+         });
   }
 
  private:
+  void Call(const std::string& subcommand, std::vector<std::string> words,
+            absl::AnyInvocable<void(const resp::Reply&)> done) {
+    const engine::Engine& engine = deferred_->home().engine();
+    const engine::CommandTable& table = engine.commands();
+    words.insert(words.begin(), {"CLUSTER", subcommand});
+    asker_->CallOn(engine.map().first().id,
+                   *table.FindSubcommand(*table.Find("cluster"), subcommand), std::move(words),
+                   std::move(done));
+  }
+
+  void Finish(const resp::Reply& result) {
+    deferred_->Finish([&](resp::Writer& reply) { answer_(result, reply); });
+    // The client that has brought the answer outlives this call.
+    deferred_->home().RunAfter(0, [self = shared_from_this()] {});
+  }
+
   const std::shared_ptr<Deferred> deferred_;
   const Answer answer_;
   const std::unique_ptr<engine::InternalClient> asker_;
@@ -64,13 +81,13 @@ void Replicaof(SessionContext& ctx) {
   if (EqualsIgnoreCase(host, "no") && EqualsIgnoreCase(port, "one")) {
     const auto answer = [](const resp::Reply& result, resp::Writer& reply) {
       // Nobody is followed: fine, as in Redis.
-      if (result.is_error() && result.string.starts_with("ERR this server follows")) {
+      if (result.is_error() && result.string == redis::kNoSource) {
         reply.Ok();
       } else {
         PassOn(result, reply);
       }
     };
-    std::make_shared<SourceQuestion>(ctx, answer)->Ask({"LEAVE"});
+    std::make_shared<SourceQuestion>(ctx, answer)->AskIfFollowing({"LEAVE"});
     return;
   }
   int64_t number;

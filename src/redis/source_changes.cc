@@ -25,7 +25,6 @@ using engine::ExecContext;
 using engine::Route;
 using State = SourceRecord::State;
 
-constexpr std::string_view kNoSource = "ERR this server follows no other";
 constexpr std::string_view kOldLink = "ERR what came by this connection doesn't count any more";
 constexpr std::string_view kGivesBack =
     "ERR FAILOVER already in progress. REPLICAOF NO ONE ends it; make sure that the Redis takes no "
@@ -397,5 +396,10 @@ class Change {
 }  // namespace
 
 void ClusterSource(ExecContext& ctx) { Change(&ctx).Run(ctx.args[2]); }
+
+void ClusterFollowing(ExecContext& ctx) {
+  ctx.DependsOnAll();
+  ctx.partition().keyspace().has_source() ? ctx.reply.Ok() : ctx.Error(kNoSource);
+}
 
 }  // namespace holdfast::redis

@@ -35,7 +35,10 @@ namespace holdfast::redis {
 // What the error begins with when LOAD or TAKE has something that can't be done here. Only a new
 // snapshot can help then.
 inline constexpr std::string_view kFault = "CANTFOLLOW ";
+inline constexpr std::string_view kNoSource = "ERR this server follows no other";
 
 void ClusterSource(engine::ExecContext& ctx);
+// CLUSTER FOLLOWING: OK or kNoSource, by one partition alone.
+void ClusterFollowing(engine::ExecContext& ctx);
 
 }  // namespace holdfast::redis

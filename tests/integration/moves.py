@@ -48,6 +48,17 @@ def moves_at_once_and_a_split_behind_them_all_count():
         arrive(nodes[0], *[wanted] * count)
 
 
+@test
+def heirs_have_voters_from_their_first_moment():
+    nodes = stay(ready(placed(size=3, factor=2, partitions=1, even=False)))
+    voters = places(nodes[0])[0]["voters"]
+    for asked in nodes:
+        with asked.client() as c:
+            c("CLUSTER", "SPLIT", 0)
+        for row in (row for each in (asked, *nodes) for row in places(each)):
+            equal(row["voters"], voters)
+
+
 @long
 @test
 def moves_that_follow_a_split_and_each_other_all_count():

@@ -316,6 +316,7 @@ def what_needs_one_node_has_partitions_gathered_for_a_while():
         c("CONFIG", "SET", "dbfilename", "dump.rdb")
         assert "borrow-max-bytes" in c.error("SAVE")
         assert "borrow-max-bytes" in c.error("SYNC")
+        equal(c("REPLICAOF", "NO", "ONE"), "OK", "it needs no copies while no Redis is followed")
 
 
 @long
