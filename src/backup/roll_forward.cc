@@ -212,7 +212,8 @@ Result<int64_t> RolledForward::KnownMs(const CommittedLog& log, const Goal& goal
   int64_t known_ms = std::max(goal.known_ms, part.changed_ms);
   for (const auto& [whose, revisions] : log.reach()) {
     const auto [node, group] = whose;
-    if (members.ok() && !raft::IsMemberOf(members.value(), node)) continue;
+    // A learner may have nothing of the group yet.
+    if (members.ok() && !raft::IsVoterOf(members.value(), node)) continue;
     const int64_t ahead_ms = (parts_.contains(group) ? parts_.at(group) : part).ahead_ms;
     known_ms = std::max(known_ms, HybridLogicalClock::WallMsOf(revisions.last) - ahead_ms);
   }

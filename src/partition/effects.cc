@@ -246,10 +246,10 @@ uint64_t Partition::PlaceBatch() {
   return open_index_;
 }
 
-// A restore to a moment tells an entry's time by its revisions.
+// A restore to a moment tells an entry's time by its revisions. Also without an archive here:
+// another node may have one, and a backup --since takes the log as it is.
 void Partition::DateBatch(uint64_t revision) {
-  if (!std::exchange(is_undated_, false) || host_->config().log_archive_dir.empty()) return;
-  AddTimeMark(revision);
+  if (std::exchange(is_undated_, false)) AddTimeMark(revision);
 }
 
 void Partition::ProposeBatch() {

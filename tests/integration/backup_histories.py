@@ -1,12 +1,14 @@
 #!/usr/bin/env python3
 """Backups and logs where a history was given up, or where the time of a change is hard to tell."""
 
+import os
 import shutil
 import time
 
 from backups import ARCHIVE, archived, moment, recovered, restore, run, take
 from harness import Server, equal, long, main, ports, temp_dir, test, wait_for
-from nodes import cluster, lead_all, leader_of, node, others, voters
+from nodes import cluster, lead_all, leader_of, node, others, raft, voters
+from shapes import ready
 from slots import key_of
 
 
@@ -173,6 +175,63 @@ def a_log_that_ends_within_a_transaction_does_not_reach_further():
         path.unlink()
     code, text = run("--restore", base, "--until", until, "--log-archive-dir", archive, "--dir", temp_dir() / "d")
     equal(code, 1, f"until {until}: {text}")
+
+
+@long
+@test
+def a_moment_in_the_archive_of_a_follower_whose_leader_has_none():
+    archive = temp_dir() / "archive"
+    leader = node(partitions=1)
+    follower = node(leader, log_archive_dir=archive, **ARCHIVE)
+    wait_for("both vote", lambda: voters(leader, 2))
+    lead_all(ready([leader, follower])[0], 1)
+    with leader.client() as c:
+        c("HISTORY", "KEEP", "{app}:", 3_600_000)
+        base = take(follower)
+        c("SET", "{app}:k", "v")
+        until = moment()
+        c("DEL", "{app}:k")
+    archived(follower)
+    with Server(restore(base, "--until", until, "--log-archive-dir", archive)[0]).client() as c:
+        equal(c("GET", "{app}:k"), b"v")
+
+
+@test
+def a_moment_within_what_changed_since_without_an_archive():
+    server = Server(partitions=1)
+    with server.client() as c:
+        c("HISTORY", "KEEP", "{app}:", 3_600_000)
+        base = take(server)
+        c("SET", "{app}:k", "v")
+        until = moment()
+        c("DEL", "{app}:k")
+    since = temp_dir() / "since"
+    equal(run("--backup", f"127.0.0.1:{server.port}", since, "--since", base)[0], 0)
+    with Server(restore(since, "--until", until)[0]).client() as c:
+        equal(c("GET", "{app}:k"), b"v")
+
+
+@long
+@test
+def a_learner_that_waits_for_its_snapshot_does_not_vouch_for_the_log():
+    archive, lost = temp_dir(), temp_dir()
+    first = node(partitions=1, log_archive_dir=lost, cluster_snapshot_rate="1mb", **ARCHIVE)
+    with first.client() as c:
+        for i in range(30):
+            c("SET", i, os.urandom(500_000))
+        c("SET", "k", "old")
+        c("SAVE")
+        second = node(first, log_archive_dir=archive, **ARCHIVE)
+        wait_for("it learns", lambda: raft(first)["learners"] == "1")
+        base = take(first)
+        time.sleep(1)  # times are compared to the second
+        c("SET", "k", "new")
+        until, since = moment(), time.time()
+    wait_for("later marks of time", lambda: any(path.stat().st_mtime > since + 3 for path in archive.rglob("*.wal")))
+    second.kill()
+    directory = temp_dir() / "data"
+    code, text = run("--restore", base, "--until", until, "--log-archive-dir", archive, "--dir", directory)
+    assert code == 1 and "may be missing" in text, text
 
 
 main()
