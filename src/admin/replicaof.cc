@@ -14,6 +14,7 @@
 #include "redis/give_back.h"
 #include "redis/replica_feed.h"
 #include "redis/source_changes.h"
+#include "request/errors.h"
 
 namespace holdfast::commands {
 namespace {
@@ -33,9 +34,10 @@ class SourceQuestion : public std::enable_shared_from_this<SourceQuestion> {
         answer_(std::move(answer)),
         asker_(std::make_unique<engine::InternalClient>(&deferred_->home())) {}
 
-  void Ask(std::vector<std::string> words) {
-    Call("source", std::move(words),
-         [self = shared_from_this()](const resp::Reply& result) { self->Finish(result); });
+  void Ask(const std::vector<std::string>& words) {
+    Call("source", words, [self = shared_from_this(), words](const resp::Reply& result) {
+      result.string == engine::kReshaped ? self->Ask(words) : self->Finish(result);
+    });
   }
 
   // CLUSTER SOURCE brings all partitions to one node. That is spared when no Redis is followed.

@@ -203,6 +203,11 @@ bool Reshaper::Advance(Job* job, Shape* next) {
     job->obstacle = "the cluster has no leader";
     return true;
   }
+  // What was written may yet be committed, so nothing is refused until that version is known.
+  if (job->tried.has_value()) {
+    *next = job->planned;
+    return true;
+  }
   job->obstacle = "an earlier split or merge of it is under way";
   if (shape_.PlannedFor(share->id) != nullptr) return true;
   const std::string_view busy = engine_->map().Get(share->id).standing->why_busy();
@@ -219,6 +224,7 @@ bool Reshaper::Advance(Job* job, Shape* next) {
   if (!planned.ok()) return end(cannot("ERR", job->obstacle));
   job->tried = next->FindChange(planned.value())->succession;
   job->version = shape_.version + 1;
+  job->planned = *next;
   return true;
 }
 

@@ -64,7 +64,8 @@ class Reshaper final : private engine::CommitListener {
     // What was written last as that version.
     std::optional<data::Succession> tried = {};
     uint64_t version = 0;
-    std::string obstacle = {};
+    Shape planned = {};  // the version before it, with `tried`
+    std::string obstacle = "this node doesn't hear from the cluster's leader";
   };
   // Of a planned change whose first ancestor is led here.
   struct Ending {

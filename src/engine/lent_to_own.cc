@@ -114,6 +114,8 @@ void LentCore::StandingChanged(Partition* partition) {
 }
 
 void LentCore::HearLeader(Partition* partition, raft::NodeId leader) {
+  // An heir is on its core before it is in the map. Its leader has to be news then.
+  if (engine_->map().Find(partition->id()) == nullptr) return;
   const bool is_news = std::exchange(heard_leaders_[partition->id()], leader) != leader;
   const bool has_copy = partition->has_copy();
   if ((is_news && !has_copy) || has_copy != engine_->HasCopy(partition->id())) {

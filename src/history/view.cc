@@ -104,7 +104,8 @@ void View::TakeReply(uint32_t partition, const resp::Reply& reply) {
 void View::AwaitEntry(uint32_t partition, uint64_t index) {
   if (core_->engine().map().HasEnded(partition)) return EndPart(/*has_failed=*/true);
   if (!core_->engine().HasCopy(partition)) {
-    if (!core_->engine().host().Borrow(*core_, partitions_))
+    const bool inherits = core_->engine().map().Get(partition).standing->awaits_birth;
+    if (!inherits && !core_->engine().host().Borrow(*core_, partitions_))
       round_.error = engine::kTooMuchToBorrow;
     return EndPart(/*has_failed=*/true);
   }

@@ -9,9 +9,9 @@ import time
 from pathlib import Path
 
 from backups import ARCHIVE, archived, moment, recovered, restore, run, take
-from harness import Server, equal, long, main, ports, temp_dir, test, wait_for, working
+from harness import ReplyError, Server, equal, long, main, ports, temp_dir, test, wait_for, working
 from nodes import cluster, lead_all, leader_of, members, node, node_id, others, paused, raft, spread_leaders, voters
-from placed import move, placed, places, stay, without
+from placed import copies, move, placed, places, stay, without
 from shapes import open_changes, ready, settled, shape
 from slots import key_of
 from small_disk import MIB, SmallDisk
@@ -426,6 +426,47 @@ def one_with_heirs_and_one_with_an_ancestor_are_recovered_together():
     recovered(survivor, "--with", donor.directory)
     with survivor.client() as c:
         equal((len(shape(survivor)), c("MGET", *KEYS)), (3, [b"new", b"old", b"old", b"old"]))
+
+
+@long
+@test
+def a_busy_node_that_opens_heirs_late_learns_who_leads_them():
+    nodes = ready(stay(placed(size=3, factor=1, partitions=3)))
+    owner, late = (next(each for each in nodes if p in copies(each)) for p in (0, 2))
+    own = key_of(2, 3)
+    with late.client() as one, late.client() as two, late.client() as c, owner.client() as admin:
+        c("SETRANGE", own, 900_000, "x")
+        began = time.monotonic()
+        c.pipeline([("BITCOUNT", own)] * 200)
+        # A turn that is longer than a tick of the cluster.
+        turn = [("MULTI",), *[("BITCOUNT", own)] * int(200 * 0.2 / (time.monotonic() - began)), ("EXEC",)]
+        with working(lambda: one.pipeline(turn * 3), lambda: two.pipeline(turn * 3)):
+            with paused(late):
+                admin("CLUSTER", "SPLIT", 0)
+            wait_for("it has the heirs", lambda: len(places(late)) == 4)
+        equal(c.ask("SET", key_of(0, 6), 1), "OK")
+    settled(*nodes)
+
+
+@long
+@test(70)
+def a_merge_that_is_refused_isnt_made():
+    nodes = ready(cluster(partitions=16, cores=1, rebalance="no"))
+    for _ in range(12):
+        leader = wait_for("the meta group is led", lambda: next((one for one in nodes if raft(one, "meta")["role"] == "leader"), None))
+        asked = others(nodes, leader)[0]
+        with asked.client() as c:
+            wait_for("all are linked", lambda c=c: b"disconnected" not in c("CLUSTER", "NODES"))
+            before = shape(asked)
+            c.send("CLUSTER", "MERGE", 0)
+            time.sleep(random.random() / 400)  # some die between the plan and its commit
+            leader.kill()
+            reply = c.read()
+            wait_for("the plan is settled", lambda c=c: c.ask("CONFIG", "SET", "rebalance", "no") == "OK")
+        leader.start()
+        wait_for("nothing is under way", lambda asked=asked: open_changes(asked) == 0)
+        if isinstance(reply, ReplyError) and not str(reply).startswith("INDOUBT"):
+            equal(len(shape(asked)), len(before), str(reply))
 
 
 if __name__ == "__main__":
