@@ -42,7 +42,7 @@ class EngineHost {
   // Has this node get copies of these partitions, or keep them. Takes its time, and is to be called
   // every half second while they are needed. False: see kTooMuchToBorrow.
   virtual bool Borrow(Core& core, const std::vector<uint32_t>& partitions) = 0;
-  // A snapshot of another node waits until no store is held (Persister::HoldStores). Called again
+  // A snapshot of another node waits until no store is held (Persister::HoldStore). Called again
   // and again.
   virtual void OnStoresWanted(Core& core, uint32_t partition) = 0;
   // An item kBackup has come. Core 0.

@@ -114,7 +114,7 @@ class Persister {
     return Find(partition)->store;
   }
   // Whether nothing uses the store, so that it can be lent. While this is asked again and again,
-  // the store gets no new holders: they could follow each other for ever.
+  // the store gets no new holders: they could follow each other for ever. Ends HoldStores for it.
   bool AskToLend(const Partition* partition);
   // Hands the store out; nothing is written until Return.
   std::shared_ptr<storage::Store> Lend(const Partition* partition);

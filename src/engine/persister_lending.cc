@@ -100,8 +100,9 @@ void Persister::ShowIfThere(Slot* slot) {
 bool Persister::AskToLend(const Partition* partition) {
   Slot* slot = Find(partition);
   slot->wanted_until_ms = core_->clock().MonotonicMs() + kWantedMs;
-  return !slot->writing && !slot->hold.has_value() && !slot->rebuild.has_value() &&
-         slot->reading == 0 && *slot->holders == 0;
+  // The entries that a hold waits for won't come to this store.
+  DropHold(slot);
+  return !slot->writing && !slot->rebuild.has_value() && slot->reading == 0 && *slot->holders == 0;
 }
 
 std::shared_ptr<storage::Store> Persister::Lend(const Partition* partition) {

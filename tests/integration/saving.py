@@ -7,7 +7,7 @@ import random
 import threading
 import time
 
-from harness import Server, equal, main, scaled, temp_dir, test, wait_for
+from harness import Server, equal, long, main, scaled, temp_dir, test, wait_for
 from nodes import cluster, leader_of, others
 from redis_servers import Redis, content, fill, import_data
 from resp import Client
@@ -197,6 +197,24 @@ def without_a_name_there_is_no_file():
         equal(c("CONFIG", "SET", "dbfilename", "dump.rdb"), "OK")
         equal(c("SAVE"), "OK")
     assert (server.directory / "dump.rdb").exists()
+
+
+@long
+@test
+def a_save_doesnt_keep_out_the_snapshot_that_it_waits_for():
+    nodes = cluster(partitions=1, cores=1, dbfilename="dump.rdb", wal_segment_bytes="256kb", flush_interval_ms=50, cluster_snapshot_rate="2mb")
+    leader = leader_of(nodes)
+    late = others(nodes, leader)[0]
+    late.kill()
+    with leader.client() as c:
+        for i in range(200):
+            c("SET", f"large:{i % 30}", random.randbytes(100_000))
+        c("DEBUG", "RELOAD")
+    before = late.log_text().count("partition 0: a snapshot")
+    late.start()
+    wait_for("a snapshot is on its way", lambda: late.log_text().count("partition 0: a snapshot") > before)
+    with late.client() as c:
+        equal(c.ask("SAVE"), "OK")
 
 
 if __name__ == "__main__":
