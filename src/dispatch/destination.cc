@@ -35,6 +35,7 @@ Destination FindDestination(const Engine& engine, const Command& command, Args a
   }
   positions->clear();
   where.any_key = command.route == Route::kEveryPartition || command.route == Route::kByCursor ||
+                  command.route == Route::kSlot ||
                   (command.names_prefix() && UsesOtherKeys(command, args));
   if (where.any_key || !FindKeys(command, args, positions)) return where;
   for (const int i : *positions) {
@@ -75,6 +76,7 @@ void AddOwnPartition(const Core& core, std::vector<uint32_t>* partitions) {
   if (std::ranges::any_of(*partitions, is_own)) return;
   const PartitionStanding& first = *map.Get(partitions->front()).standing;
   for (const auto& partition : core.partitions()) {
+    if (partition->runs().suspended()) continue;  // the request would wait for it, or be refused
     const PartitionStanding& own = *map.Get(partition->id()).standing;
     if (!partition->is_meta() && map.Serves(partition->id()) && own.leader() == first.leader() &&
         own.family() == first.family()) {

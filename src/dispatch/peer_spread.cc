@@ -133,7 +133,10 @@ void RunSpreadForPeer(Core& core, const ReplyAddress& place, PeerRequest request
   spread.once = asked.once;
   spread.of_peer = SpreadRequest::OfPeer{asked.MakeCaller(), place};
   spread.may_be_done = asked.in_doubt;
-  auto end = [&core, place, done = std::move(done)](PeerReply reply) mutable {
+  auto end = [&core, place, doubts = asked.in_doubt,
+              done = std::move(done)](PeerReply reply) mutable {
+    // A doubt that has come up here doesn't travel with the reply.
+    if (reply.IsNotTogether() && reply.may_be_done && !doubts) reply = PeerReply::Error(kInDoubt);
     done(std::move(reply));
     core.Post(core.number(), [&core, place] { core.EndPeerClient(place); });
   };

@@ -82,6 +82,7 @@ void ForwardWithIds(Client* client, const Command& command, OwnedArgs args,
   const int64_t began_ms = client->core->clock().MonotonicMs() - 1;
   ReplaceStreamEnds(client, number, reply, std::move(args), std::move(ends),
                     [&command, number, reply, began_ms](Client* asking, OwnedArgs fixed) {
+                      asking->blocked_partition = number;  // an heir may have got the question
                       Forward(asking, command, &command, std::move(fixed), number, reply, began_ms);
                     });
 }

@@ -169,11 +169,10 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     }
     if (std::exchange(in_line_, false)) LeaveLines();
     if (slot_ == 0) Reserve(client, request_.partitions.front());
-    // The router has it in that partition's lane: there it is found when it is to end.
     client->blocked_partition = request_.partitions.front();
     GoOn(client);  // it waits for its reply
     if (is_far) return SendFar(client);
-    NameStreamEnds(client, request_.partitions, ReplyPlace(), &request_.commands[0],
+    NameStreamEnds(client, ReplyPlace(), &request_.commands[0],
                    [self = shared_from_this()](Client* owner) { self->Send(owner); });
   }
 
@@ -202,6 +201,8 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   }
 
   void Send(Client* client) {
+    // The router has it in that partition's lane: there it is found when it is to end.
+    if (request_.may_block()) client->blocked_partition = request_.partitions.front();
     ForwardSpread(client, request_, ReplyPlace(), began_ms_,
                   [self = shared_from_this()](PeerReply reply) { self->Return(std::move(reply)); });
   }
@@ -532,8 +533,10 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
         HoldAt(partition, std::move(admission));
         return false;
       }
-      // A backup is being taken, which has to see all of a transaction or nothing.
-      if (!admission.runs() || !partition->ready() || partition->settlement().holds_commits()) {
+      // A backup is being taken, which has to see all of a transaction or nothing. And a busy
+      // script refuses no request that waits already.
+      if (!admission.runs() || !partition->ready() || partition->settlement().holds_commits() ||
+          (in_line_ && partition->runs().runs_alone())) {
         WaitForLeaders(client);
         return false;
       }

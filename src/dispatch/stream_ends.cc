@@ -134,23 +134,20 @@ void ReplaceStreamEnds(Client* client, uint32_t partition, const ReplyAddress& r
   });
 }
 
-void NameStreamEnds(Client* client, std::vector<uint32_t> partitions, const ReplyAddress& reply,
-                    PeerCommand* one, absl::AnyInvocable<void(Client* client)> then) {
+void NameStreamEnds(Client* client, const ReplyAddress& reply, PeerCommand* one,
+                    absl::AnyInvocable<void(Client* client)> then) {
   std::vector<EndPlace> ends = FindStreamEnds(*one->command, one->args.args());
   if (ends.empty()) return then(client);
-  const uint32_t partition = partitions.back();
-  partitions.pop_back();
-  std::erase_if(ends, [&](const EndPlace& end) {
-    return client->core->engine().map().OfKey(one->args.args()[end.key]).id != partition;
-  });
-  if (ends.empty()) {
-    return NameStreamEnds(client, std::move(partitions), reply, one, std::move(then));
-  }
+  // Partitions may have ended since the last question.
+  const auto partition_of = [client, one](const EndPlace& end) {
+    return client->core->engine().map().OfKey(one->args.args()[end.key]).id;
+  };
+  const uint32_t partition = client->blocked_partition = partition_of(ends.back());
+  std::erase_if(ends, [&](const EndPlace& end) { return partition_of(end) != partition; });
   ReplaceStreamEnds(client, partition, reply, std::move(one->args), std::move(ends),
-                    [partitions = std::move(partitions), reply, one, then = std::move(then)](
-                        Client* owner, OwnedArgs args) mutable {
+                    [reply, one, then = std::move(then)](Client* owner, OwnedArgs args) mutable {
                       one->args = std::move(args);
-                      NameStreamEnds(owner, std::move(partitions), reply, one, std::move(then));
+                      NameStreamEnds(owner, reply, one, std::move(then));
                     });
 }
 

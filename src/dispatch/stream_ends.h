@@ -49,8 +49,8 @@ void ReplaceStreamEnds(Client* client, uint32_t partition, const ReplyAddress& r
 
 // The same for a request over several partitions, which are asked one after the other. `one` gets
 // the new arguments, and has to live as long as `then`.
-void NameStreamEnds(Client* client, std::vector<uint32_t> partitions, const ReplyAddress& reply,
-                    PeerCommand* one, absl::AnyInvocable<void(Client* client)> then);
+void NameStreamEnds(Client* client, const ReplyAddress& reply, PeerCommand* one,
+                    absl::AnyInvocable<void(Client* client)> then);
 
 // The id to read from. `told`: the leader's answer to XINFO STREAM, as RESP. `here`: what this node
 // had when the client asked, if that counts. Nothing when the answer is an error of another kind

@@ -54,7 +54,8 @@ bool Holds::MayHaveChanged(const data::Database& database, std::string_view name
   const FarId* const id = partition_->keyspace().far().PreparedIn(KeySlot(name));
   if (id == nullptr) return false;
   const data::FarPart part = partition_->far().PreparedPart(*id);
-  bool changes = false;
+  // Its database may be flushed or swapped.
+  bool changes = (part.databases >> partition_->keyspace().LogicalOf(database.physical) & 1) != 0;
   const auto look = [&](const data::Effect& effect) {
     changes |= effect.database == database.physical && effect.key == name;
     return Status::Ok();

@@ -110,7 +110,8 @@ bool Receipts::AnswerOnce(std::span<const Request> requests, const Caller& calle
     // Its client is most likely gone. Both would take something from the key.
     partition_->waits().Supersede(waiting->address);
   }
-  if (host_->ReceiptBytes() >= host_->config().once_max_memory_bytes) return refuse(kOnceFull);
+  const bool is_full = host_->ReceiptBytes() >= host_->config().once_max_memory_bytes;
+  if (is_full && !caller.retry) return refuse(kOnceFull);
   return false;
 }
 

@@ -70,6 +70,14 @@ void Span::Run(const Request& request, const Caller& caller, std::string* reply,
     reply->append(Scan(request, caller, outcome));
     return;
   }
+  if (uint64_t slot;
+      request.command->route == Route::kSlot && ParseUint64(request.args[2], &slot)) {
+    // What is no slot is for the handler to refuse, wherever it runs.
+    Partition* const owner = Of(static_cast<uint16_t>(slot % kSlots));
+    Use(owner);
+    owner->Run(request, caller, {}, reply, outcome);
+    return;
+  }
   // The first one knows the Redis that is followed.
   const bool is_first = request.command->route == Route::kPartition;
   (is_first ? partitions_.front() : home_)->Run(request, caller, {}, reply, outcome);
@@ -129,6 +137,7 @@ SpanResult Span::Execute(std::unique_ptr<Span> owned, const std::vector<Request>
   SpanResult result;
   uint32_t flags = 0;
   for (const Request& request : requests) flags |= request.command->flags & ~uint32_t{kAllowBusy};
+  if (caller.retry) flags &= ~uint32_t{kDenyOom};  // a request that waits has been let in
   const auto is_refused = [&result](std::string_view why) {
     result.refusal = why;
     result.executed = why.empty();

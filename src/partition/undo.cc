@@ -97,6 +97,8 @@ void LongRuns::HandOver() {
       caller.in_transaction ? PeerRequestType::kSpreadTransaction : PeerRequestType::kSpreadCommand;
   for (const Request& one : ended->requests) {
     request.commands.push_back({one.command, one.db, OwnedArgs(one.args)});
+    // Where it runs next, nobody knows that its client caches what it reads.
+    if (caller.reader != 0) host_->NoteRead(caller.reader, one, {});
   }
   // The client's watches ended when it began. Watch deletes a key that has expired since.
   for (WatchedKey one : ended->watched) {
@@ -109,11 +111,9 @@ void LongRuns::HandOver() {
     for (const WatchedKey& one : watched) partition->Unwatch(one.db, one.key);
     if (!done) return;
     ExecResult result;
-    if (reply.IsNotTogether() && !reply.may_be_done) {
+    if (reply.IsNotTogether()) {
       result.refusal = kNotTogether;
       result.may_repeat = !partition->ready();
-    } else if (reply.IsNotTogether()) {
-      reply = PeerReply::Error(kInDoubt);
     }
     result.executed = is_one ? result.refusal.empty() : reply.executed && reply.error.empty();
     if (is_one) return done(result, {reply.TakeBytes()});

@@ -442,5 +442,43 @@ def backups_moments_and_a_recovery_have_whole_transactions():
         each.terminate()
 
 
+@test
+def a_watch_sees_a_swap_that_is_prepared():
+    nodes = apart()
+    with nodes[0].client() as c, nodes[0].client() as swaps:
+        for db in (1, 0):
+            c("SELECT", db)
+            c("MSET", A, db, D, db)
+        for _ in range(100):
+            c("WATCH", D)
+            seen = int(c("GET", D))
+            swaps.send("SWAPDB", 0, 1)
+            time.sleep(0.0005)
+            result = transaction(c, ("INCRBY", A, 0))  # waits for the decision
+            assert result in (None, [seen]), (seen, result)
+            equal(swaps.read(), "OK")
+
+
+def is_cached_by(read) -> None:
+    nodes = apart(cores=1)
+    with nodes[0].client(resp=3) as caches, nodes[0].client() as c:
+        c("SET", A, "old")
+        caches("CLIENT", "TRACKING", "ON")
+        equal(read(caches), b"old")
+        c("SET", A, "new")
+        equal(caches("PING"), [b"invalidate", [A.encode()]])
+
+
+@test
+def a_cache_hears_of_the_keys_of_a_script_that_is_handed_over():
+    is_cached_by(lambda c: c("EVAL", f"redis.call('incr', '{B}') return redis.call('get', KEYS[1])", 1, A))
+
+
+@long
+@test
+def and_of_those_behind_it_in_a_transaction():
+    is_cached_by(lambda c: transaction(c, ("EVAL", f"return redis.call('incr', '{B}')", 0), ("GET", A))[1])
+
+
 if __name__ == "__main__":
     main()

@@ -7,8 +7,9 @@ import random
 import time
 
 from backups import ARCHIVE, archived, moment, recovered, restore, run, take
+from far_loads import wait_blocked
 from harness import Server, equal, long, main, scaled, temp_dir, test, wait_for, working
-from nodes import cluster, leader_of, members, node, node_id, others, spread_leaders
+from nodes import cluster, lead_all, leader_of, members, node, node_id, others, spread_leaders
 from placed import placed, places
 from redis_servers import Redis, content, fill
 from resp import Client, Push, ReplyError
@@ -505,6 +506,29 @@ def the_hottest_key_is_named():
         c("ACL", "SETUSER", "other", "on", "nopass", "~other:*", "+@all")
         with server.client(user="other", password="x", resp=3) as other:
             equal(other("CLUSTER", "PARTITIONS")[0][b"hot-key"], None)
+
+
+@long
+@test
+def xread_from_the_ends_of_two_partitions_outlasts_a_split():
+    leader, follower, _ = ready(cluster(partitions=2, cores=1, busy_reply_threshold=60_000))
+    lead_all(leader, 2)
+    readers = [follower.client() for _ in range(10)]
+    with leader.client() as c, leader.client() as busy:
+        for change, count in [("SPLIT", 3), ("MERGE", 2)] * 2:
+            busy.send("EVAL", "while true do end", 1, D)
+            assert busy.is_silent(0.1)
+            for reads in readers:
+                reads.send("XREAD", "BLOCK", 0, "STREAMS", A, D, "$", "$")
+            wait_blocked([follower], len(readers))
+            c("CLUSTER", change, 0)
+            wait_for("the follower has the heirs", lambda count=count: len(shape(follower)) == count)
+            c("SCRIPT", "KILL")
+            busy.read()
+            for reads in readers:
+                wait_for("it is served", lambda reads=reads: c("XADD", A, "*", "f", "v") and reads.has_reply())
+                equal(reads.read()[0][0], A.encode())
+            settled(leader, follower)
 
 
 if __name__ == "__main__":

@@ -829,4 +829,15 @@ def config_reaches_all_cores():
         client.close()
 
 
+@test
+def a_transaction_counts_the_keys_of_any_slot():
+    with Server(partitions=2, cores=2).client() as c:
+        for key in (slots.key_of(0, 2), slots.key_of(1, 2)):
+            c("SET", key, 1)
+            slot = c("CLUSTER", "KEYSLOT", key)
+            asked = [("CLUSTER", "COUNTKEYSINSLOT", slot), ("CLUSTER", "GETKEYSINSLOT", slot, 9)]
+            equal(c.pipeline([("MULTI",), *asked, ("EXEC",)])[-1], [1, [key.encode()]])
+            equal(c("EVAL", "return redis.call(unpack(ARGV))", 0, *asked[0]), 1)
+
+
 main()

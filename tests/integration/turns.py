@@ -6,6 +6,7 @@ import signal
 import threading
 import time
 
+from far_loads import wait_blocked
 from harness import PATIENCE, Server, equal, main, test, wait_for
 from nodes import cluster, lead_all, raft
 from resp import encode
@@ -185,6 +186,44 @@ def a_cold_value_is_had_between_scripts():
             stop.set()
             for thread in threads:
                 thread.join()
+
+
+@test
+def who_waits_near_is_not_refused_for_memory():
+    for partitions in (1, 2):
+        server = Server(partitions=partitions)
+        with server.client() as c, server.client() as waits:
+            c("RPUSH", f"{{{A}}}ready", "job")
+            waits.send("BLMOVE", A, B, "LEFT", "LEFT", 0)
+            wait_blocked([server], 1)
+            c("CONFIG", "SET", "maxmemory", 1)
+            c("RENAME", f"{{{A}}}ready", A)
+            equal(waits.read(), b"job", f"{partitions} partitions")
+
+
+@test
+def who_waits_near_is_not_refused_for_a_busy_script():
+    server = Server(partitions=2, busy_reply_threshold=50)
+    with server.client() as c, server.client() as waits, server.client() as runs:
+        waits.send("BLPOP", A, B, 0)
+        wait_blocked([server], 1)
+        runs.send("EVAL", ENDLESS, 1, B)
+        wait_for("it is busy", lambda: "BUSY" in str(c.ask("GET", B)))
+        c("RPUSH", A, "job")
+        c("SCRIPT", "KILL")
+        equal(waits.read(), [A.encode(), b"job"])
+
+
+@test
+def a_busy_script_refuses_nobody_who_has_no_key_there():
+    server = Server(partitions=4, cores=4, busy_reply_threshold=50)
+    clients = [server.client() for _ in range(8)]
+    with server.client() as c, server.client() as runs:
+        runs.send("EVAL", ENDLESS, 1, A)
+        wait_for("it is busy", lambda: "BUSY" in str(c.ask("GET", A)))
+        replies = [str(each.ask("MSET", key_of(2, 4), 1, key_of(3, 4), 1))[:4] for each in clients]
+        c("SCRIPT", "KILL")
+        equal(replies, ["OK"] * len(clients))
 
 
 main()
