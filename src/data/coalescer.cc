@@ -400,21 +400,21 @@ Status Coalescer::Merge(const Effect& effect, Pending* pending, bool fresh) {
 
 Status Coalescer::Write(const AppliedState& position, const PersistJob& job, bool sync) {
   CarryOut();
-  storage::StoreBatch batch;
+  batch_.Clear();
   RETURN_IF_ERROR(FindPieces());
-  RETURN_IF_ERROR(Build(&batch));
-  RETURN_IF_ERROR(receipts_.Write(store_, &batch));
-  RETURN_IF_ERROR(past_.Write(store_, &batch));
-  if (job.membership != nullptr) batch.Put(kMembershipRecord, *job.membership);
-  if (job.terms != nullptr) batch.Put(kTermsRecord, *job.terms);
+  RETURN_IF_ERROR(Build(&batch_));
+  RETURN_IF_ERROR(receipts_.Write(store_, &batch_));
+  RETURN_IF_ERROR(past_.Write(store_, &batch_));
+  if (job.membership != nullptr) batch_.Put(kMembershipRecord, *job.membership);
+  if (job.terms != nullptr) batch_.Put(kTermsRecord, *job.terms);
   if (revision_ > 0) {
     // An effect may keep an older revision, and so may all of a job.
     Result<uint64_t> stored = ReadRevision(store_);
     if (!stored.ok()) return stored.status();
     revision_ = std::max(revision_, stored.value());
-    batch.Put(kRevisionRecord, EncodeRevision(revision_));
+    batch_.Put(kRevisionRecord, EncodeRevision(revision_));
   }
-  batch.Put(kAppliedRecord, EncodeApplied(position));
+  batch_.Put(kAppliedRecord, EncodeApplied(position));
   pieces_.clear();
   records_.clear();
   places_.Clear();
@@ -424,7 +424,7 @@ Status Coalescer::Write(const AppliedState& position, const PersistJob& job, boo
   databases_ = {};
   memory_bytes_ = 0;
   ++stats_.batches;
-  return store_->Write(batch, sync);
+  return store_->Write(batch_, sync);
 }
 
 // The store inserts into a sorted list: neighbours in a row find their place in the cache.

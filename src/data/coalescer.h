@@ -167,6 +167,7 @@ class Coalescer {
   absl::flat_hash_map<const Pending*, uint64_t> pieces_;
   // Keys and values that no payload contains as they are.
   std::deque<std::string> kept_;
+  storage::StoreBatch batch_;  // of Write: it grows once in a job
   ReceiptBlocks receipts_;
   PastWriter past_;
   std::string scratch_;         // for records that are put together

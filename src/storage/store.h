@@ -33,6 +33,7 @@ class StoreBatch {
 
   void Put(std::string_view key, std::string_view value);
   void Delete(std::string_view key);
+  // Keeps its memory for the next changes.
   void Clear();
 
   size_t changes() const { return changes_; }

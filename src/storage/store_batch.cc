@@ -37,13 +37,7 @@ void StoreBatch::Delete(std::string_view key) {
 }
 
 void StoreBatch::Clear() {
-  // WriteBatch::Clear() keeps the buffer, however large.
-  constexpr size_t kKeepBytes = size_t{1} << 20;
-  if (bytes() > kKeepBytes) {
-    rep_->batch = leveldb::WriteBatch();
-  } else {
-    rep_->batch.Clear();
-  }
+  rep_->batch.Clear();
   changes_ = 0;
 }
 
