@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "base/hash.h"
 #include "etcd/handlers.h"
 #include "etcd/store.h"
 #include "request/key_events.h"
@@ -75,6 +76,11 @@ void Advance(Store& store, int64_t revision) {
   store.ctx.Delete(&key);
 }
 
+// Stands for the request together with the keyspace's present revision.
+std::string ImportMarkOf(const Store& store) {
+  return std::to_string(Hash64(store.ctx.args[3], static_cast<uint64_t>(store.revision())));
+}
+
 }  // namespace
 
 void ApplyImport(engine::ExecContext& ctx) {
@@ -83,7 +89,14 @@ void ApplyImport(engine::ExecContext& ctx) {
   if (!store.Open(&request, /*least_revision=*/0)) return;
   if (const Error error = CheckImport(request)) return store.Fail(error);
   store.DeleteExpired();
+  const std::string mark_name = NameBeside(store.prefix, "imported");
   if (request.after() != 0 && request.after() != store.revision()) {
+    // It comes again when its answer was lost.
+    const engine::Key mark = ctx.Peek(mark_name);
+    if (mark.Is(data::ObjectType::kString) && !mark.object->cold() &&
+        mark.object->value() == ImportMarkOf(store)) {
+      return store.Reply(pb::Done());
+    }
     return store.Fail(
         {Code::kFailedPrecondition, "something else has changed the keyspace meanwhile"});
   }
@@ -100,6 +113,14 @@ void ApplyImport(engine::ExecContext& ctx) {
   int64_t in_revision = -1;
   for (const pb::Event& event : request.events()) ImportEvent(store, event, &in_revision);
   if (request.revision() > store.revision()) Advance(store, request.revision());
+  if (request.after() != 0) {
+    engine::Key mark = ctx.FindForWrite(mark_name);
+    if (request.after() != store.revision()) {
+      ctx.Put(&mark, data::ObjectType::kString, ImportMarkOf(store), engine::Expiry::Clear());
+    } else if (mark) {
+      ctx.Delete(&mark);  // by the empty request at the switch
+    }
+  }
   store.Reply(pb::Done());
 }
 

@@ -89,7 +89,7 @@ bool Call::StillLoggedIn() {
 }
 
 void Call::TakeBody(std::string_view bytes) {
-  if (is_finished_ || method_->is_page()) return;
+  if (is_finished_ || method_->is_page() || HasOnlyRequest()) return;
   const Error error = input_.Take(bytes, [this](std::string one) { TakeMessage(std::move(one)); });
   NoteBytes();
   if (error) return Finish(error);
@@ -112,7 +112,7 @@ void Call::TakeMessage(std::string message) {
 
 void Call::EndBody() {
   has_input_ended_ = true;
-  if (is_finished_) return;
+  if (is_finished_ || HasOnlyRequest()) return;
   if (input_.bytes() > 0 || (!has_request_ && is_grpc_ && !method_->has_requests())) {
     return Finish({Code::kInvalidArgument, "the request ends before its message does"});
   }

@@ -128,6 +128,8 @@ class Call : public std::enable_shared_from_this<Call> {
 
  private:
   Error Admit();
+  // That may be done by now, so nothing behind it may have it refused.
+  bool HasOnlyRequest() const { return has_request_ && !method_->has_requests(); }
   void TakeMessage(std::string message);
   // Hands requests to the method, as many as it may have.
   void Deliver();

@@ -96,7 +96,7 @@ void LeaveLine(Port* port, const std::string& prefix, const pb::KeyValue& own) {
     deletion = if_first->add_failure();
   }
   deletion->mutable_request_delete_range()->set_key(own.key());
-  port->Send({"ETCD", "TXNDELETE", prefix, txn.SerializeAsString()}, [](const resp::Reply&) {});
+  port->SendUntilDone({"ETCD", "TXNDELETE", prefix, txn.SerializeAsString()});
 }
 
 // A client's place in the line. It is given up when the call ends before the client's turn.

@@ -78,6 +78,13 @@ void Port::Send(std::vector<std::string> command,
                      });
 }
 
+void Port::SendUntilDone(const std::vector<std::string>& command) {
+  Send(command, [this, command](const resp::Reply& reply) {
+    if (reply.is_error() && ErrorOf(reply.string).code == Code::kUnavailable)
+      to_repeat_.push_back(command);
+  });
+}
+
 bool Port::IsCongested(const std::string& prefix) const {
   const auto it = senders_.find(prefix);
   return it != senders_.end() && it->second.bytes >= kMostSentBytes;
@@ -92,6 +99,7 @@ size_t Port::End() {
 void Port::Tick() {
   const int64_t now_ms = core_->clock().MonotonicMs();
   for (const auto& [key, connection] : connections_) connection->Tick(now_ms);
+  for (const auto& command : std::exchange(to_repeat_, {})) SendUntilDone(command);
 }
 
 // ---- Keyspaces

@@ -45,6 +45,8 @@ class Port {
   void Remove(Connection* connection);
   // Runs an ETCD that goes on when the call is gone that it is for. Nothing when the node ends.
   void Send(std::vector<std::string> command, absl::AnyInvocable<void(const resp::Reply&)> done);
+  // The same, and again each second while the keyspace is unavailable. It may be done twice.
+  void SendUntilDone(const std::vector<std::string>& command);
   // Whether so much of that waits for this keyspace that no call should add to it.
   bool IsCongested(const std::string& prefix) const;
 
@@ -69,6 +71,7 @@ class Port {
     engine::InternalClient client;
   };
   std::map<std::string, Sender> senders_;  // by prefix, so that none waits for another leader
+  std::vector<std::vector<std::string>> to_repeat_;  // at the next Tick; one for a place in a line
   bool has_ended_ = false;
   std::map<std::string, std::vector<absl::AnyInvocable<void(const Error&)>>> makings_;  // by prefix
   struct Leaderless {

@@ -90,6 +90,7 @@ void SayOfEtcd(const std::string& line) {
 
 // All keys as of one revision.
 struct EtcdKeys {
+  uint64_t cluster = 0;
   int64_t revision = 0;
   std::map<std::string, pb::KeyValue> all;
 };
@@ -104,6 +105,7 @@ Status ReadEtcdKeys(EtcdClient* client, EtcdKeys* keys) {
     if (range.revision() == 0) range.set_revision(keys->revision = page.header().revision());
     if (keys->revision == 0)
       return Status::InvalidArgument(client->url() + " doesn't answer as an etcd");
+    keys->cluster = page.header().cluster_id();
     if (page.more()) range.set_key(page.kvs().rbegin()->key() + '\0');
     for (pb::KeyValue& key : *page.mutable_kvs()) keys->all[key.key()].Swap(&key);
   }
@@ -152,11 +154,12 @@ class EtcdImport {
           target_.url(), present.all.size()));
     }
     RETURN_IF_ERROR(ReadEtcdKeys(&source_, &wanted));
-    if (!present.all.empty()) {
-      // Those of an earlier import would run out meanwhile, and some may have just done so.
-      RETURN_IF_ERROR(SetLeases({}, INT64_MAX));
-      RETURN_IF_ERROR(ReadEtcdKeys(&target_, &(present = {})));
-    }
+    if (wanted.cluster == present.cluster)
+      return Status::InvalidArgument(
+          "--import-etcd and --to name the same cluster: check both addresses");
+    // Those of an earlier import would run out meanwhile, and some may have just done so.
+    RETURN_IF_ERROR(SetLeases({}, INT64_MAX));
+    if (!present.all.empty()) RETURN_IF_ERROR(ReadEtcdKeys(&target_, &(present = {})));
     const size_t count = wanted.all.size();
     target_revision_ = present.revision;
     std::vector<pb::Event> events;

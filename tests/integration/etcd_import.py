@@ -3,13 +3,16 @@
 
 # also under: asan
 
+import http.client
+import http.server
 import random
 import signal
 import subprocess
+import threading
 
 from encrypted import certificates, context, flags
 from etcd_json import Etcd, etcd_of, etcd_server, prefix, real_etcd, revision
-from harness import BINARY, SLOWNESS, clean_environment, equal, main, ports, temp_dir, test, wait_for, working
+from harness import BINARY, SLOWNESS, clean_environment, equal, long, main, ports, temp_dir, test, wait_for, working
 
 
 class Import:
@@ -169,6 +172,57 @@ def the_way_back_is_make_mirror():
                 wait_for("and the changes", lambda: values(Etcd(port)) == values(ours))
             finally:
                 mirror.kill()
+
+
+@long
+@test
+def an_import_goes_on_when_an_answer_is_lost():
+    ours, lost = etcd_of(etcd_server()), []
+
+    class Loses(http.server.BaseHTTPRequestHandler):
+        def do_POST(self):
+            behind = http.client.HTTPConnection("127.0.0.1", ours.port)
+            behind.request("POST", self.path, self.rfile.read(int(self.headers["Content-Length"])))
+            answer = behind.getresponse()
+            if self.path.endswith("/import") and not lost:
+                return lost.append(self.path)
+            self.send_response_only(answer.status)
+            self.end_headers()
+            self.wfile.write(answer.read())
+
+    with real_etcd() as port, http.server.HTTPServer(("127.0.0.1", ports.take()), Loses) as between:
+        threading.Thread(target=between.serve_forever, daemon=True).start()
+        Etcd(port).put("a")
+        try:
+            with Import(port, between.server_port) as running:
+                running.switch()
+        finally:
+            between.shutdown()
+        equal(everything(ours), everything(Etcd(port)))
+
+
+@test
+def a_cluster_isnt_imported_into_itself():
+    ours = etcd_of(etcd_server())
+    ours.put("a", lease=ours("lease/grant", ID=5, TTL=300)["ID"])
+    with Import(ours.port, ours.port, "--replace") as running:
+        wait_for("it says something", running.log.read_text)
+        equal(ours("lease/timetolive", ID=5)["grantedTTL"], 300)
+        assert "same cluster" in running.ends(1)
+
+
+@long
+@test
+def a_lease_that_had_no_keys_has_no_end_during_the_next_import():
+    ours = etcd_of(etcd_server())
+    with real_etcd() as port:
+        lease = Etcd(port)("lease/grant", TTL=300)["ID"]
+        with Import(port, ours.port) as running:
+            running.switch()
+        Etcd(port).put("a", lease=lease)
+        with Import(port, ours.port, "--replace") as running:
+            running.follows()
+            assert ours("lease/timetolive", ID=lease)["TTL"] > 10**8
 
 
 if __name__ == "__main__":

@@ -429,5 +429,34 @@ def requests_in_one_piece_are_answered_in_order():
     assert b'"revision":"3"' in answers[2]
 
 
+@test
+def a_place_is_given_up_also_while_the_keyspace_is_unavailable():
+    server = etcd_server(busy_reply_threshold=50, partitions=1)
+    etcd = etcd_of(server)
+    for lease in (1, 2):
+        etcd("lease/grant", ID=lease, TTL=300)
+    etcd("lock/lock", name=b"door", lease=1)
+    with server.client() as c, server.client() as busy:
+        with etcd.stream("lock/lock", name=b"door", lease=2).end():
+            wait_for("it is in the line", lambda: len(etcd.keys("door/")) == 2)
+            busy.send("EVAL", "while true do end", 1, "{etcd}x")
+            wait_for("it is busy", lambda: "BUSY" in str(c.ask("GET", "{etcd}x")))
+        for _ in range(5):  # turns in which the call's end is noticed
+            assert "BUSY" in etcd.error("kv/put", key="a")
+        c("SCRIPT", "KILL")
+        wait_for("it is over", lambda: c.ask("GET", "{etcd}x") is None)
+    wait_for("it has left the line", lambda: etcd.keys("door/") == ["door/1"])
+
+
+@test
+def what_follows_a_request_doesnt_refuse_it_when_it_is_done():
+    etcd = etcd_of(etcd_server())
+    etcd.put("first")
+    etcd.connection.request("POST", "/v3/kv/put", '{"key":"YQ=="}{')
+    answer = etcd.connection.getresponse()
+    answer.read()
+    equal(answer.status == 200, etcd.get("a") is not None)
+
+
 if __name__ == "__main__":
     main()
