@@ -132,6 +132,7 @@ Result<bool> CopyRun::CopyAll() {
   const Result<resp::Reply> about = source_->Ask({"INFO"});
   RETURN_IF_ERROR(CheckAnswer(*source_, about));
   const Info there = ReadInfo(about.value().string);
+  is_from_holdfast_ = there.contains("holdfast_version");
   const Result<resp::Reply> target = target_->Ask({"INFO"});
   RETURN_IF_ERROR(target.status());
   if (AreOne(there, ReadInfo(target.value().string))) {
@@ -248,6 +249,14 @@ Result<CopyRun::Databases> CopyRun::AskForDatabases() {
   const Result<resp::Reply> reply = source_->Ask({"INFO", "keyspace"});
   RETURN_IF_ERROR(CheckAnswer(*source_, reply));
   Databases databases = DatabasesOf(ReadInfo(reply.value().string));
+  // Its INFO counts only the partitions of which that node has a copy.
+  for (uint64_t database = 0; is_from_holdfast_ && database < data::kLogicalDatabases; ++database) {
+    if (call_.source.database.value_or(database) != database) continue;
+    RETURN_IF_ERROR(CheckAnswer(*source_, source_->Ask({"SELECT", std::to_string(database)})));
+    const Result<int64_t> keys = Count(source_.get());
+    RETURN_IF_ERROR(keys.status());
+    if (keys.value() > 0) databases[database] = static_cast<uint64_t>(keys.value());
+  }
   if (const std::optional<uint64_t> only = call_.source.database) {
     databases = {{*only, databases[*only]}};
   }

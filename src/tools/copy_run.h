@@ -56,7 +56,7 @@ class CopyRun {
   Status CopyFunctions();
   // Those that were copied, and that this answer to FUNCTION LIST lacks.
   Status DeleteGoneLibraries(const resp::Reply& at_source);
-  // Those of the source that are to be copied.
+  // Those of the source that are to be copied. Any of them is selected there afterwards.
   Result<Databases> AskForDatabases();
   // The value of kCopyMark for a copy from this source.
   std::string MarkOf(uint64_t database) const;
@@ -104,6 +104,7 @@ class CopyRun {
   std::set<uint64_t> not_empty_;     // had keys before, of an interrupted copy or others
   std::set<uint64_t> too_high_;      // databases that Holdfast doesn't have
   std::set<std::string> libraries_;  // that were copied
+  bool is_from_holdfast_ = false;
   bool reads_functions_ = true;
   std::vector<std::string> function_faults_;
   std::string numbers_;

@@ -115,7 +115,11 @@ class Feed final : public net::ConnectionHandler {
     }
     // Whether the server takes anything from us is known before it gets more.
     Ask({"SELECT", "0"}, {Asked::kLogin, "SELECT"});
-    if (target_.empty) Ask({"INFO", "keyspace"}, {Asked::kKeyspace, "INFO"});
+    // INFO would count only the partitions of which that node has a copy.
+    for (uint32_t database = 0; target_.empty && database < data::kLogicalDatabases; ++database) {
+      Select(database);
+      Ask({"DBSIZE"}, {Asked::kKeyspace, "DBSIZE"});
+    }
     connection_->WriteOwned(std::exchange(output_, {}));
   }
 
@@ -306,7 +310,7 @@ class Feed final : public net::ConnectionHandler {
     if (reply.is_error()) return TakeError(reply.string, asked);
     switch (asked.kind) {
       case Asked::kKeyspace:
-        if (reply.string.find("keys=") == std::string::npos) return;
+        if (reply.integer == 0) return;
         return End(
             Status::InvalidArgument(target_.address +
                                     " has keys, and the file has commands that might change them: "

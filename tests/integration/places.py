@@ -5,16 +5,18 @@
 
 import random
 import signal
+import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 from backups import ARCHIVE, archived, restore, run, take
 from far_loads import KEYS, PARTITIONS, A, B, Bank, C, D, far, random_command, transaction, wait_blocked, whole, whole_partitions
-from harness import ReplyError, Server, equal, long, main, ports, scaled, temp_dir, test, wait_for, working
+from harness import BINARY, ReplyError, Server, clean_environment, equal, long, main, ports, scaled, temp_dir, test, wait_for, working
 from nodes import cluster, members, node, node_id, others, raft, voters
 from placed import copies, move, placed, places, plan, plan_value, rests, stay, without
 from redis_servers import Redis, content, import_data
-from resp import Push
+from resp import Push, encode
+from slots import key_of
 from web import get
 
 HOUR = 3_600_000
@@ -523,6 +525,29 @@ def moves_lose_nothing_when_nodes_fail():
 @test(300)
 def also_for_longer():
     moves_among_faults(40)
+
+
+@long
+@test
+def a_copy_has_the_databases_of_which_its_node_has_no_key():
+    source, target, key = without(stay(placed(size=2, factor=1, partitions=2)), 0), Server(), key_of(0, 2)
+    with source.client(db=3) as c:
+        c("SET", key, "v")
+    words = [BINARY, "--copy", f"redis://127.0.0.1:{source.port}", "--to", f"127.0.0.1:{target.port}"]
+    done = subprocess.run(words, env=clean_environment(), input="\n", text=True, capture_output=True, timeout=60, check=True)
+    with target.client(db=3) as c:
+        equal(c("GET", key), b"v", done.stdout)
+
+
+@test
+def commands_are_not_imported_over_keys_of_other_nodes():
+    target, key = without(stay(placed(size=2, factor=1, partitions=2)), 0), key_of(0, 2)
+    file = temp_dir() / "appendonly.aof"
+    file.write_bytes(encode("SELECT", 0) + encode("FLUSHALL"))
+    with target.client() as c:
+        c("SET", key, "v")
+        code, text = import_data(file, "--to", f"127.0.0.1:{target.port}")
+        equal((code, c("GET", key)), (1, b"v"), text)
 
 
 if __name__ == "__main__":
