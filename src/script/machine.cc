@@ -354,6 +354,7 @@ void Machine::ForgetLibrary(const Library& library) {
     Unref(reference);
   }
   libraries_.erase(it);
+  kept_bytes_ = 0;  // its functions may have kept any part of that
 }
 
 // ---- Running
@@ -366,20 +367,28 @@ void Machine::PushArgument(engine::Args values) {
   }
 }
 
+// With what a script has put into them they may fill the memory, so that no others could be made.
+void Machine::DropArguments() {
+  const Unlimited unlimited(this);
+  lua_rawgeti(lua_, LUA_REGISTRYINDEX, globals_);
+  for (const char* name : {"KEYS", "ARGV"}) {
+    lua_pushnil(lua_);
+    lua_setfield(lua_, -2, name);
+  }
+  lua_pop(lua_, 1);
+}
+
 int Machine::RunProtected(lua_State* lua) {
   Machine* self = Of(lua);
-  // Functions get keys and arguments as parameters, and must not see those of the last script.
-  lua_rawgeti(lua, LUA_REGISTRYINDEX, self->globals_);
-  if (self->is_function_) {
-    lua_pushnil(lua);
-    lua_pushnil(lua);
-  } else {
+  // Functions get keys and arguments as parameters.
+  if (!self->is_function_) {
+    lua_rawgeti(lua, LUA_REGISTRYINDEX, self->globals_);
     self->PushArgument(self->invocation_->args);
     self->PushArgument(self->invocation_->keys);
+    lua_setfield(lua, -3, "KEYS");
+    lua_setfield(lua, -2, "ARGV");
+    lua_settop(lua, 0);
   }
-  lua_setfield(lua, -3, "KEYS");
-  lua_setfield(lua, -2, "ARGV");
-  lua_settop(lua, 0);
   lua_rawgeti(lua, LUA_REGISTRYINDEX, self->error_handler_);
   lua_rawgeti(lua, LUA_REGISTRYINDEX, self->function_);
   if (self->is_function_) {
@@ -471,6 +480,7 @@ void Machine::Execute(std::string_view name, int function, bool is_function,
         .Error("ERR Error running script " + name_ + ", not enough memory");
   }
   lua_settop(lua_, 0);
+  if (!is_function) DropArguments();
   if (lua_gethookcount(lua_) != kHookInstructions) {
     lua_sethook(lua_, Hook, LUA_MASKCOUNT, kHookInstructions);
   }

@@ -177,6 +177,7 @@ class Machine {
   void Execute(std::string_view name, int function, bool is_function, const Invocation& invocation,
                ScriptHost* host, std::string* reply);
   void PushArgument(engine::Args values);
+  void DropArguments();
   // Compiles into checked_, or returns Lua's error.
   std::string Load(std::string_view sha, std::string_view body, const Shebang& shebang);
   void Forget(Compiled* compiled);

@@ -818,5 +818,24 @@ def a_counter_in_scripts_under_load():
     equal(sorted(seen), list(range(1, 3 * count + 1)))
 
 
+@test
+def the_arguments_of_a_script_end_with_it():
+    with Server(partitions=1, cores=1, lua_memory_limit="8mb").client() as c:
+        assert "not enough memory" in c.error("EVAL", "while true do ARGV[1] = {ARGV[1]} end", 0)
+        equal(c("EVAL", "return 1", 0), 1)
+        for letter in "abc":
+            equal(c("EVAL", "return #ARGV[1]", 0, letter * 4_500_000), 4_500_000)
+
+
+@test
+def a_library_that_is_deleted_gives_its_memory_back():
+    with Server(partitions=1, cores=1, lua_memory_limit="8mb").client() as c:
+        c("FUNCTION", "LOAD", "#!lua name=l\nlocal t redis.register_function('f', function() while true do t = {t} end end)")
+        assert "not enough memory" in c.error("FCALL", "f", 0)
+        c.ask("EVAL", "return 1", 0)
+        c("FUNCTION", "DELETE", "l")
+        equal(c("EVAL", "return 1", 0), 1)
+
+
 if __name__ == "__main__":
     main()
