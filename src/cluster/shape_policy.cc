@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/rng.h"
 #include "engine/lent_core.h"
 
 namespace holdfast::cluster {
@@ -121,16 +122,23 @@ void ShapePolicy::Note(const NodeFigures& now) {
 
 std::optional<Wish> ShapePolicy::EndPeriod(const NodeFigures& now) {
   Note(now);
+  std::vector<Wish> wishes;
   for (const PartitionFigures& one : now.partitions) {
     if (one.halving_slot == 0) continue;
-    return Wish{Wish::Kind::kSplit, one.number, one.halving_slot,
-                "it has more than partition-max-bytes"};
+    wishes.push_back(
+        {Wish::Kind::kSplit, one.number, one.halving_slot, "it has more than partition-max-bytes"});
   }
   for (uint32_t core = 0; core < cores_.size(); ++core) {
     if (cores_[core].busy_periods < kBusyPeriods) continue;
-    if (std::optional<Wish> wish = Relieve(now, core)) return wish;
+    std::optional<Wish> wish = Relieve(now, core);
+    if (!wish.has_value()) continue;
+    if (wish->kind == Wish::Kind::kTell) return wish;  // it comes only once
+    wishes.push_back(*std::move(wish));
   }
-  return FindMerge(now);
+  if (std::optional<Wish> wish = FindMerge(now)) wishes.push_back(*std::move(wish));
+  if (wishes.empty()) return std::nullopt;
+  // By lot, or one that is refused again and again would keep all others waiting.
+  return wishes[Rng(period_).Below(wishes.size())];
 }
 
 std::optional<Wish> ShapePolicy::Relieve(const NodeFigures& now, uint32_t core) {

@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 """The page for people, in a real browser."""
 
+import re
+
 from browser import Browser
-from harness import equal, long, main, ports, test, wait_for
+from harness import equal, long, main, ports, test, wait_for, working
 from nodes import cluster, leader_of, others
 from rest_server import RestServer
 from web import get
@@ -285,6 +287,19 @@ def a_cluster_and_its_last_hour():
         wait_for("the first figures", lambda: "Slowest of a hundred" in browser.text("#load"), 60)
         wide, window = browser.run("return [document.documentElement.scrollWidth, innerWidth]")
         assert wide <= window, f"the page is {wide} wide in a window of {window}"
+
+
+@long
+@test
+def a_hot_key_is_shown_here_and_in_the_metrics():
+    server = RestServer(partitions=1, rebalance_period=500, rebalance="no")
+    with server.client() as c, Browser() as browser:
+        c("CLUSTER", "SPLIT", 0)
+        with working(lambda: c.pipeline([("INCR", NASTY)] * 200)):
+            log_in(browser, server)
+            shown(browser, "#partitions", f"{NASTY} 100 %")
+            for line in (r"holdfast_partition_hot_key_percent\S* 100", "holdfast_partition_splits_total 1"):
+                wait_for(line, lambda line=line: re.search(f"^{line}$", get(server.http_port, "/metrics")[2], re.M))
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <set>
 
 namespace holdfast::cluster {
 namespace {
@@ -92,6 +93,15 @@ TEST_CASE("of two busy partitions on one core, the second goes to another one") 
   for (uint64_t period = 0; period < ShapePolicy::kBusyPeriods; ++period) wish = node.Pass();
   REQUIRE(wish.has_value());
   CHECK((wish->kind == WishKind::kOtherCore && wish->number == 1));
+}
+
+TEST_CASE("a split that is refused again and again keeps no other one waiting") {
+  EvenlyBusyNode node(1);
+  node.now.partitions = {{0, 0, {0, 8191}, 0, true}, {1, 1, {8192, kSlots - 1}, 0, true}};
+  for (PartitionFigures& one : node.now.partitions) one.halving_slot = one.slots.last;
+  std::set<uint32_t> wished;
+  for (int period = 0; period < 10; ++period) wished.insert(node.Pass().value().number);
+  CHECK(wished.size() == 2);
 }
 
 TEST_CASE("idle neighbours are merged, but not while one stays where it was put") {
