@@ -86,7 +86,8 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
 
  private:
   void FindPartitions() {
-    AddOwnPartition(*home_, &request_.partitions);
+    // One that waits would depend on it for as long, whatever keeps it busy later.
+    if (!request_.may_block()) AddOwnPartition(*home_, &request_.partitions);
     for (const uint32_t id : request_.partitions) {
       Core& there = home_->engine().CoreOf(id);
       partitions_.push_back(there.FindPartition(id));

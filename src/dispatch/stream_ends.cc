@@ -1,6 +1,7 @@
 #include "dispatch/stream_ends.h"
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -33,6 +34,19 @@ struct EndsQuestion {
   absl::AnyInvocable<void(Client* client, OwnedArgs args)> then;
 
   std::string_view KeyOf(const EndPlace& end) const { return args.args()[end.key]; }
+};
+
+// The same over several partitions.
+struct EndsOfMany {
+  std::vector<std::string> args;
+  std::map<uint32_t, std::vector<EndPlace>> open;  // by the partition that was asked
+  absl::AnyInvocable<void(Client* client)> then;
+
+  // The client is found there when its wait is to end.
+  void NoteOpen(Client* client) const {
+    const std::string& key = args[open.begin()->second.front().key];
+    client->blocked_partition = client->core->engine().map().OfKey(key).id;
+  }
 };
 
 // The client, as long as it waits for the answer.
@@ -79,6 +93,7 @@ void AskLeader(Core* core, std::shared_ptr<EndsQuestion> question) {
     const std::string_view words[] = {"XINFO", "STREAM", question->KeyOf(end)};
     routed->request.commands.push_back({xinfo, question->db, OwnedArgs(words)});
   }
+  routed->request.acl_user.clear();  // the node asks this; the user is judged by its XREAD
   routed->reply = question->reply;
   routed->began_ms = question->began_ms;
   routed->answer = [core, question](PeerReply told) {
@@ -138,17 +153,33 @@ void NameStreamEnds(Client* client, const ReplyAddress& reply, PeerCommand* one,
                     absl::AnyInvocable<void(Client* client)> then) {
   std::vector<EndPlace> ends = FindStreamEnds(*one->command, one->args.args());
   if (ends.empty()) return then(client);
-  // Partitions may have ended since the last question.
-  const auto partition_of = [client, one](const EndPlace& end) {
-    return client->core->engine().map().OfKey(one->args.args()[end.key]).id;
-  };
-  const uint32_t partition = client->blocked_partition = partition_of(ends.back());
-  std::erase_if(ends, [&](const EndPlace& end) { return partition_of(end) != partition; });
-  ReplaceStreamEnds(client, partition, reply, std::move(one->args), std::move(ends),
-                    [reply, one, then = std::move(then)](Client* owner, OwnedArgs args) mutable {
-                      one->args = std::move(args);
-                      NameStreamEnds(owner, reply, one, std::move(then));
-                    });
+  const Args args = one->args.args();
+  std::map<uint32_t, std::vector<EndPlace>> by_partition;
+  for (const EndPlace& end : ends) {
+    by_partition[client->core->engine().map().OfKey(args[end.key]).id].push_back(end);
+  }
+  const auto all = std::make_shared<EndsOfMany>(EndsOfMany{
+      std::vector<std::string>(args.begin(), args.end()), by_partition, std::move(then)});
+  all->NoteOpen(client);
+  for (const auto& [partition, own] : by_partition) {
+    // Each id takes the place of its key.
+    std::vector<std::string_view> keys;
+    std::vector<EndPlace> places;
+    for (const EndPlace& end : own) {
+      places.push_back({keys.size(), keys.size()});
+      keys.push_back(all->args[end.key]);
+    }
+    auto take = [all, one, asked = partition](Client* owner, OwnedArgs ids) {
+      size_t next = 0;
+      for (const EndPlace& end : all->open.at(asked)) all->args[end.id] = ids.args()[next++];
+      all->open.erase(asked);
+      if (!all->open.empty()) return all->NoteOpen(owner);
+      one->args = OwnedArgs(std::vector<std::string_view>(all->args.begin(), all->args.end()));
+      all->then(owner);
+    };
+    ReplaceStreamEnds(client, partition, reply, OwnedArgs(keys), std::move(places),
+                      std::move(take));
+  }
 }
 
 std::optional<StreamId> StreamEnd(std::string_view told, std::optional<StreamId> here) {

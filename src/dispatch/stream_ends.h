@@ -47,7 +47,7 @@ void ReplaceStreamEnds(Client* client, uint32_t partition, const ReplyAddress& r
                        OwnedArgs args, std::vector<EndPlace> ends,
                        absl::AnyInvocable<void(Client* client, OwnedArgs args)> then);
 
-// The same for a request over several partitions, which are asked one after the other. `one` gets
+// The same for a request over several partitions, which are asked at the same time. `one` gets
 // the new arguments, and has to live as long as `then`.
 void NameStreamEnds(Client* client, const ReplyAddress& reply, PeerCommand* one,
                     absl::AnyInvocable<void(Client* client)> then);

@@ -372,7 +372,15 @@ bool Tracking::IsOwn(const Client& client, const data::Author& author) const {
 void Tracking::Take(const Changes& changes) {
   if (changes.everything) {
     Clear();
-    for (const auto& [id, client] : clients_) Tell(client, nullptr);
+    for (const auto& [id, client] : clients_) {
+      Tell(client, nullptr);
+      // The table has forgotten the keys of a read whose reply is still to come.
+      const TrackingOptions& options = client->tracking->options;
+      if (client->blocked && client->last_command->has(kReadonly) && !options.broadcast &&
+          options.redirect == 0) {
+        client->tracking->behind_wait = InvalidatePush(nullptr);
+      }
+    }
   }
   for (const Change& change : changes.keys) TakeForReaders(change);
   for (const auto& [prefix, clients] : prefixes_) TakeForPrefix(prefix, clients, changes.keys);

@@ -680,5 +680,21 @@ def a_client_that_leaves_is_forgotten():
             pass
 
 
+@test
+def a_read_that_waits_over_a_split_isnt_cached_for_ever():
+    server = Server(partitions=2, cores=2)
+    streams = key_of(0, 2), key_of(1, 2)
+    with server.client(resp=3) as caches, server.client() as c:
+        caches("CLIENT", "TRACKING", "ON")
+        caches.send("XREAD", "BLOCK", 0, "STREAMS", *streams, 0, 0)
+        wait_for("it waits", lambda: c.info("clients")["blocked_clients"] == "1")
+        c("CLUSTER", "SPLIT", 0)
+        equal(caches.read(), [b"invalidate", None])
+        c("XADD", streams[1], "1-1", "f", "v")
+        wait_for("it is served", lambda: not isinstance(caches.read(), Push))
+        c("XADD", streams[1], "2-1", "f", "v")
+        assert isinstance(caches("PING"), Push)
+
+
 if __name__ == "__main__":
     main()

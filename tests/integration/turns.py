@@ -6,10 +6,11 @@ import signal
 import threading
 import time
 
-from far_loads import wait_blocked
+from far_loads import C, D, wait_blocked
 from harness import PATIENCE, Server, equal, main, test, wait_for
 from nodes import cluster, lead_all, raft
 from resp import encode
+from shapes import ready
 from slots import key_of
 
 # Runs until another client kills it.
@@ -221,9 +222,42 @@ def a_busy_script_refuses_nobody_who_has_no_key_there():
     with server.client() as c, server.client() as runs:
         runs.send("EVAL", ENDLESS, 1, A)
         wait_for("it is busy", lambda: "BUSY" in str(c.ask("GET", A)))
-        replies = [str(each.ask("MSET", key_of(2, 4), 1, key_of(3, 4), 1))[:4] for each in clients]
+        replies = [str(each.ask("MSET", C, 1, D, 1))[:4] for each in clients]
         c("SCRIPT", "KILL")
         equal(replies, ["OK"] * len(clients))
+
+
+@test
+def xread_misses_no_entry_and_needs_no_other_right_while_a_partition_is_slow():
+    leader, follower, _ = ready(cluster(partitions=2, cores=1, rebalance="no"))
+    lead_all(leader, 2)
+    with follower.client() as reads, leader.client() as c, leader.client() as busy:
+        reads("ACL", "SETUSER", "reader", "on", "nopass", "~*", "+xread")
+        reads("AUTH", "reader", "x")
+        busy.send("EVAL", ENDLESS, 1, B)
+        assert busy.is_silent(0.1)
+        reads.send("XREAD", "BLOCK", 5000, "STREAMS", A, B, "$", "$")
+        wait_for("the end of the other one is known", lambda: "cmdstat_xinfo|stream" in c.info("commandstats"))
+        c("XADD", A, "1-1", "f", "v")
+        c("ACL", "SETUSER", "another")
+        c("SCRIPT", "KILL")
+        equal(reads.read(), [[A.encode(), [[b"1-1", [b"f", b"v"]]]]])
+
+
+@test
+def a_busy_script_holds_up_nobody_who_waits_for_other_keys():
+    server = Server(partitions=4, cores=4, busy_reply_threshold=50)
+    clients = [server.client() for _ in range(8)]
+    with server.client() as c, server.client() as runs:
+        for each in clients:
+            each.send("BLPOP", C, D, 5)
+        wait_blocked([server], len(clients))
+        runs.send("EVAL", ENDLESS, 1, A)
+        wait_for("it is busy", lambda: "BUSY" in str(c.ask("GET", A)))
+        c("RPUSH", C, *["job"] * len(clients))
+        replies = [each.read() for each in clients]
+        c("SCRIPT", "KILL")
+        equal(replies, [[C.encode(), b"job"]] * len(clients))
 
 
 main()
