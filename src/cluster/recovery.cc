@@ -235,9 +235,8 @@ class AllLogs {
 // Ends each log with an entry of a new term, as the next leader would. By that the fate of all that
 // is missing is known, here and when the recovery has to run again. Returns the last entry of each
 // log that is kept. `log` goes on with these.
-Result<std::vector<raft::LogPosition>> EndLogs(storage::FileSystem* fs, StoppedNode* node,
-                                               std::string_view mark,
-                                               std::unique_ptr<storage::WalWriter>* log) {
+Result<std::vector<raft::LogPosition>> EndLogs(StoppedNode* node, std::string_view mark,
+                                               storage::WalWriter* log) {
   engine::StoredGroups& stored = node->stored();
   const storage::Identity& identity = node->directory().identity();
   AllLogs logs(node);
@@ -263,12 +262,7 @@ Result<std::vector<raft::LogPosition>> EndLogs(storage::FileSystem* fs, StoppedN
     batch.AddEntry(storage::WalKind::kNoop, id, end.term, end.index, mark);
     entries.push_back(std::move(end));
   }
-  auto created =
-      storage::WalWriter::Create(fs, node->directory().wal_path(),
-                                 {identity.node_id, identity.boot, 0}, {}, stored.log.hard_states);
-  RETURN_IF_ERROR(created.status());
-  *log = std::move(created).value();
-  RETURN_IF_ERROR((*log)->Append(batch));
+  RETURN_IF_ERROR(log->Append(batch));
   return kept;
 }
 
@@ -374,6 +368,28 @@ Status EndGroup(storage::Store* store, const raft::Restored& group, uint32_t par
   return data::PersistEntries(store, job, /*sync=*/true, nullptr);
 }
 
+// Puts the log of a group that another node gave in the place of this node's own.
+Status WriteGivenLog(uint32_t id, raft::Restored* group, std::string_view mark,
+                     storage::WalWriter* log) {
+  constexpr size_t kBatchBytes = size_t{8} << 20;
+  using storage::WalKind;
+  const raft::LogPosition& applied = group->applied;
+  storage::WalBatch batch;
+  batch.AddHardState(id, group->hard_state.term, group->hard_state.voted_for);
+  // For those who read the archive: the old cluster's log ends here. The reset takes it back.
+  batch.AddEntry(WalKind::kNoop, id, group->hard_state.term, applied.index + 1, mark);
+  batch.AddReset(id, applied.term, applied.index);
+  group->installed = false;
+  for (const raft::Entry& entry : group->entries) {
+    const WalKind kind = entry.kind == raft::EntryKind::kData   ? WalKind::kData
+                         : entry.kind == raft::EntryKind::kNoop ? WalKind::kNoop
+                                                                : WalKind::kConfiguration;
+    batch.AddEntry(kind, id, entry.term, entry.index, entry.payload);
+    if (batch.bytes() >= kBatchBytes) RETURN_IF_ERROR(log->Append(std::exchange(batch, {})));
+  }
+  return log->Append(batch);
+}
+
 // Other nodes of the old cluster, which have more of some groups.
 class Donors {
  public:
@@ -414,18 +430,16 @@ class Donors {
     return Status::Ok();
   }
 
-  Status Give(StoppedNode* node) {
-    for (const auto& [partition, other] : chosen_)
-      RETURN_IF_ERROR(node->TakeGroup(partition, other));
-    return Status::Ok();
-  }
-
-  Status EndGiving(StoppedNode* node) const {
+  // The groups are the node's own before any log is ended. Taken anew after that, they would find
+  // an entry in the place of one that they lack.
+  Status Give(StoppedNode* node, std::string_view mark, storage::WalWriter* log) {
     storage::StoreBatch batch;
     batch.Delete(data::kLeftRecord);
-    for (const auto& [partition, other] : chosen_) {
-      RETURN_IF_ERROR(
-          node->stored().stores[node->map().PositionOf(partition)]->Write(batch, /*sync=*/true));
+    for (const auto& [id, other] : chosen_) {
+      RETURN_IF_ERROR(node->TakeGroup(id, other));
+      const size_t position = node->map().PositionOf(id);
+      RETURN_IF_ERROR(WriteGivenLog(id, &node->stored().groups[position], mark, log));
+      RETURN_IF_ERROR(node->stored().stores[position]->Write(batch, /*sync=*/true));
     }
     return Status::Ok();
   }
@@ -532,7 +546,14 @@ Result<std::optional<Recovery>> TryToRecover(storage::FileSystem* fs, const std:
 
   while (recovery.cluster_id == 0) recovery.cluster_id = RandomSeed();
   RETURN_IF_ERROR(node.directory().BeginRecovery(recovery.cluster_id));
-  RETURN_IF_ERROR(donors.Give(&node));
+  const storage::Identity& identity = node.directory().identity();
+  auto created = storage::WalWriter::Create(fs, node.directory().wal_path(),
+                                            {identity.node_id, identity.boot, 0}, {},
+                                            node.stored().log.hard_states);
+  RETURN_IF_ERROR(created.status());
+  storage::WalWriter* const log = created.value().get();
+  const std::string mark = RecoveryMark(recovery.before.identity.cluster_id);
+  RETURN_IF_ERROR(donors.Give(&node, mark, log));
   recovery.clock_ms = clock.WallMs();
   uint64_t known = 0;
   int64_t ahead_ms = 0;
@@ -542,9 +563,7 @@ Result<std::optional<Recovery>> TryToRecover(storage::FileSystem* fs, const std:
   }
   recovery.revision = RevisionFloor(known, ahead_ms, clock);
   const raft::NodeId self = recovery.before.identity.node_id;
-  std::unique_ptr<storage::WalWriter> log;
-  const Result<std::vector<raft::LogPosition>> kept =
-      EndLogs(fs, &node, RecoveryMark(recovery.before.identity.cluster_id), &log);
+  const Result<std::vector<raft::LogPosition>> kept = EndLogs(&node, mark, log);
   RETURN_IF_ERROR(kept.status());
   RETURN_IF_ERROR(TakeWholeLogs(&node));
   const Result<bool> has_heirs = EndChanges(&node);
@@ -569,7 +588,6 @@ Result<std::optional<Recovery>> TryToRecover(storage::FileSystem* fs, const std:
                              entry.Finish(databases.value()), &closing));
   }
   RETURN_IF_ERROR(log->Append(closing));
-  RETURN_IF_ERROR(donors.EndGiving(&node));
   RETURN_IF_ERROR(node.directory().EndRecovery());
   return std::optional(std::move(recovery));
 }

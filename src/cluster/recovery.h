@@ -9,7 +9,7 @@
 //
 //   1. the mark `recovering` and the new cluster id (storage/identity.h): nodes of the old cluster
 //      are refused from here on, so a group may change its members by itself. Groups that other
-//      directories have more of are copied, and count as left until step 4 is over
+//      directories have more of are copied, and count as left until their logs are written
 //   2. each log ends with an entry of a new term, all in one write. So it is known of every
 //      transaction over several partitions whether it is in force
 //      (docs/design.md#a-transaction-is-in-force-everywhere-or-nowhere)

@@ -72,6 +72,7 @@ Status CheckNothingLost(storage::FileSystem* fs, const storage::DataDirectory& d
         storage::ReadNotedApplied(fs, directory.wal_path(), directory.identity().node_id, id);
     RETURN_IF_ERROR(had.status());
     const raft::Restored& group = groups[i];
+    if (group.left_at == UINT64_MAX) continue;  // a recovery was taking it from another node
     const uint64_t has = group.entries.empty() ? group.applied.index : group.entries.back().index;
     if (has >= had.value()) continue;
     return Status::Corruption(

@@ -6,8 +6,13 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from harness import BINARY, Server, clean_environment, equal, main, ports, refused_start, temp_dir, test, wait_for
-from nodes import cluster, leader_of, members, node, node_id, others, raft, voters
+from backups import recovered
+from harness import BINARY, Server, clean_environment, equal, long, main, ports, refused_start, temp_dir, test, wait_for
+from nodes import cluster, leader_of, members, node, node_id, others, paused, raft, voters
+from placed import placed, stay, without
+from shapes import ready
+from slots import key_of
+from small_disk import SHIM
 
 LEAP = 1_000_000  # --sequence-leap unless it is given
 
@@ -255,6 +260,33 @@ def errors_name_cause_and_remedy():
     identity.write_bytes(good[:8] + b"\x63\0\0\0" + good[12:])
     assert "newer Holdfast" in refused_start(["--inspect", str(server.directory)])
     identity.write_bytes(good)
+
+
+@long
+@test(600)
+def a_recovery_with_another_node_may_be_interrupted_at_any_sync():
+    for lagging in (0, 1):
+        nodes = ready(stay(placed(size=2, factor=1, partitions=2, flush_interval_ms=60_000)))
+        survivor, donor = without(nodes, 1 - lagging), without(nodes, lagging)
+        a, b, behind = key_of(0, 2), key_of(1, 2), temp_dir() / "behind"
+        with donor.client() as c:
+            c.pipeline([("SET", a, "old"), ("SET", b, "old")])
+            with paused(survivor):  # as a follower that gets no more
+                shutil.copytree(survivor.directory, behind, ignore=shutil.ignore_patterns("lock"))
+            c("MSET", a, "new", b, "new")
+        donor.kill()
+        words = [BINARY, "--recover", survivor.directory, "--yes", "--with", donor.directory]
+        for sync in range(1, 200):
+            survivor.kill()
+            shutil.rmtree(survivor.directory)
+            shutil.copytree(behind, survivor.directory)
+            fault = {"LD_PRELOAD": str(SHIM), "SHIM_DIR": str(survivor.directory), "SHIM_FAIL": f"sync:{sync}"}
+            if subprocess.run(words, env=clean_environment() | fault, capture_output=True, timeout=60, check=False).returncode == 0:
+                break
+            recovered(survivor, "--with", donor.directory)
+            with survivor.client() as c:
+                equal(c("MGET", a, b), [b"old", b"old"], f"{lagging=}, {sync=}")
+        assert 10 < sync < 199, sync
 
 
 main()
