@@ -146,17 +146,21 @@ Result<bool> CopyRun::CopyAll() {
   for (const auto& [database, count] : databases.value()) keys += count;
   const std::string& name = source_->address();
   Say(name + ": " + ProgramOf(there) + " with " + Keys(keys));
-  Result<std::unique_ptr<ToolClient>> listener = ConnectSource();
-  RETURN_IF_ERROR(listener.status());
-  const Result<bool> tells =
-      events_.Begin(std::move(listener).value(), source_.get(), call_.events_are_set);
-  RETURN_IF_ERROR(tells.status());
+  // A node of a Holdfast cluster doesn't count a SWAPDB that came through another one.
+  const bool may_tell =
+      !is_from_holdfast_ || At(there, "cluster_id").find_first_not_of('0') == std::string::npos;
+  if (may_tell) {
+    Result<std::unique_ptr<ToolClient>> listener = ConnectSource();
+    RETURN_IF_ERROR(listener.status());
+    RETURN_IF_ERROR(
+        events_.Begin(std::move(listener).value(), source_.get(), call_.events_are_set).status());
+  }
   RETURN_IF_ERROR(PrepareMarked());
   RETURN_IF_ERROR(CopyFunctions());
   RETURN_IF_ERROR(Pass(/*compares=*/false));
   Say("copied " + Keys(copier_->written()));
   if (events_.complete()) RETURN_IF_ERROR(CompareAll());
-  if (!events_.complete()) {
+  if (may_tell && !events_.complete()) {
     Say("It doesn't tell of all changes, so all keys are compared in the last round. To make that "
         "short, set " +
         std::string(kEventsOption) + " to KA there, and use --events.");
@@ -252,7 +256,9 @@ Result<CopyRun::Databases> CopyRun::AskForDatabases() {
   // Its INFO counts only the partitions of which that node has a copy.
   for (uint64_t database = 0; is_from_holdfast_ && database < data::kLogicalDatabases; ++database) {
     if (call_.source.database.value_or(database) != database) continue;
-    RETURN_IF_ERROR(CheckAnswer(*source_, source_->Ask({"SELECT", std::to_string(database)})));
+    const Result<resp::Reply> selected = source_->Ask({"SELECT", std::to_string(database)});
+    if (selected.ok() && selected.value().string.starts_with("NOPERM")) continue;
+    RETURN_IF_ERROR(CheckAnswer(*source_, selected));
     const Result<int64_t> keys = Count(source_.get());
     RETURN_IF_ERROR(keys.status());
     if (keys.value() > 0) databases[database] = static_cast<uint64_t>(keys.value());

@@ -88,6 +88,7 @@ class Feed final : public net::ConnectionHandler {
   struct Asked {
     enum Kind : uint8_t {
       kLogin,
+      kCount,
       kKeyspace,
       kKey,
       kLibrary,
@@ -115,12 +116,18 @@ class Feed final : public net::ConnectionHandler {
     }
     // Whether the server takes anything from us is known before it gets more.
     Ask({"SELECT", "0"}, {Asked::kLogin, "SELECT"});
-    // INFO would count only the partitions of which that node has a copy.
-    for (uint32_t database = 0; target_.empty && database < data::kLogicalDatabases; ++database) {
-      Select(database);
-      Ask({"DBSIZE"}, {Asked::kKeyspace, "DBSIZE"});
-    }
+    if (target_.empty) AskForKeys();
     connection_->WriteOwned(std::exchange(output_, {}));
+  }
+
+  // INFO counts only the partitions of which that node has a copy, and DBSIZE only where the user
+  // may ask. Database 0 is selected afterwards.
+  void AskForKeys() {
+    Ask({"INFO", "keyspace"}, {Asked::kKeyspace, "INFO"});
+    for (uint32_t database = data::kLogicalDatabases; database-- > 0;) {
+      Ask({"SELECT", std::to_string(database)}, {Asked::kCount, "SELECT"});
+      Ask({"DBSIZE"}, {Asked::kCount, "DBSIZE"});
+    }
   }
 
   void Ask(std::initializer_list<std::string_view> words, Asked asked) {
@@ -309,8 +316,9 @@ class Feed final : public net::ConnectionHandler {
   void TakeReply(const resp::Reply& reply, const Asked& asked) {
     if (reply.is_error()) return TakeError(reply.string, asked);
     switch (asked.kind) {
+      case Asked::kCount:
       case Asked::kKeyspace:
-        if (reply.integer == 0) return;
+        if (reply.integer == 0 && reply.string.find("keys=") == std::string::npos) return;
         return End(
             Status::InvalidArgument(target_.address +
                                     " has keys, and the file has commands that might change them: "
@@ -335,6 +343,10 @@ class Feed final : public net::ConnectionHandler {
   }
 
   void TakeError(const std::string& error, const Asked& asked) {
+    if (asked.kind == Asked::kCount && error.starts_with("NOPERM")) return;
+    // No word of FLUSHALL: whatever it has is somebody else's.
+    if (asked.kind == Asked::kCount || asked.kind == Asked::kKeyspace)
+      return End(Status::IoError(target_.address + ": it answers " + error));
     // It is of another type.
     if (asked.kind == Asked::kElements && error.starts_with("WRONGTYPE")) return;
     if (error.starts_with("BUSYKEY")) {

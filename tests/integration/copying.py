@@ -10,6 +10,7 @@ from pathlib import Path
 
 from encrypted import TlsServer, certificates
 from harness import BINARY, PATIENCE, Server, clean_environment, equal, long, main, ports, scaled, temp_dir, test, wait_for
+from nodes import cluster
 from redis_servers import Redis, content, fill
 
 
@@ -465,6 +466,23 @@ def errors_name_cause_and_remedy():
         c("FLUSHALL")
         c("REPLICAOF", "127.0.0.1", redis.port)
         wait_for("the reason", lambda: "holdfast --copy" in c.info("replication").get("master_link_error", ""))
+
+
+@long
+@test
+def a_copy_notices_a_swap_through_another_node():
+    (other, source), target = cluster(2, partitions=1), Server()
+    for db in (0, 1):
+        with other.client(db=db) as c:
+            c("SET", "k", db)
+    words = [BINARY, "--copy", f"redis://127.0.0.1:{source.port}", "--to", f"127.0.0.1:{target.port}"]
+    with subprocess.Popen(words, env=clean_environment(), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as tool:
+        next(line for line in tool.stdout if "press Enter" in line)
+        with other.client() as c:
+            c("SWAPDB", 0, 1)
+        text = tool.communicate("\n", timeout=60)[0]
+    with target.client() as c:
+        equal((tool.returncode, c("GET", "k")), (0, b"1"), text)
 
 
 if __name__ == "__main__":

@@ -550,5 +550,15 @@ def commands_are_not_imported_over_keys_of_other_nodes():
         equal((code, c("GET", key)), (1, b"v"), text)
 
 
+@test
+def a_user_of_one_database_imports_commands():
+    server, file = Server(), temp_dir() / "appendonly.aof"
+    file.write_bytes(encode("SET", "k", "v"))
+    with server.client() as c:
+        c("ACL", "SETUSER", "u", "on", ">p", "~*", "+@all", "-dbsize", "-select", "+select|0")
+        code, text = run("--import", file, "--to", f"127.0.0.1:{server.port}", "--user", "u", password="p")
+        equal((code, c("GET", "k")), (0, b"v"), text)
+
+
 if __name__ == "__main__":
     main()
