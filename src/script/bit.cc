@@ -14,8 +14,7 @@ namespace {
 // double plus 2^52 + 2^51 has that integer in its lowest bits. Beyond 2^51 the result is inexact.
 uint32_t BitArgument(lua_State* lua, int index) {
   constexpr double kAligned = 6755399441055744.0;
-  const double value = lua_tonumber(lua, index);
-  if (value == 0 && lua_isnumber(lua, index) == 0) luaL_typerror(lua, index, "number");
+  const double value = luaL_checknumber(lua, index);
   return static_cast<uint32_t>(std::bit_cast<uint64_t>(value + kAligned));
 }
 

@@ -127,6 +127,7 @@ void PackScalar(lua_State* lua, int index) {
     case LUA_TSTRING: {
       size_t size;
       const char* bytes = lua_tolstring(lua, index, &size);
+      Machine::Of(lua)->Spend(lua, size);  // the same one again takes no memory
       PackString(&out, {bytes, size});
       break;
     }
@@ -209,6 +210,7 @@ int CmsgpackPack(lua_State* lua) {
   for (int i = 1; i <= count; ++i) {
     Pack(lua, i, 0);
     lua_concat(lua, 2);
+    Machine::Of(lua)->Spend(lua, lua_objlen(lua, -1) / Machine::kBytesAsOneStep);
   }
   return 1;
 }

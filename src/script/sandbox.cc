@@ -125,6 +125,11 @@ int GuardSort(lua_State* lua) {
   return GuardFirst(lua);
 }
 
+// A string of any length may stand for a number, and one call may have thousands of them.
+void SpendOnDigits(lua_State* lua, int index) {
+  if (lua_type(lua, index) == LUA_TSTRING) Machine::Of(lua)->Spend(lua, lua_objlen(lua, index));
+}
+
 // The original sees the real table.
 int ReadFirst(lua_State* lua) {
   if (PushReal(lua, 1)) lua_replace(lua, 1);
@@ -523,3 +528,21 @@ void OpenSandbox(lua_State* lua, int* globals, int* library_globals) {
 }
 
 }  // namespace holdfast::script
+
+// The linker has all libraries call these for the numbers among their arguments (see the Makefile).
+extern "C" {
+lua_Number __real_luaL_checknumber(lua_State* lua, int index);
+lua_Number __wrap_luaL_checknumber(lua_State* lua, int index);
+lua_Integer __real_luaL_checkinteger(lua_State* lua, int index);
+lua_Integer __wrap_luaL_checkinteger(lua_State* lua, int index);
+}
+
+lua_Number __wrap_luaL_checknumber(lua_State* lua, int index) {
+  holdfast::script::SpendOnDigits(lua, index);
+  return __real_luaL_checknumber(lua, index);
+}
+
+lua_Integer __wrap_luaL_checkinteger(lua_State* lua, int index) {
+  holdfast::script::SpendOnDigits(lua, index);
+  return __real_luaL_checkinteger(lua, index);
+}

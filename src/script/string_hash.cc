@@ -60,7 +60,7 @@ constexpr size_t kSkippedBytes = 32;
 // From here on hashes have a seed.
 constexpr size_t kSeededBytes = 128;
 // What copies or compares a string of this length takes a part of a millisecond.
-constexpr size_t kLongBytes = size_t{1} << 20;
+constexpr size_t kLongBytes = size_t{128} << 10;
 
 // 0: Lua's layout hasn't been tried, and strings are Lua's own.
 uint64_t hash_seed = 0;

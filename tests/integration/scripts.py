@@ -837,5 +837,19 @@ def a_library_that_is_deleted_gives_its_memory_back():
         equal(c("EVAL", "return 1", 0), 1)
 
 
+@long
+@test
+def one_call_with_thousands_of_long_strings_can_be_killed():
+    server = Server(cores=1)
+    numbers = ("math.max(", "bit.band(", "string.char(", "struct.pack(('b'):rep(7000),", "string.format(('%d'):rep(7000),")
+    with server.client() as c, server.client(timeout=2 * PATIENCE) as other:
+        for call in ("cmsgpack.pack(t)", *(f"{each} unpack(t))" for each in numbers)):
+            before = server.cpu_seconds()
+            c.send("EVAL", f"local s, t = string.rep('0', 4e6), {{}} for i = 1, 7000 do t[i] = s end {call}", 0)
+            wait_for("it is in the call", lambda before=before: server.cpu_seconds() > before + 0.3)
+            equal(other("SCRIPT", "KILL"), "OK", call)
+            assert "killed" in str(c.read())
+
+
 if __name__ == "__main__":
     main()
