@@ -86,6 +86,10 @@ void RunFar(Client* client, SpreadRequest* request, const ReplyAddress& place, i
                     .watched = request->watched,
                     .in_transaction = request->in_transaction,
                     .awaits_outcome = tells_caches || core->config().notify_key_events != 0};
+  task.why_revoked = [core, user = std::string(caller.acl_user),
+                      rights = caller.acl_revision](const std::vector<PeerCommand>& commands) {
+    return core->access().WhyRevoked(user, rights, commands);
+  };
   // With ONCE its receipt tells.
   const bool asks_mark = may_block && request->may_be_done && !request->once.has_value();
   if (asks_mark) task.mark = MarkOf(core->engine().author_node(), place);

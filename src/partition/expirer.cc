@@ -39,7 +39,7 @@ data::Object* Expirer::NextDue(const data::DeadlineHeap& heap, const data::Datab
   heap.VisitUntil(until_ms, [&](const data::DeadlineHeap::Item& item) {
     const data::Database& of =
         database != nullptr ? *database : *partition_->keyspace().DatabaseOfLease(item.object);
-    if (!partition_->Keeps(of, item.object->key())) due = item.object;
+    if (!partition_->holds().PutsOffEnd(of, item.object->key())) due = item.object;
     return due == nullptr;
   });
   return due;
@@ -65,6 +65,14 @@ bool Expirer::ExpireKeys() {
   }
   if (ExpireElementsInBackground(&budget)) return true;
   return partition_->receipts().ExpireReceipts(budget) == budget;
+}
+
+void Expirer::EndWhatIsDue() {
+  if (!partition_->ready() || !MayExpire()) return;
+  partition_->histories().EndTransaction();
+  if (host_->ActiveExpireEnabled()) ExpireKeys();
+  ExpireLeases();
+  partition_->sessions().EndLeftKeys();
 }
 
 }  // namespace holdfast::engine

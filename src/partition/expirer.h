@@ -31,6 +31,8 @@ class Expirer {
   // Of keys, elements and receipts that no request has looked at; bounded work. Whether there may
   // be more.
   bool ExpireKeys();
+  // The same with leases, and keys of sessions that are gone, between two requests.
+  void EndWhatIsDue();
 
   // ---- Elements of collections; see partition/element_expiry.cc.
   static bool HasExpiredElements(const data::Database& database, const data::Object* object,

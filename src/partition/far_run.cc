@@ -155,8 +155,10 @@ void FarRun::Hold() {
     site.state = Site::State::kShort;
     steps.emplace_back(partition, HoldOf(partition, /*may_wait=*/false));
   }
-  if (steps.empty()) return whole_.has_value() ? ConcludeWhole() : FindKeysOfSessions();
-  Ask(std::move(steps), &FarRun::Held);
+  if (!steps.empty()) return Ask(std::move(steps), &FarRun::Held);
+  const std::string why = task_.why_revoked ? task_.why_revoked(task_.commands) : "";
+  if (!why.empty()) return End(PeerReply::Error(why));
+  whole_.has_value() ? ConcludeWhole() : FindKeysOfSessions();
 }
 
 void FarRun::Held() {

@@ -13,6 +13,7 @@
 #include <absl/functional/any_invocable.h>
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -39,6 +40,8 @@ class FarRun : public std::enable_shared_from_this<FarRun> {
     std::optional<data::Author> mark = {};
     // The reply waits until all partitions have carried it out, since the client hears of that.
     bool awaits_outcome = false;
+    // Not empty: its user has lost a right while it waited for its slots. May be null.
+    std::function<std::string(const std::vector<PeerCommand>&)> why_revoked = nullptr;
   };
   struct Result {
     // PeerReply::NotTogether: nothing was done, unless `may_be_done` says so. It may run again.

@@ -165,6 +165,12 @@ void Holds::WakeBehind(const FarId& id, uint32_t db, std::string_view key) {
   if (std::ranges::find(keys, waited) == keys.end()) keys.push_back(waited);
 }
 
+bool Holds::PutsOffEnd(const data::Database& database, std::string_view name) {
+  if (!partition_->Keeps(database, name)) return false;
+  lines_[*InTheWay(database, name, /*writes=*/true)].puts_off_ends = true;
+  return true;
+}
+
 void Holds::Wake(const FarId& id) {
   if (closed_for_ == id) {
     closed_for_ = {};
@@ -172,6 +178,8 @@ void Holds::Wake(const FarId& id) {
   }
   const auto line = lines_.extract(id);
   if (line.empty()) return;
+  // Where transactions follow each other, no Tick finds the slot free.
+  if (line.mapped().puts_off_ends) partition_->expirer().EndWhatIsDue();
   for (const auto& [db, key] : line.mapped().keys) partition_->waits().Wake(db, key);
   partition_->waits().ServeReadyKeys();
   ValueLoads& loads = partition_->values().loads();

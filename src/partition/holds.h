@@ -84,6 +84,8 @@ class Holds {
   void NoteNearRuns() { near_until_ms_ = 0; }
   // Requests that wait for the key are tried when the transaction has ended.
   void WakeBehind(const FarId& id, uint32_t db, std::string_view key);
+  // The key's time has come. True: it has to stay, and ends before its slot is given again.
+  bool PutsOffEnd(const data::Database& database, std::string_view name);
   // Runs what waits for it, in the order of arrival. What still has to wait does so anew.
   void Wake(const FarId& id);
 
@@ -107,6 +109,7 @@ class Holds {
   struct Line {
     std::vector<std::string> origins;
     std::vector<ValueLoads::WaitedKey> keys;
+    bool puts_off_ends = false;
   };
 
   std::optional<FarId> InTheWay(uint16_t slot, bool writes) const;

@@ -361,6 +361,7 @@ ExecResult Partition::ExecuteTransaction(const std::vector<Request>& requests, c
   if ((flags & kGuard) != 0) {
     std::string error = AskGuards(requests, inside, &outcome);
     if (!error.empty()) {
+      if (caller.once != nullptr) receipts_.KeepGuardError(caller, error, requests, &outcome);
       ExecResult refused = Finish(outcome, caller.unconfirmed);
       refused.executed = false;
       refused.guard_error = std::move(error);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <utility>
+#include <vector>
 
 #include "base/bytes.h"
 #include "base/check.h"
@@ -89,6 +90,10 @@ bool Receipts::AnswerOnce(std::span<const Request> requests, const Caller& calle
       std::string* const reply = &replies[i];
       CHECK_MSG(resp::TakeKeptReply(&kept, caller.protocol, reply), "a damaged receipt");
       partition_->Account(requests[i], caller, 0, *reply);
+      if (requests[i].command->has(kGuard) && reply->starts_with("-CHANGED ")) {
+        result->executed = false;
+        result->guard_error = reply->substr(1, reply->size() - 3);
+      }
     }
     // If the receipt is lost with its entry, so is the outcome of this request. It needs no read
     // round: what is committed stays true.
@@ -138,6 +143,18 @@ void Receipts::KeepReplies(const Caller& caller, std::span<std::string> replies,
     std::string_view rest = kept;
     CHECK(resp::TakeKeptReply(&rest, caller.protocol, &reply) && rest.empty());
   }
+}
+
+// It is the reply of the first guard. The others get one, since each release expects that.
+void Receipts::KeepGuardError(const Caller& caller, std::string_view error,
+                              std::span<const Request> requests, Outcome* outcome) {
+  if (!error.starts_with("CHANGED ")) return;
+  std::vector<std::string> replies(requests.size(), "_\r\n");
+  size_t guard = 0;
+  while (!requests[guard].command->has(kGuard)) ++guard;
+  replies[guard] = "-" + std::string(error) + "\r\n";
+  outcome->saw_keys = true;
+  KeepReplies(caller, replies, outcome);
 }
 
 const data::Object* Receipts::Find(std::string_view name) const {

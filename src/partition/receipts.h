@@ -47,6 +47,9 @@ class Receipts {
   // The request is over: keeps its replies in the open batch, and gives them the form that the
   // client reads.
   void KeepReplies(const Caller& caller, std::span<std::string> replies, Outcome* outcome);
+  // A guard has stopped the transaction. Only CHANGED is kept: a lost lock never comes back.
+  void KeepGuardError(const Caller& caller, std::string_view error,
+                      std::span<const Request> requests, Outcome* outcome);
   // For a far transaction: the value of the receipt with this name, or empty. A request that waits
   // here under the name ends.
   std::string Lend(std::string_view name);

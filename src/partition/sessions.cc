@@ -29,7 +29,7 @@ void Sessions::EndKeysOf(const data::SessionId& session, int64_t now_ms) {
   for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
     data::Database* database = partition_->keyspace().Logical(db);
     for (data::Object* object : database->sessions.KeysOf(session)) {
-      if (partition_->Keeps(*database, object->key())) {
+      if (partition_->holds().PutsOffEnd(*database, object->key())) {
         gone_.insert(session);
       } else {
         partition_->expirer().EmitExpiry(db, database, object, now_ms);
@@ -101,11 +101,15 @@ void Sessions::FindSessionsElsewhere() {
   }
 }
 
-void Sessions::MindSessionsElsewhere() {
+void Sessions::EndLeftKeys() {
   for (const data::SessionId& session : std::exchange(gone_, {})) {
     // The request that deleted it may have been taken back.
     if (!Judges(session) || Find(session) == nullptr) EndKeysOf(session, host_->NowMs());
   }
+}
+
+void Sessions::MindSessionsElsewhere() {
+  EndLeftKeys();
   for (const data::SessionId& session : sessions_elsewhere_.TakeEnded()) {
     EndKeysOf(session, host_->NowMs());
   }

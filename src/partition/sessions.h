@@ -39,6 +39,8 @@ class Sessions {
   void EndSession(const data::SessionId& session, int64_t now_ms);  // the same, and others are told
   size_t CountOfSession(const data::SessionId& session) const;      // in all databases
   bool IsInHistories(const data::SessionId& session) const;         // any of its keys
+  // Ends keys that far transactions kept when their sessions went.
+  void EndLeftKeys();
   // Ends keys whose sessions were flushed in another database, of one of these partitions.
   void EndOrphans(std::span<Partition* const> owners, int64_t now_ms);
   // A far transaction has made a key that ends with it.

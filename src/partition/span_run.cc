@@ -123,6 +123,7 @@ bool Span::AnswerByReceipt(const std::vector<Request>& requests, const Caller& c
   if (!keeper->receipts().AnswerOnce(requests, caller, replies, &known)) return false;
   result->executed = known.executed;
   result->refusal = known.refusal;
+  result->guard_error = std::move(known.guard_error);
   result->is_write = true;
   if (!keeper->IsOpen(known.gate)) result->waits.push_back({keeper, known.gate});
   return true;
@@ -166,6 +167,10 @@ SpanResult Span::Execute(std::unique_ptr<Span> owned, const std::vector<Request>
     result.guard_error = home->AskGuards(requests, inside, &outcome);
     result.executed = result.guard_error.empty();
     inside.guards_asked = true;
+    if (!result.executed && caller.once != nullptr) {
+      Receipts& receipts = span.Of(SlotOf(*caller.once))->receipts();
+      receipts.KeepGuardError(caller, result.guard_error, requests, &outcome);
+    }
   }
   if (!result.executed) {
     span.MakeGates(&outcome, caller, &result);

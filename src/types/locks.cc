@@ -303,23 +303,24 @@ void Lockm(ExecContext& ctx) {
   const LockHolder& wanted = request.holder;
   std::vector<size_t> held;
   std::vector<size_t> free;
+  bool asks = false;
   for (size_t i = 0; i < names.keys.size(); ++i) {
     const LockHolder mine = HolderOf(names.keys[i], wanted.owner);
     if (mine.token != 0 && mine.limit != 1) {
       ctx.Error(kSharesIt);
       return;
     }
-    if (mine.token != 0 && WaitsForSession(ctx, names.keys[i], mine, request)) {
-      WaitForSession(ctx, names.args);
-      return;
-    }
     if (mine.token != 0) {
+      // All at once: a request that runs again asks no more.
+      asks |= WaitsForSession(ctx, names.keys[i], mine, request);
       held.push_back(i);
     } else if (MayJoin(ctx, names.keys[i], 1)) {
       free.push_back(i);
     }
   }
-  if (request.any && held.size() + free.size() > 0) {
+  if (asks) {
+    WaitForSession(ctx, names.args);
+  } else if (request.any && held.size() + free.size() > 0) {
     // One that he holds first: it may be the answer that he didn't get.
     ctx.reply.Array(2);
     TakeForReply(ctx, names, held.empty() ? free[0] : held[0], wanted);

@@ -480,5 +480,50 @@ def and_of_those_behind_it_in_a_transaction():
     is_cached_by(lambda c: transaction(c, ("EVAL", f"return redis.call('incr', '{B}')", 0), ("GET", A))[1])
 
 
+@test
+def locks_end_in_a_slot_that_is_always_held():
+    nodes, lock = apart(), f"{{{B}}}lock"
+    writers = [each.client() for each in nodes * 2]
+    with nodes[0].client() as c, working(*(lambda each=each: each.ask("MSET", B, 1, C, 1) for each in writers)):
+        wait_for("they are at work", lambda: far(nodes) > 50)
+        c("LOCK", lock, "dead", 300)
+        assert c("LOCK", lock, "next", HOUR, "WAIT", 4000 * PATIENCE) is not None
+        c("SESSION", "OPEN", D, HOUR)
+        assert c("LOCK", f"{lock}2", "dead", "SESSION", D) is not None
+        c("DEL", D)
+        wait_for("the next one gets it", lambda: c("LOCK", f"{lock}2", "next", HOUR) is not None, 5)
+
+
+@test
+def once_keeps_that_a_key_had_changed():
+    nodes = apart()
+    for number, each in enumerate(nodes[:2]):
+        with each.client() as c:
+            for other in (f"{{{A}}}n", D, B):  # one partition, near, far
+                request = ("ONCE", number), ("IFREV", A, 0), ("INCR", other)
+                for change in (("SET", A, 1), ("DEL", A)):
+                    c(*change)
+                    equal(str(transaction(c, *request)), f"CHANGED {A}", other)
+                equal(c("GET", other), None)
+
+
+@long
+@test
+def rights_are_asked_again_when_the_keys_are_held():
+    nodes = apart()
+    with nodes[0].client() as admin, nodes[1].client() as busy, nodes[1].client() as other:
+        admin("ACL", "SETUSER", "ann", "on", ">pw", "~*", "+@all", "-flushall")
+        near, distant = (nodes[0].client(user="ann", password="pw") for _ in range(2))
+        busy.send("EVAL", "while true do end", 1, B)
+        assert busy.is_silent(0.2)
+        near.send("SET", B, 1)
+        distant.send("MSET", B, 1, C, 1)
+        assert distant.is_silent(0.1)
+        admin("ACL", "SETUSER", "ann", "resetkeys")
+        wait_for("the leader knows", lambda: b"~*" not in other("ACL", "GETUSER", "ann"))
+        other("SCRIPT", "KILL")
+        equal([str(each.read())[:6] for each in (near, distant)], ["NOPERM"] * 2)
+
+
 if __name__ == "__main__":
     main()

@@ -339,5 +339,17 @@ def a_session_has_so_many_keys():
         equal(c("DBSIZE"), 0)
 
 
+@test
+def lockm_asks_for_the_sessions_of_all_its_locks():
+    session, *locks = (key_of(i, 3) for i in range(3))
+    with Server(partitions=3).client() as c:
+        c("SESSION", "OPEN", session, MINUTE_MS)
+        for lock in locks:
+            c("LOCK", lock, "me", "SESSION", session)
+        c("SESSION", "OPEN", session, 60 * MINUTE_MS)
+        c("LOCKM", 2, *locks, "me", 30 * MINUTE_MS)
+        equal(c("SESSION", "INFO", session)[-1], sorted(map(str.encode, locks)))
+
+
 if __name__ == "__main__":
     main()
