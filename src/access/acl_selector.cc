@@ -114,8 +114,9 @@ bool EndsWithAnything(std::string_view pattern) {
   for (size_t i = 0; i < pattern.size(); ++i) {
     if (pattern[i] == '\\') {
       ++i;
-    } else if (pattern[i] == '[' || pattern[i] == ']') {
-      in_brackets = pattern[i] == '[';
+    } else if (pattern[i] == (in_brackets ? ']' : '[')) {
+      in_brackets = !in_brackets;
+      if (in_brackets && pattern.substr(i + 1).starts_with('^')) ++i;
     } else if (in_brackets && i + 2 < pattern.size() && pattern[i + 1] == '-') {
       i += 2;  // a range may end with a bracket
     } else if (i + 1 == pattern.size()) {

@@ -17,6 +17,8 @@ namespace holdfast::history {
 namespace {
 
 constexpr size_t kMostKeepings = 256;
+constexpr std::string_view kKeepNotThrough =
+    "INDOUBT the history is made, but may not have taken in all keys: send HISTORY KEEP again";
 
 }  // namespace
 
@@ -84,6 +86,8 @@ class Keepings::Keeping {
   void Finish(std::string_view error) {
     std::string bytes;
     resp::Writer writer(&bytes);
+    if (opened_ != 0 && (error.starts_with("TRYAGAIN ") || error.starts_with("CLUSTERDOWN ")))
+      error = kKeepNotThrough;  // these would say that nothing was applied
     error.empty() ? writer.Ok() : writer.Error(error);
     engine::Core* const core = client_.core;
     core->Deliver(address_, std::move(bytes));

@@ -70,7 +70,7 @@ struct Answering {
   Stream* stream = nullptr;
   bool has_body = false;
   bool is_read = false;  // the body
-  bool refused = false;  // by the library, which may not have read all of the request
+  bool refused = false;  // without knowing where the request ends
   // What is left of the request would be taken for the next one.
   bool EndsConnection() const { return refused || (has_body && !is_read); }
 };
@@ -138,7 +138,17 @@ bool Router::Route(const httplib::Request& request, httplib::Response& response)
           request.get_header_value_count("Transfer-Encoding") >
       1) {
     // Somebody between may take another part for the body.
+    answering.refused = true;
     AnswerError(400, "ERR the request says more than once how long it is", &response);
+    return true;
+  }
+  const auto has_blanks = [](const auto& field) {
+    return field.first.find_first_of(" \t") != std::string::npos;
+  };
+  if (std::ranges::any_of(request.headers, has_blanks)) {
+    // Or may take "Content-Length : 5" for a length.
+    answering.refused = true;
+    AnswerError(400, TextOf(400), &response);
     return true;
   }
   if (request.has_header("Content-Length") &&

@@ -142,7 +142,8 @@ bool ReadId(ByteReader* in, StreamId* id) {
 
 bool ReadTime(ByteReader* in, int64_t* ms) {
   uint64_t raw;
-  if (!in->ReadFixed64(&raw) || raw > INT64_MAX) return false;
+  // A consumer's record has a time plus one.
+  if (!in->ReadFixed64(&raw) || raw >= INT64_MAX) return false;
   *ms = static_cast<int64_t>(raw);
   return true;
 }

@@ -177,9 +177,9 @@ def rights_have_to_cover_the_prefix_also_later():
     with server.client() as admin:
         keep(admin, "config:")
         cursor = admin("REVISION", "config:")
-        admin("ACL", "SETUSER", "u", "on", ">p", "%R~config:db:*", "~config:", "%W~config:w*", "~config:x\\*", "~config:y[*", "+@read", "+hello")
+        admin("ACL", "SETUSER", "u", "on", ">p", "%R~config:db:*", "~config:", "%W~config:w*", "~config:x\\*", "~config:y[*", "~config:z[[-]*", "+@read", "+hello")
         with server.client(user="u", password="p", resp=3) as c, server.client(user="u", password="p") as waits:
-            for prefix in ("config:", "config:db", "config:w", "config:x*", "config:y*"):
+            for prefix in ("config:", "config:db", "config:w", "config:x*", "config:y*", "config:z*"):
                 for request in (("RANGE", prefix), ("RANGE", prefix, "REV", cursor), ("REVISION", prefix),
                                 ("CHANGES", prefix, "AFTER", cursor), ("FEED", "START", "f", prefix, "AFTER", cursor)):  # fmt: skip
                     assert c.error(*request).startswith("NOPERM "), request

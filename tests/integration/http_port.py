@@ -176,5 +176,12 @@ def a_port_that_is_taken_is_said_at_once():
     assert "leave out ':80'" in text, text
 
 
+@test
+def a_body_of_unclear_length_is_no_request():
+    port, body = WebServer().http_port, b"GET /nothing HTTP/1.1\r\nConnection: close\r\n\r\n"
+    for fields in (b"Content-Length: 0\r\nContent-Length: %d", b"Content-Length : %d"):
+        equal(send(port, b"GET /livez HTTP/1.1\r\n" + fields % len(body) + b"\r\n\r\n" + body).count(b"HTTP/1.1 "), 1)
+
+
 if __name__ == "__main__":
     main()

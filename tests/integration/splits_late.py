@@ -469,5 +469,21 @@ def a_merge_that_is_refused_isnt_made():
             equal(len(shape(asked)), len(before), str(reply))
 
 
+@long
+@test
+def a_keep_that_has_opened_its_history_does_not_say_that_nothing_was_applied():
+    nodes = ready(stay(placed(size=2, factor=1, partitions=2, cluster_retry_timeout=1000)))
+    own, other, tag = without(nodes, 1), without(nodes, 0), key_of(0, 2)
+    with own.client() as c, own.client() as keeper:
+        for i in range(100):
+            c("MSET", *(word for j in range(1000) for word in (f"h:{{{tag}}}{i}:{j}", 1)))
+        keeper.send("HISTORY", "KEEP", "h:", 60_000)
+        wait_for("it is opened", lambda: c("HISTORY", "LIST"))
+        other.kill()
+        error = str(keeper.read())
+        assert "WRONGTYPE the history" in c.error("RPUSH", f"h:{{{tag}}}list", 1)
+        assert "INDOUBT" in error, error
+
+
 if __name__ == "__main__":
     main()

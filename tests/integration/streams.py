@@ -682,4 +682,18 @@ def dump_and_restore_keep_everything():
         equal(client("XLEN", "t"), 0)
 
 
+@test
+def a_consumer_seen_at_the_end_of_time_is_refused():
+    with Server().client() as c:
+        c("XGROUP", "CREATE", "s", "g", 0, "MKSTREAM")
+        c("XGROUP", "CREATECONSUMER", "s", "g", "name")
+        head, name, rest = c("DUMP", "s").partition(b"name")
+        dump, crc = head + name + b"\xff" * 7 + b"\x7f" + rest[8:-8], 0
+        for byte in dump:
+            crc ^= byte
+            for _ in range(8):
+                crc = crc >> 1 ^ (0x95AC9329AC4BC9B5 if crc & 1 else 0)
+        equal(c.error("RESTORE", "t", 0, dump + crc.to_bytes(8, "little")), "ERR Bad data format")
+
+
 main()
