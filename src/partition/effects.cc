@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "partition/guest.h"
 #include "partition/partition.h"
+#include "replica/hello.h"
 
 namespace holdfast::engine {
 
@@ -247,9 +248,16 @@ uint64_t Partition::PlaceBatch() {
 }
 
 // A restore to a moment tells an entry's time by its revisions. Also without an archive here:
-// another node may have one, and a backup --since takes the log as it is.
+// another node may have one, and a backup --since takes the log as it is. But not where that alone
+// would keep a node from going back to an older release.
 void Partition::DateBatch(uint64_t revision) {
-  if (std::exchange(is_undated_, false)) AddTimeMark(revision);
+  if (!std::exchange(is_undated_, false) || guest_ != nullptr) return;
+  const bool is_shared = replica_->group().membership().voters.size() > 1 &&
+                         host_->AllRead(replica::kProtocolWithHistories);
+  if (is_shared || !host_->config().log_archive_dir.empty() ||
+      !keyspace_->map().histories.all.empty()) {
+    AddTimeMark(revision);
+  }
 }
 
 void Partition::ProposeBatch() {
