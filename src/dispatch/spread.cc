@@ -511,6 +511,13 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     });
   }
 
+  // A backup has to see all of a transaction or nothing, and a busy script refuses no request that
+  // waits already. REQUIRES: a Visit.
+  bool MayRunIn(Partition* partition) const {
+    return partition->ready() && !partition->settlement().holds_commits() &&
+           !(in_line_ && partition->runs().runs_alone());
+  }
+
   // False: it isn't over.
   bool Run(Client* client) {
     std::vector<Request> requests;
@@ -534,10 +541,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
         HoldAt(partition, std::move(admission));
         return false;
       }
-      // A backup is being taken, which has to see all of a transaction or nothing. And a busy
-      // script refuses no request that waits already.
-      if (!admission.runs() || !partition->ready() || partition->settlement().holds_commits() ||
-          (in_line_ && partition->runs().runs_alone())) {
+      if (!admission.runs() || !MayRunIn(partition)) {
         WaitForLeaders(client);
         return false;
       }

@@ -319,7 +319,14 @@ std::string Partition::AskGuards(const std::vector<Request>& requests, const Cal
     if (outcome->span != nullptr) outcome->span->NoteSeen(context.partition_, context.gate_index());
     outcome->index = std::max(outcome->index, context.gate_index());
     outcome->wrote |= context.emitted();
-    if (reply.starts_with('-')) return reply.substr(1, reply.size() - 3);
+    if (!reply.starts_with('-')) continue;
+    std::string error = reply.substr(1, reply.size() - 3);
+    if (caller.once != nullptr) {
+      Partition* const keeper =
+          outcome->span == nullptr ? this : outcome->span->Of(SlotOf(*caller.once));
+      keeper->receipts_.KeepGuardError(caller, error, requests, outcome);
+    }
+    return error;
   }
   return {};
 }
@@ -361,7 +368,6 @@ ExecResult Partition::ExecuteTransaction(const std::vector<Request>& requests, c
   if ((flags & kGuard) != 0) {
     std::string error = AskGuards(requests, inside, &outcome);
     if (!error.empty()) {
-      if (caller.once != nullptr) receipts_.KeepGuardError(caller, error, requests, &outcome);
       ExecResult refused = Finish(outcome, caller.unconfirmed);
       refused.executed = false;
       refused.guard_error = std::move(error);

@@ -121,6 +121,7 @@ bool Receipts::AnswerOnce(std::span<const Request> requests, const Caller& calle
 }
 
 void Receipts::KeepReplies(const Caller& caller, std::span<std::string> replies, Outcome* outcome) {
+  if (replies.empty()) return;  // a condition has stopped it as it began anew
   const bool ran = outcome->saw_keys && !outcome->cut_short &&
                    std::none_of(replies.begin(), replies.end(), SaysNotNow);
   if (outcome->wrote || ran) {
@@ -153,6 +154,8 @@ void Receipts::KeepGuardError(const Caller& caller, std::string_view error,
   size_t guard = 0;
   while (!requests[guard].command->has(kGuard)) ++guard;
   replies[guard] = "-" + std::string(error) + "\r\n";
+  // ONCEDONE would say that it was done.
+  if (3 * replies.size() + error.size() > kMostKept) return;
   outcome->saw_keys = true;
   KeepReplies(caller, replies, outcome);
 }

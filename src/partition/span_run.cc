@@ -167,10 +167,6 @@ SpanResult Span::Execute(std::unique_ptr<Span> owned, const std::vector<Request>
     result.guard_error = home->AskGuards(requests, inside, &outcome);
     result.executed = result.guard_error.empty();
     inside.guards_asked = true;
-    if (!result.executed && caller.once != nullptr) {
-      Receipts& receipts = span.Of(SlotOf(*caller.once))->receipts();
-      receipts.KeepGuardError(caller, result.guard_error, requests, &outcome);
-    }
   }
   if (!result.executed) {
     span.MakeGates(&outcome, caller, &result);
@@ -178,8 +174,7 @@ SpanResult Span::Execute(std::unique_ptr<Span> owned, const std::vector<Request>
   }
   ++home->load_.transactions_spread;
   const auto is_long = [&all](const Request& one) {
-    const auto is_for = [&one](Partition* p) { return p->runs_.IsFor(*one.command); };
-    return std::any_of(all.begin(), all.end(), is_for);
+    return std::ranges::any_of(all, [&one](Partition* p) { return p->runs_.IsFor(*one.command); });
   };
   // What runs beside a long command is never suspended itself.
   const bool may_postpone = std::ranges::none_of(all, [](auto* p) { return p->runs_.suspended(); });

@@ -527,22 +527,21 @@ void OpenSandbox(lua_State* lua, int* globals, int* library_globals) {
   lua_setfield(lua, LUA_REGISTRYINDEX, "_LOADED");
 }
 
+// The linker has all libraries call the first two for the numbers among their arguments (see the
+// Makefile).
+lua_Number CheckCountedNumber(lua_State* lua, int index) __asm__("__wrap_luaL_checknumber");
+lua_Integer CheckCountedInteger(lua_State* lua, int index) __asm__("__wrap_luaL_checkinteger");
+lua_Number CheckPlainNumber(lua_State* lua, int index) __asm__("__real_luaL_checknumber");
+lua_Integer CheckPlainInteger(lua_State* lua, int index) __asm__("__real_luaL_checkinteger");
+
+lua_Number CheckCountedNumber(lua_State* lua, int index) {
+  SpendOnDigits(lua, index);
+  return CheckPlainNumber(lua, index);
+}
+
+lua_Integer CheckCountedInteger(lua_State* lua, int index) {
+  SpendOnDigits(lua, index);
+  return CheckPlainInteger(lua, index);
+}
+
 }  // namespace holdfast::script
-
-// The linker has all libraries call these for the numbers among their arguments (see the Makefile).
-extern "C" {
-lua_Number __real_luaL_checknumber(lua_State* lua, int index);
-lua_Number __wrap_luaL_checknumber(lua_State* lua, int index);
-lua_Integer __real_luaL_checkinteger(lua_State* lua, int index);
-lua_Integer __wrap_luaL_checkinteger(lua_State* lua, int index);
-}
-
-lua_Number __wrap_luaL_checknumber(lua_State* lua, int index) {
-  holdfast::script::SpendOnDigits(lua, index);
-  return __real_luaL_checknumber(lua, index);
-}
-
-lua_Integer __wrap_luaL_checkinteger(lua_State* lua, int index) {
-  holdfast::script::SpendOnDigits(lua, index);
-  return __real_luaL_checkinteger(lua, index);
-}

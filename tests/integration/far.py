@@ -476,7 +476,7 @@ def a_cache_hears_of_the_keys_of_a_script_that_is_handed_over():
 
 @long
 @test
-def and_of_those_behind_it_in_a_transaction():
+def a_cache_hears_of_keys_behind_such_a_script_in_a_transaction():
     is_cached_by(lambda c: transaction(c, ("EVAL", f"return redis.call('incr', '{B}')", 0), ("GET", A))[1])
 
 

@@ -483,5 +483,19 @@ def a_node_that_joins_knows_them():
         equal(c("GET", "n"), b"1")
 
 
+@long
+@test
+def changed_is_kept_when_a_script_begins_anew():
+    own, other = key_of(0, 2), key_of(1, 2)
+    with Server(partitions=2).client() as c:
+        c("HISTORY", "KEEP", "h:", 100_000)
+        script = f"redis.call('set', KEYS[1], 1) for i = 1, 1e8 do end return redis.call('incr', '{other}')"
+        token = c("LOCK", own, "me", 150)
+        request = ("ONCE", 1), ("IFREV", own, token), ("EVAL", script, 1, f"h:{{{own}}}")
+        equal(str(transaction(c, *request)), f"CHANGED {own}")
+        assert "ONCEMISMATCH" in str(transaction(c, request[0], ("IFREV", own, 0), request[2]))
+        equal(str(transaction(c, *request)), f"CHANGED {own}")
+
+
 if __name__ == "__main__":
     main()
