@@ -93,7 +93,7 @@ def leaders_and_majorities_that_come_and_go():
     with leader.client() as c:
         hand_over(c, other)
     wait_for("one says that it leads", lambda: len(re.findall(won, other.log_text())) == wins + 1)
-    equal(len(re.findall(lost, leader.log_text())), 1)
+    equal(len(wait_for("the other that it has lost", lambda: re.findall(lost, leader.log_text()))), 1)
     assert not lines(other, "majority lost"), "a transfer is no loss"
     for node in others(nodes, other):
         node.kill()
