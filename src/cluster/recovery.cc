@@ -17,6 +17,7 @@
 #include "data/persist.h"
 #include "raft/membership.h"
 #include "replica/hello.h"
+#include "replica/replay.h"
 #include "storage/overlay_file_system.h"
 #include "storage/wal.h"
 #include "txn/log_ends.h"
@@ -372,19 +373,15 @@ Status EndGroup(storage::Store* store, const raft::Restored& group, uint32_t par
 Status WriteGivenLog(uint32_t id, raft::Restored* group, std::string_view mark,
                      storage::WalWriter* log) {
   constexpr size_t kBatchBytes = size_t{8} << 20;
-  using storage::WalKind;
   const raft::LogPosition& applied = group->applied;
   storage::WalBatch batch;
   batch.AddHardState(id, group->hard_state.term, group->hard_state.voted_for);
   // For those who read the archive: the old cluster's log ends here. The reset takes it back.
-  batch.AddEntry(WalKind::kNoop, id, group->hard_state.term, applied.index + 1, mark);
+  batch.AddEntry(storage::WalKind::kNoop, id, group->hard_state.term, applied.index + 1, mark);
   batch.AddReset(id, applied.term, applied.index);
   group->installed = false;
   for (const raft::Entry& entry : group->entries) {
-    const WalKind kind = entry.kind == raft::EntryKind::kData   ? WalKind::kData
-                         : entry.kind == raft::EntryKind::kNoop ? WalKind::kNoop
-                                                                : WalKind::kConfiguration;
-    batch.AddEntry(kind, id, entry.term, entry.index, entry.payload);
+    batch.AddEntry(replica::WalKindOf(entry.kind), id, entry.term, entry.index, entry.payload);
     if (batch.bytes() >= kBatchBytes) RETURN_IF_ERROR(log->Append(std::exchange(batch, {})));
   }
   return log->Append(batch);

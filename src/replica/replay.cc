@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "base/check.h"
 #include "raft/loss.h"
 #include "raft/membership.h"
 
@@ -25,6 +26,19 @@ raft::EntryKind EntryKindOf(storage::WalKind kind) {
 std::string Name(uint32_t partition) { return "the log of partition " + std::to_string(partition); }
 
 }  // namespace
+
+storage::WalKind WalKindOf(raft::EntryKind kind) {
+  switch (kind) {
+    case raft::EntryKind::kNoop:
+      return storage::WalKind::kNoop;
+    case raft::EntryKind::kData:
+      return storage::WalKind::kData;
+    case raft::EntryKind::kConfiguration:
+      return storage::WalKind::kConfiguration;
+  }
+  CHECK_MSG(false, "an entry of an unknown kind");
+  return storage::WalKind::kNoop;
+}
 
 Result<raft::Membership> LastMembership(const raft::Restored& group) {
   for (auto entry = group.entries.rbegin(); entry != group.entries.rend(); ++entry) {

@@ -11,6 +11,9 @@
 
 namespace holdfast::replica {
 
+// The record that such an entry is written as, and replayed from. Any thread.
+storage::WalKind WalKindOf(raft::EntryKind kind);
+
 // The members that are in force at the end of the group's log.
 Result<raft::Membership> LastMembership(const raft::Restored& group);
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "replica/replay.h"
 
 namespace holdfast::replica {
 namespace {
@@ -11,19 +12,6 @@ namespace {
 // What is gathered in a turn goes to the log before it gets larger: a frame is below 4 GiB, and an
 // entry below 2.
 constexpr uint64_t kMostBatchBytes = uint64_t{1} << 30;
-
-storage::WalKind KindOf(raft::EntryKind kind) {
-  switch (kind) {
-    case raft::EntryKind::kNoop:
-      return storage::WalKind::kNoop;
-    case raft::EntryKind::kData:
-      return storage::WalKind::kData;
-    case raft::EntryKind::kConfiguration:
-      return storage::WalKind::kConfiguration;
-  }
-  CHECK_MSG(false, "an entry of an unknown kind");
-  return storage::WalKind::kNoop;
-}
 
 // Tells a leader that entries are durable here.
 bool Confirms(const raft::Message& message) {
@@ -177,7 +165,8 @@ void Replica::Persist(const raft::Update& update) {
     host_->batch_.AddReset(partition_, update.reset->term, update.reset->index);
   }
   for (const raft::Entry& entry : update.append) {
-    host_->batch_.AddEntry(KindOf(entry.kind), partition_, entry.term, entry.index, entry.payload);
+    host_->batch_.AddEntry(WalKindOf(entry.kind), partition_, entry.term, entry.index,
+                           entry.payload);
   }
   if (!has_unsubmitted_) {
     has_unsubmitted_ = true;

@@ -177,7 +177,6 @@ def a_log_that_ends_within_a_transaction_does_not_reach_further():
     equal(code, 1, f"until {until}: {text}")
 
 
-@long
 @test
 def a_moment_in_the_archive_of_a_follower_whose_leader_has_none():
     archive = temp_dir() / "archive"

@@ -11,7 +11,9 @@ from pathlib import Path
 from encrypted import TlsServer, certificates
 from harness import BINARY, PATIENCE, Server, clean_environment, equal, long, main, ports, scaled, temp_dir, test, wait_for
 from nodes import cluster
+from placed import placed, stay, without
 from redis_servers import Redis, content, fill
+from slots import key_of
 
 
 class Copying:
@@ -468,21 +470,29 @@ def errors_name_cause_and_remedy():
         wait_for("the reason", lambda: "holdfast --copy" in c.info("replication").get("master_link_error", ""))
 
 
-@long
 @test
 def a_copy_notices_a_swap_through_another_node():
     (other, source), target = cluster(2, partitions=1), Server()
     for db in (0, 1):
         with other.client(db=db) as c:
             c("SET", "k", db)
-    words = [BINARY, "--copy", f"redis://127.0.0.1:{source.port}", "--to", f"127.0.0.1:{target.port}"]
-    with subprocess.Popen(words, env=clean_environment(), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as tool:
-        next(line for line in tool.stdout if "press Enter" in line)
-        with other.client() as c:
-            c("SWAPDB", 0, 1)
-        text = tool.communicate("\n", timeout=60)[0]
+    tool = Copying(url_of(source), target)
+    tool.wait_for("press Enter")
+    with other.client() as c:
+        c("SWAPDB", 0, 1)
+    code, text = tool.end()
     with target.client() as c:
-        equal((tool.returncode, c("GET", "k")), (0, b"1"), text)
+        equal((code, c("GET", "k")), (0, b"1"), text)
+
+
+@test
+def a_copy_has_the_databases_of_which_its_node_has_no_key():
+    source, target, key = without(stay(placed(size=2, factor=1, partitions=2)), 0), Server(), key_of(0, 2)
+    with source.client(db=3) as c:
+        c("SET", key, "v")
+    code, text = copy(source, target)
+    with target.client(db=3) as c:
+        equal((code, c("GET", key)), (0, b"v"), text)
 
 
 if __name__ == "__main__":

@@ -12,7 +12,7 @@ import threading
 
 from encrypted import certificates, context, flags
 from etcd_json import Etcd, etcd_of, etcd_server, prefix, real_etcd, revision
-from harness import BINARY, SLOWNESS, clean_environment, equal, long, main, ports, temp_dir, test, wait_for, working
+from harness import BINARY, SLOWNESS, clean_environment, equal, main, ports, temp_dir, test, wait_for, working
 
 
 class Import:
@@ -174,7 +174,6 @@ def the_way_back_is_make_mirror():
                 mirror.kill()
 
 
-@long
 @test
 def an_import_goes_on_when_an_answer_is_lost():
     ours, lost = etcd_of(etcd_server()), []
@@ -198,6 +197,7 @@ def an_import_goes_on_when_an_answer_is_lost():
                 running.switch()
         finally:
             between.shutdown()
+        assert lost
         equal(everything(ours), everything(Etcd(port)))
 
 
@@ -211,7 +211,6 @@ def a_cluster_isnt_imported_into_itself():
         assert "same cluster" in running.ends(1)
 
 
-@long
 @test
 def a_lease_that_had_no_keys_has_no_end_during_the_next_import():
     ours = etcd_of(etcd_server())

@@ -453,7 +453,7 @@ def a_watch_sees_a_swap_that_is_prepared():
             c("WATCH", D)
             seen = int(c("GET", D))
             swaps.send("SWAPDB", 0, 1)
-            time.sleep(0.0005)
+            time.sleep(0.0005)  # so that EXEC often comes while the swap is under way
             result = transaction(c, ("INCRBY", A, 0))  # waits for the decision
             assert result in (None, [seen]), (seen, result)
             equal(swaps.read(), "OK")
@@ -474,7 +474,6 @@ def a_cache_hears_of_the_keys_of_a_script_that_is_handed_over():
     is_cached_by(lambda c: c("EVAL", f"redis.call('incr', '{B}') return redis.call('get', KEYS[1])", 1, A))
 
 
-@long
 @test
 def a_cache_hears_of_keys_behind_such_a_script_in_a_transaction():
     is_cached_by(lambda c: transaction(c, ("EVAL", f"return redis.call('incr', '{B}')", 0), ("GET", A))[1])
@@ -507,7 +506,6 @@ def once_keeps_that_a_key_had_changed():
                 equal(c("GET", other), None)
 
 
-@long
 @test
 def rights_are_asked_again_when_the_keys_are_held():
     nodes = apart()

@@ -5,13 +5,12 @@
 
 import random
 import signal
-import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 from backups import ARCHIVE, archived, restore, run, take
 from far_loads import KEYS, PARTITIONS, A, B, Bank, C, D, far, random_command, transaction, wait_blocked, whole, whole_partitions
-from harness import BINARY, ReplyError, Server, clean_environment, equal, long, main, ports, scaled, temp_dir, test, wait_for, working
+from harness import ReplyError, Server, equal, long, main, ports, scaled, temp_dir, test, wait_for, working
 from nodes import cluster, members, node, node_id, others, raft, voters
 from placed import copies, move, placed, places, plan, plan_value, rests, stay, without
 from redis_servers import Redis, content, import_data
@@ -525,18 +524,6 @@ def moves_lose_nothing_when_nodes_fail():
 @test(300)
 def also_for_longer():
     moves_among_faults(40)
-
-
-@long
-@test
-def a_copy_has_the_databases_of_which_its_node_has_no_key():
-    source, target, key = without(stay(placed(size=2, factor=1, partitions=2)), 0), Server(), key_of(0, 2)
-    with source.client(db=3) as c:
-        c("SET", key, "v")
-    words = [BINARY, "--copy", f"redis://127.0.0.1:{source.port}", "--to", f"127.0.0.1:{target.port}"]
-    done = subprocess.run(words, env=clean_environment(), input="\n", text=True, capture_output=True, timeout=60, check=True)
-    with target.client(db=3) as c:
-        equal(c("GET", key), b"v", done.stdout)
 
 
 @test

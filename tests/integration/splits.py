@@ -508,7 +508,6 @@ def the_hottest_key_is_named():
             equal(other("CLUSTER", "PARTITIONS")[0][b"hot-key"], None)
 
 
-@long
 @test
 def xread_from_the_ends_of_two_partitions_outlasts_a_split():
     leader, follower, _ = ready(cluster(partitions=2, cores=1, busy_reply_threshold=60_000))
