@@ -53,6 +53,33 @@ bool IsLength(std::string_view text) {
   return ParseUint64(text, &bytes);
 }
 
+// The error for a request whose end a proxy may see elsewhere, or nothing. By its own bytes: the
+// library passes over lines that it doesn't understand, and takes "%30" for "0".
+std::string_view WhyUnclear(std::string_view head) {
+  constexpr std::string_view kNoHeader =
+      "ERR each header has to be one line: a name, a colon, a value, CR and LF";
+  bool has_length = false;
+  for (head.remove_prefix(head.find('\n') + 1); head != "\r\n";) {
+    const std::string_view line = head.substr(0, head.find_first_of("\r\n"));
+    const std::string_view name = line.substr(0, line.find_first_of(": \t"));
+    head.remove_prefix(line.size());
+    if (!head.starts_with("\r\n") || !line.substr(name.size()).starts_with(':')) return kNoHeader;
+    head.remove_prefix(2);
+    const bool is_length = EqualsIgnoreCase(name, "content-length");
+    if (!is_length && !EqualsIgnoreCase(name, "transfer-encoding")) continue;
+    if (std::exchange(has_length, true))
+      return "ERR the request says more than once how long it is";
+    std::string_view value = line.substr(name.size() + 1);
+    value.remove_prefix(std::min(value.find_first_not_of(" \t"), value.size()));
+    value = value.substr(0, value.find_last_not_of(" \t") + 1);
+    if (is_length && !IsLength(value)) return "ERR Content-Length is no number of bytes";
+    if (!is_length && !EqualsIgnoreCase(value, "chunked")) {
+      return "ERR the only Transfer-Encoding of this port is chunked";
+    }
+  }
+  return {};
+}
+
 // The library says nothing about a request of which it has not even got the first line.
 void RefuseWhole(Stream* stream, int status) {
   httplib::Response response;
@@ -71,6 +98,7 @@ struct Answering {
   bool has_body = false;
   bool is_read = false;  // the body
   bool refused = false;  // without knowing where the request ends
+  std::string_view why_unclear = {};
   // What is left of the request would be taken for the next one.
   bool EndsConnection() const { return refused || (has_body && !is_read); }
 };
@@ -78,6 +106,7 @@ thread_local Answering answering;
 
 // Before the library looks at it.
 void Prepare(httplib::Request* request) {
+  answering.why_unclear = WhyUnclear(answering.stream->EndHead());
   answering.has_body = HasBody(*request);
   // Without it the library would wait for the end of the connection.
   if (!request->has_header("Content-Length") && !request->has_header("Transfer-Encoding")) {
@@ -134,26 +163,9 @@ Router::Router(std::vector<Page> pages, const Rest* rest) : pages_(std::move(pag
 }
 
 bool Router::Route(const httplib::Request& request, httplib::Response& response) const {
-  if (request.get_header_value_count("Content-Length") +
-          request.get_header_value_count("Transfer-Encoding") >
-      1) {
-    // Somebody between may take another part for the body.
+  if (!answering.why_unclear.empty()) {
     answering.refused = true;
-    AnswerError(400, "ERR the request says more than once how long it is", &response);
-    return true;
-  }
-  const auto has_blanks = [](const auto& field) {
-    return field.first.find_first_of(" \t") != std::string::npos;
-  };
-  if (std::ranges::any_of(request.headers, has_blanks)) {
-    // Or may take "Content-Length : 5" for a length.
-    answering.refused = true;
-    AnswerError(400, TextOf(400), &response);
-    return true;
-  }
-  if (request.has_header("Content-Length") &&
-      !IsLength(request.get_header_value("Content-Length"))) {
-    AnswerError(400, "ERR Content-Length is no number of bytes", &response);
+    AnswerError(400, answering.why_unclear, &response);
     return true;
   }
   const auto page = std::find_if(pages_.begin(), pages_.end(),

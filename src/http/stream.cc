@@ -120,6 +120,8 @@ void Stream::Begin(int64_t ms, size_t bytes) {
   deadline_ms_ = NowMs() + ms;
   most_bytes_ = bytes;
   read_bytes_ = 0;
+  head_.clear();
+  in_head_ = true;
 }
 
 ssize_t Stream::Fail(Fault fault) {
@@ -133,6 +135,7 @@ ssize_t Stream::read(char* into, size_t size) {
   if (read_bytes_ == most_bytes_) return Fail(Fault::kTooLarge);
   const size_t taken = std::min({size, end_ - begin_, most_bytes_ - read_bytes_});
   std::memcpy(into, input_.data() + begin_, taken);
+  if (in_head_) head_.append(into, taken);
   begin_ += taken;
   read_bytes_ += taken;
   return static_cast<ssize_t>(taken);

@@ -36,6 +36,11 @@ class Stream final : public httplib::Stream {
   bool AwaitRequest(int64_t ms);
   // The request that begins has to be here within `ms`, and have at most `bytes`.
   void Begin(int64_t ms, size_t bytes);
+  // What was read since Begin, as it came. Valid until the next Begin; nothing is added to it.
+  std::string_view EndHead() {
+    in_head_ = false;
+    return head_;
+  }
   // It may have so many bytes more.
   void Allow(size_t bytes) { most_bytes_ += bytes; }
   // Sends what was written. An answer comes in several pieces, which leave together.
@@ -94,6 +99,8 @@ class Stream final : public httplib::Stream {
   std::string input_;          // [begin_, end_) wasn't read yet
   size_t begin_ = 0;
   size_t end_ = 0;
+  std::string head_;
+  bool in_head_ = false;
   bool ended_ = false;  // the peer sends no more
   int64_t deadline_ms_ = 0;
   size_t read_bytes_ = 0;

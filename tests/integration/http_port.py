@@ -179,7 +179,9 @@ def a_port_that_is_taken_is_said_at_once():
 @test
 def a_body_of_unclear_length_is_no_request():
     port, body = WebServer().http_port, b"GET /nothing HTTP/1.1\r\nConnection: close\r\n\r\n"
-    for fields in (b"Content-Length: 0\r\nContent-Length: %d", b"Content-Length : %d"):
+    twice = (b"Content-Length: 0\r\nContent-Length: %d", b"Transfer-Encoding:\r\nContent-Length: %d")
+    lines = (b"Content-Length : %d", b"Content-Length:\r\n %d", b"Content-Length: %d\nA: b", b"A: b\rContent-Length: %d")
+    for fields in (*twice, *lines, b"Content-Length: %%30\r\nA: %d"):
         equal(send(port, b"GET /livez HTTP/1.1\r\n" + fields % len(body) + b"\r\n\r\n" + body).count(b"HTTP/1.1 "), 1)
 
 
