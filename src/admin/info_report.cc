@@ -276,7 +276,7 @@ std::vector<ReplicaReport> ReadReplicas(Core& core, const CoreReport& report) {
   const engine::Engine& engine = core.engine();
   if (!engine.in_cluster()) return replicas;
   for (const auto& [id, record] : ServicesOf(engine).cluster->view(core).nodes) {
-    if (!record.present() || core.transport()->Link(id) == nullptr) continue;
+    if (!record.present() || !core.Reaches(id)) continue;
     const cluster::ToldNode node = cluster::TellAddress(record, /*encrypted=*/false);
     ReplicaReport replica{id, node.host, std::to_string(node.port), 0};
     for (const PartitionReport& partition : report.partitions) {

@@ -126,6 +126,7 @@ void Audiences::Ask(const std::vector<raft::NodeId>& nodes, const Asker& asker,
   AppendVarint(&item, query.names.size());
   for (const std::string& name : query.names) AppendLengthPrefixed(&item, name);
   for (const raft::NodeId node : nodes) {
+    if (!core_->Reaches(node)) continue;
     question.missing += core_->transport()->Send(node, ItemKind::kWhoListens, item) ? 1 : 0;
   }
   const bool none = question.missing == 0;

@@ -95,6 +95,7 @@ Cluster::Cluster(engine::Engine* engine, const engine::Config& config, const net
     options.link.lives = [this](const replica::Hello& peer, int64_t ms) {
       return signs_.Lives(peer.node_id, peer.run(), SystemClock()->MonotonicMs(), ms);
     };
+    if (i > 0) options.on_demand = [this](raft::NodeId node) { return signs_.IsLinked(0, node); };
     core->OpenTransport(std::move(credentials), std::move(options));
     // At once: what the new leader does first may take long.
     core->peer_events.on_standing = [this, raw](engine::Partition& partition) {
@@ -258,11 +259,19 @@ void Cluster::UpdatePeers(Side* side) {
   side->core->transport()->SetPeers(std::move(peers));
 }
 
+void Cluster::LinkMembers(const Side& side) {
+  replica::Transport* const transport = side.core->transport();
+  for (const auto& partition : side.core->partitions()) {
+    if (!partition->has_copy()) continue;
+    for (const raft::NodeId id : partition->replica()->group().membership().voters) {
+      transport->Need(id);
+    }
+  }
+}
+
 void Cluster::SeekPeers(Side* side) {
   const bool sought = side->missing_ms >= kSeekAfterMs;
-  const auto is_missing = [side](raft::NodeId node) {
-    return side->core->transport()->Link(node) == nullptr;
-  };
+  const auto is_missing = [side](raft::NodeId node) { return !side->core->Reaches(node); };
   const View& view = *side->view;
   const bool missing =
       // It has joined, and no other node has reached it since: it may have told a wrong address.
@@ -308,8 +317,15 @@ void Cluster::OnUp(Side* side, replica::PeerLink& link) {
     return;
   }
   side->linked = true;
-  if (peer.protocol_max < replica::kProtocolWithNewRecords) side->core->NoteOldNode();
-  if (side->core->number() == 0) settings_->OnUp(link);
+  if (peer.protocol_max < replica::kProtocolWithNewRecords) {
+    for (const auto& each : sides_) {
+      side->core->Post(each->core->number(), [core = each->core] { core->NoteOldNode(); });
+    }
+  }
+  if (side->core->number() == 0) {
+    TellSigns(*side);  // the other cores go by this one's links
+    settings_->OnUp(link);
+  }
   if (peer.cluster_id == 0) return;
   if (const NodeRecord* record = side->view->Find(peer.node_id); record != nullptr) {
     const auto moved = side->moved.find(peer.node_id);

@@ -131,13 +131,15 @@ class Cluster final : private engine::CommitListener {
   void TakeView(Side* side, std::shared_ptr<const View> view);
   void LearnFromLog(engine::Partition& meta);
   void UpdatePeers(Side* side);
+  // Has the links made that an election would need, so that it doesn't depend on new connections.
+  static void LinkMembers(const Side& side);
   // Asks the addresses of cluster-nodes and join, too, while a node can't be reached: it may have a
   // new address that nobody can write into the view.
   void SeekPeers(Side* side);
   Status Authorize(const Side& side, const replica::Hello& peer) const;
   void OnUp(Side* side, replica::PeerLink& link);
   void OnItem(Side* side, replica::PeerLink& link, replica::ItemKind kind, std::string_view bytes);
-  // A new leader's, by the core's own link.
+  // A new leader's, by a core's link.
   Status OnSigns(Side* side, raft::NodeId from, std::string_view bytes);
   void OnJoin(Side* side, replica::PeerLink& link, std::string_view bytes);
 

@@ -37,7 +37,7 @@ void Cluster::TellSigns(const Side& side) {
   }
   std::vector<raft::NodeId> linked;
   for (const auto& [id, record] : side.view->nodes) {
-    if (id != node_ && side.core->transport()->Link(id) != nullptr) linked.push_back(id);
+    if (id != node_ && side.core->Reaches(id)) linked.push_back(id);
   }
   signs_.Tell(side.core->number(), SystemClock()->MonotonicMs(), std::move(groups),
               std::move(linked));
@@ -54,6 +54,7 @@ void Cluster::ExchangeSigns(Side* side) {
 }
 
 void Cluster::Tick(Side* side) {
+  LinkMembers(*side);
   ExchangeSigns(side);
   side->hearsay.Tick(*side->view);
   rebalancer_.Tick(*side->core);

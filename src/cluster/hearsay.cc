@@ -17,9 +17,13 @@ void Hearsay::Hear(raft::NodeId from, const replica::GroupSign& sign) {
 void Hearsay::Announce(engine::Partition& partition) {
   constexpr size_t kMostPendingBytes = size_t{8} << 20;
   if (!partition.ready()) return;
-  core_->transport()->Broadcast(
-      replica::ItemKind::kPulse, kMostPendingBytes,
-      replica::EncodeSigns({{partition.id(), partition.replica()->term()}}), {});
+  const replica::GroupSign sign{partition.id(), partition.replica()->term()};
+  // Only core 0 has links to all nodes.
+  const auto tell = [first = &core_->engine().core(0), sign] {
+    first->transport()->Broadcast(replica::ItemKind::kPulse, kMostPendingBytes,
+                                  replica::EncodeSigns({sign}), {});
+  };
+  core_->number() == 0 ? tell() : core_->Post(0, tell);
 }
 
 Status Hearsay::OnFates(replica::PeerLink& link, replica::ItemKind kind, std::string_view bytes) {

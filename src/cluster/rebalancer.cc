@@ -104,7 +104,7 @@ void Rebalancer::Write(Side* side, const PlaceRecords& records, bool lasts) {
 }
 
 bool Rebalancer::Reaches(const Side& side, raft::NodeId node) const {
-  return node == node_ || side.core->IsLinkedTo(node);
+  return node == node_ || side.core->Reaches(node);
 }
 
 void Rebalancer::Tick(const engine::Core& core) {

@@ -265,7 +265,7 @@ Status Reshaper::BringTogether(const data::Share& first, const data::Share& seco
   const View& view = cluster_->view(*core_);
   for (const auto& [id, node] : view.nodes) {
     const bool is_member = view.RecordOf(first.id).Has(id) || view.RecordOf(second.id).Has(id);
-    if (!is_member || id == node_ || core_->IsLinkedTo(id)) continue;
+    if (!is_member || id == node_ || core_->Reaches(id)) continue;
     return Status::InvalidArgument(
         fmt::format("node {} at {} has a copy, and is away: start it, or CLUSTER REMOVENODE it",
                     FormatId(id), node.cluster_address));
@@ -330,7 +330,7 @@ void Reshaper::Move(uint32_t number, raft::NodeId from, raft::NodeId to, Done do
 raft::NodeId Reshaper::FindAbsent() const {
   if (cluster_ == nullptr) return raft::kNoNode;
   for (const auto& [id, node] : cluster_->view(*core_).nodes) {
-    if (node.present() && id != node_ && !core_->IsLinkedTo(id)) return id;
+    if (node.present() && id != node_ && !core_->Reaches(id)) return id;
   }
   return raft::kNoNode;
 }

@@ -126,7 +126,7 @@ std::string Reshaper::WhyNotYet(uint32_t change, const std::vector<engine::Parti
   const View& view = cluster_->view(*core_);
   for (const auto& [id, report] : view.plans.reports) {
     if (id != node_ && report.room < bytes && view.RecordOf(ancestors[0]->id()).Has(id) &&
-        core_->IsLinkedTo(id)) {
+        core_->Reaches(id)) {
       return fmt::format("the disk of node {} has no room for a copy of it", FormatId(id));
     }
   }

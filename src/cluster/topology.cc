@@ -8,8 +8,7 @@ namespace holdfast::cluster {
 namespace {
 
 bool CanReach(engine::Core& core, raft::NodeId node) {
-  return node == core.engine().identity().node_id ||
-         (core.transport() != nullptr && core.transport()->Link(node) != nullptr);
+  return node == core.engine().identity().node_id || core.Reaches(node);
 }
 
 std::vector<SlotRange> LedBy(const engine::Engine& engine, raft::NodeId node) {

@@ -305,6 +305,10 @@ void Core::Send(uint32_t partition, const raft::Message& message) {
   if (transport_ != nullptr) transport_->SendMessage(partition, message);
 }
 
+bool Core::Reaches(raft::NodeId node) const {
+  return transport_ != nullptr && transport_->Reaches(node);
+}
+
 void Core::OnUp(replica::PeerLink& link) {
   forwarding_->OnLinkUp();
   if (peer_events.on_up) peer_events.on_up(link);

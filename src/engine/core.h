@@ -188,9 +188,7 @@ class Core final : private CoreLoop,
   const Router& router() const { return forwarding_->router(); }
   Router& router() { return forwarding_->router(); }
   // Whether the other node can be sent anything at present.
-  bool IsLinkedTo(raft::NodeId node) const {
-    return links_ != nullptr && links_->LinkTo(node) != 0;
-  }
+  bool Reaches(raft::NodeId node) const;
 
   // ---- Visits (engine/visit.h).
   // Takes these cores, in rising order, for a request over several partitions. They may stay taken

@@ -34,7 +34,7 @@ void NodeWatch::LookForLeaders(int64_t now_ms) {
     // The meta group has all members of the cluster.
     const std::vector<raft::NodeId> voters = engine.map().meta().standing->voters();
     const auto reached = std::count_if(voters.begin(), voters.end(), [this](raft::NodeId node) {
-      return node == core_->engine().identity().node_id || core_->IsLinkedTo(node);
+      return node == core_->engine().identity().node_id || core_->Reaches(node);
     });
     LogWarning(
         "majority {}: {} of {} groups have had no leader for {} ms; this node reaches {} of {} "

@@ -15,7 +15,7 @@ namespace holdfast::engine {
 class PeerLinks {
  public:
   virtual ~PeerLinks() = default;
-  // The link to send to a node by; 0: none is up.
+  // The link to send to a node by; 0: none is up. Asking may have one made.
   virtual uint64_t LinkTo(raft::NodeId node) const = 0;
   // False: not taken, because the link is down or too much waits. `stream`: as for PeerLink::Send.
   virtual bool Send(uint64_t link, replica::ItemKind kind, std::string_view bytes,

@@ -19,7 +19,7 @@ class TransportLinks final : public PeerLinks {
       : transport_(transport), max_item_bytes_(options.max_frame_bytes - kFrameRoom) {}
 
   uint64_t LinkTo(raft::NodeId node) const override {
-    const replica::PeerLink* link = transport_->Link(node);
+    const replica::PeerLink* link = transport_->Need(node);
     return link == nullptr ? 0 : link->id();
   }
   bool Send(uint64_t link, replica::ItemKind kind, std::string_view bytes,

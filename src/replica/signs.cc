@@ -66,6 +66,11 @@ void SignsOfLife::Take(uint32_t core,
   }
 }
 
+bool SignsOfLife::IsLinked(uint32_t core, raft::NodeId node) const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return std::ranges::find(cores_[core].linked, node) != cores_[core].linked.end();
+}
+
 std::vector<GroupSign> SignsOfLife::For(raft::NodeId node, int64_t now_ms) const {
   std::vector<GroupSign> signs;
   const std::lock_guard<std::mutex> lock(mutex_);

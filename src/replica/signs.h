@@ -6,7 +6,7 @@
 //                                                              core's loop, raft::SignOfLife
 //
 // What a core told stands for as long as its loop makes progress, and for the stall limit
-// afterwards. Between two nodes a group shows signs only while the core that has it is linked to
+// afterwards. Between two nodes a group shows signs only while the core that has it reaches
 // the other node: without that nobody could reach the leader, and another one has to be elected.
 //
 // Any thread, unless a function says otherwise.
@@ -46,12 +46,14 @@ class SignsOfLife {
   SignsOfLife(uint32_t cores, int64_t stall_limit_ms);
 
   // ---- The cores.
-  // The groups of this core, and the nodes that it is linked to. To be called again and again: that
+  // The groups of this core, and the nodes that it reaches. To be called again and again: that
   // is the loop's progress.
   void Tell(uint32_t core, int64_t now_ms, std::vector<GroupSign> groups,
             std::vector<raft::NodeId> linked);
   // Shows what has come since this core's last call.
   void Take(uint32_t core, absl::FunctionRef<void(raft::NodeId from, const GroupSign& sign)> show);
+  // As that core has told last.
+  bool IsLinked(uint32_t core, raft::NodeId node) const;
 
   // ---- The pulse.
   // What `node` is to hear now.

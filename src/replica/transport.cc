@@ -5,9 +5,13 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "replica/message_codec.h"
 
 namespace holdfast::replica {
 namespace {
+
+// What a send that waits takes besides its item.
+constexpr size_t kWaitingSendBytes = 128;
 
 // How often links are looked after: often enough for both of their times.
 uint64_t TickMs(const PeerLinkOptions& options) {
@@ -81,6 +85,7 @@ void Transport::SetPeers(std::vector<Peer> peers) {
     dial->removed = true;
     dial->retry.Stop();
     const raft::NodeId id = dial->peer.id;
+    untried_.erase(id);
     if (id != raft::kNoNode && !still_a_peer(id)) left.push_back(id);
     if (dial->link == nullptr) continue;
     if (up_.contains(dial->link->id())) {
@@ -103,7 +108,12 @@ void Transport::SetPeers(std::vector<Peer> peers) {
     if (dialed) continue;
     Dial* const dial = dials_.emplace_back(std::make_unique<Dial>(loop_)).get();
     dial->peer = peer;
-    StartDial(dial);
+    const bool may_wait = options_.on_demand && peer.id != raft::kNoNode;
+    if (may_wait && !untried_.contains(peer.id)) {
+      untried_[peer.id].dial = dial;
+    } else {
+      StartDial(dial);
+    }
   }
 }
 
@@ -119,6 +129,12 @@ void Transport::RetryLater(Dial* dial) {
   const uint64_t half = dial->backoff_ms / 2;
   dial->retry.Start(half + rng_.Below(dial->backoff_ms - half + 1), 0,
                     [this, dial] { IsAtHand(dial->reached) ? RetryLater(dial) : StartDial(dial); });
+}
+
+Transport::Untried Transport::EndFirstAttempt(const Dial& dial) {
+  const auto untried = untried_.find(dial.peer.id);
+  if (untried == untried_.end() || untried->second.dial != &dial) return {};
+  return std::move(untried_.extract(untried).mapped());
 }
 
 bool Transport::IsRefusedAt(const std::string& address) const {
@@ -156,6 +172,7 @@ void Transport::OnUp(PeerLink& link) {
     Log((*dial)->logged.empty() ? LogLevel::kVerbose : At(LogLevel::kNotice), "{}: linked to {}",
         name_, NameOf({link.node(), link.address()}));
     (*dial)->logged.clear();
+    for (const auto& send : EndFirstAttempt(**dial).sends) send(link);
   } else {
     Caller& caller = callers_[link.node()];
     caller.address = link.peer().cluster_address;
@@ -196,6 +213,7 @@ void Transport::OnDown(PeerLink& link, const Status& why) {
 
 void Transport::DialDown(Dial* dial, const PeerLink& link, const Status& why) {
   dial->past += link.counters();
+  dial->past.items_dropped += EndFirstAttempt(*dial).sends.size();
   if (dial->last_error == copied_) copied_.clear();
   dial->last_error = why.message();
   dial->refused = why.code() == Code::kUnsupported;
@@ -248,6 +266,33 @@ PeerLink* Transport::Link(raft::NodeId node) const {
   return found != chosen_.end() && found->second->up() ? found->second : nullptr;
 }
 
+PeerLink* Transport::Need(raft::NodeId node) {
+  const auto untried = untried_.find(node);
+  if (untried == untried_.end()) return Link(node);
+  if (untried->second.dial->link == nullptr) StartDial(untried->second.dial);
+  return nullptr;
+}
+
+bool Transport::Reaches(raft::NodeId node) const {
+  return Link(node) != nullptr || (untried_.contains(node) && options_.on_demand(node));
+}
+
+Transport::Untried* Transport::RoomFor(raft::NodeId node, size_t bytes, size_t most_bytes) {
+  const auto untried = untried_.find(node);
+  if (untried == untried_.end() || untried->second.bytes > most_bytes) return nullptr;
+  untried->second.bytes += bytes + kWaitingSendBytes;
+  return &untried->second;
+}
+
+bool Transport::SendLater(raft::NodeId to, size_t most_bytes, ItemKind kind, std::string_view head,
+                          std::string_view body, uint64_t stream) {
+  Untried* const untried = RoomFor(to, head.size() + body.size(), most_bytes);
+  if (untried == nullptr) return false;
+  untried->sends.emplace_back([kind, stream, head = std::string(head), body = std::string(body)](
+                                  PeerLink& link) { link.Send(kind, head, body, stream); });
+  return true;
+}
+
 PeerLink* Transport::FindLink(uint64_t id) const {
   const auto found = up_.find(id);
   return found != up_.end() && found->second->up() ? found->second : nullptr;
@@ -255,11 +300,12 @@ PeerLink* Transport::FindLink(uint64_t id) const {
 
 bool Transport::Send(raft::NodeId to, ItemKind kind, std::string_view head, std::string_view body,
                      uint64_t stream) {
-  PeerLink* const link = Link(to);
-  return link != nullptr && link->Send(kind, head, body, stream);
+  if (PeerLink* const link = Need(to)) return link->Send(kind, head, body, stream);
+  return SendLater(to, options_.link.max_pending_bytes, kind, head, body, stream);
 }
 
 bool Transport::StillSends(raft::NodeId to, ItemKind kind) const {
+  if (const auto it = untried_.find(to); it != untried_.end()) return !it->second.sends.empty();
   const PeerLink* const link = Link(to);
   return link != nullptr && link->StillSends(kind);
 }
@@ -276,6 +322,10 @@ size_t Transport::Broadcast(ItemKind kind, size_t max_pending_bytes, std::string
   for (const auto& dial : dials_) {
     // A seed's node gets an entry of its own as soon as its id is known.
     if (dial->removed || dial->peer.id == raft::kNoNode) continue;
+    if (Need(dial->peer.id) == nullptr) {
+      if (!SendLater(dial->peer.id, max_pending_bytes, kind, head, body, 0)) ++missed;
+      continue;
+    }
     PeerLink* const link = dial->link.get();
     // One item may be larger than the limit when nothing waits, as PeerLink has it.
     const bool sent = link != nullptr && link->up() && link->pending_bytes() <= max_pending_bytes &&
@@ -286,8 +336,12 @@ size_t Transport::Broadcast(ItemKind kind, size_t max_pending_bytes, std::string
 }
 
 bool Transport::SendMessage(uint32_t partition, const raft::Message& message) {
-  PeerLink* const link = Link(message.to);
-  return link != nullptr && link->SendMessage(partition, message);
+  if (PeerLink* const link = Need(message.to)) return link->SendMessage(partition, message);
+  Untried* const untried =
+      RoomFor(message.to, EncodedMessageSize(partition, message), options_.link.max_pending_bytes);
+  if (untried == nullptr) return false;
+  untried->sends.emplace_back([=](PeerLink& link) { link.SendMessage(partition, message); });
+  return true;
 }
 
 void Transport::Flush() {

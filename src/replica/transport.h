@@ -1,7 +1,7 @@
 // The links of one core to the other nodes.
 //
-// Every core dials every peer, and gets the links that the peers' cores dial to it, so between two
-// nodes with n cores each there are 2n connections. What is sent to a node goes by the link that
+// A core dials its peers, and gets the links that the peers' cores dial to it, so between two nodes
+// with n cores each there are up to 2n connections. What is sent to a node goes by the link that
 // this core dialed, and by one that it accepted while there is none.
 //
 //   core i of node A ──dials──▶ core i % cores of node B
@@ -11,6 +11,9 @@
 // partition's core. An answer goes by the link that the question came by (PeerLink::Send,
 // FindLink).
 //
+// On demand, a peer is dialed when there is something to send to it. That waits for the first
+// attempt. Afterwards the link is kept like any other: watches and waiting requests live by it.
+//
 // Loop thread of the owning core only.
 #pragma once
 
@@ -18,6 +21,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -43,6 +47,8 @@ struct TransportOptions {
   uint64_t seed = 0;  // of the jitter
   // Others say in the log which nodes can't be reached.
   bool quiet = false;
+  // Set: peers with an id are dialed on demand. Until then this tells whether one can be reached.
+  std::function<bool(raft::NodeId)> on_demand;
 };
 
 struct Peer {
@@ -93,15 +99,20 @@ class Transport {
   // dialed before.
   void Adopt(AcceptedPeer accepted);
 
-  // The link to send to `node`; nullptr while there is none that is up. Valid until OnDown.
+  // A link to `node`; nullptr while there is none that is up. Valid until OnDown.
   PeerLink* Link(raft::NodeId node) const;
+  // The link to send to `node` by. Dials it if it has never been needed, and is nullptr until that
+  // attempt is over: what began by an accepted link would go on by the dialed one.
+  PeerLink* Need(raft::NodeId node);
+  // Whether there is a link, or is expected to be one when it is needed.
+  bool Reaches(raft::NodeId node) const;
   // The link with PeerLink::id() `id`, while it is up.
   PeerLink* FindLink(uint64_t id) const;
 
   // Closes the links to nodes that can't read what version `protocol` writes.
   void CloseOlderThan(uint16_t protocol);
 
-  // As PeerLink's; false also when there is no link.
+  // As PeerLink's, by Need(to); false also when there is no link, and none is about to be.
   // `stream`: an item may overtake those of other streams.
   bool Send(raft::NodeId to, ItemKind kind, std::string_view head, std::string_view body = {},
             uint64_t stream = 0);
@@ -144,6 +155,12 @@ class Transport {
     bool refused = false;                  // by the node that answered there last
     bool removed = false;                  // deleted when its link is down
   };
+  // A peer on demand, until the first attempt is over.
+  struct Untried {
+    Dial* dial = nullptr;
+    std::vector<std::function<void(PeerLink&)>> sends;  // which wait for it
+    size_t bytes = 0;                                   // of these
+  };
   // A node that has dialed this one.
   struct Caller {
     std::string address;
@@ -154,6 +171,12 @@ class Transport {
 
   void StartDial(Dial* dial);
   void RetryLater(Dial* dial);
+  // What has waited for it; nothing if it was a later attempt.
+  Untried EndFirstAttempt(const Dial& dial);
+  // Null: `bytes` can't wait for a first link to `node`, behind at most `most_bytes`.
+  Untried* RoomFor(raft::NodeId node, size_t bytes, size_t most_bytes);
+  bool SendLater(raft::NodeId to, size_t most_bytes, ItemKind kind, std::string_view head,
+                 std::string_view body, uint64_t stream);
   // Whether it is this node, or one that is linked.
   bool IsAtHand(raft::NodeId node) const;
   void OnUp(PeerLink& link);
@@ -175,6 +198,7 @@ class Transport {
   uint64_t next_link_id_ = 1;
   std::vector<std::unique_ptr<Dial>> dials_;
   std::vector<std::unique_ptr<PeerLink>> accepted_;
+  absl::flat_hash_map<raft::NodeId, Untried> untried_;
   absl::flat_hash_map<raft::NodeId, PeerLink*> chosen_;
   absl::flat_hash_map<uint64_t, PeerLink*> up_;  // by id
   absl::flat_hash_map<raft::NodeId, Caller> callers_;

@@ -547,5 +547,30 @@ def a_user_of_one_database_imports_commands():
         equal((code, c("GET", "k")), (0, b"v"), text)
 
 
+@test
+def cores_make_links_when_they_need_them():
+    cores = 4
+    nodes = stay(placed(size=4, factor=2, partitions=1, cores=cores))
+    one = without(nodes, 0)
+    clients = [one.client(resp=3) for _ in range(2 * cores)]
+
+    def dialed() -> int:
+        return sum(link[b"direction"] == b"to" for link in clients[0]("CLUSTER", "LINKS"))
+
+    for c in clients:
+        equal(c("CLUSTER", "NODES").count(b" connected"), 4)
+    assert dialed() <= 3 + cores, dialed()
+    for c in clients:
+        equal([c("WATCH", "k"), c("MULTI"), c("SET", "k", 1), c("EXEC")], ["OK", "OK", "QUEUED", ["OK"]])
+    assert dialed() < 3 * cores, dialed()
+    listeners = [each.client() for each in others(nodes, one)]
+    for c in listeners:
+        c("SUBSCRIBE", "news")
+    for number, c in enumerate(clients):
+        c("PUBLISH", "news", number)
+        equal([int(each.read()[2]) for each in listeners], [number] * 3)
+    equal(dialed(), 3 * cores)
+
+
 if __name__ == "__main__":
     main()

@@ -94,6 +94,50 @@ TEST_CASE("raft messages, with the clock before them") {
   CHECK(!pair.a.transport->SendMessage(0, sent[0]));
 }
 
+TEST_CASE("a peer on demand is dialed by the first item, and gets all in their order") {
+  Pair pair;
+  bool is_there = false;
+  pair.a.options.on_demand = [&](raft::NodeId) { return is_there; };
+  pair.a.Start();
+  pair.b.Start();
+  Transport& a = *pair.a.transport;
+  a.SetPeers({pair.b.peer()});
+  CHECK(!a.Reaches(2));
+  is_there = true;
+  CHECK(a.Reaches(2));
+  CHECK(!a.Reaches(3));
+  pair.b.transport->SetPeers({pair.a.peer()});
+  REQUIRE(pair.Until([&] { return pair.b.transport->Link(1) != nullptr && a.Link(2) != nullptr; }));
+  CHECK(pair.a.StatsOf(2).connects == 0);
+
+  CHECK(a.Send(2, ItemKind::kPublish, "o", "ne"));
+  CHECK(a.Need(2) == nullptr);
+  CHECK(a.Broadcast(ItemKind::kPublish, 1000, "two", {}) == 0);
+  CHECK(a.Broadcast(ItemKind::kPublish, 5, "too much", {}) == 1);
+  Rng rng(1);
+  raft::Message message = RandomMessage(&rng);
+  message.to = 2;
+  CHECK(a.SendMessage(0, message));
+  REQUIRE(pair.Until([&] { return pair.b.recorder.items.size() == 3; }));
+  CHECK(pair.b.recorder.items[0].bytes == "one");
+  CHECK(pair.b.recorder.items[1].bytes == "two");
+  CHECK(pair.b.recorder.items[2].kind == ItemKind::kRaft);
+  CHECK(a.Need(2)->dialed());
+}
+
+TEST_CASE("nothing waits for a peer on demand beyond the first attempt") {
+  Pair pair;
+  pair.a.options.on_demand = [](raft::NodeId) { return true; };
+  pair.a.Start();
+  pair.b.Start();
+  Transport& a = *pair.a.transport;
+  a.SetPeers({{3, pair.b.address()}});
+  CHECK(a.Send(3, ItemKind::kPublish, "lost"));
+  REQUIRE(pair.Until([&] { return !a.Reaches(3); }));
+  CHECK(pair.a.StatsOf(3).counters.items_dropped == 1);
+  CHECK(!a.Send(3, ItemKind::kPublish, "refused"));
+}
+
 TEST_CASE("large turns are cut into frames") {
   Pair pair;
   pair.Start();
