@@ -64,6 +64,8 @@ inline uint64_t LoadFixed64(const char* p) {
 }
 
 inline void AppendVarint(std::string* out, uint64_t v) {
+  // Most are a single byte, which takes no call of the library.
+  if (v < 0x80) return out->push_back(static_cast<char>(v));
   char b[10];
   int n = 0;
   while (v >= 0x80) {

@@ -50,12 +50,20 @@ std::unique_ptr<Database> Keyspace::NewDatabase(uint32_t physical) const {
                                     options_.hash_seed);
 }
 
+void Keyspace::CountUsedDatabases() {
+  used_databases_ = kLogicalDatabases;
+  while (used_databases_ > 0 && databases_[used_databases_ - 1]->MemoryBytes() == 0) {
+    --used_databases_;
+  }
+}
+
 Database* Keyspace::Physical(uint32_t physical) const {
+  if (physical == kReceiptsDatabase) return receipts_.get();
+  if (physical == kOwnDatabase) return own_.get();
   for (const auto& database : databases_) {
     if (database->physical == physical) return database.get();
   }
-  if (physical == kReceiptsDatabase) return receipts_.get();
-  return physical == kOwnDatabase ? own_.get() : nullptr;
+  return nullptr;
 }
 
 int64_t Keyspace::ReceiptsMs(int64_t wall_ms) const {
@@ -217,7 +225,9 @@ void Keyspace::Swap(Database* database, const HashedKey& key, Object* old, Objec
 
 void Keyspace::Insert(Database* database, const Effect& effect, Object* object) {
   object->set_side(database->SideOf(effect.slot));
+  const bool was_unused = database->table.MemoryBytes() == 0;
   database->table.Insert({effect.key, effect.hash, effect.slot}, object);
+  if (was_unused) CountUsedDatabases();
   Count(database, object);
 }
 
@@ -440,6 +450,7 @@ void Keyspace::SetDatabases(DatabaseMap map, uint64_t revision) {
   }
   map_ = std::move(map);
   for (uint32_t i = 0; i < kLogicalDatabases; ++i) IndexHistories(i, revision);
+  CountUsedDatabases();
   cold_keys_ = 0;
   for (const auto& database : databases_) cold_keys_ += database->Total(&Tally::cold_keys);
   bool flushed = false;
@@ -529,7 +540,7 @@ Object* Keyspace::Apply(const Effect& effect, Object* existing) {
 
 size_t Keyspace::MemoryBytes() const {
   size_t bytes = receipts_->MemoryBytes() + own_->MemoryBytes();
-  for (const auto& database : databases_) bytes += database->MemoryBytes();
+  for (uint32_t i = 0; i < used_databases_; ++i) bytes += databases_[i]->MemoryBytes();
   return bytes;
 }
 

@@ -56,6 +56,9 @@ class Keyspace {
 
   // The database that a SELECT number stands for. REQUIRES: logical < kLogicalDatabases.
   Database* Logical(uint32_t logical) const { return databases_[logical].get(); }
+  // Those from this number on are empty and take no memory. What looks at all of them in each turn
+  // or tick ends here: with many partitions the empty ones would be a quarter of a node's work.
+  uint32_t used_databases() const { return used_databases_; }
   // The database of receipts (kReceiptsDatabase).
   Database* receipts() const { return receipts_.get(); }
   // The time by which they end (receipt_clock.h). `wall_ms`: what the clock says, for the first.
@@ -246,6 +249,7 @@ class Keyspace {
   // Gives a database the indexes that the map names, and takes the others.
   void IndexHistories(uint32_t logical, uint64_t revision);
   std::unique_ptr<Database> NewDatabase(uint32_t physical) const;
+  void CountUsedDatabases();
   Status CheckDatabases(std::string_view encoded) const;
   Status CheckPlace(const Effect& effect) const;
   Status CheckEffect(const Effect& effect, const Object* existing) const;
@@ -261,6 +265,7 @@ class Keyspace {
 
   Options options_;
   DatabaseMap map_;
+  uint32_t used_databases_ = 0;
   std::array<std::unique_ptr<Database>, kLogicalDatabases> databases_;
   std::unique_ptr<Database> receipts_;
   ReceiptClock receipt_clock_;

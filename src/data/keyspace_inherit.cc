@@ -114,6 +114,7 @@ void Keyspace::TakeSlots(Keyspace* from, const SlotRange& slots) {
     database->sessions.TakeSide(&old->sessions, side);
     TakeNames(database, old, side);
   }
+  CountUsedDatabases();
   TakeSide(&leases_, &from->leases_, side);
   std::erase_if(from->sessions_, [this, slots](const auto& session) {
     return slots.Has(session.first.second) && sessions_.insert(session).second;
@@ -125,6 +126,7 @@ void Keyspace::TakeRest(Keyspace* from) {
   CHECK(MemoryBytes() == 0);
   std::swap(map_, from->map_);
   databases_.swap(from->databases_);
+  std::swap(used_databases_, from->used_databases_);
   receipts_.swap(from->receipts_);
   for (const auto& database : databases_) {
     database->table.SetSlots(options_.first_slot, options_.last_slot);

@@ -77,7 +77,7 @@ BasicTable<Node>::BasicTable(uint16_t first_slot, uint16_t last_slot, uint64_t s
 // must cost nothing to make.
 template <typename Node>
 void BasicTable<Node>::MakeSlots() {
-  slots_.resize(last_slot_ - first_slot_ + 1u);
+  slots_.resize(IndexOf(last_slot_) + 1);
   groups_.resize((slots_.size() + kGroup - 1) / kGroup);
   memory_bytes_ = slots_.size() * sizeof(SlotTable) + groups_.size() * sizeof(uint64_t);
 }
@@ -192,7 +192,7 @@ template <typename Node>
 Node* BasicTable<Node>::Find(const HashedKey& key) const {
   CHECK(key.slot >= first_slot_ && key.slot <= last_slot_);
   if (size_ == 0) return nullptr;
-  const Segment* segment = FindSegment(slots_[key.slot - first_slot_], key.hash);
+  const Segment* segment = FindSegment(slots_[IndexOf(key.slot)], key.hash);
   if (segment == nullptr) return nullptr;
   const uint32_t mask = segment->capacity - 1;
   const auto tag = static_cast<uint32_t>(key.hash & 0xffff);
@@ -217,10 +217,10 @@ void BasicTable<Node>::Prefetch(std::span<const HashedKey> keys) const {
     const Segment* segments[kAtOnce];
     for (const HashedKey& key : some) {
       CHECK(key.slot >= first_slot_ && key.slot <= last_slot_);
-      __builtin_prefetch(&slots_[key.slot - first_slot_]);
+      __builtin_prefetch(&slots_[IndexOf(key.slot)]);
     }
     for (size_t i = 0; i < some.size(); ++i) {
-      segments[i] = FindSegment(slots_[some[i].slot - first_slot_], some[i].hash);
+      segments[i] = FindSegment(slots_[IndexOf(some[i].slot)], some[i].hash);
       __builtin_prefetch(segments[i]);
     }
     for (size_t i = 0; i < some.size(); ++i) {
@@ -319,7 +319,7 @@ void BasicTable<Node>::Split(SlotTable* slot, uint64_t hash) {
 
 template <typename Node>
 void BasicTable<Node>::Count(uint16_t slot, int delta) {
-  const uint32_t index = slot - first_slot_;
+  const uint32_t index = IndexOf(slot);
   slots_[index].count += static_cast<uint32_t>(delta);
   groups_[index / kGroup] += static_cast<uint64_t>(static_cast<int64_t>(delta));
   size_ += static_cast<uint64_t>(static_cast<int64_t>(delta));
@@ -330,7 +330,7 @@ void BasicTable<Node>::Insert(const HashedKey& key, Node* object) {
   CHECK((reinterpret_cast<uint64_t>(object) & ~kPointerMask) == 0);
   CHECK(key.slot >= first_slot_ && key.slot <= last_slot_);
   if (slots_.empty()) MakeSlots();
-  SlotTable* slot = &slots_[key.slot - first_slot_];
+  SlotTable* slot = &slots_[IndexOf(key.slot)];
   if (slot->only == nullptr && slot->directory == nullptr) slot->only = NewSegment(kMinCapacity, 0);
   Segment* segment = FindSegment(*slot, key.hash);
   while (IsFull(segment->count + 1, segment->capacity)) {
@@ -350,7 +350,7 @@ void BasicTable<Node>::Insert(const HashedKey& key, Node* object) {
 template <typename Node>
 void BasicTable<Node>::Replace(const HashedKey& key, Node* old, Node* object) {
   CHECK(size_ > 0 && key.slot >= first_slot_ && key.slot <= last_slot_);
-  Segment* segment = FindSegment(slots_[key.slot - first_slot_], key.hash);
+  Segment* segment = FindSegment(slots_[IndexOf(key.slot)], key.hash);
   CHECK(segment != nullptr);
   const uint32_t mask = segment->capacity - 1;
   const uint64_t word = MakeWord(key.hash, old);
@@ -366,7 +366,7 @@ void BasicTable<Node>::Replace(const HashedKey& key, Node* old, Node* object) {
 template <typename Node>
 void BasicTable<Node>::Erase(const HashedKey& key, Node* object) {
   CHECK(size_ > 0 && key.slot >= first_slot_ && key.slot <= last_slot_);
-  SlotTable* slot = &slots_[key.slot - first_slot_];
+  SlotTable* slot = &slots_[IndexOf(key.slot)];
   Segment* segment = FindSegment(*slot, key.hash);
   CHECK(segment != nullptr);
   const uint32_t mask = segment->capacity - 1;
@@ -513,7 +513,7 @@ uint64_t BasicTable<Node>::Scan(uint64_t cursor, size_t count,
   }
   size_t visited = 0;
   while (size_ > 0 && slot <= last_slot_) {
-    const uint32_t index = slot - first_slot_;
+    const uint32_t index = IndexOf(slot);
     if (groups_[index / kGroup] == 0) {
       slot = first_slot_ + (index / kGroup + 1) * kGroup;
       position = 0;

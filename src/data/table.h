@@ -58,6 +58,9 @@ class BasicTable {
   void TakeSlots(BasicTable* from, uint16_t first, uint16_t last);
   // REQUIRES: it has no node in the slots that it loses.
   void SetSlots(uint16_t first, uint16_t last);
+  // Keeps all nodes as if they were in the first slot. For a table that lives for one request: a
+  // place for each slot takes 400 KB. REQUIRES: it is new, and won't be asked about slots.
+  void IgnoreSlots() { index_mask_ = 0; }
 
   uint64_t size() const { return size_; }
   uint64_t SlotSize(uint16_t slot) const;
@@ -89,6 +92,7 @@ class BasicTable {
     uint32_t count = 0;
   };
 
+  uint32_t IndexOf(uint16_t slot) const { return (slot - first_slot_) & index_mask_; }
   void MakeSlots();
   Segment* NewSegment(uint32_t capacity, uint8_t depth);
   void FreeSegment(Segment* segment);
@@ -107,6 +111,7 @@ class BasicTable {
 
   uint16_t first_slot_;
   uint16_t last_slot_;
+  uint16_t index_mask_ = UINT16_MAX;
   uint64_t seed_;
   uint64_t size_ = 0;
   size_t memory_bytes_ = 0;

@@ -73,7 +73,7 @@ size_t Expirer::ExpireElements(Key* key, int64_t now_ms, size_t most) {
 bool Expirer::ExpireElementsInBackground(size_t* budget) {
   const int64_t now_ms = host_->NowMs();
   std::vector<ColdValue> cold;
-  for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
+  for (uint32_t db = 0; db < partition_->keyspace().used_databases(); ++db) {
     data::Database* database = partition_->keyspace().Logical(db);
     if (database->element_expiries.empty()) continue;
     std::vector<data::Object*> due;

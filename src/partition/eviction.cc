@@ -98,7 +98,7 @@ size_t Eviction::EvictableKeys() const {
     return 0;
   const bool only_volatile = OnlyVolatile(policy);
   size_t keys = 0;
-  for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
+  for (uint32_t db = 0; db < partition_->keyspace().used_databases(); ++db) {
     const data::Database& database = *partition_->keyspace().Logical(db);
     keys += (only_volatile ? database.expiries.size() : database.table.size()) -
             KeptIn(database, only_volatile);
@@ -109,7 +109,7 @@ size_t Eviction::EvictableKeys() const {
 data::Object* Eviction::FindVictim(uint32_t* logical) {
   data::Object* victim = nullptr;
   int64_t victim_score = 0;
-  for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
+  for (uint32_t db = 0; db < partition_->keyspace().used_databases(); ++db) {
     int64_t score = 0;
     data::Object* object = Candidate(db, &score);
     if (object == nullptr) continue;

@@ -56,7 +56,7 @@ bool Expirer::ExpireKeys() {
   const LatencyTimer timer(host_, "expire-cycle");
   auto budget = kMaxExpiredPerTick * static_cast<size_t>(host_->config().active_expire_effort);
   const int64_t now_ms = host_->NowMs();
-  for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
+  for (uint32_t db = 0; db < partition_->keyspace().used_databases(); ++db) {
     data::Database* database = partition_->keyspace().Logical(db);
     while (data::Object* const object = NextDue(database->expiries, database, now_ms)) {
       if (budget-- == 0) return true;

@@ -35,6 +35,10 @@ Guest::Guest(const FarSetting& setting, std::span<const Lent> lent, std::string_
   keys.limits = setting.collections.limits;
   keys.clock = &node_->clock();
   options.keyspace = std::make_unique<data::Keyspace>(std::move(keys));
+  for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
+    options.keyspace->Logical(db)->table.IgnoreSlots();
+  }
+  options.keyspace->receipts()->table.IgnoreSlots();
   AddHistories(lent, options.keyspace.get());
   partition_ = std::make_unique<Partition>(std::move(options));
   partition_->leadership_.Elect(1);

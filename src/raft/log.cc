@@ -88,6 +88,8 @@ void Log::CompactThrough(uint64_t index) {
 void Log::Reset(LogPosition base) { *this = Log(base); }
 
 uint64_t Log::IndexWithin(uint64_t bytes) const {
+  // Each tick asks. Logs are cut to this size, so as a rule there is nothing to search.
+  if (BytesAfter(base_.index) <= bytes) return base_.index;
   uint64_t low = base_.index;
   uint64_t high = last_index();
   while (low < high) {

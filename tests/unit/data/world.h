@@ -62,6 +62,7 @@ inline State ReadOut(const Keyspace& keyspace, bool* consistent) {
   *consistent = true;
   for (uint32_t logical = 0; logical < kLogicalDatabases; ++logical) {
     const Database* database = keyspace.Logical(logical);
+    if (logical >= keyspace.used_databases() && database->MemoryBytes() > 0) *consistent = false;
     size_t bytes = 0;
     size_t count = 0;
     size_t kept = 0;  // whatever maxmemory-policy says
