@@ -65,6 +65,11 @@ Machine::Machine(uint64_t memory_limit) : memory_limit_(UINT64_MAX) {
   run_ = keep(RunProtected);
   load_ = keep(LoadProtected);
   load_library_ = keep(LoadLibraryProtected);
+  // So are the texts that lua_resume uses there.
+  for (const char* text : {"C stack overflow", "error in error handling"}) {
+    lua_pushstring(lua_, text);
+    luaL_ref(lua_, LUA_REGISTRYINDEX);
+  }
   lua_sethook(lua_, Hook, LUA_MASKCOUNT, kHookInstructions);
   memory_limit_ = memory_limit;
   random_state = RandomSeed();
@@ -130,6 +135,13 @@ void Machine::Collect(lua_State* lua, int what) {
 void Machine::Unref(int reference) {
   const Unlimited unlimited(this);
   luaL_unref(lua_, LUA_REGISTRYINDEX, reference);
+}
+
+void Machine::MakeRoomIn(lua_State* lua, lua_State* coroutine, int values) {
+  // So only one stack grows beyond the limit.
+  if (memory_bytes_ > std::max(memory_limit_, kLeastMemory)) luaL_error(lua, "not enough memory");
+  const Unlimited unlimited(this);
+  lua_checkstack(coroutine, values);  // when they are too many, Lua says so next
 }
 
 bool Machine::MayGoOn() {

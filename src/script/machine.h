@@ -126,6 +126,9 @@ class Machine {
   bool HasRoomFor(uint64_t bytes) const {
     return bytes < UINT64_MAX / 4 && memory_bytes_ + 2 * bytes <= memory_limit_;
   }
+  // Makes room for the values that `lua` is about to give to a coroutine, or raises an error in
+  // `lua`. Lua itself would raise it in the coroutine, where nothing catches it yet.
+  void MakeRoomIn(lua_State* lua, lua_State* coroutine, int values);
   ScriptHost* host() { return host_; }
   // A library's code is running, not one of its functions.
   bool loading() const { return registered_ != nullptr; }

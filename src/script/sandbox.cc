@@ -75,6 +75,28 @@ int GuardCoroutine(lua_State* lua) {
   return lua_tocfunction(lua, lua_upvalueindex(1))(lua);
 }
 
+int GuardResume(lua_State* lua) {
+  if (lua_State* coroutine = lua_tothread(lua, 1)) {
+    Machine::Of(lua)->MakeRoomIn(lua, coroutine, lua_gettop(lua) - 1);
+  }
+  return lua_tocfunction(lua, lua_upvalueindex(1))(lua);
+}
+
+// What coroutine.wrap returns. The original is the second upvalue, and finds its coroutine in the
+// first.
+int ResumeWrapped(lua_State* lua) {
+  Machine::Of(lua)->MakeRoomIn(lua, lua_tothread(lua, lua_upvalueindex(1)), lua_gettop(lua));
+  return lua_tocfunction(lua, lua_upvalueindex(2))(lua);
+}
+
+int GuardWrap(lua_State* lua) {
+  GuardCoroutine(lua);
+  lua_getupvalue(lua, -1, 1);
+  lua_insert(lua, -2);
+  lua_pushcclosure(lua, ResumeWrapped, 2);
+  return 1;
+}
+
 // The original walks the table from `position` to its length. That may be any of its indices, so
 // thirty elements can make it a billion.
 void SpendUpToLength(lua_State* lua, int64_t position) {
@@ -388,7 +410,9 @@ void ChangeLibraries(lua_State* lua) {
   Set(lua, "randomseed", RandomSeed);
   lua_pop(lua, 1);
   lua_getglobal(lua, "coroutine");
-  for (const char* name : {"create", "wrap"}) Wrap(lua, name, GuardCoroutine);
+  Wrap(lua, "create", GuardCoroutine);
+  Wrap(lua, "wrap", GuardWrap);
+  Wrap(lua, "resume", GuardResume);
   lua_pop(lua, 1);
   lua_getglobal(lua, "table");
   Wrap(lua, "insert", GuardInsert);

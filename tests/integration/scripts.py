@@ -650,6 +650,28 @@ def short_coroutines_without_end_are_killed():
 
 
 @test
+def memory_that_runs_out_as_a_coroutine_is_resumed_ends_only_the_script():
+    many = "local all, function_ = {}, function() coroutine.yield() end for i = 1, 1e6 do %s end"
+    deep = """local all, texts, kept = {}, {unpack({}, 1, 100)}
+        for i = 1, 250 do
+            all[i] = coroutine.create(function() coroutine.yield() coroutine.resume(all[i + 1]) end)
+            coroutine.resume(all[i])
+        end
+        local function fill_the_rest() for i = 1, 100 do texts[i] = 'x' .. i end end
+        pcall(function() while true do kept = {kept} end end)
+        pcall(fill_the_rest)
+        coroutine.resume(all[1])"""
+    with Server(lua_memory_limit="8mb").client() as c:
+        c.ask("EVAL", deep, 0)
+        for step in (
+            "all[i] = coroutine.create(function_) assert(coroutine.resume(all[i], unpack({}, 1, 5000)))",
+            "all[i] = coroutine.wrap(function_) all[i](unpack({}, 1, 5000))",
+        ):
+            assert "not enough memory" in c.error("EVAL", many % step, 0)
+        equal(c("EVAL", "local f = coroutine.wrap(function(a) return a + coroutine.yield(a) end) return {f(1), f(2)}", 0), [1, 3])
+
+
+@test
 def a_script_that_needs_all_partitions_does_not_wait_for_a_busy_one():
     server = busy_server(cores=2, partitions=4)
     busy, own, undeclared = (key_of(partition, 4) for partition in (0, 3, 1))
