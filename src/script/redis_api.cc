@@ -160,6 +160,7 @@ int LogLine(lua_State* lua) {
       lua_pushliteral(lua, " ");
       lua_pushvalue(lua, i);
       lua_concat(lua, 3);
+      Machine::Of(lua)->Spend(lua, lua_objlen(lua, -1) / Machine::kBytesAsOneStep);
     } else {
       lua_pop(lua, 1);
       lua_pushvalue(lua, i);

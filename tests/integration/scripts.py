@@ -638,10 +638,8 @@ def a_script_that_was_killed_writes_nothing():
         equal(d("GET", "n"), None)
 
 
-@test
-def short_coroutines_without_end_are_killed():
-    script = "local function f(n) if n > 0 then coroutine.wrap(f)(n - 1) coroutine.wrap(f)(n - 1) end end f(40)"
-    server = busy_server(partitions=1)
+def check_is_killed(script: str, **options) -> None:
+    server = busy_server(partitions=1, **options)
     with server.client() as c, server.client(timeout=2 * PATIENCE) as d:
         c.send("EVAL", script, 0)
         wait_for_busy(d, "k")
@@ -669,6 +667,16 @@ def memory_that_runs_out_as_a_coroutine_is_resumed_ends_only_the_script():
         ):
             assert "not enough memory" in c.error("EVAL", many % step, 0)
         equal(c("EVAL", "local f = coroutine.wrap(function(a) return a + coroutine.yield(a) end) return {f(1), f(2)}", 0), [1, 3])
+
+
+@test
+def short_coroutines_without_end_are_killed():
+    check_is_killed("local function f(n) if n > 0 then coroutine.wrap(f)(n - 1) coroutine.wrap(f)(n - 1) end end f(40)")
+
+
+@test
+def a_script_that_logs_many_long_words_is_killed():
+    check_is_killed("local t = {} for i = 1, 7900 do t[i] = string.rep('x', 4000) end redis.log(redis.LOG_DEBUG, unpack(t))")
 
 
 @test
