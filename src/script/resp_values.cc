@@ -186,8 +186,7 @@ class ValueWriter {
         end_(writer->out()->size() + max_bytes) {}
 
   void Write(int depth) {
-    constexpr uint64_t kValuesPerPoint = 100;
-    if (++values_ % kValuesPerPoint == 0) ended_ = ended_ || !Machine::Of(lua_)->MayGoOn();
+    Step();
     switch (lua_type(lua_, -1)) {
       case LUA_TSTRING:
         writer_.Bulk(BytesAt(lua_, -1));
@@ -210,6 +209,11 @@ class ValueWriter {
   bool goes_on() const { return !ended_ && writer_.out()->size() <= end_; }
 
  private:
+  void Step() {
+    constexpr uint64_t kValuesPerPoint = 100;
+    if (++values_ % kValuesPerPoint == 0) ended_ = ended_ || !Machine::Of(lua_)->MayGoOn();
+  }
+
   void WriteBool(bool value) {
     if (script_protocol_ == 3) {
       writer_.Bool(value);
@@ -279,6 +283,11 @@ class ValueWriter {
     while (lua_next(lua_, -2) != 0) {
       ++count;
       lua_pop(lua_, 1);
+      Step();  // there may be no end: see LargestIndex in sandbox.cc
+      if (ended_) {
+        lua_pop(lua_, 1);
+        return;
+      }
     }
     if (with_values) {
       writer_.Map(count);

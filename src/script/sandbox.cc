@@ -163,6 +163,21 @@ int GuardForeach(lua_State* lua) {
   return ReadFirst(lua);
 }
 
+// table.maxn, such that it can be interrupted. When memory has run out while a table grew, Lua has
+// some of its indices in two places, and lua_next goes round for ever.
+int LargestIndex(lua_State* lua) {
+  luaL_checktype(lua, 1, LUA_TTABLE);
+  lua_Number largest = 0;
+  lua_pushnil(lua);
+  while (lua_next(lua, 1) != 0) {
+    Machine::Of(lua)->Spend(lua, 1);
+    lua_pop(lua, 1);
+    if (lua_type(lua, -1) == LUA_TNUMBER) largest = std::max(largest, lua_tonumber(lua, -1));
+  }
+  lua_pushnumber(lua, largest);
+  return 1;
+}
+
 // pairs hands out the first upvalue, the guarded next, and the table as it was given.
 int Pairs(lua_State* lua) {
   luaL_checktype(lua, 1, LUA_TTABLE);
@@ -420,6 +435,7 @@ void ChangeLibraries(lua_State* lua) {
   Wrap(lua, "remove", GuardRemove);
   Wrap(lua, "setn", GuardFirst);
   for (const char* name : {"foreach", "foreachi"}) Wrap(lua, name, GuardForeach);
+  Set(lua, "maxn", LargestIndex);
   for (const char* name : {"maxn", "getn"}) Wrap(lua, name, ReadFirst);
   lua_pop(lua, 1);
   // getmetatable("") shows a separate table, instead of the one that all strings share.

@@ -680,6 +680,14 @@ def a_script_that_logs_many_long_words_is_killed():
 
 
 @test
+def a_walk_through_a_table_that_could_not_grow_is_killed():
+    """Lua leaves such a table with an index in two places."""
+    table = "local t = {} pcall(function() for i = 1, 1e9 do t[-i] = 1 if i == 40000 then t[1] = 1 end end end) "
+    for walk in ("return table.maxn(t)", "return {map = t}"):
+        check_is_killed(table + walk, lua_memory_limit="4500kb")
+
+
+@test
 def a_script_that_needs_all_partitions_does_not_wait_for_a_busy_one():
     server = busy_server(cores=2, partitions=4)
     busy, own, undeclared = (key_of(partition, 4) for partition in (0, 3, 1))
