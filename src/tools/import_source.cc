@@ -94,7 +94,7 @@ Status ImportSource::OpenNext() {
   buffer_.clear();
   offset_ = 0;
   at_ = 0;
-  RETURN_IF_ERROR(ReadMore(1));
+  RETURN_IF_ERROR(ReadMore());
   // As `redis-cli --rdb - | gzip` leaves it when the first of them fails. An append-only file's
   // last part may have nothing yet.
   if (buffer_.empty() && files_.size() == 1) {
@@ -109,13 +109,13 @@ Status ImportSource::OpenNext() {
 }
 
 // A part that doesn't fit is begun again: with twice as many bytes each time, that costs little.
-Status ImportSource::ReadMore(size_t wanted) {
+Status ImportSource::ReadMore() {
   constexpr size_t kAtOnce = size_t{4} << 20;
   buffer_.erase(0, at_);
   offset_ += std::exchange(at_, 0);
   const size_t have = buffer_.size();
   if (all_read_) return Status::Ok();
-  const size_t size = std::max({wanted, 2 * have, kAtOnce});
+  const size_t size = std::max(2 * have, kAtOnce);
   buffer_.resize(size);
   const Result<size_t> read = open_->Read(size - have, buffer_.data() + have);
   RETURN_IF_ERROR(read.status());
@@ -129,7 +129,7 @@ Status ImportSource::ReadMore(size_t wanted) {
 Status ImportSource::SkipEndMark() {
   constexpr size_t kMarkBytes = 40;
   constexpr size_t kLongestLineEnd = 2;
-  if (Rest().size() <= kMarkBytes + kLongestLineEnd) RETURN_IF_ERROR(ReadMore(1));
+  if (Rest().size() <= kMarkBytes + kLongestLineEnd) RETURN_IF_ERROR(ReadMore());
   std::string_view rest = Rest();
   if (!all_read_ || rest.size() > kMarkBytes + kLongestLineEnd) return Status::Ok();
   while (rest.ends_with('\n') || rest.ends_with('\r')) rest.remove_suffix(1);
@@ -147,7 +147,7 @@ Result<std::optional<ImportSource::Part>> ImportSource::NextOfSnapshot() {
   switch (found.value()) {
     case Found::kMore: {
       const size_t had = Rest().size();
-      RETURN_IF_ERROR(ReadMore(reader_->wanted()));
+      RETURN_IF_ERROR(ReadMore());
       if (Rest().size() == had) return Damaged("it ends too early");
       return std::optional<Part>();
     }
@@ -187,7 +187,7 @@ Result<std::optional<ImportSource::Part>> ImportSource::NextCommand() {
     }
   }
   const size_t had = Rest().size();
-  RETURN_IF_ERROR(ReadMore(had + parser_->bytes_wanted()));
+  RETURN_IF_ERROR(ReadMore());
   if (Rest().size() > had) return std::optional<Part>();
   if (file_ + 1 < files_.size()) return Damaged("it ends inside a command");
   cut_bytes_ = had;
@@ -211,7 +211,7 @@ Result<ImportSource::Part> ImportSource::Next() {
       continue;
     }
     if (!in_snapshot_ && Rest().empty()) {
-      RETURN_IF_ERROR(ReadMore(1));
+      RETURN_IF_ERROR(ReadMore());
       continue;
     }
     const Result<std::optional<Part>> part = in_snapshot_ ? NextOfSnapshot() : NextCommand();

@@ -56,8 +56,8 @@ class ImportSource {
   Status AddFile(const std::string& path);
   Status AddManifest(const std::string& path);
   Status OpenNext();
-  // Reads on until there are `wanted` bytes behind the place, if the file has them.
-  Status ReadMore(size_t wanted);
+  // Reads on, if the file has more. No length in the file says how much, since it may be damaged.
+  Status ReadMore();
   std::string_view Rest() const { return std::string_view(buffer_).substr(at_); }
   bool FileIsOver() const { return at_ == buffer_.size() && all_read_; }
   Result<std::optional<Part>> NextOfSnapshot();

@@ -349,6 +349,7 @@ def a_damaged_file_changes_nothing():
     damaged = temp_dir() / "damaged.rdb"
     for content_, why in [
         (whole[:-100], "ends too early"),
+        (b"REDIS0009\x00\x01k\x81" + b"x" * (5 << 20), "ends too early"),  # a length that no memory holds
         (whole[:5000] + bytes([whole[5000] ^ 1]) + whole[5001:], ""),
         (b"REDIS0099" + whole[9:], "newer than this Holdfast"),
         (b"hello", "neither a snapshot nor an append-only file"),
