@@ -12,6 +12,7 @@
 #include "data/heritage.h"
 #include "data/value_pieces.h"
 #include "raft/membership.h"
+#include "raft/quorum.h"
 #include "request/slot_map.h"
 #include "snapshot/snapshot.h"
 #include "txn/log_ends.h"
@@ -28,6 +29,16 @@ constexpr size_t kRolledBlockBytes = size_t{1} << 20;
 
 uint32_t IdAt(const engine::Shape& shape, size_t position) {
   return position == shape.partitions.size() ? shape.founded : shape.partitions[position].id;
+}
+
+// The time that the log of somebody in each majority reaches. `ends_ms`: by node.
+int64_t ReachedInEachMajority(const std::vector<raft::NodeId>& voters,
+                              const std::map<uint64_t, int64_t>& ends_ms) {
+  std::vector<int64_t> times;
+  times.reserve(voters.size());
+  for (const raft::NodeId id : voters) times.push_back(ends_ms.contains(id) ? ends_ms.at(id) : 0);
+  std::ranges::sort(times);
+  return times.empty() ? 0 : times[raft::MajorityOf(times.size()) - 1];
 }
 
 }  // namespace
@@ -199,25 +210,31 @@ Status RolledForward::Apply(const CommittedLog& log, const Goal& goal) {
 }
 
 // A node writes what all of its partitions do into one log. So that is whole up to a time when any
-// of them has done something later, be it to write down the time (Partition::MarkTime).
-Result<int64_t> RolledForward::KnownMs(const CommittedLog& log, const Goal& goal,
-                                       uint32_t id) const {
+// of them has done something later, be it to write down the time (Partition::MarkTime). But a voter
+// may lag in one group: only some majority has what was acknowledged.
+Result<RolledForward::Known> RolledForward::KnownOf(const CommittedLog& log, const Goal& goal,
+                                                    uint32_t id) const {
   const Part& part = parts_.at(id);
-  if (part.goes_on) return INT64_MAX;
+  if (part.goes_on) return Known{};
   const Result<std::string> record = data::ReadMembership(part.store.get());
   RETURN_IF_ERROR(record.status());
   // Without one, the node has always been alone.
   const Result<raft::Membership> members = raft::DecodeMembership(record.value());
   if (!record.value().empty()) RETURN_IF_ERROR(members.status());
-  int64_t known_ms = std::max(goal.known_ms, part.changed_ms);
+  const int64_t own_ms = std::max(goal.known_ms, part.changed_ms);
+  int64_t likely_ms = own_ms;
+  std::map<uint64_t, int64_t> ends_ms;
   for (const auto& [whose, revisions] : log.reach()) {
     const auto [node, group] = whose;
     // A learner may have nothing of the group yet.
     if (members.ok() && !raft::IsVoterOf(members.value(), node)) continue;
     const int64_t ahead_ms = (parts_.contains(group) ? parts_.at(group) : part).ahead_ms;
-    known_ms = std::max(known_ms, HybridLogicalClock::WallMsOf(revisions.last) - ahead_ms);
+    int64_t& end_ms = ends_ms[node];
+    end_ms = std::max(end_ms, HybridLogicalClock::WallMsOf(revisions.last) - ahead_ms);
+    likely_ms = std::max(likely_ms, end_ms);
   }
-  return known_ms;
+  if (!members.ok()) return Known{likely_ms, likely_ms};
+  return Known{std::max(own_ms, ReachedInEachMajority(members.value().voters, ends_ms)), likely_ms};
 }
 
 // No later entry of an ancestor shows that its end is missing, but those of its heirs do. They have
@@ -240,16 +257,24 @@ Status RolledForward::CheckHeirs(const CommittedLog& log, const Goal& goal,
   return Status::Ok();
 }
 
-Status RolledForward::CheckReaches(const CommittedLog& log, const Goal& goal) const {
+Status RolledForward::CheckReaches(const CommittedLog& log, const Goal& goal) {
   if (!goal.positions.empty()) return Status::Ok();
   int64_t known_ms = INT64_MAX;
+  int64_t surely_ms = INT64_MAX;
   for (size_t i = 0; i < manifest_.groups.size(); ++i) {
-    const Result<int64_t> own_ms = KnownMs(log, goal, IdAt(shape_, i));
-    RETURN_IF_ERROR(own_ms.status());
-    known_ms = std::min(known_ms, own_ms.value());
+    const Result<Known> own = KnownOf(log, goal, IdAt(shape_, i));
+    RETURN_IF_ERROR(own.status());
+    known_ms = std::min(known_ms, own.value().likely_ms);
+    surely_ms = std::min(surely_ms, own.value().surely_ms);
   }
   if (known_ms == INT64_MAX) return Status::Ok();
   // Times are told to the second.
+  if (goal.until_ms.has_value() && *goal.until_ms / 1000 > surely_ms / 1000) {
+    // No refusal: these may be all the logs that there are, and whole.
+    doubt_ = "behind " + UtcTime(surely_ms) +
+             " UTC there are only the logs of a minority. If those nodes lagged, what came "
+             "behind that may be missing: add the logs of the others";
+  }
   if (goal.until_ms.has_value() && *goal.until_ms / 1000 <= known_ms / 1000) return Status::Ok();
   if (log.ends_by_recovery()) {
     return Status::NotFound(

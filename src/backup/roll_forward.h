@@ -38,6 +38,9 @@ class RolledForward final : public Contents {
                                                      std::string directory);
   ~RolledForward() override;
 
+  // Why changes before the goal may be missing, though the log shows no gap. Empty: none are.
+  const std::string& doubt() const { return doubt_; }
+
   // ---- Contents
   // Its moment is that of the last change.
   const Manifest& manifest() const override { return manifest_; }
@@ -70,9 +73,13 @@ class RolledForward final : public Contents {
   Status OpenStore(uint32_t id);
   Status Inherit(const data::End& end);
   // Up to when the log has all that the group did.
-  Result<int64_t> KnownMs(const CommittedLog& log, const Goal& goal, uint32_t id) const;
+  struct Known {
+    int64_t surely_ms = INT64_MAX;
+    int64_t likely_ms = INT64_MAX;  // unless the voters whose logs are there have lagged
+  };
+  Result<Known> KnownOf(const CommittedLog& log, const Goal& goal, uint32_t id) const;
   Status CheckHeirs(const CommittedLog& log, const Goal& goal, int64_t whole_ms) const;
-  Status CheckReaches(const CommittedLog& log, const Goal& goal) const;
+  Status CheckReaches(const CommittedLog& log, const Goal& goal);
   static Status Write(Part* part);
   Status Finish();
 
@@ -84,6 +91,7 @@ class RolledForward final : public Contents {
   engine::Shape shape_;
   std::unique_ptr<txn::CommitBoard> board_;
   Manifest manifest_;
+  std::string doubt_;
 };
 
 // OK when each group is where it was to go. `places`: after CommittedLog::Walk.

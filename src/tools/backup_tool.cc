@@ -295,6 +295,10 @@ Status RestoreIt(const BackupCall& call, const engine::Config& config, bool* is_
     RETURN_IF_ERROR(made.status());
     rolled = std::move(made).value();
     contents = rolled.get();
+    if (!rolled->doubt().empty()) {
+      std::fprintf(stderr, "holdfast: %s\n", rolled->doubt().c_str());
+      *is_whole = false;
+    }
   }
   backup::RestoreOptions options;
   options.directory = config.dir;

@@ -7,7 +7,7 @@ import time
 
 from backups import ARCHIVE, archived, moment, recovered, restore, run, take
 from harness import Server, equal, long, main, ports, temp_dir, test, wait_for
-from nodes import cluster, lead_all, leader_of, node, others, raft, voters
+from nodes import cluster, lead_all, leader_of, node, node_id, others, raft, voters
 from shapes import ready
 from slots import key_of
 
@@ -231,6 +231,34 @@ def a_learner_that_waits_for_its_snapshot_does_not_vouch_for_the_log():
     directory = temp_dir() / "data"
     code, text = run("--restore", base, "--until", until, "--log-archive-dir", archive, "--dir", directory)
     assert code == 1 and "may be missing" in text, text
+
+
+@long
+@test
+def nor_does_a_voter_that_lags_in_one_partition():
+    archive = temp_dir()
+    nodes = ready(cluster(partitions=1, cores=1, log_archive_dir=archive, cluster_snapshot_rate="1mb", **ARCHIVE))
+    leader = leader_of(nodes)
+    late = others(nodes, leader)[0]
+    own = archive / node_id(late)
+    with leader.client() as c:
+        c("SET", "k", "old")
+        base = take(leader)
+        late.terminate()
+        for i in range(40):
+            c("SET", i, os.urandom(500_000))
+        c("SAVE")
+        time.sleep(1)  # times are compared to the second
+        c("SET", "k", "new")
+    until, since = moment(), time.time()
+    late.start()
+    wait_for("later marks of time", lambda: any(path.stat().st_mtime > since + 3 for path in own.glob("*.wal")))
+    late.kill()
+    alone = shutil.copytree(own, temp_dir() / own.name).parent
+    with Server(restore(base, "--until", until, "--log-archive-dir", archive)[0]).client() as c:
+        equal(c("GET", "k"), b"new")
+    code, text = run("--restore", base, "--until", until, "--log-archive-dir", alone, "--dir", temp_dir() / "data")
+    assert code == 2 and "may be missing" in text, (code, until, text)
 
 
 main()

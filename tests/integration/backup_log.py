@@ -454,7 +454,7 @@ def a_moment_from_before_a_recovery():
         c("SET", "k", 2)
         before = moment()
         c("SET", "k", 3)
-    archived(survivor)
+    archived(*nodes)
     for each in nodes:
         each.kill()
     recovered(survivor)
