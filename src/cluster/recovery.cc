@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <tuple>
 #include <utility>
 
 #include "base/hlc.h"
@@ -185,10 +186,11 @@ Status ForgetNodes(storage::Store* store, const data::DatabaseMap& databases, ra
 }
 
 // What the stores and the logs say of all groups together. Ancestors tell only which of their
-// entries were void: their heirs have all the others.
+// entries were void: their heirs have all the others. Not so the one that is `revived`.
 class AllLogs {
  public:
-  explicit AllLogs(StoppedNode* node) : node_(node), board_({}), ends_(&board_, Applied()) {}
+  explicit AllLogs(StoppedNode* node, uint32_t revived = UINT32_MAX)
+      : node_(node), revived_(revived), board_({}), ends_(&board_, Applied()) {}
 
   Status Read() {
     const engine::StoredGroups& stored = node_->stored();
@@ -205,11 +207,13 @@ class AllLogs {
       if (applied.index > 0) board_.AddTerm(id, applied.index, applied.term);
       if (node_->map().HasEnded(id)) board_.NoteCommit(id, applied.index);
     }
-    for (size_t p = 0; p < node_->map().groups().size(); ++p) {
+    for (size_t p = 0; p < stored.groups.size(); ++p) {
+      const uint32_t id = node_->map().all()[p].id;
+      if (!node_->map().Serves(id) && id != revived_) continue;
       for (const raft::Entry& entry : stored.groups[p].entries) {
         if (entry.index <= stored.groups[p].applied.index) continue;
         const bool has_effects = entry.kind == raft::EntryKind::kData;
-        RETURN_IF_ERROR(ends_.Add(node_->map().groups()[p].id, entry.index, entry.term,
+        RETURN_IF_ERROR(ends_.Add(id, entry.index, entry.term,
                                   has_effects ? *entry.payload : std::string_view()));
       }
     }
@@ -223,12 +227,14 @@ class AllLogs {
     txn::LogEnds::Indexes applied;
     for (size_t p = 0; p < node_->map().all().size(); ++p) {
       const engine::SlotMap::Row& row = node_->map().all()[p];
-      if (!row.has_ended) applied[row.id] = node_->stored().groups[p].applied.index;
+      if (!row.has_ended || row.id == revived_)
+        applied[row.id] = node_->stored().groups[p].applied.index;
     }
     return applied;
   }
 
   StoppedNode* const node_;
+  const uint32_t revived_;
   txn::CommitBoard board_;
   txn::LogEnds ends_;
 };
@@ -267,38 +273,44 @@ Result<std::vector<raft::LogPosition>> EndLogs(StoppedNode* node, std::string_vi
   return kept;
 }
 
-// The stores get every entry of the logs that they lack, as far as it is in force.
+// The store gets every entry up to `end` that it lacks, as far as it is in force.
+Status TakeLog(StoppedNode* node, uint32_t id, uint64_t end, AllLogs* logs) {
+  engine::StoredGroups& stored = node->stored();
+  const size_t p = node->map().PositionOf(id);
+  raft::Restored& group = stored.groups[p];
+  txn::Settling settling(&logs->board(), id);
+  data::PersistJob job;
+  for (const raft::Entry& entry : group.entries) {
+    if (entry.index <= group.applied.index || entry.index > end) continue;
+    job.applied_index = entry.index;
+    job.applied_term = entry.term;
+    if (entry.kind != raft::EntryKind::kData) continue;
+    const Result<txn::Settling::Verdict> verdict =
+        settling.Judge(entry.index, entry.term, *entry.payload);
+    RETURN_IF_ERROR(verdict.status());
+    if (verdict.value().is_void && verdict.value().in_force == 0) continue;
+    job.payloads.push_back(verdict.value().is_void ? entry.payload.Part(entry.payload->substr(
+                                                         0, verdict.value().in_force))
+                                                   : entry.payload);
+    job.positions.push_back({entry.index, entry.term});
+  }
+  if (job.applied_index == 0) return Status::Ok();
+  storage::Store* const store = stored.stores[p].get();
+  // Releases that know no transactions can't read the record.
+  const Result<std::string> terms = data::ReadTerms(store);
+  RETURN_IF_ERROR(terms.status());
+  if (logs->ends().has_parts() || !terms.value().empty()) {
+    job.terms = std::make_shared<const std::string>(logs->board().TermsOf(id).Encode());
+  }
+  group.applied = {job.applied_index, job.applied_term};
+  return data::PersistEntries(store, job, /*sync=*/true, nullptr);
+}
+
 Status TakeWholeLogs(StoppedNode* node) {
-  const engine::StoredGroups& stored = node->stored();
   AllLogs logs(node);
   RETURN_IF_ERROR(logs.Read());
-  for (size_t p = 0; p < node->map().groups().size(); ++p) {
-    const uint32_t id = node->map().groups()[p].id;
-    const raft::Restored& group = stored.groups[p];
-    txn::Settling settling(&logs.board(), id);
-    data::PersistJob job;
-    for (const raft::Entry& entry : group.entries) {
-      if (entry.index <= group.applied.index) continue;
-      job.applied_index = entry.index;
-      job.applied_term = entry.term;
-      if (entry.kind != raft::EntryKind::kData) continue;
-      const Result<txn::Settling::Verdict> verdict =
-          settling.Judge(entry.index, entry.term, *entry.payload);
-      RETURN_IF_ERROR(verdict.status());
-      if (verdict.value().is_void && verdict.value().in_force == 0) continue;
-      job.payloads.push_back(verdict.value().is_void ? entry.payload.Part(entry.payload->substr(
-                                                           0, verdict.value().in_force))
-                                                     : entry.payload);
-      job.positions.push_back({entry.index, entry.term});
-    }
-    storage::Store* const store = stored.stores[p].get();
-    // Releases that know no transactions can't read the record.
-    const Result<std::string> terms = data::ReadTerms(store);
-    RETURN_IF_ERROR(terms.status());
-    if (logs.ends().has_parts() || !terms.value().empty()) {
-      job.terms = std::make_shared<const std::string>(logs.board().TermsOf(id).Encode());
-    }
-    RETURN_IF_ERROR(data::PersistEntries(store, job, /*sync=*/true, nullptr));
+  for (const engine::SlotMap::Row& row : node->map().groups()) {
+    RETURN_IF_ERROR(TakeLog(node, row.id, UINT64_MAX, &logs));
   }
   return Status::Ok();
 }
@@ -427,6 +439,45 @@ class Donors {
     return Status::Ok();
   }
 
+  // A partition that nobody has received is to be made of the latest ancestor that anybody has.
+  void ChooseAncestors(StoppedNode* own, NodeSummary* node) {
+    std::vector<StoppedNode*> all = {own};
+    for (StoppedNode& other : nodes_) all.push_back(&other);
+    for (GroupState& group : node->groups) {
+      if (group.is_meta || group.has_left || group.last.index > 0) continue;
+      std::tuple<uint32_t, uint64_t, uint64_t> best;
+      for (StoppedNode* const one : all) {
+        for (const engine::SlotMap::Row& row : one->map().all()) {
+          const raft::LogPosition last = one->LastOf(row.id);
+          const bool is_ancestor =
+              row.id < group.id && row.id != one->map().meta().id && row.slots.Has(group.slots);
+          const auto rank = std::make_tuple(row.id, last.term, last.index);
+          if (!is_ancestor || last.index == 0 || rank <= best) continue;
+          best = rank;
+          ancestors_[group.id] = {one, row.id};
+          group.last = {data::kInheritedIndex, data::kInheritedTerm};
+        }
+      }
+    }
+  }
+
+  // Before Give, which takes stores from the other nodes.
+  Status Bequeath(StoppedNode* node, Recovery* recovery) {
+    for (const auto& [id, from] : ancestors_) {
+      const auto [owner, ancestor] = from;
+      AllLogs logs(owner, ancestor);
+      RETURN_IF_ERROR(logs.Read());
+      RETURN_IF_ERROR(TakeLog(owner, ancestor, logs.ends().Find().at(ancestor), &logs));
+      RETURN_IF_ERROR(node->InheritGroup(id, owner, ancestor));
+      const Result<NodeSummary> summary = node->Summarize();
+      RETURN_IF_ERROR(summary.status());
+      const size_t position = node->map().PositionOf(id);
+      recovery->before.groups[position] = summary.value().groups[position];
+      recovery->inherited.push_back(node->map().Get(id).number);
+    }
+    return Status::Ok();
+  }
+
   // The groups are the node's own before any log is ended. Taken anew after that, they would find
   // an entry in the place of one that they lack.
   Status Give(StoppedNode* node, std::string_view mark, storage::WalWriter* log) {
@@ -444,7 +495,8 @@ class Donors {
  private:
   storage::OverlayFileSystem unchanged_{storage::PosixFileSystem()};
   std::deque<StoppedNode> nodes_;
-  std::map<uint32_t, StoppedNode*> chosen_;  // by partition
+  std::map<uint32_t, StoppedNode*> chosen_;                          // by partition
+  std::map<uint32_t, std::pair<StoppedNode*, uint32_t>> ancestors_;  // by heir
 };
 
 }  // namespace
@@ -539,6 +591,7 @@ Result<std::optional<Recovery>> TryToRecover(storage::FileSystem* fs, const std:
   recovery.before = std::move(summary).value();
   Donors donors;
   RETURN_IF_ERROR(donors.Choose(others, held.value(), &recovery.before));
+  donors.ChooseAncestors(&node, &recovery.before);
   RETURN_IF_ERROR(CheckNeedsRecovery(recovery.before));
 
   while (recovery.cluster_id == 0) recovery.cluster_id = RandomSeed();
@@ -550,6 +603,7 @@ Result<std::optional<Recovery>> TryToRecover(storage::FileSystem* fs, const std:
   RETURN_IF_ERROR(created.status());
   storage::WalWriter* const log = created.value().get();
   const std::string mark = RecoveryMark(recovery.before.identity.cluster_id);
+  RETURN_IF_ERROR(donors.Bequeath(&node, &recovery));
   RETURN_IF_ERROR(donors.Give(&node, mark, log));
   recovery.clock_ms = clock.WallMs();
   uint64_t known = 0;

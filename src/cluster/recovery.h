@@ -58,6 +58,8 @@ struct Recovery {
   uint64_t revision = 0;              // the next ones are above it
   std::vector<LeaptSequence> sequences;
   std::vector<uint32_t> ahead;  // partitions that may have a far transaction which others lack
+  // Partitions that nobody had received, and that were made of what there was before a split.
+  std::vector<uint32_t> inherited;
 };
 
 // New revisions begin above this, where `known` is the largest that is known, and the old cluster's

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/hlc.h"
 #include "data/effect.h"
+#include "data/heritage.h"
 #include "data/persist.h"
 #include "raft/membership.h"
 #include "replica/replay.h"
@@ -97,11 +98,47 @@ Result<StoppedNode> StoppedNode::Open(storage::FileSystem* fs, const std::string
 }
 
 void StoppedNode::AddHeldGroups(std::set<uint32_t>* held) const {
-  for (size_t p = 0; p < map_.all().size(); ++p) {
-    const raft::Restored& group = stored_.groups[p];
-    if (!group.entries.empty() || (group.left_at == 0 && group.applied.index > 0))
-      held->insert(map_.all()[p].id);
+  for (const engine::SlotMap::Row& row : map_.all()) {
+    if (LastOf(row.id).index > 0) held->insert(row.id);
   }
+}
+
+raft::LogPosition StoppedNode::LastOf(uint32_t id) const {
+  const raft::Restored& group = stored_.groups[map_.PositionOf(id)];
+  if (!group.entries.empty()) return {group.entries.back().index, group.entries.back().term};
+  return group.left_at == 0 ? group.applied : raft::LogPosition{};
+}
+
+Status StoppedNode::InheritGroup(uint32_t id, StoppedNode* owner, uint32_t ancestor) {
+  const auto share_of = [](const engine::SlotMap::Row& row) {
+    return data::Share{row.id, row.number, row.slots.first, row.slots.last};
+  };
+  const size_t here = map_.PositionOf(id);
+  const size_t there = owner->map_.PositionOf(ancestor);
+  const std::vector<storage::Store*> from = {owner->stored_.stores[there].get()};
+  const Result<uint64_t> revision = data::ReadRevision(from[0]);
+  RETURN_IF_ERROR(revision.status());
+  const Result<raft::Membership> members = replica::LastMembership(owner->stored_.groups[there]);
+  RETURN_IF_ERROR(members.status());
+  data::End end;
+  end.succession.ancestors.push_back(share_of(owner->map_.Get(ancestor)));
+  end.succession.heirs.push_back(share_of(map_.Get(id)));
+  end.membership = raft::EncodeMembership(members.value());
+  end.revision = revision.value();
+  end.receipts_ms.push_back(1);  // it may have some; their time matters only in a merge
+  // Whatever an earlier run had copied goes.
+  const std::string path = engine::StorePath(directory_, map_, id);
+  stored_.stores[here] = nullptr;
+  RETURN_IF_ERROR(factory_->Destroy(path));
+  auto store = engine::OpenStore(factory_.get(), path, directory_.identity().node_id, id);
+  RETURN_IF_ERROR(store.status());
+  stored_.stores[here] = std::move(store).value();
+  raft::Restored& group = stored_.groups[here];
+  group.applied = {data::kInheritedIndex, data::kInheritedTerm};
+  group.membership = members.value();
+  group.installed = true;
+  return data::InheritStore(end, from, end.succession.heirs[0], stored_.stores[here].get(),
+                            [] { return true; });
 }
 
 Status StoppedNode::TakeGroup(uint32_t id, StoppedNode* other) {
@@ -155,11 +192,8 @@ Result<NodeSummary> StoppedNode::Summarize() const {
     group.is_meta = group.id == map_.meta().id;
     group.has_left = restored.left_at != 0;
     group.hard_state = restored.hard_state;
-    group.applied = group.last = restored.applied;
-    if (group.has_left) group.applied = group.last = {};
-    if (!restored.entries.empty()) {
-      group.last = {restored.entries.back().index, restored.entries.back().term};
-    }
+    if (!group.has_left) group.applied = restored.applied;
+    group.last = LastOf(group.id);
     Result<raft::Membership> members = replica::LastMembership(restored);
     RETURN_IF_ERROR(members.status());
     group.members = std::move(members).value();

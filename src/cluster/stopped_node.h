@@ -55,11 +55,16 @@ class StoppedNode {
                                   const std::set<uint32_t>* held = nullptr, bool gives = false);
   // Those of which it has anything, also ancestors.
   void AddHeldGroups(std::set<uint32_t>* held) const;
+  // The end of a group's log; 0, 0: it has nothing of it.
+  raft::LogPosition LastOf(uint32_t id) const;
 
   Result<NodeSummary> Summarize() const;
   // The other node's store and log of a group take the place of this one's. On the disk the group
   // counts as left (data::kLeftRecord) until the caller says otherwise: the log is in memory only.
   Status TakeGroup(uint32_t id, StoppedNode* other);
+  // A group of which this node has nothing gets its slots' part of an ancestor's store, as if that
+  // had ended there. `owner` has it, and may be this node.
+  Status InheritGroup(uint32_t id, StoppedNode* owner, uint32_t ancestor);
   storage::DataDirectory& directory() { return directory_; }
   engine::StoredGroups& stored() { return stored_; }
 

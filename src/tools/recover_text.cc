@@ -133,6 +133,11 @@ std::string DescribeRecovery(const cluster::Recovery& recovery, bool done) {
                         group.is_meta ? "users, functions and settings changed" : "writes",
                         group.last.index, LastChange(group));
   }
+  for (const uint32_t partition : recovery.inherited) {
+    text += fmt::format(
+        "  partition {} has its keys from before a split, and no part of later transactions\n",
+        partition);
+  }
   for (const uint32_t partition : recovery.ahead) {
     text += fmt::format(
         "  partition {} may keep its part of a far transaction whose other parts are lost\n",

@@ -405,6 +405,34 @@ def a_node_that_has_only_heard_of_heirs_is_recovered():
 
 
 @long
+@test
+def so_is_one_that_has_one_half_of_a_split():
+    nodes = ready(cluster(partitions=1, cores=1, flush_interval_ms=3_600_000, cluster_snapshot_rate="1mb", rebalance="no"))
+    leader = leader_of(nodes)
+    survivor, third = others(nodes, leader)
+    set_all(leader, "old")
+    with leader.client() as c:
+        c.pipeline([("SET", "k", 1), ("WAIT", 2, 0)])
+        survivor.kill()  # it has the keys only in its log
+        for i in range(40):
+            c("SET", f"{{{KEYS[3]}}}{i}", random.randbytes(500_000))
+        c("CLUSTER", "SPLIT", 0)
+        # So that the small heir doesn't wait behind other snapshots.
+        wait_for("it leads", lambda: c.ask("CLUSTER", "TRANSFER", 0, node_id(third)) and raft(third)["role"] == "leader")
+    set_all(leader, "new")
+    time.sleep(1)  # the ancestor's log is gone
+    survivor.start()
+    wait_for("it has one heir", lambda: len(shape(survivor)) == 2 and raft(survivor)["applied"] == raft(third)["applied"])
+    for each in nodes:
+        each.kill()
+    recovered(survivor)
+    with survivor.client() as c:
+        equal((len(shape(survivor)), c("MGET", *KEYS)), (2, [b"new", b"new", b"old", b"old"]))
+        wait_for("it merges", lambda: c.ask("CLUSTER", "MERGE", 0) == "OK")
+    settled(survivor.restart())
+
+
+@long
 @test(200)
 def one_with_heirs_and_one_with_an_ancestor_are_recovered_together():
     nodes = stay(placed(size=6, factor=3, partitions=2, even=False, flush_interval_ms=100))
