@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <iterator>
 #include <tuple>
+#include <utility>
 
 #include "backup/log_files.h"
 #include "cluster/recovery.h"
@@ -62,6 +63,7 @@ struct CommittedLog::Reading {
   std::map<uint32_t, TermsOfLog> groups;
   storage::SegmentFile segment;  // the last one
   uint64_t records = 0;          // of it: there may be several copies, some of them shorter
+  bool is_behind_gap = false;    // no entry has told the time since a missing segment
 };
 
 Result<CommittedLog> CommittedLog::Open(storage::FileSystem* fs,
@@ -112,6 +114,7 @@ Status CommittedLog::NoteSegment(const storage::SegmentFile& segment, Reading* r
   const bool lacks_one =
       segment.boot == last.boot && segment.core == last.core && segment.seq > last.seq + 1;
   if (segment.node_id != last.node_id || lacks_one) reading->groups.clear();
+  reading->is_behind_gap = segment.node_id == last.node_id && (lacks_one || reading->is_behind_gap);
   reading->segment = segment;
   uint64_t records = 0;
   const auto note = [&](const storage::WalRecord& record) {
@@ -177,7 +180,9 @@ Status CommittedLog::Note(const storage::WalRecord& record, Reading* reading,
     const uint64_t revision = DatingRevisionOf(record.payload);
     if (revision == 0) return Status::Ok();
     Revisions& known = reach_[{reading->segment.node_id, record.partition}];
-    known = {std::min(known.first, revision), std::max(known.last, revision)};
+    known.first = std::min(known.first, revision);
+    known.last = std::max(known.last, revision);
+    if (std::exchange(reading->is_behind_gap, false)) known.behind_gap = revision;
   }
   if (record.kind != storage::WalKind::kConfiguration) return Status::Ok();
   // Earlier members may have gone on without this cluster, which was recovered from one of them.

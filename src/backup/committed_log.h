@@ -63,6 +63,7 @@ class CommittedLog {
   struct Revisions {
     uint64_t first = UINT64_MAX;
     uint64_t last = 0;
+    uint64_t behind_gap = 0;  // the last one that was its node's first behind a missing segment
   };
   using Reach = std::map<std::pair<uint64_t, uint32_t>, Revisions>;  // by node and group
   const Reach& reach() const { return reach_; }

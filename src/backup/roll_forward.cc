@@ -224,6 +224,7 @@ Result<RolledForward::Known> RolledForward::KnownOf(const CommittedLog& log, con
   const int64_t own_ms = std::max(goal.known_ms, part.changed_ms);
   int64_t likely_ms = own_ms;
   std::map<uint64_t, int64_t> ends_ms;
+  std::vector<uint64_t> with_gaps;  // nodes that lack a segment since the group's last change
   for (const auto& [whose, revisions] : log.reach()) {
     const auto [node, group] = whose;
     // A learner may have nothing of the group yet.
@@ -232,8 +233,12 @@ Result<RolledForward::Known> RolledForward::KnownOf(const CommittedLog& log, con
     int64_t& end_ms = ends_ms[node];
     end_ms = std::max(end_ms, HybridLogicalClock::WallMsOf(revisions.last) - ahead_ms);
     likely_ms = std::max(likely_ms, end_ms);
+    if (HybridLogicalClock::WallMsOf(revisions.behind_gap) - ahead_ms > own_ms) {
+      with_gaps.push_back(node);
+    }
   }
-  if (!members.ok()) return Known{likely_ms, likely_ms};
+  for (const uint64_t node : with_gaps) ends_ms.erase(node);
+  if (!members.ok()) return Known{with_gaps.empty() ? likely_ms : own_ms, likely_ms};
   return Known{std::max(own_ms, ReachedInEachMajority(members.value().voters, ends_ms)), likely_ms};
 }
 
@@ -272,8 +277,8 @@ Status RolledForward::CheckReaches(const CommittedLog& log, const Goal& goal) {
   if (goal.until_ms.has_value() && *goal.until_ms / 1000 > surely_ms / 1000) {
     // No refusal: these may be all the logs that there are, and whole.
     doubt_ = "behind " + UtcTime(surely_ms) +
-             " UTC there are only the logs of a minority. If those nodes lagged, what came "
-             "behind that may be missing: add the logs of the others";
+             " UTC the log lacks a file, or is that of a minority, which may have lagged: what "
+             "came behind that may be missing";
   }
   if (goal.until_ms.has_value() && *goal.until_ms / 1000 <= known_ms / 1000) return Status::Ok();
   if (log.ends_by_recovery()) {

@@ -75,7 +75,7 @@ class RolledForward final : public Contents {
   // Up to when the log has all that the group did.
   struct Known {
     int64_t surely_ms = INT64_MAX;
-    int64_t likely_ms = INT64_MAX;  // unless the voters whose logs are there have lagged
+    int64_t likely_ms = INT64_MAX;  // unless a voter has lagged, or a missing file had some
   };
   Result<Known> KnownOf(const CommittedLog& log, const Goal& goal, uint32_t id) const;
   Status CheckHeirs(const CommittedLog& log, const Goal& goal, int64_t whole_ms) const;

@@ -366,6 +366,24 @@ def a_missing_segment_is_noticed_in_a_partition_that_is_quiet_since():
 
 
 @test
+def and_is_warned_of_before_the_next_mark_of_time():
+    archive = temp_dir() / "archive"
+    server = Server(partitions=2, cores=1, wal_segment_bytes="64kb", log_archive_dir=archive)
+    backup = take(server)
+    with server.client() as c:
+        c("SET", key_of(1, 2), "lost" * 20_000)  # a segment of its own
+        time.sleep(1)  # times are compared to the second
+        until = moment()
+        c("SET", key_of(0, 2), "later on")
+    equal(server.terminate(), 0)
+    shutil.copytree(server.directory / "wal", archive / "wal")
+    restore(backup, "--until", until, "--log-archive-dir", archive)
+    segments_with(archive, "lost" * 100)[0].unlink()
+    code, text = run("--restore", backup, "--until", until, "--log-archive-dir", archive, "--dir", temp_dir() / "d")
+    assert code != 0 and ("may be missing" in text or "the log lacks" in text), text
+
+
+@test
 def a_restore_does_not_replace_a_log_that_is_not_archived():
     """After FLUSHALL the node has no keys, and its log is the only copy of what was written last."""
     server = Server(partitions=1, cores=1, log_archive_dir=temp_dir() / "archive")
