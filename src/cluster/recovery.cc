@@ -365,6 +365,23 @@ Result<bool> EndChanges(StoppedNode* node) {
   return !shape.changes.empty();
 }
 
+// The maps that the groups go on with.
+Result<std::vector<data::DatabaseMap>> RenewHistories(StoppedNode* node, Recovery* recovery) {
+  std::vector<data::DatabaseMap> maps(node->map().groups().size());
+  std::vector<data::HistoryTable*> tables;
+  for (size_t p = 0; p < maps.size(); ++p) {
+    storage::Store* const store = node->stored().stores[p].get();
+    const Result<data::DatabaseMap> read = data::ReadDatabases(store);
+    RETURN_IF_ERROR(read.status());
+    maps[p] = read.value();
+    RETURN_IF_ERROR(data::NoteLastNumbers(store, &maps[p].histories));
+    data::BeginAbove(&maps[p].histories, recovery->revision, recovery->clock_ms);
+    if (p < node->map().partitions().size()) tables.push_back(&maps[p].histories);
+  }
+  recovery->dropped = data::KeepCommonHistories(tables);
+  return maps;
+}
+
 // Writes the entry behind the log, which makes this node the group's only member. `closing` is for
 // the log, which would have a gap without it: it couldn't be replayed on a backup.
 Status EndGroup(storage::Store* store, const raft::Restored& group, uint32_t partition,
@@ -621,22 +638,20 @@ Result<std::optional<Recovery>> TryToRecover(storage::FileSystem* fs, const std:
   RETURN_IF_ERROR(has_heirs.status());
   if (has_heirs.value()) return std::optional<Recovery>();
   RETURN_IF_ERROR(EndFar(&node, kept.value(), &recovery.ahead));
+  const Result<std::vector<data::DatabaseMap>> maps = RenewHistories(&node, &recovery);
+  RETURN_IF_ERROR(maps.status());
   storage::WalBatch closing;
   for (GroupState& group : recovery.before.groups) {
     const size_t position = node.map().PositionOf(group.id);
     group.last = kept.value()[position];
     storage::Store* const store = node.stored().stores[position].get();
-    Result<data::DatabaseMap> databases = data::ReadDatabases(store);
-    RETURN_IF_ERROR(databases.status());
-    RETURN_IF_ERROR(data::NoteLastNumbers(store, &databases.value().histories));
-    data::BeginAbove(&databases.value().histories, recovery.revision, recovery.clock_ms);
+    const data::DatabaseMap& databases = maps.value()[position];
     ClosingEntry entry(recovery.revision);
-    RETURN_IF_ERROR(
-        group.is_meta
-            ? ForgetNodes(store, databases.value(), self, &entry, &recovery.removed)
-            : LeapSequences(store, databases.value(), sequence_leap, &entry, &recovery.sequences));
+    RETURN_IF_ERROR(group.is_meta ? ForgetNodes(store, databases, self, &entry, &recovery.removed)
+                                  : LeapSequences(store, databases, sequence_leap, &entry,
+                                                  &recovery.sequences));
     RETURN_IF_ERROR(EndGroup(store, node.stored().groups[position], group.id, recovery,
-                             entry.Finish(databases.value()), &closing));
+                             entry.Finish(databases), &closing));
   }
   RETURN_IF_ERROR(log->Append(closing));
   RETURN_IF_ERROR(node.directory().EndRecovery());

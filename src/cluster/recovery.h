@@ -28,6 +28,7 @@
 #include "base/clock.h"
 #include "base/status.h"
 #include "cluster/stopped_node.h"
+#include "data/history.h"
 #include "data/record.h"
 #include "storage/file_system.h"
 
@@ -60,6 +61,7 @@ struct Recovery {
   std::vector<uint32_t> ahead;  // partitions that may have a far transaction which others lack
   // Partitions that nobody had received, and that were made of what there was before a split.
   std::vector<uint32_t> inherited;
+  std::vector<data::History> dropped;  // since only some partitions had them
 };
 
 // New revisions begin above this, where `known` is the largest that is known, and the old cluster's

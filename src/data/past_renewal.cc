@@ -1,6 +1,7 @@
 #include "data/past_renewal.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "data/past_record.h"
 #include "data/persist.h"
@@ -11,7 +12,40 @@ namespace {
 // More transactions than a history can have had that are lost.
 constexpr uint64_t kNumbersLeftOut = 1'000'000'000;
 
+// The one with the same keys; null without one.
+const History* NamesakeIn(const std::vector<History>& all, const History& history) {
+  for (const History& one : all) {
+    if (one.db == history.db && one.prefix == history.prefix) return &one;
+  }
+  return nullptr;
+}
+
 }  // namespace
+
+std::vector<History> KeepCommonHistories(const std::vector<HistoryTable*>& tables) {
+  std::vector<History> common = tables.front()->all;
+  for (const HistoryTable* const table : tables) {
+    std::erase_if(common, [table](const History& one) {
+      const History* const same = NamesakeIn(table->all, one);
+      return same == nullptr || same->has_past() != one.has_past() || same->opened != one.opened;
+    });
+  }
+  std::vector<History> dropped;
+  for (HistoryTable* const table : tables) {
+    const std::vector<History> before = std::exchange(table->all, {});
+    for (const History& one : common) {
+      History& kept = table->all.emplace_back(*NamesakeIn(before, one));
+      kept.keep_ms = one.keep_ms;
+      kept.keep_bytes = one.keep_bytes;
+    }
+    for (const History& one : before) {
+      if (NamesakeIn(common, one) == nullptr && NamesakeIn(dropped, one) == nullptr) {
+        dropped.push_back(one);
+      }
+    }
+  }
+  return dropped;
+}
 
 void BeginAbove(HistoryTable* table, uint64_t revision, int64_t now_ms) {
   for (History& history : table->all) {

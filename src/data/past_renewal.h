@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <vector>
 
 #include "base/status.h"
 #include "data/history.h"
@@ -17,6 +18,9 @@ constexpr uint64_t NumberAbove(uint64_t revision) { return revision >> 4; }
 // Has the histories begin at `revision`, and numbered ones at NumberAbove it, or 10^9 above the
 // last number that they have in `table`. `now_ms`: since 1970.
 void BeginAbove(HistoryTable* table, uint64_t revision, int64_t now_ms);
+// Makes the tables of partitions alike, which may be of different moments: histories stay that all
+// have, with the order and the limits of the first. Returns the others. REQUIRES: there is a table.
+std::vector<History> KeepCommonHistories(const std::vector<HistoryTable*>& tables);
 // Raises the numbers in the table to those of the last changes that the store has.
 Status NoteLastNumbers(storage::Store* store, HistoryTable* table);
 // Gives the keys that the store has of these histories a past record each, as its only past.

@@ -138,6 +138,14 @@ std::string DescribeRecovery(const cluster::Recovery& recovery, bool done) {
         "  partition {} has its keys from before a split, and no part of later transactions\n",
         partition);
   }
+  for (const data::History& history : recovery.dropped) {
+    std::string prefix;
+    engine::AppendQuoted(history.prefix, &prefix);
+    text += fmt::format(
+        "  the history {} in database {}, which not all partitions have. Its keys stay: send "
+        "HISTORY KEEP again\n",
+        prefix, history.db);
+  }
   for (const uint32_t partition : recovery.ahead) {
     text += fmt::format(
         "  partition {} may keep its part of a far transaction whose other parts are lost\n",

@@ -261,4 +261,32 @@ def nor_does_a_voter_that_lags_in_one_partition():
     assert code == 2 and "may be missing" in text, (code, until, text)
 
 
+@long
+@test
+def a_backup_of_a_node_that_was_recovered_with_a_history_in_one_partition():
+    nodes = ready(cluster(partitions=2, cores=2, flush_interval_ms=100, cluster_snapshot_rate="1mb", rebalance="no"))
+    leader = leader_of(nodes)
+    lead_all(leader, 2)
+    late = others(nodes, leader)[0]
+    keys = [f"h:{{{key_of(i, 2)}}}" for i in range(2)]
+    with leader.client() as c:
+        for key in keys:
+            c.pipeline([("SET", key, "old"), ("WAIT", 2, 0)])
+        late.terminate()
+        for i in range(40):
+            c("SET", f"{{{key_of(1, 2)}}}{i}", os.urandom(500_000))
+            c("SET", key_of(0, 2), os.urandom(500_000))
+        c("DEL", key_of(0, 2))
+        c("HISTORY", "KEEP", "h:", 3_600_000)
+        c("SAVE")
+    late.start()
+    wait_for("it has one snapshot", lambda: raft(late)["applied"] == raft(leader)["applied"])
+    for each in nodes:
+        each.kill()
+    recovered(late)
+    base = take(late)
+    with Server(restore(base)[0]).client() as c:
+        equal((c("MGET", *keys), c("HISTORY", "LIST")), ([b"old"] * 2, []))
+
+
 main()
