@@ -80,6 +80,7 @@ void RunFar(Client* client, SpreadRequest* request, const ReplyAddress& place, i
   Caller caller = request->of_peer.has_value() ? request->of_peer->caller : CallerOf(*client);
   caller.once = request->once.has_value() ? &*request->once : nullptr;
   caller.waited_ms = core->clock().MonotonicMs() - began_ms;
+  caller.has_waited |= request->has_waited;
   const bool tells_caches = core->engine().counters().tracking_clients.load() > 0;
   FarRun::Task task{.name = NextFarName(),
                     .commands = std::move(request->commands),

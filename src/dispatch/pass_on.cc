@@ -54,6 +54,7 @@ SpreadRequest SpreadOf(const Core& core, const Routed& routed) {
   spread.partitions = PartitionsOf(core, spread.commands, spread.watched);
   spread.in_transaction = routed.request.type == PeerRequestType::kTransaction;
   spread.once = routed.request.once;
+  spread.has_waited = routed.request.has_waited;
   spread.may_be_done = routed.is_write && Router::MayBeDone(routed);
   return spread;
 }

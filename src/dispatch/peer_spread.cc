@@ -62,6 +62,7 @@ void ForwardSpread(Client* client, const SpreadRequest& request, const ReplyAddr
                                         : PeerRequestType::kSpreadCommand);
   PeerRequest& sent = routed->request;
   sent.once = request.once;
+  sent.has_waited = request.has_waited;
   for (const PeerCommand& one : request.commands) {
     const Command* command = one.command;
     OwnedArgs args(one.args.args());

@@ -224,6 +224,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     request_.may_be_done |= reply.may_be_done;
     if (reply.IsNotTogether()) {
       if (!reply.executed) deadline_ms_ = 0;  // this change of leaders gets its own time
+      request_.has_waited |= !reply.executed && request_.may_block();
       return WaitForLeaders(client);
     }
     const bool is_undone = reply.refused || SaysUndone(reply.error);
@@ -357,6 +358,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
         return partition->Owns(SlotOf(*request_.once));
       });
     }
+    request_.has_waited = true;
     PeerCommand& one = request_.commands[0];
     if (!blocked.wait.args.empty()) {
       one.args = OwnedArgs(
@@ -561,6 +563,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     caller.unconfirmed |= home_->MayAnswerReadsEarly();
     caller.in_transaction = request_.in_transaction;
     caller.retry = in_line_;
+    caller.has_waited |= request_.has_waited;
     if (request_.once.has_value()) caller.once = &*request_.once;
     if (MayWrite(requests)) {
       for (const uint32_t id : request_.partitions) NoteWriteHere(client, id);

@@ -101,7 +101,7 @@ void Forwarding::GiveBack(uint32_t partition, BlockedRequest request) {
   AllowRepeating(*request.command, request.args.args(), routed.get());
   routed->request.commands.push_back({request.command, request.db, std::move(request.args)});
   routed->is_write = request.command->may_write();
-  routed->blocking = blocking;
+  routed->blocking = routed->request.has_waited = blocking;
   routed->reply = place;
   routed->sent_ms = NowMs();
   // Its place in the line doesn't depend on how long it takes between cores.
@@ -311,6 +311,10 @@ bool Forwarding::Send(uint64_t link, replica::ItemKind kind, std::string_view by
 
 bool Forwarding::TakesDoubt(uint64_t link) const {
   return links_ != nullptr && links_->ProtocolOf(link) >= replica::kProtocolWithDoubt;
+}
+
+bool Forwarding::TakesWaited(uint64_t link) const {
+  return links_ != nullptr && links_->ProtocolOf(link) >= replica::kProtocolWithWaited;
 }
 
 bool Forwarding::PeerLives(uint64_t link) const {

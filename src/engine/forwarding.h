@@ -83,6 +83,7 @@ class Forwarding final : public RouterHost {
   bool Send(uint64_t link, replica::ItemKind kind, std::string_view bytes,
             uint64_t client) override;
   bool TakesDoubt(uint64_t link) const override;
+  bool TakesWaited(uint64_t link) const override;
   bool PeerLives(uint64_t link) const override;
   uint64_t AuthorNode() const override;
   size_t MaxItemBytes() const override;

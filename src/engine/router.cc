@@ -264,6 +264,7 @@ bool Router::SendFront(Lane* lane, raft::NodeId leader) {
     FinishInDoubt(std::move(routed));
     return true;
   }
+  if (front->request.has_waited) front->request.has_waited = host_->TakesWaited(link);
   Depart(lane, front);
   const std::string bytes = EncodePeerRequest(front->request);
   if (bytes.size() > host_->MaxItemBytes()) {
@@ -389,6 +390,7 @@ void Router::Lose(std::unique_ptr<Routed> routed) {
     }
   } else {
     if (routed->is_write && !routed->repeatable) NoteDoubt(routed.get());
+    routed->request.has_waited |= OnlyWaited(*routed, host_->NowMs());
     lane.over = true;
     Leave(*routed);
     BringBack(std::move(routed));
@@ -437,7 +439,10 @@ Status Router::OnReply(uint64_t link, std::string_view bytes) {
   const uint32_t partition = routed->request.partition;
   Lane& lane = lanes_.at(partition);
   // It was only waiting there, whatever was in doubt before.
-  if (reply.outcome == PeerOutcome::kLostRead) routed->request.in_doubt = false;
+  if (reply.outcome == PeerOutcome::kLostRead) {
+    routed->request.in_doubt = false;
+    routed->request.has_waited = routed->blocking;
+  }
   const bool is_back = reply.outcome != PeerOutcome::kDone || reply.IsNotTogether();
   if (is_back && routed->blocking && !routed->repeatable && !MayBeDone(*routed)) {
     routed->unblocked = std::move(routed->unblocked_if_back);

@@ -107,6 +107,8 @@ class RouterHost {
                     uint64_t client) = 0;
   // Whether the node at the other end can tell if a vanished leader has served a request.
   virtual bool TakesDoubt(uint64_t link) const = 0;
+  // Whether it can read PeerRequest::has_waited.
+  virtual bool TakesWaited(uint64_t link) const = 0;
   // Whether the node at the other end still shows signs of life.
   virtual bool PeerLives(uint64_t link) const = 0;
   // This node as author of changes; see MarkOf.

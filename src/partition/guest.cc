@@ -115,8 +115,7 @@ bool Guest::Add(const FarKey& key, const FarValue& value) {
 
 void Guest::Start(const std::vector<Request>& requests, const Caller& caller, bool in_transaction) {
   if (needs_one_node_) return;
-  // A request that waits has been let in.
-  if (caller.retry) lacks_memory_ = lacks_disk_ = lacks_receipts_ = false;
+  if (caller.waits_already()) lacks_memory_ = lacks_disk_ = lacks_receipts_ = false;
   ExecResult result;
   if (in_transaction) {
     // A key that isn't watched here counts as modified.

@@ -245,7 +245,9 @@ ExecResult Partition::ExecuteNow(const Request& request, const Caller& caller,
                                  bool may_leave_value) {
   const bool needs_disk =
       !keyspace_->map().IsInMemory(request.db) || MayChangeOtherDatabases(*request.command);
-  std::string_view refusal = WhyRefused(request.command->flags, needs_disk);
+  uint32_t flags = request.command->flags;
+  if (caller.waits_already()) flags &= ~uint32_t{kDenyOom};
+  std::string_view refusal = WhyRefused(flags, needs_disk);
   if (refusal.empty() && IsHeld({&request, 1})) refusal = kHeldTooLong;
   if (!refusal.empty()) {
     resp::Writer(out, caller.protocol).Error(refusal);

@@ -116,7 +116,7 @@ bool Receipts::AnswerOnce(std::span<const Request> requests, const Caller& calle
     partition_->waits().Supersede(waiting->address);
   }
   const bool is_full = host_->ReceiptBytes() >= host_->config().once_max_memory_bytes;
-  if (is_full && !caller.retry) return refuse(kOnceFull);
+  if (is_full && !caller.waits_already()) return refuse(kOnceFull);
   return false;
 }
 

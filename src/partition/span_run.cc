@@ -138,7 +138,7 @@ SpanResult Span::Execute(std::unique_ptr<Span> owned, const std::vector<Request>
   SpanResult result;
   uint32_t flags = 0;
   for (const Request& request : requests) flags |= request.command->flags & ~uint32_t{kAllowBusy};
-  if (caller.retry) flags &= ~uint32_t{kDenyOom};  // a request that waits has been let in
+  if (caller.waits_already()) flags &= ~uint32_t{kDenyOom};
   const auto is_refused = [&result](std::string_view why) {
     result.refusal = why;
     result.executed = why.empty();

@@ -97,6 +97,8 @@ inline constexpr uint16_t kProtocolWithFar = 5;
 inline constexpr uint16_t kProtocolWithPlans = 5;
 // From this version on partitions may be split and merged (request/shape.h).
 inline constexpr uint16_t kProtocolWithShapes = 5;
+// From this version on a request tells that it has waited for keys before.
+inline constexpr uint16_t kProtocolWithWaited = 5;
 
 // The commands that travel between nodes; each has one argument.
 inline constexpr std::string_view kHelloCommand = "RAFT.HELLO";

@@ -67,6 +67,7 @@ struct Caller {
   bool in_script = false;       // inside a script, which is inside a transaction as well
   bool from_source = false;     // done before by the Redis that the partition follows
   bool retry = false;           // a blocked request that is tried again
+  bool has_waited = false;      // for keys, at another leader or in a partition that has ended
   bool guards_asked = false;    // inside EXEC, which has asked all its guards (kGuard) already
   bool unconfirmed = false;     // reads don't wait for a read round (`reads: local`)
   uint64_t waits_index = 0;     // WAIT that is run again: the entry whose copies it waited for
@@ -93,6 +94,8 @@ struct Caller {
   // The client may send the request again (request/once.h); valid while the command runs.
   const Once* once = nullptr;
 
+  // It has been let in: no lack of room ends it, nor a key that has got another type.
+  bool waits_already() const { return retry || has_waited; }
   // What the command writes its reply in.
   int reply_protocol() const { return once == nullptr ? protocol : resp::kAnyProtocol; }
 };

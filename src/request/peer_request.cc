@@ -20,6 +20,7 @@ constexpr uint8_t kHasUser = 16;
 constexpr uint8_t kAsksReads = 32;
 constexpr uint8_t kMayBeServed = 64;
 constexpr uint8_t kHasOnce = 128;
+constexpr uint8_t kHasWaited = 128;  // beside the type
 constexpr uint8_t kExecuted = 1;
 constexpr uint8_t kRefused = 2;
 constexpr uint8_t kReadNothing = 4;
@@ -176,6 +177,7 @@ Caller PeerRequest::MakeCaller() const {
   caller.protocol = protocol;
   caller.no_touch = no_touch;
   caller.waited_ms = waited_ms;
+  caller.has_waited = has_waited;
   caller.functions_revision = functions_revision;
   caller.author = author;
   caller.acl_revision = acl_revision;
@@ -193,6 +195,7 @@ PeerRequest PeerRequest::Of(const Caller& caller) {
   request.protocol = caller.protocol;
   request.no_touch = caller.no_touch;
   request.waited_ms = caller.waited_ms;
+  request.has_waited = caller.has_waited;
   request.functions_revision = caller.functions_revision;
   request.author = caller.author;
   request.acl_revision = caller.acl_revision;
@@ -239,7 +242,8 @@ std::string EncodePeerRequest(const PeerRequest& request) {
   AppendVarint(&out, request.id);
   AppendVarint(&out, request.partition);
   AppendVarint(&out, request.epoch);
-  out.push_back(static_cast<char>(request.type));
+  out.push_back(static_cast<char>(static_cast<uint8_t>(request.type) |
+                                  (request.has_waited ? kHasWaited : 0)));
   const bool has_functions = request.functions_revision != 0;
   const bool has_author = request.author.client != 0;
   const bool has_user = !request.acl_user.empty();
@@ -299,7 +303,8 @@ Status DecodePeerRequest(std::string_view bytes, PeerRequest* request) {
       !ReadWatched(&reader, request->partition, &request->watched)) {
     return Bad("request");
   }
-  request->type = static_cast<PeerRequestType>(type);
+  request->type = static_cast<PeerRequestType>(type & ~kHasWaited);
+  request->has_waited = (type & kHasWaited) != 0;
   if (request->type == PeerRequestType::kFar) {
     auto far = std::make_shared<FarMessage>();
     if (!ReadFarMessage(&reader, far.get())) return Bad("request");

@@ -1,7 +1,7 @@
 // A client's request on its way to the core or node that leads its partition, and what comes back.
 // Between nodes they are the items kRequest, kReply and kCancel of a peer link (replica/frame.h):
 //
-//   request: u8 version (1), varint id, partition, epoch, u8 type,
+//   request: u8 version (1), varint id, partition, epoch, u8 type (+ 128: it has waited),
 //            u8 flags (1: NO-TOUCH, 2: RESP3, 4: a revision of the function libraries follows,
 //            8: an author follows, 16: a user follows, 32: tell whether the script reads,
 //            64: a leader that vanished may have served it, 128: a name for ONCE follows),
@@ -68,6 +68,7 @@ struct PeerRequest {
   // kCommand: a leader that vanished had the request, and may have served it. `author` is its mark
   // then (MarkOf). Only for nodes of protocol kProtocolWithDoubt or later.
   bool in_doubt = false;
+  bool has_waited = false;  // see Caller. Only for nodes of protocol kProtocolWithWaited or later
   int protocol = 2;
   int64_t waited_ms = 0;            // a blocking command: how long it has waited elsewhere already
   uint64_t functions_revision = 0;  // see Caller

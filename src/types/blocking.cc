@@ -37,12 +37,13 @@ FirstKey FindFirst(ExecContext& ctx, size_t first, size_t end, data::ObjectType 
     const Key key = ctx.FindForRead(ctx.args[i]);
     if (!key) continue;
     if (!key.Is(type)) {
-      if (!ctx.caller.retry) {
+      if (!ctx.caller.waits_already()) {
         ctx.Error(engine::kWrongType);
         result.found = FirstKey::Found::kReplied;
         return result;
       }
-      result.others_may_take = true;
+      // Who lines up anew does so in turn.
+      result.others_may_take = ctx.caller.retry;
       continue;
     }
     if (!has(key)) continue;

@@ -530,5 +530,26 @@ def xread_from_the_ends_of_two_partitions_outlasts_a_split():
             settled(leader, follower)
 
 
+@test
+def who_waits_is_not_judged_anew_after_a_split():
+    lock = f"{{{A}}}lock"
+    for server in both_kinds():
+        with server.client() as c:
+            c("LOCK", lock, "first", HOUR)
+            one, both = blocks(server, "BLPOP", A, 0), blocks(server, "BLPOP", A, D, 0)
+            locker = blocks(server, "LOCK", lock, "next", HOUR, "WAIT", HOUR)
+            assert locker.is_silent(0.1)
+            c("SET", A, "no list")
+            c("CONFIG", "SET", "maxmemory", 1)
+            c("CLUSTER", "SPLIT", 0)
+            assert all(each.is_silent(0.1) for each in (locker, one, both))
+            assert c.error("BLPOP", A, 0).startswith("WRONGTYPE")
+            c("CONFIG", "SET", "maxmemory", 0)
+            c("DEL", A, lock)
+            assert isinstance(locker.read(), int)
+            wait_for("there is room", lambda c=c: c.ask("RPUSH", A, "x", "x") == 2)
+            equal([one.read(), both.read()], [[A.encode(), b"x"]] * 2)
+
+
 if __name__ == "__main__":
     main()

@@ -269,6 +269,7 @@ class RouterModel final : public RouterHost {
   }
   size_t MaxItemBytes() const override { return 1000; }
   bool TakesDoubt(uint64_t) const override { return takes_doubt; }
+  bool TakesWaited(uint64_t) const override { return true; }
   bool PeerLives(uint64_t) const override { return peers_live; }
   uint64_t AuthorNode() const override { return 7; }
   void RunHere(std::unique_ptr<Routed> routed) override { to_core.push_back(std::move(routed)); }
