@@ -523,5 +523,20 @@ def rights_are_asked_again_when_the_keys_are_held():
         equal([str(each.read())[:6] for each in (near, distant)], ["NOPERM"] * 2)
 
 
+@test
+def rights_are_asked_of_a_user_who_had_them_all():
+    nodes = apart()
+    with nodes[0].client() as admin, nodes[1].client() as busy, nodes[1].client() as other:
+        admin("ACL", "SETUSER", "ann", "on", ">pw", "~*", "&*", "+@all")
+        ann = nodes[0].client(user="ann", password="pw")
+        busy.send("EVAL", "while true do end", 1, B)
+        assert busy.is_silent(0.2)
+        ann.send("MSET", B, 1, C, 1)
+        assert ann.is_silent(0.1)
+        admin("ACL", "SETUSER", "ann", "resetkeys")
+        other("SCRIPT", "KILL")
+        equal(str(ann.read())[:6], "NOPERM")
+
+
 if __name__ == "__main__":
     main()
