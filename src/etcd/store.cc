@@ -40,6 +40,8 @@ int64_t Store::begin() const {
 int64_t Store::FindCompacted() {
   const std::string name = NameBeside(prefix, "compacted");
   const engine::Key key = ctx.Peek(name);
+  // After a start with little resident-memory. A request that has written can't wait for it.
+  if (key && key.object->cold()) return CompactedBy(static_cast<uint64_t>(begin()));
   int64_t revision = 0;
   return key.Is(data::ObjectType::kString) && ParseInt64(key.object->value(), &revision) ? revision
                                                                                          : 0;

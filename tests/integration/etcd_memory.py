@@ -145,5 +145,22 @@ def lists_of_everything_take_turns():
     equal(len(Etcd(etcd.port).keys()), 151)
 
 
+@test
+def a_compaction_holds_when_its_key_is_not_in_memory():
+    server = etcd_server(resident_memory=1)
+    etcd = etcd_of(server)
+    before, compacted, last = (etcd.put("k", value) for value in "abc")
+    etcd("kv/compaction", revision=compacted)
+    with server.client() as c:
+        c("SAVE")
+    server.kill()
+    server.start()
+    etcd = etcd_of(server)
+    assert "compacted" in etcd.error("kv/range", key="k", revision=before)
+    assert "compacted" in etcd.error("kv/compaction", revision=compacted)
+    etcd("kv/range", key="k", revision=compacted)
+    etcd("kv/compaction", revision=last)
+
+
 if __name__ == "__main__":
     main()
