@@ -141,6 +141,7 @@ FarHold FarRun::HoldOf(uint32_t partition, bool may_wait) const {
   hold.no_touch = caller_.get().no_touch;
   if (once != nullptr && setting_.map->OfSlot(SlotOf(*once)).id == partition) {
     hold.once = once->Name();
+    hold.digest = once->digest;
   }
   if (task_.mark.has_value()) hold.mark = {task_.mark->node, task_.mark->client};
   hold.waited_ms = WaitedMs();

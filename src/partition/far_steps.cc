@@ -174,7 +174,10 @@ void FarSteps::Do(const FarId& id, const FarHold& hold, Result* result) {
     answer.is_modified |= !partition_->Unmodified(watch, &seen);
   }
   if (!hold.once.empty()) {
-    answer.receipt = partition_->receipts().Lend(hold.once);
+    if (!partition_->receipts().Lend(hold.once, hold.digest, &answer.receipt)) {
+      result->error = kOnceMismatch;
+      return;
+    }
     answer.lacks_receipts = host_->ReceiptBytes() >= host_->config().once_max_memory_bytes;
     if (!answer.receipt.empty()) seen.index = partition_->newest_index();
   }

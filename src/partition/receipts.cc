@@ -169,14 +169,18 @@ const data::Object* Receipts::Find(std::string_view name) const {
   return lasts ? receipt : nullptr;
 }
 
-std::string Receipts::Lend(std::string_view name) {
-  if (const data::Object* const receipt = Find(name)) return std::string(receipt->value());
+bool Receipts::Lend(std::string_view name, uint64_t digest, std::string* value) {
+  if (const data::Object* const receipt = Find(name)) {
+    value->assign(receipt->value());
+    return true;
+  }
   Once once;
   name.copy(once.name.data(), once.name.size());
   if (const BlockedRequest* const waiting = partition_->waits().blocked().FindOnce(once)) {
+    if (waiting->once->digest != digest) return false;
     partition_->waits().Supersede(waiting->address);
   }
-  return {};
+  return true;
 }
 
 void Receipts::Put(std::string_view name, int64_t keep_ms, std::string_view value,

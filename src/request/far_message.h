@@ -57,13 +57,14 @@ struct FarHold {
   bool needs_room = false;  // keys may be evicted for it
   bool no_touch = false;    // see Caller
   std::string once;         // the name of its receipt, if that is here
+  uint64_t digest = 0;      // with that: see Once
   // A leader that vanished may have served it, under this mark (MarkOf), within so many ms.
   std::optional<std::pair<uint64_t, uint64_t>> mark;
   int64_t waited_ms = 0;
   std::optional<FarWhole> whole;  // instead of keys
   static auto Fields(auto& self) {
     return std::tie(self.keys, self.watched, self.writes, self.may_wait, self.needs_room,
-                    self.no_touch, self.once, self.mark, self.waited_ms, self.whole);
+                    self.no_touch, self.once, self.digest, self.mark, self.waited_ms, self.whole);
   }
 };
 

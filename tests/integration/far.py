@@ -538,5 +538,17 @@ def rights_are_asked_of_a_user_who_had_them_all():
         equal(str(ann.read())[:6], "NOPERM")
 
 
+@test
+def another_request_with_its_id_leaves_a_waiting_one_alone():
+    nodes = apart()
+    with nodes[0].client() as waiter, nodes[0].client() as c:
+        waiter.send("ONCE", 1, "BLPOP", A, 0)
+        wait_blocked(nodes, 1)
+        c("WATCH", B)
+        equal(str(transaction(c, ("ONCE", 1), ("RPUSH", A, "x"))).split()[0], "ONCEMISMATCH")
+        c("RPUSH", A, "y")
+        equal(waiter.read(), [A.encode(), b"y"])
+
+
 if __name__ == "__main__":
     main()
