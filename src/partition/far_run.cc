@@ -15,8 +15,10 @@ namespace {
 constexpr size_t kMostRuns = 32;
 // What runs for longer would lose its holds, and nobody could kill it.
 constexpr int64_t kLongestRunMs = FarSteps::kHoldMs / 4;
-// Between two attempts of a request that waits for keys, while a script is busy.
+// Between two attempts of a request that waits for keys, while a script is busy, and while no holds
+// are given.
 constexpr uint64_t kBusyRetryMs = 100;
+constexpr uint64_t kClosedRetryMs = 5;
 
 }  // namespace
 
@@ -95,9 +97,12 @@ void FarRun::Ask(Steps steps, Then then) {
       if (--self->missing_ > 0) return;
       if (const std::optional<PeerReply> error = std::exchange(self->error_, {})) {
         const bool waits_on = self->first_blocked_.has_value() && error->error.starts_with("BUSY ");
-        return waits_on ? self->WaitForScript() : self->End(*error);
+        return waits_on ? self->AttemptAfter(kBusyRetryMs) : self->End(*error);
       }
       if (self->verdict_ == FarAnswer::Verdict::kYes) return (self.get()->*then)();
+      if (self->verdict_ == FarAnswer::Verdict::kNotNow && self->first_blocked_.has_value()) {
+        return self->AttemptAfter(kClosedRetryMs);
+      }
       self->EndUndone(self->verdict_ == FarAnswer::Verdict::kNeedsOneNode);
     };
     setting_.node->SendFar(partition, {id_, std::move(step)}, std::move(take));
@@ -482,12 +487,12 @@ bool FarRun::EndsWithoutRun() {
 }
 
 // It keeps its places in the lines.
-void FarRun::WaitForScript() {
+void FarRun::AttemptAfter(uint64_t ms) {
   if (EndsWithoutRun()) return;
   GiveBack();
   is_deciding_ = false;
   verdict_ = FarAnswer::Verdict::kYes;
-  setting_.run_after(kBusyRetryMs, [self = shared_from_this()] { self->Attempt(); });
+  setting_.run_after(ms, [self = shared_from_this()] { self->Attempt(); });
 }
 
 // ---- The end

@@ -111,7 +111,7 @@ class FarRun : public std::enable_shared_from_this<FarRun> {
   bool IsTimeUp() const;
   // Whether its wait is over, for all that it can't run now. Then it has ended.
   bool EndsWithoutRun();
-  void WaitForScript();
+  void AttemptAfter(uint64_t ms);
 
   // Gives back what it holds, and drops what is prepared.
   void GiveBack();

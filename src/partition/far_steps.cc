@@ -142,6 +142,10 @@ void FarSteps::Do(const FarId& id, const FarHold& hold, Result* result) {
   Holds& holds = partition_->holds();
   data::Keyspace& keyspace = partition_->keyspace();
   FarAnswer& answer = result->answer;
+  // Its node lives, however many attempts it takes.
+  if (const auto it = waiters_.find(id.first); it != waiters_.end()) {
+    it->second->since_ms = host_->clock().MonotonicMs();
+  }
   const bool had_one = holds.Find(id) != nullptr;
   holds.Remove(id);
   result->ended.push_back(id);
@@ -159,7 +163,7 @@ void FarSteps::Do(const FarId& id, const FarHold& hold, Result* result) {
     return;
   }
   if (!had_one && holds.IsClosed()) {
-    answer.verdict = Verdict::kNo;
+    answer.verdict = Verdict::kNotNow;
     return;
   }
   WaitingRequests& waits = partition_->waits();
@@ -214,7 +218,7 @@ void FarSteps::Do(const FarId& id, const FarPrepare& prepare, Result* result) {
   if (hold == nullptr) return;
   const std::optional<data::FarPart> part = Translate(prepare.part, *hold);
   if (!part.has_value() || partition_->holds().IsCalm()) {
-    result->answer.verdict = part.has_value() ? Verdict::kNo : Verdict::kNeedsOneNode;
+    result->answer.verdict = part.has_value() ? Verdict::kNotNow : Verdict::kNeedsOneNode;
     return;
   }
   partition_->revisions_->Observe(prepare.revision);

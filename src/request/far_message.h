@@ -188,8 +188,9 @@ struct FarHistory {
 struct FarAnswer {
   enum class Verdict : uint8_t {
     kYes,
-    kNo,            // the hold has ended, or there is none at present: the request begins again
-    kTaken,         // another one holds a slot
+    kNotNow,  // no hold is given or prepared at present: as kNo, but who waits keeps his places
+    kNo,      // the hold or the partition has ended: the request begins again
+    kTaken,   // another one holds a slot
     kNeedsOneNode,  // the request can't run far
     kLast = kNeedsOneNode,
   };

@@ -12,7 +12,7 @@ import time
 from backups import ARCHIVE, archived, moment, recovered, restore, take
 from far_loads import KEYS, PARTITIONS, A, B, Bank, C, D, far, random_command, transaction, wait_blocked, whole, whole_partitions
 from harness import PATIENCE, Client, Closed, ReplyError, Server, equal, long, main, scaled, temp_dir, test, wait_for, working
-from nodes import cluster, raft, spread_leaders
+from nodes import cluster, paused, raft, spread_leaders
 from slots import key_of
 
 HOUR = 3_600_000
@@ -548,6 +548,25 @@ def another_request_with_its_id_leaves_a_waiting_one_alone():
         equal(str(transaction(c, ("ONCE", 1), ("RPUSH", A, "x"))).split()[0], "ONCEMISMATCH")
         c("RPUSH", A, "y")
         equal(waiter.read(), [A.encode(), b"y"])
+
+
+@test
+def who_waits_keeps_his_place_while_no_slots_are_given():
+    nodes = apart()
+    first, second, holder, near, c = (nodes[0].client() for _ in range(5))
+    beside = next(key for key in map(str, range(100)) if c("CLUSTER", "KEYSLOT", key) < 16384 // PARTITIONS)
+    for waiter, keys in ((first, (A, B)), (second, (A,))):
+        waiter.send("BLPOP", *keys, 0)
+        assert waiter.is_silent(0.2 * PATIENCE)
+    with paused(nodes[2]):
+        holder.send("MSET", beside, 1, C, 1)
+        time.sleep(0.05)
+        near.send("MSET", beside, 2, D, 2)  # waits for that one, and no other may go first
+        time.sleep(0.01)
+        c("RPUSH", A, "x")
+        time.sleep(0.1)  # so that the first one is tried meanwhile
+    c("RPUSH", A, "y")
+    equal([first.read()[1], second.read()[1]], [b"x", b"y"])
 
 
 if __name__ == "__main__":
