@@ -35,12 +35,7 @@ void Unwatch(Core* core, std::vector<WatchedKey> all) {
     for (const WatchedKey& watch : watched) partition->Unwatch(watch.db, watch.key);
     return;
   }
-  auto routed = std::make_unique<Routed>();
-  routed->request.partition = number;
-  routed->request.type = PeerRequestType::kUnwatch;
-  routed->request.watched = std::move(watched);
-  routed->answer = [](const PeerReply&) {};
-  core->router().Submit(std::move(routed));
+  core->forwarding().SendUnwatch(number, std::move(watched));
 }
 
 void UnwatchAll(Client* client) {

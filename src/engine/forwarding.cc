@@ -136,6 +136,15 @@ void Forwarding::SendFar(uint32_t partition, FarMessage message,
               [this, routed = std::move(routed)]() mutable { router_.Submit(std::move(routed)); });
 }
 
+void Forwarding::SendUnwatch(uint32_t partition, std::vector<WatchedKey> watched) {
+  auto routed = std::make_unique<Routed>();
+  routed->request.partition = partition;
+  routed->request.type = PeerRequestType::kUnwatch;
+  routed->request.watched = std::move(watched);
+  routed->answer = [](const PeerReply&) {};
+  router_.Submit(std::move(routed));
+}
+
 // ---- On the partition's core
 
 namespace {

@@ -61,6 +61,8 @@ class Forwarding final : public RouterHost {
 
   // See PartitionHost.
   void SendFar(uint32_t partition, FarMessage message, absl::AnyInvocable<void(PeerReply)> done);
+  // Ends the watches at the partition's leader, or at its heirs.
+  void SendUnwatch(uint32_t partition, std::vector<WatchedKey> watched);
 
   // ---- On the partition's core.
   // Why the request's user may not run it any more; empty: he may.

@@ -146,10 +146,16 @@ bool LentCore::BringTogether(bool must) {
 void LentCore::RunSpread(PeerRequest request, absl::AnyInvocable<void(PeerReply)> done) {
   Post(number_, [this, request = std::move(request), done = std::move(done)]() mutable {
     const ReplyAddress place{number_, engine_->NextClientId(), 0};
+    auto end = [this, id = request.partition, watched = request.watched,
+                done = std::move(done)](PeerReply reply) mutable {
+      const bool is_inherited = !watched.empty() && FindPartition(id)->has_ended();
+      done(std::move(reply));
+      if (is_inherited) own().forwarding().SendUnwatch(id, std::move(watched));
+    };
     engine_->host().RunSpread(
-        own(), place, std::move(request), [this, done = std::move(done)](PeerReply reply) mutable {
-          Post(number_, [done = std::move(done), reply = std::move(reply)]() mutable {
-            done(std::move(reply));
+        own(), place, std::move(request), [this, end = std::move(end)](PeerReply reply) mutable {
+          Post(number_, [end = std::move(end), reply = std::move(reply)]() mutable {
+            end(std::move(reply));
           });
         });
   });

@@ -146,7 +146,7 @@ class PartitionHost {
   // See EngineHost::BringTogether.
   virtual bool BringTogether(bool /*must*/) { return true; }
   // Runs a request of this partition as one over all of them, near or far. `done` gets the reply on
-  // this loop, later.
+  // this loop, later. If the partition has ended by then, the watches are ended at its heirs.
   virtual void RunSpread(PeerRequest /*request*/, absl::AnyInvocable<void(PeerReply)> /*done*/) {}
   // The command that these arguments are a request of; null without one.
   virtual const Command* FindCommand(Args) const { return nullptr; }

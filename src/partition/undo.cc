@@ -108,6 +108,7 @@ void LongRuns::HandOver() {
   auto answer = [partition = partition_, stays = handed_over_, done = std::move(ended->done),
                  watched = request.watched,
                  is_one = !caller.in_transaction](PeerReply reply) mutable {
+    if (partition->has_ended()) watched.clear();  // see PartitionHost::RunSpread
     for (const WatchedKey& one : watched) partition->Unwatch(one.db, one.key);
     if (!done) return;
     ExecResult result;
