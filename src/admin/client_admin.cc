@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "admin/all_nodes.h"
@@ -231,6 +232,10 @@ BlockedAt FindBlocked(Core& core, uint64_t id, bool with_error) {
   Client* const client = core.FindClient(id);
   if (client != nullptr && client->waits_for_changes()) {
     client->history->Unblock(with_error);
+    return {{}, 0, /*found=*/true, /*ended=*/true};
+  }
+  if (client != nullptr && client->unblock_copies) {
+    std::exchange(client->unblock_copies, nullptr)(with_error);
     return {{}, 0, /*found=*/true, /*ended=*/true};
   }
   if (client == nullptr || !client->blocked) return {};

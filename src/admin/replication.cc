@@ -69,6 +69,12 @@ class CopiesQuestion : public std::enable_shared_from_this<CopiesQuestion> {
     });
   }
 
+  // CLIENT UNBLOCK: its time is up.
+  void Unblock(bool with_error) {
+    deadline_ms_ = NowMs();
+    fails_ = with_error;
+  }
+
  private:
   Core& Home() const { return deferred_->home(); }
   int64_t NowMs() const { return Home().clock().MonotonicMs(); }
@@ -83,6 +89,7 @@ class CopiesQuestion : public std::enable_shared_from_this<CopiesQuestion> {
 
   void Next() {
     if (deferred_->client() == nullptr) return;
+    if (fails_) return deferred_->FinishError(engine::kUnblocked);
     // A client that has lost its rights is closed behind this reply.
     const bool over = Home().draining() || deferred_->client()->dismissed ||
                       (deadline_ms_ != 0 && NowMs() >= deadline_ms_);
@@ -97,13 +104,14 @@ class CopiesQuestion : public std::enable_shared_from_this<CopiesQuestion> {
     if (!is_known && ++position_ < Home().engine().map().partitions().size()) {
       Ask();
     } else {
+      deferred_->client()->unblock_copies = nullptr;
       done_(least_);
     }
   }
 
   const std::shared_ptr<Deferred> deferred_;
   const int64_t wanted_;
-  const int64_t deadline_ms_;
+  int64_t deadline_ms_;
   const Done done_;
   const std::unique_ptr<engine::InternalClient> asker_;
   uint32_t map_epoch_ = 0;
@@ -111,6 +119,7 @@ class CopiesQuestion : public std::enable_shared_from_this<CopiesQuestion> {
   uint64_t index_ = 0;   // the entry whose copies are counted; 0: not known yet
   int64_t copies_ = 0;
   int64_t least_ = INT64_MAX;
+  bool fails_ = false;
 };
 
 // Finds how many replicas have the client's writes on disk: 0 at once for a node that is alone,
@@ -124,12 +133,16 @@ void AskForCopies(SessionContext& ctx, int64_t wanted, int64_t timeout_ms,
   // Inside of MULTI nothing waits: it tells how many there are.
   if (ctx.in_transaction) wanted = 0;
   std::shared_ptr<Deferred> deferred = Deferred::Make(ctx);
-  std::make_shared<CopiesQuestion>(
-      deferred, wanted, timeout_ms,
-      [deferred, answer = std::move(answer)](int64_t copies) {
+  const auto question = std::make_shared<CopiesQuestion>(
+      deferred, wanted, timeout_ms, [deferred, answer = std::move(answer)](int64_t copies) {
         deferred->Finish([&answer, copies](resp::Writer& reply) { answer(copies, reply); });
-      })
-      ->Ask();
+      });
+  if (!ctx.in_transaction) {
+    ctx.client.unblock_copies = [weak = std::weak_ptr(question)](bool with_error) {
+      if (const std::shared_ptr<CopiesQuestion> open = weak.lock()) open->Unblock(with_error);
+    };
+  }
+  question->Ask();
 }
 
 }  // namespace

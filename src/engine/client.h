@@ -135,6 +135,8 @@ class Client {
   OwnedArgs blocked_args;
   // Set: it waits as a far transaction, and this ends the wait as CLIENT UNBLOCK does.
   std::function<void(bool with_error)> unblock_far;
+  // The same while it is in WAIT or WAITAOF.
+  std::function<void(bool with_error)> unblock_copies;
   const Once* once = nullptr;  // while a request that may come again is dispatched
   std::string revoked;  // not empty: the error that ends its wait, since it may not wait any longer
   // Its place among those that CLIENT PAUSE holds; 0 = it isn't held. Changed by Core only.

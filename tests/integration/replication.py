@@ -324,5 +324,18 @@ def wait_ends_without_a_leader_however_many_partitions_there_are():
         assert time.monotonic() - begun < 6, "each partition has taken its second"
 
 
+@test
+def client_unblock_ends_a_wait_for_copies():
+    server = cluster(2)[0]
+    with server.client() as waiter, server.client() as c:
+        number = waiter("CLIENT", "ID")
+        equal(waiter("WAIT", 1, 0), 1)
+        for how, reply in (("TIMEOUT", "1"), ("ERROR", "UNBLOCKED")):
+            waiter.send("WAIT", 5, 0)
+            wait_for("it is unblocked", lambda how=how: c("CLIENT", "UNBLOCK", number, how) == 1, 5)
+            equal(str(waiter.read()).split()[0], reply)
+            equal(c("CLIENT", "UNBLOCK", number), 0)
+
+
 if __name__ == "__main__":
     main()
