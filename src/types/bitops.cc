@@ -99,14 +99,15 @@ bool HasTwoSources(Combination combination) {
 // The values of the keys args[first] on. False, with the error replied, when one is no string, and
 // when it takes so long to combine them that the command has to run again.
 bool ReadStrings(ExecContext& ctx, size_t first, std::vector<std::string_view>* values) {
-  uint64_t bytes = 0;
+  size_t longest = 0;
   for (size_t i = first; i < ctx.args.size(); ++i) {
     const Key key = ctx.FindForRead(ctx.args[i]);
     if (!ctx.IsStringOrMissing(key)) return false;
     values->push_back(key ? key.object->value() : std::string_view());
-    bytes += values->back().size();
+    longest = std::max(longest, values->back().size());
   }
-  return !ctx.NeedsTime(bytes / kBytesAsElement);
+  // A short source may cost as much as the longest: AND and ONE go over the whole result.
+  return !ctx.NeedsTime(values->size() * longest / kBytesAsElement);
 }
 
 // Combines sources as they come.
@@ -135,6 +136,7 @@ class BitCombiner {
     first_ = false;
   }
 
+  size_t size() const { return result_.size(); }
   std::string Take() {
     if (combination_ == Combination::kDiff1) result_.swap(others_);
     if (combination_ == Combination::kAndor) {
@@ -270,7 +272,7 @@ void Bitop(ExecContext& ctx) {
   BitCombiner combiner(combination);
   for (const std::string_view source : sources) {
     combiner.Add(source);
-    ctx.GiveWay(source.size() / kBytesAsElement + 1);
+    ctx.GiveWay(std::max(source.size(), combiner.size()) / kBytesAsElement + 1);
   }
   const std::string result = combiner.Take();
   Key target = ctx.FindForWrite(ctx.args[2]);

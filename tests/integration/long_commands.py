@@ -69,6 +69,7 @@ def others_run_during_a_long_command():
     with server.client() as c:
         c("SETRANGE", "bits", 4_000_000, "x")
     others_run_during(server, "BITOP", "ONE", "one", *["bits"] * 40)
+    others_run_during(server, "BITOP", "ONE", "one", "bits", *["missing"] * 40)
     others_run_during(server, "SORT", "a", "ALPHA", write="EXISTS")  # BY and GET may name any key
 
 
