@@ -58,7 +58,8 @@ void ReadAsFollower(Client* client, const Command& command, Args args, uint32_t 
 // Hands the request to the router. `sent`: as it leaves this core, see Command::forward. `reply`:
 // the client's place for the answer. `began_ms`: when it asked, if that was earlier.
 void Forward(Client* client, const Command& command, const Command* sent, OwnedArgs args,
-             uint32_t number, const ReplyAddress& reply, int64_t began_ms = 0) {
+             uint32_t number, const ReplyAddress& reply, int64_t began_ms = 0,
+             bool has_waited = false) {
   Core* core = client->core;
   std::unique_ptr<Routed> routed = MakeRouted(*client, number, PeerRequestType::kCommand);
   if ((command.acl & kAclScripting) != 0) {
@@ -72,19 +73,23 @@ void Forward(Client* client, const Command& command, const Command* sent, OwnedA
   routed->blocking = command.has(kBlocking);
   routed->reply = reply;
   routed->began_ms = began_ms;
+  routed->request.has_waited = has_waited;
   core->router().Submit(std::move(routed));
 }
 
 // The same for an XREAD, which leaves with ids where it has `$` (`ends`).
 void ForwardWithIds(Client* client, const Command& command, OwnedArgs args,
                     std::vector<EndPlace> ends, uint32_t number, const ReplyAddress& reply) {
-  // It waits already, which its keys are judged by: never for less than a millisecond.
+  // It waits already if the question for the ids checks the types of all its keys.
+  const bool has_waited = ends.size() == ends[0].id - ends[0].key;
+  // A leader before kProtocolWithWaited goes by the time: never less than a millisecond.
   const int64_t began_ms = client->core->clock().MonotonicMs() - 1;
-  ReplaceStreamEnds(client, number, reply, std::move(args), std::move(ends),
-                    [&command, number, reply, began_ms](Client* asking, OwnedArgs fixed) {
-                      asking->blocked_partition = number;  // an heir may have got the question
-                      Forward(asking, command, &command, std::move(fixed), number, reply, began_ms);
-                    });
+  ReplaceStreamEnds(
+      client, number, reply, std::move(args), std::move(ends),
+      [&command, number, reply, began_ms, has_waited](Client* asking, OwnedArgs fixed) {
+        asking->blocked_partition = number;  // an heir may have got the question
+        Forward(asking, command, &command, std::move(fixed), number, reply, began_ms, has_waited);
+      });
 }
 
 // Leadership went away while the request was suspended: the next leader runs it.

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "engine/engine.h"
 #include "engine/forwarding.h"
+#include "replica/hello.h"
 #include "replica/pieces.h"
 #include "request/errors.h"
 
@@ -112,6 +113,10 @@ Status PeerServer::OnRequest(uint64_t link, std::string_view bytes) {
     reply.id = request.id;
     Reply(id, std::move(reply));
     return Status::Ok();
+  }
+  // An older node tells only by the time that its XREAD waits already.
+  if (request.waited_ms > 0 && links_->ProtocolOf(link) < replica::kProtocolWithWaited) {
+    request.has_waited = !request.commands.empty() && !request.commands[0].command->may_write();
   }
   if (request.IsSpread()) {
     auto answer = [this, id, number = request.id](PeerReply reply) {

@@ -263,8 +263,7 @@ bool FindReads(ExecContext& ctx, const ReadOptions& options, std::vector<StreamR
     const std::string_view name = ctx.args[options.first_key + k];
     StreamRead read;
     read.key = ctx.FindForRead(name);
-    const bool waits_already =
-        options.may_wait && (ctx.caller.waits_already() || ctx.caller.waited_ms > 0);
+    const bool waits_already = options.may_wait && ctx.caller.waits_already();
     if (waits_already && !options.of_group && read.key && !read.key.Is(ObjectType::kStream)) {
       // The key was a stream, or missing, when the request began to wait.
       read.key.object = nullptr;

@@ -572,5 +572,15 @@ def cores_make_links_when_they_need_them():
     equal(dialed(), 3 * cores)
 
 
+@test
+def xread_that_waited_for_a_link_is_a_new_request():
+    one = without(stay(placed(size=3, factor=2, partitions=1, cores=4)), 0)
+    clients = [one.client() for _ in range(4)]
+    clients[0]("SET", "k", "no stream")
+    for c in clients:
+        for streams in (["k", 0], ["k", "$"], ["none", "k", "$", 0]):
+            equal(str(c.ask("XREAD", "BLOCK", 100, "STREAMS", *streams))[:9], "WRONGTYPE", str(streams))
+
+
 if __name__ == "__main__":
     main()
