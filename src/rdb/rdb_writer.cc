@@ -204,8 +204,13 @@ Status RdbWriter::AppendValue(StoredRecord record, std::string_view name, uint32
   if (!RedisHas(meta.type)) {
     PlainValue plain;
     if (meta.type == ObjectType::kSharedLock) {
+      int64_t latest_ms = 0;
       record.collection->ForEach([&](std::string_view element, std::string_view holder) {
-        plain = HolderToPlainValue(element, holder, options_.now_ms);
+        PlainValue one = HolderToPlainValue(element, holder, options_.now_ms);
+        const int64_t end_ms = one.expire_at_ms == 0 ? INT64_MAX : one.expire_at_ms;
+        if (end_ms < latest_ms) return;
+        latest_ms = end_ms;
+        plain = std::move(one);
       });
     } else {
       plain = ToPlainValue(meta, value, options_.now_ms);

@@ -243,6 +243,14 @@ void EffectRequests::Set(std::string_view key, std::string_view value, int64_t e
   }
 }
 
+void EffectRequests::Prolong(std::string_view key, std::string_view value, int64_t expire_at_ms) {
+  if (expire_at_ms == 0) return Ask({"SET", key, value});
+  const std::string end = std::to_string(expire_at_ms);
+  Ask({"SET", key, value, "XX", "KEEPTTL"});
+  Ask({"SET", key, value, "NX", "PXAT", end});
+  Ask({"PEXPIREAT", key, end, "GT"});
+}
+
 void EffectRequests::Copy(const Effect& effect) {
   uint16_t slot;
   uint32_t physical;
@@ -345,7 +353,7 @@ void EffectRequests::ChangeMembers(const Effect& effect,
       if (change.is_delete) continue;  // the last one takes the lock with it
       const data::PlainValue plain =
           data::HolderToPlainValue(change.element, change.value, now_ms_);
-      Set(effect.key, plain.text, plain.expire_at_ms);
+      Prolong(effect.key, plain.text, plain.expire_at_ms);
     } else if (change.expire_at_ms.has_value()) {
       if (i + 1 < changes.size() && changes[i + 1].is_delete) continue;  // it goes with its time
       gathered.Send();

@@ -62,6 +62,8 @@ class EffectRequests {
   Status Take(const data::Effect& effect);
   void PutString(const data::Effect& effect);
   void Set(std::string_view key, std::string_view value, int64_t expire_at_ms);
+  // As Set, but the key doesn't expire sooner than it would have.
+  void Prolong(std::string_view key, std::string_view value, int64_t expire_at_ms);
   void Copy(const data::Effect& effect);
   Status ChangeElements(const data::Effect& effect);
   void ChangeHash(const data::Effect& effect, const std::vector<data::ElementChange>& changes);

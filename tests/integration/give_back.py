@@ -211,5 +211,22 @@ def a_redis_that_comes_back_without_its_data_takes_nothing_over():
         equal(c("SET", "k", "w"), "OK")
 
 
+@test
+def a_shared_lock_lasts_for_its_longest_lease():
+    server = Server()
+    with server.client() as c:
+
+        def share(name):
+            for owner, lease in (("a", 60_000), ("b", 600_000), ("c", 60_000)):
+                c("LOCK", name, owner, lease, "SHARED")
+
+        share("in snapshot")
+        with follower(server).client() as there:
+            share("in stream")
+            c("SET", "last", 2)
+            wait_for("it has all", lambda: there("GET", "last") == b"2")
+            equal([name for name in ("in snapshot", "in stream") if there("PTTL", name) <= 60_000], [])
+
+
 if __name__ == "__main__":
     main()
