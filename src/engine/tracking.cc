@@ -55,6 +55,13 @@ std::string InvalidateMessage(const std::vector<std::string_view>* keys) {
   return bytes;
 }
 
+// Whether messages come in front of a reply that the client may keep in its cache.
+bool IsToldBeforeItsRead(const Client& client) {
+  const TrackingOptions& options = client.tracking->options;
+  return client.blocked && client.last_command->has(kReadonly) && !options.broadcast &&
+         options.redirect == 0;
+}
+
 }  // namespace
 
 Tracking::Tracking(Core* core)
@@ -375,11 +382,7 @@ void Tracking::Take(const Changes& changes) {
     for (const auto& [id, client] : clients_) {
       Tell(client, nullptr);
       // The table has forgotten the keys of a read whose reply is still to come.
-      const TrackingOptions& options = client->tracking->options;
-      if (client->blocked && client->last_command->has(kReadonly) && !options.broadcast &&
-          options.redirect == 0) {
-        client->tracking->behind_wait = InvalidatePush(nullptr);
-      }
+      if (IsToldBeforeItsRead(*client)) client->tracking->behind_wait = InvalidatePush(nullptr);
     }
   }
   for (const Change& change : changes.keys) TakeForReaders(change);
@@ -420,6 +423,9 @@ void Tracking::TakeForReaders(const Change& change) {
       return false;
     }
     Tell(client, &key);
+    if (pushed_out && IsToldBeforeItsRead(*client)) {
+      client->tracking->behind_wait += InvalidatePush(&key);
+    }
     // A blocked client is told before the reply that it waits for, which may be older: it stays.
     return !client->blocked;
   };

@@ -696,5 +696,18 @@ def a_read_that_waits_over_a_split_isnt_cached_for_ever():
         assert isinstance(caches("PING"), Push)
 
 
+@test
+def a_read_that_waits_while_the_table_is_full_isnt_cached_for_ever():
+    server = Server(cores=1, tracking_table_max_keys=1)
+    with server.client(resp=3) as caches, server.client() as c:
+        caches("CLIENT", "TRACKING", "ON")
+        caches.send("XREAD", "BLOCK", 0, "STREAMS", "a", "b", 0, 0)
+        _, (pushed_out,) = caches.read()
+        c("XADD", pushed_out, "1-1", "f", "v")
+        wait_for("it is served", lambda: not isinstance(caches.read(), Push))
+        c("XADD", pushed_out, "2-1", "f", "v")
+        equal(caches("PING"), [b"invalidate", [pushed_out]])
+
+
 if __name__ == "__main__":
     main()
