@@ -162,9 +162,9 @@ std::string WhyRefused(const Commands& commands) {
 bool LeavesSomething(const engine::CommandTable& table, const Commands& commands) {
   return std::any_of(commands.begin(), commands.end(), [&table](const auto& command) {
     const engine::Command* const row = table.Find(command[0]);
-    return row != nullptr &&
-           (row->name == "client" || ((row->acl & engine::kAclConnection) != 0 &&
-                                      row->name != "ping" && row->name != "echo"));
+    return row != nullptr && (row->name == "client" || row->name == "himport" ||
+                              ((row->acl & engine::kAclConnection) != 0 && row->name != "ping" &&
+                               row->name != "echo"));
   });
 }
 

@@ -373,5 +373,16 @@ def a_subscriber_who_leaves_is_noticed():
         wait_for("its end", lambda: c("PUBSUB", "NUMPAT") == 0)
 
 
+@test
+def field_sets_end_with_their_request():
+    server = RestServer()
+    connection = http.client.HTTPConnection("127.0.0.1", server.http_port)
+    for command, status in ((["HIMPORT", "PREPARE", "names", "a"], 200), (["HIMPORT", "SET", "h", "names", 1], 400)):
+        connection.request("POST", "/", json.dumps(command), server.headers())
+        answer = connection.getresponse()
+        equal(answer.status, status, answer.read().decode())
+    connection.close()
+
+
 if __name__ == "__main__":
     main()
