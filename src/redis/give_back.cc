@@ -61,6 +61,7 @@ void GiveBack::Begin(std::string host, uint16_t port, int64_t timeout_ms, Done d
   host_ = replica.value().host;
   port_ = replica.value().port;
   const int64_t now_ms = core_->clock().MonotonicMs();
+  timeout_ms = std::min<int64_t>(timeout_ms, INT64_MAX / 2);  // it is added to clocks
   ends_ms_ = timeout_ms == 0 ? 0 : now_ms + timeout_ms;
   sign_at_ms_ = now_ms + kGiveSignMs;
   link_ = NewLink();

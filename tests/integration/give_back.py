@@ -228,5 +228,14 @@ def a_shared_lock_lasts_for_its_longest_lease():
             equal([name for name in ("in snapshot", "in stream") if there("PTTL", name) <= 60_000], [])
 
 
+@test
+def the_longest_timeout_isnt_over_at_once():
+    server = Server()
+    redis = follower(server)
+    with server.client() as c:
+        equal(c("FAILOVER", "TIMEOUT", 2**63 - 1), "OK")
+    wait_for("the Redis takes over", lambda: role(redis) == "master")
+
+
 if __name__ == "__main__":
     main()
