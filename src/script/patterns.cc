@@ -442,6 +442,11 @@ void AddReplacement(lua_State* lua, Matcher* matcher, luaL_Buffer* out, const ch
       AddText(lua, matcher, out, s, e);
       return;
   }
+  // A function of a library, which __index may be too, has no instructions for the hook to count.
+  if (lua_istable(lua, 3) || lua_iscfunction(lua, 3) != 0) {
+    constexpr size_t kSteps = 100;
+    Machine::Of(lua)->Spend(lua, kSteps);
+  }
   if (lua_toboolean(lua, -1) == 0) {
     lua_pop(lua, 1);
     lua_pushlstring(lua, s, static_cast<size_t>(e - s));

@@ -251,6 +251,7 @@ int Load(lua_State* lua) {
     }
     if (lua_objlen(lua, -1) == 0) break;
     lua_concat(lua, 2);
+    Machine::Of(lua)->Point(lua);  // the function may have no instructions, as in GuardSort
   }
   lua_pop(lua, 1);
   size_t size;

@@ -688,6 +688,12 @@ def a_walk_through_a_table_that_could_not_grow_is_killed():
 
 
 @test
+def a_script_whose_gsub_calls_a_library_is_killed():
+    table = "local t = {} for i = 1, 500000 do t[i] = '' end setmetatable(t, {__index = table.concat}) "
+    check_is_killed(table + "string.gsub(string.rep('x', 100000), '', t)")
+
+
+@test
 def a_script_that_needs_all_partitions_does_not_wait_for_a_busy_one():
     server = busy_server(cores=2, partitions=4)
     busy, own, undeclared = (key_of(partition, 4) for partition in (0, 3, 1))
