@@ -110,8 +110,15 @@ void Machine::Hook(lua_State* lua, lua_Debug*) {
 }
 
 void Machine::WatchClosely(lua_State* lua) {
-  if (host_ == nullptr || lua_gethookcount(lua) < kHookInstructions) return;
-  lua_sethook(lua, Hook, LUA_MASKCALL | LUA_MASKCOUNT, kCloseHookInstructions);
+  if (host_ == nullptr) return;
+  for (lua_State* thread : {lua, lua_}) {
+    if (lua_gethookcount(thread) < kHookInstructions) continue;
+    lua_sethook(thread, Hook, LUA_MASKCALL | LUA_MASKCOUNT, kCloseHookInstructions);
+  }
+}
+
+void Machine::PassWatchTo(lua_State* coroutine) {
+  if (lua_gethookcount(lua_) < kHookInstructions) WatchClosely(coroutine);
 }
 
 // Lua 5.1 doesn't collect when an allocation fails, so garbage has to be collected before that.

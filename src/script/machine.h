@@ -122,6 +122,8 @@ class Machine {
   // comes more often until the script ends, and with each call, also where functions of Lua's
   // libraries call each other.
   void WatchClosely(lua_State* lua);
+  // For a coroutine that goes on: it has its own hook, but may get the large values of others.
+  void PassWatchTo(lua_State* coroutine);
   // Whether twice as many bytes are within the limit, since a buffer grows by doubling.
   bool HasRoomFor(uint64_t bytes) const {
     return bytes < UINT64_MAX / 4 && memory_bytes_ + 2 * bytes <= memory_limit_;

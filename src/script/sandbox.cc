@@ -75,18 +75,26 @@ int GuardCoroutine(lua_State* lua) {
   return lua_tocfunction(lua, lua_upvalueindex(1))(lua);
 }
 
+int ResumeBy(lua_CFunction original, lua_State* lua, lua_State* coroutine, int values) {
+  if (coroutine == nullptr) return original(lua);  // which says so
+  Machine* machine = Machine::Of(lua);
+  machine->MakeRoomIn(lua, coroutine, values);
+  machine->PassWatchTo(coroutine);
+  const int results = original(lua);
+  machine->PassWatchTo(lua);
+  return results;
+}
+
 int GuardResume(lua_State* lua) {
-  if (lua_State* coroutine = lua_tothread(lua, 1)) {
-    Machine::Of(lua)->MakeRoomIn(lua, coroutine, lua_gettop(lua) - 1);
-  }
-  return lua_tocfunction(lua, lua_upvalueindex(1))(lua);
+  return ResumeBy(lua_tocfunction(lua, lua_upvalueindex(1)), lua, lua_tothread(lua, 1),
+                  lua_gettop(lua) - 1);
 }
 
 // What coroutine.wrap returns. The original is the second upvalue, and finds its coroutine in the
 // first.
 int ResumeWrapped(lua_State* lua) {
-  Machine::Of(lua)->MakeRoomIn(lua, lua_tothread(lua, lua_upvalueindex(1)), lua_gettop(lua));
-  return lua_tocfunction(lua, lua_upvalueindex(2))(lua);
+  return ResumeBy(lua_tocfunction(lua, lua_upvalueindex(2)), lua,
+                  lua_tothread(lua, lua_upvalueindex(1)), lua_gettop(lua));
 }
 
 int GuardWrap(lua_State* lua) {

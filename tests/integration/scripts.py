@@ -694,6 +694,13 @@ def a_script_whose_gsub_calls_a_library_is_killed():
 
 
 @test
+def a_script_with_a_long_string_of_another_coroutine_is_killed():
+    make, use = "function() return string.rep('b', 2e7) end", "function(s) while true do struct.size(s) end end"
+    check_is_killed(f"({use})(coroutine.wrap({make})())")
+    check_is_killed(f"coroutine.wrap({use})(({make})())")
+
+
+@test
 def a_script_that_needs_all_partitions_does_not_wait_for_a_busy_one():
     server = busy_server(cores=2, partitions=4)
     busy, own, undeclared = (key_of(partition, 4) for partition in (0, 3, 1))
