@@ -366,7 +366,7 @@ Result<bool> EndChanges(StoppedNode* node) {
 }
 
 // The maps that the groups go on with.
-Result<std::vector<data::DatabaseMap>> RenewHistories(StoppedNode* node, Recovery* recovery) {
+Result<std::vector<data::DatabaseMap>> RenewDatabases(StoppedNode* node, Recovery* recovery) {
   std::vector<data::DatabaseMap> maps(node->map().groups().size());
   std::vector<data::HistoryTable*> tables;
   for (size_t p = 0; p < maps.size(); ++p) {
@@ -379,6 +379,12 @@ Result<std::vector<data::DatabaseMap>> RenewHistories(StoppedNode* node, Recover
     if (p < node->map().partitions().size()) tables.push_back(&maps[p].histories);
   }
   recovery->dropped = data::KeepCommonHistories(tables);
+  uint32_t in_memory = UINT32_MAX;
+  for (size_t p = 0; p < tables.size(); ++p) in_memory &= maps[p].in_memory;
+  for (size_t p = 0; p < tables.size(); ++p) {
+    recovery->put_on_disk |= maps[p].in_memory & ~in_memory;
+    maps[p].in_memory = in_memory;
+  }
   return maps;
 }
 
@@ -638,7 +644,7 @@ Result<std::optional<Recovery>> TryToRecover(storage::FileSystem* fs, const std:
   RETURN_IF_ERROR(has_heirs.status());
   if (has_heirs.value()) return std::optional<Recovery>();
   RETURN_IF_ERROR(EndFar(&node, kept.value(), &recovery.ahead));
-  const Result<std::vector<data::DatabaseMap>> maps = RenewHistories(&node, &recovery);
+  const Result<std::vector<data::DatabaseMap>> maps = RenewDatabases(&node, &recovery);
   RETURN_IF_ERROR(maps.status());
   storage::WalBatch closing;
   for (GroupState& group : recovery.before.groups) {

@@ -62,6 +62,7 @@ struct Recovery {
   // Partitions that nobody had received, and that were made of what there was before a split.
   std::vector<uint32_t> inherited;
   std::vector<data::History> dropped;  // since only some partitions had them
+  uint32_t put_on_disk = 0;            // a bit for each database that only some had in memory
 };
 
 // New revisions begin above this, where `known` is the largest that is known, and the old cluster's

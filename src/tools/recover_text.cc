@@ -146,6 +146,11 @@ std::string DescribeRecovery(const cluster::Recovery& recovery, bool done) {
         "HISTORY KEEP again\n",
         prefix, history.db);
   }
+  for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
+    if ((recovery.put_on_disk >> db & 1) == 0) continue;
+    text += fmt::format(
+        "  database {} is put on disk, since only some partitions have it in memory\n", db);
+  }
   for (const uint32_t partition : recovery.ahead) {
     text += fmt::format(
         "  partition {} may keep its part of a far transaction whose other parts are lost\n",

@@ -289,4 +289,25 @@ def a_recovery_with_another_node_may_be_interrupted_at_any_sync():
         assert 10 < sync < 199, sync
 
 
+@long
+@test
+def a_database_that_only_one_partition_has_in_memory_is_on_disk():
+    nodes = ready(stay(placed(size=2, factor=1, partitions=2)))
+    survivor, donor = without(nodes, 1), without(nodes, 0)
+    keys, behind = [key_of(0, 2), key_of(1, 2)], temp_dir() / "behind"
+    with survivor.client() as c:
+        c("FLUSHDB", "MEMORY")
+        donor.terminate()
+        shutil.copytree(donor.directory, behind)
+        donor.start()
+        wait_for("it is on disk", lambda: c.ask("FLUSHDB", "DISK") == "OK")
+    survivor.terminate()
+    donor.kill()
+    recovered(survivor, "--with", behind)
+    with survivor.client() as c:
+        c.pipeline([("SET", key, "v") for key in keys])
+    with survivor.restart().client() as c:
+        equal(c("MGET", *keys), [b"v", b"v"])
+
+
 main()
