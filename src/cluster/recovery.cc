@@ -618,14 +618,15 @@ Result<std::optional<Recovery>> TryToRecover(storage::FileSystem* fs, const std:
   RETURN_IF_ERROR(CheckNeedsRecovery(recovery.before));
 
   while (recovery.cluster_id == 0) recovery.cluster_id = RandomSeed();
-  RETURN_IF_ERROR(node.directory().BeginRecovery(recovery.cluster_id));
+  const Result<uint64_t> old_id = node.directory().BeginRecovery(recovery.cluster_id);
+  RETURN_IF_ERROR(old_id.status());
   const storage::Identity& identity = node.directory().identity();
   auto created = storage::WalWriter::Create(fs, node.directory().wal_path(),
                                             {identity.node_id, identity.boot, 0}, {},
                                             node.stored().log.hard_states);
   RETURN_IF_ERROR(created.status());
   storage::WalWriter* const log = created.value().get();
-  const std::string mark = RecoveryMark(recovery.before.identity.cluster_id);
+  const std::string mark = RecoveryMark(old_id.value());
   RETURN_IF_ERROR(donors.Bequeath(&node, &recovery));
   RETURN_IF_ERROR(donors.Give(&node, mark, log));
   recovery.clock_ms = clock.WallMs();

@@ -56,19 +56,19 @@ Result<Identity> NewIdentity(FileSystem* fs, const std::string& directory, uint3
   return identity;
 }
 
-// 0 without the file.
-Result<uint64_t> ReadFounders(FileSystem* fs, const std::string& directory) {
-  const std::string path = directory + kFoundingFile;
+// 0 without the file, or if it is empty.
+Result<uint64_t> ReadNumberFile(FileSystem* fs, const std::string& path) {
   const auto exists = fs->Exists(path);
   if (!exists.ok()) return exists.status();
   if (!exists.value()) return uint64_t{0};
   const Result<std::string> text = ReadFile(fs, path, 64);
   if (!text.ok()) return text.status();
-  uint64_t count;
-  if (!ParseUint64(std::string_view(text.value()).substr(0, text.value().find('\n')), &count)) {
+  if (text.value().empty()) return uint64_t{0};
+  uint64_t number;
+  if (!ParseUint64(std::string_view(text.value()).substr(0, text.value().find('\n')), &number)) {
     return Status::Corruption(path + ": not a number");
   }
-  return count;
+  return number;
 }
 
 // Whether `<dir>/lock` speaks of another file than itself.
@@ -227,14 +227,17 @@ Status DataDirectory::EndImport() {
 
 // The mark comes first: a directory with the new id and the old groups would wait for nodes that
 // can't come, without a word why.
-Status DataDirectory::BeginRecovery(uint64_t cluster_id) {
+Result<uint64_t> DataDirectory::BeginRecovery(uint64_t cluster_id) {
   CHECK(cluster_id != 0 && identity_.cluster_id != 0 && identity_.cluster_id != cluster_id);
-  RETURN_IF_ERROR(WriteFileAtomically(fs_, path_ + kRecoveringFile, ""));
+  const Result<uint64_t> noted = ReadNumberFile(fs_, path_ + kRecoveringFile);
+  RETURN_IF_ERROR(noted.status());
+  const uint64_t old_id = noted.value() != 0 ? noted.value() : identity_.cluster_id;
+  RETURN_IF_ERROR(WriteFileAtomically(fs_, path_ + kRecoveringFile, std::to_string(old_id) + "\n"));
   Identity changed = identity_;
   changed.cluster_id = cluster_id;
   RETURN_IF_ERROR(WriteFileAtomically(fs_, path_ + "/identity", EncodeIdentity(changed)));
   identity_ = changed;
-  return Status::Ok();
+  return old_id;
 }
 
 Status DataDirectory::EndRecovery() {
@@ -306,7 +309,7 @@ Result<DataDirectory> OpenDataDirectory(FileSystem* fs, const std::string& direc
 
   auto used = fs->Exists(directory + "/wal");
   if (!used.ok()) return used.status();
-  const Result<uint64_t> founders = ReadFounders(fs, directory);
+  const Result<uint64_t> founders = ReadNumberFile(fs, directory + kFoundingFile);
   if (!founders.ok()) return founders.status();
   ++identity.value().boot;
   RETURN_IF_ERROR(WriteFileAtomically(fs, path, EncodeIdentity(identity.value())));

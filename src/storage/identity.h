@@ -15,9 +15,9 @@
 // `<dir>/importing`, empty, is there while somebody else's data is written into it. One that a
 // crash has left has only a part of them, and is refused.
 //
-// `<dir>/recovering`, empty, is there while the directory is being made that of a new cluster's
+// `<dir>/recovering` is there while the directory is being made that of a new cluster's
 // only member. One that a crash has left holds groups of both clusters: it must not be served from,
-// and the recovery has to run again.
+// and the recovery has to run again. It has the old cluster's id; up to 0.2.0 it was empty.
 #pragma once
 
 #include <cstdint>
@@ -84,8 +84,9 @@ class DataDirectory {
 
   // The node leaves its cluster for a new one, of which it is to be the only member. Durable at
   // return: from now on nodes of the old cluster are refused, so that the groups may be changed.
+  // Returns the old cluster's id, also when an interrupted recovery has replaced it.
   // REQUIRES: the node belongs to a cluster; cluster_id != 0 is new.
-  Status BeginRecovery(uint64_t cluster_id);
+  Result<uint64_t> BeginRecovery(uint64_t cluster_id);
   // All groups are those of the new cluster, durably.
   Status EndRecovery();
   // Whether a recovery was begun and not ended.

@@ -6,7 +6,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from backups import recovered
+from backups import ARCHIVE, archived, recovered, take
 from harness import BINARY, Server, clean_environment, equal, long, main, ports, refused_start, temp_dir, test, wait_for
 from nodes import cluster, leader_of, members, node, node_id, others, paused, raft, voters
 from placed import placed, stay, without
@@ -308,6 +308,33 @@ def a_database_that_only_one_partition_has_in_memory_is_on_disk():
         c.pipeline([("SET", key, "v") for key in keys])
     with survivor.restart().client() as c:
         equal(c("MGET", *keys), [b"v", b"v"])
+
+
+@long
+@test
+def an_interrupted_recovery_ends_the_archive_of_the_old_cluster():
+    archive = temp_dir() / "archive"
+    survivor, lost = cluster(size=2, partitions=1, log_archive_dir=archive, **ARCHIVE)
+    backup = take(survivor)
+    with survivor.client() as c:
+        c("SET", "k", "old")
+    archived(survivor)
+    survivor.kill()
+    lost.kill()
+    identity = survivor.directory / "identity"
+    cluster_id = identity.read_bytes()[24:32]
+    for sync in range(1, 200):
+        fault = {"LD_PRELOAD": str(SHIM), "SHIM_DIR": str(survivor.directory), "SHIM_FAIL": f"sync:{sync}"}
+        words = [BINARY, "--recover", survivor.directory, "--yes"]
+        subprocess.run(words, env=clean_environment() | fault, capture_output=True, timeout=60, check=False)
+        if identity.read_bytes()[24:32] != cluster_id:
+            break
+    recovered(survivor)
+    with survivor.client() as c:
+        c("SET", "k", "new")
+    archived(survivor)
+    done = run("--restore", backup, "--dir", temp_dir() / "data", "--until", "latest", "--log-archive-dir", archive)
+    assert done.returncode == 1 and "a node was recovered" in done.stderr, done
 
 
 main()

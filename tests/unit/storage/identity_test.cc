@@ -109,7 +109,7 @@ TEST_CASE("a recovery leaves the cluster for a new one, and is begun until it is
     node_id = directory.value().identity().node_id;
     REQUIRE(directory.value().JoinCluster(77, 4, 5).ok());
     CHECK_FALSE(directory.value().IsRecovering().value());
-    REQUIRE(directory.value().BeginRecovery(78).ok());
+    REQUIRE(directory.value().BeginRecovery(78).value() == 77);
   }
   fs.CrashLosingAll();
   {
@@ -117,7 +117,7 @@ TEST_CASE("a recovery leaves the cluster for a new one, and is begun until it is
     CHECK(directory.value().identity().node_id == node_id);
     CHECK(directory.value().identity().cluster_id == 78);
     CHECK(directory.value().IsRecovering().value());
-    REQUIRE(directory.value().BeginRecovery(79).ok());
+    REQUIRE(directory.value().BeginRecovery(79).value() == 77);
     REQUIRE(directory.value().EndRecovery().ok());
   }
   fs.CrashLosingAll();
