@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/hash.h"
 #include "base/hlc.h"
 #include "data/effect.h"
 #include "data/heritage.h"
@@ -42,6 +43,30 @@ Result<uint64_t> RevisionOfAll(const std::vector<raft::Entry>& entries) {
     largest = std::max(largest, revision.value());
   }
   return largest;
+}
+
+// As of the end of the meta group's log; empty without one.
+Result<std::string> LastShapeRecord(storage::Store* store,
+                                    const std::vector<raft::Entry>& entries) {
+  std::string key;
+  data::AppendMetaKey(&key, KeySlot(engine::kShapeKey), 0, engine::kShapeKey);
+  std::vector<data::StoredRecord> records;
+  RETURN_IF_ERROR(data::ReadRecords(store, {key}, {}, &records));
+  data::Meta meta;
+  std::string_view stored;
+  if (records[0].value.has_value())
+    RETURN_IF_ERROR(data::ParseMeta(*records[0].value, &meta, &stored));
+  std::string shape(stored);
+  const auto take = [&shape](const data::Effect& effect) {
+    if (effect.kind == data::EffectKind::kPut && effect.key == engine::kShapeKey)
+      shape = effect.value;
+    return Status::Ok();
+  };
+  for (const raft::Entry& entry : entries) {
+    if (entry.kind != raft::EntryKind::kData) continue;
+    RETURN_IF_ERROR(data::ForEachEffect(*entry.payload, take));
+  }
+  return shape;
 }
 
 Result<uint64_t> FileBytes(storage::FileSystem* fs, const std::string& directory) {
@@ -94,7 +119,35 @@ Result<StoppedNode> StoppedNode::Open(storage::FileSystem* fs, const std::string
       [&node](const engine::SlotMap::Row&) { return node.factory_.get(); });
   RETURN_IF_ERROR(stored.status());
   node.stored_ = std::move(stored).value();
+  RETURN_IF_ERROR(node.ReadFates());
   return node;
+}
+
+Status StoppedNode::ReadFates() {
+  // The directory's own shape is written only when its groups change, and fates may come later.
+  const size_t meta = map_.PositionOf(map_.meta().id);
+  const Result<std::string> record =
+      LastShapeRecord(stored_.stores[meta].get(), stored_.groups[meta].entries);
+  RETURN_IF_ERROR(record.status());
+  const Result<engine::Shape> latest = engine::Shape::Decode(record.value(), shape_.founded);
+  RETURN_IF_ERROR(latest.status());
+  for (const engine::Shape::Change& own : shape_.changes) {
+    const engine::Shape::Change* const other = latest.value().FindChange(own.succession.id());
+    const engine::Shape::Change& change = own.fates.empty() && other != nullptr ? *other : own;
+    for (size_t i = 0; i < change.fates.size(); ++i) {
+      const uint32_t id = own.succession.ancestors.at(i).id;
+      txn::CommitBoard::Told& told = fates_[id];
+      told.committed = change.fates[i].first;
+      RETURN_IF_ERROR(txn::TermHistory::Decode(change.fates[i].second, &told.terms));
+      const auto is_lost_part = [&told](const raft::Entry& entry) {
+        return entry.kind == raft::EntryKind::kData && data::HasParts(*entry.payload) &&
+               told.terms.FateOf(entry.term, entry.index, told.committed) == txn::Fate::kLost;
+      };
+      std::vector<raft::Entry>& entries = stored_.groups[map_.PositionOf(id)].entries;
+      entries.erase(std::ranges::find_if(entries, is_lost_part), entries.end());
+    }
+  }
+  return Status::Ok();
 }
 
 void StoppedNode::AddHeldGroups(std::set<uint32_t>* held) const {

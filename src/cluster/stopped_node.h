@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -14,6 +15,7 @@
 #include "raft/types.h"
 #include "storage/identity.h"
 #include "storage/store.h"
+#include "txn/commit_board.h"
 
 namespace holdfast::cluster {
 
@@ -71,6 +73,8 @@ class StoppedNode {
   // With the changes done of which its stores tell.
   const engine::Shape& shape() const { return shape_; }
   const engine::SlotMap& map() const { return map_; }
+  // What the shape tells of ancestors' entries, by id.
+  const std::map<uint32_t, txn::CommitBoard::Told>& fates() const { return fates_; }
 
  private:
   StoppedNode(storage::FileSystem* fs, storage::DataDirectory directory, engine::Shape shape)
@@ -79,10 +83,14 @@ class StoppedNode {
         shape_(std::move(shape)),
         map_(engine::SlotMap::Of(shape_)) {}
 
+  // Also ends the logs of ancestors before a part of a transaction that is known to be lost.
+  Status ReadFates();
+
   storage::FileSystem* fs_;
   storage::DataDirectory directory_;
   engine::Shape shape_;
   engine::SlotMap map_;
+  std::map<uint32_t, txn::CommitBoard::Told> fates_;
   std::unique_ptr<storage::StoreFactory> factory_;
   engine::StoredGroups stored_;  // closed before its factory goes
 };

@@ -267,6 +267,26 @@ TEST_CASE("of a transaction that never was, a recovery takes nothing") {
   CHECK(ValueOf(&fs, 1, "k") == "one");
 }
 
+TEST_CASE("nor of one that the shape knows to be lost in an ancestor") {
+  storage::SimFileSystem fs;
+  MakeNode(&fs, 2, [](storage::WalBatch* log) {
+    Halves halves(log);
+    halves.DeletePart();
+    halves.PutPart();
+  });
+  txn::TermHistory terms;
+  terms.Add(1, 3);
+  terms.Add(3, 4);
+  engine::Shape shape = engine::Shape::Founded(2);
+  shape.version = 1;
+  shape.Finish(shape.PlanSplit(0, 100).value());
+  shape.changes[0].fates.emplace_back(4, terms.Encode());
+  REQUIRE(storage::OpenDataDirectory(&fs, "/data", 0).value().SetShape(shape.Encode()).ok());
+  REQUIRE(Recover(&fs, "/data", 100, ManualClock(kNowMs)).status().message() == "");
+  CHECK(ValueOf(&fs, 0, "k") == "one");
+  CHECK(ValueOf(&fs, 1, "k") == "one");
+}
+
 TEST_CASE("of a whole transaction a recovery takes everything") {
   storage::SimFileSystem fs;
   MakeNode(&fs, 2, [](storage::WalBatch* log) {
