@@ -407,7 +407,7 @@ def a_node_that_has_only_heard_of_heirs_is_recovered():
 @long
 @test
 def so_is_one_that_has_one_half_of_a_split():
-    nodes = ready(cluster(partitions=1, cores=1, flush_interval_ms=3_600_000, cluster_snapshot_rate="1mb", rebalance="no"))
+    nodes = ready(cluster(partitions=1, cores=4, flush_interval_ms=3_600_000, cluster_snapshot_rate="1mb", rebalance="no"))
     leader = leader_of(nodes)
     survivor, third = others(nodes, leader)
     set_all(leader, "old")
@@ -417,7 +417,7 @@ def so_is_one_that_has_one_half_of_a_split():
         for i in range(40):
             c("SET", f"{{{KEYS[3]}}}{i}", random.randbytes(500_000))
         c("CLUSTER", "SPLIT", 0)
-        # So that the small heir doesn't wait behind other snapshots.
+        # So that the small heir waits behind no other snapshot: here, or at a core of the survivor.
         wait_for("it leads", lambda: c.ask("CLUSTER", "TRANSFER", 0, node_id(third)) and raft(third)["role"] == "leader")
     set_all(leader, "new")
     time.sleep(1)  # the ancestor's log is gone
