@@ -111,10 +111,12 @@ Status CommittedLog::NoteSegment(const storage::SegmentFile& segment, Reading* r
   const storage::SegmentFile& last = reading->segment;
   if (NameOf(segment) != NameOf(last)) reading->records = 0;
   // A segment that is missing may have replaced entries.
-  const bool lacks_one =
-      segment.boot == last.boot && segment.core == last.core && segment.seq > last.seq + 1;
-  if (segment.node_id != last.node_id || lacks_one) reading->groups.clear();
-  reading->is_behind_gap = segment.node_id == last.node_id && (lacks_one || reading->is_behind_gap);
+  const bool is_same_node = segment.node_id == last.node_id;
+  const bool is_same_stream =
+      is_same_node && segment.boot == last.boot && segment.core == last.core;
+  const bool lacks_one = segment.seq > (is_same_stream ? last.seq + 1 : 0);
+  if (!is_same_node || lacks_one) reading->groups.clear();
+  reading->is_behind_gap = lacks_one || (is_same_node && reading->is_behind_gap);
   reading->segment = segment;
   uint64_t records = 0;
   const auto note = [&](const storage::WalRecord& record) {

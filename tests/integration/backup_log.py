@@ -384,6 +384,28 @@ def and_is_warned_of_before_the_next_mark_of_time():
 
 
 @test
+def so_is_a_missing_first_segment():
+    codes = []
+    for restarts in (False, True):
+        archive = temp_dir() / "archive"
+        server = Server(partitions=2, cores=1, wal_segment_bytes="64kb", log_archive_dir=archive)
+        backup = take(server)
+        if restarts:
+            equal(server.terminate(), 0)
+            server.start()
+        with server.client() as c:
+            c("SET", key_of(1, 2), "lost" * 100)
+            time.sleep(1)  # times are compared to the second
+            until = moment()
+            c("SET", key_of(0, 2), "late" * 20_000)  # begins the next segment
+        equal(server.terminate(), 0)
+        shutil.copytree(server.directory / "wal", archive / "wal")
+        segments_with(archive, "lost" * 100)[0].unlink()
+        codes.append(run("--restore", backup, "--until", until, "--log-archive-dir", archive, "--dir", temp_dir() / "d")[0])
+    assert 0 not in codes, codes
+
+
+@test
 def a_restore_does_not_replace_a_log_that_is_not_archived():
     """After FLUSHALL the node has no keys, and its log is the only copy of what was written last."""
     server = Server(partitions=1, cores=1, log_archive_dir=temp_dir() / "archive")
