@@ -331,6 +331,10 @@ void ClusterTransfer(ExecContext& ctx) {
       return ctx.Error("ERR Node " + FormatId(id) + " lacks too much of the log");
     case raft::Refusal::kChanging:
       return ctx.Error("TRYAGAIN The members are being changed");
+    case raft::Refusal::kInvalid:
+      return ctx.Error(
+          "ERR Node " + FormatId(id) +
+          " can't lead this partition: it isn't among its voters, see CLUSTER PARTITIONS");
     default:
       return ctx.Error("ERR Node " + FormatId(id) + " can't lead this partition");
   }

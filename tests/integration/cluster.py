@@ -180,6 +180,7 @@ def leadership_moves_on_demand():
     assert won <= int(raft(nodes[0])["term"]), f"{won} elections won"
     with nodes[0].client() as c:
         equal(c.error("CLUSTER", "TRANSFER", "9", name), "ERR Invalid partition number")
+        assert "isn't among its voters" in c.error("CLUSTER", "TRANSFER", "0", "5a57c1b345d0205c")
         equal(c.error("CLUSTER", "TRANSFER", "0", "xyz"), "ERR Invalid node id: 16 hexadecimal digits are expected")
 
 
