@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/rng.h"
 #include "engine/engine.h"
 #include "engine/transport_links.h"
 
@@ -241,7 +242,11 @@ void Core::Tick() {
   const int64_t now_ms = clock().MonotonicMs();
   int64_t next = now_ms + std::max<int64_t>(1, 1000 / config_.hz);
   if (replicas_->NeedsTicks()) next = now_ms + 10;
-  for (auto& partition : partitions()) {
+  // The first one drops values for all, so that mustn't always be the same.
+  const size_t first =
+      Rng(static_cast<uint64_t>(now_ms)).Below(std::max<size_t>(1, partitions().size()));
+  for (size_t i = 0; i < partitions().size(); ++i) {
+    Partition* const partition = partitions()[(first + i) % partitions().size()].get();
     const raft::Membership& members = partition->replica()->group().membership();
     PartitionStanding& standing = *engine_->map().Get(partition->id()).standing;
     standing.NoteVoters(members.voters);

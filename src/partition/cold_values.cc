@@ -17,6 +17,8 @@ constexpr size_t kDropWindow = 256;
 constexpr size_t kDropWindowsPerTick = 16;
 // Freeing so many elements takes about a millisecond.
 constexpr uint64_t kDroppedPerTick = 10'000;
+// A core's timer may tick every millisecond, and for dozens of partitions.
+constexpr int64_t kRestAfterVainLookMs = 90;
 // What requests are held by until the store has caught up. No record has this name.
 constexpr std::string_view kRoomInStore = "room";
 
@@ -212,12 +214,15 @@ bool ColdValues::DropValues() {
   if (limit == 0 || partition_->is_meta() || partition_->memory_ != Partition::Memory::kWhole ||
       partition_->runs().suspended())
     return false;
+  const int64_t now_ms = host_->clock().MonotonicMs();
+  if (now_ms < next_drop_ms_) return false;
   uint64_t dropped = 0;
   for (size_t i = 0; i < kDropWindowsPerTick && dropped < kDroppedPerTick; ++i) {
     if (host_->UsedMemory() <= limit) return false;
     dropped += DropSome();
   }
   // When nothing could go, the store has to take something first.
+  if (dropped == 0) next_drop_ms_ = now_ms + kRestAfterVainLookMs;
   return dropped > 0;
 }
 

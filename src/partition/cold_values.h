@@ -109,6 +109,7 @@ class ColdValues {
   StoreCopies copies_;
   uint64_t drop_cursor_ = 0;
   uint32_t drop_db_ = 0;
+  int64_t next_drop_ms_ = 0;  // monotonic
 };
 
 }  // namespace holdfast::engine

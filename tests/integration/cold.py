@@ -688,4 +688,21 @@ def what_a_long_script_wrote_behind_a_renewal_stays_until_it_is_stored():
         equal(c("GET", "k"), b"new" * 100)
 
 
+@test
+def no_partition_gives_up_its_values_for_all():
+    server = Server(partitions=2, cores=1, flush_interval_ms=1, hz=500)
+    with server.client() as c:
+        tags = ("b", "a")  # of the first and the second half of the slots
+        c.pipeline([("SET", f"{{{tag}}}{i}", "x" * 1000) for tag in tags for i in range(10_000)])
+        c("SAVE")
+        while (before := cold_keys(c)) < 8000:
+            c("CONFIG", "SET", "resident-memory", int(c.info("memory")["used_memory"]) - 100_000)
+            wait_cold(c, before + 1)
+        c("CONFIG", "SET", "resident-memory", 0)
+        for tag in tags:
+            before = cold_keys(c)
+            c.pipeline([("GET", f"{{{tag}}}{i}") for i in range(10_000)])
+            assert before - cold_keys(c) > 1000, tag
+
+
 main()
