@@ -45,6 +45,12 @@ struct TransactionRequest {
   }
 };
 
+// Without a line in ACL LOG, which it gets when it is refused.
+bool MayRun(const Client& client, const QueuedCommand& queued) {
+  return client.unrestricted || client.user == nullptr ||
+         CheckAcl(*client.user, *queued.command, queued.args.args()).allowed();
+}
+
 // The database that each queued command runs in: SELECT changes it for those behind it.
 std::vector<uint32_t> DatabasesOf(const Client& client, const std::vector<QueuedCommand>& queued) {
   std::vector<uint32_t> dbs;
@@ -54,7 +60,7 @@ std::vector<uint32_t> DatabasesOf(const Client& client, const std::vector<Queued
     int64_t wanted;
     if (command.command->name == "select" && command.args.args().size() == 2 &&
         ParseInt64(command.args.args()[1], &wanted) && wanted >= 0 &&
-        wanted < static_cast<int64_t>(data::kLogicalDatabases)) {
+        wanted < static_cast<int64_t>(data::kLogicalDatabases) && MayRun(client, command)) {
       db = static_cast<uint32_t>(wanted);
     }
   }
@@ -256,12 +262,6 @@ void RunAhead(Client* client, const QueuedCommand& queued) {
   SessionContext context(client, *queued.command, queued.args.args(), &writer);
   context.in_transaction = true;
   queued.command->session(context);
-}
-
-// Without a line in ACL LOG, which it gets when it is refused.
-bool MayRun(const Client& client, const QueuedCommand& queued) {
-  return client.unrestricted || client.user == nullptr ||
-         CheckAcl(*client.user, *queued.command, queued.args.args()).allowed();
 }
 
 // What the client's HIMPORT SETs refer to may change in front of them. So HIMPORT PREPARE and its

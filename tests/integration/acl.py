@@ -896,5 +896,17 @@ def a_node_without_a_majority_changes_nothing():
         equal(c("ACL", "LIST"), before)
 
 
+@test
+def a_select_that_exec_refuses_changes_no_database():
+    server = Server()
+    with server.client() as c:
+        c("ACL", "SETUSER", "alice", "on", ">pw", "~*", "+@all")
+        with as_user(server, "alice") as a:
+            a.pipeline([("MULTI",), ("SELECT", 1), ("SET", "k", "v")])
+            c("ACL", "SETUSER", "alice", "-select")
+            assert str(a("EXEC")[0]).startswith("NOPERM")
+        equal(c("GET", "k"), b"v")
+
+
 if __name__ == "__main__":
     main()
