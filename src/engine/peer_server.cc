@@ -202,7 +202,7 @@ void PeerServer::Reply(uint64_t caller, PeerReply reply) {
   Caller& to = by_link_.find(link->second)->second;
   std::string bytes = EncodePeerReply(reply);
   if (bytes.size() > links_->max_item_bytes()) {
-    PeerReply error = PeerReply::Error(kTooLargeToForward);
+    PeerReply error = PeerReply::Error(kReplyTooLargeToForward);
     error.id = reply.id;
     bytes = EncodePeerReply(error);
   }

@@ -65,6 +65,9 @@ inline constexpr std::string_view kHeldTooLong =
     "answer; nothing was applied";
 inline constexpr std::string_view kTooLargeToForward =
     "ERR the request or its reply is too large to be forwarded to another node";
+inline constexpr std::string_view kReplyTooLargeToForward =
+    "ERR the request may have run, but its reply is too large to be forwarded to another node: "
+    "ask for less at a time";
 inline constexpr std::string_view kBusy =
     "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.";
 inline constexpr std::string_view kBusyFunction =
