@@ -2,6 +2,7 @@
 # `make help` lists everything else.
 #
 #   MODE=release|asan|ubsan|tsan   what to build; each has its own folder build/<mode>
+#   TUNED=yes                      a quicker server, build/tuned/holdfast: for run, install, deb, bench
 #   ARGS=…                         handed to the program that a target runs
 #   BUILD=folder                   instead of build/, for several builds at a time
 #   DEBUG_FLAGS=-g                 variables for a debugger, not only lines for a backtrace
@@ -71,8 +72,12 @@ CPPFLAGS := -Isrc -iquote . -isystem $(GENERATED) -DSPDLOG_COMPILED_LIB -DSPDLOG
             $(shell pkg-config --cflags-only-other cpp-httplib 2>/dev/null)
 # Line tables: enough for a backtrace and a profile, and a fifth less time to build.
 DEBUG_FLAGS ?= -g1
-CXXFLAGS := -std=c++20 $(OPTIMIZE) $(DEBUG_FLAGS) $(WARNINGS) $(NOT_WARNED) -pthread $(SANITIZE)
-LDFLAGS := $(LINKER) -pthread $(SANITIZE)
+# Of the two builds that make a tuned server. Counters of several threads don't quite add up, and
+# g++ sees dangers in what it has inlined by a profile that aren't in the source.
+PASS_counting := -fprofile-generate -w
+PASS_tuned := -fprofile-use -fprofile-correction -fprofile-partial-training -flto=auto -w
+CXXFLAGS := -std=c++20 $(OPTIMIZE) $(DEBUG_FLAGS) $(WARNINGS) $(NOT_WARNED) -pthread $(SANITIZE)$(PASS_$(TUNING_PASS))
+LDFLAGS := $(LINKER) -pthread $(SANITIZE)$(PASS_$(TUNING_PASS))
 # LevelDB is linked statically, too, for src/storage/level_checksum.h.
 LEVELDB_LIBS := -l:libleveldb.a -lsnappy -Xlinker --wrap=_ZN7leveldb6crc32c6ExtendEjPKcm
 # A sanitizer brings its own allocator.
@@ -82,6 +87,12 @@ LIBS := $(LEVELDB_LIBS) -lhttp_parser $(PACKAGE_LIBS) $(if $(filter release,$(MO
 
 O := $(BUILD)/$(MODE)
 BIN := $(if $(filter release,$(MODE)),$(BUILD)/holdfast,$(O)/holdfast)
+ifeq ($(TUNED)-$(MODE),yes-release)
+  BIN := $(BUILD)/tuned/holdfast
+  export HOLDFAST := $(abspath $(BIN))
+else ifneq ($(TUNED),)
+$(error TUNED takes only yes, and goes only with MODE=release)
+endif
 LAYERS := $(shell sed '/^\#/d' utils/layers.txt)
 
 walk = $(sort $(shell find $(1) -name '*.cc' 2>/dev/null))
@@ -153,8 +164,21 @@ all-tests: build $(UNIT) $(RAFT) $(SIM) $(LINEAR) $(if $(IS_RELEASE),$(MODEL) $(
 
 link = @echo "link $@"; $(COMPILER) $(LDFLAGS) -o $@ $(filter %.o %.a,$^) $(LIBS)
 
+ifeq ($(TUNED),)
 $(BIN): $(call objects,src/tools/main.cc) $(SERVER_OBJECTS) $(O)/sources.txt
 	$(link)
+else
+# Both passes use one folder, since a profile knows functions by the paths of their objects. lld
+# can't link what g++ makes with -flto.
+tuning_options = TUNED= BUILD=$(@D)/passes CCACHE= LINKER= build
+$(BIN): $(shell find src -type f) tests/bench/train
+	@deps/install.sh tuned
+	rm -rf $(@D)/passes
+	$(MAKE) TUNING_PASS=counting $(tuning_options)
+	HOLDFAST=$(@D)/passes/holdfast tests/bench/train
+	$(MAKE) TUNING_PASS=tuned $(tuning_options)
+	mv $(@D)/passes/holdfast $@
+endif
 
 # Thin and always made afresh, so that a deleted source leaves no member behind.
 $(LIBRARY): $(SERVER_OBJECTS) $(call objects,$(TWINS)) $(O)/sources.txt
@@ -383,6 +407,7 @@ batches: $(filter $(O)/batch/%,$(BATCHES:.o=.cc))
 
 help:
 	@echo 'make              build/holdfast'
+	@echo 'make TUNED=yes    build/tuned/holdfast, optimized by a profile; also with run, install, deb, bench'
 	@echo 'make run          install what is missing, build, serve on 127.0.0.1:6379 from ./data'
 	@echo 'make test         install what is missing, build, run what CI runs: twenty minutes'
 	@echo 'make test-long    the rest with new seeds: sanitizers, fuzzers, long torture, other clients'

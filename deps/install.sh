@@ -4,6 +4,7 @@
 #
 #   deps/install.sh run     what building and running takes (the default)
 #   deps/install.sh deb     that and what `make deb` takes
+#   deps/install.sh tuned   that and what `make TUNED=yes` takes
 #   deps/install.sh test    that and what `make test` takes
 #   deps/install.sh bench   that and the peers of `make bench-cluster`
 #
@@ -16,9 +17,10 @@ group=${1:-run}
 case $group in
   run) groups='run' ;;
   deb) groups='run deb' ;;
-  test) groups='run deb test' ;;
-  bench) groups='run deb test bench' ;;
-  *) echo "usage: $0 [run|deb|test|bench]" >&2; exit 2 ;;
+  tuned) groups='run tuned' ;;
+  test) groups='run deb tuned test' ;;
+  bench) groups='run deb tuned test bench' ;;
+  *) echo "usage: $0 [run|deb|tuned|test|bench]" >&2; exit 2 ;;
 esac
 
 release=other

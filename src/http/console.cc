@@ -9,10 +9,10 @@
 #include "base/sha256.h"
 
 // The files of console/ become part of the program. The Makefile knows that they are needed.
-#define EMBED(name, file)                                \
-  asm(".pushsection .rodata\n" #name ": .incbin \"" file \
-      "\"\n"                                             \
-      ".byte 0\n.popsection\n");                         \
+#define EMBED(name, file)                                                  \
+  asm(".pushsection .rodata\n.globl " #name "\n" #name ": .incbin \"" file \
+      "\"\n"                                                               \
+      ".byte 0\n.popsection\n");                                           \
   extern "C" const char name[]
 
 EMBED(holdfast_console_page, "src/http/console/page.html");
