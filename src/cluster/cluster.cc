@@ -161,6 +161,10 @@ void Cluster::Listen(net::Socket socket) {
 }
 
 bool Cluster::HandOver(engine::Core& core) {
+  // Else the successors would hand back what this node is planned to lead.
+  if (core.number() == 0 && core.AllRead(replica::kProtocolWithPlans)) {
+    core.transport()->Broadcast(replica::ItemKind::kPulse, SIZE_MAX, replica::EncodeSigns({}), {});
+  }
   bool done = true;
   for (const auto& partition : core.partitions()) {
     const raft::Group& group = partition->replica()->group();
@@ -317,6 +321,9 @@ void Cluster::OnUp(Side* side, replica::PeerLink& link) {
     return;
   }
   side->linked = true;
+  std::erase_if(side->ending, [&peer](const auto& one) {
+    return one.first == peer.node_id && one.second != peer.run();
+  });
   if (peer.protocol_max < replica::kProtocolWithNewRecords) {
     for (const auto& each : sides_) {
       side->core->Post(each->core->number(), [core = each->core] { core->NoteOldNode(); });
@@ -353,14 +360,21 @@ void Cluster::OnItem(Side* side, replica::PeerLink& link, replica::ItemKind kind
   if (kind == kJoin) OnJoin(side, link, bytes);
   if (kind == kWhoListens || kind == kListeners) status = side->audiences.OnItem(link, kind, bytes);
   if (kind == kAskFates || kind == kFates) status = side->hearsay.OnFates(link, kind, bytes);
-  if (kind == kPulse) status = OnSigns(side, link.node(), bytes);
+  if (kind == kPulse) status = OnSigns(side, link.peer(), bytes);
   if (kind == kSettings && side->core->number() == 0) settings_->OnItem(link, bytes);
   if (!status.ok()) link.Close(status);
 }
 
-Status Cluster::OnSigns(Side* side, raft::NodeId from, std::string_view bytes) {
+Status Cluster::OnSigns(Side* side, const replica::Hello& peer, std::string_view bytes) {
   std::vector<replica::GroupSign> signs;
   RETURN_IF_ERROR(replica::DecodeSigns(bytes, &signs));
+  const raft::NodeId from = peer.node_id;
+  if (signs.empty()) {
+    for (const auto& each : sides_) {
+      side->core->Post(each->core->number(),
+                       [there = each.get(), from, run = peer.run()] { there->ending[from] = run; });
+    }
+  }
   for (const replica::GroupSign& sign : signs) {
     if (engine_->map().Find(sign.group) == nullptr) continue;
     side->core->AtPartition(sign.group, [this, from, sign](engine::Core& there) {

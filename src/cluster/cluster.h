@@ -104,9 +104,10 @@ class Cluster final : private engine::CommitListener {
     // Where nodes are that have said another address than the view has. With all addresses new at
     // once there is no leader who could change the view.
     std::map<raft::NodeId, std::string> moved;
-    uint64_t missing_ms = 0;  // for so long not all nodes could be reached
-    uint64_t copied_ms = 0;   // for so long others have said that this node's directory is a copy
-    bool linked = false;      // to another node, at any time
+    std::map<raft::NodeId, uint64_t> ending;  // nodes that have said so, with their Hello::run
+    uint64_t missing_ms = 0;                  // for so long not all nodes could be reached
+    uint64_t copied_ms = 0;  // for so long others have said that this node's directory is a copy
+    bool linked = false;     // to another node, at any time
     std::map<uint32_t, uint64_t> handed_over;   // partitions, and the terms in which they were led
     std::map<uint32_t, uint64_t> unready_ms;    // partitions that are led here and can't serve
     std::map<uint32_t, int64_t> planned_at_ms;  // when a planned leader is asked again
@@ -139,8 +140,8 @@ class Cluster final : private engine::CommitListener {
   Status Authorize(const Side& side, const replica::Hello& peer) const;
   void OnUp(Side* side, replica::PeerLink& link);
   void OnItem(Side* side, replica::PeerLink& link, replica::ItemKind kind, std::string_view bytes);
-  // A new leader's, by a core's link.
-  Status OnSigns(Side* side, raft::NodeId from, std::string_view bytes);
+  // A new leader's, by a core's link. None at all: the node ends.
+  Status OnSigns(Side* side, const replica::Hello& peer, std::string_view bytes);
   void OnJoin(Side* side, replica::PeerLink& link, std::string_view bytes);
 
   void Tick(Side* side);

@@ -127,14 +127,20 @@ ReconcileStep Cluster::StepOf(Side* side, engine::Partition* partition) {
   const engine::Config& config = side->core->config();
   ReconcileStep step;
   if (engine_->map().Get(id).is_to_end) return step;
+  // No plan gives a vote or the leadership to a node that ends.
+  const PeerStatusOf for_plans = [&](raft::NodeId peer) {
+    std::optional<raft::PeerStatus> status = group.StatusOf(peer);
+    if (status.has_value() && side->ending.contains(peer)) status->promotable = false;
+    return status;
+  };
   if (!view.plans.Of(id).voters.empty()) {
-    step = NextPlannedStep(node_, id, engine_->map(), group.membership(), view, StatusIn(group));
+    step = NextPlannedStep(node_, id, engine_->map(), group.membership(), view, for_plans);
   } else if (partition->is_meta() ||
              !HasMoreNodesThan(view, FactorOf(view, config.replication_factor))) {
     step = NextStep(node_, id, engine_->map(), group.membership(), view, StatusIn(group));
   }
   if (!step.nothing()) return step;
-  step.transfer_to = PlannedLeader(node_, id, group.membership(), view, StatusIn(group));
+  step.transfer_to = PlannedLeader(node_, id, group.membership(), view, for_plans);
   if (step.nothing()) return step;
   // Each attempt holds up the partition's writes, and that node may hand it on again.
   const int64_t now_ms = side->core->clock().MonotonicMs();

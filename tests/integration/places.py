@@ -110,6 +110,21 @@ def zones_and_weights():
 
 
 @test
+def a_node_that_ends_gets_no_leadership_back():
+    nodes = placed(factor=3, cores=2)
+    time.sleep(3)  # until no node pauses between two attempts to hand a partition on
+    name = places(nodes[0])[0]["leader"]
+    leader = next(each for each in nodes if node_id(each) == name)
+    with others(nodes, leader)[0].client() as c, leader.client() as slow, working(lambda: c("INCR", A)):
+        slow.send_raw(b"PING\r\n*2\r\n")  # the node waits a second for the rest
+        equal(slow.read(), "PONG")
+        equal(leader.terminate(), 0)
+    assert "leadership won" not in leader.log_text().split("shutting down")[1], leader.log_tail()
+    leader.start()
+    wait_for("it leads again", lambda: any(row["leader"] == name for row in places(leader)))
+
+
+@test
 def the_factor_changes_while_the_cluster_runs():
     nodes = cluster(partitions=3, cores=1)
     expected = filled(nodes)
