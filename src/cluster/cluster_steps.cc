@@ -127,10 +127,12 @@ ReconcileStep Cluster::StepOf(Side* side, engine::Partition* partition) {
   const engine::Config& config = side->core->config();
   ReconcileStep step;
   if (engine_->map().Get(id).is_to_end) return step;
-  // No plan gives a vote or the leadership to a node that ends.
+  // No plan gives a vote or the leadership to a node that ends. Nor to one that isn't reported
+  // as a member yet: the meta group would let it leave at once, and take its vote along.
   const PeerStatusOf for_plans = [&](raft::NodeId peer) {
     std::optional<raft::PeerStatus> status = group.StatusOf(peer);
-    if (status.has_value() && side->ending.contains(peer)) status->promotable = false;
+    const bool stays = !side->ending.contains(peer) && view.RecordOf(id).Has(peer);
+    if (status.has_value() && !stays) status->promotable = false;
     return status;
   };
   if (!view.plans.Of(id).voters.empty()) {

@@ -125,6 +125,18 @@ def a_node_that_ends_gets_no_leadership_back():
 
 
 @test
+def a_move_is_reported_while_clients_are_paused():
+    nodes = stay(placed(size=3, partitions=1, even=False))
+    free = without(nodes, 0)
+    for each in others(nodes, free):
+        each.client()("CLIENT", "PAUSE", HOUR, "WRITE")
+    row = places(free)[0]
+    (follower,) = row["voters"] - {row["leader"]}
+    equal(free.client()("CLUSTER", "MOVE", 0, follower, node_id(free)), "OK")
+    wait_for("all know the new voter", lambda: all(node_id(free) in places(each)[0]["voters"] for each in nodes))
+
+
+@test
 def the_factor_changes_while_the_cluster_runs():
     nodes = cluster(partitions=3, cores=1)
     expected = filled(nodes)
