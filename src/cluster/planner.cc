@@ -63,6 +63,7 @@ void NoteMoves(const View& view, std::vector<PlacementNode>* nodes,
   for (PlacedPartition& partition : *partitions) {
     const std::vector<raft::NodeId>& voters = view.RecordOf(partition.id).voters;
     for (const raft::NodeId id : partition.voters) {
+      if (view.plans.StandsBack(id, partition.id)) continue;
       if (!Contains(voters, id) && up.contains(id)) partition.is_moving = up[id]->is_moving = true;
     }
     for (const raft::NodeId id : voters) {

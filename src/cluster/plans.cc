@@ -66,6 +66,16 @@ Plan Plans::Of(uint32_t partition) const {
   if (!IsGathered(partition)) return plan;
   plan.leader = gathering.node;
   if (!plan.voters.empty() && !std::ranges::binary_search(plan.voters, plan.leader)) {
+    // With two of four voters in one zone, the partition wouldn't survive that zone.
+    const auto zone_of = [this](raft::NodeId id) {
+      const auto it = reports.find(id);
+      return it == reports.end() ? std::string_view() : std::string_view(it->second.zone);
+    };
+    const std::string_view zone = zone_of(plan.leader);
+    const auto neighbour = std::ranges::find(plan.voters, zone, zone_of);
+    if (!zone.empty() && plan.voters.size() > 2 && neighbour != plan.voters.end()) {
+      plan.voters.erase(neighbour);
+    }
     plan.voters.insert(std::ranges::lower_bound(plan.voters, plan.leader), plan.leader);
   }
   return plan;
@@ -73,6 +83,11 @@ Plan Plans::Of(uint32_t partition) const {
 
 bool Plans::IsGathered(uint32_t partition) const {
   return std::ranges::binary_search(gathering.partitions, partition);
+}
+
+bool Plans::StandsBack(raft::NodeId node, uint32_t partition) const {
+  return IsGathered(partition) && std::ranges::binary_search(Lasting(partition).voters, node) &&
+         !std::ranges::binary_search(Of(partition).voters, node);
 }
 
 bool Plans::Borrows(raft::NodeId node, uint32_t partition) const {

@@ -50,7 +50,8 @@ struct NodeReport {
   bool operator==(const NodeReport&) const = default;
 };
 
-// The node is a voter of these partitions, besides those that are planned, and leads them.
+// The node is a voter of these partitions, besides those that are planned or in place of one
+// of its zone, and leads them.
 struct Gathering {
   raft::NodeId node = raft::kNoNode;
   std::vector<uint32_t> partitions;  // in rising order
@@ -78,6 +79,8 @@ struct Plans {
   // With what is gathered.
   Plan Of(uint32_t partition) const;
   bool IsGathered(uint32_t partition) const;
+  // It is a learner while the partition is gathered at another node of its zone.
+  bool StandsBack(raft::NodeId node, uint32_t partition) const;
   bool Borrows(raft::NodeId node, uint32_t partition) const;
   uint64_t BytesOf(uint32_t partition) const;
   // When CLUSTER MOVE moved it. 0: not so lately that the pin holds.

@@ -183,7 +183,8 @@ ReconcileStep NextPlannedStep(raft::NodeId self, uint32_t partition, const engin
     const bool is_wanted =
         partition == map.meta().id
             ? record.present() || IsElsewhere(view, id, partition, map)
-            : record.present() && (Contains(planned, id) || view.plans.Borrows(id, partition));
+            : record.present() && (Contains(planned, id) || view.plans.Borrows(id, partition) ||
+                                   view.plans.StandsBack(id, partition));
     if (is_wanted) wanted.learners.push_back(id);
   }
   ReconcileStep step;

@@ -137,6 +137,20 @@ def a_move_is_reported_while_clients_are_paused():
 
 
 @test
+def gathered_partitions_have_one_voter_in_each_zone():
+    zones = "abcabc"
+    nodes = placed(size=6, factor=3, own=lambda i: {"zone": zones[i]}, rebalance_period=HOUR)
+    zone_of = {node_id(each): zone for each, zone in zip(nodes, zones)}
+    with nodes[0].client() as c:
+        equal(answer(c, "EVAL", "return redis.call('dbsize')", 2, A, D), 0)
+
+    def is_so(row: dict) -> bool:
+        return row["leader"] in row["voters"] and sorted(map(zone_of.get, row["voters"])) == ["a", "b", "c"]
+
+    wait_for("one voter in each zone", lambda: all(map(is_so, places(nodes[0]))))
+
+
+@test
 def the_factor_changes_while_the_cluster_runs():
     nodes = cluster(partitions=3, cores=1)
     expected = filled(nodes)
