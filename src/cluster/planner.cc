@@ -74,6 +74,21 @@ void NoteMoves(const View& view, std::vector<PlacementNode>* nodes,
   }
 }
 
+// As many as leave a majority when any one zone is lost, if that many are at least `factor`.
+size_t MetaVoters(const std::vector<PlacementNode>& nodes, size_t factor) {
+  const auto staying = static_cast<size_t>(std::ranges::count_if(nodes, StaysInCluster));
+  const size_t most = std::min(kMostMetaVoters, std::max(staying, factor));
+  for (size_t voters = most; voters >= factor && voters > 2; --voters) {
+    std::map<std::string_view, size_t> in_zone;
+    size_t found = 0;
+    for (const PlacementNode& node : nodes) {
+      if (StaysInCluster(node) && (node.zone.empty() || 2 * ++in_zone[node.zone] < voters)) ++found;
+    }
+    if (found >= voters) return voters;
+  }
+  return most;
+}
+
 // Whether each node that stays has a vote in every partition, and none leaves.
 bool AllHaveEverything(const View& view, const engine::SlotMap& map,
                        const std::vector<PlacementNode>& nodes) {
@@ -141,8 +156,8 @@ PlaceRecords NextPlans(const View& view, const engine::SlotMap& map, const Circu
                           (view.plans.has_places() && !AllHaveEverything(view, map, nodes));
   if (has_places) {
     FillPlaces(nodes, now.factor, &partitions);
-    const auto staying = static_cast<size_t>(std::ranges::count_if(nodes, StaysInCluster));
-    FillPlaces(nodes, std::min(kMostMetaVoters, std::max(staying, now.factor)), &meta);
+    FillPlaces(nodes, MetaVoters(nodes, now.factor), &meta);
+    if (now.rebalance) EvenOut(nodes, &meta);
     NoteMoves(view, &nodes, &partitions);
     if (now.rebalance) EvenOut(nodes, &partitions);
   }

@@ -86,6 +86,21 @@ TEST_CASE("seven nodes vote in the meta group") {
   CHECK(planned.view.RecordOf(2).voters.size() == kMostMetaVoters);
 }
 
+TEST_CASE("no zone has half of the meta group's voters") {
+  for (const std::string_view zones : {"aabc", "aaabc", "aaaabbbbcccc"}) {
+    Planned planned;
+    for (raft::NodeId id = 1; id <= zones.size(); ++id) {
+      planned.Add(id);
+      planned.view.plans.reports[id].zone = zones.substr(id - 1, 1);
+      planned.Settle();
+    }
+    const Planned::Nodes& voters = planned.view.RecordOf(2).voters;
+    std::map<char, size_t> in_zone;
+    for (const raft::NodeId id : voters) ++in_zone[zones[id - 1]];
+    for (const auto& zone : in_zone) CHECK(2 * zone.second < voters.size());
+  }
+}
+
 TEST_CASE("a busy node gives leaders away, unless its requests would become far") {
   Planned planned;
   NodeReport& report = planned.view.plans.reports[1];
