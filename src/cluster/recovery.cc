@@ -295,7 +295,7 @@ Status WriteGivenLog(uint32_t id, raft::Restored* group, std::string_view mark,
 class Donors {
  public:
   // `node` gets what they say of those groups.
-  Status Choose(const std::vector<std::string>& directories, const std::set<uint32_t>& held,
+  Status Choose(const std::vector<std::string>& directories, const Holdings& held,
                 NodeSummary* node) {
     for (const std::string& directory : directories) {
       Result<StoppedNode> opened = StoppedNode::Open(&unchanged_, directory, &held, /*gives=*/true);
@@ -450,12 +450,12 @@ std::string RecoveryMark(uint64_t old_cluster_id) {
 namespace {
 
 // A node may have heard of heirs without having got them. Then their ancestors are what there is.
-Result<std::set<uint32_t>> HeldGroups(storage::FileSystem* fs, const std::string& directory,
-                                      const std::vector<std::string>& others) {
-  std::set<uint32_t> held;
+Result<Holdings> HoldingsOf(storage::FileSystem* fs, const std::string& directory,
+                            const std::vector<std::string>& others) {
+  Holdings held;
   const auto add = [&held](storage::FileSystem* in, const std::string& one) {
     const Result<StoppedNode> node = StoppedNode::Open(in, one);
-    if (node.ok()) node.value().AddHeldGroups(&held);
+    if (node.ok()) node.value().AddHoldings(&held);
     return node.status();
   };
   RETURN_IF_ERROR(add(fs, directory));
@@ -470,7 +470,7 @@ Result<std::set<uint32_t>> HeldGroups(storage::FileSystem* fs, const std::string
 Result<std::optional<Recovery>> TryToRecover(storage::FileSystem* fs, const std::string& directory,
                                              uint64_t sequence_leap, const Clock& clock,
                                              const std::vector<std::string>& others) {
-  const Result<std::set<uint32_t>> held = HeldGroups(fs, directory, others);
+  const Result<Holdings> held = HoldingsOf(fs, directory, others);
   RETURN_IF_ERROR(held.status());
   Result<StoppedNode> opened = StoppedNode::Open(fs, directory, &held.value());
   RETURN_IF_ERROR(opened.status());

@@ -33,8 +33,8 @@ class AllLogs {
       board_.CutBehind(id, applied.index);
       if (applied.index > 0) board_.AddTerm(id, applied.index, applied.term);
       if (node_->map().HasEnded(id)) board_.NoteCommit(id, applied.index);
+      if (node_->fates().contains(id)) board_.Hear(id, node_->fates().at(id));
     }
-    for (const auto& [id, told] : node_->fates()) board_.Hear(id, told);
     for (size_t p = 0; p < stored.groups.size(); ++p) {
       const uint32_t id = node_->map().all()[p].id;
       if (!node_->map().Serves(id) && id != revived_) continue;

@@ -95,7 +95,7 @@ Result<uint64_t> RevisionOf(std::string_view payload) {
 }
 
 Result<StoppedNode> StoppedNode::Open(storage::FileSystem* fs, const std::string& directory,
-                                      const std::set<uint32_t>* held, bool gives) {
+                                      const Holdings* held, bool gives) {
   RETURN_IF_ERROR(CheckIsDataDirectory(fs, directory));
   Result<storage::DataDirectory> opened = storage::OpenDataDirectory(fs, directory, 0);
   RETURN_IF_ERROR(opened.status());
@@ -104,7 +104,7 @@ Result<StoppedNode> StoppedNode::Open(storage::FileSystem* fs, const std::string
   RETURN_IF_ERROR(shape.status());
   engine::Shape in_force = shape.value().in_force;
   const auto is_held = [held](const data::Share& heir) {
-    return held == nullptr || held->contains(heir.id);
+    return held == nullptr || held->groups.contains(heir.id);
   };
   for (size_t i = in_force.changes.size(); i-- > 0;) {
     const data::Succession& succession = in_force.changes[i].succession;
@@ -119,6 +119,7 @@ Result<StoppedNode> StoppedNode::Open(storage::FileSystem* fs, const std::string
       [&node](const engine::SlotMap::Row&) { return node.factory_.get(); });
   RETURN_IF_ERROR(stored.status());
   node.stored_ = std::move(stored).value();
+  if (held != nullptr) node.fates_ = held->fates;
   RETURN_IF_ERROR(node.ReadFates());
   return node;
 }
@@ -131,28 +132,26 @@ Status StoppedNode::ReadFates() {
   RETURN_IF_ERROR(record.status());
   const Result<engine::Shape> latest = engine::Shape::Decode(record.value(), shape_.founded);
   RETURN_IF_ERROR(latest.status());
-  for (const engine::Shape::Change& own : shape_.changes) {
-    const engine::Shape::Change* const other = latest.value().FindChange(own.succession.id());
-    const engine::Shape::Change& change = own.fates.empty() && other != nullptr ? *other : own;
-    for (size_t i = 0; i < change.fates.size(); ++i) {
-      const uint32_t id = own.succession.ancestors.at(i).id;
-      txn::CommitBoard::Told& told = fates_[id];
-      told.committed = change.fates[i].first;
-      RETURN_IF_ERROR(txn::TermHistory::Decode(change.fates[i].second, &told.terms));
-      const auto is_lost_part = [&told](const raft::Entry& entry) {
-        return entry.kind == raft::EntryKind::kData && data::HasParts(*entry.payload) &&
-               told.terms.FateOf(entry.term, entry.index, told.committed) == txn::Fate::kLost;
-      };
-      std::vector<raft::Entry>& entries = stored_.groups[map_.PositionOf(id)].entries;
-      entries.erase(std::ranges::find_if(entries, is_lost_part), entries.end());
-    }
+  for (const engine::Shape* const one : {&shape(), &latest.value()}) {
+    for (const auto& change : one->changes) RETURN_IF_ERROR(engine::AddFates(change, &fates_));
+  }
+  for (const engine::SlotMap::Row& row : map_.all()) {
+    if (!fates_.contains(row.id)) continue;
+    const txn::CommitBoard::Told& told = fates_.at(row.id);
+    const auto is_lost_part = [&told](const raft::Entry& entry) {
+      return entry.kind == raft::EntryKind::kData && data::HasParts(*entry.payload) &&
+             told.terms.FateOf(entry.term, entry.index, told.committed) == txn::Fate::kLost;
+    };
+    std::vector<raft::Entry>& entries = stored_.groups[map_.PositionOf(row.id)].entries;
+    entries.erase(std::ranges::find_if(entries, is_lost_part), entries.end());
   }
   return Status::Ok();
 }
 
-void StoppedNode::AddHeldGroups(std::set<uint32_t>* held) const {
+void StoppedNode::AddHoldings(Holdings* held) const {
+  held->fates.insert(fates_.begin(), fates_.end());
   for (const engine::SlotMap::Row& row : map_.all()) {
-    if (LastOf(row.id).index > 0) held->insert(row.id);
+    if (LastOf(row.id).index > 0) held->groups.insert(row.id);
   }
 }
 

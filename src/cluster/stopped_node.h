@@ -3,7 +3,6 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -15,7 +14,6 @@
 #include "raft/types.h"
 #include "storage/identity.h"
 #include "storage/store.h"
-#include "txn/commit_board.h"
 
 namespace holdfast::cluster {
 
@@ -44,6 +42,12 @@ struct NodeSummary {
   std::vector<GroupState> groups;  // those of SlotMap::groups
 };
 
+// What the nodes of a recovery have together.
+struct Holdings {
+  std::set<uint32_t> groups;  // of which they have anything, also ancestors
+  engine::Fates fates;
+};
+
 // An open directory with its stores and its log. No other process can use it meanwhile.
 class StoppedNode {
  public:
@@ -54,9 +58,8 @@ class StoppedNode {
   // With `held`, a split or merge counts as not done unless one of its heirs is among those groups.
   // One whose ancestors have ended here stays done, unless the node only `gives` to another one.
   static Result<StoppedNode> Open(storage::FileSystem* fs, const std::string& directory,
-                                  const std::set<uint32_t>* held = nullptr, bool gives = false);
-  // Those of which it has anything, also ancestors.
-  void AddHeldGroups(std::set<uint32_t>* held) const;
+                                  const Holdings* held = nullptr, bool gives = false);
+  void AddHoldings(Holdings* held) const;
   // The end of a group's log; 0, 0: it has nothing of it.
   raft::LogPosition LastOf(uint32_t id) const;
 
@@ -73,8 +76,8 @@ class StoppedNode {
   // With the changes done of which its stores tell.
   const engine::Shape& shape() const { return shape_; }
   const engine::SlotMap& map() const { return map_; }
-  // What the shape tells of ancestors' entries, by id.
-  const std::map<uint32_t, txn::CommitBoard::Told>& fates() const { return fates_; }
+  // What its shapes tell, and `held`; also of groups that its map doesn't have.
+  const engine::Fates& fates() const { return fates_; }
 
  private:
   StoppedNode(storage::FileSystem* fs, storage::DataDirectory directory, engine::Shape shape)
@@ -90,7 +93,7 @@ class StoppedNode {
   storage::DataDirectory directory_;
   engine::Shape shape_;
   engine::SlotMap map_;
-  std::map<uint32_t, txn::CommitBoard::Told> fates_;
+  engine::Fates fates_;
   std::unique_ptr<storage::StoreFactory> factory_;
   engine::StoredGroups stored_;  // closed before its factory goes
 };

@@ -113,6 +113,15 @@ Result<std::unique_ptr<storage::Store>> OpenStore(storage::StoreFactory* factory
   return store;
 }
 
+Status AddFates(const Shape::Change& change, Fates* fates) {
+  for (size_t i = 0; i < change.fates.size(); ++i) {
+    txn::CommitBoard::Told& told = (*fates)[change.succession.ancestors.at(i).id];
+    told.committed = change.fates[i].first;
+    RETURN_IF_ERROR(txn::TermHistory::Decode(change.fates[i].second, &told.terms));
+  }
+  return Status::Ok();
+}
+
 Result<StoredChange> SettleChange(const data::Succession& succession,
                                   storage::StoreFactory* factory, uint64_t node_id,
                                   absl::FunctionRef<std::string(uint32_t id)> path_of) {

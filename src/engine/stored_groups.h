@@ -5,6 +5,7 @@
 #include <absl/functional/function_ref.h>
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -16,6 +17,7 @@
 #include "storage/identity.h"
 #include "storage/store.h"
 #include "storage/wal.h"
+#include "txn/commit_board.h"
 
 namespace holdfast::engine {
 
@@ -25,6 +27,11 @@ struct StoredShape {
   Shape in_force;
   std::set<uint32_t> bequeathed;  // ancestors of which all heirs have what they get
 };
+
+// What became of the entries of ancestors, by id.
+using Fates = std::map<uint32_t, txn::CommitBoard::Told>;
+// Adds those that the change tells of.
+Status AddFates(const Shape::Change& change, Fates* fates);
 
 // A change, as far as the stores have it.
 struct StoredChange {

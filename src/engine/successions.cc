@@ -99,12 +99,10 @@ void Successions::TellFates(Shape::Change* change) const {
 }
 
 void Successions::HearFates(const Shape::Change& change) {
-  for (size_t i = 0; i < change.fates.size(); ++i) {
-    txn::CommitBoard::Told told{{}, change.fates[i].first};
-    const Status status = txn::TermHistory::Decode(change.fates[i].second, &told.terms);
-    if (!status.ok()) Fatal("the table of partitions is damaged: " + status.message());
-    engine_->board()->Hear(change.succession.ancestors.at(i).id, std::move(told));
-  }
+  Fates fates;
+  const Status status = AddFates(change, &fates);
+  if (!status.ok()) Fatal("the table of partitions is damaged: " + status.message());
+  for (auto& [id, told] : fates) engine_->board()->Hear(id, std::move(told));
   core_->TellWaiting();
 }
 

@@ -1,0 +1,80 @@
+#!/usr/bin/env python3
+"""Recoveries of nodes whose partitions are of different times."""
+
+import contextlib
+import os
+import shutil
+import time
+
+from backups import recovered, run
+from harness import Server, equal, long, main, temp_dir, test, wait_for
+from nodes import cluster, lead_all, node_id, paused, raft
+from placed import move, placed, stay, without
+from shapes import ready, shape
+from slots import key_of
+
+A, B, C = (key_of(i, 3) for i in range(3))
+SLOW = {"flush_interval_ms": 3_600_000, "flush_max_bytes": "1mb", "cluster_snapshot_rate": "1mb", "rebalance": "no"}
+
+
+def three_partitions(size: int, cores=3) -> list[Server]:
+    """The first node leads them, and all have the keys."""
+    nodes = ready(cluster(size=size, replication_factor=size, partitions=3, cores=cores, **SLOW))
+    lead_all(nodes[0], 3)
+    with nodes[0].client() as c:
+        c.pipeline([*(("SET", key, "old") for key in (A, B, C)), ("WAIT", size - 1, 0)])
+    return nodes
+
+
+def logged(server: Server, text: str) -> None:
+    wait_for(f"{text} is logged", lambda: any(text.encode() in path.read_bytes() for path in server.directory.glob("wal/*.wal")))
+
+
+def outrun(c, key: str) -> None:
+    """A node that is away will need a snapshot of the key's partition, which takes long."""
+    for i in range(40):
+        wait_for("a write", lambda i=i: c.ask("SET", f"{{{key}}}{i}", os.urandom(500_000)) == "OK")
+
+
+def kill(nodes: list[Server]) -> None:
+    for each in nodes:
+        each.kill()
+
+
+def lose_a_transaction(leader: Server, followers: list[Server]) -> None:
+    """Only the leader, which dies, has its part in partition 0. The next one goes on from what it would have deleted."""
+    with leader.client() as c, contextlib.ExitStack() as stack:
+        for each in followers:
+            stack.enter_context(paused(each))  # their sockets take only the small part
+        for words in (("MULTI",), ("SET", A, bytes(20_000_000) + b"never was"), ("DEL", B), ("EXEC",)):
+            c.send(*words)
+        logged(leader, "never was")
+        leader.kill()
+    lead_all(followers[0], 3)
+    with followers[0].client() as c:
+        equal(c("APPEND", B, " and more"), 12)
+        outrun(c, A)
+
+
+@long
+@test
+def what_one_node_knows_of_an_ancestor_holds_for_the_log_of_another():
+    leader, late, *rest = three_partitions(5)
+    late.kill()
+    lose_a_transaction(leader, rest)
+    with rest[0].client() as c:
+        outrun(c, key_of(0, 64))  # for the other heir
+        c("CLUSTER", "SPLIT", 0)
+    time.sleep(1)  # the ancestor's log is gone
+    late.start()
+    wait_for("it has heard of it", lambda: len(shape(late)) == 4)
+    wait_for("it has its part", lambda: raft(late, "partition_1")["applied"] == raft(rest[0], "partition_1")["applied"])
+    kill([late, *rest])
+    copies = [shutil.copytree(each.directory, temp_dir() / "copy") for each in (late, leader)]
+    for survivor, other in zip((leader, late), copies):
+        recovered(survivor, "--with", other)
+        with survivor.client() as c:
+            equal(c("MGET", A, B), [b"old", b"old and more"])
+
+
+main()
