@@ -7,6 +7,7 @@ namespace holdfast::txn {
 Status LogEnds::Add(uint32_t partition, uint64_t index, uint64_t term, std::string_view payload) {
   board_->AddTerm(partition, index, term);
   ends_[partition] = index;
+  last_[partition] = {partition, term, index, false};
   if (payload.empty()) return Status::Ok();
   RETURN_IF_ERROR(data::ForEachEffect(payload, [&](const data::Effect& effect) {
     if (effect.kind != data::EffectKind::kPut || effect.database != data::kOwnDatabase) {
@@ -32,8 +33,14 @@ bool LogEnds::Lacks(const data::Footing& entry) const {
   return end == ends_.end() ? entry.first > highest_ : entry.second > end->second;
 }
 
+bool LogEnds::IsOlderThan(const data::Place& need) const {
+  const auto last = last_.find(need.partition);
+  return last != last_.end() && need.index <= last->second.index && need.term > last->second.term;
+}
+
 const LogEnds::Indexes& LogEnds::Find() {
   const auto is_missing = [this](const data::Place& need) {
+    if (IsOlderThan(need)) return true;
     return Lacks({need.partition, need.index}) && board_->FateOf(need) != Fate::kLost;
   };
   for (bool changed = true; changed;) {

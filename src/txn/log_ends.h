@@ -54,10 +54,13 @@ class LogEnds {
   };
 
   bool Lacks(const data::Footing& entry) const;
+  // The log reaches that far, but is older than the entry: a deposed leader's, which can't tell.
+  bool IsOlderThan(const data::Place& need) const;
 
   CommitBoard* const board_;
   Indexes ends_;
   const uint32_t highest_;
+  std::map<uint32_t, data::Place> last_;  // that was added, by partition
   std::vector<Part> parts_;
   std::vector<std::pair<data::Footing, data::Footing>> footings_;  // the first stands on the second
 };

@@ -77,4 +77,33 @@ def what_one_node_knows_of_an_ancestor_holds_for_the_log_of_another():
             equal(c("MGET", A, B), [b"old", b"old and more"])
 
 
+@long
+@test
+def a_part_is_not_void_for_what_a_deposed_leader_has_in_the_place_of_another():
+    leader, *rest = three_partitions(3)
+    clients = [leader.client() for _ in range(10)]
+    kill(rest)
+    for c in clients:
+        c.send("SET", A, "never was")
+        time.sleep(0.01)  # an entry for each
+    leader.kill()
+    for each in rest:
+        each.launch()
+    for each in rest:
+        each.wait_ready()
+    lead_all(rest[0], 3)
+    with rest[0].client() as c:
+        c("MSET", A, "first", B, "first")
+        c("MSET", B, "second", C, "second")
+        outrun(c, A)
+        c.pipeline([("SET", f"{{{key}}}x", f"end of {key}") for key in (B, C)])
+    leader.start()
+    for key in (B, C):
+        logged(leader, f"end of {key}")
+    kill([leader, *rest])
+    recovered(leader)
+    with leader.client() as c:
+        equal(c("GET", B), c("GET", C))
+
+
 main()
