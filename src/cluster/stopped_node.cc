@@ -216,6 +216,7 @@ Status StoppedNode::TakeGroup(uint32_t id, StoppedNode* other) {
                                   raft::EncodeMembership(group.membership), UINT64_MAX));
   RETURN_IF_ERROR(writer.store()->Sync());
   writer.Close();
+  RETURN_IF_ERROR(storage::ForgetNotedApplied(fs_, directory_.wal_path()));
   stored_.stores[here] = nullptr;
   RETURN_IF_ERROR(storage::SwitchStores(factory_.get(), path));
   Result<std::unique_ptr<storage::Store>> store = factory_->Open(path);

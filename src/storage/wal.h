@@ -407,6 +407,8 @@ Result<WalRecovery> RecoverWal(FileSystem* fs, const std::string& directory, uin
 // An index that was once synced in the partition's store; 0 when none is known.
 Result<uint64_t> ReadNotedApplied(FileSystem* fs, const std::string& directory, uint64_t node_id,
                                   uint32_t partition);
+// Durably, for all partitions: before a store is replaced by one that may have less.
+Status ForgetNotedApplied(FileSystem* fs, const std::string& directory);
 
 // Durably removes what is damaged. Until the first writer of this boot is created, recovery finds
 // the damage again: a crash meanwhile doesn't hide it.

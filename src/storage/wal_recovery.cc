@@ -346,6 +346,10 @@ Result<uint64_t> ReadNotedApplied(FileSystem* fs, const std::string& directory, 
   return valid ? index : uint64_t{0};
 }
 
+Status ForgetNotedApplied(FileSystem* fs, const std::string& directory) {
+  return WriteFileAtomically(fs, directory + wal_internal::kAppliedNoteName, "");
+}
+
 Status CutDamage(FileSystem* fs, const WalDamage& damage) {
   // First, because what comes behind the damaged place may be all that tells of it.
   RETURN_IF_ERROR(WriteFileAtomically(fs, damage.note_path, damage.note));

@@ -106,4 +106,24 @@ def a_part_is_not_void_for_what_a_deposed_leader_has_in_the_place_of_another():
         equal(c("GET", B), c("GET", C))
 
 
+@long
+@test
+def a_node_takes_less_of_a_partition_than_it_has_given_away():
+    nodes = stay(placed(size=3, factor=2, partitions=1, even=False))
+    survivor, donor, _ = nodes
+    move(nodes, 0, nodes[:2])
+    with survivor.client() as c:
+        c("SET", A, "old")
+        with paused(donor):  # as a follower that gets no more
+            behind = shutil.copytree(donor.directory, temp_dir() / "behind")
+        for _ in range(10):
+            wait_for("a write", lambda: c.ask("SET", A, "new") == "OK")
+    move(nodes, 0, nodes[1:])
+    survivor.terminate()
+    kill(nodes[1:])
+    recovered(survivor, "--with", behind)
+    with survivor.client() as c:
+        equal(c("GET", A), b"old")
+
+
 main()
