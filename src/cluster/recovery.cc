@@ -186,19 +186,27 @@ Status ForgetNodes(storage::Store* store, const data::DatabaseMap& databases, ra
 
 // A log ends before an entry that stands on one which is missing. But a store may have got that
 // entry already, when this node was seconds behind in the other partition.
-Status EndFar(StoppedNode* node, const std::vector<raft::LogPosition>& kept,
-              std::vector<uint32_t>* ahead) {
+Status FindAhead(StoppedNode* node, const std::vector<raft::LogPosition>& kept,
+                 std::set<uint32_t>* ahead) {
   const engine::SlotMap& map = node->map();
   const auto is_missing = [&](const data::Footing& footing) {
     if (!map.Serves(footing.first)) return !map.HasEnded(footing.first);
     return footing.second > kept[map.PositionOf(footing.first)].index;
   };
-  std::map<uint32_t, storage::Store*> stores;
-  for (size_t p = 0; p < map.groups().size(); ++p) {
-    storage::Store* const store = stores[map.groups()[p].id] = node->stored().stores[p].get();
-    const Result<std::vector<data::Footing>> footings = data::ReadFootings(store);
+  // Ancestors as well, since heirs don't inherit footings.
+  for (size_t p = 0; p < map.all().size(); ++p) {
+    const auto footings = data::ReadFootings(node->stored().stores[p].get());
     RETURN_IF_ERROR(footings.status());
-    if (std::ranges::any_of(footings.value(), is_missing)) ahead->push_back(map.groups()[p].number);
+    if (std::ranges::none_of(footings.value(), is_missing)) continue;
+    for (const auto& row : map.OfSlots(map.all()[p].slots)) ahead->insert(row.number);
+  }
+  return Status::Ok();
+}
+
+Status EndFar(StoppedNode* node) {
+  std::map<uint32_t, storage::Store*> stores;
+  for (size_t p = 0; p < node->map().groups().size(); ++p) {
+    stores[node->map().groups()[p].id] = node->stored().stores[p].get();
   }
   return data::EndFarTransactions(stores);
 }
@@ -508,10 +516,11 @@ Result<std::optional<Recovery>> TryToRecover(storage::FileSystem* fs, const std:
   const Result<std::vector<raft::LogPosition>> kept = EndLogs(&node, mark, log);
   RETURN_IF_ERROR(kept.status());
   RETURN_IF_ERROR(TakeWholeLogs(&node));
+  RETURN_IF_ERROR(FindAhead(&node, kept.value(), &recovery.ahead));
   const Result<bool> has_heirs = EndChanges(&node);
   RETURN_IF_ERROR(has_heirs.status());
   if (has_heirs.value()) return std::optional<Recovery>();
-  RETURN_IF_ERROR(EndFar(&node, kept.value(), &recovery.ahead));
+  RETURN_IF_ERROR(EndFar(&node));
   const Result<std::vector<data::DatabaseMap>> maps = RenewDatabases(&node, &recovery);
   RETURN_IF_ERROR(maps.status());
   storage::WalBatch closing;

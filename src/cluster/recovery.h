@@ -22,6 +22,7 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -58,7 +59,7 @@ struct Recovery {
   int64_t clock_ms = 0;               // the time of the recovery, since 1970
   uint64_t revision = 0;              // the next ones are above it
   std::vector<LeaptSequence> sequences;
-  std::vector<uint32_t> ahead;  // partitions that may have a far transaction which others lack
+  std::set<uint32_t> ahead;  // partitions that may have a far transaction which others lack
   // Partitions that nobody had received, and that were made of what there was before a split.
   std::vector<uint32_t> inherited;
   std::vector<data::History> dropped;  // since only some partitions had them

@@ -126,4 +126,20 @@ def a_node_takes_less_of_a_partition_than_it_has_given_away():
         equal(c("GET", A), b"old")
 
 
+@long
+@test
+def half_of_a_far_transaction_is_told_of_after_a_split():
+    nodes = ready(stay(placed(size=2, factor=1, partitions=2, flush_interval_ms=100)))
+    survivor, donor = without(nodes, 1), without(nodes, 0)
+    donor.terminate()
+    behind = shutil.copytree(donor.directory, temp_dir() / "behind")
+    donor.start()
+    with survivor.client() as c:
+        wait_for("it is written", lambda: c.ask("MSET", A, "new", C, "new") == "OK")
+        wait_for("it is split", lambda: c.ask("CLUSTER", "SPLIT", 0) == 3)
+    kill(nodes)
+    text = run("--recover", survivor.directory, "--with", behind)[1]
+    assert "partition 0 may keep its part of a far transaction" in text, text
+
+
 main()
