@@ -474,10 +474,10 @@ Result<Holdings> HoldingsOf(storage::FileSystem* fs, const std::string& director
   return held;
 }
 
-// Nothing: a partition has turned out to have heirs, with which it has to be done again.
-Result<std::optional<Recovery>> TryToRecover(storage::FileSystem* fs, const std::string& directory,
-                                             uint64_t sequence_leap, const Clock& clock,
-                                             const std::vector<std::string>& others) {
+// False: a partition has turned out to have heirs, with which it has to be done again.
+Result<bool> TryToRecover(storage::FileSystem* fs, const std::string& directory,
+                          uint64_t sequence_leap, const Clock& clock,
+                          const std::vector<std::string>& others, Recovery* recovery) {
   const Result<Holdings> held = HoldingsOf(fs, directory, others);
   RETURN_IF_ERROR(held.status());
   Result<StoppedNode> opened = StoppedNode::Open(fs, directory, &held.value());
@@ -485,15 +485,15 @@ Result<std::optional<Recovery>> TryToRecover(storage::FileSystem* fs, const std:
   StoppedNode& node = opened.value();
   Result<NodeSummary> summary = node.Summarize();
   RETURN_IF_ERROR(summary.status());
-  Recovery recovery;
-  recovery.before = std::move(summary).value();
+  recovery->before = std::move(summary).value();
   Donors donors;
-  RETURN_IF_ERROR(donors.Choose(others, held.value(), &recovery.before));
-  donors.ChooseAncestors(&node, &recovery.before);
-  RETURN_IF_ERROR(CheckNeedsRecovery(recovery.before));
+  RETURN_IF_ERROR(donors.Choose(others, held.value(), &recovery->before));
+  donors.ChooseAncestors(&node, &recovery->before);
+  RETURN_IF_ERROR(CheckNeedsRecovery(recovery->before));
 
-  while (recovery.cluster_id == 0) recovery.cluster_id = RandomSeed();
-  const Result<uint64_t> old_id = node.directory().BeginRecovery(recovery.cluster_id);
+  recovery->cluster_id = 0;
+  while (recovery->cluster_id == 0) recovery->cluster_id = RandomSeed();
+  const Result<uint64_t> old_id = node.directory().BeginRecovery(recovery->cluster_id);
   RETURN_IF_ERROR(old_id.status());
   const storage::Identity& identity = node.directory().identity();
   auto created = storage::WalWriter::Create(fs, node.directory().wal_path(),
@@ -502,43 +502,44 @@ Result<std::optional<Recovery>> TryToRecover(storage::FileSystem* fs, const std:
   RETURN_IF_ERROR(created.status());
   storage::WalWriter* const log = created.value().get();
   const std::string mark = RecoveryMark(old_id.value());
-  RETURN_IF_ERROR(donors.Bequeath(&node, &recovery));
+  RETURN_IF_ERROR(donors.Bequeath(&node, recovery));
   RETURN_IF_ERROR(donors.Give(&node, mark, log));
-  recovery.clock_ms = clock.WallMs();
+  recovery->clock_ms = clock.WallMs();
   uint64_t known = 0;
   int64_t ahead_ms = 0;
-  for (const GroupState& group : recovery.before.groups) {
+  for (const GroupState& group : recovery->before.groups) {
     known = std::max(known, group.revision);
     ahead_ms = std::max(ahead_ms, group.ahead_ms);
   }
-  recovery.revision = RevisionFloor(known, ahead_ms, clock);
-  const raft::NodeId self = recovery.before.identity.node_id;
+  recovery->revision = RevisionFloor(known, ahead_ms, clock);
+  const raft::NodeId self = recovery->before.identity.node_id;
   const Result<std::vector<raft::LogPosition>> kept = EndLogs(&node, mark, log);
   RETURN_IF_ERROR(kept.status());
+  for (size_t p = 0; p < kept.value().size(); ++p)
+    recovery->before.groups[p].last = kept.value()[p];
   RETURN_IF_ERROR(TakeWholeLogs(&node));
-  RETURN_IF_ERROR(FindAhead(&node, kept.value(), &recovery.ahead));
+  RETURN_IF_ERROR(FindAhead(&node, kept.value(), &recovery->ahead));
   const Result<bool> has_heirs = EndChanges(&node);
   RETURN_IF_ERROR(has_heirs.status());
-  if (has_heirs.value()) return std::optional<Recovery>();
+  if (has_heirs.value()) return false;
   RETURN_IF_ERROR(EndFar(&node));
-  const Result<std::vector<data::DatabaseMap>> maps = RenewDatabases(&node, &recovery);
+  const Result<std::vector<data::DatabaseMap>> maps = RenewDatabases(&node, recovery);
   RETURN_IF_ERROR(maps.status());
   storage::WalBatch closing;
-  for (GroupState& group : recovery.before.groups) {
+  for (const GroupState& group : recovery->before.groups) {
     const size_t position = node.map().PositionOf(group.id);
-    group.last = kept.value()[position];
     storage::Store* const store = node.stored().stores[position].get();
     const data::DatabaseMap& databases = maps.value()[position];
-    ClosingEntry entry(recovery.revision);
-    RETURN_IF_ERROR(group.is_meta ? ForgetNodes(store, databases, self, &entry, &recovery.removed)
+    ClosingEntry entry(recovery->revision);
+    RETURN_IF_ERROR(group.is_meta ? ForgetNodes(store, databases, self, &entry, &recovery->removed)
                                   : LeapSequences(store, databases, sequence_leap, &entry,
-                                                  &recovery.sequences));
-    RETURN_IF_ERROR(EndGroup(store, node.stored().groups[position], group.id, recovery,
+                                                  &recovery->sequences));
+    RETURN_IF_ERROR(EndGroup(store, node.stored().groups[position], group.id, *recovery,
                              entry.Finish(databases), &closing));
   }
   RETURN_IF_ERROR(log->Append(closing));
   RETURN_IF_ERROR(node.directory().EndRecovery());
-  return std::optional(std::move(recovery));
+  return true;
 }
 
 }  // namespace
@@ -546,13 +547,16 @@ Result<std::optional<Recovery>> TryToRecover(storage::FileSystem* fs, const std:
 Result<Recovery> Recover(storage::FileSystem* fs, const std::string& directory,
                          uint64_t sequence_leap, const Clock& clock,
                          const std::vector<std::string>& others) {
+  Recovery recovery;
+  Result<bool> is_done = TryToRecover(fs, directory, sequence_leap, clock, others, &recovery);
+  NodeSummary found = recovery.before;  // later looks see what the first one has written
   // Each time has later groups, of which the logs have only so many.
-  while (true) {
-    Result<std::optional<Recovery>> recovery =
-        TryToRecover(fs, directory, sequence_leap, clock, others);
-    RETURN_IF_ERROR(recovery.status());
-    if (recovery.value().has_value()) return *std::move(recovery).value();
+  while (is_done.ok() && !is_done.value()) {
+    is_done = TryToRecover(fs, directory, sequence_leap, clock, others, &recovery);
   }
+  RETURN_IF_ERROR(is_done.status());
+  recovery.before = std::move(found);
+  return recovery;
 }
 
 }  // namespace holdfast::cluster

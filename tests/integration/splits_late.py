@@ -375,6 +375,8 @@ def but_it_gives_their_ancestor_to_one_that_has_less():
     wait_for("it has no copy", lambda: giver.log_text().count("its copy here is deleted") >= deleted + 2)
     for each in others(nodes, late):
         each.kill()
+    text = run("--recover", late.directory, "--with", giver.directory)[1]
+    assert "interrupted" not in text, text
     recovered(late, "--with", giver.directory)
     with late.client() as c:
         equal(c("MGET", *KEYS), [b"new"] * 4)
