@@ -299,6 +299,33 @@ Status WriteGivenLog(uint32_t id, raft::Restored* group, std::string_view mark,
   return log->Append(batch);
 }
 
+// The latest groups that the nodes have of a partition's slots: one, or those that were merged.
+// None unless they have all slots.
+StoppedNode::Ancestors FindAncestors(const std::vector<StoppedNode*>& nodes,
+                                     const GroupState& heir) {
+  StoppedNode::Ancestors found;
+  for (SlotRange rest = heir.slots; rest.first <= rest.last;) {
+    std::tuple<bool, uint32_t, uint64_t, uint64_t> best;
+    StoppedNode* owner = nullptr;
+    for (StoppedNode* const one : nodes) {
+      for (const engine::SlotMap::Row& row : one->map().all()) {
+        const raft::LogPosition last = one->LastOf(row.id);
+        const bool fits = found.empty() ? row.slots.Has(rest.first) : row.slots.first == rest.first;
+        const bool is_ancestor = fits && row.id < heir.id && row.id != one->map().meta().id;
+        const auto rank = std::make_tuple(row.slots.Has(rest), row.id, last.term, last.index);
+        if (!is_ancestor || last.index == 0 || rank <= best) continue;
+        best = rank;
+        owner = one;
+      }
+    }
+    if (owner == nullptr) return {};
+    const uint32_t id = std::get<1>(best);
+    found.emplace_back(owner, id);
+    rest.first = static_cast<uint16_t>(owner->map().Get(id).slots.last + 1);
+  }
+  return found;
+}
+
 // Other nodes of the old cluster, which have more of some groups.
 class Donors {
  public:
@@ -339,34 +366,24 @@ class Donors {
     return Status::Ok();
   }
 
-  // A partition that nobody has received is to be made of the latest ancestor that anybody has.
+  // A partition that nobody has received is to be made of the ancestors that anybody has.
   void ChooseAncestors(StoppedNode* own, NodeSummary* node) {
     std::vector<StoppedNode*> all = {own};
     for (StoppedNode& other : nodes_) all.push_back(&other);
     for (GroupState& group : node->groups) {
       if (group.is_meta || group.has_left || group.last.index > 0) continue;
-      std::tuple<uint32_t, uint64_t, uint64_t> best;
-      for (StoppedNode* const one : all) {
-        for (const engine::SlotMap::Row& row : one->map().all()) {
-          const raft::LogPosition last = one->LastOf(row.id);
-          const bool is_ancestor =
-              row.id < group.id && row.id != one->map().meta().id && row.slots.Has(group.slots);
-          const auto rank = std::make_tuple(row.id, last.term, last.index);
-          if (!is_ancestor || last.index == 0 || rank <= best) continue;
-          best = rank;
-          ancestors_[group.id] = {one, row.id};
-          group.last = {data::kInheritedIndex, data::kInheritedTerm};
-        }
-      }
+      StoppedNode::Ancestors found = FindAncestors(all, group);
+      if (found.empty()) continue;
+      ancestors_[group.id] = std::move(found);
+      group.last = {data::kInheritedIndex, data::kInheritedTerm};
     }
   }
 
   // Before Give, which takes stores from the other nodes.
   Status Bequeath(StoppedNode* node, Recovery* recovery) {
     for (const auto& [id, from] : ancestors_) {
-      const auto [owner, ancestor] = from;
-      RETURN_IF_ERROR(TakeLogOfAncestor(owner, ancestor));
-      RETURN_IF_ERROR(node->InheritGroup(id, owner, ancestor));
+      for (const auto& [owner, one] : from) RETURN_IF_ERROR(TakeLogOfAncestor(owner, one));
+      RETURN_IF_ERROR(node->InheritGroup(id, from));
       const Result<NodeSummary> summary = node->Summarize();
       RETURN_IF_ERROR(summary.status());
       const size_t position = node->map().PositionOf(id);
@@ -393,8 +410,8 @@ class Donors {
  private:
   storage::OverlayFileSystem unchanged_{storage::PosixFileSystem()};
   std::deque<StoppedNode> nodes_;
-  std::map<uint32_t, StoppedNode*> chosen_;                          // by partition
-  std::map<uint32_t, std::pair<StoppedNode*, uint32_t>> ancestors_;  // by heir
+  std::map<uint32_t, StoppedNode*> chosen_;               // by partition
+  std::map<uint32_t, StoppedNode::Ancestors> ancestors_;  // by heir
 };
 
 }  // namespace

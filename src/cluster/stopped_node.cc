@@ -161,23 +161,37 @@ raft::LogPosition StoppedNode::LastOf(uint32_t id) const {
   return group.left_at == 0 ? group.applied : raft::LogPosition{};
 }
 
-Status StoppedNode::InheritGroup(uint32_t id, StoppedNode* owner, uint32_t ancestor) {
+Status StoppedNode::InheritGroup(uint32_t id, const Ancestors& ancestors) {
   const auto share_of = [](const engine::SlotMap::Row& row) {
     return data::Share{row.id, row.number, row.slots.first, row.slots.last};
   };
   const size_t here = map_.PositionOf(id);
-  const size_t there = owner->map_.PositionOf(ancestor);
-  const std::vector<storage::Store*> from = {owner->stored_.stores[there].get()};
-  const Result<uint64_t> revision = data::ReadRevision(from[0]);
-  RETURN_IF_ERROR(revision.status());
-  const Result<raft::Membership> members = replica::LastMembership(owner->stored_.groups[there]);
-  RETURN_IF_ERROR(members.status());
   data::End end;
-  end.succession.ancestors.push_back(share_of(owner->map_.Get(ancestor)));
   end.succession.heirs.push_back(share_of(map_.Get(id)));
+  std::vector<storage::Store*> from;
+  std::vector<data::DatabaseMap> maps;
+  for (const auto& [owner, ancestor] : ancestors) {
+    from.push_back(owner->stored_.stores[owner->map_.PositionOf(ancestor)].get());
+    const Result<data::DatabaseMap> databases = data::ReadDatabases(from.back());
+    RETURN_IF_ERROR(databases.status());
+    maps.push_back(databases.value());
+    if (!data::Heritage::MayMerge(maps.front(), maps.back())) {
+      return Status::InvalidArgument(
+          "partition " + std::to_string(map_.Get(id).number) +
+          " can't be made of earlier ones, which differ in histories or databases in memory: name "
+          "a node that has it by --with, or restore a backup");
+    }
+    const Result<uint64_t> revision = data::ReadRevision(from.back());
+    RETURN_IF_ERROR(revision.status());
+    end.succession.ancestors.push_back(share_of(owner->map_.Get(ancestor)));
+    end.revision = std::max(end.revision, revision.value());
+    end.receipts_ms.push_back(1);  // it may have some, which keep their times
+  }
+  const auto& [holder, first] = ancestors.front();
+  const Result<raft::Membership> members =
+      replica::LastMembership(holder->stored_.groups[holder->map_.PositionOf(first)]);
+  RETURN_IF_ERROR(members.status());
   end.membership = raft::EncodeMembership(members.value());
-  end.revision = revision.value();
-  end.receipts_ms.push_back(1);  // it may have some; their time matters only in a merge
   // Whatever an earlier run had copied goes.
   const std::string path = engine::StorePath(directory_, map_, id);
   stored_.stores[here] = nullptr;

@@ -7,6 +7,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/status.h"
@@ -67,9 +68,11 @@ class StoppedNode {
   // The other node's store and log of a group take the place of this one's. On the disk the group
   // counts as left (data::kLeftRecord) until the caller says otherwise: the log is in memory only.
   Status TakeGroup(uint32_t id, StoppedNode* other);
-  // A group of which this node has nothing gets its slots' part of an ancestor's store, as if that
-  // had ended there. `owner` has it, and may be this node.
-  Status InheritGroup(uint32_t id, StoppedNode* owner, uint32_t ancestor);
+  // Each with the node that has it, which may be this one; in the order of their slots.
+  using Ancestors = std::vector<std::pair<StoppedNode*, uint32_t>>;
+  // A group of which this node has nothing gets its slots' part of the ancestors' stores, as if
+  // these had ended there.
+  Status InheritGroup(uint32_t id, const Ancestors& ancestors);
   storage::DataDirectory& directory() { return directory_; }
   engine::StoredGroups& stored() { return stored_; }
 

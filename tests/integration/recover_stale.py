@@ -142,4 +142,29 @@ def half_of_a_far_transaction_is_told_of_after_a_split():
     assert "partition 0 may keep its part of a far transaction" in text, text
 
 
+@long
+@test
+def one_half_of_a_split_is_made_of_two_that_were_merged_before():
+    nodes = leader, survivor, third = three_partitions(3, cores=4)
+    first = key_of(0, 64)
+    survivor.kill()
+    with leader.client() as c:
+        outrun(c, A)
+        outrun(c, B)
+        survivor.start()  # nothing is merged while it is away
+        wait_for("it is merged", lambda: c.ask("CLUSTER", "MERGE", 0) == "OK")
+        survivor.kill()
+        wait_for("it is split", lambda: c.ask("CLUSTER", "SPLIT", 0, 256) == 1)
+        # So that the small heir waits behind no other snapshot.
+        wait_for("it leads", lambda: c.ask("CLUSTER", "TRANSFER", 0, node_id(third)) and raft(third)["role"] == "leader")
+        c("SET", first, "new")
+    time.sleep(1)  # the ancestors' logs are gone
+    survivor.start()
+    wait_for("it has one heir", lambda: shape(survivor) == shape(third) and raft(survivor)["applied"] == raft(third)["applied"])
+    kill(nodes)
+    recovered(survivor)
+    with survivor.client() as c:
+        equal(c("MGET", first, A, B, C), [b"new", b"old", b"old", b"old"])
+
+
 main()
