@@ -38,6 +38,8 @@ class AllLogs {
     for (size_t p = 0; p < stored.groups.size(); ++p) {
       const uint32_t id = node_->map().all()[p].id;
       if (!node_->map().Serves(id) && id != revived_) continue;
+      const bool missed_term = stored.groups[p].hard_state.term > node_->LastOf(id).term;
+      if (missed_term && !node_->fates().contains(id)) ends_.Doubt(id);
       for (const raft::Entry& entry : stored.groups[p].entries) {
         if (entry.index <= stored.groups[p].applied.index) continue;
         const bool has_effects = entry.kind == raft::EntryKind::kData;
@@ -108,6 +110,7 @@ Result<std::vector<raft::LogPosition>> EndLogs(StoppedNode* node, std::string_vi
   const storage::Identity& identity = node->directory().identity();
   AllLogs logs(node);
   RETURN_IF_ERROR(logs.Read());
+  const txn::LogEnds::Indexes& ends = logs.ends().Find();
   std::vector<raft::LogPosition> kept;
   storage::WalBatch batch;
   for (size_t p = 0; p < node->map().groups().size(); ++p) {
@@ -118,7 +121,7 @@ Result<std::vector<raft::LogPosition>> EndLogs(StoppedNode* node, std::string_vi
     if (group.installed) batch.AddReset(id, group.applied.term, group.applied.index);
     const uint64_t last_term = entries.empty() ? group.applied.term : entries.back().term;
     group.hard_state = {std::max(group.hard_state.term, last_term) + 1, identity.node_id};
-    while (!entries.empty() && entries.back().index > logs.ends().Find().at(id)) entries.pop_back();
+    while (!entries.empty() && entries.back().index > ends.at(id)) entries.pop_back();
     kept.push_back(entries.empty() ? group.applied
                                    : raft::LogPosition{entries.back().index, entries.back().term});
     raft::Entry end;

@@ -7,6 +7,7 @@ namespace holdfast::txn {
 Status LogEnds::Add(uint32_t partition, uint64_t index, uint64_t term, std::string_view payload) {
   board_->AddTerm(partition, index, term);
   ends_[partition] = index;
+  if (last_[partition].term != term) term_begins_.emplace(partition, index);
   last_[partition] = {partition, term, index, false};
   if (payload.empty()) return Status::Ok();
   RETURN_IF_ERROR(data::ForEachEffect(payload, [&](const data::Effect& effect) {
@@ -38,7 +39,24 @@ bool LogEnds::IsOlderThan(const data::Place& need) const {
   return last != last_.end() && need.index <= last->second.index && need.term > last->second.term;
 }
 
+void LogEnds::EndBehindDoubtedParts() {
+  const auto is_doubted = [this](const data::Place& need) {
+    const auto certain = certain_.find(need.partition);
+    const auto last = last_.find(need.partition);
+    return certain != certain_.end() && need.index > certain->second && last != last_.end() &&
+           need.term == last->second.term;
+  };
+  for (const Part& part : parts_) {
+    if (std::ranges::none_of(part.needs, is_doubted)) continue;
+    if (board_->FateOf(part.needs) == Fate::kLost) continue;
+    const auto next = term_begins_.upper_bound(data::Footing(part.partition, part.index));
+    if (next == term_begins_.end() || next->first != part.partition) continue;
+    ends_[part.partition] = std::min(ends_[part.partition], next->second - 1);
+  }
+}
+
 const LogEnds::Indexes& LogEnds::Find() {
+  EndBehindDoubtedParts();
   const auto is_missing = [this](const data::Place& need) {
     if (IsOlderThan(need)) return true;
     return Lacks({need.partition, need.index}) && board_->FateOf(need) != Fate::kLost;

@@ -15,6 +15,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -38,6 +39,11 @@ class LogEnds {
   // An heir, whose log goes on behind `applied` only if this entry of an ancestor is taken.
   void AddHeir(const data::Footing& applied, const data::Footing& ancestor);
 
+  // A later leader may have replaced the entries of this log's last term. A part that needs one of
+  // them stays, but later terms behind it don't: their leaders may have found it void. REQUIRES:
+  // none of its entries is added yet.
+  void Doubt(uint32_t partition) { certain_[partition] = ends_.at(partition); }
+
   // The next entry of a partition's log; `payload`: what it does, or empty. Corruption when that
   // can't be read.
   Status Add(uint32_t partition, uint64_t index, uint64_t term, std::string_view payload);
@@ -56,11 +62,14 @@ class LogEnds {
   bool Lacks(const data::Footing& entry) const;
   // The log reaches that far, but is older than the entry: a deposed leader's, which can't tell.
   bool IsOlderThan(const data::Place& need) const;
+  void EndBehindDoubtedParts();
 
   CommitBoard* const board_;
   Indexes ends_;
   const uint32_t highest_;
   std::map<uint32_t, data::Place> last_;  // that was added, by partition
+  std::set<data::Footing> term_begins_;
+  Indexes certain_;  // up to where the doubted logs are committed
   std::vector<Part> parts_;
   std::vector<std::pair<data::Footing, data::Footing>> footings_;  // the first stands on the second
 };

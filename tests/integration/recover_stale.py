@@ -167,4 +167,21 @@ def one_half_of_a_split_is_made_of_two_that_were_merged_before():
         equal(c("MGET", first, A, B, C), [b"new", b"old", b"old", b"old"])
 
 
+@long
+@test
+def later_writes_are_not_put_on_a_transaction_that_may_have_been_void():
+    leader, *rest = three_partitions(3)
+    lose_a_transaction(leader, rest)
+    leader.start()
+    logged(leader, " and more")
+    wait_for("it knows the term", lambda: raft(leader)["term"] == raft(rest[0])["term"])
+    with rest[0].client() as c:
+        c("SET", C, "behind the term")
+    logged(leader, "behind the term")
+    kill([leader, *rest])
+    recovered(leader)
+    with leader.client() as c:
+        assert (c("STRLEN", A), c("GET", B)) in [(3, b"old and more"), (20_000_009, None)], (c("STRLEN", A), c("GET", B))
+
+
 main()
