@@ -359,7 +359,8 @@ class ExecContext {
   // ---- For the partition: what the reply waits for.
   uint64_t gate_index() const { return gate_index_; }
   bool blocked() const { return blocked_; }
-  bool too_long() const { return too_long_; }
+  // The client is to be closed. Those of the node itself have no connection, and get the error.
+  bool too_long() const { return too_long_ && !command.has(kInternal); }
   bool emitted() const { return emitted_; }
   // On a follower: the key has expired or is a lock, so only the leader can answer.
   bool needs_leader() const { return needs_leader_; }

@@ -458,5 +458,15 @@ def what_follows_a_request_doesnt_refuse_it_when_it_is_done():
     equal(answer.status == 200, etcd.get("a") is not None)
 
 
+@test
+def a_read_that_is_too_long_is_refused():
+    etcd = etcd_of(etcd_server(client_output_buffer_limit="normal 1mb 0 0"), timeout=10 * SLOWNESS)
+    for key in "abc":
+        etcd.put(key, "x" * (MB // 2))
+    assert "reply would be longer" in etcd.error("kv/range", **prefix(""))
+    assert "reply would be longer" in etcd.error("kv/txn", success=[{"request_range": prefix("")}, *puts("d")])
+    equal(etcd.keys(keys_only=True), ["a", "b", "c"])
+
+
 if __name__ == "__main__":
     main()
