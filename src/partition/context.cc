@@ -541,6 +541,7 @@ void ExecContext::RunInside(const Command& inner, Args inner_args, uint32_t db, 
   gate_index_ = std::max(gate_index_, outcome.index);
   emitted_ |= outcome.wrote;
   saw_keys_ |= outcome.saw_keys;
+  needs_round_ |= outcome.needs_round;
   if (!outcome.failure.empty()) {
     if ((command.acl & kAclScripting) == 0) throw Failure{outcome.failure};
     failure_ = outcome.failure;

@@ -424,6 +424,7 @@ class ExecContext {
   bool saw_keys_ = false;
   bool read_inside_ = false;  // a script: it has run a command that only reads
   bool needs_leader_ = false;
+  bool needs_round_ = false;
   bool tells_no_state_ = false;
   bool may_postpone_ = false;  // NeedsTime may ask for another run
   bool postponed_ = false;

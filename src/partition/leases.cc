@@ -4,6 +4,7 @@
 #include <string>
 
 #include "base/check.h"
+#include "config/config.h"
 #include "data/lock_holders.h"
 #include "partition/guest.h"
 #include "partition/partition.h"
@@ -116,6 +117,8 @@ void ExecContext::RenewLease(const Key& key, uint64_t token, int64_t ms) {
     CHECK(ms <= static_cast<int64_t>(lock.lease_ms));
   }
   owner.keyspace_->SetLeaseEnd(key.object, token, end_ms);
+  // It has no entry, and another leader may be counting the lease already.
+  needs_round_ |= config().reads == Reads::kLocal;
   if (owner.guest_ != nullptr) owner.guest_->NoteRenewal(key.db, key.hashed.key, token);
 }
 

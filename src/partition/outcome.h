@@ -17,6 +17,7 @@ class Span;
 struct Outcome {
   uint64_t index = 0;  // the last entry that a reply depends on
   bool wrote = false;
+  bool needs_round = false;  // also with `reads: local`: see ExecContext::RenewLease
   bool blocked = false;
   bool too_long = false;
   uint64_t reply_bytes = 0;

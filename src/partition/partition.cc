@@ -146,6 +146,7 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
     if (has_changed) outcome->failure = context.failure();
   }
   outcome->saw_keys |= context.saw_keys_;
+  outcome->needs_round |= context.needs_round_;
   outcome->too_long |= context.too_long();
   outcome->tells_no_state = context.tells_no_state_;
   for (auto& task : context.committed_) outcome->committed.push_back(std::move(task));
@@ -209,7 +210,8 @@ ExecResult Partition::Finish(Outcome& outcome, bool unconfirmed) {
   result.gate.index = outcome.index > commit_index_ ? outcome.index : 0;
   const bool has_entry = !EndUnlogged(outcome) && outcome.wrote;
   if (!has_entry) ++host_->stats()->requests_without_log;
-  if (!has_entry && (!unconfirmed || outcome.wrote || !outcome.committed.empty())) {
+  if (!has_entry &&
+      (!unconfirmed || outcome.wrote || outcome.needs_round || !outcome.committed.empty())) {
     // A read waits for a round that begins after now, and proves that this node still leads; also
     // when what it announces has to be out first. So does a write in memory only. Others need none:
     // the commit of their entry proves that.

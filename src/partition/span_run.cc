@@ -39,6 +39,7 @@ void Span::MakeGates(Outcome* outcome, const Caller& caller, SpanResult* result)
     Partition* const partition = member.partition;
     Outcome own;
     own.wrote = needs_entries;
+    own.needs_round = outcome->needs_round;
     own.index = own.wrote ? partition->open_index_ : member.seen;
     if (own.index > partition->commit_index_) partition->replica_->Link(own.index);
     if (partition == home_) own.committed = std::move(outcome->committed);

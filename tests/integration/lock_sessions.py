@@ -6,7 +6,8 @@
 import time
 
 from harness import PATIENCE, Client, Server, equal, main, test, wait_for
-from nodes import cluster, leader_of
+from nodes import cluster, lead_all, leader_of, paused
+from resp import ReplyError
 from slots import key_of
 
 MINUTE_MS = 60_000
@@ -349,6 +350,24 @@ def lockm_asks_for_the_sessions_of_all_its_locks():
         c("SESSION", "OPEN", session, 60 * MINUTE_MS)
         c("LOCKM", 2, *locks, "me", 30 * MINUTE_MS)
         equal(c("SESSION", "INFO", session)[-1], sorted(map(str.encode, locks)))
+
+
+@test
+def a_leader_that_is_cut_off_renews_nothing_also_when_reads_are_local():
+    leader, second, third = cluster(partitions=2, cores=1, reads="local")
+    lead_all(leader, 2)
+    session, lock = key_of(0, 2), key_of(1, 2)
+    script = "redis.call('EXISTS', KEYS[#KEYS]) return redis.call('SESSION', 'KEEP', KEYS[1])"
+    renewals = [("SESSION", "KEEP", session), ("LOCK", lock, "me", MINUTE_MS, "XX"), ("EVAL", script, 1, session), ("EVAL", script, 2, session, lock)]
+    clients = [leader.client() for _ in renewals]
+    clients[0]("SESSION", "OPEN", session, MINUTE_MS)
+    clients[0]("LOCK", lock, "me", MINUTE_MS)
+    assert all(c(*renewal) for c, renewal in zip(clients, renewals))
+    with paused(second), paused(third):
+        for c, renewal in zip(clients, renewals):
+            c.send(*renewal)
+        replies = [c.read() for c in clients]
+    assert all(isinstance(reply, ReplyError) for reply in replies), replies
 
 
 if __name__ == "__main__":
