@@ -87,11 +87,12 @@ LIBS := $(LEVELDB_LIBS) -lhttp_parser $(PACKAGE_LIBS) $(if $(filter release,$(MO
 
 O := $(BUILD)/$(MODE)
 BIN := $(if $(filter release,$(MODE)),$(BUILD)/holdfast,$(O)/holdfast)
-ifeq ($(TUNED)-$(MODE),yes-release)
+TUNED_GOALS := build run cluster install deb bench bench-cluster torture torture-soak
+ifeq ($(TUNED)-$(MODE)$(filter-out $(TUNED_GOALS),$(MAKECMDGOALS)),yes-release)
   BIN := $(BUILD)/tuned/holdfast
   export HOLDFAST := $(abspath $(BIN))
 else ifneq ($(TUNED),)
-$(error TUNED takes only yes, and goes only with MODE=release)
+$(error TUNED takes only yes, with MODE=release and these targets: $(TUNED_GOALS))
 endif
 LAYERS := $(shell sed '/^\#/d' utils/layers.txt)
 
