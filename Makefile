@@ -172,7 +172,7 @@ else
 # Both passes use one folder, since a profile knows functions by the paths of their objects. lld
 # can't link what g++ makes with -flto.
 tuning_options = TUNED= BUILD=$(@D)/passes CCACHE= LINKER= build
-$(BIN): $(shell find src -type f) tests/bench/train
+$(BIN): $(shell find src -type f) tests/bench/train Makefile
 	@deps/install.sh tuned
 	rm -rf $(@D)/passes
 	$(MAKE) TUNING_PASS=counting $(tuning_options)

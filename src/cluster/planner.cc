@@ -75,14 +75,15 @@ void NoteMoves(const View& view, std::vector<PlacementNode>* nodes,
 }
 
 // As many as leave a majority when any one zone is lost, if that many are at least `factor`.
-size_t MetaVoters(const std::vector<PlacementNode>& nodes, size_t factor) {
+size_t MetaVoters(const View& view, const std::vector<PlacementNode>& nodes, size_t factor) {
   const auto staying = static_cast<size_t>(std::ranges::count_if(nodes, StaysInCluster));
   const size_t most = std::min(kMostMetaVoters, std::max(staying, factor));
   for (size_t voters = most; voters >= factor && voters > 2; --voters) {
     std::map<std::string_view, size_t> in_zone;
     size_t found = 0;
     for (const PlacementNode& node : nodes) {
-      if (StaysInCluster(node) && (node.zone.empty() || 2 * ++in_zone[node.zone] < voters)) ++found;
+      if (!StaysInCluster(node) || !view.plans.reports.contains(node.id)) continue;
+      if (node.zone.empty() || 2 * ++in_zone[node.zone] < voters) ++found;
     }
     if (found >= voters) return voters;
   }
@@ -156,8 +157,8 @@ PlaceRecords NextPlans(const View& view, const engine::SlotMap& map, const Circu
                           (view.plans.has_places() && !AllHaveEverything(view, map, nodes));
   if (has_places) {
     FillPlaces(nodes, now.factor, &partitions);
-    FillPlaces(nodes, MetaVoters(nodes, now.factor), &meta);
-    if (now.rebalance) EvenOut(nodes, &meta);
+    FillPlaces(nodes, MetaVoters(view, nodes, now.factor), &meta);
+    EvenOut(nodes, &meta);  // also without `rebalance`: all nodes have its data
     NoteMoves(view, &nodes, &partitions);
     if (now.rebalance) EvenOut(nodes, &partitions);
   }

@@ -215,8 +215,9 @@ uint64_t RemovedAt(raft::NodeId self, uint32_t partition, const View& view) {
   const PartitionRecord& record = view.RecordOf(partition);
   // A node that leaves the cluster keeps its data, for whoever has removed it by mistake.
   if (!view.plans.has_places() || record.Has(self) || HasToGo(view, self)) return 0;
-  const bool is_wanted =
-      Contains(view.plans.Of(partition).voters, self) || view.plans.Borrows(self, partition);
+  const bool is_wanted = Contains(view.plans.Of(partition).voters, self) ||
+                         view.plans.Borrows(self, partition) ||
+                         view.plans.StandsBack(self, partition);
   return is_wanted ? 0 : record.epoch;
 }
 

@@ -9,8 +9,9 @@
 //     partition 0   … 6 | T{0@7,1@4} a=1 | x=2      ──▶   ends with 6
 //     partition 1   … 3                             ──▶   ends with 3
 //
-// A part that needs an entry which is known to be lost stays: it is void. The entries of a far
-// transaction name those that they stand on (data/far_records.h), and end a log in the same way.
+// A part that needs an entry which is known to be lost stays: it is void. A log that is older than
+// the entry knows no such thing. The entries of a far transaction name those that they stand on
+// (data/far_records.h), and end a log in the same way.
 #pragma once
 
 #include <cstdint>

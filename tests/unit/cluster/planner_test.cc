@@ -87,8 +87,9 @@ TEST_CASE("seven nodes vote in the meta group") {
 }
 
 TEST_CASE("no zone has half of the meta group's voters") {
-  for (const std::string_view zones : {"aabc", "aaabc", "aaaabbbbcccc"}) {
+  for (const std::string_view zones : {"aabc", "aaabc", "aaaaabc", "aaaabbbbcccc"}) {
     Planned planned;
+    planned.now.rebalance = false;
     for (raft::NodeId id = 1; id <= zones.size(); ++id) {
       planned.Add(id);
       planned.view.plans.reports[id].zone = zones.substr(id - 1, 1);
@@ -99,6 +100,19 @@ TEST_CASE("no zone has half of the meta group's voters") {
     for (const raft::NodeId id : voters) ++in_zone[zones[id - 1]];
     for (const auto& zone : in_zone) CHECK(2 * zone.second < voters.size());
   }
+}
+
+TEST_CASE("a node that hasn't told its zone costs the meta group no voters") {
+  Planned planned;
+  for (raft::NodeId id = 1; id <= 6; ++id) {
+    planned.Add(id);
+    planned.view.plans.reports[id].zone = id == 6 ? "b" : "a";
+  }
+  planned.Settle();
+  planned.Add(7);
+  planned.view.plans.reports.erase(7);
+  planned.Settle();
+  CHECK(planned.view.RecordOf(2).voters.size() == 6);
 }
 
 TEST_CASE("a busy node gives leaders away, unless its requests would become far") {
