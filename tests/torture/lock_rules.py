@@ -26,7 +26,7 @@ prove nothing. The rules:
   - a call within the certain time sees it; what was seen to be over never comes back
   - at no time are more holders certain than the smallest of their limits
   - the tokens of a lock rise, and each is for one owner
-  - the keys of a session are all there or all gone. With several partitions those of one that runs out go partition by
+  - the keys and locks of a session are all there or all gone. With several partitions those of one that runs out go partition by
     partition (docs/commands.md), so that holds while it is promised, and after it was closed
 """
 
@@ -84,25 +84,25 @@ class Span:
         last = max([self.promised, *(call.start for call in self.seen)])
         if self.session is not None:
             last = max(last, self.session.until())
-            ending = min([ending, *(call.start for call in self.session.endings)])
+            ending = min([ending, *(call.start for call in self.session.endings if call.result != "0")])
         return min(ending, last)
 
-    def over(self) -> int:
+    def over(self, partitions: int) -> int:
         """Since when it is known to be over."""
         known = [call.end for call in self.missed if call.start >= self.since]
         known += [call.end for call in self.endings if call.outcome == "ok"]
-        if self.session is not None:
-            known.append(self.session.over())
+        if self.session is not None and (partitions == 1 or any(call.result == "1" for call in self.session.endings)):
+            known.append(self.session.over(partitions))
         return min(known, default=NEVER)
 
-    def check(self) -> list[str]:
+    def check(self, partitions: int) -> list[str]:
         """One line of each kind will do."""
         faults = []
         for call in self.missed:
             if self.since <= call.start and call.end <= (until := self.until(but=call)):
                 faults.append(f"{self.name} was lost early: it lasts until {until}\n{call.line}")
                 break
-        over = self.over()
+        over = self.over(partitions)
         if back := [call for call in self.seen if call.start > over]:
             faults.append(f"{self.name} came back: it was over at {over}\n{back[0].line}")
         return faults
@@ -239,10 +239,10 @@ def check(lines: list[str], partitions=1) -> tuple[list[str], int]:
     history = History(lines, partitions)
     faults, count = history.faults, 0
     for session in history.sessions.values():
-        faults += session.check()
+        faults += session.check(partitions)
     for key, spans in history.grants.items():
         for grant in spans.values():
-            faults += grant.check()
+            faults += grant.check(partitions)
         granted = [grant for grant in spans.values() if grant.since < NEVER]
         count += len(granted)
         faults += check_crowds(granted)

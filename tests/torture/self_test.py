@@ -327,6 +327,11 @@ class LockRulesTest(unittest.TestCase):
         self.assertEqual(faults("s b 200 201 ok exist 3 = 2"), [])
         self.assertTrue(faults("s b 50 51 ok exist 3 = 2"))
         self.assertTrue(faults("s a 190 210 ok close = 1\ns b 200 201 ok exist 3 = 2"))
+        held_later = "l a 2 3 ok lock-in s = 7\nl a 200 201 ok held 7 = 1\n"
+        self.assertEqual(faults(held_later + "s a 190 191 ok close = 0"), [])
+        self.assertTrue(faults(held_later + "s a 190 191 ok close = 1"))
+        self.assertTrue(faults(held_later + "s a 50 51 ok close = 0"))
+        self.assertTrue(faults(held_later + "s a 190 191 ok close = 0\nl b 195 196 ok lock 1 100 = 8"))
 
 
 class HistoryRulesTest(unittest.TestCase):
