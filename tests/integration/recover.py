@@ -4,14 +4,13 @@
 import os
 import shutil
 import subprocess
-import time
 from pathlib import Path
 
 from backups import ARCHIVE, archived, recovered, take
 from harness import BINARY, Server, clean_environment, equal, long, main, ports, refused_start, temp_dir, test, wait_for
-from nodes import cluster, lead_all, leader_of, members, node, node_id, others, paused, raft, voters
+from nodes import cluster, leader_of, members, node, node_id, others, paused, raft, voters
 from placed import placed, stay, without
-from shapes import ready, shape
+from shapes import ready
 from slots import key_of
 from small_disk import SHIM
 
@@ -336,37 +335,6 @@ def an_interrupted_recovery_ends_the_archive_of_the_old_cluster():
     archived(survivor)
     done = run("--restore", backup, "--dir", temp_dir() / "data", "--until", "latest", "--log-archive-dir", archive)
     assert done.returncode == 1 and "a node was recovered" in done.stderr, done
-
-
-@long
-@test
-def a_transaction_that_an_ancestor_has_lost_stays_void():
-    slow = {"flush_interval_ms": 3_600_000, "cluster_snapshot_rate": "1mb"}
-    nodes = ready(cluster(size=5, replication_factor=5, partitions=2, cores=1, rebalance="no", **slow))
-    leader, survivor, donor, *rest = nodes
-    lead_all(leader, 2)
-    a, b = key_of(0, 2), key_of(1, 2)
-    with leader.client() as c:
-        c.pipeline([("MSET", a, "old", b, "old"), ("WAIT", 4, 0)])
-        survivor.kill()
-        with paused(donor), paused(rest[0]), paused(rest[1]):  # their sockets take only the small part
-            c.send("MSET", a, bytes(20_000_000), b, "never was")
-            wait_for("it is logged", lambda: any(b"never was" in path.read_bytes() for path in leader.directory.glob("wal/*.wal")))
-            leader.kill()
-    with donor.client() as c:
-        for i in range(40):  # too much for the survivor to get it by the log
-            wait_for("a write", lambda i=i: c.ask("SET", f"{{{a}}}{i}", os.urandom(500_000)) == "OK")
-        equal(c("MGET", a, b), [b"old", b"old"])
-        c("CLUSTER", "SPLIT", 0)
-    time.sleep(1)  # the ancestor's log is gone
-    survivor.start()
-    wait_for("it has heard of it", lambda: len(shape(survivor)) == 3)
-    wait_for("it has its part", lambda: raft(survivor, "partition_1")["applied"] == raft(donor, "partition_1")["applied"])
-    for each in nodes[1:]:
-        each.kill()
-    recovered(survivor, "--with", donor.directory)
-    with survivor.client() as c:
-        equal(c("MGET", a, b), [b"old", b"old"])
 
 
 main()

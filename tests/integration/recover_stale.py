@@ -184,4 +184,33 @@ def later_writes_are_not_put_on_a_transaction_that_may_have_been_void():
         assert (c("STRLEN", A), c("GET", B)) in [(3, b"old and more"), (20_000_009, None)], (c("STRLEN", A), c("GET", B))
 
 
+@long
+@test
+def a_transaction_that_an_ancestor_has_lost_stays_void():
+    slow = {"flush_interval_ms": 3_600_000, "cluster_snapshot_rate": "1mb"}
+    nodes = ready(cluster(size=5, replication_factor=5, partitions=2, cores=1, rebalance="no", **slow))
+    leader, survivor, donor, *rest = nodes
+    lead_all(leader, 2)
+    a, b = key_of(0, 2), key_of(1, 2)
+    with leader.client() as c:
+        c.pipeline([("MSET", a, "old", b, "old"), ("WAIT", 4, 0)])
+        survivor.kill()
+        with paused(donor), paused(rest[0]), paused(rest[1]):  # their sockets take only the small part
+            c.send("MSET", a, bytes(20_000_000), b, "never was")
+            logged(leader, "never was")
+            leader.kill()
+    with donor.client() as c:
+        outrun(c, a)
+        equal(c("MGET", a, b), [b"old", b"old"])
+        c("CLUSTER", "SPLIT", 0)
+    time.sleep(1)  # the ancestor's log is gone
+    survivor.start()
+    wait_for("it has heard of it", lambda: len(shape(survivor)) == 3)
+    wait_for("it has its part", lambda: raft(survivor, "partition_1")["applied"] == raft(donor, "partition_1")["applied"])
+    kill(nodes[1:])
+    recovered(survivor, "--with", donor.directory)
+    with survivor.client() as c:
+        equal(c("MGET", a, b), [b"old", b"old"])
+
+
 main()
