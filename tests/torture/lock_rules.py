@@ -27,10 +27,12 @@ prove nothing. The rules:
   - at no time are more holders certain than the smallest of their limits
   - the tokens of a lock rise, and each is for one owner
   - the keys and locks of a session are all there or all gone. With several partitions those of one that runs out go partition by
-    partition (docs/commands.md), so that holds while it is promised, and after it was closed
+    partition (docs/commands.md), so that holds while it is promised, and after it was closed. A lock in the session's own
+    partition goes with it always
 """
 
 from collections import defaultdict
+from collections.abc import Callable
 from dataclasses import dataclass, field
 
 NEVER = 1 << 63
@@ -61,6 +63,7 @@ class Span:
     missed: list[Call] = field(default_factory=list)
     endings: list[Call] = field(default_factory=list)  # requests to end it
     session: "Span | None" = None
+    is_beside_session: bool = False  # in its partition
 
     def begin(self, call: Call) -> None:
         if call.end < self.since:
@@ -87,22 +90,22 @@ class Span:
             ending = min([ending, *(call.start for call in self.session.endings if call.result != "0")])
         return min(ending, last)
 
-    def over(self, partitions: int) -> int:
+    def over(self) -> int:
         """Since when it is known to be over."""
         known = [call.end for call in self.missed if call.start >= self.since]
         known += [call.end for call in self.endings if call.outcome == "ok"]
-        if self.session is not None and (partitions == 1 or any(call.result == "1" for call in self.session.endings)):
-            known.append(self.session.over(partitions))
+        if self.session is not None and (self.is_beside_session or any(call.result == "1" for call in self.session.endings)):
+            known.append(self.session.over())
         return min(known, default=NEVER)
 
-    def check(self, partitions: int) -> list[str]:
+    def check(self) -> list[str]:
         """One line of each kind will do."""
         faults = []
         for call in self.missed:
             if self.since <= call.start and call.end <= (until := self.until(but=call)):
                 faults.append(f"{self.name} was lost early: it lasts until {until}\n{call.line}")
                 break
-        over = self.over(partitions)
+        over = self.over()
         if back := [call for call in self.seen if call.start > over]:
             faults.append(f"{self.name} came back: it was over at {over}\n{back[0].line}")
         return faults
@@ -111,7 +114,8 @@ class Span:
 class History:
     """Spans out of the calls, whatever their order."""
 
-    def __init__(self, lines: list[str], partitions: int):
+    def __init__(self, lines: list[str], partition_of: Callable[[str], int] | None):
+        self.partition_of = partition_of
         self.sessions: dict[str, Span] = {}
         self.grants: dict[str, dict[str, Span]] = defaultdict(dict)  # by lock and token
         self.asked: dict[tuple[str, str], int] = {}  # when an owner asked first
@@ -122,7 +126,7 @@ class History:
             if call.outcome != "failed":
                 getattr(self, "_" + call.operation.replace("-", "_"))(call)
         for call in self.looks:
-            self._judge_look(call, partitions)
+            self._judge_look(call)
 
     def _session(self, name: str) -> Span:
         return self.sessions.setdefault(name, Span(f"session {name}"))
@@ -156,6 +160,8 @@ class History:
             session.tell(call, call.result != "gone")
         if (grant := self._granted(call)) is not None:
             grant.session = session
+            where = self.partition_of
+            grant.is_beside_session = where is None or where(call.key) == where(call.arguments[0])
             grant.tell(call, True)
 
     def _renew(self, call: Call) -> None:
@@ -193,10 +199,10 @@ class History:
         if call.outcome == "ok":
             self.looks.append(call)
 
-    def _judge_look(self, call: Call, partitions: int) -> None:
+    def _judge_look(self, call: Call) -> None:
         session = self._session(call.key)
         closed = any(ending.result == "1" and ending.start < call.end for ending in session.endings)
-        if partitions > 1 and call.result != "0" and call.end > session.promised and not closed:
+        if self.partition_of is not None and call.result != "0" and call.end > session.promised and not closed:
             return
         if call.result not in ("0", call.arguments[0]):
             self.faults.append(f"session {call.key} ended in part\n{call.line}")
@@ -234,15 +240,15 @@ def check_tokens(grants: list[tuple[int, Span]]) -> list[str]:
     return faults
 
 
-def check(lines: list[str], partitions=1) -> tuple[list[str], int]:
-    """What is against the rules, and how many grants there were."""
-    history = History(lines, partitions)
+def check(lines: list[str], partition_of: Callable[[str], int] | None = None) -> tuple[list[str], int]:
+    """What is against the rules, and how many grants there were. `partition_of` a key: None when there is one only."""
+    history = History(lines, partition_of)
     faults, count = history.faults, 0
     for session in history.sessions.values():
-        faults += session.check(partitions)
+        faults += session.check()
     for key, spans in history.grants.items():
         for grant in spans.values():
-            faults += grant.check(partitions)
+            faults += grant.check()
         granted = [grant for grant in spans.values() if grant.since < NEVER]
         count += len(granted)
         faults += check_crowds(granted)

@@ -321,14 +321,15 @@ class LockRulesTest(unittest.TestCase):
                 self.assertEqual(run.lock_rules.check(lock_histories.lines_of(history))[0], [])
 
     def test_only_a_session_that_runs_out_ends_partition_by_partition(self):
-        def faults(calls: str) -> list[str]:
-            return run.lock_rules.check(lock_histories.lines_of(f"\ns a 0 1 ok open 100 = 1\n{calls}"), partitions=4)[0]
+        def faults(calls: str, partition_of=ord) -> list[str]:
+            return run.lock_rules.check(lock_histories.lines_of(f"\ns a 0 1 ok open 100 = 1\n{calls}"), partition_of)[0]
 
         self.assertEqual(faults("s b 200 201 ok exist 3 = 2"), [])
         self.assertTrue(faults("s b 50 51 ok exist 3 = 2"))
         self.assertTrue(faults("s a 190 210 ok close = 1\ns b 200 201 ok exist 3 = 2"))
         held_later = "l a 2 3 ok lock-in s = 7\nl a 200 201 ok held 7 = 1\n"
         self.assertEqual(faults(held_later + "s a 190 191 ok close = 0"), [])
+        self.assertTrue(faults(held_later + "s a 190 191 ok close = 0", partition_of=lambda key: 0))
         self.assertTrue(faults(held_later + "s a 190 191 ok close = 1"))
         self.assertTrue(faults(held_later + "s a 50 51 ok close = 0"))
         self.assertTrue(faults(held_later + "s a 190 191 ok close = 0\nl b 195 196 ok lock 1 100 = 8"))
