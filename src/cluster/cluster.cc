@@ -207,7 +207,14 @@ void Cluster::Publish() {
   const auto view = std::make_shared<const View>(builder_.view());
   for (auto& side : sides_) {
     Side* raw = side.get();
-    sides_[0]->core->Post(raw->core->number(), [this, raw, view] { TakeView(raw, view); });
+    sides_[0]->core->Post(raw->core->number(), [this, raw, view] {
+      // After a restart the node goes by the stored version until the meta group has a leader, and
+      // may lead partitions before that.
+      if (raw->core->number() == 0 && view->version > raw->view->version) {
+        raw->core->persister().Flush([] {});
+      }
+      TakeView(raw, view);
+    });
   }
 }
 

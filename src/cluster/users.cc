@@ -9,6 +9,7 @@
 #include "base/sha256.h"
 #include "cluster/acl_file.h"
 #include "cluster/settings.h"
+#include "cluster/view.h"
 #include "config/config.h"
 #include "data/effect.h"
 
@@ -54,7 +55,8 @@ Status ReadConfiguredUsers(const engine::CommandTable& table, const engine::Conf
 
 bool IsOfUsers(std::string_view key) { return key == kUsersMark || key.starts_with(kUserPrefix); }
 
-// By entries that aren't applied yet.
+// By entries that aren't applied yet. The cluster's version counts too, since it says whether users
+// are told apart by ONCE, and what else they may ask for.
 bool LogChangesUsers(engine::Partition& meta) {
   const raft::Group& group = meta.replica()->group();
   bool found = false;
@@ -62,7 +64,7 @@ bool LogChangesUsers(engine::Partition& meta) {
     const raft::Entry& entry = group.EntryAt(i);
     if (entry.kind != raft::EntryKind::kData) continue;
     const Status status = data::ForEachEffect(*entry.payload, [&found](const data::Effect& effect) {
-      found |= IsOfUsers(effect.key);
+      found |= IsOfUsers(effect.key) || effect.key == kVersionKey;
       return Status::Ok();
     });
     if (!status.ok()) Fatal(status.message());

@@ -154,7 +154,8 @@ bool ExecContext::IsHeld(const Request& inner) const {
 }
 
 std::string_view ExecContext::ReachAllKeys() {
-  if (!home_->host_->MaySpan()) {
+  // An error would leave what the script has written. So it waits for versions that aren't known.
+  if (!home_->host_->MaySpan() && home_->host_->WhyNoNewRecords() != kVersionsUnknown) {
     return "Script attempted to access a non local key in a cluster node";
   }
   const std::string_view end = home_->runs().ReachAll();

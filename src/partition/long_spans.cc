@@ -251,7 +251,8 @@ void LongRuns::TakeAll() {
       reach = LookAt(all);
       if (reach == Reach::kAll) Take(all);
     });
-  } else if (!host_->BringTogether(/*must=*/!host_->AllRead(replica::kProtocolWithFar))) {
+  } else if (host_->MaySpan() &&
+             !host_->BringTogether(/*must=*/!host_->AllRead(replica::kProtocolWithFar))) {
     reach = Reach::kHandsOver;
   } else if (host_->clock().MonotonicNs() >= run.wants_all_until_ns) {
     // It has waited in vain. If this partition goes to another node, that one runs the script.

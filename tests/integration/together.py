@@ -464,5 +464,17 @@ def nothing_is_half_done_when_leaders_change():
     equal([name for name in refused if name in set(there)], [])
 
 
+@test
+def a_node_knows_the_version_of_its_cluster_before_anybody_leads():
+    """Else it would serve as if there were old nodes, which can't run a request over several partitions."""
+    nodes = cluster(partitions=PARTITIONS, flush_interval_ms=60_000)
+    with nodes[1].client() as c:
+        version = c.info("raft")["cluster_version"]
+    for each in nodes:
+        each.kill()
+    with nodes[1].start().client() as c:
+        equal(c.info("raft")["cluster_version"], version)
+
+
 if __name__ == "__main__":
     main()
