@@ -61,6 +61,9 @@ const LogEnds::Indexes& LogEnds::Find() {
     if (IsOlderThan(need)) return true;
     return Lacks({need.partition, need.index}) && board_->FateOf(need) != Fate::kLost;
   };
+  const auto is_lost = [this](const data::Place& need) {
+    return !IsOlderThan(need) && board_->FateOf(need) == Fate::kLost;
+  };
   for (bool changed = true; changed;) {
     changed = false;
     for (const Part& part : parts_) {
@@ -68,6 +71,7 @@ const LogEnds::Indexes& LogEnds::Find() {
       if (part.index > end || std::none_of(part.needs.begin(), part.needs.end(), is_missing)) {
         continue;
       }
+      if (std::ranges::any_of(part.needs, is_lost)) continue;
       end = part.index - 1;
       changed = true;
     }

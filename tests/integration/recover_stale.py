@@ -213,4 +213,26 @@ def a_transaction_that_an_ancestor_has_lost_stays_void():
         equal(c("MGET", a, b), [b"old", b"old"])
 
 
+@long
+@test
+def a_log_goes_on_behind_a_part_that_is_void_whatever_is_missing():
+    leader, late, *rest = three_partitions(5)
+    late.kill()
+    with leader.client() as c, paused(rest[0]), paused(rest[1]), paused(rest[2]):  # their sockets take only the small parts
+        c.send("MSET", A, bytes(20_000_000) + b"never was", B, "new", C, "new")
+        logged(leader, "never was")
+        leader.kill()
+    lead_all(rest[0], 3)
+    with rest[0].client() as c:
+        outrun(c, C)
+        c.pipeline([("SET", key, f"end of {key}") for key in (A, B)])
+    late.start()
+    for key in (A, B):
+        logged(late, f"end of {key}")
+    kill([late, *rest])
+    recovered(late)
+    with late.client() as c:
+        equal(c("MGET", A, B, C), [f"end of {A}".encode(), f"end of {B}".encode(), b"old"])
+
+
 main()
