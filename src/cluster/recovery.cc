@@ -407,6 +407,19 @@ class Donors {
     return Status::Ok();
   }
 
+  // Another node may be the only one to know that a log is a deposed leader's. After Give, which
+  // writes terms with their votes.
+  void TellTerms(StoppedNode* node) {
+    for (StoppedNode& other : nodes_) {
+      for (size_t p = 0; p < other.map().all().size(); ++p) {
+        const uint32_t id = other.map().all()[p].id;
+        if (!node->map().Serves(id)) continue;
+        uint64_t& term = node->stored().groups[node->map().PositionOf(id)].hard_state.term;
+        term = std::max(term, other.stored().groups[p].hard_state.term);
+      }
+    }
+  }
+
  private:
   storage::OverlayFileSystem unchanged_{storage::PosixFileSystem()};
   std::deque<StoppedNode> nodes_;
@@ -521,6 +534,7 @@ Result<bool> TryToRecover(storage::FileSystem* fs, const std::string& directory,
   const std::string mark = RecoveryMark(old_id.value());
   RETURN_IF_ERROR(donors.Bequeath(&node, recovery));
   RETURN_IF_ERROR(donors.Give(&node, mark, log));
+  donors.TellTerms(&node);
   recovery->clock_ms = clock.WallMs();
   uint64_t known = 0;
   int64_t ahead_ms = 0;

@@ -56,6 +56,14 @@ def lose_a_transaction(leader: Server, followers: list[Server]) -> None:
         outrun(c, A)
 
 
+def knows_the_term(server: Server, leader: Server) -> None:
+    """That of partition 0, and on its disk."""
+    wait_for("it knows the term", lambda: raft(server)["term"] == raft(leader)["term"])
+    with leader.client() as c:
+        c("SET", C, "behind the term")
+    logged(server, "behind the term")
+
+
 @long
 @test
 def what_one_node_knows_of_an_ancestor_holds_for_the_log_of_another():
@@ -174,10 +182,7 @@ def later_writes_are_not_put_on_a_transaction_that_may_have_been_void():
     lose_a_transaction(leader, rest)
     leader.start()
     logged(leader, " and more")
-    wait_for("it knows the term", lambda: raft(leader)["term"] == raft(rest[0])["term"])
-    with rest[0].client() as c:
-        c("SET", C, "behind the term")
-    logged(leader, "behind the term")
+    knows_the_term(leader, rest[0])
     kill([leader, *rest])
     recovered(leader)
     with leader.client() as c:
@@ -233,6 +238,21 @@ def a_log_goes_on_behind_a_part_that_is_void_whatever_is_missing():
     recovered(late)
     with late.client() as c:
         equal(c("MGET", A, B, C), [f"end of {A}".encode(), f"end of {B}".encode(), b"old"])
+
+
+@long
+@test
+def another_node_may_tell_that_a_log_is_a_deposed_leaders():
+    leader, late, *rest = three_partitions(5)
+    late.kill()
+    lose_a_transaction(leader, rest)
+    late.start()
+    logged(late, " and more")
+    knows_the_term(late, rest[0])
+    kill([late, *rest])
+    recovered(leader, "--with", late.directory)
+    with leader.client() as c:
+        assert (c("STRLEN", A), c("GET", B)) in [(3, b"old and more"), (20_000_009, None)], (c("STRLEN", A), c("GET", B))
 
 
 main()
