@@ -184,14 +184,26 @@ Status ForgetNodes(storage::Store* store, const data::DatabaseMap& databases, ra
       });
 }
 
+// Up to where each group's log is taken for the cluster's. REQUIRES: the logs aren't ended yet.
+std::vector<uint64_t> CertainIndexes(StoppedNode* node) {
+  std::vector<uint64_t> certain(node->map().groups().size(), UINT64_MAX);
+  for (size_t p = 0; p < certain.size(); ++p) {
+    if (node->MayBeOverruled(node->map().groups()[p].id))
+      certain[p] = node->stored().groups[p].applied.index;
+  }
+  return certain;
+}
+
 // A log ends before an entry that stands on one which is missing. But a store may have got that
-// entry already, when this node was seconds behind in the other partition.
+// entry already, when this node was seconds behind in the other partition. And a footing has no
+// term, so a deposed leader may have another entry in its place.
 Status FindAhead(StoppedNode* node, const std::vector<raft::LogPosition>& kept,
-                 std::set<uint32_t>* ahead) {
+                 const std::vector<uint64_t>& certain, std::set<uint32_t>* ahead) {
   const engine::SlotMap& map = node->map();
   const auto is_missing = [&](const data::Footing& footing) {
     if (!map.Serves(footing.first)) return !map.HasEnded(footing.first);
-    return footing.second > kept[map.PositionOf(footing.first)].index;
+    const size_t position = map.PositionOf(footing.first);
+    return footing.second > std::min(kept[position].index, certain[position]);
   };
   // Ancestors as well, since heirs don't inherit footings.
   for (size_t p = 0; p < map.all().size(); ++p) {
@@ -544,12 +556,13 @@ Result<bool> TryToRecover(storage::FileSystem* fs, const std::string& directory,
   }
   recovery->revision = RevisionFloor(known, ahead_ms, clock);
   const raft::NodeId self = recovery->before.identity.node_id;
+  const std::vector<uint64_t> certain = CertainIndexes(&node);
   const Result<std::vector<raft::LogPosition>> kept = EndLogs(&node, mark, log);
   RETURN_IF_ERROR(kept.status());
   for (size_t p = 0; p < kept.value().size(); ++p)
     recovery->before.groups[p].last = kept.value()[p];
   RETURN_IF_ERROR(TakeWholeLogs(&node));
-  RETURN_IF_ERROR(FindAhead(&node, kept.value(), &recovery->ahead));
+  RETURN_IF_ERROR(FindAhead(&node, kept.value(), certain, &recovery->ahead));
   const Result<bool> has_heirs = EndChanges(&node);
   RETURN_IF_ERROR(has_heirs.status());
   if (has_heirs.value()) return false;

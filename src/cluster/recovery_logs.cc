@@ -38,8 +38,7 @@ class AllLogs {
     for (size_t p = 0; p < stored.groups.size(); ++p) {
       const uint32_t id = node_->map().all()[p].id;
       if (!node_->map().Serves(id) && id != revived_) continue;
-      const bool missed_term = stored.groups[p].hard_state.term > node_->LastOf(id).term;
-      if (missed_term && !node_->fates().contains(id)) ends_.Doubt(id);
+      if (node_->MayBeOverruled(id)) ends_.Doubt(id);
       for (const raft::Entry& entry : stored.groups[p].entries) {
         if (entry.index <= stored.groups[p].applied.index) continue;
         const bool has_effects = entry.kind == raft::EntryKind::kData;

@@ -161,6 +161,11 @@ raft::LogPosition StoppedNode::LastOf(uint32_t id) const {
   return group.left_at == 0 ? group.applied : raft::LogPosition{};
 }
 
+bool StoppedNode::MayBeOverruled(uint32_t id) const {
+  return stored_.groups[map_.PositionOf(id)].hard_state.term > LastOf(id).term &&
+         !fates_.contains(id);
+}
+
 Status StoppedNode::InheritGroup(uint32_t id, const Ancestors& ancestors) {
   const auto share_of = [](const engine::SlotMap::Row& row) {
     return data::Share{row.id, row.number, row.slots.first, row.slots.last};

@@ -63,6 +63,8 @@ class StoppedNode {
   void AddHoldings(Holdings* held) const;
   // The end of a group's log; 0, 0: it has nothing of it.
   raft::LogPosition LastOf(uint32_t id) const;
+  // Whether it knows of a later term than the log's last, whose leader may have replaced entries.
+  bool MayBeOverruled(uint32_t id) const;
 
   Result<NodeSummary> Summarize() const;
   // The other node's store and log of a group take the place of this one's. On the disk the group

@@ -8,7 +8,7 @@ import time
 
 from backups import recovered, run
 from harness import Server, equal, long, main, temp_dir, test, wait_for
-from nodes import cluster, lead_all, node_id, paused, raft
+from nodes import cluster, lead_all, node_id, paused, raft, spread_leaders
 from placed import move, placed, stay, without
 from shapes import ready, shape
 from slots import key_of
@@ -64,6 +64,20 @@ def knows_the_term(server: Server, leader: Server) -> None:
     logged(server, "behind the term")
 
 
+def lose_entries(leader: Server, rest: list[Server]) -> None:
+    """Only the leader, which dies, has the last ones of partition 0."""
+    clients = [leader.client() for _ in range(10)]
+    kill(rest)
+    for c in clients:
+        c.send("SET", A, "never was")
+        time.sleep(0.01)  # an entry for each
+    leader.kill()
+    for each in rest:
+        each.launch()
+    for each in rest:
+        each.wait_ready()
+
+
 @long
 @test
 def what_one_node_knows_of_an_ancestor_holds_for_the_log_of_another():
@@ -89,16 +103,7 @@ def what_one_node_knows_of_an_ancestor_holds_for_the_log_of_another():
 @test
 def a_part_is_not_void_for_what_a_deposed_leader_has_in_the_place_of_another():
     leader, *rest = three_partitions(3)
-    clients = [leader.client() for _ in range(10)]
-    kill(rest)
-    for c in clients:
-        c.send("SET", A, "never was")
-        time.sleep(0.01)  # an entry for each
-    leader.kill()
-    for each in rest:
-        each.launch()
-    for each in rest:
-        each.wait_ready()
+    lose_entries(leader, rest)
     lead_all(rest[0], 3)
     with rest[0].client() as c:
         c("MSET", A, "first", B, "first")
@@ -253,6 +258,25 @@ def another_node_may_tell_that_a_log_is_a_deposed_leaders():
     recovered(leader, "--with", late.directory)
     with leader.client() as c:
         assert (c("STRLEN", A), c("GET", B)) in [(3, b"old and more"), (20_000_009, None)], (c("STRLEN", A), c("GET", B))
+
+
+@long
+@test
+def half_of_a_far_transaction_is_told_of_where_a_deposed_leader_has_other_entries():
+    leader, *rest = three_partitions(3)
+    lose_entries(leader, rest)
+    spread_leaders(rest)
+    with rest[1].client() as c:
+        c("MSET", A, "far write", B, "far write")
+        outrun(c, A)
+    leader.start()
+    logged(leader, "far write")
+    knows_the_term(leader, rest[0])
+    kill([leader, *rest])
+    text = run("--recover", leader.directory)[1]
+    recovered(leader)
+    with leader.client() as c:
+        assert c("GET", B) == b"old" or "partition 1 may keep its part of a far transaction" in text, c("MGET", A, B)
 
 
 main()
