@@ -57,7 +57,9 @@ bool LongRuns::LetOthersIn(bool has_changed, int64_t* paused_ns) {
   if (now_ns < run.slice_end_ns) return true;
   run.fiber->Pause();
   *paused_ns += host_->clock().MonotonicNs() - now_ns;
-  return !run.failed();
+  // A script is killed only while it has written nothing, and that has to stay true.
+  const bool is_killed = !has_changed && !run.end_reason.empty() && RunsScript();
+  return !run.failed() && !is_killed;
 }
 
 ExecResult LongRuns::StartLong(const Request& request, const Caller& caller,

@@ -160,7 +160,7 @@ std::string_view ScriptCalls::Call(Args args, int protocol, std::string* reply) 
   wrote_ |= command->has(engine::kWrite);
   if (wrote_) runs.NoteScriptWrites();
   context_.RunInside(*command, args, db_, protocol, reply);
-  return {};
+  return runs.end_reason();  // the command may have been ended with the script
 }
 
 void ScriptCalls::Monitor(const Command& command, Args args) {

@@ -626,6 +626,19 @@ def a_key_that_has_expired_is_no_write_of_a_script():
 
 
 @test
+def a_long_command_is_killed_with_its_script():
+    script = "redis.pcall('zunionstore', KEYS[1], #ARGV, unpack(ARGV)) redis.call('del', ARGV[1])"
+    server = busy_server(partitions=1)
+    with server.client() as c, server.client() as d:
+        c("SADD", "source", *range(20_000))
+        c.send("EVAL", script, 1, "target", *["source"] * 2000)
+        wait_for_busy(d, "k")
+        equal(d("SCRIPT", "KILL"), "OK")
+        assert str(c.read()).startswith("ERR Script killed by user")
+        equal(d("KEYS", "*"), [b"source"])
+
+
+@test
 def a_script_that_was_killed_writes_nothing():
     """The kill ends a coroutine, and the script goes on for a moment."""
     script = "coroutine.resume(coroutine.create(function() while true do end end)) for i = 1, 1000 do redis.call('incr', KEYS[1]) end"
