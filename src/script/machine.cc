@@ -162,8 +162,8 @@ bool Machine::MayGoOn() {
 
 void Machine::Point(lua_State* lua) {
   if (host_ == nullptr || MayGoOn()) return;
-  // From now on after each instruction, so that no pcall can go on behind the error.
-  lua_sethook(lua, Hook, LUA_MASKCOUNT, 1);
+  // From now on after each instruction, so that no pcall or resume can go on behind the error.
+  for (lua_State* thread : {lua, lua_}) lua_sethook(thread, Hook, LUA_MASKCOUNT, 1);
   RaiseError(lua, end_reason_);
 }
 

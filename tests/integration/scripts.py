@@ -495,6 +495,8 @@ def an_endless_script_is_killed():
             "while true do end",
             "while true do pcall(function() while true do end end) end",
             "while true do redis.pcall('get', KEYS[1]) end",
+            "coroutine.resume(coroutine.create(function() while true do end end)) return 'done'",
+            "pcall(coroutine.wrap(function() while true do end end)) return 'done'",
             # Its reply is what takes so long: each table is there twice.
             "local t = {} for i = 1, 60 do t = {t, t} end return t",
             "local t = {} for i = 1, 60 do t = {map = {a = t, b = t}} end return t",
@@ -640,7 +642,7 @@ def a_long_command_is_killed_with_its_script():
 
 @test
 def a_script_that_was_killed_writes_nothing():
-    """The kill ends a coroutine, and the script goes on for a moment."""
+    """The kill comes while a coroutine runs."""
     script = "coroutine.resume(coroutine.create(function() while true do end end)) for i = 1, 1000 do redis.call('incr', KEYS[1]) end"
     server = busy_server(partitions=1)
     with server.client() as c, server.client() as d:
