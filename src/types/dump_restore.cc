@@ -78,9 +78,8 @@ bool ReadPayload(ExecContext& ctx, data::DumpedValue* dumped) {
   dumped->step = [&ctx] { ctx.GiveWay(); };
   const Status status = data::DecodeDump(ctx.args[3], dumped);
   data::SequenceValue sequence;
-  if (dumped->elements.bytes().size() > dumped->most_bytes) {
-    ctx.Error(engine::kTooManyChanges);
-  } else if (!status.ok()) {
+  ctx.CheckChanges(dumped->elements);
+  if (!status.ok()) {
     ctx.Error("ERR " + status.message());
   } else if (dumped->type == ObjectType::kLock) {
     ctx.Error(engine::kWrongType);

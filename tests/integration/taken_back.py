@@ -66,6 +66,17 @@ def transactions():
 
 
 @test
+def what_came_before_a_restore():
+    with server().client() as c:
+        for _ in range(3):
+            c("RPUSH", "list", HALF)
+        restore = ("RESTORE", "copy", 0, c("DUMP", "list"))
+        refused(c.ask("EVAL", "redis.call('INCR', 'n') redis.call(unpack(ARGV))", 0, *restore), "a script")
+        refused(c.pipeline([("MULTI",), ("INCR", "n"), restore, ("EXEC",)])[-1], "EXEC")
+        equal(c("GET", "n"), None)
+
+
+@test
 def a_shortened_lease():
     code = "redis.call('EXTEND', KEYS[1], 1000, 'OWNER', 'me') for i = 1, 2 do redis.call('APPEND', KEYS[2], ARGV[1]) end"
     with server().client() as c:
