@@ -61,6 +61,8 @@ class Call : public std::enable_shared_from_this<Call> {
   int32_t stream() const { return stream_; }
   bool is_grpc() const { return is_grpc_; }
   bool is_finished() const { return is_finished_; }
+  // That may be done by now, so nothing behind it may have it refused.
+  bool HasOnlyRequest() const { return has_request_ && !method_->has_requests(); }
   // These are known at the first Wake.
   int http_status() const { return http_status_; }
   std::string_view content_type() const { return content_type_; }
@@ -128,8 +130,6 @@ class Call : public std::enable_shared_from_this<Call> {
 
  private:
   Error Admit();
-  // That may be done by now, so nothing behind it may have it refused.
-  bool HasOnlyRequest() const { return has_request_ && !method_->has_requests(); }
   void TakeMessage(std::string message);
   // Hands requests to the method, as many as it may have.
   void Deliver();

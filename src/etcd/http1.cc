@@ -68,6 +68,11 @@ class Http1 final : public Wire {
     if (bytes.empty()) return 0;
     const size_t used = http_parser_execute(&parser_, &kSteps, bytes.data(), bytes.size());
     if (parser_.http_errno == HPE_OK || parser_.http_errno == HPE_PAUSED) return used;
+    if (call_ != nullptr && call_->HasOnlyRequest()) {
+      is_read_ = true;
+      keeps_alive_ = false;
+      return bytes.size();
+    }
     if (!has_begun_)
       aside_ = "HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
     ends_ = true;

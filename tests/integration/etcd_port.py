@@ -456,6 +456,9 @@ def what_follows_a_request_doesnt_refuse_it_when_it_is_done():
     answer = etcd.connection.getresponse()
     answer.read()
     equal(answer.status == 200, etcd.get("a") is not None)
+    with etcd.stream("kv/put") as put:
+        put.socket.sendall(b'e\r\n{"key":"Yg=="}\r\nno chunk\r\n')
+        equal(revision(put.read()), etcd.get("b")["mod_revision"])
 
 
 @test
