@@ -170,7 +170,10 @@ void Call::Ask(std::vector<std::string> command, Replied done, bool hears_errors
                                     hears_errors](const resp::Reply& reply) mutable {
     if (is_finished_) return;
     if (!reply.is_error() || !IsNotMade(reply.string)) {
-      return reply.is_error() && !hears_errors ? Finish(ErrorOf(reply.string)) : done(reply);
+      if (!reply.is_error() || hears_errors) return done(reply);
+      const Error why = ErrorOf(reply.string);
+      if (why == kCompacted && when_compacted) return std::exchange(when_compacted, nullptr)();
+      return Finish(why);
     }
     port().MakeKeyspace(prefix_, WhileAlive([this, again = std::move(again), done = std::move(done),
                                              hears_errors](const Error& error) mutable {

@@ -92,6 +92,8 @@ class Call : public std::enable_shared_from_this<Call> {
   std::unique_ptr<Ongoing> ongoing;
   // From now on no error may say that nothing was done.
   bool has_written = false;
+  // If set, it runs once in place of the call's end, when Ask finds the past compacted.
+  absl::AnyInvocable<void()> when_compacted;
 
   // Runs a command on the keyspace, which is made first if need be. An error finishes the call,
   // unless `hears_errors`. Nothing follows once the call is finished.

@@ -214,6 +214,10 @@ void WhenRead(Call& call, const std::function<void()>& then) {
 // Looks who leads at each change of the name's keys. `told`: the last leader's key and revision.
 void ObserveAt(Call& call, const std::string& name, int64_t at,
                std::pair<std::string, int64_t> told) {
+  call.when_compacted = [&call, name, told] {
+    call.LeaveRoom();
+    ObserveAt(call, name, 0, told);
+  };
   FindLeader(call, call.connection().observers_room(), name, at,
              [&call, name, told](int64_t revision, const pb::KeyValue* leader) mutable {
                if (leader != nullptr && told != std::pair(leader->key(), leader->mod_revision())) {

@@ -217,6 +217,20 @@ def elections():
 
 
 @test
+def an_observer_outlasts_compactions():
+    etcd = etcd_of(etcd_server())
+    last = etcd.put("boss/1")
+    with etcd.stream("election/observe", name=b"boss") as observer, socket.create_connection(("127.0.0.1", etcd.port)) as writer:
+        observer.read()
+        for count in list(range(2, 12)) * 3:
+            last += count
+            calls = [("put", '{"key":"Ym9zcy8x"}')] * count + [("compaction", json.dumps({"revision": last}))]
+            writer.sendall("".join(f"POST /v3/kv/{path} HTTP/1.1\r\nContent-Length: {len(body)}\r\n\r\n{body}" for path, body in calls).encode())
+            while observer.read()["kv"]["mod_revision"] < last:
+                pass
+
+
+@test
 def users_of_acl_have_their_rights_and_their_keyspaces():
     server = etcd_server(requirepass="secret", login={"password": "secret"}, etcd_keyspaces="bob=team-b")
     stranger = etcd_of(server)
