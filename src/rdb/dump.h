@@ -39,8 +39,9 @@ namespace holdfast::data {
 
 // The RDB version that payloads are written with: Redis 7.0's.
 inline constexpr uint16_t kDumpVersion = 10;
-// The longest value that DecodeDump makes, in bytes.
-inline constexpr uint64_t kMaxDumpValue = uint64_t{512} << 20;
+// The longest value that DecodeDump makes, in bytes. As in Redis, a number of BITFIELD may begin in
+// the last byte of 512 MB.
+inline constexpr uint64_t kMaxDumpValue = (uint64_t{512} << 20) + 8;
 
 // The payload of an object's value: expiry, revision and fence stay behind. `step` is called for
 // each element or so, and may take its time.
