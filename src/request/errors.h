@@ -56,7 +56,7 @@ inline constexpr std::string_view kNotTogether =
     "TRYAGAIN the partitions of the request have no common leader yet; nothing was applied";
 inline constexpr std::string_view kTooMuchToBorrow =
     "ERR this needs one node with a copy of all its partitions, and borrow-max-bytes or "
-    "maxmemory leave no room for that: give the keys a common hash tag, or raise these options";
+    "maxmemory leave no room for that: raise these options";
 inline constexpr std::string_view kGathering =
     "TRYAGAIN this needs one node that leads all its partitions, and they are still being copied "
     "there; nothing was applied";

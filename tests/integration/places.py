@@ -353,7 +353,8 @@ def what_needs_one_node_has_partitions_gathered_for_a_while():
         equal(len({row["leader"] for row in places(nodes[0])}), 1)
         wait_for("each has its share again", lambda: rests(nodes, 2, [2] * 4) and len({row["leader"] for row in places(nodes[0])}) > 1)
         c("CONFIG", "SET", "borrow-max-bytes", 0)
-        assert "borrow-max-bytes" in str(transaction(c, ("SET", A, 1), ("DBSIZE",)))
+        refusal = str(transaction(c, ("SET", A, 1), ("DBSIZE",)))
+        assert "borrow-max-bytes" in refusal and "hash tag" not in refusal, refusal
         equal(c("GET", A), None)
         c("CONFIG", "SET", "dbfilename", "dump.rdb")
         assert "borrow-max-bytes" in c.error("SAVE")
