@@ -1,6 +1,7 @@
 #include "cluster/users.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "access/acl_rules.h"
@@ -58,18 +59,9 @@ bool IsOfUsers(std::string_view key) { return key == kUsersMark || key.starts_wi
 // By entries that aren't applied yet. The cluster's version counts too, since it says whether users
 // are told apart by ONCE, and what else they may ask for.
 bool LogChangesUsers(engine::Partition& meta) {
-  const raft::Group& group = meta.replica()->group();
-  bool found = false;
-  for (uint64_t i = group.applied_index() + 1; i <= group.last_index(); ++i) {
-    const raft::Entry& entry = group.EntryAt(i);
-    if (entry.kind != raft::EntryKind::kData) continue;
-    const Status status = data::ForEachEffect(*entry.payload, [&found](const data::Effect& effect) {
-      found |= IsOfUsers(effect.key) || effect.key == kVersionKey;
-      return Status::Ok();
-    });
-    if (!status.ok()) Fatal(status.message());
-  }
-  return found;
+  return std::ranges::any_of(
+      std::array{kUsersMark, kUserPrefix, kVersionKey},
+      [&meta](std::string_view prefix) { return UnappliedRevision(meta, prefix) != 0; });
 }
 
 }  // namespace

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/log.h"
 #include "base/numbers.h"
 
 namespace holdfast::cluster {
@@ -217,6 +218,21 @@ bool View::HasAllData(raft::NodeId id, const engine::SlotMap& map) const {
     if (!Contains(it->second.voters, id) && !Contains(it->second.ready, id)) return false;
   }
   return true;
+}
+
+uint64_t UnappliedRevision(engine::Partition& meta, std::string_view prefix) {
+  const raft::Group& group = meta.replica()->group();
+  uint64_t revision = 0;
+  for (uint64_t i = group.applied_index() + 1; i <= group.last_index(); ++i) {
+    const raft::Entry& entry = group.EntryAt(i);
+    if (entry.kind != raft::EntryKind::kData) continue;
+    const Status status = data::ForEachEffect(*entry.payload, [&](const data::Effect& effect) {
+      if (effect.key.starts_with(prefix)) revision = std::max(revision, effect.meta.revision);
+      return Status::Ok();
+    });
+    if (!status.ok()) Fatal(status.message());
+  }
+  return revision;
 }
 
 Status ViewBuilder::Put(std::string_view key, std::string_view value) {

@@ -116,6 +116,11 @@ struct View {
   bool HasAllData(raft::NodeId id, const engine::SlotMap& map) const;
 };
 
+// Of the last change to a record with this prefix that the log has, and that isn't applied yet; 0:
+// there is none. At a start nobody knows whether it is committed, and it may have been
+// acknowledged.
+uint64_t UnappliedRevision(engine::Partition& meta, std::string_view prefix);
+
 // Follows what the meta partition commits. Loop thread of the meta partition's core.
 class ViewBuilder {
  public:

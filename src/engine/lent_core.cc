@@ -210,6 +210,8 @@ uint64_t LentCore::DiskRoom() const {
 
 bool LentCore::StoreIsBehind() const { return persister_->saturated(); }
 
+bool LentCore::MayEvict() const { return !engine_->counters().maxmemory_in_log; }
+
 // ---- Counters
 
 int64_t LentCore::NowMs() {

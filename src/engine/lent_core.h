@@ -161,6 +161,7 @@ class LentCore : public PartitionHost {
   uint64_t ReceiptBytes() const final;
   bool DiskIsFull() const final;
   bool StoreIsBehind() const final;
+  bool MayEvict() const final;
   std::string_view WhyNoNewRecords() const final;
   bool AllRead(uint16_t version) const final;
   bool MaySpan() const final { return WhyNoNewRecords().empty(); }

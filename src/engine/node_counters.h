@@ -23,6 +23,9 @@ struct NodeCounters {
   // Grows with each core that has got other users, or another requirepass.
   std::atomic<uint64_t> users_version{0};
 
+  // From the start until the meta partition has caught up: what its log has, and its store lacks.
+  std::atomic<bool> maxmemory_in_log{false};  // a change of the limit or of its policy
+
   std::atomic<int64_t> last_flush_s{0};  // to LevelDB; Unix time
   std::atomic<uint64_t> peak_memory{0};
 };

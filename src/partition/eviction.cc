@@ -94,7 +94,7 @@ data::Object* Eviction::Candidate(uint32_t logical, int64_t* score) {
 size_t Eviction::EvictableKeys() const {
   const MaxmemoryPolicy policy = host_->config().maxmemory_policy;
   if (!partition_->ready() || !partition_->expirer().MayExpire() || partition_->is_meta() ||
-      policy == MaxmemoryPolicy::kNoEviction)
+      policy == MaxmemoryPolicy::kNoEviction || !host_->MayEvict())
     return 0;
   const bool only_volatile = OnlyVolatile(policy);
   size_t keys = 0;

@@ -83,6 +83,8 @@ class PartitionHost {
   // Memory is above maxmemory: the same, but only of keys that are worth clearly less than those of
   // `asking`. False when that doesn't make room.
   virtual bool EvictLessUsed(class Partition* /*asking*/, size_t /*max_keys*/) { return false; }
+  // False while maxmemory or its policy may be older than what this node has acknowledged.
+  virtual bool MayEvict() const { return true; }
   virtual bool ActiveExpireEnabled() const = 0;
   // Bytes of memory that receipts take on this node, all cores together (partition/receipts.h).
   virtual uint64_t ReceiptBytes() const { return 0; }

@@ -239,6 +239,8 @@ void Server::MakeServices(cluster::UserMap own_users) {
   users_ = std::make_unique<cluster::Users>(engine_.get(), std::move(own_users),
                                             cluster_ == nullptr ? nullptr : &cluster_->settings());
   services_.users = users_.get();
+  engine_->counters().maxmemory_in_log =
+      cluster::UnappliedRevision(engine_->meta(), cluster::SettingKey("maxmemory")) != 0;
   reshaper_ = std::make_unique<cluster::Reshaper>(engine_.get(), cluster_.get());
   services_.reshaper = reshaper_.get();
   history::Readers::Make(engine_.get(), &history_readers_);
@@ -503,6 +505,7 @@ void Server::LearnUsers() {
   const auto went_on = std::make_shared<std::atomic<bool>>(false);
   engine_->core(0).PostFromAnyThread([this, learned, went_on] {
     users_->CatchUp([this, learned, went_on](bool changed) {
+      engine_->counters().maxmemory_in_log = false;
       // Clients that were let in meanwhile would stay logged in, by whatever password.
       for (uint32_t i = 0; changed && *went_on && i < engine_->cores(); ++i) {
         engine_->core(0).Post(i, [this, i] { engine_->core(i).access().DismissAll(); });

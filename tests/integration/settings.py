@@ -9,6 +9,7 @@ import time
 
 from harness import PATIENCE, ReplyError, Server, equal, main, test, wait_for
 from nodes import cluster, leader_of, node, others, voters
+from placed import copies, placed, stay
 from resp import Client
 
 
@@ -269,6 +270,24 @@ def many_clients_change_options_at_once():
     final = value(nodes[0], "maxmemory-samples")
     for each in nodes:
         equal(value(each, "maxmemory-samples"), final)
+
+
+@test
+def a_node_that_restarts_evicts_nothing_by_a_limit_that_was_lifted():
+    nodes = stay(placed(2, 1, 2, maxmemory="4mb", maxmemory_policy="allkeys-lru", flush_interval_ms=60_000))
+    owner = next(each for each in nodes if 0 in copies(each))
+    keys = [f"{{b}}{i}" for i in range(20)]
+    with owner.restart().client() as c:
+        equal(c("CONFIG", "SET", "maxmemory", 0), "OK")
+        for key in keys:
+            c("SET", key, "x" * 500_000)
+    for each in nodes:
+        each.kill()
+    with owner.start().client() as c:
+        equal(c("EXISTS", *keys), len(keys))
+        others(nodes, owner)[0].start()
+        wait_for("the limit is back", lambda: c.ask("CONFIG", "FORGET", "maxmemory") == "OK")
+        wait_for("it evicts again", lambda: c("EXISTS", *keys) < len(keys))
 
 
 main()
