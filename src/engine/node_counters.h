@@ -25,6 +25,7 @@ struct NodeCounters {
 
   // From the start until the meta partition has caught up: what its log has, and its store lacks.
   std::atomic<bool> maxmemory_in_log{false};  // a change of the limit or of its policy
+  std::atomic<uint64_t> functions_in_log{0};  // the revision of the last change of a library
 
   std::atomic<int64_t> last_flush_s{0};  // to LevelDB; Unix time
   std::atomic<uint64_t> peak_memory{0};

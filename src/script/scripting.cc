@@ -165,15 +165,16 @@ engine::InternalClient* Scripting::ClientOf(const engine::Core& core) {
 // ---- Functions
 
 std::string_view Scripting::AwaitLibraries(engine::ExecContext& ctx) {
+  constexpr std::string_view kLate =
+      "TRYAGAIN this node has not learned of the newest functions yet; nothing was applied";
   const auto& clock = ctx.partition().host()->clock();
   const int64_t until_ms = clock.MonotonicMs() + kMaxWaitMs;
   while (libraries_.revision() < ctx.caller.functions_revision) {
-    if (clock.MonotonicMs() >= until_ms) {
-      return "TRYAGAIN this node has not learned of the newest functions yet; nothing was applied";
-    }
+    if (clock.MonotonicMs() >= until_ms) return kLate;
     const std::string_view end = ctx.partition().runs().Await();
     if (!end.empty()) return engine::kTryAgain;
   }
+  if (libraries_.revision() < engine_->counters().functions_in_log) return kLate;
   return {};
 }
 

@@ -24,6 +24,7 @@
 #include "engine/version.h"
 #include "http/ask.h"
 #include "net/address.h"
+#include "script/library.h"
 #include "server/certificates.h"
 #include "server/config_check.h"
 #include "server/service_manager.h"
@@ -239,6 +240,8 @@ void Server::MakeServices(cluster::UserMap own_users) {
   users_ = std::make_unique<cluster::Users>(engine_.get(), std::move(own_users),
                                             cluster_ == nullptr ? nullptr : &cluster_->settings());
   services_.users = users_.get();
+  engine_->counters().functions_in_log =
+      cluster::UnappliedRevision(engine_->meta(), script::kLibraryPrefix);
   engine_->counters().maxmemory_in_log =
       cluster::UnappliedRevision(engine_->meta(), cluster::SettingKey("maxmemory")) != 0;
   reshaper_ = std::make_unique<cluster::Reshaper>(engine_.get(), cluster_.get());
@@ -505,6 +508,7 @@ void Server::LearnUsers() {
   const auto went_on = std::make_shared<std::atomic<bool>>(false);
   engine_->core(0).PostFromAnyThread([this, learned, went_on] {
     users_->CatchUp([this, learned, went_on](bool changed) {
+      engine_->counters().functions_in_log = 0;
       engine_->counters().maxmemory_in_log = false;
       // Clients that were let in meanwhile would stay logged in, by whatever password.
       for (uint32_t i = 0; changed && *went_on && i < engine_->cores(); ++i) {

@@ -9,6 +9,7 @@ import threading
 
 from harness import Server, equal, main, ports, scaled, temp_dir, test, wait_for
 from nodes import cluster, leader_of, others, raft
+from placed import copies, placed, stay
 from resp import Client
 
 BUSY_SCRIPT = "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE."
@@ -391,6 +392,23 @@ def a_single_node_that_founds_a_cluster_keeps_its_functions():
     with server.client() as c:
         equal(c("FCALL", "f", 1, "k"), b"kept")
         equal(names(c), ["l"])
+
+
+@test
+def a_node_that_restarts_runs_no_function_that_was_replaced():
+    nodes = stay(placed(2, 1, 2, flush_interval_ms=60_000))
+    owner = next(each for each in nodes if 0 in copies(each))
+    with owner.client() as c:
+        c("FUNCTION", "LOAD", library("lib", f="return 1"))
+    with owner.restart().client() as c:
+        c("FUNCTION", "LOAD", "REPLACE", library("lib", f="return 2"))
+    for each in nodes:
+        each.kill()
+    with owner.start().client() as c:
+        reply = c.ask("FCALL", "f", 1, "b")
+        assert reply == 2 or str(reply).startswith("TRYAGAIN"), reply
+        others(nodes, owner)[0].start()
+        wait_for("it runs the new one", lambda: c.ask("FCALL", "f", 1, "b") == 2)
 
 
 if __name__ == "__main__":
