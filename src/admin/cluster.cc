@@ -319,7 +319,7 @@ void ClusterTransfer(ExecContext& ctx) {
   // An attempt stops the partition's writes for an election timeout, and a request over several
   // partitions asks again and again (Cluster::BringTogether).
   const auto status = ctx.partition().replica()->group().StatusOf(id);
-  if (status.has_value() && !status->active) {
+  if (status.has_value() && (!status->active || status->stalls)) {
     return ctx.Error("ERR Node " + FormatId(id) + " can't lead now: it doesn't answer the leader");
   }
   switch (ctx.partition().replica()->Transfer(id)) {

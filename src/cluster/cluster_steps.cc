@@ -129,10 +129,11 @@ ReconcileStep Cluster::StepOf(Side* side, engine::Partition* partition) {
   if (engine_->map().Get(id).is_to_end) return step;
   // No plan gives a vote or the leadership to a node that ends. Nor to one that isn't reported
   // as a member yet: the meta group would let it leave at once, and take its vote along.
+  // Nor to one whose disk hangs: each attempt would hold up the writes.
   const PeerStatusOf for_plans = [&](raft::NodeId peer) {
     std::optional<raft::PeerStatus> status = group.StatusOf(peer);
     const bool stays = !side->ending.contains(peer) && view.RecordOf(id).Has(peer);
-    if (status.has_value() && !stays) status->promotable = false;
+    if (status.has_value() && (!stays || status->stalls)) status->promotable = false;
     return status;
   };
   if (!view.plans.Of(id).voters.empty()) {

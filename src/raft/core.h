@@ -75,6 +75,7 @@ class Group::Core {
     uint64_t told_commit = 0;
     // It has needed a snapshot, and still lacks much of what was written meanwhile.
     bool catches_up = false;
+    bool stalls = false;  // see PeerStatus
   };
 
   // --- raft.cc: dispatch, and what every update ends with

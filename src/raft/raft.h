@@ -61,6 +61,8 @@ struct PeerStatus {
   bool snapshot = false;   // waits for a snapshot
   // Lacks little enough to become a voter (GroupConfig::max_promotion_lag_bytes).
   bool promotable = false;
+  // A transfer to it has run out while it lacked entries, and it has confirmed none since.
+  bool stalls = false;
 };
 
 // Loop thread of the owning core only.

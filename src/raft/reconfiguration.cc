@@ -103,7 +103,8 @@ std::optional<PeerStatus> Group::Core::StatusOf(NodeId id) const {
                     .lag_bytes = log_.BytesAfter(std::max(match, log_.base().index)),
                     .active = peer->active || peer->was_active,
                     .snapshot = peer->progress.state() == Progress::State::kSnapshot,
-                    .promotable = IsPromotable(*peer)};
+                    .promotable = IsPromotable(*peer),
+                    .stalls = peer->stalls};
 }
 
 // --- Every node --------------------------------------------------------------------------------

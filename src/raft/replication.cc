@@ -109,6 +109,7 @@ void Group::Core::OnAppendReply(const Message& message) {
   if (message.position.index > log_.last_index()) return;  // that was never sent
   peer->active = true;
   if (peer->progress.Accepted(message.position.index)) {
+    peer->stalls = false;
     AdvanceLeaderCommit();
     ContinueTransfer();
     // The commit may have ended a change of membership: this node has then resigned, or the peer is

@@ -60,6 +60,9 @@ void Group::Core::TickTransfer(uint64_t elapsed_ms) {
   if (transfer_to_ == kNoNode) return;
   transfer_elapsed_ms_ += elapsed_ms;
   if (transfer_elapsed_ms_ < config_.election_timeout_ms) return;
+  if (Peer* const peer = FindPeer(transfer_to_)) {
+    peer->stalls = peer->progress.match() < log_.last_index();
+  }
   transfer_to_ = kNoNode;
   FinishChange();  // what waited for the end of the transfer
 }

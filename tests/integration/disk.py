@@ -255,6 +255,25 @@ def a_leader_whose_disk_hangs_since_its_election_lets_another_one_lead():
 
 
 @test
+def leadership_is_offered_once_to_a_node_whose_disk_hangs():
+    first, _, third = cluster(partitions=1)
+    equal(third.terminate(), 0)
+    stall = start_on_stalling_disk(third)
+    lead_all(first, 1)
+    transfer = ("CLUSTER", "TRANSFER", 0, node_id(third))
+    with first.client() as c:
+        stall.touch()
+        try:
+            equal(c("SET", "k", "before"), "OK")
+            wait_for("it is tried", lambda: c.ask(*transfer) == "OK")
+            equal(c("SET", "k", "later"), "OK")
+            assert "can't lead now" in c.error(*transfer)
+        finally:
+            stall.unlink()
+    lead_all(third, 1)
+
+
+@test
 def a_disk_that_hangs_keeps_no_server_alive():
     server = Server(start=False, shutdown_timeout=1)
     stall = start_on_stalling_disk(server)
