@@ -256,7 +256,7 @@ void LongRuns::TakeAll() {
     reach = Reach::kHandsOver;
   } else if (host_->clock().MonotonicNs() >= run.wants_all_until_ns) {
     // It has waited in vain. If this partition goes to another node, that one runs the script.
-    run.outcome.failure = kTryAgain;
+    run.outcome.failure = host_->MaySpan() ? kTryAgain : kVersionsUnknown;
     reach = Reach::kGivesWay;
   }
   if (reach == Reach::kWaits) host_->ContinueSoon(partition_);
