@@ -150,6 +150,8 @@ class HeirWriter {
       AppendMeta(&record, effect.meta);
       effect.record_key = record_key;
       effect.record = record.append(effect.value);
+      // Only names its block. Receipts that are put off, or of two ancestors, may share a revision.
+      effect.meta.revision = ++copied_receipts_;
       receipt_bytes_ += receipts_.Add(effect);
       return Status::Ok();
     };
@@ -215,6 +217,7 @@ class HeirWriter {
   storage::StoreBatch batch_;
   ReceiptBlocks receipts_;
   size_t receipt_bytes_ = 0;
+  uint64_t copied_receipts_ = 0;
 };
 
 }  // namespace

@@ -313,6 +313,23 @@ def nor_do_those_of_nodes_that_lack_a_partition():
     assert "the log that is there ends at" in refusal_of(backup, archive, until)
 
 
+@test
+def long_replies_of_one_millisecond_are_kept_through_a_merge():
+    server = Server(partitions=2)
+    pops = [("ONCE", i, "LPOP", KEYS[0]) for i in range(20)]
+    with server.client() as c:
+        c("RPUSH", KEYS[0], *["x" * 70_000] * 40)
+        c.pipeline(pops)
+        time.sleep(0.1)  # after the restart the two times of receipts are so far apart
+        c("ONCE", "later", "INCR", KEYS[3])
+    with server.restart().client() as c:
+        c("CLUSTER", "MERGE", 0)
+    settled(server)
+    with server.restart().client() as c:
+        c.pipeline(pops)
+        equal(c("LLEN", KEYS[0]), 20)
+
+
 @long
 @test
 def a_receipt_that_ends_in_an_heir_doesnt_date_its_birth():
