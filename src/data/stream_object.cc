@@ -86,6 +86,7 @@ void StreamObject::Put(std::string_view bytes, std::string_view value) {
   switch (element.kind) {
     case StreamKind::kEntry:
       entries_.Put(element.id, value);
+      referenced_below_ = std::min(referenced_below_, element.id);  // XSETID may have gone back
       head_.entries = entries_.size();
       break;
     case StreamKind::kGroup:

@@ -97,7 +97,7 @@ class StreamObject final : public Collection {
   // Entries below this are pending in some group, as far as NoteReferenced was told: trimming with
   // ACKED doesn't look at them again.
   StreamId referenced_below() const { return referenced_below_; }
-  // REQUIRES: so are all below `id` as soon as the change that is being made is applied.
+  // REQUIRES: so are all below `id`, with and without the change that is being made.
   void NoteReferenced(StreamId id) const { referenced_below_ = std::max(referenced_below_, id); }
   // How many entries the group has still to read; nothing when that can't be told.
   std::optional<int64_t> Lag(const StreamGroup& group) const;

@@ -206,7 +206,8 @@ int64_t Trim(const StreamTrim& trim, const NodesToBe& nodes, StreamChange* chang
     }
     nodes.Walk(node, [&](StreamId id) {
       if (!whole && (by_length ? length <= trim.max_length : id >= trim.min_id)) return false;
-      looked_at = id;
+      // Not behind what is deleted: the change may yet be refused.
+      if (deleted == 0) looked_at = id;
       if (only_acked && change->IsReferenced(id)) return has_kept = true;
       if (trim.references == StreamReferences::kDelete) change->DeleteReferences(id);
       change->DropEntry(id);

@@ -540,5 +540,18 @@ def leadership_lost_beside_a_long_command():
             equal(c("EXISTS", names[0]), 0)
 
 
+@test
+def trimming_with_acked_begins_at_the_oldest_entry_after_a_refusal_or_xsetid():
+    entries = [("XADD", "s", i + 1, "f", "v") for i in range(1000)]
+    with Server(request_changes_limit="64kb").client() as c:
+        c.pipeline(entries)
+        assert "request-changes-limit" in c.error("XADD", "s", "ACKED", "MAXLEN", 10, "*", "f", "x" * 70_000)
+        equal(c("XTRIM", "s", "MAXLEN", 10, "ACKED"), 990)
+        equal(c("XTRIM", "s", "MAXLEN", 0, "ACKED"), 10)
+        c("XSETID", "s", 0)
+        c.pipeline(entries)
+        equal(c("XTRIM", "s", "MAXLEN", 10, "ACKED"), 990)
+
+
 if __name__ == "__main__":
     main()
