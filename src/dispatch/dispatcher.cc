@@ -302,6 +302,7 @@ void AfterRequest(Client* client, const Command* command) {
 
 Dispatched Dispatch(Client* client, Args args) {
   CHECK(!args.empty());
+  client->core->tracking().BeforeRequest(client);
   // The request that it was for is over, also if its reply came late.
   if (client->reply_mode == ReplyMode::kSkipThis) client->reply_mode = ReplyMode::kOn;
   if (client->reply_mode == ReplyMode::kSkipNext) client->reply_mode = ReplyMode::kSkipThis;

@@ -451,6 +451,11 @@ void Tracking::Push(Client* client, std::string_view bytes) {
   }
 }
 
+void Tracking::PushLate(Client* client) {
+  const auto late = late_.extract(client->id);
+  if (!late.empty()) Push(client, late.mapped());
+}
+
 void Tracking::TurnEnd() {
   // Not as keys are added, when replies are being written.
   if (added_ > 0) Shrink(kShrinkPerKey * std::exchange(added_, 0));

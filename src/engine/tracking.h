@@ -130,6 +130,10 @@ class Tracking final : public CommitListener {
   void Tick();
   // The turn ends: replies that clients have waited for are in their queues.
   void TurnEnd();
+  // The client's next request begins: what has waited for the last one's reply goes first.
+  void BeforeRequest(Client* client) {
+    if (!late_.empty()) PushLate(client);
+  }
 
   // ---- For INFO, of this core.
   size_t clients() const { return clients_.size(); }
@@ -191,6 +195,7 @@ class Tracking final : public CommitListener {
                       std::string_view resp3);
   void RedirectIsBroken(Client* client);
   void Push(Client* client, std::string_view bytes);
+  void PushLate(Client* client);
   void FreeSome(size_t keys);
   bool IsOwn(const Client& client, const data::Author& author) const;
 

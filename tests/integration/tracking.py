@@ -709,5 +709,19 @@ def a_read_that_waits_while_the_table_is_full_isnt_cached_for_ever():
         equal(caches("PING"), [b"invalidate", [pushed_out]])
 
 
+@test
+def a_pipeline_of_transactions_holds_no_message_back():
+    nodes = cluster()
+    follower = others(nodes, leader_of(nodes))[0]
+    transaction = encode("MULTI") + encode("GET", "other") + encode("EXEC")
+    with follower.client(resp=3) as caches, follower.client() as c:
+        caches("CLIENT", "TRACKING", "ON")
+        caches("GET", "k")
+        caches.send_raw(transaction * 500)
+        c("SET", "k", 1)
+        caches.send("PING")
+        equal(caches.read_n(3 * 500 + 2)[-1], "PONG")
+
+
 if __name__ == "__main__":
     main()
