@@ -62,6 +62,13 @@ bool IsToldBeforeItsRead(const Client& client) {
          options.redirect == 0;
 }
 
+// Whether the client waits for another node's reply about the key. News of a later change may
+// overtake that: a large reply travels in pieces, and the log may come by another link.
+bool AwaitsFromLeader(const Client& client, std::string_view key) {
+  return !client.core->engine().map().OfKey(key).standing->leads() &&
+         std::ranges::count(client.blocked_args.args(), key) > 0;
+}
+
 }  // namespace
 
 Tracking::Tracking(Core* core)
@@ -423,8 +430,10 @@ void Tracking::TakeForReaders(const Change& change) {
       return false;
     }
     Tell(client, &key);
-    if (pushed_out && IsToldBeforeItsRead(*client)) {
-      client->tracking->behind_wait += InvalidatePush(&key);
+    if (IsToldBeforeItsRead(*client) && (pushed_out || AwaitsFromLeader(*client, change.key))) {
+      std::string& behind = client->tracking->behind_wait;
+      const std::string push = InvalidatePush(&key);
+      if (behind.find(push) == std::string::npos) behind += push;
     }
     // A blocked client is told before the reply that it waits for, which may be older: it stays.
     return !client->blocked;

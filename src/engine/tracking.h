@@ -18,8 +18,8 @@
 // that was sent before it, so it may come needlessly, never too early.
 //
 // Exceptions: a client that waits in a blocking command is told at once, since the reply to that
-// isn't for a cache. With REDIRECT messages come on another connection, and clients have to be
-// careful themselves, as with Redis.
+// may never come. If that is an older read, the client is told again behind it. With REDIRECT
+// messages come on another connection, and clients have to be careful themselves, as with Redis.
 //
 // Whenever a node can't say what has changed, it says that everything has, which clients know from
 // FLUSHALL: when it gets a snapshot instead of entries, when a partition has lost its leader (it

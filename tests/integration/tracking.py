@@ -723,5 +723,22 @@ def a_pipeline_of_transactions_holds_no_message_back():
         equal(caches.read_n(3 * 500 + 2)[-1], "PONG")
 
 
+@test
+def a_read_of_a_stream_that_is_overtaken_isnt_cached_for_ever():
+    nodes = cluster()
+    leader = leader_of(nodes)
+    follower = others(nodes, leader)[0]
+    with follower.client(resp=3) as caches, follower.client() as c, leader.client() as writer:
+        caches("CLIENT", "TRACKING", "ON")
+        caches.send("XREAD", "BLOCK", 0, "STREAMS", "s", 0)
+        wait_for("it waits", lambda: c.info("clients")["blocked_clients"] == "1")
+        writer.pipeline([("XADD", "s", "*", "f", "v" * 4_000_000), ("XADD", "s", "*", "f", "v")])
+        c("SET", "{s}:behind", 1)
+        while isinstance(reply := caches.read(), Push):
+            pass
+        if len(reply[b"s"]) == 1:
+            equal(caches("PING"), [b"invalidate", [b"s"]])
+
+
 if __name__ == "__main__":
     main()
