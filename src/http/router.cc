@@ -230,6 +230,10 @@ void Router::TakeBody(const httplib::Request& request, httplib::Response& respon
     body.append(bytes, size);
     return true;
   });
+  // The library takes a chunk without its line end for the last one.
+  if (request.has_header("Transfer-Encoding") && !answering.stream->is_behind_empty_line()) {
+    answering.is_read = false;
+  }
   if (answering.is_read) return rest_->Answer(request, body, answering.stream, &response);
   const int status = is_too_large ? 413
                      : !has_room  ? 503

@@ -136,6 +136,9 @@ ssize_t Stream::read(char* into, size_t size) {
   const size_t taken = std::min({size, end_ - begin_, most_bytes_ - read_bytes_});
   std::memcpy(into, input_.data() + begin_, taken);
   if (in_head_) head_.append(into, taken);
+  for (size_t i = taken - std::min(taken, tail_.size()); i < taken; ++i) {
+    tail_ = {tail_[1], tail_[2], into[i]};
+  }
   begin_ += taken;
   read_bytes_ += taken;
   return static_cast<ssize_t>(taken);

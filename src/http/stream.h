@@ -7,6 +7,7 @@
 
 #include <httplib.h>
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -59,6 +60,8 @@ class Stream final : public httplib::Stream {
   Fault fault() const { return fault_; }
   // Something of this request has been read.
   bool has_begun() const { return read_bytes_ > 0; }
+  // The last that was read is an empty line.
+  bool is_behind_empty_line() const { return tail_ == std::array{'\n', '\r', '\n'}; }
   // Ends the connection in such a way that the peer gets the last answer, even if it is still
   // sending.
   void End();
@@ -101,7 +104,8 @@ class Stream final : public httplib::Stream {
   size_t end_ = 0;
   std::string head_;
   bool in_head_ = false;
-  bool ended_ = false;  // the peer sends no more
+  std::array<char, 3> tail_{};  // of what was read
+  bool ended_ = false;          // the peer sends no more
   int64_t deadline_ms_ = 0;
   size_t read_bytes_ = 0;
   size_t most_bytes_ = 0;

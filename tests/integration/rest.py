@@ -384,5 +384,18 @@ def field_sets_end_with_their_request():
     connection.close()
 
 
+@test
+def a_body_whose_chunks_are_broken_is_not_stored():
+    server = RestServer()
+    head = f"POST /set/k HTTP/1.1\r\nAuthorization: Bearer {server.token}\r\nTransfer-Encoding: chunked\r\n\r\n"
+    for behind, status, value in (("\r", b"400", None), ("def\r\n0\r\n\r\n", b"400", None), ("\r\n0\r\n\r\n", b"200", "abc")):
+        with socket.create_connection(("127.0.0.1", server.http_port)) as connection:
+            connection.sendall(f"{head}3\r\nabc{behind}".encode())
+            if behind == "\r":
+                connection.shutdown(socket.SHUT_WR)
+            equal(connection.recv(1000).split()[1], status)
+        equal(server.post(["GET", "k"]), (200, {"result": value}))
+
+
 if __name__ == "__main__":
     main()
