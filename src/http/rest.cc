@@ -353,8 +353,15 @@ void Rest::Subscribe(const httplib::Request& request, Stream* stream,
     return AnswerError(503, "ERR " + run.message(), response);
   }
   if (first.is_error()) return AnswerError(400, first.string, response);
+  std::string begun = EventOf(first);
+  // The socket doesn't tell of messages that were read together with the reply.
+  resp::Reply early;
+  for (Result<bool> next = thread_link->Poll(&early); next.ok() && next.value();
+       next = thread_link->Poll(&early)) {
+    begun += EventOf(early);
+  }
   const httplib::ContentProviderWithoutLength events =
-      [stream, event = EventOf(first)](size_t, httplib::DataSink& sink) mutable {
+      [stream, event = std::move(begun)](size_t, httplib::DataSink& sink) mutable {
         // Called again and again, until somebody leaves.
         sink.write(event.data(), event.size());
         event = ":\n\n";

@@ -397,5 +397,21 @@ def a_body_whose_chunks_are_broken_is_not_stored():
         equal(server.post(["GET", "k"]), (200, {"result": value}))
 
 
+@test
+def a_message_right_behind_the_subscription_comes_at_once():
+    server = RestServer(cores=1)
+    connection = http.client.HTTPConnection("127.0.0.1", server.http_port, timeout=5 * SLOWNESS)
+    with server.client() as c, server.client() as publisher:
+        c("CLIENT", "PAUSE", 60_000)
+        connection.request("POST", "/subscribe/news", headers=server.headers())
+        wait_for("the subscriber waits", lambda: c("CLIENT", "LIST").count(b"flags=b") == 1)
+        publisher.send("PUBLISH", "news", "one")
+        wait_for("the publisher waits", lambda: c("CLIENT", "LIST").count(b"flags=b") == 2)
+        c("CLIENT", "UNPAUSE")
+        equal(publisher.read(), 1)
+        answer = connection.getresponse()
+        equal([answer.readline() for _ in range(3)][2], b"data: message,news,one\n")
+
+
 if __name__ == "__main__":
     main()
