@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "engine/core.h"
 #include "engine/engine.h"
+#include "resp/reply_parser.h"
 #include "resp/writer.h"
 
 namespace holdfast::engine {
@@ -57,16 +58,28 @@ std::string InvalidateMessage(const std::vector<std::string_view>* keys) {
 
 // Whether messages come in front of a reply that the client may keep in its cache.
 bool IsToldBeforeItsRead(const Client& client) {
-  const TrackingOptions& options = client.tracking->options;
-  return client.blocked && client.last_command->has(kReadonly) && !options.broadcast &&
-         options.redirect == 0;
+  return client.blocked && client.last_command->has(kReadonly) && client.protocol == 3 &&
+         client.tracking != nullptr && client.tracking->options.redirect == 0;
 }
 
-// Whether the client waits for another node's reply about the key. News of a later change may
-// overtake that: a large reply travels in pieces, and the log may come by another link.
-bool AwaitsFromLeader(const Client& client, std::string_view key) {
-  return !client.core->engine().map().OfKey(key).standing->leads() &&
-         std::ranges::count(client.blocked_args.args(), key) > 0;
+// These pushes leave in front of a read's reply. That may be older than they are, or the table may
+// have forgotten its keys. So what they say of these keys is said again behind it.
+void RepeatBehindRead(Client* client, std::string_view pushes) {
+  const Args args = client->blocked_args.args();
+  const absl::flat_hash_set<std::string_view> named(args.begin(), args.end());
+  std::string& behind = client->tracking->behind_wait;
+  resp::ReplyParser parser(resp::ReplyLimits::OfOwn());
+  for (; !pushes.empty(); pushes.remove_prefix(parser.consumed())) {
+    CHECK(parser.Next(pushes) == resp::ParseOutcome::kRequest);
+    const resp::Reply& keys = parser.reply().elements.back();
+    if (keys.is_null()) behind = InvalidatePush(nullptr);
+    for (const resp::Reply& key : keys.elements) {
+      if (!named.contains(key.string)) continue;
+      const std::vector<std::string_view> one{key.string};
+      const std::string push = InvalidatePush(&one);
+      if (behind.find(push) == std::string::npos) behind += push;
+    }
+  }
 }
 
 }  // namespace
@@ -386,11 +399,7 @@ bool Tracking::IsOwn(const Client& client, const data::Author& author) const {
 void Tracking::Take(const Changes& changes) {
   if (changes.everything) {
     Clear();
-    for (const auto& [id, client] : clients_) {
-      Tell(client, nullptr);
-      // The table has forgotten the keys of a read whose reply is still to come.
-      if (IsToldBeforeItsRead(*client)) client->tracking->behind_wait = InvalidatePush(nullptr);
-    }
+    for (const auto& [id, client] : clients_) Tell(client, nullptr);
   }
   for (const Change& change : changes.keys) TakeForReaders(change);
   for (const auto& [prefix, clients] : prefixes_) TakeForPrefix(prefix, clients, changes.keys);
@@ -430,11 +439,6 @@ void Tracking::TakeForReaders(const Change& change) {
       return false;
     }
     Tell(client, &key);
-    if (IsToldBeforeItsRead(*client) && (pushed_out || AwaitsFromLeader(*client, change.key))) {
-      std::string& behind = client->tracking->behind_wait;
-      const std::string push = InvalidatePush(&key);
-      if (behind.find(push) == std::string::npos) behind += push;
-    }
     // A blocked client is told before the reply that it waits for, which may be older: it stays.
     return !client->blocked;
   };
@@ -476,6 +480,7 @@ void Tracking::TurnEnd() {
       ++it;
       continue;
     }
+    if (client != nullptr && IsToldBeforeItsRead(*client)) RepeatBehindRead(client, it->second);
     if (client != nullptr) core_->pubsub().Push(client, it->second);
     it = late_.erase(it);
   }

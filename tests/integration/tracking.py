@@ -740,5 +740,20 @@ def a_read_of_a_stream_that_is_overtaken_isnt_cached_for_ever():
             equal(caches("PING"), [b"invalidate", [b"s"]])
 
 
+@test
+def a_read_of_a_stream_that_waits_for_key_events_isnt_cached_for_ever():
+    server = Server(partitions=2, cores=2, notify_keyspace_events="KEA")
+    for stream, mode in (b"read", []), (b"broadcast", ["BCAST", "PREFIX", "broadcast"]):
+        with server.client(resp=3) as caches, server.client() as c:
+            caches("CLIENT", "TRACKING", "ON", *mode)
+            caches.send("XREAD", "BLOCK", 0, "STREAMS", stream, 0)
+            wait_for("it waits", lambda: c.info("clients")["blocked_clients"] == "1")
+            add = "XADD", stream, "*", "f", "v"
+            c.pipeline([add, ("MSET", key_of(0, 2), 1, key_of(1, 2), 1), add])
+            while isinstance(reply := caches.read(), Push):
+                pass
+            assert len(reply[stream]) == 2 or [stream.decode()] in told(caches)
+
+
 if __name__ == "__main__":
     main()
