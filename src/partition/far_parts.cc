@@ -184,8 +184,10 @@ std::optional<data::FarPart> FarSteps::Translate(const data::FarPart& part,
         object->created() == effect.meta.created) {
       effect.has_expiries |= object->elements_position() != data::kNotInHeap;
     }
-    if (effect.meta.expire_at_ms < 0 && partition_->sessions().CountOfSession(
-                                            data::SessionId::Of(effect.meta)) >= kMaxSessionKeys) {
+    const int64_t ends_with = object == nullptr ? 0 : data::Keyspace::ExpireAt(database, object);
+    const bool joins = effect.meta.expire_at_ms < 0 && effect.meta.expire_at_ms != ends_with;
+    if (joins && partition_->sessions().CountOfSession(data::SessionId::Of(effect.meta)) >=
+                     kMaxSessionKeys) {
       return Status::InvalidArgument("too many keys of a session");
     }
     if (effect.author != std::exchange(author, effect.author)) {

@@ -155,7 +155,9 @@ void Lock(ExecContext& ctx) {
   LockRequest request;
   if (!ParseLock(ctx, 2, LockForm::kOne, &request)) return;
   const bool has_session = request.session.has_value();
-  if (has_session && !FindSession(ctx, *request.session, &request.holder.session)) return;
+  if (has_session && !FindSession(ctx, *request.session, ctx.args[1], &request.holder.session)) {
+    return;
+  }
   Key key = ctx.FindForWrite(ctx.args[1]);
   if (!IsLockOrMissing(ctx, key)) return;
   const LockHolder mine = HolderOf(key, request.holder.owner);

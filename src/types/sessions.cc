@@ -21,9 +21,15 @@ using engine::Expiry;
 using engine::Key;
 using engine::kMaxSessionKeys;
 
+bool IsInSession(const Key& key, const data::SessionId& session) {
+  return key && key.object->heap_position == data::kInSession &&
+         key.database->sessions.SessionOf(key.object).Matches(session);
+}
+
 }  // namespace
 
-bool FindSession(ExecContext& ctx, std::string_view id, data::SessionId* session) {
+bool FindSession(ExecContext& ctx, std::string_view id, std::string_view name,
+                 data::SessionId* session) {
   if (!ctx.MayWriteNewRecords()) return false;
   const Key key = ctx.FindForRead(id);
   if (!ctx.IsOrMissing(key, ObjectType::kSession)) return false;
@@ -31,12 +37,12 @@ bool FindSession(ExecContext& ctx, std::string_view id, data::SessionId* session
     ctx.Error("NOSESSION there is no session of this name; SESSION OPEN makes one");
     return false;
   }
-  if (ctx.CountOfSession(key) >= kMaxSessionKeys) {
+  *session = ctx.SessionIdOf(key);
+  if (ctx.CountOfSession(key) >= kMaxSessionKeys && !IsInSession(ctx.Peek(name), *session)) {
     ctx.Error("ERR the session has " + std::to_string(kMaxSessionKeys) +
               " locks and keys already; open another one");
     return false;
   }
-  *session = ctx.SessionIdOf(key);
   return true;
 }
 

@@ -8,9 +8,9 @@
 
 namespace holdfast::commands {
 
-// The session that a lock or key shall end with. False, with the error
-// replied, when there is none of this name, or it has as many keys as it may have.
-[[nodiscard]] bool FindSession(engine::ExecContext& ctx, std::string_view id,
+// The session that the lock or key `name` shall end with. False, with the error replied, when there
+// is no such session, or it is full and that key isn't in it.
+[[nodiscard]] bool FindSession(engine::ExecContext& ctx, std::string_view id, std::string_view name,
                                data::SessionId* session);
 
 }  // namespace holdfast::commands

@@ -76,7 +76,7 @@ bool ParseSetOptions(ExecContext& ctx, SetOptions* options) {
 bool ResolveEnd(ExecContext& ctx, const SetOptions& options, Expiry* expiry) {
   if (!options.session) return ResolveExpiry(ctx, options.expiry, expiry);
   data::SessionId session;
-  if (!FindSession(ctx, *options.session, &session)) return false;
+  if (!FindSession(ctx, *options.session, ctx.args[1], &session)) return false;
   *expiry = Expiry::WithSession(session);
   return true;
 }

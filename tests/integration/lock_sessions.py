@@ -334,7 +334,10 @@ def leaders_of_several_nodes_have_the_keys():
 def a_session_has_so_many_keys():
     with Server().client() as c:
         c("SESSION", "OPEN", "s", MINUTE_MS)
-        c.pipeline(("SET", f"{{tag}}{i}", "x", "SESSION", "s") for i in range(10_000))
+        c.pipeline(("SET", f"{{tag}}{i}", "x", "SESSION", "s") for i in range(9_999))
+        token = c("LOCK", "{tag}lock", "me", "SESSION", "s")
+        equal(c("LOCK", "{tag}lock", "me", "SESSION", "s"), token)
+        equal(c("SET", "{tag}0", "y", "SESSION", "s"), "OK")
         assert "open another one" in c.error("SET", "{tag}one more", "x", "SESSION", "s")
         equal(c("SESSION", "CLOSE", "s"), 1)
         equal(c("DBSIZE"), 0)
