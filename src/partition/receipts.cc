@@ -122,9 +122,12 @@ bool Receipts::AnswerOnce(std::span<const Request> requests, const Caller& calle
 
 void Receipts::KeepReplies(const Caller& caller, std::span<std::string> replies, Outcome* outcome) {
   if (replies.empty()) return;  // a condition has stopped it as it began anew
-  const bool ran = outcome->saw_keys && !outcome->cut_short &&
+  const auto is_error = [](const std::string& reply) { return reply.starts_with('-'); };
+  const bool is_malformed = !outcome->saw_keys && std::ranges::any_of(replies, is_error);
+  const bool publishes = !outcome->committed.empty();
+  const bool ran = !is_malformed && !outcome->cut_short &&
                    std::none_of(replies.begin(), replies.end(), SaysNotNow);
-  if (outcome->wrote || ran) {
+  if (outcome->wrote || publishes || ran) {
     size_t bytes = 0;
     for (const std::string& reply : replies) bytes += reply.size();
     std::string value(1, kReceiptFormat);

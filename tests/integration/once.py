@@ -234,6 +234,21 @@ def transactions():
 
 
 @test
+def a_script_that_looks_up_no_key_runs_once():
+    server = Server()
+    with server.client() as c, server.client() as listener:
+        listener("SUBSCRIBE", "c")
+        for name, end in [("a", "return 1"), ("b", "error('late')")] * 2:
+            c.ask("ONCE", name, "EVAL", f"redis.call('PUBLISH', 'c', ARGV[1]) {end}", 1, "k", name)
+        c("PUBLISH", "c", "end")
+        equal([message[2] for message in listener.read_n(3)], [b"a", b"b", b"end"])
+        request = ("ONCE", "c", "EVAL", "return redis.call('DBSIZE') > 0 and redis.call('INCR', KEYS[1])", 1, "k")
+        equal(c(*request), None)
+        c("SET", "other", 1)
+        equal(c(*request), None)
+
+
+@test
 def scripts_and_functions():
     server = Server()
     script = "redis.call('INCR', KEYS[1]) return {redis.call('GET', KEYS[1]), false, ARGV[1]}"
