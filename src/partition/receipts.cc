@@ -111,7 +111,9 @@ bool Receipts::AnswerOnce(std::span<const Request> requests, const Caller& calle
   // A request for several partitions comes by here when it is tried again, and finds itself.
   if (const BlockedRequest* waiting =
           caller.retry ? nullptr : partition_->waits().blocked().FindOnce(once)) {
-    if (waiting->once->digest != once.digest) return refuse(kOnceMismatch);
+    // It may have begun to wait before the members counted the user.
+    const uint64_t digest = waiting->once->digest;
+    if (digest != once.digest && digest != DigestOf(requests)) return refuse(kOnceMismatch);
     // Its client is most likely gone. Both would take something from the key.
     partition_->waits().Supersede(waiting->address);
   }
