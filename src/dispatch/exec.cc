@@ -287,8 +287,18 @@ void AddQueuedFieldNames(Client* client, TransactionRequest* transaction) {
   client->field_sets = std::move(before);
 }
 
+// Why a transaction with ONCE can't run under its name; empty: it can, or has no ONCE.
+std::string_view WhyNotNamed(const std::vector<QueuedCommand>& all) {
+  if (all.empty() || !all[0].command->has(kPrefix)) return {};
+  for (const QueuedCommand& queued : all) {
+    // Without its keys the rest would count as another request.
+    if (!queued.refusal.empty()) return queued.refusal;
+  }
+  return {};
+}
+
 // The user's rights may have changed since the commands were queued. False, and EXEC is answered,
-// when a guard is refused: the rest must not run without it.
+// when a guard is refused, or any command behind ONCE: the rest must not run without it.
 bool JudgeQueued(Client* client, TransactionRequest* transaction) {
   for (QueuedCommand& queued : transaction->queued) {
     if (queued.command->has(kRunsAhead) && MayRun(*client, queued)) RunAhead(client, queued);
@@ -301,7 +311,11 @@ bool JudgeQueued(Client* client, TransactionRequest* transaction) {
     return false;
   }
   AddQueuedFieldNames(client, transaction);
-  return true;
+  const std::string_view why_not = WhyNotNamed(transaction->queued);
+  if (why_not.empty()) return true;
+  Unwatch(client->core, std::move(transaction->watched));
+  ReplyRefused(client, why_not);
+  return false;
 }
 
 void RouteTransaction(Client* client, std::shared_ptr<TransactionRequest> transaction,

@@ -249,6 +249,17 @@ def a_script_that_looks_up_no_key_runs_once():
 
 
 @test
+def a_transaction_does_not_run_again_without_a_refused_command():
+    server = Server()
+    with server.client() as c, server.client() as d:
+        c("HIMPORT", "PREPARE", "fields", "f")
+        work = [("ONCE", "a"), ("INCR", "n"), ("HIMPORT", "SET", "h", "fields", "v")]
+        equal(transaction(c, *work), ["OK", 1, "OK"])
+        equal(str(transaction(d, *work)), "EXECABORT Transaction discarded because of: ERR no such fieldset")
+        equal(c("GET", "n"), b"1")
+
+
+@test
 def scripts_and_functions():
     server = Server()
     script = "redis.call('INCR', KEYS[1]) return {redis.call('GET', KEYS[1]), false, ARGV[1]}"
