@@ -290,11 +290,20 @@ void AddQueuedFieldNames(Client* client, TransactionRequest* transaction) {
 // Why a transaction with ONCE can't run under its name; empty: it can, or has no ONCE.
 std::string_view WhyNotNamed(const std::vector<QueuedCommand>& all) {
   if (all.empty() || !all[0].command->has(kPrefix)) return {};
+  bool script_may_write = false;
+  std::vector<int> keys;
   for (const QueuedCommand& queued : all) {
     // Without its keys the rest would count as another request.
     if (!queued.refusal.empty()) return queued.refusal;
+    const Command& command = *queued.command;
+    if (command.has(kPrefix) || !keys.empty()) continue;
+    if (FindKeys(command, queued.args.args(), &keys)) {
+      script_may_write |= RunsScript(command) && command.may_write();
+    } else {
+      keys.clear();
+    }
   }
-  return {};
+  return script_may_write && keys.empty() ? kOnceOnKeys : std::string_view();
 }
 
 // The user's rights may have changed since the commands were queued. False, and EXEC is answered,

@@ -260,6 +260,15 @@ def a_transaction_does_not_run_again_without_a_refused_command():
 
 
 @test
+def a_transaction_needs_a_key():
+    with Server().client() as c:
+        work = [("ONCE", "a"), ("EVAL", "return redis.call('INCR', 'n')", 0)]
+        equal(str(transaction(c, *work)), f"EXECABORT Transaction discarded because of: {ON_KEYS}")
+        for _ in range(2):
+            equal(transaction(c, *work, ("GET", "n")), ["OK", 1, b"1"])
+
+
+@test
 def scripts_and_functions():
     server = Server()
     script = "redis.call('INCR', KEYS[1]) return {redis.call('GET', KEYS[1]), false, ARGV[1]}"
