@@ -57,11 +57,11 @@ void Cluster::Tick(Side* side) {
   LinkMembers(*side);
   ExchangeSigns(side);
   side->hearsay.Tick(*side->view);
-  rebalancer_.Tick(*side->core);
+  const bool disk_hangs = DiskHangs(side);
+  rebalancer_.Tick(*side->core, disk_hangs);
   if (!seeds_.empty()) SeekPeers(side);
   side->switches.Tick(*side->core, *side->view);
   side->audiences.Tick();
-  const bool disk_hangs = DiskHangs(side);
   for (const auto& partition : side->core->partitions()) {
     if (partition->has_ended_for_good() || !engine_->map().Serves(partition->id())) continue;
     if (!partition->ready()) {

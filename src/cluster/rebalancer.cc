@@ -107,7 +107,7 @@ bool Rebalancer::Reaches(const Side& side, raft::NodeId node) const {
   return node == node_ || side.core->Reaches(node);
 }
 
-void Rebalancer::Tick(const engine::Core& core) {
+void Rebalancer::Tick(const engine::Core& core, bool disk_hangs) {
   Side* const side = &sides_[core.number()];
   if (side->view->version < replica::kProtocolWithPlans || side->self->pending() > 0) return;
   const int64_t now_ms = core.clock().MonotonicMs();
@@ -115,7 +115,9 @@ void Rebalancer::Tick(const engine::Core& core) {
   ReportBytes(side);
   const NodeRecord* const own = side->view->Find(node_);
   if (core.number() != 0 || own == nullptr) return;
-  if (own->present()) {
+  // While its disk hangs the node doesn't see its own reports. It would repeat them at each tick,
+  // and soon be too far behind for Users::ReadAheadOfDisk.
+  if (own->present() && !disk_hangs) {
     ReportNode(side);
     ReportBorrowed(side, now_ms);
   }

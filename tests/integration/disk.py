@@ -8,6 +8,7 @@ from pathlib import Path
 import harness
 from harness import PATIENCE, Server, equal, long, ports, temp_dir, test, wait_for
 from nodes import cluster, lead_all, members, node, node_id, raft, voters
+from shapes import ready
 from small_disk import MIB, SHIM, SmallDisk
 
 
@@ -271,6 +272,27 @@ def leadership_is_offered_once_to_a_node_whose_disk_hangs():
         finally:
             stall.unlink()
     lead_all(third, 1)
+
+
+@test
+def a_node_whose_disk_hangs_doesnt_repeat_its_report():
+    first, _, third = cluster(partitions=1, loop_stall_limit=500)
+    equal(third.terminate(), 0)
+    stall = start_on_stalling_disk(third)
+
+    def rests() -> bool:
+        before = raft(first, "meta")["applied"]
+        time.sleep(0.5)
+        return raft(first, "meta")["applied"] == before
+
+    ready([third])
+    with third.client() as c:
+        stall.touch()
+        try:
+            equal(c("CONFIG", "SET", "weight", 2), "OK")
+            wait_for("the meta group's log rests", rests)
+        finally:
+            stall.unlink()
 
 
 @test
