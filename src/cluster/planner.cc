@@ -119,8 +119,9 @@ bool AreLeadersApart(const View& view, const std::vector<PlacementNode>& nodes) 
 void ForgetReports(const View& view, PlaceRecords* records) {
   for (const auto& [id, report] : view.plans.reports) {
     const NodeRecord* const node = view.Find(id);
-    if (node != nullptr && node->state == NodeState::kRemoved)
-      records->emplace_back(ReportKey(id), "");
+    if (node == nullptr || node->state != NodeState::kRemoved) continue;
+    records->emplace_back(ReportKey(id), "");
+    if (view.plans.hanging.contains(id)) records->emplace_back(HangsKey(id), "");
   }
 }
 

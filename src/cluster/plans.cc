@@ -12,6 +12,7 @@ constexpr std::string_view kPlacePrefix = "place/";
 constexpr std::string_view kPlanPrefix = "place/plan/";
 constexpr std::string_view kPinPrefix = "place/pin/";
 constexpr std::string_view kReportPrefix = "place/node/";
+constexpr std::string_view kHangsPrefix = "place/hangs/";
 constexpr std::string_view kBytesPrefix = "place/bytes/";
 constexpr std::string_view kBorrowPrefix = "place/borrow/";
 
@@ -51,7 +52,7 @@ Status Plans::Take(std::string_view name, std::string_view value) {
   if (name == kNewClusterKey) is_new = !value.empty();
   const bool is_sound = take(kPlanPrefix, &of_partitions) && take(kReportPrefix, &reports) &&
                         take(kBytesPrefix, &bytes) && take(kPinPrefix, &pins) &&
-                        take(kBorrowPrefix, &borrowed) &&
+                        take(kBorrowPrefix, &borrowed) && take(kHangsPrefix, &hanging) &&
                         (name != kGatherKey || ReadPlace(value, &gathering));
   return is_sound ? Status::Ok() : Status::Corruption("a record of the cluster's plans is damaged");
 }
@@ -120,6 +121,7 @@ std::string PinKey(uint32_t partition) {
 std::string ReportKey(raft::NodeId node) {
   return std::string(kReportPrefix) + std::to_string(node);
 }
+std::string HangsKey(raft::NodeId node) { return std::string(kHangsPrefix) + std::to_string(node); }
 std::string BytesKey(uint32_t partition) {
   return std::string(kBytesPrefix) + std::to_string(partition);
 }

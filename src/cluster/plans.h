@@ -7,6 +7,7 @@
 //   place/apart         -            the same: leaders are spread even among the same voters
 //   place/new           -            the founder: replication-factor counts without being set
 //   place/node/<id>     NodeReport   that node
+//   place/hangs/<id>    1            that node, while its log can't be written
 //   place/bytes/<n>     a number     the partition's leader
 //   place/borrow/<id>   partitions   that node, which needs copies of them; it expires
 //   place/gather        Gathering    a node with a request that needs one leader; it expires
@@ -63,6 +64,7 @@ struct Plans {
   bool apart = false;
   bool is_new = false;
   std::map<raft::NodeId, NodeReport> reports;
+  std::map<raft::NodeId, uint64_t> hanging;
   std::map<uint32_t, uint64_t> bytes;
   std::map<uint32_t, uint64_t> pins;
   std::map<raft::NodeId, std::vector<uint32_t>> borrowed;  // in rising order
@@ -100,6 +102,7 @@ inline constexpr std::string_view kGatherKey = "place/gather";
 std::string PlanKey(uint32_t partition);
 std::string PinKey(uint32_t partition);
 std::string ReportKey(raft::NodeId node);
+std::string HangsKey(raft::NodeId node);
 std::string BytesKey(uint32_t partition);
 std::string BorrowKey(raft::NodeId node);
 bool IsPlaceKey(std::string_view name);

@@ -74,6 +74,11 @@ void AddConditions(const Plans& seen, const engine::SlotMap& map, PlaceRecords* 
   }
 }
 
+// The condition that there is no such record yet.
+std::pair<std::string, std::string> IfNoRecord(std::string_view name) {
+  return {std::string(kIfPrefix).append(name), ""};
+}
+
 }  // namespace
 
 Rebalancer::Rebalancer(engine::Engine* engine)
@@ -109,12 +114,14 @@ bool Rebalancer::Reaches(const Side& side, raft::NodeId node) const {
 
 void Rebalancer::Tick(const engine::Core& core, bool disk_hangs) {
   Side* const side = &sides_[core.number()];
+  side->disk_hangs = disk_hangs;
   if (side->view->version < replica::kProtocolWithPlans || side->self->pending() > 0) return;
   const int64_t now_ms = core.clock().MonotonicMs();
   if (now_ms - side->period_ms >= core.config().rebalance_period_ms) Measure(side, now_ms);
   ReportBytes(side);
   const NodeRecord* const own = side->view->Find(node_);
   if (core.number() != 0 || own == nullptr) return;
+  if (own->present()) ReportDisk(side, now_ms);
   // While its disk hangs the node doesn't see its own reports. It would repeat them at each tick,
   // and soon be too far behind for Users::ReadAheadOfDisk.
   if (own->present() && !disk_hangs) {
@@ -179,6 +186,17 @@ void Rebalancer::ReportNode(Side* side) {
   Write(side, {{ReportKey(node_), PlaceValue(report)}}, /*lasts=*/true);
 }
 
+void Rebalancer::ReportDisk(Side* side, int64_t now_ms) {
+  constexpr int64_t kAgainMs = 1000;
+  if (!side->disk_hangs && !side->view->plans.hanging.contains(node_)) return;
+  if (now_ms - disk_reported_ms_ < kAgainMs) return;
+  disk_reported_ms_ = now_ms;
+  PlaceRecords records;
+  records.emplace_back(HangsKey(node_), side->disk_hangs ? PlaceValue(uint64_t{1}) : "");
+  if (side->disk_hangs) records.push_back(IfNoRecord(HangsKey(node_)));
+  Write(side, records, /*lasts=*/true);
+}
+
 // ---- Copies that are needed
 
 bool Rebalancer::Borrow(const engine::Core& core, const std::vector<uint32_t>& partitions) {
@@ -233,7 +251,8 @@ bool Rebalancer::Gather(const engine::Core& core, const std::vector<uint32_t>& p
   const View& view = *side->view;
   const auto can_lead = [&](raft::NodeId id) {
     const NodeRecord* const record = view.Find(id);
-    return record != nullptr && record->present() && Reaches(*side, id);
+    const bool hangs = id == node_ ? side->disk_hangs : view.plans.hanging.contains(id);
+    return record != nullptr && record->present() && Reaches(*side, id) && !hangs;
   };
   Gathering wanted = view.plans.gathering;
   if (!can_lead(wanted.node)) {
@@ -246,6 +265,7 @@ bool Rebalancer::Gather(const engine::Core& core, const std::vector<uint32_t>& p
       least = cost;
       wanted.node = id;
     }
+    if (wanted.node == raft::kNoNode) return true;
   }
   const size_t before = wanted.partitions.size();
   engine::AddPartitions(partitions, &wanted.partitions);
@@ -256,14 +276,17 @@ bool Rebalancer::Gather(const engine::Core& core, const std::vector<uint32_t>& p
   const int64_t pause_ms = is_more ? kAgainMs : CopyMs(core.config()) / 3;
   if (now_ms - side->gathered_ms < pause_ms || side->self->pending() > 1) return true;
   side->gathered_ms = now_ms;
-  if (is_more) {
+  PlaceRecords records;
+  records.emplace_back(kGatherKey, PlaceValue(wanted));
+  if (side->disk_hangs) {
+    // By its old view it would undo what the others have chosen.
+    records.push_back(IfNoRecord(kGatherKey));
+  } else if (is_more) {
     LogNotice("{} partitions are gathered at node {}, for a request that needs one leader",
               wanted.partitions.size(), FormatId(wanted.node));
   }
   // Not from inside the request.
-  side->core->Post(core.number(), [side, wanted] {
-    Write(side, {{std::string(kGatherKey), PlaceValue(wanted)}}, /*lasts=*/false);
-  });
+  side->core->Post(core.number(), [side, records] { Write(side, records, /*lasts=*/false); });
   return true;
 }
 

@@ -31,6 +31,7 @@ class Rebalancer {
     engine::Core* core = nullptr;
     std::unique_ptr<engine::InternalClient> self;
     std::shared_ptr<const View> view;
+    bool disk_hangs = false;  // then the view stays as it is
     int64_t gathered_ms = 0;  // when it asked for that last; monotonic, as all times here
     // As of the beginning of the period.
     int64_t period_ms = 0;
@@ -59,6 +60,7 @@ class Rebalancer {
   static void ReportBytes(Side* side);
   // ---- Core 0.
   void ReportNode(Side* side);
+  void ReportDisk(Side* side, int64_t now_ms);
   void NeedBothOfMerges(const Side& side);
   void ReportBorrowed(Side* side, int64_t now_ms);
   void MakePlans(Side* side, int64_t now_ms);
@@ -67,6 +69,7 @@ class Rebalancer {
   const raft::NodeId node_;
   std::vector<Side> sides_;
   // Core 0.
+  int64_t disk_reported_ms_ = 0;
   int64_t borrowed_ms_ = 0;
   std::map<raft::NodeId, int64_t> absent_since_ms_;
   // From which it had nothing to plan.

@@ -7,7 +7,8 @@ from pathlib import Path
 
 import harness
 from harness import PATIENCE, Server, equal, long, ports, temp_dir, test, wait_for
-from nodes import cluster, lead_all, members, node, node_id, raft, voters
+from nodes import cluster, lead_all, members, node, node_id, others, raft, voters
+from placed import placed, places, stay
 from shapes import ready
 from small_disk import MIB, SHIM, SmallDisk
 
@@ -291,6 +292,29 @@ def a_node_whose_disk_hangs_doesnt_repeat_its_report():
         try:
             equal(c("CONFIG", "SET", "weight", 2), "OK")
             wait_for("the meta group's log rests", rests)
+        finally:
+            stall.unlink()
+
+
+@long
+@test
+def partitions_are_gathered_elsewhere_when_a_disk_hangs():
+    nodes = stay(placed(size=4, factor=3, partitions=4, loop_stall_limit=500))
+    request = ("EVAL", "return redis.call('DBSIZE')", 4, "a", "b", "c", "d")
+    with nodes[0].client() as c:
+        wait_for("they are gathered", lambda: c.ask(*request) == 0)
+    gatherer = next(each for each in nodes if node_id(each) == places(nodes[0])[0]["leader"])
+    other, own = others(nodes, gatherer)[0], node_id(gatherer)
+    equal(gatherer.terminate(), 0)
+    stall = start_on_stalling_disk(gatherer)
+    wait_for("it leads them again", lambda: all(row["leader"] == own for row in places(other)))
+    with other.client() as c:
+        stall.touch()
+        try:
+            for key in "abcd":
+                wait_for("it is written", lambda key=key: c.ask("SET", key, 1) == "OK")
+            wait_for("it hands them over", lambda: all(row["leader"] != own for row in places(other)))
+            wait_for("another node gathers them", lambda: c.ask(*request) == 4)
         finally:
             stall.unlink()
 
