@@ -101,6 +101,10 @@ Status EffectRequests::Append(const txn::MergedLog::Step& step, int64_t now_ms, 
   count_ = 0;
   std::vector<std::vector<Effect>> effects(step.size());
   for (size_t i = 0; i < step.size(); ++i) {
+    // An ancestor may commit here between the arrival of its heirs and the switch to them.
+    if (!partitions_.contains(step[i].partition)) {
+      return Status::Unsupported("a partition was split or merged while its snapshot was made");
+    }
     RETURN_IF_ERROR(
         data::ForEachEffect(*step[i].payload, [&own = effects[i]](const Effect& effect) {
           own.push_back(effect);

@@ -169,6 +169,14 @@ TEST_CASE("a member that expires is told by a script, and goes with its time") {
         "EVAL redis.pcall(ARGV[1], 1 key SPERSIST MEMBERS 1 b | SREM key c | EXEC");
 }
 
+TEST_CASE("an entry of a partition that the snapshot lacks ends the stream") {
+  EffectRequests requests({{2, data::DatabaseMap::Initial()}});
+  const txn::MergedLog::Step step{PieceOf(0, {Of(EffectKind::kPut, ObjectType::kString, "v")})};
+  std::string bytes;
+  CHECK(requests.Append(step, 1000, &bytes).code() == Code::kUnsupported);
+  CHECK(bytes.empty());
+}
+
 TEST_CASE("items in the middle of a list are found by their index") {
   EffectRequests requests({{0, data::DatabaseMap::Initial()}});
   const auto at = [](int64_t index) {
