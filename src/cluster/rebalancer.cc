@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <string>
+#include <tuple>
 #include <utility>
 
 #include "base/log.h"
@@ -58,6 +59,12 @@ bool HasRoomFor(const engine::Core& core, const View& view, raft::NodeId node,
     if (view.RecordOf(id).Has(node)) planned += view.plans.BytesOf(id);
   }
   return std::max(planned, core.UsedMemory() + lacked) <= limit;
+}
+
+// As a leader it would refuse writes.
+bool WouldFillDisk(const View& view, raft::NodeId node, uint64_t bytes) {
+  const auto it = view.plans.reports.find(node);
+  return it != view.plans.reports.end() && it->second.room <= bytes + kLeastBytesChange;
 }
 
 uint64_t FamilyOf(const View& view, uint32_t partition) {
@@ -258,9 +265,11 @@ bool Rebalancer::Gather(const engine::Core& core, const std::vector<uint32_t>& p
   if (!can_lead(wanted.node)) {
     wanted = {};
     const raft::NodeId leader = engine_->LeaderOf(partitions.front());
-    std::pair<uint64_t, bool> least(UINT64_MAX, true);
+    std::tuple<bool, bool, uint64_t, bool> least(true, true, UINT64_MAX, true);
     for (const auto& [id, record] : view.nodes) {
-      const std::pair cost(BytesLacked(view, id, partitions), id != leader);
+      const uint64_t lacked = BytesLacked(view, id, partitions);
+      const std::tuple cost(!HasRoomFor(core, view, id, partitions),
+                            WouldFillDisk(view, id, lacked), lacked, id != leader);
       if (!can_lead(id) || cost >= least) continue;
       least = cost;
       wanted.node = id;

@@ -8,7 +8,7 @@ from pathlib import Path
 import harness
 from harness import PATIENCE, Server, equal, long, ports, temp_dir, test, wait_for
 from nodes import cluster, lead_all, members, node, node_id, others, raft, voters
-from placed import placed, places, stay
+from placed import move, placed, places, stay
 from shapes import ready
 from small_disk import MIB, SHIM, SmallDisk
 
@@ -317,6 +317,23 @@ def partitions_are_gathered_elsewhere_when_a_disk_hangs():
             wait_for("another node gathers them", lambda: c.ask(*request) == 4)
         finally:
             stall.unlink()
+
+
+@test
+def partitions_arent_gathered_at_a_node_whose_disk_is_full():
+    full, first, second = nodes = stay(placed(size=3, factor=2, partitions=2))
+    move(nodes, 0, [full, first])
+    move(nodes, 1, [full, second])
+    equal(full.terminate(), 0)
+    full.options["disk_reserve_bytes"] = "100000gb"
+    full.start()
+    wait_for("it follows again", lambda: raft(full, "meta")["applied"] == raft(first, "meta")["applied"])
+    time.sleep(1)  # no command shows its report
+    with first.client() as c:
+        for partition, to in enumerate(map(node_id, (first, second))):
+            wait_for("it leads", lambda p=partition, to=to: c.ask("CLUSTER", "TRANSFER", p, to) and places(first)[p]["leader"] == to)
+        wait_for("they are gathered", lambda: c.ask("EVAL", "return redis.call('DBSIZE')", 2, "a", "b") == 0)
+        equal(c.ask("MSET", "a", 1, "b", 1), "OK")
 
 
 @test
