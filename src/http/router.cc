@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/numbers.h"
 #include "http/answer.h"
+#include "http/body_decoder.h"
 
 namespace holdfast::http {
 namespace {
@@ -25,6 +26,8 @@ std::string TextOf(int status) {
       return "ERR the request is too large";
     case 414:
       return "ERR the address is too long";
+    case 415:
+      return "ERR Content-Encoding has to be one of gzip, deflate and br, or left out";
     case 503:
       return "ERR too many large requests are under way: send it again later";
     case 416:
@@ -99,6 +102,7 @@ struct Answering {
   bool is_read = false;  // the body
   bool refused = false;  // without knowing where the request ends
   std::string_view why_unclear = {};
+  std::string encoding = {};  // of the body
   // What is left of the request would be taken for the next one.
   bool EndsConnection() const { return refused || (has_body && !is_read); }
 };
@@ -119,6 +123,11 @@ void Prepare(httplib::Request* request) {
   if (zips) request->set_header("Accept-Encoding", "gzip");
   // It would look for files in the body.
   request->headers.erase("Content-Type");
+  // It would take the beginning of a compressed body for all of it.
+  for (auto [it, end] = request->headers.equal_range("Content-Encoding"); it != end; ++it) {
+    answering.encoding.append(answering.encoding.empty() ? "" : ",").append(it->second);
+  }
+  request->headers.erase("Content-Encoding");
   // It would cut answers.
   request->ranges.clear();
 }
@@ -223,13 +232,21 @@ void Router::TakeBody(const httplib::Request& request, httplib::Response& respon
   Claim claim(rest_->budget());
   bool is_too_large = false;
   bool has_room = true;
-  answering.is_read = read([&](const char* bytes, size_t size) {
-    is_too_large = body.size() + size > rest_->options().max_body_bytes;
-    has_room = is_too_large || claim.Grow(size);
+  const auto take = [&](std::string_view bytes) {
+    is_too_large = body.size() + bytes.size() > rest_->options().max_body_bytes;
+    has_room = is_too_large || claim.Grow(bytes.size());
     if (is_too_large || !has_room) return false;
-    body.append(bytes, size);
+    body.append(bytes);
     return true;
-  });
+  };
+  std::unique_ptr<BodyDecoder> decoder =
+      BodyDecoder::For(answering.has_body ? answering.encoding : "");
+  if (decoder == nullptr) return AnswerError(415, TextOf(415), &response);
+  const auto decode = [&](const char* bytes, size_t size) {
+    return decoder->Add({bytes, size}, take);
+  };
+  answering.is_read = read(decode) && decoder->is_whole();
+  decoder.reset();  // its window may have 16 MB, and the commands may wait
   // The library takes a chunk without its line end for the last one.
   if (request.has_header("Transfer-Encoding") && !answering.stream->is_behind_empty_line()) {
     answering.is_read = false;

@@ -11,6 +11,7 @@ import json
 import socket
 import threading
 import time
+import zlib
 from pathlib import Path
 
 from harness import SANITIZER, SLOWNESS, equal, main, test, wait_for
@@ -411,6 +412,25 @@ def a_message_right_behind_the_subscription_comes_at_once():
         equal(publisher.read(), 1)
         answer = connection.getresponse()
         equal([answer.readline() for _ in range(3)][2], b"data: message,news,one\n")
+
+
+@test
+def a_compressed_body_is_stored_whole_or_not_at_all():
+    server = RestServer()
+    for encoding, body in (("gzip", gzip.compress(b"hello")), ("deflate", zlib.compress(b"hello")), ("br", b"\x0b\x02\x80hello\x03")):
+        for damaged in (*(body[:size] for size in range(1, len(body))), body + b"more"):
+            equal(server.post(damaged, "/set/k", Content_Encoding=encoding)[0], 400, f"{encoding}: {damaged}")
+        equal(server.post(b"", "/get/k", Content_Encoding=encoding), (200, {"result": None}))
+        equal(server.post(body, "/echo", Content_Encoding=encoding.upper()), (200, {"result": "hello"}))
+
+
+@test
+def a_body_in_an_unknown_encoding_is_refused():
+    server = RestServer()
+    for encoding in ("zstd", "gzip, gzip"):
+        equal(server.post("hello", "/set/k", Content_Encoding=encoding)[0], 415)
+    for encoding in ("identity", "UTF-8"):
+        equal(server.post(["GET", "k"], Content_Encoding=encoding), (200, {"result": None}))
 
 
 if __name__ == "__main__":
