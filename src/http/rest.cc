@@ -353,32 +353,25 @@ void Rest::Subscribe(const httplib::Request& request, Stream* stream,
     return AnswerError(503, "ERR " + run.message(), response);
   }
   if (first.is_error()) return AnswerError(400, first.string, response);
-  std::string begun = EventOf(first);
-  // The socket doesn't tell of messages that were read together with the reply.
-  resp::Reply early;
-  for (Result<bool> next = thread_link->Poll(&early); next.ok() && next.value();
-       next = thread_link->Poll(&early)) {
-    begun += EventOf(early);
-  }
   const httplib::ContentProviderWithoutLength events =
-      [stream, event = std::move(begun)](size_t, httplib::DataSink& sink) mutable {
-        // Called again and again, until somebody leaves.
+      [stream, event = EventOf(first)](size_t, httplib::DataSink& sink) mutable {
+        // Called again and again, until somebody leaves. One message at a time: the others wait at
+        // the core, under its limits.
         sink.write(event.data(), event.size());
-        event = ":\n\n";
-        const int there =
-            stream->AwaitOther(thread_link->fd(), POLLIN, kEventIdleMs, /*may_leave=*/true);
-        if (there < 0) return false;
         resp::Reply message;
-        std::string all;
-        for (Result<bool> next = thread_link->Poll(&message); next.ok();
-             next = thread_link->Poll(&message)) {
-          if (!next.value()) {
-            if (!all.empty()) event = std::move(all);
-            return true;
-          }
-          all += EventOf(message);
+        // Before any wait: the socket doesn't tell of messages that were read with an earlier one.
+        Result<bool> next = thread_link->Poll(&message);
+        for (; next.ok() && !next.value(); next = thread_link->Poll(&message)) {
+          const int there =
+              stream->AwaitOther(thread_link->fd(), POLLIN, kEventIdleMs, /*may_leave=*/true);
+          if (there < 0) return false;
+          if (there == 0) break;
         }
-        sink.done();
+        if (next.ok()) {
+          event = next.value() ? EventOf(message) : ":\n\n";
+        } else {
+          sink.done();
+        }
         return true;
       };
   AnswerEvents(request, events, response);

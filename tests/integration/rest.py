@@ -433,5 +433,19 @@ def a_body_in_an_unknown_encoding_is_refused():
         equal(server.post(["GET", "k"], Content_Encoding=encoding), (200, {"result": None}))
 
 
+@test
+def the_last_message_of_a_subscription_is_passed_on():
+    server = RestServer(cores=1)
+    with server.client() as c:
+        for _ in range(30):
+            connection = http.client.HTTPConnection("127.0.0.1", server.http_port, timeout=5 * SLOWNESS)
+            connection.request("POST", "/subscribe/news", headers=server.headers())
+            answer = connection.getresponse()
+            equal(c("PUBLISH", "news", "\n" * 60_000), 1)
+            equal(c("CLIENT", "KILL", "TYPE", "pubsub"), 1)
+            equal(answer.read().count(b"data: message,news,"), 1)
+            connection.close()
+
+
 if __name__ == "__main__":
     main()
