@@ -307,6 +307,12 @@ Status SetDbfilename(Config* config, std::string_view value) {
   if (value.find('/') != std::string_view::npos || value == "." || value == "..") {
     return Status::InvalidArgument("dbfilename can't be a path, just a filename");
   }
+  // The system ends a name at a null byte. The others are marks at which the node doesn't start
+  // (storage/identity.cc).
+  if (value.find('\0') != std::string_view::npos || value == "importing" || value == "recovering") {
+    return Status::InvalidArgument(
+        "dbfilename can't have a null byte, or be importing or recovering");
+  }
   config->dbfilename = value;
   return Status::Ok();
 }

@@ -217,5 +217,15 @@ def a_save_doesnt_keep_out_the_snapshot_that_it_waits_for():
         equal(c.ask("SAVE"), "OK")
 
 
+@test
+def no_name_of_the_file_keeps_the_node_from_starting():
+    server = Server()
+    for name in ("identity\0", "importing", "recovering", "importing\0.rdb"):
+        with server.client() as c:
+            c.ask("CONFIG", "SET", "dbfilename", name)
+            c.ask("SAVE")
+        server.restart()
+
+
 if __name__ == "__main__":
     main()
