@@ -3,6 +3,7 @@
 #include <httplib.h>
 
 #include <chrono>
+#include <stdexcept>
 #include <utility>
 
 #include "etcd/framing.h"
@@ -49,7 +50,11 @@ EtcdClient::EtcdClient(EtcdLogin login) : login_(std::move(login)) {
   const char* const scheme = login_.url.find("://") != std::string::npos ? ""
                              : login_.ca.empty()                         ? "http://"
                                                                          : "https://";
-  http_ = std::make_unique<httplib::Client>(scheme + login_.url, login_.certificate, login_.key);
+  try {
+    http_ = std::make_unique<httplib::Client>(scheme + login_.url, login_.certificate, login_.key);
+  } catch (const std::logic_error&) {
+    return;  // an unknown scheme, or a port beyond any number: Call says so
+  }
   if (!login_.ca.empty()) http_->set_ca_cert_path(login_.ca);
   http_->set_connection_timeout(kEtcdPause * 10);
   http_->set_keep_alive(true);
@@ -104,7 +109,7 @@ Status EtcdClient::LogIn() {
 }
 
 Status EtcdClient::Call(const std::string& path, const Message& request, Message* response) {
-  if (!http_->is_valid())
+  if (http_ == nullptr || !http_->is_valid())
     return Status::InvalidArgument(url() +
                                    " is no address, or its certificate or key can't be read");
   if (token_.empty() && !login_.user.empty()) RETURN_IF_ERROR(LogIn());

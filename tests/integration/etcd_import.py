@@ -224,5 +224,12 @@ def a_lease_that_had_no_keys_has_no_end_during_the_next_import():
             assert ours("lease/timetolive", ID=lease)["TTL"] > 10**8
 
 
+@test
+def an_address_with_an_unknown_scheme_is_an_error():
+    port = etcd_of(etcd_server()).port
+    with Import(port, port, "--import-etcd", f"tcp://127.0.0.1:{port}") as running:
+        assert "is no address" in running.ends(1)
+
+
 if __name__ == "__main__":
     main()
