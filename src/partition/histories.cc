@@ -184,8 +184,12 @@ void ExecContext::CloseRevision(Partition* partition, uint64_t revision) {
 
 void ExecContext::TrimHistory(Partition* partition, const data::History& history,
                               uint64_t revision) {
-  partition->histories().RaiseBegin(history, revision, now_ms_);
   DependsOn(partition);
+  if (revision <= partition->keyspace().marks().BeginOf(history)) return;
+  if (span_ != nullptr) span_->Change();
+  partition->histories().RaiseBegin(history, revision, now_ms_);
+  emitted_ = true;
+  gate_index_ = partition->open_index_;
 }
 
 void ExecContext::GoOnAboveRevision() {

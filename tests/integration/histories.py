@@ -9,6 +9,7 @@ import time
 from backups import restore, take
 from harness import Server, equal, long, main, scaled, test, wait_for
 from history_model import Past, changes_after, keys_at, names_in_two_partitions
+from nodes import cluster, lead_all, paused
 from resp import ReplyError
 
 HOUR = 3_600_000
@@ -493,6 +494,21 @@ def changes_and_ranges_agree_whatever_happens():
         again = Past([past.revisions[0], 0, keys_at(c, prefix, past.revisions[0])])
         again.take(changes_after(c, prefix, again.cursor, "PREV"))
         equal(again.at(past.cursor), past.at(past.cursor))
+
+
+@test
+def a_trim_is_in_doubt_when_its_leader_loses_the_majority():
+    for partitions in (1, 2):
+        first, second, third = cluster(partitions=partitions)
+        lead_all(first, partitions)
+        with first.client() as c:
+            c("HISTORY", "KEEP", "h:", 3_600_000)
+            for value in range(3):
+                c("SET", "h:k", value)
+            revision = c("RANGE", "h:")[0]
+            with paused(second), paused(third):
+                reply = c.ask("HISTORY", "TRIM", "h:", revision)
+            assert str(reply).startswith("INDOUBT"), reply
 
 
 main()
