@@ -71,11 +71,9 @@ class BrotliBody final : public BodyDecoder {
 
 std::unique_ptr<BodyDecoder> BodyDecoder::For(std::string_view encoding) {
   const auto is = [encoding](std::string_view name) { return EqualsIgnoreCase(encoding, name); };
-  // Some programs name their character set here.
-  if (is("") || is("identity") || is("utf-8") || is("utf8")) return std::make_unique<PlainBody>();
   if (is("gzip") || is("x-gzip") || is("deflate")) return std::make_unique<ZlibBody>();
   if (is("br")) return std::make_unique<BrotliBody>();
-  return nullptr;
+  return std::make_unique<PlainBody>();
 }
 
 }  // namespace holdfast::http

@@ -15,7 +15,7 @@ class BodyDecoder {
   // Gets what is decoded, piece by piece. False: it takes no more.
   using Take = absl::FunctionRef<bool(std::string_view)>;
 
-  // Null when the encoding is unknown.
+  // With an unknown encoding the body stays as it is: some programs name a character set there.
   static std::unique_ptr<BodyDecoder> For(std::string_view encoding);
   BodyDecoder() = default;
   virtual ~BodyDecoder() = default;

@@ -26,8 +26,6 @@ std::string TextOf(int status) {
       return "ERR the request is too large";
     case 414:
       return "ERR the address is too long";
-    case 415:
-      return "ERR Content-Encoding has to be one of gzip, deflate and br, or left out";
     case 503:
       return "ERR too many large requests are under way: send it again later";
     case 416:
@@ -124,9 +122,7 @@ void Prepare(httplib::Request* request) {
   // It would look for files in the body.
   request->headers.erase("Content-Type");
   // It would take the beginning of a compressed body for all of it.
-  for (auto [it, end] = request->headers.equal_range("Content-Encoding"); it != end; ++it) {
-    answering.encoding.append(answering.encoding.empty() ? "" : ",").append(it->second);
-  }
+  answering.encoding = request->get_header_value("Content-Encoding");
   request->headers.erase("Content-Encoding");
   // It would cut answers.
   request->ranges.clear();
@@ -239,9 +235,7 @@ void Router::TakeBody(const httplib::Request& request, httplib::Response& respon
     body.append(bytes);
     return true;
   };
-  std::unique_ptr<BodyDecoder> decoder =
-      BodyDecoder::For(answering.has_body ? answering.encoding : "");
-  if (decoder == nullptr) return AnswerError(415, TextOf(415), &response);
+  std::unique_ptr<BodyDecoder> decoder = BodyDecoder::For(answering.encoding);
   const auto decode = [&](const char* bytes, size_t size) {
     return decoder->Add({bytes, size}, take);
   };

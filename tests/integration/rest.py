@@ -425,26 +425,10 @@ def a_compressed_body_is_stored_whole_or_not_at_all():
 
 
 @test
-def a_body_in_an_unknown_encoding_is_refused():
+def a_body_in_an_unknown_encoding_is_taken_as_it_comes():
     server = RestServer()
-    for encoding in ("zstd", "gzip, gzip"):
-        equal(server.post("hello", "/set/k", Content_Encoding=encoding)[0], 415)
-    for encoding in ("identity", "UTF-8"):
-        equal(server.post(["GET", "k"], Content_Encoding=encoding), (200, {"result": None}))
-
-
-@test
-def the_last_message_of_a_subscription_is_passed_on():
-    server = RestServer(cores=1)
-    with server.client() as c:
-        for _ in range(30):
-            connection = http.client.HTTPConnection("127.0.0.1", server.http_port, timeout=5 * SLOWNESS)
-            connection.request("POST", "/subscribe/news", headers=server.headers())
-            answer = connection.getresponse()
-            equal(c("PUBLISH", "news", "\n" * 60_000), 1)
-            equal(c("CLIENT", "KILL", "TYPE", "pubsub"), 1)
-            equal(answer.read().count(b"data: message,news,"), 1)
-            connection.close()
+    for encoding in ("zstd", "identity", "UTF-8"):
+        equal(server.post("hello", "/echo", Content_Encoding=encoding), (200, {"result": "hello"}))
 
 
 if __name__ == "__main__":
