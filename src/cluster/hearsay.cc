@@ -79,7 +79,7 @@ void Hearsay::AskForFates(const View& view) {
     // Without a leader it may have been replaced, and can't learn that from the meta group.
     const bool follows = engine.HasCopy(partition) &&
                          (engine.LeaderOf(partition) != raft::kNoNode || !view.plans.has_places());
-    if (follows || !engine.board()->TakeWanted(partition)) continue;
+    if (!engine.board()->TakeWanted(partition, follows)) continue;
     std::string question;
     AppendVarint(&question, partition);
     for (const raft::NodeId voter : view.RecordOf(partition).voters) {

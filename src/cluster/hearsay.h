@@ -4,6 +4,9 @@
 //   what is committed  a part of a transaction needs entries of other partitions (txn/settling.h).
 //                      Any of their voters tells, also without a leader: what it says stays true
 //
+// A node with a copy asks as well, when its store lacks the terms of such entries. 0.2.0 could
+// leave it so.
+//
 // Item kAskFates: varint partition. kFates: the same, varint committed, TermHistory::Encode.
 //
 // Loop thread of its core.

@@ -23,6 +23,9 @@ void Settlement::BeginSettling() {
   if (board_ == nullptr) return;
   settling_.emplace(board_, partition_->id());
   noted_term_ = board_->TermsOf(partition_->id()).last_term();
+  // The store may have no record of that term. The next start would know of no entry before its
+  // own.
+  terms_changed_ = true;
 }
 
 void Settlement::TakeCommit(uint64_t commit_index, uint64_t last) {
@@ -113,7 +116,9 @@ SharedBytes Settlement::InForce(const raft::Entry& entry) {
 }
 
 SharedBytes Settlement::TakeChangedTerms() {
-  if (!terms_changed_ || !host_->WhyNoNewRecords().empty()) return nullptr;
+  if (!terms_changed_) return nullptr;
+  // A part shows that all members read the record, also before the meta group says so here.
+  if (!settling_->has_seen_part() && !host_->WhyNoNewRecords().empty()) return nullptr;
   terms_changed_ = false;
   return std::make_shared<const std::string>(board_->TermsOf(partition_->id()).Encode());
 }

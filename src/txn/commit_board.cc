@@ -51,6 +51,7 @@ Fate CommitBoard::FateOf(const data::Place& place) const {
   if (fate == Fate::kOpen)
     fate = line.heard.terms.FateOf(place.term, place.index, line.heard.committed);
   line.is_wanted |= fate == Fate::kOpen;
+  line.is_forgotten |= fate == Fate::kOpen && place.index <= line.committed;
   return fate;
 }
 
@@ -82,10 +83,11 @@ void CommitBoard::Hear(uint32_t partition, Told told) {
   if (told.committed >= line.heard.committed) line.heard = std::move(told);
 }
 
-bool CommitBoard::TakeWanted(uint32_t partition) {
+bool CommitBoard::TakeWanted(uint32_t partition, bool follows) {
   Line& line = lines_.at(partition);
   const std::lock_guard lock(line.mutex);
-  return std::exchange(line.is_wanted, false);
+  const bool is_forgotten = std::exchange(line.is_forgotten, false);
+  return std::exchange(line.is_wanted, false) && (is_forgotten || !follows);
 }
 
 }  // namespace holdfast::txn

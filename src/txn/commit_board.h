@@ -58,16 +58,18 @@ class CommitBoard {
   };
   Told Tell(uint32_t partition) const;
   void Hear(uint32_t partition, Told told);
-  // Whether FateOf has found a place of the partition open since the last call.
-  bool TakeWanted(uint32_t partition);
+  // Whether FateOf has found a place of the partition open since the last call. `follows`: only one
+  // counts that its log won't tell of any more, since it lies before the terms that are known.
+  bool TakeWanted(uint32_t partition, bool follows);
 
  private:
   struct Line {
     mutable std::mutex mutex;
-    TermHistory terms;               // guarded by mutex
-    uint64_t committed = 0;          // guarded by mutex
-    Told heard;                      // guarded by mutex
-    mutable bool is_wanted = false;  // guarded by mutex
+    TermHistory terms;                  // guarded by mutex
+    uint64_t committed = 0;             // guarded by mutex
+    Told heard;                         // guarded by mutex
+    mutable bool is_wanted = false;     // guarded by mutex
+    mutable bool is_forgotten = false;  // guarded by mutex
   };
 
   absl::node_hash_map<uint32_t, Line> lines_;  // by partition

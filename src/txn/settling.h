@@ -47,6 +47,7 @@ class Settling {
   // Judges an entry with effects; they come in the order of the log. Corruption when the payload
   // can't be read.
   Result<Verdict> Judge(uint64_t index, uint64_t term, std::string_view payload);
+  bool has_seen_part() const { return last_.needs != nullptr; }
 
  private:
   // Finds out what the last part of the entry needs.

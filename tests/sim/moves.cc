@@ -160,7 +160,7 @@ void World::Machine::Reconcile(uint32_t partition, const cluster::View& view) {
 void World::Machine::AskForFates(uint32_t partition, const cluster::PartitionRecord& record) {
   const bool follows =
       node_->partition(partition)->has_copy() && node_->group(partition).leader() != raft::kNoNode;
-  if (!node_->board()->TakeWanted(partition) || follows) return;
+  if (!node_->board()->TakeWanted(partition, follows)) return;
   if (world_->mutant_ == Mutant::kFatesNotAsked) return;
   const auto answer = [world = world_, asker = id_, partition](Node* at) {
     if (!at->partition(partition)->has_copy()) return;

@@ -98,6 +98,15 @@ TEST_CASE("a part may be void behind one that is in force") {
   CHECK(KeysOf(std::string_view(payload).substr(0, verdict.in_force)) == "ab");
 }
 
+TEST_CASE("a node that follows a partition asks others only for what lies before its terms") {
+  TwoPartitions two;
+  CHECK(two.board.FateOf(Place{1, 1, 10}) == Fate::kOpen);
+  CHECK_FALSE(two.board.TakeWanted(1, /*follows=*/true));
+  CHECK(two.board.FateOf(Place{1, 1, 8}) == Fate::kOpen);
+  CHECK(two.board.TakeWanted(1, /*follows=*/true));
+  CHECK_FALSE(two.board.TakeWanted(1, /*follows=*/true));
+}
+
 TEST_CASE("a damaged part is refused") {
   TwoPartitions two;
   const std::string payload = Payload({{0, 1, 5}, {1, 1, 10}});
