@@ -91,8 +91,9 @@ void SetLease(ExecContext& ctx, Key* key, const LockHolder& holder, int64_t ms) 
   // A new leader starts leases at their recorded length, so a longer one has to be recorded. What
   // is held with a session has no lease.
   const bool is_longer = static_cast<uint64_t>(ms) > holder.lease_ms;
-  // A request that is taken back restores only the keys that have an effect.
-  if (is_longer || (ctx.caller.in_transaction && ms < ctx.LeaseRemainingMs(*key, holder.token))) {
+  // An earlier end may cost the lock, so it is a write: only what has an effect is taken back with
+  // its request, or is in doubt when the leader is lost.
+  if (is_longer || ms < ctx.LeaseRemainingMs(*key, holder.token)) {
     const std::string owner(holder.owner);
     const uint64_t lease_ms = is_longer ? static_cast<uint64_t>(ms) : holder.lease_ms;
     if (key->Is(ObjectType::kLock)) {

@@ -7,6 +7,7 @@ import random
 import time
 
 from harness import PATIENCE, SLOWNESS, Client, Server, equal, main, scaled, test, wait_for
+from nodes import cluster, lead_all, paused
 from resp import encode
 
 MINUTE_MS = 60_000
@@ -531,6 +532,17 @@ def mutual_exclusion_under_load():
         equal(int(clients[0]("GET", f"counter:{name}")), done[name])
     for client in clients:
         client.close()
+
+
+@test
+def a_shorter_lease_is_in_doubt_when_its_leader_loses_the_majority():
+    first, second, third = cluster(partitions=1)
+    lead_all(first, 1)
+    with first.client() as c:
+        c("LOCK", "name", "me", MINUTE_MS)
+        with paused(second), paused(third):
+            reply = c.ask("EXTEND", "name", 50, "OWNER", "me")
+        assert str(reply).startswith("INDOUBT"), reply
 
 
 main()
