@@ -431,6 +431,14 @@ void Cluster::OnJoin(Side* side, replica::PeerLink& link, std::string_view bytes
     link.Close(status);
     return;
   }
+  // The founder sets the version first. It couldn't while a node that it has let in is away.
+  if (side->view->nodes.size() < 2 && side->view->version < replica::kProtocolMax &&
+      link.peer().protocol_max >= replica::kProtocolMax) {
+    JoinReply reply;
+    reply.reason = "it doesn't know the cluster's version yet";
+    link.Send(replica::ItemKind::kJoinReply, EncodeJoinReply(reply));
+    return;
+  }
   if (side->self->pending() >= kMaxCalls) return;  // it asks again
   side->self->Call({"CLUSTER", "ADDNODE", FormatId(link.node()), request.cluster_address,
                     request.client_address},

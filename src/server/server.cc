@@ -417,19 +417,24 @@ Result<std::optional<engine::ClusterEntry>> Server::EnterCluster(const storage::
 
 Status Server::AwaitFounders() {
   const uint64_t founders = engine_->founders();
-  if (founders == 0) return Status::Ok();
-  TellThatOthersAreMissing();
-  LogNotice("clients have to wait until {} nodes of the new cluster have a vote", founders);
+  if (cluster_ == nullptr) return Status::Ok();
+  if (founders > 0) {
+    TellThatOthersAreMissing();
+    LogNotice("clients have to wait until {} nodes of the new cluster have a vote", founders);
+  }
   net::Timer timer(&loop_);
   timer.Start(0, kAwaitTickMs, [this, founders] {
-    size_t members = 0;
-    OnEveryCore([this, &members](engine::Core& core, CoreSide&) {
-      if (core.number() == 0) members = cluster_->view(core).members();
+    bool waits = false;
+    OnEveryCore([this, founders, &waits](engine::Core& core, CoreSide&) {
+      const cluster::View& view = cluster_->view(core);
+      // Until the founder has set the version, this node would serve as if there were old ones.
+      const bool lacks_version = view.nodes.size() < 2 && !core.WhyNoNewRecords().empty();
+      waits |= lacks_version || view.members() < founders;
     });
-    if (members >= founders) loop_.Stop();
+    if (!waits) loop_.Stop();
   });
   loop_.Run();
-  return engine_->FoundersVote();
+  return founders > 0 ? engine_->FoundersVote() : Status::Ok();
 }
 
 Status Server::WritePidFile() const {

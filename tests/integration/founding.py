@@ -7,7 +7,7 @@ import shutil
 import time
 
 from harness import Server, equal, main, ports, refused_start, temp_dir, test, wait_for
-from nodes import cluster, leader_of, members, node_id, others, raft
+from nodes import cluster, leader_of, members, node, node_id, others, raft
 
 ALONE = {"cluster_port": 0, "cluster_nodes": "", "cluster_secret": ""}
 
@@ -368,6 +368,28 @@ def machines_cloned_before_there_was_a_cluster():
     for each in nodes[:2]:
         if each.is_running():
             each.kill()
+
+
+@test
+def the_first_request_may_use_several_partitions():
+    first = node(partitions=2)
+    with first.client() as c:
+        equal(c("MSETNX", "a", 1, "b", 1), 1)
+    with node(first).client() as c:
+        equal(c("MSETNX", "a", 2, "b", 2), 0)
+
+
+@test
+def a_node_that_joins_at_once_and_dies_holds_no_version_back():
+    port = ports.take()
+    second = Server(start=False, cluster_port=ports.take(), cluster_secret="secret", join=f"127.0.0.1:{port}")
+    first = Server(start=False, cluster_port=port, cluster_secret="secret", bootstrap="yes", bootstrap_wait=0, partitions=2)
+    second.launch()
+    with first.start().client() as c:
+        wait_for("it is let in", lambda: len(c("CLUSTER", "NODES").splitlines()) == 2)
+        second.kill()
+        c("MULTI")
+        equal(c("MSET", "a", 1, "b", 1), "QUEUED")
 
 
 main()
