@@ -60,7 +60,21 @@ std::string MergeArraysInOrder(const Spread& spread) {
   return merged;
 }
 
+// Whether one part of a write was refused as not applied, while another one may be done.
+bool MayBeHalfDone(const Spread& spread) {
+  const auto is_refused = [](const std::string& reply) {
+    return reply.starts_with("-TRYAGAIN ") || reply.starts_with("-CLUSTERDOWN ") ||
+           reply.starts_with("-BUSY ");
+  };
+  const auto may_be_done = [](const std::string& reply) {
+    return reply[0] != '-' || reply.starts_with("-INDOUBT ");
+  };
+  return spread.command->has(kWrite) && std::ranges::any_of(spread.replies, is_refused) &&
+         std::ranges::any_of(spread.replies, may_be_done);
+}
+
 std::string MergeParts(const Spread& spread) {
+  if (MayBeHalfDone(spread)) return PeerReply::Error(kInDoubt).TakeBytes();
   const bool in_order = spread.command->merge == Merge::kArrayInKeyOrder;
   const auto fails = [](const std::string& reply) { return reply[0] == '-'; };
   if (in_order && std::none_of(spread.replies.begin(), spread.replies.end(), fails)) {
