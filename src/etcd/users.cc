@@ -67,6 +67,7 @@ void RunAll(Call& call, std::vector<Words> commands) {
   Words first = std::move(commands.front());
   commands.erase(commands.begin());
   call.Ask(std::move(first), [&call, commands = std::move(commands)](const resp::Reply&) mutable {
+    call.has_written = true;
     RunAll(call, std::move(commands));
   });
 }
