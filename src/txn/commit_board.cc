@@ -87,7 +87,8 @@ bool CommitBoard::TakeWanted(uint32_t partition, bool follows) {
   Line& line = lines_.at(partition);
   const std::lock_guard lock(line.mutex);
   const bool is_forgotten = std::exchange(line.is_forgotten, false);
-  return std::exchange(line.is_wanted, false) && (is_forgotten || !follows);
+  // It stays wanted for when the node follows no more: without a commit nobody looks again.
+  return (is_forgotten || !follows) && std::exchange(line.is_wanted, false);
 }
 
 }  // namespace holdfast::txn

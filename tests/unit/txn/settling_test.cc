@@ -107,6 +107,13 @@ TEST_CASE("a node that follows a partition asks others only for what lies before
   CHECK_FALSE(two.board.TakeWanted(1, /*follows=*/true));
 }
 
+TEST_CASE("a node that stops following a partition asks for what it has waited for") {
+  TwoPartitions two;
+  CHECK(two.board.FateOf(Place{1, 1, 10}) == Fate::kOpen);
+  CHECK_FALSE(two.board.TakeWanted(1, /*follows=*/true));
+  CHECK(two.board.TakeWanted(1, /*follows=*/false));
+}
+
 TEST_CASE("a damaged part is refused") {
   TwoPartitions two;
   const std::string payload = Payload({{0, 1, 5}, {1, 1, 10}});
