@@ -491,7 +491,8 @@ bool Session::CheckOutputLimit(size_t more) {
   }
   const int64_t now_ms = core->clock().MonotonicMs();
   if (soft_limit_since_ms_ == 0) soft_limit_since_ms_ = now_ms;
-  if (now_ms - soft_limit_since_ms_ <= limit.soft_seconds * 1000) return true;
+  const int64_t soft_ms = std::min<int64_t>(limit.soft_seconds, INT64_MAX / 1000) * 1000;
+  if (now_ms - soft_limit_since_ms_ <= soft_ms) return true;
   ++core->stats()->output_buffer_limit_disconnections;
   Close("soft output buffer limit reached");
   return false;

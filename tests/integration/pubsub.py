@@ -386,6 +386,15 @@ def the_soft_limit_gives_time():
 
 
 @test
+def the_soft_limit_may_give_any_time():
+    s = server(1)
+    with s.client() as publisher, s.client() as slow:
+        publisher("CONFIG", "SET", "client-output-buffer-limit", f"pubsub 0 1mb {2**63 - 1}")
+        subscribed(slow, "c")
+        equal([publisher("PUBLISH", "c", b"x" * 1_000_000) for _ in range(20)], [1] * 20)
+
+
+@test
 def a_pause_of_writes_holds_publishers_up():
     # As in Redis, whose replicas would get the message.
     for s in both():
