@@ -106,8 +106,10 @@ Result<bool> Link::Poll(resp::Reply* message) {
   std::string_view raw;
   Result<bool> next = Next(message, &raw);
   if (!next.ok() || next.value()) return next;
-  if (!Receive()) return Status::IoError("the server has closed the connection");
-  return Next(message, &raw);
+  const bool open = Receive();
+  next = Next(message, &raw);
+  if (open || !next.ok() || next.value()) return next;
+  return Status::IoError("the server has closed the connection");
 }
 
 }  // namespace holdfast::http
