@@ -276,6 +276,8 @@ bool Rebalancer::Gather(const engine::Core& core, const std::vector<uint32_t>& p
     }
     if (wanted.node == raft::kNoNode) return true;
   }
+  // Ancestors would count as copies that the node lacks.
+  std::erase_if(wanted.partitions, [this](uint32_t id) { return engine_->map().HasEnded(id); });
   const size_t before = wanted.partitions.size();
   engine::AddPartitions(partitions, &wanted.partitions);
   const bool is_more = wanted.partitions.size() > before;

@@ -11,10 +11,11 @@ from concurrent.futures import ThreadPoolExecutor
 from backups import ARCHIVE, archived, restore, run, take
 from far_loads import KEYS, PARTITIONS, A, B, Bank, C, D, far, random_command, transaction, wait_blocked, whole, whole_partitions
 from harness import ReplyError, Server, equal, long, main, ports, scaled, temp_dir, test, wait_for, working
-from nodes import cluster, members, node, node_id, others, raft, voters
+from nodes import cluster, members, node, node_id, others, raft, spread_leaders, voters
 from placed import copies, move, placed, places, plan, plan_value, rests, stay, without
 from redis_servers import Redis, content, import_data
 from resp import Push, encode
+from shapes import settled
 from slots import key_of
 from web import get
 
@@ -376,6 +377,23 @@ def partitions_stay_gathered_while_requests_need_that_and_no_longer():
             time.sleep(0.02)
         c("SELECT", 0)
         wait_for("each has its share again", lambda: answer(c, "MSET", A, 1, D, 1) and rests(nodes, 2, [2] * 4))
+
+
+@long
+@test
+def a_gathering_needs_no_copy_of_an_ancestor():
+    nodes = stay(placed(size=3, factor=2, partitions=2, borrow_max_bytes=0))
+    request = ("EVAL", "return redis.call('dbsize')", 2, A, D)
+    for partition in range(2):
+        move(nodes, partition, nodes[:2])
+    spread_leaders(nodes[:2])
+    with nodes[0].client() as c:
+        equal(answer(c, *request), 0)
+        for partition in range(2):
+            answer(c, "CLUSTER", "SPLIT", partition)
+            settled(*nodes)
+        spread_leaders(nodes[:2])
+        equal(answer(c, *request), 0)
 
 
 @test
