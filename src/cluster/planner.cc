@@ -12,6 +12,8 @@ constexpr size_t kDefaultFactor = 5;
 // A partition counts as so much larger: its log and store cost something, and small ones are dealt
 // out by their number.
 constexpr uint64_t kEmptyPartitionBytes = uint64_t{16} << 20;
+// A full disk may be reported with so much room, since small changes aren't told.
+constexpr uint64_t kRoomOfFullDisk = uint64_t{1} << 20;
 // In percent; see NodeReport.
 constexpr uint32_t kBusyNode = 70;
 constexpr uint32_t kCalmNode = 50;
@@ -115,6 +117,26 @@ bool AreLeadersApart(const View& view, const std::vector<PlacementNode>& nodes) 
   return is_busy || (view.plans.apart && all >= kCalmNode);
 }
 
+// A leader whose disk is full refuses writes. That is right only where no majority has room.
+void ChooseLeadersWithRoom(const View& view, const std::vector<PlacementNode>& nodes, bool apart,
+                           std::vector<PlacedPartition>* partitions) {
+  std::set<raft::NodeId> full;
+  std::set<raft::NodeId> with_room;
+  for (const PlacementNode& node : nodes) {
+    if (node.state != PlacementNode::State::kUp) continue;
+    (view.plans.reports.at(node.id).room <= kRoomOfFullDisk ? full : with_room).insert(node.id);
+  }
+  const auto has_room = [&with_room](raft::NodeId id) { return with_room.contains(id); };
+  std::vector<PlacedPartition> narrowed = *partitions;
+  for (PlacedPartition& partition : narrowed) {
+    if (2 * std::ranges::count_if(partition.voters, has_room) > std::ssize(partition.voters)) {
+      std::erase_if(partition.voters, [&full](raft::NodeId id) { return full.contains(id); });
+    }
+  }
+  ChooseLeaders(nodes, apart, &narrowed);
+  for (size_t i = 0; i < narrowed.size(); ++i) (*partitions)[i].leader = narrowed[i].leader;
+}
+
 // Those of nodes that were removed.
 void ForgetReports(const View& view, PlaceRecords* records) {
   for (const auto& [id, report] : view.plans.reports) {
@@ -165,7 +187,7 @@ PlaceRecords NextPlans(const View& view, const engine::SlotMap& map, const Circu
   }
   const bool apart = now.rebalance && map.is_divided() && AreLeadersApart(view, nodes);
   const bool has_leaders = now.rebalance && (has_places || apart);
-  if (has_leaders) ChooseLeaders(nodes, apart, &partitions);
+  if (has_leaders) ChooseLeadersWithRoom(view, nodes, apart, &partitions);
 
   PlaceRecords records;
   if (apart != view.plans.apart) records.emplace_back(kApartKey, apart ? PlaceValue() : "");

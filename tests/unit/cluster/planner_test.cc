@@ -79,6 +79,21 @@ TEST_CASE("the plan of an ancestor doesn't say whether partitions have places") 
   CHECK((planned.Settle() && !planned.view.plans.of_partitions.contains(7)));
 }
 
+TEST_CASE("a node whose disk is full leads only where no majority has room") {
+  Planned planned;
+  planned.Add(4);
+  planned.Settle();
+  Plans& plans = planned.view.plans;
+  const raft::NodeId full = plans.Of(0).leader;
+  plans.reports.at(full).room = 0;
+  planned.Settle();
+  CHECK((plans.Of(0).leader != full && plans.Of(0).leader != raft::kNoNode));
+  CHECK(Contains(plans.Of(0).voters, full));
+  for (auto& [id, report] : plans.reports) report.room = 0;
+  planned.Settle();
+  CHECK(plans.Of(0).leader != raft::kNoNode);
+}
+
 TEST_CASE("seven nodes vote in the meta group") {
   Planned planned;
   for (raft::NodeId id = 4; id <= 9; ++id) planned.Add(id);
