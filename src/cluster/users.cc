@@ -56,6 +56,14 @@ Status ReadConfiguredUsers(const engine::CommandTable& table, const engine::Conf
 
 bool IsOfUsers(std::string_view key) { return key == kUsersMark || key.starts_with(kUserPrefix); }
 
+// Else its store and log end before the node came, and may lack passwords that were set long ago.
+bool KnowsOfItsJoin(engine::Engine* engine) {
+  const data::Keyspace& keyspace = engine->meta().keyspace();
+  const std::string key = NodeKey(engine->identity().node_id);
+  return keyspace.Logical(0)->table.Find(keyspace.Hash(key)) != nullptr ||
+         UnappliedRevision(engine->meta(), key) != 0;
+}
+
 // By entries that aren't applied yet. The cluster's version counts too, since it says whether users
 // are told apart by ONCE, and what else they may ask for.
 bool LogChangesUsers(engine::Partition& meta) {
@@ -119,7 +127,7 @@ Users::Users(engine::Engine* engine, UserMap own, Settings* settings)
       own_(std::move(own)),
       self_(std::make_unique<engine::InternalClient>(core_)),
       change_(engine->commands().FindSubcommand(*engine->commands().Find("cluster"), "setusers")),
-      began_with_last_((settings == nullptr || engine->meta().applied_index() != 0) &&
+      began_with_last_((settings == nullptr || KnowsOfItsJoin(engine)) &&
                        !LogChangesUsers(engine->meta())) {
   CHECK(change_ != nullptr);
   engine->meta().Listen(this);

@@ -823,11 +823,15 @@ def a_user_may_have_very_many_patterns():
 
 @test
 def a_new_node_lets_nobody_in_before_it_knows_the_users():
-    nodes = cluster(3)
+    nodes = cluster(3, cluster_snapshot_rate="1mb")
     with nodes[0].client() as c:
+        c("FUNCTION", "LOAD", f"#!lua name=large\nredis.register_function('f', function() end) --{os.urandom(1 << 20).hex()}")
         c("ACL", "SETUSER", "default", "resetpass", ">pw")
-    new = node(nodes[0])
-    # Before it has written down anything.
+        c("SAVE")
+    new = Server(start=False, cluster_port=ports.take(), cluster_secret="secret", join=f"127.0.0.1:{nodes[0].options['cluster_port']}")
+    new.launch()
+    # Before it has the users, whose snapshot takes two seconds.
+    wait_for("it has joined", lambda: "loaded 0 records" in new.log_text())
     new.kill()
     for each in nodes:
         each.kill()
@@ -841,15 +845,28 @@ def a_new_node_lets_nobody_in_before_it_knows_the_users():
         for each in (*nodes, new):
             each.wait_ready()
     equal(refusal(new.client(), "PING"), "NOAUTH Authentication required.")
+    equal(new.terminate(), 0)
+    for each in nodes:
+        each.kill()
+    equal(refusal(new.start().client(), "PING"), "NOAUTH Authentication required.", "by itself, once it has stored them")
 
 
 @test
 def a_node_lets_nobody_in_by_a_password_that_its_log_replaces():
+    waits_for_the_new_password(lambda c, password: c("ACL", "SETUSER", "default", "resetpass", f">{password}"))
+
+
+@test
+def a_node_lets_nobody_in_by_a_requirepass_that_its_log_replaces():
+    waits_for_the_new_password(lambda c, password: c("CONFIG", "SET", "requirepass", password))
+
+
+def waits_for_the_new_password(set_password) -> None:
     first, *rest = nodes = cluster(3, flush_interval_ms=600_000)
     with first.client() as c:
-        c("ACL", "SETUSER", "default", "resetpass", ">old")
+        set_password(c, "old")
         c("SAVE")
-        c("ACL", "SETUSER", "default", "resetpass", ">new")
+        set_password(c, "new")
     for each in nodes:
         each.kill()
     first.launch()
