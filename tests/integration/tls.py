@@ -558,7 +558,7 @@ class Stranger:
         self.c = Client(int(server.options["cluster_port"]), tls=tls, timeout=30 * SLOWNESS)
         self.secret = secret
         address = b"\x0b127.0.0.1:1"
-        self.hello = struct.pack("<4sHHIBQQQIII", b"HFHL", 1, 3, 1, 1, cluster_id, node_id, 0, 0, 1, 1)
+        self.hello = struct.pack("<4sHHIBQQQIII", b"HFHL", 1, 0xFFFF, 1, 1, cluster_id, node_id, 0, 0, 1, 1)
         self.hello += address + address + random.randbytes(32)
 
     def enter(self):
