@@ -211,7 +211,7 @@ void Cluster::Publish() {
       // After a restart the node goes by the stored version until the meta group has a leader, and
       // may lead partitions before that.
       if (raw->core->number() == 0 && view->version > raw->view->version) {
-        raw->core->persister().Flush([] {});
+        raw->core->persister().WriteNow(&engine_->meta());
       }
       TakeView(raw, view);
     });

@@ -263,7 +263,7 @@ def a_node_learns_what_became_of_parts_that_it_never_had():
         move(nodes, 0, nodes[1:])
         wait_for("it leads", lambda: c.ask("CLUSTER", "TRANSFER", 0, node_id(nodes[2])) and raft(nodes[2])["role"] == "leader")
         equal(answer(c, "MGET", A, B), [b"49", b"49"])
-    assert copies(nodes[2]) == {0} and "snapshot" not in nodes[2].log_text()
+    assert copies(nodes[2]) == {0} and "partition 0: a snapshot" not in nodes[2].log_text()
 
 
 @test
