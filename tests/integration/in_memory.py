@@ -9,7 +9,7 @@ import time
 
 from backups import restore, take
 from harness import Server, equal, main, test, wait_for
-from nodes import cluster, lead_all, leader_of, others
+from nodes import cluster, lead_all, leader_of, others, paused
 from redis_servers import Redis
 from resp import Client, Push, ReplyError, encode
 from slots import key_of
@@ -293,17 +293,11 @@ def all_nodes_serve_the_leaders_keys_until_another_one_leads():
 def writes_wait_for_a_round_also_when_reads_are_local():
     leader, *rest = cluster(partitions=2, cores=1, reads="local")
     lead_all(leader, 2)
-    with make_cache(leader) as c, cache_of(leader) as spread:
-        for each in rest:
-            each.process.send_signal(signal.SIGSTOP)
-        try:
-            c.send("SET", "k", 1)
-            spread.send("MSET", key_of(0, 2), 1, key_of(1, 2), 1)
-            for reply in (c.read(), spread.read()):
-                assert isinstance(reply, ReplyError), reply
-        finally:
-            for each in rest:
-                each.process.send_signal(signal.SIGCONT)
+    with make_cache(leader) as c, cache_of(leader) as spread, paused(rest[0]), paused(rest[1]):
+        c.send("SET", "k", 1)
+        spread.send("MSET", key_of(0, 2), 1, key_of(1, 2), 1)
+        for reply in (c.read(), spread.read()):
+            assert isinstance(reply, ReplyError), reply
 
 
 @test
