@@ -309,9 +309,10 @@ Status SetDbfilename(Config* config, std::string_view value) {
   }
   // The system ends a name at a null byte. The others are marks at which the node doesn't start
   // (storage/identity.cc).
-  if (value.find('\0') != std::string_view::npos || value == "importing" || value == "recovering") {
+  if (value.find('\0') != std::string_view::npos || value == "importing" || value == "recovering" ||
+      value == "copied" || value == "founding") {
     return Status::InvalidArgument(
-        "dbfilename can't have a null byte, or be importing or recovering");
+        "dbfilename can't have a null byte, or be importing, recovering, copied or founding");
   }
   config->dbfilename = value;
   return Status::Ok();

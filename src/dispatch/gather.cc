@@ -62,9 +62,8 @@ std::string MergeArraysInOrder(const Spread& spread) {
 
 // Whether one part of a write was refused as not applied, while another one may be done.
 bool MayBeHalfDone(const Spread& spread) {
-  const auto is_refused = [](const std::string& reply) {
-    return reply.starts_with("-TRYAGAIN ") || reply.starts_with("-CLUSTERDOWN ") ||
-           reply.starts_with("-BUSY ");
+  const auto is_refused = [](std::string_view reply) {
+    return reply[0] == '-' && SaysUndone(reply.substr(1));
   };
   const auto may_be_done = [](const std::string& reply) {
     return reply[0] != '-' || reply.starts_with("-INDOUBT ");

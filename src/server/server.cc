@@ -434,7 +434,7 @@ Status Server::AwaitFounders() {
     if (!waits) loop_.Stop();
   });
   loop_.Run();
-  return founders > 0 ? engine_->FoundersVote() : Status::Ok();
+  return engine_->FoundersVote();
 }
 
 Status Server::WritePidFile() const {

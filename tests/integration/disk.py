@@ -198,6 +198,7 @@ def also_of_more_than_a_partition_sends_without_an_answer():
 
 def start_on_stalling_disk(server: Server) -> Path:
     """Nothing more gets to its disk while the file exists that this returns."""
+    assert SHIM.exists(), f"without {SHIM} no disk would stall"
     stall = temp_dir() / "stall"
     server.launch({"LD_PRELOAD": str(SHIM), "SHIM_STALL": str(stall)})
     server.wait_ready()

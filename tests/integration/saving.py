@@ -220,10 +220,10 @@ def a_save_doesnt_keep_out_the_snapshot_that_it_waits_for():
 @test
 def no_name_of_the_file_keeps_the_node_from_starting():
     server = Server()
-    for name in ("identity\0", "importing", "recovering", "importing\0.rdb"):
+    for name in ("identity\0", "importing", "recovering", "copied", "founding", "importing\0.rdb"):
         with server.client() as c:
-            c.ask("CONFIG", "SET", "dbfilename", name)
-            c.ask("SAVE")
+            assert "dbfilename can't" in c.error("CONFIG", "SET", "dbfilename", name)
+            c("SAVE")
         server.restart()
 
 
