@@ -332,7 +332,10 @@ void Truth::CheckRevisions(uint32_t partition, const raft::Entry& entry, std::st
     uint64_t& in_slot = group.slot_revisions[is_clients ? effect.slot : kSlots];
     const uint64_t before = is_far && is_clients ? in_slot : group.revision;
     in_slot = std::max(in_slot, revision);
-    if (revision <= before && effect.history.id == 0) {
+    // A mark of the time changes nothing, and may repeat the last one (Partition::SeparateBatch).
+    const bool is_mark =
+        effect.database == data::kOwnDatabase && effect.key.size() == sizeof effect.slot;
+    if ((is_mark ? revision < before : revision <= before) && effect.history.id == 0) {
       Violation(partition, raft::kNoNode,
                 "revision " + std::to_string(revision) + " of entry " +
                     Text({entry.index, entry.term}) + " comes behind " + std::to_string(before));
