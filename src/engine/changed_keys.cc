@@ -40,9 +40,9 @@ bool ForEachChangedKey(std::string_view payload,
 ChangedSince ChangedKeys::Since(const Partition& partition, uint64_t index, int64_t now_ms) {
   const auto [place, is_new] = kept_.try_emplace(partition.id());
   Kept& kept = place->second;
-  if (is_new) kept.behind = partition.applied_index();
+  if (is_new) kept.behind = partition.heard_index();
   kept.asked_ms = now_ms;
-  ChangedSince changed{.index = partition.applied_index(),
+  ChangedSince changed{.index = partition.heard_index(),
                        .everything = index < kept.behind,
                        .in_memory = partition.databases_in_memory()};
   if (changed.everything) return changed;
@@ -62,6 +62,7 @@ void ChangedKeys::OnCommitted(const Committed& entry) {
   if (kept_.empty() || !kept_.contains(entry.partition)) return;
   Kept& kept = kept_[entry.partition];
   const uint64_t index = entry.position.entry;
+  if (index <= kept.behind || (!kept.keys.empty() && index <= kept.keys.back().first)) return;
   const auto keep = [&kept, index](const data::Effect& effect, uint32_t) {
     kept.keys.push_back(
         {index, {std::string(effect.key), effect.author.node, effect.author.client}});

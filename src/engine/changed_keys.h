@@ -56,6 +56,7 @@ class ChangedKeys final : public CommitListener {
 
   // ---- CommitListener
   void OnCommitted(const Committed& entry) override;
+  bool HearsFirst() const override { return true; }
   void OnReplaced(const data::Keyspace&) override { kept_.clear(); }
 
  private:

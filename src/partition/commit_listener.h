@@ -17,12 +17,16 @@ struct Committed {
   bool concerns_histories = false;
 };
 
-// Hears of entries in the order of the log, before any client does, on leader and followers alike.
+// Hears of entries in the order of the log, on leader and followers alike, when this node's disk
+// has them. A leader may have answered by then: two other disks are a majority, too.
 // Called on the own thread of the partition's core, never inside a command.
 class CommitListener {
  public:
   virtual ~CommitListener() = default;
   virtual void OnCommitted(const Committed& entry) = 0;
+  // Whether it has to hear of an entry before any client does. If the leader steps down before its
+  // disk has that entry, it hears of it once more. It isn't told `concerns_histories`.
+  virtual bool HearsFirst() const { return false; }
   // The state was replaced: this is all of it, and what comes next doesn't follow from what came
   // before.
   virtual void OnReplaced(const data::Keyspace& keyspace) = 0;

@@ -110,6 +110,14 @@ void Partition::Commit(uint64_t commit_index, uint64_t last) {
     handed_out_ = last;
     if (memory_ == Memory::kWhole) TakeCommitted();
   }
+  if (leadership_.leads() && commit_index_ > heard_index()) {
+    // Other nodes' disks were quicker than this one's.
+    const auto is_heard = [this](const auto& entry) { return entry.first <= heard_index_; };
+    for (auto it = std::ranges::partition_point(proposed_, is_heard);
+         it != proposed_.end() && it->first <= commit_index_; ++it) {
+      TellFirst(it->first, it->second);
+    }
+  }
   PlaceEmptyBatch();
   // Before the requests that caused the events are answered.
   PublishKeyEvents();
@@ -129,6 +137,19 @@ void Partition::OpenGates() {
     }
   }
   open_gates_.clear();
+}
+
+void Partition::TellFirst(uint64_t index, const SharedBytes& payload) {
+  heard_index_ = index;
+  // Before clients that cache what they read hear of it.
+  uint32_t in_memory = keyspace_->map().in_memory;
+  // The leader's map may be that of a later request, which may yet be taken back.
+  if (all_touched_ >= index) in_memory = InMemoryAfter(*payload, databases_in_memory());
+  if (databases_in_memory() != in_memory) databases_in_memory_.store(in_memory);
+  const Committed committed{id_, {leadership_.period(), index, 0}, payload};
+  for (CommitListener* listener : listeners_) {
+    if (listener->HearsFirst()) listener->OnCommitted(committed);
+  }
 }
 
 bool Partition::TellHistories(uint64_t index, const SharedBytes& payload) {
@@ -158,14 +179,12 @@ void Partition::TakeCommitted() {
           *payload, [this](const data::Author& author) { waits_.NoteAuthor(author); }, &payload);
       if (!status.ok()) Fatal("a committed entry can't be applied: " + status.message());
     }
-    // Before clients that cache what they read hear of it.
-    uint32_t in_memory = keyspace_->map().in_memory;
-    // The leader's map may be that of a later request, which may yet be taken back.
-    if (all_touched_ >= index) in_memory = InMemoryAfter(*payload, databases_in_memory());
-    if (databases_in_memory() != in_memory) databases_in_memory_.store(in_memory);
+    if (index > heard_index_) TellFirst(index, payload);
     const Committed committed{
         id_, {leadership_.period(), index, 0}, payload, TellHistories(index, payload)};
-    for (CommitListener* listener : listeners_) listener->OnCommitted(committed);
+    for (CommitListener* listener : listeners_) {
+      if (!listener->HearsFirst()) listener->OnCommitted(committed);
+    }
     job.bytes += payload->size();
     job.payloads.push_back(payload);
     job.positions.push_back({entry.index, entry.term});

@@ -160,7 +160,7 @@ void Partition::ForgetUncommitted() {
   waits_.ForgetUnwantedKeys();
   touched_ = TouchedKeys();
   all_touched_ = 0;
-  memory_index_ = applied_index_;
+  memory_index_ = heard_index_ = applied_index_;
   LogNotice("{}: leadership lost after {} ms, index {}; {} keys are read again", Name(),
             host_->clock().MonotonicMs() - leadership_.since_ms(), applied_index_,
             request.whole ? "all" : std::to_string(request.keys.size()));

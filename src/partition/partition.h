@@ -22,6 +22,7 @@
 // drives it without one.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <deque>
@@ -263,6 +264,8 @@ class Partition : public replica::StateMachine {
   uint64_t commit_index() const { return commit_index_; }
   // The last entry that was handed out by raft and is in memory.
   uint64_t applied_index() const { return applied_index_; }
+  // The last one that those listeners know which hear first.
+  uint64_t heard_index() const { return std::max(heard_index_, applied_index_); }
   uint64_t proposed_index() const { return open_index_ - 1; }
   // The last entry whose effects are in memory; with an open batch, the one that the batch will be
   // in. While a script is suspended, the group may append entries of its own before that one.
@@ -393,6 +396,8 @@ class Partition : public replica::StateMachine {
   void Commit(uint64_t commit_index, uint64_t last);
   void PlaceEmptyBatch();
   void TakeCommitted();
+  // See CommitListener::HearsFirst.
+  void TellFirst(uint64_t index, const SharedBytes& payload);
   // An entry comes into force. Whether it concerns histories.
   bool TellHistories(uint64_t index, const SharedBytes& payload);
   void OpenGates();
@@ -454,6 +459,7 @@ class Partition : public replica::StateMachine {
   uint64_t handed_out_;  // the last entry that raft has handed out; more than that while rebuilding
   uint64_t commit_index_ = 0;
   uint64_t told_index_ = 0;  // its events are published, too
+  uint64_t heard_index_ = 0;
   uint64_t memory_index_;    // the last entry that the memory contains
   uint64_t open_index_ = 1;  // the index that the open batch will get
   // Payloads of entries that were proposed here and not handed out yet, with their indexes.

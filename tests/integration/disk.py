@@ -8,7 +8,8 @@ from pathlib import Path
 import harness
 from harness import PATIENCE, Server, equal, long, ports, temp_dir, test, wait_for
 from nodes import cluster, lead_all, members, node, node_id, others, raft, voters
-from placed import move, placed, places, stay
+from placed import hears_no_more, move, placed, places, stay, without
+from resp import Push
 from shapes import ready
 from small_disk import MIB, SHIM, SmallDisk
 
@@ -225,6 +226,31 @@ def a_leader_whose_disk_hangs_lets_another_one_lead():
         stall.unlink()
     with third.client() as c:
         equal(c("GET", "k"), b"later")
+
+
+@test
+def caches_are_told_before_the_writer_though_the_leaders_disk_lags():
+    nodes = stay(placed(size=4, factor=3, partitions=1))
+    outside = without(nodes, 0)
+    leader = others(nodes, outside)[-1]
+    equal(leader.terminate(), 0)
+    stall = start_on_stalling_disk(leader)
+    with leader.client() as c:
+        wait_for("it leads", lambda: c.ask("CLUSTER", "TRANSFER", 0, node_id(leader)) == "OK")
+        equal(c("SET", "k", "before"), "OK")
+    told = [Push([b"invalidate", [b"k"]]), "PONG"]
+    for each in (leader, outside):
+        with each.client(resp=3) as cache, each.client() as writer:
+            cache("CLIENT", "TRACKING", "ON", "BCAST")
+            wait_for("nothing older is told", lambda cache=cache: hears_no_more(cache))
+            stall.touch()
+            try:
+                equal(writer("SET", "k", "new"), "OK")
+                equal([cache("PING"), None if cache.is_silent(1) else cache.read()], told)
+            finally:
+                stall.unlink()
+            wait_for("its disk has it", lambda: raft(leader)["applied"] == raft(leader)["commit"])
+            assert cache.is_silent(0.2), "told twice"
 
 
 @long

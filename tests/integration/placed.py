@@ -2,6 +2,7 @@
 
 from harness import Server, equal, wait_for
 from nodes import members, node, node_id, raft
+from resp import Push
 
 
 def places(server: Server) -> list[dict]:
@@ -91,3 +92,12 @@ def move(nodes: list[Server], partition: int, voters: list[Server]) -> None:
 def without(nodes: list[Server], partition: int) -> Server:
     """A node that has no copy of it."""
     return next(each for each in nodes if partition not in copies(each))
+
+
+def hears_no_more(c) -> bool:
+    """Whether nothing comes for a while. Only word to forget everything may come."""
+    try:
+        equal(c.read(0.5), Push([b"invalidate", None]))
+    except TimeoutError:
+        return True
+    return False

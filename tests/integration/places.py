@@ -12,7 +12,7 @@ from backups import ARCHIVE, archived, restore, run, take
 from far_loads import KEYS, PARTITIONS, A, B, Bank, C, D, far, random_command, transaction, wait_blocked, whole, whole_partitions
 from harness import ReplyError, Server, equal, long, main, ports, scaled, temp_dir, test, wait_for, working
 from nodes import cluster, members, node, node_id, others, raft, spread_leaders, voters
-from placed import copies, move, placed, places, plan, plan_value, rests, stay, without
+from placed import copies, hears_no_more, move, placed, places, plan, plan_value, rests, stay, without
 from redis_servers import Redis, content, import_data
 from resp import Push, encode
 from shapes import settled
@@ -284,15 +284,6 @@ def waiting_clients_locks_and_receipts_move_along():
         c("RPUSH", f"{{{A}}}queue", "job")
         c("XADD", f"{{{A}}}stream", "2-1", "new", 1)
         equal((waiter.read()[1], reader.read()[0][1]), (b"job", [[b"2-1", [b"new", b"1"]]]))
-
-
-def hears_no_more(c) -> bool:
-    """Whether nothing comes for a while. Only word to forget everything may come."""
-    try:
-        equal(c.read(0.5), Push([b"invalidate", None]))
-    except TimeoutError:
-        return True
-    return False
 
 
 @test
