@@ -26,13 +26,16 @@ data::SourceRecord RecordOf(const engine::Partition& partition) {
   return source;
 }
 
-// Whether nothing is written on this core any more, and all that was is committed.
+// Whether nothing is written on this core any more, and the feeds were told of all that was. That
+// it is committed isn't enough: they hear only of what this node's own disk has.
 bool IsQuiet(engine::Core& core, uint64_t link) {
   return std::ranges::all_of(core.partitions(), [&core, link](const auto& partition) {
     if (partition->is_meta() || !core.engine().map().Serves(partition->id())) return true;
+    // One that has just stepped down may still show a record that isn't applied.
+    if (!partition->leadership().leads() && !partition->follows()) return false;
     const data::SourceRecord source = RecordOf(*partition);
     return source.state == State::kGivingBack && source.link == link &&
-           partition->commit_index() >= partition->memory_end();
+           partition->applied_index() >= partition->memory_end();
   });
 }
 

@@ -9,6 +9,7 @@ import harness
 from harness import PATIENCE, Server, equal, long, ports, temp_dir, test, wait_for
 from nodes import cluster, lead_all, members, node, node_id, others, raft, voters
 from placed import hears_no_more, move, placed, places, stay, without
+from redis_servers import Redis
 from resp import Push
 from shapes import ready
 from small_disk import MIB, SHIM, SmallDisk
@@ -361,6 +362,28 @@ def partitions_arent_gathered_at_a_node_whose_disk_is_full():
             wait_for("it leads", lambda p=partition, to=to: c.ask("CLUSTER", "TRANSFER", p, to) and places(first)[p]["leader"] == to)
         wait_for("they are gathered", lambda: c.ask("EVAL", "return redis.call('DBSIZE')", 2, "a", "b") == 0)
         equal(c.ask("MSET", "a", 1, "b", 1), "OK")
+
+
+@test
+def a_redis_takes_over_with_the_writes_that_the_leaders_disk_lacked():
+    _, _, third = cluster(partitions=1)
+    equal(third.terminate(), 0)
+    stall = start_on_stalling_disk(third)
+    lead_all(third, 1)
+    with third.client() as c, Redis().client() as there:
+        equal(there("REPLICAOF", "127.0.0.1", third.port), "OK")
+        wait_for("it has the snapshot", lambda: there.info("replication")["master_link_status"] == "up")
+        equal(c("SET", "k", "before"), "OK")
+        wait_for("it gets the stream", lambda: there("GET", "k") == b"before")
+        stall.touch()
+        try:
+            equal(c("SET", "k", "v"), "OK")
+            equal(c("FAILOVER"), "OK")
+            time.sleep(0.5)  # in which it must not take over
+        finally:
+            stall.unlink()
+        wait_for("it takes over", lambda: there.info("replication")["role"] == "master")
+        equal(there("GET", "k"), b"v")
 
 
 @test
