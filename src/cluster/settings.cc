@@ -97,10 +97,16 @@ void Settings::Forget(std::string_view name, engine::Config* config) const {
 }
 
 void Settings::OnCommitted(const engine::Committed& entry) {
+  Learn(entry.position.entry, *entry.payload);
+}
+
+void Settings::Learn(uint64_t index, std::string_view payload) {
+  if (index <= learned_) return;
+  learned_ = index;
   engine::Config config = core_->config();
   uint64_t revision = 0;
   bool forgets_password = false;
-  const Status status = data::ForEachEffect(*entry.payload, [&](const data::Effect& effect) {
+  const Status status = data::ForEachEffect(payload, [&](const data::Effect& effect) {
     const bool is_deleted = effect.kind == data::EffectKind::kDelete;
     if (is_deleted && effect.key == kDefaultUserKey) {
       // Users says when all cores have this change.
@@ -121,6 +127,7 @@ void Settings::OnCommitted(const engine::Committed& entry) {
 }
 
 void Settings::OnReplaced(const data::Keyspace& keyspace) {
+  learned_ = 0;
   engine::Config config = core_->config();
   for (const engine::Option& option : engine::Options()) {
     if ((option.flags & engine::kShared) != 0) Forget(option.name, &config);

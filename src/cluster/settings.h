@@ -63,6 +63,8 @@ class Settings final : public engine::CommitListener {
   // For Users, which follows the meta partition as well: all cores have its changes up to this
   // revision.
   void Applied(uint64_t revision);
+  // Takes a committed entry, unless it has done so before. Users reads ahead of this node's disk.
+  void Learn(uint64_t index, std::string_view payload);
   // Calls `done` when every node that can be reached has come so far, or after a second.
   void Await(uint64_t revision, Done done);
 
@@ -105,6 +107,7 @@ class Settings final : public engine::CommitListener {
   const engine::Command* const change_;  // CLUSTER SETOPTION
   bool running_ = false;
   bool stopped_ = false;
+  uint64_t learned_ = 0;                     // index of the last entry that was taken
   uint64_t applied_ = 0;                     // the revision that this node has applied
   std::map<raft::NodeId, uint64_t> others_;  // and those that the others have reported
   std::vector<Waiting> waiting_;

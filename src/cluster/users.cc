@@ -168,7 +168,11 @@ void Users::ReadAheadOfDisk() {
     for (uint64_t i = std::max(learned_, group.applied_index()) + 1; i <= group.commit_index();
          ++i) {
       const raft::Entry& entry = group.EntryAt(i);
-      if (entry.kind == raft::EntryKind::kData) Learn(i, *entry.payload);
+      if (entry.kind == raft::EntryKind::kData) {
+        // The revision that this node reports stands for its options, too.
+        settings_->Learn(i, *entry.payload);
+        Learn(i, *entry.payload);
+      }
       learned_ = i;
     }
   }

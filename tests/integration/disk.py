@@ -387,6 +387,24 @@ def a_redis_takes_over_with_the_writes_that_the_leaders_disk_lacked():
 
 
 @test
+def a_node_whose_disk_hangs_follows_changes_of_options():
+    _, _, third = cluster(partitions=1)
+    equal(third.terminate(), 0)
+    stall = start_on_stalling_disk(third)
+    with third.client() as c:
+        equal(c("CONFIG", "SET", "requirepass", "old"), "OK")
+        equal(c("AUTH", "old"), "OK")
+        stall.touch()
+        try:
+            equal(c("CONFIG", "FORGET", "requirepass"), "OK")
+            assert c.ask("AUTH", "old") != "OK", "the forgotten password counts"
+            equal(c("CONFIG", "SET", "maxmemory-policy", "allkeys-lru"), "OK")
+            equal(c("CONFIG", "GET", "maxmemory-policy")[1], b"allkeys-lru")
+        finally:
+            stall.unlink()
+
+
+@test
 def a_disk_that_hangs_keeps_no_server_alive():
     server = Server(start=False, shutdown_timeout=1)
     stall = start_on_stalling_disk(server)
