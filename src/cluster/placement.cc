@@ -33,7 +33,7 @@ uint64_t RingPoint(uint64_t name, uint64_t number) {
 class Placing {
  public:
   Placing(const std::vector<PlacementNode>& nodes, std::vector<PlacedPartition>* partitions)
-      : nodes_(nodes), bytes_(nodes.size()) {
+      : nodes_(nodes), bytes_(nodes.size()), added_(nodes.size()) {
     std::set<std::string_view> zones;
     for (size_t n = 0; n < nodes.size(); ++n) {
       position_[nodes[n].id] = n;
@@ -56,6 +56,9 @@ class Placing {
   // Bytes for each unit of its weight.
   double Fill(size_t n, uint64_t more = 0) const {
     return static_cast<double>(bytes_[n] + more) / nodes_[n].weight;
+  }
+  bool HasRoom(size_t n, const PlacedPartition& partition) const {
+    return added_[n] + partition.bytes <= nodes_[n].room;
   }
   // The fill of a node that has just its share, among those that are up.
   double Share() const {
@@ -105,6 +108,7 @@ class Placing {
     std::vector<raft::NodeId>& voters = partition->voters;
     voters.insert(std::ranges::lower_bound(voters, nodes_[n].id), nodes_[n].id);
     bytes_[n] += partition->bytes;
+    added_[n] += partition->bytes;
   }
   void Take(PlacedPartition* partition, size_t n) {
     std::erase(partition->voters, nodes_[n].id);
@@ -115,6 +119,7 @@ class Placing {
   const std::vector<PlacementNode>& nodes_;
   absl::flat_hash_map<raft::NodeId, size_t> position_;
   std::vector<uint64_t> bytes_;
+  std::vector<uint64_t> added_;  // bytes, by Put
   std::vector<std::pair<uint64_t, size_t>> ring_;
   size_t ring_nodes_ = 0;
   size_t zones_ = 0;
@@ -188,7 +193,8 @@ void FillPlaces(const std::vector<PlacementNode>& nodes, size_t factor,
       const std::vector<size_t> choices = placing.Choices(partition, factor);
       if (choices.empty()) break;
       placing.Put(&partition, std::ranges::min(choices, {}, [&](size_t n) {
-        return std::pair(placing.Neighbours(partition, n, n), placing.Fill(n));
+        return std::tuple(placing.Neighbours(partition, n, n), !placing.HasRoom(n, partition),
+                          placing.Fill(n));
       }));
     }
     while (partition.voters.size() > 1) {
@@ -213,6 +219,7 @@ size_t EvenOut(const std::vector<PlacementNode>& nodes, std::vector<PlacedPartit
     // A move would put a majority at stake that has none to spare.
     if (!std::ranges::all_of(partition.voters, is_up)) continue;
     for (const size_t to : placing.Choices(partition, partition.voters.size())) {
+      if (!placing.HasRoom(to, partition)) continue;
       for (const raft::NodeId from : partition.voters) {
         const auto move = RankMove(placing, share, &partition, placing.At(from), to);
         if (move.has_value()) moves.push_back(*move);

@@ -25,9 +25,10 @@ struct PlacementNode {
   };
   raft::NodeId id = raft::kNoNode;
   State state = State::kUp;
-  uint32_t weight = 1;     // not 0
-  std::string zone = {};   // empty: one of its own
-  bool is_moving = false;  // a replica comes or goes
+  uint32_t weight = 1;         // not 0
+  std::string zone = {};       // empty: one of its own
+  bool is_moving = false;      // a replica comes or goes
+  uint64_t room = UINT64_MAX;  // on its disk
 };
 
 struct PlacedPartition {
@@ -40,12 +41,13 @@ struct PlacedPartition {
 };
 
 // Gives each partition `factor` voters, as far as there are nodes. Voters that aren't among `nodes`
-// are left out.
+// are left out. Zones count first, then room.
 void FillPlaces(const std::vector<PlacementNode>& nodes, size_t factor,
                 std::vector<PlacedPartition>* partitions);
 
 // Begins moves: out of a zone that has too many of a partition's voters, to a node below 0.95 of
 // its share, and from one above 1.05. One at a time for each node and partition. Returns how many.
+// None goes to a node without room for it.
 // REQUIRES: FillPlaces has seen them.
 size_t EvenOut(const std::vector<PlacementNode>& nodes, std::vector<PlacedPartition>* partitions);
 

@@ -34,6 +34,7 @@ std::vector<PlacementNode> NodesToPlan(const View& view, const Circumstances& no
     PlacementNode node{id, kAway};
     if (const auto report = view.plans.reports.find(id); report != view.plans.reports.end()) {
       node = {id, kUp, report->second.weight, report->second.zone};
+      node.room = report->second.room;
     }
     if (const auto absent = now.absent.find(id); absent != now.absent.end()) {
       // Its machine may have come back without its data.
@@ -118,13 +119,13 @@ bool AreLeadersApart(const View& view, const std::vector<PlacementNode>& nodes) 
 }
 
 // A leader whose disk is full refuses writes. That is right only where no majority has room.
-void ChooseLeadersWithRoom(const View& view, const std::vector<PlacementNode>& nodes, bool apart,
+void ChooseLeadersWithRoom(const std::vector<PlacementNode>& nodes, bool apart,
                            std::vector<PlacedPartition>* partitions) {
   std::set<raft::NodeId> full;
   std::set<raft::NodeId> with_room;
   for (const PlacementNode& node : nodes) {
     if (node.state != PlacementNode::State::kUp) continue;
-    (view.plans.reports.at(node.id).room <= kRoomOfFullDisk ? full : with_room).insert(node.id);
+    (node.room <= kRoomOfFullDisk ? full : with_room).insert(node.id);
   }
   const auto has_room = [&with_room](raft::NodeId id) { return with_room.contains(id); };
   std::vector<PlacedPartition> narrowed = *partitions;
@@ -187,7 +188,7 @@ PlaceRecords NextPlans(const View& view, const engine::SlotMap& map, const Circu
   }
   const bool apart = now.rebalance && map.is_divided() && AreLeadersApart(view, nodes);
   const bool has_leaders = now.rebalance && (has_places || apart);
-  if (has_leaders) ChooseLeadersWithRoom(view, nodes, apart, &partitions);
+  if (has_leaders) ChooseLeadersWithRoom(nodes, apart, &partitions);
 
   PlaceRecords records;
   if (apart != view.plans.apart) records.emplace_back(kApartKey, apart ? PlaceValue() : "");

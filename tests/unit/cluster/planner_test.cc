@@ -94,6 +94,25 @@ TEST_CASE("a node whose disk is full leads only where no majority has room") {
   CHECK(plans.Of(0).leader != raft::kNoNode);
 }
 
+TEST_CASE("a node whose disk is full gets a copy only when no other one can") {
+  Planned planned;
+  Plans& plans = planned.view.plans;
+  const auto has_some = [&plans] {
+    return Contains(plans.Of(0).voters, 4) || Contains(plans.Of(1).voters, 4);
+  };
+  planned.now.factor = 2;
+  planned.Add(4);
+  plans.reports.at(4).room = 0;
+  planned.Settle();
+  CHECK_FALSE(has_some());
+  planned.now.absent[1] = PlacementNode::State::kGone;
+  planned.Settle();
+  CHECK_FALSE(has_some());
+  planned.now.absent[2] = PlacementNode::State::kGone;
+  planned.Settle();
+  CHECK(has_some());
+}
+
 TEST_CASE("seven nodes vote in the meta group") {
   Planned planned;
   for (raft::NodeId id = 4; id <= 9; ++id) planned.Add(id);
