@@ -329,8 +329,10 @@ void Reshaper::Move(uint32_t number, raft::NodeId from, raft::NodeId to, Done do
 
 raft::NodeId Reshaper::FindAbsent() const {
   if (cluster_ == nullptr) return raft::kNoNode;
-  for (const auto& [id, node] : cluster_->view(*core_).nodes) {
-    if (node.present() && id != node_ && !core_->Reaches(id)) return id;
+  const View& view = cluster_->view(*core_);
+  for (const auto& [id, node] : view.nodes) {
+    if (!node.present() || id == node_) continue;
+    if (!core_->Reaches(id) || view.plans.hanging.contains(id)) return id;
   }
   return raft::kNoNode;
 }

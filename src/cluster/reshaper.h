@@ -97,7 +97,7 @@ class Reshaper final : private engine::CommitListener {
   Status BringTogether(const data::Share& first, const data::Share& second);
   bool WasMoved(uint32_t id) const;
   std::string PinnedMs() const;
-  // The first one that belongs to the cluster and can't be reached; kNoNode: there is none.
+  // The first member that can't be reached, or whose disk hangs; kNoNode: there is none.
   raft::NodeId FindAbsent() const;
   void EndPeriod();
   void Decide(NodeFigures figures);

@@ -124,6 +124,12 @@ std::string Reshaper::WhyNotYet(uint32_t change, const std::vector<engine::Parti
   if (core_->DiskRoom() < bytes) return "its leader's disk has no room for a copy of it";
   if (cluster_ == nullptr) return {};
   const View& view = cluster_->view(*core_);
+  // With a copy or without, it couldn't open the heirs, nor pass its clients' requests on to them.
+  for (const auto& [id, node] : view.nodes) {
+    if (node.present() && view.plans.hanging.contains(id) && core_->Reaches(id)) {
+      return fmt::format("the disk of node {} hangs", FormatId(id));
+    }
+  }
   for (const auto& [id, report] : view.plans.reports) {
     if (id != node_ && report.room < bytes && view.RecordOf(ancestors[0]->id()).Has(id) &&
         core_->Reaches(id)) {

@@ -326,6 +326,26 @@ def a_node_whose_disk_hangs_doesnt_repeat_its_report():
 
 @long
 @test
+def nothing_is_split_while_a_disk_hangs():
+    first, _, third = nodes = cluster(partitions=1, loop_stall_limit=500)
+    equal(third.terminate(), 0)
+    stall = start_on_stalling_disk(third)
+    ready(nodes)
+    lead_all(first, 1)
+    with first.client() as c, third.client() as there:
+        stall.touch()
+        try:
+            equal(c("SET", "k", 1), "OK")
+            time.sleep(2)  # no command shows its report
+            assert "hangs" in c.error("CLUSTER", "SPLIT", 0)
+            equal(there("GET", "k"), b"1")
+        finally:
+            stall.unlink()
+        wait_for("it is split", lambda: isinstance(c.ask("CLUSTER", "SPLIT", 0), int))
+
+
+@long
+@test
 def partitions_are_gathered_elsewhere_when_a_disk_hangs():
     nodes = stay(placed(size=4, factor=3, partitions=4, loop_stall_limit=500))
     request = ("EVAL", "return redis.call('DBSIZE')", 4, "a", "b", "c", "d")
