@@ -52,7 +52,8 @@ Fate CommitBoard::FateOf(const data::Place& place) const {
     fate = line.heard.terms.FateOf(place.term, place.index, line.heard.committed);
   line.is_wanted |= fate == Fate::kOpen;
   line.is_forgotten |= fate == Fate::kOpen && place.index <= line.committed;
-  return fate;
+  // Who knows all has nobody to ask. An open part would hide a lost one behind it in its entry.
+  return fate == Fate::kOpen ? unknown_ : fate;
 }
 
 Fate CommitBoard::FateOf(const std::vector<data::Place>& places) const {

@@ -85,6 +85,19 @@ TEST_CASE("with a lost part goes what is behind it in its term") {
   CHECK(again.Judge(6, 1, Payload({})).value().is_void);
 }
 
+TEST_CASE("a recovery finds a lost part behind one that nobody can tell of") {
+  TwoPartitions two;
+  two.board.KnowAll();
+  std::string payload = Payload({{0, 1, 5}, {1, 1, 8}});
+  const size_t end = payload.size();
+  data::AppendEffect(&payload, Delete("c"));
+  data::InsertPart(&payload, 0, end, data::Needs({{0, 1, 5}, {1, 1, 11}}));
+  two.board.NoteCommit(0, 5);
+  two.board.AddTerm(1, 10, 2);
+  const auto verdict = two.first.Judge(5, 1, payload).value();
+  CHECK((verdict.is_void && verdict.in_force == end));
+}
+
 TEST_CASE("a part may be void behind one that is in force") {
   TwoPartitions two;
   std::string payload = Payload({{0, 1, 5}, {1, 1, 9}});
