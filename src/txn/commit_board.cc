@@ -81,7 +81,9 @@ CommitBoard::Told CommitBoard::Tell(uint32_t partition) const {
 void CommitBoard::Hear(uint32_t partition, Told told) {
   Line& line = lines_.at(partition);
   const std::lock_guard lock(line.mutex);
-  if (told.committed >= line.heard.committed) line.heard = std::move(told);
+  if (told.committed >= line.heard.committed) std::swap(line.heard, told);
+  // The node that is further may have a store that lacks the earlier terms.
+  line.heard.terms.TakeEarlier(told.terms, told.committed);
 }
 
 bool CommitBoard::TakeWanted(uint32_t partition, bool follows) {

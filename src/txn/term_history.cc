@@ -32,6 +32,15 @@ void TermHistory::CutBehind(uint64_t index) {
   if (!terms_.empty() && terms_.back().void_behind > index) terms_.back().void_behind = 0;
 }
 
+void TermHistory::TakeEarlier(const TermHistory& other, uint64_t committed) {
+  if (terms_.empty() || committed < terms_.front().first) return;
+  const auto same = std::ranges::find(other.terms_, terms_.front().term, &Term::term);
+  if (same == other.terms_.end() || same->first > terms_.front().first) return;
+  terms_.front().first = same->first;
+  const auto room = static_cast<ptrdiff_t>(kMostTerms - terms_.size());
+  terms_.insert(terms_.begin(), same - std::min(room, same - other.terms_.begin()), same);
+}
+
 bool TermHistory::IsVoid(uint64_t index, uint64_t term) const {
   return std::any_of(terms_.begin(), terms_.end(), [index, term](const Term& known) {
     return known.term == term && known.void_behind != 0 && index > known.void_behind;

@@ -32,6 +32,8 @@ class TermHistory {
   bool IsVoid(uint64_t index, uint64_t term) const;
   // Forgets what is behind entry `index`.
   void CutBehind(uint64_t index);
+  // Takes the earlier terms that `other` knows, if it reaches to these: up to `committed`.
+  void TakeEarlier(const TermHistory& other, uint64_t committed);
   // Whether there is anything void.
   bool has_void() const;
 

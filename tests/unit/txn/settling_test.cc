@@ -127,6 +127,22 @@ TEST_CASE("a node that stops following a partition asks for what it has waited f
   CHECK(two.board.TakeWanted(1, /*follows=*/false));
 }
 
+TEST_CASE("a node that lacks earlier terms doesn't hide what another one tells") {
+  CommitBoard::Told whole{{}, 9};
+  whole.terms.Add(1, 1);
+  whole.terms.Add(5, 2);
+  CommitBoard::Told further{{}, 12};
+  further.terms.Add(8, 2);
+  for (const bool whole_is_first : {true, false}) {
+    CommitBoard board{{0, 1}};
+    board.Hear(1, whole_is_first ? whole : further);
+    board.Hear(1, whole_is_first ? further : whole);
+    CHECK(board.FateOf(Place{1, 1, 4}) == Fate::kKept);
+    CHECK(board.FateOf(Place{1, 1, 6}) == Fate::kLost);
+    CHECK(board.FateOf(Place{1, 2, 12}) == Fate::kKept);
+  }
+}
+
 TEST_CASE("a damaged part is refused") {
   TwoPartitions two;
   const std::string payload = Payload({{0, 1, 5}, {1, 1, 10}});
