@@ -117,8 +117,8 @@ SharedBytes Settlement::InForce(const raft::Entry& entry) {
 
 SharedBytes Settlement::TakeChangedTerms() {
   if (!terms_changed_) return nullptr;
-  // A part shows that all members read the record, also before the meta group says so here.
-  if (!settling_->has_seen_part() && !host_->WhyNoNewRecords().empty()) return nullptr;
+  // A part or a record shows that all members read it, also before the meta group says so here.
+  if (!settling_->MustStoreTerms() && !host_->WhyNoNewRecords().empty()) return nullptr;
   terms_changed_ = false;
   return std::make_shared<const std::string>(board_->TermsOf(partition_->id()).Encode());
 }

@@ -50,6 +50,8 @@ class CommitBoard {
   // kLost if one of them is; else kOpen if one of them is.
   Fate FateOf(const std::vector<data::Place>& places) const;
   TermHistory TermsOf(uint32_t partition) const;
+  // Whether Restore was given a record of them.
+  bool HasRecord(uint32_t partition) const;
 
   // ---- Of partitions that this node has no copy of, other nodes tell (cluster/hearsay.h).
   struct Told {
@@ -67,6 +69,7 @@ class CommitBoard {
     mutable std::mutex mutex;
     TermHistory terms;                  // guarded by mutex
     uint64_t committed = 0;             // guarded by mutex
+    bool has_record = false;            // guarded by mutex
     Told heard;                         // guarded by mutex
     mutable bool is_wanted = false;     // guarded by mutex
     mutable bool is_forgotten = false;  // guarded by mutex

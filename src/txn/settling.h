@@ -47,7 +47,9 @@ class Settling {
   // Judges an entry with effects; they come in the order of the log. Corruption when the payload
   // can't be read.
   Result<Verdict> Judge(uint64_t index, uint64_t term, std::string_view payload);
-  bool has_seen_part() const { return last_.needs != nullptr; }
+  // Whether the store needs the terms: there was a part, or it has a record of them already, by
+  // which the entries of a term that it misses would count for the term before.
+  bool MustStoreTerms() const { return last_.needs != nullptr || board_->HasRecord(partition_); }
 
  private:
   // Finds out what the last part of the entry needs.
