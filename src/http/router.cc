@@ -237,6 +237,7 @@ void Router::TakeBody(const httplib::Request& request, httplib::Response& respon
   };
   std::unique_ptr<BodyDecoder> decoder = BodyDecoder::For(answering.encoding);
   const auto decode = [&](const char* bytes, size_t size) {
+    answering.stream->ForgetTail();
     return decoder->Add({bytes, size}, take);
   };
   answering.is_read = read(decode) && decoder->is_whole();

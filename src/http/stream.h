@@ -62,6 +62,8 @@ class Stream final : public httplib::Stream {
   bool has_begun() const { return read_bytes_ > 0; }
   // The last that was read is an empty line.
   bool is_behind_empty_line() const { return tail_ == std::array{'\n', '\r', '\n'}; }
+  // What was read so far is data, and no part of such a line.
+  void ForgetTail() { tail_ = {}; }
   // Ends the connection in such a way that the peer gets the last answer, even if it is still
   // sending.
   void End();

@@ -431,5 +431,16 @@ def a_body_in_an_unknown_encoding_is_taken_as_it_comes():
         equal(server.post("hello", "/echo", Content_Encoding=encoding), (200, {"result": "hello"}))
 
 
+@test
+def line_ends_within_a_chunk_do_not_end_the_body():
+    server = RestServer()
+    head = f"POST /set/k HTTP/1.1\r\nAuthorization: Bearer {server.token}\r\nTransfer-Encoding: chunked\r\n\r\n"
+    for size, status, value in ((4, b"400", None), (3, b"200", "ab\ndef")):
+        with socket.create_connection(("127.0.0.1", server.http_port)) as connection:
+            connection.sendall(f"{head}{size}\r\nab\n\r\n3\r\ndef\r\n0\r\n\r\n".encode())
+            equal(connection.recv(1000).split()[1], status)
+        equal(server.post(["GET", "k"]), (200, {"result": value}))
+
+
 if __name__ == "__main__":
     main()
