@@ -172,7 +172,8 @@ void Replconf(SessionContext& ctx) {
     uint64_t number = 0;
     const bool is_number = ParseUint64(value, &number);
     if (EqualsIgnoreCase(option, "ack")) {
-      // The one request without a reply.
+      // The one request without a reply, which would leave a gap in that of EXEC.
+      if (ctx.in_transaction) return ctx.Error("ERR Command not allowed inside a transaction");
       if (is_number) ServicesOf(ctx.core).replica_feeds->Acknowledge(&ctx.client, number);
       return;
     } else if (EqualsIgnoreCase(option, "listening-port")) {

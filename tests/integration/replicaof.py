@@ -946,5 +946,12 @@ def a_switch_to_several_partitions():
     a_switch_loses_no_write(partitions=4, cores=2)
 
 
+@test
+def an_acknowledgement_leaves_no_gap_in_a_transaction():
+    with Server().client() as c:
+        replies = c.pipeline([("MULTI",), ("REPLCONF", "ACK", 0), ("INCR", "n"), ("EXEC",)])[-1]
+        equal([str(reply) for reply in replies], ["ERR Command not allowed inside a transaction", "1"])
+
+
 if __name__ == "__main__":
     main()
