@@ -116,6 +116,17 @@ std::vector<std::string> CommandIn(std::string_view target, std::string_view bod
   return words;
 }
 
+// "POST /set/key?NX" with an empty body: the option would be stored as the value.
+bool LacksValue(const httplib::Request& request, std::string_view body) {
+  const std::string_view target = request.target;
+  const std::string_view path = target.substr(0, target.find('?'));
+  if (request.method != "POST" || !body.empty() || std::ranges::count(path, '/') != 2) return false;
+  const std::vector<std::string> words = CommandIn(target, {});
+  if (words.size() < 3 || !EqualsIgnoreCase(words[0], "set")) return false;
+  const std::string option = absl::AsciiStrToLower(words[2]);
+  return option == "nx" || option == "xx" || option == "get" || option == "keepttl";
+}
+
 // "/changes/config:?after=17&prev"
 Result<ChangesWish> WishIn(const httplib::Request& request) {
   const std::pair<std::string, std::string> parts =
@@ -294,6 +305,10 @@ bool Rest::Admit(const httplib::Request& request, Stream* stream,
 void Rest::Answer(const httplib::Request& request, std::string_view body, Stream* stream,
                   httplib::Response* response) const {
   response->set_header("upstash-sync-token", "linearizable");
+  if (LacksValue(request, body)) {
+    return AnswerError(400, "ERR an empty body is no value: for an empty one, end the path with /",
+                       response);
+  }
   const bool exec = request.path == "/multi-exec";
   const bool several = exec || request.path == "/pipeline";
   Result<Commands> read =

@@ -442,5 +442,15 @@ def line_ends_within_a_chunk_do_not_end_the_body():
         equal(server.post(["GET", "k"]), (200, {"result": value}))
 
 
+@test
+def an_option_does_not_take_the_place_of_an_empty_body():
+    server = RestServer()
+    equal(server.post(b"", "/set/k/?NX"), (200, {"result": "OK"}))
+    equal(server.post(b"", "/set/k/v?NX"), (200, {"result": None}))
+    for options in ("NX", "nx&EX=10", "XX", "GET", "KEEPTTL", "EX=10"):
+        equal(server.post(b"", f"/set/k?{options}")[0], 400, options)
+    equal(server.post(["GET", "k"]), (200, {"result": ""}))
+
+
 if __name__ == "__main__":
     main()
