@@ -218,6 +218,11 @@ void LongRuns::EndScript(std::string_view error) {
   run_->end_reason = error;
 }
 
+void LongRuns::FailTransaction(std::string_view error) {
+  CHECK(inside());
+  if (!run_->failed()) run_->outcome.failure = error;
+}
+
 std::string_view LongRuns::AwaitValues(const Request& request) {
   // One of its partitions may follow by now.
   if (run_->failed()) return run_->end_reason;

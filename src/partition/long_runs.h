@@ -144,6 +144,8 @@ class LongRuns {
   bool LetOthersIn(bool has_changed, int64_t* paused_ns);
   uint64_t long_elements() const { return long_elements_; }
   void EndScript(std::string_view error);
+  // No further command runs, and all is taken back and refused with `error`, which is static.
+  void FailTransaction(std::string_view error);
   // Not empty: the script has to end with this error.
   std::string_view end_reason() const;
   // It calls a command that writes: when that changes something, it can't be killed any more.

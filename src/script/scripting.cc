@@ -30,6 +30,12 @@ std::string LowerSha(std::string_view sha) {
   return sha.size() == kSha1HexDigits ? ToLower(sha) : std::string();
 }
 
+// The error says that nothing was applied, which has to hold for the rest of a transaction, too.
+void RefuseForNow(engine::ExecContext& ctx, std::string_view error) {
+  ctx.Error(error);
+  if (ctx.caller.in_transaction) ctx.partition().runs().FailTransaction(error);
+}
+
 // Takes "numkeys key … arg …" of EVAL and FCALL apart. False: an error was replied.
 bool ReadInvocation(engine::ExecContext& ctx, std::string_view not_a_number,
                     Invocation* invocation) {
@@ -132,10 +138,7 @@ std::string Scripting::PrepareSha(const engine::LentCore& core, Machine* machine
 
 void Scripting::Run(engine::ExecContext& ctx, bool by_sha, bool read_only) {
   const std::string_view late = AwaitUsers(ctx);
-  if (!late.empty()) {
-    ctx.Error(late);
-    return;
-  }
+  if (!late.empty()) return RefuseForNow(ctx, late);
   Invocation invocation;
   if (!ReadInvocation(ctx, engine::kNotInteger, &invocation)) return;
   const engine::LentCore& core = *ctx.partition().host()->core();
@@ -195,10 +198,7 @@ std::string_view Scripting::AwaitUsers(engine::ExecContext& ctx) {
 void Scripting::RunFunction(engine::ExecContext& ctx, bool read_only) {
   std::string_view late = AwaitUsers(ctx);
   if (late.empty()) late = AwaitLibraries(ctx);
-  if (!late.empty()) {
-    ctx.Error(late);
-    return;
-  }
+  if (!late.empty()) return RefuseForNow(ctx, late);
   const engine::LentCore& core = *ctx.partition().host()->core();
   Machine* machine = FreeMachine(core);
   CoreSide& side = sides_[core.number()];

@@ -407,6 +407,9 @@ def a_node_that_restarts_runs_no_function_that_was_replaced():
     with owner.start().client() as c:
         reply = c.ask("FCALL", "f", 1, "b")
         assert reply == 2 or str(reply).startswith("TRYAGAIN"), reply
+        for commands in ([("INCR", "b"), ("FCALL", "f", 1, "b")], [("FCALL", "f", 1, "b"), ("INCR", "b")]):
+            reply = c.pipeline([("MULTI",), *commands, ("EXEC",)])[-1]
+            equal(c("GETDEL", "b"), None if "TRYAGAIN" in str(reply) else b"1", str(reply))
         others(nodes, owner)[0].start()
         wait_for("it runs the new one", lambda: c.ask("FCALL", "f", 1, "b") == 2)
 
