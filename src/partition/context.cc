@@ -574,8 +574,9 @@ bool ExecContext::MayWriteNewRecords(uint16_t version) {
   std::string_view why_not = partition_->host_->WhyNoNewRecords();
   if (why_not.empty() && !partition_->host_->AllRead(version)) why_not = kOldNodes;
   if (!why_not.empty()) Error(why_not);
-  // It would be the reply of the whole script, and says that nothing was applied.
-  if (why_not == kVersionsUnknown && caller.in_script && !caller.from_source) failure_ = why_not;
+  // It says that nothing was applied, which has to hold for a whole script or transaction.
+  const bool is_part = caller.in_script || caller.in_transaction;
+  if (why_not == kVersionsUnknown && is_part && !caller.from_source) failure_ = why_not;
   return why_not.empty();
 }
 

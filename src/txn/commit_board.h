@@ -32,7 +32,7 @@ class CommitBoard {
   void Add(uint32_t partition) { lines_[partition]; }
   void Remove(uint32_t partition) { lines_.erase(partition); }
   // They are kept instead: for those who know all groups, so that it can only be one that ended
-  // long ago.
+  // long ago. So are places whose terms no store knows. Entries that are missing: see LogEnds.
   void KnowAll() { unknown_ = Fate::kKept; }
 
   // What the partition's store says, or a snapshot that takes its place: `terms` is its record of
