@@ -234,6 +234,7 @@ void Move(ExecContext& ctx) {
     ctx.reply.Integer(0);
     return;
   }
+  if (NeedsTimeToDuplicate(ctx, source, target, /*moves=*/true)) return;
   Duplicate(ctx, &source, &target, /*moves=*/true);
   ctx.Delete(&source);
   ctx.Notify(source, engine::kGenericEvents, "move_from");

@@ -74,6 +74,25 @@ def others_run_during_a_long_command():
 
 
 @test
+def others_run_while_a_collection_moves_between_memory_and_disk():
+    server = Server()
+    with server.client(timeout=15 * PATIENCE) as busy, server.client() as c:
+        fill(busy)
+        busy.pipeline([("SELECT", 1), ("FLUSHDB", "MEMORY"), ("SELECT", 0)])
+        for _ in range(5):
+            equal(busy("MOVE", "x", 1), 1)
+            busy("SELECT", 1)
+            busy.send("MOVE", "x", 0)
+            answered = 0
+            while c("EXISTS", "x") == 0:
+                answered += 1
+            equal([busy.read(), busy("SELECT", 0), c("ZCARD", "x")], [1, "OK", MEMBERS])
+            if answered >= 3:
+                return
+    raise AssertionError("nothing was answered meanwhile")
+
+
+@test
 def others_run_while_random_elements_are_picked():
     """Each may come many times, and a small collection is no quicker than a large one."""
     server = Server()
