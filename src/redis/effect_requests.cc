@@ -487,8 +487,11 @@ void EffectRequests::ChangeStream(const Effect& effect, const std::vector<Elemen
   // Only XDEL notes what it has deleted. XTRIM takes all entries from the front.
   if (!deleted.empty() && head.max_deleted < last_deleted) {
     data::StreamId behind = last_deleted;
-    (void)behind.Increment();
-    Ask({"XTRIM", effect.key, "MINID", "=", behind.Text()});
+    if (behind.Increment()) {
+      Ask({"XTRIM", effect.key, "MINID", "=", behind.Text()});
+    } else {
+      Ask({"XTRIM", effect.key, "MAXLEN", "=", "0"});
+    }
   } else {
     Gathered gathered(this, effect.key);
     for (const std::string& id : deleted) gathered.Add("XDEL", {id});

@@ -418,12 +418,11 @@ void SourceFollower::ChangeLibraries(std::vector<std::string> words) {
     words.resize(3);
     words.emplace_back("REPLACE");
   }
-  const bool must_work = !EqualsIgnoreCase(words[1], "delete");
   waits_ = true;
-  self_->Call(words, [this, must_work, attempt = attempt_](const resp::Reply& reply) {
+  self_->Call(words, [this, attempt = attempt_](const resp::Reply& reply) {
     if (attempt != attempt_ || link_ == nullptr) return;
     waits_ = false;
-    if (reply.is_error() && must_work) {
+    if (reply.is_error() && !reply.string.starts_with("ERR Library not found")) {
       return DropForLong("one of its libraries can't be loaded: " + reply.string);
     }
     Pump();

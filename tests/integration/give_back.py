@@ -237,5 +237,15 @@ def the_longest_timeout_isnt_over_at_once():
     wait_for("the Redis takes over", lambda: role(redis) == "master")
 
 
+@test
+def an_entry_with_the_last_of_all_ids_is_trimmed_there_too():
+    server = Server()
+    with server.client() as c, follower(server).client() as there:
+        c("XADD", "s", f"{2**64 - 1}-{2**64 - 1}", "f", "v")
+        wait_for("it has the entry", lambda: there("XLEN", "s") == 1)
+        equal(c("XTRIM", "s", "MAXLEN", 0), 1)
+        wait_for("it is gone", lambda: there("XLEN", "s") == 0)
+
+
 if __name__ == "__main__":
     main()
