@@ -75,6 +75,7 @@ Status Core::DeliverMessage(raft::NodeId from, uint32_t partition, raft::Message
 Status Core::OnSnapshotItem(raft::NodeId from, std::string_view bytes) {
   replica::SnapshotItem item;
   RETURN_IF_ERROR(replica::DecodeSnapshotItem(bytes, &item));
+  if (engine_->map().Find(item.partition) == nullptr) return Status::Ok();
   AtPartition(item.partition, [from, item = std::move(item)](Core& there) mutable {
     there.snapshots_->OnItem(from, std::move(item));
   });

@@ -574,7 +574,7 @@ bool ExecContext::MayWriteNewRecords(uint16_t version) {
   std::string_view why_not = partition_->host_->WhyNoNewRecords();
   if (why_not.empty() && !partition_->host_->AllRead(version)) why_not = kOldNodes;
   if (!why_not.empty()) Error(why_not);
-  // It says that nothing was applied, which has to hold for a whole script or transaction.
+  // It says that nothing was applied, so what its script or transaction has done is taken back.
   const bool is_part = caller.in_script || caller.in_transaction;
   if (why_not == kVersionsUnknown && is_part && !caller.from_source) failure_ = why_not;
   return why_not.empty();
