@@ -204,7 +204,8 @@ void Session::MakeRoom(size_t bytes) {
   // The read that ends the bulk may bring what is behind it.
   const size_t behind = bytes < data::kSharedFrom ? 0 : net::EventLoop::kReadBufferBytes;
   std::string larger;
-  larger.reserve(kHeadroom + input_bytes() + bytes + behind);
+  // At least doubled, or a request with many large bulks would be moved for each of them.
+  larger.reserve(kHeadroom + input_bytes() + std::max(bytes + behind, input_bytes()));
   larger.append(kHeadroom, '\0').append(input_, consumed_);
   input_.swap(larger);
   consumed_ = kHeadroom;

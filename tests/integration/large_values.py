@@ -93,6 +93,25 @@ def nobody_copies_the_value():
 
 
 @test
+def a_request_with_many_large_arguments_is_not_copied_for_each():
+    server = Server(cores=1)
+
+    def seconds_for(count: int) -> float:
+        size = 2 * SIZE // count
+        bulk = b"$%d\r\n%s\r\n" % (size, bytes(size))
+        before = server.cpu_seconds()
+        with socket.create_connection(("127.0.0.1", server.port), timeout=60 * PATIENCE) as s:
+            s.sendall(b"*%d\r\n$4\r\nECHO\r\n" % (count + 1))
+            for _ in range(count):
+                s.sendall(bulk)
+            assert s.recv(100).startswith(b"-ERR wrong number")
+        return server.cpu_seconds() - before
+
+    few, many = seconds_for(4), seconds_for(170)
+    assert many < 2 * few + 0.7, f"{many:.2f} s for many arguments, {few:.2f} s for a few"
+
+
+@test
 def a_start_needs_little_more_than_the_value():
     server = Server(cores=1)
     value = os.urandom(SIZE)
