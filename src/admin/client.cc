@@ -72,18 +72,20 @@ void ClientInfo(SessionContext& ctx) {
 
 void ClientReply(SessionContext& ctx) {
   engine::Client& client = ctx.client;
+  const bool is_off = EqualsIgnoreCase(ctx.args[2], "off");
   if (EqualsIgnoreCase(ctx.args[2], "on")) {
     client.reply_mode = engine::ReplyMode::kOn;
     ctx.reply.Ok();
-  } else if (EqualsIgnoreCase(ctx.args[2], "off")) {
-    client.reply_mode = engine::ReplyMode::kOff;
-  } else if (EqualsIgnoreCase(ctx.args[2], "skip")) {
-    // Covers this request, which has no reply, and the next one.
-    if (client.reply_mode != engine::ReplyMode::kOff) {
-      client.reply_mode = engine::ReplyMode::kSkipNext;
-    }
-  } else {
+  } else if (!is_off && !EqualsIgnoreCase(ctx.args[2], "skip")) {
     ctx.Error(engine::kSyntaxError);
+  } else if (ctx.in_transaction && client.reply_mode == engine::ReplyMode::kOn) {
+    // The reply to EXEC would lack elements.
+    ctx.Error("ERR Command not allowed inside a transaction");
+  } else if (is_off) {
+    client.reply_mode = engine::ReplyMode::kOff;
+  } else if (client.reply_mode != engine::ReplyMode::kOff) {
+    // Covers this request, which has no reply, and the next one.
+    client.reply_mode = engine::ReplyMode::kSkipNext;
   }
 }
 

@@ -304,6 +304,15 @@ def handshakes_of_client_libraries():
 
 
 @test
+def client_reply_leaves_no_gap_in_a_transaction():
+    c = server().client()
+    for mode in ("OFF", "SKIP"):
+        replies = c.pipeline([("MULTI",), ("CLIENT", "REPLY", mode), ("SET", "a", 1), ("EXEC",)])[-1]
+        equal([str(reply) for reply in replies], ["ERR Command not allowed inside a transaction", "OK"])
+        equal(c("PING"), "PONG")
+
+
+@test
 def client_reply_mutes_deferred_replies_too():
     c = server().client()
     c.send("CLIENT", "REPLY", "OFF")
