@@ -17,6 +17,13 @@ bool OnlyWaited(const Routed& routed, int64_t now_ms) {
   return routed.blocking && now_ms - routed.sent_ms > Router::kOnlyWaitsMs;
 }
 
+// A leader has given a blocking request back. The time in which it may be repeated doesn't run out
+// by waiting there.
+void RenewRepeating(Routed* routed, int64_t now_ms) {
+  if (now_ms - routed->sent_ms < routed->repeat_for_ms) return;
+  routed->deadline_ms += now_ms - std::exchange(routed->sent_ms, now_ms);
+}
+
 // Of a former leader that lives. Renewals of leases may wait behind it.
 constexpr int64_t kLatestAnswerMs = 2000;
 
@@ -442,6 +449,7 @@ Status Router::OnReply(uint64_t link, std::string_view bytes) {
   if (reply.outcome == PeerOutcome::kLostRead) {
     routed->request.in_doubt = false;
     routed->request.has_waited = routed->blocking;
+    if (routed->blocking) RenewRepeating(routed.get(), host_->NowMs());
   }
   const bool is_back = reply.outcome != PeerOutcome::kDone || reply.IsNotTogether();
   if (is_back && routed->blocking && !routed->repeatable && !MayBeDone(*routed)) {

@@ -12,7 +12,7 @@ import threading
 import time
 
 from harness import Server, equal, main, scaled, test, wait_for
-from nodes import cluster, leader_of, node_id, others, spread_leaders
+from nodes import cluster, hand_over, leader_of, node_id, others, spread_leaders
 from resp import Client, Closed
 from slots import key_of
 
@@ -180,6 +180,22 @@ def who_has_taken_something_is_answered_before_the_node_ends():
     with server.client() as c:
         left = [job for i in range(4) for job in c("LRANGE", f"jobs{i}", 0, -1)]
     equal(set(pushed) - set(taken) - set(left), set(), "jobs that nobody has")
+
+
+@test
+def a_lock_that_has_waited_for_longer_than_its_lease_waits_on():
+    nodes = cluster(partitions=1)
+    with nodes[0].client() as c:
+        c("LOCK", "l", "holder", 600_000)
+    waiters = [each.client() for each in nodes]
+    for i, waiter in enumerate(waiters):
+        waiter.send("LOCK", "l", f"waiter{i}", 1500, "WAIT", 600_000)
+    for _ in range(4):
+        for waiter in waiters:
+            assert waiter.is_silent(0.55), waiter.read()
+        leader = leader_of(nodes)
+        with leader.client() as c:
+            hand_over(c, others(nodes, leader)[0])
 
 
 main()

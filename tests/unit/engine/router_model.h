@@ -70,7 +70,7 @@ class RouterModel final : public RouterHost {
     routed->is_write = IsWrite(name);
     routed->blocking = Blocks(name);
     routed->began_ms = began_ms;
-    routed->repeatable = name[0] == 'o';
+    routed->repeatable = name[0] == 'o' || name.starts_with("bo");
     routed->repeat_for_ms = repeat_for_ms;
     routed->reply = {0, ClientOf(name), ++slots};
     routed->answer = [this, name](PeerReply reply) {

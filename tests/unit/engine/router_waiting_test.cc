@@ -27,6 +27,20 @@ TEST_CASE("a blocked request waits on at the next leader, for the rest of its ti
   CHECK(model.AnswerOf("b1").empty());
 }
 
+TEST_CASE("a lock that has waited for longer than its lease waits on at the next leader") {
+  Led led;
+  RouterModel& model = led.model;
+  model.repeat_for_ms = 1000;
+  model.Submit("bo1");
+  model.Settle();
+  model.Advance(60'000);
+  model.StepDown(2);
+  model.Hint(0);
+  model.Settle();
+  model.Advance(Router::kRetryMs);
+  CHECK(model.router.held(0) == 1);
+}
+
 TEST_CASE("a request that a leader keeps waiting holds up none that it has refused") {
   Led led;
   RouterModel& model = led.model;
