@@ -20,6 +20,8 @@ bool OnlyWaited(const Routed& routed, int64_t now_ms) {
 // A leader has given a blocking request back. The time in which it may be repeated doesn't run out
 // by waiting there.
 void RenewRepeating(Routed* routed, int64_t now_ms) {
+  // The leader doesn't know that it had run out in Lose, and so may have proposed the request.
+  routed->repeatable |= routed->repeat_for_ms > 0 && routed->repeat_for_ms < kAlwaysSafeMs;
   if (now_ms - routed->sent_ms < routed->repeat_for_ms) return;
   routed->deadline_ms += now_ms - std::exchange(routed->sent_ms, now_ms);
 }

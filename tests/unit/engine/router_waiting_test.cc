@@ -41,6 +41,25 @@ TEST_CASE("a lock that has waited for longer than its lease waits on at the next
   CHECK(model.router.held(0) == 1);
 }
 
+TEST_CASE("a lock that a second leader may have proposed is in doubt without a third one") {
+  Led led;
+  RouterModel& model = led.model;
+  model.repeat_for_ms = 10'000;
+  model.Submit("bo1");
+  model.Settle();
+  model.Advance(60'000);
+  model.Break(led.link);
+  model.Connect(3);
+  model.Lead(3);
+  model.Hint(3);
+  model.Settle();
+  model.StepDown(3);
+  model.Hint(0);
+  model.Settle();
+  model.Advance(model.retry_timeout_ms);
+  CHECK(model.AnswerOf("bo1") == kInDoubt);
+}
+
 TEST_CASE("a request that a leader keeps waiting holds up none that it has refused") {
   Led led;
   RouterModel& model = led.model;
