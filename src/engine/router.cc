@@ -311,7 +311,8 @@ bool Router::MayGoOn(Routed* routed, PeerOutcome outcome) {
 bool Router::IsUnclear(const Routed& routed, const PeerReply& reply) {
   if (routed.is_write && MayBeDone(routed) && RefusesOnlyThisAttempt(routed, reply)) return true;
   if (!routed.lost || !routed.repeatable || routed.request.once.has_value()) return false;
-  return reply.replies.size() == 1 &&
+  if (reply.replies.size() != 1) return false;
+  return (routed.is_write && reply.replies[0].starts_with("-TRYAGAIN ")) ||
          MayComeFromFirst(*routed.request.commands[0].command, reply.replies[0]);
 }
 

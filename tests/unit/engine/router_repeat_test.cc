@@ -30,7 +30,10 @@ TEST_CASE("a write that is refused when it is sent again is in doubt") {
   routed.lost = true;
   CHECK(Router::IsUnclear(routed, busy));
   CHECK(Router::IsUnclear(routed, full));
+  const PeerReply held = PeerReply::Bytes("-TRYAGAIN a key is held; nothing was applied\r\n");
+  CHECK(Router::IsUnclear(routed, held));
   routed.request.once = Once{};  // its receipt would have answered
+  CHECK_FALSE(Router::IsUnclear(routed, held));
   CHECK(Router::IsUnclear(routed, busy));
   CHECK_FALSE(Router::IsUnclear(routed, full));
 }
