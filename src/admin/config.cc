@@ -91,9 +91,9 @@ bool ConcernsDefaultUser(Core& first, const std::vector<std::string_view>& pairs
   return false;
 }
 
-// Gives the default user the password of this node's options, and answers. On core 0's thread.
-void ChangeDefaultUser(Core& first, const std::shared_ptr<Deferred>& deferred) {
-  const std::string& password = first.config().requirepass;
+// Gives the default user the password, and answers. On core 0's thread.
+void ChangeDefaultUser(Core& first, const std::string& password,
+                       const std::shared_ptr<Deferred>& deferred) {
   std::vector<std::string> args = {"SET", "default", "resetpass"};
   args.push_back(password.empty() ? "nopass" : engine::HideSecret(">" + password));
   ServicesOf(first).users->Change(std::move(args), [&first, deferred](const resp::Reply& reply) {
@@ -113,15 +113,17 @@ void ChangeNow(Core& first, const std::vector<std::string_view>& pairs,
   const uint32_t home = deferred->home().number();
   Result<Config> config = Change(first, pairs, certificates);
   if (!config.ok()) return Refuse(first, deferred, config.status().message());
+  // cluster::Settings may have put the node's own back by the time that all cores have this one.
+  const std::string password = config.value().requirepass;
   OnAllCores(
       first,
       [config = std::move(config).value()](Core& core) {
         // Core 0 has it, or a newer one, already.
         if (core.number() != 0) core.SetConfig(config);
       },
-      [&first, home, deferred, user = ConcernsDefaultUser(first, pairs)] {
+      [&first, home, deferred, password, user = ConcernsDefaultUser(first, pairs)] {
         if (user) {
-          ChangeDefaultUser(first, deferred);
+          ChangeDefaultUser(first, password, deferred);
         } else {
           first.Post(home, [deferred] { deferred->FinishOk(); });
         }

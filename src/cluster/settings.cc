@@ -132,6 +132,9 @@ void Settings::OnReplaced(const data::Keyspace& keyspace) {
   for (const engine::Option& option : engine::Options()) {
     if ((option.flags & engine::kShared) != 0) Forget(option.name, &config);
   }
+  if (keyspace.Logical(0)->table.Find(keyspace.Hash(kDefaultUserKey)) == nullptr) {
+    Forget("requirepass", &config);
+  }
   uint64_t cursor = 0;
   do {
     cursor = keyspace.Logical(0)->table.Scan(cursor, 1000, [this, &config](data::Object* object) {

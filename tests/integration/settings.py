@@ -7,8 +7,8 @@ import os
 import signal
 import time
 
-from harness import PATIENCE, ReplyError, Server, equal, main, test, wait_for
-from nodes import cluster, leader_of, node, others, voters
+from harness import PATIENCE, ReplyError, Server, equal, long, main, test, wait_for
+from nodes import cluster, leader_of, node, others, paused, voters
 from placed import copies, placed, stay
 from resp import Client
 
@@ -167,6 +167,36 @@ def a_leaked_password_gives_way_to_that_of_the_files():
             equal(c("CONFIG", "GET", "requirepass")[1], b"new")
         each.login["password"] = "new"
     nodes[0].restart()
+
+
+@long
+@test
+def a_password_is_forgotten_by_a_snapshot_too():
+    *rest, away = cluster(3, partitions=1, requirepass="file", login={"password": "file"}, flush_interval_ms=50)
+    with away.client() as c:
+        equal(c("CONFIG", "SET", "requirepass", "leaked"), "OK")
+
+    def restart_rest(password: str) -> None:
+        for each in rest:
+            each.login = {"password": password}
+            equal(each.terminate(), 0)
+        for each in rest:
+            each.launch()
+        for each in rest:
+            each.wait_ready()
+
+    with paused(away):
+        restart_rest("leaked")  # nothing more gets into its sockets
+        with rest[0].client() as c:
+            equal(c("CONFIG", "FORGET", "requirepass"), "OK")
+        restart_rest("file")  # their logs begin behind the change then
+
+    def takes(password: str) -> bool:
+        with Client(away.port) as c:
+            return c.ask("AUTH", password) == "OK"
+
+    wait_for("its file counts", lambda: takes("file"))
+    assert not takes("leaked")
 
 
 @test
