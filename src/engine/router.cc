@@ -17,13 +17,13 @@ bool OnlyWaited(const Routed& routed, int64_t now_ms) {
   return routed.blocking && now_ms - routed.sent_ms > Router::kOnlyWaitsMs;
 }
 
-// A leader has given a blocking request back. The time in which it may be repeated doesn't run out
-// by waiting there.
-void RenewRepeating(Routed* routed, int64_t now_ms) {
-  // The leader doesn't know that it had run out in Lose, and so may have proposed the request.
-  routed->repeatable |= routed->repeat_for_ms > 0 && routed->repeat_for_ms < kAlwaysSafeMs;
-  if (now_ms - routed->sent_ms < routed->repeat_for_ms) return;
-  routed->deadline_ms += now_ms - std::exchange(routed->sent_ms, now_ms);
+// A leader gives back what is safe to repeat, even if it has proposed it. It doesn't know whether
+// the time for that has run out, now or in an earlier Lose.
+bool IsTooLateToRepeat(const Routed& routed, int64_t now_ms) {
+  if (!routed.is_write || routed.repeat_for_ms == 0 || routed.repeat_for_ms == kAlwaysSafeMs) {
+    return false;
+  }
+  return !routed.repeatable || now_ms - routed.sent_ms >= routed.repeat_for_ms;
 }
 
 // Of a former leader that lives. Renewals of leases may wait behind it.
@@ -279,7 +279,8 @@ bool Router::SendFront(Lane* lane, raft::NodeId leader) {
   if (bytes.size() > host_->MaxItemBytes()) {
     std::unique_ptr<Routed> routed = std::move(lane->held.front());
     lane->held.pop_front();
-    Finish(std::move(routed), PeerReply::Error(kTooLargeToForward));
+    MayBeDone(*routed) ? FinishInDoubt(std::move(routed))
+                       : Finish(std::move(routed), PeerReply::Error(kTooLargeToForward));
     return true;
   }
   if (!host_->Send(link, replica::ItemKind::kRequest, bytes, front->reply.client)) {
@@ -452,7 +453,11 @@ Status Router::OnReply(uint64_t link, std::string_view bytes) {
   if (reply.outcome == PeerOutcome::kLostRead) {
     routed->request.in_doubt = false;
     routed->request.has_waited = routed->blocking;
-    if (routed->blocking) RenewRepeating(routed.get(), host_->NowMs());
+    if (routed->blocking && IsTooLateToRepeat(*routed, host_->NowMs())) {
+      // The next leader's marks tell whether it was served.
+      routed->repeatable = false;
+      NoteDoubt(routed.get());
+    }
   }
   const bool is_back = reply.outcome != PeerOutcome::kDone || reply.IsNotTogether();
   if (is_back && routed->blocking && !routed->repeatable && !MayBeDone(*routed)) {
