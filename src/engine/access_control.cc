@@ -243,6 +243,9 @@ std::string AccessControl::WhyRevoked(std::string_view user, uint64_t revision,
     const AclVerdict verdict = found == nullptr ? AclVerdict{AclDenial::kCommand, 0}
                                                 : CheckAcl(*found, *one.command, one.args.args());
     if (!verdict.allowed()) return NoPermission(verdict, *one.command, user);
+    if (!one.command->reads_other_keys) continue;
+    const std::string_view wrong = CheckSortAcl(*found, *one.command, one.args.args());
+    if (!wrong.empty()) return std::string(wrong);
   }
   return {};
 }
