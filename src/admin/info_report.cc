@@ -18,6 +18,8 @@ using engine::Partition;
 
 // How many keys are sampled for the average time to live, per database and partition.
 constexpr size_t kTtlSamples = 32;
+// 2,000 years. So the sum over all partitions fits.
+constexpr int64_t kLongestTtlMs = int64_t{1} << 46;
 
 void ReadDatabases(const Partition& partition, int64_t now_ms, CoreReport* report) {
   report->histories =
@@ -46,7 +48,8 @@ void ReadDatabases(const Partition& partition, int64_t now_ms, CoreReport* repor
     const size_t heap = database->expiries.size();
     const size_t step = std::max<size_t>(1, heap / kTtlSamples);
     for (size_t i = 0; i < heap; i += step) {
-      sum.ttl_ms_sum += std::max<int64_t>(0, database->expiries.at(i).deadline_ms - now_ms);
+      sum.ttl_ms_sum +=
+          std::clamp<int64_t>(database->expiries.at(i).deadline_ms - now_ms, 0, kLongestTtlMs);
       ++sum.ttl_samples;
     }
   }
