@@ -177,7 +177,6 @@ void HideSecrets(int argc, char** argv) {
     if (const size_t host = word.rfind('@'), user = word.find("://");
         user < host && host != std::string_view::npos) {
       std::fill(argv[i] + user + 3, argv[i] + host, '*');
-      continue;
     }
     const size_t equals = std::min(word.find('='), word.size());
     const Option* const option =
