@@ -239,7 +239,6 @@ def caches_are_told_before_the_writer_though_the_leaders_disk_lags():
     with leader.client() as c:
         wait_for("it leads", lambda: c.ask("CLUSTER", "TRANSFER", 0, node_id(leader)) == "OK")
         equal(c("SET", "k", "before"), "OK")
-    told = [Push([b"invalidate", [b"k"]]), "PONG"]
     for each in (leader, outside):
         with each.client(resp=3) as cache, each.client() as writer:
             cache("CLIENT", "TRACKING", "ON", "BCAST")
@@ -247,7 +246,8 @@ def caches_are_told_before_the_writer_though_the_leaders_disk_lags():
             stall.touch()
             try:
                 equal(writer("SET", "k", "new"), "OK")
-                equal([cache("PING"), None if cache.is_silent(1) else cache.read()], told)
+                equal(cache("PING"), Push([b"invalidate", [b"k"]]))
+                equal(cache.read(), "PONG")
             finally:
                 stall.unlink()
             wait_for("its disk has it", lambda: raft(leader)["applied"] == raft(leader)["commit"])

@@ -11,7 +11,7 @@ import socket
 import threading
 import time
 
-from harness import Server, equal, main, scaled, test, wait_for
+from harness import Server, equal, long, main, scaled, test, wait_for
 from nodes import cluster, hand_over, leader_of, node_id, others, spread_leaders
 from resp import Client, Closed
 from slots import key_of
@@ -182,6 +182,7 @@ def who_has_taken_something_is_answered_before_the_node_ends():
     equal(set(pushed) - set(taken) - set(left), set(), "jobs that nobody has")
 
 
+@long
 @test
 def a_lock_that_has_waited_for_longer_than_its_lease_waits_on():
     nodes = cluster(partitions=1)
