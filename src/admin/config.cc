@@ -1,6 +1,7 @@
 // CONFIG. Options are changed on core 0, one change after the other, and sent to all cores from
 // there: two clients that set different options at the same time both succeed. In a cluster those
 // that all nodes share are changed by cluster/settings.h.
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -41,8 +42,9 @@ const engine::Option* ChangedListenerOption(engine::Args pairs, const Config& be
 
 using Certificates = std::shared_ptr<const net::TlsContext>;
 
-// Makes the change on core 0; the error is the whole reply. `certificates`: those that the new
-// options name; null when no TLS option was set. On core 0's thread.
+// Changes sockets, certificates and log level, and returns the options for the cores; the error is
+// the whole reply. `certificates`: those that the new options name; null when no TLS option was
+// set. On core 0's thread.
 Result<Config> Change(Core& first, engine::Args pairs, const Certificates& certificates) {
   const Config before = first.config();
   Result<Config> after = engine::ChangeOptions(before, pairs);
@@ -72,7 +74,6 @@ Result<Config> Change(Core& first, engine::Args pairs, const Certificates& certi
     }
   }
   if (before.log_level != after.value().log_level) SetLogLevel(after.value().log_level);
-  first.SetConfig(after.value());
   return after;
 }
 
@@ -91,43 +92,48 @@ bool ConcernsDefaultUser(Core& first, const std::vector<std::string_view>& pairs
   return false;
 }
 
-// Gives the default user the password, and answers. On core 0's thread.
+// On core 0's thread, as is `done`.
+void GiveToCores(Core& first, const Config& config, std::function<void()> done) {
+  first.SetConfig(config);
+  OnAllCores(
+      first,
+      [config](Core& core) {
+        // Core 0 has it, or a newer one, already.
+        if (core.number() != 0) core.SetConfig(config);
+      },
+      std::move(done));
+}
+
+// Gives the password to the default user, then to the option, and answers. On core 0's thread.
 void ChangeDefaultUser(Core& first, const std::string& password,
                        const std::shared_ptr<Deferred>& deferred) {
   std::vector<std::string> args = {"SET", "default", "resetpass"};
   args.push_back(password.empty() ? "nopass" : engine::HideSecret(">" + password));
-  ServicesOf(first).users->Change(std::move(args), [&first, deferred](const resp::Reply& reply) {
-    first.Post(deferred->home().number(), [deferred, reply] {
-      if (reply.is_error()) {
-        deferred->FinishError(reply.string);
-      } else {
-        deferred->FinishOk();
-      }
-    });
-  });
+  ServicesOf(first).users->Change(
+      std::move(args), [&first, password, deferred](const resp::Reply& reply) {
+        if (reply.is_error()) return Refuse(first, deferred, reply.string);
+        Config config = first.config();
+        // Otherwise it has been forgotten again meanwhile.
+        if (!first.access().users().default_is_implied()) config.requirepass = password;
+        GiveToCores(first, config, [&first, deferred] {
+          first.Post(deferred->home().number(), [deferred] { deferred->FinishOk(); });
+        });
+      });
 }
 
 // Changes options of this node and answers. On core 0's thread.
 void ChangeNow(Core& first, const std::vector<std::string_view>& pairs,
                const Certificates& certificates, const std::shared_ptr<Deferred>& deferred) {
-  const uint32_t home = deferred->home().number();
   Result<Config> config = Change(first, pairs, certificates);
   if (!config.ok()) return Refuse(first, deferred, config.status().message());
-  // cluster::Settings may have put the node's own back by the time that all cores have this one.
+  const bool user = ConcernsDefaultUser(first, pairs);
   const std::string password = config.value().requirepass;
-  OnAllCores(
-      first,
-      [config = std::move(config).value()](Core& core) {
-        // Core 0 has it, or a newer one, already.
-        if (core.number() != 0) core.SetConfig(config);
-      },
-      [&first, home, deferred, password, user = ConcernsDefaultUser(first, pairs)] {
-        if (user) {
-          ChangeDefaultUser(first, password, deferred);
-        } else {
-          first.Post(home, [deferred] { deferred->FinishOk(); });
-        }
-      });
+  // A password that the meta group refuses must not count here.
+  if (user) config.value().requirepass = first.config().requirepass;
+  GiveToCores(first, config.value(), [&first, deferred, password, user] {
+    if (user) return ChangeDefaultUser(first, password, deferred);
+    first.Post(deferred->home().number(), [deferred] { deferred->FinishOk(); });
+  });
 }
 
 // The first option among the arguments that concerns TLS; nullptr when there is none.

@@ -729,6 +729,7 @@ def a_password_of_one_node_is_that_of_all():
     nodes = cluster(3)
     with nodes[2].client() as c:
         c("CONFIG", "SET", "requirepass", "pw")
+        equal(c.config("requirepass"), "pw")
     for each in nodes:
         with each.client() as c:
             assert refusal(c, "GET", "k").startswith("NOAUTH")
@@ -911,6 +912,9 @@ def a_node_without_a_majority_changes_nothing():
         said = refusal(c, "ACL", "SETUSER", "alice", "on")
         assert said.startswith(("CLUSTERDOWN", "TRYAGAIN", "INDOUBT")), said
         equal(c("ACL", "LIST"), before)
+        refusal(c, "CONFIG", "SET", "requirepass", "pw")
+        equal(c("ACL", "LIST"), before)
+        equal(c.config("requirepass"), "")
 
 
 @test
