@@ -34,7 +34,8 @@ std::vector<PlacementNode> NodesToPlan(const View& view, const Circumstances& no
     PlacementNode node{id, kAway};
     if (const auto report = view.plans.reports.find(id); report != view.plans.reports.end()) {
       node = {id, kUp, report->second.weight, report->second.zone};
-      node.room = report->second.room;
+      // A disk that hangs takes no more than a full one.
+      node.room = view.plans.hanging.contains(id) ? 0 : report->second.room;
     }
     if (const auto absent = now.absent.find(id); absent != now.absent.end()) {
       // Its machine may have come back without its data.

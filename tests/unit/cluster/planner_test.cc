@@ -94,7 +94,7 @@ TEST_CASE("a node whose disk is full leads only where no majority has room") {
   CHECK(plans.Of(0).leader != raft::kNoNode);
 }
 
-TEST_CASE("a node whose disk is full gets a copy only when no other one can") {
+TEST_CASE("a node whose disk is full or hangs gets a copy only when no other one can") {
   Planned planned;
   Plans& plans = planned.view.plans;
   const auto has_some = [&plans] {
@@ -102,7 +102,8 @@ TEST_CASE("a node whose disk is full gets a copy only when no other one can") {
   };
   planned.now.factor = 2;
   planned.Add(4);
-  plans.reports.at(4).room = 0;
+  SUBCASE("full") { plans.reports.at(4).room = 0; }
+  SUBCASE("hangs") { plans.hanging[4] = 1; }
   planned.Settle();
   CHECK_FALSE(has_some());
   planned.now.absent[1] = PlacementNode::State::kGone;
