@@ -298,6 +298,24 @@ def rights_are_lost_behind_a_script_too():
 
 
 @test
+def the_patterns_of_a_sort_that_waits_are_checked_again():
+    for partitions in (1, 4):
+        server = Server(partitions=partitions)
+        with server.client() as c, server.client() as script:
+            c("ACL", "SETUSER", "alice", "on", ">pw", "~*", "+@all")
+            c("RPUSH", "a", 1)
+            c("SET", "secret1", SECRET)
+            with as_user(server, "alice") as a:
+                script.send("EVAL", "while true do end", 1, "a")
+                assert script.is_silent(0.1)
+                a.send("SORT", "a", "GET", "secret*")
+                assert a.is_silent(0.1)
+                c("ACL", "SETUSER", "alice", "resetkeys", "~a")
+                wait_for("it can be ended", lambda: c.ask("SCRIPT", "KILL") == "OK")
+                equal(str(a.read()), "ERR GET option of SORT denied due to insufficient ACL permissions.")
+
+
+@test
 def users_survive_a_crash():
     server = Server()
     with server.client() as c:

@@ -730,6 +730,15 @@ def others_on_the_machine_learn_no_secrets():
 
 
 @test
+def a_secret_that_looks_like_a_url_is_hidden_in_full():
+    server = Server(start=False, login={"password": "tell://it@nobody"})
+    command = [*server.command(), "--requirepass=tell://it@nobody"]
+    server.command = lambda: command
+    words = Path(f"/proc/{server.start().pid}/cmdline").read_text().split("\0")
+    assert "--requirepass=" + "*" * 16 in words, words
+
+
+@test
 def sigterm_with_idle_blocked_and_silent_clients():
     server = Server(shutdown_timeout=1000)
     idle, blocked, slow = server.client(), server.client(), server.client()
