@@ -26,6 +26,19 @@ bool IsTooLateToRepeat(const Routed& routed, int64_t now_ms) {
   return !routed.repeatable || now_ms - routed.sent_ms >= routed.repeat_for_ms;
 }
 
+// The time counts from the attempt that may have been done, however many are refused after it.
+void LimitRepeating(Routed* routed) {
+  if (!routed->request.in_doubt) routed->doubt_ends_ms = routed->sent_ms + routed->repeat_for_ms;
+}
+
+// Whether the receipt or lease of a lost attempt may have ended, so that the next one would do it
+// again. A lock may wait on: it would only be given anew.
+bool MayBeForgotten(const Routed& routed, int64_t now_ms) {
+  if (!routed.is_write || routed.request.in_doubt) return false;
+  if (routed.blocking && !routed.request.once.has_value()) return false;
+  return routed.repeatable && routed.lost && routed.doubt_ends_ms <= now_ms;
+}
+
 // Of a former leader that lives. Renewals of leases may wait behind it.
 constexpr int64_t kLatestAnswerMs = 2000;
 
@@ -142,7 +155,7 @@ void Router::Submit(std::unique_ptr<Routed> routed) {
   const int64_t now_ms = host_->NowMs();
   if (routed->began_ms == 0) routed->began_ms = now_ms;
   routed->deadline_ms = now_ms + (draining_ ? 0 : host_->RetryTimeoutMs());
-  if (Direct(partition)) {
+  if (Direct(partition) && !MayBeForgotten(*routed, now_ms)) {
     lane.posted = true;
     Depart(&lane, routed.get());
     host_->RunHere(std::move(routed));
@@ -228,6 +241,12 @@ void Router::Pump(uint32_t partition) {
     if (lane.fencing || lane.over || lane.held.empty()) break;
     // It has to be known first what the former leader did with those that it has.
     if (lane.sent > 0 && lane.node != leader) break;
+    if (lane.held.front()->lost && MayBeForgotten(*lane.held.front(), host_->NowMs())) {
+      std::unique_ptr<Routed> routed = std::move(lane.held.front());
+      lane.held.pop_front();
+      FinishInDoubt(std::move(routed));
+      continue;
+    }
     if (here) {
       std::unique_ptr<Routed> routed = std::move(lane.held.front());
       lane.held.pop_front();
@@ -306,6 +325,7 @@ bool Router::SendFront(Lane* lane, raft::NodeId leader) {
 
 bool Router::MayGoOn(Routed* routed, PeerOutcome outcome) {
   if (outcome != PeerOutcome::kLostRead || !routed->repeatable) return true;
+  LimitRepeating(routed);
   return !std::exchange(routed->lost, true) || routed->blocking;
 }
 
@@ -401,6 +421,7 @@ void Router::Lose(std::unique_ptr<Routed> routed) {
     }
   } else {
     if (routed->is_write && !routed->repeatable) NoteDoubt(routed.get());
+    if (routed->repeatable) LimitRepeating(routed.get());
     routed->request.has_waited |= OnlyWaited(*routed, host_->NowMs());
     lane.over = true;
     Leave(*routed);
@@ -550,7 +571,7 @@ void Router::AnswerOverdue(uint32_t partition, int64_t now_ms) {
   const auto is_overdue = [now_ms](const auto& r) {
     const bool repeats = r->repeatable && r->lost;
     return r->deadline_ms <= now_ms || (r->request.in_doubt && r->doubt_ends_ms <= now_ms) ||
-           (repeats && now_ms - r->sent_ms >= r->repeat_for_ms);
+           (repeats && now_ms - r->sent_ms >= r->repeat_for_ms) || MayBeForgotten(*r, now_ms);
   };
   if (std::none_of(lane.held.begin(), lane.held.end(), is_overdue)) return;
   Requests overdue;

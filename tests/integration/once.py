@@ -3,10 +3,11 @@
 
 # also under: asan tsan
 
+import contextlib
 import time
 
 from harness import SLOWNESS, Client, Server, equal, long, main, test, wait_for
-from nodes import cluster, lead_all, leader_of, node, others, raft
+from nodes import cluster, lead_all, leader_of, node, others, paused, raft
 from slots import key_of
 
 MISMATCH = "ONCEMISMATCH another command on these keys had this id: give each request one of its own"
@@ -495,6 +496,30 @@ def a_node_repeats_them_when_their_leader_is_lost():
             total += count
         leader.start()
         wait_for("it follows again", lambda leader=leader: raft(leader)["leader"] != "0" * 16)
+
+
+@test
+def a_node_repeats_none_whose_receipt_has_ended():
+    nodes = cluster(partitions=1, cluster_election_timeout=200 * SLOWNESS)
+    leader = leader_of(nodes)
+    asked, third = others(nodes, leader)
+    with asked.client() as c, asked.client() as watcher:
+
+        def sent():
+            return watcher.info("all")["forwarded_requests_sent"]
+
+        wait_for("a write gets through", lambda: c.ask("SET", "n", 0) == "OK")
+        before = sent()
+        with contextlib.ExitStack() as stack:
+            with paused(third):
+                with paused(leader):
+                    c.send("ONCE", "a", "PX", 100, "INCR", "n")
+                    wait_for("it is sent or refused", lambda: sent() != before or not c.is_silent(0.01))
+                    stack.enter_context(paused(asked))
+                wait_for("it is given back", lambda: raft(leader)["role"] != "leader")
+            leader_of([leader, third])
+            time.sleep(0.2)  # the receipt ends
+        assert c.read() != 2, "it was done twice"
 
 
 @test

@@ -89,5 +89,22 @@ TEST_CASE("steps of far transactions don't wait behind what a group that has end
   CHECK_FALSE(model.router.busy(0));
 }
 
+TEST_CASE("refusals don't prolong the time in which a write may be repeated") {
+  Led led;
+  RouterModel& model = led.model;
+  model.repeat_for_ms = 300;
+  model.Submit("o1");
+  model.Settle();
+  model.Break(led.link);
+  model.StepDown(2, /*proposed=*/1, /*kept=*/1);
+  model.Connect(2);
+  for (int i = 0; i < 3; ++i) {
+    model.Settle();
+    CHECK(model.AnswerOf("o1").empty());
+    model.Advance(100);
+  }
+  CHECK(model.AnswerOf("o1") == kInDoubt);
+}
+
 }  // namespace
 }  // namespace holdfast::engine
