@@ -146,4 +146,9 @@ void RunSpreadForPeer(Core& core, const ReplyAddress& place, PeerRequest request
   RunSpread(client, std::move(spread));
 }
 
+bool HasOutlivedReceipt(Core* core, const SpreadRequest& request, int64_t began_ms) {
+  return request.may_be_done && request.once.has_value() && !request.may_block() &&
+         core->clock().MonotonicMs() - began_ms >= request.once->keep_ms;
+}
+
 }  // namespace holdfast::engine

@@ -56,7 +56,8 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     Client* const client = home_->FindClient(client_);
     if (client == nullptr) return EndEarly();
     if (in_line_ && !IsWaiting()) return EndAnswered(client);
-    if (const std::string why = WhyRevoked(*client); !why.empty()) {
+    const std::string why = WhyRevoked(*client);
+    if (!why.empty() || HasOutlivedReceipt(home_, request_, began_ms_)) {
       EndEarly();
       return Finish(client, PeerReply::Error(request_.may_be_done ? kInDoubt : why));
     }

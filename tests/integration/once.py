@@ -5,10 +5,11 @@
 
 import contextlib
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from harness import SLOWNESS, Client, Server, equal, long, main, test, wait_for
-from nodes import cluster, lead_all, leader_of, node, others, paused, raft
-from slots import key_of
+from nodes import cluster, lead_all, leader_of, node, others, paused, raft, spread_leaders
+from slots import key_of, partition_of
 
 MISMATCH = "ONCEMISMATCH another command on these keys had this id: give each request one of its own"
 ON_KEYS = "ERR ONCE is for commands that name the keys that they change or read; send this one without it"
@@ -520,6 +521,36 @@ def a_node_repeats_none_whose_receipt_has_ended():
             leader_of([leader, third])
             time.sleep(0.2)  # the receipt ends
         assert c.read() != 2, "it was done twice"
+
+
+@test
+def no_far_transaction_is_repeated_whose_receipt_has_ended():
+    nodes = cluster(partitions=3, rebalance="no")
+    keys = [[key for i in range(200) if partition_of(key := f"k{i}", 3) == p][:32] for p in (1, 2)]
+    script = "redis.call('incr', KEYS[1]) return redis.call('incr', KEYS[2])"
+    answers = []
+
+    def count(*pair):
+        with nodes[0].client() as c:
+            last = None
+            while nodes[1].is_running():
+                reply = c.ask("ONCE", time.monotonic_ns(), "PX", 1, "EVAL", script, 2, *pair)
+                answers.append(reply)
+                if isinstance(last, int) and isinstance(reply, int):
+                    equal(reply, last + 1)
+                last = reply
+
+    for _ in range(3):
+        spread_leaders(nodes)
+        answers.clear()
+        with ThreadPoolExecutor(32) as pool:
+            runs = pool.map(count, *keys)
+            try:
+                wait_for("they are at work", lambda: len(answers) > 200)
+            finally:
+                nodes[1].kill()
+            list(runs)
+        nodes[1].start()
 
 
 @test
