@@ -84,6 +84,7 @@ void Forwarding::GiveBack(uint32_t partition, BlockedRequest request) {
     // It only waited here. The node that sent it knows the arguments that the client sent.
     PeerReply reply;
     reply.outcome = PeerOutcome::kLostRead;
+    reply.executed = false;  // 0.2.0 neither says so nor looks at it
     reply.id = place.slot;
     server_.Reply(place.client, std::move(reply));
     return;

@@ -470,11 +470,13 @@ Status Router::OnReply(uint64_t link, std::string_view bytes) {
   std::unique_ptr<Routed> routed = TakeSent(reply.id);
   const uint32_t partition = routed->request.partition;
   Lane& lane = lanes_.at(partition);
-  // It was only waiting there, whatever was in doubt before.
+  // Else that leader, or an earlier one, may have proposed it (Forwarding::GiveBack).
+  const bool only_waited = !reply.executed && !(routed->repeatable && routed->lost);
+  // That leader has settled what was in doubt before.
   if (reply.outcome == PeerOutcome::kLostRead) {
     routed->request.in_doubt = false;
     routed->request.has_waited = routed->blocking;
-    if (routed->blocking && IsTooLateToRepeat(*routed, host_->NowMs())) {
+    if (routed->blocking && !only_waited && IsTooLateToRepeat(*routed, host_->NowMs())) {
       // The next leader's marks tell whether it was served.
       routed->repeatable = false;
       NoteDoubt(routed.get());
@@ -484,7 +486,7 @@ Status Router::OnReply(uint64_t link, std::string_view bytes) {
   if (is_back && routed->blocking && !routed->repeatable && !MayBeDone(*routed)) {
     routed->unblocked = std::move(routed->unblocked_if_back);
   }
-  if (reply.outcome != PeerOutcome::kDone && !MayGoOn(routed.get(), reply.outcome)) {
+  if (reply.outcome != PeerOutcome::kDone && !only_waited && !MayGoOn(routed.get(), reply.outcome)) {
     FinishInDoubt(std::move(routed));
   } else if (reply.outcome == PeerOutcome::kDone || routed->over()) {
     Finish(std::move(routed), std::move(reply));

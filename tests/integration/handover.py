@@ -199,4 +199,22 @@ def a_lock_that_has_waited_for_longer_than_its_lease_waits_on():
             hand_over(c, others(nodes, leader)[0])
 
 
+@test
+def also_at_a_leader_that_has_just_been_restarted():
+    nodes = cluster(partitions=1)
+    leader = leader_of(nodes)
+    asked, fresh = others(nodes, leader)
+    with leader.client() as c, asked.client() as waiter:
+        c("LOCK", "l", "holder", 600_000)
+        waiter.send("LOCK", "l", "waiter", 200, "WAIT", 600_000)
+        assert waiter.is_silent(0.3)
+        equal(fresh.terminate(), 0)
+        fresh.start()
+        hand_over(c, fresh)
+        assert waiter.is_silent(0.3)
+        equal(c("UNLOCK", "l", "holder"), 1)
+        token = waiter.read()
+        assert isinstance(token, int), token
+
+
 main()
