@@ -1,6 +1,7 @@
 #include "dispatch/spread.h"
 
 #include <algorithm>
+#include <functional>
 #include <memory>
 #include <utility>
 
@@ -574,10 +575,6 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     SpanResult result = Span::Execute(std::make_unique<Span>(partitions, first), requests, caller,
                                       request_.watched, &replies);
     kept_values_.clear();
-    if (request_.may_be_done && !result.refusal.empty()) {
-      EndWithError(client, std::string(kInDoubt));
-      return false;
-    }
     if (result.blocked.has_value()) {
       // When a key has another type than it takes, those behind it may be right for it.
       if (in_line_) {
@@ -590,33 +587,36 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
       return true;
     }
     End();
-    if (!result.suspended) {
+    if (!result.suspended && !request_.may_be_done) {
       Answer(client, first, result, std::move(replies));
       return true;
     }
     Wait(client);
-    first->runs().WhenSpanOver([self = shared_from_this(), first](
-                                   const SpanResult& late, std::vector<std::string> late_replies) {
-      self->TakeLate(first, late, std::move(late_replies));
-    });
+    if (result.suspended) {
+      first->runs().WhenSpanOver(
+          std::bind_front(&SpreadRun::TakeLate, shared_from_this(), first->host()->core(), first));
+    } else {
+      TakeLate(home_, first, std::move(result), std::move(replies));
+    }
     return false;
   }
 
-  // The request was suspended, and is over. On the thread of `first`, which has all its partitions.
-  void TakeLate(Partition* first, SpanResult result, std::vector<std::string> replies) {
-    LentCore* const here = first->host()->core();
-    if (here == home_) return AnswerLate(first, result, std::move(replies));
-    // The client's core has no partition, and goes on meanwhile. It gets a result that waits for
-    // nothing, since it couldn't look at gates.
+  // The request is over. On the thread of `here`, which has all its partitions.
+  void TakeLate(LentCore* here, Partition* first, SpanResult result, std::vector<std::string> all) {
+    if (here == home_ && !request_.may_be_done) return AnswerLate(first, result, std::move(all));
+    // The client's core gets a result that waits for nothing. Without a partition it couldn't look
+    // at gates, and a lost gate knows nothing of an earlier attempt.
     const SpanResult gated = result;
     result.waits.clear();
     result.announced = {};
-    WhenInForceAt(here, home_, client_, gated,
-                  [self = shared_from_this(), first, result, replies = std::move(replies)](
-                      Client* client, std::string_view error) mutable {
-                    if (!error.empty()) return self->Finish(client, PeerReply::Error(error));
-                    self->AnswerLate(first, result, std::move(replies));
-                  });
+    auto then = [self = shared_from_this(), first, result, all = std::move(all)](
+                    Client* client, std::string_view error) mutable {
+      const bool is_refused = !result.refusal.empty() && !result.may_repeat;
+      if (self->request_.may_be_done && (is_refused || !error.empty())) error = kInDoubt;
+      if (!error.empty()) return self->Finish(client, PeerReply::Error(error));
+      self->AnswerLate(first, result, std::move(all));
+    };
+    WhenInForceAt(here, home_, client_, gated, std::move(then));
   }
 
   void AnswerLate(Partition* first, const SpanResult& result, std::vector<std::string> replies) {
