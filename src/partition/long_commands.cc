@@ -173,6 +173,14 @@ bool LongRuns::MayRunBeside(const Origin& origin, std::span<const Request> reque
         return false;
       }
       if (!command.may_write()) continue;
+      // The target of these may be in another database, and have expired or be waited for there.
+      const bool crosses = command.name == "copy" || command.name == "move";
+      for (uint32_t db = 0; crosses && db < data::kLogicalDatabases; ++db) {
+        const data::Database& other = *partition.keyspace_->Logical(db);
+        const data::Object* const target = other.table.Find(key);
+        if (target != nullptr && partition.expirer().IsDue(other, target, now_ms)) return false;
+        if (partition.waits().blocked().Waiting(db, name) > 0) return false;
+      }
       const bool deletes = (command.keys.flags & kKeyDelete) != 0;
       // Other keys go with it.
       if (deletes && object != nullptr && object->type() == data::ObjectType::kSession) {

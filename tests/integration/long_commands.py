@@ -458,5 +458,19 @@ def keys_that_expire_meanwhile():
             assert len(busy.read()) in (MEMBERS, MEMBERS * 3 // 2)
 
 
+@test
+def a_target_in_another_database_has_expired():
+    server = Server()
+    with server.client(timeout=15 * PATIENCE) as busy, server.client(timeout=15 * PATIENCE) as c:
+        fill(busy)
+        for command in [("MOVE", "k", 1), ("COPY", "k", "k", "DB", 1)]:
+            c("SET", "k", "new")
+            busy.pipeline([("SELECT", 1), ("SET", "k", "old", "PX", 20), ("SELECT", 0)])
+            busy.send("ZINTERCARD", 100, *["x"] * 100)
+            time.sleep(0.025)
+            equal(c(*command), 1, command[0])
+            equal(busy.read(), MEMBERS)
+
+
 if __name__ == "__main__":
     main()
