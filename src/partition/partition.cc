@@ -290,12 +290,13 @@ bool Partition::Unmodified(const WatchedKey& watch, Outcome* outcome) {
     if (holds_.MayHaveChanged(*database, watch.key)) return false;
     return object == nullptr || !expirer_.IsDue(*database, object, host_->NowMs());
   }
+  if (object == nullptr || keyspace_->has_source()) return true;
   // While a command gives way, the keys that it may look at must stay.
-  if (object == nullptr || !expirer_.MayExpire()) return true;
+  const bool may_expire = expirer_.MayExpire();
   if (!expirer_.IsExpired(*database, object, host_->NowMs())) {
     if (!Expirer::HasExpiredElements(*database, object, host_->NowMs())) return true;
     // Of a value that isn't in memory they go soon.
-    if (!object->cold()) {
+    if (may_expire && !object->cold()) {
       Key hash{hashed, watch.db, database, object};
       expirer_.ExpireElements(&hash, host_->NowMs());
       outcome->index = newest_index();
@@ -304,6 +305,7 @@ bool Partition::Unmodified(const WatchedKey& watch, Outcome* outcome) {
   }
   // The client watches a missing key, and SWAPDB has put an expired one there: still missing.
   if ((watch.revision & kWatchedMissing) != 0) return true;
+  if (!may_expire) return false;
   // It has expired since WATCH. The reply that shows this waits for the deletion.
   expirer_.EmitExpiry(watch.db, database, object, host_->NowMs());
   outcome->index = newest_index();
@@ -422,6 +424,12 @@ uint64_t Partition::Watch(uint32_t db, std::string_view key) {
     Key hash{hashed, db, database, object};
     expirer_.ExpireElements(&hash, host_->NowMs());
     object = hash.object;
+  }
+  // Beside a command that gives way an expired key stays, but is missing for this client.
+  const bool is_beside = runs_.suspended() && !runs_.runs_alone() && !keyspace_->has_source() &&
+                         !Keeps(*database, key);
+  if (object != nullptr && is_beside && expirer_.IsExpired(*database, object, host_->NowMs())) {
+    object = nullptr;
   }
   // The next leader may give the number of a history's change to another one, if this one is lost.
   if (object != nullptr) {

@@ -472,5 +472,18 @@ def a_target_in_another_database_has_expired():
             equal(busy.read(), MEMBERS)
 
 
+@test
+def a_watched_key_has_expired():
+    server = Server()
+    with server.client(timeout=15 * PATIENCE) as busy, server.client(timeout=15 * PATIENCE) as c:
+        fill(busy)
+        watch = [("UNWATCH",), ("SET", "k", 1, "PX", 30), ("WATCH", "k"), ("EXISTS", "k")]
+        wait_for("it is watched in time", lambda: c.pipeline(watch)[-1])
+        busy.send("ZINTERCARD", 100, *["x"] * 100)
+        time.sleep(0.035)
+        equal(c.pipeline([("MULTI",), ("INCR", "n"), ("EXEC",)])[-1], None)
+        equal(busy.read(), MEMBERS)
+
+
 if __name__ == "__main__":
     main()
