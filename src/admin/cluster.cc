@@ -229,10 +229,19 @@ void ClusterSetversion(ExecContext& ctx) {
   ctx.reply.Simple("OK");
 }
 
-// Whether the record of the default user has nothing but a password. If not, the error is replied.
+// Whether requirepass can stand in for the record of the default user. If not, the error is
+// replied.
 [[nodiscard]] bool MayForgetPassword(ExecContext& ctx, const engine::CommandTable& commands) {
   const Key key = ctx.FindForWriteIn(0, cluster::kDefaultUserKey);
   if (!key) return true;
+  // That line wouldn't count again, and beside it there is seldom a requirepass.
+  const cluster::Users* const users = ServicesOf(*ctx.partition().host()->core()).users;
+  if (users != nullptr && users->own().contains("default")) {
+    ctx.Error(
+        "ERR the default user comes from users or aclfile, not from requirepass: ACL LOAD or "
+        "CONFIG SET requirepass gives it another password");
+    return false;
+  }
   Result<engine::AclUser> user =
       cluster::DecodeUser(commands, cluster::kDefaultUserKey, key.object->value());
   if (!user.ok()) {

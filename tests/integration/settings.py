@@ -7,7 +7,7 @@ import os
 import signal
 import time
 
-from harness import PATIENCE, ReplyError, Server, equal, long, main, test, wait_for
+from harness import PATIENCE, ReplyError, Server, equal, long, main, temp_dir, test, wait_for
 from nodes import cluster, leader_of, node, others, paused, voters
 from placed import copies, placed, stay
 from resp import Client
@@ -197,6 +197,18 @@ def a_password_is_forgotten_by_a_snapshot_too():
 
     wait_for("its file counts", lambda: takes("file"))
     assert not takes("leaked")
+
+
+@test
+def the_password_of_an_aclfile_is_not_forgotten():
+    path = temp_dir() / "users.acl"
+    path.write_text("user default on >file ~* &* +@all\n")
+    server = node(aclfile=path)
+    with server.client(password="file") as c:
+        equal(c("CONFIG", "SET", "requirepass", "leaked"), "OK")
+        assert "ACL LOAD" in str(c.error("CONFIG", "FORGET", "requirepass"))
+    with server.client() as c:
+        assert "NOAUTH" in str(c.error("GET", "k"))
 
 
 @test
