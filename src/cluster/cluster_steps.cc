@@ -127,11 +127,20 @@ ReconcileStep Cluster::StepOf(Side* side, engine::Partition* partition) {
   const engine::Config& config = side->core->config();
   ReconcileStep step;
   if (engine_->map().Get(id).is_to_end) return step;
+  // A node whose disk hangs answers, but confirms nothing, so no majority may count on it. One that
+  // leaves doesn't take its report back.
+  const PeerStatusOf status_of = [&](raft::NodeId peer) {
+    std::optional<raft::PeerStatus> status = group.StatusOf(peer);
+    const NodeRecord* const record = view.Find(peer);
+    const bool hangs = record != nullptr && record->present() && view.plans.hanging.contains(peer);
+    if (status.has_value() && hangs) status->active = false;
+    return status;
+  };
   // No plan gives a vote or the leadership to a node that ends. Nor to one that isn't reported
   // as a member yet: the meta group would let it leave at once, and take its vote along.
   // Nor to one whose disk hangs: each attempt would hold up the writes.
   const PeerStatusOf for_plans = [&](raft::NodeId peer) {
-    std::optional<raft::PeerStatus> status = group.StatusOf(peer);
+    std::optional<raft::PeerStatus> status = status_of(peer);
     const bool stays = !side->ending.contains(peer) && view.RecordOf(id).Has(peer);
     if (status.has_value() && (!stays || status->stalls)) status->promotable = false;
     return status;
@@ -140,7 +149,7 @@ ReconcileStep Cluster::StepOf(Side* side, engine::Partition* partition) {
     step = NextPlannedStep(node_, id, engine_->map(), group.membership(), view, for_plans);
   } else if (partition->is_meta() ||
              !HasMoreNodesThan(view, FactorOf(view, config.replication_factor))) {
-    step = NextStep(node_, id, engine_->map(), group.membership(), view, StatusIn(group));
+    step = NextStep(node_, id, engine_->map(), group.membership(), view, status_of);
   }
   if (!step.nothing()) return step;
   step.transfer_to = PlannedLeader(node_, id, group.membership(), view, for_plans);

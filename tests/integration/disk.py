@@ -324,6 +324,26 @@ def a_node_whose_disk_hangs_doesnt_repeat_its_report():
             stall.unlink()
 
 
+@test
+def a_node_stays_while_the_majority_would_need_a_disk_that_hangs():
+    first, second, third = nodes = cluster(partitions=1, loop_stall_limit=500)
+    equal(third.terminate(), 0)
+    stall = start_on_stalling_disk(third)
+    ready(nodes)
+    lead_all(first, 1)
+    with first.client() as c:
+        stall.touch()
+        try:
+            equal(c("SET", "k", 1), "OK")
+            time.sleep(2)  # no command shows its report
+            equal(c("CLUSTER", "REMOVENODE", node_id(second)), "OK")
+            time.sleep(0.5)  # for a step that must not come
+            equal(c("SET", "k", 2), "OK")
+        finally:
+            stall.unlink()
+    wait_for("it has left", lambda: voters(first, 2))
+
+
 @long
 @test
 def nothing_is_split_while_a_disk_hangs():
