@@ -104,17 +104,19 @@ void GiveToCores(Core& first, const Config& config, std::function<void()> done) 
       std::move(done));
 }
 
-// Gives the password to the default user, then to the option, and answers. On core 0's thread.
-void ChangeDefaultUser(Core& first, const std::string& password,
+// Gives the password to the default user, then to the option, and answers. `unprotects`:
+// protected-mode ends with that. On core 0's thread.
+void ChangeDefaultUser(Core& first, const std::string& password, bool unprotects,
                        const std::shared_ptr<Deferred>& deferred) {
   std::vector<std::string> args = {"SET", "default", "resetpass"};
   args.push_back(password.empty() ? "nopass" : engine::HideSecret(">" + password));
   ServicesOf(first).users->Change(
-      std::move(args), [&first, password, deferred](const resp::Reply& reply) {
+      std::move(args), [&first, password, unprotects, deferred](const resp::Reply& reply) {
         if (reply.is_error()) return Refuse(first, deferred, reply.string);
         Config config = first.config();
         // Otherwise it has been forgotten again meanwhile.
         if (!first.access().users().default_is_implied()) config.requirepass = password;
+        if (unprotects) config.protected_mode = false;
         GiveToCores(first, config, [&first, deferred] {
           first.Post(deferred->home().number(), [deferred] { deferred->FinishOk(); });
         });
@@ -130,8 +132,11 @@ void ChangeNow(Core& first, const std::vector<std::string_view>& pairs,
   const std::string password = config.value().requirepass;
   // A password that the meta group refuses must not count here.
   if (user) config.value().requirepass = first.config().requirepass;
-  GiveToCores(first, config.value(), [&first, deferred, password, user] {
-    if (user) return ChangeDefaultUser(first, password, deferred);
+  // Nor may other machines be let in before it counts.
+  const bool unprotects = user && first.config().protected_mode && !config.value().protected_mode;
+  if (unprotects) config.value().protected_mode = true;
+  GiveToCores(first, config.value(), [&first, deferred, password, user, unprotects] {
+    if (user) return ChangeDefaultUser(first, password, unprotects, deferred);
     first.Post(deferred->home().number(), [deferred] { deferred->FinishOk(); });
   });
 }

@@ -746,7 +746,8 @@ def changes_at_all_nodes_at_once_are_all_kept():
 def a_password_of_one_node_is_that_of_all():
     nodes = cluster(3)
     with nodes[2].client() as c:
-        c("CONFIG", "SET", "requirepass", "pw")
+        c("CONFIG", "SET", "requirepass", "pw", "protected-mode", "no")
+        equal(c.config("protected-mode"), "no")
         equal(c.config("requirepass"), "pw")
     for each in nodes:
         with each.client() as c:
@@ -930,7 +931,8 @@ def a_node_without_a_majority_changes_nothing():
         said = refusal(c, "ACL", "SETUSER", "alice", "on")
         assert said.startswith(("CLUSTERDOWN", "TRYAGAIN", "INDOUBT")), said
         equal(c("ACL", "LIST"), before)
-        refusal(c, "CONFIG", "SET", "requirepass", "pw")
+        refusal(c, "CONFIG", "SET", "requirepass", "pw", "protected-mode", "no")
+        equal(c.config("protected-mode"), "yes")
         equal(c("ACL", "LIST"), before)
         equal(c.config("requirepass"), "")
 
