@@ -1,6 +1,7 @@
 // CONFIG. Options are changed on core 0, one change after the other, and sent to all cores from
 // there: two clients that set different options at the same time both succeed. In a cluster those
 // that all nodes share are changed by cluster/settings.h.
+#include <algorithm>
 #include <functional>
 #include <memory>
 #include <string>
@@ -248,6 +249,32 @@ std::string WhyNotForget(Core& first, engine::Args names) {
   return "ERR a node of an earlier release wouldn't learn of it: upgrade all nodes first";
 }
 
+// In a transaction a CONFIG SET in front of it may still wait for the meta group. `slot`: of the
+// reply. On the client's core.
+void RewriteInTurn(const std::shared_ptr<Deferred>& deferred, uint64_t slot) {
+  constexpr uint64_t kAgainMs = 5;
+  Core& home = deferred->home();
+  const engine::Client* const client = deferred->client();
+  const auto is_earlier = [slot](uint64_t other) { return other < slot; };
+  if (client != nullptr && std::ranges::any_of(client->deferred_slots, is_earlier)) {
+    return home.RunAfter(kAgainMs, [deferred, slot] { RewriteInTurn(deferred, slot); });
+  }
+  // One rewrite at a time, of the newest options. It blocks core 0 for a small file's write.
+  engine::Engine* engine = &home.engine();
+  home.Post(0, [engine, deferred] {
+    Core& first = engine->core(0);
+    const Status status = ServicesOf(first).process.RewriteConfig(first.config());
+    if (!status.ok()) LogWarning("CONFIG REWRITE failed: {}", status.message());
+    first.Post(deferred->home().number(), [deferred, status] {
+      if (status.ok()) {
+        deferred->FinishOk();
+      } else {
+        deferred->FinishError("ERR Rewriting config file: " + status.message());
+      }
+    });
+  });
+}
+
 }  // namespace
 
 void ConfigForget(SessionContext& ctx) {
@@ -307,21 +334,8 @@ void ConfigRewrite(SessionContext& ctx) {
     ctx.Error("ERR The server is running without a config file");
     return;
   }
-  // One rewrite at a time, of the newest options. It blocks core 0 for a small file's write.
-  std::shared_ptr<Deferred> deferred = Deferred::Make(ctx);
-  engine::Engine* engine = &ctx.core.engine();
-  ctx.core.Post(0, [engine, deferred] {
-    Core& first = engine->core(0);
-    const Status status = ServicesOf(first).process.RewriteConfig(first.config());
-    if (!status.ok()) LogWarning("CONFIG REWRITE failed: {}", status.message());
-    first.Post(deferred->home().number(), [deferred, status] {
-      if (status.ok()) {
-        deferred->FinishOk();
-      } else {
-        deferred->FinishError("ERR Rewriting config file: " + status.message());
-      }
-    });
-  });
+  const std::shared_ptr<Deferred> deferred = Deferred::Make(ctx);
+  RewriteInTurn(deferred, ctx.client.deferred_slots.back());
 }
 
 }  // namespace holdfast::commands

@@ -212,6 +212,16 @@ def the_password_of_an_aclfile_is_not_forgotten():
 
 
 @test
+def a_transaction_rewrites_the_file_with_what_it_has_set():
+    path = temp_dir() / "holdfast.yaml"
+    path.write_text("requirepass: old\n")
+    with node(config=path).client(password="old") as c:
+        replies = c.pipeline([("MULTI",), ("CONFIG", "SET", "requirepass", "new"), ("CONFIG", "REWRITE"), ("EXEC",)])
+        equal(replies[-1], ["OK", "OK"])
+    assert "requirepass: new" in path.read_text()
+
+
+@test
 def nodes_that_come_or_come_back_learn_them():
     nodes = cluster(3)
     away = others(nodes, leader_of(nodes))[0]
