@@ -554,6 +554,35 @@ def no_far_transaction_is_repeated_whose_receipt_has_ended():
 
 
 @test
+def the_next_leader_repeats_those_of_its_clients_over_partitions():
+    nodes = cluster(partitions=2, cores=2)
+    keys = [[key for i in range(100) if partition_of(key := f"k{i}", 2) == p][:16] for p in (0, 1)]
+    script = "redis.call('publish', 'c', 'm') redis.call('incr', KEYS[1]) return redis.call('incr', KEYS[2])"
+    answers = []
+
+    def count(number, a, b):
+        with nodes[1 + number % 2].client() as c:
+            done = 0
+            while nodes[0].is_running():
+                done += 1
+                if number < 8:
+                    equal(c("ONCE", done, "EVAL", script, 2, a, b), done)
+                else:
+                    equal(transaction(c, ("ONCE", done), ("INCR", a), ("INCR", b)), ["OK", done, done])
+                answers.append(done)
+            equal([int(value or 0) for value in c("MGET", a, b)], [done, done])
+
+    lead_all(nodes[0], 2)
+    with ThreadPoolExecutor(16) as pool:
+        runs = pool.map(count, range(16), *keys)
+        try:
+            wait_for("they are at work", lambda: len(answers) > 200)
+        finally:
+            nodes[0].kill()
+        list(runs)
+
+
+@test
 def a_node_that_joins_knows_them():
     nodes = cluster(wal_segment_bytes="64kb", flush_interval_ms=50)
     with nodes[0].client() as c:
