@@ -96,8 +96,7 @@ void RunFar(Client* client, SpreadRequest* request, const ReplyAddress& place, i
                       rights = caller.acl_revision](const std::vector<PeerCommand>& commands) {
     return core->access().WhyRevoked(user, rights, commands);
   };
-  // With ONCE its receipt tells.
-  const bool asks_mark = may_block && request->may_be_done && !request->once.has_value();
+  const bool asks_mark = may_block && request->may_be_done;
   if (asks_mark) task.mark = MarkOf(core->engine().author_node(), place);
   auto take = [core, id = client->id, request, asks_mark, tells_caches,
                done = std::move(done)](FarRun::Result result) mutable {

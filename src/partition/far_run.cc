@@ -148,7 +148,8 @@ FarHold FarRun::HoldOf(uint32_t partition, bool may_wait) const {
     hold.once = once->Name();
     hold.digest = once->digest;
   }
-  if (task_.mark.has_value()) hold.mark = {task_.mark->node, task_.mark->client};
+  // With ONCE its receipt tells.
+  if (task_.mark.has_value() && once == nullptr) hold.mark = {task_.mark->node, task_.mark->client};
   hold.waited_ms = WaitedMs();
   hold.whole = whole_;
   return hold;
@@ -253,8 +254,8 @@ void FarRun::AskForKeys(const FarSessionKeys& session) {
 
 void FarRun::Run() {
   if (++runs_ > kMostRuns) return EndUndone(/*needs_one_node=*/true);
-  task_.mark.reset();
-  if (unblocked_ == true) return End(PeerReply::Error(kUnblocked));
+  if (caller_.get().once == nullptr) task_.mark.reset();
+  if (unblocked_ == true && EndsWithoutRun()) return;
   std::vector<Guest::Lent> lent;
   for (const auto& [partition, site] : sites_) lent.push_back({&site.keys, &site.lent});
   requests_.clear();
@@ -295,6 +296,7 @@ void FarRun::Drive(std::unique_ptr<Guest> guest, int64_t until_ms) {
 
 void FarRun::Conclude(Guest* guest) {
   if (const std::optional<Guest::Blocked>& blocked = guest->blocked()) {
+    task_.mark.reset();  // there is no receipt
     if (!first_blocked_.has_value()) first_blocked_ = blocked;
     if (IsTimeUp()) {
       guest->AnswerInVain(inside_);

@@ -553,6 +553,40 @@ def no_far_transaction_is_repeated_whose_receipt_has_ended():
         nodes[1].start()
 
 
+@long
+@test
+def no_far_request_is_answered_unblocked_that_its_lost_leader_has_served():
+    nodes = cluster(partitions=3, rebalance="no")
+    keys = [[key for i in range(200) if partition_of(key := f"k{i}", 3) == p][:32] for p in (1, 2)]
+    moved = {}  # by client
+
+    def move(source, target):
+        with nodes[0].client() as c:
+            c("DEL", target)
+            c("RPUSH", source, *range(1000))
+            moved[number := c("CLIENT", "ID")] = 0
+            reply = b""
+            while nodes[1].is_running() and isinstance(reply, bytes):
+                reply = c.ask("ONCE", time.monotonic_ns(), "BLMOVE", source, target, "LEFT", "LEFT", 1)
+                moved[number] += isinstance(reply, bytes)
+            if str(reply).startswith("UNBLOCKED"):
+                equal(c("LLEN", target), moved[number])
+
+    for _ in range(5):
+        spread_leaders(nodes)
+        moved.clear()
+        with ThreadPoolExecutor(32) as pool, nodes[0].client() as admin:
+            runs = pool.map(move, *keys)
+            try:
+                wait_for("they are at work", lambda: len(moved) == 32 and min(moved.values()) > 5)
+            finally:
+                nodes[1].kill()
+            for each in moved:
+                admin("CLIENT", "UNBLOCK", each, "ERROR")
+            list(runs)
+        nodes[1].start()
+
+
 @test
 def the_next_leader_repeats_those_of_its_clients_over_partitions():
     nodes = cluster(partitions=2, cores=2)
