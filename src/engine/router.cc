@@ -486,7 +486,8 @@ Status Router::OnReply(uint64_t link, std::string_view bytes) {
   if (is_back && routed->blocking && !routed->repeatable && !MayBeDone(*routed)) {
     routed->unblocked = std::move(routed->unblocked_if_back);
   }
-  if (reply.outcome != PeerOutcome::kDone && !only_waited && !MayGoOn(routed.get(), reply.outcome)) {
+  if (reply.outcome != PeerOutcome::kDone && !only_waited &&
+      !MayGoOn(routed.get(), reply.outcome)) {
     FinishInDoubt(std::move(routed));
   } else if (reply.outcome == PeerOutcome::kDone || routed->over()) {
     Finish(std::move(routed), std::move(reply));
