@@ -2,8 +2,10 @@
 """A command that keeps a core's loop busy for longer than the others wait for a leader."""
 # also under: tsan
 
+import functools
 import threading
 import time
+import timeit
 
 from harness import PATIENCE, SLOWNESS, Server, equal, long, main, scaled, test, wait_for
 from nodes import cluster, leader_of, others, raft
@@ -21,9 +23,9 @@ def read_for(c, seconds: float) -> tuple:
     pairs = 25
     while True:
         pairs *= 2
-        began = time.monotonic()
-        c("SSCAN", "s", 0, "MATCH", "*" + "a?" * pairs + "b*")
-        took = time.monotonic() - began
+        # The quickest counts: other processes may have held the rest up.
+        read = functools.partial(c, "SSCAN", "s", 0, "MATCH", "*" + "a?" * pairs + "b*")
+        took = min(timeit.repeat(read, number=1, repeat=3))
         if took > 0.1:
             return "SSCAN", "s", 0, "MATCH", "*" + "a?" * (int(pairs * seconds / took) + 1) + "b*"
 
