@@ -103,6 +103,8 @@ void RunFar(Client* client, SpreadRequest* request, const ReplyAddress& place, i
     if (Client* const owner = core->FindClient(id)) owner->unblock_far = nullptr;
     request->commands = std::move(result.task.commands);
     if (asks_mark) request->may_be_done = result.task.mark.has_value();
+    if (!request->may_be_done) request->decided_ms.reset();
+    if (result.reply.may_be_done) request->decided_ms = result.decided_ms;
     if (!tells_caches) result.changed.clear();
     BehindCaches(core, std::move(result.changed),
                  [done = std::move(done), needs = result.needs_one_node](PeerReply reply) mutable {

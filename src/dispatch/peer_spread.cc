@@ -147,8 +147,10 @@ void RunSpreadForPeer(Core& core, const ReplyAddress& place, PeerRequest request
 }
 
 bool HasOutlivedReceipt(Core* core, const SpreadRequest& request, int64_t began_ms) {
-  return request.may_be_done && request.once.has_value() && !request.may_block() &&
-         core->clock().MonotonicMs() - began_ms >= request.once->keep_ms;
+  if (!request.may_be_done || !request.once.has_value()) return false;
+  if (request.may_block() && !request.decided_ms.has_value()) return false;
+  const int64_t since_ms = request.may_block() ? *request.decided_ms : began_ms;
+  return core->clock().MonotonicMs() - since_ms >= request.once->keep_ms;
 }
 
 }  // namespace holdfast::engine

@@ -38,8 +38,8 @@ absl::AnyInvocable<void(PeerReply)> BehindCaches(Core* core, std::vector<uint32_
 // Has `done` get the request's whole outcome when it is in force, wherever it runs.
 void AnswerAsToPeer(SpreadRequest* request, absl::AnyInvocable<void(PeerReply)> done);
 
-// Whether an earlier attempt may be done and its receipt may have ended. Not for a request that
-// waits for keys, whose age tells nothing of that.
+// Whether an earlier attempt may be done and its receipt may have ended. The age of a request that
+// waits for keys tells nothing of that: its `decided_ms` counts.
 bool HasOutlivedReceipt(Core* core, const SpreadRequest& request, int64_t began_ms);
 
 }  // namespace holdfast::engine

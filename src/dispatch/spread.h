@@ -41,7 +41,8 @@ struct SpreadRequest {
   std::optional<OfPeer> of_peer;
   // A leader that vanished may have run it.
   bool may_be_done = false;
-  bool has_waited = false;  // see Caller
+  std::optional<int64_t> decided_ms;  // monotonic: when, if that attempt ran far
+  bool has_waited = false;            // see Caller
   // Of one that has waited for keys in a partition that has ended: the place of its reply, which
   // needs neither function below, and since when it waits (monotonic). Else 0.
   uint64_t slot = 0;

@@ -375,6 +375,7 @@ void FarRun::Decide() {
     if (partition != decider_) decide.prepared.emplace_back(partition, site.answer.index);
   }
   is_deciding_ = true;
+  decided_ms_ = NowMs();
   Steps steps;
   steps.emplace_back(decider_, std::move(decide));
   Ask(std::move(steps), &FarRun::Decided);
@@ -520,7 +521,7 @@ void FarRun::EndUndone(bool needs_one_node) {
 }
 
 void FarRun::End(PeerReply reply, bool needs_one_node) {
-  Result result{std::move(reply), needs_one_node, std::move(task_)};
+  Result result{std::move(reply), needs_one_node, std::move(task_), {}, decided_ms_};
   GiveBack();
   for (const auto& [partition, site] : sites_) {
     if (site.is_in_line) Tell(partition, FarLeave());

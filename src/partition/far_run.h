@@ -49,6 +49,7 @@ class FarRun : public std::enable_shared_from_this<FarRun> {
     bool needs_one_node = false;  // but not far
     Task task;  // as it is to run again: a command that waits may have other arguments
     std::vector<uint32_t> changed = {};  // partitions
+    int64_t decided_ms = 0;              // monotonic: when it last asked for a decision
   };
   using Done = absl::AnyInvocable<void(Result)>;
 
@@ -141,6 +142,7 @@ class FarRun : public std::enable_shared_from_this<FarRun> {
   Guest::Changes changes_;
   PeerReply reply_;
   uint32_t decider_ = 0;
+  int64_t decided_ms_ = 0;  // see Result
   bool is_deciding_ = false;
 
   // Of a request that waits for keys.

@@ -553,6 +553,38 @@ def no_far_transaction_is_repeated_whose_receipt_has_ended():
         nodes[1].start()
 
 
+@test
+def no_far_request_that_may_wait_is_repeated_whose_receipt_has_ended():
+    nodes = cluster(partitions=3, rebalance="no")
+    keys = [[key for i in range(200) if partition_of(key := f"k{i}", 3) == p][:32] for p in (1, 2)]
+    answers = []
+
+    def move(source, target):
+        with nodes[0].client() as c:
+            c("DEL", source)
+            c("RPUSH", source, *range(1000))
+            for expected in range(1000):
+                reply = c.ask("ONCE", time.monotonic_ns(), "PX", 1, "BLMOVE", source, target, "LEFT", "LEFT", 1)
+                answers.append(source)
+                if not isinstance(reply, bytes):
+                    return
+                equal(int(reply), expected)
+                if not nodes[1].is_running():
+                    return
+
+    for _ in range(3):
+        spread_leaders(nodes)
+        answers.clear()
+        with ThreadPoolExecutor(32) as pool:
+            runs = pool.map(move, *keys)
+            try:
+                wait_for("they are at work", lambda: len(answers) > 200 and len(set(answers)) == 32)
+            finally:
+                nodes[1].kill()
+            list(runs)
+        nodes[1].start()
+
+
 @long
 @test
 def no_far_request_is_answered_unblocked_that_its_lost_leader_has_served():
