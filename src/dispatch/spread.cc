@@ -556,8 +556,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     }
     deadline_ms_ = 0;
     Caller caller = request_.of_peer.has_value() ? request_.of_peer->caller : CallerOf(*client);
-    if (request_.may_block() && std::exchange(request_.may_be_done, false) &&
-        WasServed(partitions, caller)) {
+    if (request_.may_block() && request_.may_be_done && WasServed(partitions, caller)) {
       EndWithError(client, std::string(kInDoubt));
       return false;
     }
@@ -575,6 +574,8 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     SpanResult result = Span::Execute(std::make_unique<Span>(partitions, first), requests, caller,
                                       request_.watched, &replies);
     kept_values_.clear();
+    // A far attempt with ONCE leaves no mark. Only if it waits now is there surely no receipt.
+    if (result.blocked || (request_.may_block() && !request_.once)) request_.may_be_done = false;
     if (result.blocked.has_value()) {
       // When a key has another type than it takes, those behind it may be right for it.
       if (in_line_) {
