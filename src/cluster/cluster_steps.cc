@@ -127,13 +127,10 @@ ReconcileStep Cluster::StepOf(Side* side, engine::Partition* partition) {
   const engine::Config& config = side->core->config();
   ReconcileStep step;
   if (engine_->map().Get(id).is_to_end) return step;
-  // A node whose disk hangs answers, but confirms nothing, so no majority may count on it. One that
-  // leaves doesn't take its report back.
+  // A node whose disk hangs answers, but confirms nothing, so no majority may count on it.
   const PeerStatusOf status_of = [&](raft::NodeId peer) {
     std::optional<raft::PeerStatus> status = group.StatusOf(peer);
-    const NodeRecord* const record = view.Find(peer);
-    const bool hangs = record != nullptr && record->present() && view.plans.hanging.contains(peer);
-    if (status.has_value() && hangs) status->active = false;
+    if (status.has_value() && view.plans.hanging.contains(peer)) status->active = false;
     return status;
   };
   // No plan gives a vote or the leadership to a node that ends. Nor to one that isn't reported

@@ -128,7 +128,7 @@ void Rebalancer::Tick(const engine::Core& core, bool disk_hangs) {
   ReportBytes(side);
   const NodeRecord* const own = side->view->Find(node_);
   if (core.number() != 0 || own == nullptr) return;
-  if (own->present()) ReportDisk(side, now_ms);
+  if (own->state != NodeState::kRemoved) ReportDisk(side, now_ms);
   // While its disk hangs the node doesn't see its own reports. It would repeat them at each tick,
   // and soon be too far behind for Users::ReadAheadOfDisk.
   if (own->present() && !disk_hangs) {

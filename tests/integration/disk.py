@@ -344,6 +344,30 @@ def a_node_stays_while_the_majority_would_need_a_disk_that_hangs():
     wait_for("it has left", lambda: voters(first, 2))
 
 
+@test
+def of_two_nodes_that_leave_the_one_whose_disk_hangs_loses_its_vote_first():
+    nodes = stay(placed(size=3, factor=2, partitions=1, loop_stall_limit=500))
+    first = nodes[0]
+    second, third = sorted(nodes[1:], key=node_id)
+    leaving = [node_id(second), node_id(third)]
+    move(nodes, 0, [first, second])
+    equal(third.terminate(), 0)
+    stall = start_on_stalling_disk(third)
+    wait_for("it follows again", lambda: raft(third, "meta")["applied"] == raft(first, "meta")["applied"])
+    with first.client() as c:
+        wait_for("it leads", lambda: c.ask("CLUSTER", "TRANSFER", "meta", node_id(first)) and raft(first, "meta")["role"] == "leader")
+        stall.touch()
+        try:
+            equal(c("ACL", "SETUSER", "before"), "OK")
+            time.sleep(2)  # no command shows its report
+            for each in leaving:
+                equal(c("CLUSTER", "REMOVENODE", each), "OK")
+            wait_for("both have left", lambda: members(first, 1))
+            equal(c("ACL", "SETUSER", "later"), "OK")
+        finally:
+            stall.unlink()
+
+
 @long
 @test
 def nothing_is_split_while_a_disk_hangs():
