@@ -578,11 +578,8 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     if (result.blocked || (request_.may_block() && !request_.once)) request_.may_be_done = false;
     if (result.blocked.has_value()) {
       // When a key has another type than it takes, those behind it may be right for it.
-      if (in_line_) {
-        const InLine in_line = result.blocked->wait.in_line;
-        for (Partition* const partition : partitions) {
-          partition->waits().ServeBehind(WaitingPlace(), in_line);
-        }
+      for (Partition* const partition : partitions) {
+        if (in_line_) partition->waits().ServeBehind(WaitingPlace(), result.blocked->wait.in_line);
       }
       Block(client, partitions, std::move(*result.blocked));
       return true;
