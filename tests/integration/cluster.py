@@ -327,8 +327,12 @@ def a_node_that_is_lost_while_it_joins_blocks_nothing():
     with first.client() as c:
         for i in range(24):
             equal(c("SET", f"k{i}", "x" * (1 << 20)), "OK")
+    # Else the data may come by the log, at any rate, and the node have a vote when it is killed.
+    equal(first.terminate(), 0)
+    with first.start().client() as c:
         second = node(first, cores=1)
-        wait_for("it copies the data", lambda: "learners=1" in c.info("raft")["meta"])
+        wait_for("it copies the data", lambda: "partition 0: sends a snapshot" in first.log_text())
+        wait_for("it has no vote", lambda: "learners=1" in c.info("raft")["meta"])
         name = node_id(second)
         second.kill()
         equal(c("SET", "k", "v"), "OK")
