@@ -32,7 +32,7 @@ def read_for(c, seconds: float) -> tuple:
 
 @test
 def P23_a_busy_leader_keeps_its_place():
-    nodes = cluster(loop_stall_limit=30_000 * SLOWNESS)
+    nodes = cluster(loop_stall_limit=10_000 * SLOWNESS)
     leader = leader_of(nodes)
     follower = others(nodes, leader)[0]
     with leader.client(timeout=15 * PATIENCE) as busy, follower.client(timeout=15 * PATIENCE) as c:
@@ -52,7 +52,7 @@ def P23_a_busy_leader_keeps_its_place():
 
 @test
 def P23_busy_followers_are_not_taken_for_dead():
-    nodes = cluster(loop_stall_limit=30_000 * SLOWNESS)
+    nodes = cluster(loop_stall_limit=10_000 * SLOWNESS)
     leader = leader_of(nodes)
     with leader.client() as c:
         fill(c)
