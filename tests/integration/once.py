@@ -515,12 +515,14 @@ def a_node_repeats_none_whose_receipt_has_ended():
             with paused(third):
                 with paused(leader):
                     c.send("ONCE", "a", "PX", 100, "INCR", "n")
-                    wait_for("it is sent or refused", lambda: sent() != before or not c.is_silent(0.01))
+                    wait_for("it is sent or refused", lambda: sent() != before or c.has_reply())
                     stack.enter_context(paused(asked))
                 wait_for("it is given back", lambda: raft(leader)["role"] != "leader")
             leader_of([leader, third])
             time.sleep(0.2)  # the receipt ends
-        assert c.read() != 2, "it was done twice"
+        reply = c.read()
+        assert reply == 1 or str(reply).startswith(("INDOUBT", "TRYAGAIN", "CLUSTERDOWN")), reply
+        assert watcher("GET", "n") in (b"0", b"1"), "it was done twice"
 
 
 @test
