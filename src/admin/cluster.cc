@@ -234,9 +234,12 @@ void ClusterSetversion(ExecContext& ctx) {
 [[nodiscard]] bool MayForgetPassword(ExecContext& ctx, const engine::CommandTable& commands) {
   const Key key = ctx.FindForWriteIn(0, cluster::kDefaultUserKey);
   if (!key) return true;
-  // That line wouldn't count again, and beside it there is seldom a requirepass.
-  const cluster::Users* const users = ServicesOf(*ctx.partition().host()->core()).users;
-  if (users != nullptr && users->own().contains("default")) {
+  // A file's line for that user wouldn't count again, and beside it there is seldom a requirepass.
+  // An aclfile may have got one since the start.
+  const Services& services = ServicesOf(*ctx.partition().host()->core());
+  const bool only_file = services.cluster != nullptr && !ctx.config().aclfile.empty() &&
+                         services.cluster->settings().own().requirepass.empty();
+  if (only_file || (services.users != nullptr && services.users->own().contains("default"))) {
     ctx.Error(
         "ERR the default user comes from users or aclfile, not from requirepass: ACL LOAD or "
         "CONFIG SET requirepass gives it another password");

@@ -56,6 +56,9 @@ class Settings final : public engine::CommitListener {
   // REQUIRES: core 0's transport is there.
   Settings(engine::Engine* engine, const Cluster* cluster);
 
+  // What the node's file, variables and flags say. Any thread.
+  const engine::Config& own() const { return own_; }
+
   // Changes options of the whole cluster: names and values in turn, as the client gave them, or
   // kForget and names.
   void Change(const std::vector<std::string>& words, Done done);

@@ -7,7 +7,7 @@ import os
 import signal
 import time
 
-from harness import PATIENCE, ReplyError, Server, equal, long, main, temp_dir, test, wait_for
+from harness import PATIENCE, ReplyError, Server, equal, long, main, ports, temp_dir, test, wait_for
 from nodes import cluster, leader_of, node, others, paused, voters
 from placed import copies, placed, stay
 from resp import Client
@@ -222,6 +222,20 @@ def a_transaction_rewrites_the_file_with_what_it_has_set():
 
 
 @test
+def nor_is_one_that_the_file_has_got_since_the_start():
+    path = temp_dir() / "users.acl"
+    path.write_text("")
+    server = node(aclfile=path)
+    path.write_text("user default on >file ~* &* +@all\n")
+    with server.client() as c:
+        equal(c("ACL", "LOAD"), "OK")
+    with server.client(password="file") as c:
+        assert "ACL LOAD" in str(c.error("CONFIG", "FORGET", "requirepass"))
+    with server.client() as c:
+        assert "NOAUTH" in str(c.error("GET", "k"))
+
+
+@test
 def nodes_that_come_or_come_back_learn_them():
     nodes = cluster(3)
     away = others(nodes, leader_of(nodes))[0]
@@ -309,6 +323,10 @@ def without_a_majority_it_is_refused():
         assert str(reply).startswith(("CLUSTERDOWN", "TRYAGAIN", "INDOUBT")), reply
         # What is of the node alone needs nobody.
         equal(c("CONFIG", "SET", "slowlog-max-len", 5), "OK")
+        # It is taken back with a password that is refused.
+        assert isinstance(c.ask("CONFIG", "SET", "slowlog-max-len", 6, "requirepass", "new", "port", ports.take()), ReplyError)
+    equal(value(alone, "slowlog-max-len"), "5")
+    equal(value(alone, "port"), str(alone.port))
 
 
 @test
