@@ -152,6 +152,37 @@ def a_split_is_closed_although_a_member_never_hears_of_the_end():
     settled(*(by_id[each] for each in [*new, old[0]]))
 
 
+@long
+@test
+def a_removed_member_gives_up_the_entries_that_an_ancestor_never_committed():
+    nodes = stay(ready(placed(size=4, factor=3, partitions=1, even=False, wal_segment_bytes="1mb", flush_interval_ms=200)))
+    late, *rest = nodes
+    late_id = node_id(late)
+    move(nodes, 0, nodes[:3])
+    lead_all(late, 1)
+    ballast = random.randbytes(100)
+
+    def segments() -> int:
+        return sum(ballast in each.read_bytes() for each in (late.directory / "wal").glob("*.wal"))
+
+    with late.client() as c:
+        for each in nodes[1:3]:
+            each.kill()
+        for i in range(4):
+            c.send("SET", f"large:{i}", ballast + bytes(900_000))
+        wait_for("its log has some", segments)
+        late.kill()
+    for each in nodes[1:3]:
+        each.start()
+    with rest[0].client() as c:
+        wait_for("it is planned", lambda: c.ask("CLUSTER", "MOVE", 0, late_id, node_id(rest[2])) == "OK")
+        wait_for("it has moved", lambda: late_id not in places(rest[0])[0]["voters"])
+        wait_for("it is split", lambda: isinstance(c.ask("CLUSTER", "SPLIT", 0), int))
+    late.start()
+    settled(*nodes)
+    wait_for("its log has none", lambda: segments() == 0)
+
+
 # --- Room on the disks --------------------------------------------------------------------------
 
 SMALL = {"disk_reserve_bytes": "8mb", "cores": 1, "flush_interval_ms": 200, "wal_segment_bytes": "2mb"}

@@ -584,6 +584,13 @@ void World::CheckBounds() {
                           std::to_string(group.log_bytes()) + " bytes of log in memory");
       }
     }
+    // A node that is removed may never hear what became of an ancestor's last entries. Their files
+    // go with the ancestor, which is never deleted here.
+    const bool keeps_ancestor = std::ranges::any_of(lineage_.ids(), [&](uint32_t p) {
+      const raft::Group& group = machine->node()->group(p);
+      return truth_->map().HasEnded(p) && group.last_index() > group.applied_index();
+    });
+    if (keeps_ancestor) continue;
     if (member && files_are_bounded && machine->disks().files.UsedBytes() > kMostFileBytes) {
       report_.Violation("node " + std::to_string(machine->id()) + " keeps " +
                         std::to_string(machine->disks().files.UsedBytes()) +
