@@ -29,7 +29,6 @@ namespace {
 using engine::AclSelector;
 using engine::AclUser;
 using engine::Core;
-using engine::Engine;
 using engine::SessionContext;
 
 constexpr int64_t kMaxPasswordBits = 4096;
@@ -80,13 +79,11 @@ std::string WithOwnWords(std::string error, const std::vector<std::string>& own,
 // Has the change made. `own`: the rules as the client wrote them; the last of `args` are what is
 // sent in their place.
 void ChangeUsers(SessionContext& ctx, std::vector<std::string> args, std::vector<std::string> own) {
-  std::shared_ptr<Deferred> deferred = Deferred::Make(ctx);
-  Engine* engine = &ctx.core.engine();
-  ctx.core.Post(0, [engine, deferred, args = std::move(args), own = std::move(own)]() mutable {
-    Core& first = engine->core(0);
+  Deferred::InTurn(ctx, [args = std::move(args), own = std::move(own)](
+                            Core& first, const std::shared_ptr<Deferred>& deferred) mutable {
     const std::vector<std::string> sent(args.end() - static_cast<std::ptrdiff_t>(own.size()),
                                         args.end());
-    ServicesOf(*engine).users->Change(
+    ServicesOf(first).users->Change(
         std::move(args), [&first, deferred, own = std::move(own), sent](const resp::Reply& reply) {
           if (reply.is_error()) {
             FailFromFirst(first, deferred, WithOwnWords(reply.string, own, sent));
@@ -139,10 +136,8 @@ void WriteAclEntry(const engine::AclLogEntry& entry, int64_t now_ms, resp::Write
 void OnFirstCore(
     SessionContext& ctx, std::function<std::vector<engine::AclLogEntry>(Core&)> work,
     std::function<void(const std::vector<engine::AclLogEntry>&, resp::Writer&)> write) {
-  std::shared_ptr<Deferred> deferred = Deferred::Make(ctx);
-  Engine* engine = &ctx.core.engine();
-  ctx.core.Post(0, [engine, deferred, work = std::move(work), write = std::move(write)] {
-    Core& first = engine->core(0);
+  Deferred::InTurn(ctx, [work = std::move(work), write = std::move(write)](
+                            Core& first, const std::shared_ptr<Deferred>& deferred) {
     first.Post(deferred->home().number(), [deferred, write, entries = work(first)] {
       deferred->Finish([&](resp::Writer& reply) { write(entries, reply); });
     });
@@ -161,21 +156,19 @@ void OnFile(SessionContext& ctx, std::function<void(Core&, FileWork*)> prepare,
             std::function<void(FileWork*)> work,
             std::function<void(Core&, const std::shared_ptr<Deferred>&, FileWork*)> done) {
   if (ctx.core.config().aclfile.empty()) return ctx.Error(kNoAclFile);
-  std::shared_ptr<Deferred> deferred = Deferred::Make(ctx);
-  Engine* engine = &ctx.core.engine();
-  ctx.core.Post(0, [engine, deferred, prepare = std::move(prepare), work = std::move(work),
-                    done = std::move(done)] {
-    Core& first = engine->core(0);
-    auto file = std::make_shared<FileWork>();
-    file->path = first.config().aclfile;
-    prepare(first, file.get());
-    const bool begun = ServicesOf(*engine).users->InBackground(
-        [file, work] { work(file.get()); },
-        [&first, deferred, file, done] { done(first, deferred, file.get()); });
-    if (!begun) {
-      FailFromFirst(first, deferred, "ERR Another ACL LOAD or ACL SAVE is under way");
-    }
-  });
+  Deferred::InTurn(
+      ctx, [prepare = std::move(prepare), work = std::move(work), done = std::move(done)](
+               Core& first, const std::shared_ptr<Deferred>& deferred) {
+        auto file = std::make_shared<FileWork>();
+        file->path = first.config().aclfile;
+        prepare(first, file.get());
+        const bool begun = ServicesOf(first).users->InBackground(
+            [file, work] { work(file.get()); },
+            [&first, deferred, file, done] { done(first, deferred, file.get()); });
+        if (!begun) {
+          FailFromFirst(first, deferred, "ERR Another ACL LOAD or ACL SAVE is under way");
+        }
+      });
 }
 
 }  // namespace

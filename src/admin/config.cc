@@ -78,7 +78,11 @@ Result<Config> Change(Core& first, engine::Args pairs, const Certificates& certi
   return after;
 }
 
-// On core 0's thread.
+// Both on core 0's thread.
+void Accept(Core& first, const std::shared_ptr<Deferred>& deferred) {
+  first.Post(deferred->home().number(), [deferred] { deferred->FinishOk(); });
+}
+
 void Refuse(Core& first, const std::shared_ptr<Deferred>& deferred, const std::string& error) {
   first.Post(deferred->home().number(), [deferred, error] { deferred->FinishError(error); });
 }
@@ -88,7 +92,10 @@ void Refuse(Core& first, const std::shared_ptr<Deferred>& deferred, const std::s
 bool ConcernsDefaultUser(Core& first, const std::vector<std::string_view>& pairs) {
   for (size_t i = 0; i < pairs.size(); i += 2) {
     if (!EqualsIgnoreCase(pairs[i], "requirepass")) continue;
-    return ServicesOf(first).cluster != nullptr || !first.access().users().default_is_implied();
+    // A record that isn't committed yet has the former password.
+    const data::Keyspace& meta = first.engine().meta().keyspace();
+    return ServicesOf(first).cluster != nullptr || !first.access().users().default_is_implied() ||
+           meta.Logical(0)->table.Find(meta.Hash(cluster::kDefaultUserKey)) != nullptr;
   }
   return false;
 }
@@ -136,9 +143,7 @@ void ChangeDefaultUser(Core& first, const std::string& password, bool unprotects
         // Otherwise it has been forgotten again meanwhile.
         if (!first.access().users().default_is_implied()) config.requirepass = password;
         if (unprotects) config.protected_mode = false;
-        GiveToCores(first, config, [&first, deferred] {
-          first.Post(deferred->home().number(), [deferred] { deferred->FinishOk(); });
-        });
+        GiveToCores(first, config, [&first, deferred] { Accept(first, deferred); });
       });
 }
 
@@ -163,7 +168,7 @@ void ChangeNow(Core& first, const std::vector<std::string_view>& pairs,
   if (unprotects) config.value().protected_mode = true;
   GiveToCores(first, config.value(), [&first, deferred, password, user, unprotects, former] {
     if (user) return ChangeDefaultUser(first, password, unprotects, former, deferred);
-    first.Post(deferred->home().number(), [deferred] { deferred->FinishOk(); });
+    Accept(first, deferred);
   });
 }
 
@@ -274,49 +279,21 @@ std::string WhyNotForget(Core& first, engine::Args names) {
   return "ERR a node of an earlier release wouldn't learn of it: upgrade all nodes first";
 }
 
-// In a transaction a CONFIG SET in front of it may still wait for the meta group. `slot`: of the
-// reply. On the client's core.
-void RewriteInTurn(const std::shared_ptr<Deferred>& deferred, uint64_t slot) {
-  constexpr uint64_t kAgainMs = 5;
-  Core& home = deferred->home();
-  const engine::Client* const client = deferred->client();
-  const auto is_earlier = [slot](uint64_t other) { return other < slot; };
-  if (client != nullptr && std::ranges::any_of(client->deferred_slots, is_earlier)) {
-    return home.RunAfter(kAgainMs, [deferred, slot] { RewriteInTurn(deferred, slot); });
-  }
-  // One rewrite at a time, of the newest options. It blocks core 0 for a small file's write.
-  engine::Engine* engine = &home.engine();
-  home.Post(0, [engine, deferred] {
-    Core& first = engine->core(0);
-    const Status status = ServicesOf(first).process.RewriteConfig(first.config());
-    if (!status.ok()) LogWarning("CONFIG REWRITE failed: {}", status.message());
-    first.Post(deferred->home().number(), [deferred, status] {
-      if (status.ok()) {
-        deferred->FinishOk();
-      } else {
-        deferred->FinishError("ERR Rewriting config file: " + status.message());
-      }
-    });
-  });
-}
-
 }  // namespace
 
 void ConfigForget(SessionContext& ctx) {
-  std::shared_ptr<Deferred> deferred = Deferred::Make(ctx);
-  engine::Engine* engine = &ctx.core.engine();
-  ctx.core.Post(0, [engine, deferred] {
-    Core& first = engine->core(0);
+  Deferred::InTurn(ctx, [](Core& first, const std::shared_ptr<Deferred>& deferred) {
     const engine::Args names = deferred->args().args().subspan(2);
     const std::string error = WhyNotForget(first, names);
     if (!error.empty()) return Refuse(first, deferred, error);
     std::vector<std::string> words = {std::string(cluster::kForget)};
     words.insert(words.end(), names.begin(), names.end());
-    ServicesOf(*engine).cluster->settings().Change(
-        words, [&first, deferred](const std::string& wrong) {
-          if (!wrong.empty()) return Refuse(first, deferred, wrong);
-          first.Post(deferred->home().number(), [deferred] { deferred->FinishOk(); });
-        });
+    ServicesOf(first).cluster->settings().Change(words,
+                                                 [&first, deferred](const std::string& wrong) {
+                                                   if (!wrong.empty())
+                                                     return Refuse(first, deferred, wrong);
+                                                   Accept(first, deferred);
+                                                 });
   });
 }
 
@@ -334,15 +311,10 @@ void ConfigSet(SessionContext& ctx) {
     ctx.Error(engine::kSyntaxError);
     return;
   }
-  std::shared_ptr<Deferred> deferred = Deferred::Make(ctx);
-  engine::Engine* engine = &ctx.core.engine();
-  ctx.core.Post(0, [engine, deferred] {
-    if (ServicesOf(*engine).cluster != nullptr) {
-      ChangeInCluster(engine->core(0), deferred);
-      return;
-    }
+  Deferred::InTurn(ctx, [](Core& first, const std::shared_ptr<Deferred>& deferred) {
+    if (ServicesOf(first).cluster != nullptr) return ChangeInCluster(first, deferred);
     const engine::Args pairs = deferred->args().args().subspan(2);
-    ChangeHere(engine->core(0), {pairs.begin(), pairs.end()}, deferred);
+    ChangeHere(first, {pairs.begin(), pairs.end()}, deferred);
   });
 }
 
@@ -359,8 +331,13 @@ void ConfigRewrite(SessionContext& ctx) {
     ctx.Error("ERR The server is running without a config file");
     return;
   }
-  const std::shared_ptr<Deferred> deferred = Deferred::Make(ctx);
-  RewriteInTurn(deferred, ctx.client.deferred_slots.back());
+  // One rewrite at a time, of the newest options. It blocks core 0 for a small file's write.
+  Deferred::InTurn(ctx, [](Core& first, const std::shared_ptr<Deferred>& deferred) {
+    const Status status = ServicesOf(first).process.RewriteConfig(first.config());
+    if (status.ok()) return Accept(first, deferred);
+    LogWarning("CONFIG REWRITE failed: {}", status.message());
+    Refuse(first, deferred, "ERR Rewriting config file: " + status.message());
+  });
 }
 
 }  // namespace holdfast::commands

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <string>
@@ -22,6 +23,11 @@ class Deferred {
   // Reserves the reply's place. The client takes no further request until Finish.
   static std::shared_ptr<Deferred> Make(engine::SessionContext& ctx);
 
+  // Makes one, and runs `work` with it on core 0. Session commands of a transaction all begin at
+  // once; those that come here, such as changes of options and users, run one after the other.
+  using Work = std::function<void(engine::Core& first, const std::shared_ptr<Deferred>& deferred)>;
+  static void InTurn(engine::SessionContext& ctx, Work work);
+
   engine::Core& home() const { return *home_; }
   const engine::OwnedArgs& args() const { return args_; }
   uint64_t client_id() const { return address_.client; }
@@ -38,7 +44,10 @@ class Deferred {
   }
 
  private:
+  using Line = std::deque<std::pair<std::shared_ptr<Deferred>, Work>>;
+
   explicit Deferred(engine::SessionContext& ctx);
+  static void BeginNext(std::shared_ptr<Line> line);
 
   engine::Core* const home_;
   const engine::Command* const command_;
@@ -49,6 +58,7 @@ class Deferred {
   const std::string client_address_;
   const std::string client_name_;
   const int64_t begin_ns_;
+  std::shared_ptr<Line> behind_;  // while it has its turn
 };
 
 // Runs `work` on every core; then `answer` writes the reply from the results (one a core, in the

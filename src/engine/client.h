@@ -178,6 +178,7 @@ class Client {
   bool wake_registered = false;          // a partition will call GateOpened
   std::vector<uint64_t> muted_slots;     // reserved while CLIENT REPLY was off
   std::vector<uint64_t> deferred_slots;  // of replies that hold up the next request
+  std::weak_ptr<void> changes_in_turn;   // see commands::Deferred::InTurn
   std::vector<uint64_t> follower_slots;  // of reads that this node is to answer as a follower
   bool waits_for_reads = false;          // the next request is held until those are answered
   // How long a late reply is expected to be, for Session::OutputAhead: as long as the longest of

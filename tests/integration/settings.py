@@ -236,6 +236,38 @@ def nor_is_one_that_the_file_has_got_since_the_start():
 
 
 @test
+def a_transaction_changes_users_and_options_in_its_order():
+    path = temp_dir() / "users.acl"
+    path.write_text("user bob on >pw ~* +@all\n")
+    for server in (node(aclfile=path), Server(aclfile=path)):
+        with server.client() as c:
+
+            def run(*commands: str) -> list:
+                return c.pipeline([("MULTI",), *(each.split(" ") for each in commands), ("EXEC",)])[-1]
+
+            equal(run("ACL LOAD", "ACL SETUSER bob off", "ACL SETUSER ann on"), ["OK"] * 3)
+            assert "WRONGPASS" in c.error("AUTH", "bob", "pw")
+            equal(run("ACL DELUSER bob", "ACL SAVE"), [1, "OK"])
+            assert "user ann" in path.read_text() and "user bob" not in path.read_text()
+            equal(run("CONFIG SET requirepass ", "ACL SETUSER default >pw"), ["OK"] * 2)
+        with server.client() as c:
+            assert "NOAUTH" in str(c.error("GET", "k"))
+
+
+@test
+def a_password_counts_that_is_set_while_the_default_user_gets_its_first_rule():
+    for _ in range(3):
+        server = Server()
+        with server.client() as one, server.client() as other:
+            equal((one("PING"), other("PING")), ("PONG", "PONG"))
+            one.send("ACL", "SETUSER", "default", "-flushall")
+            other.send("CONFIG", "SET", "requirepass", "pw")
+            equal((one.read(), other.read()), ("OK", "OK"))
+        with server.client() as c:
+            assert "NOAUTH" in str(c.error("GET", "k"))
+
+
+@test
 def nodes_that_come_or_come_back_learn_them():
     nodes = cluster(3)
     away = others(nodes, leader_of(nodes))[0]
