@@ -63,17 +63,25 @@ inline uint64_t LoadFixed64(const char* p) {
   return v;
 }
 
+inline constexpr size_t kMostVarintBytes = 10;
+
+// Returns its end. For the fields of each effect: to append them one by one costs more than to
+// encode them.
+inline char* PutVarint(char* at, uint64_t v) {
+  for (; v >= 0x80; v >>= 7) *at++ = static_cast<char>(v | 0x80);
+  *at++ = static_cast<char>(v);
+  return at;
+}
+
+inline void AppendUpTo(std::string* out, const char* begin, const char* end) {
+  out->append(begin, static_cast<size_t>(end - begin));
+}
+
 inline void AppendVarint(std::string* out, uint64_t v) {
   // Most are a single byte, which takes no call of the library.
   if (v < 0x80) return out->push_back(static_cast<char>(v));
-  char b[10];
-  int n = 0;
-  while (v >= 0x80) {
-    b[n++] = static_cast<char>(v | 0x80);
-    v >>= 7;
-  }
-  b[n++] = static_cast<char>(v);
-  out->append(b, static_cast<size_t>(n));
+  char b[kMostVarintBytes];
+  AppendUpTo(out, b, PutVarint(b, v));
 }
 
 // A varint length, then the bytes.
@@ -110,7 +118,7 @@ class ByteReader {
     return true;
   }
   // Refuses an encoding longer than needed or above 2^64 - 1: every number has one encoding.
-  [[nodiscard]] bool ReadVarint(uint64_t* v) {
+  [[nodiscard, gnu::always_inline]] bool ReadVarint(uint64_t* v) {
     // Most are lengths of a single byte.
     if (rest_.empty() || (rest_[0] & 0x80) != 0) return ReadLongVarint(v);
     *v = static_cast<uint8_t>(rest_[0]);
@@ -139,7 +147,7 @@ class ByteReader {
   }
 
  private:
-  bool ReadLongVarint(uint64_t* v) {
+  [[gnu::noinline]] bool ReadLongVarint(uint64_t* v) {
     uint64_t value = 0;
     for (unsigned i = 0; i < 10 && i < rest_.size(); ++i) {
       const auto b = static_cast<uint8_t>(rest_[i]);

@@ -53,6 +53,11 @@ bool ParseLongDouble(std::string_view text, long double* value) {
 }
 
 bool ParseDouble(std::string_view text, double* value) {
+  // Scores are mostly integers, which a conversion rounds as strtod does.
+  if (int64_t whole; ParseInt64(text, &whole)) {
+    *value = static_cast<double>(whole);
+    return true;
+  }
   if (text.empty() || text.size() >= kMaxFloatText) return false;
   if (std::isspace(static_cast<unsigned char>(text[0])) != 0) return false;
   const std::string copy(text);

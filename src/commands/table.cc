@@ -2,6 +2,7 @@
 
 #include <absl/container/flat_hash_map.h>
 
+#include <array>
 #include <string>
 #include <vector>
 
@@ -47,7 +48,9 @@ class JoinedTable final : public engine::CommandTable {
     }
     for (Command& command : commands_) {
       Number(&command);
-      CHECK(by_name_.emplace(command.name, &command).second);
+      const Command*& place = by_name_[PlaceOf(command.name)];
+      CHECK(place == nullptr && commands_.size() < kPlaces / 2);
+      place = &command;
     }
     // Subcommands get rows of their own; the container points at the copies.
     for (Command& command : commands_) {
@@ -73,13 +76,7 @@ class JoinedTable final : public engine::CommandTable {
   }
 
   const Command* Find(std::string_view name) const override {
-    char lower[kMaxName];
-    if (name.size() > kMaxName) return nullptr;
-    for (size_t i = 0; i < name.size(); ++i) {
-      lower[i] = name[i] >= 'A' && name[i] <= 'Z' ? static_cast<char>(name[i] + 32) : name[i];
-    }
-    const auto it = by_name_.find(std::string_view(lower, name.size()));
-    return it == by_name_.end() ? nullptr : it->second;
+    return name.size() > kMaxName ? nullptr : by_name_[PlaceOf(name)];
   }
 
   const Command* FindSubcommand(const Command& container, std::string_view name) const override {
@@ -94,10 +91,23 @@ class JoinedTable final : public engine::CommandTable {
   const Command& ById(uint32_t id) const override { return *by_id_[id]; }
 
  private:
+  static constexpr size_t kPlaces = 2048;
+
+  // Where the command of this name is in by_name_, or would be. Each request asks, and a hash map
+  // with a copy in lower case takes three times as long.
+  size_t PlaceOf(std::string_view name) const {
+    size_t place = 0;
+    for (const char c : name) place = place * 33 + (static_cast<uint8_t>(c) | 0x20);
+    for (place %= kPlaces; by_name_[place] != nullptr; place = (place + 1) % kPlaces) {
+      if (EqualsIgnoreCase(by_name_[place]->name, name)) break;
+    }
+    return place;
+  }
+
   static void Number(Command* command) { command->acl |= ImpliedCategories(*command); }
 
   std::vector<Command> commands_;
-  absl::flat_hash_map<std::string_view, const Command*> by_name_;
+  std::array<const Command*, kPlaces> by_name_{};
   absl::flat_hash_map<std::string_view, std::vector<Command>> subcommands_;
   std::vector<const Command*> by_id_;
 };

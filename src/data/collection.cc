@@ -122,6 +122,7 @@ void ElementChanges::Reserve(size_t elements, size_t bytes) {
 }
 
 void ElementChanges::Put(std::string_view element, std::string_view value) {
+  if (bytes_.empty()) Reserve(1, element.size() + value.size());
   bytes_.push_back('+');
   AppendLengthPrefixed(&bytes_, element);
   AppendLengthPrefixed(&bytes_, value);

@@ -1,5 +1,7 @@
 #include "data/effect.h"
 
+#include <bit>
+
 #include "base/bytes.h"
 #include "data/collection.h"
 
@@ -20,43 +22,33 @@ char TagOf(const Effect& effect) {
   return has_expiries ? kRemoveWithExpiries : static_cast<char>(effect.kind);
 }
 
-size_t VarintSize(uint64_t v) {
-  size_t n = 1;
-  while (v >= 0x80) {
-    v >>= 7;
-    ++n;
-  }
-  return n;
-}
-
-void AppendTag(std::string* out, const Effect& effect) {
+// Its tag and the key of its record.
+void AppendTagAndKey(std::string* out, const Effect& effect) {
+  char bytes[3 + 4 * kMostVarintBytes + kMetaKeyPrefix];
+  char* at = bytes;
   if (const OfHistory& history = effect.history; history.id != 0) {
-    out->push_back(kHistoryTag);
-    AppendVarint(out, history.id);
-    out->push_back(static_cast<char>((history.has_past ? kHasPast : 0) |
-                                     (history.has_expired ? kHasExpired : 0)));
-    AppendVarint(out, static_cast<uint64_t>(history.ms));
-    AppendVarint(out, history.previous);
+    *at++ = kHistoryTag;
+    at = PutVarint(at, history.id);
+    *at++ = static_cast<char>((history.has_past ? kHasPast : 0) |
+                              (history.has_expired ? kHasExpired : 0));
+    at = PutVarint(at, static_cast<uint64_t>(history.ms));
+    at = PutVarint(at, history.previous);
   }
-  out->push_back(TagOf(effect));
+  *at++ = TagOf(effect);
+  at = PutVarint(at, kMetaKeyPrefix + effect.key.size());
+  AppendUpTo(out, bytes, PutMetaKeyPrefix(at, effect.slot, effect.database));
+  out->append(effect.key);
 }
 
-void AppendRecordKey(std::string* out, const Effect& effect) {
-  AppendVarint(out, kMetaKeyPrefix + effect.key.size());
-  AppendMetaKey(out, effect.slot, effect.database, effect.key);
-}
-
-// Writes the length of the meta and of the `value_bytes` that will follow it, and then the meta,
-// without building that elsewhere first.
+// Writes the length of the meta and of the `value_bytes` that will follow it, and then the meta.
 void AppendPrefixedMeta(std::string* out, const Meta& meta, size_t value_bytes = 0) {
-  size_t size = 3 + 8 + VarintSize(meta.revision - meta.created) + VarintSize(meta.version);
-  if (meta.expire_at_ms != 0) size += VarintSize(EndNumber(meta));
-  if (HasSessionSlot(meta)) size += VarintSize(meta.session_slot);
-  if (meta.fence != 0) size += VarintSize(meta.fence);
-  AppendVarint(out, size + value_bytes);
-  const size_t before = out->size();
-  AppendMeta(out, meta);
-  CHECK(out->size() - before == size);
+  char bytes[kMostVarintBytes + kMostMetaBytes];
+  char* const begin = bytes + kMostVarintBytes;
+  const char* const end = PutMeta(begin, meta);
+  const size_t length = static_cast<size_t>(end - begin) + value_bytes;
+  char* const front = begin - (std::bit_width(length) + 6) / 7;
+  PutVarint(front, length);
+  AppendUpTo(out, front, end);
 }
 
 std::string EncodePart(const std::vector<Place>& needs) {
@@ -261,13 +253,13 @@ Status Read(std::string_view payload, const std::function<Status(const Effect&)>
 void AppendPayloadHeader(std::string* payload) { payload->push_back(kPayloadFormat); }
 
 void AppendEffect(std::string* payload, const Effect& effect) {
-  AppendTag(payload, effect);
   if (effect.kind == EffectKind::kDatabases) {
+    payload->push_back(TagOf(effect));
     AppendLengthPrefixed(payload, effect.value);
     AppendVarint(payload, effect.meta.revision);
     return;
   }
-  AppendRecordKey(payload, effect);
+  AppendTagAndKey(payload, effect);
   switch (effect.kind) {
     case EffectKind::kPut:
       AppendPrefixedMeta(payload, effect.meta, effect.value.size());
@@ -308,8 +300,7 @@ void AppendEffect(std::string* payload, const Effect& effect) {
 
 void AppendPutHead(std::string* payload, const Effect& effect) {
   CHECK(effect.kind == EffectKind::kPut);
-  AppendTag(payload, effect);
-  AppendRecordKey(payload, effect);
+  AppendTagAndKey(payload, effect);
   AppendPrefixedMeta(payload, effect.meta, effect.value.size());
 }
 

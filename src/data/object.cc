@@ -110,13 +110,6 @@ void Object::Free(Object* object) {
   std::free(object);
 }
 
-Collection* Object::collection() const {
-  if (!HasElements(type_) || cold()) return nullptr;
-  Collection* collection;
-  std::memcpy(&collection, inline_value(), sizeof collection);
-  return collection;
-}
-
 void Object::set_collection(Collection* collection) {
   std::memcpy(inline_value(), &collection, sizeof collection);
 }

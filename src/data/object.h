@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <memory>
 #include <string_view>
 
@@ -111,7 +112,12 @@ class Object {
   // Its value is in the store only: value() and collection() have nothing.
   bool cold() const { return (flags_ & kCold) != 0; }
   // nullptr when the value is no collection, or is not in memory.
-  Collection* collection() const;
+  Collection* collection() const {
+    if (!HasElements(type_) || cold()) return nullptr;
+    Collection* collection;
+    std::memcpy(&collection, inline_value(), sizeof collection);
+    return collection;
+  }
   // Leaves the object without it; only Free may follow. REQUIRES: collection() != nullptr.
   std::unique_ptr<Collection> TakeCollection();
 

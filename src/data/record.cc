@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cstdlib>
 #include <cstring>
 
 #include "base/bytes.h"
@@ -24,13 +25,18 @@ enum MetaFlags : uint8_t {
 
 }  // namespace
 
-void AppendMetaKey(std::string* out, uint16_t slot, uint32_t database, std::string_view key) {
+char* PutMetaKeyPrefix(char* at, uint16_t slot, uint32_t database) {
   const uint16_t slot_bytes = __builtin_bswap16(slot);
   const uint32_t database_bytes = __builtin_bswap32(database);
-  char prefix[kMetaKeyPrefix] = {'m'};
-  std::memcpy(prefix + 1, &slot_bytes, sizeof slot_bytes);
-  std::memcpy(prefix + 3, &database_bytes, sizeof database_bytes);
-  out->append(prefix, sizeof prefix);  // one call: it is made for each effect
+  at[0] = 'm';
+  std::memcpy(at + 1, &slot_bytes, sizeof slot_bytes);
+  std::memcpy(at + 3, &database_bytes, sizeof database_bytes);
+  return at + kMetaKeyPrefix;
+}
+
+void AppendMetaKey(std::string* out, uint16_t slot, uint32_t database, std::string_view key) {
+  char prefix[kMetaKeyPrefix];
+  AppendUpTo(out, prefix, PutMetaKeyPrefix(prefix, slot, database));
   out->append(key);
 }
 
@@ -120,24 +126,32 @@ void AppendLargeKey(std::string* out, std::string_view record_key) {
   out->append(record_key.substr(1));
 }
 
-void AppendMeta(std::string* out, const Meta& meta) {
+char* PutMeta(char* at, const Meta& meta) {
   // What ParseMeta would refuse must not reach a log or a store.
   CHECK(meta.version > 0 && meta.created <= meta.revision);
   CHECK(!HasLease(meta.type) || meta.expire_at_ms <= 0);
+  const bool has_slot = meta.expire_at_ms < 0 && meta.session_slot != kUnknownSlot;
   const uint8_t flags = static_cast<uint8_t>(
       (meta.expire_at_ms > 0 ? kHasExpiry : 0) | (meta.expire_at_ms < 0 ? kHasSession : 0) |
       (meta.fence != 0 ? kHasFence : 0) | (meta.raw ? kIsRaw : 0) |
-      (meta.blessed ? kIsBlessed : 0) | (HasSessionSlot(meta) ? kHasSessionSlot : 0) |
+      (meta.blessed ? kIsBlessed : 0) | (has_slot ? kHasSessionSlot : 0) |
       (meta.in_history ? kInHistory : 0));
-  char head[11] = {static_cast<char>(kRecordFormat), static_cast<char>(meta.type),
-                   static_cast<char>(flags)};
-  std::memcpy(head + 3, &meta.revision, sizeof meta.revision);
-  out->append(head, sizeof head);
-  AppendVarint(out, meta.revision - meta.created);
-  AppendVarint(out, meta.version);
-  if (meta.expire_at_ms != 0) AppendVarint(out, EndNumber(meta));
-  if (HasSessionSlot(meta)) AppendVarint(out, meta.session_slot);
-  if (meta.fence != 0) AppendVarint(out, meta.fence);
+  *at++ = static_cast<char>(kRecordFormat);
+  *at++ = static_cast<char>(meta.type);
+  *at++ = static_cast<char>(flags);
+  std::memcpy(at, &meta.revision, sizeof meta.revision);
+  at = PutVarint(at + sizeof meta.revision, meta.revision - meta.created);
+  at = PutVarint(at, meta.version);
+  // Its sign is a flag.
+  if (meta.expire_at_ms != 0)
+    at = PutVarint(at, static_cast<uint64_t>(std::abs(meta.expire_at_ms)));
+  if (has_slot) at = PutVarint(at, meta.session_slot);
+  return meta.fence != 0 ? PutVarint(at, meta.fence) : at;
+}
+
+void AppendMeta(std::string* out, const Meta& meta) {
+  char bytes[kMostMetaBytes];
+  AppendUpTo(out, bytes, PutMeta(bytes, meta));
 }
 
 namespace {

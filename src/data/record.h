@@ -46,6 +46,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/bytes.h"
 #include "base/status.h"
 #include "data/history.h"
 #include "data/object.h"
@@ -95,6 +96,8 @@ inline constexpr std::string_view kLeftRecord = "sleft";
 
 // Appends 'm' slot database key.
 void AppendMetaKey(std::string* out, uint16_t slot, uint32_t database, std::string_view key);
+// What stands in front of the key there; returns its end.
+char* PutMetaKeyPrefix(char* at, uint16_t slot, uint32_t database);
 // False when `record_key` is not a meta record's key.
 [[nodiscard]] bool ParseMetaKey(std::string_view record_key, uint16_t* slot, uint32_t* database,
                                 std::string_view* key);
@@ -119,13 +122,9 @@ void AppendLargeKey(std::string* out, std::string_view record_key);
 // Appends everything of a meta record's value but the value bytes.
 // REQUIRES: version > 0, created <= revision; no expiry time for what has a lease.
 void AppendMeta(std::string* out, const Meta& meta);
-// How it writes `expire_at_ms`; the sign is a flag.
-inline uint64_t EndNumber(const Meta& meta) {
-  return static_cast<uint64_t>(meta.expire_at_ms < 0 ? -meta.expire_at_ms : meta.expire_at_ms);
-}
-inline bool HasSessionSlot(const Meta& meta) {
-  return meta.expire_at_ms < 0 && meta.session_slot != kUnknownSlot;
-}
+// The same at a place that has room for kMostMetaBytes; returns its end.
+inline constexpr size_t kMostMetaBytes = 11 + 5 * kMostVarintBytes;
+char* PutMeta(char* at, const Meta& meta);
 // Reads what AppendMeta wrote; `*value` is the rest. Corruption (damage) or Unsupported (newer, or
 // a value in pieces, which only stores have).
 Status ParseMeta(std::string_view record, Meta* meta, std::string_view* value);

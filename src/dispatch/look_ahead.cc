@@ -13,6 +13,7 @@ namespace holdfast::engine {
 namespace {
 
 constexpr size_t kRequestsAhead = 16;
+constexpr size_t kRequestsOfQueue = 4;
 // A smaller table is in the cache anyway.
 constexpr uint64_t kManyKeys = 4096;
 
@@ -68,8 +69,11 @@ size_t LookAhead(const Client& client, std::string_view input) {
     if (Once& once = names[receipt_count]; GuessOnce(words, client.db, &key, &once)) {
       receipts[receipt_count++] = keyspace.HashReceipt(once.Name());
     }
-    // The pipeline of a queue names one key again and again.
     if (key_count == 0 || keys[key_count - 1].key != key) keys[key_count++] = keyspace.Hash(key);
+    // The pipeline of a queue names one key again and again. The rest is taken to be like that.
+    if (requests + 1 == kRequestsOfQueue && key_count == 1 && receipt_count == 0) {
+      return (input.size() - rest.size()) * (kRequestsAhead / kRequestsOfQueue);
+    }
   }
   PrefetchOwned(*client.core, {keys.data(), key_count}, table_of);
   PrefetchOwned(*client.core, {receipts.data(), receipt_count},

@@ -272,9 +272,32 @@ ParseOutcome RequestParser::ParseCount(std::string_view input, const ParserLimit
   pos_ = next;
   args_missing_ = count > 0 ? static_cast<size_t>(count) : 0;
   args_.reserve(std::min(args_missing_, kReservedArgs));
+  TakePlainBulks(input, limits);
+  if (args_missing_ == 0) return Finish(input);
   state_ = State::kBulkHeader;
   StartLine();
   return ParseBulks(input, limits);
+}
+
+// Takes the arguments that are whole and plainly right, which nearly all are. What it stops at is
+// for ParseBulks to judge.
+void RequestParser::TakePlainBulks(std::string_view input, const ParserLimits& limits) {
+  const uint64_t most_bytes =
+      limits.authenticated ? limits.max_bulk_bytes
+                           : std::min<uint64_t>(limits.max_bulk_bytes, kUnauthenticatedBulkBytes);
+  size_t at = pos_;
+  size_t missing = args_missing_;
+  for (; missing > 0 && at < input.size() && input[at] == '$'; --missing) {
+    int64_t length = 0;
+    size_t begin = 0;
+    if (!ReadShortLength(input, at + 1, &length, &begin)) break;
+    const auto bytes = static_cast<size_t>(length);
+    if (bytes > most_bytes || input.size() - begin < bytes + 2) break;
+    args_.emplace_back(input.data() + begin, bytes);
+    at = begin + bytes + 2;
+  }
+  pos_ = at;
+  args_missing_ = missing;
 }
 
 ParseOutcome RequestParser::ParseBulks(std::string_view input, const ParserLimits& limits) {

@@ -101,6 +101,7 @@ class RequestParser {
   ParseOutcome Incomplete(std::string_view input, size_t wanted);
   ParseOutcome ParseInline(std::string_view input, const ParserLimits& limits);
   ParseOutcome ParseCount(std::string_view input, const ParserLimits& limits);
+  void TakePlainBulks(std::string_view input, const ParserLimits& limits);
   ParseOutcome ParseBulks(std::string_view input, const ParserLimits& limits);
   Line ReadHeader(std::string_view input, size_t max_bytes, std::string_view* header);
   Line FindLineEnd(std::string_view input, char terminator, size_t max_bytes, size_t* end);

@@ -13,10 +13,7 @@ CountedChange::CountedChange(engine::ExecContext& ctx, engine::Key* key, data::O
       size_(*key ? key->object->collection()->size() : 0) {}
 
 bool CountedChange::IsThere(std::string_view element) const {
-  if (latest_.has_value()) {
-    if (latest_->first == element) return latest_->second;
-    if (const auto it = earlier_.find(element); it != earlier_.end()) return it->second;
-  }
+  if (const bool* const is_there = changed_.Find(element)) return *is_there;
   return *key_ && key_->object->collection()->Contains(element);
 }
 
@@ -28,11 +25,6 @@ int64_t CountedChange::ExpiryOf(std::string_view element) const {
   return expiries_ == nullptr ? 0 : expiries_->Of(element);
 }
 
-void CountedChange::Note(std::string_view element, bool is_there) {
-  if (latest_.has_value()) earlier_[latest_->first] = latest_->second;
-  latest_ = {element, is_there};
-}
-
 void CountedChange::Name(std::string_view element) {
   if (!ctx_.WantsElements(event_class_)) return;
   if (named_.insert(element).second) engine::AppendElement(&elements_, element);
@@ -40,7 +32,7 @@ void CountedChange::Name(std::string_view element) {
 
 bool CountedChange::Put(std::string_view element, std::string_view value) {
   const bool is_new = !IsThere(element);
-  Note(element, true);
+  changed_.Note(element, true);
   size_ += is_new ? 1 : 0;
   changes_.Put(element, value);
   Name(element);
@@ -57,7 +49,7 @@ void CountedChange::SetExpiry(std::string_view element, int64_t at_ms) {
 bool CountedChange::Delete(std::string_view element) {
   if (!IsThere(element)) return false;
   SetExpiry(element, 0);
-  Note(element, false);
+  changed_.Note(element, false);
   --size_;
   changes_.Delete(element);
   Name(element);

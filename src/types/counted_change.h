@@ -1,17 +1,15 @@
 // What one command changes in a set or a hash (hash_change.h), as one modification of the key.
 #pragma once
 
-#include <absl/container/flat_hash_map.h>
 #include <absl/container/flat_hash_set.h>
 
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <string_view>
-#include <utility>
 
 #include "data/element_expiries.h"
 #include "partition/context.h"
+#include "types/changed_elements.h"
 
 namespace holdfast::commands {
 
@@ -40,7 +38,6 @@ class CountedChange {
   const std::string& elements() const { return elements_; }
 
  private:
-  void Note(std::string_view element, bool is_there);
   void Name(std::string_view element);
 
   engine::ExecContext& ctx_;
@@ -50,9 +47,7 @@ class CountedChange {
   const data::ElementExpiries* const expiries_;  // before the changes
   uint64_t size_;                                // after them, as what follows
   data::ElementChanges changes_;
-  // Whether changed elements are there. Most commands change one, which needs no table.
-  std::optional<std::pair<std::string_view, bool>> latest_;
-  absl::flat_hash_map<std::string_view, bool> earlier_;
+  ChangedElements<bool> changed_;  // whether they are there
   data::ExpiryChanges changed_expiries_;
   // Empty unless clients want to know them:
   std::string elements_;

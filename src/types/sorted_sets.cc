@@ -39,22 +39,19 @@ SortedSetChange::SortedSetChange(ExecContext& ctx, Key* key)
     : ctx_(ctx), key_(key), size_(*key ? SortedSetAt(*key)->size() : 0) {}
 
 std::optional<double> SortedSetChange::Score(std::string_view member) const {
-  if (!changed_.empty()) {
-    const auto it = changed_.find(member);
-    if (it != changed_.end()) return it->second;
-  }
+  if (const std::optional<double>* const score = changed_.Find(member)) return *score;
   return *key_ ? SortedSetAt(*key_)->Score(member) : std::nullopt;
 }
 
 void SortedSetChange::Put(std::string_view member, double score, bool is_new) {
   size_ += is_new ? 1 : 0;
-  changed_[member] = score;
+  changed_.Note(member, score);
   changes_.Put(member, StoredScore(score));
 }
 
 void SortedSetChange::Delete(std::string_view member) {
   --size_;
-  changed_[member] = std::nullopt;
+  changed_.Note(member, std::nullopt);
   changes_.Delete(member);
 }
 

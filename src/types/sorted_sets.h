@@ -2,7 +2,6 @@
 // owns the partition.
 #pragma once
 
-#include <absl/container/flat_hash_map.h>
 #include <absl/functional/function_ref.h>
 
 #include <cstdint>
@@ -14,6 +13,7 @@
 
 #include "data/sorted_set_object.h"
 #include "partition/context.h"
+#include "types/changed_elements.h"
 
 namespace holdfast::commands {
 
@@ -50,7 +50,7 @@ class SortedSetChange {
   uint64_t size_;
   data::ElementChanges changes_;
   // The new scores of changed members; nullopt for deleted ones.
-  absl::flat_hash_map<std::string_view, std::optional<double>> changed_;
+  ChangedElements<std::optional<double>> changed_;
 };
 
 // An end of a range by score.
