@@ -31,10 +31,11 @@ void LimitRepeating(Routed* routed) {
   if (!routed->request.in_doubt) routed->doubt_ends_ms = routed->sent_ms + routed->repeat_for_ms;
 }
 
-// Whether the receipt or lease of a lost attempt may have ended, so that the next one would do it
-// again. A lock may wait on: it would only be given anew.
+// Whether the mark, receipt or lease of a lost attempt may have ended, so that the next one would
+// do it again. A lock may wait on: it would only be given anew.
 bool MayBeForgotten(const Routed& routed, int64_t now_ms) {
-  if (!routed.is_write || routed.request.in_doubt) return false;
+  if (!routed.is_write) return false;
+  if (routed.request.in_doubt) return routed.doubt_ends_ms <= now_ms;
   if (routed.blocking && !routed.request.once.has_value()) return false;
   return routed.repeatable && routed.lost && routed.doubt_ends_ms <= now_ms;
 }
@@ -241,7 +242,7 @@ void Router::Pump(uint32_t partition) {
     if (lane.fencing || lane.over || lane.held.empty()) break;
     // It has to be known first what the former leader did with those that it has.
     if (lane.sent > 0 && lane.node != leader) break;
-    if (lane.held.front()->lost && MayBeForgotten(*lane.held.front(), host_->NowMs())) {
+    if (MayBeDone(*lane.held.front()) && MayBeForgotten(*lane.held.front(), host_->NowMs())) {
       std::unique_ptr<Routed> routed = std::move(lane.held.front());
       lane.held.pop_front();
       FinishInDoubt(std::move(routed));
@@ -429,12 +430,23 @@ void Router::Lose(std::unique_ptr<Routed> routed) {
   }
 }
 
-void Router::NoteDoubt(Routed* routed) const {
+void Router::NoteAwake(int64_t now_ms) {
+  const int64_t last_ms = std::exchange(awake_ms_, now_ms);
+  if (last_ms == 0 || now_ms - last_ms <= kSettlesMs) return;
+  if (last_ms - stall_.ended_ms > kSettlesMs) stall_.began_ms = last_ms;
+  stall_.ended_ms = now_ms;
+}
+
+void Router::NoteDoubt(Routed* routed) {
   const int64_t now_ms = host_->NowMs();
+  NoteAwake(now_ms);
+  // The reply may have been lost just when this thread stopped, which it finds out only now.
+  const bool has_slept =
+      routed->sent_ms < stall_.ended_ms && now_ms - stall_.ended_ms <= kSettlesMs;
   // A leader that has had it for so long had settled what was in doubt before.
   const bool settled = now_ms - routed->sent_ms > kSettlesMs;
   if (!routed->request.in_doubt || settled) {
-    routed->doubt_ends_ms = now_ms + ServedRequests::kAskAgainMs;
+    routed->doubt_ends_ms = (has_slept ? stall_.began_ms : now_ms) + ServedRequests::kAskAgainMs;
   }
   routed->request.in_doubt = true;
 }
@@ -539,8 +551,9 @@ void Router::MapChanged() {
 }
 
 int64_t Router::Tick() {
-  if (busy_lanes_ == 0) return 0;
   const int64_t now_ms = host_->NowMs();
+  NoteAwake(now_ms);
+  if (busy_lanes_ == 0) return 0;
   int64_t next = 0;
   std::vector<uint64_t> again;
   again.swap(uncancelled_);
@@ -573,8 +586,8 @@ void Router::AnswerOverdue(uint32_t partition, int64_t now_ms) {
   Lane& lane = lanes_.at(partition);
   const auto is_overdue = [now_ms](const auto& r) {
     const bool repeats = r->repeatable && r->lost;
-    return r->deadline_ms <= now_ms || (r->request.in_doubt && r->doubt_ends_ms <= now_ms) ||
-           (repeats && now_ms - r->sent_ms >= r->repeat_for_ms) || MayBeForgotten(*r, now_ms);
+    return r->deadline_ms <= now_ms || (repeats && now_ms - r->sent_ms >= r->repeat_for_ms) ||
+           MayBeForgotten(*r, now_ms);
   };
   if (std::none_of(lane.held.begin(), lane.held.end(), is_overdue)) return;
   Requests overdue;

@@ -210,7 +210,8 @@ class Router {
   void LeaderChanged(uint32_t partition);
   // HasEnded has changed. Not inside another call.
   void MapChanged();
-  // Deadlines and retries. Returns when it wants to be called again at the latest; 0: no wish.
+  // Deadlines and retries; at least every second. Returns when it wants to be called again at the
+  // latest; 0: no wish.
   int64_t Tick();
   // The node shuts down: nothing is held any more.
   void Drain();
@@ -285,7 +286,8 @@ class Router {
   // The leader that had the request is gone, or was given up: sends it again, or answers an error.
   void Lose(std::unique_ptr<Routed> routed);
   // A leader vanished that had this blocking write.
-  void NoteDoubt(Routed* routed) const;
+  void NoteDoubt(Routed* routed);
+  void NoteAwake(int64_t now_ms);
   void FinishInDoubt(std::unique_ptr<Routed> routed);
   void LoseAll(uint32_t partition);
   // It has changed nothing, and would run behind a later write of its client if it were repeated.
@@ -312,6 +314,12 @@ class Router {
   Load load_;  // of all lanes
   size_t sent_blocking_ = 0;
   size_t busy_lanes_ = 0;
+  // The last time for which this thread stood still, as in a machine that was paused.
+  struct {
+    int64_t began_ms = 0;
+    int64_t ended_ms = -kSettlesMs;
+  } stall_;
+  int64_t awake_ms_ = 0;
   bool small_waits_ = false;  // clients were told that their lane is full
   bool large_waits_ = false;
   bool draining_ = false;

@@ -5,7 +5,7 @@
 //
 // Marks are kept for kKeptMs at least. A node asks again within kAskAgainMs of the loss, and the
 // reply that it lost was on its way for less than the rest: a link that is silent for longer than
-// two seconds goes down.
+// two seconds goes down. A node that has stood still counts from the moment when it stopped.
 //
 // Loop thread of the partition's core only.
 #pragma once

@@ -241,8 +241,12 @@ class RouterModel final : public RouterHost {
     }
   }
   void Advance(int64_t ms) {
-    now_ms += ms;
-    router.Tick();
+    do {
+      const int64_t step_ms = std::min<int64_t>(ms, 1000);
+      now_ms += step_ms;
+      ms -= step_ms;
+      router.Tick();
+    } while (ms > 0);
   }
 
   // ---- RouterHost

@@ -1,6 +1,7 @@
 #include "engine/router.h"
 
 #include "base/numbers.h"
+#include "partition/served_requests.h"
 #include "router_model.h"
 
 #include <doctest/doctest.h>
@@ -355,6 +356,26 @@ TEST_CASE("a blocked write is asked again, and the next leader knows whether it 
   model.Settle();
   CHECK(model.AnswerOf("b2") == "+1");
   CHECK(model.stats()->forwarded_in_doubt == 0);
+}
+
+TEST_CASE("a node that has stood still asks for no mark that may be forgotten") {
+  for (const int64_t stall_ms : {8'000, 40'000}) {
+    for (const bool ticks_first : {true, false}) {
+      Led led;
+      RouterModel& model = led.model;
+      model.Submit("b1");
+      model.Settle();
+      model.Advance(1000);
+      model.now_ms += stall_ms;
+      if (ticks_first) model.Advance(10);
+      model.Break(led.link);
+      model.Connect(2);
+      model.Settle();
+      const bool may_ask = stall_ms < ServedRequests::kAskAgainMs;
+      CHECK(model.last_in_doubt == may_ask);
+      CHECK(model.AnswerOf("b1") == (may_ask ? "" : kInDoubt));
+    }
+  }
 }
 
 TEST_CASE("a blocked write is in doubt when no leader is left that could tell") {
