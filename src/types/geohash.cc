@@ -168,9 +168,9 @@ double DistanceBetween(const Position& a, const Position& b) {
   const double latitude_a = a.latitude * kDegree;
   const double latitude_b = b.latitude * kDegree;
   const double u = std::sin((latitude_b - latitude_a) / 2);
-  // The haversine formula.
+  // The haversine formula. For opposite points it may round to more than 1.
   const double h = u * u + std::cos(latitude_a) * std::cos(latitude_b) * v * v;
-  return 2.0 * kEarthRadius * std::asin(std::sqrt(h));
+  return 2.0 * kEarthRadius * std::asin(std::sqrt(std::min(h, 1.0)));
 }
 
 std::optional<double> DistanceWithin(const GeoArea& area, const Position& position) {

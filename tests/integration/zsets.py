@@ -510,4 +510,13 @@ def those_who_wait_for_a_move_get_one_batch_each():
             equal(control("ZCARD", "jobs"), 1)
 
 
+@test
+def the_opposite_point_is_half_of_the_earth_away():
+    search = ("FROMLONLAT", "-169.99999791383743", "-57.297778629910816", "BYRADIUS", 30000, "km")
+    with Server().client() as c:
+        c("GEOADD", "{g}", 10, "57.29777862960306", "m")
+        equal(c("GEOSEARCH", "{g}", *search, "WITHDIST"), [[b"m", b"20020.7340"]])
+        equal(c("GEOSEARCHSTORE", "{g}:far", "{g}", *search, "STOREDIST"), 1)
+
+
 main()
