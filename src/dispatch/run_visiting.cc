@@ -77,6 +77,7 @@ bool RunVisiting(Client* client, const Command& command, Args args, uint32_t num
     return true;
   }
   const LentCore& there = *partition->host()->core();
+  const PubSub::AfterReply after_reply(client);  // a script may come to this core's partitions
   std::string* const out = client->replies.Begin(nullptr);
   const size_t begin = out->size();
   const int64_t before_ns = there.command_ns();

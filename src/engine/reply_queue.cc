@@ -27,6 +27,7 @@ bool ReplyQueue::IsOpen(const Node& node) const {
 }
 
 std::string* ReplyQueue::Begin(Partition* partition) {
+  CHECK_MSG(!std::exchange(is_begun_, true), "a reply in the middle of another one");
   Node* last = Last();
   // A reply may share a node with the one before it if both wait for the same. What this one waits
   // for is known at Commit only, so here the partition decides, and Commit may part them again.
@@ -41,6 +42,7 @@ std::string* ReplyQueue::Begin(Partition* partition) {
 }
 
 void ReplyQueue::Commit(Partition* partition, Gate gate, bool is_write) {
+  is_begun_ = false;
   Node* last = &nodes_.back();
   const size_t added = last->bytes.size() - begin_;
   bytes_ += added;
@@ -62,6 +64,7 @@ void ReplyQueue::Commit(Partition* partition, Gate gate, bool is_write) {
 }
 
 void ReplyQueue::CommitReady() {
+  is_begun_ = false;
   Node* last = &nodes_.back();
   bytes_ += last->bytes.size() - begin_;
   // Behind a gated reply, a ready one waits with it anyhow; but it must not be turned into an error
@@ -79,6 +82,7 @@ void ReplyQueue::EndWith(SharedBytes value) {
 }
 
 void ReplyQueue::Abandon() {
+  is_begun_ = false;
   if (fresh_node_) {
     nodes_.pop_back();
     --next_number_;

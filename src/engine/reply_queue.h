@@ -94,6 +94,7 @@ class ReplyQueue {
   std::vector<Node> nodes_;
   size_t head_ = 0;
   size_t begin_ = 0;          // where in the last node's bytes the present reply began
+  bool is_begun_ = false;     // and not committed or abandoned yet
   bool fresh_node_ = false;   // Begin made the last node
   uint64_t next_number_ = 1;  // every node has a number; a slot is known by it
   size_t bytes_ = 0;

@@ -130,9 +130,8 @@ void Replica::Thaw(const raft::Event& event) {
 void Replica::Step(const raft::Event& event) noexcept {
   CHECK_MSG(!stepping_, "a state machine called back into its group");
   CHECK_MSG(!frozen_, "an event while a snapshot is switched in");
-  if (group_->changing() && !std::holds_alternative<raft::Propose>(event)) {
-    machine_->BeforeOwnEntry();
-  }
+  const bool is_proposal = std::holds_alternative<raft::Propose>(event);
+  if (group_->changing() && !is_proposal) machine_->BeforeOwnEntry();
   stepping_ = true;
   const bool was_ready = group_->ready();
   group_->Step(event, &update_);
@@ -145,7 +144,10 @@ void Replica::Step(const raft::Event& event) noexcept {
       ++leader_changes_;
     }
   }
-  machine_->OnCommit(update_.commit_index, update_.apply_first, update_.apply_last);
+  // A proposal commits nothing, and may come from the middle of a request: no time to open gates.
+  if (!is_proposal)
+    machine_->OnCommit(update_.commit_index, update_.apply_first, update_.apply_last);
+  CHECK(!is_proposal || update_.apply_first > update_.apply_last);
   if (update_.standing.has_value()) machine_->OnStanding(*update_.standing);
   for (const raft::ReadAnswer& answer : update_.reads) machine_->OnReads(answer);
   for (const raft::NodeId peer : update_.snapshots_to_send) machine_->OnSnapshotWanted(peer);

@@ -30,7 +30,8 @@ class StateMachine {
  public:
   virtual ~StateMachine() = default;
   // Everything up to `commit_index` is committed. Entries [first, last] (none when first > last)
-  // are to be applied now, in order; read them with Replica::EntryAt.
+  // are to be applied now, in order; read them with Replica::EntryAt. Never inside
+  // Replica::Propose.
   virtual void OnCommit(uint64_t commit_index, uint64_t first, uint64_t last) = 0;
   virtual void OnReads(const raft::ReadAnswer& answer) = 0;
   virtual void OnStanding(const raft::Standing& standing) = 0;

@@ -5,9 +5,11 @@ core or node has the key, whoever leads, and what each mode of CLIENT TRACKING t
 
 # also under: asan tsan
 
+import contextlib
 import os
 import random
 import signal
+import threading
 import time
 
 from harness import PATIENCE, ReplyError, Server, equal, long, main, scaled, test, wait_for
@@ -753,6 +755,41 @@ def a_read_of_a_stream_that_waits_for_key_events_isnt_cached_for_ever():
             while isinstance(reply := caches.read(), Push):
                 pass
             assert len(reply[stream]) == 2 or [stream.decode()] in told(caches)
+
+
+@test
+def no_invalidation_comes_in_the_middle_of_the_clients_own_request():
+    """A large write is proposed at once, while transactions of others are about to come into force."""
+    server = Server(cores=1, partitions=2)
+    here, there = key_of(0, 2), key_of(1, 2)
+    script = "redis.call('COPY', KEYS[1], KEYS[2], 'REPLACE') return string.rep('r', 40)"
+    writers = [server.client() for _ in range(3)]
+    writers[0]("SET", f"{{{here}}}large", bytes(1_100_000))
+    is_over = threading.Event()
+
+    def write(c: Client) -> None:
+        with contextlib.suppress(OSError, Closed):
+            while not is_over.is_set():
+                c("MSET", here, 1, there, 1)
+
+    threads = [threading.Thread(target=write, args=(c,), daemon=True) for c in writers]
+    for thread in threads:
+        thread.start()
+    try:
+        for _ in range(scaled(300)):
+            with server.client(resp=3) as c:
+                c("CLIENT", "TRACKING", "ON", "BCAST")
+                time.sleep(random.random() * 0.002)  # varies the moment
+                c.send_raw(encode("SET", here, 1) + encode("EVAL", script, 2, f"{{{here}}}large", f"{{{here}}}copy") + encode("PING"))
+                replies = []
+                while len(replies) < 3:
+                    if not isinstance(reply := c.read(), Push):
+                        replies.append(reply)
+                equal(replies, ["OK", b"r" * 40, "PONG"])
+    finally:
+        is_over.set()
+        for thread in threads:
+            thread.join()
 
 
 if __name__ == "__main__":
