@@ -41,6 +41,8 @@ const engine::Option* ChangedListenerOption(engine::Args pairs, const Config& be
   return nullptr;
 }
 
+constexpr const char* kOnlyOfPassword = " (this is about requirepass: the other options are set)";
+
 using Certificates = std::shared_ptr<const net::TlsContext>;
 
 // Changes sockets, certificates and log level, and returns the options for the cores; the error is
@@ -112,33 +114,19 @@ void GiveToCores(Core& first, const Config& config, std::function<void()> done) 
       std::move(done));
 }
 
-// What a CONFIG SET has changed at this node before the meta group gets its password.
-struct Former {
-  std::vector<std::string> pairs;
-  Certificates certificates;  // null: they have stayed
-};
-
-// Takes that back, and answers. On core 0's thread.
-void RefuseAfterAll(Core& first, const Former& former, const std::shared_ptr<Deferred>& deferred,
-                    const std::string& error) {
-  const std::vector<std::string_view> pairs(former.pairs.begin(), former.pairs.end());
-  const Result<Config> config = Change(first, pairs, former.certificates);
-  if (!config.ok()) {
-    return Refuse(first, deferred, error + "; the other options stay changed, see the log");
-  }
-  GiveToCores(first, config.value(), [&first, deferred, error] { Refuse(first, deferred, error); });
-}
-
 // Gives the password to the default user, then to the option, and answers. `unprotects`:
-// protected-mode ends with that. On core 0's thread.
-void ChangeDefaultUser(Core& first, const std::string& password, bool unprotects, Former former,
+// protected-mode ends with that. Other options of the request stay set whatever comes: they may be
+// what protects the node if the password is gone after all. On core 0's thread.
+void ChangeDefaultUser(Core& first, const std::string& password, bool unprotects,
                        const std::shared_ptr<Deferred>& deferred) {
   std::vector<std::string> args = {"SET", "default", "resetpass"};
   args.push_back(password.empty() ? "nopass" : engine::HideSecret(">" + password));
   ServicesOf(first).users->Change(
-      std::move(args), [&first, password, unprotects, former = std::move(former),
-                        deferred](const resp::Reply& reply) {
-        if (reply.is_error()) return RefuseAfterAll(first, former, deferred, reply.string);
+      std::move(args), [&first, password, unprotects, deferred](const resp::Reply& reply) {
+        if (reply.is_error()) {
+          const bool has_others = deferred->args().args().size() > (unprotects ? 6 : 4);
+          return Refuse(first, deferred, reply.string + (has_others ? kOnlyOfPassword : ""));
+        }
         Config config = first.config();
         // Otherwise it has been forgotten again meanwhile.
         if (!first.access().users().default_is_implied()) config.requirepass = password;
@@ -150,15 +138,8 @@ void ChangeDefaultUser(Core& first, const std::string& password, bool unprotects
 // Changes options of this node and answers. On core 0's thread.
 void ChangeNow(Core& first, const std::vector<std::string_view>& pairs,
                const Certificates& certificates, const std::shared_ptr<Deferred>& deferred) {
-  Former former{{}, certificates != nullptr ? ServicesOf(first).process.tls().Get() : nullptr};
   Result<Config> config = Change(first, pairs, certificates);
   if (!config.ok()) return Refuse(first, deferred, config.status().message());
-  for (size_t i = 0; i < pairs.size(); i += 2) {
-    const engine::Option& option = *engine::FindOption(pairs[i]);
-    if (option.name == "requirepass") continue;
-    former.pairs.emplace_back(option.name);
-    former.pairs.push_back(engine::GetOption(first.config(), option));
-  }
   const bool user = ConcernsDefaultUser(first, pairs);
   const std::string password = config.value().requirepass;
   // A password that the meta group refuses must not count here.
@@ -166,8 +147,8 @@ void ChangeNow(Core& first, const std::vector<std::string_view>& pairs,
   // Nor may other machines be let in before it counts.
   const bool unprotects = user && first.config().protected_mode && !config.value().protected_mode;
   if (unprotects) config.value().protected_mode = true;
-  GiveToCores(first, config.value(), [&first, deferred, password, user, unprotects, former] {
-    if (user) return ChangeDefaultUser(first, password, unprotects, former, deferred);
+  GiveToCores(first, config.value(), [&first, deferred, password, user, unprotects] {
+    if (user) return ChangeDefaultUser(first, password, unprotects, deferred);
     Accept(first, deferred);
   });
 }
