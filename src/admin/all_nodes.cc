@@ -21,19 +21,20 @@ Audience AudienceOn(Core& core, const cluster::AudienceQuery& query) {
 void ReplyAudience(engine::SessionContext& ctx, const cluster::AudienceQuery& query, bool whole,
                    std::function<void(const Audience&, resp::Writer&)> answer) {
   cluster::Cluster* cluster = ServicesOf(ctx.core).cluster;
-  if (cluster == nullptr || ctx.client.user == nullptr) {
-    GatherReply<Audience>(
-        ctx, [query](Core& core) { return AudienceOn(core, query); },
-        [answer = std::move(answer)](std::vector<Audience>& parts, resp::Writer& reply) {
-          answer(cluster::Sum(std::move(parts)), reply);
-        });
-    return;
-  }
-  cluster->TellAudience(
-      ctx.client, query, whole,
-      [deferred = Deferred::Make(ctx), answer = std::move(answer)](Audience audience) {
-        deferred->Finish([&](resp::Writer& reply) { answer(audience, reply); });
-      });
+  if (ctx.client.user == nullptr) cluster = nullptr;
+  const cluster::Asker asker{cluster::ClusterPrograms::ProgramOf(ctx.client),
+                             ctx.client.created_ms};
+  auto ask = [=](Core& home, const std::shared_ptr<Deferred>& deferred) {
+    auto done = [deferred, answer](Audience audience) {
+      deferred->Finish([&](resp::Writer& reply) { answer(audience, reply); });
+    };
+    if (cluster != nullptr) return cluster->TellAudience(home, asker, query, whole, done);
+    home.engine().Gather<Audience>(
+        home, [query](Core& core) { return AudienceOn(core, query); },
+        [done](std::vector<Audience> parts) { done(cluster::Sum(std::move(parts))); });
+  };
+  // Clients that are closed ahead of a change of their password would come back with the old one.
+  query.closes ? Deferred::InTurnAtHome(ctx, ask) : ask(ctx.core, Deferred::Make(ctx));
 }
 
 }  // namespace holdfast::commands

@@ -22,7 +22,7 @@ std::shared_ptr<Deferred> Deferred::Make(engine::SessionContext& ctx) {
   return std::shared_ptr<Deferred>(new Deferred(ctx));
 }
 
-void Deferred::InTurn(engine::SessionContext& ctx, Work work) {
+void Deferred::InTurnAtHome(engine::SessionContext& ctx, Work work) {
   const auto waiting = std::static_pointer_cast<Line>(ctx.client.changes_in_turn.lock());
   const std::shared_ptr<Line> line = waiting != nullptr ? waiting : std::make_shared<Line>();
   ctx.client.changes_in_turn = line;
@@ -30,15 +30,17 @@ void Deferred::InTurn(engine::SessionContext& ctx, Work work) {
   if (waiting == nullptr) BeginNext(line);
 }
 
+void Deferred::InTurn(engine::SessionContext& ctx, Work work) {
+  InTurnAtHome(ctx, [work = std::move(work)](engine::Core& home, const auto& deferred) {
+    home.Post(0, [work, deferred, &first = home.engine().core(0)] { work(first, deferred); });
+  });
+}
+
 void Deferred::BeginNext(std::shared_ptr<Line> line) {
-  if (line == nullptr || line->empty()) return;
   Line::value_type next = std::move(line->front());
   line->pop_front();
   next.first->behind_ = std::move(line);
-  engine::Core& home = next.first->home();
-  home.Post(0, [first = &home.engine().core(0), next = std::move(next)] {
-    next.second(*first, next.first);
-  });
+  next.second(next.first->home(), next.first);
 }
 
 void Deferred::Finish(const std::function<void(resp::Writer&)>& write) {
@@ -52,8 +54,9 @@ void Deferred::Finish(const std::function<void(resp::Writer&)>& write) {
   caller.name = client_name_;
   home_->CommandDone({command_, args_.args(), db_}, caller,
                      home_->clock().MonotonicNs() - begin_ns_, reply);
-  BeginNext(std::move(behind_));
   home_->Deliver(address_, std::move(reply));
+  const std::shared_ptr<Line> line = std::move(behind_);
+  if (line != nullptr && !line->empty()) home_->Post(home_->number(), [line] { BeginNext(line); });
 }
 
 void OnAllCores(engine::Core& home, std::function<void(engine::Core&)> work,

@@ -23,9 +23,11 @@ class Deferred {
   // Reserves the reply's place. The client takes no further request until Finish.
   static std::shared_ptr<Deferred> Make(engine::SessionContext& ctx);
 
-  // Makes one, and runs `work` with it on core 0. Session commands of a transaction all begin at
-  // once; those that come here, such as changes of options and users, run one after the other.
-  using Work = std::function<void(engine::Core& first, const std::shared_ptr<Deferred>& deferred)>;
+  // Makes one, and runs `work` with it: on the client's core, or on core 0. Session commands of a
+  // transaction all begin at once; those that come here, such as changes of options and users, run
+  // one after the other.
+  using Work = std::function<void(engine::Core& here, const std::shared_ptr<Deferred>& deferred)>;
+  static void InTurnAtHome(engine::SessionContext& ctx, Work work);
   static void InTurn(engine::SessionContext& ctx, Work work);
 
   engine::Core& home() const { return *home_; }

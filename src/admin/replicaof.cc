@@ -29,8 +29,8 @@ class SourceQuestion : public std::enable_shared_from_this<SourceQuestion> {
  public:
   using Answer = std::function<void(const resp::Reply& result, resp::Writer& reply)>;
 
-  SourceQuestion(SessionContext& ctx, Answer answer)
-      : deferred_(Deferred::Make(ctx)),
+  SourceQuestion(std::shared_ptr<Deferred> deferred, Answer answer)
+      : deferred_(std::move(deferred)),
         answer_(std::move(answer)),
         asker_(std::make_unique<engine::InternalClient>(&deferred_->home())) {}
 
@@ -89,12 +89,15 @@ void Replicaof(SessionContext& ctx) {
         PassOn(result, reply);
       }
     };
-    std::make_shared<SourceQuestion>(ctx, answer)->AskIfFollowing({"LEAVE"});
-    return;
+    return Deferred::InTurnAtHome(ctx, [answer](engine::Core&, const auto& deferred) {
+      std::make_shared<SourceQuestion>(deferred, answer)->AskIfFollowing({"LEAVE"});
+    });
   }
   int64_t number;
   if (!ctx.ParseInt(2, &number)) return;
-  std::make_shared<SourceQuestion>(ctx, PassOn)->Ask({"FOLLOW", host, port});
+  Deferred::InTurnAtHome(ctx, [host, port](engine::Core&, const auto& deferred) {
+    std::make_shared<SourceQuestion>(deferred, PassOn)->Ask({"FOLLOW", host, port});
+  });
 }
 
 namespace {
@@ -148,8 +151,7 @@ bool ParseFailover(SessionContext& ctx, FailoverCall* call) {
 void Failover(SessionContext& ctx) {
   FailoverCall call;
   if (!ParseFailover(ctx, &call)) return;
-  const std::shared_ptr<Deferred> deferred = Deferred::Make(ctx);
-  ctx.core.Post(0, [&first = ctx.core.engine().core(0), deferred, call] {
+  Deferred::InTurn(ctx, [call](engine::Core& first, const std::shared_ptr<Deferred>& deferred) {
     const auto done = [&first, deferred](std::string_view error) {
       first.Post(deferred->home().number(), [deferred, error = std::string(error)] {
         error.empty() ? deferred->FinishOk() : deferred->FinishError(error);
@@ -234,7 +236,7 @@ void Psync(SessionContext& ctx) {
     engine::Client* client = core->FindClient(id);
     reply.Simple(client == nullptr ? "FULLRESYNC" : feeds.Start(client));
   };
-  std::make_shared<SourceQuestion>(ctx, answer)
+  std::make_shared<SourceQuestion>(Deferred::Make(ctx), answer)
       ->Ask({"HANDOVER", std::string(ctx.args[1]), std::string(ctx.args[2]),
              ctx.client.local_address + " " + ctx.core.config().client_announce});
 }

@@ -391,21 +391,20 @@ Status Cluster::OnSigns(Side* side, const replica::Hello& peer, std::string_view
   return Status::Ok();
 }
 
-void Cluster::TellAudience(const engine::Client& client, const AudienceQuery& query, bool whole,
-                           absl::AnyInvocable<void(Audience)> done) {
-  Side* side = sides_[client.core->number()].get();
+void Cluster::TellAudience(const engine::Core& core, const Asker& asker, const AudienceQuery& query,
+                           bool whole, absl::AnyInvocable<void(Audience)> done) {
+  Side* side = sides_[core.number()].get();
   std::vector<raft::NodeId> others;
   if (side->core->AllRead(replica::kProtocolWithListeners)) {
     for (const auto& [id, record] : side->view->nodes) {
       if (id != node_) others.push_back(id);
     }
   }
-  const Asker asker{ClusterPrograms::ProgramOf(client), client.created_ms};
   absl::AnyInvocable<void(Audience, bool)> add_own = [side, query, whole, ask = ask_core_,
                                                       done = std::move(done)](
                                                          Audience elsewhere, bool adds_up) mutable {
     side->core->engine().Gather<Audience>(
-        *side->core, [query, ask](engine::Core& core) { return ask(core, query); },
+        *side->core, [query, ask](engine::Core& each) { return ask(each, query); },
         [whole, adds_up, elsewhere = std::move(elsewhere),
          done = std::move(done)](std::vector<Audience> parts) mutable {
           if (whole || !adds_up) parts.push_back(std::move(elsewhere));

@@ -59,8 +59,8 @@ class Cluster final : private engine::CommitListener {
   }
   // Who listens on all nodes, as PUBSUB tells this client: on this one alone if its program asks
   // the others itself. Not for `whole`: a list of names is the same from each node.
-  void TellAudience(const engine::Client& client, const AudienceQuery& query, bool whole,
-                    absl::AnyInvocable<void(Audience)> done);
+  void TellAudience(const engine::Core& core, const Asker& asker, const AudienceQuery& query,
+                    bool whole, absl::AnyInvocable<void(Audience)> done);
   // Has the partitions come to the node that leads the first one of all. So requests that want
   // different partitions don't pull them to and fro. See EngineHost::BringTogether.
   engine::Together BringTogether(const engine::Core& core, const std::vector<uint32_t>& partitions,

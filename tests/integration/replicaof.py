@@ -953,5 +953,15 @@ def an_acknowledgement_leaves_no_gap_in_a_transaction():
         equal([str(reply) for reply in replies], ["ERR Command not allowed inside a transaction", "1"])
 
 
+@test
+def a_transaction_leaves_one_redis_and_follows_another():
+    first, second, server = source(), source(), Server()
+    follow(server, first)
+    with server.client() as c:
+        replies = c.pipeline([("MULTI",), ("REPLICAOF", "NO", "ONE"), ("REPLICAOF", "127.0.0.1", second.port), ("EXEC",)])
+        equal(replies[-1], ["OK", "OK"])
+        equal(c("ROLE")[:3], [b"slave", b"127.0.0.1", second.port])
+
+
 if __name__ == "__main__":
     main()

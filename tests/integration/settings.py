@@ -7,7 +7,7 @@ import os
 import signal
 import time
 
-from harness import PATIENCE, ReplyError, Server, equal, long, main, ports, temp_dir, test, wait_for
+from harness import PATIENCE, ReplyError, Server, equal, long, main, temp_dir, test, wait_for
 from nodes import cluster, leader_of, node, others, paused, voters
 from placed import copies, placed, stay
 from resp import Client
@@ -255,6 +255,22 @@ def a_transaction_changes_users_and_options_in_its_order():
 
 
 @test
+def a_transaction_closes_clients_when_their_password_has_gone():
+    first, _, third = cluster(3)
+    with first.client() as c:
+        for _ in range(5):
+            equal(c("ACL", "SETUSER", "app", "reset", "on", ">old", "+@all"), "OK")
+            with third.client() as old, third.client() as again:
+                equal(old("AUTH", "app", "old"), "OK")
+                for words in (["MULTI"], ["ACL", "SETUSER", "app", "resetpass", ">new"], ["CLIENT", "KILL", "USER", "app"]):
+                    c(*words)
+                c.send("EXEC")
+                old.wait_closed()
+                assert "WRONGPASS" in again.error("AUTH", "app", "old")
+                equal(c.read(), ["OK", 1])
+
+
+@test
 def a_password_counts_that_is_set_while_the_default_user_gets_its_first_rule():
     for _ in range(3):
         server = Server()
@@ -355,10 +371,8 @@ def without_a_majority_it_is_refused():
         assert str(reply).startswith(("CLUSTERDOWN", "TRYAGAIN", "INDOUBT")), reply
         # What is of the node alone needs nobody.
         equal(c("CONFIG", "SET", "slowlog-max-len", 5), "OK")
-        # It is taken back with a password that is refused.
-        assert isinstance(c.ask("CONFIG", "SET", "slowlog-max-len", 6, "requirepass", "new", "port", ports.take()), ReplyError)
-    equal(value(alone, "slowlog-max-len"), "5")
-    equal(value(alone, "port"), str(alone.port))
+        assert "the other options are set" in c.error("CONFIG", "SET", "slowlog-max-len", 6, "requirepass", "new")
+    equal(value(alone, "slowlog-max-len"), "6")
 
 
 @test
