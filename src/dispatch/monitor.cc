@@ -17,6 +17,9 @@ namespace {
 void Show(Core* core, std::string_view line) {
   for (const auto& [id, client] : core->clients()) {
     if (!client->monitor || client->closing || client->dismissed) continue;
+    // Its own script may be running. Not by Push, which may write to the socket in the middle of
+    // one.
+    if (core->pubsub().KeepForAfterReply(client, line)) continue;
     client->replies.Begin(nullptr)->append(line);
     client->replies.CommitReady();
     client->MarkDirty();

@@ -264,7 +264,7 @@ void RunOn(Client* client, const Command& command, Args args, uint32_t number) {
   if (direct && !may_block) {
     // A payload is made in the buffer only when nothing else is in it.
     if (core->large_argument.buffer != nullptr) partition->BeginEntry();
-    // A request may end a hold on commits, of which a client that caches is told.
+    // The client may monitor its own script, or be told of commits that the request lets go on.
     const PubSub::AfterReply after_reply(client);
     std::string* out = client->replies.Begin(partition);
     const ExecResult result = partition->Execute(request, CallerOf(*client), {}, out, true);

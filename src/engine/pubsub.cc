@@ -211,12 +211,16 @@ int64_t PubSub::ReceiversOf(const Publication& publication) const {
 }
 
 void PubSub::Push(Client* client, std::string_view bytes) {
+  if (!KeepForAfterReply(client, bytes)) PutBefore(client, bytes);
+}
+
+bool PubSub::KeepForAfterReply(Client* client, std::string_view bytes) {
   for (AfterReply* keeping = keeping_; keeping != nullptr; keeping = keeping->outer_) {
     if (keeping->client_ != client) continue;
     keeping->kept_.append(bytes);
-    return;
+    return true;
   }
-  PutBefore(client, bytes);
+  return false;
 }
 
 // CLIENT REPLY doesn't mute messages, as in Redis.

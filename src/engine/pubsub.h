@@ -117,6 +117,8 @@ class PubSub {
     AfterReply* const outer_;
     std::string kept_;
   };
+  // False, with nothing done, when the client has none.
+  [[nodiscard]] bool KeepForAfterReply(Client* client, std::string_view bytes);
 
   // ---- What is listened to on this core.
   size_t names(SubscriptionKind kind) const { return Table(kind).size(); }

@@ -744,6 +744,18 @@ def a_transaction_doesnt_slip_into_a_busy_script():
 
 
 @test
+def a_monitor_may_run_a_script_itself():
+    for cores in (1, 2):
+        with Server(cores=cores, partitions=cores).client() as c:
+            equal(c("MONITOR"), "OK")
+            for key in "ab":
+                c.send("EVAL", "return redis.call('INCR', KEYS[1])", 1, key)
+                got = c.read_n(3)
+                got.remove(1)
+                assert '"EVAL"' in got[0] and f'lua] "INCR" "{key}"' in got[1], got
+
+
+@test
 def others_wait_for_a_script_in_their_order():
     server = Server(cores=2, partitions=2)
     key = key_of(1, 2)
