@@ -17,6 +17,7 @@ class ScriptClient final : public engine::Client {
   explicit ScriptClient(engine::Core* the_core)
       : Client(the_core, the_core->engine().NextClientId()) {
     authenticated = true;
+    unrestricted = false;  // it stands for any user, whose rights the script has checked
     core->AddInternalClient(this);
   }
   ~ScriptClient() override { core->RemoveClient(this); }

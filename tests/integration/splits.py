@@ -506,6 +506,7 @@ def the_hottest_key_is_named():
         c("ACL", "SETUSER", "other", "on", "nopass", "~other:*", "+@all")
         with server.client(user="other", password="x", resp=3) as other:
             equal(other("CLUSTER", "PARTITIONS")[0][b"hot-key"], None)
+            assert b"hot" not in other("EVAL", "return redis.call('CLUSTER', 'PARTITIONS')", 0)[0]
 
 
 @test
