@@ -71,6 +71,9 @@ Result<uint64_t> ReadSegment(FileSystem* fs, const SegmentFile& segment,
                              absl::FunctionRef<Status(const WalRecord&)> visit, bool* is_whole) {
   const Result<uint64_t> size = fs->FileSize(segment.path);
   RETURN_IF_ERROR(size.status());
+  if (size.value() < kSegmentHeaderBytes) {
+    return Status::Corruption(segment.path + " is shorter than its header");
+  }
   auto file = fs->OpenForReading(segment.path);
   RETURN_IF_ERROR(file.status());
   const SegmentId id{segment.node_id, segment.boot, segment.core, segment.seq};

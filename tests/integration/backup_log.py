@@ -94,6 +94,25 @@ def a_quiet_hour_looks_different_from_a_missing_one():
 
 
 @test
+def an_archived_file_that_has_been_emptied_ends_no_node():
+    archive = temp_dir()
+    server = Server(log_archive_dir=archive, **ARCHIVE)
+    with server.client() as c:
+        for _ in range(2):
+            archived(server, write=("INCR", "n"))
+        first = take(server)
+        for path in archive.glob("*/*.wal"):
+            os.truncate(path, 0)
+            os.utime(path, (time.time() - 7200,) * 2)
+        equal(c("INCR", "n"), 3)
+        later = temp_dir() / "next"
+        equal(run("--backup", f"127.0.0.1:{server.port}", later, "--since", first)[0], 0)
+        equal(c("PING"), "PONG")
+    with Server(restore(later)[0]).client() as c:
+        equal(c("GET", "n"), b"3")
+
+
+@test
 def what_changed_since_leaves_out_what_a_file_of_the_log_held_before():
     server = Server(partitions=1, wal_segment_bytes="64kb", flush_interval_ms=3_600_000)
     days = temp_dir()
