@@ -278,6 +278,10 @@ void ForgetOptions(ExecContext& ctx) {
   }
   uint64_t revision = 0;
   for (const std::string& record : records) {
+    if (record == cluster::kDefaultUserKey) {
+      revision = std::max(revision, DeleteUser(ctx, "default"));
+      continue;
+    }
     Key key = ctx.FindForWriteIn(0, record);
     if (key) revision = std::max(revision, ctx.Delete(&key));
   }

@@ -99,12 +99,6 @@ std::vector<std::string> NamesOfRecords(ExecContext& ctx) {
   return names;
 }
 
-uint64_t DeleteUser(ExecContext& ctx, std::string_view name) {
-  const std::string key_name = cluster::UserKey(name);
-  Key key = ctx.FindForWriteIn(0, key_name);
-  return key ? ctx.Delete(&key) : 0;
-}
-
 AclUser NewUser(ExecContext& ctx, std::string_view name) {
   if (name == "default") {
     return *ctx.partition().host()->core()->access().users().default_user();
@@ -205,6 +199,16 @@ void AskIndex(ExecContext& ctx) {
 }
 
 }  // namespace
+
+uint64_t DeleteUser(ExecContext& ctx, std::string_view name) {
+  const std::string key_name = cluster::UserKey(name);
+  Key key = ctx.FindForWriteIn(0, key_name);
+  if (!key) return 0;
+  (void)ctx.Delete(&key);
+  // A node that starts tells by the records that are left when users were changed last.
+  Key mark = ctx.FindForWriteIn(0, cluster::kUsersMark);
+  return ctx.Put(&mark, data::ObjectType::kString, cluster::kUsersMarkValue, Expiry::Clear());
+}
 
 void ClusterSetusers(ExecContext& ctx) {
   const std::string_view what = ctx.args[2];

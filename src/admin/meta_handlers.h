@@ -2,6 +2,9 @@
 // by the file that defines them. Otherwise as the handlers of types/handlers.h.
 #pragma once
 
+#include <cstdint>
+#include <string_view>
+
 namespace holdfast::engine {
 class ExecContext;
 }  // namespace holdfast::engine
@@ -16,7 +19,6 @@ void ClusterAddnode(engine::ExecContext& ctx);
 void ClusterRemovenode(engine::ExecContext& ctx);
 void ClusterSetnode(engine::ExecContext& ctx);
 void ClusterSetoption(engine::ExecContext& ctx);
-void ClusterSetusers(engine::ExecContext& ctx);
 void ClusterSetpartition(engine::ExecContext& ctx);
 void ClusterSetplace(engine::ExecContext& ctx);
 void ClusterSetmove(engine::ExecContext& ctx);
@@ -25,6 +27,11 @@ void ClusterEnd(engine::ExecContext& ctx);
 void ClusterChanged(engine::ExecContext& ctx);
 void ClusterSetversion(engine::ExecContext& ctx);
 void ClusterTransfer(engine::ExecContext& ctx);
+
+// cluster_users.cc
+void ClusterSetusers(engine::ExecContext& ctx);
+// For those handlers. Returns the revision of the change; 0: the user has no record.
+uint64_t DeleteUser(engine::ExecContext& ctx, std::string_view name);
 
 // replication.cc
 void ClusterWait(engine::ExecContext& ctx);

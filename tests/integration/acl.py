@@ -949,5 +949,20 @@ def a_select_that_exec_refuses_changes_no_database():
         equal(c("GET", "k"), b"v")
 
 
+@test
+def a_node_that_restarts_knows_when_a_user_was_deleted():
+    """Else the leader judges all its requests again, and sees EVAL where the client has sent EVALSHA."""
+    nodes = cluster(3, partitions=1, rebalance="no")
+    follower = others(nodes, leader_of(nodes))[0]
+    with follower.client() as c:
+        c("ACL", "SETUSER", "app", "on", ">pw", "~*", "+evalsha", "+incr")
+        c("ACL", "SETUSER", "gone")
+        equal(c("ACL", "DELUSER", "gone"), 1)
+    equal(follower.terminate(), 0)
+    follower.start()
+    with follower.client() as c, as_user(follower, "app") as app:
+        equal(app("EVALSHA", c("SCRIPT", "LOAD", "return redis.call('INCR', KEYS[1])"), 1, "k"), 1)
+
+
 if __name__ == "__main__":
     main()
