@@ -93,6 +93,35 @@ Result<bool> HoldsNothing(const StoredGroups& stored) {
   return true;
 }
 
+// A node that joins makes its stores for the cluster's number of partitions, before its identity
+// has that number. If it was ended in between, they go. False: they aren't such ones.
+Result<bool> RemoveBlankStores(storage::FileSystem* fs, const storage::DataDirectory& node,
+                               storage::StoreFactory* factory) {
+  if (node.used()) return false;
+  const std::string partitions = node.path() + "/partitions";
+  const Result<std::vector<std::string>> names = fs->List(partitions);
+  RETURN_IF_ERROR(names.status());
+  std::vector<std::string> paths = {node.meta_path()};
+  for (const std::string& name : names.value()) {
+    const bool is_store = name.find_first_not_of("0123456789") == std::string::npos;
+    if (is_store) paths.push_back(partitions + "/" + name);
+  }
+  for (const std::string& path : paths) {
+    const Result<bool> exists = fs->Exists(path);
+    RETURN_IF_ERROR(exists.status());
+    if (!exists.value()) continue;
+    const Result<std::unique_ptr<storage::Store>> store = factory->Open(path);
+    RETURN_IF_ERROR(store.status());
+    const Result<data::AppliedState> applied = data::ReadApplied(store.value().get());
+    RETURN_IF_ERROR(applied.status());
+    const Result<bool> has_data = HasData(store.value().get());
+    RETURN_IF_ERROR(has_data.status());
+    if (applied.value().index != 0 || has_data.value()) return false;
+  }
+  for (const std::string& path : paths) RETURN_IF_ERROR(factory->Destroy(path));
+  return true;
+}
+
 }  // namespace
 
 Result<bool> ForgetEmptyNode(storage::FileSystem* fs, const std::string& directory) {
@@ -114,6 +143,9 @@ Result<bool> ForgetEmptyNode(storage::FileSystem* fs, const std::string& directo
 
   const SlotMap map = SlotMap::Founded(node.identity().partitions);
   const auto factory = storage::NewLevelStoreFactory(fs, storage::LevelStoreOptions());
+  // It keeps its id, by which the cluster may know it.
+  const Result<bool> was_joining = RemoveBlankStores(fs, node, factory.get());
+  if (!was_joining.ok() || was_joining.value()) return was_joining.ok() ? false : was_joining;
   {
     const Result<StoredGroups> stored =
         OpenStoredGroups(fs, node, map, [&factory](const SlotMap::Row&) { return factory.get(); });

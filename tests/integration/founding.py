@@ -8,6 +8,7 @@ import time
 
 from harness import Server, equal, main, ports, refused_start, temp_dir, test, wait_for
 from nodes import cluster, leader_of, members, node, node_id, others, raft
+from small_disk import SHIM
 
 ALONE = {"cluster_port": 0, "cluster_nodes": "", "cluster_secret": ""}
 
@@ -390,6 +391,24 @@ def a_node_that_joins_at_once_and_dies_holds_no_version_back():
         second.kill()
         c("MULTI")
         equal(c("MSET", "a", 1, "b", 1), "QUEUED")
+
+
+@test
+def a_node_that_ends_at_any_step_of_its_join_tries_again():
+    """The cluster has another number of partitions than the node would have by itself."""
+    first = node(partitions=3, cores=1)
+    seed = f"127.0.0.1:{first.options['cluster_port']}"
+    joiner = Server(start=False, cores=1, cluster_port=ports.take(), cluster_secret="secret", join=seed)
+    joiner.directory.mkdir(exist_ok=True)
+    syncs = 0
+    while not (joiner.directory / "wal").exists():
+        syncs += 3
+        assert syncs < 200, joiner.log_tail()
+        joiner.launch({"LD_PRELOAD": str(SHIM), "SHIM_DIR": str(joiner.directory), "SHIM_FAIL": f"sync:{syncs}"})
+        wait_for("it ends or has joined", lambda: not joiner.is_running() or (joiner.directory / "wal").exists())
+        joiner.kill()
+    joiner.start()
+    wait_for("it is a member", lambda: members(joiner, 2))
 
 
 main()
