@@ -173,6 +173,10 @@ void World::Machine::AskForFates(uint32_t partition, const cluster::PartitionRec
     });
   };
   for (const raft::NodeId voter : record.voters) Call(voter, answer);
+  // An heir may end before it has reported its members. Real nodes have its fates from the shape.
+  if (record.voters.empty() && world_->truth_->map().HasEnded(partition)) {
+    for (const auto& machine : world_->machines_) Call(machine->id(), answer);
+  }
   node_->TellWaiting();  // what still waits then wants it again
 }
 
