@@ -36,7 +36,8 @@ def turns_in(c, seconds: float) -> int:
 @long
 @test
 def a_node_that_hasnt_opened_an_heir_waits_for_its_decisions():
-    nodes = ready(cluster(partitions=2, cores=2, rebalance="no"))
+    # A store that is written without a descriptor would end its node.
+    nodes = ready(cluster(partitions=2, cores=2, rebalance="no", flush_interval_ms=3_600_000))
     spread_leaders(nodes)
     first, beside, last = key_of(0, 8), key_of(1, 8), key_of(7, 8)
     limits = resource.prlimit(nodes[1].pid, resource.RLIMIT_NOFILE)
