@@ -94,7 +94,7 @@ class JoinedTable final : public engine::CommandTable {
   static constexpr size_t kPlaces = 2048;
 
   // Where the command of this name is in by_name_, or would be. Each request asks, and a hash map
-  // with a copy in lower case takes three times as long.
+  // would need a copy of the name in lower case.
   size_t PlaceOf(std::string_view name) const {
     size_t place = 0;
     for (const char c : name) place = place * 33 + (static_cast<uint8_t>(c) | 0x20);

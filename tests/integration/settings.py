@@ -201,14 +201,21 @@ def a_password_is_forgotten_by_a_snapshot_too():
 
 @test
 def the_password_of_an_aclfile_is_not_forgotten():
-    path = temp_dir() / "users.acl"
-    path.write_text("user default on >file ~* &* +@all\n")
-    server = node(aclfile=path)
-    with server.client(password="file") as c:
-        equal(c("CONFIG", "SET", "requirepass", "leaked"), "OK")
-        assert "ACL LOAD" in str(c.error("CONFIG", "FORGET", "requirepass"))
-    with server.client() as c:
-        assert "NOAUTH" in str(c.error("GET", "k"))
+    """Also when the file has got it since the start."""
+    line = "user default on >file ~* &* +@all\n"
+    for at_start in (line, ""):
+        path = temp_dir() / "users.acl"
+        path.write_text(at_start)
+        server = node(aclfile=path)
+        if not at_start:
+            path.write_text(line)
+            with server.client() as c:
+                equal(c("ACL", "LOAD"), "OK")
+        with server.client(password="file") as c:
+            equal(c("CONFIG", "SET", "requirepass", "leaked"), "OK")
+            assert "ACL LOAD" in str(c.error("CONFIG", "FORGET", "requirepass"))
+        with server.client() as c:
+            assert "NOAUTH" in str(c.error("GET", "k"))
 
 
 @test
@@ -219,20 +226,6 @@ def a_transaction_rewrites_the_file_with_what_it_has_set():
         replies = c.pipeline([("MULTI",), ("CONFIG", "SET", "requirepass", "new"), ("CONFIG", "REWRITE"), ("EXEC",)])
         equal(replies[-1], ["OK", "OK"])
     assert "requirepass: new" in path.read_text()
-
-
-@test
-def nor_is_one_that_the_file_has_got_since_the_start():
-    path = temp_dir() / "users.acl"
-    path.write_text("")
-    server = node(aclfile=path)
-    path.write_text("user default on >file ~* &* +@all\n")
-    with server.client() as c:
-        equal(c("ACL", "LOAD"), "OK")
-    with server.client(password="file") as c:
-        assert "ACL LOAD" in str(c.error("CONFIG", "FORGET", "requirepass"))
-    with server.client() as c:
-        assert "NOAUTH" in str(c.error("GET", "k"))
 
 
 @test

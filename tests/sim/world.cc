@@ -588,7 +588,9 @@ void World::CheckBounds() {
     // go with the ancestor, which is never deleted here.
     const bool keeps_ancestor = std::ranges::any_of(lineage_.ids(), [&](uint32_t p) {
       const raft::Group& group = machine->node()->group(p);
-      return truth_->map().HasEnded(p) && group.last_index() > group.applied_index();
+      return has_moves() && truth_->map().HasEnded(p) &&
+             !machine->node()->partition(p)->has_ended() &&
+             group.last_index() > group.applied_index();
     });
     if (keeps_ancestor) continue;
     if (member && files_are_bounded && machine->disks().files.UsedBytes() > kMostFileBytes) {
