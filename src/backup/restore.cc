@@ -64,9 +64,8 @@ class Mover {
     if (last_ms == 0) last_ms = now_ms;
     RETURN_IF_ERROR(ForEachKept([&](data::Effect effect) {
       if (effect.meta.expire_at_ms <= last_ms) return;
-      effect.meta.expire_at_ms += now_ms - last_ms;
-      effect.meta.created = HybridLogicalClock::FirstAt(now_ms);
-      effect.meta.revision = ++restored_->revision;  // it also tells blocks apart
+      data::DateReceipt(&effect.meta, now_ms, effect.meta.expire_at_ms - last_ms);
+      effect.meta.created = effect.meta.revision = ++restored_->revision;  // it tells blocks apart
       std::string record;
       data::AppendMeta(&record, effect.meta);
       record.append(effect.value);

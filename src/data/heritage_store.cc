@@ -145,12 +145,12 @@ class HeirWriter {
       }
       if (!heir_.slots().Has(effect.slot)) return Status::Ok();
       RETURN_IF_ERROR(ParseMeta(stored, &effect.meta, &effect.value));
-      PutOffReceipt(&effect.meta, later_ms);
+      effect.meta.expire_at_ms += later_ms;
       std::string record;
       AppendMeta(&record, effect.meta);
       effect.record_key = record_key;
       effect.record = record.append(effect.value);
-      // Only names its block. Receipts that are put off, or of two ancestors, may share a revision.
+      // Only names its block. Receipts of two ancestors may share a revision.
       effect.meta.revision = ++copied_receipts_;
       receipt_bytes_ += receipts_.Add(effect);
       return Status::Ok();

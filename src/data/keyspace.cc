@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/hlc.h"
 #include "data/element_expiries.h"
 #include "data/lock_holders.h"
 #include "data/receipt_blocks.h"
@@ -67,7 +68,8 @@ Database* Keyspace::Physical(uint32_t physical) const {
 }
 
 int64_t Keyspace::ReceiptsMs(int64_t wall_ms) const {
-  if (!receipt_clock_.is_set()) return wall_ms;
+  // The revision of a deletion carries this time to the store, and can't carry an earlier one.
+  if (!receipt_clock_.is_set()) return std::max(wall_ms, kRevisionEpochMs);
   const int64_t now_ms = receipt_clock_.At(options_.clock->MonotonicMs());
   // Without receipts it may go forward, but not back: the store may still have some that are over,
   // and what is made before their time would be taken for over, too.
@@ -78,9 +80,8 @@ void Keyspace::NoteReceipt(const Meta& meta) {
   const int64_t made_ms = ReceiptMadeMs(meta, ahead_ms_);
   if (made_ms == 0) return;
   const int64_t now_ms = options_.clock->MonotonicMs();
-  // No key is created above its revision: a receipt that has the same one may have been made later.
-  const bool is_exact = meta.created < meta.revision && meta.revision >= receipt_clock_.revision();
-  if (is_exact || receipts_->table.size() == 0 || made_ms > receipt_clock_.At(now_ms)) {
+  const bool is_latest = IsDatedReceipt(meta) && meta.revision >= receipt_clock_.revision();
+  if (is_latest || receipts_->table.size() == 0 || made_ms > receipt_clock_.At(now_ms)) {
     receipt_clock_.Set(made_ms, meta.revision, now_ms);
   }
 }

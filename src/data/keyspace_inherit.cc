@@ -4,7 +4,6 @@
 
 #include "base/check.h"
 #include "data/keyspace.h"
-#include "data/receipt_blocks.h"
 
 namespace holdfast::data {
 namespace {
@@ -144,7 +143,7 @@ void Keyspace::PutOffReceipts(int64_t ms) {
   if (ms == 0) return;
   const auto put_off = [this, ms](Object* receipt) {
     Meta meta = MetaOf(*receipts_, receipt);
-    PutOffReceipt(&meta, ms);
+    meta.expire_at_ms += ms;
     receipt->SetMeta(meta);
   };
   uint64_t cursor = 0;

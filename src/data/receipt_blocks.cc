@@ -15,6 +15,8 @@ namespace {
 
 constexpr std::string_view kBlocksBegin = "o";
 constexpr std::string_view kBlocksEnd = "p";
+// Receipts are kept for a multiple of this, so that a year fits into a version.
+constexpr int64_t kKeepStepMs = 10;
 
 std::string BlockKey(int64_t last_ms, uint64_t revision) {
   std::string key(kBlocksBegin);
@@ -75,10 +77,8 @@ size_t ReceiptBlocks::Add(const Effect& effect) {
     over_ = std::max(over_, effect.meta.revision);
     return 0;
   }
-  // Revisions may be a day ahead of the time by which it ends.
-  const int64_t now_ms = HybridLogicalClock::WallMsOf(effect.meta.created);
-  const auto kept_s =
-      static_cast<uint64_t>(std::max<int64_t>(0, effect.meta.expire_at_ms - now_ms)) / 1000;
+  const int64_t made_ms = ReceiptMadeMs(effect.meta, /*ahead_ms=*/0);
+  const auto kept_s = static_cast<uint64_t>(effect.meta.expire_at_ms - made_ms) / 1000;
   const auto digits = static_cast<size_t>(std::bit_width(kept_s));
   Block& block = open_[std::min(digits, open_.size() - 1)];
   if (block.value.empty()) {
@@ -118,15 +118,15 @@ Status ReceiptBlocks::Write(storage::Store* store, storage::StoreBatch* batch) {
   return Status::Ok();
 }
 
-void PutOffReceipt(Meta* meta, int64_t ms) {
-  meta->expire_at_ms += ms;
-  meta->created += static_cast<uint64_t>(ms) << kRevisionLogicalBits;
-  meta->revision = std::max(meta->revision, meta->created);
+void DateReceipt(Meta* meta, int64_t now_ms, int64_t keep_ms) {
+  const int64_t steps = std::clamp<int64_t>((keep_ms - 1) / kKeepStepMs + 1, 1, UINT32_MAX - 1);
+  meta->version = static_cast<uint32_t>(1 + steps);
+  meta->expire_at_ms = now_ms + steps * kKeepStepMs;
 }
 
-// Releases before this one took the time in revisions for that of receipts, and the wall clock for
-// their ends. Then that is the time that is known, if it makes sense.
 int64_t ReceiptMadeMs(const Meta& meta, int64_t ahead_ms) {
+  if (IsDatedReceipt(meta)) return meta.expire_at_ms - (meta.version - 1) * kKeepStepMs;
+  // Its end is by the wall clock. The time in its revision is all that is known, if it makes sense.
   const int64_t created_ms = HybridLogicalClock::WallMsOf(meta.created);
   if (created_ms < meta.expire_at_ms) return created_ms;
   return created_ms - ahead_ms < meta.expire_at_ms ? created_ms - ahead_ms : 0;

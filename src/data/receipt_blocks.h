@@ -56,12 +56,15 @@ class ReceiptBlocks {
   uint64_t over_ = 0;
 };
 
+// Gives a receipt its end, by the time of receipts. Its version says how long before that it was
+// made, so one whose end is put off was made so much later. No revision could tell that: the time
+// of receipts may be ahead of them.
+void DateReceipt(Meta* meta, int64_t now_ms, int64_t keep_ms);
+// Those of release 0.2.0 aren't.
+inline bool IsDatedReceipt(const Meta& meta) { return meta.version > 1; }
 // When the receipt was made, by the time of receipts; 0: that isn't known. `ahead_ms`: how far
 // revisions are ahead of the clock.
 int64_t ReceiptMadeMs(const Meta& meta, int64_t ahead_ms);
-
-// As if it had been made so much later, by the time of receipts.
-void PutOffReceipt(Meta* meta, int64_t ms);
 
 // Brings the receipts of a store into memory. REQUIRES: the keyspace has all else.
 Status LoadReceipts(storage::Store* store, Keyspace* keyspace);

@@ -1,7 +1,7 @@
 // The time by which receipts end (data/receipt_blocks.h). The wall clock may be set to another time
 // and differs from node to node, and a reply that is forgotten too early lets a write be done
-// twice. So this one goes on with the monotonic clock, and each receipt says by its created
-// revision when it was made, which takes the time to other nodes and over a restart:
+// twice. So this one goes on with the monotonic clock, and each receipt says when it was made
+// (DateReceipt), which takes the time to other nodes and over a restart:
 //
 //   wall clock      12:00  12:01 | set forward | 14:02  14:03
 //   receipts' time  12:00  12:01               | 12:02  12:03

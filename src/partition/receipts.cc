@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
+#include "data/receipt_blocks.h"
 #include "partition/partition.h"
 #include "partition/span.h"
 #include "request/once.h"
@@ -193,10 +194,8 @@ void Receipts::Put(std::string_view name, int64_t keep_ms, std::string_view valu
   const data::HashedKey hashed = partition_->keyspace().HashReceipt(name);
   const int64_t now_ms = partition_->keyspace().ReceiptsMs(host_->NowMs());
   data::Effect effect = EffectOnReceipt(data::EffectKind::kPut, hashed);
-  effect.meta.version = 1;
-  effect.meta.revision = partition_->revisions_->NextAt(host_->NowMs());
-  effect.meta.created = std::min(effect.meta.revision, HybridLogicalClock::FirstAt(now_ms));
-  effect.meta.expire_at_ms = now_ms + keep_ms;
+  effect.meta.created = effect.meta.revision = partition_->revisions_->NextAt(host_->NowMs());
+  data::DateReceipt(&effect.meta, now_ms, keep_ms);
   effect.value = value;
   partition_->Append(effect, author);
   // There may be one whose time is over.

@@ -1,6 +1,7 @@
 // Preloaded into a node, this puts faults between it and the operating system. Without variables it
 // does nothing.
 //
+//   SHIM_CLOCK     a file of 8 bytes: the wall clock is so many seconds ahead. It may change at any time
 //   SHIM_CONNECT   a file with "17002=25012,17003=25013": a connection to a loopback port goes to
 //                           another one, so that each pair of nodes can have a proxy of its own. It is
 //                           read at each connection, and may be replaced
@@ -31,11 +32,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
+#include <time.h>
 #include <unistd.h>
 
 // What a write replaced: `length` bytes at `offset`, of a file that was `size` long.
@@ -315,6 +318,21 @@ int statvfs(const char* path, struct statvfs* status) {
   return result;
 }
 int statvfs64(const char* path, struct statvfs64* status) { return statvfs(path, (struct statvfs*)status); }
+
+static const volatile int64_t* seconds_ahead;
+
+__attribute__((constructor)) static void map_clock(void) {
+  const char* name = getenv("SHIM_CLOCK");
+  if (name != NULL) seconds_ahead = mmap(NULL, 8, PROT_READ, MAP_SHARED, open(name, O_RDONLY), 0);
+}
+
+int clock_gettime(clockid_t clock, struct timespec* time) {
+  static int (*real)(clockid_t, struct timespec*);
+  if (real == NULL) real = dlsym(RTLD_NEXT, "clock_gettime");
+  const int result = real(clock, time);
+  if (seconds_ahead != NULL && clock == CLOCK_REALTIME) time->tv_sec += *seconds_ahead;
+  return result;
+}
 
 int rename(const char* from, const char* to) {
   const char* name = getenv("SHIM_HANG");

@@ -112,8 +112,7 @@ TEST_CASE("a clock that is set to another time ends no receipt early") {
   Keyspace keyspace(options);
   // Another node's clock was an hour ahead, and revisions never go back.
   Effect receipt = ReceiptOf("\1\1 name", "value", RevisionAt(kBeginMs + kHourMs), 0);
-  receipt.meta.created = RevisionAt(keyspace.ReceiptsMs(clock.WallMs()));
-  receipt.meta.expire_at_ms = kBeginMs + 600'000;
+  DateReceipt(&receipt.meta, keyspace.ReceiptsMs(clock.WallMs()), 600'000);
   std::string payload;
   AppendPayloadHeader(&payload);
   AppendEffect(&payload, receipt);
@@ -127,8 +126,8 @@ TEST_CASE("a clock that is set to another time ends no receipt early") {
   const std::unique_ptr<Keyspace> loaded = LoadAll(&store);
   CHECK(loaded->receipts()->table.size() == 1);
   CHECK(loaded->ReceiptsMs(kBeginMs + kHourMs) == kBeginMs);
-  // Releases before this one took the revision for the time.
-  receipt.meta.created = receipt.meta.revision;
+  // Release 0.2.0 took the revision for the time.
+  receipt.meta.version = 1;
   Keyspace upgraded(options);
   upgraded.Apply(receipt, nullptr);
   CHECK(upgraded.ReceiptsMs(kBeginMs) == kBeginMs);
@@ -150,9 +149,8 @@ TEST_CASE("a clock that was ahead ends no receipt that comes after all others ar
     REQUIRE(PersistEntries(&store, JobOf(std::move(payload), revision), true, nullptr).ok());
   };
   const auto make = [&](std::string_view name) {
-    const int64_t now_ms = keyspace.ReceiptsMs(clock.WallMs());
-    Effect receipt = ReceiptOf(name, "value", ++revision, now_ms + 600'000);
-    receipt.meta.created = std::min(revision, RevisionAt(now_ms));
+    Effect receipt = ReceiptOf(name, "value", ++revision, 0);
+    DateReceipt(&receipt.meta, keyspace.ReceiptsMs(clock.WallMs()), 600'000);
     write(receipt);
   };
   make("\1\1 old");
@@ -165,6 +163,31 @@ TEST_CASE("a clock that was ahead ends no receipt that comes after all others ar
   make("\1\1 new");
   const std::unique_ptr<Keyspace> loaded = LoadAll(&store);
   CHECK(loaded->receipts()->table.Find(loaded->HashReceipt("\1\1 new")) != nullptr);
+  // A node that has restarted goes on from there, though revisions have stood still.
+  CHECK(loaded->ReceiptsMs(clock.WallMs()) == keyspace.ReceiptsMs(clock.WallMs()));
+}
+
+TEST_CASE("a receipt tells when it was made, however long it is kept") {
+  for (const int64_t keep_ms :
+       {int64_t{1}, int64_t{10}, int64_t{12'345}, int64_t{366} * 86'400'000}) {
+    Meta meta;
+    DateReceipt(&meta, kBeginMs, keep_ms);
+    CHECK(ReceiptMadeMs(meta, /*ahead_ms=*/86'400'000) == kBeginMs);
+    CHECK(meta.expire_at_ms >= kBeginMs + keep_ms);
+    CHECK(meta.expire_at_ms < kBeginMs + keep_ms + 10);
+  }
+}
+
+TEST_CASE("a clock that says 1970 and is set right ends no receipt") {
+  ManualClock clock(1000);
+  Keyspace::Options options;
+  options.clock = &clock;
+  Keyspace keyspace(options);
+  Effect receipt = ReceiptOf("\1\1 name", "value", 1, 0);
+  DateReceipt(&receipt.meta, keyspace.ReceiptsMs(clock.WallMs()), 600'000);
+  keyspace.Apply(receipt, nullptr);
+  clock.JumpWallMs(kBeginMs);
+  CHECK(keyspace.ReceiptsMs(clock.WallMs()) == receipt.meta.expire_at_ms - 600'000);
 }
 
 TEST_CASE("blocks go in time also when revisions are ahead of the clock, as behind a recovery") {
@@ -176,8 +199,8 @@ TEST_CASE("blocks go in time also when revisions are ahead of the clock, as behi
   AppendPayloadHeader(&payload);
   for (const int64_t kept_ms : {int64_t{60'000}, kDayMs / 2}) {
     const std::string name = "\1\1 " + std::to_string(kept_ms);
-    Effect receipt = ReceiptOf(name, "v", ++revision, kBeginMs + kept_ms);
-    receipt.meta.created = RevisionAt(kBeginMs);
+    Effect receipt = ReceiptOf(name, "v", ++revision, 0);
+    DateReceipt(&receipt.meta, kBeginMs, kept_ms);
     AppendEffect(&payload, receipt);
   }
   REQUIRE(PersistEntries(&store, JobOf(std::move(payload), 1), true, nullptr).ok());
