@@ -224,6 +224,10 @@ void Psync(SessionContext& ctx) {
     uint64_t next_byte;
     std::string answer;
     if (ParseUint64(ctx.args[2], &next_byte)) {
+      if (feeds.IsCutOff()) {
+        return ctx.Error(
+            "NOMASTERLINK this node hears no leader of its cluster: follow another one");
+      }
       answer = feeds.Resume(&ctx.client, ctx.args[1], next_byte);
     }
     return ctx.reply.Simple(answer.empty() ? feeds.Start(&ctx.client) : answer);

@@ -128,6 +128,12 @@ std::string_view ReplicaFeeds::WhyNot() const {
   return {};
 }
 
+bool ReplicaFeeds::IsCutOff() const {
+  return std::ranges::all_of(engine_->map().partition_ids(), [this](uint32_t id) {
+    return engine_->LeaderOf(id) == raft::kNoNode;
+  });
+}
+
 std::string_view ReplicaFeeds::WhyNotHere() const {
   // Beside old nodes FLUSHDB comes to each partition at another moment.
   if (engine_->map().is_divided() && !core_->WhyNoNewRecords().empty()) {
@@ -487,7 +493,7 @@ void ReplicaFeeds::Tick() {
       Drop(feed, "it has neither read nor said anything for a minute");
     } else if (feed->phase == Phase::kPreparing) {
       Send(feed.get(), "\n");  // it is still at work
-    } else if (feed->phase == Phase::kStream && now_ms - feed->sent_ms >= ping_ms) {
+    } else if (feed->phase == Phase::kStream && now_ms - feed->sent_ms >= ping_ms && !IsCutOff()) {
       Stream(feed.get(), "*1\r\n$4\r\nPING\r\n");
     }
   }

@@ -47,6 +47,9 @@ class ReplicaFeeds {
 
   // Why no replica can be fed now; empty when one can.
   std::string_view WhyNot() const;
+  // This node hears no leader, as when it was removed from its cluster. A replica isn't to take
+  // itself for up to date then: it gets no PING, and can't come back.
+  bool IsCutOff() const;
   // The client becomes a replica, once its present request is answered: no other reply reaches it
   // from then on. Returns what PSYNC answers. REQUIRES: WhyNot() is empty.
   std::string Start(engine::Client* client);

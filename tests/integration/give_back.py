@@ -10,7 +10,7 @@ import threading
 import time
 
 from harness import Server, equal, long, main, test, wait_for
-from nodes import cluster, leader_of, others
+from nodes import cluster, leader_of, node_id, others
 from redis_servers import Redis, content, fill
 from resp import Client
 from writers import Writer, has_all
@@ -82,6 +82,16 @@ def the_way_back_from_one_partition():
 @test(240)
 def the_way_back_from_several_partitions():
     the_way_back_loses_no_write(partitions=4, cores=2)
+
+
+@test
+def a_redis_finds_out_that_its_node_was_removed():
+    nodes = cluster(partitions=2, repl_ping_replica_period=1)
+    with follower(nodes[2]).client() as c:
+        c("CONFIG", "SET", "repl-timeout", 2)
+        equal(nodes[0].client()("CLUSTER", "REMOVENODE", node_id(nodes[2])), "OK")
+        wait_for("its link is down", lambda: c.info("replication")["master_link_status"] == "down")
+    assert "follow another one" in nodes[2].client().error("PSYNC", "0" * 40, 1)
 
 
 @test
