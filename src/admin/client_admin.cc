@@ -250,6 +250,16 @@ BlockedAt FindBlocked(Core& core, uint64_t id, bool with_error) {
   return place;
 }
 
+// A partition may put the answer off until a script is over, and lose its leadership before that.
+void SeeThatItEnds(Core& from, const engine::ReplyAddress& place, bool with_error) {
+  from.Post(place.core, [engine = &from.engine(), place, with_error] {
+    Client* const client = engine->core(place.core).FindClient(place.client);
+    if (client != nullptr && client->blocked && client->blocked_slot == place.slot) {
+      client->KeepEndingWait(with_error);
+    }
+  });
+}
+
 }  // namespace
 
 void ClientUnblock(SessionContext& ctx) {
@@ -287,6 +297,7 @@ void ClientUnblock(SessionContext& ctx) {
           Core& core = engine->core(target);
           const bool ended =
               core.FindPartition(at.partition)->waits().Unblock(at.address, with_error);
+          if (ended) SeeThatItEnds(core, at.address, with_error);
           core.Post(home, [deferred, ended] {
             deferred->Finish([ended](resp::Writer& reply) { reply.Integer(ended ? 1 : 0); });
           });

@@ -8,7 +8,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import SLOWNESS, Client, Server, equal, long, main, test, wait_for
-from nodes import cluster, lead_all, leader_of, node, others, paused, raft, spread_leaders
+from nodes import cluster, hand_over, lead_all, leader_of, node, others, paused, raft, spread_leaders
 from slots import key_of, partition_of
 
 MISMATCH = "ONCEMISMATCH another command on these keys had this id: give each request one of its own"
@@ -359,6 +359,22 @@ def one_that_is_unblocked_beside_a_script_is_remembered():
         equal(c.read(), None)
         d("RPUSH", "list", "element")
         equal(c("ONCE", "a", "BLPOP", "list", 0), None)
+
+
+@test
+def one_that_is_unblocked_beside_a_script_doesnt_wait_at_the_next_leader():
+    nodes = cluster(partitions=1)
+    lead_all(nodes[0], 1)
+    with nodes[0].client() as c, nodes[0].client() as d, nodes[0].client() as script:
+        number = c("CLIENT", "ID")
+        c.send("ONCE", "a", "BLPOP", "list", 0)
+        wait_for("it waits", lambda: d.info("clients")["blocked_clients"] == "1")
+        script.send("EVAL", "while true do end", 1, "other")
+        assert script.is_silent(0.1)
+        equal(d("CLIENT", "UNBLOCK", number), 1)
+        hand_over(d, nodes[1])
+        wait_for("it runs there, and can be ended", lambda: raft(nodes[1])["role"] == "leader" and d.ask("SCRIPT", "KILL") == "OK")
+        equal(c.read(), None)
 
 
 def fill(client: Client) -> None:
