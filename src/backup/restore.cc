@@ -57,11 +57,9 @@ class Mover {
   // together the later one would end the other's. So all go on from `now_ms`, with what is left to
   // them. REQUIRES: all records are moved.
   Status MoveReceipts(int64_t now_ms) {
-    int64_t last_ms = 0;
-    RETURN_IF_ERROR(ForEachKept([&](data::Effect effect) {
-      last_ms = std::max(last_ms, data::ReceiptMadeMs(effect.meta, ahead_ms_));
-    }));
-    if (last_ms == 0) last_ms = now_ms;
+    data::LastReceipt last;
+    RETURN_IF_ERROR(ForEachKept([&](data::Effect effect) { last.Note(effect.meta, ahead_ms_); }));
+    const int64_t last_ms = last.made_ms() != 0 ? last.made_ms() : now_ms;
     RETURN_IF_ERROR(ForEachKept([&](data::Effect effect) {
       if (effect.meta.expire_at_ms <= last_ms) return;
       data::DateReceipt(&effect.meta, now_ms, effect.meta.expire_at_ms - last_ms);

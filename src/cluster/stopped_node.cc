@@ -10,6 +10,7 @@
 #include "data/effect.h"
 #include "data/heritage.h"
 #include "data/persist.h"
+#include "data/receipt_blocks.h"
 #include "raft/membership.h"
 #include "replica/replay.h"
 #include "snapshot/snapshot.h"
@@ -190,8 +191,13 @@ Status StoppedNode::InheritGroup(uint32_t id, const Ancestors& ancestors) {
     RETURN_IF_ERROR(revision.status());
     end.succession.ancestors.push_back(share_of(owner->map_.Get(ancestor)));
     end.revision = std::max(end.revision, revision.value());
-    end.receipts_ms.push_back(1);  // it may have some, which keep their times
+    const Result<int64_t> receipts_ms = data::ReadReceiptsMs(from.back());
+    RETURN_IF_ERROR(receipts_ms.status());
+    end.receipts_ms.push_back(receipts_ms.value());
   }
+  // One whose time isn't known may have receipts nevertheless, which keep their ends.
+  const int64_t latest_ms = std::max<int64_t>(1, std::ranges::max(end.receipts_ms));
+  std::ranges::replace(end.receipts_ms, 0, latest_ms);
   const auto& [holder, first] = ancestors.front();
   const Result<raft::Membership> members =
       replica::LastMembership(holder->stored_.groups[holder->map_.PositionOf(first)]);

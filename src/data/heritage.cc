@@ -127,8 +127,7 @@ void InheritKeyspaces(const End& end, std::span<const std::unique_ptr<Keyspace>>
   for (size_t i = 0; i < heirs.size(); ++i) {
     CHECK(heirs[i]->ApplyPayload(heritage.FirstPayload(succession.heirs[i])).ok());
     heirs[i]->loaded_ends = ends;
-    if (const int64_t ms = std::ranges::max(end.receipts_ms))
-      heirs[i]->SetReceiptsMs(ms, end.revision);
+    heirs[i]->SetReceiptsMs(std::ranges::max(end.receipts_ms));
   }
 }
 

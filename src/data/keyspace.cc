@@ -76,20 +76,14 @@ int64_t Keyspace::ReceiptsMs(int64_t wall_ms) const {
   return receipts_->table.size() == 0 ? std::max(wall_ms, now_ms) : now_ms;
 }
 
-void Keyspace::NoteReceipt(const Meta& meta) {
-  const int64_t made_ms = ReceiptMadeMs(meta, ahead_ms_);
-  if (made_ms == 0) return;
-  const int64_t now_ms = options_.clock->MonotonicMs();
-  const bool is_latest = IsDatedReceipt(meta) && meta.revision >= receipt_clock_.revision();
-  if (is_latest || receipts_->table.size() == 0 || made_ms > receipt_clock_.At(now_ms)) {
-    receipt_clock_.Set(made_ms, meta.revision, now_ms);
-  }
+void Keyspace::SetReceiptsMs(int64_t ms) {
+  if (ms != 0) receipt_clock_.Set(ms, options_.clock->MonotonicMs());
 }
 
 void Keyspace::NoteOwn(const Effect& effect) {
   const bool is_put = effect.kind == EffectKind::kPut;
   if (effect.database == kReceiptsDatabase) {
-    if (is_put) NoteReceipt(effect.meta);
+    if (is_put) SetReceiptsMs(ReceiptMadeMs(effect.meta, ahead_ms_));
   } else if (IsMarksName(effect.key)) {
     marks_.reset();
     if (is_put) CHECK(marks_.emplace().Decode(effect.value));

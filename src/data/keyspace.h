@@ -63,6 +63,7 @@ class Keyspace {
   Database* receipts() const { return receipts_.get(); }
   // The time by which they end (receipt_clock.h). `wall_ms`: what the clock says, for the first.
   int64_t ReceiptsMs(int64_t wall_ms) const;
+  void SetReceiptsMs(int64_t ms);  // 0: it stays
   // What the partition keeps for itself (kOwnDatabase).
   Database* own() const { return own_.get(); }
   // The partition follows a Redis: see data/source_record.h, which has the record.
@@ -150,8 +151,6 @@ class Keyspace {
   void TakeRest(Keyspace* from);
   // They end so much later.
   void PutOffReceipts(int64_t ms);
-  // Their time, as of this revision.
-  void SetReceiptsMs(int64_t ms, uint64_t revision);
 
   // ---- Cold keys: their values are in the store only. A follower applies changes to them by their
   // metas alone, since the store gets the changes anyway.
@@ -216,7 +215,6 @@ class Keyspace {
   // The logical ones, and that of receipts.
   std::array<Database*, kLogicalDatabases + 1> InheritedDatabases() const;
   void Cross(Database* database, Object* object);
-  void NoteReceipt(const Meta& meta);
   // Before an effect on a key that no number of SELECT reaches.
   void NoteOwn(const Effect& effect);
   void ApplyDelete(Database* database, const Effect& effect, Object* existing);

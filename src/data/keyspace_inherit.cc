@@ -153,8 +153,4 @@ void Keyspace::PutOffReceipts(int64_t ms) {
   receipts_->expiries.PutOff(ms);
 }
 
-void Keyspace::SetReceiptsMs(int64_t ms, uint64_t revision) {
-  receipt_clock_.Set(ms, revision, options_.clock->MonotonicMs());
-}
-
 }  // namespace holdfast::data

@@ -25,15 +25,22 @@ std::string BlockKey(int64_t last_ms, uint64_t revision) {
   return key;
 }
 
-// Calls `visit` with the meta of each receipt of a block.
+// Calls `visit` with the meta, key and record of each receipt of a store.
 template <typename Visit>
-Status ForEachMeta(std::string_view block, const Visit& visit) {
-  return ForEachReceipt(block, [&visit](std::string_view key, std::string_view record) {
+Status ForEachStored(storage::Store* store, const Visit& visit) {
+  const auto take = [&visit](std::string_view key, std::string_view record) {
     Meta meta;
     std::string_view value;
     RETURN_IF_ERROR(ParseMeta(record, &meta, &value));
     return visit(meta, key, record);
-  });
+  };
+  Status status;
+  RETURN_IF_ERROR(
+      store->Scan(kBlocksBegin, kBlocksEnd, [&](std::string_view, std::string_view block) {
+        status = ForEachReceipt(block, take);
+        return status.ok();
+      }));
+  return status;
 }
 
 Status LoadReceipt(const Meta& meta, std::string_view key, std::string_view record,
@@ -125,33 +132,41 @@ void DateReceipt(Meta* meta, int64_t now_ms, int64_t keep_ms) {
 }
 
 int64_t ReceiptMadeMs(const Meta& meta, int64_t ahead_ms) {
-  if (IsDatedReceipt(meta)) return meta.expire_at_ms - (meta.version - 1) * kKeepStepMs;
-  // Its end is by the wall clock. The time in its revision is all that is known, if it makes sense.
-  const int64_t created_ms = HybridLogicalClock::WallMsOf(meta.created);
-  if (created_ms < meta.expire_at_ms) return created_ms;
-  return created_ms - ahead_ms < meta.expire_at_ms ? created_ms - ahead_ms : 0;
+  if (meta.version > 1) return meta.expire_at_ms - (meta.version - 1) * kKeepStepMs;
+  // Of release 0.2.0, and by the wall clock. Its revision tells, if that makes sense.
+  const int64_t made_ms = HybridLogicalClock::WallMsOf(meta.created) - ahead_ms;
+  return made_ms < meta.expire_at_ms ? made_ms : 0;
+}
+
+void LastReceipt::Note(const Meta& meta, int64_t ahead_ms) {
+  const int64_t made_ms = ReceiptMadeMs(meta, ahead_ms);
+  if (made_ms == 0 || meta.revision < revision_) return;
+  revision_ = meta.revision;
+  made_ms_ = made_ms;
+}
+
+Result<int64_t> ReadReceiptsMs(storage::Store* store) {
+  const Result<int64_t> ahead_ms = ReadAhead(store);
+  RETURN_IF_ERROR(ahead_ms.status());
+  LastReceipt last;
+  RETURN_IF_ERROR(ForEachStored(store, [&](const Meta& meta, std::string_view, std::string_view) {
+    last.Note(meta, ahead_ms.value());
+    return Status::Ok();
+  }));
+  return last.made_ms();
 }
 
 Status LoadReceipts(storage::Store* store, Keyspace* keyspace) {
-  const auto for_each = [store](const auto& visit) {
-    Status status;
-    RETURN_IF_ERROR(
-        store->Scan(kBlocksBegin, kBlocksEnd, [&](std::string_view, std::string_view block) {
-          status = ForEachMeta(block, visit);
-          return status.ok();
-        }));
-    return status;
-  };
-  // What was over when the last one was made, the leader has deleted or replaced.
-  int64_t last_ms = 0;
-  RETURN_IF_ERROR(for_each([&](const Meta& meta, std::string_view, std::string_view) {
-    last_ms = std::max(last_ms, ReceiptMadeMs(meta, keyspace->ahead_ms()));
-    return Status::Ok();
-  }));
-  return for_each([&](const Meta& meta, std::string_view key, std::string_view record) {
-    if (meta.expire_at_ms <= last_ms) return Status::Ok();
-    return LoadReceipt(meta, key, record, keyspace);
-  });
+  const Result<int64_t> now_ms = ReadReceiptsMs(store);
+  RETURN_IF_ERROR(now_ms.status());
+  RETURN_IF_ERROR(
+      ForEachStored(store, [&](const Meta& meta, std::string_view key, std::string_view record) {
+        // What was over when the last one was made, the leader has deleted or replaced.
+        if (meta.expire_at_ms <= now_ms.value()) return Status::Ok();
+        return LoadReceipt(meta, key, record, keyspace);
+      }));
+  keyspace->SetReceiptsMs(now_ms.value());
+  return Status::Ok();
 }
 
 }  // namespace holdfast::data

@@ -60,11 +60,23 @@ class ReceiptBlocks {
 // made, so one whose end is put off was made so much later. No revision could tell that: the time
 // of receipts may be ahead of them.
 void DateReceipt(Meta* meta, int64_t now_ms, int64_t keep_ms);
-// Those of release 0.2.0 aren't.
-inline bool IsDatedReceipt(const Meta& meta) { return meta.version > 1; }
 // When the receipt was made, by the time of receipts; 0: that isn't known. `ahead_ms`: how far
 // revisions are ahead of the clock.
 int64_t ReceiptMadeMs(const Meta& meta, int64_t ahead_ms);
+
+// Finds the time of receipts among some that come in any order.
+class LastReceipt {
+ public:
+  void Note(const Meta& meta, int64_t ahead_ms);
+  // When the last one of the log was made; 0: that isn't known. Earlier ones may have later times.
+  int64_t made_ms() const { return made_ms_; }
+
+ private:
+  uint64_t revision_ = 0;
+  int64_t made_ms_ = 0;
+};
+// That of a store.
+Result<int64_t> ReadReceiptsMs(storage::Store* store);
 
 // Brings the receipts of a store into memory. REQUIRES: the keyspace has all else.
 Status LoadReceipts(storage::Store* store, Keyspace* keyspace);

@@ -6,7 +6,10 @@
 //   wall clock      12:00  12:01 | set forward | 14:02  14:03
 //   receipts' time  12:00  12:01               | 12:02  12:03
 //
-// While a node is down it stands still. So receipts end late, never early.
+// A node that starts goes on from the last receipt in its store, so the time goes back when that
+// one leads. Each receipt takes it from those before it in the log, and less than really has passed
+// at worst. So by the time of the last one they all end late, never early. By no other one's they
+// do.
 #pragma once
 
 #include <cstdint>
@@ -15,16 +18,12 @@ namespace holdfast::data {
 
 class ReceiptClock {
  public:
-  // It was `ms` at this revision. The latest one tells the time, also if that is earlier: its
-  // leader may have been down, and counts the lives of receipts from there.
-  void Set(int64_t ms, uint64_t revision, int64_t monotonic_ms) {
-    revision_ = revision;
+  void Set(int64_t ms, int64_t monotonic_ms) {
     // A leader's own time may just have gone on by a tick.
     if (ms == At(monotonic_ms) - 1) return;
     made_ms_ = ms;
     monotonic_ms_ = monotonic_ms;
   }
-  uint64_t revision() const { return revision_; }
   // Whether it is known when any receipt was made.
   bool is_set() const { return made_ms_ != 0; }
   int64_t At(int64_t monotonic_ms) const { return made_ms_ + monotonic_ms - monotonic_ms_; }
@@ -32,7 +31,6 @@ class ReceiptClock {
  private:
   int64_t made_ms_ = 0;  // since 1970
   int64_t monotonic_ms_ = 0;
-  uint64_t revision_ = 0;
 };
 
 }  // namespace holdfast::data

@@ -10,6 +10,7 @@
 #include "data/receipt_blocks.h"
 #include "partition/partition.h"
 #include "partition/span.h"
+#include "replica/hello.h"
 #include "request/once.h"
 #include "resp/kept_reply.h"
 
@@ -192,7 +193,10 @@ bool Receipts::Lend(std::string_view name, uint64_t digest, std::string* value) 
 void Receipts::Put(std::string_view name, int64_t keep_ms, std::string_view value,
                    const data::Author& author) {
   const data::HashedKey hashed = partition_->keyspace().HashReceipt(name);
-  const int64_t now_ms = partition_->keyspace().ReceiptsMs(host_->NowMs());
+  int64_t now_ms = partition_->keyspace().ReceiptsMs(host_->NowMs());
+  if (host_->WhyNoNewRecords().empty() && !host_->AllRead(replica::kProtocolWithReceiptsTime)) {
+    now_ms = std::max(now_ms, host_->NowMs());
+  }
   data::Effect effect = EffectOnReceipt(data::EffectKind::kPut, hashed);
   effect.meta.created = effect.meta.revision = partition_->revisions_->NextAt(host_->NowMs());
   data::DateReceipt(&effect.meta, now_ms, keep_ms);

@@ -68,6 +68,8 @@ inline constexpr uint16_t kProtocolWithPieces = 4;
 inline constexpr uint16_t kProtocolWithNewRecords = 4;
 // From this version on the name of a request that may come again covers its user (request/once.h).
 inline constexpr uint16_t kProtocolWithUserInOnce = 5;
+// Receipts end by a time of their own (data/receipt_clock.h). Older leaders go by the wall clock.
+inline constexpr uint16_t kProtocolWithReceiptsTime = 5;
 // From this version on SCAN takes cursors below 2^53 (data::ClientCursor).
 inline constexpr uint16_t kProtocolWithClientCursors = 5;
 // From this version on streams may have requests and settings, and keys may be blessed, which

@@ -167,6 +167,41 @@ TEST_CASE("a clock that was ahead ends no receipt that comes after all others ar
   CHECK(loaded->ReceiptsMs(clock.WallMs()) == keyspace.ReceiptsMs(clock.WallMs()));
 }
 
+TEST_CASE("the last receipt of the log tells the time, also when that has gone back") {
+  WatchedStore store;
+  ManualClock clock(kBeginMs);
+  Keyspace::Options options;
+  options.clock = &clock;
+  Keyspace keyspace(options);
+  std::string payload;
+  AppendPayloadHeader(&payload);
+  uint64_t revision = RevisionAt(kBeginMs);
+  const auto dated = [&revision](std::string_view name, int64_t made_ms, int64_t keep_ms) {
+    Effect receipt = ReceiptOf(name, "value", ++revision, 0);
+    DateReceipt(&receipt.meta, made_ms, keep_ms);
+    return receipt;
+  };
+  AppendEffect(&payload, dated("\1\1 long", kBeginMs, 600'000));
+  AppendEffect(&payload, dated("\1\1 short", kBeginMs + 60'000, 1000));
+  // Of a leader whose store had only the first one when it started.
+  AppendEffect(&payload, dated("\1\1 last", kBeginMs + 5, 10'000));
+  // This node has made one as leader, which was never committed.
+  keyspace.Apply(dated("\1\1 lost", kBeginMs + 70'000, 1000), nullptr);
+  REQUIRE(keyspace.ApplyPayload(payload).ok());
+  CHECK(keyspace.ReceiptsMs(clock.WallMs()) == kBeginMs + 5);
+  REQUIRE(PersistEntries(&store, JobOf(std::move(payload), 1), true, nullptr).ok());
+  const std::unique_ptr<Keyspace> loaded = LoadAll(&store);
+  CHECK(loaded->ReceiptsMs(clock.WallMs()) == kBeginMs + 5);
+  CHECK(loaded->receipts()->table.Find(loaded->HashReceipt("\1\1 last")) != nullptr);
+}
+
+TEST_CASE("a receipt of 0.2.0 tells its time, also when revisions are less ahead than it is kept") {
+  constexpr int64_t kDayMs = 86'400'000;
+  const Effect receipt =
+      ReceiptOf("\1\1 name", "value", RevisionAt(kBeginMs + kDayMs), kBeginMs + 7 * kDayMs);
+  CHECK(ReceiptMadeMs(receipt.meta, /*ahead_ms=*/kDayMs) == kBeginMs);
+}
+
 TEST_CASE("a receipt tells when it was made, however long it is kept") {
   for (const int64_t keep_ms :
        {int64_t{1}, int64_t{10}, int64_t{12'345}, int64_t{366} * 86'400'000}) {
