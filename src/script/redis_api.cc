@@ -30,9 +30,9 @@ std::string_view TextAt(lua_State* lua, int index) {
   return {text, size};
 }
 
-// Takes the arguments of redis.call into machine->call_args(), and adds up their `bytes`. Returns
-// the error, or an empty text. Raises none, since nothing here allocates in Lua.
-std::string_view TakeArgs(lua_State* lua, Machine* machine, uint64_t* bytes) {
+// Takes the arguments of redis.call into machine->call_args(). Returns the error, or an empty
+// text. Raises none, since nothing here allocates in Lua.
+std::string_view TakeArgs(lua_State* lua, Machine* machine) {
   const int count = lua_gettop(lua);
   if (count == 0) return "Please specify at least one argument for this redis lib call";
   if (count > kMaxCallArgs) return "too many arguments for a command";
@@ -49,6 +49,7 @@ std::string_view TakeArgs(lua_State* lua, Machine* machine, uint64_t* bytes) {
     numbers[used++].assign(text, static_cast<size_t>(size));
   }
   used = 0;
+  uint64_t bytes = 0;
   for (int i = 1; i <= count; ++i) {
     switch (lua_type(lua, i)) {
       case LUA_TSTRING:
@@ -60,18 +61,17 @@ std::string_view TakeArgs(lua_State* lua, Machine* machine, uint64_t* bytes) {
       default:
         return "Lua redis lib command arguments must be strings or integers";
     }
-    *bytes += args.back().size();
+    bytes += args.back().size();
   }
   // Lua has a string once, however often it is given.
-  if (*bytes > machine->memory_limit()) return "the arguments are larger than lua-memory-limit";
+  if (bytes > machine->memory_limit()) return "the arguments are larger than lua-memory-limit";
   return {};
 }
 
 // Pushes the reply, or an error as a table; true for an error.
 bool CallCommand(lua_State* lua) {
   Machine* machine = Machine::Of(lua);
-  uint64_t bytes = 0;
-  std::string_view refusal = TakeArgs(lua, machine, &bytes);
+  std::string_view refusal = TakeArgs(lua, machine);
   std::string& reply = machine->call_reply();
   reply.clear();
   const bool asked = refusal.empty();
@@ -81,15 +81,11 @@ bool CallCommand(lua_State* lua) {
   // The arguments may have taken all the stack that a function may have.
   lua_settop(lua, 0);
   std::string_view rest = reply;
-  if (!refusal.empty()) {
-    PushError(lua, refusal);
-    machine->Point(lua);  // the reason may be the script's end, which no pcall may hide
-  } else {
-    PushReply(lua, &rest);
-    const bool is_error = reply.starts_with('-');
-    machine->Spend(lua, bytes / Machine::kBytesAsOneStep);
-    if (!is_error) return false;
-  }
+  const bool is_error = !refusal.empty() || reply.starts_with('-');
+  refusal.empty() ? PushReply(lua, &rest) : PushError(lua, refusal);
+  // Any command may take long. And a refusal may be the script's end, which no pcall may hide.
+  machine->Point(lua);
+  if (!is_error) return false;
   if (!asked) return true;
   lua_pushboolean(lua, 1);
   lua_setfield(lua, -2, kCountedError);
@@ -219,8 +215,7 @@ int Debug(lua_State*) { return 0; }
 
 int AclCheckCommand(lua_State* lua) {
   Machine* machine = Machine::Of(lua);
-  uint64_t bytes = 0;
-  std::string_view wrong = TakeArgs(lua, machine, &bytes);
+  std::string_view wrong = TakeArgs(lua, machine);
   if (lua_gettop(lua) == 0) {
     wrong = "Please specify at least one argument for this redis.acl_check_cmd() call";
   }

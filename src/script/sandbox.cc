@@ -294,6 +294,7 @@ int CollectGarbage(lua_State* lua) {
     return 1;
   }
   if (what == "collect") lua_gc(lua, LUA_GCCOLLECT, 0);
+  Machine::Of(lua)->Point(lua);
   lua_pushnumber(lua, 0);
   return 1;
 }

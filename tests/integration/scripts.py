@@ -545,6 +545,24 @@ def what_a_script_hands_on_is_bounded():
 
 
 @test
+def a_script_gives_way_behind_each_costly_call():
+    server = busy_server(cores=1, partitions=1)
+    with server.client() as c, server.client() as d:
+        d("SETBIT", "bits", 400_000_000, 1)
+        garbage = "local t = {} for i = 1, 150000 do t[i] = {} end "
+        for before, call in (("", "redis.call('bitcount', KEYS[1])"), (garbage, "collectgarbage()")):
+            c.send("EVAL", f"{before} while true do {call} end", 1, "bits")
+            wait_for_busy(d, "bits")
+            began = server.cpu_seconds()
+            for _ in range(5):
+                assert c.is_silent(0.01)
+                equal(d.error("GET", "bits"), BUSY)
+            assert server.cpu_seconds() - began < SLOWNESS, call
+            equal(d("SCRIPT", "KILL"), "OK")
+            assert "Script killed" in str(c.read())
+
+
+@test
 def a_killed_script_does_not_answer_as_if_it_had_run():
     server = busy_server(partitions=2, cores=1)
     first, second = key_of(0, 2), key_of(1, 2)
