@@ -226,7 +226,7 @@ void Psync(SessionContext& ctx) {
     if (ParseUint64(ctx.args[2], &next_byte)) {
       if (feeds.IsCutOff()) {
         return ctx.Error(
-            "NOMASTERLINK this node hears no leader of its cluster: follow another one");
+            "NOMASTERLINK this node hears no leader of a partition: follow another one");
       }
       answer = feeds.Resume(&ctx.client, ctx.args[1], next_byte);
     }

@@ -129,7 +129,7 @@ std::string_view ReplicaFeeds::WhyNot() const {
 }
 
 bool ReplicaFeeds::IsCutOff() const {
-  return std::ranges::all_of(engine_->map().partition_ids(), [this](uint32_t id) {
+  return std::ranges::any_of(engine_->map().partition_ids(), [this](uint32_t id) {
     return engine_->LeaderOf(id) == raft::kNoNode;
   });
 }

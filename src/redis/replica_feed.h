@@ -47,7 +47,7 @@ class ReplicaFeeds {
 
   // Why no replica can be fed now; empty when one can.
   std::string_view WhyNot() const;
-  // This node hears no leader, as when it was removed from its cluster. A replica isn't to take
+  // This node hears no leader of some partition, as when it was removed. A replica isn't to take
   // itself for up to date then: it gets no PING, and can't come back.
   bool IsCutOff() const;
   // The client becomes a replica, once its present request is answered: no other reply reaches it
