@@ -136,7 +136,8 @@ class HeirWriter {
   }
 
   Status CopyReceipts(size_t ancestor) {
-    if (heritage_.end().receipts_ms[ancestor] == 0) return Status::Ok();
+    const int64_t own_ms = heritage_.end().receipts_ms[ancestor];
+    if (own_ms == 0) return Status::Ok();
     const int64_t later_ms = heritage_.ReceiptsPutOffMs(ancestor);
     const auto take = [&](std::string_view record_key, std::string_view stored) {
       Effect effect;
@@ -145,6 +146,10 @@ class HeirWriter {
       }
       if (!heir_.slots().Has(effect.slot)) return Status::Ok();
       RETURN_IF_ERROR(ParseMeta(stored, &effect.meta, &effect.value));
+      // The time may have gone back since. It would end the other ancestor's receipts early.
+      if (ReceiptMadeMs(effect.meta, /*ahead_ms=*/0) > own_ms) {
+        DateReceipt(&effect.meta, own_ms, effect.meta.expire_at_ms - own_ms);
+      }
       effect.meta.expire_at_ms += later_ms;
       std::string record;
       AppendMeta(&record, effect.meta);

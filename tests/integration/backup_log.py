@@ -605,5 +605,29 @@ def all_machines_were_replaced():
         equal([c("GET", f"{round_}:{i}") for round_ in range(2) for i in range(20)], [str(i).encode() for i in range(20)] * 2)
 
 
+@long
+@test(100)
+def a_merge_ends_no_reply_of_once_by_a_time_that_has_gone_back():
+    archive = temp_dir() / "archive"
+    server = Server(partitions=2, log_archive_dir=archive, **ARCHIVE)
+    pay = ("ONCE", "pay", "PX", 15_000, "INCRBY", key_of(0, 2), 30)
+    short = ("ONCE", "short", "PX", 2000, "INCR", key_of(1, 2))
+    with server.client() as c:
+        c("ONCE", "long", "INCR", key_of(1, 2))
+        backup = take(server)
+        time.sleep(16)  # by so much the time of that partition's receipts goes back at the restart
+        equal(c(*pay), 30)
+        used = c.info("memory")["once_memory"]
+        c(*short)
+        wait_for("the short one is over", lambda: c.info("memory")["once_memory"] == used)
+    with server.restart().client() as c:
+        equal(c("CLUSTER", "MERGE", 0), "OK")
+    archived(server)
+    # The log brings the short one into a store again.
+    data, _ = restore(backup, "--until", "latest", "--log-archive-dir", archive)
+    with Server(data).client() as c:
+        equal(c(*pay), 30)
+
+
 if __name__ == "__main__":
     main()
