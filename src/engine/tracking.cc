@@ -82,6 +82,13 @@ void RepeatBehindRead(Client* client, std::string_view pushes) {
   }
 }
 
+bool MayReadKey(const Client& client, std::string_view key) {
+  if (client.unrestricted || client.user == nullptr) return true;
+  return std::ranges::any_of(client.user->selectors(), [key](const AclSelector& one) {
+    return one.AllowsKey(key, kMayRead);
+  });
+}
+
 }  // namespace
 
 Tracking::Tracking(Core* core)
@@ -415,7 +422,8 @@ void Tracking::TakeForPrefix(std::string_view prefix, const std::vector<Client*>
   for (Client* client : clients) {
     KeyList keys;
     for (const Change* change : of_prefix) {
-      if (!IsOwn(*client, change->author)) keys.push_back(change->key);
+      if (IsOwn(*client, change->author) || !MayReadKey(*client, change->key)) continue;
+      keys.push_back(change->key);
     }
     std::sort(keys.begin(), keys.end());
     keys.erase(std::unique(keys.begin(), keys.end()), keys.end());

@@ -600,6 +600,17 @@ def what_cannot_be_had_is_refused_and_changes_nothing():
 
 
 @test
+def a_broadcast_names_only_keys_that_the_user_may_read():
+    _, reader, writer = pair(partitions=1)
+    writer("ACL", "SETUSER", "worker", "on", "nopass", "+@all", "~mine:*", "%W~drop:*", "(+get %R~shared:*)")
+    reader("AUTH", "worker", "")
+    reader("CLIENT", "TRACKING", "ON", "BCAST")
+    writer("MSET", "mine:1", 1, "drop:1", 1, "shared:1", 1, "session:secret", 1)
+    writer("SET", "session:secret", 2)
+    equal(told(reader), [["mine:1", "shared:1"]])
+
+
+@test
 def many_prefixes_hold_nobody_up():
     server, reader, _ = pair(partitions=1)
     many = [word for i in range(50_000) for word in ("PREFIX", f"{i:06}")]
