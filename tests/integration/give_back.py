@@ -11,8 +11,10 @@ import time
 
 from harness import Server, equal, long, main, test, wait_for
 from nodes import cluster, leader_of, node_id, others
+from placed import placed
 from redis_servers import Redis, content, fill
 from resp import Client
+from slots import key_of
 from writers import Writer, has_all
 
 
@@ -92,6 +94,15 @@ def a_redis_finds_out_that_its_node_was_removed():
         equal(nodes[0].client()("CLUSTER", "REMOVENODE", node_id(nodes[2])), "OK")
         wait_for("its link is down", lambda: c.info("replication")["master_link_status"] == "down")
     assert "follow another one" in nodes[2].client().error("PSYNC", "0" * 40, 1)
+
+
+@test
+def no_redis_comes_back_while_one_partition_is_out_of_reach():
+    nodes = placed(size=3, factor=1, partitions=3)
+    nodes[2].kill()
+    with nodes[0].client() as c:
+        equal(sorted(str(c.ask("GET", key_of(p, 3)))[:11] for p in range(3)), ["CLUSTERDOWN", "None", "None"])
+        assert "follow another one" in c.error("PSYNC", "0" * 40, 1)
 
 
 @test
