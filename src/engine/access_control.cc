@@ -97,7 +97,8 @@ void AccessControl::Refresh(Client* client) {
   const bool changed = now != client->user;
   if (gone) {
     client->authenticated = false;
-    now = users_.default_user();
+    // What it has begun goes on until it is closed, and may do nothing.
+    now = std::make_shared<const AclUser>(client->user->name(), /*all_channels=*/false);
   }
   client->user = std::move(now);
   client->unrestricted = !MustAuthenticate(*client) && client->user->unrestricted();

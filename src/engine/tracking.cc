@@ -82,10 +82,11 @@ void RepeatBehindRead(Client* client, std::string_view pushes) {
   }
 }
 
-bool MayReadKey(const Client& client, std::string_view key) {
+// Any pattern lets a client ask whether the key is there, and keep that answer.
+bool MayKnowOf(const Client& client, std::string_view key) {
   if (client.unrestricted || client.user == nullptr) return true;
   return std::ranges::any_of(client.user->selectors(), [key](const AclSelector& one) {
-    return one.AllowsKey(key, kMayRead);
+    return one.AllowsKey(key, /*access=*/0);
   });
 }
 
@@ -422,7 +423,7 @@ void Tracking::TakeForPrefix(std::string_view prefix, const std::vector<Client*>
   for (Client* client : clients) {
     KeyList keys;
     for (const Change* change : of_prefix) {
-      if (IsOwn(*client, change->author) || !MayReadKey(*client, change->key)) continue;
+      if (IsOwn(*client, change->author) || !MayKnowOf(*client, change->key)) continue;
       keys.push_back(change->key);
     }
     std::sort(keys.begin(), keys.end());

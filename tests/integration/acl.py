@@ -950,6 +950,27 @@ def a_select_that_exec_refuses_changes_no_database():
 
 
 @test
+def a_deleted_user_doesnt_get_the_rights_of_default():
+    server = Server(partitions=2, cores=1)
+    rules = ("on", ">p", "~ok:*", "+@all", "-@admin")
+    with server.client() as c, server.client() as endless:
+        c("SET", "ok:large{a}", "x" * 8_000_000)
+        c("ACL", "SETUSER", "u", *rules)
+        user = server.client(user="u", password="p")
+        user.send("GET", "ok:large{a}")  # unread, so that its connection lingers
+        endless.send("EVAL", "while true do end", 1, "{b}")
+        assert endless.is_silent(0.1)
+        user.send("EVAL", "redis.call('set', 'forbidden', 1)", 2, "ok:{a}", "ok:{b}")
+        wait_for("its script waits", lambda: b"cmd=eval user=u " in c("CLIENT", "LIST"))
+        c("ACL", "DELUSER", "u")
+        c("ACL", "SETUSER", "u", *rules)
+        equal(c("SCRIPT", "KILL"), "OK")
+        endless.read()
+        wait_for("its script has run", lambda: "calls=2," in c.info("commandstats")["cmdstat_eval"])
+        equal(c("GET", "forbidden"), None)
+
+
+@test
 def a_node_that_restarts_knows_when_a_user_was_deleted():
     """Else the leader judges all its requests again, and sees EVAL where the client has sent EVALSHA."""
     nodes = cluster(3, partitions=1, rebalance="no")

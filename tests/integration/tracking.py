@@ -600,14 +600,14 @@ def what_cannot_be_had_is_refused_and_changes_nothing():
 
 
 @test
-def a_broadcast_names_only_keys_that_the_user_may_read():
+def a_broadcast_names_only_keys_of_the_users_patterns():
     _, reader, writer = pair(partitions=1)
     writer("ACL", "SETUSER", "worker", "on", "nopass", "+@all", "~mine:*", "%W~drop:*", "(+get %R~shared:*)")
     reader("AUTH", "worker", "")
     reader("CLIENT", "TRACKING", "ON", "BCAST")
     writer("MSET", "mine:1", 1, "drop:1", 1, "shared:1", 1, "session:secret", 1)
     writer("SET", "session:secret", 2)
-    equal(told(reader), [["mine:1", "shared:1"]])
+    equal(told(reader), [["drop:1", "mine:1", "shared:1"]])
 
 
 @test
