@@ -386,7 +386,10 @@ void SourceFollower::PumpStream() {
       is_asked_ |= words.size() > 1 && EqualsIgnoreCase(words[0], "replconf") &&
                    EqualsIgnoreCase(words[1], "getack");
       if (EqualsIgnoreCase(words[0], "function") && words.size() > 1) {
-        ChangeLibraries(std::vector<std::string>(words.begin(), words.end()));
+        std::vector<std::string> change(words.begin(), words.end());
+        // The change before it must not come again, behind this one.
+        if (whole_ > 0) SendTake(std::exchange(whole_, 0));
+        ChangeLibraries(std::move(change));
       }
     }
     if (!in_transaction_) whole_ = scanned_;
@@ -419,14 +422,22 @@ void SourceFollower::ChangeLibraries(std::vector<std::string> words) {
     words.emplace_back("REPLACE");
   }
   waits_ = true;
-  self_->Call(words, [this, attempt = attempt_](const resp::Reply& reply) {
+  auto changed = [this, attempt = attempt_](const resp::Reply& reply) {
     if (attempt != attempt_ || link_ == nullptr) return;
     waits_ = false;
     if (reply.is_error() && !reply.string.starts_with("ERR Library not found")) {
       return DropForLong("one of its libraries can't be loaded: " + reply.string);
     }
     Pump();
-  });
+  };
+  // The meta group knows no links. An empty part shows that this one still counts, and that no
+  // other node has gone on meanwhile.
+  const bool streams = part_ == Part::kStream;
+  Ask({streams ? "TAKE" : "LOAD", std::to_string(number_),
+       std::to_string(streams ? sent_ : copied_bytes_), ""},
+      [this, words = std::move(words), changed](const resp::Reply&) {
+        self_->Call(words, changed);
+      });
 }
 
 void SourceFollower::Acknowledge() {

@@ -6,7 +6,7 @@ import signal
 import time
 
 from harness import Server, equal, main, temp_dir, test, wait_for
-from nodes import cluster, hand_over, leader_of, node_id, others, raft
+from nodes import cluster, hand_over, lead_meta, leader_of, others
 
 LINE = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}[+-]\d\d:\d\d \d+ [TDIW] \S.*")
 
@@ -94,14 +94,7 @@ def leaders_and_majorities_that_come_and_go():
         hand_over(c, other)
     wait_for("one says that it leads", lambda: len(re.findall(won, other.log_text())) == wins + 1)
     equal(len(wait_for("the other that it has lost", lambda: re.findall(lost, leader.log_text()))), 1)
-
-    def leads_meta() -> bool:
-        with other.client() as c:
-            c.ask("CLUSTER", "TRANSFER", 1, node_id(other))
-        return raft(other, "meta")["role"] == "leader"
-
-    # A follower misses its leader sooner than a leader its majority.
-    wait_for("it leads both groups", leads_meta)
+    lead_meta(other)  # a follower misses its leader sooner than a leader its majority
     assert not lines(other, "majority lost"), "a transfer is no loss"
     for node in others(nodes, other):
         node.kill()

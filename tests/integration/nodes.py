@@ -48,6 +48,17 @@ def lead_all(server: Server, partitions: int) -> None:
         wait_for("it leads them all", leads)
 
 
+def lead_meta(server: Server) -> None:
+    """Makes it the leader of the meta group. No partition may have been split or merged."""
+    with server.client() as c:
+
+        def leads() -> bool:
+            c.ask("CLUSTER", "TRANSFER", c.config("partitions"), node_id(server))
+            return raft(server, "meta")["role"] == "leader"
+
+        wait_for("it leads the meta group", leads)
+
+
 def spread_leaders(nodes: list[Server]) -> None:
     """Node i leads partition i, and so on in turn."""
     with nodes[0].client() as c:

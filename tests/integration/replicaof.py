@@ -14,7 +14,7 @@ from pathlib import Path
 import slots
 from encrypted import certificates, flags
 from harness import SANITIZER, SLOWNESS, Server, equal, main, ports, scaled, temp_dir, test, wait_for
-from nodes import cluster, leader_of, others
+from nodes import cluster, lead_all, lead_meta, leader_of, others, paused
 from redis_servers import Redis, content, fill
 from resp import Client, encode
 from writers import Writer, has_all
@@ -319,6 +319,8 @@ def libraries_are_not_skipped():
     with redis.client() as there, server.client() as c:
         follow(server, redis)
         wait_for("it follows", lambda: is_level(server, redis))
+        there.pipeline([("SET", "a", 1), ("DEL", "a")])  # the stream begins with a SELECT
+        wait_for("it has that", lambda: is_level(server, redis))
         offset = c.info("replication")["master_repl_offset"]
         there("FUNCTION", "LOAD", "#!lua name=large\nlocal t = {} for i = 1, 300000 do t[i] = i end\nredis.register_function('f', function() return #t end)")
         wait_for("it says why", lambda: "can't be loaded" in c.info("replication").get("master_link_error", ""))
@@ -328,6 +330,51 @@ def libraries_are_not_skipped():
         follow(server, redis)
         wait_for("it follows", lambda: is_level(server, redis))
         equal(len(c("FUNCTION", "LIST")), 1)
+
+
+def load(library: str, function: str, result: int = 1) -> tuple:
+    code = f"redis.register_function{{function_name='{function}', callback=function() return {result} end, flags={{'no-writes'}}}}"
+    return "FUNCTION", "LOAD", "REPLACE", f"#!lua name={library}\n{code}"
+
+
+@test
+def a_node_that_has_stood_still_brings_no_old_library_back():
+    redis = source()
+    nodes = cluster(partitions=1)
+    stale, leader, _ = nodes
+    with redis.client() as there, leader.client() as c:
+        lead_meta(leader)
+        lead_all(stale, 1)
+        follow(stale, redis)
+        there("SET", "a", 1)
+        wait_for("it follows", lambda: is_level(stale, redis))
+        there("SET", "a", 2)
+        wait_for("it gets the stream", lambda: c("GET", "a") == b"2")
+        with paused(stale):
+            there(*load("l", "f", 1))
+            wait_for("the next leader has it", lambda: c.ask("FCALL_RO", "f", 0) == 1)
+            equal(c("REPLICAOF", "NO", "ONE"), "OK")
+            c(*load("l", "f", 2))
+        wait_for("it has hung up", lambda: there.info("replication")["connected_slaves"] == "0")
+        with stale.client() as woken:
+            woken(*load("other", "g"))
+        equal(c("FCALL_RO", "f", 0), 2)
+
+
+@test
+def a_run_of_changes_of_libraries_goes_on_after_a_crash():
+    redis = source()
+    server = Server(partitions=1)
+    with redis.client() as there:
+        follow(server, redis)
+        there("SET", "a", 1)
+        wait_for("it follows", lambda: is_level(server, redis))
+        there.pipeline([load("v1", "f"), ("FUNCTION", "DELETE", "v1"), load("v2", "f"), *(load(f"x{i}", f"g{i}") for i in range(100))])
+        with server.client() as c:
+            wait_for("it is in the middle", lambda: c("FUNCTION", "LIST", "LIBRARYNAME", "x1"))
+        server.kill()
+        server.start()
+        wait_for("it has all", lambda: is_level(server, redis))
 
 
 @test
