@@ -143,7 +143,7 @@ void SourceFollower::Connect() {
     options.own_host = own.value().host;
     options.own_port = own.value().port;
   }
-  if (record_.state == State::kFollowing || record_.state == State::kGivingBack) {
+  if ((record_.state == State::kFollowing && !needs_copy_) || record_.state == State::kGivingBack) {
     options.history = record_.history;
     options.offset = record_.offset;
     options.hands_over = record_.state == State::kGivingBack && !has_taken_over_;
@@ -272,6 +272,7 @@ void SourceFollower::BeginLink(std::vector<std::string> words) {
 void SourceFollower::OnCopy(const std::string& history, uint64_t offset, uint64_t bytes) {
   LogNotice("replicaof: copies the data of {}", Login().address);
   part_ = Part::kSnapshot;
+  needs_copy_ = false;
   snapshot_ = data::RdbReader();
   wanted_ = 0;
   batch_.clear();
@@ -426,6 +427,8 @@ void SourceFollower::ChangeLibraries(std::vector<std::string> words) {
     if (attempt != attempt_ || link_ == nullptr) return;
     waits_ = false;
     if (reply.is_error() && !reply.string.starts_with("ERR Library not found")) {
+      // As when a transaction that has moved a function to another library comes again.
+      needs_copy_ = reply.string.ends_with(" already exists");
       return DropForLong("one of its libraries can't be loaded: " + reply.string);
     }
     Pump();

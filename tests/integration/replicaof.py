@@ -13,7 +13,7 @@ from pathlib import Path
 
 import slots
 from encrypted import certificates, flags
-from harness import SANITIZER, SLOWNESS, Server, equal, main, ports, scaled, temp_dir, test, wait_for
+from harness import SANITIZER, SLOWNESS, Server, equal, long, main, ports, scaled, temp_dir, test, wait_for
 from nodes import cluster, lead_all, lead_meta, leader_of, others, paused
 from redis_servers import Redis, content, fill
 from resp import Client, encode
@@ -361,20 +361,32 @@ def a_node_that_has_stood_still_brings_no_old_library_back():
         equal(c("FCALL_RO", "f", 0), 2)
 
 
-@test
-def a_run_of_changes_of_libraries_goes_on_after_a_crash():
+def changes_of_libraries_go_on_after_a_crash(in_transaction: bool) -> None:
     redis = source()
     server = Server(partitions=1)
     with redis.client() as there:
         follow(server, redis)
         there("SET", "a", 1)
         wait_for("it follows", lambda: is_level(server, redis))
-        there.pipeline([load("v1", "f"), ("FUNCTION", "DELETE", "v1"), load("v2", "f"), *(load(f"x{i}", f"g{i}") for i in range(100))])
+        changes = [load("v1", "f"), ("FUNCTION", "DELETE", "v1"), load("v2", "f"), *(load(f"x{i}", f"g{i}") for i in range(100))]
+        there.pipeline([("MULTI",), *changes, ("EXEC",)] if in_transaction else changes)
         with server.client() as c:
             wait_for("it is in the middle", lambda: c("FUNCTION", "LIST", "LIBRARYNAME", "x1"))
         server.kill()
         server.start()
-        wait_for("it has all", lambda: is_level(server, redis))
+        wait_for("it has all", lambda: is_level(server, redis), 30)
+        equal(len(server.client()("FUNCTION", "LIST")), 101)
+
+
+@test
+def a_run_of_changes_of_libraries_goes_on_after_a_crash():
+    changes_of_libraries_go_on_after_a_crash(in_transaction=False)
+
+
+@long
+@test
+def a_transaction_of_changes_of_libraries_goes_on_after_a_crash():
+    changes_of_libraries_go_on_after_a_crash(in_transaction=True)
 
 
 @test
