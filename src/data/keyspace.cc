@@ -71,8 +71,7 @@ int64_t Keyspace::ReceiptsMs(int64_t wall_ms) const {
   // The revision of a deletion carries this time to the store, and can't carry an earlier one.
   if (!receipt_clock_.is_set()) return std::max(wall_ms, kRevisionEpochMs);
   const int64_t now_ms = receipt_clock_.At(options_.clock->MonotonicMs());
-  // Without receipts it may go forward, but not back: the store may still have some that are over,
-  // and what is made before their time would be taken for over, too.
+  // Without receipts it may catch up with the wall clock, which ends none early.
   return receipts_->table.size() == 0 ? std::max(wall_ms, now_ms) : now_ms;
 }
 

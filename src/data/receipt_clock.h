@@ -7,9 +7,9 @@
 //   receipts' time  12:00  12:01               | 12:02  12:03
 //
 // A node that starts goes on from the last receipt in its store, so the time goes back when that
-// one leads. Each receipt takes it from those before it in the log, and less than really has passed
-// at worst. So by the time of the last one they all end late, never early. By no other one's they
-// do.
+// node leads. From one receipt to a later one in the log it never gains more than really has
+// passed. So by the last receipt's time all end late, never early. An earlier receipt may have a
+// later time, which must not count.
 #pragma once
 
 #include <cstdint>

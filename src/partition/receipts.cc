@@ -194,6 +194,7 @@ void Receipts::Put(std::string_view name, int64_t keep_ms, std::string_view valu
                    const data::Author& author) {
   const data::HashedKey hashed = partition_->keyspace().HashReceipt(name);
   int64_t now_ms = partition_->keyspace().ReceiptsMs(host_->NowMs());
+  // A member is known to run 0.2.0. As the next leader it would end this by the wall clock.
   if (host_->WhyNoNewRecords().empty() && !host_->AllRead(replica::kProtocolWithReceiptsTime)) {
     now_ms = std::max(now_ms, host_->NowMs());
   }

@@ -345,16 +345,20 @@ def a_wait_in_vain_is_remembered():
             c("DEL", *keys)
 
 
+def unblock_beside_a_script(waiter: Client, admin: Client, script: Client) -> None:
+    number = waiter("CLIENT", "ID")
+    waiter.send("ONCE", "a", "BLPOP", "list", 0)
+    wait_for("it waits", lambda: admin.info("clients")["blocked_clients"] == "1")
+    script.send("EVAL", "while true do end", 1, "other")
+    assert script.is_silent(0.1)
+    equal(admin("CLIENT", "UNBLOCK", number), 1)
+
+
 @test
 def one_that_is_unblocked_beside_a_script_is_remembered():
     server = Server(partitions=1)
     with server.client() as c, server.client() as d, server.client() as script:
-        number = c("CLIENT", "ID")
-        c.send("ONCE", "a", "BLPOP", "list", 0)
-        wait_for("it waits", lambda: d.info("clients")["blocked_clients"] == "1")
-        script.send("EVAL", "while true do end", 1, "other")
-        assert script.is_silent(0.1)
-        equal(d("CLIENT", "UNBLOCK", number), 1)
+        unblock_beside_a_script(c, d, script)
         wait_for("it can be ended", lambda: d.ask("SCRIPT", "KILL") == "OK")
         equal(c.read(), None)
         d("RPUSH", "list", "element")
@@ -366,12 +370,7 @@ def one_that_is_unblocked_beside_a_script_doesnt_wait_at_the_next_leader():
     nodes = cluster(partitions=1)
     lead_all(nodes[0], 1)
     with nodes[0].client() as c, nodes[0].client() as d, nodes[0].client() as script:
-        number = c("CLIENT", "ID")
-        c.send("ONCE", "a", "BLPOP", "list", 0)
-        wait_for("it waits", lambda: d.info("clients")["blocked_clients"] == "1")
-        script.send("EVAL", "while true do end", 1, "other")
-        assert script.is_silent(0.1)
-        equal(d("CLIENT", "UNBLOCK", number), 1)
+        unblock_beside_a_script(c, d, script)
         hand_over(d, nodes[1])
         wait_for("it runs there, and can be ended", lambda: raft(nodes[1])["role"] == "leader" and d.ask("SCRIPT", "KILL") == "OK")
         equal(c.read(), None)

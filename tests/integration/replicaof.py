@@ -376,6 +376,8 @@ def changes_of_libraries_go_on_after_a_crash(in_transaction: bool) -> None:
         server.start()
         wait_for("it has all", lambda: is_level(server, redis), 30)
         equal(len(server.client()("FUNCTION", "LIST")), 101)
+    if not in_transaction:
+        equal(server.log_text().count("copies the data of"), 1, "it goes on without a new copy")
 
 
 @test
