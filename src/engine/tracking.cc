@@ -410,25 +410,28 @@ void Tracking::Take(const Changes& changes) {
     for (const auto& [id, client] : clients_) Tell(client, nullptr);
   }
   for (const Change& change : changes.keys) TakeForReaders(change);
-  for (const auto& [prefix, clients] : prefixes_) TakeForPrefix(prefix, clients, changes.keys);
+  if (!prefixes_.empty()) TakeForPrefixes(changes.keys);
 }
 
-void Tracking::TakeForPrefix(std::string_view prefix, const std::vector<Client*>& clients,
-                             const std::vector<Change>& changes) {
-  std::vector<const Change*> of_prefix;
-  for (const Change& change : changes) {
-    if (change.key.starts_with(prefix)) of_prefix.push_back(&change);
-  }
-  if (of_prefix.empty()) return;
-  for (Client* client : clients) {
-    KeyList keys;
-    for (const Change* change : of_prefix) {
-      if (IsOwn(*client, change->author) || !MayKnowOf(*client, change->key)) continue;
-      keys.push_back(change->key);
+void Tracking::TakeForPrefixes(const std::vector<Change>& changes) {
+  // In the order of their keys, the changes of a prefix lie together.
+  const auto key_of = [](const Change* change) { return std::string_view(change->key); };
+  std::vector<const Change*> sorted;
+  sorted.reserve(changes.size());
+  for (const Change& change : changes) sorted.push_back(&change);
+  std::ranges::sort(sorted, {}, key_of);
+  for (const auto& [prefix, clients] : prefixes_) {
+    const auto first = std::ranges::lower_bound(sorted, std::string_view(prefix), {}, key_of);
+    for (Client* client : clients) {
+      KeyList keys;
+      for (auto it = first; it != sorted.end() && (*it)->key.starts_with(prefix); ++it) {
+        const Change& change = **it;
+        if (!keys.empty() && keys.back() == change.key) continue;
+        if (IsOwn(*client, change.author) || !MayKnowOf(*client, change.key)) continue;
+        keys.push_back(change.key);
+      }
+      if (!keys.empty()) Tell(client, &keys);
     }
-    std::sort(keys.begin(), keys.end());
-    keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
-    if (!keys.empty()) Tell(client, &keys);
   }
 }
 

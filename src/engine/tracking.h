@@ -187,8 +187,7 @@ class Tracking final : public CommitListener {
   void Distribute();
   void Take(const Changes& changes);
   void TakeForReaders(const Change& change);
-  void TakeForPrefix(std::string_view prefix, const std::vector<Client*>& clients,
-                     const std::vector<Change>& changes);
+  void TakeForPrefixes(const std::vector<Change>& changes);
   // `keys` null: everything.
   void Tell(Client* client, const KeyList* keys);
   // A connection of this core is told instead of client `from` of core `from_core`.

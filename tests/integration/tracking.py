@@ -622,6 +622,8 @@ def many_prefixes_hold_nobody_up():
         both = ("PREFIX", "b", "PREFIX", "ac", "PREFIX", "c", "PREFIX", "a")
         overlap = other.error("CLIENT", "TRACKING", "ON", "BCAST", *both, *many)
         equal(overlap[:60], "ERR Prefix 'ac' overlaps with another provided prefix 'a'. Pr"[:60])
+        equal(other("MSET", "0000071", 1, *(word for i in range(100_000) for word in (f"key:{i}", 1))), "OK")
+    equal(told(reader), [["0000071"]])
     took = time.monotonic() - began
     assert took < 5 * PATIENCE, f"took {took:.1f} s"
 
