@@ -88,7 +88,10 @@ Result<std::string> ReadConfigFile(const std::string& path) {
   }
 }
 
-Status ReplaceConfigFile(const std::string& path, std::string_view text) {
+Status ReplaceConfigFile(const std::string& name, std::string_view text) {
+  std::error_code error;
+  const std::string path = std::filesystem::canonical(name, error);
+  if (error) return Status::FromErrno(name, error.value());
   std::string temporary = path + ".XXXXXX";
   {
     const Descriptor fd(mkostemp(temporary.data(), O_CLOEXEC));

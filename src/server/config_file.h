@@ -14,8 +14,8 @@ namespace holdfast::server {
 Result<std::string> ReadConfigFile(const std::string& path);
 
 // Replaces the file: a temporary one beside it is written, synced and renamed over it, and the
-// directory is synced. The permissions stay. Blocks on the disk.
-Status ReplaceConfigFile(const std::string& path, std::string_view text);
+// directory is synced. The permissions stay, and so does a symbolic link. Blocks on the disk.
+Status ReplaceConfigFile(const std::string& name, std::string_view text);
 
 // Changes single entries of a file that has one `name: value` a line.
 class ConfigFileEditor {

@@ -333,7 +333,7 @@ Result<LoadedConfig> LoadConfig(int argc, const char* const* argv, const char* c
   return loaded;
 }
 
-Result<std::string> RewriteText(std::string_view old_text, const Config& config) {
+Result<std::string> RewriteText(std::string_view old_text, const Config& present) {
   const std::string plain = PlainText(old_text);
   if (IsRedisConf(plain)) {
     return Status::Unsupported(
@@ -345,6 +345,12 @@ Result<std::string> RewriteText(std::string_view old_text, const Config& config)
   RETURN_IF_ERROR(entries.status());
 
   const Config defaults;
+  // `bootstrap` is for one start. Left in the file, it could found a second cluster.
+  Config config = present;
+  Config as_written;
+  if (ApplyText(&as_written, plain, "configuration file", &faults).ok()) {
+    config.bootstrap = as_written.bootstrap;
+  }
   ConfigFileEditor editor(plain);
   std::set<const Option*> named;
   for (const FileEntry& entry : entries.value()) {

@@ -867,6 +867,21 @@ def config_rewrite():
 
 
 @test
+def config_rewrite_keeps_a_link_and_leaves_bootstrap_out():
+    directory = temp_dir()
+    file, link = directory / "real.yaml", directory / "holdfast.yaml"
+    file.write_text("maxclients: 100\n")
+    link.symlink_to(file)
+    server = Server(config=link, bootstrap="yes", cluster_port=ports.take(), cluster_secret="secret")
+    with server.client() as c:
+        equal(c("CONFIG", "SET", "maxclients", 200), "OK")
+        equal(c("CONFIG", "REWRITE"), "OK")
+    assert link.is_symlink()
+    text = file.read_text()
+    assert "maxclients: 200" in text and "cluster-port" in text and "bootstrap: " not in text, text
+
+
+@test
 def port_and_address_change_while_running():
     server = Server(cores=2)
     with server.client() as old:
