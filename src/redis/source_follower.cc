@@ -91,7 +91,7 @@ void SourceFollower::Tick() {
     CloseLink();
     query_.reset();
     pause_ms_ = next_attempt_ms_ = 0;
-    has_taken_over_ = is_master_ = false;
+    has_taken_over_ = is_master_ = needs_copy_ = false;
     return;
   }
   const uint64_t known_link = record_.link;
@@ -427,9 +427,12 @@ void SourceFollower::ChangeLibraries(std::vector<std::string> words) {
     if (attempt != attempt_ || link_ == nullptr) return;
     waits_ = false;
     if (reply.is_error() && !reply.string.starts_with("ERR Library not found")) {
+      const std::string why = "one of its libraries can't be loaded: " + reply.string;
+      // Such as INDOUBT. It passes, and to go on with the stream costs the Redis little.
+      if (follows_ && !reply.string.starts_with("ERR ")) return Drop(why, kReconnectMs);
       // As when a transaction that has moved a function to another library comes again.
       needs_copy_ = reply.string.ends_with(" already exists");
-      return DropForLong("one of its libraries can't be loaded: " + reply.string);
+      return DropForLong(why);
     }
     Pump();
   };

@@ -361,6 +361,24 @@ def a_node_that_has_stood_still_brings_no_old_library_back():
         equal(c("FCALL_RO", "f", 0), 2)
 
 
+@long
+@test
+def a_change_of_a_library_that_meets_an_election_costs_no_long_pause():
+    redis = source()
+    nodes = cluster(3, partitions=1)
+    lead_all(nodes[0], 1)
+    with redis.client() as there:
+        follow(nodes[0], redis)
+        there("SET", "a", 0)
+        wait_for("it follows", lambda: is_level(nodes[0], redis))
+        lead_meta(nodes[1])
+        with paused(nodes[1]), nodes[0].client() as c:
+            there(*load("new", "f"))
+            there("SET", "a", 1)
+            wait_for("it goes on", lambda: c("GET", "a") == b"1", 30)
+        assert "can't be followed" not in nodes[0].log_tail(), nodes[0].log_tail()
+
+
 def changes_of_libraries_go_on_after_a_crash(in_transaction: bool) -> None:
     redis = source()
     server = Server(partitions=1)
