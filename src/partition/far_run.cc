@@ -516,7 +516,9 @@ void FarRun::EndUndone(bool needs_one_node) {
   // The next run wouldn't know of it.
   if (unblocked_.has_value() && EndsWithoutRun()) return;
   PeerReply reply = PeerReply::NotTogether();
-  reply.executed = !first_blocked_.has_value();
+  // One that has waited in an earlier run goes on waiting, too.
+  const bool waits = first_blocked_.has_value() || (caller_.get().has_waited && !needs_one_node);
+  reply.executed = !waits;
   End(std::move(reply), needs_one_node);
 }
 

@@ -186,6 +186,21 @@ def one_may_wait_for_longer_than_anything_of_the_ancestor_stays():
         equal((waiter.read(), c("LRANGE", D, 0, -1)), (b"x", [b"x"]))
 
 
+@long
+@test
+def many_who_wait_for_far_keys_outlast_one_change_after_another():
+    nodes = ready(cluster(partitions=2, cores=2, rebalance="no"))
+    spread_leaders(nodes)
+    waiters = [blocks(server, "BLPOP", A, D, 0) for server in nodes for _ in range(scaled(200))]
+    with nodes[0].client(timeout=60) as c:
+        for _ in range(20):
+            for change in (("SPLIT", 0, 100), ("MERGE", 0)):
+                c.ask("CLUSTER", *change)
+                time.sleep(0.1)  # only some of them are back in line by then
+        wait_for("there is something for each", lambda: isinstance(c.ask("RPUSH", D, *["x"] * len(waiters)), int))
+    equal([waiter.read() for waiter in waiters], [[D.encode(), b"x"]] * len(waiters))
+
+
 @test
 def receipts_watches_sessions_and_leases_go_along():
     for server in both_kinds():
