@@ -1,5 +1,7 @@
 #include "backup/restore.h"
 
+#include <absl/container/flat_hash_map.h>
+
 #include <algorithm>
 #include <map>
 #include <memory>
@@ -58,10 +60,16 @@ class Mover {
   // them. REQUIRES: all records are moved.
   Status MoveReceipts(int64_t now_ms) {
     data::LastReceipt last;
-    RETURN_IF_ERROR(ForEachKept([&](data::Effect effect) { last.Note(effect.meta, ahead_ms_); }));
+    absl::flat_hash_map<std::string_view, uint64_t> newest;  // an id may have been used again
+    RETURN_IF_ERROR(ForEachKept([&](data::Effect effect) {
+      last.Note(effect.meta, ahead_ms_);
+      uint64_t& revision = newest[effect.record_key];
+      revision = std::max(revision, effect.meta.revision);
+    }));
     const int64_t last_ms = last.made_ms() != 0 ? last.made_ms() : now_ms;
     RETURN_IF_ERROR(ForEachKept([&](data::Effect effect) {
       if (effect.meta.expire_at_ms <= last_ms) return;
+      if (effect.meta.revision < newest[effect.record_key]) return;
       data::DateReceipt(&effect.meta, now_ms, effect.meta.expire_at_ms - last_ms);
       effect.meta.created = effect.meta.revision = ++restored_->revision;  // it tells blocks apart
       std::string record;

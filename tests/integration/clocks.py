@@ -4,7 +4,8 @@
 import struct
 import time
 
-from harness import Server, equal, main, temp_dir, test, wait_for
+from backups import restore, take
+from harness import Server, equal, long, main, temp_dir, test, wait_for
 from nodes import cluster, lead_all, leader_of, voters
 from slots import key_of
 from small_disk import SHIM
@@ -85,6 +86,26 @@ def a_clock_that_said_1970_ends_no_reply_when_it_is_set_right():
         equal(c(*PAY), 30)
         clock.set_ahead(0)
         equal(c(*PAY), 30)
+
+
+@long
+@test
+def an_id_that_was_used_again_has_its_last_reply_behind_a_restore():
+    """A restart sets the time of receipts back, so that the store has both."""
+    leader, follower, _ = cluster(partitions=1)
+    lead_all(leader, 1)
+    again = ("ONCE", "id", "PX", 8000, "INCR", "k")
+    with leader.client() as c, follower.client() as f:
+        equal((c(*again), c("ONCE", "longer", "PX", 15_000, "INCR", "x")), (1, 1))
+        equal(f.pipeline([("READONLY",), ("GET", "x"), ("SAVE",)]), ["OK", b"1", "OK"])
+    time.sleep(4)  # what the follower forgets to have passed
+    follower.kill()
+    follower.start()
+    time.sleep(4.6)  # the first reply is over then, but not by the follower's time
+    lead_all(follower, 1)
+    equal(follower.client().pipeline([again, again]), [2, 2])
+    directory, _ = restore(take(follower), "--partitions", 2)
+    equal(Server(directory).client()(*again), 2)
 
 
 if __name__ == "__main__":
