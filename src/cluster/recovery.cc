@@ -557,7 +557,7 @@ Result<bool> TryToRecover(storage::FileSystem* fs, const std::string& directory,
   recovery->revision = RevisionFloor(known, ahead_ms, clock);
   const raft::NodeId self = recovery->before.identity.node_id;
   const std::vector<uint64_t> certain = CertainIndexes(&node);
-  const Result<std::vector<raft::LogPosition>> kept = EndLogs(&node, mark, log);
+  const Result<std::vector<raft::LogPosition>> kept = EndLogs(&node, mark, log, &recovery->torn);
   RETURN_IF_ERROR(kept.status());
   for (size_t p = 0; p < kept.value().size(); ++p)
     recovery->before.groups[p].last = kept.value()[p];

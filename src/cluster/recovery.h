@@ -60,6 +60,7 @@ struct Recovery {
   uint64_t revision = 0;              // the next ones are above it
   std::vector<LeaptSequence> sequences;
   std::set<uint32_t> ahead;  // partitions that may have a far transaction which others lack
+  std::set<uint32_t> torn;   // partitions that lose their part of one which others keep
   // Partitions that nobody had received, and that were made of what there was before a split.
   std::vector<uint32_t> inherited;
   std::vector<data::History> dropped;  // since only some partitions had them

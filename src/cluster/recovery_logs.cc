@@ -104,12 +104,15 @@ Status TakeLog(StoppedNode* node, uint32_t id, uint64_t end, AllLogs* logs) {
 }  // namespace
 
 Result<std::vector<raft::LogPosition>> EndLogs(StoppedNode* node, std::string_view mark,
-                                               storage::WalWriter* log) {
+                                               storage::WalWriter* log, std::set<uint32_t>* torn) {
   engine::StoredGroups& stored = node->stored();
   const storage::Identity& identity = node->directory().identity();
   AllLogs logs(node);
   RETURN_IF_ERROR(logs.Read());
   const txn::LogEnds::Indexes& ends = logs.ends().Find();
+  for (const uint32_t id : logs.ends().Torn()) {
+    torn->insert(node->map().groups()[node->map().PositionOf(id)].number);
+  }
   std::vector<raft::LogPosition> kept;
   storage::WalBatch batch;
   for (size_t p = 0; p < node->map().groups().size(); ++p) {

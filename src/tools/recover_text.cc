@@ -156,6 +156,12 @@ std::string DescribeRecovery(const cluster::Recovery& recovery, bool done) {
         "  partition {} may keep its part of a far transaction whose other parts are lost\n",
         partition);
   }
+  for (const uint32_t partition : recovery.torn) {
+    text += fmt::format(
+        "  partition {} loses its part of a transaction that others keep: --with may bring what is "
+        "missing\n",
+        partition);
+  }
   text += fmt::format(
       "\nNumbers that the old cluster may have given out don't come again:\n"
       "  revisions and fencing tokens begin above {}, which is {} hours ahead\n"

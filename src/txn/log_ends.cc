@@ -84,4 +84,20 @@ const LogEnds::Indexes& LogEnds::Find() {
   return ends_;
 }
 
+std::set<uint32_t> LogEnds::Torn() const {
+  const auto is_stored = [this](const data::Place& need) {
+    if (!need.joined) return false;
+    const auto stored = stored_.find(need.partition);
+    return stored == stored_.end() ? need.partition < highest_ : need.index <= stored->second;
+  };
+  std::set<uint32_t> torn;
+  for (const Part& part : parts_) {
+    if (part.index > ends_.at(part.partition) && std::ranges::any_of(part.needs, is_stored) &&
+        board_->FateOf(part.needs) != Fate::kLost) {
+      torn.insert(part.partition);
+    }
+  }
+  return torn;
+}
+
 }  // namespace holdfast::txn

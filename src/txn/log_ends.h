@@ -35,7 +35,10 @@ class LogEnds {
   // of each that the store contains. Tells the board of all entries, also of those behind the ends.
   // What names another one names a group that has ended, or one with a higher id, which is to come.
   LogEnds(CommitBoard* board, Indexes applied)
-      : board_(board), ends_(std::move(applied)), highest_(ends_.rbegin()->first) {}
+      : board_(board),
+        stored_(applied),
+        ends_(std::move(applied)),
+        highest_(ends_.rbegin()->first) {}
 
   // An heir, whose log goes on behind `applied` only if this entry of an ancestor is taken.
   void AddHeir(const data::Footing& applied, const data::Footing& ancestor);
@@ -50,6 +53,9 @@ class LogEnds {
   Status Add(uint32_t partition, uint64_t index, uint64_t term, std::string_view payload);
   // All logs are there: the last entry to take of each.
   const Indexes& Find();
+  // The partitions whose logs end before a part although a store has another one of its
+  // transaction: a store doesn't wait for what holds up the other logs. REQUIRES: Find.
+  std::set<uint32_t> Torn() const;
   // Whether any entry is a part of a transaction.
   bool has_parts() const { return !parts_.empty(); }
 
@@ -66,6 +72,7 @@ class LogEnds {
   void EndBehindDoubtedParts();
 
   CommitBoard* const board_;
+  const Indexes stored_;
   Indexes ends_;
   const uint32_t highest_;
   std::map<uint32_t, data::Place> last_;  // that was added, by partition

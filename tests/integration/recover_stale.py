@@ -157,6 +157,31 @@ def half_of_a_far_transaction_is_told_of_after_a_split():
 
 @long
 @test
+def half_of_a_transaction_behind_one_that_is_left_out_is_told_of():
+    leader, other, survivor = cluster(3, partitions=3, cores=1, cluster_election_timeout=4000, rebalance="no")
+    lead_all(leader, 3)
+    with leader.client() as c:
+        c.pipeline([*(("SET", key, "old") for key in (A, B, C)), ("WAIT", 2, 0)])
+        survivor.kill()
+        c("MSET", B, "first", C, "first")
+        c("MSET", A, "second", B, "second")
+        c("CLUSTER", "TRANSFER", 2, node_id(other))
+    wait_for("it leads", lambda: raft(other, "partition_2")["role"] == "leader")
+    with paused(other):
+        survivor.start()  # nobody sends it partition 2
+        wait_for("the second one is in force", lambda: raft(survivor)["commit"] == raft(leader)["commit"])
+        leader.kill()
+        survivor.terminate()
+    other.kill()
+    text = run("--recover", survivor.directory)[1]
+    assert "partition 1 loses its part of a transaction that others keep" in text, text
+    assert "loses its part" not in run("--recover", survivor.directory, "--with", other.directory)[1]
+    recovered(survivor, "--with", other.directory)
+    equal(survivor.client()("MGET", A, B, C), [b"second", b"second", b"first"])
+
+
+@long
+@test
 def one_half_of_a_split_is_made_of_two_that_were_merged_before():
     nodes = leader, survivor, third = three_partitions(3, cores=4)
     first = key_of(0, 64)
