@@ -176,6 +176,7 @@ def half_of_a_transaction_behind_one_that_is_left_out_is_told_of():
     text = run("--recover", survivor.directory)[1]
     assert "partition 1 loses its part of a transaction that others keep" in text, text
     assert "loses its part" not in run("--recover", survivor.directory, "--with", other.directory)[1]
+    del survivor.options["cluster_election_timeout"]  # it would wait that long at its start
     recovered(survivor, "--with", other.directory)
     equal(survivor.client()("MGET", A, B, C), [b"second", b"second", b"first"])
 
