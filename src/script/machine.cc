@@ -24,6 +24,8 @@ constexpr int kCloseHookInstructions = 20;
 // What a script has to add for that: then calls of Lua's libraries that look at all of it take
 // milliseconds.
 constexpr uint64_t kMuchMemory = uint64_t{16} << 20;
+// A string or table of this size may be one that a library keeps from an earlier call.
+constexpr size_t kLargeBlock = size_t{256} << 10;
 // After so many runs the collector takes a step, so that garbage doesn't wait for a large script,
 // and large buffers are given back.
 constexpr uint64_t kCollectEvery = 50;
@@ -88,6 +90,7 @@ void* Machine::Allocate(void* machine, void* block, size_t old_size, size_t new_
   if (new_size == 0) {
     std::free(block);
     self->memory_bytes_ -= old_size;
+    self->large_blocks_ -= old_size >= kLargeBlock;
     return nullptr;
   }
   // Lua relies on it that making a block smaller succeeds.
@@ -96,7 +99,9 @@ void* Machine::Allocate(void* machine, void* block, size_t old_size, size_t new_
     return nullptr;
   }
   void* grown = std::realloc(block, new_size);
-  if (grown != nullptr) self->memory_bytes_ += new_size - old_size;
+  if (grown == nullptr) return nullptr;
+  self->memory_bytes_ += new_size - old_size;
+  self->large_blocks_ += (new_size >= kLargeBlock) - (old_size >= kLargeBlock);
   return grown;
 }
 
@@ -491,6 +496,7 @@ void Machine::Execute(std::string_view name, int function, bool is_function,
   ended_by_host_ = false;
   CollectWhenWorth(lua_, &kept_bytes_);
   kept_by_script_bytes_ = kept_bytes_;
+  if (is_function && large_blocks_ > 0) WatchClosely(lua_);
   const size_t begin = reply->size();
   lua_rawgeti(lua_, LUA_REGISTRYINDEX, run_);
   if (lua_pcall(lua_, 0, 0, 0) != 0) {

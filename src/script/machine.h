@@ -199,6 +199,7 @@ class Machine {
   lua_State* lua_ = nullptr;
   uint64_t memory_limit_;
   uint64_t memory_bytes_ = 0;
+  int large_blocks_ = 0;               // of that memory
   uint64_t kept_bytes_ = 0;            // between scripts; see CollectWhenWorth
   uint64_t kept_by_script_bytes_ = 0;  // the same while one runs
   uint64_t collections_ = 0;

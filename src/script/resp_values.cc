@@ -322,6 +322,8 @@ class ValueWriter {
       lua_pop(lua_, 1);
       if (end) break;
       ++count;
+      Step();
+      if (ended_) return;
     }
     writer_.Array(static_cast<size_t>(count));
     for (int i = 1; i <= count && goes_on(); ++i) {

@@ -479,7 +479,7 @@ def a_queue_with_packed_options():
 
 
 def busy_server(**options) -> Server:
-    return Server(busy_reply_threshold=200, **options)
+    return Server(**{"busy_reply_threshold": 200, **options})
 
 
 def wait_for_busy(client, key: str) -> None:
@@ -724,6 +724,24 @@ def a_walk_through_a_table_that_could_not_grow_is_killed():
 def a_script_whose_gsub_calls_a_library_is_killed():
     table = "local t = {} for i = 1, 500000 do t[i] = '' end setmetatable(t, {__index = table.concat}) "
     check_is_killed(table + "string.gsub(string.rep('x', 100000), '', t)")
+
+
+@test
+def a_reply_of_a_large_table_that_holds_itself_is_killed():
+    check_is_killed("local t = {} for i = 1, 8e6 do t[i] = t end return t", busy_reply_threshold=1500)
+
+
+@test
+def a_function_with_a_long_string_of_an_earlier_call_is_killed():
+    server = busy_server(partitions=1, cores=1)
+    make, use = "function() s = string.rep('\\0', 2e6) end", "function() while true do local _ = s < s end end"
+    with server.client() as c, server.client(timeout=2 * PATIENCE) as d:
+        c("FUNCTION", "LOAD", f"#!lua name=l\nlocal s redis.register_function('make', {make}) redis.register_function('use', {use})")
+        c("FCALL", "make", 0)
+        c.send("FCALL", "use", 0)
+        wait_for("it is busy", lambda: str(d.ask("GET", "k")).startswith("BUSY "))
+        equal(d("FUNCTION", "KILL"), "OK")
+        assert "Script killed by user" in str(c.read())
 
 
 @test
