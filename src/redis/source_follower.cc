@@ -408,6 +408,7 @@ void SourceFollower::SendTake(size_t bytes) {
   Ask({"TAKE", std::to_string(number_), std::to_string(from), std::move(requests)},
       [this, until = sent_](const resp::Reply&) {
         committed_ = until;
+        pause_ms_ = 0;
         if (is_asked_ && committed_ == sent_) Acknowledge();
         Pump();
       });
