@@ -89,6 +89,9 @@ Result<std::string> ReadConfigFile(const std::string& path) {
 }
 
 Status ReplaceConfigFile(const std::string& name, std::string_view text) {
+  if (text.size() > kMaxFileBytes) {
+    return Status::InvalidArgument(name + " would be larger than 1 MiB: shorten the long values");
+  }
   std::error_code error;
   const std::string path = std::filesystem::canonical(name, error);
   if (error) return Status::FromErrno(name, error.value());

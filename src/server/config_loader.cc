@@ -347,10 +347,7 @@ Result<std::string> RewriteText(std::string_view old_text, const Config& present
   const Config defaults;
   // `bootstrap` is for one start. Left in the file, it could found a second cluster.
   Config config = present;
-  Config as_written;
-  if (ApplyText(&as_written, plain, "configuration file", &faults).ok()) {
-    config.bootstrap = as_written.bootstrap;
-  }
+  config.bootstrap = defaults.bootstrap;
   ConfigFileEditor editor(plain);
   std::set<const Option*> named;
   for (const FileEntry& entry : entries.value()) {
@@ -359,10 +356,9 @@ Result<std::string> RewriteText(std::string_view old_text, const Config& present
     named.insert(option);
     // The value as the file has it may be spelled differently ("1024mb") and still be the same.
     Config from_file;
-    if (ApplyOption(&from_file, "", *option, entry.value, &faults).ok() &&
-        GetOption(from_file, *option) == GetOption(config, *option)) {
-      continue;
-    }
+    const bool is_valid = ApplyOption(&from_file, "", *option, entry.value, &faults).ok();
+    config.bootstrap |= from_file.bootstrap;
+    if (is_valid && GetOption(from_file, *option) == GetOption(config, *option)) continue;
     editor.ReplaceEntry(entry.line,
                         entry.name + ": " + engine::YamlScalar(FileValue(config, *option)));
   }

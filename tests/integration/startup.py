@@ -874,8 +874,11 @@ def config_rewrite_keeps_a_link_and_leaves_bootstrap_out():
     link.symlink_to(file)
     server = Server(config=link, bootstrap="yes", cluster_port=ports.take(), cluster_secret="secret")
     with server.client() as c:
+        file.write_text("maxclients: many\n")
         equal(c("CONFIG", "SET", "maxclients", 200), "OK")
         equal(c("CONFIG", "REWRITE"), "OK")
+        equal(c("CONFIG", "SET", "masterauth", "x" * (1 << 20)), "OK")
+        assert "larger than 1 MiB" in c.error("CONFIG", "REWRITE")
     assert link.is_symlink()
     text = file.read_text()
     assert "maxclients: 200" in text and "cluster-port" in text and "bootstrap: " not in text, text
