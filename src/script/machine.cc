@@ -418,6 +418,7 @@ int Machine::RunProtected(lua_State* lua) {
   if (self->is_function_) {
     self->PushArgument(self->invocation_->keys);
     self->PushArgument(self->invocation_->args);
+    if (self->large_blocks_ > 0) self->WatchClosely(lua);
   }
   const int status = lua_pcall(lua, self->is_function_ ? 2 : 0, 1, 1);
   self->error_counted_ = self->IsCountedError();
@@ -496,7 +497,6 @@ void Machine::Execute(std::string_view name, int function, bool is_function,
   ended_by_host_ = false;
   CollectWhenWorth(lua_, &kept_bytes_);
   kept_by_script_bytes_ = kept_bytes_;
-  if (is_function && large_blocks_ > 0) WatchClosely(lua_);
   const size_t begin = reply->size();
   lua_rawgeti(lua_, LUA_REGISTRYINDEX, run_);
   if (lua_pcall(lua_, 0, 0, 0) != 0) {
