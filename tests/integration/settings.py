@@ -96,7 +96,7 @@ def a_password_that_is_changed_in_the_file_alone():
     warning = "requirepass of the configuration is not used"
     assert warning not in server.log_text()
     server.kill()
-    server.launch()
+    server.start()
     wait_for("it says so", lambda: warning in server.log_text())
 
 
