@@ -501,10 +501,10 @@ def every_flush_is_told_to_who_never_asks():
 def keys_that_expire_or_are_evicted_are_told():
     server, reader, writer = pair()
     reader("CLIENT", "TRACKING", "ON")
-    writer("SET", "gone", 1, "PX", 50)
-    reader("GET", "gone")
+    # The first one that is read in time: nobody is told of a key that was gone already.
+    gone = next(key for i in range(100) if writer("SET", key := f"gone:{i}", 1, "PX", 50) and reader("GET", key))
     seen = []
-    wait_for("the expired key", lambda: seen.extend(told(reader)) or ["gone"] in seen)
+    wait_for("the expired key", lambda: seen.extend(told(reader)) or [gone] in seen)
     writer("SET", "evicted", "x" * 1000)
     reader("GET", "evicted")
     writer("CONFIG", "SET", "maxmemory-policy", "allkeys-random")
