@@ -98,10 +98,12 @@ def an_id_that_was_used_again_has_its_last_reply_behind_a_restore():
     with leader.client() as c, follower.client() as f:
         equal((c(*again), c("ONCE", "longer", "PX", 15_000, "INCR", "x")), (1, 1))
         equal(f.pipeline([("READONLY",), ("GET", "x"), ("SAVE",)]), ["OK", b"1", "OK"])
+        both = int(c.info("memory")["once_memory"])
     time.sleep(4)  # what the follower forgets to have passed
     follower.kill()
     follower.start()
-    time.sleep(4.6)  # the first reply is over then, but not by the follower's time
+    with leader.client() as c:
+        wait_for("the first reply is over, but not by the follower's time", lambda: int(c.info("memory")["once_memory"]) < both)
     lead_all(follower, 1)
     equal(follower.client().pipeline([again, again]), [2, 2])
     directory, _ = restore(take(follower), "--partitions", 2)

@@ -376,7 +376,7 @@ def a_change_of_a_library_that_meets_an_election_costs_no_long_pause():
             there(*load("new", "f"))
             there("SET", "a", 1)
             wait_for("it goes on", lambda: c("GET", "a") == b"1", 30)
-        assert "can't be followed" not in nodes[0].log_tail(), nodes[0].log_tail()
+        assert "can't be followed" not in nodes[0].log_text(), nodes[0].log_tail()
 
 
 def changes_of_libraries_go_on_after_a_crash(in_transaction: bool) -> None:

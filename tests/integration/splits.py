@@ -195,7 +195,7 @@ def many_who_wait_for_far_keys_outlast_one_change_after_another():
     with nodes[0].client(timeout=60) as c:
         for _ in range(20):
             for change in (("SPLIT", 0, 100), ("MERGE", 0)):
-                c.ask("CLUSTER", *change)
+                wait_for(f"{change} is done", lambda change=change: not isinstance(c.ask("CLUSTER", *change), ReplyError))
                 time.sleep(0.1)  # only some of them are back in line by then
         wait_for("there is something for each", lambda: isinstance(c.ask("RPUSH", D, *["x"] * len(waiters)), int))
     equal([waiter.read() for waiter in waiters], [[D.encode(), b"x"]] * len(waiters))
