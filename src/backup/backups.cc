@@ -162,7 +162,7 @@ void Backups::WriteTo(std::string directory, Done done) {
   Begin(std::nullopt, [this, directory = std::move(directory),
                        done = std::move(done)](Result<RunPtr> begun) mutable {
     if (!begun.ok()) return done(begun.status());
-    const uint64_t free_bytes = core_->config().disk_reserve_bytes + engine_->DiskClaims();
+    const uint64_t free_bytes = engine_->DiskForClients();
     CHECK(thread_->TryPost([this, run = begun.value(), directory = std::move(directory), free_bytes,
                             done = std::move(done)]() mutable {
       const Status written = Write(run.get(), directory, free_bytes);

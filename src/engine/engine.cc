@@ -139,6 +139,11 @@ uint64_t Engine::DiskClaims() const {
   return bytes;
 }
 
+uint64_t Engine::DiskForClients() const {
+  const uint64_t reserve = config_.disk_reserve_bytes;
+  return reserve + reserve / 4 + DiskClaims();
+}
+
 void Engine::FlushStores(Core& home, absl::AnyInvocable<void()> done) {
   struct State {
     uint32_t missing;

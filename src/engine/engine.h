@@ -159,6 +159,8 @@ class Engine {
   uint64_t UsedMemory(const LentCore& asking) const;
   // What the disk has yet to take of what was accepted, all cores together.
   uint64_t DiskClaims() const;
+  // What a backup or a SAVE leaves free: more than the least with which clients may write.
+  uint64_t DiskForClients() const;
   const storage::LogThread& log() const { return *log_; }
   // Writes that wait for room on the disk: all, and those of the stores.
   uint32_t writes_without_room() const { return disk_room_->waiting(); }

@@ -101,8 +101,7 @@ void SnapshotFile::Write(const std::string& name, Done done) {
     if (!parts.ok()) return done(parts.status());
     auto writer = std::make_unique<data::RdbWriter>(std::move(parts.value().stores),
                                                     std::move(parts.value().options));
-    Job job{std::move(path), core_->config().disk_reserve_bytes + engine_->DiskClaims(),
-            std::move(writer)};
+    Job job{std::move(path), engine_->DiskForClients(), std::move(writer)};
     CHECK(thread_->TryPost([this, job = std::move(job), done = std::move(done)]() mutable {
       const Status status = Run(job);
       job.writer.reset();
