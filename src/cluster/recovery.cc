@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <tuple>
 #include <utility>
 
@@ -18,6 +19,7 @@
 #include "data/past_renewal.h"
 #include "data/persist.h"
 #include "raft/membership.h"
+#include "raft/quorum.h"
 #include "replica/hello.h"
 #include "replica/replay.h"
 #include "storage/overlay_file_system.h"
@@ -344,6 +346,7 @@ class Donors {
   // `node` gets what they say of those groups.
   Status Choose(const std::vector<std::string>& directories, const Holdings& held,
                 NodeSummary* node) {
+    NoteHolder(*node);
     for (const std::string& directory : directories) {
       Result<StoppedNode> opened = StoppedNode::Open(&unchanged_, directory, &held, /*gives=*/true);
       RETURN_IF_ERROR(opened.status());
@@ -359,6 +362,7 @@ class Donors {
         return Status::InvalidArgument("the node of " + directory +
                                        " is of another cluster than that of " + node->directory);
       }
+      NoteHolder(summary.value());
       for (const GroupState& group : summary.value().groups) {
         const auto own = std::ranges::find(node->groups, group.id, &GroupState::id);
         const auto is_ancestor = [&group](const GroupState& one) {
@@ -432,9 +436,28 @@ class Donors {
     }
   }
 
+  // The newest log among a quorum would win an election, so no later leader has committed anything.
+  void TellQuorums(const NodeSummary& chosen, StoppedNode* node) const {
+    for (const GroupState& group : chosen.groups) {
+      const auto vote_of = [&](raft::NodeId voter) {
+        return holders_.contains({group.id, voter}) ? raft::Vote::kGranted : raft::Vote::kRejected;
+      };
+      if (raft::TallyOfQuorum(group.members, vote_of) == raft::Tally::kWon) {
+        node->NoteComplete(group.id);
+      }
+    }
+  }
+
  private:
+  void NoteHolder(const NodeSummary& node) {
+    for (const GroupState& group : node.groups) {
+      if (group.last.index > 0) holders_.emplace(group.id, node.identity.node_id);
+    }
+  }
+
   storage::OverlayFileSystem unchanged_{storage::PosixFileSystem()};
   std::deque<StoppedNode> nodes_;
+  std::set<std::pair<uint32_t, raft::NodeId>> holders_;   // groups, and who has a log of them
   std::map<uint32_t, StoppedNode*> chosen_;               // by partition
   std::map<uint32_t, StoppedNode::Ancestors> ancestors_;  // by heir
 };
@@ -547,6 +570,7 @@ Result<bool> TryToRecover(storage::FileSystem* fs, const std::string& directory,
   RETURN_IF_ERROR(donors.Bequeath(&node, recovery));
   RETURN_IF_ERROR(donors.Give(&node, mark, log));
   donors.TellTerms(&node);
+  donors.TellQuorums(recovery->before, &node);
   recovery->clock_ms = clock.WallMs();
   uint64_t known = 0;
   int64_t ahead_ms = 0;

@@ -164,7 +164,7 @@ raft::LogPosition StoppedNode::LastOf(uint32_t id) const {
 
 bool StoppedNode::MayBeOverruled(uint32_t id) const {
   return stored_.groups[map_.PositionOf(id)].hard_state.term > LastOf(id).term &&
-         !fates_.contains(id);
+         !fates_.contains(id) && !complete_.contains(id);
 }
 
 Status StoppedNode::InheritGroup(uint32_t id, const Ancestors& ancestors) {

@@ -65,6 +65,8 @@ class StoppedNode {
   raft::LogPosition LastOf(uint32_t id) const;
   // Whether it knows of a later term than the log's last, whose leader may have replaced entries.
   bool MayBeOverruled(uint32_t id) const;
+  // The group's log has all that was committed, whatever terms there were.
+  void NoteComplete(uint32_t id) { complete_.insert(id); }
 
   Result<NodeSummary> Summarize() const;
   // The other node's store and log of a group take the place of this one's. On the disk the group
@@ -99,6 +101,7 @@ class StoppedNode {
   engine::Shape shape_;
   engine::SlotMap map_;
   engine::Fates fates_;
+  std::set<uint32_t> complete_;
   std::unique_ptr<storage::StoreFactory> factory_;
   engine::StoredGroups stored_;  // closed before its factory goes
 };

@@ -126,7 +126,7 @@ std::string DescribeRecovery(const cluster::Recovery& recovery, bool done) {
   std::string text = done ? fmt::format("This node is the only member of the new cluster {} now.\n",
                                         cluster::FormatId(recovery.cluster_id))
                           : "With --yes this node becomes the only member of a new cluster.\n";
-  text += "\nIt keeps all that it has. What the old cluster acknowledged without it is lost:\n";
+  text += "\nWhat the old cluster acknowledged behind the logs that this node keeps is lost:\n";
   for (const GroupState& group : node.groups) {
     text += fmt::format("  {}: {} after index {}; the last change here is of {} UTC\n",
                         cluster::GroupName(group),

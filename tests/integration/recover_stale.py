@@ -286,6 +286,27 @@ def another_node_may_tell_that_a_log_is_a_deposed_leaders():
         assert (c("STRLEN", A), c("GET", B)) in [(3, b"old and more"), (20_000_009, None)], (c("STRLEN", A), c("GET", B))
 
 
+@test
+def an_election_that_nobody_has_won_takes_nothing_from_a_majority():
+    leader, candidate, third = three_partitions(3)
+    candidate_id = node_id(candidate)
+    with leader.client() as c:
+        c.pipeline([("MSET", A, "new", B, "new"), ("WAIT", 2, 0)])
+        equal(c("CLUSTER", "TRANSFER", 1, node_id(third)), "OK")
+        wait_for("another node leads", lambda: raft(third, "partition_1")["role"] == "leader")
+        c.pipeline([("SET", B, "of a later leader"), ("WAIT", 2, 0)])
+        term = raft(leader)["term"]
+        with paused(candidate):
+            equal(c("CLUSTER", "TRANSFER", 0, candidate_id), "OK")
+            wait_for("the leader has given up", lambda: c.ask("SET", f"{{{A}}}x", 1) == "OK")
+            kill([leader, third])
+    wait_for("it stands for election", lambda: raft(candidate)["term"] != term)
+    candidate.kill()
+    recovered(leader, "--with", candidate.directory)
+    with leader.client() as c:
+        equal(c("MGET", A, B), [b"new", b"of a later leader"])
+
+
 @long
 @test
 def half_of_a_far_transaction_is_told_of_where_a_deposed_leader_has_other_entries():
