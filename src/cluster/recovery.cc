@@ -18,6 +18,7 @@
 #include "data/heritage.h"
 #include "data/past_renewal.h"
 #include "data/persist.h"
+#include "raft/loss.h"
 #include "raft/membership.h"
 #include "raft/quorum.h"
 #include "replica/hello.h"
@@ -346,7 +347,8 @@ class Donors {
   // `node` gets what they say of those groups.
   Status Choose(const std::vector<std::string>& directories, const Holdings& held,
                 NodeSummary* node) {
-    NoteHolder(*node);
+    // After an interruption its logs may be copies of the others'.
+    if (!node->recovering) NoteVotes(*node);
     for (const std::string& directory : directories) {
       Result<StoppedNode> opened = StoppedNode::Open(&unchanged_, directory, &held, /*gives=*/true);
       RETURN_IF_ERROR(opened.status());
@@ -362,7 +364,7 @@ class Donors {
         return Status::InvalidArgument("the node of " + directory +
                                        " is of another cluster than that of " + node->directory);
       }
-      NoteHolder(summary.value());
+      NoteVotes(summary.value());
       for (const GroupState& group : summary.value().groups) {
         const auto own = std::ranges::find(node->groups, group.id, &GroupState::id);
         const auto is_ancestor = [&group](const GroupState& one) {
@@ -440,7 +442,7 @@ class Donors {
   void TellQuorums(const NodeSummary& chosen, StoppedNode* node) const {
     for (const GroupState& group : chosen.groups) {
       const auto vote_of = [&](raft::NodeId voter) {
-        return holders_.contains({group.id, voter}) ? raft::Vote::kGranted : raft::Vote::kRejected;
+        return votes_.contains({group.id, voter}) ? raft::Vote::kGranted : raft::Vote::kRejected;
       };
       if (raft::TallyOfQuorum(group.members, vote_of) == raft::Tally::kWon) {
         node->NoteComplete(group.id);
@@ -449,15 +451,16 @@ class Donors {
   }
 
  private:
-  void NoteHolder(const NodeSummary& node) {
+  void NoteVotes(const NodeSummary& node) {
     for (const GroupState& group : node.groups) {
-      if (group.last.index > 0) holders_.emplace(group.id, node.identity.node_id);
+      if (group.last.index == 0 || raft::HasForgotten(group.hard_state, group.last)) continue;
+      votes_.emplace(group.id, node.identity.node_id);
     }
   }
 
   storage::OverlayFileSystem unchanged_{storage::PosixFileSystem()};
   std::deque<StoppedNode> nodes_;
-  std::set<std::pair<uint32_t, raft::NodeId>> holders_;   // groups, and who has a log of them
+  std::set<std::pair<uint32_t, raft::NodeId>> votes_;     // groups, and who may vote in them
   std::map<uint32_t, StoppedNode*> chosen_;               // by partition
   std::map<uint32_t, StoppedNode::Ancestors> ancestors_;  // by heir
 };

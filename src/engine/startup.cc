@@ -70,7 +70,7 @@ Status Engine::Load(const EnterCluster& enter) {
   if (recovering.value()) {
     return Status::InvalidArgument("the recovery of data directory " + config_.dir +
                                    " was interrupted: run it again, with holdfast --recover " +
-                                   config_.dir + " --yes");
+                                   config_.dir + " --yes, and the same --with");
   }
   RETURN_IF_ERROR(directory_->BeginUse());
   identity_ = directory_->identity();

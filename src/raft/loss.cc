@@ -19,9 +19,11 @@ bool CanDoWithout(const Membership& membership, NodeId node) {
          }) == Tally::kWon;
 }
 
-bool Group::Core::HasForgotten() const {
-  return hard_state_.voted_for == kForgotten && log_.last().term < hard_state_.term;
+bool HasForgotten(const HardState& state, const LogPosition& last) {
+  return state.voted_for == kForgotten && last.term < state.term;
 }
+
+bool Group::Core::HasForgotten() const { return raft::HasForgotten(hard_state_, log_.last()); }
 
 bool Group::Core::DiskHasForgotten() const {
   if (durable_hard_state_.voted_for != kForgotten) return false;

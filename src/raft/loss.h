@@ -36,6 +36,9 @@ inline constexpr uint64_t kTermsAfterLoss = 10'000;
 // What such a node starts with. `term`: the highest one that it knows to have been in.
 HardState AfterLoss(uint64_t term);
 
+// Whether a node with this state and this end of its log is without a vote.
+bool HasForgotten(const HardState& state, const LogPosition& last);
+
 // Whether the others can elect a leader without `node`.
 bool CanDoWithout(const Membership& membership, NodeId node);
 

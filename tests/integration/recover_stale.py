@@ -4,10 +4,11 @@
 import contextlib
 import os
 import shutil
+import subprocess
 import time
 
 from backups import recovered, run
-from harness import Server, equal, long, main, temp_dir, test, wait_for
+from harness import BINARY, Server, clean_environment, equal, long, main, temp_dir, test, wait_for
 from nodes import cluster, lead_all, node_id, paused, raft, spread_leaders
 from placed import move, placed, stay, without
 from shapes import ready, shape
@@ -41,8 +42,8 @@ def kill(nodes: list[Server]) -> None:
         each.kill()
 
 
-def lose_a_transaction(leader: Server, followers: list[Server]) -> None:
-    """Only the leader, which dies, has its part in partition 0. The next one goes on from what it would have deleted."""
+def die_with_a_transaction(leader: Server, followers: list[Server]) -> None:
+    """Only the leader has its part in partition 0."""
     with leader.client() as c, contextlib.ExitStack() as stack:
         for each in followers:
             stack.enter_context(paused(each))  # their sockets take only the small part
@@ -50,6 +51,11 @@ def lose_a_transaction(leader: Server, followers: list[Server]) -> None:
             c.send(*words)
         logged(leader, "never was")
         leader.kill()
+
+
+def lose_a_transaction(leader: Server, followers: list[Server]) -> None:
+    """The next leader goes on from what it would have deleted."""
+    die_with_a_transaction(leader, followers)
     lead_all(followers[0], 3)
     with followers[0].client() as c:
         equal(c("APPEND", B, " and more"), 12)
@@ -305,6 +311,59 @@ def an_election_that_nobody_has_won_takes_nothing_from_a_majority():
     recovered(leader, "--with", candidate.directory)
     with leader.client() as c:
         equal(c("MGET", A, B), [b"new", b"of a later leader"])
+
+
+@long
+@test
+def a_node_with_a_damaged_log_makes_no_majority():
+    nodes = stay(ready(placed(size=4, factor=3, partitions=3, cores=3, flush_interval_ms=3_600_000)))
+    leader, damaged, next_leader, survivor = nodes
+    for partition, third in enumerate((damaged, survivor, survivor)):
+        move(nodes, partition, [leader, next_leader, third])
+    lead_all(leader, 3)
+    with leader.client() as c:
+        c.pipeline([("SET", B, "old"), ("SET", A, "to be damaged")])
+    logged(damaged, "to be damaged")
+    die_with_a_transaction(leader, nodes[1:])
+    lead_all(next_leader, 3)
+    with next_leader.client() as c:
+        c("SET", f"{{{B}}}saw", b"it saw " + c("GET", B))
+    logged(survivor, "it saw old")
+    time.sleep(1.2)  # the log has noted what is synced, so that damage isn't taken for a crash
+    kill(nodes[1:])
+    for path in damaged.directory.glob("wal/*.wal"):
+        path.write_bytes(path.read_bytes().replace(b"to be damaged", b"it is damaged"))
+    recovered(survivor, "--with", leader.directory, "--with", damaged.directory)
+    with survivor.client() as c:
+        assert c("MGET", B, f"{{{B}}}saw") in [[b"old", b"it saw old"], [None, None]], c("MGET", B, f"{{{B}}}saw")
+
+
+@long
+@test
+def what_an_interrupted_recovery_has_copied_makes_no_majority():
+    nodes = stay(ready(placed(size=5, factor=3, partitions=3, cores=3, flush_interval_ms=3_600_000, flush_max_bytes="1mb")))
+    leader, survivor, *rest = nodes
+    for partition in range(3):
+        move(nodes, partition, nodes[:3])
+    lead_all(leader, 3)
+    with leader.client() as c:
+        outrun(c, C)  # its copy takes a while
+        c.pipeline([*(("SET", key, "old") for key in (A, B)), ("WAIT", 2, 0)])
+    die_with_a_transaction(leader, nodes[1:3])
+    lead_all(survivor, 3)
+    with survivor.client() as c:
+        equal(c("APPEND", B, " and more"), 12)
+    for partition in (0, 2):
+        move(nodes[1:], partition, rest)
+    kill(nodes[1:])
+    command = [BINARY, "--recover", survivor.directory, "--with", leader.directory, "--yes"]
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL, env=clean_environment()) as first:
+        while not (survivor.directory / "partitions/0002.incoming").exists():
+            assert first.poll() is None, "it wasn't interrupted"
+        first.kill()
+    recovered(survivor, "--with", leader.directory)
+    with survivor.client() as c:
+        assert (c("STRLEN", A), c("GET", B)) in [(3, b"old and more"), (20_000_009, None)], (c("STRLEN", A), c("GET", B))
 
 
 @long
