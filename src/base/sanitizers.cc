@@ -3,14 +3,12 @@
 #if __has_feature(thread_sanitizer)
 // ThreadSanitizer sees memcpy, memcmp and free in Debian's libraries, but not the atomic operations
 // that order them: the pointers of LevelDB's memtable; OpenSSL's counted references, and its flag
-// that a certificate's fields have been looked up, which handshakes on all cores share; the guard
-// of cpp-httplib's table of methods, which the first request fills. What they call of ours stays
-// under watch.
+// that a certificate's fields have been looked up, which handshakes on all cores share. What they
+// call of ours stays under watch.
 extern "C" const char* __tsan_default_suppressions() {  // NOLINT: the runtime's name
   return "race:^leveldb::\n"
          "called_from_lib:libcrypto.so\n"
-         "called_from_lib:libssl.so\n"
-         "called_from_lib:libcpp-httplib.so\n";
+         "called_from_lib:libssl.so\n";
 }
 #endif
 #endif

@@ -6,9 +6,9 @@
 
 namespace holdfast::http {
 
-void AnswerError(int status, std::string_view text, httplib::Response* response) {
+void AnswerError(int status, std::string_view text, Response* response) {
   response->status = status;
-  response->set_content(ErrorBody(text), "application/json");
+  response->SetBody(ErrorBody(text), "application/json");
 }
 
 int StatusOfError(std::string_view error) { return error.starts_with("INDOUBT") ? 504 : 400; }
@@ -61,11 +61,10 @@ bool Answer::Take(resp::Reply reply, std::string_view raw, size_t count) {
   return text_.size() <= most_bytes_ && claim_.Grow(more);
 }
 
-void Answer::Finish(httplib::Response* response) {
+void Answer::Finish(Response* response) {
   response->status = status_;
-  response->set_header("Content-Type", format_ == AnswerFormat::kResp ? "application/octet-stream"
-                                                                      : "application/json");
-  response->body = std::move(text_);
+  response->SetBody(std::move(text_), format_ == AnswerFormat::kResp ? "application/octet-stream"
+                                                                     : "application/json");
 }
 
 }  // namespace holdfast::http

@@ -2,13 +2,12 @@
 // errors.
 #pragma once
 
-#include <httplib.h>
-
 #include <cstddef>
 #include <string>
 #include <string_view>
 
 #include "http/budget.h"
+#include "http/response.h"
 #include "resp/reply_parser.h"
 
 namespace holdfast::http {
@@ -25,7 +24,7 @@ class Answer {
   // The next reply of `count`; see Link::Take.
   [[nodiscard]] bool Take(resp::Reply reply, std::string_view raw, size_t count);
   // Puts it into the response. REQUIRES: all replies were taken.
-  void Finish(httplib::Response* response);
+  void Finish(Response* response);
 
  private:
   // Of EXEC, whose outcome is the answer.
@@ -45,8 +44,10 @@ class Answer {
   int status_ = 200;
 };
 
+inline constexpr std::string_view kTooLarge = "ERR the request is too large";
+
 // An error as programs expect it: {"error": "ERR …"}.
-void AnswerError(int status, std::string_view text, httplib::Response* response);
+void AnswerError(int status, std::string_view text, Response* response);
 
 // The status for an error: whether the commands may have been done decides what programs do next.
 int StatusOfError(std::string_view error);

@@ -1,5 +1,4 @@
-// Undoes the Content-Encoding of a request's body. cpp-httplib's decoders don't tell whether the
-// body was whole.
+// Undoes the Content-Encoding of a request's body.
 #pragma once
 
 #include <absl/functional/function_ref.h>

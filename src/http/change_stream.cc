@@ -21,8 +21,6 @@ constexpr size_t kLargePages = 4;
 // Pages are made about so large. Up to there they need no room in the budget.
 constexpr size_t kUsualPageBytes = size_t{256} << 10;
 constexpr size_t kMostPageChanges = 1024;
-// The library copies each piece several times.
-constexpr size_t kPieceBytes = size_t{64} << 10;
 // Where a change has its revision.
 constexpr size_t kRevisionAt = 3;
 
@@ -166,21 +164,19 @@ Status ChangeStream::ReadFirstPage() {
   return ReadPage(/*blocks=*/false);
 }
 
-bool ChangeStream::Begin(httplib::Response* response) {
+bool ChangeStream::Begin(Response* response) {
   const Status read = ReadFirstPage();
   if (!read.ok()) AnswerError(StatusOfRefusal(read.message()), read.message(), response);
   return read.ok();
 }
 
-void ChangeStream::Send(httplib::DataSink* sink) {
+void ChangeStream::Send(Events* events) {
   for (bool is_last = false;;) {
     if (unsent_.empty()) unsent_ = ":\n\n";
-    for (size_t at = 0; at < unsent_.size() && stream_->is_writable(); at += kPieceBytes) {
-      sink->write(unsent_.data() + at, std::min(kPieceBytes, unsent_.size() - at));
-    }
+    events->Write(unsent_);
     std::string().swap(unsent_);
     held_.reset();
-    if (is_last || !stream_->is_writable()) return;
+    if (is_last || stream_->fault() != Stream::Fault::kNone) return;
     const Status read = ReadPage(/*blocks=*/true);
     is_last = !read.ok();
     if (is_last) unsent_ = "event: error\ndata: " + ErrorBody(read.message()) + "\n\n";

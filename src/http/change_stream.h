@@ -7,8 +7,6 @@
 // nothing in the engine.
 #pragma once
 
-#include <httplib.h>
-
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -21,6 +19,7 @@
 #include "base/status.h"
 #include "http/budget.h"
 #include "http/link.h"
+#include "http/response.h"
 #include "http/stream.h"
 
 namespace holdfast::http {
@@ -64,9 +63,9 @@ class ChangeStream {
         place_(&limits->streams) {}
 
   // Reads the first page. False: there is no stream, and `response` says why.
-  [[nodiscard]] bool Begin(httplib::Response* response);
+  [[nodiscard]] bool Begin(Response* response);
   // Sends events until the reader leaves, or an error is the last one. REQUIRES: Begin was true.
-  void Send(httplib::DataSink* sink);
+  void Send(Events* events);
 
  private:
   // Errors of these three are whole texts for the program.

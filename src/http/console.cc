@@ -45,12 +45,12 @@ std::string ConsolePage() {
 
 }  // namespace
 
-void AnswerConsole(httplib::Response* response) {
+void AnswerConsole(Response* response) {
   static const std::string kPage = ConsolePage();
   static const std::string kPolicy = ConsolePolicy();
-  response->set_header("Content-Security-Policy", kPolicy);
-  response->set_header("Referrer-Policy", "no-referrer");
-  response->set_content(kPage, "text/html; charset=utf-8");
+  response->AddHeader("Content-Security-Policy", kPolicy);
+  response->AddHeader("Referrer-Policy", "no-referrer");
+  response->SetBody(kPage, "text/html; charset=utf-8");
 }
 
 }  // namespace holdfast::http

@@ -1,10 +1,10 @@
 // The page for people, "/": one file, which gets everything else by commands (console/script.js).
 #pragma once
 
-#include <httplib.h>
+#include "http/response.h"
 
 namespace holdfast::http {
 
-void AnswerConsole(httplib::Response* response);
+void AnswerConsole(Response* response);
 
 }  // namespace holdfast::http

@@ -6,7 +6,6 @@
 #include <poll.h>
 
 #include <algorithm>
-#include <charconv>
 #include <iterator>
 #include <memory>
 #include <utility>
@@ -85,20 +84,6 @@ std::string NameOf(const std::vector<std::string>& command) {
   return name;
 }
 
-std::string Unescaped(std::string_view text) {
-  std::string out;
-  for (size_t i = 0; i < text.size(); ++i) {
-    uint8_t byte = 0;
-    const std::string_view digits = text.substr(i + 1, 2);
-    const bool is_escape =
-        text[i] == '%' && digits.size() == 2 &&
-        std::from_chars(digits.data(), digits.data() + 2, byte, 16).ptr == digits.data() + 2;
-    out += is_escape ? static_cast<char>(byte) : text[i];
-    if (is_escape) i += 2;
-  }
-  return out;
-}
-
 // "/set/key/value?EX=100": the words of a command, with the body behind those of the path.
 std::vector<std::string> CommandIn(std::string_view target, std::string_view body) {
   const size_t end = std::min(target.find('?'), target.size());
@@ -117,7 +102,7 @@ std::vector<std::string> CommandIn(std::string_view target, std::string_view bod
 }
 
 // "POST /set/key?NX" with an empty body: the option would be stored as the value.
-bool LacksValue(const httplib::Request& request, std::string_view body) {
+bool LacksValue(const Request& request, std::string_view body) {
   const std::string_view target = request.target;
   const std::string_view path = target.substr(0, target.find('?'));
   if (request.method != "POST" || !body.empty() || std::ranges::count(path, '/') != 2) return false;
@@ -128,33 +113,20 @@ bool LacksValue(const httplib::Request& request, std::string_view body) {
 }
 
 // "/changes/config:?after=17&prev"
-Result<ChangesWish> WishIn(const httplib::Request& request) {
-  const std::pair<std::string, std::string> parts =
-      absl::StrSplit(request.target.substr(kChangesPath.size()), absl::MaxSplits('?', 1));
+Result<ChangesWish> WishIn(const Request& request) {
   ChangesWish wish;
-  wish.prefix = Unescaped(parts.first);
-  wish.base64 = request.get_header_value("Upstash-Encoding") == "base64";
-  for (const auto parameter : absl::StrSplit(parts.second, '&', absl::SkipEmpty())) {
+  wish.prefix = request.path.substr(kChangesPath.size());
+  wish.base64 = request.Header("Upstash-Encoding") == "base64";
+  for (const auto parameter :
+       absl::StrSplit(std::string(request.Query()), '&', absl::SkipEmpty())) {
     const std::pair<std::string, std::string> sides =
         absl::StrSplit(parameter, absl::MaxSplits('=', 1));
     RETURN_IF_ERROR(wish.Take(absl::AsciiStrToLower(sides.first), Unescaped(sides.second)));
   }
   // A reader that comes back asks for the same address.
-  const std::string last = request.get_header_value("Last-Event-ID");
+  const std::string last(request.Header("Last-Event-ID"));
   if (!last.empty()) RETURN_IF_ERROR(wish.Take("after", last));
   return wish;
-}
-
-void AnswerEvents(const httplib::Request& request,
-                  const httplib::ContentProviderWithoutLength& events,
-                  httplib::Response* response) {
-  // Else nginx collects them.
-  response->set_header("X-Accel-Buffering", "no");
-  if (request.version == "HTTP/1.0") {  // which has no chunks
-    response->set_content_provider("text/event-stream", events);
-  } else {
-    response->set_chunked_content_provider("text/event-stream", events);
-  }
 }
 
 std::string WhyRefused(const Commands& commands) {
@@ -224,11 +196,11 @@ bool Rest::TakesEvents(std::string_view path) {
   return path.starts_with(kSubscribePath) || path.starts_with(kPsubscribePath);
 }
 
-bool Rest::WantsChanges(const httplib::Request& request) {
+bool Rest::WantsChanges(const Request& request) {
   return request.method == "GET" && request.target.starts_with(kChangesPath);
 }
 
-bool Rest::IsCommand(const httplib::Request& request) const {
+bool Rest::IsCommand(const Request& request) const {
   const engine::Engine* const engine = engine_;
   const std::string_view target = request.target;
   if (!target.starts_with('/') || target.size() < 2 || target[1] == '?') return false;
@@ -238,11 +210,11 @@ bool Rest::IsCommand(const httplib::Request& request) const {
 
 void Rest::Leave() { thread_link.reset(); }
 
-std::string Rest::WhyForeign(const httplib::Request& request) const {
+std::string Rest::WhyForeign(const Request& request) const {
   // Only browsers send it, and with each POST.
-  if (!request.has_header("Origin")) return {};
-  const std::string host = HostOf(request.get_header_value("Host"));
-  if (HostOf(request.get_header_value("Origin")) != host) {
+  if (request.Header("Origin").empty()) return {};
+  const std::string host = HostOf(request.Header("Host"));
+  if (HostOf(request.Header("Origin")) != host) {
     return "ERR a web page of another site has sent this";
   }
   // Any site can give an address of this machine to a name of its own.
@@ -253,18 +225,17 @@ std::string Rest::WhyForeign(const httplib::Request& request) const {
   return "ERR browsers may not use this port by the name " + host + ": put it into http-hosts";
 }
 
-bool Rest::Admit(const httplib::Request& request, Stream* stream,
-                 httplib::Response* response) const {
+bool Rest::Admit(const Request& request, Stream* stream, Response* response) const {
   if (const std::string why = WhyForeign(request); !why.empty()) {
     AnswerError(403, why, response);
     return false;
   }
-  const std::string given = request.get_header_value("Authorization");
+  const std::string_view given = request.Header("Authorization");
   Login login;
-  if (!absl::AsciiStrToLower(given).starts_with(kBearer) ||
-      !engine::ReadRestToken(std::string(absl::StripAsciiWhitespace(given.substr(kBearer.size()))),
-                             &login.user, &login.password)) {
-    response->set_header("WWW-Authenticate", "Bearer");
+  const size_t token = given.find_first_not_of(" \t", kBearer.size());
+  if (!EqualsIgnoreCase(given.substr(0, kBearer.size()), kBearer) ||
+      !engine::ReadRestToken(given.substr(token), &login.user, &login.password)) {
+    response->AddHeader("WWW-Authenticate", "Bearer");
     AnswerError(
         401,
         "NOAUTH a token is needed, in a header \"Authorization: Bearer …\": ACL RESTTOKEN user "
@@ -302,9 +273,9 @@ bool Rest::Admit(const httplib::Request& request, Stream* stream,
   return true;
 }
 
-void Rest::Answer(const httplib::Request& request, std::string_view body, Stream* stream,
-                  httplib::Response* response) const {
-  response->set_header("upstash-sync-token", "linearizable");
+void Rest::Answer(const Request& request, std::string_view body, Stream* stream,
+                  Response* response) const {
+  response->AddHeader("upstash-sync-token", "linearizable");
   if (LacksValue(request, body)) {
     return AnswerError(400, "ERR an empty body is no value: for an empty one, end the path with /",
                        response);
@@ -329,9 +300,9 @@ void Rest::Answer(const httplib::Request& request, std::string_view body, Stream
     commands.push_back({"EXEC"});
   }
   const AnswerFormat format =
-      request.get_header_value("Upstash-Response-Format") == "resp2" ? AnswerFormat::kResp
-      : request.get_header_value("Upstash-Encoding") == "base64"     ? AnswerFormat::kBase64
-                                                                     : AnswerFormat::kText;
+      request.Header("Upstash-Response-Format") == "resp2" ? AnswerFormat::kResp
+      : request.Header("Upstash-Encoding") == "base64"     ? AnswerFormat::kBase64
+                                                           : AnswerFormat::kText;
   http::Answer answer(several, exec, format, options_.max_body_bytes, &budget_);
   const Status run =
       thread_link->Run(commands, {options_.timeout_ms, options_.max_body_bytes, may_block}, stream,
@@ -351,8 +322,7 @@ void Rest::Answer(const httplib::Request& request, std::string_view body, Stream
   AnswerError(504, "INDOUBT " + run.message() + ": it may have been done", response);
 }
 
-void Rest::Subscribe(const httplib::Request& request, Stream* stream,
-                     httplib::Response* response) const {
+void Rest::Subscribe(const Request& request, Stream* stream, Response* response) const {
   const bool is_pattern = request.path.starts_with(kPsubscribePath);
   const std::string channel =
       request.path.substr(is_pattern ? kPsubscribePath.size() : kSubscribePath.size());
@@ -368,28 +338,21 @@ void Rest::Subscribe(const httplib::Request& request, Stream* stream,
     return AnswerError(503, "ERR " + run.message(), response);
   }
   if (first.is_error()) return AnswerError(400, first.string, response);
-  const httplib::ContentProviderWithoutLength events =
-      [stream, event = EventOf(first)](size_t, httplib::DataSink& sink) mutable {
-        // Called again and again, until somebody leaves. One message at a time: the others wait at
-        // the core, under its limits.
-        sink.write(event.data(), event.size());
-        resp::Reply message;
-        // Before any wait: the socket doesn't tell of messages that were read with an earlier one.
-        Result<bool> next = thread_link->Poll(&message);
-        for (; next.ok() && !next.value(); next = thread_link->Poll(&message)) {
-          const int there =
-              stream->AwaitOther(thread_link->fd(), POLLIN, kEventIdleMs, /*may_leave=*/true);
-          if (there < 0) return false;
-          if (there == 0) break;
-        }
-        if (next.ok()) {
-          event = next.value() ? EventOf(message) : ":\n\n";
-        } else {
-          sink.done();
-        }
-        return true;
-      };
-  AnswerEvents(request, events, response);
+  response->events = [stream, first = std::move(first)](Events* events) {
+    events->Write(EventOf(first));
+    // One message at a time: the others wait at the core, under its limits.
+    resp::Reply message;
+    while (stream->fault() == Stream::Fault::kNone) {
+      // Before any wait: the socket doesn't tell of messages that were read with an earlier one.
+      const Result<bool> next = thread_link->Poll(&message);
+      if (!next.ok()) return;
+      if (next.value()) {
+        events->Write(EventOf(message));
+      } else if (stream->AwaitOther(thread_link->fd(), POLLIN, kEventIdleMs, true) == 0) {
+        events->Write(":\n\n");
+      }
+    }
+  };
 }
 
 Status Rest::Renew(std::unique_ptr<Link>* link) const {
@@ -406,25 +369,15 @@ Status Rest::Renew(std::unique_ptr<Link>* link) const {
   return Status::Ok();
 }
 
-void Rest::FollowChanges(const httplib::Request& request, Stream* stream,
-                         httplib::Response* response) const {
+void Rest::FollowChanges(const Request& request, Stream* stream, Response* response) const {
   Result<ChangesWish> wish = WishIn(request);
   if (!wish.ok()) return AnswerError(400, wish.status().message(), response);
   // It takes the link along, which may end with a database chosen or a command unanswered.
-  const auto changes = std::make_shared<ChangeStream>(
+  auto changes = std::make_unique<ChangeStream>(
       std::move(wish).value(), std::move(thread_link),
       [this](std::unique_ptr<Link>* link) { return Renew(link); }, stream, &change_limits_);
   if (!changes->Begin(response)) return;
-  const bool has_chunks = request.version != "HTTP/1.0";
-  AnswerEvents(
-      request,
-      [changes, has_chunks](size_t, httplib::DataSink& sink) {
-        changes->Send(&sink);
-        sink.done();
-        // Without chunks, only the connection's end shows that of the stream.
-        return has_chunks;
-      },
-      response);
+  response->events = [changes = std::move(changes)](Events* events) { changes->Send(events); };
 }
 
 }  // namespace holdfast::http

@@ -9,8 +9,6 @@
 // token and leave nothing behind, such as a chosen database.
 #pragma once
 
-#include <httplib.h>
-
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -23,6 +21,8 @@
 #include "http/budget.h"
 #include "http/change_stream.h"
 #include "http/link.h"
+#include "http/request.h"
+#include "http/response.h"
 #include "http/stream.h"
 
 namespace holdfast::engine {
@@ -52,18 +52,16 @@ class Rest {
   static bool TakesCommands(std::string_view path);
   static bool TakesEvents(std::string_view path);
   // Whether it asks for a stream of changes.
-  static bool WantsChanges(const httplib::Request& request);
+  static bool WantsChanges(const Request& request);
   // Whether the address itself has a command.
-  bool IsCommand(const httplib::Request& request) const;
+  bool IsCommand(const Request& request) const;
   // Finds out who asks, before the body is read. False: he is refused, and `response` says why.
-  bool Admit(const httplib::Request& request, Stream* stream, httplib::Response* response) const;
+  bool Admit(const Request& request, Stream* stream, Response* response) const;
   // REQUIRES: Admit has let this request in.
-  void Answer(const httplib::Request& request, std::string_view body, Stream* stream,
-              httplib::Response* response) const;
-  void Subscribe(const httplib::Request& request, Stream* stream,
-                 httplib::Response* response) const;
-  void FollowChanges(const httplib::Request& request, Stream* stream,
-                     httplib::Response* response) const;
+  void Answer(const Request& request, std::string_view body, Stream* stream,
+              Response* response) const;
+  void Subscribe(const Request& request, Stream* stream, Response* response) const;
+  void FollowChanges(const Request& request, Stream* stream, Response* response) const;
   // The connection of this thread is over.
   static void Leave();
 
@@ -73,7 +71,7 @@ class Rest {
  private:
   // Whether a browser that comes from a web page of another site has sent it: the text of the
   // refusal, or nothing.
-  std::string WhyForeign(const httplib::Request& request) const;
+  std::string WhyForeign(const Request& request) const;
   // See ChangeStream::Renew.
   Status Renew(std::unique_ptr<Link>* link) const;
 

@@ -25,16 +25,22 @@ constexpr int64_t kReadyMs = 2'000;
 // Prometheus waits for 10 seconds, unless it is told otherwise.
 constexpr int64_t kMetricsMs = 9'000;
 
+bool IsVerbose(const Request& request) {
+  const std::string query = "&" + std::string(request.Query()) + "&";
+  return query.find("&verbose&") != std::string::npos ||
+         query.find("&verbose=") != std::string::npos;
+}
+
 void AnswerChecks(std::string_view page, const std::vector<HealthCheck>& checks,
-                  const httplib::Request& request, httplib::Response* response) {
+                  const Request& request, Response* response) {
   const bool passed = AllPassed(checks);
   response->status = passed ? 200 : 503;
   std::string text = "ok\n";
-  if (!passed || request.has_param("verbose")) {
+  if (!passed || IsVerbose(request)) {
     text = Describe(checks);
     text.append(page).append(passed ? " check passed\n" : " check failed\n");
   }
-  response->set_content(text, "text/plain; charset=utf-8");
+  response->SetBody(std::move(text), "text/plain; charset=utf-8");
 }
 
 }  // namespace
@@ -75,24 +81,22 @@ void Site::Accept(net::Socket socket, const net::TlsSlot* tls) {
 }
 
 std::vector<Page> Site::Pages() {
-  using Request = httplib::Request;
-  using Response = httplib::Response;
-  return {{"/", [](const Request&, Response& a) { AnswerConsole(&a); }},
-          {"/metrics", [this](const Request&, Response& a) { Metrics(a); }},
-          {"/livez", [this](const Request& q, Response& a) { Live(q, a); }},
-          {"/readyz", [this](const Request& q, Response& a) { Ready(q, a); }}};
+  return {{"/", [](const Request&, Response* a) { AnswerConsole(a); }},
+          {"/metrics", [this](const Request&, Response* a) { Metrics(a); }},
+          {"/livez", [this](const Request& q, Response* a) { Live(q, a); }},
+          {"/readyz", [this](const Request& q, Response* a) { Ready(q, a); }}};
 }
 
-void Site::Live(const httplib::Request& request, httplib::Response& response) const {
+void Site::Live(const Request& request, Response* response) const {
   engine::Engine* const engine = engine_;
   // While data is loaded, or saved at the end, no core has to turn.
   AnswerChecks(
       "livez",
       engine == nullptr || leaving_ ? std::vector<HealthCheck>() : CheckLiveness(*engine, kLiveMs),
-      request, &response);
+      request, response);
 }
 
-void Site::Metrics(httplib::Response& response) const {
+void Site::Metrics(Response* response) const {
   engine::Engine* const engine = engine_;
   std::optional<std::string> text;
   if (engine != nullptr && !leaving_) {
@@ -102,12 +106,12 @@ void Site::Metrics(httplib::Response& response) const {
                                   });
   }
   if (!text.has_value()) {
-    return AnswerError(503, "ERR the node is starting, ending or busy", &response);
+    return AnswerError(503, "ERR the node is starting, ending or busy", response);
   }
-  response.set_content(*text, "text/plain; version=0.0.4; charset=utf-8");
+  response->SetBody(std::move(*text), "text/plain; version=0.0.4; charset=utf-8");
 }
 
-void Site::Ready(const httplib::Request& request, httplib::Response& response) const {
+void Site::Ready(const Request& request, Response* response) const {
   engine::Engine* const engine = engine_;
   std::vector<HealthCheck> checks;
   if (engine == nullptr) {
@@ -117,7 +121,7 @@ void Site::Ready(const httplib::Request& request, httplib::Response& response) c
   } else {
     checks = CheckReadiness(*engine, kReadyMs);
   }
-  AnswerChecks("readyz", checks, request, &response);
+  AnswerChecks("readyz", checks, request, response);
 }
 
 }  // namespace holdfast::http

@@ -53,9 +53,9 @@ class Site {
 
  private:
   std::vector<Page> Pages();
-  void Live(const httplib::Request& request, httplib::Response& response) const;
-  void Ready(const httplib::Request& request, httplib::Response& response) const;
-  void Metrics(httplib::Response& response) const;
+  void Live(const Request& request, Response* response) const;
+  void Ready(const Request& request, Response* response) const;
+  void Metrics(Response* response) const;
   void Accept(net::Socket socket, const net::TlsSlot* tls);
 
   std::atomic<engine::Engine*> engine_{nullptr};  // null until it serves

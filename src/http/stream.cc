@@ -11,7 +11,6 @@
 #include <algorithm>
 #include <cerrno>
 #include <climits>
-#include <cstring>
 #include <utility>
 
 #include "base/clock.h"
@@ -101,7 +100,10 @@ bool Stream::Fill(int64_t deadline_ms) {
 }
 
 bool Stream::AwaitRequest(int64_t ms) {
-  return fault_ == Fault::kNone && (is_readable() || Fill(NowMs() + ms));
+  if (fault_ != Fault::kNone || has_input()) return fault_ == Fault::kNone;
+  const int64_t deadline_ms = NowMs() + ms;
+  // Right behind an answer nothing is there to be read, unless OpenSSL has it.
+  return (tls_ != nullptr || Await(POLLIN, deadline_ms)) && Fill(deadline_ms);
 }
 
 void Stream::TellHandshake() const {
@@ -113,35 +115,27 @@ int Stream::AwaitOther(int fd, short events, int64_t ms, bool may_leave) {
   Flush();
   pollfd wanted[] = {{fd, events, 0}, {fd_, static_cast<short>(may_leave ? POLLRDHUP : 0), 0}};
   if (::poll(wanted, 2, static_cast<int>(std::min<int64_t>(ms, INT32_MAX))) <= 0) return 0;
-  return wanted[1].revents == 0 ? wanted[0].revents : static_cast<int>(Fail(Fault::kGone));
+  if (wanted[1].revents == 0) return wanted[0].revents;
+  Fail(Fault::kGone);
+  return -1;
 }
 
 void Stream::Begin(int64_t ms, size_t bytes) {
   deadline_ms_ = NowMs() + ms;
   most_bytes_ = bytes;
   read_bytes_ = 0;
-  head_.clear();
-  in_head_ = true;
 }
 
-ssize_t Stream::Fail(Fault fault) {
+void Stream::Fail(Fault fault) {
   if (fault_ == Fault::kNone) fault_ = fault;
-  return -1;
 }
 
-ssize_t Stream::read(char* into, size_t size) {
-  if (fault_ != Fault::kNone) return -1;
-  if (!is_readable() && !Fill(deadline_ms_)) return ended_ ? 0 : Fail(Fault::kLate);
-  if (read_bytes_ == most_bytes_) return Fail(Fault::kTooLarge);
-  const size_t taken = std::min({size, end_ - begin_, most_bytes_ - read_bytes_});
-  std::memcpy(into, input_.data() + begin_, taken);
-  if (in_head_) head_.append(into, taken);
-  for (size_t i = taken - std::min(taken, tail_.size()); i < taken; ++i) {
-    tail_ = {tail_[1], tail_[2], into[i]};
-  }
-  begin_ += taken;
-  read_bytes_ += taken;
-  return static_cast<ssize_t>(taken);
+std::string_view Stream::Peek() {
+  if (fault_ == Fault::kNone && !has_input() && !Fill(deadline_ms_) && !ended_) Fail(Fault::kLate);
+  if (has_input() && read_bytes_ == most_bytes_) Fail(Fault::kTooLarge);
+  if (fault_ != Fault::kNone) return {};
+  return std::string_view(input_).substr(begin_,
+                                         std::min(end_ - begin_, most_bytes_ - read_bytes_));
 }
 
 bool Stream::AwaitRoom() const {
@@ -154,15 +148,14 @@ bool Stream::AwaitRoom() const {
   return false;
 }
 
-ssize_t Stream::write(const char* bytes, size_t size) {
-  if (size < kJoinBytes) {
-    output_.append(bytes, size);
+void Stream::Write(std::string_view bytes) {
+  if (bytes.size() < kJoinBytes) {
+    output_.append(bytes);
     if (output_.size() >= kJoinBytes) Flush();
   } else {
     Flush();
-    Send({bytes, size});
+    Send(bytes);
   }
-  return fault_ == Fault::kGone ? -1 : static_cast<ssize_t>(size);
 }
 
 void Stream::Flush() {
@@ -198,7 +191,7 @@ void Stream::End() {
   if (tls_ != nullptr) tls_->Shutdown();
   ::shutdown(fd_, SHUT_WR);
   // Closing a socket with unread input would have the kernel take the answer back.
-  const bool sends_on = fault_ == Fault::kLate || fault_ == Fault::kTooLarge || is_readable() ||
+  const bool sends_on = fault_ == Fault::kLate || fault_ == Fault::kTooLarge || has_input() ||
                         Await(POLLIN, NowMs() + 1);
   const int64_t deadline_ms = NowMs() + kLingerMs;
   while (sends_on && Await(POLLIN, deadline_ms)) {

@@ -1,13 +1,8 @@
-// One connection of the HTTP port as cpp-httplib reads and writes it: blocking, on a thread of its
-// own, encrypted if the port is.
-//
-// cpp-httplib's own streams wait for each read anew, so that a peer that sends a byte now and then
-// is waited for without end. Here a request has one time and one size for all of it.
+// The bytes of one connection at the HTTP port: blocking, on a thread of its own, encrypted if the
+// port is. A request has one time and one size for all of it, so that a peer that sends a byte now
+// and then isn't waited for without end.
 #pragma once
 
-#include <httplib.h>
-
-#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -20,7 +15,7 @@
 
 namespace holdfast::http {
 
-class Stream final : public httplib::Stream {
+class Stream {
  public:
   enum class Fault : uint8_t {
     kNone,
@@ -37,13 +32,18 @@ class Stream final : public httplib::Stream {
   bool AwaitRequest(int64_t ms);
   // The request that begins has to be here within `ms`, and have at most `bytes`.
   void Begin(int64_t ms, size_t bytes);
-  // What was read since Begin, as it came. Valid until the next Begin; nothing is added to it.
-  std::string_view EndHead() {
-    in_head_ = false;
-    return head_;
-  }
   // It may have so many bytes more.
   void Allow(size_t bytes) { most_bytes_ += bytes; }
+  // The next bytes, until the next call; waits for them. Nothing: there was a fault, or the peer
+  // sends no more.
+  std::string_view Peek();
+  // So many of them are read.
+  void Skip(size_t bytes) {
+    begin_ += bytes;
+    read_bytes_ += bytes;
+  }
+  // Nothing is written to a peer that is gone.
+  void Write(std::string_view bytes);
   // Sends what was written. An answer comes in several pieces, which leave together.
   void Flush();
   // Waits at most `ms` until another descriptor has one of these events of poll(), and returns
@@ -58,36 +58,18 @@ class Stream final : public httplib::Stream {
   const std::string& LocalAddress() const { return local_address_; }
   // What is wrong with it, or with the connection.
   Fault fault() const { return fault_; }
-  // Something of this request has been read.
-  bool has_begun() const { return read_bytes_ > 0; }
-  // The last that was read is an empty line.
-  bool is_behind_empty_line() const { return tail_ == std::array{'\n', '\r', '\n'}; }
-  // What was read so far is data, and no part of such a line.
-  void ForgetTail() { tail_ = {}; }
   // Ends the connection in such a way that the peer gets the last answer, even if it is still
   // sending.
   void End();
 
-  // ---- httplib::Stream
-  bool is_readable() const override { return begin_ < end_; }
-  bool is_writable() const override { return fault_ != Fault::kGone; }
-  // Negative when there was a fault, 0 at the end.
-  ssize_t read(char* into, size_t size) override;
-  ssize_t write(const char* bytes, size_t size) override;
-  // cpp-httplib only hands them on to handlers, which have PeerAddress and LocalAddress.
-  void get_remote_ip_and_port(std::string&, int&) const override {}
-  void get_local_ip_and_port(std::string&, int&) const override {}
-  // cpp-httplib only compares it with what select() can take, which it doesn't call for this
-  // stream.
-  socket_t socket() const override { return 0; }
-
  private:
+  bool has_input() const { return begin_ < end_; }
   // Waits for the socket until `deadline_ms`. False: in vain.
   bool Await(short events, int64_t deadline_ms) const;
   // Reads what is there, or waits for it. False: nothing has come until then, or nothing comes any
   // more.
   bool Fill(int64_t deadline_ms);
-  ssize_t Fail(Fault fault);
+  void Fail(Fault fault);
   void Send(std::string_view bytes);
   // Waits until the kernel takes more of an answer, for as long as the peer goes on reading.
   bool AwaitRoom() const;
@@ -104,10 +86,7 @@ class Stream final : public httplib::Stream {
   std::string input_;          // [begin_, end_) wasn't read yet
   size_t begin_ = 0;
   size_t end_ = 0;
-  std::string head_;
-  bool in_head_ = false;
-  std::array<char, 3> tail_{};  // of what was read
-  bool ended_ = false;          // the peer sends no more
+  bool ended_ = false;  // the peer sends no more
   int64_t deadline_ms_ = 0;
   size_t read_bytes_ = 0;
   size_t most_bytes_ = 0;

@@ -4,9 +4,9 @@
 # also under: asan tsan
 
 import contextlib
+import gzip
 import json
 import socket
-from pathlib import Path
 
 from encrypted import certificates, context, flags
 from harness import SLOWNESS, Server, equal, main, ports, refused_start, temp_dir, test, wait_for
@@ -100,13 +100,12 @@ def bad_requests_are_refused():
     equal(json.loads(text), {"error": "ERR there is no such page"})
     status, headers, text = get(port, "/livez", "POST", "x" * 100_000)
     equal((status, headers["Allow"], headers["Connection"]), (405, "GET, HEAD", "close"))
-    # Later versions of the library refuse more than a hundred fields.
-    counts_fields = "HEADER_MAX_COUNT" in Path("/usr/include/httplib.h").read_text()
     for request, expected in {
         b"PING\r\n\r\n": b"400",
         b"GET /livez HTTP/9.9\r\n\r\n": b"400",
+        b"GET /livez HTTP/1.1\n\n": b"400",
         b"GET /" + b"x" * 9000 + b" HTTP/1.1\r\n\r\n": b"414",
-        b"GET /livez HTTP/1.1\r\n" + b"A: b\r\n" * 20_000 + b"\r\n": b"400" if counts_fields else b"413",
+        b"GET /livez HTTP/1.1\r\n" + b"A: b\r\n" * 20_000 + b"\r\n": b"413",
         b"GET /livez HTTP/1.1\r\n" + (b"A: " + b"b" * 7000 + b"\r\n") * 20 + b"\r\n": b"413",
         b"GET /livez HTTP/1.1\r\nA: " + b"b" * 10_000 + b"\r\n\r\n": b"400",
         # The body isn't taken for a request of its own.
@@ -129,6 +128,15 @@ def old_clients_may_keep_connections():
             connection.sendall(b"GET /livez HTTP/1.0\r\nConnection: Keep-Alive\r\n\r\n")
             assert b"Connection: keep-alive\r\n" in connection.recv(65536)
     assert b" 200 " in send(server.http_port, b"GET /livez HTTP/1.0\r\n\r\n")
+
+
+@test
+def large_pages_are_compressed_for_those_who_ask():
+    port = WebServer().http_port
+    head, _, body = send(port, b"GET / HTTP/1.0\r\nAccept-Encoding: br, gzip\r\n\r\n").partition(b"\r\n\r\n")
+    assert b"Content-Encoding: gzip\r\n" in head and b"Content-Length: %d\r\n" % len(body) in head, head
+    equal(gzip.decompress(body).decode(), get(port, "/")[2])
+    assert send(port, b"GET /livez HTTP/1.0\r\nAccept-Encoding: gzip\r\n\r\n").endswith(b"\r\n\r\nok\n")
 
 
 @test

@@ -443,6 +443,24 @@ def line_ends_within_a_chunk_do_not_end_the_body():
 
 
 @test
+def requests_that_come_together_are_told_apart():
+    server = RestServer()
+    head = f"POST /rpush/l HTTP/1.1\r\nAuthorization: Bearer {server.token}\r\n"
+    rests = (
+        "Connection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nContent-Length: 1\r\n\r\na",  # as Java sends it
+        "Content-Length: 1\r\n\r\nb\r\n",
+        "Transfer-Encoding: chunked\r\n\r\n1;x=y\r\nc\r\n0\r\nTrailer: z\r\n\r\n",
+        "Transfer-Encoding: chunked\r\n\r\n1\rxd\r\n0\r\n\r\n",
+        "Content-Length: 1\r\n\r\ne",
+    )
+    with socket.create_connection(("127.0.0.1", server.http_port), timeout=30 * SLOWNESS) as connection:
+        connection.sendall("".join(head + rest for rest in rests).encode())
+        answers = connection.makefile("rb").read().split(b"HTTP/1.1 ")[1:]
+    equal([answer[:3] for answer in answers], [b"200", b"200", b"200", b"400"])
+    equal(server.post(["LRANGE", "l", 0, -1]), (200, {"result": ["a", "b", "c"]}))
+
+
+@test
 def an_option_does_not_take_the_place_of_an_empty_body():
     server = RestServer()
     equal(server.post(b"", "/set/k/?NX"), (200, {"result": "OK"}))
