@@ -1,7 +1,6 @@
 #include "http/request.h"
 
 #include <algorithm>
-#include <array>
 #include <charconv>
 
 #include "base/numbers.h"
@@ -24,6 +23,30 @@ std::string_view WithoutBlanks(std::string_view text) {
   while (!text.empty() && is_blank(text.front())) text.remove_prefix(1);
   while (!text.empty() && is_blank(text.back())) text.remove_suffix(1);
   return text;
+}
+
+// Takes the first line from `text`. Nothing: it doesn't end with CR and LF, or has one of these.
+std::optional<std::string_view> TakeLine(std::string_view* text) {
+  const std::string_view line = text->substr(0, text->find('\r'));
+  text->remove_prefix(line.size());
+  if (!text->starts_with(kLineEnd) || line.find('\n') != std::string_view::npos) return {};
+  text->remove_prefix(kLineEnd.size());
+  return line;
+}
+
+// What stands around the data of chunks: a line with a size, or the end of the data, or trailers.
+bool IsSoundFrame(std::string_view frame, bool has_size) {
+  if (has_size) {
+    const size_t digits = frame.find_first_not_of("0123456789abcdefABCDEF");
+    const size_t next = frame.find_first_not_of(' ', digits);
+    if (digits == 0 || next == frame.npos || (frame[next] != ';' && frame[next] != '\r')) {
+      return false;
+    }
+  }
+  while (!frame.empty()) {
+    if (!TakeLine(&frame).has_value()) return false;
+  }
+  return true;
 }
 
 bool Refuse(int status, std::string_view error, Response* response) {
@@ -69,7 +92,7 @@ size_t RequestReader::Parse(std::string_view bytes) {
   static constexpr auto kOf = [](http_parser* parser) {
     return static_cast<RequestReader*>(parser->data);
   };
-  // The parser pauses behind each line end of a chunked body, since it may not look at these.
+  // The parser pauses behind each line end of a chunked body, for IsSoundFrame.
   static constexpr auto kPauseIf = [](bool pauses, http_parser* parser) {
     if (pauses) http_parser_pause(parser, 1);
     return 0;
@@ -80,16 +103,19 @@ size_t RequestReader::Parse(std::string_view bytes) {
       RequestReader& self = *kOf(parser);
       parser->upgrade = 0;  // to HTTP/2, which the peer may go without
       self.has_head_ = true;
-      self.keeps_alive_ = http_should_keep_alive(parser) != 0;
       if ((parser->flags & F_CONTENTLENGTH) != 0) self.body_bytes_ = parser->content_length;
       return 0;
     };
     steps.on_body = [](http_parser* parser, const char* data, size_t size) {
       RequestReader& self = *kOf(parser);
       self.in_chunk_ = true;
+      self.taken_bytes_ += size;
       return self.take_.has_value() && (*self.take_)({data, size}) ? 0 : 1;
     };
-    steps.on_chunk_header = [](http_parser* parser) { return kPauseIf(true, parser); };
+    steps.on_chunk_header = [](http_parser* parser) {
+      kOf(parser)->has_size_ = true;
+      return kPauseIf(true, parser);
+    };
     steps.on_chunk_complete = [](http_parser* parser) {
       return kPauseIf(std::exchange(kOf(parser)->in_chunk_, false), parser);
     };
@@ -128,28 +154,26 @@ bool RequestReader::ReadHead(Response* response) {
     bytes = bytes.substr(0, head_.size() - before);
     stream_->Skip(bytes.size());
     const bool is_parsed = Parse(bytes) == bytes.size();
-    keeps_alive_ &= is_parsed && is_whole;
     if (has_head_ && !(is_parsed && is_whole)) return Refuse(400, kNoHeader, response);
     if (!is_parsed) return RefuseAsBroken(response);
   }
-  const bool keeps_alive = std::exchange(keeps_alive_, false);  // not behind a refusal
   if (!has_head_ || parser_.http_major != 1 || parser_.http_minor > 1) {
     return Refuse(400, kNoHttp, response);
   }
-  if (head_.find('\r') > kMostLineBytes)
+  if (head_.find('\r') > kMostLineBytes) {
     return Refuse(414, "ERR the address is too long", response);
+  }
   if (const std::string_view why = SplitHead(); !why.empty()) return Refuse(400, why, response);
-  keeps_alive_ = keeps_alive;
+  keeps_alive_ = http_should_keep_alive(&parser_) != 0;
   return true;
 }
 
 std::string_view RequestReader::SplitHead() {
   std::string_view rest = head_;
   for (bool is_first = true; rest != kLineEnd; is_first = false) {
-    const std::string_view line = rest.substr(0, rest.find('\r'));
-    rest.remove_prefix(line.size());
-    if (!rest.starts_with(kLineEnd) || line.find('\n') != std::string_view::npos) return kNoHeader;
-    rest.remove_prefix(kLineEnd.size());
+    const std::optional<std::string_view> next = TakeLine(&rest);
+    if (!next.has_value()) return kNoHeader;
+    const std::string_view line = *next;
     if (!is_first) {
       if (const std::string_view why = AddHeader(line); !why.empty()) return why;
       continue;
@@ -173,8 +197,9 @@ std::string_view RequestReader::AddHeader(std::string_view line) {
   const std::string_view value = WithoutBlanks(line.substr(name.size() + 1));
   const bool is_coding = EqualsIgnoreCase(name, "transfer-encoding");
   if (is_coding || EqualsIgnoreCase(name, "content-length")) {
-    if (std::exchange(has_length_, true))
+    if (std::exchange(has_length_, true)) {
       return "ERR the request says more than once how long it is";
+    }
     if (value.empty()) return "ERR a header that says how long the request is has no value";
   }
   if (is_coding && !EqualsIgnoreCase(value, "chunked")) {
@@ -191,18 +216,17 @@ bool RequestReader::ReadBody(size_t most_bytes, Take take, Response* response) {
     stream_->Write("HTTP/1.1 100 Continue\r\n\r\n");
   }
   take_.emplace(take);
-  std::array<char, 2> last{};
+  std::string frame;  // since the last pause; the parser bounds it
   while (!is_read_) {
     std::string_view bytes = stream_->Peek();
     if (bytes.empty()) return RefuseAsBroken(response);
     bytes = bytes.substr(0, Parse(bytes));
     stream_->Skip(bytes.size());
-    for (const char c : bytes.substr(bytes.size() - std::min(bytes.size(), last.size()))) {
-      last = {last[1], c};
-    }
+    // Data follows a pause, so it comes first.
+    frame += bytes.substr(std::min(bytes.size(), std::exchange(taken_bytes_, 0)));
     if (parser_.http_errno == HPE_OK) continue;
-    const bool lacks_line_end = (parser_.flags & F_CHUNKED) != 0 && last != std::array{'\r', '\n'};
-    if (parser_.http_errno != HPE_PAUSED || lacks_line_end) {
+    if (parser_.http_errno != HPE_PAUSED ||
+        !IsSoundFrame(std::exchange(frame, {}), std::exchange(has_size_, false))) {
       keeps_alive_ = false;
       return RefuseAsBroken(response);
     }

@@ -69,11 +69,13 @@ class RequestReader {
   Request request_;
   std::optional<Take> take_;  // during ReadBody
   uint64_t body_bytes_ = 0;   // as Content-Length says
+  size_t taken_bytes_ = 0;    // by take_, in this call of Parse
   bool has_head_ = false;
   bool has_length_ = false;  // a header says how long the body is
+  bool has_size_ = false;    // the parser has paused behind that of a chunk
   bool in_chunk_ = false;    // behind some of its data
   bool is_read_ = false;
-  bool keeps_alive_ = false;
+  bool keeps_alive_ = false;  // never behind a refusal
 };
 
 }  // namespace holdfast::http

@@ -461,6 +461,27 @@ def requests_that_come_together_are_told_apart():
 
 
 @test
+def what_stands_around_chunks_has_to_be_sound():
+    server = RestServer()
+    token = f"Authorization: Bearer {server.token}\r\n".encode()
+    inner = b"GET /set/inner/1 HTTP/1.1\r\n" + token + b"\r\n"
+    for body in (
+        b"5;e=1\nhello\r\n00005\r\n0\r\n\r\n",
+        b"1 0\r\na\r\n0\r\n\r\n",
+        b"3\r\nabc\r\n\xb5\r\n\r\n",
+        b"\xdd1\r\na\r\n0\r\n\r\n",
+        b"1\r\na\r\n0\r\nX:\rY\r\n",
+        b"1\r\na\r\n0\r\nX: y\n\r\n",
+        b"1\r\na\r\n0\r\n\rx",
+    ):
+        with socket.create_connection(("127.0.0.1", server.http_port), timeout=30 * SLOWNESS) as connection:
+            connection.sendall(b"POST /set/k HTTP/1.1\r\nTransfer-Encoding: chunked\r\n" + token + b"\r\n" + body + inner)
+            connection.shutdown(socket.SHUT_WR)
+            equal(connection.makefile("rb").read().split()[1], b"400", repr(body))
+        equal(server.post(["DBSIZE"]), (200, {"result": 0}), repr(body))
+
+
+@test
 def an_option_does_not_take_the_place_of_an_empty_body():
     server = RestServer()
     equal(server.post(b"", "/set/k/?NX"), (200, {"result": "OK"}))
