@@ -35,6 +35,7 @@ std::string Zipped(std::string text) {
   stream.avail_out = static_cast<uInt>(zipped.size());
   CHECK(deflate(&stream, Z_FINISH) == Z_STREAM_END);
   zipped.resize(stream.total_out);
+  zipped.shrink_to_fit();  // a slow reader holds it for long
   deflateEnd(&stream);
   return zipped;
 }
