@@ -31,6 +31,14 @@ def logged(server: Server, text: str) -> None:
     wait_for(f"{text} is logged", lambda: any(text.encode() in path.read_bytes() for path in server.directory.glob("wal/*.wal")))
 
 
+def give_away(server: Server, partition: int, to: list[Server]) -> None:
+    """Until its disk knows that, too."""
+    line = f"partition {partition}: lives on other nodes now"
+    before = server.log_text().count(line)
+    move([server, *to], partition, to)
+    wait_for("its copy is deleted", lambda: server.log_text().count(line) > before)
+
+
 def outrun(c, key: str) -> None:
     """A node that is away will need a snapshot of the key's partition, which takes long."""
     for i in range(40):
@@ -137,7 +145,7 @@ def a_node_takes_less_of_a_partition_than_it_has_given_away():
             behind = shutil.copytree(donor.directory, temp_dir() / "behind")
         for _ in range(10):
             wait_for("a write", lambda: c.ask("SET", A, "new") == "OK")
-    move(nodes, 0, nodes[1:])
+    give_away(survivor, 0, nodes[1:])
     survivor.terminate()
     kill(nodes[1:])
     recovered(survivor, "--with", behind)
@@ -354,13 +362,22 @@ def what_an_interrupted_recovery_has_copied_makes_no_majority():
     with survivor.client() as c:
         equal(c("APPEND", B, " and more"), 12)
     for partition in (0, 2):
-        move(nodes[1:], partition, rest)
+        give_away(survivor, partition, rest)
     kill(nodes[1:])
     command = [BINARY, "--recover", survivor.directory, "--with", leader.directory, "--yes"]
-    with subprocess.Popen(command, stdout=subprocess.DEVNULL, env=clean_environment()) as first:
-        while not (survivor.directory / "partitions/0002.incoming").exists():
-            assert first.poll() is None, "it wasn't interrupted"
-        first.kill()
+    before = shutil.copytree(survivor.directory, temp_dir() / "before", ignore=shutil.ignore_patterns("ballast"))
+    incoming = survivor.directory / "partitions/0002.incoming"
+
+    def is_interrupted() -> bool:
+        shutil.rmtree(survivor.directory)
+        shutil.copytree(before, survivor.directory)
+        with subprocess.Popen(command, stdout=subprocess.DEVNULL, env=clean_environment()) as first:
+            while first.poll() is None and not incoming.exists():
+                pass
+            first.kill()
+        return incoming.exists()
+
+    wait_for("a recovery is killed between two partitions", is_interrupted)
     recovered(survivor, "--with", leader.directory)
     with survivor.client() as c:
         assert (c("STRLEN", A), c("GET", B)) in [(3, b"old and more"), (20_000_009, None)], (c("STRLEN", A), c("GET", B))
