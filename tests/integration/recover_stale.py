@@ -336,8 +336,9 @@ def a_node_with_a_damaged_log_makes_no_majority():
     lead_all(next_leader, 3)
     with next_leader.client() as c:
         c("SET", f"{{{B}}}saw", b"it saw " + c("GET", B))
+        c("SET", f"{{{A}}}later", "a later frame")
     logged(survivor, "it saw old")
-    time.sleep(1.2)  # the log has noted what is synced, so that damage isn't taken for a crash
+    logged(damaged, "a later frame")  # which tells damage from a crash
     kill(nodes[1:])
     for path in damaged.directory.glob("wal/*.wal"):
         path.write_bytes(path.read_bytes().replace(b"to be damaged", b"it is damaged"))
