@@ -102,7 +102,7 @@ class DiskRoom::Files final : public FileSystem {
     if (!file.ok()) return file;
     // Appending begins at the end that the file has now.
     uint64_t size = 0;
-    if (mode == OpenMode::kKeep) {
+    if (mode == OpenMode::kKeep || mode == OpenMode::kDirect) {
       auto known = fs_->FileSize(path);
       if (!known.ok()) return known.status();
       size = known.value();

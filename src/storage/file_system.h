@@ -83,7 +83,11 @@ class FileSystem {
     kTruncate,   // created when missing, emptied otherwise
     kKeep,       // created when missing, contents kept
     kCreateNew,  // an error when the name exists
+    // As kKeep, for a file that is synced after each write and rarely read: writes bypass the page
+    // cache where that can be done. REQUIRES: each of them ends at a multiple of kBlockBytes.
+    kDirect,
   };
+  static constexpr uint64_t kBlockBytes = 4096;
 
   virtual Result<std::unique_ptr<WritableFile>> OpenForWriting(const std::string& path,
                                                                OpenMode mode) = 0;

@@ -13,6 +13,8 @@
 #include <array>
 #include <cerrno>
 #include <cstdio>
+#include <cstring>
+#include <memory>
 #include <utility>
 
 #include "base/check.h"
@@ -51,7 +53,7 @@ class Descriptor {
   int fd_;
 };
 
-class PosixWritableFile final : public WritableFile {
+class PosixWritableFile : public WritableFile {
  public:
   PosixWritableFile(int fd, std::string path, uint64_t size) : fd_(fd), path_(std::move(path)) {
     append_offset_ = size;
@@ -83,6 +85,10 @@ class PosixWritableFile final : public WritableFile {
     return Status::Ok();
   }
 
+ protected:
+  int fd() const { return fd_.get(); }
+  const std::string& path() const { return path_; }
+
  private:
   static constexpr size_t kParts = 64;
 
@@ -112,6 +118,76 @@ class PosixWritableFile final : public WritableFile {
 
   Descriptor fd_;
   const std::string path_;
+};
+
+// With O_DIRECT the kernel takes only whole blocks, from memory that is aligned like them. So a
+// write begins with what its first block has already, as it would in the page cache.
+class PosixDirectFile final : public PosixWritableFile {
+ public:
+  // Whether the file has O_DIRECT now. Some file systems take the flag, but not these blocks.
+  static bool MakeDirect(int fd) {
+    const int flags = fcntl(fd, F_GETFL);
+    if (flags < 0 || fcntl(fd, F_SETFL, flags | O_DIRECT) != 0) return false;
+    alignas(kBlock) char block[kBlock];
+    if (Uninterrupted([&] { return pread(fd, block, kBlock, 0); }) >= 0) return true;
+    CHECK(fcntl(fd, F_SETFL, flags) == 0);
+    return false;
+  }
+  using PosixWritableFile::PosixWritableFile;
+
+  Status WriteAt(uint64_t offset, std::span<const std::string_view> parts) override {
+    size_t used = offset % kBlock;
+    offset -= used;
+    if (used > 0) RETURN_IF_ERROR(BeginWithBlock(offset));
+    written_bytes_ = 0;
+    for (std::string_view part : parts) {
+      while (!part.empty()) {
+        if (used == kBufferBytes) {
+          RETURN_IF_ERROR(WriteBuffer(offset, used));
+          offset += std::exchange(used, 0);
+        }
+        const size_t copied = part.copy(buffer_->bytes + used, kBufferBytes - used);
+        part.remove_prefix(copied);
+        used += copied;
+      }
+    }
+    CHECK(used % kBlock == 0);
+    RETURN_IF_ERROR(WriteBuffer(offset, used));
+    written_at_ = offset;
+    written_bytes_ = used;
+    return Status::Ok();
+  }
+
+ private:
+  static constexpr size_t kBlock = FileSystem::kBlockBytes;
+  static constexpr size_t kBufferBytes = size_t{2} << 20;
+  struct alignas(kBlock) Buffer {
+    char bytes[kBufferBytes];
+  };
+
+  // Puts the file's block at `offset` in the front of the buffer. As a rule it was just written.
+  Status BeginWithBlock(uint64_t offset) {
+    char* const front = buffer_->bytes;
+    if (offset >= written_at_ && offset - written_at_ < written_bytes_) {
+      std::memmove(front, front + (offset - written_at_), kBlock);
+      return Status::Ok();
+    }
+    written_bytes_ = 0;
+    const ssize_t got =
+        Uninterrupted([&] { return pread(fd(), front, kBlock, static_cast<off_t>(offset)); });
+    if (got < 0) return Failed("read", path());
+    std::fill(front + got, front + kBlock, '\0');
+    return Status::Ok();
+  }
+
+  Status WriteBuffer(uint64_t offset, size_t bytes) {
+    return PosixWritableFile::WriteAt(offset, {{std::string_view(buffer_->bytes, bytes)}});
+  }
+
+  const std::unique_ptr<Buffer> buffer_ = std::make_unique_for_overwrite<Buffer>();
+  // The part of the file that the buffer has.
+  uint64_t written_at_ = 0;
+  size_t written_bytes_ = 0;
 };
 
 class PosixRandomAccessFile final : public RandomAccessFile {
@@ -161,8 +237,10 @@ class PosixFiles final : public FileSystem {
       close(fd);
       return status;
     }
-    return std::unique_ptr<WritableFile>(
-        new PosixWritableFile(fd, path, static_cast<uint64_t>(info.st_size)));
+    const auto size = static_cast<uint64_t>(info.st_size);
+    const bool is_direct = mode == OpenMode::kDirect && PosixDirectFile::MakeDirect(fd);
+    return std::unique_ptr<WritableFile>(is_direct ? new PosixDirectFile(fd, path, size)
+                                                   : new PosixWritableFile(fd, path, size));
   }
 
   Result<std::unique_ptr<RandomAccessFile>> OpenForReading(const std::string& path) override {

@@ -28,7 +28,8 @@
 // up to where this segment was known to be durable when the frame was written. One frame at most is
 // being written at any time. Zeros up to the end of the file are the end of the log: the writer
 // fills ahead with zeros, because overwriting is cheaper than growing (see kFillBytes in
-// wal_writer.cc).
+// wal_writer.cc). A frame that is synced is followed by zeros at least to the end of its block, so
+// that it can bypass the page cache (FileSystem::OpenMode::kDirect).
 //
 // Overwriting is so much cheaper that the file of a removed segment may become the next one. Until
 // then its name ends with `.wal.tmp`, as that of anything that a start removes. What is left in it

@@ -105,7 +105,8 @@ Status WalWriter::StartSegment() {
   if (status.ok()) status = fs_->Rename(unnamed, active_.path);
   if (status.ok()) status = fs_->SyncDirectory(directory_);
   if (!status.ok()) return Die(std::move(status));
-  file = fs_->OpenForWriting(active_.path, FileSystem::OpenMode::kKeep);
+  using Mode = FileSystem::OpenMode;
+  file = fs_->OpenForWriting(active_.path, options_.sync ? Mode::kDirect : Mode::kKeep);
   if (!file.ok()) return Die(file.status());
   file_ = std::move(file).value();
   ++syncs_;
@@ -155,11 +156,10 @@ Status WalWriter::WriteFrame(std::span<const std::string_view> records, size_t b
 
   const uint64_t records_end = end_ + kFrameHeaderBytes + bytes;
   const uint64_t frame_end = AlignUp(records_end);
-  uint64_t write_end = frame_end;
   // A large frame pays for its growth anyway.
-  if (frame_end > filled_ && frame_end - end_ < kFillBytes) {
-    write_end = (frame_end + kFillBytes - 1) / kFillBytes * kFillBytes;
-  }
+  const bool fills = frame_end > filled_ && frame_end - end_ < kFillBytes;
+  const uint64_t unit = fills ? kFillBytes : options_.sync ? FileSystem::kBlockBytes : 1;
+  const uint64_t write_end = (frame_end + unit - 1) / unit * unit;
   std::vector<std::string_view> parts;
   parts.reserve(records.size() + 2);
   parts.push_back(encoded);

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""What saves time on the way of a request: a core that writes the log itself, and replies that leave together."""
+"""What saves time on the way of a request: a core that writes the log, direct writes, replies that leave together."""
 
 # also under: asan tsan
 
 import ctypes
 import os
+import re
 import signal
 import subprocess
 from pathlib import Path
@@ -19,6 +20,12 @@ IO_URING_SETUP, IO_URING_ENTER = 425, 426
 
 def figure(c: Client, name: str) -> int:
     return int(c.info("holdfast")[name])
+
+
+def preloaded(name: str) -> str:
+    library = temp_dir() / f"{name}.so"
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", library, Path(__file__).with_name(f"{name}.c")], check=True)
+    return str(library)
 
 
 def count_until_cores_write(c: Client) -> int:
@@ -76,6 +83,41 @@ def reads_go_on_while_the_frame_of_a_core_hangs():
     equal(server.terminate(), 0)
 
 
+def disk_takes_direct_writes() -> bool:
+    try:
+        os.close(os.open(temp_dir() / "direct", os.O_CREAT | os.O_WRONLY | os.O_DIRECT))
+    except OSError:
+        return False
+    return True
+
+
+def writes_directly(server: Server) -> bool:
+    process = Path(f"/proc/{server.process.pid}")
+    (log,) = (fd.name for fd in (process / "fd").iterdir() if os.path.realpath(fd).endswith(".wal"))
+    return int(re.search(r"flags:\s*(\d+)", (process / "fdinfo" / log).read_text())[1], 8) & os.O_DIRECT != 0
+
+
+@test
+def the_log_bypasses_the_page_cache_where_it_can_and_is_whole_either_way():
+    ways = [({}, "fsync", disk_takes_direct_writes()), ({}, "os", False)]
+    if not SANITIZER:
+        ways.append(({"LD_PRELOAD": preloaded("refuse_direct")}, "fsync", False))
+    # Within a block, over the ends of blocks, and more than is written at once.
+    values = [os.urandom(size) for size in (1, 4000, 90, 70_000, 3, 5_000_000, 7, 4096, 1)]
+    for environment, durability, is_direct in ways:
+        server = Server(start=False, durability=durability, flush_interval_ms=600_000)
+        server.launch(environment)
+        server.wait_ready()
+        with server.client() as c:
+            for i, value in enumerate(values):
+                c("SET", i, value)
+        equal(writes_directly(server), is_direct)
+        server.kill()
+        with server.start().client() as c:
+            assert c("MGET", *range(len(values))) == values
+        equal(server.terminate(), 0)
+
+
 def answer_many_in_one_turn(server: Server) -> int:
     """How often io_uring was called for that."""
     clients = [server.client() for _ in range(200)]
@@ -109,11 +151,10 @@ def replies_leave_together_where_the_kernel_allows_it():
 def replies_leave_one_by_one_where_it_refuses():
     if SANITIZER:
         return  # it wants to be the first library that is loaded
-    library = temp_dir() / "refuse_io_uring.so"
-    subprocess.run(["cc", "-shared", "-fPIC", "-o", library, Path(__file__).with_name("refuse_io_uring.c")], check=True)
+    library = preloaded("refuse_io_uring")
     for call, tries in ((IO_URING_SETUP, 0), (IO_URING_ENTER, int(kernel_has_io_uring()))):
         server = Server(cores=1, partitions=1, start=False)
-        server.launch({"LD_PRELOAD": str(library), "REFUSED_CALL": str(call)})
+        server.launch({"LD_PRELOAD": library, "REFUSED_CALL": str(call)})
         server.wait_ready()
         equal(answer_many_in_one_turn(server), tries)
 

@@ -1,5 +1,6 @@
 #include "storage/file_system.h"
 
+#include <algorithm>
 #include <functional>
 #include <string>
 #include <vector>
@@ -86,6 +87,39 @@ TEST_CASE("files are written at offsets, appended to, truncated and read in rang
     CHECK(Read(fs, path) == std::string("aXc\0\0", 5));
     CHECK(MustOpen(fs, path) != nullptr);
     CHECK(Read(fs, path) == "");
+  });
+}
+
+TEST_CASE("direct writes begin anywhere, and leave what is around them") {
+  ForAll([](FileSystem* fs, const std::string& d) {
+    constexpr uint64_t kBlock = FileSystem::kBlockBytes;
+    const std::string path = d + "/f";
+    Rng rng(1);
+    std::string model = "there before";
+    Write(fs, path, model, /*sync=*/true);
+    auto file = MustOpen(fs, path, Mode::kDirect);
+    uint64_t offset = model.size();
+    for (int step = 0; step < 150; ++step) {
+      CAPTURE(step);
+      if (rng.Chance(1, 20)) file = MustOpen(fs, path, Mode::kDirect);
+      if (rng.Chance(1, 10)) {
+        model.resize(std::min<uint64_t>(model.size(), offset));
+        REQUIRE(fs->Truncate(path, model.size()).ok());
+      }
+      if (rng.Chance(1, 5)) offset = rng.Below(std::min(model.size(), 20 * kBlock) + 2 * kBlock);
+      const uint64_t blocks = step % 50 == 25 ? 1100 : rng.Below(3);
+      std::string bytes(blocks * kBlock + kBlock - offset % kBlock, '\0');
+      for (size_t i = 0; i < bytes.size(); i += 7) bytes[i] = static_cast<char>(rng.Next());
+      const std::string_view all = bytes;
+      const size_t cut = rng.Below(all.size());
+      REQUIRE(file->WriteAt(offset, {{all.substr(0, cut), {}, all.substr(cut)}}).ok());
+      model.resize(std::max<uint64_t>(model.size(), offset + all.size()));
+      model.replace(offset, all.size(), all);
+      if (step % 5 == 0) REQUIRE((Read(fs, path) == model));
+      offset += rng.Below(all.size() + 1);
+    }
+    REQUIRE(file->Sync().ok());
+    CHECK((Read(fs, path) == model));
   });
 }
 
