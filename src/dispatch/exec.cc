@@ -492,8 +492,7 @@ void RunTransaction(Client* client, const Command& exec) {
   std::vector<std::string> replies;
   const int64_t before_ns = partition->host()->core()->command_ns();
   const ExecResult result =
-      partition->ExecuteTransaction(requests, visits ? CallerOfVisitor(*client) : CallerOf(*client),
-                                    transaction->watched, &replies);
+      partition->ExecuteTransaction(requests, CallerOf(*client), transaction->watched, &replies);
   client->once = nullptr;
   if (visits) client->core->NoteVisit(partition->host()->core()->command_ns() - before_ns);
   for (const WatchedKey& watch : transaction->watched) partition->Unwatch(watch.db, watch.key);

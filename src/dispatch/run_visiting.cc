@@ -57,12 +57,6 @@ Partition* VisitPartition(Client* client, uint32_t number, std::span<const Reque
   return partition->Admit(origin, requests, passes_script).runs() ? partition : nullptr;
 }
 
-Caller CallerOfVisitor(const Client& client) {
-  Caller caller = CallerOf(client);
-  caller.unconfirmed |= client.core->MayAnswerReadsEarly();
-  return caller;
-}
-
 bool RunVisiting(Client* client, const Command& command, Args args, uint32_t number) {
   const Request request{&command, args, client->db};
   Partition* const partition =
@@ -70,7 +64,7 @@ bool RunVisiting(Client* client, const Command& command, Args args, uint32_t num
   if (partition == nullptr) return false;
   Core* const home = client->core;
   if (command.has(kBlocking)) {
-    Caller caller = CallerOfVisitor(*client);
+    Caller caller = CallerOf(*client);
     // It may be served when this thread has left.
     if (std::exchange(caller.reader, 0) != 0) home->tracking().Remember(client, command, args);
     RunBlocking(client, partition, request, caller);
@@ -81,7 +75,7 @@ bool RunVisiting(Client* client, const Command& command, Args args, uint32_t num
   std::string* const out = client->replies.Begin(nullptr);
   const size_t begin = out->size();
   const int64_t before_ns = there.command_ns();
-  const ExecResult result = partition->Execute(request, CallerOfVisitor(*client), {}, out, true);
+  const ExecResult result = partition->Execute(request, CallerOf(*client), {}, out, true);
   home->NoteVisit(there.command_ns() - before_ns);
   if (result.suspended) {
     client->replies.Abandon();

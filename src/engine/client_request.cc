@@ -18,7 +18,8 @@ Caller CallerOf(const Client& client) {
   Caller caller;
   caller.protocol = client.protocol;
   caller.no_touch = client.no_touch;
-  caller.unconfirmed = client.core->config().reads == Reads::kLocal;
+  caller.unconfirmed =
+      client.core->config().reads == Reads::kLocal || client.core->MayAnswerReadsEarly();
   if (client.tracking != nullptr) {
     if (Tracking::Remembers(client)) caller.reader = client.id;
     caller.author = AuthorOf(client);

@@ -137,8 +137,8 @@ class Core final : private CoreLoop,
   void FlushBehindOthers(Client* client);
   // Client::Resume is called before this turn ends, outside of whatever is running now.
   void ResumeLater(Client* client);
-  // Whether reads on other cores may be answered before these end their turns. A node that is alone
-  // needs no proof that it leads; but events of keys that are read leave with the turn.
+  // Whether reads may be answered without a round, which begins when their core ends its turn. A
+  // node that is alone needs no proof that it leads; but events of keys that are read leave then.
   bool MayAnswerReadsEarly() const;
   // Resumes the client when the core isn't Overloaded any more.
   void WaitUntilCalm(Client* client);

@@ -69,7 +69,7 @@ struct Caller {
   bool retry = false;           // a blocked request that is tried again
   bool has_waited = false;      // for keys, at another leader or in a partition that has ended
   bool guards_asked = false;    // inside EXEC, which has asked all its guards (kGuard) already
-  bool unconfirmed = false;     // reads don't wait for a read round (`reads: local`)
+  bool unconfirmed = false;     // reads don't wait for a read round (`reads: local`, one node)
   uint64_t waits_index = 0;     // WAIT that is run again: the entry whose copies it waited for
   int64_t waited_ms = 0;        // how long a blocking command has waited elsewhere already
   // A function waits until this node has the libraries as of this revision of the meta partition,
