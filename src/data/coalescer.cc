@@ -1,6 +1,7 @@
 #include "data/coalescer.h"
 
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <span>
 #include <tuple>
@@ -164,17 +165,22 @@ void Coalescer::Add(std::string_view record_key, std::string_view record, uint32
   if (waiting_count_ == waiting_.size()) CarryOut();
 }
 
-std::string_view Coalescer::Keep(std::string bytes) {
-  kept_.push_back(std::move(bytes));
-  memory_bytes_ += kept_.back().size();
-  return kept_.back();
+std::string_view Coalescer::Keep(std::string_view front, std::string_view back) {
+  const size_t size = front.size() + back.size();
+  char* const place = static_cast<char*>(kept_.allocate(size, /*alignment=*/1));
+  back.copy(place + front.copy(place, front.size()), back.size());
+  memory_bytes_ += size;
+  return {place, size};
+}
+
+void Coalescer::AddHead(const Effect& effect) {
+  char meta[kMostMetaBytes];
+  Add(effect.record_key, Keep({meta, PutMeta(meta, effect.meta)}, effect.value), effect.database,
+      /*deleted=*/false);
 }
 
 Status Coalescer::AddElements(const Effect& effect) {
-  std::string record;
-  AppendMeta(&record, effect.meta);
-  record.append(effect.value);
-  Add(effect.record_key, Keep(std::move(record)), effect.database, /*deleted=*/false);
+  AddHead(effect);
   std::string prefix;
   AppendElementPrefix(&prefix, effect.slot, effect.database, effect.meta.created);
   return ForEachChange(effect.changes, [&](const ElementChange& change) {
@@ -182,20 +188,18 @@ Status Coalescer::AddElements(const Effect& effect) {
       AddExpiry(effect, change);
       return Status::Ok();
     }
-    std::string key = prefix;
-    key.append(change.element);
-    Add(Keep(std::move(key)), change.value, effect.database, change.is_delete);
+    Add(Keep(prefix, change.element), change.value, effect.database, change.is_delete);
     return Status::Ok();
   });
 }
 
 void Coalescer::AddExpiry(const Effect& effect, const ElementChange& change) {
-  std::string key;
-  AppendExpiryPrefix(&key, effect.slot, effect.database, effect.meta.created);
-  key.append(change.element);
+  std::string prefix;
+  AppendExpiryPrefix(&prefix, effect.slot, effect.database, effect.meta.created);
   const bool ends = *change.expire_at_ms != 0;
-  Add(Keep(std::move(key)), ends ? Keep(EncodeExpiry(*change.expire_at_ms)) : std::string_view(),
-      effect.database, /*deleted=*/!ends);
+  Add(Keep(prefix, change.element),
+      ends ? Keep(EncodeExpiry(*change.expire_at_ms)) : std::string_view(), effect.database,
+      /*deleted=*/!ends);
 }
 
 void Coalescer::AddRemoved(const Effect& effect) {
@@ -203,8 +207,8 @@ void Coalescer::AddRemoved(const Effect& effect) {
   Add(effect.record_key, {}, effect.database, /*deleted=*/true);
   std::string key;
   AppendGarbageKey(&key, effect.slot, effect.database, effect.meta.created);
-  Add(Keep(std::move(key)), effect.has_expiries ? kGarbageWithExpiries : kGarbageValue,
-      effect.database, /*deleted=*/false);
+  Add(Keep(key), effect.has_expiries ? kGarbageWithExpiries : kGarbageValue, effect.database,
+      /*deleted=*/false);
 }
 
 const std::vector<uint32_t>& Coalescer::ElementsOf(const std::string& prefix) {
@@ -241,10 +245,7 @@ Status Coalescer::AddCopied(const Effect& effect) {
     RETURN_IF_ERROR(CopyRecords(from, to, &batch));
   }
   RETURN_IF_ERROR(store_->Write(batch, /*sync=*/false));
-  std::string record;
-  AppendMeta(&record, effect.meta);
-  record.append(effect.value);
-  Add(effect.record_key, Keep(std::move(record)), effect.database, /*deleted=*/false);
+  AddHead(effect);
   return Status::Ok();
 }
 
@@ -420,28 +421,41 @@ Status Coalescer::Write(const AppliedState& position, const PersistJob& job, boo
   places_.Clear();
   elements_.clear();
   listed_ = 0;
-  kept_.clear();
+  kept_.release();
   databases_ = {};
   memory_bytes_ = 0;
   ++stats_.batches;
   return store_->Write(batch_, sync);
 }
 
-// The store inserts into a sorted list: neighbours in a row find their place in the cache.
-std::vector<Coalescer::Ordered> Coalescer::InKeyOrder() const {
-  std::vector<Ordered> order;
-  order.reserve(records_.size());
-  for (const Pending& pending : records_) {
-    char head[16] = {};
-    pending.record_key.copy(head, sizeof head);
-    order.push_back({LoadFixed64BE(head), LoadFixed64BE(head + 8), &pending});
+// The store inserts into a skip list, and searches it from the front each time. Neighbours in a row
+// find their way in the cache, and a key passes none of the others when they are all behind it.
+void Coalescer::SortBackwards(std::span<Ordered> order, size_t known) {
+  constexpr size_t kMostKnown = 64;
+  if (known == kMostKnown) {
+    const auto key_of = [](const Ordered& one) { return one.pending->record_key; };
+    std::ranges::sort(order, std::greater(), key_of);
+    return;
   }
-  std::sort(order.begin(), order.end(), [](const Ordered& a, const Ordered& b) {
-    if (a.head != b.head) return a.head < b.head;
-    if (a.next != b.next) return a.next < b.next;
-    return a.pending->record_key < b.pending->record_key;
-  });
-  return order;
+  for (size_t i = 0; i < order.size(); ++i) {
+    if (i + 8 < order.size()) __builtin_prefetch(order[i + 8].pending->record_key.data() + known);
+    const std::string_view key = order[i].pending->record_key;
+    char part[16] = {};
+    key.copy(part, sizeof part, std::min(known, key.size()));
+    order[i].head = LoadFixed64BE(part);
+    order[i].next = LoadFixed64BE(part + 8);
+  }
+  const auto is_behind = [](const Ordered& a, const Ordered& b) {
+    return a.head != b.head ? a.head > b.head : a.next > b.next;
+  };
+  // The elements of one collection are all alike at first.
+  if (!std::ranges::is_sorted(order, is_behind)) std::ranges::sort(order, is_behind);
+  for (auto first = order.begin(); first != order.end();) {
+    const auto end = std::find_if(first + 1, order.end(),
+                                  [&](const Ordered& one) { return is_behind(*first, one); });
+    if (end - first > 1) SortBackwards({first, end}, known + 16);
+    first = end;
+  }
 }
 
 // A walk over all large values, of which there can't be many, instead of a look at what each record
@@ -557,7 +571,10 @@ Status Coalescer::Build(storage::StoreBatch* batch) {
     ++stats_.records_written;
     stats_.bytes_written += kDatabasesRecord.size() + databases_.size();
   }
-  const std::vector<Ordered> order = InKeyOrder();
+  std::vector<Ordered> order;
+  order.reserve(records_.size());
+  for (const Pending& pending : records_) order.push_back({0, 0, &pending});
+  SortBackwards(order, 0);
   for (size_t i = 0; i < order.size(); ++i) {
     // The payloads of a job are larger than any cache.
     if (i + 16 < order.size()) __builtin_prefetch(order[i + 16].pending);

@@ -6,10 +6,11 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <memory>
+#include <memory_resource>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -94,7 +95,7 @@ class Coalescer {
       : store_(store), piece_bytes_(piece_bytes), places_(reinterpret_cast<uint64_t>(store)) {}
 
   Status Add(const Effect& effect);
-  // Writes the outcome and the position in one batch, and starts over. Records go in the order of
+  // Writes the outcome and the position in one batch, and starts over. Records are sorted by
   // their keys: the same job gives the same batches everywhere.
   // `job`: has the records besides those of keys.
   Status Write(const AppliedState& position, const PersistJob& job, bool sync);
@@ -113,8 +114,8 @@ class Coalescer {
     uint32_t hash;
     bool deleted;
   };
-  // A record and its key in the order of keys: its first sixteen bytes, as numbers, settle nearly
-  // every comparison without touching the key.
+  // A record while it is sorted, with sixteen bytes of its key as numbers: the keys are spread over
+  // more memory than a cache has.
   struct Ordered {
     uint64_t head;
     uint64_t next;
@@ -132,8 +133,10 @@ class Coalescer {
   // Copies records in the store, as this job leaves them: those whose keys begin with `from`. The
   // last ones are in the batch then.
   Status CopyRecords(const std::string& from, const std::string& to, storage::StoreBatch* batch);
-  // A copy that lives as long as the batch that is being made.
-  std::string_view Keep(std::string bytes);
+  // A copy of both in a row, which lives as long as the batch that is being made.
+  std::string_view Keep(std::string_view front, std::string_view back = {});
+  // The meta record of a collection that the effect leaves.
+  void AddHead(const Effect& effect);
   Pending* Touch(uint32_t hash, std::string_view record_key, uint32_t database, bool* fresh);
   Status Merge(const Effect& effect, Pending* pending, bool fresh);
   Status ReadBase(Pending* pending, Merged* merged);
@@ -149,7 +152,8 @@ class Coalescer {
                      storage::StoreBatch* batch);
   Status FindPieces();
   void DropPieces(const Pending& pending, bool replaced, storage::StoreBatch* batch);
-  std::vector<Ordered> InKeyOrder() const;
+  // The last key comes first. REQUIRES: the keys have the same `known` bytes in front.
+  static void SortBackwards(std::span<Ordered> order, size_t known);
   // The places in records_ of a generation's elements, or of their expiry records. `prefix`: what
   // their record keys begin with.
   const std::vector<uint32_t>& ElementsOf(const std::string& prefix);
@@ -166,7 +170,7 @@ class Coalescer {
   // While a batch is built: the generations of the pieces that the store has of values in records_.
   absl::flat_hash_map<const Pending*, uint64_t> pieces_;
   // Keys and values that no payload contains as they are.
-  std::deque<std::string> kept_;
+  std::pmr::monotonic_buffer_resource kept_;
   storage::StoreBatch batch_;  // of Write: it grows once in a job
   ReceiptBlocks receipts_;
   PastWriter past_;

@@ -1,5 +1,6 @@
 // Stores in LevelDB.
 #include <leveldb/cache.h>
+#include <leveldb/comparator.h>
 #include <leveldb/db.h>
 #include <leveldb/env.h>
 #include <leveldb/filter_policy.h>
@@ -13,6 +14,7 @@
 #include <mutex>
 #include <utility>
 
+#include "base/bytes.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "storage/io_thread.h"
@@ -43,6 +45,33 @@ class DebugLogger final : public leveldb::Logger {
   }
 };
 
+// LevelDB's usual order, under its name. Its own calls memcmp, thirty times for each record that is
+// written, though most keys differ within a word or two.
+class ByteOrder final : public leveldb::Comparator {
+ public:
+  int Compare(const leveldb::Slice& a, const leveldb::Slice& b) const override {
+    constexpr size_t kWord = sizeof(uint64_t);
+    constexpr size_t kMostByWords = 64;
+    const size_t both = std::min(a.size(), b.size());
+    if (both < kWord || both > kMostByWords) return a.compare(b);
+    for (size_t next = 0; next < both; next += kWord) {
+      const size_t at = std::min(next, both - kWord);  // the last two words may overlap
+      const uint64_t of_a = LoadFixed64BE(a.data() + at);
+      const uint64_t of_b = LoadFixed64BE(b.data() + at);
+      if (of_a != of_b) return of_a < of_b ? -1 : 1;
+    }
+    return a.size() < b.size() ? -1 : a.size() > b.size() ? 1 : 0;
+  }
+  const char* Name() const override { return usual_->Name(); }
+  void FindShortestSeparator(std::string* start, const leveldb::Slice& limit) const override {
+    usual_->FindShortestSeparator(start, limit);
+  }
+  void FindShortSuccessor(std::string* key) const override { usual_->FindShortSuccessor(key); }
+
+ private:
+  const leveldb::Comparator* const usual_ = leveldb::BytewiseComparator();
+};
+
 // What the stores of a factory share.
 struct Shared {
   Shared(FileSystem* files, const LevelStoreOptions& wanted)
@@ -57,6 +86,7 @@ struct Shared {
   const std::unique_ptr<leveldb::Cache> cache;
   const std::unique_ptr<const leveldb::FilterPolicy> filter;
   DebugLogger logger;
+  const ByteOrder order;
   IoThread background;
 };
 
@@ -211,6 +241,7 @@ class LevelStoreFactory final : public StoreFactory {
         NewLevelEnv(fs, &shared_->background, LevelGuards::kOn, shared_->options.tables.get());
     leveldb::Options options;
     options.create_if_missing = is_new.value();
+    options.comparator = &shared_->order;
     options.paranoid_checks = true;
     options.env = env->env();
     options.info_log = &shared_->logger;

@@ -131,6 +131,31 @@ TEST_CASE("stores agree with a map through writes, scans, iterators and reopenin
   });
 }
 
+TEST_CASE("keys are in the order of their bytes, wherever they differ") {
+  ForAll([](StoreFactory* factory, const std::string& directory) {
+    Records model;
+    for (size_t size = 1; size <= 70; size += size > 25 && size < 60 ? 7 : 1) {
+      for (size_t at = 0; at < size; ++at) {
+        for (const char other : {'\0', '\x7f', '\x80', '\xff'}) {
+          std::string key(size, '\x80');
+          key[at] = other;
+          model[key] = "";
+        }
+      }
+    }
+    StoreBatch batch;
+    for (const auto& [key, value] : model) batch.Put(key, value);
+    auto store = MustOpen(factory, directory + "/s");
+    REQUIRE(store->Write(batch, /*sync=*/false).ok());
+    auto wanted = model.begin();
+    const auto is_next = [&](std::string_view key, std::string_view) {
+      return wanted != model.end() && key == (wanted++)->first;
+    };
+    REQUIRE(store->Scan({}, {}, is_next).ok());
+    CHECK((wanted == model.end()));
+  });
+}
+
 TEST_CASE("a scan stops when told to") {
   ForAll([](StoreFactory* factory, const std::string& directory) {
     auto store = MustOpen(factory, directory + "/s");
