@@ -61,11 +61,17 @@ SANITIZE_ubsan := -fsanitize=undefined
 SANITIZE_tsan := -fsanitize=thread
 SANITIZE := $(SANITIZE_$(MODE)) $(if $(SANITIZE_$(MODE)),-fno-sanitize-recover=all -fno-omit-frame-pointer)
 
-OPTIMIZE := $(if $(filter release,$(MODE)),-O2,-O1)
+IS_GCC := $(findstring g++,$(COMPILER:clang%=))
+# On x86 g++ would clear each structure of over 80 bytes by `rep stos`, which is slow to start.
+NO_REP := $(if $(and $(IS_GCC),$(filter x86_64-%,$(shell $(COMPILER) -dumpmachine 2>/dev/null))),-mstringop-strategy=libcall)
+OPTIMIZE := $(if $(filter release,$(MODE)),-O2 -fno-plt $(NO_REP),-O1)
+# In a batch g++ stops inlining before it has come to the smallest functions. To go on takes it a
+# sixth longer, which pays for the elements of collections.
+OPTIMIZE_DATA := $(if $(IS_GCC),--param=inline-unit-growth=200)
 OPTIMIZE_UNIT := $(if $(filter release,$(MODE)),-O0)
 WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wnon-virtual-dtor -Werror
 # g++ 12 warns of impossible overlaps inside `"text" + std::string` (gcc bug 105651).
-NOT_WARNED := $(if $(findstring g++,$(COMPILER:clang%=)),-Wno-restrict)
+NOT_WARNED := $(if $(IS_GCC),-Wno-restrict)
 # cpp-httplib's classes have other members without its own flags.
 GENERATED := $(BUILD)/generated
 CPPFLAGS := -Isrc -iquote . -isystem $(GENERATED) -DSPDLOG_COMPILED_LIB -DSPDLOG_FMT_EXTERNAL \
@@ -229,6 +235,7 @@ $(O)/obj/%.o: %.cc $(O)/flags.txt | $(O)/tools.txt
 	$(compile)
 $(O)/batch/%.o: $(O)/batch/%.cc $(O)/flags.txt | $(O)/tools.txt
 	$(compile)
+$(O)/batch/src/data/%.o: private CXXFLAGS += $(OPTIMIZE_DATA)
 $(O)/batch/tests/unit/%.o: private CXXFLAGS += $(OPTIMIZE_UNIT)
 
 # The classes of etcd's messages.

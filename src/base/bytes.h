@@ -120,9 +120,11 @@ class ByteReader {
   // Refuses an encoding longer than needed or above 2^64 - 1: every number has one encoding.
   [[nodiscard, gnu::always_inline]] bool ReadVarint(uint64_t* v) {
     // Most are lengths of a single byte.
-    if (rest_.empty() || (rest_[0] & 0x80) != 0) return ReadLongVarint(v);
-    *v = static_cast<uint8_t>(rest_[0]);
-    rest_.remove_prefix(1);
+    const bool is_short = !rest_.empty() && (rest_[0] & 0x80) == 0;
+    const Varint read = is_short ? Varint{static_cast<uint8_t>(rest_[0]), 1} : LongVarint(rest_);
+    if (read.bytes == 0) return false;
+    *v = read.value;
+    rest_.remove_prefix(read.bytes);
     return true;
   }
   // Doesn't look at the numbers.
@@ -141,25 +143,28 @@ class ByteReader {
     rest_.remove_prefix(n);
     return true;
   }
-  [[nodiscard]] bool ReadLengthPrefixed(std::string_view* out) {
+  [[nodiscard, gnu::always_inline]] bool ReadLengthPrefixed(std::string_view* out) {
     uint64_t n;
     return ReadVarint(&n) && n <= rest_.size() && ReadBytes(n, out);
   }
 
  private:
-  [[gnu::noinline]] bool ReadLongVarint(uint64_t* v) {
+  struct Varint {
     uint64_t value = 0;
-    for (unsigned i = 0; i < 10 && i < rest_.size(); ++i) {
-      const auto b = static_cast<uint8_t>(rest_[i]);
-      if ((i == 9 && b > 1) || (i > 0 && b == 0)) return false;
+    size_t bytes = 0;  // 0: there is none
+  };
+
+  // It gets no address, so that a reader can stay in registers.
+  [[gnu::noinline]] static Varint LongVarint(std::string_view bytes) {
+    uint64_t value = 0;
+    for (unsigned i = 0; i < kMostVarintBytes && i < bytes.size(); ++i) {
+      const auto b = static_cast<uint8_t>(bytes[i]);
       value |= static_cast<uint64_t>(b & 0x7f) << (7 * i);
-      if ((b & 0x80) == 0) {
-        *v = value;
-        rest_.remove_prefix(i + 1);
-        return true;
-      }
+      if ((b & 0x80) != 0) continue;
+      if ((i == 9 && b > 1) || (i > 0 && b == 0)) break;
+      return {value, i + 1};
     }
-    return false;
+    return {};
   }
 
   std::string_view rest_;

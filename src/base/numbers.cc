@@ -16,7 +16,6 @@ namespace {
 // The text length that strtold can need: far above the digits of any long double a client sends.
 constexpr size_t kMaxFloatText = 5 * 1024;
 
-char Lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c; }
 char Upper(char c) { return c >= 'a' && c <= 'z' ? static_cast<char>(c - 32) : c; }
 
 template <typename T>
@@ -141,7 +140,7 @@ bool ParseMemorySize(std::string_view text, uint64_t* bytes) {
 
 std::string ToLower(std::string_view text) {
   std::string out(text);
-  for (char& c : out) c = Lower(c);
+  for (char& c : out) c = ToLower(c);
   return out;
 }
 
@@ -149,14 +148,6 @@ std::string ToUpper(std::string_view text) {
   std::string out(text);
   for (char& c : out) c = Upper(c);
   return out;
-}
-
-bool EqualsIgnoreCase(std::string_view a, std::string_view b) {
-  if (a.size() != b.size()) return false;
-  for (size_t i = 0; i < a.size(); ++i) {
-    if (Lower(a[i]) != Lower(b[i])) return false;
-  }
-  return true;
 }
 
 }  // namespace holdfast

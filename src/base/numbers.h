@@ -38,8 +38,15 @@ inline double Ratio(uint64_t a, uint64_t b) {
 [[nodiscard]] bool ParseMemorySize(std::string_view text, uint64_t* bytes);
 
 // ASCII case folding and comparison; option names and command names are ASCII.
+inline char ToLower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c; }
 std::string ToLower(std::string_view text);
 std::string ToUpper(std::string_view text);
-[[nodiscard]] bool EqualsIgnoreCase(std::string_view a, std::string_view b);
+[[nodiscard]] inline bool EqualsIgnoreCase(std::string_view a, std::string_view b) {
+  if (a.size() != b.size()) return false;
+  for (size_t i = 0; i < a.size(); ++i) {
+    if (ToLower(a[i]) != ToLower(b[i])) return false;
+  }
+  return true;
+}
 
 }  // namespace holdfast

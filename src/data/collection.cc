@@ -122,7 +122,9 @@ void ElementChanges::Reserve(size_t elements, size_t bytes) {
 }
 
 void ElementChanges::Put(std::string_view element, std::string_view value) {
-  if (bytes_.empty()) Reserve(1, element.size() + value.size());
+  // Two lengths and a kind: a short item of a list needs no memory of its own.
+  const size_t bytes = element.size() + value.size();
+  if (bytes_.empty() && bytes + 3 > bytes_.capacity()) Reserve(1, bytes);
   bytes_.push_back('+');
   AppendLengthPrefixed(&bytes_, element);
   AppendLengthPrefixed(&bytes_, value);
@@ -141,7 +143,7 @@ void ElementChanges::Delete(std::string_view element) {
 }
 
 Status ForEachChange(std::string_view changes,
-                     const std::function<Status(const ElementChange&)>& visit) {
+                     absl::FunctionRef<Status(const ElementChange&)> visit) {
   ByteReader in(changes);
   while (!in.empty()) {
     uint8_t kind;

@@ -7,6 +7,8 @@
 // that builds the collection before it is shared.
 #pragma once
 
+#include <absl/functional/function_ref.h>
+
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -132,6 +134,6 @@ struct ElementChange {
 };
 // Calls `visit` for each change, in order, until it fails. Corruption when they can't be read.
 Status ForEachChange(std::string_view changes,
-                     const std::function<Status(const ElementChange&)>& visit);
+                     absl::FunctionRef<Status(const ElementChange&)> visit);
 
 }  // namespace holdfast::data

@@ -31,9 +31,16 @@ HashObject::PackedField HashObject::At(size_t begin) const {
 }
 
 bool HashObject::FindSmall(std::string_view field, PackedField* place) const {
-  for (size_t i = 0; i < small_.size(); i = place->end) {
-    *place = At(i);
-    if (place->field == field) return true;
+  for (ByteReader in(small_); !in.empty();) {
+    const size_t begin = small_.size() - in.rest().size();
+    std::string_view name;
+    std::string_view value;
+    CHECK(in.ReadLengthPrefixed(&name) && in.ReadLengthPrefixed(&value));
+    // Names often begin alike, and most are told apart without a call.
+    if (name.size() != field.size() || (!name.empty() && name.back() != field.back())) continue;
+    if (name != field) continue;
+    *place = At(begin);
+    return true;
   }
   return false;
 }

@@ -49,7 +49,8 @@ size_t ListObject::MemoryBytes() const {
 
 // ---- In a run
 
-ListObject::Packed ListObject::Read(const Run& run, size_t begin, int64_t before) {
+[[gnu::always_inline]] inline ListObject::Packed ListObject::Read(const Run& run, size_t begin,
+                                                                  int64_t before) {
   ByteReader in(std::string_view(run.bytes).substr(begin));
   Packed packed;
   packed.begin = begin;
@@ -74,6 +75,22 @@ ListObject::Packed ListObject::ReadLast(const Run& run) {
   }
   packed.item.position = run.last;
   return packed;
+}
+
+// Items can only be read forwards, and each RPOP comes here.
+size_t ListObject::BeginBefore(const Run& run, size_t end) {
+  const char* const bytes = run.bytes.data();
+  for (size_t at = 0;;) {
+    // As a rule both varints are single bytes.
+    const uint16_t varints = LoadFixed16BE(bytes + at);
+    const bool is_short = (varints & 0x8080) == 0;
+    const size_t step = is_short ? 2 + (varints & 0xff) : Read(run, at, 0).end - at;
+    // Over items of one size the processor runs ahead, without waiting for each length.
+    do {
+      if (at + step == end) return at;
+      at += step;
+    } while (is_short && LoadFixed16BE(bytes + at) == varints);
+  }
 }
 
 ListObject::Packed ListObject::Seek(const Run& run, int64_t position) {
@@ -153,14 +170,7 @@ void ListObject::Erase(Run* run, const Packed& old) {
       run->last_begin -= static_cast<uint32_t>(end - old.begin - bytes.size());
     }
   } else if (run->count > 1) {
-    // Items can only be read forwards: the one before is found from the front.
-    for (size_t at = 0; at < old.begin;) {
-      run->last_begin = static_cast<uint32_t>(at);
-      // Each RPOP comes here. As a rule both varints are single bytes.
-      const auto length = static_cast<uint8_t>(run->bytes[at + 1]);
-      const bool is_short = (static_cast<uint8_t>(run->bytes[at]) | length) < 0x80;
-      at = is_short ? at + 2 + length : Read(*run, at, 0).end;
-    }
+    run->last_begin = static_cast<uint32_t>(BeginBefore(*run, old.begin));
     run->last = old.before;
   }
   ReplaceTight(&run->bytes, old.begin, end - old.begin, bytes);

@@ -96,6 +96,8 @@ class ListObject final : public Collection {
   static Packed Read(const Run& run, size_t begin, int64_t before);
   // REQUIRES: the run isn't empty.
   static Packed ReadLast(const Run& run);
+  // Where the item begins that ends at `end`. REQUIRES: there is one.
+  static size_t BeginBefore(const Run& run, size_t end);
   // The first item at or behind the position; begin == bytes.size() when there is none.
   static Packed Seek(const Run& run, int64_t position);
   // Puts an item in front of `next`, which may be the end.

@@ -1,4 +1,6 @@
 // Lists.
+#include <absl/container/inlined_vector.h>
+
 #include <algorithm>
 #include <optional>
 #include <string>
@@ -103,9 +105,11 @@ class ListChange {
   data::ElementChanges changes_;
 };
 
+using Items = absl::InlinedVector<std::string, 1>;
+
 // Takes up to `count` items from an end. REQUIRES: the key is a list.
-std::vector<std::string> Pop(ExecContext& ctx, Key* key, End end, uint64_t count) {
-  std::vector<std::string> popped;
+Items Pop(ExecContext& ctx, Key* key, End end, uint64_t count) {
+  Items popped;
   ListChange change(ctx, key);
   const ListObject* list = ListAt(*key);
   count = std::min(count, list->size());
@@ -120,7 +124,7 @@ std::vector<std::string> Pop(ExecContext& ctx, Key* key, End end, uint64_t count
   return popped;
 }
 
-void ReplyItems(ExecContext& ctx, const std::vector<std::string>& items) {
+void ReplyItems(ExecContext& ctx, const Items& items) {
   ctx.reply.Array(items.size());
   for (const std::string& item : items) ctx.reply.Bulk(item);
 }
@@ -155,7 +159,7 @@ void PopCommand(ExecContext& ctx, End end) {
     has_count ? ctx.reply.NullArray() : ctx.reply.Null();
     return;
   }
-  const std::vector<std::string> items = Pop(ctx, &key, end, static_cast<uint64_t>(count));
+  const Items items = Pop(ctx, &key, end, static_cast<uint64_t>(count));
   if (has_count) {
     ReplyItems(ctx, items);
   } else {
@@ -283,7 +287,7 @@ void MoveItems(ExecContext& ctx, Key source, const MoveMany& move) {
   const ListObject* list = ListAt(source);
   const uint64_t count = std::min(move.count, list->size());
   // As they will lie in the target.
-  std::vector<std::string> items;
+  Items items;
   std::vector<int64_t> positions;
   list->Walk(move.from == End::kFront ? 0 : list->size() - 1, move.from == End::kBack,
              [&](const ListObject::Item& item) {
@@ -317,7 +321,7 @@ void PopOrWait(ExecContext& ctx, End end) {
   FirstKey first = FindFirst(ctx, 1, end_at, ObjectType::kList);
   if (first.found == FirstKey::Found::kNo) WaitForKeys(ctx, 1, end_at, timeout_ms, first);
   if (first.found != FirstKey::Found::kYes) return;
-  const std::vector<std::string> items = Pop(ctx, &first.key, end, 1);
+  const Items items = Pop(ctx, &first.key, end, 1);
   ctx.reply.Array(2);
   ctx.reply.Bulk(ctx.args[first.at]);
   ctx.reply.Bulk(items[0]);
@@ -326,7 +330,7 @@ void PopOrWait(ExecContext& ctx, End end) {
 // REQUIRES: first.found is kYes.
 void PopMany(ExecContext& ctx, FirstKey* first, const PopFromKeys& options) {
   const End end = options.from_back ? End::kBack : End::kFront;
-  const std::vector<std::string> items = Pop(ctx, &first->key, end, options.count);
+  const Items items = Pop(ctx, &first->key, end, options.count);
   ctx.reply.Array(2);
   ctx.reply.Bulk(ctx.args[first->at]);
   ReplyItems(ctx, items);

@@ -69,8 +69,9 @@ TEST_CASE("a list behaves like a map of positions, however items come and go") {
       if (kind >= 4 && kind < 4 + seed % 4) {
         REQUIRE(list.Delete(element) == (model.erase(position) == 1));
       } else {
-        // Now and then one that is larger than a run.
-        const std::string value(rng.Below(100) == 0 ? 9000 : rng.Below(40),
+        // In some lists most have one size. Now and then one is larger than a run.
+        const uint64_t usual = seed % 3 == 0 && !rng.Chance(1, 10) ? seed - 3 : rng.Below(40);
+        const std::string value(rng.Below(100) == 0 ? 9000 : usual,
                                 static_cast<char>('a' + step % 26));
         list.Put(element, value);
         model[position] = value;
@@ -82,6 +83,7 @@ TEST_CASE("a list behaves like a map of positions, however items come and go") {
     while (!model.empty()) {
       const bool front = rng.Chance(1, 2);
       const int64_t position = front ? model.begin()->first : model.rbegin()->first;
+      REQUIRE(list.At(front ? 0 : model.size() - 1).value == model[position]);
       REQUIRE(list.Delete(ListObject::EncodePosition(position)));
       model.erase(position);
     }
