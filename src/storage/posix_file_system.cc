@@ -38,6 +38,21 @@ Status Failed(const char* call, const std::string& path) {
   return Status::FromErrno(std::string(call) + " " + path, error);
 }
 
+// Whether the flag has changed.
+bool SetDirect(int fd, bool on) {
+  const int flags = fcntl(fd, F_GETFL);
+  return flags >= 0 && ((flags & O_DIRECT) != 0) != on && fcntl(fd, F_SETFL, flags ^ O_DIRECT) == 0;
+}
+
+// As Uninterrupted, for a read or write. Some file systems take O_DIRECT, but not our blocks: then
+// the file goes on without it.
+template <typename Call>
+ssize_t Transfer(int fd, Call call) {
+  const ssize_t bytes = Uninterrupted(call);
+  const bool is_refused = bytes < 0 && errno == EINVAL && SetDirect(fd, false);
+  return is_refused ? Uninterrupted(call) : bytes;
+}
+
 class Descriptor {
  public:
   explicit Descriptor(int fd) : fd_(fd) {}
@@ -96,7 +111,7 @@ class PosixWritableFile : public WritableFile {
   // the disk becomes full or a limit is reached; asking for the rest then tells the reason.
   Status WriteVector(uint64_t* offset, std::span<iovec> rest) {
     while (!rest.empty()) {
-      const ssize_t n = Uninterrupted([&] {
+      const ssize_t n = Transfer(fd_.get(), [&] {
         return pwritev(fd_.get(), rest.data(), static_cast<int>(rest.size()),
                        static_cast<off_t>(*offset));
       });
@@ -124,15 +139,6 @@ class PosixWritableFile : public WritableFile {
 // write begins with what its first block has already, as it would in the page cache.
 class PosixDirectFile final : public PosixWritableFile {
  public:
-  // Whether the file has O_DIRECT now. Some file systems take the flag, but not these blocks.
-  static bool MakeDirect(int fd) {
-    const int flags = fcntl(fd, F_GETFL);
-    if (flags < 0 || fcntl(fd, F_SETFL, flags | O_DIRECT) != 0) return false;
-    alignas(kBlock) char block[kBlock];
-    if (Uninterrupted([&] { return pread(fd, block, kBlock, 0); }) >= 0) return true;
-    CHECK(fcntl(fd, F_SETFL, flags) == 0);
-    return false;
-  }
   using PosixWritableFile::PosixWritableFile;
 
   Status WriteAt(uint64_t offset, std::span<const std::string_view> parts) override {
@@ -174,7 +180,7 @@ class PosixDirectFile final : public PosixWritableFile {
     }
     written_bytes_ = 0;
     const ssize_t got =
-        Uninterrupted([&] { return pread(fd(), front, kBlock, static_cast<off_t>(offset)); });
+        Transfer(fd(), [&] { return pread(fd(), front, kBlock, static_cast<off_t>(offset)); });
     if (got < 0) return Failed("read", path());
     std::fill(front + got, front + kBlock, '\0');
     return Status::Ok();
@@ -238,7 +244,7 @@ class PosixFiles final : public FileSystem {
       return status;
     }
     const auto size = static_cast<uint64_t>(info.st_size);
-    const bool is_direct = mode == OpenMode::kDirect && PosixDirectFile::MakeDirect(fd);
+    const bool is_direct = mode == OpenMode::kDirect && SetDirect(fd, true);
     return std::unique_ptr<WritableFile>(is_direct ? new PosixDirectFile(fd, path, size)
                                                    : new PosixWritableFile(fd, path, size));
   }

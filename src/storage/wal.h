@@ -254,6 +254,9 @@ struct WalOptions {
   // divided, and has to be below 4 GiB.
   uint64_t frame_bytes = uint64_t{1} << 30;
   bool sync = true;  // false: fdatasync only when a segment ends; a crash loses acknowledged frames
+  // Zeros follow a synced frame up to a multiple of this. Less than a block is for tests whose
+  // segments are hardly larger.
+  uint64_t block_bytes = FileSystem::kBlockBytes;
   // A directory in that of the log that removed segments go to, instead of being deleted. Empty:
   // none. A segment that can't go there stays where it is.
   std::string outbox;

@@ -106,7 +106,8 @@ Status WalWriter::StartSegment() {
   if (status.ok()) status = fs_->SyncDirectory(directory_);
   if (!status.ok()) return Die(std::move(status));
   using Mode = FileSystem::OpenMode;
-  file = fs_->OpenForWriting(active_.path, options_.sync ? Mode::kDirect : Mode::kKeep);
+  const bool is_direct = options_.sync && options_.block_bytes == FileSystem::kBlockBytes;
+  file = fs_->OpenForWriting(active_.path, is_direct ? Mode::kDirect : Mode::kKeep);
   if (!file.ok()) return Die(file.status());
   file_ = std::move(file).value();
   ++syncs_;
@@ -158,7 +159,7 @@ Status WalWriter::WriteFrame(std::span<const std::string_view> records, size_t b
   const uint64_t frame_end = AlignUp(records_end);
   // A large frame pays for its growth anyway.
   const bool fills = frame_end > filled_ && frame_end - end_ < kFillBytes;
-  const uint64_t unit = fills ? kFillBytes : options_.sync ? FileSystem::kBlockBytes : 1;
+  const uint64_t unit = fills ? kFillBytes : options_.sync ? options_.block_bytes : 1;
   const uint64_t write_end = (frame_end + unit - 1) / unit * unit;
   std::vector<std::string_view> parts;
   parts.reserve(records.size() + 2);

@@ -101,7 +101,8 @@ def writes_directly(server: Server) -> bool:
 def the_log_bypasses_the_page_cache_where_it_can_and_is_whole_either_way():
     ways = [({}, "fsync", disk_takes_direct_writes()), ({}, "os", False)]
     if not SANITIZER:
-        ways.append(({"LD_PRELOAD": preloaded("refuse_direct")}, "fsync", False))
+        library = preloaded("refuse_direct")
+        ways += [({"LD_PRELOAD": library, "REFUSED_CALL": call}, "fsync", False) for call in ("fcntl", "pread", "pwritev")]
     # Within a block, over the ends of blocks, and more than is written at once.
     values = [os.urandom(size) for size in (1, 4000, 90, 70_000, 3, 5_000_000, 7, 4096, 1)]
     for environment, durability, is_direct in ways:

@@ -211,6 +211,7 @@ Status Node::OpenLog(const storage::WalRecovery& recovery) {
   options.sync = mutant_ != Mutant::kNoSync;
   options.old_segments = recovery.old_segments;
   options.spare_segments = disks_->boot % 3;
+  if (disks_->boot % 2 == 1) options.block_bytes = 1;  // or zeros hide most of what a spare had
   Result<std::unique_ptr<storage::WalWriter>> writer = storage::WalWriter::Create(
       &disks_->files, kWalPath, {options_.id, disks_->boot, 0}, options, recovery.hard_states);
   if (!writer.ok()) return writer.status();

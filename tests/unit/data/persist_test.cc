@@ -242,12 +242,16 @@ TEST_CASE("a hot key costs one write, whatever happened to it") {
   CHECK(store.Get(RecordKey("gone"), &value).code() == Code::kNotFound);
 }
 
-TEST_CASE("a job of many keys writes each once, in the order of the keys") {
+TEST_CASE("a job of many keys writes each once, the last key first") {
   WatchedStore store;
   PersistStats stats;
   constexpr size_t kKeys = 20000;
   std::vector<std::string> keys;
-  for (size_t i = 0; i < kKeys; ++i) keys.push_back(std::to_string(i * 7919 % kKeys));
+  for (size_t i = 0; i < kKeys; ++i) {
+    // Half of them are in one slot, and alike for up to a hundred bytes.
+    const std::string front = i % 2 == 0 ? "" : "{slot}" + std::string(i % 100, '\0');
+    keys.push_back(front + std::to_string(i * 7919 % kKeys));
+  }
   std::vector<Effect> effects;
   for (const char* value : {"old", "new"}) {
     for (const std::string& key : keys) effects.push_back(PutOf(key, value, effects.size() + 1));
@@ -259,7 +263,7 @@ TEST_CASE("a job of many keys writes each once, in the order of the keys") {
   CHECK(stats.records_written == kKeys - (kKeys + 2) / 3);
   REQUIRE(store.last_batch.size() == kKeys + 2);
   for (size_t i = 1; i < kKeys; ++i) {
-    REQUIRE(store.last_batch[i - 1].first < store.last_batch[i].first);
+    REQUIRE(store.last_batch[i - 1].first > store.last_batch[i].first);
   }
   for (size_t i = 0; i < kKeys; ++i) {
     std::string value;

@@ -403,6 +403,7 @@ TEST_CASE("a removed segment is used again, unless the disk is short of room or 
     if (!has_room) fs.SetCapacity(100'000'000);
     WalOptions options;
     options.segment_bytes = 1000;
+    options.block_bytes = 128;
     options.spare_segments = 1;
     const auto writer = NewWriter(&fs, 1, 0, options).value();
     const auto files = [&fs] { return fs.List(kTestWal).value().size(); };

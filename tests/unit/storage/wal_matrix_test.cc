@@ -123,6 +123,7 @@ class Workload {
       WalOptions options;
       options.segment_bytes = 600;
       options.spare_segments = (boot_ + core) % 3;
+      if (core != 1) options.block_bytes = core == 0 ? 1 : 128;
       options.old_segments = old_;
       auto writer = NewWriter(&fs_, boot_, core, options, mine);
       if (!writer.ok()) {
