@@ -66,7 +66,7 @@ IS_GCC := $(findstring g++,$(COMPILER:clang%=))
 NO_REP := $(if $(and $(IS_GCC),$(filter x86_64-%,$(shell $(COMPILER) -dumpmachine 2>/dev/null))),-mstringop-strategy=libcall)
 OPTIMIZE := $(if $(filter release,$(MODE)),-O2 -fno-plt $(NO_REP),-O1)
 # In a batch g++ stops inlining before it has come to the smallest functions. To go on takes it a
-# sixth longer, which pays for the elements of collections.
+# sixth longer, so only the loops over elements and records get that.
 OPTIMIZE_DATA := $(if $(IS_GCC),--param=inline-unit-growth=200)
 OPTIMIZE_UNIT := $(if $(filter release,$(MODE)),-O0)
 WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wnon-virtual-dtor -Werror

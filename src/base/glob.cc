@@ -4,12 +4,12 @@
 #include <cstring>
 #include <utility>
 
+#include "base/numbers.h"
+
 namespace holdfast {
 namespace {
 
-char Fold(char c, bool ignore_case) {
-  return ignore_case && c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c;
-}
+char Fold(char c, bool ignore_case) { return ignore_case ? ToLower(c) : c; }
 
 // Matches one character class that starts after '['. Sets `*end` behind the closing ']' (or at the
 // end of the pattern when it is missing, as Redis does).

@@ -561,7 +561,6 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
       return false;
     }
     caller.reader = 0;  // only this core knows the client
-    caller.unconfirmed |= home_->MayAnswerReadsEarly();
     caller.in_transaction = request_.in_transaction;
     caller.retry = in_line_;
     caller.has_waited |= request_.has_waited;

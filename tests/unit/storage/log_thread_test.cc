@@ -402,16 +402,15 @@ TEST_CASE("a removed segment is used again, unless the disk is short of room or 
     REQUIRE(fs.SyncDirectory("/").ok());
     if (!has_room) fs.SetCapacity(100'000'000);
     WalOptions options;
-    options.segment_bytes = 1000;
-    options.block_bytes = 128;
+    options.segment_bytes = 10'000;
     options.spare_segments = 1;
     const auto writer = NewWriter(&fs, 1, 0, options).value();
     const auto files = [&fs] { return fs.List(kTestWal).value().size(); };
     for (uint64_t i = 1; i <= 3; ++i)
-      REQUIRE(writer->Append(Entry(1, 1, i, std::string(800, 'o'))).ok());
+      REQUIRE(writer->Append(Entry(1, 1, i, std::string(8000, 'o'))).ok());
     REQUIRE(writer->RemoveObsolete({{1, 2}}).ok());
     CHECK(files() == (has_room ? 2 : 1));
-    REQUIRE(writer->Append(Entry(1, 1, 4, std::string(200, 'n'))).ok());
+    REQUIRE(writer->Append(Entry(1, 1, 4, std::string(2000, 'n'))).ok());
     CHECK(files() == 2);
     const auto has_leftovers = [&fs] {
       const std::string newest = kTestWal + "/" + fs.List(kTestWal).value().back();
