@@ -317,8 +317,8 @@ loop-stall-limit: 10000
 cluster-retry-timeout: 2000
 
 # How many nodes have each partition. More nodes than that share data and load. 0: five, but all
-# nodes in a cluster that 0.2.0 or an earlier release has founded. (nodes; 0 to 15; CONFIG SET, for
-# the whole cluster)
+# nodes in a cluster that 0.2.0 or an earlier release has founded. The cluster remembers its
+# founder's value; only CONFIG SET changes it. (nodes; 0 to 15; CONFIG SET, for the whole cluster)
 replication-factor: 0
 
 # A name for the nodes that may fail together with this one, such as a rack or a data center. A
@@ -340,8 +340,8 @@ replace-after: 600
 borrow-max-bytes: 1gb
 
 # Whether partitions split, merge and move by themselves, and their leaders: apart until each node
-# and core has its share, and together where requests use them together. no: only nodes that are
-# gone are replaced. (CONFIG SET, for the whole cluster)
+# and core has its share, and together where requests use them together. no: copies move only to
+# replace nodes that are gone, and into zones that lack one. (CONFIG SET, for the whole cluster)
 rebalance: yes
 
 # How often a node measures its load. Leaders move by the mean of 30 periods, a partition is split
@@ -386,6 +386,15 @@ maxmemory: 0
 # recently used (lru), the least often used (lfu), those that expire soonest (ttl), or random ones;
 # of all keys or only of those with an expiry (volatile). (CONFIG SET, for the whole cluster)
 maxmemory-policy: noeviction
+
+# Numbers of databases, as in '1 2', that are to be in memory only, for caches: a restart or a
+# failover empties them. One that has keys on disk stays as it is, with a warning, until FLUSHDB
+# MEMORY.
+memory-databases: ""
+
+# What maxmemory-policy is for the others, for databases in memory only. Their keys are evicted
+# first. same: as maxmemory-policy. (CONFIG SET, for the whole cluster)
+memory-databases-policy: same
 
 # How many keys are compared to choose one to delete. (keys; 1 to 1000; CONFIG SET, for the whole
 # cluster)

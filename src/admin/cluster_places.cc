@@ -103,6 +103,22 @@ void ReplyPartition(resp::Writer& reply, const engine::Core& core, const engine:
 }  // namespace
 
 // CLUSTER SETPLACE milliseconds name value […]
+// Answers the entry that has the deletions; 0: nothing was evicted.
+void ClusterEvict(engine::ExecContext& ctx) {
+  uint64_t bytes;
+  uint64_t followers_limit;
+  if (!ParseUint64(ctx.args[3], &bytes) || bytes > INT64_MAX ||
+      !ParseUint64(ctx.args[4], &followers_limit)) {
+    return ctx.Error(engine::kNotInteger);
+  }
+  // A lower limit in one node's file is no reason to delete keys at the others.
+  const uint64_t limit = ctx.config().maxmemory_bytes;
+  const bool evicts = limit != 0 && followers_limit >= limit &&
+                      ctx.partition().eviction().EvictForFollower(bytes) > 0;
+  ctx.DependsOnAll();
+  ctx.reply.Integer(evicts ? static_cast<int64_t>(ctx.partition().memory_end()) : 0);
+}
+
 void ClusterSetplace(engine::ExecContext& ctx) {
   uint64_t ms;
   if (ctx.args.size() % 2 == 0 || !ParseUint64(ctx.args[2], &ms) || ms > INT32_MAX) {

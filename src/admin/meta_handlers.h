@@ -20,7 +20,6 @@ void ClusterRemovenode(engine::ExecContext& ctx);
 void ClusterSetnode(engine::ExecContext& ctx);
 void ClusterSetoption(engine::ExecContext& ctx);
 void ClusterSetpartition(engine::ExecContext& ctx);
-void ClusterSetplace(engine::ExecContext& ctx);
 void ClusterSetmove(engine::ExecContext& ctx);
 void ClusterSetshape(engine::ExecContext& ctx);
 void ClusterEnd(engine::ExecContext& ctx);
@@ -28,10 +27,17 @@ void ClusterChanged(engine::ExecContext& ctx);
 void ClusterSetversion(engine::ExecContext& ctx);
 void ClusterTransfer(engine::ExecContext& ctx);
 
+// cluster_places.cc
+void ClusterEvict(engine::ExecContext& ctx);
+void ClusterSetplace(engine::ExecContext& ctx);
+
 // cluster_users.cc
 void ClusterSetusers(engine::ExecContext& ctx);
 // For those handlers. Returns the revision of the change; 0: the user has no record.
 uint64_t DeleteUser(engine::ExecContext& ctx, std::string_view name);
+
+// ready.cc
+void ClusterHasleader(engine::ExecContext& ctx);
 
 // replication.cc
 void ClusterWait(engine::ExecContext& ctx);

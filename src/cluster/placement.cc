@@ -131,6 +131,8 @@ struct PossibleMove {
   PlacedPartition* partition = nullptr;
   size_t from = 0;
   size_t to = 0;
+
+  bool is_for_zone() const { return std::get<0>(rank) == 0; }
 };
 
 // Nothing when the move isn't wanted. Each one that is lessens the crowd in a zone, or leaves two
@@ -208,7 +210,8 @@ void FillPlaces(const std::vector<PlacementNode>& nodes, size_t factor,
   }
 }
 
-size_t EvenOut(const std::vector<PlacementNode>& nodes, std::vector<PlacedPartition>* partitions) {
+size_t EvenOut(const std::vector<PlacementNode>& nodes, std::vector<PlacedPartition>* partitions,
+               bool only_for_zones) {
   Placing placing(nodes, partitions);
   const double share = placing.Share();
   std::vector<PossibleMove> moves;
@@ -222,7 +225,7 @@ size_t EvenOut(const std::vector<PlacementNode>& nodes, std::vector<PlacedPartit
       if (!placing.HasRoom(to, partition)) continue;
       for (const raft::NodeId from : partition.voters) {
         const auto move = RankMove(placing, share, &partition, placing.At(from), to);
-        if (move.has_value()) moves.push_back(*move);
+        if (move.has_value() && (!only_for_zones || move->is_for_zone())) moves.push_back(*move);
       }
     }
   }

@@ -47,9 +47,10 @@ void FillPlaces(const std::vector<PlacementNode>& nodes, size_t factor,
 
 // Begins moves: out of a zone that has too many of a partition's voters, to a node below 0.95 of
 // its share, and from one above 1.05. One at a time for each node and partition. Returns how many.
-// None goes to a node without room for it.
+// None goes to a node without room for it. `only_for_zones`: only moves of the first kind.
 // REQUIRES: FillPlaces has seen them.
-size_t EvenOut(const std::vector<PlacementNode>& nodes, std::vector<PlacedPartition>* partitions);
+size_t EvenOut(const std::vector<PlacementNode>& nodes, std::vector<PlacedPartition>* partitions,
+               bool only_for_zones = false);
 
 // Has each node that is up lead as many partitions as its weight says, as far as it has them.
 // Unless `apart`, those with the same voters have one leader, where requests over several of them

@@ -9,6 +9,8 @@ namespace holdfast::cluster {
 namespace {
 
 constexpr size_t kDefaultFactor = 5;
+// Of the option. Only a cluster where all nodes have everything has more copies.
+constexpr size_t kMostFactor = 15;
 // A partition counts as so much larger: its log and store cost something, and small ones are dealt
 // out by their number.
 constexpr uint64_t kEmptyPartitionBytes = uint64_t{16} << 20;
@@ -156,6 +158,15 @@ size_t FactorOf(const View& view, int64_t option) {
   return option > 0 ? static_cast<size_t>(option) : view.plans.is_new ? kDefaultFactor : SIZE_MAX;
 }
 
+int64_t FirstFactor(const View& view, const engine::SlotMap& map, int64_t option) {
+  size_t copies = 0;
+  for (const uint32_t id : map.partition_ids()) {
+    copies = std::max(copies, AsPlanned(view, id).voters.size());
+  }
+  if (FactorOf(view, option) >= copies) return option;
+  return copies > kMostFactor ? 0 : static_cast<int64_t>(copies);
+}
+
 bool HasMoreNodesThan(const View& view, size_t factor) {
   if (view.nodes.size() <= factor) return false;
   std::set<std::string_view> addresses;
@@ -185,7 +196,7 @@ PlaceRecords NextPlans(const View& view, const engine::SlotMap& map, const Circu
     FillPlaces(nodes, MetaVoters(view, nodes, now.factor), &meta);
     EvenOut(nodes, &meta);  // also without `rebalance`: all nodes have its data
     NoteMoves(view, &nodes, &partitions);
-    if (now.rebalance) EvenOut(nodes, &partitions);
+    EvenOut(nodes, &partitions, /*only_for_zones=*/!now.rebalance);
   }
   const bool apart = now.rebalance && map.is_divided() && AreLeadersApart(view, nodes);
   const bool has_leaders = now.rebalance && (has_places || apart);

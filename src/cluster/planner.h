@@ -5,6 +5,7 @@
 // no voters. In this order:
 //
 //   voters    where a node is gone or leaves, or the factor has changed
+//   moves     out of zones that have too many of a partition's voters
 //   moves     until each node has its share                          with `rebalance`
 //   leaders   over all nodes, when voters differ or a node is busy   with `rebalance`
 #pragma once
@@ -26,6 +27,8 @@ inline constexpr size_t kMostMetaVoters = 7;
 
 // How many voters a partition is to have, given the option; SIZE_MAX: every node.
 size_t FactorOf(const View& view, int64_t option);
+// The value for a cluster that remembers none: the option, unless it would delete copies.
+int64_t FirstFactor(const View& view, const engine::SlotMap& map, int64_t option);
 // Whether that leaves nodes out. One that has come back without its data counts once.
 bool HasMoreNodesThan(const View& view, size_t factor);
 

@@ -7,6 +7,8 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/numbers.h"
+#include "cluster/settings.h"
 #include "cluster/shape_policy.h"
 #include "dispatch/destination.h"
 
@@ -89,7 +91,10 @@ std::pair<std::string, std::string> IfNoRecord(std::string_view name) {
 }  // namespace
 
 Rebalancer::Rebalancer(engine::Engine* engine)
-    : engine_(engine), node_(engine->identity().node_id), sides_(engine->cores()) {
+    : engine_(engine),
+      node_(engine->identity().node_id),
+      sides_(engine->cores()),
+      eviction_(engine) {
   for (uint32_t i = 0; i < engine->cores(); ++i) {
     sides_[i].core = &engine->core(i);
     sides_[i].self = std::make_unique<engine::InternalClient>(sides_[i].core);
@@ -122,6 +127,7 @@ bool Rebalancer::Reaches(const Side& side, raft::NodeId node) const {
 void Rebalancer::Tick(const engine::Core& core, bool disk_hangs) {
   Side* const side = &sides_[core.number()];
   side->disk_hangs = disk_hangs;
+  eviction_.Tick(*side->core, *side->view);
   if (side->view->version < replica::kProtocolWithPlans || side->self->pending() > 0) return;
   const int64_t now_ms = core.clock().MonotonicMs();
   if (now_ms - side->period_ms >= core.config().rebalance_period_ms) Measure(side, now_ms);
@@ -303,10 +309,27 @@ bool Rebalancer::Gather(const engine::Core& core, const std::vector<uint32_t>& p
 
 // ---- Plans
 
+// No plan goes by a node's own file, which may differ from the others' and would delete copies.
+std::optional<int64_t> Rebalancer::RecordedFactor(Side* side) {
+  const data::Keyspace& meta = engine_->meta().keyspace();
+  const std::string key = SettingKey(kFactorOption);
+  if (const data::Object* const record = meta.Logical(0)->table.Find(meta.Hash(key))) {
+    std::string_view value;
+    int64_t factor;
+    if (DecodeSetting(record->value(), &value).ok() && ParseInt64(value, &factor)) return factor;
+    return std::nullopt;
+  }
+  const int64_t factor =
+      FirstFactor(*side->view, engine_->map(), side->core->config().replication_factor);
+  side->self->Call({"CLUSTER", "SETOPTION", std::string(kFactorOption), std::to_string(factor)},
+                   [](const resp::Reply&) {});
+  return std::nullopt;
+}
+
 // Each node counts how long others are absent, so that a new leader needn't begin anew.
 void Rebalancer::MakePlans(Side* side, int64_t now_ms) {
   const engine::Config& config = side->core->config();
-  Circumstances now{FactorOf(*side->view, config.replication_factor), config.rebalance};
+  Circumstances now{.rebalance = config.rebalance};
   for (const auto& [id, record] : side->view->nodes) {
     if (!record.present() || Reaches(*side, id)) {
       absent_since_ms_.erase(id);
@@ -317,7 +340,11 @@ void Rebalancer::MakePlans(Side* side, int64_t now_ms) {
         config.replace_after_s > 0 && now_ms - since_ms >= config.replace_after_s * 1000;
     now.absent[id] = is_gone ? PlacementNode::State::kGone : PlacementNode::State::kAway;
   }
-  if (!engine_->meta().ready() || (side->view == settled_view_ && now == settled_)) return;
+  if (!engine_->meta().ready()) return;
+  const std::optional<int64_t> factor = RecordedFactor(side);
+  if (!factor.has_value()) return;
+  now.factor = FactorOf(*side->view, *factor);
+  if (side->view == settled_view_ && now == settled_) return;
   PlaceRecords records = NextPlans(*side->view, engine_->map(), now);
   AddConditions(side->view->plans, engine_->map(), &records);
   Write(side, records, /*lasts=*/true);

@@ -17,6 +17,7 @@
 #include <optional>
 #include <vector>
 
+#include "cluster/follower_eviction.h"
 #include "cluster/planner.h"
 #include "cluster/view.h"
 #include "dispatch/internal_client.h"
@@ -64,10 +65,13 @@ class Rebalancer {
   void NeedBothOfMerges(const Side& side);
   void ReportBorrowed(Side* side, int64_t now_ms);
   void MakePlans(Side* side, int64_t now_ms);
+  // replication-factor as the meta group has it. Nothing: it has none yet, and is given one.
+  std::optional<int64_t> RecordedFactor(Side* side);
 
   engine::Engine* const engine_;
   const raft::NodeId node_;
   std::vector<Side> sides_;
+  FollowerEviction eviction_;
   // Core 0.
   int64_t disk_reported_ms_ = 0;
   int64_t borrowed_ms_ = 0;

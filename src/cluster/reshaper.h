@@ -74,6 +74,8 @@ class Reshaper final : private engine::CommitListener {
     int64_t asked_ms = 0;           // for the other ancestor's leadership
     std::weak_ptr<char> busy = {};  // lives while it waits in a partition's line, or for an answer
     std::string obstacle = "its leader hasn't opened the new groups";
+    int64_t calm_ms = 0;  // when it last began to keep far transactions out
+    bool is_hopeless = false;
     bool has_declined = false;
   };
   // In which this node lets go of ancestors.
@@ -106,6 +108,9 @@ class Reshaper final : private engine::CommitListener {
   void MindChanges(Shape* next);
   void Drive(const data::Succession& succession, Shape* next);
   // Why they haven't ended; empty: they have, or wait for their turn.
+  // Partition::WhyNotEnd, and what follows from it.
+  std::string LookAtAncestors(uint32_t change, const std::vector<engine::Partition*>& ancestors,
+                              Ending* ending);
   std::string TryToEnd(const data::Succession& succession);
   std::string WhyNotYet(uint32_t change, const std::vector<engine::Partition*>& ancestors,
                         Ending* ending);

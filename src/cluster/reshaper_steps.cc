@@ -21,6 +21,9 @@ constexpr int64_t kEndingMs = 5000;
 constexpr int64_t kTransferMs = 200;
 // For so long no far transaction gets new slots, so that those which have some come to their ends.
 constexpr int64_t kCalmForEndMs = 50;
+// They may never end, so that is renewed only at the beginning of each second.
+constexpr int64_t kCalmPeriodMs = 1000;
+constexpr int64_t kCalmOfPeriodMs = 250;
 // Requests and messages for the ancestors have arrived by then.
 constexpr int64_t kLetGoMs = 1000;
 constexpr int64_t kRoundMs = 10'000;
@@ -80,7 +83,7 @@ void Reshaper::Drive(const data::Succession& succession, Shape* next) {
   const int64_t now_ms = NowMs();
   Ending& ending = endings_.try_emplace(succession.id(), Ending{now_ms}).first->second;
   if (!ending.busy.expired()) return;
-  if (now_ms - ending.since_ms >= kEndingMs) {
+  if (ending.is_hopeless || now_ms - ending.since_ms >= kEndingMs) {
     const auto busy = std::make_shared<char>();
     ending.busy = busy;
     const std::string id = std::to_string(succession.id());
@@ -139,6 +142,20 @@ std::string Reshaper::WhyNotYet(uint32_t change, const std::vector<engine::Parti
   return {};
 }
 
+std::string Reshaper::LookAtAncestors(uint32_t change,
+                                      const std::vector<engine::Partition*>& ancestors,
+                                      Ending* ending) {
+  using Kind = engine::Partition::EndObstacle::Kind;
+  auto [kind, why] = engine::Partition::WhyNotEnd(ancestors, change);
+  ending->is_hopeless = kind == Kind::kMembers;
+  if (kind != Kind::kFar) return std::move(why);
+  if (NowMs() - ending->calm_ms >= kCalmPeriodMs) ending->calm_ms = NowMs();
+  if (NowMs() - ending->calm_ms + kCalmForEndMs <= kCalmOfPeriodMs) {
+    for (engine::Partition* const one : ancestors) one->holds().Calm(kCalmForEndMs);
+  }
+  return std::move(why);
+}
+
 std::string Reshaper::TryToEnd(const data::Succession& succession) {
   Ending& ending = endings_.at(succession.id());
   const std::vector<engine::Partition*> ancestors = successions_->Visit(succession.ancestors);
@@ -164,11 +181,8 @@ std::string Reshaper::TryToEnd(const data::Succession& succession) {
     ancestors[i]->Hold(std::move(admission), {origin.place, std::move(again), {}, true});
   }
   if (why.empty()) {
-    for (engine::Partition* const one : ancestors) {
-      one->runs().line().NoteCame(origin);
-      one->holds().Calm(kCalmForEndMs);
-    }
-    why = engine::Partition::WhyNotEnd(ancestors, succession.id());
+    for (engine::Partition* const one : ancestors) one->runs().line().NoteCame(origin);
+    why = LookAtAncestors(succession.id(), ancestors, &ending);
   }
   if (why.empty()) {
     std::vector<std::string> replies;

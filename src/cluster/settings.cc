@@ -118,6 +118,10 @@ void Settings::Learn(uint64_t index, std::string_view payload) {
       Forget(effect.key.substr(kSettingPrefix.size()), &config);
     } else if (effect.kind == data::EffectKind::kPut) {
       Take(effect.key, effect.value, &config);
+      // Its first record may come after this node's start.
+      if (effect.key == SettingKey(kFactorOption) && effect.meta.created == effect.meta.revision) {
+        WarnOfOwn(*engine::FindOption(kFactorOption), config);
+      }
     }
     revision = std::max(revision, effect.meta.revision);
     return Status::Ok();
@@ -169,17 +173,22 @@ void Settings::Applied(uint64_t revision) {
 }
 
 void Settings::WarnOfOwn() const {
-  const engine::Config untouched;
   for (const engine::Option& option : engine::Options()) {
-    if ((option.flags & engine::kShared) == 0) continue;
-    const std::string own = engine::GetOption(own_, option);
-    const std::string in_force = engine::GetOption(core_->config(), option);
-    if (own == in_force || own == engine::GetOption(untouched, option)) continue;
-    LogWarning(
-        "{} '{}' of the configuration is not used, since the cluster remembers '{}': CONFIG SET {} "
-        "gives all nodes another value, CONFIG FORGET {} lets the configuration count",
-        option.name, Shown(option, own), Shown(option, in_force), option.name, option.name);
+    if ((option.flags & engine::kShared) != 0) WarnOfOwn(option, core_->config());
   }
+}
+
+void Settings::WarnOfOwn(const engine::Option& option, const engine::Config& in_force) const {
+  const std::string own = engine::GetOption(own_, option);
+  const std::string remembered = engine::GetOption(in_force, option);
+  if (own == remembered || own == engine::GetOption(engine::Config(), option)) return;
+  const std::string forget =
+      fmt::format(", CONFIG FORGET {} lets the configuration count", option.name);
+  LogWarning(
+      "{} '{}' of the configuration is not used, since the cluster remembers '{}': CONFIG SET {} "
+      "gives all nodes another value{}",
+      option.name, Shown(option, own), Shown(option, remembered), option.name,
+      option.name == kFactorOption ? "" : forget);
 }
 
 // ---- Other nodes

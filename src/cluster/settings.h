@@ -40,6 +40,8 @@ namespace holdfast::cluster {
 class Cluster;
 
 inline constexpr std::string_view kSettingPrefix = "setting/";
+// The one option that has a record without CONFIG SET: the first planner writes it.
+inline constexpr std::string_view kFactorOption = "replication-factor";
 // In front of names, CLUSTER SETOPTION deletes their records.
 inline constexpr std::string_view kForget = "FORGET";
 
@@ -94,6 +96,7 @@ class Settings final : public engine::CommitListener {
   };
 
   void Take(std::string_view key, std::string_view record, engine::Config* config) const;
+  void WarnOfOwn(const engine::Option& option, const engine::Config& in_force) const;
   // The option has this node's own value again.
   void Forget(std::string_view name, engine::Config* config) const;
   // Gives the options to all cores.

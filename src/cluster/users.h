@@ -17,7 +17,8 @@
 // A node that starts may have missed changes, or not have read its log yet. So before it listens to
 // clients, it asks the leader of the meta partition for the end of its log, and waits until it has
 // applied that (CatchUp). When there is no leader for long, it goes by the users that it knew when
-// it ended, and closes its clients if these turn out to be old. A new node, which knows none, waits
+// it ended, holds what its clients ask of leaders (dispatch/old_users.h), and closes them if these
+// users turn out to be old. A new node, which knows none, waits
 // for as long as it takes.
 //
 // The records are keys of the meta partition's database 0; their values are

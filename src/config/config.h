@@ -47,6 +47,7 @@ enum class MaxmemoryPolicy {
   kAllkeysLfu,
   kAllkeysRandom,
   kNoEviction,
+  kSame,  // only memory-databases-policy: as maxmemory-policy
 };
 
 // Whether clients of tls-port have to show a certificate.
@@ -188,6 +189,8 @@ struct Config {
   // Memory
   uint64_t maxmemory_bytes = 0;  // 0: no limit
   MaxmemoryPolicy maxmemory_policy = MaxmemoryPolicy::kNoEviction;
+  std::vector<uint32_t> memory_databases;
+  MaxmemoryPolicy memory_databases_policy = MaxmemoryPolicy::kSame;
   int64_t maxmemory_samples = 0;
   uint64_t resident_memory_bytes = 0;  // 0: every value stays in memory
   uint64_t once_max_memory_bytes = 0;
@@ -255,6 +258,16 @@ struct Config {
   std::string SnapshotName() const;
   // maxmemory_clients in bytes, with a percentage resolved; 0: no limit.
   uint64_t MaxmemoryClientsBytes() const;
+  // The policy of databases in memory, or of those on disk. Never kSame.
+  MaxmemoryPolicy PolicyOf(bool in_memory) const {
+    const bool has_own = in_memory && memory_databases_policy != MaxmemoryPolicy::kSame;
+    return has_own ? memory_databases_policy : maxmemory_policy;
+  }
+  // Whether either of them deletes keys.
+  bool Evicts() const {
+    return PolicyOf(true) != MaxmemoryPolicy::kNoEviction ||
+           PolicyOf(false) != MaxmemoryPolicy::kNoEviction;
+  }
   // No normal client can be sent a longer reply: it would be closed.
   uint64_t MostReplyBytes() const;
 };

@@ -11,6 +11,7 @@
 #include "config/config.h"
 #include "config/config_forms.h"
 #include "config/config_values.h"
+#include "data/record.h"
 #include "net/address.h"
 #include "request/key_events.h"
 
@@ -380,6 +381,26 @@ Status SetDisabledCommands(Config* config, std::string_view value) {
 
 std::string GetDisabledCommands(const Config& config) {
   return JoinWords(config.disabled_commands);
+}
+
+Status SetMemoryDatabases(Config* config, std::string_view value) {
+  std::vector<uint32_t> databases;
+  for (const std::string_view word : SplitWords(value)) {
+    uint64_t db;
+    if (!ParseUint64(word, &db) || db >= data::kLogicalDatabases) {
+      return Status::InvalidArgument("argument must be numbers of databases, from 0 to " +
+                                     std::to_string(data::kLogicalDatabases - 1));
+    }
+    databases.push_back(static_cast<uint32_t>(db));
+  }
+  config->memory_databases = std::move(databases);
+  return Status::Ok();
+}
+
+std::string GetMemoryDatabases(const Config& config) {
+  std::vector<std::string> words;
+  for (const uint32_t db : config.memory_databases) words.push_back(std::to_string(db));
+  return JoinWords(words);
 }
 
 }  // namespace holdfast::engine

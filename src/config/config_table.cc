@@ -16,9 +16,10 @@ constexpr std::string_view kDurabilities[] = {"fsync", "os"};
 constexpr std::string_view kLogWriters[] = {"auto", "thread", "core"};
 constexpr std::string_view kReads[] = {"quorum", "lease", "local"};
 constexpr std::string_view kTlsAuths[] = {"yes", "no", "optional"};
-constexpr std::string_view kPolicies[] = {"volatile-lru",   "volatile-lfu", "volatile-random",
-                                          "volatile-ttl",   "allkeys-lru",  "allkeys-lfu",
-                                          "allkeys-random", "noeviction"};
+constexpr std::string_view kMemoryPolicies[] = {"volatile-lru",   "volatile-lfu", "volatile-random",
+                                                "volatile-ttl",   "allkeys-lru",  "allkeys-lfu",
+                                                "allkeys-random", "noeviction",   "same"};
+constexpr auto kPolicies = std::span(kMemoryPolicies).first<std::size(kMemoryPolicies) - 1>();
 constexpr std::string_view kLogLevels[] = {"debug", "verbose", "notice", "warning", "nothing"};
 
 // --- values that follow from others or never change ---------------------------------------------
@@ -407,7 +408,8 @@ constexpr Option kOptions[] = {
     {.section = kCluster, .name = "replication-factor", .type = OptionType::kInteger,
      .default_value = "0", .unit = "nodes",
      .meaning = "How many nodes have each partition. More nodes than that share data and load. 0: "
-                "five, but all nodes in a cluster that 0.2.0 or an earlier release has founded.",
+                "five, but all nodes in a cluster that 0.2.0 or an earlier release has founded. The "
+                "cluster remembers its founder's value; only CONFIG SET changes it.",
      .flags = kRuntime | kShared, .max = 15, .field = &Config::replication_factor},
     {.section = kCluster, .name = "zone", .type = OptionType::kString, .default_value = "",
      .meaning = "A name for the nodes that may fail together with this one, such as a rack or a "
@@ -431,7 +433,8 @@ constexpr Option kOptions[] = {
     {.section = kCluster, .name = "rebalance", .type = OptionType::kBool, .default_value = "yes",
      .meaning = "Whether partitions split, merge and move by themselves, and their leaders: apart "
                 "until each node and core has its share, and together where requests use them "
-                "together. no: only nodes that are gone are replaced.",
+                "together. no: copies move only to replace nodes that are gone, and into zones that "
+                "lack one.",
      .flags = kRuntime | kShared, .field = &Config::rebalance},
     {.section = kCluster, .name = "rebalance-period", .type = OptionType::kInteger,
      .default_value = "10000", .unit = "milliseconds",
@@ -481,6 +484,17 @@ constexpr Option kOptions[] = {
                 "soonest (ttl), or random ones; of all keys or only of those with an expiry "
                 "(volatile).",
      .flags = kRuntime | kShared, .choices = kPolicies, .field = &Config::maxmemory_policy},
+    {.section = kMemory, .name = "memory-databases", .type = OptionType::kSpecial,
+     .default_value = "",
+     .meaning = "Numbers of databases, as in '1 2', that are to be in memory only, for caches: a "
+                "restart or a failover empties them. One that has keys on disk stays as it is, with "
+                "a warning, until FLUSHDB MEMORY.",
+     .flags = kList, .field = SpecialField{SetMemoryDatabases, GetMemoryDatabases}},
+    {.section = kMemory, .name = "memory-databases-policy", .type = OptionType::kEnum,
+     .default_value = "same",
+     .meaning = "What maxmemory-policy is for the others, for databases in memory only. Their keys "
+                "are evicted first. same: as maxmemory-policy.",
+     .flags = kRuntime | kShared, .choices = kMemoryPolicies, .field = &Config::memory_databases_policy},
     {.section = kMemory, .name = "maxmemory-samples", .type = OptionType::kInteger,
      .default_value = "5", .unit = "keys",
      .meaning = "How many keys are compared to choose one to delete.",

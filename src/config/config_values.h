@@ -57,5 +57,7 @@ Status SetUsers(Config* config, std::string_view value);
 std::string GetUsers(const Config& config);
 Status SetDisabledCommands(Config* config, std::string_view value);
 std::string GetDisabledCommands(const Config& config);
+Status SetMemoryDatabases(Config* config, std::string_view value);
+std::string GetMemoryDatabases(const Config& config);
 
 }  // namespace holdfast::engine

@@ -9,6 +9,7 @@
 #include "base/numbers.h"
 #include "dispatch/field_names.h"
 #include "dispatch/gather.h"
+#include "dispatch/old_users.h"
 #include "dispatch/session_context.h"
 #include "dispatch/spread.h"
 #include "engine/client_request.h"
@@ -176,8 +177,7 @@ void Queue(Client* client, const Command& command, Args args, const Destination&
   }
   const Config& config = client->core->config();
   // With ONCE it may have been done before, which only EXEC finds out.
-  if (command.has(kDenyOom) && !runs_once && config.maxmemory_bytes != 0 &&
-      config.maxmemory_policy == MaxmemoryPolicy::kNoEviction &&
+  if (command.has(kDenyOom) && !runs_once && config.maxmemory_bytes != 0 && !config.Evicts() &&
       client->core->UsedMemory() > config.maxmemory_bytes) {
     Reject(client, &command, kOutOfMemory);
     return;
@@ -370,6 +370,11 @@ Dispatched DispatchTo(Client* client, const Command& row, Args args) {
   const bool queued = client->in_multi && !RunsInsideMulti(*command);
   if (const std::string_view busy = WhyBusy(*client, *command, where, queued); !busy.empty()) {
     Refuse(client, *command, busy);
+    return done();
+  }
+  if (core->access().doubts_users() && !queued && NeedsPresentUsers(*client, *command, args)) {
+    if (core->access().HoldForUsers(client)) return later();
+    Refuse(client, *command, kClusterDown);
     return done();
   }
   if (core->pause().until_ms != 0 && core->IsPaused(*client, *command, args)) {

@@ -137,9 +137,9 @@ void ReplyTransaction(Client* client, const TransactionRequest& transaction, Par
   }
 }
 
-// The transaction was refused as a whole: nothing was executed.
+// The transaction was refused as a whole: this attempt has executed nothing.
 void ReplyRefused(Client* client, std::string_view refusal) {
-  const bool has_code = refusal.starts_with("ONCE");
+  const bool has_code = refusal.starts_with("ONCE") || refusal == kInDoubt;
   resp::Writer(client->replies.Begin(nullptr), client->protocol)
       .Error(has_code ? std::string(refusal)
                       : "EXECABORT Transaction discarded because of: " + std::string(refusal));

@@ -78,11 +78,6 @@ void RunFar(Client* client, SpreadRequest* request, const ReplyAddress& place, i
   Core* const core = client->core;
   const bool may_block = request->may_block();
   Caller caller = request->of_peer.has_value() ? request->of_peer->caller : CallerOf(*client);
-  // Also one who may do everything: that may change while the request waits for its slots.
-  if (!request->of_peer.has_value() && client->user != nullptr) {
-    caller.acl_user = client->user->name();
-    caller.acl_revision = core->access().users().changed();
-  }
   caller.once = request->once.has_value() ? &*request->once : nullptr;
   caller.waited_ms = core->clock().MonotonicMs() - began_ms;
   caller.has_waited |= request->has_waited;

@@ -161,7 +161,7 @@ class StandIn final : public Client {
     no_touch = request.no_touch;
     address = request.address;
     name = request.name;
-    unrestricted = request.acl_user.empty();
+    unrestricted = !core->access().Judges(request.MakeCaller());
     user = core->access().users().Find(request.acl_user);
     const std::string refusal = core->forwarding().WhyRevoked(request);
     if (request.type == PeerRequestType::kTransaction) return BeginTransaction(routed, refusal);

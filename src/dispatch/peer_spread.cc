@@ -146,11 +146,14 @@ void RunSpreadForPeer(Core& core, const ReplyAddress& place, PeerRequest request
   RunSpread(client, std::move(spread));
 }
 
-bool HasOutlivedReceipt(Core* core, const SpreadRequest& request, int64_t began_ms) {
-  if (!request.may_be_done || !request.once.has_value()) return false;
-  if (request.may_block() && !request.decided_ms.has_value()) return false;
-  const int64_t since_ms = request.may_block() ? *request.decided_ms : began_ms;
-  return core->clock().MonotonicMs() - since_ms >= request.once->keep_ms;
+void LimitProofOfReceipt(SpreadRequest* request, int64_t began_ms) {
+  if (!request->once.has_value()) return;
+  const std::optional<int64_t> since_ms = request->may_block() ? request->decided_ms : began_ms;
+  if (request->may_be_done && since_ms.has_value()) {
+    LimitProof(*since_ms + request->once->keep_ms, &*request->once);
+  } else if (!request->may_be_done && !request->of_peer.has_value()) {
+    request->once->provable_until_ms = 0;  // another node's request has brought its own
+  }
 }
 
 }  // namespace holdfast::engine

@@ -57,8 +57,9 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     Client* const client = home_->FindClient(client_);
     if (client == nullptr) return EndEarly();
     if (in_line_ && !IsWaiting()) return EndAnswered(client);
-    const std::string why = WhyRevoked(*client);
-    if (!why.empty() || HasOutlivedReceipt(home_, request_, began_ms_)) {
+    const std::string why = WhyRevoked();
+    LimitProofOfReceipt(&request_, began_ms_);
+    if (!why.empty() || HasOutlivedReceipt()) {
       EndEarly();
       return Finish(client, PeerReply::Error(request_.may_be_done ? kInDoubt : why));
     }
@@ -110,12 +111,15 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   }
 
   // It may have waited since it was let through.
-  std::string WhyRevoked(const Client& client) const {
+  std::string WhyRevoked() const {
     if (!borrowed_.empty()) return {};  // it hasn't
-    std::string why = home_->access().WhyRevoked(user_, rights_, request_.commands);
-    if (!why.empty() || request_.of_peer.has_value()) return why;
-    // A user that could do everything then had no name.
-    return home_->access().WhyRevoked(CallerOf(client).acl_user, rights_, request_.commands);
+    return home_->access().WhyRevoked(user_, rights_, request_.commands);
+  }
+
+  bool HasOutlivedReceipt() const {
+    if (!request_.may_be_done || !request_.once.has_value()) return false;
+    const int64_t until_ms = request_.once->provable_until_ms;
+    return until_ms != 0 && home_->clock().MonotonicMs() >= until_ms;
   }
 
   uint64_t FamilyOf(uint32_t partition) const {

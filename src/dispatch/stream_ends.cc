@@ -93,7 +93,9 @@ void AskLeader(Core* core, std::shared_ptr<EndsQuestion> question) {
     const std::string_view words[] = {"XINFO", "STREAM", question->KeyOf(end)};
     routed->request.commands.push_back({xinfo, question->db, OwnedArgs(words)});
   }
-  routed->request.acl_user.clear();  // the node asks this; the user is judged by its XREAD
+  // The node asks this; the user is judged by its XREAD.
+  routed->request.acl_user.clear();
+  routed->request.acl_allowed_all = false;
   routed->reply = question->reply;
   routed->began_ms = question->began_ms;
   routed->answer = [core, question](PeerReply told) {

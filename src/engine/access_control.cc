@@ -82,12 +82,42 @@ void AccessControl::ConfigChanged() {
   ++core_->engine().counters().users_version;
 }
 
-void AccessControl::DismissAll() {
+bool AccessControl::HoldForUsers(Client* client) {
+  const int64_t now_ms = core_->clock().MonotonicMs();
+  const HeldClient first{now_ms + core_->config().cluster_retry_timeout_ms};
+  const HeldClient& held = held_.try_emplace(client->id, first).first->second;
+  return !held.is_overdue && now_ms < held.until_ms;
+}
+
+void AccessControl::EndDoubt(bool were_old) {
+  doubts_users_ = false;
   std::vector<Client*> clients;
   for (const auto& [id, client] : core_->clients()) {
     if (client->user != nullptr && !client->closing) clients.push_back(client);
   }
-  for (Client* client : clients) Dismiss(client, "it has logged in before the users were known");
+  for (Client* const client : clients) {
+    if (were_old) {
+      Dismiss(client, "it has logged in before the users were known");
+    } else if (held_.contains(client->id)) {
+      core_->ResumeLater(client);
+    }
+  }
+  held_.clear();
+}
+
+void AccessControl::Tick() {
+  if (held_.empty()) return;
+  // The requests of a pipeline have waited together, and are refused together.
+  constexpr int64_t kRefusesMs = 100;
+  const int64_t now_ms = core_->clock().MonotonicMs();
+  absl::erase_if(held_, [now_ms](const auto& one) {
+    return one.second.is_overdue && now_ms >= one.second.until_ms + kRefusesMs;
+  });
+  for (auto& [id, held] : held_) {
+    if (held.is_overdue || (now_ms < held.until_ms && !core_->draining())) continue;
+    held = {now_ms, /*is_overdue=*/true};
+    if (Client* const client = core_->FindClient(id)) core_->ResumeLater(client);
+  }
 }
 
 void AccessControl::Refresh(Client* client) {
@@ -240,6 +270,7 @@ std::string AccessControl::WhyRevoked(std::string_view user, uint64_t revision,
                                       std::span<const PeerCommand> commands) const {
   if (user.empty() || users_.changed() <= revision) return {};
   const AclUserPtr found = users_.Find(user);
+  if (found != nullptr && found->unrestricted()) return {};
   for (const PeerCommand& one : commands) {
     const AclVerdict verdict = found == nullptr ? AclVerdict{AclDenial::kCommand, 0}
                                                 : CheckAcl(*found, *one.command, one.args.args());
@@ -255,7 +286,7 @@ std::string AccessControl::WhyRevoked(std::string_view user, uint64_t revision,
 
 std::string AccessControl::WhyRefusedInScript(const Caller& caller, const Command& command,
                                               Args args, Core& at_work) const {
-  if (caller.acl_user.empty()) return {};
+  if (!Judges(caller)) return {};
   const AclUserPtr user = users_.Find(caller.acl_user);
   const AclVerdict verdict =
       user == nullptr ? AclVerdict{AclDenial::kCommand, 0} : CheckAcl(*user, command, args);
@@ -269,7 +300,7 @@ std::string AccessControl::WhyRefusedInScript(const Caller& caller, const Comman
 }
 
 bool AccessControl::AllowsInScript(const Caller& caller, const Command& command, Args args) const {
-  if (caller.acl_user.empty()) return true;
+  if (!Judges(caller)) return true;
   const AclUserPtr user = users_.Find(caller.acl_user);
   return user != nullptr && CheckAcl(*user, command, args).allowed();
 }

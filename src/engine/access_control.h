@@ -15,6 +15,8 @@
 // Loop thread of the core only.
 #pragma once
 
+#include <absl/container/flat_hash_map.h>
+
 #include <memory>
 #include <span>
 #include <string>
@@ -30,7 +32,6 @@ namespace holdfast::engine {
 
 class Client;
 class Core;
-struct Caller;
 struct Config;
 
 // The error for clients that protected-mode keeps out, with its end of line.
@@ -50,8 +51,16 @@ class AccessControl {
   // Options may have changed: requirepass is the default user's password.
   void ConfigChanged();
 
-  // Closes all clients: they have logged in by users that are out of date.
-  void DismissAll();
+  // ---- A node that has started, and hasn't heard from the meta group's leader yet, lets clients
+  // in by users that may be out of date. What they ask of leaders waits until that is known.
+  bool doubts_users() const { return doubts_users_; }
+  void DoubtUsers() { doubts_users_ = true; }
+  // Has the client resumed when the doubt ends, or after cluster-retry-timeout. False: that time is
+  // over.
+  bool HoldForUsers(Client* client);
+  // `were_old`: all clients are closed, since any of them may have used an old password.
+  void EndDoubt(bool were_old);
+  void Tick();
 
   // ---- Clients
   // A connection begins, or begins anew (RESET): as the default user, perhaps before AUTH.
@@ -84,6 +93,11 @@ class AccessControl {
                          std::span<const PeerCommand> commands) const;
 
   // ---- Scripts
+  // Whether what `caller`'s script calls has to be judged.
+  bool Judges(const Caller& caller) const {
+    return !caller.acl_user.empty() &&
+           (!caller.acl_allowed_all || users_.changed() > caller.acl_revision);
+  }
   // Why `caller`'s script may not call this command: the error for the script. Empty: it may.
   // `at_work`: the core whose thread runs the script, which notes the refusal.
   std::string WhyRefusedInScript(const Caller& caller, const Command& command, Args args,
@@ -113,6 +127,12 @@ class AccessControl {
   Core* const core_;
   AclUsers users_;
   AclLog log_;
+  bool doubts_users_ = false;
+  struct HeldClient {
+    int64_t until_ms;  // monotonic
+    bool is_overdue = false;
+  };
+  absl::flat_hash_map<uint64_t, HeldClient> held_;  // by client id; see HoldForUsers
 };
 
 }  // namespace holdfast::engine

@@ -29,7 +29,8 @@ Caller CallerOf(const Client& client) {
   caller.client = client.id;
   caller.client_core = client.core->number();
   caller.once = client.once;
-  if (!client.unrestricted && client.user != nullptr) {
+  if (client.user != nullptr) {
+    caller.acl_allowed_all = client.unrestricted;
     caller.acl_user = client.user->name();
     caller.acl_revision = client.core->access().users().changed();
   }
@@ -57,7 +58,8 @@ std::unique_ptr<Routed> MakeRouted(const Client& client, uint32_t partition, Pee
   routed->request.name = ShownName(client.name);
   routed->request.client = client.id;
   routed->request.client_core = client.core->number();
-  if (!client.unrestricted && client.user != nullptr) {
+  if (client.user != nullptr) {
+    routed->request.acl_allowed_all = client.unrestricted;
     routed->request.acl_user = client.user->name();
     routed->request.acl_revision = client.core->access().users().changed();
   }

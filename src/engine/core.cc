@@ -257,6 +257,7 @@ void Core::Tick() {
   const int64_t forwarding_wish = forwarding_->Tick();
   if (forwarding_wish != 0) next = std::min(next, std::max(forwarding_wish, now_ms + 1));
   tracking_.Tick();
+  access().Tick();
   changed_keys().Tick(now_ms);
   change_polls_.Tick(now_ms);
   if (evictor().Tick()) next = std::min(next, now_ms + 1);

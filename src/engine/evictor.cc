@@ -37,8 +37,9 @@ bool Evictor::EvictElsewhere(Partition* asking, size_t max_keys) {
 
 bool Evictor::MayWrite() {
   if (!OverMaxmemory(*core_)) return true;
-  return core_->config().maxmemory_policy != MaxmemoryPolicy::kNoEviction &&
-         EvictElsewhere(nullptr, kMaxEvictedPerTick);
+  const auto has_help = [](const auto& partition) { return partition->eviction().has_share(); };
+  return core_->config().Evicts() && (EvictElsewhere(nullptr, kMaxEvictedPerTick) ||
+                                      std::ranges::any_of(core_->partitions(), has_help));
 }
 
 bool Evictor::Tick() {
@@ -62,7 +63,8 @@ bool Evictor::Tick() {
 }
 
 bool Evictor::GoesFirst(int64_t victim, int64_t limit) const {
-  return engine::GoesFirst(victim, limit, core_->config().maxmemory_policy, core_->clock().WallMs(),
+  const MaxmemoryPolicy policy = core_->config().PolicyOf(core_->HasVictimsInMemory());
+  return engine::GoesFirst(victim, limit, policy, core_->clock().WallMs(),
                            core_->clock().MonotonicNs());
 }
 
@@ -72,6 +74,7 @@ Evicted Evictor::EvictHere(const Partition* except, size_t max_keys, int64_t lim
   Evicted all{.keys = 0, .exhausted = true};
   if (!OverMaxmemory(*core_)) return {.keys = 0, .exhausted = false};
   const LatencyTimer timer(core_, "eviction-cycle");
+  const bool took_from_memory = core_->HasVictimsInMemory();
   std::vector<Partition*> partitions;
   for (const auto& partition : core_->partitions()) {
     // The meta partition holds the cluster's own records, which must stay.
@@ -89,6 +92,11 @@ Evicted Evictor::EvictHere(const Partition* except, size_t max_keys, int64_t lim
     if (!OverMaxmemory(*core_)) break;
   }
   all.exhausted = partitions.empty();
+  // The last keys in memory have gone, so partitions that had none may give keys on disk now.
+  if (all.exhausted && took_from_memory && !core_->HasVictimsInMemory()) {
+    const Evicted more = EvictHere(except, max_keys - all.keys, limit);
+    return {.keys = all.keys + more.keys, .exhausted = more.exhausted};
+  }
   return all;
 }
 

@@ -292,6 +292,8 @@ void Forwarding::PeerGone(uint64_t caller, const std::vector<WatchedKey>& watche
 
 int64_t Forwarding::NowMs() const { return core_->clock().MonotonicMs(); }
 
+int64_t Forwarding::WallMs() const { return core_->clock().WallMs(); }
+
 int64_t Forwarding::RetryTimeoutMs() const { return core_->config().cluster_retry_timeout_ms; }
 
 bool Forwarding::Leads(uint32_t partition) const { return core_->engine().Leads(partition); }
@@ -319,12 +321,8 @@ bool Forwarding::Send(uint64_t link, replica::ItemKind kind, std::string_view by
   return links_ != nullptr && links_->Send(link, kind, bytes, client);
 }
 
-bool Forwarding::TakesDoubt(uint64_t link) const {
-  return links_ != nullptr && links_->ProtocolOf(link) >= replica::kProtocolWithDoubt;
-}
-
-bool Forwarding::TakesWaited(uint64_t link) const {
-  return links_ != nullptr && links_->ProtocolOf(link) >= replica::kProtocolWithWaited;
+uint16_t Forwarding::ProtocolOf(uint64_t link) const {
+  return links_ == nullptr ? 0 : links_->ProtocolOf(link);
 }
 
 bool Forwarding::PeerLives(uint64_t link) const {

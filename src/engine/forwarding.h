@@ -76,6 +76,7 @@ class Forwarding final : public RouterHost {
 
   // ---- RouterHost
   int64_t NowMs() const override;
+  int64_t WallMs() const override;
   int64_t RetryTimeoutMs() const override;
   bool Leads(uint32_t partition) const override;
   raft::NodeId LeaderOf(uint32_t partition) const override;
@@ -84,8 +85,7 @@ class Forwarding final : public RouterHost {
   uint64_t LinkTo(raft::NodeId node) const override;
   bool Send(uint64_t link, replica::ItemKind kind, std::string_view bytes,
             uint64_t client) override;
-  bool TakesDoubt(uint64_t link) const override;
-  bool TakesWaited(uint64_t link) const override;
+  uint16_t ProtocolOf(uint64_t link) const override;
   bool PeerLives(uint64_t link) const override;
   uint64_t AuthorNode() const override;
   size_t MaxItemBytes() const override;

@@ -67,6 +67,7 @@ void LentCore::FlushOutboxes() {
 
 void LentCore::PublishFigures() {
   keyspace_bytes_.store(KeyspaceBytesNow(), std::memory_order_relaxed);
+  victims_in_memory_.store(VictimsInMemoryNow(), std::memory_order_relaxed);
   if (config_.maxmemory_bytes != 0) {
     evictable_keys_.store(EvictableKeysNow(), std::memory_order_relaxed);
     next_victim_.store(NextVictimNow(), std::memory_order_relaxed);
@@ -212,6 +213,17 @@ bool LentCore::StoreIsBehind() const { return persister_->saturated(); }
 
 bool LentCore::MayEvict() const { return !engine_->counters().maxmemory_in_log; }
 
+bool LentCore::HasVictimsInMemory() const {
+  const MaxmemoryPolicy policy = config_.PolicyOf(/*in_memory=*/true);
+  if (MayTake(policy, VictimsInMemoryNow())) return true;
+  for (uint32_t i = 0; i < engine_->cores(); ++i) {
+    const LentCore& other = engine_->core(i);
+    if (&other == this) continue;
+    if (MayTake(policy, other.victims_in_memory_.load(std::memory_order_relaxed))) return true;
+  }
+  return false;
+}
+
 // ---- Counters
 
 int64_t LentCore::NowMs() {
@@ -234,6 +246,15 @@ uint64_t LentCore::EvictableKeysNow() const {
   uint64_t keys = 0;
   for (const auto& partition : partitions_) keys += partition->eviction().EvictableKeys();
   return keys;
+}
+
+VictimsInMemory LentCore::VictimsInMemoryNow() const {
+  VictimsInMemory most = VictimsInMemory::kNone;
+  for (const auto& partition : partitions_) {
+    if (partition->keyspace().map().in_memory == 0) continue;
+    most = std::max(most, partition->eviction().InMemory());
+  }
+  return most;
 }
 
 int64_t LentCore::NextVictimNow() const {

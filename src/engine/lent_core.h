@@ -131,6 +131,7 @@ class LentCore : public PartitionHost {
   uint64_t KeyspaceBytesNow() const;
   uint64_t EvictableKeysNow() const;
   int64_t NextVictimNow() const;
+  VictimsInMemory VictimsInMemoryNow() const;
 
   // ---- As of the last turn. Any thread.
   // Bytes of the keys of this core's partitions.
@@ -162,6 +163,8 @@ class LentCore : public PartitionHost {
   bool DiskIsFull() const final;
   bool StoreIsBehind() const final;
   bool MayEvict() const final;
+  bool HasVictimsInMemory() const final;
+  void TickSoon() final { WakeAt(1); }
   std::string_view WhyNoNewRecords() const final;
   bool AllRead(uint16_t version) const final;
   bool MaySpan() const final { return WhyNoNewRecords().empty(); }
@@ -268,6 +271,8 @@ class LentCore : public PartitionHost {
   std::atomic<uint64_t> keyspace_bytes_{0};
   std::atomic<uint64_t> evictable_keys_{0};
   std::atomic<int64_t> next_victim_{kNoVictim};
+  // Whatever the options say: another core may get new ones first.
+  std::atomic<VictimsInMemory> victims_in_memory_{VictimsInMemory::kNone};
   std::atomic<uint64_t> receipt_bytes_{0};
   std::atomic<uint64_t> log_bytes_{0};
   std::atomic<uint64_t> disk_claim_{0};

@@ -27,6 +27,9 @@ struct NodeCounters {
   std::atomic<bool> maxmemory_in_log{false};  // a change of the limit or of its policy
   std::atomic<uint64_t> functions_in_log{0};  // the revision of the last change of a library
 
+  // CLUSTER READY has found this node's copies up to date since its start.
+  std::atomic<bool> has_caught_up{false};
+
   std::atomic<int64_t> last_flush_s{0};  // to LevelDB; Unix time
   std::atomic<uint64_t> peak_memory{0};
 };

@@ -1,5 +1,6 @@
 #include "engine/peer_server.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/bytes.h"
@@ -113,6 +114,12 @@ Status PeerServer::OnRequest(uint64_t link, std::string_view bytes) {
     reply.id = request.id;
     Reply(id, std::move(reply));
     return Status::Ok();
+  }
+  if (const auto& limit = request.once_limit; limit.has_value()) {
+    const int64_t left_ms =
+        std::clamp<int64_t>(static_cast<int64_t>(limit->wall_ms) - core_->clock().WallMs(), 0,
+                            static_cast<int64_t>(limit->left_ms));
+    LimitProof(core_->clock().MonotonicMs() + left_ms, &*request.once);
   }
   // An older node tells only by the time that its XREAD waits already.
   if (request.waited_ms > 0 && links_->ProtocolOf(link) < replica::kProtocolWithWaited) {

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "partition/gate.h"
 #include "partition/served_requests.h"
+#include "replica/hello.h"
 #include "request/errors.h"
 #include "resp/writer.h"
 
@@ -28,7 +29,13 @@ bool IsTooLateToRepeat(const Routed& routed, int64_t now_ms) {
 
 // The time counts from the attempt that may have been done, however many are refused after it.
 void LimitRepeating(Routed* routed) {
-  if (!routed->request.in_doubt) routed->doubt_ends_ms = routed->sent_ms + routed->repeat_for_ms;
+  if (routed->request.in_doubt) return;
+  routed->doubt_ends_ms = routed->sent_ms + routed->repeat_for_ms;
+  // The next attempt may wait at its leader for longer than that.
+  if (std::optional<Once>& once = routed->request.once; once.has_value()) {
+    if (routed->blocking) once->provable_until_ms = 0;  // the lost leader has settled that
+    LimitProof(routed->doubt_ends_ms, &*once);
+  }
 }
 
 // Whether the mark, receipt or lease of a lost attempt may have ended, so that the next one would
@@ -38,6 +45,20 @@ bool MayBeForgotten(const Routed& routed, int64_t now_ms) {
   if (routed.request.in_doubt) return routed.doubt_ends_ms <= now_ms;
   if (routed.blocking && !routed.request.once.has_value()) return false;
   return routed.repeatable && routed.lost && routed.doubt_ends_ms <= now_ms;
+}
+
+// The request without what a node of that protocol can't read.
+std::string EncodeFor(uint16_t protocol, const RouterHost& host, PeerRequest* request) {
+  if (protocol < replica::kProtocolWithWaited) request->has_waited = false;
+  request->once_limit.reset();
+  if (protocol < replica::kProtocolWithRequestLimits) {
+    if (std::exchange(request->acl_allowed_all, false)) request->acl_user.clear();
+  } else if (request->once.has_value() && request->once->provable_until_ms != 0) {
+    const int64_t left_ms = std::max<int64_t>(0, request->once->provable_until_ms - host.NowMs());
+    request->once_limit = {static_cast<uint64_t>(left_ms),
+                           static_cast<uint64_t>(host.WallMs() + left_ms)};
+  }
+  return EncodePeerRequest(*request);
 }
 
 // Of a former leader that lives. Renewals of leases may wait behind it.
@@ -287,15 +308,15 @@ bool Router::SendFront(Lane* lane, raft::NodeId leader) {
   const uint64_t link = lane->sent > 0 ? lane->link : host_->LinkTo(leader);
   if (link == 0) return false;
   Routed* front = lane->held.front().get();
-  if (front->request.in_doubt && !host_->TakesDoubt(link)) {
+  const uint16_t protocol = host_->ProtocolOf(link);
+  if (front->request.in_doubt && protocol < replica::kProtocolWithDoubt) {
     std::unique_ptr<Routed> routed = std::move(lane->held.front());
     lane->held.pop_front();
     FinishInDoubt(std::move(routed));
     return true;
   }
-  if (front->request.has_waited) front->request.has_waited = host_->TakesWaited(link);
   Depart(lane, front);
-  const std::string bytes = EncodePeerRequest(front->request);
+  const std::string bytes = EncodeFor(protocol, *host_, &front->request);
   if (bytes.size() > host_->MaxItemBytes()) {
     std::unique_ptr<Routed> routed = std::move(lane->held.front());
     lane->held.pop_front();
@@ -449,6 +470,8 @@ void Router::NoteDoubt(Routed* routed) {
     routed->doubt_ends_ms = (has_slept ? stall_.began_ms : now_ms) + ServedRequests::kAskAgainMs;
   }
   routed->request.in_doubt = true;
+  // Its mark tells instead of a receipt.
+  if (routed->request.once.has_value()) routed->request.once->provable_until_ms = 0;
 }
 
 void Router::FinishInDoubt(std::unique_ptr<Routed> routed) {

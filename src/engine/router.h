@@ -89,6 +89,7 @@ class RouterHost {
  public:
   virtual ~RouterHost() = default;
   virtual int64_t NowMs() const = 0;  // monotonic
+  virtual int64_t WallMs() const = 0;
   // How long a request is held without a leader that takes it.
   virtual int64_t RetryTimeoutMs() const = 0;
   // This node executes the partition's commands.
@@ -105,10 +106,8 @@ class RouterHost {
   // it is. Those of other clients may overtake it.
   virtual bool Send(uint64_t link, replica::ItemKind kind, std::string_view bytes,
                     uint64_t client) = 0;
-  // Whether the node at the other end can tell if a vanished leader has served a request.
-  virtual bool TakesDoubt(uint64_t link) const = 0;
-  // Whether it can read PeerRequest::has_waited.
-  virtual bool TakesWaited(uint64_t link) const = 0;
+  // The version that both ends of the link speak (replica/hello.h).
+  virtual uint16_t ProtocolOf(uint64_t link) const = 0;
   // Whether the node at the other end still shows signs of life.
   virtual bool PeerLives(uint64_t link) const = 0;
   // This node as author of changes; see MarkOf.

@@ -67,6 +67,13 @@ Admission Partition::AdmitInOrder(const Origin& origin, std::span<const Request>
   if (keyspace_->has_cold()) {
     for (const Request& request : requests) values_.AddMissing(request, &admission.missing);
   }
+  if (!behind_values && !passes_script && admission.missing.empty()) {
+    for (const Request& request : requests) {
+      if (keyspace_->Logical(request.db)->element_expiries.empty()) continue;
+      values_.AddExpiring(request, &admission.missing);
+    }
+    admission.for_expiry = !admission.missing.empty();
+  }
   // Behind an earlier request it is too soon to line up: it asks again when its turn has come.
   if (!behind_values && admission.missing.empty() && requests.size() == 1) {
     admission.copied_bytes = values_.CopyWithoutRoom(requests[0]);

@@ -33,7 +33,8 @@ struct Admission {
   // kWithValues: not 0 when it also has to wait until the store has room for a copy of so many
   // bytes.
   uint64_t copied_bytes = 0;
-  bool for_store = false;               // kWithValues: until the store has caught up
+  bool for_store = false;   // kWithValues: until the store has caught up
+  bool for_expiry = false;  // kWithValues: until the due elements of `missing` are deleted
   std::optional<Obstacle> behind = {};  // kWithValues: until that one has ended
   // kAfterRun: it has waited for values, and stays ahead of what its client has asked since.
   bool keeps_place = false;

@@ -21,6 +21,8 @@ constexpr uint64_t kDroppedPerTick = 10'000;
 constexpr int64_t kRestAfterVainLookMs = 90;
 // What requests are held by until the store has caught up. No record has this name.
 constexpr std::string_view kRoomInStore = "room";
+// The same, in front of a record's name, until its due elements are deleted.
+constexpr std::string_view kDueElementsOf = "due elements of ";
 
 }  // namespace
 
@@ -52,6 +54,46 @@ void ColdValues::AddMissing(const Request& request, std::vector<ColdValue>* miss
       missing->push_back(ColdValueOf(*database, *object));
     }
   }
+}
+
+void ColdValues::AddExpiring(const Request& request, std::vector<ColdValue>* expiring) const {
+  const data::Database& database = *partition_->keyspace().Logical(request.db);
+  const int64_t now_ms = host_->NowMs();
+  std::vector<int> positions;
+  if (database.element_expiries.top().deadline_ms > now_ms) return;
+  if (!FindKeys(*request.command, request.args, &positions)) return;
+  for (const int i : positions) {
+    const data::HashedKey key = partition_->keyspace().Hash(request.args[static_cast<size_t>(i)]);
+    const data::Object* const object = database.table.Find(key);
+    if (object == nullptr || !partition_->expirer().HasManyDue(database, object, now_ms)) continue;
+    expiring->push_back(ColdValueOf(database, *object));
+    expiring->back().record_key.insert(0, kDueElementsOf);
+  }
+}
+
+bool ColdValues::ExpireAwaitedElements() {
+  if (expiring_.empty()) return false;
+  const std::string awaited = std::move(expiring_.front());
+  expiring_.pop_front();
+  if (!loads_.IsLoading(awaited)) return true;
+  uint16_t slot;
+  uint32_t physical;
+  std::string_view name;
+  CHECK(data::ParseMetaKey(std::string_view(awaited).substr(kDueElementsOf.size()), &slot,
+                           &physical, &name));
+  data::Keyspace& keyspace = partition_->keyspace();
+  Key key{keyspace.Hash(name), 0, keyspace.Physical(physical), nullptr};
+  if (key.database != nullptr) key.object = key.database->table.Find(key.hashed);
+  const int64_t now_ms = host_->NowMs();
+  if (key && partition_->expirer().HasManyDue(*key.database, key.object, now_ms)) {
+    key.db = keyspace.LogicalOf(physical);
+    partition_->expirer().ExpireElements(&key, now_ms, Expirer::kElementsAtOnce);
+    expiring_.push_back(awaited);
+  } else {
+    loads_.Loaded(awaited);
+    loads_.Run();
+  }
+  return true;
 }
 
 void ColdValues::RequestValues(std::vector<ColdValue> values) {
@@ -145,6 +187,7 @@ void ColdValues::TakeValues(LoadedValues loaded) {
 void ColdValues::EndLoads() {
   ++load_period_;
   copies_.ForgetLoads();
+  expiring_.clear();
   loads_.RunAll();
   WakeWaited();
 }
@@ -171,6 +214,9 @@ void ColdValues::Hold(Admission admission, HeldRequest request) {
               &fresh);
   if (for_room) {
     FlushForCopies();
+  } else if (admission.for_expiry) {
+    for (ColdValue& value : fresh) expiring_.push_back(std::move(value.record_key));
+    host_->TickSoon();
   } else if (!admission.for_store) {
     RequestValues(std::move(fresh));
   }

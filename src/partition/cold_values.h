@@ -11,6 +11,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <span>
 #include <string>
@@ -46,6 +47,10 @@ class ColdValues {
   static ColdValue ColdValueOf(const data::Database& database, const data::Object& object);
   // Adds the values that the request needs and that aren't in memory.
   void AddMissing(const Request& request, std::vector<ColdValue>* missing) const;
+  // Adds the request's collections that have more elements due than a lookup may delete in one go.
+  void AddExpiring(const Request& request, std::vector<ColdValue>* expiring) const;
+  // Deletes some of them, and runs the requests that have waited. Whether there is more to do.
+  bool ExpireAwaitedElements();
   // See Partition::Hold. REQUIRES: the verdict is kWithValues.
   void Hold(Admission admission, HeldRequest request);
   // These values aren't dropped while what this adds to `kept` lives, on whatever thread.
@@ -107,6 +112,7 @@ class ColdValues {
   // Cold values up to this revision may exist only in the persister's jobs that aren't written yet.
   uint64_t followed_revision_ = 0;
   StoreCopies copies_;
+  std::deque<std::string> expiring_;  // what requests are held by, see AddExpiring
   uint64_t drop_cursor_ = 0;
   uint32_t drop_db_ = 0;
   int64_t next_drop_ms_ = 0;  // monotonic

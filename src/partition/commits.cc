@@ -56,7 +56,10 @@ int64_t Partition::Tick() {
   if (!ready()) return more ? now_ms + 1 : 0;
   // While a request is suspended, everything has to stay as it left it.
   runs_.NoteTick();
-  if (runs_.runs_alone()) return 0;
+  if (runs_.runs_alone()) {
+    sessions_.AskForSessions();  // it may wait for an answer
+    return 0;
+  }
   if (runs_.suspended()) {
     waits_.EndOverdueRequests();
     return waits_.blocked().next_deadline_ms();
@@ -65,6 +68,8 @@ int64_t Partition::Tick() {
   histories_.EndTransaction();
   histories_.GiveUpDue();
   if (host_->ActiveExpireEnabled() && expirer_.MayExpire()) more |= expirer_.ExpireKeys();
+  more |= values_.ExpireAwaitedElements();
+  if (runs_.suspended() || !ready()) return now_ms + 1;  // by a request that has waited for that
   expirer_.ExpireLeases();
   sessions_.MindSessionsElsewhere();
   more |= waits_.FindDueKeys();

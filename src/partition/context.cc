@@ -203,7 +203,7 @@ Key ExecContext::Find(std::string_view name, uint32_t db, bool count, bool touch
   }
   // TOUCH is an access for clients with CLIENT NO-TOUCH, too: it has no other purpose.
   if (touch && key.object != nullptr && (!caller.no_touch || command.name == "touch")) {
-    partition_->NoteUse(key.object, /*is_new=*/false, begin_ns_);
+    partition_->NoteUse(key.db, key.object, /*is_new=*/false, begin_ns_);
   }
   return key;
 }
@@ -345,7 +345,8 @@ void ExecContext::Emit(data::Effect* effect, Key* key) {
   if (effect->history.id != 0) partition_->histories_.transaction.has_written = true;
   if (effect->meta.expire_at_ms < 0) NoteSession(data::SessionId::Of(effect->meta));
   // A lookup notes the use of a key that exists. For a new key it is noted here.
-  if (is_new && key->object != nullptr) partition_->NoteUse(key->object, is_new, begin_ns_);
+  if (is_new && key->object != nullptr)
+    partition_->NoteUse(key->db, key->object, is_new, begin_ns_);
   emitted_ = true;
   if (logs) gate_index_ = partition_->open_index_;
 }

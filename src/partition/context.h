@@ -187,8 +187,9 @@ class ExecContext {
   bool LeasesLast(const Key& key) const;
   // The key ends with a session of another partition, which may last for longer than is known here:
   // that one is asked. True: the request has to wait for the key, and runs again with the answer.
-  // Never in transactions. REQUIRES: key.
-  [[nodiscard]] bool MustAskSession(const Key& key) const;
+  // A transaction or script waits in here; there true means that the handler has to return.
+  // REQUIRES: key, and the command hasn't changed anything.
+  [[nodiscard]] bool MustAskSession(const Key& key);
   // A session as the keys that end with it are to know it.
   data::SessionId SessionIdOf(const Key& session) const;
   // The locks and other keys that end with it, in all partitions that the request has.
@@ -384,6 +385,8 @@ class ExecContext {
   void Prefetch(size_t i, size_t step);
   data::HashedKey Hash(std::string_view name);
   void LetOthersIn();
+  // MustAskSession in a transaction or script.
+  bool AwaitSession(Partition* owner, const data::SessionId& session);
   LongRuns& runs() const;  // where it may be suspended
   // Thrown in the middle of a handler that can't go on, or whose outcome nobody wants any more.
   struct Failure {

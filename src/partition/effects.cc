@@ -89,7 +89,7 @@ data::SessionId Partition::Adopt(data::Effect effect, int64_t now_ms) noexcept {
   effect.hash = key.hash;
   Append(effect, effect.author);
   data::Object* const object = keyspace_->Apply(effect, existing);
-  if (existing == nullptr) NoteUse(object, /*is_new=*/true, host_->clock().MonotonicNs());
+  if (existing == nullptr) NoteUse(db, object, /*is_new=*/true, host_->clock().MonotonicNs());
   touched_.Touch(key.hash, open_index_, commit_index_);
   if (!keeps_revision) {
     watches_.Touch(db, key.key, revisions_->NextAt(now_ms));

@@ -19,6 +19,17 @@ constexpr size_t kMaxLoadedPerTick = 100;
 
 }  // namespace
 
+bool Expirer::HasManyDue(const data::Database& database, const data::Object* object,
+                         int64_t now_ms) const {
+  if (object->cold() || !HasExpiredElements(database, object, now_ms)) return false;
+  if (partition_->keyspace().has_source() || partition_->Keeps(database, object->key()))
+    return false;
+  size_t due = 0;
+  object->collection()->expiries()->VisitUntil(
+      now_ms, [&due](std::string_view, int64_t) { return ++due <= kElementsAtOnce; });
+  return due > kElementsAtOnce;
+}
+
 size_t Expirer::ExpireElements(Key* key, int64_t now_ms, size_t most) {
   const data::Collection& all = *key->object->collection();
   const bool is_set = key->object->type() == data::ObjectType::kSet;

@@ -39,6 +39,10 @@ class Expirer {
                                  int64_t now_ms) {
     return data::Keyspace::NextElementExpiry(database, object) <= now_ms;
   }
+  // More due elements than this are deleted between requests, which wait for that.
+  static constexpr size_t kElementsAtOnce = 2000;
+  // Whether the collection has so many, and they may be deleted.
+  bool HasManyDue(const data::Database& database, const data::Object* object, int64_t now_ms) const;
   // Deletes up to `most` elements whose time has passed, and the key when none is left; how many.
   // REQUIRES: there are some, in memory; the key's name lies outside of its object.
   size_t ExpireElements(Key* key, int64_t now_ms, size_t most = SIZE_MAX);

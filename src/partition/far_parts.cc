@@ -75,7 +75,7 @@ bool FarSteps::AddValues(const FarHold& hold, FarAnswer* answer) {
     const data::Database& database = *partition_->keyspace().Logical(key.db);
     data::Object* const object = database.table.Find(partition_->keyspace().Hash(key.name));
     if (object == nullptr) continue;
-    if (!hold.no_touch) partition_->NoteUse(object, /*is_new=*/false, now_ns);
+    if (!hold.no_touch) partition_->NoteUse(key.db, object, /*is_new=*/false, now_ns);
     data::AppendMeta(&value.record, data::Keyspace::MetaOf(database, object));
     AddLeases(database, object, &value);
     // Its elements may have expired since it was admitted.

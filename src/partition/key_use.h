@@ -23,6 +23,20 @@ namespace holdfast::engine {
   return policy == MaxmemoryPolicy::kAllkeysLfu || policy == MaxmemoryPolicy::kVolatileLfu;
 }
 
+[[nodiscard]] inline bool OnlyVolatile(MaxmemoryPolicy policy) {
+  return policy == MaxmemoryPolicy::kVolatileLru || policy == MaxmemoryPolicy::kVolatileLfu ||
+         policy == MaxmemoryPolicy::kVolatileTtl || policy == MaxmemoryPolicy::kVolatileRandom;
+}
+
+// What databases in memory have for eviction. Each value is enough for the policies that those
+// before it are enough for.
+enum class VictimsInMemory : uint8_t { kNone, kWithoutExpiry, kWithExpiry };
+
+[[nodiscard]] inline bool MayTake(MaxmemoryPolicy policy, VictimsInMemory victims) {
+  if (victims == VictimsInMemory::kNone || policy == MaxmemoryPolicy::kNoEviction) return false;
+  return victims == VictimsInMemory::kWithExpiry || !OnlyVolatile(policy);
+}
+
 [[nodiscard]] inline uint32_t LruClockAt(int64_t monotonic_ns) {
   return static_cast<uint32_t>(monotonic_ns / 100'000'000);
 }

@@ -262,6 +262,11 @@ void LongRuns::TakeAll() {
   if (reach == Reach::kWaits) host_->ContinueSoon(partition_);
   if (reach != Reach::kHandsOver && reach != Reach::kGivesWay) return;
   run.hands_over = reach == Reach::kHandsOver;
+  // Another run would find them missing. The next attempt takes all partitions from its start.
+  if (!partition_->unlogged_.empty() && run.holds_batch) {
+    run.outcome.failure = kLostKeysInMemory;
+    host_->NoteWideScript(run.request());
+  }
   EndFiber();
   Undo();
 }

@@ -298,7 +298,7 @@ bool Partition::Unmodified(const WatchedKey& watch, Outcome* outcome) {
     // Of a value that isn't in memory they go soon.
     if (may_expire && !object->cold()) {
       Key hash{hashed, watch.db, database, object};
-      expirer_.ExpireElements(&hash, host_->NowMs());
+      expirer_.ExpireElements(&hash, host_->NowMs(), Expirer::kElementsAtOnce);
       outcome->index = newest_index();
     }
     return false;
@@ -422,7 +422,8 @@ uint64_t Partition::Watch(uint32_t db, std::string_view key) {
   if (object != nullptr && may_expire && !object->cold() &&
       Expirer::HasExpiredElements(*database, object, host_->NowMs())) {
     Key hash{hashed, db, database, object};
-    expirer_.ExpireElements(&hash, host_->NowMs());
+    // If more are due, they count as a modification, and the client tries again.
+    expirer_.ExpireElements(&hash, host_->NowMs(), Expirer::kElementsAtOnce);
     object = hash.object;
   }
   // Beside a command that gives way an expired key stays, but is missing for this client.
@@ -440,9 +441,10 @@ uint64_t Partition::Watch(uint32_t db, std::string_view key) {
   return watches_.Watch(db, key, kWatchedMissing | revisions_->last());
 }
 
-void Partition::NoteUse(data::Object* object, bool is_new, int64_t now_ns) {
+void Partition::NoteUse(uint32_t db, data::Object* object, bool is_new, int64_t now_ns) {
   const Config& config = host_->config();
-  if (!IsLfu(config.maxmemory_policy)) {
+  if (is_new) eviction_.NoteNewKey(db, *object);
+  if (!IsLfu(config.PolicyOf(keyspace_->map().IsInMemory(db)))) {
     object->accessed = LruClockAt(now_ns);
   } else if (is_new) {
     object->accessed = LfuAccess(kLfuInitial, now_ns);

@@ -114,6 +114,9 @@ class Partition : public replica::StateMachine {
   Settlement& settlement() { return settlement_; }
   ReadRounds& reads() { return reads_; }
   Eviction& eviction() { return eviction_; }
+  MaxmemoryPolicy PolicyOf(uint32_t db) const {
+    return host_->config().PolicyOf(keyspace_->map().IsInMemory(db));
+  }
   LongRuns& runs() { return runs_; }
   WaitingRequests& waits() { return waits_; }
   Sessions& sessions() { return sessions_; }
@@ -226,9 +229,19 @@ class Partition : public replica::StateMachine {
   bool has_ended_for_good() const {
     return has_ended() && memory_ == Memory::kWhole && memory_end() <= applied_index_;
   }
-  // Why these, which are all of its ancestors, can't end for a succession now; empty: they can.
+  // Why these, which are all of its ancestors, can't end for a succession now.
   // REQUIRES: they are ready, and nothing is suspended or held there.
-  static std::string WhyNotEnd(const std::vector<Partition*>& ancestors, uint32_t succession);
+  struct EndObstacle {
+    enum class Kind : uint8_t {
+      kNone,
+      kFar,      // far transactions, and nothing else
+      kMembers,  // they differ, and don't change while an end is planned
+      kOther,
+    };
+    Kind kind = Kind::kNone;
+    std::string why = {};
+  };
+  static EndObstacle WhyNotEnd(const std::vector<Partition*>& ancestors, uint32_t succession);
   // Gives each its last effect. AfterEnd has to follow when the request is over.
   static void End(const std::vector<Partition*>& ancestors, const data::Succession& succession);
   void AfterEnd();
@@ -334,7 +347,7 @@ class Partition : public replica::StateMachine {
   // REQUIRES: it neither waits again nor changes anything.
   bool AnswerNow(BlockedRequest* request);
   // A request uses the object at this monotonic time; see partition/key_use.h.
-  void NoteUse(data::Object* object, bool is_new, int64_t now_ns);
+  void NoteUse(uint32_t db, data::Object* object, bool is_new, int64_t now_ns);
   // A command is over: counts it here and on the core.
   void Account(const Request& request, const Caller& caller, int64_t ns, std::string_view reply) {
     ++load_.commands;

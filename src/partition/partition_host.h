@@ -85,6 +85,8 @@ class PartitionHost {
   virtual bool EvictLessUsed(class Partition* /*asking*/, size_t /*max_keys*/) { return false; }
   // False while maxmemory or its policy may be older than what this node has acknowledged.
   virtual bool MayEvict() const { return true; }
+  // Whether any partition of this node has keys in a database in memory that may be evicted.
+  virtual bool HasVictimsInMemory() const { return false; }
   virtual bool ActiveExpireEnabled() const = 0;
   // Bytes of memory that receipts take on this node, all cores together (partition/receipts.h).
   virtual uint64_t ReceiptBytes() const { return 0; }
@@ -164,6 +166,8 @@ class PartitionHost {
   virtual void AskSessions(class Partition* /*asking*/, std::vector<data::SessionId>) {}
   // The request runs a script that has used keys of partitions which it didn't declare.
   virtual void NoteWideScript(const Request&) {}
+  // Partition::Tick is called without the usual pause.
+  virtual void TickSoon() {}
   // Calls partition->runs().Continue on this loop in a millisecond.
   virtual void ContinueSoon(class Partition* partition) { ContinueLater(partition); }
   // Calls partition->runs().Continue on this loop, after whatever else has something to do.

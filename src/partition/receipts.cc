@@ -106,6 +106,11 @@ bool Receipts::AnswerOnce(std::span<const Request> requests, const Caller& calle
     result->is_write = true;
     return true;
   }
+  // A request that has waited for keys here found no receipt when it began to.
+  if (once.provable_until_ms != 0 && !caller.retry &&
+      host_->clock().MonotonicMs() >= once.provable_until_ms) {
+    return refuse(kInDoubt);
+  }
   const auto is_in_memory = [this](const Request& request) {
     return request.command->may_write() && partition_->keyspace().map().IsInMemory(request.db);
   };

@@ -121,10 +121,15 @@ void Sessions::MindSessionsElsewhere() {
       }
     }
   }
+  AskForSessions();
+}
+
+void Sessions::AskForSessions() {
   const int64_t now_ms = host_->clock().MonotonicMs();
   std::vector<data::SessionId> wanted;
   for (const data::SessionId& session : sessions_elsewhere_.TakeDue(now_ms, kMaxAskedPerTick)) {
-    if (CountOfSession(session) == 0) {
+    // What a suspended request has deleted may come back.
+    if (CountOfSession(session) == 0 && !partition_->runs().suspended()) {
       sessions_elsewhere_.Forget(session);
     } else {
       wanted.push_back(session);
@@ -172,16 +177,42 @@ size_t ExecContext::CountOfSession(const Key& session) const {
   return most;
 }
 
-bool ExecContext::MustAskSession(const Key& key) const {
-  if (key.object->heap_position != data::kInSession || caller.in_transaction) return false;
+bool ExecContext::MustAskSession(const Key& key) {
+  if (key.object->heap_position != data::kInSession) return false;
   Partition* const owner = OwnerOf(key);
   const data::SessionId session = key.database->sessions.SessionOf(key.object);
   // A guest can ask nobody, and what it was told of the session may be too short by now.
   if (owner->guest_ != nullptr) owner->guest_->NeedOneNode();
   if (owner->sessions().Judges(session)) return false;
+  if (caller.in_transaction) return AwaitSession(owner, session);
   if (!caller.retry) owner->sessions().elsewhere().Await(session);
   owner->host_->NeedsTurnEnd(owner);
   return owner->sessions().elsewhere().IsAwaited(session);
+}
+
+bool ExecContext::AwaitSession(Partition* owner, const data::SessionId& session) {
+  // The request keeps its partitions meanwhile, and the one that it waits for may wait for it.
+  constexpr int64_t kMostWaitMs = 1000;
+  const Clock& clock = owner->host_->clock();
+  SessionsElsewhere& elsewhere = owner->sessions().elsewhere();
+  for (Partition* const partition : partitions()) {
+    if (!partition->sessions().Judges(session)) continue;
+    elsewhere.Note(session, partition->sessions().SessionEndMs(session), clock.MonotonicMs());
+    return false;
+  }
+  if (!runs().inside()) {
+    if (!may_postpone_) throw Failure{kSessionUnknown};
+    postponed_ = true;
+    return true;
+  }
+  elsewhere.Await(session);
+  owner->host_->TickSoon();
+  const int64_t until_ms = clock.MonotonicMs() + kMostWaitMs;
+  while (elsewhere.IsAwaited(session)) {
+    if (clock.MonotonicMs() >= until_ms) throw Failure{kSessionUnknown};
+    if (!runs().Await().empty()) throw Lost{};
+  }
+  return false;
 }
 
 int64_t ExecContext::SessionLeftMs(uint64_t created, const SlotRange& slots) {

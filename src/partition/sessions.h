@@ -53,6 +53,8 @@ class Sessions {
   void FindSessionsElsewhere();
   // Ends keys of sessions that are gone, and asks for others.
   void MindSessionsElsewhere();
+  // Only asks, which changes no key.
+  void AskForSessions();
   // Is told the answers. Partition::Tick has to follow.
   SessionsElsewhere& elsewhere() { return sessions_elsewhere_; }
 

@@ -29,29 +29,33 @@ bool HaveSameNodes(const raft::Membership& a, const raft::Membership& b) {
 
 }  // namespace
 
-std::string Partition::WhyNotEnd(const std::vector<Partition*>& ancestors, uint32_t succession) {
+Partition::EndObstacle Partition::WhyNotEnd(const std::vector<Partition*>& ancestors,
+                                            uint32_t succession) {
+  using enum EndObstacle::Kind;
   const Partition& first = *ancestors.front();
+  EndObstacle far;
   for (const Partition* const one : ancestors) {
     const raft::Group& group = one->replica_->group();
-    const auto because = [one](std::string_view why) {
-      return fmt::format("partition {} {}", one->number(), why);
+    const auto because = [one](std::string_view why, EndObstacle::Kind kind = kOther) {
+      return EndObstacle{kind, fmt::format("partition {} {}", one->number(), why)};
     };
     if (DeclinedBy(*one) >= succession) return because("wasn't at rest in time");
     if (one->keyspace().has_source()) return because("follows a Redis: REPLICAOF NO ONE first");
     if (one->runs_.suspended()) return because("is busy with a long command");
     if (one->settlement_.holds_commits()) return because("is being backed up");
     if (group.changing()) return because("is on its way to other nodes");
-    if (one->has_holds() || !one->keyspace().far().decided().empty()) {
-      return because("has far transactions that wait for other partitions");
-    }
     if (!HaveSameNodes(group.membership(), first.replica_->group().membership())) {
-      return because("lives on other nodes than its neighbour, or one of them has borrowed it");
+      return because("lives on other nodes than its neighbour, or one of them has borrowed it",
+                     kMembers);
     }
     if (!data::Heritage::MayMerge(one->keyspace().map(), first.keyspace().map())) {
       return because("has other histories than its neighbour");
     }
+    if (one->has_holds() || !one->keyspace().far().decided().empty()) {
+      far = because("has far transactions that wait for other partitions", kFar);
+    }
   }
-  return {};
+  return far;
 }
 
 void Partition::End(const std::vector<Partition*>& ancestors, const data::Succession& succession) {

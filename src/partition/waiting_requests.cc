@@ -23,7 +23,10 @@ void WaitingRequests::KeepBlocked(ExecContext* context, const Request& request,
   blocked.caller = caller;
   blocked.caller.acl_user = {};                       // its rights were checked
   blocked.caller.address = blocked.caller.name = {};  // they don't outlive this call
-  if (caller.once != nullptr) blocked.once = *std::exchange(blocked.caller.once, nullptr);
+  if (caller.once != nullptr) {
+    blocked.once = *std::exchange(blocked.caller.once, nullptr);
+    blocked.once->provable_until_ms = 0;  // it is proven now that no attempt was done
+  }
   blocked.needs_keys = context->wait_.needs_keys;
   blocked.has_due = !context->wait_.due.empty();
   blocked.began_ms = host_->clock().MonotonicMs();

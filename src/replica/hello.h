@@ -54,7 +54,7 @@ namespace holdfast::replica {
 // stored by all members is written in a newer form only when all can read it
 // (docs/design.md#all-members-can-read-what-is-written).
 inline constexpr uint16_t kProtocolMin = 3;
-inline constexpr uint16_t kProtocolMax = 5;
+inline constexpr uint16_t kProtocolMax = 6;
 // From this version on a peer takes requests that a leader which vanished may have served.
 inline constexpr uint16_t kProtocolWithDoubt = 4;
 // From this version on nonces name the process.
@@ -101,6 +101,11 @@ inline constexpr uint16_t kProtocolWithPlans = 5;
 inline constexpr uint16_t kProtocolWithShapes = 5;
 // From this version on a request tells that it has waited for keys before.
 inline constexpr uint16_t kProtocolWithWaited = 5;
+// From this version on a request names its user also when that one may do everything, and a
+// repetition with ONCE tells when the first attempt's receipt may end (request/peer_request.h).
+inline constexpr uint16_t kProtocolWithRequestLimits = 6;
+// From this version on leaders take CLUSTER EVICT and CLUSTER HASLEADER.
+inline constexpr uint16_t kProtocolWithFollowerQuestions = 6;
 
 // The commands that travel between nodes; each has one argument.
 inline constexpr std::string_view kHelloCommand = "RAFT.HELLO";

@@ -75,12 +75,13 @@ struct Caller {
   // A function waits until this node has the libraries as of this revision of the meta partition,
   // which the client's own node had. 0: this is the client's node.
   uint64_t functions_revision = 0;
-  // What a script calls is judged by the rules of this user, as of this revision of the meta
-  // partition or later. No name: everything is allowed.
+  // The user whose rules let the request in, and the revision of the meta partition that they had.
+  // It is judged again if they change while it waits. No name: everything is allowed.
   uint64_t acl_revision = 0;
   std::string_view acl_user;
-  int64_t now_ms = 0;          // in a script: when it began, as ExecContext::now_ms; 0: now
-  bool error_counted = false;  // the reply's error is in the statistics already
+  bool acl_allowed_all = false;  // as of that revision
+  int64_t now_ms = 0;            // in a script: when it began, as ExecContext::now_ms; 0: now
+  bool error_counted = false;    // the reply's error is in the statistics already
   // The client of this core that is told when a key that it reads changes (tracking.h); 0: none.
   uint64_t reader = 0;
   // The author of the command's effects: a client that doesn't want to be told of its own changes,

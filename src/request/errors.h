@@ -86,6 +86,12 @@ inline constexpr std::string_view kOnceOnKeys =
 inline constexpr std::string_view kNotInMemory =
     "ERR this database is in memory only, and a failover empties it: locks, sessions, sequences, "
     "FENCE and ONCE need one on disk. SELECT another one, or send FLUSHDB DISK";
+inline constexpr std::string_view kLostKeysInMemory =
+    "TRYAGAIN the script had to start over for a key that it didn't declare, which deletes the "
+    "keys that it had changed in a database in memory; nothing else was applied";
+inline constexpr std::string_view kSessionUnknown =
+    "TRYAGAIN the partition of the lock's session didn't say in time how long that lasts; nothing "
+    "was applied";
 inline constexpr std::string_view kOnceFull =
     "ONCEFULL the replies that are kept for ONCE take all of once-max-memory; nothing was done. "
     "Raise that option, or have replies kept for less time with PX";

@@ -20,6 +20,9 @@ struct Once {
   std::array<char, 16> name{};
   uint64_t digest = 0;  // of the commands with all arguments, and of the user
   int64_t keep_ms = 0;  // for how long the reply is kept; > 0
+  // The time, on this node's monotonic clock, from which the receipt of a lost attempt may have
+  // ended. A missing receipt proves nothing after it. 0: no attempt was lost.
+  int64_t provable_until_ms = 0;
   bool operator==(const Once&) const = default;
 
   std::string_view Name() const { return {name.data(), name.size()}; }
@@ -29,6 +32,13 @@ struct Once {
 inline uint16_t SlotOf(const Once& once) {
   return static_cast<uint16_t>(static_cast<uint8_t>(once.name[0]) << 8 |
                                static_cast<uint8_t>(once.name[1]));
+}
+
+// Lowers Once::provable_until_ms to `until_ms`.
+inline void LimitProof(int64_t until_ms, Once* once) {
+  if (once->provable_until_ms == 0 || until_ms < once->provable_until_ms) {
+    once->provable_until_ms = until_ms;
+  }
 }
 
 // How long the reply is kept unless the client says otherwise.

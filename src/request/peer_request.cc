@@ -20,7 +20,11 @@ constexpr uint8_t kHasUser = 16;
 constexpr uint8_t kAsksReads = 32;
 constexpr uint8_t kMayBeServed = 64;
 constexpr uint8_t kHasOnce = 128;
-constexpr uint8_t kHasWaited = 128;  // beside the type
+// Beside the type.
+constexpr uint8_t kHasWaited = 128;
+constexpr uint8_t kHasOnceLimit = 64;
+constexpr uint8_t kAllowedAll = 32;
+// Flags of a reply.
 constexpr uint8_t kExecuted = 1;
 constexpr uint8_t kRefused = 2;
 constexpr uint8_t kReadNothing = 4;
@@ -99,6 +103,14 @@ bool ReadOnce(ByteReader* reader, uint8_t flags, PeerRequest* request) {
   return true;
 }
 
+bool ReadOnceLimit(ByteReader* reader, uint8_t type, PeerRequest* request) {
+  request->once_limit.reset();
+  if ((type & kHasOnceLimit) == 0) return true;
+  PeerRequest::OnceLimit& limit = request->once_limit.emplace(PeerRequest::OnceLimit());
+  return reader->ReadVarint(&limit.left_ms) && reader->ReadVarint(&limit.wall_ms) &&
+         limit.left_ms <= static_cast<uint64_t>(kMaxKeepOnceMs) && limit.wall_ms <= INT64_MAX / 2;
+}
+
 bool ReadCommands(ByteReader* reader, std::vector<PeerCommand>* commands) {
   size_t count;
   if (!ReadCount(reader, 3, &count)) return false;
@@ -144,7 +156,8 @@ bool HasItsParts(const PeerRequest& request) {
   if (request.in_doubt && (!is_one || !IsMark(request.author))) return false;
   const bool runs = request.type == PeerRequestType::kCommand ||
                     request.type == PeerRequestType::kTransaction || request.IsSpread();
-  if (request.once.has_value() && !runs) return false;
+  if (request.once.has_value() ? !runs : request.once_limit.has_value()) return false;
+  if (request.acl_allowed_all && request.acl_user.empty()) return false;
   switch (request.type) {
     case PeerRequestType::kCommand:
     case PeerRequestType::kSpreadCommand:
@@ -182,6 +195,7 @@ Caller PeerRequest::MakeCaller() const {
   caller.author = author;
   caller.acl_revision = acl_revision;
   caller.acl_user = acl_user;
+  caller.acl_allowed_all = acl_allowed_all;
   caller.address = address;
   caller.name = name;
   caller.client = client;
@@ -200,6 +214,7 @@ PeerRequest PeerRequest::Of(const Caller& caller) {
   request.author = caller.author;
   request.acl_revision = caller.acl_revision;
   request.acl_user = caller.acl_user;
+  request.acl_allowed_all = caller.acl_allowed_all;
   request.address = caller.address;
   request.name = caller.name;
   request.client = caller.client;
@@ -242,8 +257,9 @@ std::string EncodePeerRequest(const PeerRequest& request) {
   AppendVarint(&out, request.id);
   AppendVarint(&out, request.partition);
   AppendVarint(&out, request.epoch);
-  out.push_back(static_cast<char>(static_cast<uint8_t>(request.type) |
-                                  (request.has_waited ? kHasWaited : 0)));
+  out.push_back(static_cast<char>(
+      static_cast<uint8_t>(request.type) | (request.has_waited ? kHasWaited : 0) |
+      (request.once_limit ? kHasOnceLimit : 0) | (request.acl_allowed_all ? kAllowedAll : 0)));
   const bool has_functions = request.functions_revision != 0;
   const bool has_author = request.author.client != 0;
   const bool has_user = !request.acl_user.empty();
@@ -265,6 +281,10 @@ std::string EncodePeerRequest(const PeerRequest& request) {
     out.append(request.once->Name());
     AppendFixed64(&out, request.once->digest);
     AppendVarint(&out, static_cast<uint64_t>(request.once->keep_ms));
+  }
+  if (request.once_limit.has_value()) {
+    AppendVarint(&out, request.once_limit->left_ms);
+    AppendVarint(&out, request.once_limit->wall_ms);
   }
   AppendVarint(&out, static_cast<uint64_t>(request.waited_ms));
   AppendLengthPrefixed(&out, std::string_view(request.address).substr(0, kMaxPeerNameBytes));
@@ -297,13 +317,14 @@ Status DecodePeerRequest(std::string_view bytes, PeerRequest* request) {
       !ReadOptional(&reader, flags, kHasAuthor, &request->author.node) ||
       !ReadOptional(&reader, flags, kHasAuthor, &request->author.client) ||
       !ReadUser(&reader, flags, request) || !ReadOnce(&reader, flags, request) ||
-      !reader.ReadVarint(&waited_ms) || waited_ms > INT64_MAX ||
-      !ReadName(&reader, &request->address) || !ReadName(&reader, &request->name) ||
-      !ReadCommands(&reader, &request->commands) ||
+      !ReadOnceLimit(&reader, type, request) || !reader.ReadVarint(&waited_ms) ||
+      waited_ms > INT64_MAX || !ReadName(&reader, &request->address) ||
+      !ReadName(&reader, &request->name) || !ReadCommands(&reader, &request->commands) ||
       !ReadWatched(&reader, request->partition, &request->watched)) {
     return Bad("request");
   }
-  request->type = static_cast<PeerRequestType>(type & ~kHasWaited);
+  request->type = static_cast<PeerRequestType>(type & ~(kHasWaited | kHasOnceLimit | kAllowedAll));
+  request->acl_allowed_all = (type & kAllowedAll) != 0;
   request->has_waited = (type & kHasWaited) != 0;
   if (request->type == PeerRequestType::kFar) {
     auto far = std::make_shared<FarMessage>();

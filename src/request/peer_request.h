@@ -1,14 +1,16 @@
 // A client's request on its way to the core or node that leads its partition, and what comes back.
 // Between nodes they are the items kRequest, kReply and kCancel of a peer link (replica/frame.h):
 //
-//   request: u8 version (1), varint id, partition, epoch, u8 type (+ 128: it has waited),
+//   request: u8 version (1), varint id, partition, epoch, u8 type (+ 128: it has waited,
+//            + 64: a limit for ONCE follows, + 32: the user could do everything),
 //            u8 flags (1: NO-TOUCH, 2: RESP3, 4: a revision of the function libraries follows,
 //            8: an author follows, 16: a user follows, 32: tell whether the script reads,
 //            64: a leader that vanished may have served it, 128: a name for ONCE follows),
 //            [varint that revision, not 0],
 //            [varint the author's node, not 0, varint client, not 0],
 //            [the user's name, not empty, varint revision of the rules that hold for it],
-//            [16 bytes name, u64 digest, varint milliseconds to keep the reply, not 0], varint
+//            [16 bytes name, u64 digest, varint milliseconds to keep the reply, not 0],
+//            [varint milliseconds until the limit, varint the limit as a time of day], varint
 //            milliseconds waited, address, name, varint count, then for each command: varint db,
 //            varint argc, its arguments, varint count, then for each watched key: varint db, key,
 //            varint revision; [kFar: the message (far_message.h)]
@@ -75,9 +77,18 @@ struct PeerRequest {
   data::Author author;              // see Caller
   uint64_t acl_revision = 0;        // see Caller
   std::string acl_user;
+  bool acl_allowed_all = false;  // only for nodes of protocol kProtocolWithRequestLimits or later
   // The client may send the request again. Only when all nodes can read what is kept for it
   // (PartitionHost::WhyNoNewRecords).
   std::optional<Once> once;
+  // Once::provable_until_ms between nodes, which share no monotonic clock. The earlier of the two
+  // counts: `left_ms` misses the time on the way, and the receiver's wall clock may be behind.
+  // Only for nodes of protocol kProtocolWithRequestLimits or later.
+  struct OnceLimit {
+    uint64_t left_ms = 0;
+    uint64_t wall_ms = 0;
+  };
+  std::optional<OnceLimit> once_limit;
   std::string address;  // of the client, for the slow log
   std::string name;
   uint64_t client = 0;  // see Caller; these two don't leave the node

@@ -98,9 +98,9 @@ std::string_view ScriptCalls::Judge(const Command& command, Args args) {
       command.route == Route::kPartition) {
     return kNotAllowed;
   }
-  if (!context_.caller.acl_user.empty()) {
-    engine::LentCore& core = *context_.partition().host()->core();
-    refusal_ = core.access().WhyRefusedInScript(context_.caller, command, args, core.at_work());
+  engine::LentCore* const core = context_.partition().host()->core();
+  if (!context_.caller.acl_user.empty() && core->access().Judges(context_.caller)) {
+    refusal_ = core->access().WhyRefusedInScript(context_.caller, command, args, core->at_work());
     if (!refusal_.empty()) return refusal_;
   }
   if (read_only_ && command.may_write()) {

@@ -182,7 +182,7 @@ std::string_view Scripting::AwaitLibraries(engine::ExecContext& ctx) {
 }
 
 std::string_view Scripting::AwaitUsers(engine::ExecContext& ctx) {
-  if (ctx.caller.acl_user.empty()) return {};
+  if (ctx.caller.acl_user.empty() || ctx.caller.acl_allowed_all) return {};
   engine::PartitionHost* host = ctx.partition().host();
   const int64_t until_ms = host->clock().MonotonicMs() + kMaxWaitMs;
   while (host->core()->access().users().revision() < ctx.caller.acl_revision) {

@@ -27,6 +27,7 @@
 #include "script/library.h"
 #include "server/certificates.h"
 #include "server/config_check.h"
+#include "server/memory_databases.h"
 #include "server/service_manager.h"
 
 namespace holdfast::server {
@@ -208,6 +209,7 @@ Status Server::Start() {
   });
   LearnUsers();
   RETURN_IF_ERROR(AwaitFounders());
+  AskForMemoryDatabases(&engine_->core(0));
   // Up to here these signals end the process at once. Once clients are served, it ends cleanly.
   for (const int signo : {SIGTERM, SIGINT}) {
     signals_.emplace_back(&loop_, signo, [this] { loop_.Stop(); });
@@ -243,7 +245,8 @@ void Server::MakeServices(cluster::UserMap own_users) {
   engine_->counters().functions_in_log =
       cluster::UnappliedRevision(engine_->meta(), script::kLibraryPrefix);
   engine_->counters().maxmemory_in_log =
-      cluster::UnappliedRevision(engine_->meta(), cluster::SettingKey("maxmemory")) != 0;
+      cluster::UnappliedRevision(engine_->meta(), cluster::SettingKey("maxmemory")) != 0 ||
+      cluster::UnappliedRevision(engine_->meta(), cluster::SettingKey("memory-databases")) != 0;
   reshaper_ = std::make_unique<cluster::Reshaper>(engine_.get(), cluster_.get());
   services_.reshaper = reshaper_.get();
   history::Readers::Make(engine_.get(), &history_readers_);
@@ -511,15 +514,20 @@ void Server::LearnUsers() {
   // may go on: without the other nodes it can't serve anything that needs them.
   const bool may_go_on = users_->began_with_last();
   const auto went_on = std::make_shared<std::atomic<bool>>(false);
+  OnEveryCore([](engine::Core& core, CoreSide&) { core.access().DoubtUsers(); });
   engine_->core(0).PostFromAnyThread([this, learned, went_on] {
     users_->CatchUp([this, learned, went_on](bool changed) {
       engine_->counters().functions_in_log = 0;
       engine_->counters().maxmemory_in_log = false;
       // Clients that were let in meanwhile would stay logged in, by whatever password.
-      for (uint32_t i = 0; changed && *went_on && i < engine_->cores(); ++i) {
-        engine_->core(0).Post(i, [this, i] { engine_->core(i).access().DismissAll(); });
-      }
-      learned->set_value();
+      const bool were_old = changed && *went_on;
+      engine_->Gather<char>(
+          engine_->core(0),
+          [were_old](engine::Core& core) {
+            core.access().EndDoubt(were_old);
+            return '\0';
+          },
+          [learned](const std::vector<char>&) { learned->set_value(); });
     });
   });
   const std::chrono::milliseconds wait(kLearnUsersMs);

@@ -123,6 +123,23 @@ void Flush(ExecContext& ctx, uint32_t first, uint32_t last, uint32_t in_memory) 
   ctx.reply.Ok();
 }
 
+// FLUSHDB MEMORY IFEMPTY leaves a database alone that is in memory already, or that has keys in any
+// partition. In a far transaction each leader looks at its own, and one error stops all.
+bool AnswersWithoutFlush(ExecContext& ctx) {
+  ctx.DependsOnAll();
+  if (ctx.partition().keyspace().map().IsInMemory(ctx.db())) {
+    ctx.reply.Ok();
+    return true;
+  }
+  const auto is_empty = [&ctx](engine::Partition* partition) {
+    return partition->keyspace().Logical(ctx.db())->table.size() == 0;
+  };
+  if (std::ranges::all_of(ctx.partitions(), is_empty)) return false;
+  ctx.Error(
+      "ERR this database has keys on disk: FLUSHDB MEMORY deletes them, and keeps it in memory");
+  return true;
+}
+
 bool ParseKeyCursor(ExecContext& ctx, size_t i, uint64_t* cursor) {
   if (!ParseCursor(ctx, i, cursor)) return false;
   *cursor = data::TableCursor(*cursor);
@@ -282,7 +299,10 @@ void ClusterGetkeysinslot(ExecContext& ctx) {
 
 void Flushdb(ExecContext& ctx) {
   uint32_t in_memory = ctx.partition().keyspace().map().in_memory;
-  if (HasOption(ctx, "MEMORY")) {
+  const bool if_empty = ctx.args.size() == 3 && EqualsIgnoreCase(ctx.args[1], "MEMORY") &&
+                        EqualsIgnoreCase(ctx.args[2], "IFEMPTY");
+  if (if_empty && AnswersWithoutFlush(ctx)) return;
+  if (if_empty || HasOption(ctx, "MEMORY")) {
     if (!ctx.MayWriteNewRecords(replica::kProtocolWithDatabasesInMemory)) return;
     if (ctx.partition().keyspace().map().histories.HasAnyIn(ctx.db())) {
       ctx.DependsOnAll();

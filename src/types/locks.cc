@@ -132,6 +132,7 @@ bool WaitsForSession(ExecContext& ctx, const Key& key, const LockHolder& holder,
 
 // The session's partition may have no leader, which the request waits for as any other does.
 void WaitForSession(ExecContext& ctx, std::span<const std::string_view> names) {
+  if (ctx.caller.in_transaction) return;  // it goes on where it may be suspended
   ctx.Block(names, {.timeout_ms = std::max<int64_t>(1, ctx.config().cluster_retry_timeout_ms),
                     .in_line = engine::InLine::kTogether,
                     .in_vain = engine::InVain::kAskAgain});

@@ -27,7 +27,7 @@ constexpr size_t kTableBytesPerKey = 16;
 
 int64_t NowNs(ExecContext& ctx) { return ctx.partition().host()->clock().MonotonicNs(); }
 
-bool TracksFrequency(ExecContext& ctx) { return engine::IsLfu(ctx.config().maxmemory_policy); }
+bool TracksFrequency(ExecContext& ctx) { return engine::IsLfu(ctx.partition().PolicyOf(ctx.db())); }
 
 // The key that OBJECT is about, or null replied.
 Key FindOrNull(ExecContext& ctx) {

@@ -10,7 +10,7 @@ import subprocess
 import threading
 
 from harness import SLOWNESS, ReplyError, Server, equal, long, main, ports, refused_start, scaled, temp_dir, test, wait_for
-from nodes import cluster, leader_of, node, others, voters
+from nodes import cluster, leader_of, node, others, paused, voters
 from resp import Client, Closed
 
 NO_COMMAND = "NOPERM User {} has no permissions to run the '{}' command"
@@ -295,6 +295,29 @@ def rights_are_lost_behind_a_script_too():
                 script.read()
                 c("DEL", "a")
                 c("ACL", "SETUSER", "alice", "~*")
+
+
+@test
+def a_user_who_could_do_everything_is_judged_again_after_a_wait():
+    single, nodes = Server(partitions=1), cluster(3, partitions=1)
+    leader = leader_of(nodes)
+    write = "return redis.call('SET', KEYS[1], 'late')"
+    requests = [[("SET", "a", "late")], [("EVAL", write, 1, "a")], [("MULTI",), ("SET", "a", "late"), ("EXEC",)]]
+    for leads, asked in ((single, single), (leader, others(nodes, leader)[0])):
+        with leads.client() as c, leads.client() as script:
+            c("ACL", "SETUSER", "alice", "on", ">pw", "~*", "&*", "+@all")
+            script.send("EVAL", "while true do end", 1, "a")
+            assert script.is_silent(0.1)
+            waiting = [as_user(asked, "alice") for _ in requests]
+            for a, commands in zip(waiting, requests):
+                a.pipeline(commands[:-1])
+                a.send(*commands[-1])
+                assert a.is_silent(0.1)
+            c("ACL", "SETUSER", "alice", "-set")
+            wait_for("it can be ended", lambda: c.ask("SCRIPT", "KILL") == "OK")
+            replies = [a.read() for a in waiting]
+            assert all("permissions to run the 'set'" in str(each) or "can't run this command" in str(each) for each in replies), replies
+            equal(c("GET", "a"), None)
 
 
 @test
@@ -830,6 +853,50 @@ def who_came_in_while_nobody_led_is_closed_when_users_have_changed():
         equal(c("PING"), "PONG")
         first.start()
         equal(c.wait_closed(), [])
+
+
+@test
+def what_an_old_password_has_sent_never_runs():
+    first, second, away = cluster(3, flush_interval_ms=50, cluster_retry_timeout=60_000)
+    with away.client() as c:
+        c("SET", "secret", SECRET)
+        c("ACL", "SETUSER", "alice", "on", ">pw", "~*", "&*", "+@all")
+    equal(away.terminate(), 0)
+    with first.client() as c:
+        wait_for("it is changed", lambda: c.ask("ACL", "SETUSER", "alice", "resetpass", ">new") == "OK")
+    requests = [
+        [("GET", "secret")],
+        [("MSET", "a", 1, "b", 1)],
+        [("MULTI",), ("SET", "a", 1), ("EXEC",)],
+        [("ACL", "SETUSER", "eve", "on", "nopass", "~*", "+@all")],
+        [("CONFIG", "SET", "maxmemory", "1gb")],
+        [("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 1 end)")],
+    ]
+    with paused(first), paused(second):
+        away.start()
+        clients = [as_user(away, "alice") for _ in requests]
+        equal((clients[0]("CONFIG", "SET", "timeout", 0), clients[0].info("server")["tcp_port"]), ("OK", str(away.port)))
+        for a, commands in zip(clients, requests):
+            a.pipeline(commands[:-1])
+            a.send(*commands[-1])
+        assert clients[-1].is_silent(0.1)
+    equal([a.wait_closed() for a in clients], [[]] * len(requests))
+    with away.client() as c:
+        equal((c("KEYS", "*"), c("ACL", "USERS"), c.config("maxmemory"), c("FUNCTION", "LIST")), ([b"secret"], [b"alice", b"default"], "0", []))
+
+
+@test
+def requests_wait_for_the_users_as_they_do_for_a_leader():
+    first, second, away = cluster(3, flush_interval_ms=50)
+    equal(away.terminate(), 0)
+    with paused(first), paused(second):
+        c = away.start(cluster_retry_timeout=300).client()
+        equal({str(reply).split()[0] for reply in c.pipeline([("SET", "a", 1)] * 200)}, {"CLUSTERDOWN"})
+        c("CONFIG", "SET", "cluster-retry-timeout", 60_000)
+        c = away.client()
+        c.send("INCR", "a")
+        assert c.is_silent(0.1)
+    equal(c.read(), 1)
 
 
 @test

@@ -349,4 +349,28 @@ def dump_and_restore_keep_the_times():
         equal(client("HLEN", "g"), 999)
 
 
+@test
+def others_go_on_while_many_fields_of_one_key_are_deleted():
+    count = 20_000
+    kinds = [("HSETEX", "FIELDS", ("v",), "HLEN"), ("SADDEX", "MEMBERS", (), "SCARD")]
+    server = Server(cores=1, partitions=1)
+    with server.client() as c, server.client() as other:
+        other("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+        for add, word, value, length in kinds:
+            c("DEL", "k")
+            c(add, "k", "EX", 1000, word, 1, "stays", *value)
+            fill = "for i = 1, ARGV[1] / 1000 do local a = {} for j = 1, 1000 do a[#a + 1] = i .. ':' .. j a[#a + 1] = ARGV[4] end "
+            c("EVAL", fill + "redis.call(ARGV[2], 'k', 'PX', 1, ARGV[3], 1000, unpack(a)) end", 1, "k", count, add, word, *value)
+            before = int(other.info("stats")["expired_subkeys"])
+            assert other.is_silent(0.005), "they are due then"
+            c.send(length, "k")
+            c.send("SET", "k2", "behind it")
+            seen = set()
+            while not c.has_reply():
+                other("GET", "other")
+                seen.add(int(other.info("stats")["expired_subkeys"]) - before)
+            equal(c.read_n(2), [1, "OK"])
+            assert seen - {0, count}, "all went in one go"
+
+
 main()

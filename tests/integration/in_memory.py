@@ -394,4 +394,22 @@ def transactions_over_memory_and_disk_are_seen_whole():
         equal((wrong, client("GET", b)), ([], b"800"))
 
 
+@test
+def a_script_that_starts_over_doesnt_go_on_without_its_keys():
+    server = Server(partitions=2, cores=1, busy_reply_threshold=600_000)
+    a, b = key_of(0, 2), key_of(1, 2)
+    script = """redis.call('SADD', KEYS[1], 5) for i = 1, 2e7 do end
+        redis.call('GET', '{' .. ARGV[1] .. '}x') return redis.call('SCARD', KEYS[1]) -- """
+    with make_cache(server) as c, cache_of(server) as other:
+        requests = {c: ("EVAL", script + a, 1, a, b), other: ("EVAL", script + b, 1, b, a)}
+        for key in (a, b):
+            c("SADD", key, 1, 2, 3, 4)
+        for client, request in requests.items():
+            client.send(*request)
+        replies = {client: client.read() for client in requests}
+        (failed,) = [client for client, reply in replies.items() if reply != 5]
+        assert str(replies[failed]).startswith("TRYAGAIN the script had to start over"), replies
+        equal(failed(*requests[failed]), 1)
+
+
 main()

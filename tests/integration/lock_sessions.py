@@ -6,7 +6,7 @@
 import time
 
 from harness import PATIENCE, Client, Server, equal, main, test, wait_for
-from nodes import cluster, lead_all, leader_of, paused
+from nodes import cluster, lead_all, leader_of, paused, spread_leaders
 from resp import ReplyError
 from slots import key_of
 
@@ -371,6 +371,49 @@ def a_leader_that_is_cut_off_renews_nothing_also_when_reads_are_local():
             c.send(*renewal)
         replies = [c.read() for c in clients]
     assert all(isinstance(reply, ReplyError) for reply in replies), replies
+
+
+@test
+def a_renewal_in_a_transaction_asks_how_long_the_session_lasts():
+    session, lock = key_of(0, 2), key_of(1, 2)
+    script = "return redis.call('LOCK', KEYS[1], 'me', ARGV[1])"
+    forms = [
+        lambda ms: [("MULTI",), ("INCR", f"{{{lock}}}n"), ("LOCK", lock, "me", ms), ("EXEC",)],
+        lambda ms: [("MULTI",), ("LOCKM", 1, lock, "me", ms), ("EXEC",)],
+        lambda ms: [("MULTI",), ("LOCK", lock, "me", ms), ("EXISTS", session), ("EXEC",)],
+        lambda ms: [("EVAL", script, 1, lock, ms)],
+    ]
+    nodes = cluster(partitions=2, rebalance="no")
+    spread_leaders(nodes)
+    for server in (Server(partitions=2, cores=1), Server(partitions=2, cores=2), nodes[2]):
+        with server.client() as c:
+            for form in forms:
+                for ms, stays in ((10 * MINUTE_MS, True), (100 * MINUTE_MS, False)):
+                    c("SESSION", "OPEN", session, MINUTE_MS)
+                    c("LOCK", lock, "me", "SESSION", session)
+                    c("SESSION", "OPEN", session, 60 * MINUTE_MS)  # the lock's partition doesn't know that
+                    reply = c.pipeline(form(ms))[-1]
+                    assert "ReplyError" not in repr(reply), reply
+                    assert stays or c("PTTL", lock) > ms - MINUTE_MS, form(ms)
+                    c("SESSION", "CLOSE", session)
+                    equal(c("DEL", lock), 0 if stays else 1, str(form(ms)))
+            equal(c("GET", f"{{{lock}}}n"), b"2")
+
+
+@test
+def a_transaction_that_hears_nothing_of_the_session_is_taken_back():
+    session, lock = key_of(0, 2), key_of(1, 2)
+    server = Server(partitions=2, cores=1, busy_reply_threshold=600_000)
+    with server.client() as c, server.client() as script:
+        c("SESSION", "OPEN", session, MINUTE_MS)
+        c("LOCK", lock, "me", "SESSION", session)
+        script.send("EVAL", "while true do end", 1, session)
+        assert script.is_silent(0.1)
+        reply = c.pipeline([("MULTI",), ("INCR", f"{{{lock}}}n"), ("LOCK", lock, "me", 10 * MINUTE_MS), ("EXEC",)])[-1]
+        assert "TRYAGAIN the partition of the lock's session" in str(reply), reply
+        wait_for("it can be ended", lambda: c.ask("SCRIPT", "KILL") == "OK")
+        c("SESSION", "CLOSE", session)
+        equal(c("KEYS", "*"), [])
 
 
 if __name__ == "__main__":

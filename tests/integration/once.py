@@ -540,6 +540,49 @@ def a_node_repeats_none_whose_receipt_has_ended():
         assert watcher("GET", "n") in (b"0", b"1"), "it was done twice"
 
 
+@long
+@test
+def a_repetition_that_waits_at_the_next_leader_until_its_receipt_has_ended_is_in_doubt():
+    keep_s = 4 * SLOWNESS
+    nodes = cluster(5, partitions=2, cores=1, rebalance="no", busy_reply_threshold=600_000, cluster_retry_timeout=60_000)
+    leader, asked, *rest = nodes
+    a, b = key_of(0, 2), key_of(1, 2)
+    lead_all(leader, 2)
+    once = ("ONCE", "id", "PX", keep_s * 1000)
+    counters = [f"{{{a}}}{i}" for i in range(3)]
+    requests = [
+        [(*once, "INCR", counters[0])],
+        [("MULTI",), once, ("INCR", counters[1]), ("EXEC",)],
+        [("MULTI",), once, ("INCR", counters[2]), ("GET", b), ("EXEC",)],
+    ]
+    clients = [asked.client() for _ in requests]
+    with asked.client() as watcher:
+        wait_for("a write gets through", lambda: watcher.ask("MSET", a, 0, b, 0) == "OK")
+        before = int(watcher.info("all")["forwarded_requests_sent"])
+        with contextlib.ExitStack() as stack:
+            with paused(rest[0]), paused(rest[1]), paused(rest[2]):
+                for c, commands in zip(clients, requests):
+                    for command in commands:
+                        c.send(*command)
+                wait_for("they are sent", lambda: int(watcher.info("all")["forwarded_requests_sent"]) >= before + len(requests))
+                stack.enter_context(paused(asked))
+                leader.kill()
+            following = leader_of(rest)
+            lead_all(following, 2)
+            script = following.client()
+            wait_for("it serves", lambda: script.ask("MSET", a, 1, b, 1) == "OK")
+            ended = time.monotonic() + keep_s
+            script.send("EVAL", "while true do end", 1, a)
+            assert script.is_silent(0.1)
+        assert script.is_silent(ended - time.monotonic() + 0.1), "the receipts end meanwhile"
+        with following.client() as c:
+            wait_for("it can be ended", lambda: c.ask("SCRIPT", "KILL") == "OK")
+        for c, commands in zip(clients, requests):
+            reply = c.read_n(len(commands))[-1]
+            assert str(reply).startswith("INDOUBT"), reply
+        assert set(watcher("MGET", *counters)) <= {None, b"1"}, "it was done twice"
+
+
 @test
 def no_far_transaction_is_repeated_whose_receipt_has_ended():
     nodes = cluster(partitions=3, rebalance="no")

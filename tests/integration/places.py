@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from backups import ARCHIVE, archived, restore, run, take
 from far_loads import KEYS, PARTITIONS, A, B, Bank, C, D, far, random_command, transaction, wait_blocked, whole, whole_partitions
 from harness import ReplyError, Server, equal, long, main, ports, scaled, temp_dir, test, wait_for, working
-from nodes import cluster, members, node, node_id, others, raft, spread_leaders, voters
+from nodes import cluster, lead_all, lead_meta, members, node, node_id, others, raft, spread_leaders, voters
 from placed import copies, hears_no_more, move, placed, places, plan, plan_value, rests, stay, without
 from redis_servers import Redis, content, import_data
 from resp import Push, encode
@@ -631,6 +631,61 @@ def xread_that_waited_for_a_link_is_a_new_request():
     for c in clients:
         for streams in (["k", 0], ["k", "$"], ["none", "k", "$", 0]):
             equal(str(c.ask("XREAD", "BLOCK", 100, "STREAMS", *streams))[:9], "WRONGTYPE", str(streams))
+
+
+@test
+def one_nodes_file_doesnt_change_the_factor():
+    nodes = placed(3, 3, 2)
+    nodes.append(odd := node(nodes[0], replication_factor=1, cores=1))
+    wait_for("all are members", lambda: all(members(each, 4) for each in nodes))
+    assert "replication-factor '1' of the configuration is not used, since the cluster remembers '3'" in odd.log_text()
+    lead_meta(odd)
+    with odd.client() as c:
+        equal(c.config("replication-factor"), "3")
+        # As in a cluster of 0.3.0, which remembers none.
+        equal(c("CONFIG", "FORGET", "replication-factor"), "OK")
+        wait_for("it has the factor again", lambda: c.config("replication-factor") == "3")
+        wait_for("nothing moves", lambda: rests(nodes, 3))
+        equal(c("CONFIG", "SET", "replication-factor", 2), "OK")
+        wait_for("CONFIG SET counts", lambda: rests(nodes, 2))
+
+
+@test
+def zones_count_without_rebalance():
+    zones = "aabc"
+    nodes = placed(4, 3, 2, own=lambda i: {"zone": zones[i]}, even=False, rebalance="no")
+    wait_for("each zone has a copy", lambda: len(copies(nodes[3])) == len(copies(nodes[2])) == 2 and rests(nodes, 3))
+    equal(copies(nodes[0]) & copies(nodes[1]), set())
+
+
+@test
+def a_partition_without_a_majority_leaves_the_nodes_ready():
+    nodes = stay(placed(4, 1, 4))
+    nodes[3].kill()
+    for each in nodes[:3]:
+        with each.client() as c:
+            wait_for("it misses a leader", lambda: "no known leader" in str(c.ask("CLUSTER", "READY", "ALL")))
+            wait_for("it is ready", lambda: c.ask("CLUSTER", "READY") == "OK")
+            equal(c.error("CLUSTER", "READY", "SOME"), "ERR syntax error")
+    nodes[2].kill()
+    with nodes[0].client() as c:
+        wait_for("half of the cluster isn't enough", lambda: str(c.ask("CLUSTER", "READY")).startswith("CLUSTERDOWN"))
+
+
+@test
+def a_node_that_catches_up_is_not_ready():
+    nodes = cluster(partitions=1, cores=1, flush_interval_ms=50, wal_segment_bytes="256kb", cluster_snapshot_rate="1mb")
+    lead_all(nodes[0], 1)
+    equal(nodes[2].terminate(), 0)
+    with nodes[0].client() as c:
+        for i in range(450):
+            c("SET", f"k{i % 50}", random.randbytes(100_000))
+        with nodes[2].start().client() as behind:
+            wait_for("it reaches the leader", lambda: behind.ask("EXISTS", "k0") == 1)
+            wait_for("it says why", lambda: "still catching up" in behind.error("CLUSTER", "READY"))
+            c("CONFIG", "SET", "cluster-snapshot-rate", "1gb")
+            wait_for("it is ready", lambda: behind.ask("CLUSTER", "READY") == "OK")
+            equal(stored_keys(nodes[2]), 50)
 
 
 if __name__ == "__main__":

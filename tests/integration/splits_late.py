@@ -10,7 +10,7 @@ from pathlib import Path
 
 from backups import ARCHIVE, archived, moment, recovered, restore, run, take
 from harness import ReplyError, Server, equal, long, main, ports, temp_dir, test, wait_for, working
-from nodes import cluster, lead_all, leader_of, members, node, node_id, others, paused, raft, spread_leaders, voters
+from nodes import cluster, lead_all, lead_meta, leader_of, members, node, node_id, others, paused, raft, spread_leaders, voters
 from placed import copies, move, placed, places, stay, without
 from shapes import open_changes, ready, settled, shape
 from slots import key_of
@@ -562,6 +562,37 @@ def a_keep_that_has_opened_its_history_does_not_say_that_nothing_was_applied():
         error = str(keeper.read())
         assert "WRONGTYPE the history" in c.error("RPUSH", f"h:{{{tag}}}list", 1)
         assert "INDOUBT" in error, error
+
+
+@long
+@test
+def a_split_that_cant_be_made_stops_no_far_transaction():
+    nodes = stay(placed(3, 1, 3))
+    first, third = (next(each for each in nodes if p in copies(each)) for p in (0, 2))
+    lead_meta(first)
+    a, b, lost = (key_of(p, 3) for p in range(3))
+    with first.client() as c, first.client() as asker:
+        # The first partition decides these, and can't tell the third one.
+        for _ in range(20):
+            equal(c("MSET", a, 1, lost, 1), "OK")
+        third.kill()
+        asker.send("CLUSTER", "SPLIT", 0)
+        while not asker.has_reply():
+            equal(c("MSET", key_of(1, 6), 1, b, 1), "OK")
+        assert "far transactions that wait" in str(asker.read())
+
+
+@test
+def a_merge_beside_a_move_stops_no_far_transaction():
+    nodes = stay(placed(4, 2, 4, cluster_snapshot_rate="1mb"))
+    for p, voters_of in ((0, nodes[:2]), (1, nodes[:2]), (2, nodes[2:])):
+        move(nodes, p, voters_of)
+    with nodes[0].client() as c, nodes[0].client() as mover, nodes[0].client() as merger:
+        c("SET", key_of(1, 4), random.randbytes(3_000_000))
+        merger.send("CLUSTER", "MERGE", 0)
+        mover.send("CLUSTER", "MOVE", 1, node_id(nodes[1]), node_id(nodes[2]))
+        while not merger.has_reply():
+            equal(c("MSET", key_of(0, 4), 1, key_of(2, 4), 1), "OK")
 
 
 if __name__ == "__main__":

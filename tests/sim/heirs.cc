@@ -79,11 +79,12 @@ void Heirs::TryToEnd(const data::Succession& succession) {
     if (!one->Admit({{}, {}, /*is_spread=*/true}, requests, false).runs()) return;
   }
   for (engine::Partition* const one : ancestors) one->holds().Calm(kCalmMs);
-  const std::string why = engine::Partition::WhyNotEnd(ancestors, succession.id());
+  using Kind = engine::Partition::EndObstacle::Kind;
+  const Kind obstacle = engine::Partition::WhyNotEnd(ancestors, succession.id()).kind;
   const Mutant mutant = node_->options().mutant;
-  const bool is_ignored = (mutant == Mutant::kEndsWhileFar && why.ends_with("other partitions")) ||
-                          (mutant == Mutant::kMergesApart && why.ends_with("borrowed it"));
-  if (!why.empty() && !is_ignored) return;
+  const bool is_ignored = (mutant == Mutant::kEndsWhileFar && obstacle == Kind::kFar) ||
+                          (mutant == Mutant::kMergesApart && obstacle == Kind::kMembers);
+  if (obstacle != Kind::kNone && !is_ignored) return;
   std::vector<std::string> replies;
   (void)engine::Span::Execute(std::make_unique<engine::Span>(ancestors, ancestors[0]), requests,
                               engine::Caller(), {}, &replies);

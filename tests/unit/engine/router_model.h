@@ -16,6 +16,7 @@
 #include "base/rng.h"
 #include "engine/epoch_guard.h"
 #include "engine/router.h"
+#include "replica/hello.h"
 #include "request/command.h"
 #include "request/errors.h"
 
@@ -272,8 +273,8 @@ class RouterModel final : public RouterHost {
     return true;
   }
   size_t MaxItemBytes() const override { return 1000; }
-  bool TakesDoubt(uint64_t) const override { return takes_doubt; }
-  bool TakesWaited(uint64_t) const override { return true; }
+  uint16_t ProtocolOf(uint64_t) const override { return protocol; }
+  int64_t WallMs() const override { return NowMs(); }
   bool PeerLives(uint64_t) const override { return peers_live; }
   uint64_t AuthorNode() const override { return 7; }
   void RunHere(std::unique_ptr<Routed> routed) override { to_core.push_back(std::move(routed)); }
@@ -306,7 +307,7 @@ class RouterModel final : public RouterHost {
   int64_t repeat_for_ms = kAlwaysSafeMs;
   int64_t last_waited_ms = 0;
   bool last_in_doubt = false;
-  bool takes_doubt = true;
+  uint16_t protocol = replica::kProtocolMax;
   bool peers_live = false;
   bool has_ended = false;
   size_t passed_on = 0;

@@ -386,7 +386,7 @@ TEST_CASE("a blocked write is in doubt when no leader is left that could tell") 
     model.Settle();
     model.Advance(60'000);
     model.Break(led.link);
-    model.takes_doubt = takes_doubt;
+    if (!takes_doubt) model.protocol = replica::kProtocolWithDoubt - 1;
     if (takes_doubt) {
       model.Advance(model.retry_timeout_ms);
     } else {

@@ -57,6 +57,24 @@ TEST_CASE("the name of a request that may come again travels with it") {
   CHECK_FALSE(DecodePeerRequest(EncodePeerRequest(sent), &request).ok());
 }
 
+TEST_CASE("the limit of a repetition and a user who could do everything travel, too") {
+  PeerRequest sent = Transaction();
+  sent.once = Once{{'n'}, 77, 1500};
+  sent.once_limit = {900, 1'800'000'000'000};
+  sent.acl_user = "default";
+  sent.acl_allowed_all = true;
+  PeerRequest request;
+  REQUIRE(DecodePeerRequest(EncodePeerRequest(sent), &request).ok());
+  CHECK(request.type == sent.type);
+  REQUIRE(request.once_limit.has_value());
+  CHECK(request.once_limit->left_ms == 900);
+  CHECK(request.once_limit->wall_ms == 1'800'000'000'000);
+  CHECK(request.MakeCaller().acl_allowed_all);
+  REQUIRE(DecodePeerRequest(EncodePeerRequest(Transaction()), &request).ok());
+  CHECK_FALSE(request.once_limit.has_value());
+  CHECK_FALSE(request.acl_allowed_all);
+}
+
 TEST_CASE("a forwarded request arrives as it was sent") {
   const std::string bytes = EncodePeerRequest(Transaction());
   PeerRequest request;

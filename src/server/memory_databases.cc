@@ -1,0 +1,67 @@
+#include "server/memory_databases.h"
+
+#include <chrono>
+#include <future>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "base/log.h"
+#include "dispatch/internal_client.h"
+#include "engine/core.h"
+#include "request/errors.h"
+
+namespace holdfast::server {
+namespace {
+
+constexpr std::chrono::seconds kMostStartDelay{2};
+constexpr uint64_t kAskAgainMs = 100;
+
+// Asks for one database after the other. Its core's thread only.
+class MemoryDatabaseRequests : public std::enable_shared_from_this<MemoryDatabaseRequests> {
+ public:
+  MemoryDatabaseRequests(engine::Core* core, std::promise<void> done)
+      : core_(core),
+        client_(core),
+        left_(core->config().memory_databases),
+        done_(std::move(done)) {}
+
+  void AskNext() {
+    if (left_.empty()) return done_.set_value();
+    client_.db = left_.back();
+    client_.Call({"FLUSHDB", "MEMORY", "IFEMPTY"},
+                 [self = shared_from_this()](const resp::Reply& reply) { self->Take(reply); });
+  }
+
+ private:
+  void Take(const resp::Reply& reply) {
+    const bool asks_again =
+        reply.is_error() && (engine::SaysUndone(reply.string) || reply.string == engine::kInDoubt);
+    if (!asks_again) {
+      if (reply.is_error()) {
+        LogWarning("memory-databases: database {} stays on disk: {}", left_.back(), reply.string);
+      }
+      left_.pop_back();
+    }
+    // Later: the client that has brought the reply may go away with this object.
+    core_->RunAfter(asks_again ? kAskAgainMs : 0, [self = shared_from_this()] { self->AskNext(); });
+  }
+
+  engine::Core* const core_;
+  engine::InternalClient client_;
+  std::vector<uint32_t> left_;
+  std::promise<void> done_;
+};
+
+}  // namespace
+
+void AskForMemoryDatabases(engine::Core* core) {
+  std::promise<void> done;
+  const std::future<void> answered = done.get_future();
+  core->PostFromAnyThread([core, done = std::move(done)]() mutable {
+    std::make_shared<MemoryDatabaseRequests>(core, std::move(done))->AskNext();
+  });
+  answered.wait_for(kMostStartDelay);
+}
+
+}  // namespace holdfast::server

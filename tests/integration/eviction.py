@@ -1,0 +1,154 @@
+#!/usr/bin/env python3
+"""What goes at maxmemory: a cache before the databases on disk, few keys among many that stay, and for a follower."""
+
+# also under: asan tsan
+
+from harness import Server, equal, long, main, refused_start, scaled, test, wait_for
+from nodes import cluster, lead_all, spread_leaders
+from placed import copies, placed, places
+from slots import key_of
+
+CACHE = 1
+PAGE = "p" * 2000
+
+
+def used(c) -> int:
+    return int(c.info("memory")["used_memory"])
+
+
+def in_memory(server: Server) -> str:
+    with server.client() as c:
+        return c.info("holdfast")["databases_in_memory"]
+
+
+def fill(c, count: int, *options, name="page:") -> set[str]:
+    """The first words of the replies."""
+    batches = ([("SET", f"{name}{i}", PAGE, *options) for i in range(first, first + 20)] for first in range(0, count, 20))
+    return {str(reply).split()[0] for batch in batches for reply in c.pipeline(batch)}
+
+
+def with_locks(server: Server, room: int):
+    """A client of database 0, which has 200 keys with an expiry."""
+    c = server.client()
+    c.pipeline([("SET", f"lock:{i}", "me", "NX", "PX", 600_000) for i in range(200)])
+    c("CONFIG", "SET", "maxmemory", used(c) + room)
+    return c
+
+
+@test
+def the_cache_goes_first():
+    for sizes in ({"cores": 1, "partitions": 1}, {"cores": 1, "partitions": 4}, {"cores": 4, "partitions": 4}):
+        for policy in ("volatile-lru", "volatile-ttl", "allkeys-random", "allkeys-lfu"):
+            server = Server(maxmemory_policy=policy, **sizes)
+            with server.client(db=CACHE) as cache:
+                cache("FLUSHDB", "MEMORY")
+                disk = with_locks(server, 2 << 20)
+                # It lies in one partition, and the others have only keys on disk to give.
+                equal(fill(cache, 1400, "EX", 3600, name="{page}:"), {"OK"})
+                equal(fill(disk, 200, "EX", 3600, name="job:"), {"OK"})
+                equal(disk("DBSIZE"), 400, f"{policy} with {sizes}")
+                assert 0 < cache("DBSIZE") < 1400
+
+
+@test
+def keys_on_disk_go_when_the_cache_is_empty():
+    for sizes in ({"cores": 1, "partitions": 4}, {"cores": 2, "partitions": 4}):
+        server = Server(maxmemory_policy="allkeys-lru", memory_databases=CACHE, **sizes)
+        with with_locks(server, 2 << 20) as disk, server.client(db=CACHE) as cache:
+            for round_number in range(40):
+                equal(fill(disk, 40, name=f"job:{round_number}:") | {cache("SET", f"small:{round_number}", 1)}, {"OK"})
+            assert int(disk.info("stats")["evicted_keys"]) > 400 and cache("DBSIZE") < 10
+
+
+@test
+def the_cache_has_a_policy_of_its_own():
+    nodes = cluster(partitions=2, cores=2, memory_databases=CACHE)
+    lead_all(nodes[0], 2)
+    with with_locks(nodes[1], 2 << 20) as disk, nodes[1].client(db=CACHE) as cache:
+        equal(fill(cache, 2000), {"OK", "OOM"})
+        disk("CONFIG", "SET", "memory-databases-policy", "allkeys-lfu")
+        equal([each.client().config("memory-databases-policy") for each in nodes], ["allkeys-lfu"] * 3)
+        equal(fill(cache, 2000, name="other:"), {"OK"})
+        equal(cache.pipeline([("MULTI",), ("SET", "k", PAGE), ("OBJECT", "FREQ", "k"), ("EXEC",)])[-1], ["OK", 5])
+        assert "LFU" in disk.error("OBJECT", "FREQ", "lock:0")
+        equal(fill(disk, 2000, "EX", 3600, name="job:"), {"OK", "OOM"})
+        equal((cache("DBSIZE"), disk("EXISTS", *(f"lock:{i}" for i in range(200)))), (0, 200))
+        assert "must be one of" in disk.error("CONFIG", "SET", "maxmemory-policy", "same")
+
+
+@test
+def the_option_never_empties_a_database():
+    server = Server(partitions=2, cores=2)
+    with server.client(db=2) as c:
+        c("SET", key_of(1, 2), "durable")
+    server.restart(memory_databases="1 2")
+    equal(in_memory(server), "1")
+    assert "database 2 stays on disk" in server.log_text() and "FLUSHDB MEMORY" in server.log_text()
+    equal(server.client(db=2)("GET", key_of(1, 2)), b"durable")
+    assert "from 0 to 15" in refused_start(["--memory-databases", "16"])
+
+
+@test
+def each_node_and_script_may_ask_for_the_cache_again():
+    nodes = cluster(partitions=3, rebalance="no", memory_databases=CACHE)
+    spread_leaders(nodes)
+    with nodes[0].client(db=CACHE) as cache, nodes[0].client(db=2) as c:
+        cache("SET", key_of(0, 3), "page")
+        nodes[2].restart()
+        spread_leaders(nodes)
+        equal((cache("FLUSHDB", "MEMORY", "IFEMPTY"), cache("GET", key_of(0, 3))), ("OK", b"page"))
+        c("SET", key_of(1, 3), "durable")
+        for _ in ("apart", "together"):
+            assert "FLUSHDB MEMORY deletes them" in c.error("FLUSHDB", "MEMORY", "IFEMPTY")
+            equal((c("DBSIZE"), [in_memory(each) for each in nodes]), (1, ["1"] * 3))
+            lead_all(nodes[0], 3)
+        c("DEL", key_of(1, 3))
+        spread_leaders(nodes)
+        equal(c("FLUSHDB", "MEMORY", "IFEMPTY"), "OK")
+        for p in range(3):
+            assert "in memory only" in c.error("LOCK", key_of(p, 3), "me", 1000)
+
+
+def beside_a_history(keys: int, policy: str, writes: int) -> float:
+    """The CPU time of writes that each evict one of twenty keys, once the first ones have."""
+    server = Server(cores=1, partitions=1, maxmemory_policy=policy, flush_interval_ms=3_600_000)
+    with server.client() as c:
+        c("HISTORY", "KEEP", "{h}:", 0)
+        c("EVAL", "for i = 1, ARGV[1] do redis.call('SET', KEYS[1] .. i, 'v', 'EX', 1000) end", 1, "{h}:", keys)
+        c("SAVE")
+        value = "v" * 20_000
+        c.pipeline([("SET", f"old:{i}", value, "EX", 2000) for i in range(20)])
+        c("CONFIG", "SET", "maxmemory", used(c))
+        for i in range(100 + writes):
+            if i == 100:
+                began = server.cpu_seconds()
+            equal(c("SET", f"new:{i}", value, "EX", 2000), "OK", policy)
+        took = server.cpu_seconds() - began
+        equal(c("DBSIZE") - len(c("KEYS", "[no]*")), keys)
+        assert len(c("KEYS", "old:*")) < 5
+        return took
+
+
+@long
+@test
+def keys_of_a_history_dont_hide_what_may_be_evicted():
+    for policy in ("allkeys-lru", "volatile-random"):
+        small, large = (beside_a_history(scaled(keys), policy, 1000) for keys in (30_000, 300_000))
+        print(f"    {policy}: {small:.2f} s, and {large:.2f} s beside ten times as many")
+        assert large <= 2 * small
+
+
+@test
+def leaders_evict_for_the_only_node_of_a_zone():
+    zones = "aabbc"
+    nodes = placed(5, 3, 10, own=lambda i: {"zone": zones[i]}, even=False, maxmemory="8mb", maxmemory_policy="allkeys-lru")
+    wait_for("it has all", lambda: len(copies(nodes[4])) == 10, 40)
+    with nodes[0].client() as c, nodes[4].client() as lone:
+        assert "OOM" not in fill(c, 6000)
+        wait_for("it is at its limit", lambda: used(lone) <= 8.2 * 2**20)
+        assert "OOM" not in fill(c, 200, name="later:")
+        keys = [row["keys"] for row in places(nodes[4])]
+        assert min(keys) > max(keys) / 3 and used(lone) > 6 << 20, keys
+
+
+main()
