@@ -19,6 +19,9 @@ constexpr uint32_t kStreamWindow = 1 << 20;
 constexpr int32_t kConnectionWindow = 16 << 20;
 // Frames that the client's own have caused, and that it doesn't read.
 constexpr size_t kMostQueuedFrames = 8 * kMostStreams;
+// Streams that a client may reset at once, and in each second: out of reach. Cancelling a call is
+// ordinary use of gRPC, and nghttp2 would end the connection after a thousand.
+constexpr uint64_t kMostResets = uint64_t{1} << 32;
 
 nghttp2_nv FieldOf(std::string_view name, std::string_view value) {
   const auto bytes = [](std::string_view text) {
@@ -57,9 +60,11 @@ class Http2 final : public Wire {
     nghttp2_session_callbacks_set_on_header_callback(callbacks, OnHeader);
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, OnData);
     nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, OnFrame);
+    nghttp2_session_callbacks_set_before_frame_send_callback(callbacks, BeforeSend);
     nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, OnSent);
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, OnClose);
     nghttp2_option_set_no_closed_streams(options, 1);
+    nghttp2_option_set_stream_reset_rate_limit(options, kMostResets, kMostResets);
     // etcd's client 3.4 may send a whole URL as :authority. Call checks the headers that count.
     nghttp2_option_set_no_http_messaging(options, 1);
     CHECK(nghttp2_session_server_new2(&session_, callbacks, this, options) == 0);
@@ -112,9 +117,8 @@ class Http2 final : public Wire {
 
   // Calls that are on their way are refused by this, and their client knows that they did nothing.
   void SayGoodbye() override {
-    nghttp2_submit_goaway(session_, NGHTTP2_FLAG_NONE,
-                          nghttp2_session_get_last_proc_stream_id(session_), NGHTTP2_NO_ERROR,
-                          nullptr, 0);
+    has_said_goodbye_ = true;
+    nghttp2_submit_goaway(session_, NGHTTP2_FLAG_NONE, last_stream_, NGHTTP2_NO_ERROR, nullptr, 0);
   }
 
  private:
@@ -137,9 +141,10 @@ class Http2 final : public Wire {
   }
 
   static int OnBegin(nghttp2_session*, const nghttp2_frame* frame, void* self) {
-    if (!IsRequest(frame)) return 0;
     auto* const wire = static_cast<Http2*>(self);
-    const int32_t stream = frame->hd.stream_id;
+    // nghttp2 hands over new streams until a GOAWAY is sent, and closes them then.
+    if (!IsRequest(frame) || wire->has_said_goodbye_) return 0;
+    const int32_t stream = wire->last_stream_ = frame->hd.stream_id;
     wire->streams_[stream].call = std::make_shared<Call>(wire->connection_, stream);
     return 0;
   }
@@ -160,6 +165,15 @@ class Http2 final : public Wire {
     if (call != nullptr && IsRequest(frame)) call->Begin();
     if (call != nullptr && EndsStream(frame)) call->EndBody();
     return 0;
+  }
+  // gRPC repeats the calls behind a GOAWAY's last stream by itself. nghttp2 may queue a GOAWAY
+  // unasked and go on handing over streams. Then the connection ends without it, which leaves those
+  // calls in doubt.
+  static int BeforeSend(nghttp2_session*, const nghttp2_frame* frame, void* self) {
+    const bool denies_calls =
+        frame->hd.type == NGHTTP2_GOAWAY &&
+        frame->goaway.last_stream_id < static_cast<Http2*>(self)->last_stream_;
+    return denies_calls ? NGHTTP2_ERR_CALLBACK_FAILURE : 0;
   }
   // A call that is over doesn't wait for the rest of its request.
   static int OnSent(nghttp2_session* session, const nghttp2_frame* frame, void* self) {
@@ -198,6 +212,8 @@ class Http2 final : public Wire {
   Connection* const connection_;
   nghttp2_session* session_ = nullptr;
   absl::flat_hash_map<int32_t, Stream> streams_;
+  int32_t last_stream_ = 0;  // that has got a call
+  bool has_said_goodbye_ = false;
   bool is_broken_ = false;
 };
 
