@@ -8,7 +8,8 @@
 //                                 suspended
 //
 // While it is suspended, reads run, and writes of keys that it doesn't name. What would change a
-// key that it names is held, and the next long command waits in the same line.
+// key that it names is held, and the next long command waits in the same line. A keep-alive
+// changes no key, and passes the line: its lease may be shorter than the wait.
 //
 // It changes something only in its last slice, so that it counts as run then, and what it has read
 // is as it was when it read it. Keys don't expire meanwhile and none is evicted, since deleting
@@ -23,6 +24,17 @@
 #include "partition/span.h"
 
 namespace holdfast::engine {
+namespace {
+
+bool IsLeaseKeepAlive(const Command& command) {
+  return command.name == "keepalive" && command.parent == "etcd";
+}
+
+bool IsSessionKeep(const Command& command) {
+  return command.name == "keep" && command.parent == "session";
+}
+
+}  // namespace
 
 // ---- For the handler
 
@@ -144,7 +156,11 @@ bool LongRuns::MayRunBeside(const Origin& origin, std::span<const Request> reque
   Partition& partition = *partition_;
   const int64_t now_ms = host_->NowMs();
   const FiberRun& run = *run_;
-  if (run.closed) return false;
+  const bool is_alone = requests.size() == 1;
+  // Calls of etcd have no order among each other, though those of another node share an origin.
+  if (is_alone && IsLeaseKeepAlive(*requests[0].command)) return true;
+  const bool only_renews = is_alone && IsSessionKeep(*requests[0].command);
+  if (run.closed && !only_renews) return false;
   const std::string client = origin.Name();
   if (run.origin == client || line_.HasOrigin(client)) return false;
   bool writes = false;
@@ -154,7 +170,8 @@ bool LongRuns::MayRunBeside(const Origin& origin, std::span<const Request> reque
     positions.clear();
     if (IsFor(command) || command.reads_other_keys || command.names_prefix()) return false;
     if (!FindKeys(command, request.args, &positions) || positions.empty()) return false;
-    writes |= command.may_write();
+    const bool may_write = command.may_write() && !only_renews;
+    writes |= may_write;
     const data::Database* database = partition.keyspace_->Logical(request.db);
     for (const int i : positions) {
       const std::string_view name = request.args[static_cast<size_t>(i)];
@@ -172,7 +189,7 @@ bool LongRuns::MayRunBeside(const Origin& origin, std::span<const Request> reque
           all->records() >= long_elements_) {
         return false;
       }
-      if (!command.may_write()) continue;
+      if (!may_write) continue;
       // The target of these may be in another database, and have expired or be waited for there.
       const bool crosses = command.name == "copy" || command.name == "move";
       for (uint32_t db = 0; crosses && db < data::kLogicalDatabases; ++db) {
