@@ -1,8 +1,13 @@
 // GETREV and RANGE with REV or ASOF: keys as they were.
 #include <algorithm>
+#include <memory>
+#include <optional>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "base/hlc.h"
+#include "dispatch/internal_client.h"
 #include "engine/engine.h"
 #include "history/readers.h"
 #include "history/requests.h"
@@ -15,6 +20,18 @@ using engine::RangeRequest;
 
 // A moment that is no further ahead is waited for: the client's clock may be ahead of this one.
 constexpr int64_t kMostAheadMs = 1000;
+// The keys of a past are counted by the changes since, if the range has so many keys now, and no
+// more than so many revisions have passed for each. Otherwise counting them one by one costs less.
+constexpr uint64_t kManyKeys = 2048;
+constexpr uint64_t kMostRevisionsPerKey = 4;
+// The past needs no leader, so the present count is waited for no longer than this.
+constexpr int64_t kPresentWaitMs = 500;
+
+// How many keys a range had at the leader.
+struct PresentCount {
+  uint64_t revision = 0;
+  uint64_t keys = 0;
+};
 
 // What the thread that reads the stores needs.
 struct KeysWanted {
@@ -24,7 +41,8 @@ struct KeysWanted {
   uint64_t most_bytes = 0;
   data::History history;
   uint64_t newest = 0;
-  uint64_t revision = 0;  // unless the time tells it, in a numbered history
+  uint64_t revision = 0;                     // unless the time tells it, in a numbered history
+  std::optional<PresentCount> present = {};  // for COUNT; its revision is closed
 
   bool goes_by_time() const { return request.moment->is_time && history.is_numbered; }
 };
@@ -34,6 +52,38 @@ void WriteGetrev(resp::Writer& writer, const data::Change& key) {
   writer.Bulk(key.value);
   writer.Integer(static_cast<int64_t>(key.revision));
   writer.Integer(key.version);
+}
+
+// The present count with the changes since `revision` taken back. None: the keys have to be counted
+// one by one, which also finds out when the past can't be read.
+std::optional<uint64_t> CountByChanges(std::span<const data::PastSource> sources,
+                                       const KeysWanted& wanted, uint64_t revision) {
+  if (!wanted.present.has_value()) return std::nullopt;
+  const PresentCount& present = *wanted.present;
+  if (present.keys < kManyKeys || present.revision < revision ||
+      present.revision - revision > kMostRevisionsPerKey * present.keys) {
+    return std::nullopt;
+  }
+  data::ChangesWanted changes;
+  changes.after = revision;
+  changes.until = present.revision;
+  changes.with_values = false;
+  uint64_t count = present.keys;
+  uint64_t taken_back = 0;
+  const auto take_back = [&](const data::Change& change, const data::Change*) {
+    ++taken_back;
+    if (change.previous != 0) ++count;
+    if (change.is_set()) --count;
+  };
+  while (changes.after < changes.until) {
+    if (taken_back >= present.keys) return std::nullopt;
+    changes.most_changes = present.keys - taken_back;
+    const Result<data::ChangesPage> page =
+        data::ReadChanges(sources, wanted.request.names, changes, take_back);
+    if (!page.ok() || page.value().outcome != data::PastOutcome::kRead) return std::nullopt;
+    changes.after = page.value().cursor;
+  }
+  return count;
 }
 
 Page ReadPastKeys(std::span<const data::PastSource> sources, const KeysWanted& wanted) {
@@ -49,15 +99,20 @@ Page ReadPastKeys(std::span<const data::PastSource> sources, const KeysWanted& w
   Page page;
   resp::Writer writer(&page.bytes, wanted.protocol);
   bool has_more = false;
-  const Result<data::PastOutcome> outcome = data::ReadKeys(
-      sources, request.names, revision, request.reverse, [&](const data::Change& key) {
-        has_more = !request.only_count && page.count == request.limit;
-        if (has_more) return false;
-        ++page.count;
-        if (request.only_count) return true;
-        wanted.is_getrev ? WriteGetrev(writer, key) : engine::WriteKey(writer, request, key);
-        return !wanted.is_getrev && page.bytes.size() <= wanted.most_bytes;
-      });
+  const auto take = [&](const data::Change& key) {
+    has_more = !request.only_count && page.count == request.limit;
+    if (has_more) return false;
+    ++page.count;
+    if (request.only_count) return true;
+    wanted.is_getrev ? WriteGetrev(writer, key) : engine::WriteKey(writer, request, key);
+    return !wanted.is_getrev && page.bytes.size() <= wanted.most_bytes;
+  };
+  Result<data::PastOutcome> outcome = data::PastOutcome::kRead;
+  if (const std::optional<uint64_t> count = CountByChanges(sources, wanted, revision)) {
+    page.count = *count;
+  } else {
+    outcome = data::ReadKeys(sources, request.names, revision, request.reverse, take);
+  }
   if (!outcome.ok()) return UnreadablePage(outcome.status());
   if (page.bytes.size() > wanted.most_bytes) return {.error = std::string(engine::kReplyTooLong)};
   page.outcome = outcome.value();
@@ -115,6 +170,38 @@ class KeysReader final : public Reader {
     return false;
   }
 
+  // False: it waits until the leader has counted the keys of now, and this node has got that far.
+  bool AwaitPresent(const View::Known& known) {
+    const int64_t now_ms = core_->clock().MonotonicMs();
+    if (counter_ == nullptr) {
+      const uint32_t partition = view()->partitions()[0];
+      if (core_->engine().LeaderOf(partition) == raft::kNoNode) return true;
+      present_due_ms_ = now_ms + kPresentWaitMs;
+      AskForPresent(known.history);
+    }
+    const bool is_there = present_.has_value() && present_->revision <= known.closed;
+    if (is_there || now_ms >= present_due_ms_) return true;
+    AdvanceIn(present_due_ms_ - now_ms);
+    return false;
+  }
+
+  void AskForPresent(const data::History& history) {
+    counter_ = std::make_unique<engine::InternalClient>(core_);
+    counter_->db = history.db;
+    const data::NameRange& names = request_.names;
+    std::vector<std::string> command = {"RANGE", history.prefix, "COUNT", "FROM", names.from};
+    if (names.to.has_value()) command.insert(command.end(), {"TO", *names.to});
+    counter_->Call(std::move(command), [this](const resp::Reply& reply) {
+      if (reply.is_error()) {
+        present_due_ms_ = 0;
+      } else {
+        present_ = PresentCount{static_cast<uint64_t>(reply.elements[0].integer),
+                                static_cast<uint64_t>(reply.elements[1].integer)};
+      }
+      AdvanceIn(0);
+    });
+  }
+
   void Read(const View::Known& known) override {
     if (!AwaitMoment(known)) return;
     const engine::PastMoment& moment = *request_.moment;
@@ -125,6 +212,11 @@ class KeysReader final : public Reader {
                       : moment.is_time      ? LastAt(known, static_cast<int64_t>(moment.number))
                                             : moment.number;
     if (!HasPastAt(known, wanted.revision) || !AwaitClosed(known, wanted.revision)) return;
+    // In other histories the present count would need all partitions, and close a revision in each.
+    if (request_.only_count && known.history.is_numbered) {
+      if (!AwaitPresent(known)) return;
+      if (present_.has_value() && present_->revision <= known.closed) wanted.present = present_;
+    }
     ReadStores(known, [wanted = std::move(wanted)](std::span<const data::PastSource> sources) {
       return ReadPastKeys(sources, wanted);
     });
@@ -138,7 +230,10 @@ class KeysReader final : public Reader {
 
   const RangeRequest request_;
   const bool is_getrev_;
-  int64_t asked_ms_ = core_->clock().WallMs();  // since 1970: before the last round began
+  int64_t asked_ms_ = core_->clock().WallMs();       // since 1970: before the last round began
+  std::unique_ptr<engine::InternalClient> counter_;  // asks for present_; null: not yet
+  std::optional<PresentCount> present_;
+  int64_t present_due_ms_ = 0;  // monotonic
 };
 
 }  // namespace
