@@ -44,6 +44,7 @@ void Call::TakeHeader(std::string_view name, std::string_view value) {
   value = value.substr(0, kLongestHeader);
   if (name == ":path") {
     path_ = value.substr(0, value.find('?'));
+    query_ = value.substr(std::min(path_.size() + 1, value.size()));
   } else if (name == ":method") {
     is_post_ = value == "POST";
   } else if (name == "content-type") {
@@ -56,6 +57,16 @@ void Call::TakeHeader(std::string_view name, std::string_view value) {
   } else if (name == "origin") {
     is_from_browser_ = true;
   }
+}
+
+bool Call::HasParameter(std::string_view name, std::string_view value) const {
+  for (std::string_view rest = query_; !rest.empty();) {
+    const std::string_view one = rest.substr(0, rest.find('&'));
+    rest.remove_prefix(std::min(one.size() + 1, rest.size()));
+    if (one.substr(0, one.find('=')) != name) continue;
+    if (value.empty() || one.substr(std::min(name.size() + 1, one.size())) == value) return true;
+  }
+  return false;
 }
 
 void Call::Begin() {
@@ -101,8 +112,7 @@ void Call::TakeMessage(std::string message) {
   if (is_finished_ || (std::exchange(has_request_, true) && !method_->has_requests())) return;
   if (!is_grpc_) {
     std::string why;
-    const std::string json = std::exchange(message, {});
-    if (!FromJson(method_->request(), json, &message, &why)) {
+    if (!FromJson(method_->request(), std::exchange(message, {}), &message, &why)) {
       return Finish({Code::kInvalidArgument, why});
     }
   }
@@ -214,8 +224,7 @@ void Call::Send(int64_t revision, std::string_view rest) {
   header.set_cluster_id(identity.cluster_id != 0 ? identity.cluster_id : identity.node_id);
   header.set_member_id(identity.node_id);
   header.set_revision(revision);
-  const uint64_t term = engine.map().OfKey(prefix_).standing->term.load(std::memory_order_relaxed);
-  header.set_raft_term(std::max<uint64_t>(term, 1));
+  header.set_raft_term(port().TermOf(prefix_));
   // Fields may come one after the other.
   SendAsItIs(first.SerializeAsString().append(rest));
 }

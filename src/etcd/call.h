@@ -80,6 +80,8 @@ class Call : public std::enable_shared_from_this<Call> {
   Connection& connection() const { return *connection_; }
   Port& port() const;
   const std::string& path() const { return path_; }
+  // Whether the query has this parameter with this value; an empty `value` stands for any.
+  bool HasParameter(std::string_view name, std::string_view value = {}) const;
   engine::Core& core() const { return *client_.core; }
   // Null in a method that is open to all.
   const engine::AclUserPtr& user() const { return user_; }
@@ -146,6 +148,7 @@ class Call : public std::enable_shared_from_this<Call> {
   engine::InternalClient client_;
 
   std::string path_;
+  std::string query_;
   std::string token_;
   bool is_post_ = false;
   bool is_grpc_ = false;

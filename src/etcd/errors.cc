@@ -37,6 +37,7 @@ int HttpStatusOf(Code code) {
     case Code::kOk:
       return 200;
     case Code::kInvalidArgument:
+    case Code::kFailedPrecondition:
     case Code::kOutOfRange:
       return 400;
     case Code::kUnauthenticated:
@@ -45,8 +46,6 @@ int HttpStatusOf(Code code) {
       return 403;
     case Code::kNotFound:
       return 404;
-    case Code::kFailedPrecondition:
-      return 412;
     case Code::kResourceExhausted:
       return 429;
     case Code::kUnimplemented:

@@ -5,10 +5,13 @@
 #include <google/protobuf/util/json_util.h>
 #include <google/protobuf/util/type_resolver.h>
 #include <google/protobuf/util/type_resolver_util.h>
+#include <http_parser.h>
 
 #include <algorithm>
 #include <memory>
 #include <utility>
+
+#include "etcd/json_values.h"
 
 namespace holdfast::etcd {
 namespace {
@@ -105,8 +108,9 @@ std::string PercentEncoded(std::string_view text) {
   return encoded;
 }
 
-bool FromJson(const google::protobuf::Descriptor* type, const std::string& text,
-              std::string* message, std::string* why) {
+bool FromJson(const google::protobuf::Descriptor* type, std::string text, std::string* message,
+              std::string* why) {
+  if (!PrepareJson(type, &text, why)) return false;
   json::JsonParseOptions options;
   options.ignore_unknown_fields = true;
   const json::Status status =
@@ -128,9 +132,11 @@ std::string ErrorAsJson(const Error& error, bool in_stream) {
   const std::string text = JsonStringOf(error.text);
   const auto code = static_cast<int>(error.code);
   if (!in_stream) return fmt::format(R"({{"error":{0},"message":{0},"code":{1}}})", text, code);
-  return fmt::format(R"({{"error":{{"grpc_code":{},"http_code":{},"message":{}}}}})"
-                     "\n",
-                     code, HttpStatusOf(error.code), text);
+  const int status = HttpStatusOf(error.code);
+  return fmt::format(
+      R"({{"error":{{"grpc_code":{},"http_code":{},"message":{},"http_status":"{}"}}}})"
+      "\n",
+      code, status, text, http_status_str(static_cast<http_status>(status)));
 }
 
 }  // namespace holdfast::etcd

@@ -45,8 +45,8 @@ std::string GrpcFrameOf(size_t bytes);
 // As the value of grpc-message.
 std::string PercentEncoded(std::string_view text);
 
-// False, with `why`: it is no message of this type.
-[[nodiscard]] bool FromJson(const google::protobuf::Descriptor* type, const std::string& json,
+// Ignores unknown fields. False, with `why`: it is no message of this type.
+[[nodiscard]] bool FromJson(const google::protobuf::Descriptor* type, std::string json,
                             std::string* message, std::string* why);
 // Empty when that fails.
 std::string ToJson(const google::protobuf::Descriptor* type, std::string_view message);

@@ -112,6 +112,13 @@ constexpr Method kMethods[] = {
 
     PageRow("/version", VersionPage),
     PageRow("/health", HealthPage),
+    PageRow("/livez", ProbePage),
+    PageRow("/livez/serializable_read", ProbePage),
+    PageRow("/readyz", ProbePage),
+    PageRow("/readyz/data_corruption", ProbePage),
+    PageRow("/readyz/serializable_read", ProbePage),
+    PageRow("/readyz/linearizable_read", ProbePage),
+    PageRow("/readyz/non_learner", ProbePage),
     PageRow("/metrics", MetricsPage),
 };
 // clang-format on

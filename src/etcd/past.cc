@@ -15,17 +15,22 @@ namespace holdfast::etcd {
 namespace {
 
 constexpr int64_t kHashedAtOnce = 64;
+// See Port::counted_ranges.
+constexpr size_t kMostCountedRanges = 64;
+constexpr size_t kMostCountedRangeBytes = 8192;  // of its two names
 
-std::vector<std::string> PastRangeOf(const Call& call, const pb::RangeRequest& range) {
-  data::NameRange names = NamesOf(call.prefix(), range);
+using CountDone = absl::AnyInvocable<void(int64_t keys)>;
+
+std::vector<std::string> PastRangeOf(const Call& call, data::NameRange names, int64_t revision) {
   return {"RANGE", call.prefix(),        "FROM", std::move(names.from),
-          "TO",    std::move(*names.to), "REV",  std::to_string(range.revision())};
+          "TO",    std::move(*names.to), "REV",  std::to_string(revision)};
 }
 
 // Without `count`, unless that comes with the keys: then it is not negative.
 void ReadPastKeys(Call& call, const pb::RangeRequest& range,
                   absl::AnyInvocable<void(pb::RangeResponse&)> done) {
-  std::vector<std::string> command = PastRangeOf(call, range);
+  std::vector<std::string> command =
+      PastRangeOf(call, NamesOf(call.prefix(), range), range.revision());
   const Scan scan = ScanOf(range);
   command.emplace_back("WITHSESSION");
   if (scan.reverse) command.emplace_back("REVERSE");
@@ -46,6 +51,54 @@ void ReadPastKeys(Call& call, const pb::RangeRequest& range,
         }
         done(response);
       });
+}
+
+void CountPast(Call& call, data::NameRange names, int64_t revision, CountDone done) {
+  std::vector<std::string> command = PastRangeOf(call, std::move(names), revision);
+  command.emplace_back("COUNT");
+  call.Ask(std::move(command), [done = std::move(done)](const resp::Reply& reply) mutable {
+    done(reply.elements[1].integer);
+  });
+}
+
+// Each page of a list tells how many keys are left. The past doesn't change, so that follows from
+// what an earlier page has left, less the keys of the pages that other cores or nodes have answered
+// since.
+void CountRest(Call& call, const data::NameRange& names, int64_t revision, CountDone done) {
+  std::vector<Port::CountedRange>& all = call.port().counted_ranges();
+  auto nearest = all.end();
+  for (auto it = all.begin(); it != all.end(); ++it) {
+    const data::NameRange& wider = it->names;
+    const bool goes_on = (wider.to == names.to && wider.from <= names.from) ||
+                         (wider.from == names.from && wider.to >= names.to);
+    if (it->revision == revision && goes_on && (nearest == all.end() || it->keys < nearest->keys))
+      nearest = it;
+  }
+  if (nearest == all.end()) return CountPast(call, names, revision, std::move(done));
+  const Port::CountedRange known = std::move(*nearest);
+  all.erase(nearest);
+  data::NameRange passed = known.names.to == names.to
+                               ? data::NameRange{known.names.from, names.from}
+                               : data::NameRange{*names.to, known.names.to};
+  if (passed.from == *passed.to) return done(known.keys);
+  CountPast(
+      call, std::move(passed), revision,
+      [before = known.keys, done = std::move(done)](int64_t keys) mutable { done(before - keys); });
+}
+
+// Notes what the page leaves for the next one. REQUIRES: it has a key, and its count.
+void NoteRest(Call& call, const pb::RangeRequest& range, const pb::RangeResponse& page) {
+  data::NameRange rest = NamesOf(call.prefix(), range);
+  const std::string last = call.prefix() + page.kvs().rbegin()->key();
+  if (ScanOf(range).reverse) {
+    rest.to = last;
+  } else {
+    rest.from = last + '\0';
+  }
+  if (rest.from.size() + rest.to->size() > kMostCountedRangeBytes) return;
+  std::vector<Port::CountedRange>& all = call.port().counted_ranges();
+  if (all.size() == kMostCountedRanges) all.erase(all.begin());
+  all.push_back({range.revision(), std::move(rest), page.count() - page.kvs_size()});
 }
 
 void HashFrom(Call& call, int64_t now, pb::RangeRequest range, uint64_t hash) {
@@ -72,20 +125,25 @@ void HashFrom(Call& call, int64_t now, pb::RangeRequest range, uint64_t hash) {
 
 void ReadPast(Call& call, const pb::RangeRequest& range,
               absl::AnyInvocable<void(pb::RangeResponse&)> done) {
-  auto count = [&call, command = PastRangeOf(call, range),
-                done = std::move(done)](pb::RangeResponse& keys) mutable {
-    if (keys.count() >= 0) return done(keys);
-    command.emplace_back("COUNT");
-    call.Ask(std::move(command),
-             [keys = std::move(keys), done = std::move(done)](const resp::Reply& reply) mutable {
-               keys.set_count(reply.elements[1].integer);
-               done(keys);
-             });
-  };
-  if (!range.count_only()) return ReadPastKeys(call, range, std::move(count));
-  pb::RangeResponse no_keys;
-  no_keys.set_count(-1);
-  count(no_keys);
+  if (range.count_only()) {
+    return CountPast(call, NamesOf(call.prefix(), range), range.revision(),
+                     [done = std::move(done)](int64_t keys) mutable {
+                       pb::RangeResponse response;
+                       response.set_count(keys);
+                       done(response);
+                     });
+  }
+  ReadPastKeys(
+      call, range, [&call, range, done = std::move(done)](pb::RangeResponse& read) mutable {
+        if (read.count() >= 0) return done(read);
+        CountRest(
+            call, NamesOf(call.prefix(), range), range.revision(),
+            [&call, range, page = std::move(read), done = std::move(done)](int64_t keys) mutable {
+              page.set_count(keys);
+              NoteRest(call, range, page);
+              done(page);
+            });
+      });
 }
 
 void FindOwnCopy(Call& call, absl::AnyInvocable<void(const OwnCopy&)> done) {

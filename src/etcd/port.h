@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "config/config.h"
+#include "data/history.h"
 #include "dispatch/internal_client.h"
 #include "etcd/errors.h"
 #include "etcd/room.h"
@@ -55,9 +56,18 @@ class Port {
   bool HasNoLeader(std::string_view prefix) const;
   // For longer than an election takes. To be asked once a second.
   bool HasLongHadNoLeader(const std::string& prefix);
+  // The raft_term that clients of this keyspace are told. It never falls. 0: none is known.
+  uint64_t TermOf(const std::string& prefix);
 
   // For reads of many keys.
   Room* room() { return &room_; }
+  // Of the lists that are being read in pages, oldest first; see past.cc.
+  struct CountedRange {
+    int64_t revision = 0;
+    data::NameRange names;
+    int64_t keys = 0;
+  };
+  std::vector<CountedRange>& counted_ranges() { return counted_ranges_; }
 
  private:
   void Tick();
@@ -78,7 +88,9 @@ class Port {
     int64_t since_ms = 0;
     int64_t seen_ms = 0;
   };
-  std::map<std::string, Leaderless> leaderless_;  // by prefix; monotonic
+  std::map<std::string, Leaderless> leaderless_;   // by prefix; monotonic
+  std::map<std::string, uint64_t> highest_terms_;  // by prefix; see TermOf
+  std::vector<CountedRange> counted_ranges_;
 
   Room room_;
   net::Timer tick_;

@@ -82,9 +82,11 @@ void Members(Call& call, pb::Nothing& request);
 void TellStatus(Call& call, pb::Nothing& request);
 void Alarms(Call& call, pb::AlarmRequest& request);
 void Defragment(Call& call, pb::Nothing& request);
-void CheckHealth(Call& call, pb::Nothing& request);
+void CheckHealth(Call& call, pb::HealthRequest& request);
 void VersionPage(Call& call, std::string_view);
 void HealthPage(Call& call, std::string_view);
+// /livez and /readyz, and each of their checks by itself.
+void ProbePage(Call& call, std::string_view);
 void MetricsPage(Call& call, std::string_view);
 
 // ---- users.cc
