@@ -23,7 +23,8 @@ def outcome(etcd: Etcd, path: str, request: dict):
     try:
         return without_ids(etcd(path, **request))
     except Refused as refused:
-        return refused.status, refused.code, refused.text
+        # The gateway that Debian 12 builds etcd with is older, and has 412 for FailedPrecondition.
+        return 400 if refused.status == 412 else refused.status, refused.code, refused.text
 
 
 def sometimes(share: float, **fields) -> dict:
