@@ -5,8 +5,8 @@
 
 from backups import recovered, restore, take
 from etcd_json import Etcd, etcd_cluster, etcd_of, etcd_server, until_done
-from harness import Server, equal, main, ports, test, wait_for
-from nodes import hand_over, leader_of, others
+from harness import Server, equal, main, ports, test
+from nodes import lead_all, leader_of, others
 from placed import placed
 from shapes import ready, settled
 
@@ -60,14 +60,14 @@ def at_nodes_without_a_copy():
 
 
 @test
-def over_an_election_a_start_without_a_leader_and_a_recovery():
+def over_elections_a_split_a_start_without_a_leader_and_a_recovery():
     nodes, terms = ready(etcd_cluster(2, partitions=1, cores=1)), Terms()
     leader = leader_of(nodes)
     survivor = others(nodes, leader)[0]
-    with leader.client() as c:
-        hand_over(c, survivor)
-        wait_for("it leads", lambda: leader_of(nodes) is survivor)
-        terms.ask(etcd_of(survivor))
+    for each in (survivor, leader, survivor):
+        lead_all(each, 1)
+        terms.ask(etcd_of(each))
+    with survivor.client() as c:
         c("CLUSTER", "SPLIT", 0)
     settled(*nodes)
     for each in nodes:

@@ -211,6 +211,7 @@ def probes_of_liveness_pass_without_a_leader():
     nodes = etcd_cluster(2, partitions=1, cores=1, cluster_retry_timeout=500)
     leader = leader_of(nodes)
     port = others(nodes, leader)[0].options["etcd_port"]
+    equal(get(port, "/livez")[0], 200)
     wait_for("it is ready", lambda: get(port, "/readyz")[0] == 200)
     with paused(leader):
         for path in ("/readyz", "/readyz/linearizable_read", "/health?serializable=false"):
