@@ -284,6 +284,14 @@ void RunNow(Client* client, const Command& command, Args args, const Destination
   if (!without_log.empty()) tracking.TellChanged(client, without_log);
 }
 
+// What the client has written is known by partitions, which may be others now.
+void NoteMapEpoch(Client* client) {
+  const uint32_t epoch = client->core->engine().map().epoch();
+  if (client->map_epoch == epoch) return;
+  client->map_epoch = epoch;
+  client->last_writes.clear();
+}
+
 // Whether the client is to be served by core 0, where replicas get what is written.
 bool MustMove(const Client& client, const Command& command) {
   return command.has(kAtFirstCore) && client.core->number() != 0 && !client.in_multi &&
@@ -336,10 +344,7 @@ Dispatched DispatchTo(Client* client, const Command& row, Args args) {
     };
     return later();
   }
-  if (const uint32_t epoch = core->engine().map().epoch(); client->map_epoch != epoch) {
-    client->map_epoch = epoch;
-    client->last_writes.clear();
-  }
+  NoteMapEpoch(client);
   if (!ArityFits(*command, args.size())) {
     Refuse(client, *command,
            "ERR wrong number of arguments for '" + FullName(*command) + "' command");

@@ -146,14 +146,17 @@ void RunSpreadForPeer(Core& core, const ReplyAddress& place, PeerRequest request
   RunSpread(client, std::move(spread));
 }
 
-void LimitProofOfReceipt(SpreadRequest* request, int64_t began_ms) {
-  if (!request->once.has_value()) return;
-  const std::optional<int64_t> since_ms = request->may_block() ? request->decided_ms : began_ms;
-  if (request->may_be_done && since_ms.has_value()) {
-    LimitProof(*since_ms + request->once->keep_ms, &*request->once);
-  } else if (!request->may_be_done && !request->of_peer.has_value()) {
-    request->once->provable_until_ms = 0;  // another node's request has brought its own
+bool LimitProofOfReceipt(const Core& core, SpreadRequest* request, int64_t began_ms) {
+  if (!request->once.has_value()) return true;
+  Once& once = *request->once;
+  if (!request->may_be_done) {
+    // Another node's request has brought its limit along.
+    if (!request->of_peer.has_value()) once.provable_until_ms = 0;
+    return true;
   }
+  const std::optional<int64_t> since_ms = request->may_block() ? request->decided_ms : began_ms;
+  if (since_ms.has_value()) LimitProof(*since_ms + once.keep_ms, &once);
+  return once.provable_until_ms == 0 || core.clock().MonotonicMs() < once.provable_until_ms;
 }
 
 }  // namespace holdfast::engine

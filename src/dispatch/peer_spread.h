@@ -38,8 +38,8 @@ absl::AnyInvocable<void(PeerReply)> BehindCaches(Core* core, std::vector<uint32_
 // Has `done` get the request's whole outcome when it is in force, wherever it runs.
 void AnswerAsToPeer(SpreadRequest* request, absl::AnyInvocable<void(PeerReply)> done);
 
-// Sets Once::provable_until_ms if an earlier attempt may be done. The age of a request that waits
-// for keys tells nothing of when that was: its `decided_ms` counts.
-void LimitProofOfReceipt(SpreadRequest* request, int64_t began_ms);
+// Sets Once::provable_until_ms if an earlier attempt may be done. False: that time is over. The age
+// of a request that waits for keys tells nothing of when the attempt was: its `decided_ms` counts.
+bool LimitProofOfReceipt(const Core& core, SpreadRequest* request, int64_t began_ms);
 
 }  // namespace holdfast::engine

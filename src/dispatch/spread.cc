@@ -58,8 +58,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     if (client == nullptr) return EndEarly();
     if (in_line_ && !IsWaiting()) return EndAnswered(client);
     const std::string why = WhyRevoked();
-    LimitProofOfReceipt(&request_, began_ms_);
-    if (!why.empty() || HasOutlivedReceipt()) {
+    if (!why.empty() || !LimitProofOfReceipt(*home_, &request_, began_ms_)) {
       EndEarly();
       return Finish(client, PeerReply::Error(request_.may_be_done ? kInDoubt : why));
     }
@@ -114,12 +113,6 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   std::string WhyRevoked() const {
     if (!borrowed_.empty()) return {};  // it hasn't
     return home_->access().WhyRevoked(user_, rights_, request_.commands);
-  }
-
-  bool HasOutlivedReceipt() const {
-    if (!request_.may_be_done || !request_.once.has_value()) return false;
-    const int64_t until_ms = request_.once->provable_until_ms;
-    return until_ms != 0 && home_->clock().MonotonicMs() >= until_ms;
   }
 
   uint64_t FamilyOf(uint32_t partition) const {

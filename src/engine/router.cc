@@ -47,20 +47,6 @@ bool MayBeForgotten(const Routed& routed, int64_t now_ms) {
   return routed.repeatable && routed.lost && routed.doubt_ends_ms <= now_ms;
 }
 
-// The request without what a node of that protocol can't read.
-std::string EncodeFor(uint16_t protocol, const RouterHost& host, PeerRequest* request) {
-  if (protocol < replica::kProtocolWithWaited) request->has_waited = false;
-  request->once_limit.reset();
-  if (protocol < replica::kProtocolWithRequestLimits) {
-    if (std::exchange(request->acl_allowed_all, false)) request->acl_user.clear();
-  } else if (request->once.has_value() && request->once->provable_until_ms != 0) {
-    const int64_t left_ms = std::max<int64_t>(0, request->once->provable_until_ms - host.NowMs());
-    request->once_limit = {static_cast<uint64_t>(left_ms),
-                           static_cast<uint64_t>(host.WallMs() + left_ms)};
-  }
-  return EncodePeerRequest(*request);
-}
-
 // Of a former leader that lives. Renewals of leases may wait behind it.
 constexpr int64_t kLatestAnswerMs = 2000;
 
@@ -316,7 +302,8 @@ bool Router::SendFront(Lane* lane, raft::NodeId leader) {
     return true;
   }
   Depart(lane, front);
-  const std::string bytes = EncodeFor(protocol, *host_, &front->request);
+  front->request.FitTo(protocol, front->sent_ms, [this] { return host_->WallMs(); });
+  const std::string bytes = EncodePeerRequest(front->request);
   if (bytes.size() > host_->MaxItemBytes()) {
     std::unique_ptr<Routed> routed = std::move(lane->held.front());
     lane->held.pop_front();

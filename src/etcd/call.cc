@@ -90,6 +90,9 @@ Error Call::Admit() {
   const Error unknown = connection_->FindUser(token_, &user_);
   if (unknown && !method_->is_open) return unknown;
   prefix_ = PrefixOf(core().config(), user_ == nullptr ? "default" : user_->name());
+  // Its password may be an old one; see dispatch/old_users.h.
+  if (core().access().doubts_users() && !method_->is_open && !method_->may_read_own_copy)
+    return kNoLeader;
   return needs_leader_ && port().HasNoLeader(prefix_) ? kNoLeader : Error();
 }
 

@@ -169,8 +169,10 @@ void RunTxn(Call& call, pb::TxnRequest request, TxnDone done) {
 
 void Range(Call& call, pb::RangeRequest& request) {
   if (!Admits(call, request, Check(request))) return;
+  const bool doubts_users = call.core().access().doubts_users();
+  if (doubts_users && !request.serializable()) return call.Finish(kNoLeader);
   // The leader has the keys in memory, so it is asked while there is one.
-  if (!request.serializable() || !call.port().HasNoLeader(call.prefix()))
+  if (!doubts_users && (!request.serializable() || !call.port().HasNoLeader(call.prefix())))
     return WithRoom(call, request, ReadAtLeader);
   // The port's room may be full of reads that wait for a leader.
   call.AwaitRoom(call.connection().room(), [&call, request] { ReadOwnCopy(call, request); });

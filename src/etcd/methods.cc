@@ -21,6 +21,7 @@ void ReadAndRun(Call& call, std::string_view message) {
 // How a call goes.
 constexpr Method kOnce{};
 constexpr Method kOpen{.is_open = true};
+constexpr Method kReads{.may_read_own_copy = true};
 constexpr Method kWaits{.lasts = true};
 constexpr Method kTells{.lasts = true, .has_responses = true};
 constexpr Method kInOrder{.lasts = true, .has_responses = true, .at_once = 1};
@@ -54,7 +55,7 @@ void RefuseMoveLeader(Call& call, pb::Nothing&) {
 
 // clang-format off
 constexpr Method kMethods[] = {
-    Row<Range, pb::RangeResponse>("/etcdserverpb.KV/Range", "/kv/range"),
+    Row<Range, pb::RangeResponse>("/etcdserverpb.KV/Range", "/kv/range", kReads),
     Row<Put, pb::PutResponse>("/etcdserverpb.KV/Put", "/kv/put"),
     Row<Delete, pb::DeleteResponse>("/etcdserverpb.KV/DeleteRange", "/kv/deleterange"),
     Row<Txn, pb::TxnResponse>("/etcdserverpb.KV/Txn", "/kv/txn"),

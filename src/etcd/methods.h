@@ -23,6 +23,7 @@ struct Method {
   bool is_open = false;  // to who hasn't logged in
   bool lasts = false;    // for as long as its client likes
   bool has_responses = false;
+  bool may_read_own_copy = false;  // then it needs no leader
   // Not 0: it has a stream of requests, and takes so many before Call::RequestDone.
   uint32_t at_once = 0;
 

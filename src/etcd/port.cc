@@ -9,6 +9,7 @@
 #include "engine/engine.h"
 #include "etcd/connection.h"
 #include "etcd/handlers.h"
+#include "replica/hello.h"
 #include "request/errors.h"
 #include "request/history_request.h"
 
@@ -26,7 +27,6 @@ constexpr size_t kSentOverhead = 512;
 // at a split or merge, so clients get a constant: above the term of any partition, which nodes of
 // cluster version 5 tell, and within 31 bits.
 constexpr uint64_t kSteadyTerm = 1'000'000'000;
-constexpr uint16_t kProtocolWithSteadyTerm = 6;
 
 }  // namespace
 
@@ -146,7 +146,7 @@ bool Port::HasNoLeader(std::string_view prefix) const {
 }
 
 uint64_t Port::TermOf(const std::string& prefix) {
-  if (core_->AllRead(kProtocolWithSteadyTerm)) return kSteadyTerm;
+  if (core_->AllRead(replica::kProtocolWithSteadyTerm)) return kSteadyTerm;
   if (core_->WhyNoNewRecords() == engine::kVersionsUnknown) return 0;
   // Older nodes tell the partition's term, and would be refused after a higher one.
   const engine::PartitionStanding& standing = *core_->engine().map().OfKey(prefix).standing;

@@ -106,6 +106,8 @@ inline constexpr uint16_t kProtocolWithWaited = 5;
 inline constexpr uint16_t kProtocolWithRequestLimits = 6;
 // From this version on leaders take CLUSTER EVICT and CLUSTER HASLEADER.
 inline constexpr uint16_t kProtocolWithFollowerQuestions = 6;
+// From this version on the etcd port tells a constant as its term.
+inline constexpr uint16_t kProtocolWithSteadyTerm = 6;
 
 // The commands that travel between nodes; each has one argument.
 inline constexpr std::string_view kHelloCommand = "RAFT.HELLO";

@@ -1,10 +1,12 @@
 #include "request/peer_request.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/bytes.h"
 #include "base/check.h"
 #include "data/record.h"
+#include "replica/hello.h"
 #include "request/errors.h"
 #include "request/far_message.h"
 
@@ -175,6 +177,18 @@ bool HasItsParts(const PeerRequest& request) {
 }
 
 }  // namespace
+
+void PeerRequest::FitTo(uint16_t peer_protocol, int64_t now_ms,
+                        absl::FunctionRef<int64_t()> wall_ms) {
+  if (peer_protocol < replica::kProtocolWithWaited) has_waited = false;
+  once_limit.reset();
+  if (peer_protocol < replica::kProtocolWithRequestLimits) {
+    if (std::exchange(acl_allowed_all, false)) acl_user.clear();
+  } else if (once.has_value() && once->provable_until_ms != 0) {
+    const int64_t left_ms = std::max<int64_t>(0, once->provable_until_ms - now_ms);
+    once_limit = {static_cast<uint64_t>(left_ms), static_cast<uint64_t>(wall_ms() + left_ms)};
+  }
+}
 
 size_t PeerRequest::MemoryBytes() const {
   size_t bytes = sizeof(PeerRequest) + address.size() + name.size();

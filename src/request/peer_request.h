@@ -22,6 +22,8 @@
 // Byte strings have a varint length in front. Every value has exactly one encoding.
 #pragma once
 
+#include <absl/functional/function_ref.h>
+
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -101,6 +103,9 @@ struct PeerRequest {
     return type == PeerRequestType::kSpreadCommand || type == PeerRequestType::kSpreadTransaction;
   }
 
+  // Before it is sent: leaves out what a node of that protocol can't read, and sets `once_limit`.
+  // `now_ms`: monotonic.
+  void FitTo(uint16_t peer_protocol, int64_t now_ms, absl::FunctionRef<int64_t()> wall_ms);
   // Memory held, roughly.
   size_t MemoryBytes() const;
   // The client as a command sees it; valid as long as the request.

@@ -9,6 +9,7 @@ import socket
 import subprocess
 import threading
 
+from etcd_json import etcd_cluster, etcd_of
 from harness import SLOWNESS, ReplyError, Server, equal, long, main, ports, refused_start, scaled, temp_dir, test, wait_for
 from nodes import cluster, leader_of, node, others, paused, voters
 from resp import Client, Closed
@@ -857,7 +858,7 @@ def who_came_in_while_nobody_led_is_closed_when_users_have_changed():
 
 @test
 def what_an_old_password_has_sent_never_runs():
-    first, second, away = cluster(3, flush_interval_ms=50, cluster_retry_timeout=60_000)
+    first, second, away = etcd_cluster(3, flush_interval_ms=50, cluster_retry_timeout=60_000)
     with away.client() as c:
         c("SET", "secret", SECRET)
         c("ACL", "SETUSER", "alice", "on", ">pw", "~*", "&*", "+@all")
@@ -880,9 +881,11 @@ def what_an_old_password_has_sent_never_runs():
             a.pipeline(commands[:-1])
             a.send(*commands[-1])
         assert clients[-1].is_silent(0.1)
+        for path in ("kv/put", "kv/range"):
+            assert "no leader" in etcd_of(away).error(path, key="a"), path
     equal([a.wait_closed() for a in clients], [[]] * len(requests))
     with away.client() as c:
-        equal((c("KEYS", "*"), c("ACL", "USERS"), c.config("maxmemory"), c("FUNCTION", "LIST")), ([b"secret"], [b"alice", b"default"], "0", []))
+        equal((c("KEYS", "[abs]*"), c("ACL", "USERS"), c.config("maxmemory"), c("FUNCTION", "LIST")), ([b"secret"], [b"alice", b"default"], "0", []))
 
 
 @test
