@@ -31,6 +31,13 @@
 #endif
 
 namespace holdfast {
+
+#if !defined(HOLDFAST_FIBER_SWAPS)
+// glibc's _longjmp itself. With _FORTIFY_SOURCE that name stands for a function that aborts the
+// process at a jump to a lower address, which it takes for a frame that has returned.
+[[noreturn]] void JumpToOtherStack(jmp_buf target, int value) noexcept asm("_longjmp");
+#endif
+
 namespace {
 
 constexpr size_t kGuardBytes = size_t{64} << 10;
@@ -122,7 +129,7 @@ void Fiber::SwitchIn() {
   swapcontext(&c.outside_context, &c.inside_context);
 #else
   if (_setjmp(c.outside) == 0) {
-    if (c.entered) _longjmp(c.inside, 1);
+    if (c.entered) JumpToOtherStack(c.inside, 1);
     c.entered = true;
     setcontext(&c.inside_context);
   }
@@ -145,7 +152,7 @@ void Fiber::SwitchOut() {
 #if defined(HOLDFAST_FIBER_SWAPS)
   swapcontext(&c.inside_context, &c.outside_context);
 #else
-  if (_setjmp(c.inside) == 0) _longjmp(c.outside, 1);
+  if (_setjmp(c.inside) == 0) JumpToOtherStack(c.outside, 1);
 #endif
 #if defined(HOLDFAST_FIBER_ASAN)
   __sanitizer_finish_switch_fiber(c.fake_stack_inside, &c.outside_bottom, &c.outside_size);

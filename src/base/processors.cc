@@ -1,5 +1,7 @@
 #include "base/processors.h"
 
+#include <sched.h>
+
 #include <algorithm>
 #include <fstream>
 #include <iterator>
@@ -44,6 +46,14 @@ uint32_t QuotaOf(std::string group, const std::string& root, bool is_first_versi
   }
 }
 
+// What taskset, a cpuset or systemd's CPUAffinity= leave to the process; 0 when the kernel doesn't
+// tell. One cpu_set_t is too small for a kernel that provides for over 1,024 processors.
+uint32_t ProcessorsInAffinity() {
+  cpu_set_t sets[8];
+  if (sched_getaffinity(0, sizeof(sets), sets) != 0) return 0;
+  return static_cast<uint32_t>(CPU_COUNT_S(sizeof(sets), sets));
+}
+
 }  // namespace
 
 uint32_t ProcessorQuota(std::string_view own_groups, const std::string& root) {
@@ -74,7 +84,8 @@ uint64_t RunnableNs(int thread_id) {
 }
 
 uint32_t UsableProcessors() {
-  const uint32_t there = std::max(1u, std::thread::hardware_concurrency());
+  const uint32_t online = std::max(1u, std::thread::hardware_concurrency());
+  const uint32_t there = Smaller(online, ProcessorsInAffinity());
   return Smaller(there, ProcessorQuota(ReadSmallFile("/proc/self/cgroup"), "/sys/fs/cgroup"));
 }
 

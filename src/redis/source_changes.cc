@@ -347,7 +347,7 @@ class Change {
     if (fault.empty()) return StoreAndReply();
     // It names what came, and is a line of INFO.
     std::replace_if(
-        fault.begin(), fault.end(), [](char c) { return c >= 0 && c < ' '; }, '?');
+        fault.begin(), fault.end(), [](unsigned char c) { return c < ' '; }, '?');
     record_.fault = fault;
     record_.connected = false;
     if (record_.state == State::kFollowing) record_.state = State::kNew;

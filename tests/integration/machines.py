@@ -1,0 +1,63 @@
+#!/usr/bin/env python3
+"""Other machines and builds than the usual one: sets of CPUs, hardening, and the licences in the image."""
+
+import os
+import subprocess
+
+from harness import BINARY, ROOT, Server, equal, main, temp_dir, test
+
+TWO_RUNS = """
+#include <thread>
+#include "base/check.cc"
+#include "base/fiber.cc"
+int main() {
+  int steps = 0;
+  // The stack of a fiber lies below that of the thread that has made it.
+  std::thread([&steps] {
+    holdfast::Fiber fiber(4 << 20);
+    for (int run = 0; run < 2; ++run) {
+      fiber.Run([&] { ++steps, fiber.Pause(), ++steps; });
+      fiber.Resume();
+    }
+  }).join();
+  return steps == 4 ? 0 : 1;
+}
+"""
+
+
+def output(*command) -> str:
+    done = subprocess.run(command, capture_output=True, text=True, env={"PATH": os.environ["PATH"]}, check=False)
+    equal(done.returncode, 0, done.stderr)
+    return done.stdout
+
+
+@test
+def cores_are_those_that_the_process_may_use():
+    server = Server(start=False, cores=0)
+    words = ["taskset", "-c", str(min(os.sched_getaffinity(0))), *server.command()]
+    server.command = lambda **_: words
+    with server.start().client() as c:
+        equal(c.info("holdfast")["cores"], "1")
+
+
+@test
+def a_fiber_is_entered_again_with_fortify_source():
+    folder = temp_dir()
+    (folder / "runs.cc").write_text(TWO_RUNS)
+    flags = ["-std=c++20", "-O1", "-U_FORTIFY_SOURCE", "-D_FORTIFY_SOURCE=2", "-pthread", f"-I{ROOT}/src"]
+    output("g++", *flags, folder / "runs.cc", "-o", folder / "runs")
+    output(folder / "runs")
+
+
+@test
+def the_image_has_the_licences_of_what_is_built_in():
+    image = temp_dir() / "image"
+    output(ROOT / "utils/image-files", BINARY, image)
+    notices = "".join(file.read_text() for file in image.glob("usr/share/doc/*/copyright"))
+    for holder in ("LevelDB Authors", "PUC-Rio", "Niels Lohmann"):
+        assert holder in notices, holder
+    assert (image / "usr/share/common-licenses/Apache-2.0").is_file()
+
+
+if __name__ == "__main__":
+    main()
