@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <map>
 #include <set>
 #include <utility>
 #include <vector>
@@ -298,6 +299,21 @@ void WriteCommands(const InfoContext& info, MetricsWriter* out) {
                "_bucket");
     }
     out->Add(label + ",le=\"+Inf\"", stats->latency.count(), "_bucket");
+    out->Add(label, stats->ns / 1000, "_sum");
+    out->Add(label, stats->latency.count(), "_count");
+  }
+  // As in redis_exporter, the quantiles are in percent. The option may have one twice, a page not.
+  std::map<std::string, double> quantiles;
+  for (const double percentile : info.config.latency_percentiles) {
+    quantiles.emplace(ShortPercentile(percentile), percentile);
+  }
+  out->Begin("redis_latency_percentiles_usec", "summary", "Percentiles of that, since the start");
+  for (const auto& [label, stats] : used) {
+    if (stats->latency.count() == 0) continue;
+    for (const auto& [quantile, percentile] : quantiles) {
+      out->Add(fmt::format("{},quantile=\"{}\"", label, quantile),
+               static_cast<double>(stats->latency.Percentile(percentile)) / 1000);
+    }
     out->Add(label, stats->ns / 1000, "_sum");
     out->Add(label, stats->latency.count(), "_count");
   }

@@ -30,6 +30,8 @@ struct Request {
   std::string_view Header(std::string_view name) const;
   // What follows the question mark.
   std::string_view Query() const;
+  // Upstash's format makes no difference between the two.
+  bool IsPostOrPut() const { return method == "POST" || method == "PUT"; }
 };
 
 // With a byte for each %XX.

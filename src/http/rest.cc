@@ -105,7 +105,7 @@ std::vector<std::string> CommandIn(std::string_view target, std::string_view bod
 bool LacksValue(const Request& request, std::string_view body) {
   const std::string_view target = request.target;
   const std::string_view path = target.substr(0, target.find('?'));
-  if (request.method != "POST" || !body.empty() || std::ranges::count(path, '/') != 2) return false;
+  if (!request.IsPostOrPut() || !body.empty() || std::ranges::count(path, '/') != 2) return false;
   const std::vector<std::string> words = CommandIn(target, {});
   if (words.size() < 3 || !EqualsIgnoreCase(words[0], "set")) return false;
   const std::string option = absl::AsciiStrToLower(words[2]);

@@ -5,6 +5,8 @@
 //   POST /subscribe/… | /psubscribe/…         ──▶ Admit ──▶ Subscribe: events until somebody leaves
 //   GET /changes/…                            ──▶ Admit ──▶ FollowChanges: the same
 //
+// PUT is the same as POST.
+//
 // A connection keeps its Link from one request to the next, as long as these come with the same
 // token and leave nothing behind, such as a chosen database.
 #pragma once

@@ -31,10 +31,11 @@ void Router::Route(RequestReader* reader, Stream* stream, Response* response) co
   const auto page = std::ranges::find(pages_, request.path, &Page::path);
   const bool is_page = page != pages_.end();
   const bool gets = request.method == "GET";
-  const bool posts = request.method == "POST";
+  const bool posts = request.IsPostOrPut();
   const bool is_rest = Rest::TakesCommands(request.path) || Rest::TakesEvents(request.path);
   // Not for HEAD: who only asks whether there is a page changes nothing.
-  const bool has_command = !is_page && !is_rest && (gets || posts) && rest_->IsCommand(request);
+  const bool has_command =
+      !is_page && !is_rest && request.method != "HEAD" && rest_->IsCommand(request);
   if (is_page && (gets || request.method == "HEAD")) {
     page->answer(request, response);
   } else if (Rest::WantsChanges(request)) {
@@ -43,10 +44,13 @@ void Router::Route(RequestReader* reader, Stream* stream, Response* response) co
     if (rest_->Admit(request, stream, response)) rest_->Answer(request, {}, stream, response);
   } else if (posts && (has_command || is_rest)) {
     if (rest_->Admit(request, stream, response)) AnswerPost(reader, stream, response);
+  } else if (has_command) {
+    response->AddHeader("Allow", "GET, POST, PUT");
+    AnswerError(405, "ERR this command comes by GET, POST or PUT", response);
   } else if (!is_page && !is_rest) {
     AnswerError(404, "ERR there is no such page", response);
   } else {
-    response->AddHeader("Allow", is_rest ? "POST" : "GET, HEAD");
+    response->AddHeader("Allow", is_rest ? "POST, PUT" : "GET, HEAD");
     AnswerError(405, is_rest ? "ERR commands come by POST" : "ERR this page is for GET", response);
   }
 }

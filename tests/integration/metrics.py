@@ -66,6 +66,24 @@ def they_say_what_info_says():
 
 
 @test
+def percentiles_are_those_of_info():
+    server = WebServer(latency_tracking_info_percentiles="50 99.9 50")
+    with server.client() as c:
+        for i in range(100):
+            c("SET", i, "value")
+        said = dict(pair.split("=") for pair in c.info("latencystats")["latency_percentiles_usec_set"].split(","))
+        found = metrics(server.http_port)
+        name = "redis_latency_percentiles_usec"
+        of_set = {labels: value for labels, value in found[name].items() if labels.startswith('cmd="set"')}
+        equal(of_set, {f'cmd="set",quantile="{p}"': float(said[f"p{p}"]) for p in ("50", "99.9")})
+        equal(get(server.http_port, "/metrics")[2].count('{cmd="set",quantile="50"}'), 1)
+        equal(found[f"{name}_count"]['cmd="set"'], 100)
+        equal(found[f"{name}_sum"]['cmd="set"'], found["redis_commands_latencies_usec_sum"]['cmd="set"'])
+        c("CONFIG", "SET", "latency-tracking", "no")
+        assert name not in metrics(server.http_port)
+
+
+@test
 def the_usual_alerts_for_redis_find_their_names():
     """Those of awesome-prometheus-alerts and of redis_exporter."""
     nodes = cluster(3, own=lambda: {"http_port": ports.take()})
