@@ -91,15 +91,19 @@ std::string ReadLine(const CommandTable& table, const std::string& where,
   }
   std::string errors;
   bool reported = false;
+  size_t number = 0;
   for (const std::string& rule : merged) {
     const std::string_view trimmed = TrimBlanks(rule);
+    if (!trimmed.empty()) ++number;
     const AclFault fault = user->Apply(table, trimmed, all_channels);
-    if (fault == AclFault::kUnknownCommand) {
-      // The rule may be shown: it names a command, and so holds no secret.
+    if (fault == AclFault::kUnknownCommand || fault == AclFault::kSomeDatabases) {
+      // The rule may be shown: it names a command or databases, and so holds no secret.
       errors += where + ": Error in applying operation '" + std::string(trimmed) +
                 "': " + std::string(FaultText(fault)) + ". ";
     } else if (fault != AclFault::kNone && !std::exchange(reported, true)) {
-      errors += where + ": " + std::string(FaultText(fault)) + ". ";
+      // Any other may be a password, or a part of one.
+      errors += where + ": " + std::string(FaultText(fault)) + ". It is rule " +
+                std::to_string(number) + " of the user '" + user->name() + "'. ";
     }
   }
   return errors;

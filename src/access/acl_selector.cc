@@ -159,6 +159,10 @@ AclFault AclSelector::Apply(const CommandTable& table, std::string_view rule) {
     first_args_.clear();
     rule_set_.clear();
     rules_.clear();
+  } else if (EqualsIgnoreCase(rule, "alldbs")) {
+    // Valkey writes it for each user. Here all users have all databases.
+  } else if (EqualsIgnoreCase(rule, "resetdbs") || EqualsIgnoreCase(rule.substr(0, 3), "db=")) {
+    return AclFault::kSomeDatabases;
   } else if (rule.starts_with('~') || rule.starts_with('%')) {
     return ApplyToKeys(rule);
   } else if (constexpr std::string_view kForget = "forget~"; rule.starts_with(kForget)) {

@@ -42,6 +42,9 @@ std::string_view FaultText(AclFault fault) {
     case AclFault::kBadLimit:
       return "The limit must be a number of commands a second for rate, and of bytes, such as "
              "50mb, for bytes; 0 is no limit";
+    case AclFault::kSomeDatabases:
+      return "A user can't be limited to some databases. Write alldbs, and limit it by key "
+             "patterns";
   }
   return "Wrong format";
 }

@@ -47,6 +47,7 @@ enum class AclFault : uint8_t {
   kBadHash,
   kFirstArgOfSubcommand,
   kBadLimit,
+  kSomeDatabases,  // Valkey's rules that keep a user out of databases
 };
 // As Redis words it.
 std::string_view FaultText(AclFault fault);

@@ -91,12 +91,14 @@ void Info(engine::SessionContext& ctx) {
   });
   engine::Core* core = &ctx.core;
   const bool as_sentinel = TakesForSentinel(ctx.client);
+  const uint32_t db = ctx.client.db;
   GatherReply<CoreReport>(
       ctx, [with_commands](engine::Core& each) { return ReadCore(each, with_commands); },
-      [core, sections, as_sentinel](std::vector<CoreReport>& reports, resp::Writer& reply) {
+      [core, sections, as_sentinel, db](std::vector<CoreReport>& reports, resp::Writer& reply) {
         const CoreReport report = MergeReports(reports);
         InfoContext info(*core, report);
         info.as_sentinel = as_sentinel;
+        info.db = db;
         std::string text;
         for (const std::string_view section : sections) {
           if (!text.empty()) text += "\r\n";

@@ -229,9 +229,10 @@ constexpr InfoRow kReplication[] = {
 // ---- Cluster
 
 // Clients for Redis Cluster look here whether they may ask for slots. redis_mode and HELLO say that
-// clients that don't may go on as with a single server.
+// clients that don't may go on as with a single server. A client that has left database 0 is no
+// such client, and tools would leave their database to become one.
 constexpr InfoRow kCluster[] = {
-    {"cluster_enabled", [](const InfoContext&) -> InfoValue { return Flag(true); }},
+    {"cluster_enabled", [](const InfoContext& info) -> InfoValue { return Flag(info.db == 0); }},
 };
 
 // ---- Raft: a line for each partition, and one for each other member of those that this node leads

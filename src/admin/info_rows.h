@@ -44,6 +44,7 @@ class InfoContext {
   const engine::Config& config;
   const CoreReport& report;
   bool as_sentinel = false;  // see TakesForSentinel
+  uint32_t db = 0;           // that the client has selected
   // Read when the first row asks for it.
   const MemoryReport& memory() const;
 

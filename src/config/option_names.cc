@@ -9,17 +9,20 @@
 namespace holdfast::engine {
 namespace {
 
-// Directives of redis.conf, and what takes their place.
+// Names of other programs, and what takes their place.
 struct Absent {
   std::string_view names;
   std::string_view instead;
+  std::string_view only_value = {};  // see OnlyValueOf
 };
 
+// The directives of Redis up to 8.8 and of Valkey up to 9.1 that are no options here.
 constexpr Absent kAbsent[] = {
     {"io-threads io-threads-do-reads server-cpulist bio-cpulist aof-rewrite-cpulist "
-     "bgsave-cpulist",
+     "bgsave-cpulist events-per-io-thread",
      "use cores"},
-    {"unixsocket unixsocketperm bind-source-addr socket-mark-id",
+    {"unixsocket unixsocketperm unixsocketgroup bind-source-addr socket-mark-id mptcp rdma-bind "
+     "rdma-port rdma-rx-size rdma-completion-vector",
      "clients connect by TCP: use bind and port"},
     {"cluster-enabled cluster-config-file cluster-node-timeout cluster-announce-ip "
      "cluster-announce-port cluster-announce-tls-port cluster-announce-bus-port "
@@ -27,7 +30,14 @@ constexpr Absent kAbsent[] = {
      "cluster-require-full-coverage cluster-replica-no-failover cluster-slave-no-failover "
      "cluster-replica-validity-factor cluster-slave-validity-factor cluster-allow-reads-when-down "
      "cluster-allow-pubsubshard-when-down cluster-allow-replica-migration "
-     "cluster-link-sendbuf-limit cluster-preferred-endpoint-type sentinel",
+     "cluster-link-sendbuf-limit cluster-preferred-endpoint-type cluster-ping-interval "
+     "cluster-announce-client-ipv4 cluster-announce-client-ipv6 cluster-announce-client-port "
+     "cluster-announce-client-tls-port cluster-blacklist-ttl cluster-config-save-behavior "
+     "cluster-databases cluster-manual-failover-timeout cluster-compatibility-sample-ratio "
+     "cluster-slot-stats-enabled cluster-slot-migration-handoff-max-lag-bytes "
+     "cluster-slot-migration-write-pause-timeout cluster-slot-migration-log-max-len "
+     "cluster-slot-migration-max-archived-tasks cluster-slot-migration-sync-buffer-drain-timeout "
+     "slot-migration-max-failover-repl-bytes sentinel",
      "use cluster-port and cluster-nodes, by which nodes form a cluster and elect its leader"},
     {"min-replicas-to-write min-slaves-to-write min-replicas-max-lag min-slaves-max-lag "
      "replica-serve-stale-data slave-serve-stale-data replica-priority slave-priority "
@@ -36,28 +46,54 @@ constexpr Absent kAbsent[] = {
      "slave-ignore-maxmemory replica-ignore-disk-write-errors repl-disable-tcp-nodelay "
      "repl-diskless-sync repl-diskless-sync-delay repl-diskless-sync-period "
      "repl-diskless-sync-max-replicas repl-diskless-load repl-timeout repl-backlog-ttl "
-     "propagation-error-behavior",
+     "propagation-error-behavior repl-rdb-channel repl-mptcp dual-channel-replication-enabled "
+     "replica-full-sync-buffer-limit",
      "nothing is needed: in a cluster a majority of the nodes has every write"},
     {"rdbcompression rdbchecksum rdb-del-sync-files rdb-save-incremental-fsync "
      "stop-writes-on-bgsave-error appendfilename appenddirname "
      "no-appendfsync-on-rewrite auto-aof-rewrite-percentage auto-aof-rewrite-min-size "
      "aof-load-truncated aof-rewrite-incremental-fsync aof-timestamp-enabled shutdown-on-sigint "
-     "shutdown-on-sigterm",
+     "shutdown-on-sigterm aof-load-corrupt-tail-max-size aof-disable-auto-gc rdb-version-check "
+     "rdb-key-save-delay loading-process-events-interval-bytes",
      "nothing is needed: the log in dir has every write, and snapshot files have one form"},
     {"lazyfree-lazy-eviction lazyfree-lazy-expire lazyfree-lazy-server-del lazyfree-lazy-user-del "
      "lazyfree-lazy-user-flush activerehashing activedefrag active-defrag-ignore-bytes "
      "active-defrag-threshold-lower active-defrag-threshold-upper active-defrag-cycle-min "
      "active-defrag-cycle-max active-defrag-max-scan-fields jemalloc-bg-thread dynamic-hz "
-     "max-new-connections-per-cycle "
-     "max-new-tls-connections-per-cycle lua-enable-deprecated-api",
+     "max-new-connections-per-cycle max-new-tls-connections-per-cycle lua-enable-deprecated-api "
+     "lua-replicate-commands active-defrag-cycle-us maxmemory-eviction-tenacity lookahead "
+     "prefetch-batch-max-size lazyexpire-nested-arbitrary-keys list-max-ziplist-entries "
+     "list-max-ziplist-value hash-seed extended-redis-compatibility",
      "nothing is needed: it is done by itself"},
     {"supervised syslog-enabled syslog-ident syslog-facility oom-score-adj oom-score-adj-values "
      "disable-thp crash-log-enabled crash-memcheck-enabled always-show-logo set-proc-title "
-     "proc-title-template locale-collate ignore-warnings",
+     "proc-title-template locale-collate ignore-warnings use-exit-on-panic watchdog-period",
      "use the service manager"},
     {"enable-debug-command enable-module-command enable-protected-configs",
      "use the rights of users, see users and aclfile"},
-    {"loadmodule", "there are no modules"}};
+    {"loadmodule vset-force-single-threaded-execution", "there are no modules"},
+    {"array-slice-size array-sparse-kmax array-sparse-kmin", "there are no arrays"},
+    {"stream-idmp-duration stream-idmp-maxsize", "use XCFGSET for each stream"},
+    {"slowlog-entry-max-argc slowlog-entry-max-string-len commandlog-request-larger-than "
+     "commandlog-reply-larger-than commandlog-large-request-max-len commandlog-large-reply-max-len",
+     "only slow commands are kept, with up to 32 arguments of 128 bytes"},
+    {"key-memory-histograms", "use INFO keysizes"},
+    {"log-format log-timestamp-format", "the log has one format"},
+    {"hide-user-data-from-log", "nothing in the log is hidden: restrict who reads it"},
+    {"availability-zone", "use zone, which also decides where the copies are"},
+    {"tls-auto-reload-interval", "send SIGHUP when certificates have changed"},
+    {"tls-auth-clients-user", "a certificate names no user: clients log in by AUTH", "off"},
+    {"import-mode", "keys expire and are evicted during an import, too", "no"}};
+
+// What people bring along from an etcd, as flags or in its file.
+constexpr Absent kOfEtcd[] = {
+    {"name config-file listen-client-urls advertise-client-urls listen-client-http-urls "
+     "listen-peer-urls initial-advertise-peer-urls initial-cluster-state initial-cluster-token "
+     "listen-metrics-urls cert-file key-file trusted-ca-file client-cert-auth peer-cert-file "
+     "peer-key-file peer-trusted-ca-file peer-client-cert-auth client-transport-security "
+     "peer-transport-security auto-compaction-mode auto-compaction-retention quota-backend-bytes "
+     "snapshot-count max-request-bytes wal-dir",
+     "etcd-port serves the clients of etcd, and the options are others: see docs/etcd.md"}};
 
 // Other programs' names for the same thing.
 constexpr Absent kSynonyms[] = {{"host listen address ip listen-address", "bind"},
@@ -68,11 +104,12 @@ constexpr Absent kSynonyms[] = {{"host listen address ip listen-address", "bind"
                                 {"threads workers", "cores"},
                                 {"memory memory-limit", "maxmemory"}};
 
+// The row that has this name; an empty one when none has.
 template <size_t N>
-std::string_view Instead(const Absent (&rows)[N], std::string_view name) {
+Absent RowOf(const Absent (&rows)[N], std::string_view name) {
   for (const Absent& row : rows) {
     for (const std::string_view known : SplitWords(row.names)) {
-      if (known == name) return row.instead;
+      if (known == name) return row;
     }
   }
   return {};
@@ -115,14 +152,23 @@ size_t Slips(std::string_view a, std::string_view b) {
 const Option* FindWrittenOption(std::string_view name) { return FindOption(WithDashes(name)); }
 
 std::string_view InsteadOf(std::string_view redis_directive) {
-  return Instead(kAbsent, WithDashes(redis_directive));
+  return RowOf(kAbsent, WithDashes(redis_directive)).instead;
+}
+
+std::string_view OnlyValueOf(std::string_view redis_directive) {
+  return RowOf(kAbsent, WithDashes(redis_directive)).only_value;
+}
+
+std::string HintForEtcds(std::string_view name) {
+  const std::string_view instead = RowOf(kOfEtcd, WithDashes(name)).instead;
+  return instead.empty() ? std::string() : "it is etcd's. Here " + std::string(instead);
 }
 
 const Option* NearestOption(std::string_view name) {
   constexpr size_t kMaxNameBytes = 64;
   constexpr size_t kMinBeginning = 5;
   if (name.empty() || name.size() > kMaxNameBytes) return nullptr;
-  if (const std::string_view same = Instead(kSynonyms, WithDashes(name)); !same.empty()) {
+  if (const std::string_view same = RowOf(kSynonyms, WithDashes(name)).instead; !same.empty()) {
     return FindOption(same);
   }
   const std::string wanted = WithoutDashes(name);
@@ -152,6 +198,7 @@ std::string HintFor(std::string_view name, std::string (*spell)(std::string_view
   if (const std::string_view instead = InsteadOf(name); !instead.empty()) {
     return "it is Redis's. Here " + std::string(instead);
   }
+  if (std::string hint = HintForEtcds(name); !hint.empty()) return hint;
   const Option* const nearest = NearestOption(name);
   return nearest == nullptr ? std::string() : "did you mean " + spell(nearest->name) + "?";
 }

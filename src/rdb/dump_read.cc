@@ -2,6 +2,7 @@
 
 #include <cmath>
 #include <limits>
+#include <optional>
 #include <string>
 
 #include "base/bytes.h"
@@ -170,13 +171,43 @@ bool ReadElements(uint8_t type, ByteReader* in, DumpedElements* elements) {
   }
 }
 
+// The rest of `in`: KeyDB's fields behind a value, each 250 and two strings. They say when the
+// value was changed last, and by pairs which element expires when. `elements` is null for a value
+// without.
+bool ReadKeyDbFields(ByteReader* in, DumpedValue* dumped, DumpedElements* elements) {
+  constexpr uint8_t kAbout = 250;
+  std::optional<std::string> element;  // its time is next
+  while (!in->empty()) {
+    uint8_t about;
+    std::string name;
+    std::string value;
+    int64_t at_ms;
+    if (!in->ReadByte(&about) || about != kAbout || !ReadRdbString(in, &name) ||
+        !ReadRdbString(in, &value)) {
+      return false;
+    }
+    if (element.has_value()) {
+      if (name != "keydb-subexpire-when" || !ParseInt64(value, &at_ms)) return false;
+      elements->Expire(*element, at_ms);
+      element.reset();
+    } else if (name == "keydb-subexpire-key" && elements != nullptr) {
+      element = std::move(value);
+    } else if (name != "mvcc-tstamp") {
+      return false;
+    }
+    dumped->step();
+  }
+  return !element.has_value();
+}
+
 bool ReadOfType(uint8_t type, uint16_t version, ByteReader* in, DumpedValue* dumped) {
   if (IsExpiringDump(type, version)) return ReadExpiring(type, version, in, dumped);
   const ObjectType made = TypeOfDump(type);
   if (made == ObjectType::kStream) return ReadStream(in, static_cast<DumpType>(type), dumped);
   if (made == ObjectType::kString) return ReadSingle(type, in, dumped);
   DumpedElements elements(made, dumped);
-  return ReadElements(type, in, &elements) && elements.Finish();
+  return ReadElements(type, in, &elements) && ReadKeyDbFields(in, dumped, &elements) &&
+         elements.Finish();
 }
 
 // The name in a module's id: nine characters of six bits above ten bits of a version.
@@ -210,15 +241,6 @@ std::string WhatItIs(uint8_t type, uint16_t version, std::string_view bytes) {
   return "a value of type " + std::to_string(type) + ", which only newer servers know";
 }
 
-// KeyDB writes behind a value when it was changed last: 250 and two strings.
-bool SkipKeyDbTime(ByteReader* in) {
-  constexpr uint8_t kAbout = 250;
-  uint8_t about;
-  std::string text;
-  return in->ReadByte(&about) && about == kAbout && ReadRdbString(in, &text) &&
-         text == "mvcc-tstamp" && ReadRdbString(in, &text);
-}
-
 }  // namespace
 
 Status ReadValue(uint8_t type, uint16_t version, std::string_view bytes, DumpedValue* dumped) {
@@ -227,8 +249,7 @@ Status ReadValue(uint8_t type, uint16_t version, std::string_view bytes, DumpedV
   ByteReader in(bytes);
   dumped->value.clear();
   dumped->elements = {};
-  if (!ReadOfType(type, version, &in, dumped) ||
-      (!in.empty() && !(SkipKeyDbTime(&in) && in.empty()))) {
+  if (!ReadOfType(type, version, &in, dumped) || !ReadKeyDbFields(&in, dumped, nullptr)) {
     return Status::InvalidArgument("Bad data format");
   }
   return Status::Ok();

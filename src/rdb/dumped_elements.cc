@@ -1,5 +1,7 @@
 #include "rdb/dumped_elements.h"
 
+#include <algorithm>
+
 #include "base/numbers.h"
 #include "data/list_object.h"
 #include "data/sorted_set_object.h"
@@ -33,12 +35,18 @@ bool DumpedElements::Put(std::string_view name, std::string_view value, uint64_t
   names_.insert(texts_.Add(name));
   dumped_.elements.Put(name, value);
   ++head_.elements;
-  if (at_ms > 0) {
-    const auto time = static_cast<int64_t>(at_ms);
-    dumped_.elements.SetExpiry(name, time);
-    if (head_.expiring++ == 0 || time < head_.next_expiry_ms) head_.next_expiry_ms = time;
-  }
+  if (at_ms > 0) SetTime(name, static_cast<int64_t>(at_ms));
   return Note();
+}
+
+void DumpedElements::Expire(std::string_view name, int64_t at_ms) {
+  if ((type_ != ObjectType::kSet && type_ != ObjectType::kHash) || names_.erase(name) == 0) return;
+  SetTime(name, std::clamp<int64_t>(at_ms, 1, kLastTime));
+}
+
+void DumpedElements::SetTime(std::string_view name, int64_t at_ms) {
+  dumped_.elements.SetExpiry(name, at_ms);
+  if (head_.expiring++ == 0 || at_ms < head_.next_expiry_ms) head_.next_expiry_ms = at_ms;
 }
 
 bool DumpedElements::Finish() {

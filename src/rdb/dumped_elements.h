@@ -24,12 +24,16 @@ class DumpedElements {
   [[nodiscard]] bool Take(std::string_view text);
   // An element as it is stored. `at_ms`: when it expires; 0: it doesn't.
   [[nodiscard]] bool Put(std::string_view name, std::string_view value, uint64_t at_ms = 0);
+  // Gives a time to an element that was put without one. Names that aren't there are passed over,
+  // as are a second time and the elements of types that can't expire. REQUIRES: no Put follows.
+  void Expire(std::string_view name, int64_t at_ms);
   // There are no others.
   [[nodiscard]] bool Finish();
 
  private:
   // Behind each element. False when there are too many.
   bool Note();
+  void SetTime(std::string_view name, int64_t at_ms);
 
   // The last time that Redis can write.
   static constexpr uint64_t kLastTime = (uint64_t{1} << 48) - 2;

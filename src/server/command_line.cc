@@ -3,17 +3,24 @@
 #include <algorithm>
 #include <cstring>
 #include <filesystem>
+#include <span>
 #include <string_view>
 
+#include "access/acl_rules.h"
+#include "base/numbers.h"
 #include "config/config.h"
 #include "config/config_forms.h"
 #include "config/option_names.h"
+#include "server/redis_conf.h"
 
 namespace holdfast::server {
 namespace {
 
 using engine::FindWrittenOption;
 using engine::Option;
+
+// What may end the name of a flag within its word.
+constexpr std::string_view kBehindName = "= \t";
 
 Status FlagFault(std::string_view where, const std::string& what) {
   return Status::InvalidArgument(std::string(where) + ": " + what);
@@ -45,6 +52,14 @@ bool GoesOnWith(const Option& option, const std::string& value, std::string_view
   // "2 gb", "10 s", "127.0.0.1 -::1"; but "-x" is a flag, if a wrong one.
   engine::Config scratch;
   return engine::SetOption(&scratch, option, value + " " + std::string(word)).ok();
+}
+
+// Whether a directive that is no option takes any number of words.
+bool TakesManyWords(std::string_view directive) {
+  constexpr std::string_view kNames[] = {
+      "user",      "loadmodule",         "oom-score-adj-values", "ignore-warnings",
+      "rdma-bind", "shutdown-on-sigint", "shutdown-on-sigterm"};
+  return std::ranges::find(kNames, directive) != std::end(kNames);
 }
 
 // What a word that isn't a flag may have been meant for, or empty.
@@ -87,7 +102,7 @@ class Words {
     if (line_.file.has_value() && IsFile(file)) {
       return FlagFault(where, "a configuration file was given already");
     }
-    if (const std::string why = WhyNoFile(file, !line_.options.empty()); !why.empty()) {
+    if (const std::string why = WhyNoFile(file, !line_.flags.empty()); !why.empty()) {
       return FlagFault(where, why);
     }
     if (line_.file.has_value()) return FlagFault(where, "a configuration file was given already");
@@ -96,9 +111,9 @@ class Words {
   }
 
   Status TakeFlag(std::string_view word) {
-    const size_t equals = word.find('=');
-    const std::string where = "flag " + std::string(word.substr(0, equals));
-    const std::string_view name = word.substr(0, equals).substr(word.starts_with("--") ? 2 : 1);
+    const size_t end = std::min(word.find_first_of(kBehindName), word.size());
+    const std::string where = "flag " + std::string(word.substr(0, end));
+    const std::string_view name = word.substr(0, end).substr(word.starts_with("--") ? 2 : 1);
     if (!word.starts_with("--")) {
       const Option* const meant = FindWrittenOption(name);
       return FlagFault(where,
@@ -106,41 +121,69 @@ class Words {
                            (meant == nullptr ? "try --help"
                                              : "did you mean --" + std::string(meant->name) + "?"));
     }
-    if (name == "config") return TakeConfig(where, word);
     const Option* const option = FindWrittenOption(name);
-    if (option == nullptr) {
+    GivenFlag flag = {option != nullptr ? std::string(option->name) : ToLower(name), {}};
+    // --sentinel asks for another program, and stands alone.
+    const bool is_known = name == "config" || (IsDirective(flag.name) && flag.name != "sentinel");
+    if (!is_known) {
       const std::string hint =
           engine::HintFor(name, [](std::string_view meant) { return "--" + std::string(meant); });
       return FlagFault(where, "there is no such option; " + (hint.empty() ? "try --help" : hint));
     }
-    std::string value;
-    if (equals != std::string_view::npos) {
-      value = word.substr(equals + 1);
-    } else if (StandsAlone(*option)) {
-      value = "yes";
-    } else if (HasNext()) {
-      value = words_[++at_];
-      while (at_ + 1 < words_.size() && GoesOnWith(*option, value, words_[at_ + 1])) {
-        value += " " + std::string(words_[++at_]);
-      }
+    if (end < word.size()) {
+      flag.words = {std::string(word.substr(end + 1))};
+    } else if (option != nullptr) {
+      flag.words = NextValue(*option);
     } else {
-      return Missing(where);
+      flag.words = NextWords(flag.name);
     }
-    line_.options.emplace_back(option->name, value);
+    // As in a file, quotes count where one word holds a whole line, or the rest of one.
+    const bool is_line = end < word.size() && word[end] != '=';
+    if (flag.words.size() == 1 &&
+        (is_line || flag.name == "user" || flag.name == "rename-command")) {
+      const std::string text = std::move(flag.words.front());
+      flag.words.clear();
+      if (!engine::SplitRules(text, &flag.words))
+        return FlagFault(where, "the quotes aren't closed");
+    }
+    if (flag.words.empty()) return Missing(where);
+    if (name == "config") return TakeConfig(where, flag.words);
+    line_.flags.push_back(std::move(flag));
     return Status::Ok();
   }
 
-  Status TakeConfig(const std::string& where, std::string_view word) {
-    std::string file;
-    if (const size_t equals = word.find('='); equals != std::string_view::npos) {
-      file = word.substr(equals + 1);
-    } else if (HasNext()) {
-      file = words_[++at_];
-    } else {
-      return Missing(where);
+  // The value of an option as one word, from those that follow; none when it is missing.
+  std::vector<std::string> NextValue(const Option& option) {
+    if (StandsAlone(option)) return {"yes"};
+    // What remains of Redis's --save "" when a shell script drops the empty word.
+    if (!HasNext() && option.name == "save") return {""};
+    if (!HasNext()) return {};
+    std::string value(words_[++at_]);
+    while (at_ + 1 < words_.size() && GoesOnWith(option, value, words_[at_ + 1])) {
+      value += " " + std::string(words_[++at_]);
     }
-    if (line_.file.has_value()) return FlagFault(where, "a configuration file was given already");
-    line_.file = file;
+    return {value};
+  }
+
+  // The words that follow and belong to a flag that is no option.
+  std::vector<std::string> NextWords(std::string_view name) {
+    if (!HasNext()) return {};
+    std::vector<std::string> words = {std::string(words_[++at_])};
+    if (name == "rename-command" && words[0].find(' ') == std::string::npos && HasNext()) {
+      words.emplace_back(words_[++at_]);
+    }
+    while (TakesManyWords(name) && HasNext() && !ActionOf(words_[at_ + 1]).has_value() &&
+           !IsFile(words_[at_ + 1])) {
+      words.emplace_back(words_[++at_]);
+    }
+    return words;
+  }
+
+  Status TakeConfig(const std::string& where, const std::vector<std::string>& files) {
+    if (line_.file.has_value() || files.size() > 1) {
+      return FlagFault(where, "a configuration file was given already");
+    }
+    line_.file = files.front();
     return Status::Ok();
   }
 
@@ -163,6 +206,30 @@ class Words {
   CommandLine line_;
 };
 
+void HideRest(char* text) { std::fill(text, text + std::strlen(text), '*'); }
+
+// Hides the passwords and hashes of --user, and the new name of --rename-command. `value`: what the
+// flag's own word has behind the name, or null. The rest stays readable for --ping --pid.
+void HideInDirective(bool is_user, char* value, std::span<char*> following) {
+  std::vector<char*> words;
+  if (value != nullptr) words.push_back(value);
+  for (char* word : following) {
+    if (value != nullptr || std::string_view(word).starts_with("--")) break;
+    words.push_back(word);
+  }
+  if (is_user) {
+    for (char* word : words) {
+      const size_t secret = std::strcspn(word, "><#!");
+      // A quote that begins before it would lose its end.
+      if (word[secret] != '\0') HideRest(word + std::min(secret, std::strcspn(word, "\"'")));
+    }
+  } else if (char* const blank = words.empty() ? nullptr : std::strchr(words[0], ' ')) {
+    HideRest(blank + 1);
+  } else if (words.size() > 1) {
+    HideRest(words[1]);
+  }
+}
+
 }  // namespace
 
 Result<CommandLine> ParseCommandLine(int argc, const char* const* argv) {
@@ -170,7 +237,6 @@ Result<CommandLine> ParseCommandLine(int argc, const char* const* argv) {
 }
 
 void HideSecrets(int argc, char** argv) {
-  const auto hide = [](char* text) { std::fill(text, text + std::strlen(text), '*'); };
   for (int i = 1; i < argc; ++i) {
     const std::string_view word(argv[i]);
     // redis://user:password@host
@@ -178,18 +244,23 @@ void HideSecrets(int argc, char** argv) {
         user < host && host != std::string_view::npos) {
       std::fill(argv[i] + user + 3, argv[i] + host, '*');
     }
-    const size_t equals = std::min(word.find('='), word.size());
-    const Option* const option =
-        word.starts_with("--") ? FindWrittenOption(word.substr(2, equals - 2)) : nullptr;
+    if (!word.starts_with("--")) continue;
+    const size_t end = std::min(word.find_first_of(kBehindName), word.size());
+    const std::string name = ToLower(word.substr(2, end - 2));
+    char* const value = end < word.size() ? argv[i] + end + 1 : nullptr;
+    if (name == "user" || name == "rename-command") {
+      HideInDirective(name == "user", value, {argv + i + 1, argv + argc});
+    }
+    const Option* const option = FindWrittenOption(name);
     if (option == nullptr || (option->flags & engine::kSecret) == 0) continue;
-    if (equals < word.size()) {
-      hide(argv[i] + equals + 1);
+    if (value != nullptr) {
+      HideRest(value);
       continue;
     }
     const bool several = (option->flags & engine::kList) != 0;
     do {
       if (i + 1 == argc || std::string_view(argv[i + 1]).starts_with("--")) break;
-      hide(argv[++i]);
+      HideRest(argv[++i]);
     } while (several);
   }
 }

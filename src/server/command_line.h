@@ -4,7 +4,6 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "base/status.h"
@@ -13,14 +12,21 @@ namespace holdfast::server {
 
 enum class Action : uint8_t { kServe, kHelp, kVersion, kCheck, kPrint };
 
+// A flag as the line of a redis.conf that says the same.
+struct GivenFlag {
+  std::string name;  // of an option, or of a directive of Redis in lower case
+  std::vector<std::string> words;
+};
+
 struct CommandLine {
   Action action = Action::kServe;
   std::optional<std::string> file;
-  std::vector<std::pair<std::string, std::string>> options;  // in order; the last one wins
+  std::vector<GivenFlag> flags;  // in order
 };
 
 // Reads the flags; config_loader.h has their syntax. As in Redis a value may go on in the next
-// words ("--maxmemory 2 gb", "--save 900 1"), where that makes sense for the option.
+// words ("--maxmemory 2 gb", "--save 900 1"), where that makes sense for the option, and a name and
+// its value may be one word with blanks in it.
 Result<CommandLine> ParseCommandLine(int argc, const char* const* argv);
 
 // Overwrites passwords, which others on this machine could read in the list of processes.

@@ -27,7 +27,6 @@ namespace holdfast::server {
 namespace {
 
 using engine::Config;
-using engine::FindOption;
 using engine::FindWrittenOption;
 using engine::GetOption;
 using engine::Option;
@@ -90,7 +89,7 @@ std::string WhyMisread(std::string_view text, const YAML::Node& node, const std:
 
 // The error about a name of the file that is no option's.
 std::string UnknownName(const std::string& name, const YAML::Node& value) {
-  if (value.IsMap()) {
+  if (value.IsMap() && engine::HintForEtcds(name).empty()) {
     std::string heading = "'" + name + "' is no option, and there are no headings";
     for (const auto& pair : value) {
       if (!pair.first.IsScalar()) continue;
@@ -204,10 +203,12 @@ Status ApplyText(Config* config, std::string_view plain, const std::string& file
 
 // `source`: the name of the file in faults.
 Status ApplyFile(LoadedConfig* loaded, const std::string& path, const std::string& source,
-                 Faults* faults) {
+                 Faults* faults, bool* is_redis_conf) {
   const Result<std::string> text = ReadConfigFile(path);
   RETURN_IF_ERROR(text.status());
-  RETURN_IF_ERROR(ApplyText(&loaded->config, PlainText(text.value()), source, faults));
+  const std::string plain = PlainText(text.value());
+  *is_redis_conf = IsRedisConf(plain);
+  RETURN_IF_ERROR(ApplyText(&loaded->config, plain, source, faults));
   std::error_code error;
   loaded->file = std::filesystem::absolute(path, error).string();
   if (error) return Fault(path, error.message());
@@ -310,14 +311,23 @@ Result<LoadedConfig> LoadConfig(int argc, const char* const* argv, const char* c
     return Fault(line.file.has_value() ? "flag --config" : "variable " + std::string(kFileVariable),
                  "the name of the file is empty; leave it out to start without one");
   }
+  const std::string source = Variable(environment, kSourceVariable).value_or(file.value_or(""));
+  bool is_redis_conf = false;
   if (file.has_value()) {
-    const std::string source = Variable(environment, kSourceVariable).value_or(*file);
-    RETURN_IF_ERROR(faults.Note(ApplyFile(&loaded, *file, source, &faults)));
+    RETURN_IF_ERROR(faults.Note(ApplyFile(&loaded, *file, source, &faults, &is_redis_conf)));
   }
   RETURN_IF_ERROR(ApplyVariables(&loaded.config, environment, &faults));
-  for (const auto& [name, value] : line.options) {
-    RETURN_IF_ERROR(faults.Note(
-        ApplyOption(&loaded.config, "flag --" + name, *FindOption(name), value, &faults)));
+  RETURN_IF_ERROR(ApplyFlags(line.flags, &loaded.config, &faults));
+  if (is_redis_conf && !faults.WasGiven("bind")) {
+    faults.Remark(
+        source +
+        ": it has no bind, so the server listens at 127.0.0.1 only, where Redis listens at "
+        "all addresses. For those write: bind * -::*");
+  }
+  if (line.action != Action::kPrint && faults.WasGiven("unixsocket") && loaded.config.port == 0 &&
+      loaded.config.tls_port == 0) {
+    RETURN_IF_ERROR(faults.Note(Status::InvalidArgument(
+        "port is 0, and unixsocket has no effect: clients connect by TCP, so give them a port")));
   }
   RemarkOnUnused(loaded.config, &faults);
   if (line.action == Action::kCheck) {

@@ -1,6 +1,7 @@
 // What is wrong with the configuration, and what else is to be said of it. Main thread.
 #pragma once
 
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -27,11 +28,15 @@ class Faults {
   // Something that doesn't end the start, but that people should know.
   void Remark(std::string remark) { remarks_.push_back(std::move(remark)); }
   std::vector<std::string> TakeRemarks() { return std::move(remarks_); }
+  // The names of options and of Redis's directives that were given, in any place.
+  void NoteGiven(std::string_view name) { given_.emplace(name); }
+  bool WasGiven(std::string_view name) const { return given_.contains(name); }
 
  private:
   const bool find_all_;
   std::string lines_;
   std::vector<std::string> remarks_;
+  std::set<std::string, std::less<>> given_;
 };
 
 // Sets an option to what a person has written at `where` (a file and its line, a flag or a

@@ -41,12 +41,6 @@ std::string_view NextLine(std::string_view* text, size_t* number) {
   return {};
 }
 
-bool IsDirective(std::string_view name) {
-  return engine::FindOption(name) != nullptr || !engine::InsteadOf(name).empty() ||
-         EqualsIgnoreCase(name, "rename-command") || EqualsIgnoreCase(name, "user") ||
-         EqualsIgnoreCase(name, "include");
-}
-
 Result<std::vector<std::string>> FilesOf(const std::string& pattern) {
   glob_t found{};
   const int failed = ::glob(pattern.c_str(), GLOB_NOMAGIC, nullptr, &found);
@@ -70,10 +64,15 @@ class RedisConf {
     return Status::Ok();
   }
 
+  Status TakeFlag(const GivenFlag& flag) {
+    return faults_->Note(TakeDirective(flag.name, flag.words, "flag --" + flag.name, 0));
+  }
+
   // Behind the last line: what several lines say together.
   Status Finish(const std::string& file) {
     for (const auto& [name, said] : collected_) {
-      RETURN_IF_ERROR(faults_->Note(Set(said.where, *engine::FindOption(name), said.value)));
+      const std::string value = Join({Join(KeptOf(name)), said.value});
+      RETURN_IF_ERROR(faults_->Note(Set(said.where, *engine::FindOption(name), value)));
     }
     if (absent_.empty()) return Status::Ok();
     std::string remark = file + ": these directives have no effect: ";
@@ -91,26 +90,31 @@ class RedisConf {
   };
 
   Status TakeLine(std::string_view line, const std::string& where, int depth) {
+    std::vector<std::string> words;
+    if (!engine::SplitRules(line, &words)) {
+      return Status::InvalidArgument(where + ": the quotes aren't closed");
+    }
+    const std::string name = ToLower(words.front());
+    words.erase(words.begin());
+    return TakeDirective(name, std::move(words), where, depth);
+  }
+
+  Status TakeDirective(const std::string& name, std::vector<std::string> words,
+                       const std::string& where, int depth) {
     const auto fault = [&where](const std::string& what) {
       return Status::InvalidArgument(where + ": " + what);
     };
-    std::vector<std::string> words;
-    if (!engine::SplitRules(line, &words)) return fault("the quotes aren't closed");
-    const std::string name = ToLower(words.front());
-    words.erase(words.begin());
     if (name == "include") return Include(words, where, depth);
     if (name == "user") {
       // A password may hold blanks; its hash doesn't.
       for (std::string& word : words) word = engine::HideSecret(word);
+      if (!words.empty()) users_.insert(words.front());
       return Collect("users", "user " + Join(words), where);
     }
     if (name == "rename-command") return Rename(words, where);
     const engine::Option* const option = engine::FindOption(name);
     if (option == nullptr) {
-      if (const std::string_view instead = engine::InsteadOf(name); !instead.empty()) {
-        NoteAbsent(name, std::string(instead));
-        return Status::Ok();
-      }
+      if (!engine::InsteadOf(name).empty()) return TakeAbsent(name, Join(words), where);
       const std::string hint = engine::HintFor(
           name, [](std::string_view meant) { return "'" + std::string(meant) + "'"; });
       return fault("unknown directive '" + name + "'" + (hint.empty() ? "" : "; " + hint));
@@ -155,7 +159,39 @@ class RedisConf {
       faults_->Remark(where + ": commands have no second names, so the default user can't run " +
                       words[0] + " at all. Give the right to a user of its own");
     }
+    renamed_.insert(ToLower(words[0]));
     return Collect("disabled-commands", words[0], where);
+  }
+
+  // The words of an option's earlier value that stay. A flag --user or --rename-command adds to
+  // those of the file, and replaces only the one of the same name.
+  std::vector<std::string> KeptOf(std::string_view option) const {
+    std::vector<std::string> kept;
+    if (option == "disabled-commands") {
+      for (const std::string& command : config_->disabled_commands) {
+        if (!renamed_.contains(command)) kept.push_back(command);
+      }
+    } else if (option == "users") {
+      const std::vector<std::string>& words = config_->users;
+      bool stays = true;
+      for (size_t i = 0; i < words.size(); ++i) {
+        if (words[i] == "user" && i + 1 < words.size()) stays = !users_.contains(words[i + 1]);
+        if (stays) kept.push_back(words[i]);
+      }
+    }
+    return kept;
+  }
+
+  Status TakeAbsent(const std::string& name, const std::string& value, const std::string& where) {
+    const std::string instead(engine::InsteadOf(name));
+    const std::string only(engine::OnlyValueOf(name));
+    if (!only.empty() && !EqualsIgnoreCase(value, only)) {
+      return Status::InvalidArgument(where + ": '" + name + "' can only be '" + only + "'. Here " +
+                                     instead);
+    }
+    if (!value.empty()) faults_->NoteGiven(name);
+    NoteAbsent(name, instead);
+    return Status::Ok();
   }
 
   Status Set(const std::string& where, const engine::Option& option, const std::string& value) {
@@ -189,16 +225,31 @@ class RedisConf {
   std::map<std::string, Collected> collected_;
   std::vector<std::pair<std::string, std::string>> absent_;  // what to use instead; the names
   std::set<std::string> named_;
+  std::set<std::string> users_;    // that lines have defined
+  std::set<std::string> renamed_;  // commands, in lower case
 };
 
 }  // namespace
 
+bool IsDirective(std::string_view name) {
+  return engine::FindOption(name) != nullptr || !engine::InsteadOf(name).empty() ||
+         EqualsIgnoreCase(name, "rename-command") || EqualsIgnoreCase(name, "user") ||
+         EqualsIgnoreCase(name, "include");
+}
+
 bool IsRedisConf(std::string_view text) {
   size_t number = 0;
-  const std::string_view line = NextLine(&text, &number);
-  const size_t end = std::min(line.find_first_of(" \t"), line.size());
-  const std::string_view rest = Trim(line.substr(end));
-  return !rest.empty() && rest[0] != ':' && rest[0] != '=' && IsDirective(line.substr(0, end));
+  for (auto line = NextLine(&text, &number); !line.empty(); line = NextLine(&text, &number)) {
+    const std::string_view name = line.substr(0, line.find_first_of(" \t"));
+    const std::string_view rest = Trim(line.substr(name.size()));
+    const bool has_colon = rest.starts_with(':') && !rest.starts_with("::");  // not "bind ::1"
+    if (rest.empty() || has_colon || rest[0] == '=' ||
+        name.find_first_of(":=") != std::string_view::npos) {
+      return false;
+    }
+    if (IsDirective(name)) return true;
+  }
+  return false;
 }
 
 Status ApplyRedisConf(std::string_view text, const std::string& file, engine::Config* config,
@@ -206,6 +257,12 @@ Status ApplyRedisConf(std::string_view text, const std::string& file, engine::Co
   RedisConf conf(config, faults);
   RETURN_IF_ERROR(conf.Take(text, file, 0));
   return conf.Finish(file);
+}
+
+Status ApplyFlags(std::span<const GivenFlag> flags, engine::Config* config, Faults* faults) {
+  RedisConf conf(config, faults);
+  for (const GivenFlag& flag : flags) RETURN_IF_ERROR(conf.TakeFlag(flag));
+  return conf.Finish("command line");
 }
 
 }  // namespace holdfast::server

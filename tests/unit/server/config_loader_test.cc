@@ -128,8 +128,8 @@ TEST_CASE("a word that was meant as a flag is recognized") {
   CHECK(Fault({"\u2014port", "1"}).find("long dash") != std::string::npos);
   CHECK(Fault({"--max_memory", "1"}) ==
         "flag --max_memory: there is no such option; did you mean --maxmemory?");
-  CHECK(Fault({"--io-threads", "4"}) ==
-        "flag --io-threads: there is no such option; it is Redis's. Here use cores");
+  CHECK(Fault({}, {"HOLDFAST_IO_THREADS=4"}) ==
+        "variable HOLDFAST_IO_THREADS: there is no such option; it is Redis's. Here use cores");
 }
 
 TEST_CASE("what Kubernetes says about a service named holdfast is no option") {

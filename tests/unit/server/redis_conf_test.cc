@@ -25,11 +25,13 @@ std::string ConfFault(const std::string& text) {
 
 }  // namespace
 
-TEST_CASE("a redis.conf is known by its first line") {
+TEST_CASE("a redis.conf is known by its first line that is clearly one of Redis or of YAML") {
   CHECK(IsRedisConf("port 6379\n"));
   CHECK(IsRedisConf("# Redis\n\n  bind 127.0.0.1 -::1\r\n"));
   CHECK(IsRedisConf("RDBCHECKSUM yes"));
   CHECK(IsRedisConf("include /etc/redis/common.conf"));
+  CHECK(IsRedisConf("server-threads 2\nport 6379\n"));
+  CHECK_FALSE(IsRedisConf("maxmemry 1gb\ntimeout: 1\nport 6379\n"));
   CHECK_FALSE(IsRedisConf(""));
   CHECK_FALSE(IsRedisConf("port: 6379"));
   CHECK_FALSE(IsRedisConf("port : 6379"));
@@ -70,7 +72,7 @@ TEST_CASE("directives with a counterpart are taken") {
 
 TEST_CASE("the other directives are listed once, with what to use instead") {
   const std::vector<std::string> remarks = LoadedConf(
-                                               "port 7001\n"
+                                               "bind ::1\n"
                                                "io-threads 4\n"
                                                "rdbchecksum yes\n"
                                                "rdbcompression yes\n"
@@ -85,12 +87,12 @@ TEST_CASE("the other directives are listed once, with what to use instead") {
       "rdbcompression (nothing is needed: the log in dir has every write, and snapshot files have "
       "one form); enable-debug-command, enable-module-command (use the rights of users, see users "
       "and aclfile)"));
-  CHECK(LoadedConf("port 7001\nappendonly yes\ndaemonize no\n").remarks.empty());
+  CHECK(LoadedConf("bind ::1\nappendonly yes\ndaemonize no\n").remarks.empty());
 }
 
 TEST_CASE("renamed commands are those that others aren't to run") {
   const LoadedConfig loaded = LoadedConf(
-      "port 7001\nrename-command FLUSHALL \"\"\nrename-command NOSUCH \"\"\n"
+      "bind ::1\nrename-command FLUSHALL \"\"\nrename-command NOSUCH \"\"\n"
       "rename-command Config x1\n");
   CHECK(loaded.config.disabled_commands == std::vector<std::string>{"flushall", "config"});
   REQUIRE(loaded.remarks.size() == 1);
