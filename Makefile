@@ -82,8 +82,15 @@ DEBUG_FLAGS ?= -g1
 # g++ sees dangers in what it has inlined by a profile that aren't in the source.
 PASS_counting := -fprofile-generate -w
 PASS_tuned := -fprofile-use -fprofile-correction -fprofile-partial-training -flto=auto -w
-CXXFLAGS := -std=c++20 $(OPTIMIZE) $(DEBUG_FLAGS) $(WARNINGS) $(NOT_WARNED) -pthread $(SANITIZE)$(PASS_$(TUNING_PASS))
-LDFLAGS := $(LINKER) -pthread $(SANITIZE)$(PASS_$(TUNING_PASS))
+# Debian's hardening (dpkg-buildflags with hardening=+all). _FORTIFY_SOURCE needs optimization, and a
+# compiler that defines it by itself, as Ubuntu's does, keeps its own level.
+PREDEFINED := $(shell $(COMPILER) $(OPTIMIZE) -dM -E -xc++ /dev/null 2>/dev/null | grep -ow -e __OPTIMIZE__ -e _FORTIFY_SOURCE)
+FORTIFY := $(if $(filter _FORTIFY_SOURCE,$(PREDEFINED)),,$(if $(PREDEFINED),-D_FORTIFY_SOURCE=2))
+HARDEN_release := $(FORTIFY) -fstack-protector-strong -Wformat -Werror=format-security -Wdate-time
+HARDEN_LINK_release := -Wl,-z,relro,-z,now
+CXXFLAGS := -std=c++20 $(OPTIMIZE) $(HARDEN_$(MODE)) $(DEBUG_FLAGS) $(WARNINGS) $(NOT_WARNED) -pthread \
+            $(SANITIZE)$(PASS_$(TUNING_PASS))
+LDFLAGS := $(LINKER) $(HARDEN_LINK_$(MODE)) -pthread $(SANITIZE)$(PASS_$(TUNING_PASS))
 # LevelDB is linked statically, too, for src/storage/level_checksum.h.
 LEVELDB_LIBS := -l:libleveldb.a -lsnappy -Xlinker --wrap=_ZN7leveldb6crc32c6ExtendEjPKcm
 # A sanitizer brings its own allocator.
@@ -236,7 +243,7 @@ $(O)/obj/%.o: %.cc $(O)/flags.txt | $(O)/tools.txt
 $(O)/batch/%.o: $(O)/batch/%.cc $(O)/flags.txt | $(O)/tools.txt
 	$(compile)
 $(O)/batch/src/data/%.o: private CXXFLAGS += $(OPTIMIZE_DATA)
-$(O)/batch/tests/unit/%.o: private CXXFLAGS += $(OPTIMIZE_UNIT)
+$(O)/batch/tests/unit/%.o: private CXXFLAGS := $(filter-out $(FORTIFY),$(CXXFLAGS)) $(OPTIMIZE_UNIT)
 
 # The classes of etcd's messages.
 MESSAGES := $(GENERATED)/etcd/etcd.pb.h

@@ -50,6 +50,23 @@ def a_fiber_is_entered_again_with_fortify_source():
 
 
 @test
+def the_release_is_hardened():
+    def flags(*words: str) -> list[str]:
+        build = temp_dir()
+        output("make", "-s", "-C", ROOT, f"BUILD={build}", *words, build / "release/flags.txt")
+        return (build / "release/flags.txt").read_text().split()
+
+    release = flags()
+    assert {"-fstack-protector-strong", "-Werror=format-security"} <= set(release), release
+    assert "#define _FORTIFY_SOURCE" in output(*release, "-dM", "-E", "-xc++", "/dev/null")
+    # Without optimization it can't work, and a second definition would be an error.
+    for words in (["OPTIMIZE=-O0"], ["COMPILER=g++ -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3"]):
+        assert "-D_FORTIFY_SOURCE=2" not in flags(*words), words
+    linked = output("readelf", "--wide", "--dynamic", "--segments", BINARY)
+    assert all(mark in linked for mark in ("BIND_NOW", "GNU_RELRO", " PIE")), linked
+
+
+@test
 def the_image_has_the_licences_of_what_is_built_in():
     image = temp_dir() / "image"
     output(ROOT / "utils/image-files", BINARY, image)
