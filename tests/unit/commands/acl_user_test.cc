@@ -282,7 +282,8 @@ TEST_CASE("an ACL file is read as a whole or not at all") {
         "f:1: Error in applying operation '+x': Unknown command or category name in ACL. f:1: "
         "Error in applying operation '+y': Unknown command or category name in ACL. " +
             end);
-  CHECK(wrong("\nuser a >pw bad worse") == "f:2: Syntax error. It is rule 2 of the user 'a'. " + end);
+  CHECK(wrong("\nuser a >pw bad worse") ==
+        "f:2: Syntax error. It is rule 2 of the user 'a'. " + end);
   CHECK(wrong("user a (+get") == "f:1: Unmatched parenthesis in selector definition." + end);
 }
 
