@@ -33,6 +33,18 @@ constexpr std::string_view kHistoryHelp[] = {
 };
 
 constexpr Command kHistorySubcommands[] = {
+    {.name = "abandon",
+     .arity = 4,
+     .flags = kWrite | kHistoryStep,
+     .route = Route::kKeys,
+     .needs_every_partition = true,
+     .runs_in_each = true,
+     .data = HistoryAbandon,
+     .since = "0.4.0",
+     .group = "history",
+     .complexity = "O(N) where N is the number of its keys.",
+     .summary = "Drop a history that can't take in its keys; KEEP does this by itself",
+     .syntax = "prefix opened"},
     {.name = "close",
      .arity = 5,
      .flags = kReadonly | kHistoryStep,
@@ -133,9 +145,9 @@ constexpr Command kHistorySubcommands[] = {
 };
 
 constexpr std::string_view kFeedHelp[] = {
-    "START <id> <prefix> AFTER <revision> [FROM <name>] [TO <name>] [PREV] [NOVALUES]",
-    "      [WITHSESSION]",
-    "    Push each change behind this revision to the connection, which has to speak RESP3.",
+    "START <id> <prefix> (AFTER (<revision>|NOW|BEGINNING)|SINCE <unix-time-milliseconds>)",
+    "      [FROM <name>] [TO <name>] [PREV] [NOVALUES] [WITHSESSION] [WITHTIME]",
+    "    Push each change from there on to the connection, which has to speak RESP3.",
     "STOP <id>",
     "    End a feed of this connection.",
 };
@@ -160,7 +172,8 @@ constexpr Command kFeedSubcommands[] = {
      .group = "history",
      .complexity = "O(1)",
      .summary = "Have the changes of a history pushed",
-     .syntax = "id prefix AFTER revision [FROM name] [TO name] [PREV] [NOVALUES] [WITHSESSION]"},
+     .syntax = "id prefix <AFTER <revision | NOW | BEGINNING> | SINCE unix-time-milliseconds> "
+               "[FROM name] [TO name] [PREV] [NOVALUES] [WITHSESSION] [WITHTIME]"},
     {.name = "stop",
      .arity = 3,
      .flags = kByItself | kFast,
@@ -185,8 +198,9 @@ constexpr Command kHistoryRows[] = {
      .group = "history",
      .complexity = "O(N) where N is the number of changes.",
      .summary = "Get the changes of a history behind a revision, or wait for the next one",
-     .syntax = "prefix AFTER revision [FROM name] [TO name] [LIMIT count] [BLOCK milliseconds] "
-               "[PREV] [NOVALUES] [WITHSESSION]"},
+     .syntax = "prefix <AFTER <revision | NOW | BEGINNING> | SINCE unix-time-milliseconds> "
+               "[FROM name] [TO name] [LIMIT count] [BLOCK milliseconds] [PREV] [NOVALUES] "
+               "[WITHSESSION] [WITHTIME]"},
     {.name = "feed",
      .arity = -2,
      .since = "0.3.0",

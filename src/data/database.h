@@ -61,7 +61,7 @@ struct Database {
   }
   size_t MemoryBytes() const {
     size_t bytes = Total(&Tally::object_bytes) + table.MemoryBytes();
-    for (const auto& index : histories) bytes += index->names.MemoryBytes();
+    for (const auto& index : histories) bytes += index->MemoryBytes();
     return bytes;
   }
   // An object's memory and size leave the account before they change, and come back afterwards.

@@ -167,6 +167,11 @@ void Keyspace::SetDeadline(Database* database, Object* object, const Meta& meta)
   } else if (meta.expire_at_ms != 0) {
     const bool is_fresh = object->heap_position == kNotInHeap;
     if (is_fresh && !object->may_be_evicted()) ++database->TallyOf(*object).kept_expiries;
+    if (object->in_history()) {
+      auto& expiring = database->HistoryOf(object->key())->expiring;
+      if (!is_fresh) expiring.Erase({object});
+      expiring.Insert({object, meta.expire_at_ms});
+    }
     database->expiries.Set(object, meta.expire_at_ms);
   } else if (object->heap_position != kNotInHeap) {
     RemoveExpiry(database, object);
@@ -175,6 +180,7 @@ void Keyspace::SetDeadline(Database* database, Object* object, const Meta& meta)
 
 void Keyspace::RemoveExpiry(Database* database, Object* object) {
   if (!object->may_be_evicted()) --database->TallyOf(*object).kept_expiries;
+  if (object->in_history()) database->HistoryOf(object->key())->expiring.Erase({object});
   database->expiries.Remove(object);
 }
 

@@ -29,6 +29,14 @@ void TakeNames(Database* database, Database* old, size_t side) {
       theirs->names.Erase(entry);
       (*own)->names.Insert(entry);
     }
+    std::vector<ExpiringName> expiring;
+    theirs->expiring.VisitAll([&](const ExpiringName& entry) {
+      if (entry.object->side() == side) expiring.push_back(entry);
+    });
+    for (const ExpiringName& entry : expiring) {
+      theirs->expiring.Erase(entry);
+      (*own)->expiring.Insert(entry);
+    }
   }
 }
 

@@ -8,6 +8,7 @@
 #include "data/counted_tree.h"
 #include "data/history.h"
 #include "data/object.h"
+#include "data/priority_search_tree.h"
 
 namespace holdfast::data {
 
@@ -18,9 +19,21 @@ struct NameEntry {
   bool IsSame(const NameEntry& other) const { return object == other.object; }
 };
 
+struct ExpiringName {
+  Object* object = nullptr;
+  int64_t at_ms = 0;  // since 1970
+
+  bool IsBefore(const ExpiringName& other) const { return object->key() < other.object->key(); }
+  bool IsBetter(const ExpiringName& other) const { return at_ms < other.at_ms; }
+};
+
 struct NameIndex {
   History history;
   CountedTree<NameEntry> names;
+  // Those with an expiry time. A range finds its expired keys without a look at any others.
+  PrioritySearchTree<ExpiringName> expiring;
+
+  size_t MemoryBytes() const { return names.MemoryBytes() + expiring.MemoryBytes(); }
 
   // How many names come before this one.
   uint64_t RankOf(std::string_view name) const {

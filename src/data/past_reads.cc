@@ -48,6 +48,7 @@ class ChangeWalk {
     return Status::Ok();
   }
 
+  bool reads_store() const { return blocks_ != nullptr; }
   // It has all changes up to this revision.
   uint64_t until() const {
     if (blocks_ != nullptr) return found_.stored;
@@ -66,6 +67,7 @@ class ChangeWalk {
       return Status::Ok();
     }
     change->previous = listed_[at_].previous;
+    change->ms = listed_[at_].stamp.ms;
     return ReadStored(name(), revision(), &record_, change);
   }
 
@@ -136,49 +138,65 @@ class ChangeWalk {
 struct PageSize {
   uint64_t changes = 0;
   uint64_t bytes = 0;
-  uint64_t seen = 0;
 };
 
-// Visits what the walk has of one revision.
-Status VisitRevision(ChangeWalk* walk, uint64_t revision, const NameRange& names,
-                     const ChangesWanted& wanted, VisitChange visit, PageSize* size) {
-  for (; walk->revision() == revision; ++size->seen) {
-    if (names.Has(walk->name())) {
-      Change change;
-      Change previous;
-      RETURN_IF_ERROR(walk->Read(&change));
-      const bool has_previous = wanted.with_previous && change.previous != 0;
-      if (has_previous) RETURN_IF_ERROR(walk->ReadPrevious(change, &previous));
-      visit(change, has_previous ? &previous : nullptr);
-      ++size->changes;
-      size->bytes += kReplyOverhead + change.name.size();
-      if (wanted.with_values) size->bytes += change.value.size() + previous.value.size();
-    }
-    RETURN_IF_ERROR(walk->Next());
-  }
-  return Status::Ok();
-}
+// Does what is to be done with the walk's next change, and counts that.
+using TakeChange = absl::FunctionRef<Status(ChangeWalk* walk, PageSize* size)>;
 
-Status WalkChanges(std::span<const PastSource> sources, const NameRange& names,
-                   const ChangesWanted& wanted, VisitChange visit, uint64_t* cursor) {
-  std::vector<ChangeWalk> walks(sources.begin(), sources.end());
-  *cursor = wanted.until;
+Status WalkChanges(std::span<ChangeWalk> walks, const ChangesWanted& wanted, TakeChange take,
+                   ChangesPage* page) {
+  page->cursor = wanted.until;
   for (ChangeWalk& walk : walks) {
     RETURN_IF_ERROR(walk.Begin(wanted.after));
-    *cursor = std::min(*cursor, walk.until());
+    page->cursor = std::min(page->cursor, walk.until());
   }
   PageSize size;
   while (true) {
     const uint64_t revision =
         std::ranges::min_element(walks, {}, &ChangeWalk::revision)->revision();
-    if (revision > *cursor) return Status::Ok();
+    if (revision > page->cursor) return Status::Ok();
     for (ChangeWalk& walk : walks) {
-      RETURN_IF_ERROR(VisitRevision(&walk, revision, names, wanted, visit, &size));
+      for (; walk.revision() == revision; ++page->seen) {
+        RETURN_IF_ERROR(take(&walk, &size));
+        RETURN_IF_ERROR(walk.Next());
+      }
     }
     if (size.changes >= wanted.most_changes || size.bytes >= wanted.most_bytes ||
-        size.seen >= wanted.most_seen) {
-      *cursor = revision;
+        page->seen >= wanted.most_seen) {
+      page->cursor = revision;
     }
+  }
+}
+
+Result<ChangesPage> ReadChangesPage(std::span<const PastSource> sources,
+                                    const ChangesWanted& wanted, TakeChange take) {
+  ChangesPage page;
+  std::vector<ChangeWalk> walks(sources.begin(), sources.end());
+  const Status status = WalkChanges(walks, wanted, take, &page);
+  if (!status.ok() && status.code() != Code::kNotFound) return status;
+  page.cursor = std::max(page.cursor, wanted.after);
+  // What is removed leaves a gap in the store's blocks that nothing shows. Memory has no gaps, but
+  // of a history that is dropped it has nothing.
+  const bool is_whole =
+      wanted.passes_begin && status.ok() && std::ranges::none_of(walks, &ChangeWalk::reads_store);
+  const bool is_gone = IsGone(sources, is_whole ? UINT64_MAX - 1 : wanted.after);
+  if (!status.ok() && sources[0].store == nullptr && (wanted.passes_begin || !is_gone)) {
+    page.outcome = PastOutcome::kNeedsStores;  // perhaps only for a previous value
+  } else if (is_gone) {
+    page.outcome = PastOutcome::kGone;
+  } else if (!status.ok()) {
+    return Status::Corruption("a history lacks a past record");
+  }
+  return page;
+}
+
+// The revision of a source's first change after this one; UINT64_MAX without one.
+Result<uint64_t> FirstChangeAfter(const PastSource& source, uint64_t after) {
+  while (true) {
+    ChangeWalk walk(source);
+    RETURN_IF_ERROR(walk.Begin(after));
+    if (walk.revision() != UINT64_MAX || walk.until() == UINT64_MAX) return walk.revision();
+    after = walk.until();
   }
 }
 
@@ -276,17 +294,27 @@ class NameWalk {
 
 Result<ChangesPage> ReadChanges(std::span<const PastSource> sources, const NameRange& names,
                                 const ChangesWanted& wanted, VisitChange visit) {
-  ChangesPage page;
-  const Status status = WalkChanges(sources, names, wanted, visit, &page.cursor);
-  if (!status.ok() && status.code() != Code::kNotFound) return status;
-  page.cursor = std::max(page.cursor, wanted.after);
-  if (IsGone(sources, wanted.after)) {
-    page.outcome = PastOutcome::kGone;
-  } else if (!status.ok()) {
-    if (sources[0].store != nullptr) return Status::Corruption("a history lacks a past record");
-    page.outcome = PastOutcome::kNeedsStores;
-  }
-  return page;
+  return ReadChangesPage(sources, wanted, [&](ChangeWalk* walk, PageSize* size) {
+    if (!names.Has(walk->name())) return Status::Ok();
+    Change change;
+    Change previous;
+    RETURN_IF_ERROR(walk->Read(&change));
+    const bool has_previous = wanted.with_previous && change.previous != 0;
+    if (has_previous) RETURN_IF_ERROR(walk->ReadPrevious(change, &previous));
+    visit(change, has_previous ? &previous : nullptr);
+    ++size->changes;
+    size->bytes += kReplyOverhead + change.name.size();
+    if (wanted.with_values) size->bytes += change.value.size() + previous.value.size();
+    return Status::Ok();
+  });
+}
+
+Result<ChangesPage> ReadChangedNames(std::span<const PastSource> sources,
+                                     const ChangesWanted& wanted, VisitName visit) {
+  return ReadChangesPage(sources, wanted, [visit](ChangeWalk* walk, PageSize*) {
+    visit(walk->revision(), walk->name());
+    return Status::Ok();
+  });
 }
 
 Result<PastOutcome> ReadKeys(std::span<const PastSource> sources, const NameRange& names,
@@ -336,6 +364,26 @@ Result<std::optional<uint64_t>> NumberAt(const PastSource& source, const History
   }
   if (history.begin_ms <= ms) number = std::max(number.value_or(0), history.begin);
   return number;
+}
+
+Result<std::optional<uint64_t>> CursorAt(std::span<const PastSource> sources,
+                                         const History& history, int64_t ms, uint64_t until) {
+  using Cursor = std::optional<uint64_t>;
+  if (ms <= history.begin_ms) return ms == history.begin_ms ? Cursor(history.begin) : Cursor();
+  uint64_t cursor = until;
+  for (const PastSource& source : sources) {
+    // A partition's changes are in the order of their times in any history.
+    const Result<Cursor> early = NumberAt(source, history, ms - 1);
+    RETURN_IF_ERROR(early.status());
+    const Result<uint64_t> late = FirstChangeAfter(source, *early.value());
+    RETURN_IF_ERROR(late.status());
+    // Read last: it rises with each removal.
+    const Result<Stamp> removed = ReadHead(source.store->NewIterator().get(), source.id);
+    RETURN_IF_ERROR(removed.status());
+    if (removed.value().revision > *early.value()) return Cursor();
+    cursor = std::min(cursor, late.value() - 1);
+  }
+  return Cursor(cursor);
 }
 
 }  // namespace holdfast::data

@@ -47,16 +47,25 @@ struct ChangesWanted {
   uint64_t most_changes = UINT64_MAX;
   uint64_t most_bytes = UINT64_MAX;
   uint64_t most_seen = UINT64_MAX;
+  // Changes in front of `begin` will do, as long as memory has them. REQUIRES: `after` isn't below
+  // History::begin, in front of which memory has nothing.
+  bool passes_begin = false;
 };
 struct ChangesPage {
   PastOutcome outcome = PastOutcome::kRead;
   uint64_t cursor = 0;  // all changes up to it were visited; above `after`, if `until` is
+  uint64_t seen = 0;    // changes that it has looked at
 };
 // Visits changes in the order of their revisions, and those of one revision source by source.
 // `previous`: what the key was before; null when it wasn't there, or that isn't wanted.
 using VisitChange = absl::FunctionRef<void(const Change& change, const Change* previous)>;
 Result<ChangesPage> ReadChanges(std::span<const PastSource> sources, const NameRange& names,
                                 const ChangesWanted& wanted, VisitChange visit);
+
+// The same with nothing but revision and name of all changes, so that no past record is read.
+using VisitName = absl::FunctionRef<void(uint64_t revision, std::string_view name)>;
+Result<ChangesPage> ReadChangedNames(std::span<const PastSource> sources,
+                                     const ChangesWanted& wanted, VisitName visit);
 
 // Visits the keys that were there as of the revision, by the changes that had set them, in the
 // order of their names or in reverse, until `visit` returns false.
@@ -68,5 +77,9 @@ Result<PastOutcome> ReadKeys(std::span<const PastSource> sources, const NameRang
 // known of it.
 Result<std::optional<uint64_t>> NumberAt(const PastSource& source, const History& history,
                                          int64_t ms);
+// The highest cursor, up to `until`, after which come all changes of this time and later ones; none
+// when some of them may be removed or were never kept.
+Result<std::optional<uint64_t>> CursorAt(std::span<const PastSource> sources,
+                                         const History& history, int64_t ms, uint64_t until);
 
 }  // namespace holdfast::data

@@ -1,7 +1,9 @@
 #include "data/past_removal.h"
 
 #include <algorithm>
+#include <iterator>
 #include <memory>
+#include <utility>
 
 #include "base/bytes.h"
 #include "data/past_record.h"
@@ -14,10 +16,26 @@ namespace {
 // itself.
 constexpr uint64_t kCompactedAtOnce = uint64_t{16} << 20;
 
+// One of so many removed records is a sample. A prime, so that it follows no pattern of writes.
+constexpr uint64_t kRecordsPerSample = 61;
+constexpr size_t kMostSamples = 256;
+// To pass fewer records takes a seek no longer than the rest of a read.
+constexpr uint64_t kLeastRun = 256;
+// To compact even a short range writes the store's buffer and rewrites files of each level: about
+// as much as the store has, within these bounds. Each pass and each removed record pays for a part.
+constexpr uint64_t kLeastRewrittenBytes = uint64_t{16} << 20;
+constexpr uint64_t kMostRewrittenBytes = uint64_t{256} << 20;
+constexpr uint64_t kBytesPerPass = uint64_t{4} << 20;
+constexpr uint64_t kBytesPerRecord = uint64_t{1} << 10;
+
 // Takes the changes up to `begin` out of the time blocks. Each takes the record before it along,
 // and a deletion its own. Adds to the batch until that has `max_records`.
 Status RemoveUpTo(storage::StoreIterator* records, uint32_t id, uint64_t begin, size_t max_records,
-                  storage::StoreBatch* batch) {
+                  storage::StoreBatch* batch, RemovedRuns* runs) {
+  const auto remove = [&](std::string_view name, uint64_t revision) {
+    batch->Delete(PastKey(id, name, revision));
+    runs->Note(id, name);
+  };
   const Result<Stamp> head = ReadHead(records, id);
   RETURN_IF_ERROR(head.status());
   const std::string prefix = HistoryPrefix(kTimeKind, id);
@@ -36,8 +54,8 @@ Status RemoveUpTo(storage::StoreIterator* records, uint32_t id, uint64_t begin, 
         AppendListed(&rest, change, &before);
         continue;
       }
-      if (change.previous != 0) batch->Delete(PastKey(id, change.name, change.previous));
-      if (!change.is_set) batch->Delete(PastKey(id, change.name, change.stamp.revision));
+      if (change.previous != 0) remove(change.name, change.previous);
+      if (!change.is_set) remove(change.name, change.stamp.revision);
       last = change.stamp;
     }
     rest.empty() ? batch->Delete(records->key()) : batch->Put(records->key(), rest);
@@ -47,6 +65,60 @@ Status RemoveUpTo(storage::StoreIterator* records, uint32_t id, uint64_t begin, 
 }
 
 }  // namespace
+
+void RemovedRuns::Note(uint32_t id, std::string_view name) {
+  if (++noted_ % kRecordsPerSample != 0) return;
+  samples_[BeforeName(id, name)] += kRecordsPerSample;
+  has_news_ = true;
+  if (samples_.size() < 2 * kMostSamples) return;
+  // Every other one goes, so a long run keeps many. The first and the last one stay.
+  auto it = std::next(samples_.begin());
+  while (it != samples_.end() && std::next(it) != samples_.end())
+    it = std::next(samples_.erase(it));
+}
+
+Result<RemovedRuns::Run> RemovedRuns::FindLongest(storage::Store* store) {
+  const std::unique_ptr<storage::StoreIterator> records = store->NewIterator();
+  Run longest;
+  for (auto it = samples_.begin(); it != samples_.end();) {
+    records->Seek(it->first);
+    RETURN_IF_ERROR(records->status());
+    // The name has a record, at which a seek ends: its removed ones come after that.
+    if (records->Valid() && records->key().starts_with(it->first + '\0')) {
+      it = samples_.erase(it);
+      continue;
+    }
+    const auto is_in_run = [&records](const std::string& sample) {
+      return !records->Valid() ||
+             (sample < records->key() && !records->key().starts_with(sample + '\0'));
+    };
+    Run run{it->first, {}, 0};
+    for (; it != samples_.end() && is_in_run(it->first); ++it) {
+      run.last = it->first;
+      run.records += it->second;
+    }
+    if (run.records > longest.records) longest = std::move(run);
+  }
+  return longest;
+}
+
+Status RemovedRuns::Compact(storage::Store* store) {
+  ++passes_;
+  if (!has_news_) return Status::Ok();
+  const uint64_t cost =
+      std::clamp(store->ApproximateBytes({}, {}), kLeastRewrittenBytes, kMostRewrittenBytes);
+  if (passes_ * kBytesPerPass + (noted_ - noted_before_) * kBytesPerRecord < cost)
+    return Status::Ok();
+  passes_ = 0;
+  noted_before_ = noted_;
+  const Result<Run> found = FindLongest(store);
+  RETURN_IF_ERROR(found.status());
+  const Run& run = found.value();
+  has_news_ = run.records >= kLeastRun;
+  if (!has_news_) return Status::Ok();
+  samples_.erase(samples_.find(run.first), samples_.upper_bound(run.last));
+  return store->CompactRange(run.first, run.last + std::string("\0\2", 2));  // see BehindName
+}
 
 Result<HistoryMarks> PastRemover::ReadMarks(storage::Store* store) const {
   std::string key;
@@ -106,7 +178,7 @@ Status PastRemover::RemoveDropped(storage::Store* store, const HistoryTable& tab
   return Status::Ok();
 }
 
-Result<bool> PastRemover::Step(storage::Store* store, size_t max_records) {
+Result<bool> PastRemover::Step(storage::Store* store, size_t max_records, bool has_room) {
   const Result<DatabaseMap> map = ReadDatabases(store);
   RETURN_IF_ERROR(map.status());
   const HistoryTable& table = map.value().histories;
@@ -123,13 +195,16 @@ Result<bool> PastRemover::Step(storage::Store* store, size_t max_records) {
   const Result<HistoryMarks> marks = ReadMarks(store);
   RETURN_IF_ERROR(marks.status());
   storage::StoreBatch batch;
-  const std::unique_ptr<storage::StoreIterator> records = store->NewIterator();
+  std::unique_ptr<storage::StoreIterator> records = store->NewIterator();
   for (const History& history : table.all) {
-    RETURN_IF_ERROR(
-        RemoveUpTo(records.get(), history.id, marks.value().BeginOf(history), max_records, &batch));
+    RETURN_IF_ERROR(RemoveUpTo(records.get(), history.id, marks.value().BeginOf(history),
+                               max_records, &batch, &runs_));
   }
+  records.reset();
   if (batch.changes() > 0) RETURN_IF_ERROR(store->Write(batch, /*sync=*/false));
-  return batch.changes() < max_records;
+  if (batch.changes() >= max_records) return false;
+  if (has_room) RETURN_IF_ERROR(runs_.Compact(store));
+  return true;
 }
 
 Result<std::vector<PastFigures>> PastRemover::Measure(storage::Store* store, int64_t now_ms) const {

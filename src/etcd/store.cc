@@ -21,8 +21,13 @@ bool Store::Open(google::protobuf::MessageLite* request, int64_t least_revision)
                    : "to go: theirs has the prefix " + std::string(prefix)));
     return false;
   }
-  if (revision() < least_revision) ctx.Error(kNotMade);
-  return revision() >= least_revision;
+  // After a flush or restore. Reads don't wait for a leader or for room because of that.
+  const bool lacks_first = least_revision > 0 && revision() < first_revision() &&
+                           partition().leadership().leads() &&
+                           ctx.WhyRefused(engine::kWrite | engine::kDenyOom).empty();
+  if (revision() >= least_revision && !lacks_first) return true;
+  ctx.Error(kNotMade);
+  return false;
 }
 
 void Store::Reply(const google::protobuf::MessageLite& response, bool lacks_past) {
@@ -55,9 +60,25 @@ void Store::Compact(int64_t revision) {
 }
 
 void Store::DeleteExpired() {
-  if (database().expiries.empty()) return;
+  if (index().expiring.empty()) return;
   commands::DeleteExpiredIn(ctx, parts_, data::NameRange::OfPrefix(prefix));
   partition().histories().EndTransaction();
+}
+
+void Store::DeleteExpiredOf(const pb::PutRequest& put) {
+  commands::DeleteExpiredIn(ctx, parts_, NamesOf(prefix, put.key(), {}));
+}
+
+void Store::DeleteExpiredOf(const pb::TxnRequest& txn) {
+  for (const pb::Compare& compare : txn.compare()) DeleteExpiredOf(compare);
+  for (const Operations* const list : {&txn.success(), &txn.failure()}) {
+    for (const pb::Operation& operation : *list) {
+      if (operation.has_request_range()) DeleteExpiredOf(operation.request_range());
+      if (operation.has_request_put()) DeleteExpiredOf(operation.request_put());
+      if (operation.has_request_delete_range()) DeleteExpiredOf(operation.request_delete_range());
+      if (operation.has_request_txn()) DeleteExpiredOf(operation.request_txn());
+    }
+  }
 }
 
 engine::Key Store::FindLease(int64_t id) {

@@ -32,12 +32,22 @@ class Store {
   int64_t revision() const { return static_cast<int64_t>(commands::NewestOf(parts_)); }
   // The first one that the history has. A watch from a revision needs the one before it.
   int64_t begin() const;
+  // That of the first change since the history was made, flushed or restored. The port makes that
+  // change itself, so that clients can watch from each revision that they are told.
+  int64_t first_revision() const { return static_cast<int64_t>(index().history.begin) + 1; }
   // Of the last Compact; 0 without one. The history may have the one before, which isn't to be
   // read.
   int64_t FindCompacted();
   void Compact(int64_t revision);
 
   // Keys that a Redis client gave a time end before the request, by a revision of their own.
+  // Those that it names do, or without a request all.
+  template <typename Request>
+  void DeleteExpired(const Request& request) {
+    if (index().expiring.empty()) return;
+    DeleteExpiredOf(request);
+    partition().histories().EndTransaction();
+  }
   void DeleteExpired();
   // Empty unless there is such a lease. Valid until the next call.
   engine::Key FindLease(int64_t id);
@@ -47,6 +57,13 @@ class Store {
   engine::Expiry EndWith(int64_t lease) const;
 
  private:
+  template <typename Request>
+  void DeleteExpiredOf(const Request& request) {
+    commands::DeleteExpiredIn(ctx, parts_, NamesOf(prefix, request));
+  }
+  void DeleteExpiredOf(const pb::PutRequest& put);
+  void DeleteExpiredOf(const pb::TxnRequest& txn);
+
   commands::HistoryParts parts_;
   std::string lease_name_;
 };

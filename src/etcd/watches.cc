@@ -90,6 +90,7 @@ class Watches final : public Ongoing {
   }
 
   std::string_view WhyRefused(const pb::WatchCreate& request) const {
+    if (request.start_revision() < 0) return kCompacted.text;
     const data::NameRange names = NamesOf(call_.prefix(), request);
     // Clients know it with what gRPC puts in front.
     if (!IsAllowed(request))
@@ -109,7 +110,7 @@ class Watches final : public Ongoing {
     const int64_t start = request.start_revision();
     const uint64_t feed = feed_by_id_[request.watch_id()] = ++last_feed_;
     // No key changes at revision 1.
-    const int64_t after = start == 0 ? now : start <= 1 ? 1 : start - 1;
+    const int64_t after = start == 0 ? now : std::max<int64_t>(start - 1, 1);
     data::NameRange names = NamesOf(call_.prefix(), request);
     std::vector<std::string> command = {"FEED",
                                         "START",

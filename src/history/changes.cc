@@ -14,22 +14,23 @@ using engine::ChangesRequest;
 using engine::SessionContext;
 
 // A page ends with the transaction that brings it to so many bytes. A push has one, and the reply
-// to CHANGES as many as bring it to kFullChangesBytes.
+// to CHANGES as many as bring it to kFullChangesBytes. This size and those below are less with a
+// small client-output-buffer-limit.
 constexpr uint64_t kPageBytes = uint64_t{256} << 10;
-// Changes that one page looks at, with those of other names.
-constexpr uint64_t kMostSeen = 20'000;
 // What it counts that something is sent to a client in this turn; see Readers::NoteWork.
 constexpr size_t kSendBytes = 4096;
 
 constexpr int64_t kMaxFeeds = 10'000;
 constexpr size_t kMaxFeedArguments = 4096;
-// A feed rests while its client has so much unread, and looks again after so long.
+// A feed rests while its client has so much unread. One of them looks again after so long.
 constexpr size_t kRestBytes = size_t{1} << 20;
 constexpr int64_t kRestMs = 5;
 // It also rests while the stores are read for so many of the client's feeds: all that will be sent.
-constexpr int64_t kMostPagesUnderWay = 16;
-// A feed whose cursor has moved by changes of other names tells so after this long.
-constexpr int64_t kProgressMs = 1000;
+constexpr uint64_t kMostPagesUnderWay = 16;
+
+// Revisions from the clock lie between these, and the numbers of a history with a hash tag below.
+constexpr uint64_t kLeastOfClock = uint64_t{1} << 47;
+constexpr uint64_t kMostOfClock = uint64_t{1} << 53;
 
 // Reads the changes behind a cursor, page by page.
 class Follower : public Reader {
@@ -39,27 +40,64 @@ class Follower : public Reader {
         request_(std::make_shared<const ChangesRequest>(std::move(request))),
         cursor_(request_->after) {}
 
-  uint64_t cursor() const { return cursor_; }
+  // Its names go before Reader does.
+  ~Follower() override { End(); }
+
+  uint64_t cursor() const { return std::max(cursor_, slept_until()); }
 
  protected:
-  // Whether there was something behind the cursor. Then TakePage is called, at once or later.
+  // The cursor is still in front of the page.
+  virtual void TakeChanges(Page page) = 0;
+
+  // Whether it can go on from its cursor. Else it has failed, or Read is called again.
+  bool HasPlace(const View::Known& known) {
+    if (!has_cursor_ && !FindStart(known)) return false;
+    cursor_ = cursor();
+    // It is of a history without a hash tag that had these keys before, and would never come.
+    if (known.history.is_numbered && known.history.has_past() && cursor_ >= kLeastOfClock &&
+        cursor_ < kMostOfClock && cursor_ > known.newest) {
+      FailAsGone(known);
+      return false;
+    }
+    // Readers take turns, so the beginning may pass one that keeps up. Its page tells whether
+    // changes are lost.
+    if (had_place_ && known.history.has_past() && cursor_ >= known.history.begin) return true;
+    return had_place_ = HasPastAt(known, cursor_);
+  }
+
+  // Whether there was something behind the cursor. Then TakeChanges is called, at once or later.
   bool ReadOn(const View::Known& known, uint64_t most_changes = UINT64_MAX) {
-    // A cursor is the revision of a change, however far revisions are closed.
-    const uint64_t until = std::min(known.closed, known.newest);
-    if (until <= cursor_) return false;
+    if (is_asleep() || known.until() <= cursor_) return false;
     const data::ChangesWanted wanted{
-        cursor_,    until,    request_->with_values, request_->with_previous, most_changes,
-        kPageBytes, kMostSeen};
+        .after = cursor_,
+        .until = known.until(),
+        .with_values = request_->with_values,
+        .with_previous = request_->with_previous,
+        .most_changes = most_changes,
+        .most_bytes = std::clamp<uint64_t>(most_output() / 8, 1, kPageBytes),
+        .most_seen = kMostSeenChanges,
+        .passes_begin = true};
     auto work = [request = request_, wanted,
                  protocol = client_->protocol](std::span<const data::PastSource> sources) {
       return ReadPage(sources, *request, wanted, protocol);
     };
     Page page = work(known.sources);
-    readers_->NoteWork(page.bytes.size() + (page.count > 0 && !client_->dirty ? kSendBytes : 0));
+    readers_->NoteWork(page);
+    if (page.count > 0 && !client_->dirty) readers_->NoteWork(kSendBytes);
     needs_stores_ = page.outcome == data::PastOutcome::kNeedsStores;
     needs_stores_ ? ReadStores(known, std::move(work)) : PageRead(std::move(page));
     return true;
   }
+
+  // Sleeps if it has all changes. Returns whether it does.
+  bool SleepIfLevel() {
+    if (!Sleep(request_->names, cursor_)) return false;
+    may_start_over_ = false;
+    return true;
+  }
+
+  // What may wait for the client before it is disconnected.
+  uint64_t most_output() const { return core_->config().MostReplyBytes(); }
 
   void WriteChanges(resp::Writer& writer, const Page& page) const {
     writer.Integer(static_cast<int64_t>(cursor_));
@@ -72,6 +110,56 @@ class Follower : public Reader {
   bool needs_stores_ = false;  // for the last page
 
  private:
+  using Start = ChangesRequest::Start;
+
+  // False: it has failed, or Read is called again.
+  bool FindStart(const View::Known& known) {
+    if (!HasPastAt(known, known.begin) || !AwaitClosed(known, leaders_newest())) return false;
+    const uint64_t now = std::max(leaders_newest(), known.begin);
+    if (request_->start == Start::kTime) {
+      if (AwaitTime()) FindTime(known, now);
+      return false;
+    }
+    may_start_over_ = request_->start == Start::kBeginning;
+    cursor_ = may_start_over_ ? known.begin : now;
+    return has_cursor_ = true;
+  }
+
+  // Whether the leaders were asked when the time had come. Until then earlier changes may follow.
+  bool AwaitTime() {
+    if (asked_ms_ >= request_->since_ms) return true;
+    asked_ms_ = core_->clock().WallMs();
+    const int64_t left_ms = request_->since_ms - asked_ms_;
+    if (left_ms > engine::kMostTimeAheadMs) {
+      Fail(engine::kFutureRevision);
+    } else {
+      left_ms > 0 ? AdvanceIn(left_ms) : AskLeadersAgain();
+    }
+    return false;
+  }
+
+  void FindTime(const View::Known& known, uint64_t until) {
+    ReadStores(known, [history = known.history, ms = request_->since_ms,
+                       until](std::span<const data::PastSource> sources) {
+      const Result<std::optional<uint64_t>> found = data::CursorAt(sources, history, ms, until);
+      if (!found.ok()) return UnreadablePage(found.status());
+      return found.value() ? Page{.cursor = *found.value()} : Page{data::PastOutcome::kGone};
+    });
+  }
+
+  void TakePage(Page page) final {
+    may_start_over_ = false;
+    if (std::exchange(has_cursor_, true)) return TakeChanges(std::move(page));
+    cursor_ = page.cursor;
+    AdvanceIn(0);
+  }
+
+  // The beginning has risen while the first page was read.
+  bool StartsOver() final {
+    if (may_start_over_) has_cursor_ = false;
+    return may_start_over_;
+  }
+
   static Page ReadPage(std::span<const data::PastSource> sources, const ChangesRequest& request,
                        const data::ChangesWanted& wanted, int protocol) {
     Page page;
@@ -82,11 +170,13 @@ class Follower : public Reader {
                             engine::WriteChange(writer, request, change, previous);
                             ++page.count;
                           });
-    if (!read.ok()) return UnreadablePage(read.status());
-    page.outcome = read.value().outcome;
-    page.cursor = read.value().cursor;
-    return page;
+    return WithOutcome(std::move(page), read);
   }
+
+  bool has_cursor_ = request_->start == Start::kRevision;
+  bool had_place_ = false;
+  bool may_start_over_ = false;  // it asks for the beginning, and has got nothing yet
+  int64_t asked_ms_ = core_->clock().WallMs();  // since 1970: before the last round began
 };
 
 class ChangesReader final : public Follower {
@@ -102,20 +192,28 @@ class ChangesReader final : public Follower {
 
  private:
   void Read(const View::Known& known) override {
-    if (!IsAllowed() || !HasPastAt(known, cursor_)) return;
+    if (!IsAllowed() || !HasPlace(known)) return;
     // It has all that was acknowledged before it asked.
     if (!AwaitClosed(known, leaders_newest())) return;
     const int64_t waited_ms = core_->clock().MonotonicMs() - began_ms_;
     const int64_t block_ms = request_->block_ms.value_or(0);
     if (may_block_ && block_ms != 0 && waited_ms > block_ms) return StopBlocking();
     view()->WantClosed(known.newest);
-    if (ReadOn(known, request_->limit - all_.count)) return;
+    if (ReadOn(known, reads_singly_ ? 1 : request_->limit - all_.count)) return;
     if (!may_block_) return Reply();
+    SleepIfLevel();
     SetBlocked(true);
     if (block_ms != 0) AdvanceIn(std::max<int64_t>(block_ms - waited_ms, 1));
   }
 
-  void TakePage(Page page) override {
+  void TakeChanges(Page page) override {
+    // Up to half of the limit, unless one transaction alone needs more.
+    const uint64_t full_bytes = most_output() / 2;
+    if (all_.bytes.size() + page.bytes.size() > full_bytes) {
+      if (all_.count > 0) return Reply();
+      if (!std::exchange(reads_singly_, true)) return AdvanceIn(0);
+      if (page.bytes.size() > most_output()) return Fail(engine::kReplyTooLong);
+    }
     cursor_ = page.cursor;
     all_.count += page.count;
     all_.bytes += page.bytes;
@@ -123,8 +221,10 @@ class ChangesReader final : public Follower {
       may_block_ = false;
       SetBlocked(false);
     }
-    const bool is_full =
-        all_.count >= request_->limit || all_.bytes.size() >= engine::kFullChangesBytes;
+    if (may_block_) SleepIfLevel();
+    const bool is_full = all_.count >= request_->limit ||
+                         all_.bytes.size() >= engine::kFullChangesBytes ||
+                         all_.bytes.size() > full_bytes;
     is_full || (!may_block_ && cursor_ >= leaders_newest()) ? Reply() : AdvanceIn(0);
   }
 
@@ -154,36 +254,43 @@ class ChangesReader final : public Follower {
   const int64_t began_ms_;
   bool may_block_;
   bool is_blocked_ = false;
-  Page all_;  // its pages so far
+  bool reads_singly_ = false;  // a page has one transaction
+  Page all_;                   // its pages so far
 };
 
 class Feed final : public Follower {
  public:
   Feed(Readers* readers, SessionContext& ctx, ChangesRequest request)
-      : Follower(readers, ctx, 3, std::move(request)), id_(ctx.args[2]), told_(cursor_) {}
+      : Follower(readers, ctx, 3, std::move(request)),
+        id_(ctx.args[2]),
+        told_(request_->start == ChangesRequest::Start::kRevision ? cursor_ : kNothingTold) {}
   ~Feed() override {
-    turns_->resting.erase(rests_since_);
+    SetResting(false);
     SetBehind(false);
     core_->engine().counters().history_feeds.fetch_sub(1);
   }
 
+  bool rests() const { return rests_since_ != 0; }
+
  private:
+  // The client doesn't know where it begins, so that is pushed also without changes.
+  static constexpr uint64_t kNothingTold = UINT64_MAX;
+
   void Read(const View::Known& known) override {
     page_ticket_.reset();
-    if (!HasPastAt(known, cursor_)) return;
+    if (!HasPlace(known)) return;
     if (!std::exchange(has_started_, true)) {
       ClientReaders::Of(client_).feed_by_id[id_] = shared_from_this();
       Answer("+OK\r\n");
     }
     if (!IsAllowed()) return;
-    const std::shared_ptr<char>& ticket = ClientReaders::Of(client_).page_ticket;
-    const bool rests = client_->output_bytes() >= kRestBytes ||
-                       ticket.use_count() > kMostPagesUnderWay || HasHadItsTurn();
-    SetResting(rests);
-    SetBehind(rests || (needs_stores_ && cursor_ < known.closed));
-    if (rests) return AdvanceIn(kRestMs);
     view()->WantClosed(known.newest);
-    page_ticket_ = ticket;
+    const bool is_level = SleepIfLevel();
+    const bool has_to_rest = (!is_level || told_ != cursor_) && (ClientIsFull() || HasHadItsTurn());
+    SetResting(has_to_rest);
+    SetBehind(rests() || (needs_stores_ && !is_level && cursor_ < known.closed));
+    if (rests()) return IsFirstInLine() ? AdvanceIn(kRestMs) : void();
+    page_ticket_ = ClientReaders::Of(client_).page_ticket;
     if (ReadOn(known)) {
       read_at_ = ++turns_->now;
       return;
@@ -195,11 +302,12 @@ class Feed final : public Follower {
     left_ms > 0 ? AdvanceIn(left_ms) : Push({});
   }
 
-  void TakePage(Page page) override {
+  void TakeChanges(Page page) override {
     page_ticket_.reset();
     if (!IsAllowed()) return;
     cursor_ = page.cursor;
-    if (page.count > 0) Push(page);
+    // One that gets changes is likely to want the next ones, too.
+    page.count > 0 ? Push(page) : void(SleepIfLevel());
     // It is called again anyway when there is something new.
     const View::Known* const known = is_over() ? nullptr : view()->known();
     const bool is_done =
@@ -247,15 +355,33 @@ class Feed final : public Follower {
   }
 
   bool HasHadItsTurn() const {
-    return !turns_->resting.empty() && *turns_->resting.begin() < read_at_;
+    return !turns_->resting.empty() && turns_->resting.begin()->first < read_at_;
   }
 
-  void SetResting(bool rests) {
-    if (!rests) {
-      turns_->resting.erase(std::exchange(rests_since_, 0));
-    } else if (rests_since_ == 0) {
+  bool ClientIsFull() const {
+    const uint64_t share = most_output() / 4;
+    // One of the tickets is the client's own.
+    const auto tickets = static_cast<uint64_t>(ClientReaders::Of(client_).page_ticket.use_count());
+    return client_->output_bytes() >= kRestBytes || client_->output_bytes() > share ||
+           tickets > std::clamp<uint64_t>(share / kPageBytes, 1, kMostPagesUnderWay);
+  }
+
+  bool IsFirstInLine() const {
+    return !turns_->resting.empty() && turns_->resting.begin()->second == this;
+  }
+
+  void SetResting(bool resting) {
+    if (resting == rests()) return;
+    Rest(resting);
+    if (resting) {
       rests_since_ = ++turns_->now;
-      turns_->resting.insert(rests_since_);
+      turns_->resting[rests_since_] = this;
+      return;
+    }
+    uint64_t to_wake = IsFirstInLine() ? kMostPagesUnderWay : 0;
+    turns_->resting.erase(std::exchange(rests_since_, 0));
+    for (auto it = turns_->resting.begin(); it != turns_->resting.end() && to_wake-- > 0; ++it) {
+      readers_->AdvanceIn(it->second, 0);
     }
   }
 
@@ -283,10 +409,12 @@ class RevisionReader final : public Reader {
  private:
   void Read(const View::Known& known) override {
     if (!AwaitClosed(known, leaders_newest())) return;
-    for (const auto& [id, feed] : ClientReaders::Of(client_).feed_by_id) {
-      const bool lags =
-          feed->view() == view() && static_cast<const Feed&>(*feed).cursor() < leaders_newest();
-      if (lags) return AdvanceIn(1);
+    const auto& feeds = ClientReaders::Of(client_).feed_by_id;
+    for (auto it = feeds.lower_bound(lagging_); it != feeds.end(); ++it) {
+      const auto& feed = static_cast<const Feed&>(*it->second);
+      if (feed.view() != view() || feed.cursor() >= leaders_newest()) continue;
+      lagging_ = it->first;
+      return AdvanceIn(feed.rests() ? kRestMs : 1);
     }
     std::string bytes;
     resp::Writer(&bytes).Integer(static_cast<int64_t>(leaders_newest()));
@@ -294,6 +422,8 @@ class RevisionReader final : public Reader {
     Answer(bytes);
   }
   void TakePage(Page) override {}
+
+  std::string lagging_;  // the feeds with lower ids have all changes
 };
 
 }  // namespace

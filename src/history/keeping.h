@@ -6,14 +6,23 @@
 //     READY          in all at once: the history begins here
 //
 // No step is long, and no partition keeps anything between them. When the node dies on the way, the
-// history stays open, and another KEEP goes on with it.
+// history stays open, and another KEEP goes on with it. When keys don't fit, ABANDON drops it.
+//
+// A node runs one KEEP of a prefix at a time, on one of its cores. Those that come meanwhile follow
+// it together, and as a rule find nothing left to do.
 //
 // Loop thread of its core only.
 #pragma once
 
+#include <absl/functional/any_invocable.h>
+
+#include <cstddef>
 #include <cstdint>
+#include <list>
 #include <map>
 #include <memory>
+#include <string>
+#include <utility>
 
 #include "dispatch/session_context.h"
 
@@ -22,7 +31,10 @@ namespace holdfast::history {
 // Those that are under way on one core. They go on when their client leaves.
 class Keepings {
  public:
-  explicit Keepings(engine::Core* core);
+  // Gives those of a core, by its number. Any thread.
+  using OfCore = absl::AnyInvocable<Keepings*(uint32_t number) const>;
+
+  Keepings(engine::Core* core, OfCore of_core);
   ~Keepings();
 
   // The handler.
@@ -30,9 +42,24 @@ class Keepings {
 
  private:
   class Keeping;
+  struct Wish {
+    uint32_t db = 0;
+    std::string prefix;
+    uint64_t ms = 0;
+    uint64_t bytes = 0;
+
+    bool operator==(const Wish&) const = default;
+  };
+
+  void Add(const Wish& wish, const engine::ReplyAddress& address);
+  // The first one with this prefix is over.
+  void StartNext(const Wish& wish);
 
   engine::Core* const core_;
-  std::map<const Keeping*, std::unique_ptr<Keeping>> all_;
+  const OfCore of_core_;
+  // By database and prefix. The first one of each line runs.
+  std::map<std::pair<uint32_t, std::string>, std::list<std::unique_ptr<Keeping>>> lines_;
+  size_t count_ = 0;  // in all lines
 };
 
 }  // namespace holdfast::history

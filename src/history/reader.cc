@@ -29,6 +29,14 @@ Page UnreadablePage(const Status& status) {
               "ERR this node can't read the past from its disk; see its log, and ask another one"};
 }
 
+Page WithOutcome(Page page, const Result<data::ChangesPage>& read) {
+  if (!read.ok()) return UnreadablePage(read.status());
+  page.outcome = read.value().outcome;
+  page.cursor = read.value().cursor;
+  page.seen = read.value().seen;
+  return page;
+}
+
 ClientReaders& ClientReaders::Of(engine::Client* client) {
   if (client->history == nullptr) client->history = std::make_unique<ClientReaders>();
   return static_cast<ClientReaders&>(*client->history);
@@ -68,13 +76,26 @@ void Reader::End() {
 
 void Reader::AskLeadersAgain() {
   round_ = kNotAsked;
+  GiveWay();
+  readers_->EndSleep(this);
   AdvanceIn(0);
 }
 
 void Reader::AdvanceIn(int64_t ms) { readers_->AdvanceIn(this, ms); }
 
+bool Reader::Sleep(const data::NameRange& names, uint64_t cursor) {
+  return is_asleep() || (!is_over() && readers_->PutToSleep(this, names, cursor));
+}
+
+uint64_t Reader::slept_until() const { return is_asleep() ? sleeps_in_->cursor() : woken_at_; }
+
+void Reader::Rest(bool rests) {
+  if (std::exchange(rests_, rests) != rests && !is_over()) readers_->UpdateListening(this);
+}
+
 void Reader::BePatient() {
   GiveWay();
+  readers_->EndSleep(this);
   // A feed that has started is silent meanwhile: its end would say that the history was dropped.
   if (!MayChangeHistory()) return AdvanceIn(kLookAgainMs);
   const int64_t now_ms = core_->clock().MonotonicMs();
@@ -120,7 +141,7 @@ void Reader::Advance() {
   const View::Known* const known = view_->known();
   // Dropped, as it seems. The leaders say what there is instead.
   if (known == nullptr) return AskLeadersAgain();
-  if (is_gone_) return (void)HasPastAt(*known, 0);
+  if (std::exchange(is_gone_, false) && !StartsOver()) return FailAsGone(*known);
   Read(*known);
 }
 
@@ -139,12 +160,16 @@ bool Reader::HasPastAt(const View::Known& known, uint64_t revision) {
     Fail(engine::kNoPast);
     return false;
   }
-  if (revision >= known.begin && !is_gone_) return true;
+  if (revision >= known.begin) return true;
+  FailAsGone(known);
+  return false;
+}
+
+void Reader::FailAsGone(const View::Known& known) {
   ++core_->stats()->history_gone;
   Fail(
       "GONE the history of '" + known.history.prefix + "' begins at " + std::to_string(known.begin),
       known.begin);
-  return false;
 }
 
 bool Reader::IsAllowed() {
@@ -161,7 +186,8 @@ bool Reader::IsAllowed() {
 
 void Reader::ReadStores(const View::Known& known, PageWork work) {
   reads_stores_ = true;
-  readers_->ReadStores({weak_from_this(), view_->partitions(), known.sources, std::move(work)});
+  readers_->ReadStores({weak_from_this(), view_->partitions(), known.sources, std::move(work),
+                        [this](Page page) { PageRead(std::move(page)); }});
 }
 
 void Reader::PageRead(Page page) {

@@ -13,7 +13,6 @@
 #include <cstdint>
 #include <map>
 #include <memory>
-#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -25,6 +24,12 @@
 namespace holdfast::history {
 
 class Readers;
+class Sleepers;
+
+// Changes that one page looks at, with those of other names.
+inline constexpr uint64_t kMostSeenChanges = 20'000;
+// A feed whose cursor has moved by changes of other names tells so after about this long.
+inline constexpr int64_t kProgressMs = 1000;
 
 // What was read of the sources, on whichever thread.
 struct Page {
@@ -33,9 +38,12 @@ struct Page {
   uint64_t cursor = 0;
   uint64_t count = 0;
   std::string bytes = {};  // RESP
+  uint64_t seen = 0;       // changes that were looked at
 };
 // Logs why, and has the client told.
 Page UnreadablePage(const Status& status);
+// Completes a page of changes.
+Page WithOutcome(Page page, const Result<data::ChangesPage>& read);
 // Must not use its reader, which may be gone meanwhile.
 using PageWork = absl::AnyInvocable<Page(std::span<const data::PastSource> sources)>;
 
@@ -70,6 +78,8 @@ class Reader : public std::enable_shared_from_this<Reader> {
   virtual void Fail(std::string_view error, uint64_t begin = 0);
   // Whether it may go on with another history that has its keys by now.
   virtual bool MayChangeHistory() const { return true; }
+  // Whether it goes on from another place, when a page has found its own gone.
+  virtual bool StartsOver() { return false; }
 
   // Has another round made before the next Read.
   void AskLeadersAgain();
@@ -79,12 +89,21 @@ class Reader : public std::enable_shared_from_this<Reader> {
   [[nodiscard]] bool AwaitClosed(const View::Known& known, uint64_t revision);
   // False, and it has failed, when the history's past doesn't reach back to the revision.
   [[nodiscard]] bool HasPastAt(const View::Known& known, uint64_t revision);
+  void FailAsGone(const View::Known& known);
   // False, and it has failed, when the client's user may not do this any more.
   [[nodiscard]] bool IsAllowed();
   // Runs `work` on the thread that reads the stores. TakePage follows, unless it fails.
   void ReadStores(const View::Known& known, PageWork work);
   // Has Advance called so many milliseconds from now at the latest.
   void AdvanceIn(int64_t ms);
+  // Changes don't have Advance called any more, until one is of these names, which have to outlast
+  // that. False: it can't sleep, since it lacks changes after `cursor`.
+  bool Sleep(const data::NameRange& names, uint64_t cursor);
+  bool is_asleep() const { return sleeps_in_ != nullptr; }
+  // Up to this revision it has slept over no change of its names.
+  uint64_t slept_until() const;
+  // While it rests, no change has Advance called, but for one that ends its sleep.
+  void Rest(bool rests);
   // Replies to the request. From then on the client takes further ones, and doesn't hold this.
   void Answer(std::string_view bytes);
   // It is over: nothing is called any more.
@@ -118,6 +137,10 @@ class Reader : public std::enable_shared_from_this<Reader> {
   bool is_gone_ = false;  // a page has found that
   // For Readers.
   bool is_due_ = false;
+  bool rests_ = false;
+  const Sleepers* sleeps_in_ = nullptr;
+  const data::NameRange* sleeps_for_ = nullptr;
+  uint64_t woken_at_ = 0;      // the sleepers' cursor when it left them
   int64_t advance_at_ms_ = 0;  // monotonic; 0: at no time
 };
 
@@ -125,6 +148,8 @@ class Reader : public std::enable_shared_from_this<Reader> {
 class ClientReaders final : public engine::HistoryReads {
  public:
   static ClientReaders& Of(engine::Client* client);
+  // Feeds that end with their client wake no others.
+  ~ClientReaders() override { turns->resting.clear(); }
 
   size_t feeds() const override { return feed_by_id.size(); }
   bool is_blocked() const override { return request != nullptr && request->is_blocked(); }
@@ -134,10 +159,11 @@ class ClientReaders final : public engine::HistoryReads {
   std::map<std::string, std::shared_ptr<Reader>, std::less<>> feed_by_id;
   // Each feed has a copy while a page is read from the stores for it.
   const std::shared_ptr<char> page_ticket = std::make_shared<char>();
-  // While a feed rests, each other one reads one page at most. A feed may outlive this.
+  // While a feed rests, each other one reads one page at most. Only the one that has rested longest
+  // looks whether the client has room, and wakes the next ones. A feed may outlive this.
   struct Turns {
-    uint64_t now = 0;            // counts pages and rests
-    std::set<uint64_t> resting;  // since when
+    uint64_t now = 0;                     // counts pages and rests
+    std::map<uint64_t, Reader*> resting;  // by since when
   };
   const std::shared_ptr<Turns> turns = std::make_shared<Turns>();
 };

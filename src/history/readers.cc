@@ -12,6 +12,8 @@ namespace {
 // looked at.
 constexpr size_t kTurnBytes = size_t{64} << 10;
 constexpr size_t kLookBytes = 128;
+// The same for a change, of whichever name.
+constexpr size_t kSeenBytes = 4;
 // The stores are held for so many reads at once.
 constexpr size_t kMostStoreReads = 16;
 // A read of the past looks at all changes that a store hasn't got. With more, it gets them now.
@@ -27,7 +29,10 @@ void Readers::Make(engine::Engine* engine, All* all) {
   }
 }
 
-Readers::Readers(engine::Core* core, const All* all) : core_(core), all_(all), keepings_(core) {
+Readers::Readers(engine::Core* core, const All* all)
+    : core_(core),
+      all_(all),
+      keepings_(core, [all](uint32_t number) { return &(*all)[number]->keepings_; }) {
   core->ListenToAll(this);
 }
 
@@ -47,7 +52,8 @@ View* Readers::Attach(Reader* reader, uint32_t db, std::string_view prefix) {
     viewed.view = std::make_unique<View>(core_, db, name, [this] { Wake(core_); });
     viewed_[viewed.view.get()] = &viewed;
   }
-  viewed.readers.emplace(reader->client_->id, reader);
+  viewed.listening.emplace(reader->client_->id, reader);
+  ++viewed.readers;
   ++readers_;
   if (engine.in_cluster()) KeepCopies(*viewed.view);
   return viewed.view.get();
@@ -60,18 +66,30 @@ void Readers::KeepCopies(const View& view) {
   core_->RunAfter(kAgainMs, [this] {
     keeps_copies_ = false;
     for (const auto& [name, viewed] : views_) {
-      if (!viewed.readers.empty()) KeepCopies(*viewed.view);
+      if (viewed.readers > 0) KeepCopies(*viewed.view);
     }
   });
 }
 
 void Readers::Detach(Reader* reader) {
   Viewed& viewed = *viewed_.at(reader->view());
-  viewed.readers.erase({reader->client_->id, reader});
-  if (viewed.readers.empty()) viewed.view->ForgetWishes();
+  EndSleep(reader);
+  viewed.listening.erase({reader->client_->id, reader});
+  if (--viewed.readers == 0) viewed.view->ForgetWishes();
   timed_.erase({std::exchange(reader->advance_at_ms_, 0), reader});
   --readers_;
 }
+
+void Readers::UpdateListening(Reader* reader) {
+  auto& listening = viewed_.at(reader->view())->listening;
+  if (reader->is_asleep() || reader->rests_) {
+    listening.erase({reader->client_->id, reader});
+  } else {
+    listening.emplace(reader->client_->id, reader);
+  }
+}
+
+void Readers::NoteWork(const Page& page) { NoteWork(page.bytes.size() + page.seen * kSeenBytes); }
 
 void Readers::MakeDue(Reader* reader) {
   if (!std::exchange(reader->is_due_, true)) due_.push_back(reader->weak_from_this());
@@ -123,9 +141,10 @@ void Readers::Serve() {
   is_woken_ = false;
   for (auto& [name, viewed] : views_) {
     const View::News news = viewed.view->Refresh();
+    ServeSleepers(&viewed);
     if (news == View::News::kNone) continue;
     // Each new reader costs a round, which is nothing to thousands that wait for changes.
-    for (const auto& [client, reader] : viewed.readers) {
+    for (const auto& [client, reader] : viewed.listening) {
       if (news == View::News::kKnown || reader->round_ != 0) MakeDue(reader);
     }
   }
@@ -143,11 +162,79 @@ void Readers::Serve() {
   std::erase_if(views_, [this](const auto& one) {
     View* const view = one.second.view.get();
     view->BeginRound();
-    const bool is_needless =
-        one.second.readers.empty() && view->is_idle() && view->known() == nullptr;
+    const bool is_needless = one.second.readers == 0 && view->is_idle() && view->known() == nullptr;
     if (is_needless) viewed_.erase(view);
     return is_needless;
   });
+}
+
+// ---- Sleepers
+
+bool Readers::PutToSleep(Reader* reader, const data::NameRange& names, uint64_t cursor) {
+  const View::Known* const known = reader->view()->known();
+  // One that is behind would hold the others up.
+  if (known == nullptr || cursor < known->until()) return false;
+  Sleepers& sleepers = viewed_.at(reader->view())->sleepers;
+  if (!sleepers.Add({&names, reader->client_->id, reader}, known->until())) return false;
+  reader->sleeps_in_ = &sleepers;
+  reader->sleeps_for_ = &names;
+  UpdateListening(reader);
+  return true;
+}
+
+void Readers::EndSleep(Reader* reader) {
+  if (!reader->is_asleep()) return;
+  Sleepers& sleepers = viewed_.at(reader->view())->sleepers;
+  sleepers.Remove({reader->sleeps_for_, reader->client_->id, reader});
+  reader->woken_at_ = sleepers.cursor();
+  reader->sleeps_in_ = nullptr;
+  UpdateListening(reader);
+}
+
+void Readers::ServeSleepers(Viewed* viewed) {
+  const Sleepers& sleepers = viewed->sleepers;
+  if (sleepers.empty()) return;
+  const View::Known* const known = viewed->view->known();
+  // Dropped, flushed or made anew: each one finds out by itself what that means for it.
+  if (known == nullptr || sleepers.cursor() < known->history.begin) return WakeSleepers(viewed);
+  viewed->view->WantClosed(known->newest);
+  if (viewed->reads_stores || known->until() <= sleepers.cursor()) return;
+  PageWork work = sleepers.NextNames(known->until());
+  const Page page = work(known->sources);
+  if (page.outcome != data::PastOutcome::kNeedsStores) {
+    TakeNames(viewed, page);
+    if (!sleepers.empty() && sleepers.cursor() < known->until()) Wake(core_);
+    return;
+  }
+  viewed->reads_stores = true;
+  ReadStores({viewed->alive, viewed->view->partitions(), known->sources, std::move(work),
+              [this, viewed, after = sleepers.cursor()](const Page& stored) {
+                viewed->reads_stores = false;
+                // Else all have left meanwhile, and these are others.
+                if (viewed->sleepers.cursor() == after) TakeNames(viewed, stored);
+                Wake(core_);
+              }});
+}
+
+void Readers::TakeNames(Viewed* viewed, const Page& page) {
+  if (page.outcome != data::PastOutcome::kRead || !page.error.empty()) return WakeSleepers(viewed);
+  viewed->sleepers.Take(page, [this](Reader* reader) {
+    EndSleep(reader);
+    MakeDue(reader);
+  });
+  if (viewed->sleepers.empty() || std::exchange(viewed->tells_progress, true)) return;
+  core_->RunAfter(kProgressMs, [this, viewed, alive = std::weak_ptr(viewed->alive)] {
+    if (alive.expired()) return;
+    viewed->tells_progress = false;
+    for (Reader* const reader : viewed->sleepers.All()) AdvanceIn(reader, 0);
+  });
+}
+
+void Readers::WakeSleepers(Viewed* viewed) {
+  for (Reader* const reader : viewed->sleepers.All()) {
+    EndSleep(reader);
+    MakeDue(reader);
+  }
 }
 
 // ---- The stores
@@ -179,27 +266,29 @@ void Readers::ReadWith(std::vector<Stores> stores) {
   stores.clear();
   std::vector<StoreRead> reads;
   for (; !store_reads_.empty() && reads.size() < kMostStoreReads; store_reads_.pop_front()) {
-    if (!store_reads_.front().reader.expired()) reads.push_back(std::move(store_reads_.front()));
+    if (!store_reads_.front().owner.expired()) reads.push_back(std::move(store_reads_.front()));
   }
   if (thread_ == nullptr)
     thread_ = std::make_unique<storage::IoThread>("hf-past-" + std::to_string(core_->number()));
-  const bool posted = thread_->TryPost([this, held = std::move(held),
-                                        reads = std::move(reads)]() mutable {
-    for (StoreRead& read : reads) {
-      for (size_t i = 0; i < read.sources.size(); ++i)
-        read.sources[i].store = held[read.partitions[i]].get();
-      const bool has_all = std::ranges::count(read.sources, nullptr, &data::PastSource::store) == 0;
-      Page page = has_all ? read.work(read.sources) : Page{data::PastOutcome::kNeedsStores};
-      core_->PostFromAnyThread([weak = std::move(read.reader), page = std::move(page)]() mutable {
-        if (const std::shared_ptr<Reader> reader = weak.lock()) reader->PageRead(std::move(page));
+  const bool posted =
+      thread_->TryPost([this, held = std::move(held), reads = std::move(reads)]() mutable {
+        for (StoreRead& read : reads) {
+          for (size_t i = 0; i < read.sources.size(); ++i)
+            read.sources[i].store = held[read.partitions[i]].get();
+          const bool has_all =
+              std::ranges::count(read.sources, nullptr, &data::PastSource::store) == 0;
+          Page page = has_all ? read.work(read.sources) : Page{data::PastOutcome::kNeedsStores};
+          core_->PostFromAnyThread([weak = std::move(read.owner), done = std::move(read.done),
+                                    page = std::move(page)]() mutable {
+            if (const std::shared_ptr<void> owner = weak.lock()) done(std::move(page));
+          });
+        }
+        held.clear();
+        core_->PostFromAnyThread([this] {
+          reads_stores_ = false;
+          BeginStoreReads();
+        });
       });
-    }
-    held.clear();
-    core_->PostFromAnyThread([this] {
-      reads_stores_ = false;
-      BeginStoreReads();
-    });
-  });
   CHECK_MSG(posted, "one task at a time");
 }
 

@@ -7,6 +7,7 @@
 //                                                              the thread that reads the stores
 //
 // Serve lets a few readers advance in each turn, so that a thousand feeds hold up no other client.
+// Those that wait for changes sleep (sleepers.h), and cost nothing until theirs come.
 //
 // Loop thread of its core only.
 #pragma once
@@ -26,6 +27,7 @@
 
 #include "history/keeping.h"
 #include "history/reader.h"
+#include "history/sleepers.h"
 #include "history/view.h"
 #include "partition/commit_listener.h"
 #include "storage/io_thread.h"
@@ -48,15 +50,24 @@ class Readers final : public engine::CommitListener {
   void Detach(Reader* reader);
   // 0: in the next turn.
   void AdvanceIn(Reader* reader, int64_t ms);
+  // See Reader::Sleep. REQUIRES: it is awake.
+  bool PutToSleep(Reader* reader, const data::NameRange& names, uint64_t cursor);
+  // Nothing for one that is awake.
+  void EndSleep(Reader* reader);
+  // It has begun or ceased to sleep or rest.
+  void UpdateListening(Reader* reader);
   struct StoreRead {
-    std::weak_ptr<Reader> reader;
+    std::weak_ptr<void> owner;  // `done` is called only while this lives
     std::vector<uint32_t> partitions;
     std::vector<data::PastSource> sources;
     PageWork work;
+    absl::AnyInvocable<void(Page)> done;
   };
   void ReadStores(StoreRead read);
   // A reader has done so much in this turn, in bytes that it has looked at or sent.
   void NoteWork(size_t bytes) { turn_bytes_ += bytes; }
+  // The same for a page that it has read from memory.
+  void NoteWork(const Page& page);
 
   Keepings& keepings() { return keepings_; }
 
@@ -72,8 +83,14 @@ class Readers final : public engine::CommitListener {
  private:
   struct Viewed {
     std::unique_ptr<View> view;
-    // By client: what its feeds have to tell leaves in a few writes, not in one for each turn.
-    absl::btree_set<std::pair<uint64_t, Reader*>> readers;
+    size_t readers = 0;
+    // Those that neither sleep nor rest. By client: what its feeds have to tell leaves in a few
+    // writes, not in one for each turn.
+    absl::btree_set<std::pair<uint64_t, Reader*>> listening;
+    Sleepers sleepers;
+    bool reads_stores = false;    // for the sleepers
+    bool tells_progress = false;  // a timer is under way, after which they all advance
+    const std::shared_ptr<char> alive = std::make_shared<char>();
   };
   using Stores = std::vector<std::pair<uint32_t, std::shared_ptr<storage::Store>>>;  // by partition
 
@@ -84,6 +101,10 @@ class Readers final : public engine::CommitListener {
   void Wake(engine::Core* from);
   void Serve();
   void MakeDue(Reader* reader);
+  // Looks at the next changes for the sleepers.
+  void ServeSleepers(Viewed* viewed);
+  void TakeNames(Viewed* viewed, const Page& page);
+  void WakeSleepers(Viewed* viewed);
   void ArmTimer();
   void BeginStoreReads();
   void ReadWith(std::vector<Stores> stores);

@@ -64,6 +64,7 @@ void View::Look() {
     known.newest = std::max(known.newest, standing->last);
     // Revisions grow along each log.
     known.closed = std::min(known.closed, standing->last);
+    standing->history.begin = std::max(standing->history.begin, known.history.begin);
     known.history = std::move(standing->history);
   }
   if (!known.history.is_numbered) known.closed = std::max(known.closed, closed_by_rounds_);

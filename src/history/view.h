@@ -11,6 +11,7 @@
 
 #include <absl/functional/any_invocable.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -26,11 +27,15 @@ class View {
  public:
   // As of what is in force on this node.
   struct Known {
-    data::History history;
+    data::History history;                  // with the highest `begin` of the partitions' tables
     std::vector<data::PastSource> sources;  // without stores; in the order of partitions()
     uint64_t begin = 0;
     uint64_t newest = 0;  // the revision of the last change
     uint64_t closed = 0;  // this node has all changes up to here that there ever will be
+
+    // How far changes can be read. A cursor is the revision of a change, however far revisions are
+    // closed.
+    uint64_t until() const { return std::min(closed, newest); }
   };
 
   // `prefix`: of the history, or one that a client has named and this node knows nothing of yet.

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "config/config.h"
 #include "partition/partition.h"
 #include "partition/span.h"
 #include "request/history_request.h"
@@ -18,6 +19,15 @@ constexpr uint64_t kLeastClosedAhead = uint64_t{10} << kRevisionLogicalBits;
 
 bool HasId(const data::HistoryTable& table, uint32_t id) {
   return std::ranges::find(table.all, id, &data::History::id) != table.all.end();
+}
+
+// By the options and not by the port, which the leader's node may lack. See etcd::PrefixOf.
+bool IsKeyspaceOfEtcd(const Config& config, const data::History& history) {
+  if (history.db != 0 || !history.is_numbered) return false;
+  return history.prefix == "{etcd}:" ||
+         std::ranges::any_of(config.etcd_keyspaces, [&history](const auto& of_user) {
+           return history.prefix == "{" + of_user.second + "}:";
+         });
 }
 
 }  // namespace
@@ -41,13 +51,24 @@ uint64_t Histories::RevisionIn(const data::History& history, int64_t now_ms) {
   if (!history.is_numbered) {
     if (transaction.revision == 0) transaction.revision = partition_->revisions_->NextAt(now_ms);
     transaction.is_used = true;
-    return ahead_[history.id].last = transaction.revision;
+    NoteChange(history.id, transaction.revision);
+    return transaction.revision;
   }
   const auto it = ahead_.find(history.id);
   if (it != ahead_.end() && it->second.serial == transaction.serial) return it->second.last;
   const uint64_t number = NewestOf(history) + 1;
-  ahead_[history.id] = {number, transaction.serial};
+  NoteChange(history.id, number);
   return number;
+}
+
+void Histories::NoteChange(uint32_t id, uint64_t revision) {
+  Ahead& ahead = ahead_[id];
+  ahead = {ahead.first != 0 ? ahead.first : revision, revision, transaction.serial};
+}
+
+bool Histories::HasGiven(const data::History& history, uint64_t revision) const {
+  const auto it = ahead_.find(history.id);
+  return it != ahead_.end() && revision >= it->second.first && revision <= it->second.last;
 }
 
 const data::History* Histories::Describe(data::Effect* effect, const Key& key,
@@ -138,7 +159,11 @@ void Histories::GiveUpDue() {
   if (partition_->has_holds() && partition_->holds().KeepsHistories()) return;
   for (const data::History& history : partition_->keyspace().map().histories.all) {
     const auto it = std::ranges::find(figures_, history.id, &data::PastFigures::id);
-    if (it != figures_.end()) RaiseBegin(history, it->due_begin, host_->NowMs());
+    if (it == figures_.end() || it->due_begin == 0) continue;
+    // The due revision may have been the present one just now, and clients of etcd watch from the
+    // present one. That needs the one before.
+    const bool keeps_change = IsKeyspaceOfEtcd(host_->config(), history);
+    RaiseBegin(history, it->due_begin - (keeps_change ? 1 : 0), host_->NowMs());
   }
 }
 

@@ -55,7 +55,10 @@ class Histories {
   // The history in which this effect is a change, which it is marked as then; else null.
   const data::History* Describe(data::Effect* effect, const Key& key, int64_t now_ms) const;
   // A far transaction has given a change in this history its revision.
-  void NoteChange(uint32_t id, uint64_t revision) { ahead_[id] = {revision, transaction.serial}; }
+  void NoteChange(uint32_t id, uint64_t revision);
+  // Whether this leader has given a change in the history this revision, or one on either side of
+  // it. A key with such a revision has a past record.
+  bool HasGiven(const data::History& history, uint64_t revision) const;
   // The history goes on without its past, under another id: its database is flushed.
   void BeginAnew(data::History* history, uint32_t id, int64_t now_ms);
   // Memory is what the committed entries make, again.
@@ -84,6 +87,7 @@ class Histories {
  private:
   // Of a history that this leader has changed.
   struct Ahead {
+    uint64_t first = 0;
     uint64_t last = 0;
     uint64_t serial = 0;  // of the transaction that has it
   };

@@ -109,8 +109,19 @@ std::string_view ParseRange(Args args, RangeRequest* request) {
 std::string_view ParseChanges(Args args, bool is_feed, ChangesRequest* request) {
   request->names = data::NameRange::OfPrefix(args[0]);
   HistoryOptions options(args, 1);
-  if (!options.Take("AFTER")) return kSyntaxError;
-  request->after = options.TakeNumber();
+  using Start = ChangesRequest::Start;
+  if (options.Take("SINCE")) {
+    request->start = Start::kTime;
+    request->since_ms = static_cast<int64_t>(options.TakeNumber());
+  } else if (!options.Take("AFTER")) {
+    return kSyntaxError;
+  } else if (options.Take("NOW")) {
+    request->start = Start::kNow;
+  } else if (options.Take("BEGINNING")) {
+    request->start = Start::kBeginning;
+  } else {
+    request->after = options.TakeNumber();
+  }
   while (options.more()) {
     if (!is_feed && options.Take("LIMIT")) {
       request->limit = options.TakeNumber(1, kBadLimit);
@@ -123,6 +134,8 @@ std::string_view ParseChanges(Args args, bool is_feed, ChangesRequest* request) 
       request->with_values = false;
     } else if (options.Take("WITHSESSION")) {
       request->with_session = true;
+    } else if (options.Take("WITHTIME")) {
+      request->with_time = true;
     } else if (!options.TakeBound(&request->names)) {
       options.Refuse(kSyntaxError);
     }
@@ -139,16 +152,19 @@ void WriteKey(resp::Writer& writer, const RangeRequest& request, const data::Cha
 void WriteChange(resp::Writer& writer, const ChangesRequest& request, const data::Change& change,
                  const data::Change* previous) {
   const size_t fields = request.with_session ? 5 : 4;
-  writer.Array(fields + (request.with_previous ? 3 : 2));
+  writer.Array(fields + (request.with_previous ? 3 : 2) + (request.with_time ? 1 : 0));
   writer.Bulk(change.is_set()                               ? "set"
               : change.kind == data::Change::Kind::kExpired ? "expired"
                                                             : "del");
   writer.Bulk(change.name);
   WriteState(writer, request, change);
-  if (!request.with_previous) return;
-  if (previous == nullptr) return writer.NullArray();
-  writer.Array(fields);
-  WriteState(writer, request, *previous);
+  if (request.with_previous && previous == nullptr) {
+    writer.NullArray();
+  } else if (request.with_previous) {
+    writer.Array(fields);
+    WriteState(writer, request, *previous);
+  }
+  if (request.with_time) writer.Integer(change.ms);
 }
 
 }  // namespace holdfast::engine

@@ -29,8 +29,12 @@ inline constexpr std::string_view kValueTooLargeForHistory =
     "ERR a value in a history has at most 2 MB";
 std::string OnlyStringsIn(std::string_view prefix);
 
-// A reply of CHANGES ends with the transaction that brings it to so many bytes.
+// A reply of CHANGES ends with the transaction that brings it to so many bytes, or earlier when
+// the client may not have twice as many waiting.
 inline constexpr size_t kFullChangesBytes = size_t{16} << 20;
+
+// A time that is no further ahead is waited for: the client's clock may be ahead of the node's.
+inline constexpr int64_t kMostTimeAheadMs = 1000;
 
 // REV or ASOF.
 struct PastMoment {
@@ -49,13 +53,19 @@ struct RangeRequest {
 };
 
 struct ChangesRequest {
+  // Where it begins: AFTER a revision, AFTER NOW, AFTER BEGINNING, SINCE a time.
+  enum class Start : uint8_t { kRevision, kNow, kBeginning, kTime };
+
   data::NameRange names;
-  uint64_t after = 0;
+  Start start = Start::kRevision;
+  uint64_t after = 0;    // of kRevision
+  int64_t since_ms = 0;  // of kTime; since 1970
   uint64_t limit = UINT64_MAX;
   std::optional<int64_t> block_ms;  // 0: for ever
   bool with_previous = false;
   bool with_values = true;
   bool with_session = false;
+  bool with_time = false;
 };
 
 // These return an error, or an empty text. REQUIRES: the arity fits.

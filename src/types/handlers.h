@@ -219,6 +219,7 @@ void HistoryFill(engine::ExecContext& ctx);
 void HistoryList(engine::ExecContext& ctx);
 void HistoryOpen(engine::ExecContext& ctx);
 void HistoryReady(engine::ExecContext& ctx);
+void HistoryAbandon(engine::ExecContext& ctx);
 void HistoryTrim(engine::ExecContext& ctx);
 
 // hyperloglog.cc

@@ -236,7 +236,12 @@ void HistoryFill(ExecContext& ctx) {
     if (!FitsHistory(ctx, prefix, name)) return;
   }
   for (size_t i = 0; i < names.size() && takes && ctx.wanted().empty(); ++i) {
-    if (engine::Key key = ctx.Peek(names[i])) ctx.TakeIntoHistory(&key);
+    engine::Key key = ctx.Peek(names[i]);
+    // By a client's write, or by a KEEP through another node. The key's own word isn't enough: it
+    // may be loaded from the record of a history that was dropped.
+    const bool is_taken = key && key.object->in_history() &&
+                          ctx.partition().histories().HasGiven(*history, key.object->revision());
+    if (key && !is_taken) ctx.TakeIntoHistory(&key);
   }
   ctx.reply.Bulk(std::to_string(cursor));
 }
@@ -259,6 +264,18 @@ void HistoryReady(ExecContext& ctx) {
     history.opened = 0;
   });
   ctx.reply.Ok();
+}
+
+// HISTORY ABANDON prefix opened. Drops the history, unless another KEEP has got it ready or made it
+// anew. Answers whether there is none now.
+void HistoryAbandon(ExecContext& ctx) {
+  const std::string_view prefix = ctx.args[2];
+  if (!UseAllPartitions(ctx)) return;
+  const History* const found = Named(ctx, HistoriesOf(ctx.partition()), prefix);
+  if (found == nullptr) return ctx.reply.Integer(1);
+  if (found->opened == 0 || std::to_string(found->opened) != ctx.args[3])
+    return ctx.reply.Integer(0);
+  HistoryDrop(ctx);
 }
 
 // HISTORY CLOSE partition prefix revision. Answers the history's newest revision in the partition,

@@ -1,5 +1,6 @@
 // RANGE and REVISION: a history as it is now, at one moment in all its partitions.
 #include <algorithm>
+#include <compare>
 #include <string>
 #include <vector>
 
@@ -125,13 +126,15 @@ void ReplyRevisionOfAll(ExecContext& ctx) {
 
 void DeleteExpiredIn(ExecContext& ctx, const HistoryParts& parts, const data::NameRange& names) {
   std::vector<std::string> expired;
+  const auto place = [&names](const data::ExpiringName& one) {
+    if (one.object->key() < names.from) return std::strong_ordering::less;
+    return names.Has(one.object->key()) ? std::strong_ordering::equal
+                                        : std::strong_ordering::greater;
+  };
   for (const HistoryPart& part : parts) {
-    const data::DeadlineHeap& expiries = part.database->expiries;
-    expiries.VisitUntil(ctx.now_ms(), [&](const auto& item) {
-      if (item.object->in_history() && names.Has(item.object->key()))
-        expired.emplace_back(item.object->key());
-      return true;
-    });
+    part.index->expiring.Visit(
+        place, [&ctx](const data::ExpiringName& one) { return one.at_ms <= ctx.now_ms(); },
+        [&expired](const data::ExpiringName& one) { expired.emplace_back(one.object->key()); });
   }
   for (const std::string& name : expired) (void)ctx.Peek(name);
 }

@@ -6,6 +6,7 @@
 import random
 import signal
 import threading
+import time
 
 from backups import recovered
 from harness import Server, equal, long, main, scaled, test, wait_for
@@ -122,6 +123,146 @@ def a_feed_pushes_until_it_is_stopped_or_its_place_is_gone():
         with server.client(resp=3) as leaves:
             leaves(*start)
         wait_for("the feed ends with its connection", lambda: figure(writer, "history_feeds") == 0)
+
+
+def timed_write(c, *request) -> tuple[int, int]:
+    """The server's milliseconds before and after it, which no other write shares."""
+
+    def now_ms() -> int:
+        return time.time_ns() // 1_000_000
+
+    earlier = now_ms()
+    before = wait_for("the next millisecond", lambda: (ms := now_ms()) > earlier and ms)
+    c(*request)
+    return before, now_ms()
+
+
+@test
+def a_change_is_told_with_its_time_and_changes_begin_at_a_time():
+    server = Server(partitions=4, cores=2)
+    spans, told = {}, {}
+    with server.client() as c:
+        keep(c, *PREFIXES)
+        for prefix in PREFIXES:
+            spans[prefix] = [timed_write(c, "SET", f"{prefix}{i % 5}", i) for i in range(12)]
+            spans[prefix].append(timed_write(c, "DEL", f"{prefix}0"))
+    for _ in ("from memory", "from the store"):
+        with server.client() as c, server.client(resp=3) as fed:
+            for prefix in PREFIXES:
+                newest, plain = c("CHANGES", prefix, "AFTER", "BEGINNING", "PREV")
+                changes = c("CHANGES", prefix, "after", "beginning", "withtime", "PREV")[1]
+                equal(([change[:-1] for change in changes], len(changes)), (plain, 13))
+                equal(changes, told.setdefault(prefix, changes))
+                for i, (before, after) in enumerate(spans[prefix]):
+                    at_ms = changes[i][-1]
+                    assert before <= at_ms <= after, (before, at_ms, after)
+                    for since, first in ((before, i), (at_ms, i), (at_ms + 1, i + 1)):
+                        equal(c("CHANGES", prefix, "SINCE", since, "PREV"), [newest, plain[first:]])
+                equal(fed("FEED", "START", prefix, prefix, "SINCE", changes[-1][-1], "WITHTIME"), "OK")
+                equal(fed.read()[2:], [newest, [changes[-1][:6] + changes[-1][-1:]]])
+                assert c.error("CHANGES", prefix, "SINCE", 0).startswith("GONE ")
+                equal(c.error("CHANGES", prefix, "SINCE", 2**63 - 1), "ERR the revision is in the future")
+        server.restart()
+    with server.client() as c:
+        for prefix, changes in told.items():
+            c.pipeline([("HISTORY", "TRIM", prefix, changes[6][3]), ("SAVE",)])
+        before = figure(c, "history_disk_bytes")
+        for prefix, changes in told.items():
+            assert c.error("CHANGES", prefix, "SINCE", changes[6][-1]).startswith("GONE ")
+        wait_for("the store has removed them", lambda: figure(c, "history_disk_bytes") < before or before < 1000)
+        for prefix, changes in told.items():
+            assert c.error("CHANGES", prefix, "SINCE", changes[6][-1]).startswith("GONE ")
+            for start in (("SINCE", changes[6][-1] + 1), ("AFTER", "BEGINNING")):
+                equal(c("CHANGES", prefix, *start, "PREV", "WITHTIME")[1], changes[7:])
+
+
+@test
+def changes_and_feeds_begin_now_or_at_the_beginning():
+    server = Server(partitions=4, cores=2)
+    with server.client() as c, server.client() as writer:
+        for prefix in PREFIXES:
+            with server.client(resp=3) as fed:
+                keep(c, prefix)
+                c("SET", f"{prefix}old", 1)
+                newest = c("REVISION", prefix)
+                equal(c("CHANGES", prefix, "AFTER", "NOW"), [newest, []])
+                equal([fed("FEED", "START", "now", prefix, "AFTER", "NOW"), fed.read()], ["OK", Push([b"feed", b"now", newest, []])])
+                c.send("CHANGES", prefix, "AFTER", "NOW", "BLOCK", 0)
+                wait_for("it waits", lambda: figure(writer, "blocked_clients") == 1)
+                writer("SET", f"{prefix}new", 2)
+                cursor, (change,) = c.read()
+                equal((change[2], fed.read()[2:]), (b"2", [cursor, [change]]))
+                equal([fed("FEED", "START", "all", prefix, "AFTER", "BEGINNING"), [one[2] for one in fed.read()[3]]], ["OK", [b"1", b"2"]])
+                # What is written until a time that is just ahead isn't told.
+                soon_ms = time.time_ns() // 1_000_000 + 300
+                c.send("CHANGES", prefix, "SINCE", soon_ms, "WITHTIME")
+                writer("SET", f"{prefix}new", 3)
+                assert all(one[-1] >= soon_ms for one in c.read()[1]) and time.time() * 1000 >= soon_ms
+        for words in (("AFTER", "SOON"), ("SINCE", "NOW"), ("SINCE", -1), ("AFTER", 0, "SINCE", 0), ("AFTER", "NOW", 5)):
+            assert c.error("CHANGES", "{app}:", *words).startswith("ERR "), words
+        c("HISTORY", "KEEP", "order:", 0)
+        for words in (("AFTER", "NOW"), ("AFTER", "BEGINNING"), ("SINCE", 0)):
+            assert "only the order of names" in c.error("CHANGES", "order:", *words)
+        for name in ("changes", "feed|start"):
+            assert all(word in str(c("COMMAND", "DOCS", name)) for word in ("NOW", "BEGINNING", "SINCE", "WITHTIME"))
+
+
+@test
+def a_cursor_of_a_history_without_a_hash_tag_is_gone_in_the_next_one_that_has_one():
+    with Server(partitions=2, cores=2).client(resp=3) as c:
+        keep(c, "app:")
+        c("SET", "app:{a}:k", 1)
+        cursor = c("REVISION", "app:{a}:")
+        c("HISTORY", "DROP", "app:")
+        keep(c, "app:{a}:")
+        for request in (("CHANGES", "app:{a}:", "AFTER", cursor, "BLOCK", 10), ("FEED", "START", "f", "app:{a}:", "AFTER", cursor)):
+            assert c.error(*request).startswith("GONE the history of 'app:{a}:' begins at "), request
+
+
+@test
+def a_reader_that_is_behind_stays_within_its_output_limit():
+    server = Server(partitions=1, cores=1, client_output_buffer_limit="normal 1mb 0 0")
+    sizes = [100_000] * 40 + [10, 950_000, 10]
+    with server.client() as c, server.client(resp=3) as fed:
+        keep(c, "{app}:")
+        c.pipeline([("SET", "{app}:a", "x" * size) for size in sizes] + [("SAVE",)])
+        cursor, seen = 0, []
+        while cursor < len(sizes):
+            cursor, changes = c("CHANGES", "{app}:", "AFTER", cursor)
+            seen += [len(change[2]) for change in changes]
+        equal(seen, sizes)
+        c("MSET", "{app}:a", "x" * 600_000, "{app}:b", "x" * 600_000)
+        assert "longer than client-output-buffer-limit" in c.error("CHANGES", "{app}:", "AFTER", cursor)
+        keep(c, "{fed}:")
+        c.pipeline([("SET", "{fed}:a", "x" * 100_000)] * 30 + [("SAVE",)])
+        for i in range(12):
+            fed.send("FEED", "START", i, "{fed}:", "AFTER", 0)
+        wait_for("they rest", lambda: figure(c, "history_feeds") == 12 and figure(c, "history_feeds_behind") > 0)
+        left = 12 * 30
+        while left > 0:
+            left -= len(reply[3]) if isinstance(reply := fed.read(), Push) else 0
+
+
+@test
+def each_of_many_followers_gets_just_the_changes_of_its_names():
+    server = Server(partitions=4, cores=2, flush_interval_ms=50)
+    for prefix in PREFIXES:
+        with server.client(resp=3) as fed, server.client() as c:
+            keep(c, prefix)
+            first = c("REVISION", prefix)
+            lows = [random.randrange(100) for _ in range(150)]
+            ranges = [(f"{prefix}{low:02}", f"{prefix}{min(low + random.choice((0, 1, 1, 3, 40)), 99):02}") for low in lows]
+            fed.pipeline([("FEED", "START", i, prefix, "AFTER", first, "FROM", low, "TO", high, "NOVALUES") for i, (low, high) in enumerate(ranges)])
+            for step in range(60):
+                # Memory lets go of the large ones as soon as the store has them.
+                value = "x" * (400_000 if step % 20 == 0 else 1)
+                c.pipeline([("MSET", *(word for _ in range(3) for word in (f"{prefix}{random.randrange(100):02}", value))) for _ in range(random.randrange(1, 4))])
+            changes = c("CHANGES", prefix, "AFTER", first, "NOVALUES")[1]
+            pushed = [[] for _ in ranges]
+            fed.send("REVISION", prefix)
+            while isinstance(push := fed.read(), Push):
+                pushed[int(push[1])] += push[3]
+            equal(pushed, [[one for one in changes if low <= one[1].decode() < high] for low, high in ranges])
 
 
 @test

@@ -231,6 +231,51 @@ def a_time_that_has_not_come_is_waited_for():
             equal((c(*read), c("GETREV", f"{prefix}a", "ASOF", now_ms())[0]), (first, b"2"))
 
 
+def keep_in_too_little_room(c, prefix: str) -> str:
+    """The keys fit, so they pass the check. Their order by name and by time doesn't."""
+    c("CONFIG", "SET", "maxmemory", int(c.info("memory")["used_memory"]) + 150_000)
+    error = c.error("HISTORY", "KEEP", prefix, HOUR)
+    c("CONFIG", "SET", "maxmemory", 0)
+    return error
+
+
+@test
+def a_keep_that_runs_out_of_memory_on_its_way_leaves_nothing():
+    with Server(partitions=2, cores=2).client() as c:
+        c("EVAL", "for i = 1, 25000 do redis.call('SET', KEYS[1] .. i, 1, 'EX', 3600) end", 1, "{doc}:")
+        assert keep_in_too_little_room(c, "{doc}:").startswith("OOM ")
+        equal((c("HISTORY", "LIST"), c("HSET", "{doc}:h", "a", 1), c("DEL", "{doc}:h")), ([], 1, 1))
+        equal((c("HISTORY", "KEEP", "{doc}:", HOUR), c("RANGE", "{doc}:", "COUNT", "REV", c("REVISION", "{doc}:"))[1]), ("OK", 25_000))
+
+
+@test
+def a_star_in_a_prefix_is_no_pattern_and_the_log_says_so():
+    server = Server()
+    with server.client() as c:
+        equal([c("HISTORY", "KEEP", "plain:", HOUR), c("HISTORY", "KEEP", "cfg:*", HOUR)], ["OK", "OK"])
+        c("MSET", "cfg:a", 1, "cfg:*b", 2)
+        equal([key[0] for key in c("RANGE", "cfg:*")[2]], [b"cfg:*b"])
+        wait_for("the warning", lambda: "HISTORY KEEP cfg:*: the star is no pattern" in server.log_text(), 2)
+        assert "plain:" not in server.log_text()
+
+
+@test
+def a_range_ends_just_the_expired_keys_of_its_names():
+    server = Server(partitions=2, cores=2)
+    for prefix in ("config:", "{app}:"):
+        with server.client() as c:
+            c.pipeline([("SET", f"{prefix}{i:02}", i, "PX", HOUR) for i in range(40)] + [("HISTORY", "KEEP", prefix, HOUR), ("SAVE",)])
+        with server.restart().client() as c:
+            c("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+            c.pipeline([("PEXPIRE", f"{prefix}{i:02}", 1) for i in range(0, 40, 2)] + [("APPEND", f"{prefix}11", "x" * 999), ("PERSIST", f"{prefix}13")])
+            at_ms = now_ms()
+            wait_for("their time is over", lambda at_ms=at_ms: now_ms() > at_ms + 2)
+            cursor = c("REVISION", prefix)
+            equal(c("RANGE", prefix, "FROM", f"{prefix}10", "TO", f"{prefix}20", "COUNT")[1], 5)
+            equal(sorted(one[1] for one in c("CHANGES", prefix, "AFTER", cursor)[1]), [f"{prefix}{i}".encode() for i in range(10, 20, 2)])
+            equal(c("RANGE", prefix, "COUNT")[1], 20)
+
+
 @test
 def a_keep_that_a_full_node_refuses_leaves_the_history_as_it_was():
     with Server(partitions=2, cores=2).client() as c:

@@ -216,6 +216,29 @@ void CheckPastChanges(PastRig& rig, uint64_t after) {
   CHECK(previous_is_right);
 }
 
+// A reader that may pass the beginning gets all changes or none, and never a part of them.
+void CheckPassingBegin(PastRig& rig, uint64_t after) {
+  std::vector<std::pair<uint64_t, std::string>> expected;
+  for (const auto& [revision, name, value] : rig.writes) {
+    if (revision > after) expected.emplace_back(revision, name);
+  }
+  std::vector<std::pair<uint64_t, std::string>> seen;
+  const auto take = [&seen](uint64_t revision, std::string_view name) {
+    seen.emplace_back(revision, name);
+  };
+  const PastSource source = rig.source();
+  const bool is_lost = after < rig.begin && after < rig.recent.After(kPastId, after, 1).stored;
+  for (ChangesWanted wanted{
+           .after = after, .until = rig.last, .most_seen = 50, .passes_begin = true};
+       wanted.after < rig.last;) {
+    const ChangesPage page = ReadChangedNames({&source, 1}, wanted, take).value();
+    REQUIRE(page.outcome == (is_lost ? PastOutcome::kGone : PastOutcome::kRead));
+    if (is_lost) return;
+    wanted.after = page.cursor;
+  }
+  CHECK(seen == expected);
+}
+
 TEST_CASE("the past is what the writes made it, while they are stored, removed and read") {
   for (uint64_t seed = 1; seed <= 8; ++seed) {
     CAPTURE(seed);
@@ -232,10 +255,15 @@ TEST_CASE("the past is what the writes made it, while they are stored, removed a
       const uint64_t revision = lowest + rig.rng.Below(rig.last - lowest + 1);
       CheckPastKeys(rig, revision);
       CheckPastChanges(rig, revision);
+      CheckPassingBegin(rig, revision);
       const auto ms = static_cast<int64_t>(revision * 10 + rig.rng.Below(10));
       const std::optional<uint64_t> number =
           NumberAt(rig.source(), rig.map.histories.all[0], ms).value();
       CHECK((revision < rig.begin ? number.value_or(0) < rig.begin : number == revision));
+      const PastSource source = rig.source();
+      const std::optional<uint64_t> cursor =
+          CursorAt({&source, 1}, rig.map.histories.all[0], ms + 1, rig.last).value();
+      CHECK((cursor == revision || (revision < rig.begin && !cursor.has_value())));
     }
   }
 }
