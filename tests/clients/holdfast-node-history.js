@@ -6,7 +6,7 @@ const net = require('net');
 const path = require('path');
 const { binary, equal, fails, flushAll, ioredisOptions, isTrue, port, restart, run } = require('./common');
 
-const { Cache, Changed, Client, Gone, History, NotDone } = require(path.join(__dirname, '../../utils/clients/node'));
+const { Cache, Changed, Client, Gone, History, NotDone, nameBytes } = require(path.join(__dirname, '../../utils/clients/node'));
 
 const HOUR = 3600000;
 const { username, password, tls } = ioredisOptions();
@@ -138,6 +138,59 @@ async function cache() {
   equal([await earlier, await later], ['6', '7']);
 }
 
+// REVISION of it is above every cursor.
+async function taggedPart() {
+  await kept('user:');
+  const part = new History(client, 'user:{42}:');
+  const copy = new Cache(part);
+  for (const name of ['ann', 'bob']) {
+    await client.call('SET', 'user:{42}:name', name);
+    equal([await copy.get('user:{42}:name'), await copy.get('user:{42}:name')], [name, name]);
+  }
+  equal((await all(part.changes())).map(({ entries }) => entries[0].value), ['ann', 'bob']);
+}
+
+async function anotherKind() {
+  await kept('app:');
+  await client.call('SET', 'app:{a}:k', 1);
+  const part = new History(client, 'app:{a}:');
+  const [copy, cursor] = [new Cache(part), await part.revision()];
+  equal(await copy.get('app:{a}:k'), '1');
+  await client.plain('HISTORY', 'DROP', 'app:');
+  await kept('app:{a}:');
+  await client.call('SET', 'app:{a}:k', 2);
+  equal(await copy.get('app:{a}:k'), '2');
+  await throws(all(part.changes(cursor)), Gone);
+  equal(told(await next(part.follow(cursor))), [true, { 'app:{a}:k': '2' }]);
+}
+
+async function withoutPast() {
+  const history = new History(client, 'order:', { pageSize: 2 });
+  await history.keep(0);
+  const names = Array.from({ length: 7 }, (_, i) => `order:${i}`);
+  await client.call('MSET', names.flatMap((name) => [name, 1]));
+  equal((await all(history.pages())).flatMap((page) => page.entries.map(({ key }) => key)), names);
+  await fails(all(history.pages({ revision: await history.revision() })), /only the order of names/);
+  await fails(new Cache(history).get('order:0'), /only the order of names/);
+}
+
+async function namesOfAnyBytes() {
+  const history = await kept('n:');
+  // In their order: halves of letters, a surrogate, U+FFFD itself, a pair that ends like an escape, bytes of no letter.
+  const ends = ['80', 'c3', 'c3a4ff', 'edb280', 'efbfbd', 'f0908280', 'f0908280fe', 'fe', 'ff'];
+  const names = ends.map((end) => Buffer.from(`6e3a${end}`, 'hex'));
+  await client.call('MSET', names.flatMap((name, i) => [name, i]));
+  const [copy, updates] = [new Map(), history.follow()];
+  (await next(updates)).apply(copy);
+  equal(copy.size, names.length);
+  equal([...copy.keys()].map(nameBytes), names);
+  equal(await new Cache(history).getMany(['n:\ufffd', 'n:\u{10080}', 'n:ä\udcff']), ['4', '5', '2']);
+  equal((await history.page(1, { start: (await history.page(7)).next })).entries[0].value, '7');
+  await client.call('DEL', names[7]);
+  (await next(updates)).apply(copy);
+  equal([copy.has('n:\udcfe'), copy.get('n:\udcff')], [false, '8']);
+}
+
 async function guards() {
   await client.call('SET', 'a', 1);
   const ifRevisions = { a: (await client.plain('GETREV', 'a'))[1], missing: 0 };
@@ -171,5 +224,6 @@ async function refusals() {
 }
 
 run(async () => {
-  for (const part of [pages, changes, following, cache, guards, cutOff, refusals]) await part();
+  const ofCopies = [cache, taggedPart, anotherKind, withoutPast, namesOfAnyBytes];
+  for (const part of [pages, changes, following, ...ofCopies, guards, cutOff, refusals]) await part();
 });

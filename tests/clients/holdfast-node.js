@@ -92,6 +92,35 @@ async function withoutAnswer(client) {
   await throws(closed.plain('GET', 'n'), NotDone);
 }
 
+async function inMemory(client) {
+  if (tls || username) return;
+  const cache = connect({ db: 1 });
+  await cache.plain('FLUSHDB', 'MEMORY');
+  equal([await cache.call('SET', 'n', 1), await cache.call('INCR', 'n')], ['OK', 2]);
+  equal(await cache.transaction([['INCR', 'n'], ['GET', 'n']], { ifRevisions: { '{n}missing': 0 } }), [3, '3']);
+  await fails(cache.call('INCR', 'n', { once: 'mine' }), /in memory only/);
+  await fails(cache.sequence('s'), /in memory only/);
+  // From a database on disk: the same words, but not about ONCE.
+  const script = (call) => `redis.call('INCR', KEYS[1]) redis.call('SELECT', 1) return redis.${call}('SEQNEXT', KEYS[1])`;
+  await fails(client.call('EVAL', script('call'), 1, 'scripted'), /in memory only/);
+  await fails(client.transaction([['EVAL', script('pcall'), 1, 'scripted']]), /in memory only/);
+  equal(await client.plain('GET', 'scripted'), '2');
+
+  // It ends the connection instead of a reply with a number.
+  const proxy = net.createServer((socket) => {
+    const server = net.connect(port, '127.0.0.1').on('error', () => {});
+    socket.on('error', () => {}).on('close', () => server.destroy()).pipe(server);
+    server.on('data', (data) => (/(^|\n):/.test(data) ? socket.destroy() : socket.write(data)));
+  });
+  await new Promise((resolve) => proxy.listen(0, '127.0.0.1', resolve));
+  const unlucky = connect({ db: 1 }, `127.0.0.1:${proxy.address().port}`);
+  equal((await throws(unlucky.call('INCR', 'n'), Unknown)).once, undefined);
+  await throws(unlucky.transaction([['INCR', 'n']]), Unknown);
+  equal(await cache.call('GET', 'n'), '5');
+  await cache.plain('FLUSHDB', 'DISK');
+  for (const each of [unlucky, cache, proxy]) each.close();
+}
+
 async function locks(client, other) {
   const result = await client.withLock('jobs', { leaseMs: LONG_MS, identity: 'a/b' }, async (held) => {
     equal([held.lost, held.signal.aborted, await other.holder('jobs')], [false, false, 'a/b']);
@@ -318,6 +347,7 @@ async function main() {
   await refusals(client);
   await requests(client);
   await withoutAnswer(client);
+  await inMemory(client);
   await locks(client, other);
   await changes(client);
   await paused(client);

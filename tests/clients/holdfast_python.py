@@ -2,6 +2,10 @@
 holdfast_python.py <port> [words]. See common.js for the agreement with tests/clients/run."""
 
 import os
+import re
+import select
+import socket
+import socketserver
 import subprocess
 import sys
 import threading
@@ -17,7 +21,9 @@ import invoices  # noqa: E402
 import jobs  # noqa: E402
 import redis  # noqa: E402
 import transfers  # noqa: E402
-from holdfast import ChangeLog, ChangesLost, Client, Lock, LockLost, NotDone  # noqa: E402
+from holdfast import ChangeLog, ChangesLost, Client, Lock, LockLost, NotDone, Unknown  # noqa: E402
+from redis.backoff import NoBackoff  # noqa: E402
+from redis.retry import Retry  # noqa: E402
 
 ADDRESSES = [f"127.0.0.1:{each}" for each in (port, other_port) if each]
 client = Client(ADDRESSES, timeout_s=DEADLINE_S, **options)
@@ -46,6 +52,45 @@ def without_multi() -> None:
     poor = Client(ADDRESSES, username="poor", password="pw")
     fails(redis.exceptions.NoPermissionError, "multi", poor.transaction, ("SET", "alone", 1))
     equal(client.plain("EXISTS", "alone"), 0)
+
+
+class LosesReplies(socketserver.BaseRequestHandler):
+    """Passes requests on to the server, and ends the connection instead of a reply with a number."""
+
+    def handle(self) -> None:
+        with socket.create_connection(("127.0.0.1", port)) as server:
+            while True:
+                for source in select.select([self.request, server], [], [])[0]:
+                    data = source.recv(65536)
+                    if not data or (source is server and re.search(rb"(^|\n):", data)):
+                        return
+                    (self.request if source is server else server).sendall(data)
+
+
+def in_memory() -> None:
+    if options:
+        return
+    cache = Client(ADDRESSES, db=1)
+    cache.plain("FLUSHDB", "MEMORY")
+    equal([cache("SET", "n", 1), cache("INCR", "n"), cache("GET", "n")], [True, 2, b"2"])
+    equal(cache.transaction(("INCR", "n"), ("GET", "n"), if_revisions={"{n}missing": 0}), [3, b"3"])
+    fails(redis.ResponseError, "in memory only", cache, "INCR", "n", once="mine")
+    fails(redis.ResponseError, "in memory only", cache.sequence, "s")
+    # From a database on disk: the same words, but not about ONCE.
+    script = "redis.call('INCR', KEYS[1]) redis.call('SELECT', 1) redis.call('SEQNEXT', KEYS[1])"
+    fails(redis.ResponseError, "in memory only", client, "EVAL", script, 1, "scripted")
+    equal(client.plain("GET", "scripted"), b"1")
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), LosesReplies) as proxy:
+        proxy.daemon_threads = True
+        threading.Thread(target=proxy.serve_forever, args=(0.01,), daemon=True).start()
+        # Its settings would have redis-py repeat the write.
+        repeating = {"retry": Retry(NoBackoff(), 3), "retry_on_error": [redis.ConnectionError]}
+        unlucky = Client(f"127.0.0.1:{proxy.server_address[1]}", db=1, **repeating)
+        fails(Unknown, "isn't sent again", unlucky, "INCR", "n")
+        fails(Unknown, "isn't sent again", unlucky.transaction, ("INCR", "n"))
+        proxy.shutdown()
+    equal(cache("GET", "n"), b"5")
+    cache.plain("FLUSHDB", "DISK")
 
 
 def changes() -> None:
@@ -157,6 +202,7 @@ def examples() -> None:
 
 basics()
 without_multi()
+in_memory()
 changes()
 locks()
 examples()

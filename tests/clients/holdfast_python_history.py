@@ -114,6 +114,41 @@ def cache() -> None:
         holds(all(pool.map(is_fresh, range(100))), "no thread reads an old value")
 
 
+def tagged_part() -> None:
+    """REVISION of it is above every cursor."""
+    kept("user:")
+    part = History("user:{42}:", client=client)
+    copy = Cache(part)
+    for name in (b"ann", b"bob"):
+        client("SET", "user:{42}:name", name)
+        equal([copy.get("user:{42}:name") for _ in range(2)], [name] * 2)
+    equal([update.entries[0].value for update in part.changes()], [b"ann", b"bob"])
+
+
+def another_kind() -> None:
+    kept("app:")
+    client("SET", "app:{a}:k", 1)
+    part = History("app:{a}:", client=client)
+    copy, cursor = Cache(part), part.revision()
+    equal(copy.get("app:{a}:k"), b"1")
+    client.plain("HISTORY", "DROP", "app:")
+    kept("app:{a}:")
+    client("SET", "app:{a}:k", 2)
+    equal(copy.get("app:{a}:k"), b"2")
+    fails(Gone, "begins at", list, part.changes(cursor))
+    equal(told(next(part.follow(cursor))), (True, {b"app:{a}:k": b"2"}))
+
+
+def without_past() -> None:
+    history = History("order:", page_size=2, client=client)
+    history.keep(0)
+    names = [b"order:%d" % i for i in range(7)]
+    client("MSET", *(word for name in names for word in (name, 1)))
+    equal([entry.key for page in history.pages() for entry in page.entries], names)
+    fails(redis.ResponseError, "only the order of names", list, history.pages(revision=history.revision()))
+    fails(redis.ResponseError, "only the order of names", Cache(history).get, "order:0")
+
+
 def guards() -> None:
     client("SET", "a", 1)
     read = {"a": client.plain("GETREV", "a")[1], "missing": 0}
@@ -151,6 +186,9 @@ pages()
 changes()
 following()
 cache()
+tagged_part()
+another_kind()
+without_past()
 guards()
 cut_off()
 refusals()

@@ -153,6 +153,7 @@ export class ChangeLog {
 
 /** What a key is from one revision on. */
 export interface Entry<Value = string> {
+  /** A byte that is no part of UTF-8 is a lone surrogate, U+DC80 to U+DCFF; see `nameBytes`. */
   key: string;
   /** null: it was deleted, or has expired. */
   value: Value | null;
@@ -164,6 +165,9 @@ export interface Entry<Value = string> {
   /** If that was asked for, and there was such a key. */
   previous: Entry<Value> | null;
 }
+
+/** The bytes of an entry's `key`, for commands on a name that may not be UTF-8. */
+export function nameBytes(key: string): Buffer;
 
 export interface Page<Value = string> {
   revision: number;
@@ -218,7 +222,7 @@ export class History<Value extends string | Buffer = string> {
   /** For the next page give `next` of this one as `start`, and its `revision`. */
   page(limit: number, options?: RangeOptions): Promise<Page<Value>>;
 
-  /** All pages, as of one moment; at least one. */
+  /** All pages, as of one moment; at least one. Of a history without a past, each is as of its own moment. */
   pages(options?: RangeOptions): AsyncGenerator<Page<Value>, void, void>;
 
   /** What has changed behind a revision until now, or Gone. Without one: all that is kept. */
@@ -278,6 +282,7 @@ export class NotDone extends HoldfastError {}
 
 /** It was sent and may have been done. To settle it, call again with `{ once: error.once }`. */
 export class Unknown extends HoldfastError {
+  /** None in a database in memory: nothing can settle it there. */
   readonly once?: string;
 }
 

@@ -6,6 +6,7 @@ const { Client } = require('./lib/client');
 const { Changed, ChangesLost, Gone, HoldfastError, LockLost, LockTaken, NotDone, Unknown } = require('./lib/errors');
 const { HttpHistory } = require('./lib/events');
 const { Cache, History } = require('./lib/history');
+const { nameBytes } = require('./lib/names');
 
 module.exports = {
   Cache,
@@ -21,4 +22,5 @@ module.exports = {
   LockTaken,
   NotDone,
   Unknown,
+  nameBytes,
 };

@@ -15,6 +15,8 @@ const NOT_DONE = /^(TRYAGAIN|CLUSTERDOWN|BUSY|UNBLOCKED|LOADING|ERR max number o
 const CUT_OFF = /^(TRYAGAIN|CLUSTERDOWN)\b/;
 // Nothing was done now, which doesn't say what became of an earlier attempt.
 const REFUSED = /^(OOM|MISCONF|ONCEFULL|NOPERM|NOAUTH|WRONGPASS)\b/;
+// What a database in memory answers to ONCE. An error from inside a script has more around it.
+const IN_MEMORY = /^(EXECABORT Transaction discarded because of: )?ERR this database is in memory only\b(?!.* script: )/;
 const FIRST_PAUSE_MS = 10;
 const LONGEST_PAUSE_MS = 500;
 const CONNECT_MS = 1000;
@@ -52,8 +54,21 @@ class Client {
 
   // Does a command on keys once.
   async call(...request) {
-    const [words, { once = randomUUID(), buffers, waitMs }] = split(request);
-    return this.attempt((connection) => connection.send(['ONCE', once, ...words], buffers), { once, waitMs });
+    const [words, { once, buffers, waitMs }] = split(request);
+    const send = (connection, id) => connection.send(id === null ? words : ['ONCE', id, ...words], buffers);
+    return this.#doOnce(send, once, waitMs);
+  }
+
+  // A database in memory has no ONCE. There a request is sent without it, and never again once it may be done.
+  async #doOnce(send, once, waitMs) {
+    const id = once ?? randomUUID();
+    try {
+      return await this.attempt((connection) => send(connection, id), { once: id, waitMs });
+    } catch (error) {
+      // An id of the caller's asks for more than that. An error from inside a transaction names no command.
+      if (id === once || !error.command || !IN_MEMORY.test(error.message)) throw error;
+    }
+    return this.attempt((connection) => send(connection, null), { waitMs, repeats: false });
   }
 
   // Without ONCE: for what may be done twice, such as reads and LOCK.
@@ -63,20 +78,25 @@ class Client {
   }
 
   // Does all commands in one step, once, or none of them.
-  async transaction(commands, { once = randomUUID(), buffers, ifRevisions = {} } = {}) {
+  async transaction(commands, { once, buffers, ifRevisions = {} } = {}) {
     const pairs = ifRevisions instanceof Map ? [...ifRevisions] : Object.entries(ifRevisions);
-    const first = [['ONCE', once], ...(pairs.length > 0 ? [checked(['IFREV', ...pairs])] : [])];
-    const all = [...first, ...commands.map(checked)];
+    const guards = pairs.length > 0 ? [checked(['IFREV', ...pairs])] : [];
+    const listed = commands.map(checked);
+    const send = async (connection, id) => {
+      const first = id === null ? guards : [['ONCE', id], ...guards];
+      return (await connection.transaction([...first, ...listed], buffers)).slice(first.length);
+    };
     try {
-      return (await this.attempt((connection) => connection.transaction(all, buffers), { once })).slice(first.length);
+      return await this.#doOnce(send, once);
     } catch (error) {
       if (error.name !== 'ReplyError' || !/^CHANGED /.test(error.message)) throw error;
       throw new Changed(error.message, { cause: error });
     }
   }
 
-  // Makes a request, which may be sent several times, until there is an answer.
-  async attempt(request, { once, waitMs = 0, timeoutMs = this.timeoutMs, answerMs = this.answerMs } = {}) {
+  // Makes a request until there is an answer. Without `repeats`, only for as long as it is surely not done.
+  async attempt(request, options = {}) {
+    const { once, waitMs = 0, timeoutMs = this.timeoutMs, answerMs = this.answerMs, repeats = true } = options;
     const deadline = performance.now() + timeoutMs + waitMs;
     let pauseMs = FIRST_PAUSE_MS;
     let inDoubt = false;
@@ -98,10 +118,13 @@ class Client {
       }
       const leaves = last.name !== 'ReplyError' || CUT_OFF.test(last.message);
       if (leaves && this.#at === at) this.#at = (at + 1) % this.#nodes.length;
+      const details = { cause: last, once };
+      if (inDoubt && !repeats) {
+        throw new Unknown(`it may have been done, and isn't sent again without ONCE: ${last.message}`, details);
+      }
       if (this.#isClosed || performance.now() + pauseMs > deadline) {
-        const options = { cause: last, once };
-        if (inDoubt) throw new Unknown(`no answer in time; it may have been done: ${last.message}`, options);
-        throw new NotDone(`no node could do it in time: ${last.message}`, options);
+        if (inDoubt) throw new Unknown(`no answer in time; it may have been done: ${last.message}`, details);
+        throw new NotDone(`no node could do it in time: ${last.message}`, details);
       }
       await pause(pauseMs * (0.5 + Math.random() / 2));
       pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS);

@@ -10,7 +10,8 @@ class HoldfastError extends Error {
 // No node could do it in time, and nothing was done.
 class NotDone extends HoldfastError {}
 
-// It was sent and may have been done. To settle it, call again with `{ once: error.once }`.
+// It was sent and may have been done. To settle it, call again with `{ once: error.once }`. In a database in
+// memory there is no `once`: nothing can settle it there.
 class Unknown extends HoldfastError {
   constructor(message, options) {
     super(message, options);

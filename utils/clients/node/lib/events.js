@@ -6,6 +6,7 @@ const { setTimeout: pause } = require('timers/promises');
 
 const { Gone, HoldfastError, NotDone } = require('./errors');
 const { History, READ, updatesOf } = require('./history');
+const { isUtf8 } = require('./names');
 
 const FIRST_PAUSE_MS = 10;
 const LONGEST_PAUSE_MS = 500;
@@ -93,7 +94,7 @@ class HttpHistory {
     const { db, buffers, pageSize } = this.#options;
     const plain = async (command, prefix, words) => {
       const texts = words.map((word) => {
-        if (!Buffer.isBuffer(word) || word.equals(Buffer.from(String(word)))) return String(word);
+        if (!Buffer.isBuffer(word) || isUtf8(word)) return String(word);
         throw new HoldfastError(`a name that isn't UTF-8 can't be sent over HTTP: ${word}`);
       });
       const body = JSON.stringify([...(db ? [['SELECT', db]] : []), [command, prefix, ...texts]]);

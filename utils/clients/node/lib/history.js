@@ -5,10 +5,12 @@ const { performance } = require('perf_hooks');
 const { setTimeout: pause } = require('timers/promises');
 
 const { Gone, NotDone, Unknown } = require('./errors');
+const { nameBytes, nameText } = require('./names');
 
 // A node that is cut off says so only when a wait is over, so each one is short.
 const LONGEST_WAIT_MS = 1000;
 const PAUSE_MS = 100; // after a call that no node has answered
+const NO_PAST = /^ERR this history keeps only the order of names/;
 // For those in this library that keep a cursor themselves.
 const READ = Symbol('read');
 
@@ -32,7 +34,7 @@ class Update {
 
 function entryOf(key, [value, revision, created, version], buffers, expired = false, was = null) {
   return {
-    key: String(key),
+    key: nameText(key),
     value: value === null || buffers ? value : String(value),
     revision: Number(revision),
     created: Number(created),
@@ -84,23 +86,25 @@ class History {
     return Number(await this.#client.plain('REVISION', this.prefix));
   }
 
-  async page(limit, options) {
-    return (await this.#page(limit, options)).page;
+  async page(limit, { start, end, revision } = {}) {
+    if (!(limit >= 1)) throw new TypeError('a page has at least one key');
+    const [from, to] = [start, end].map((name) => (typeof name === 'string' ? nameBytes(name) : name));
+    const [newest, , keys] = await this.#ask('RANGE', given({ FROM: from, TO: to, LIMIT: limit + 1, REV: revision }));
+    const entries = keys.map(([key, ...state]) => entryOf(key, state, this.#buffers));
+    const next = entries.length > limit ? entries.pop().key : null;
+    return { revision: Number(revision ?? newest), entries, next };
   }
 
-  // All pages, as of one moment; at least one.
-  async *pages({ start, end, revision } = {}) {
-    do {
-      const { page, nextBytes } = await this.#page(this.#pageSize, { start, end, revision });
-      yield page;
-      [start, revision] = [nextBytes, page.revision];
-    } while (start !== null);
+  // All pages, as of one moment; at least one. Of a history without a past, each is as of its own moment.
+  pages(options = {}) {
+    return this.#pages(options, (options.revision ?? null) !== null);
   }
 
   // What has changed behind a revision until now, or Gone. Without one: all that is kept.
   async *changes(after = null, { previous } = {}) {
     const newest = await this.revision();
-    for (let cursor = after ?? 0; cursor < newest; ) {
+    // Whether a cursor above the newest revision is of another history is for the server to say.
+    for (let cursor = after ?? 0, isOver = cursor === newest; !isOver; ) {
       let updates;
       try {
         [cursor, updates] = await this[READ](cursor, { previous });
@@ -111,6 +115,8 @@ class History {
       }
       after = cursor; // from here on a gap is an error
       yield* updates;
+      // For a part of a history no cursor may come up to `newest`. A reply without changes lacks none.
+      isOver = cursor >= newest || updates.length === 0;
     }
   }
 
@@ -148,7 +154,7 @@ class History {
   async [READ](cursor, { previous = false, blockMs } = {}) {
     if (cursor === null) {
       const pages = [];
-      for await (const page of this.pages()) pages.push(page);
+      for await (const page of this.#pages({}, true)) pages.push(page);
       const { revision } = pages[0];
       return [revision, [new Update(revision, pages.flatMap((page) => page.entries), true)]];
     }
@@ -157,13 +163,20 @@ class History {
     return [Number(next), updatesOf(changes, this.#buffers)];
   }
 
-  // A name that is no UTF-8 is only exact as bytes.
-  async #page(limit, { start, end, revision } = {}) {
-    if (!(limit >= 1)) throw new TypeError('a page has at least one key');
-    const [newest, , keys] = await this.#ask('RANGE', given({ FROM: start, TO: end, LIMIT: limit + 1, REV: revision }));
-    const nextBytes = keys.length > limit ? keys.pop()[0] : null;
-    const entries = keys.map(([key, ...state]) => entryOf(key, state, this.#buffers));
-    return { nextBytes, page: { revision: Number(revision ?? newest), entries, next: nextBytes && String(nextBytes) } };
+  async *#pages({ start, end, revision = null }, needsPast) {
+    for (let hasPast = true; ; ) {
+      let page;
+      try {
+        page = await this.page(this.#pageSize, { start, end, revision });
+      } catch (error) {
+        if (needsPast || revision === null || !NO_PAST.test(error.message)) throw error;
+        [hasPast, revision] = [false, null];
+        continue;
+      }
+      [start, revision] = [page.next, hasPast ? page.revision : null];
+      yield page;
+      if (start === null) return;
+    }
   }
 
   async #ask(command, options, waitMs) {
@@ -209,11 +222,13 @@ class Cache {
   async #catchUp() {
     const askedMs = performance.now();
     const newest = await this.#history.revision();
+    if (this.#cursor > newest) this.#cursor = null; // it is of an earlier history
     while (this.#cursor === null || this.#cursor < newest) {
       try {
         const [cursor, updates] = await this.#history[READ](this.#cursor);
         for (const update of updates) update.apply(this.#values);
         this.#cursor = cursor;
+        if (updates.length === 0) break; // see History.changes
       } catch (error) {
         // Without a cursor: the past is too short to read all pages.
         if (!(error instanceof Gone) || this.#cursor === null) throw error;

@@ -2,6 +2,7 @@
 
 import os
 import random
+import re
 import secrets
 import socket
 import threading
@@ -10,6 +11,8 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Optional, Union
 
 import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 Argument = Union[str, bytes, int, float]
 
@@ -19,6 +22,8 @@ NOT_DONE = ("TRYAGAIN", "CLUSTERDOWN", "BUSY", "UNBLOCKED", "LOADING")
 CUT_OFF = ("TRYAGAIN", "CLUSTERDOWN")
 # Nothing was done now, which doesn't say what became of an earlier attempt.
 REFUSED = ("OOM", "MISCONF", "ONCEFULL", "NOPERM", "NOAUTH", "WRONGPASS")
+# What a database in memory answers to ONCE. An error from inside a script or transaction has more around it.
+IN_MEMORY = re.compile(r"(Transaction discarded because of: ERR )?this database is in memory only\b(?!.* script: )")
 CONNECT_S = 1.0
 # So that who waits for long notices that the node's machine is gone.
 KEEP_ALIVE = {getattr(socket, name): s for name, s in (("TCP_KEEPIDLE", 10), ("TCP_KEEPINTVL", 5)) if hasattr(socket, name)}
@@ -35,7 +40,10 @@ class NotDone(HoldfastError):
 
 
 class Unknown(HoldfastError):
-    """It was sent and may have been done. To settle it, call again with `once=error.once`."""
+    """It was sent and may have been done. To settle it, call again with `once=error.once`.
+
+    In a database in memory `once` is None: nothing can settle it there.
+    """
 
     def __init__(self, message: str, once: Optional[str] = None) -> None:
         super().__init__(message)
@@ -82,6 +90,7 @@ class Client:
         if not self._addresses:
             raise ValueError("no node is given")
         self._nodes = [self._connect(address, answer_s) for address in self._addresses]
+        self._unrepeating = [self._connect(address, answer_s, repeats=False) for address in self._addresses]
         self._at = random.randrange(len(self._nodes))
         self._lock = threading.Lock()
         self._may_multi: set[int] = set()  # nodes that have taken a MULTI of this user
@@ -95,9 +104,11 @@ class Client:
             raise ValueError(f"{node!r} is no address; give host:port")
         return host.strip("[]"), int(port)
 
-    def _connect(self, address: tuple[str, int], answer_s: float) -> redis.Redis:
+    def _connect(self, address: tuple[str, int], answer_s: float, repeats: bool = True) -> redis.Redis:
         host, port = address
         options: dict[str, Any] = {"socket_keepalive": True, "socket_keepalive_options": KEEP_ALIVE, **self._options}
+        if not repeats:
+            options["retry"] = Retry(NoBackoff(), 0)  # from version 6 on redis-py repeats by default
         connect_s = min(answer_s, CONNECT_S)
         return redis.Redis(host, port, socket_timeout=answer_s, socket_connect_timeout=connect_s, **options)
 
@@ -107,15 +118,29 @@ class Client:
         waits_s: for how long the command itself may wait, as BLPOP does. once: an id of your own, such
         as the number of an order; a call with the same one later gets the same reply.
         """
-        once = once or secrets.token_hex(16)
 
-        def request(node: redis.Redis) -> Any:
-            reply = node.execute_command("ONCE", once, *command)
+        def request(node: redis.Redis, once_id: Optional[str]) -> Any:
+            if once_id is None:
+                return node.execute_command(*command)
+            reply = node.execute_command("ONCE", once_id, *command)
             # As redis-py shows the replies of this command.
             shape = node.response_callbacks.get(str(command[0]).upper())
             return reply if shape is None else shape(reply)
 
-        return self.attempt(request, waits_s, once=once)
+        return self._do_once(request, once, waits_s)
+
+    def _do_once(
+        self, request: Callable[[redis.Redis, Optional[str]], Any], once: Optional[str], waits_s: float = 0.0
+    ) -> Any:
+        """A database in memory has no ONCE. There a request is sent without it, and never again once it may be done."""
+        once_id = once or secrets.token_hex(16)
+        try:
+            return self.attempt(lambda node: request(node, once_id), waits_s, once=once_id)
+        except redis.ResponseError as error:
+            # An id of the caller's asks for more than that.
+            if once or not IN_MEMORY.match(str(error)):
+                raise
+        return self.attempt(lambda node: request(node, None), waits_s, repeats=False)
 
     def plain(self, *command: Argument, waits_s: float = 0.0) -> Any:
         """The same without ONCE: for what may be done twice, such as reads and LOCK."""
@@ -131,20 +156,19 @@ class Client:
 
         if_revisions: raises Changed unless each of these keys has its revision; 0: it doesn't exist.
         """
-        once = once or secrets.token_hex(16)
         guards = [("IFREV", *(word for pair in if_revisions.items() for word in pair))] if if_revisions else []
         listed = [*guards, *(tuple(command) for command in commands)]
 
-        def attempt(node: redis.Redis) -> list[Any]:
+        def attempt(node: redis.Redis, once_id: Optional[str]) -> list[Any]:
+            first = [] if once_id is None else [("ONCE", once_id)]
             self._check_multi(node)
             with node.pipeline(transaction=True) as pipe:
-                pipe.execute_command("ONCE", once)
-                for command in listed:
+                for command in (*first, *listed):
                     pipe.execute_command(*command)
-                return pipe.execute()[1 + len(guards) :]
+                return pipe.execute()[len(first) + len(guards) :]
 
         try:
-            return self.attempt(attempt, once=once)
+            return self._do_once(attempt, once)
         except redis.ResponseError as error:
             if first_word(error) != "CHANGED":
                 raise
@@ -167,8 +191,9 @@ class Client:
         once: Optional[str] = None,
         timeout_s: Optional[float] = None,
         answer_s: Optional[float] = None,
+        repeats: bool = True,
     ) -> Any:
-        """Makes a request, which may be sent several times, until there is an answer."""
+        """Makes a request until there is an answer. Without `repeats`, only for as long as it is surely not done."""
         deadline = time.monotonic() + (self.timeout_s if timeout_s is None else timeout_s) + waits_s
         answer_s = self.answer_s if answer_s is None else answer_s
         pause_s = FIRST_PAUSE_S
@@ -177,8 +202,8 @@ class Client:
             at = self._at
             try:
                 if waits_s == 0 and answer_s == self.answer_s:
-                    return request(self._nodes[at])
-                with self._connect(self._addresses[at], answer_s + waits_s) as own:
+                    return request((self._nodes if repeats else self._unrepeating)[at])
+                with self._connect(self._addresses[at], answer_s + waits_s, repeats) as own:
                     return request(own)
             except (redis.ConnectionError, redis.TimeoutError, OSError) as error:
                 if isinstance(error, redis.AuthenticationError) and not was_sent:
@@ -195,6 +220,8 @@ class Client:
                 elif word in CUT_OFF:
                     self._leave(at)
                 last = error
+            if was_sent and not repeats:
+                raise Unknown(f"it may have been done, and isn't sent again without ONCE: {last}") from last
             if time.monotonic() + pause_s > deadline:
                 if was_sent:
                     raise Unknown(f"no answer in time; it may have been done: {last}", once) from last
@@ -217,5 +244,5 @@ class Client:
         return int(self("SEQNEXT", name) if count == 1 else self("SEQNEXT", name, "COUNT", count)[0])
 
     def close(self) -> None:
-        for node in self._nodes:
+        for node in (*self._nodes, *self._unrepeating):
             node.close()

@@ -14,6 +14,7 @@ Name = Union[str, bytes]
 
 # A node that is cut off says so only when a wait is over, so each one is short.
 LONGEST_WAIT_S = 1.0
+NO_PAST = "this history keeps only the order of names"
 PAUSE_S = 0.1  # after a call that no node has answered
 
 
@@ -99,18 +100,32 @@ class History:
     def pages(
         self, *, start: Optional[Name] = None, end: Optional[Name] = None, revision: Optional[int] = None
     ) -> Iterator[Page]:
-        """All pages, as of one moment; at least one."""
+        """All pages, as of one moment; at least one. Of a history without a past, each is as of its own moment."""
+        return self._pages(start, end, revision, needs_past=revision is not None)
+
+    def _pages(
+        self, start: Optional[Name], end: Optional[Name], revision: Optional[int], *, needs_past: bool
+    ) -> Iterator[Page]:
+        has_past = True
         while True:
-            page = self.page(self._page_size, start=start, end=end, revision=revision)
+            try:
+                page = self.page(self._page_size, start=start, end=end, revision=revision)
+            except redis.ResponseError as error:
+                if needs_past or revision is None or not str(error).startswith(NO_PAST):
+                    raise
+                has_past, revision = False, None
+                continue
             yield page
             if page.next is None:
                 return
-            start, revision = page.next, page.revision
+            start, revision = page.next, page.revision if has_past else None
 
     def changes(self, after: Optional[int] = None, *, previous: bool = False) -> Iterator[Update]:
         """What has changed behind a revision until now, or Gone. Without one: all that is kept."""
         cursor, newest = after or 0, self.revision()
-        while cursor < newest:
+        # Whether a cursor above the newest revision is of another history is for the server to say.
+        is_over = cursor == newest
+        while not is_over:
             try:
                 cursor, updates = self._changes(cursor, previous)
             except Gone as gone:
@@ -120,6 +135,8 @@ class History:
                 continue
             after = cursor  # from here on a gap is an error
             yield from updates
+            # For a part of a history no cursor may come up to `newest`. A reply without changes lacks none.
+            is_over = cursor >= newest or not updates
 
     def follow(
         self, after: Optional[int] = None, *, previous: bool = False, wait_s: Optional[float] = None
@@ -155,7 +172,7 @@ class History:
                 return
 
     def _all(self) -> tuple[int, list[Update]]:
-        pages = list(self.pages())
+        pages = list(self._pages(None, None, None, needs_past=True))
         revision = pages[0].revision
         return revision, [Update(revision, [entry for page in pages for entry in page.entries], reset=True)]
 
@@ -213,6 +230,8 @@ class Cache:
         asked_s = time.monotonic()
         history = self._history
         newest = history.revision()
+        if self._cursor is not None and self._cursor > newest:
+            self._cursor = None  # it is of an earlier history
         while self._cursor is None or self._cursor < newest:
             try:
                 self._cursor, updates = history._all() if self._cursor is None else history._changes(self._cursor, False)
@@ -223,4 +242,6 @@ class Cache:
                 continue
             for update in updates:
                 update.apply(self._values)
+            if not updates:
+                break  # see History.changes
         self._asked_s = asked_s
