@@ -11,6 +11,7 @@ from harness import Server, equal, long, main, scaled, test, wait_for
 from history_model import Past, changes_after, keys_at, names_in_two_partitions
 from nodes import cluster, lead_all, paused
 from resp import ReplyError
+from shapes import settled
 
 HOUR = 3_600_000
 
@@ -274,6 +275,24 @@ def a_range_ends_just_the_expired_keys_of_its_names():
             equal(c("RANGE", prefix, "FROM", f"{prefix}10", "TO", f"{prefix}20", "COUNT")[1], 5)
             equal(sorted(one[1] for one in c("CHANGES", prefix, "AFTER", cursor)[1]), [f"{prefix}{i}".encode() for i in range(10, 20, 2)])
             equal(c("RANGE", prefix, "COUNT")[1], 20)
+
+
+@test
+def keys_of_a_history_expire_after_splits_and_merges_and_are_found_by_their_time():
+    server = Server(partitions=1, cores=1)
+    with server.client() as c:
+        for prefix in ("config:", "{app}:"):
+            c.pipeline([("HISTORY", "KEEP", prefix, HOUR)] + [("SET", f"{prefix}{i}", i, "PX", HOUR) for i in range(60)])
+        c("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+        for step, change in enumerate(("SPLIT", "SPLIT", "MERGE")):
+            c("CLUSTER", change, 0)
+            settled(server)
+            for prefix in ("config:", "{app}:"):
+                c.pipeline([("PEXPIRE", f"{prefix}{i}", 1) for i in range(step, 60, 3)])
+                wait_for("they are gone", lambda prefix=prefix, step=step: c("RANGE", prefix, "COUNT")[1] == 40 - 20 * step, 2)
+                changes = c("CHANGES", prefix, "AFTER", "BEGINNING", "WITHTIME")[1]
+                late = [one for one in changes if one[-1] >= changes[60][-1]]
+                equal([one for one in c("CHANGES", prefix, "SINCE", changes[60][-1], "WITHTIME")[1] if one in late], late)
 
 
 @test
