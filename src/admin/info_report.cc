@@ -42,7 +42,7 @@ void ReadDatabases(const Partition& partition, int64_t now_ms, CoreReport* repor
     sum.table_bytes += database->table.MemoryBytes();
     for (const auto& index : database->histories) {
       report->history_keys += index->names.size();
-      report->history_memory_bytes += index->names.MemoryBytes();
+      report->history_memory_bytes += index->MemoryBytes();
     }
     // Evenly spread over the heap, which is ordered only roughly.
     const size_t heap = database->expiries.size();

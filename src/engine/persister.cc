@@ -385,10 +385,10 @@ void Persister::RemovePast(Slot* slot) {
   ++writing_;
   // It has to keep pace with the writes: it may remove twice the records that they have added.
   const uint64_t steps = 1 + 2 * std::exchange(slot->effects_since_removal, 0) / kCollectStep;
-  const bool posted = thread_.TryPost([this, slot, steps] {
+  const bool posted = thread_.TryPost([this, slot, steps, has_room = !core_->DiskIsFull()] {
     bool finished = false;
     for (uint64_t i = 0; i < steps && !finished; ++i) {
-      const Result<bool> step = slot->past_remover->Step(slot->store.get(), kCollectStep);
+      const Result<bool> step = slot->past_remover->Step(slot->store.get(), kCollectStep, has_room);
       if (!step.ok()) Fatal("LevelDB collection failed, ending: " + step.status().message());
       finished = step.value();
     }

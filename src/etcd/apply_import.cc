@@ -112,7 +112,8 @@ void ApplyImport(engine::ExecContext& ctx) {
   }
   int64_t in_revision = -1;
   for (const pb::Event& event : request.events()) ImportEvent(store, event, &in_revision);
-  if (request.revision() > store.revision()) Advance(store, request.revision());
+  const int64_t revision = request.revision() == 1 ? store.first_revision() : request.revision();
+  if (revision > store.revision()) Advance(store, revision);
   if (request.after() != 0) {
     engine::Key mark = ctx.FindForWrite(mark_name);
     if (request.after() != store.revision()) {

@@ -55,7 +55,7 @@ class KeyRun {
   void Run() {
     Request request;
     if (!store_.Open(&request) || ctx_.NeedsTime(KeysSeenBy(request))) return;
-    store_.DeleteExpired();
+    store_.DeleteExpired(request);
     if (const Error error = Plan(request)) return store_.Fail(error);
     Response response;
     Apply(request, &response);
