@@ -11,6 +11,10 @@
 namespace holdfast::engine {
 namespace {
 
+// For so long a client whose request has waited for the users in vain isn't held again: the
+// requests of a pipeline have waited together.
+constexpr int64_t kRefusesMs = 100;
+
 std::string_view ReasonOf(AclDenial denial) {
   switch (denial) {
     case AclDenial::kKey:
@@ -107,8 +111,6 @@ void AccessControl::EndDoubt(bool were_old) {
 
 void AccessControl::Tick() {
   if (held_.empty()) return;
-  // The requests of a pipeline have waited together, and are refused together.
-  constexpr int64_t kRefusesMs = 100;
   const int64_t now_ms = core_->clock().MonotonicMs();
   absl::erase_if(held_, [now_ms](const auto& one) {
     return one.second.is_overdue && now_ms >= one.second.until_ms + kRefusesMs;

@@ -23,8 +23,6 @@ namespace {
 constexpr size_t kMostKeepings = 256;
 // Requests that one of them answers.
 constexpr size_t kMostJoined = 1024;
-// The cluster version from which on nodes know HISTORY ABANDON.
-constexpr uint16_t kProtocolWithAbandon = 6;
 constexpr std::string_view kKeepNotThrough =
     "INDOUBT the history is made, but may not have taken in all keys: send HISTORY KEEP again";
 
@@ -107,7 +105,8 @@ class Keepings::Keeping {
       client_.Call({"HISTORY", "DROP", wish_.prefix}, [this, error](const resp::Reply& reply) {
         reply.is_error() ? LeaveOpen(error) : Finish(error);
       });
-    } else if (lacks_room && !may_have_replaced_ && client_.core->AllRead(kProtocolWithAbandon)) {
+    } else if (lacks_room && !may_have_replaced_ &&
+               client_.core->AllRead(replica::kProtocolWithAbandon)) {
       // Not DROP: a KEEP through another node may have found room, and have answered OK.
       client_.Call({"HISTORY", "ABANDON", wish_.prefix, std::to_string(opened_)},
                    [this, error](const resp::Reply& reply) {

@@ -18,8 +18,6 @@ namespace {
 
 using engine::RangeRequest;
 
-// A moment that is no further ahead is waited for: the client's clock may be ahead of this one.
-constexpr int64_t kMostAheadMs = 1000;
 // The keys of a past are counted by the changes since, if the range has so many keys now, and no
 // more than so many revisions have passed for each. Otherwise counting them one by one costs less.
 constexpr uint64_t kManyKeys = 2048;
@@ -162,7 +160,7 @@ class KeysReader final : public Reader {
     const int64_t end_ms = EndOfMoment(known);
     if (asked_ms_ > end_ms) return true;
     asked_ms_ = core_->clock().WallMs();
-    if (end_ms > asked_ms_ + kMostAheadMs) {
+    if (end_ms > asked_ms_ + engine::kMostTimeAheadMs) {
       Fail(engine::kFutureRevision);
     } else {
       asked_ms_ > end_ms ? AskLeadersAgain() : AdvanceIn(end_ms + 1 - asked_ms_);

@@ -64,6 +64,7 @@ void ColdValues::AddExpiring(const Request& request, std::vector<ColdValue>* exp
   if (!FindKeys(*request.command, request.args, &positions)) return;
   for (const int i : positions) {
     const data::HashedKey key = partition_->keyspace().Hash(request.args[static_cast<size_t>(i)]);
+    if (!partition_->Owns(key.slot)) continue;
     const data::Object* const object = database.table.Find(key);
     if (object == nullptr || !partition_->expirer().HasManyDue(database, object, now_ms)) continue;
     expiring->push_back(ColdValueOf(database, *object));

@@ -190,6 +190,9 @@ bool LongRuns::MayRunBeside(const Origin& origin, std::span<const Request> reque
         return false;
       }
       if (!may_write) continue;
+      // In a transaction it would have to be suspended to ask for the session.
+      const bool locks = command.name == "lock" || command.name == "lockm";
+      if (locks && object != nullptr && object->heap_position == data::kInSession) return false;
       // The target of these may be in another database, and have expired or be waited for there.
       const bool crosses = command.name == "copy" || command.name == "move";
       for (uint32_t db = 0; crosses && db < data::kLogicalDatabases; ++db) {

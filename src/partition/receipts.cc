@@ -23,6 +23,12 @@ constexpr size_t kMostKept = size_t{512} << 10;
 constexpr std::string_view kNotKept =
     "-ONCEDONE this request was done before, and its reply was too long (512 KB) to be kept\r\n";
 
+// The client libraries send the request again without ONCE when they see this beginning, so no
+// command that a script may call answers it.
+constexpr std::string_view kOnceInMemory =
+    "ERR this database is in memory only, and has no log for ONCE: send the request without it, "
+    "SELECT another database, or send FLUSHDB DISK";
+
 // Codes of errors after which the same request may well succeed.
 constexpr std::array<std::string_view, 8> kNotNow = {"-OOM ",       "-MISCONF ",    "-TRYAGAIN ",
                                                      "-BUSY ",      "-NOSCRIPT ",   "-NOPERM ",
@@ -114,7 +120,7 @@ bool Receipts::AnswerOnce(std::span<const Request> requests, const Caller& calle
   const auto is_in_memory = [this](const Request& request) {
     return request.command->may_write() && partition_->keyspace().map().IsInMemory(request.db);
   };
-  if (std::ranges::any_of(requests, is_in_memory)) return refuse(kNotInMemory);
+  if (std::ranges::any_of(requests, is_in_memory)) return refuse(kOnceInMemory);
   // A request for several partitions comes by here when it is tried again, and finds itself.
   if (const BlockedRequest* waiting =
           caller.retry ? nullptr : partition_->waits().blocked().FindOnce(once)) {

@@ -9,6 +9,10 @@ namespace {
 // About a millisecond.
 constexpr size_t kScannedAtOnce = 20'000;
 
+bool HasExpiry(const data::Object& object) {
+  return object.heap_position != data::kNotInHeap && object.heap_position != data::kInSession;
+}
+
 }  // namespace
 
 void VictimIndex::Fill(const Victims& victims, size_t count) {
@@ -39,7 +43,7 @@ data::Object* VictimIndex::LookAtOne(const Victims& victims, Rng* rng) {
   Entry& entry = entries_[rng->Below(entries_.size())];
   data::Object* const object = victims.database.table.Find(victims.keyspace.Hash(entry.name));
   if (object != nullptr && object->created() == entry.created && object->may_be_evicted() &&
-      (!victims.only_volatile || object->heap_position != data::kNotInHeap)) {
+      (!victims.only_volatile || HasExpiry(*object))) {
     return object;
   }
   std::swap(entry, entries_.back());

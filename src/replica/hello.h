@@ -108,6 +108,8 @@ inline constexpr uint16_t kProtocolWithRequestLimits = 6;
 inline constexpr uint16_t kProtocolWithFollowerQuestions = 6;
 // From this version on the etcd port tells a constant as its term.
 inline constexpr uint16_t kProtocolWithSteadyTerm = 6;
+// From this version on leaders take HISTORY ABANDON.
+inline constexpr uint16_t kProtocolWithAbandon = 6;
 
 // The commands that travel between nodes; each has one argument.
 inline constexpr std::string_view kHelloCommand = "RAFT.HELLO";

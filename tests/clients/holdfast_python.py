@@ -79,7 +79,9 @@ def in_memory() -> None:
     # From a database on disk: the same words, but not about ONCE.
     script = "redis.call('INCR', KEYS[1]) redis.call('SELECT', 1) redis.call('SEQNEXT', KEYS[1])"
     fails(redis.ResponseError, "in memory only", client, "EVAL", script, 1, "scripted")
-    equal(client.plain("GET", "scripted"), b"1")
+    returned = script.replace("redis.call('SEQNEXT'", "return redis.pcall('SEQNEXT'")
+    fails(redis.ResponseError, "in memory only", client, "EVAL", returned, 1, "scripted")
+    equal(client.plain("GET", "scripted"), b"2")
     with socketserver.ThreadingTCPServer(("127.0.0.1", 0), LosesReplies) as proxy:
         proxy.daemon_threads = True
         threading.Thread(target=proxy.serve_forever, args=(0.01,), daemon=True).start()

@@ -139,6 +139,18 @@ def keys_of_a_history_dont_hide_what_may_be_evicted():
 
 
 @test
+def keys_of_a_session_have_no_expiry_beside_a_history_either():
+    with Server(cores=1, partitions=1, maxmemory_policy="volatile-ttl").client() as c:
+        c("HISTORY", "KEEP", "{h}:", 0)
+        c("EVAL", "for i = 1, 5000 do redis.call('SET', KEYS[1] .. i, 'v', 'EX', 1000) end", 1, "{h}:")
+        c("SESSION", "OPEN", "s", 600_000)
+        equal(fill(c, 100, "EX", 2000), {"OK"})
+        c("CONFIG", "SET", "maxmemory", used(c))
+        equal(fill(c, 40, "SESSION", "s", name="mine:"), {"OK"})
+        equal(len(c("KEYS", "mine:*")), 40)
+
+
+@test
 def leaders_evict_for_the_only_node_of_a_zone():
     zones = "aabbc"
     nodes = placed(5, 3, 10, own=lambda i: {"zone": zones[i]}, even=False, maxmemory="8mb", maxmemory_policy="allkeys-lru")

@@ -9,6 +9,7 @@ import time
 import nodes
 from harness import Server, equal, long, main, scaled, test, wait_for
 from models import Hashes, check_cold, check_with_failovers, check_with_kills
+from slots import key_of
 
 FAR = 4_102_444_800_000  # the year 2100, in ms
 GIVEN = {"hash-max-listpack-entries": 32}
@@ -371,6 +372,17 @@ def others_go_on_while_many_fields_of_one_key_are_deleted():
                 seen.add(int(other.info("stats")["expired_subkeys"]) - before)
             equal(c.read_n(2), [1, "OK"])
             assert seen - {0, count}, "all went in one go"
+
+
+@test
+def a_request_over_partitions_meets_a_field_that_is_due():
+    a, b = key_of(0, 2), key_of(1, 2)
+    with Server(cores=1, partitions=2).client() as c:
+        c("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+        c("HSET", a, "stays", 1)
+        c("HSETEX", a, "PX", 1, "FIELDS", 1, "goes", 1)
+        assert c.is_silent(0.005), "it is due then"
+        equal(c.pipeline([("MULTI",), ("GET", b), ("HLEN", a), ("EXEC",)])[-1], [None, 1])
 
 
 main()

@@ -401,6 +401,20 @@ def a_renewal_in_a_transaction_asks_how_long_the_session_lasts():
 
 
 @test
+def a_renewal_in_a_transaction_waits_for_a_long_read():
+    session, lock = key_of(0, 2), key_of(1, 2)
+    server = Server(partitions=2, cores=1)
+    with server.client() as c, server.client() as reader:
+        c("SADD", f"{{{lock}}}set", *range(100_000))
+        c("SESSION", "OPEN", session, MINUTE_MS)
+        for _ in range(5):
+            token = c("LOCK", lock, "me", "SESSION", session)
+            c.pipeline([("MULTI",), ("LOCK", lock, "me", 10 * MINUTE_MS)])
+            reader.send("SINTERCARD", 2, f"{{{lock}}}set", f"{{{lock}}}set")
+            equal((c("EXEC"), reader.read()), ([token], 100_000))
+
+
+@test
 def a_transaction_that_hears_nothing_of_the_session_is_taken_back():
     session, lock = key_of(0, 2), key_of(1, 2)
     server = Server(partitions=2, cores=1, busy_reply_threshold=600_000)

@@ -15,8 +15,8 @@ const NOT_DONE = /^(TRYAGAIN|CLUSTERDOWN|BUSY|UNBLOCKED|LOADING|ERR max number o
 const CUT_OFF = /^(TRYAGAIN|CLUSTERDOWN)\b/;
 // Nothing was done now, which doesn't say what became of an earlier attempt.
 const REFUSED = /^(OOM|MISCONF|ONCEFULL|NOPERM|NOAUTH|WRONGPASS)\b/;
-// What a database in memory answers to ONCE. An error from inside a script has more around it.
-const IN_MEMORY = /^(EXECABORT Transaction discarded because of: )?ERR this database is in memory only\b(?!.* script: )/;
+// What a database in memory answers to ONCE.
+const IN_MEMORY = /^(EXECABORT Transaction discarded because of: )?ERR this database is in memory only, and has no log for ONCE/;
 const FIRST_PAUSE_MS = 10;
 const LONGEST_PAUSE_MS = 500;
 const CONNECT_MS = 1000;
@@ -65,8 +65,8 @@ class Client {
     try {
       return await this.attempt((connection) => send(connection, id), { once: id, waitMs });
     } catch (error) {
-      // An id of the caller's asks for more than that. An error from inside a transaction names no command.
-      if (id === once || !error.command || !IN_MEMORY.test(error.message)) throw error;
+      // An id of the caller's asks for more than that.
+      if (id === once || !IN_MEMORY.test(error.message)) throw error;
     }
     return this.attempt((connection) => send(connection, null), { waitMs, repeats: false });
   }

@@ -22,8 +22,8 @@ NOT_DONE = ("TRYAGAIN", "CLUSTERDOWN", "BUSY", "UNBLOCKED", "LOADING")
 CUT_OFF = ("TRYAGAIN", "CLUSTERDOWN")
 # Nothing was done now, which doesn't say what became of an earlier attempt.
 REFUSED = ("OOM", "MISCONF", "ONCEFULL", "NOPERM", "NOAUTH", "WRONGPASS")
-# What a database in memory answers to ONCE. An error from inside a script or transaction has more around it.
-IN_MEMORY = re.compile(r"(Transaction discarded because of: ERR )?this database is in memory only\b(?!.* script: )")
+# What a database in memory answers to ONCE.
+IN_MEMORY = re.compile(r"(Transaction discarded because of: ERR )?this database is in memory only, and has no log for ONCE")
 CONNECT_S = 1.0
 # So that who waits for long notices that the node's machine is gone.
 KEEP_ALIVE = {getattr(socket, name): s for name, s in (("TCP_KEEPIDLE", 10), ("TCP_KEEPINTVL", 5)) if hasattr(socket, name)}
