@@ -58,7 +58,10 @@ def feeds_whose_client_reads_nothing_leave_the_node_idle():
         start_feeds(fed, "{h}:", 9000)
         idle = cpu_of(server, lambda: time.sleep(1))
         c.pipeline([("SET", "{h}:quiet:0:a", "x" * 500_000)] * 30 + [("SAVE",)])
-        wait_for("they rest", lambda: int(c.info()["history_feeds_behind"]) == 9000)
+        wait_for("the first one rests", lambda: int(c.info()["history_feeds_behind"]) > 0)
+        # The others have this to tell, and can't.
+        c("SET", "{h}:other", 1)
+        wait_for("they rest", lambda: int(c.info()["history_feeds_behind"]) == 9000, 5)
         wait_for("the node is idle", lambda: cpu_of(server, lambda: time.sleep(1)) <= idle + 0.04, 2)
         told = set()
         while len(told) < 9000:
