@@ -20,6 +20,21 @@ bool OverMaxmemory(const LentCore& core) {
   return limit != 0 && core.UsedMemory() > limit;
 }
 
+bool HasDatabaseInMemory(const LentCore& core) {
+  return std::ranges::any_of(core.partitions(),
+                             [](const auto& one) { return one->keyspace().map().in_memory != 0; });
+}
+
+// Whether the core has keys on disk that wait only for keys in memory, which another core is about
+// to evict or has just evicted. A script may keep that core from it, so the hope has a limit.
+bool HoldsKeysBack(const LentCore& core) {
+  const uint64_t limit = core.config().maxmemory_bytes;
+  return HasDatabaseInMemory(core) && core.MayEvict() && core.UsedMemory() <= limit + limit / 2 &&
+         std::ranges::any_of(core.partitions(), [](const auto& one) {
+           return one->ready() && one->eviction().VictimsOnDisk() > 0;
+         });
+}
+
 }  // namespace
 
 void EvictionHelper::Answered(bool exhausted, uint64_t keys) {
@@ -127,7 +142,7 @@ bool Evictor::AskOthers() {
     if (!engine.map().HasPartitionOn(i)) continue;
     if (i == core_->number()) continue;
     if (!helpers_[i].asked()) Ask(i);
-    hope |= helpers_[i].MayHelp(engine.core(i).evictable_keys());
+    hope |= helpers_[i].MayHelp(engine.core(i).evictable_keys()) || HoldsKeysBack(*core_);
   }
   on_credit_ = hope;
   return hope;
@@ -139,11 +154,13 @@ void Evictor::Ask(uint32_t number) {
   LentCore* const home = core_;
   LentCore* const other = &core_->engine().core(number);
   core_->Post(number, [home, other] {
-    const bool exhausted = other->evictor().EvictHere(nullptr, kMaxEvictedPerRequest).exhausted;
-    other->Post(home->number(),
-                [home, number = other->number(), exhausted, keys = other->EvictableKeysNow()] {
-                  home->evictor().Answered(number, exhausted, keys);
-                });
+    const bool exhausted = other->evictor().EvictHere(nullptr, kMaxEvictedPerRequest).exhausted &&
+                           !HoldsKeysBack(*other);
+    // A count of keys on disk says nothing about a later one of keys in memory.
+    const uint64_t keys = HasDatabaseInMemory(*other) ? 0 : other->EvictableKeysNow();
+    other->Post(home->number(), [home, number = other->number(), exhausted, keys] {
+      home->evictor().Answered(number, exhausted, keys);
+    });
   });
 }
 

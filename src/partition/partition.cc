@@ -143,7 +143,8 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
     // What came before it in the same transaction or script counts, too.
     const bool here = batch_.effects() != begin_.effects.effects || !unlogged_.empty();
     const bool has_changed = outcome->span != nullptr ? outcome->span->changes() : here;
-    if (has_changed) outcome->failure = context.failure();
+    // Nor may what follows run without the lock that it was to renew.
+    if (has_changed || context.failure() == kSessionUnknown) outcome->failure = context.failure();
   }
   outcome->saw_keys |= context.saw_keys_;
   outcome->needs_round |= context.needs_round_;

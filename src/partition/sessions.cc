@@ -192,7 +192,7 @@ bool ExecContext::MustAskSession(const Key& key) {
 
 bool ExecContext::AwaitSession(Partition* owner, const data::SessionId& session) {
   // The request keeps its partitions meanwhile, and the one that it waits for may wait for it.
-  constexpr int64_t kMostWaitMs = 1000;
+  constexpr int64_t kMostWaitMs = 250;
   const Clock& clock = owner->host_->clock();
   SessionsElsewhere& elsewhere = owner->sessions().elsewhere();
   for (Partition* const partition : partitions()) {

@@ -3,7 +3,9 @@
 
 # also under: asan tsan
 
-from harness import Server, equal, long, main, refused_start, scaled, test, wait_for
+import random
+
+from harness import Server, equal, long, main, refused_start, scaled, test, wait_for, working
 from nodes import cluster, lead_all, spread_leaders
 from placed import copies, placed, places
 from slots import key_of
@@ -58,6 +60,20 @@ def keys_on_disk_go_when_the_cache_is_empty():
             for round_number in range(40):
                 equal(fill(disk, 40, name=f"job:{round_number}:") | {cache("SET", f"small:{round_number}", 1)}, {"OK"})
             assert int(disk.info("stats")["evicted_keys"]) > 400 and cache("DBSIZE") < 10
+
+
+@test
+def no_write_is_refused_while_the_last_keys_of_the_cache_come_and_go():
+    server = Server(partitions=2, cores=2, maxmemory_policy="volatile-lru", memory_databases=CACHE, durability="os", maxmemory="5mb")
+    replies = []
+
+    def writer():
+        clients = [server.client(), server.client(db=CACHE)]
+        return lambda: replies.append(random.choice(clients).ask("SET", random.random(), "v" * random.choice([100, 60_000]), "EX", 1000))
+
+    with working(*(writer() for _ in range(6))):
+        wait_for("they have written much", lambda: len(replies) > scaled(5000), 60)
+    equal({str(reply) for reply in replies}, {"OK"})
 
 
 @test

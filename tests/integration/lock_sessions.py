@@ -416,15 +416,23 @@ def a_renewal_in_a_transaction_waits_for_a_long_read():
 
 @test
 def a_transaction_that_hears_nothing_of_the_session_is_taken_back():
-    session, lock = key_of(0, 2), key_of(1, 2)
-    server = Server(partitions=2, cores=1, busy_reply_threshold=600_000)
+    session, lock = key_of(0, 3), key_of(1, 3)
+    server = Server(partitions=3, cores=1, busy_reply_threshold=600_000)
     with server.client() as c, server.client() as script:
         c("SESSION", "OPEN", session, MINUTE_MS)
         c("LOCK", lock, "me", "SESSION", session)
         script.send("EVAL", "while true do end", 1, session)
         assert script.is_silent(0.1)
-        reply = c.pipeline([("MULTI",), ("INCR", f"{{{lock}}}n"), ("LOCK", lock, "me", 10 * MINUTE_MS), ("EXEC",)])[-1]
-        assert "TRYAGAIN the partition of the lock's session" in str(reply), reply
+        count, renew = ("INCR", f"{{{lock}}}n"), ("LOCK", lock, "me", 10 * MINUTE_MS)
+        guarded = "redis.pcall('LOCK', KEYS[1], 'me', 600000) return redis.call('INCR', KEYS[2])"
+        for commands in (
+            [("MULTI",), count, renew, ("EXEC",)],
+            [("MULTI",), renew, count, ("EXEC",)],
+            [("MULTI",), renew, ("INCR", key_of(2, 3)), ("EXEC",)],
+            [("EVAL", guarded, 2, lock, count[1])],
+        ):
+            reply = c.pipeline(commands)[-1]
+            assert isinstance(reply, ReplyError) and "TRYAGAIN the partition of the lock's session" in str(reply), reply
         wait_for("it can be ended", lambda: c.ask("SCRIPT", "KILL") == "OK")
         c("SESSION", "CLOSE", session)
         equal(c("KEYS", "*"), [])

@@ -181,7 +181,7 @@ def a_partition_without_a_majority_stops_no_other():
         equal(answer(c, "MSET", B, 5, C, 6, D, 7), "OK")
         equal(answer(c, "EVAL", f"return redis.call('mget', KEYS[1], '{C}')", 1, B), [b"5", b"6"])
         equal(answer(c, "EVAL", "return redis.call('mget', unpack(KEYS))", 2, C, D), [b"6", b"7"])
-        assert "partition 0" in c.error("CLUSTER", "READY")
+        assert "partition 0" in c.error("CLUSTER", "READY", "ALL")
         nodes[0].start()
         equal(answer(c, "MGET", A, B, C, D), [b"1", b"5", b"6", b"7"])
 
