@@ -166,6 +166,7 @@ def keys_of_a_session_have_no_expiry_beside_a_history_either():
         equal(len(c("KEYS", "mine:*")), 40)
 
 
+@long
 @test
 def leaders_evict_for_the_only_node_of_a_zone():
     zones = "aabbc"
