@@ -140,10 +140,9 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   if (outcome->span == nullptr) outcome->index = std::max(outcome->index, context.gate_index());
   outcome->wrote |= context.emitted();
   if (!context.failure().empty()) {
-    // What came before it in the same transaction or script counts, too.
+    // Earlier commands of the request count, too. Later ones mustn't run without their lock.
     const bool here = batch_.effects() != begin_.effects.effects || !unlogged_.empty();
     const bool has_changed = outcome->span != nullptr ? outcome->span->changes() : here;
-    // Nor may what follows run without the lock that it was to renew.
     if (has_changed || context.failure() == kSessionUnknown) outcome->failure = context.failure();
   }
   outcome->saw_keys |= context.saw_keys_;
