@@ -91,7 +91,7 @@ HARDEN_LINK_release := -Wl,-z,relro,-z,now
 CXXFLAGS := -std=c++20 $(OPTIMIZE) $(HARDEN_$(MODE)) $(DEBUG_FLAGS) $(WARNINGS) $(NOT_WARNED) -pthread \
             $(SANITIZE)$(PASS_$(TUNING_PASS))
 LDFLAGS := $(LINKER) $(HARDEN_LINK_$(MODE)) -pthread $(SANITIZE)$(PASS_$(TUNING_PASS))
-# LevelDB is linked statically, too, for src/storage/level_checksum.h.
+# LevelDB is linked statically, too, for src/storage/store/level_checksum.h.
 LEVELDB_LIBS := -l:libleveldb.a -lsnappy -Xlinker --wrap=_ZN7leveldb6crc32c6ExtendEjPKcm
 # A sanitizer brings its own allocator.
 LIBS := $(LEVELDB_LIBS) -lhttp_parser $(PACKAGE_LIBS) $(if $(filter release,$(MODE)),-ljemalloc)
@@ -115,7 +115,7 @@ objects = $(patsubst %.cc,$(O)/obj/%.o,$(1))
 MAIN_SOURCE := $(wildcard src/tools/main.cc)
 SOURCES := $(filter-out src/tools/main.cc,$(call walk,src))
 # The twins of disks and stores that simulation and tests run on are no part of the server.
-TWINS := src/storage/sim_file_system.cc src/storage/mem_store.cc
+TWINS := src/storage/fs/sim_file_system.cc src/storage/store/mem_store.cc
 UNIT_SOURCES := $(call walk,tests/unit)
 RAFT_SOURCES := $(call walk,tests/raft)
 SIM_SOURCES := $(call walk,tests/sim)

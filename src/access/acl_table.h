@@ -1,5 +1,5 @@
 // All users, as one core knows them. Immutable: a change of rules makes a new table, which core 0
-// sends to all cores (cluster/users.h). A user that a change doesn't concern stays the same
+// sends to all cores (cluster/meta/users.h). A user that a change doesn't concern stays the same
 // object.
 #pragma once
 

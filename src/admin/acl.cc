@@ -1,5 +1,5 @@
-// ACL. Changes of users go through core 0 to the meta partition (cluster/users.h); everything else
-// is answered from this core's table of users.
+// ACL. Changes of users go through core 0 to the meta partition (cluster/meta/users.h); everything
+// else is answered from this core's table of users.
 #include <absl/strings/escaping.h>
 
 #include <algorithm>
@@ -12,16 +12,16 @@
 
 #include "access/acl_rules.h"
 #include "access/rest_token.h"
-#include "admin/command_lookup.h"
+#include "admin/command/command_lookup.h"
 #include "admin/deferred.h"
 #include "admin/server_handlers.h"
 #include "admin/services.h"
 #include "base/log.h"
 #include "base/numbers.h"
 #include "base/rng.h"
-#include "cluster/acl_file.h"
-#include "cluster/users.h"
-#include "engine/access_control.h"
+#include "cluster/meta/acl_file.h"
+#include "cluster/meta/users.h"
+#include "engine/client/access_control.h"
 
 namespace holdfast::commands {
 namespace {

@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "admin/client_list.h"
+#include "admin/client/client_list.h"
 #include "admin/deferred.h"
 #include "admin/services.h"
 #include "cluster/cluster.h"

@@ -3,7 +3,7 @@
 
 #include <functional>
 
-#include "cluster/audience.h"
+#include "cluster/subscribers.h"
 #include "dispatch/session_context.h"
 #include "resp/writer.h"
 

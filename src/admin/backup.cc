@@ -10,7 +10,7 @@
 #include "admin/server_handlers.h"
 #include "admin/services.h"
 #include "base/numbers.h"
-#include "cluster/view.h"
+#include "cluster/meta/view.h"
 #include "partition/context.h"
 #include "partition/partition.h"
 

@@ -1,6 +1,6 @@
 // CONFIG. Options are changed on core 0, one change after the other, and sent to all cores from
 // there: two clients that set different options at the same time both succeed. In a cluster those
-// that all nodes share are changed by cluster/settings.h.
+// that all nodes share are changed by cluster/meta/settings.h.
 #include <algorithm>
 #include <functional>
 #include <memory>
@@ -13,12 +13,12 @@
 #include "admin/services.h"
 #include "base/log.h"
 #include "base/numbers.h"
+#include "base/protocol.h"
 #include "cluster/cluster.h"
-#include "cluster/users.h"
+#include "cluster/meta/users.h"
 #include "config/config.h"
 #include "config/descriptors.h"
 #include "net/tls.h"
-#include "replica/hello.h"
 
 namespace holdfast::commands {
 namespace {
@@ -195,7 +195,7 @@ struct Pairs {
 // Separates options of this node from those that all nodes share. The error is the whole reply.
 Result<Pairs> SplitPairs(engine::Args args, Core& first) {
   const Config& before = first.config();
-  const bool shares_login = first.AllRead(replica::kProtocolWithSharedLogin);
+  const bool shares_login = first.AllRead(kProtocolWithSharedLogin);
   const Result<Config> after = engine::ChangeOptions(before, args);
   if (!after.ok()) return after.status();
   Pairs pairs;
@@ -256,7 +256,7 @@ std::string WhyNotForget(Core& first, engine::Args names) {
     return "ERR there is no cluster that remembers options: the configuration file counts at the "
            "next start";
   }
-  if (first.AllRead(replica::kProtocolWithForgottenOptions)) return {};
+  if (first.AllRead(kProtocolWithForgottenOptions)) return {};
   return "ERR a node of an earlier release wouldn't learn of it: upgrade all nodes first";
 }
 

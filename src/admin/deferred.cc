@@ -1,7 +1,7 @@
 #include "admin/deferred.h"
 
 #include "base/check.h"
-#include "engine/client_request.h"
+#include "engine/client/client_request.h"
 
 namespace holdfast::commands {
 

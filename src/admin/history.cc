@@ -4,8 +4,8 @@
 #include <utility>
 #include <vector>
 
-#include "admin/info_rows.h"
-#include "admin/info_sections.h"
+#include "admin/info/info_rows.h"
+#include "admin/info/info_sections.h"
 #include "admin/services.h"
 #include "base/durations.h"
 #include "engine/core.h"

@@ -14,7 +14,7 @@ namespace holdfast::commands {
 // backup.cc
 void ClusterMoment(engine::ExecContext& ctx);
 
-// cluster.cc
+// admin/cluster/cluster.cc
 void ClusterAddnode(engine::ExecContext& ctx);
 void ClusterRemovenode(engine::ExecContext& ctx);
 void ClusterSetnode(engine::ExecContext& ctx);
@@ -27,19 +27,19 @@ void ClusterChanged(engine::ExecContext& ctx);
 void ClusterSetversion(engine::ExecContext& ctx);
 void ClusterTransfer(engine::ExecContext& ctx);
 
-// cluster_places.cc
+// admin/cluster/cluster_places.cc
 void ClusterEvict(engine::ExecContext& ctx);
 void ClusterSetplace(engine::ExecContext& ctx);
 
-// cluster_users.cc
+// admin/cluster/cluster_users.cc
 void ClusterSetusers(engine::ExecContext& ctx);
 // For those handlers. Returns the revision of the change; 0: the user has no record.
 uint64_t DeleteUser(engine::ExecContext& ctx, std::string_view name);
 
-// ready.cc
+// admin/cluster/ready.cc
 void ClusterHasleader(engine::ExecContext& ctx);
 
-// replication.cc
+// admin/cluster/replication.cc
 void ClusterWait(engine::ExecContext& ctx);
 
 // scripting.cc

@@ -6,7 +6,7 @@
 
 #include "admin/server_handlers.h"
 #include "base/numbers.h"
-#include "data/hyperloglog.h"
+#include "data/objects/hyperloglog.h"
 #include "dispatch/session_context.h"
 
 namespace holdfast::commands {

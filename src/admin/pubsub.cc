@@ -1,5 +1,6 @@
-// PUBLISH, SUBSCRIBE and their kin. engine/pubsub.h keeps the subscriptions and delivers messages.
-#include "engine/pubsub.h"
+// PUBLISH, SUBSCRIBE and their kin. engine/notify/pubsub.h keeps the subscriptions and delivers
+// messages.
+#include "engine/notify/pubsub.h"
 
 #include <functional>
 #include <string>

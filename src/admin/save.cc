@@ -8,12 +8,12 @@
 #include <vector>
 
 #include "admin/deferred.h"
-#include "admin/info_sections.h"
+#include "admin/info/info_sections.h"
 #include "admin/server_handlers.h"
 #include "admin/services.h"
 #include "base/log.h"
 #include "base/numbers.h"
-#include "cluster/moment.h"
+#include "cluster/cut.h"
 #include "redis/snapshot_file.h"
 
 namespace holdfast::commands {

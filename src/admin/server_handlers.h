@@ -19,7 +19,7 @@ void BackupRead(engine::SessionContext& ctx);
 void BackupStatus(engine::SessionContext& ctx);
 void BackupTo(engine::SessionContext& ctx);
 
-// client.cc, client_admin.cc, client_tracking.cc
+// admin/client/client.cc, admin/client/client_admin.cc, admin/client/client_tracking.cc
 void ClientCaching(engine::SessionContext& ctx);
 void ClientGetname(engine::SessionContext& ctx);
 void ClientGetredir(engine::SessionContext& ctx);
@@ -38,7 +38,7 @@ void ClientTrackinginfo(engine::SessionContext& ctx);
 void ClientUnblock(engine::SessionContext& ctx);
 void ClientUnpause(engine::SessionContext& ctx);
 
-// cluster.cc
+// admin/cluster/cluster.cc
 void ClusterInfo(engine::SessionContext& ctx);
 void ClusterKeyslot(engine::SessionContext& ctx);
 void ClusterMerge(engine::SessionContext& ctx);
@@ -48,16 +48,16 @@ void ClusterNodes(engine::SessionContext& ctx);
 void ClusterPartitions(engine::SessionContext& ctx);
 void ClusterReplicas(engine::SessionContext& ctx);
 void ClusterSplit(engine::SessionContext& ctx);
-void ClusterReady(engine::SessionContext& ctx);  // ready.cc
+void ClusterReady(engine::SessionContext& ctx);  // admin/cluster/ready.cc
 
-// cluster_slots.cc
+// admin/cluster/cluster_slots.cc
 void Asking(engine::SessionContext& ctx);
 void ClusterLinks(engine::SessionContext& ctx);
 void ClusterMyshardid(engine::SessionContext& ctx);
 void ClusterShards(engine::SessionContext& ctx);
 void ClusterSlots(engine::SessionContext& ctx);
 
-// command.cc, command_docs.cc
+// admin/command/command.cc, admin/command/command_docs.cc
 void CommandAll(engine::SessionContext& ctx);
 void CommandCount(engine::SessionContext& ctx);
 void CommandDocs(engine::SessionContext& ctx);
@@ -73,7 +73,7 @@ void ConfigResetstat(engine::SessionContext& ctx);
 void ConfigRewrite(engine::SessionContext& ctx);
 void ConfigSet(engine::SessionContext& ctx);
 
-// connection.cc
+// admin/client/connection.cc
 void Auth(engine::SessionContext& ctx);
 void Echo(engine::SessionContext& ctx);
 void Hello(engine::SessionContext& ctx);
@@ -85,7 +85,7 @@ void Select(engine::SessionContext& ctx);
 // debug.cc
 void Debug(engine::SessionContext& ctx);
 
-// help.cc: the HELP subcommand of any container.
+// admin/command/help.cc: the HELP subcommand of any container.
 void ContainerHelp(engine::SessionContext& ctx);
 
 // histories.cc
@@ -102,15 +102,15 @@ bool GetrevReadsPast(const engine::Client& client, engine::Args args);
 bool RangeReadsPast(const engine::Client& client, engine::Args args);
 bool RevisionReadsPast(const engine::Client& client, engine::Args args);
 
-// himport.cc
+// admin/client/himport.cc
 void HimportDiscard(engine::SessionContext& ctx);
 void HimportDiscardall(engine::SessionContext& ctx);
 void HimportPrepare(engine::SessionContext& ctx);
 
-// info.cc
+// admin/info/info.cc
 void Info(engine::SessionContext& ctx);
 
-// latency.cc
+// admin/info/latency.cc
 void LatencyDoctor(engine::SessionContext& ctx);
 void LatencyGraph(engine::SessionContext& ctx);
 void LatencyHistogram(engine::SessionContext& ctx);
@@ -118,7 +118,7 @@ void LatencyHistory(engine::SessionContext& ctx);
 void LatencyLatest(engine::SessionContext& ctx);
 void LatencyReset(engine::SessionContext& ctx);
 
-// memory.cc
+// admin/info/memory.cc
 void MemoryDoctor(engine::SessionContext& ctx);
 void MemoryMallocStats(engine::SessionContext& ctx);
 void MemoryPurge(engine::SessionContext& ctx);
@@ -142,12 +142,12 @@ void Subscribe(engine::SessionContext& ctx);
 void Sunsubscribe(engine::SessionContext& ctx);
 void Unsubscribe(engine::SessionContext& ctx);
 
-// replication.cc
+// admin/cluster/replication.cc
 void Readonly(engine::SessionContext& ctx);
 void Readwrite(engine::SessionContext& ctx);
 void Role(engine::SessionContext& ctx);
 
-// replicaof.cc
+// admin/cluster/replicaof.cc
 void Psync(engine::SessionContext& ctx);
 void Replconf(engine::SessionContext& ctx);
 void Failover(engine::SessionContext& ctx);
@@ -185,7 +185,7 @@ void Bgsave(engine::SessionContext& ctx);
 void Lastsave(engine::SessionContext& ctx);
 void Save(engine::SessionContext& ctx);
 
-// sentinel.cc
+// admin/cluster/sentinel.cc
 void SentinelCkquorum(engine::SessionContext& ctx);
 void SentinelGetMasterAddrByName(engine::SessionContext& ctx);
 void SentinelMaster(engine::SessionContext& ctx);
@@ -199,13 +199,13 @@ void Lolwut(engine::SessionContext& ctx);
 void Shutdown(engine::SessionContext& ctx);
 void Time(engine::SessionContext& ctx);
 
-// hot_keys.cc
+// admin/info/hot_keys.cc
 void HotkeysGet(engine::SessionContext& ctx);
 void HotkeysReset(engine::SessionContext& ctx);
 void HotkeysStart(engine::SessionContext& ctx);
 void HotkeysStop(engine::SessionContext& ctx);
 
-// slowlog.cc
+// admin/info/slowlog.cc
 void SlowlogGet(engine::SessionContext& ctx);
 void SlowlogLen(engine::SessionContext& ctx);
 void SlowlogReset(engine::SessionContext& ctx);

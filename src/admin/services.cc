@@ -2,11 +2,11 @@
 
 #include <utility>
 
-#include "admin/client_list.h"
+#include "admin/client/client_list.h"
 #include "backup/backups.h"
 #include "cluster/cluster.h"
 #include "dispatch/pass_on.h"
-#include "dispatch/peer_spread.h"
+#include "dispatch/peer_multi_partition.h"
 #include "history/readers.h"
 #include "redis/replica_feed.h"
 

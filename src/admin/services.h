@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "admin/load_history.h"
+#include "admin/info/load_history.h"
 #include "base/status.h"
 #include "config/config.h"
 #include "engine/engine.h"

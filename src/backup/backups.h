@@ -15,7 +15,7 @@
 #include <optional>
 #include <string>
 
-#include "backup/far_views.h"
+#include "backup/remote_views.h"
 #include "backup/source.h"
 #include "base/status.h"
 #include "dispatch/internal_client.h"

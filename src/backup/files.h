@@ -13,7 +13,7 @@
 
 #include "backup/format.h"
 #include "base/status.h"
-#include "storage/file_system.h"
+#include "storage/fs/file_system.h"
 
 namespace holdfast::backup {
 

@@ -5,7 +5,7 @@
 //   partition-0000 …, meta   blocks, one behind the other
 //   log/<node id>/           instead of these, in a backup that goes on from another one: segments
 //   of
-//                            the log (storage/wal.h)
+//                            the log (storage/wal/wal.h)
 //
 //   block: u32 group | u32 number in its file, from 0 on | u64 length | records | u64 XXH3 of all
 //          before
@@ -27,8 +27,8 @@
 #include <vector>
 
 #include "base/status.h"
-#include "data/persist.h"
-#include "data/record.h"
+#include "data/store/persist.h"
+#include "data/store/record.h"
 #include "request/shape.h"
 
 namespace holdfast::backup {

@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "engine/core.h"
-#include "storage/file_system.h"
+#include "storage/fs/file_system.h"
 
 namespace holdfast::backup {
 namespace {

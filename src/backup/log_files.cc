@@ -10,8 +10,8 @@
 
 #include "base/bytes.h"
 #include "base/hlc.h"
-#include "cluster/stopped_node.h"
-#include "storage/wal_reader.h"
+#include "data/effect.h"
+#include "storage/wal/wal_reader.h"
 
 namespace holdfast::backup {
 namespace {
@@ -64,7 +64,7 @@ bool LogFiles::MayBeNeeded(const std::string& name) const {
     int64_t last_ms = 0;
     const auto note = [&](const storage::WalRecord& record) {
       if (record.kind != storage::WalKind::kData) return Status::Ok();
-      const Result<uint64_t> revision = cluster::RevisionOf(record.payload);
+      const Result<uint64_t> revision = data::RevisionOf(record.payload);
       RETURN_IF_ERROR(revision.status());
       if (revision.value() == 0) return Status::Ok();  // it was only read
       last_ms = std::max(last_ms, HybridLogicalClock::WallMsOf(revision.value()) - ahead_ms_);

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/status.h"
-#include "storage/file_system.h"
+#include "storage/fs/file_system.h"
 
 namespace holdfast::backup {
 
@@ -40,7 +40,7 @@ class LogFiles {
   // False: all of its changes are older. True as well when it has none, or can't be read.
   bool MayBeNeeded(const std::string& name) const;
   // Where the frames of the segment end that is being written. Behind them may be what is left of
-  // an earlier use of the file (storage/wal.h).
+  // an earlier use of the file (storage/wal/wal.h).
   uint64_t WrittenOf(const std::string& name) const;
   // Of the file, wherever it is by now. Empty: nowhere.
   Result<std::string> Read(const std::string& name, uint64_t offset, size_t bytes) const;

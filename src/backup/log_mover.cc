@@ -8,7 +8,7 @@
 #include "backup/log_files.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "storage/file_system.h"
+#include "storage/fs/file_system.h"
 
 namespace holdfast::backup {
 namespace {

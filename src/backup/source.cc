@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "data/record.h"
+#include "data/store/record.h"
 #include "raft/membership.h"
 
 namespace holdfast::backup {

@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/rng.h"
-#include "cluster/join.h"
+#include "cluster/members/join.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -44,16 +44,16 @@ std::string Cluster::EtcdUrl(const engine::Config& config) {
   return (config.etcd_tls ? "https://:" : "http://:") + std::to_string(config.etcd_port);
 }
 
-replica::Credentials Cluster::CredentialsOf(const engine::Config& config,
-                                            const storage::Identity& identity,
-                                            const net::TlsSlot* tls) {
-  replica::Credentials credentials;
+transport::Credentials Cluster::CredentialsOf(const engine::Config& config,
+                                              const storage::Identity& identity,
+                                              const net::TlsSlot* tls) {
+  transport::Credentials credentials;
   static const uint64_t run = RandomSeed() | 1;
   credentials.run = run;
   credentials.secret = config.cluster_secret;
   credentials.previous_secret = config.cluster_secret_previous;
   credentials.tls = config.tls_cluster ? tls : nullptr;
-  replica::Hello& hello = credentials.self;
+  transport::Hello& hello = credentials.self;
   hello.data_format = kDataFormat;
   hello.cluster_id = identity.cluster_id;
   hello.node_id = identity.node_id;
@@ -75,8 +75,8 @@ Cluster::Cluster(engine::Engine* engine, const engine::Config& config, const net
   seeds_.insert(seeds_.end(), config.join.begin(), config.join.end());
   credentials_.self.cores = engine->cores();
   engine->BeginClientIds(static_cast<uint32_t>(node_));
-  pulse_ = std::make_unique<replica::Pulse>(&signs_, credentials_,
-                                            static_cast<uint64_t>(config.heartbeat_interval_ms));
+  pulse_ = std::make_unique<transport::Pulse>(&signs_, credentials_,
+                                              static_cast<uint64_t>(config.heartbeat_interval_ms));
   for (uint32_t i = 0; i < engine->cores(); ++i) {
     engine::Core* core = &engine->core(i);
     auto side = std::make_unique<Side>(core, &programs_, ask_core);
@@ -84,15 +84,15 @@ Cluster::Cluster(engine::Engine* engine, const engine::Config& config, const net
     side->self = std::make_unique<engine::InternalClient>(core);
     Side* raw = side.get();
     sides_.push_back(std::move(side));
-    replica::Credentials credentials = credentials_;
+    transport::Credentials credentials = credentials_;
     credentials.self.core_index = i;
-    credentials.authorize = [this, raw](const replica::Hello& peer) {
+    credentials.authorize = [this, raw](const transport::Hello& peer) {
       return Authorize(*raw, peer);
     };
-    replica::TransportOptions options;
+    transport::TransportOptions options;
     options.link.max_frame_bytes = kMaxFrameBytes;
     options.link.busy_ms = static_cast<uint64_t>(config.loop_stall_limit_ms);
-    options.link.lives = [this](const replica::Hello& peer, int64_t ms) {
+    options.link.lives = [this](const transport::Hello& peer, int64_t ms) {
       return signs_.Lives(peer.node_id, peer.run(), SystemClock()->MonotonicMs(), ms);
     };
     if (i > 0) options.on_demand = [this](raft::NodeId node) { return signs_.IsLinked(0, node); };
@@ -102,8 +102,8 @@ Cluster::Cluster(engine::Engine* engine, const engine::Config& config, const net
       TellSigns(*raw);
       if (raw->view->plans.has_places()) raw->hearsay.Announce(partition);
     };
-    core->peer_events.on_up = [this, raw](replica::PeerLink& link) { OnUp(raw, link); };
-    core->peer_events.on_item = [this, raw](replica::PeerLink& link, replica::ItemKind kind,
+    core->peer_events.on_up = [this, raw](transport::PeerLink& link) { OnUp(raw, link); };
+    core->peer_events.on_item = [this, raw](transport::PeerLink& link, transport::ItemKind kind,
                                             std::string_view bytes) {
       OnItem(raw, link, kind, bytes);
     };
@@ -141,14 +141,14 @@ Cluster::~Cluster() = default;
 
 void Cluster::Listen(net::Socket socket) {
   Side* first = sides_[0].get();
-  replica::Credentials credentials = credentials_;
-  credentials.authorize = [this, first](const replica::Hello& peer) {
+  transport::Credentials credentials = credentials_;
+  credentials.authorize = [this, first](const transport::Hello& peer) {
     return Authorize(*first, peer);
   };
-  listener_ = std::make_unique<replica::PeerListener>(
+  listener_ = std::make_unique<transport::PeerListener>(
       &first->core->loop(), std::move(socket), std::move(credentials),
-      replica::PeerListenerOptions(), [this, first](replica::AcceptedPeer accepted) {
-        if (accepted.peer.core_index == replica::kPulseCore) {
+      transport::PeerListenerOptions(), [this, first](transport::AcceptedPeer accepted) {
+        if (accepted.peer.core_index == transport::kPulseCore) {
           pulse_->Adopt(std::move(accepted));
           return;
         }
@@ -162,8 +162,9 @@ void Cluster::Listen(net::Socket socket) {
 
 bool Cluster::HandOver(engine::Core& core) {
   // Else the successors would hand back what this node is planned to lead.
-  if (core.number() == 0 && core.AllRead(replica::kProtocolWithPlans)) {
-    core.transport()->Broadcast(replica::ItemKind::kPulse, SIZE_MAX, replica::EncodeSigns({}), {});
+  if (core.number() == 0 && core.AllRead(kProtocolWithPlans)) {
+    core.transport()->Broadcast(transport::ItemKind::kPulse, SIZE_MAX, transport::EncodeSigns({}),
+                                {});
   }
   bool done = true;
   for (const auto& partition : core.partitions()) {
@@ -219,9 +220,9 @@ void Cluster::Publish() {
 }
 
 void Cluster::TakeView(Side* side, std::shared_ptr<const View> view) {
-  if (view->version > replica::kProtocolMax) {
+  if (view->version > kProtocolMax) {
     Fatal("the cluster has version " + std::to_string(view->version) +
-          ", and this Holdfast reads versions up to " + std::to_string(replica::kProtocolMax) +
+          ", and this Holdfast reads versions up to " + std::to_string(kProtocolMax) +
           ": install the one that the other nodes have");
   }
   const bool raised = view->version > side->view->version;
@@ -242,19 +243,19 @@ void Cluster::TakeView(Side* side, std::shared_ptr<const View> view) {
 // ---- Links
 
 void Cluster::UpdatePeers(Side* side) {
-  std::vector<replica::Peer> peers;
+  std::vector<transport::Peer> peers;
   for (const auto& [id, record] : side->view->nodes) {
     // A leaving node keeps its links until its last group has removed it.
     if (id == node_ || record.state == NodeState::kRemoved) continue;
     const auto moved = side->moved.find(id);
     peers.push_back({id, moved == side->moved.end() ? record.cluster_address : moved->second});
   }
-  for (const replica::Peer& learned : side->learned) {
+  for (const transport::Peer& learned : side->learned) {
     if (side->view->Find(learned.id) == nullptr) peers.push_back(learned);
   }
   if (side->missing_ms >= kSeekAfterMs) {
     for (const std::string& seed : seeds_) {
-      const auto is_there = [&seed](const replica::Peer& peer) { return peer.address == seed; };
+      const auto is_there = [&seed](const transport::Peer& peer) { return peer.address == seed; };
       if (seed == credentials_.self.cluster_address) continue;
       // Unless the node there refuses to be taken for that one: they may have swapped addresses.
       const bool is_known = std::any_of(peers.begin(), peers.end(), is_there);
@@ -262,16 +263,16 @@ void Cluster::UpdatePeers(Side* side) {
       peers.push_back({raft::kNoNode, seed});
     }
   }
-  if (side->core->number() == 0 && side->view->version >= replica::kProtocolWithPulse) {
-    std::vector<replica::Peer> known = peers;
-    std::erase_if(known, [](const replica::Peer& peer) { return peer.id == raft::kNoNode; });
+  if (side->core->number() == 0 && side->view->version >= kProtocolWithPulse) {
+    std::vector<transport::Peer> known = peers;
+    std::erase_if(known, [](const transport::Peer& peer) { return peer.id == raft::kNoNode; });
     pulse_->SetPeers(std::move(known));
   }
   side->core->transport()->SetPeers(std::move(peers));
 }
 
 void Cluster::LinkMembers(const Side& side) {
-  replica::Transport* const transport = side.core->transport();
+  transport::Transport* const transport = side.core->transport();
   for (const auto& partition : side.core->partitions()) {
     if (!partition->has_copy()) continue;
     for (const raft::NodeId id : partition->replica()->group().membership().voters) {
@@ -293,24 +294,24 @@ void Cluster::SeekPeers(Side* side) {
                            is_missing(node.first);
                   }) ||
       // The view is empty until there is a leader, and there is none until nodes find each other.
-      std::any_of(side->learned.begin(), side->learned.end(), [&](const replica::Peer& peer) {
+      std::any_of(side->learned.begin(), side->learned.end(), [&](const transport::Peer& peer) {
         return view.Find(peer.id) == nullptr && is_missing(peer.id);
       });
   side->missing_ms = missing ? side->missing_ms + kTickMs : 0;
   if (missing ? side->missing_ms % kSeekAfterMs == 0 : sought) UpdatePeers(side);
 }
 
-Status Cluster::Authorize(const Side& side, const replica::Hello& peer) const {
+Status Cluster::Authorize(const Side& side, const transport::Hello& peer) const {
   const NodeRecord* record = side.view->Find(peer.node_id);
   if (record != nullptr && record->state == NodeState::kRemoved) {
     return Status::Unsupported("node " + FormatId(peer.node_id) +
                                " was removed from this cluster; an id is used only once");
   }
-  if (peer.protocol_max < side.view->version) return replica::TooOld(peer, side.view->version);
-  const replica::PeerLink* present = side.core->transport()->Link(peer.node_id);
+  if (peer.protocol_max < side.view->version) return transport::TooOld(peer, side.view->version);
+  const transport::PeerLink* present = side.core->transport()->Link(peer.node_id);
   if (present != nullptr && present->peer().run() != peer.run() && present->peer().run() != 0 &&
       peer.run() != 0) {
-    return replica::AlreadyLinked(peer.node_id, present->peer().cluster_address);
+    return transport::AlreadyLinked(peer.node_id, present->peer().cluster_address);
   }
   if (peer.cluster_id != 0 && peer.partitions != engine_->map().founded()) {
     return Status::Unsupported("the cluster has " + std::to_string(engine_->map().founded()) +
@@ -320,18 +321,18 @@ Status Cluster::Authorize(const Side& side, const replica::Hello& peer) const {
   return Status::Ok();
 }
 
-void Cluster::OnUp(Side* side, replica::PeerLink& link) {
-  const replica::Hello& peer = link.peer();
+void Cluster::OnUp(Side* side, transport::PeerLink& link) {
+  const transport::Hello& peer = link.peer();
   // The listener let it in by core 0's view, which may have been older than this core's.
   if (peer.protocol_max < side->view->version) {
-    link.Close(replica::TooOld(peer, side->view->version));
+    link.Close(transport::TooOld(peer, side->view->version));
     return;
   }
   side->linked = true;
   std::erase_if(side->ending, [&peer](const auto& one) {
     return one.first == peer.node_id && one.second != peer.run();
   });
-  if (peer.protocol_max < replica::kProtocolWithNewRecords) {
+  if (peer.protocol_max < kProtocolWithNewRecords) {
     for (const auto& each : sides_) {
       side->core->Post(each->core->number(), [core = each->core] { core->NoteOldNode(); });
     }
@@ -352,17 +353,17 @@ void Cluster::OnUp(Side* side, replica::PeerLink& link) {
   }
   // This node has no record of the peer, because it is new itself. It needs a link to the peer to
   // answer it.
-  const replica::Peer found{peer.node_id, peer.cluster_address};
+  const transport::Peer found{peer.node_id, peer.cluster_address};
   if (std::find(side->learned.begin(), side->learned.end(), found) != side->learned.end()) return;
-  std::erase_if(side->learned, [&found](const replica::Peer& old) { return old.id == found.id; });
+  std::erase_if(side->learned, [&found](const transport::Peer& old) { return old.id == found.id; });
   if (side->learned.size() >= kMaxLearned) return;
   side->learned.push_back(found);
   side->core->Post(side->core->number(), [this, side] { UpdatePeers(side); });
 }
 
-void Cluster::OnItem(Side* side, replica::PeerLink& link, replica::ItemKind kind,
+void Cluster::OnItem(Side* side, transport::PeerLink& link, transport::ItemKind kind,
                      std::string_view bytes) {
-  using enum replica::ItemKind;
+  using enum transport::ItemKind;
   Status status;
   if (kind == kJoin) OnJoin(side, link, bytes);
   if (kind == kWhoListens || kind == kListeners) status = side->audiences.OnItem(link, kind, bytes);
@@ -372,9 +373,9 @@ void Cluster::OnItem(Side* side, replica::PeerLink& link, replica::ItemKind kind
   if (!status.ok()) link.Close(status);
 }
 
-Status Cluster::OnSigns(Side* side, const replica::Hello& peer, std::string_view bytes) {
-  std::vector<replica::GroupSign> signs;
-  RETURN_IF_ERROR(replica::DecodeSigns(bytes, &signs));
+Status Cluster::OnSigns(Side* side, const transport::Hello& peer, std::string_view bytes) {
+  std::vector<transport::GroupSign> signs;
+  RETURN_IF_ERROR(transport::DecodeSigns(bytes, &signs));
   const raft::NodeId from = peer.node_id;
   if (signs.empty()) {
     for (const auto& each : sides_) {
@@ -382,7 +383,7 @@ Status Cluster::OnSigns(Side* side, const replica::Hello& peer, std::string_view
                        [there = each.get(), from, run = peer.run()] { there->ending[from] = run; });
     }
   }
-  for (const replica::GroupSign& sign : signs) {
+  for (const transport::GroupSign& sign : signs) {
     if (engine_->map().Find(sign.group) == nullptr) continue;
     side->core->AtPartition(sign.group, [this, from, sign](engine::Core& there) {
       sides_[there.number()]->hearsay.Hear(from, sign);
@@ -395,7 +396,7 @@ void Cluster::TellAudience(const engine::Core& core, const Asker& asker, const A
                            bool whole, absl::AnyInvocable<void(Audience)> done) {
   Side* side = sides_[core.number()].get();
   std::vector<raft::NodeId> others;
-  if (side->core->AllRead(replica::kProtocolWithListeners)) {
+  if (side->core->AllRead(kProtocolWithListeners)) {
     for (const auto& [id, record] : side->view->nodes) {
       if (id != node_) others.push_back(id);
     }
@@ -423,7 +424,7 @@ void Cluster::TellAudience(const engine::Core& core, const Asker& asker, const A
                       });
 }
 
-void Cluster::OnJoin(Side* side, replica::PeerLink& link, std::string_view bytes) {
+void Cluster::OnJoin(Side* side, transport::PeerLink& link, std::string_view bytes) {
   JoinRequest request;
   const Status status = DecodeJoin(bytes, &request);
   if (!status.ok()) {
@@ -431,18 +432,18 @@ void Cluster::OnJoin(Side* side, replica::PeerLink& link, std::string_view bytes
     return;
   }
   // The founder sets the version first. It couldn't while a node that it has let in is away.
-  if (side->view->nodes.size() < 2 && side->view->version < replica::kProtocolMax &&
-      link.peer().protocol_max >= replica::kProtocolMax) {
+  if (side->view->nodes.size() < 2 && side->view->version < kProtocolMax &&
+      link.peer().protocol_max >= kProtocolMax) {
     JoinReply reply;
     reply.reason = "it doesn't know the cluster's version yet";
-    link.Send(replica::ItemKind::kJoinReply, EncodeJoinReply(reply));
+    link.Send(transport::ItemKind::kJoinReply, EncodeJoinReply(reply));
     return;
   }
   if (side->self->pending() >= kMaxCalls) return;  // it asks again
   side->self->Call({"CLUSTER", "ADDNODE", FormatId(link.node()), request.cluster_address,
                     request.client_address},
                    [this, side, link_id = link.id()](const resp::Reply& answer) {
-                     replica::PeerLink* back = side->core->transport()->FindLink(link_id);
+                     transport::PeerLink* back = side->core->transport()->FindLink(link_id);
                      if (back == nullptr) return;
                      JoinReply reply;
                      reply.welcome = !answer.is_error();
@@ -451,7 +452,7 @@ void Cluster::OnJoin(Side* side, replica::PeerLink& link, std::string_view bytes
                      reply.entry.member = node_;
                      reply.entry.partitions = engine_->map().founded();
                      reply.entry.hash_seed = engine_->identity().hash_seed;
-                     back->Send(replica::ItemKind::kJoinReply, EncodeJoinReply(reply));
+                     back->Send(transport::ItemKind::kJoinReply, EncodeJoinReply(reply));
                    });
 }
 

@@ -3,7 +3,7 @@
 //
 //   meta partition ──committed records──▶ ViewBuilder (core 0) ──View──▶ every core
 //   every core: peers of its transport; for each partition that it leads, one step at a time
-//               (reconcile.h); the outcome is reported to the meta partition
+//               (cluster/members/reconcile.h); the outcome is reported to the meta partition
 //
 // Constructed and destroyed on the engine's own thread, while the cores don't run; everything else
 // runs on the cores' loop threads.
@@ -16,20 +16,20 @@
 #include <vector>
 
 #include "base/status.h"
-#include "cluster/audience.h"
-#include "cluster/hearsay.h"
-#include "cluster/rebalancer.h"
-#include "cluster/reconcile.h"
+#include "cluster/members/reconcile.h"
+#include "cluster/meta/settings.h"
+#include "cluster/meta/view.h"
+#include "cluster/placement/rebalancer.h"
+#include "cluster/placement/remote_groups.h"
 #include "cluster/sentinel.h"
-#include "cluster/settings.h"
-#include "cluster/view.h"
+#include "cluster/subscribers.h"
 #include "dispatch/internal_client.h"
 #include "engine/engine.h"
 #include "net/event_loop.h"
 #include "net/listener.h"
-#include "replica/peer_listener.h"
-#include "replica/pulse.h"
-#include "replica/signs.h"
+#include "transport/liveness.h"
+#include "transport/node_heartbeat.h"
+#include "transport/peer_listener.h"
 
 namespace holdfast::cluster {
 
@@ -78,9 +78,9 @@ class Cluster final : private engine::CommitListener {
   static std::string EtcdUrl(const engine::Config& config);  // see NodeRecord
   // What the node says about itself, and how it proves to belong to the cluster. `tls`: used when
   // links are encrypted.
-  static replica::Credentials CredentialsOf(const engine::Config& config,
-                                            const storage::Identity& identity,
-                                            const net::TlsSlot* tls);
+  static transport::Credentials CredentialsOf(const engine::Config& config,
+                                              const storage::Identity& identity,
+                                              const net::TlsSlot* tls);
 
  private:
   static constexpr uint64_t kTickMs = 50;
@@ -100,7 +100,7 @@ class Cluster final : private engine::CommitListener {
           timer(&the_core->loop()) {}
     engine::Core* const core;
     std::shared_ptr<const View> view;
-    std::vector<replica::Peer> learned;  // nodes that aren't in the view yet
+    std::vector<transport::Peer> learned;  // nodes that aren't in the view yet
     // Where nodes are that have said another address than the view has. With all addresses new at
     // once there is no leader who could change the view.
     std::map<raft::NodeId, std::string> moved;
@@ -137,12 +137,13 @@ class Cluster final : private engine::CommitListener {
   // Asks the addresses of cluster-nodes and join, too, while a node can't be reached: it may have a
   // new address that nobody can write into the view.
   void SeekPeers(Side* side);
-  Status Authorize(const Side& side, const replica::Hello& peer) const;
-  void OnUp(Side* side, replica::PeerLink& link);
-  void OnItem(Side* side, replica::PeerLink& link, replica::ItemKind kind, std::string_view bytes);
+  Status Authorize(const Side& side, const transport::Hello& peer) const;
+  void OnUp(Side* side, transport::PeerLink& link);
+  void OnItem(Side* side, transport::PeerLink& link, transport::ItemKind kind,
+              std::string_view bytes);
   // A new leader's, by a core's link. None at all: the node ends.
-  Status OnSigns(Side* side, const replica::Hello& peer, std::string_view bytes);
-  void OnJoin(Side* side, replica::PeerLink& link, std::string_view bytes);
+  Status OnSigns(Side* side, const transport::Hello& peer, std::string_view bytes);
+  void OnJoin(Side* side, transport::PeerLink& link, std::string_view bytes);
 
   void Tick(Side* side);
   // Tells the pulse of this core's groups.
@@ -179,16 +180,16 @@ class Cluster final : private engine::CommitListener {
   engine::Engine* const engine_;
   const raft::NodeId node_;
   const AskCore ask_core_;
-  replica::Credentials credentials_;         // without `authorize`
+  transport::Credentials credentials_;       // without `authorize`
   std::vector<std::string> seeds_;           // where nodes of the cluster may be
   ViewBuilder builder_;                      // core 0
   raft::NodeId forerunner_ = raft::kNoNode;  // that was named last; core 0
   ClusterPrograms programs_;
   Rebalancer rebalancer_;
   std::vector<std::unique_ptr<Side>> sides_;
-  std::unique_ptr<replica::PeerListener> listener_;  // core 0
-  replica::SignsOfLife signs_;
-  std::unique_ptr<replica::Pulse> pulse_;
+  std::unique_ptr<transport::PeerListener> listener_;  // core 0
+  transport::SignsOfLife signs_;
+  std::unique_ptr<transport::Pulse> pulse_;
   std::unique_ptr<Settings> settings_;  // core 0
 };
 

@@ -6,7 +6,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "cluster/cluster.h"
-#include "cluster/join.h"
+#include "cluster/members/join.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -29,7 +29,7 @@ void LogRefusal(const resp::Reply& reply) {
 }  // namespace
 
 void Cluster::TellSigns(const Side& side) {
-  std::vector<replica::GroupSign> groups;
+  std::vector<transport::GroupSign> groups;
   for (const auto& partition : side.core->partitions()) {
     const raft::Group& group = partition->replica()->group();
     const bool leads = group.role() == raft::Role::kLeader;
@@ -45,7 +45,7 @@ void Cluster::TellSigns(const Side& side) {
 
 void Cluster::ExchangeSigns(Side* side) {
   TellSigns(*side);
-  signs_.Take(side->core->number(), [side](raft::NodeId from, const replica::GroupSign& sign) {
+  signs_.Take(side->core->number(), [side](raft::NodeId from, const transport::GroupSign& sign) {
     engine::Partition* const partition = side->core->FindPartition(sign.group);
     if (partition == nullptr) return;
     partition->replica()->NoteAlive(from, sign.leads);
@@ -235,10 +235,10 @@ void Cluster::Report(Side* side, engine::Partition& partition) {
 }
 
 uint16_t Cluster::CommonVersion(const Side& side) const {
-  uint16_t common = replica::kProtocolMax;
+  uint16_t common = kProtocolMax;
   for (const auto& [id, record] : side.view->nodes) {
     if (id == node_ || record.state == NodeState::kRemoved) continue;
-    const replica::PeerLink* link = side.core->transport()->Link(id);
+    const transport::PeerLink* link = side.core->transport()->Link(id);
     if (link == nullptr) return 0;
     common = std::min(common, link->peer().protocol_max);
   }
@@ -321,7 +321,7 @@ void Cluster::KeepRecords(Side* side) {
     return;
   }
   if (!meta->ready()) return;
-  if (view.version < replica::kProtocolMax) {
+  if (view.version < kProtocolMax) {
     const uint16_t common = CommonVersion(*side);
     if (common > view.version) {
       side->self->Call({"CLUSTER", "SETVERSION", std::to_string(common)}, LogRefusal);

@@ -2,10 +2,10 @@
 
 #include <string>
 
+#include "base/protocol.h"
 #include "dispatch/internal_client.h"
 #include "engine/core.h"
 #include "engine/engine.h"
-#include "replica/hello.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -29,7 +29,7 @@ void FollowerEviction::Tick(engine::Core& core, const View& view) {
   Side& side = sides_[core.number()];
   const uint64_t limit = core.config().maxmemory_bytes;
   const bool is_on = limit != 0 && view.plans.has_places() && core.MayEvict() &&
-                     view.version >= replica::kProtocolWithFollowerQuestions;
+                     view.version >= kProtocolWithFollowerQuestions;
   const int64_t now_ms = core.clock().MonotonicMs();
   std::erase_if(side.asked, [&core](const auto& one) {
     return core.engine().map().HasEnded(one.first) && one.second.client->pending() == 0;

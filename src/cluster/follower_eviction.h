@@ -14,7 +14,7 @@
 #include <memory>
 #include <vector>
 
-#include "cluster/view.h"
+#include "cluster/meta/view.h"
 
 namespace holdfast::engine {
 class Core;

@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "engine/pubsub.h"
+#include "engine/notify/pubsub.h"
 
 namespace holdfast::cluster {
 namespace {

@@ -8,8 +8,8 @@
 #include <optional>
 #include <string_view>
 
+#include "cluster/meta/view.h"
 #include "cluster/topology.h"
-#include "cluster/view.h"
 #include "engine/core.h"
 
 namespace holdfast::cluster {

@@ -12,8 +12,8 @@
 #include <string>
 #include <vector>
 
-#include "cluster/view.h"
-#include "engine/client.h"
+#include "cluster/meta/view.h"
+#include "engine/client/client.h"
 #include "engine/engine.h"
 #include "raft/types.h"
 

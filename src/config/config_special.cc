@@ -11,7 +11,7 @@
 #include "config/config.h"
 #include "config/config_forms.h"
 #include "config/config_values.h"
-#include "data/record.h"
+#include "data/store/record.h"
 #include "net/address.h"
 #include "request/key_events.h"
 
@@ -32,7 +32,7 @@ std::string WithoutCommas(std::string_view value) {
 }
 
 Status SetAnnounced(std::string* address, std::string_view value) {
-  constexpr size_t kMostBytes = 256;  // what nodes can tell each other (replica/hello.h)
+  constexpr size_t kMostBytes = 256;  // what nodes can tell each other (transport/hello.h)
   if (value.size() > kMostBytes) {
     return Status::InvalidArgument("host and port may have 256 bytes together: name a shorter one");
   }

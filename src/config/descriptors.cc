@@ -18,7 +18,7 @@ constexpr int64_t kForProcess = 128;
 // LevelDB's lock, log and manifest.
 constexpr int64_t kPerStore = 3;
 // Links to other nodes, and connections to the cluster port that aren't authenticated yet
-// (replica/peer_listener.h).
+// (transport/peer_listener.h).
 constexpr int64_t kForPeers = 128;
 
 // A program's socket, and both ends of its link to a core (http/link.h).

@@ -16,7 +16,7 @@ struct Config;
 // thread.
 int64_t DescriptorLimit();
 
-// How many tables all stores together may keep open (storage/table_files.h). Any thread.
+// How many tables all stores together may keep open (storage/store/table_files.h). Any thread.
 size_t TableDescriptors();
 // How many groups may have a store: those of a new directory, and what splits may add.
 size_t MostStores(const Config& config);

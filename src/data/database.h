@@ -10,7 +10,7 @@
 
 #include "base/hash.h"
 #include "data/deadline_heap.h"
-#include "data/name_index.h"
+#include "data/history/name_index.h"
 #include "data/session_keys.h"
 #include "data/size_counts.h"
 #include "data/table.h"

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/check.h"
-#include "data/object.h"
+#include "data/objects/object.h"
 
 namespace holdfast::data {
 

@@ -3,7 +3,7 @@
 #include <bit>
 
 #include "base/bytes.h"
-#include "data/collection.h"
+#include "data/objects/collection.h"
 
 namespace holdfast::data {
 namespace {
@@ -324,6 +324,15 @@ void InsertPart(std::string* payload, size_t begin, size_t place, const Needs& n
 
 Status ForEachPart(std::string_view payload, const VisitPart& visit) {
   return HasParts(payload) ? Read(payload, nullptr, &visit) : Status::Ok();
+}
+
+Result<uint64_t> RevisionOf(std::string_view payload) {
+  uint64_t revision = 0;
+  RETURN_IF_ERROR(ForEachEffect(payload, [&revision](const Effect& effect) {
+    revision = std::max(revision, effect.meta.revision);
+    return Status::Ok();
+  }));
+  return revision;
 }
 
 }  // namespace holdfast::data

@@ -8,8 +8,9 @@
 //   patch      'W' length record-key length meta offset(varint) new-size(varint) length bytes
 //   meta       'M' length record-key length meta
 //   databases  'B' length map revision(varint)
-//   elements   'C' length record-key length meta length head length changes (collection.h)
-//   remove     'R' length record-key revision(varint) generation(varint)
+//   elements   'C' length record-key length meta length head length changes
+//   (data/objects/collection.h) remove     'R' length record-key revision(varint)
+//   generation(varint)
 //              'r' the same: of a collection with elements that expire (not known to 13e851b)
 //   copy       'X' length record-key length meta length head length record-key of the source
 //              generation of the source(varint) moves(byte)
@@ -29,7 +30,7 @@
 //
 // A part isn't an effect, either: it begins what a transaction over several partitions does here,
 // and names the entries that have to be kept for that to be in force, and for all that is behind it
-// (txn/settling.h). A payload with parts has format 2, which 13e851b can't read.
+// (txn/resolver.h). A payload with parts has format 2, which 13e851b can't read.
 #pragma once
 
 #include <cstdint>
@@ -41,7 +42,7 @@
 
 #include "base/shared_bytes.h"
 #include "base/status.h"
-#include "data/record.h"
+#include "data/store/record.h"
 
 namespace holdfast::data {
 
@@ -57,15 +58,15 @@ enum class EffectKind : char {
 };
 
 // The client that made an effect, named only if it doesn't want to hear of its own changes
-// (engine/tracking.h): a number of the node's process, and the client's id in it. Both 0: any other
-// client.
+// (engine/notify/tracking.h): a number of the node's process, and the client's id in it. Both 0:
+// any other client.
 struct Author {
   uint64_t node = 0;
   uint64_t client = 0;
   bool operator==(const Author&) const = default;
 };
 
-// What a put or a delete is to the history of its key (history.h).
+// What a put or a delete is to the history of its key (data/history/history.h).
 struct OfHistory {
   uint32_t id = 0;  // 0: the key is in none
   bool has_past = false;
@@ -119,6 +120,8 @@ void AppendAuthor(std::string* payload, const Author& author);
 
 // Calls `visit` for each effect, in order, until it fails. The views point into `payload`.
 Status ForEachEffect(std::string_view payload, const std::function<Status(const Effect&)>& visit);
+// The largest revision of any effect in a payload.
+Result<uint64_t> RevisionOf(std::string_view payload);
 
 // An entry of a partition's log. No two entries share partition, term and index.
 struct Place {

@@ -5,11 +5,11 @@
 
 #include "base/check.h"
 #include "base/hlc.h"
-#include "data/element_expiries.h"
-#include "data/lock_holders.h"
+#include "data/objects/element_expiries.h"
+#include "data/objects/lock_holders.h"
 #include "data/receipt_blocks.h"
 #include "data/source_record.h"
-#include "data/succession.h"
+#include "data/split/repartition.h"
 
 namespace holdfast::data {
 namespace {

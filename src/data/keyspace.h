@@ -19,11 +19,11 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/status.h"
-#include "data/collection.h"
 #include "data/database.h"
 #include "data/effect.h"
-#include "data/far_records.h"
+#include "data/objects/collection.h"
 #include "data/receipt_clock.h"
+#include "data/txn_records.h"
 
 namespace holdfast::data {
 
@@ -69,7 +69,8 @@ class Keyspace {
   // The partition follows a Redis: see data/source_record.h, which has the record.
   bool has_source() const { return has_source_; }
   std::string_view source() const;
-  // Its group has ended (data/succession.h). The record may have gone to the heirs with the keys.
+  // Its group has ended (data/split/repartition.h). The record may have gone to the heirs with the
+  // keys.
   bool has_ended() const { return has_ended_; }
   void NoteEnded() { has_ended_ = true; }
   // The value of one of own()'s keys; empty without it.
@@ -138,7 +139,7 @@ class Keyspace {
   // Removes all keys of the databases that are in memory only.
   void EmptyDatabasesInMemory();
 
-  // ---- For heirs; see data/heritage.h. What `from` keeps for itself stays there.
+  // ---- For heirs; see data/split/inheritance.h. What `from` keeps for itself stays there.
   // Moves Database::boundary. The keys follow by Divide.
   void SetBoundary(uint32_t slot);
   // Looks at about so many keys, and brings them to their sides. True if more are left.

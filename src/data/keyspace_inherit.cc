@@ -1,4 +1,4 @@
-// How keys go from one keyspace to another, by their pointers; see data/heritage.h.
+// How keys go from one keyspace to another, by their pointers; see data/split/inheritance.h.
 #include <algorithm>
 #include <utility>
 

@@ -8,7 +8,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/hlc.h"
-#include "data/persist.h"
+#include "data/store/persist.h"
 
 namespace holdfast::data {
 namespace {

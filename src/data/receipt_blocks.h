@@ -27,7 +27,7 @@
 #include "base/status.h"
 #include "data/effect.h"
 #include "data/keyspace.h"
-#include "storage/store.h"
+#include "storage/store/store.h"
 
 namespace holdfast::data {
 

@@ -13,8 +13,8 @@
 
 #include "base/check.h"
 #include "base/hash.h"
-#include "data/object.h"
-#include "data/record.h"
+#include "data/objects/object.h"
+#include "data/store/record.h"
 
 namespace holdfast::data {
 

@@ -7,8 +7,8 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "data/collection.h"
-#include "data/object.h"
+#include "data/objects/collection.h"
+#include "data/objects/object.h"
 
 namespace holdfast::data {
 

@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
-#include "data/element.h"
+#include "data/objects/element.h"
 
 namespace holdfast::data {
 namespace {

@@ -22,7 +22,7 @@
 #include <vector>
 
 #include "base/rng.h"
-#include "data/object.h"
+#include "data/objects/object.h"
 
 namespace holdfast::data {
 

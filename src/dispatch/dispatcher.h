@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "engine/client.h"
+#include "engine/client/client.h"
 #include "engine/core.h"
 #include "request/command.h"
 

@@ -10,12 +10,12 @@
 #include "base/numbers.h"
 #include "dispatch/dispatcher.h"
 #include "dispatch/field_names.h"
+#include "dispatch/finality.h"
 #include "dispatch/gather.h"
-#include "dispatch/in_force.h"
-#include "dispatch/run_visiting.h"
+#include "dispatch/multi_partition.h"
+#include "dispatch/run_under_core_lock.h"
 #include "dispatch/session_context.h"
-#include "dispatch/spread.h"
-#include "engine/client_request.h"
+#include "engine/client/client_request.h"
 #include "engine/engine.h"
 #include "partition/run_request.h"
 #include "request/errors.h"
@@ -177,7 +177,7 @@ void ReplyOutcome(Client* client, const TransactionRequest& transaction, size_t 
   }
 }
 
-// Answers a transaction that was suspended (partition/long_runs.h).
+// Answers a transaction that was suspended (partition/fiber/long_runs.h).
 class TransactionReply final : public GateWaiter {
  public:
   TransactionReply(LentCore* there, Core* home, uint64_t client,

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "engine/client.h"
+#include "engine/client/client.h"
 
 namespace holdfast::engine {
 

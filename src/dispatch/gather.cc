@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "base/numbers.h"
 #include "data/table.h"
-#include "engine/client_request.h"
+#include "engine/client/client_request.h"
 #include "engine/engine.h"
 #include "request/errors.h"
 #include "request/merge_replies.h"

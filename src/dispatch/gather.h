@@ -9,7 +9,7 @@
 #include "dispatch/destination.h"
 #include "dispatch/dispatcher.h"
 #include "dispatch/session_context.h"
-#include "engine/client.h"
+#include "engine/client/client.h"
 #include "engine/core.h"
 #include "partition/partition.h"
 
@@ -55,8 +55,8 @@ Partition* FindFreePartition(const Client& client, uint32_t number,
 void GiveUpReply(Client* client);
 // Puts the value that Partition::Execute has left behind the reply.
 void EndWithValue(Client* client, Partition* partition);
-// The request was suspended (partition/long_runs.h). The client's next one is taken when the reply
-// is there.
+// The request was suspended (partition/fiber/long_runs.h). The client's next one is taken when the
+// reply is there.
 void WaitForRun(Client* client, Partition* partition, const Command& command, Args args);
 // If the request has published something (ExecContext::WhenCommitted), the client's next request
 // waits until that is out, so that what it publishes itself comes later.

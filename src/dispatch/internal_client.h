@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "engine/client.h"
+#include "engine/client/client.h"
 #include "resp/reply_parser.h"
 
 namespace holdfast::engine {

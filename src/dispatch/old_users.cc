@@ -8,7 +8,7 @@
 #include "config/config.h"
 #include "dispatch/destination.h"
 #include "dispatch/gather.h"
-#include "engine/client.h"
+#include "engine/client/client.h"
 #include "engine/core.h"
 #include "engine/engine.h"
 

@@ -1,11 +1,11 @@
 // ONCE: what stands in front of a command is taken off, and the command runs under a name. The
-// partition knows by that whether it ran before (partition/receipts.h).
+// partition knows by that whether it ran before (partition/reply/receipts.h).
 #include <string>
 #include <vector>
 
 #include "dispatch/dispatcher.h"
 #include "dispatch/gather.h"
-#include "engine/client_request.h"
+#include "engine/client/client_request.h"
 #include "engine/core.h"
 #include "request/errors.h"
 #include "request/once.h"

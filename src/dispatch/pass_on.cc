@@ -8,11 +8,11 @@
 #include <vector>
 
 #include "dispatch/gather.h"
-#include "dispatch/peer_spread.h"
-#include "dispatch/spread.h"
+#include "dispatch/multi_partition.h"
+#include "dispatch/peer_multi_partition.h"
 #include "engine/engine.h"
 #include "request/errors.h"
-#include "request/far_message.h"
+#include "request/txn_message.h"
 #include "resp/reply_parser.h"
 
 namespace holdfast::engine {

@@ -9,7 +9,7 @@
 #pragma once
 
 #include "engine/core.h"
-#include "engine/router.h"
+#include "engine/route/router.h"
 
 namespace holdfast::engine {
 

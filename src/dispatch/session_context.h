@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "engine/client.h"
+#include "engine/client/client.h"
 #include "engine/core.h"
 #include "request/command.h"
 #include "request/errors.h"

@@ -8,11 +8,11 @@
 
 #include "base/check.h"
 #include "base/numbers.h"
-#include "engine/client_request.h"
+#include "engine/client/client_request.h"
 #include "engine/engine.h"
 #include "request/errors.h"
 #include "resp/reply_parser.h"
-#include "types/stream_args.h"
+#include "types/stream/stream_args.h"
 
 namespace holdfast::engine {
 namespace {

@@ -21,8 +21,8 @@
 #include <string_view>
 #include <vector>
 
-#include "data/stream_id.h"
-#include "engine/client.h"
+#include "data/objects/stream_id.h"
+#include "engine/client/client.h"
 #include "request/command.h"
 #include "request/owned_args.h"
 #include "request/peer_request.h"

@@ -12,7 +12,7 @@
 
 #include "dispatch/dispatcher.h"
 #include "dispatch/gather.h"
-#include "engine/client_request.h"
+#include "engine/client/client_request.h"
 #include "engine/engine.h"
 #include "request/errors.h"
 

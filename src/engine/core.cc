@@ -9,7 +9,7 @@
 #include "base/log.h"
 #include "base/rng.h"
 #include "engine/engine.h"
-#include "engine/transport_links.h"
+#include "engine/route/transport_links.h"
 
 namespace holdfast::engine {
 namespace {
@@ -296,12 +296,12 @@ Core& Core::CoreOf(uint32_t partition) { return engine_->CoreOf(partition); }
 
 // ---- Other nodes
 
-void Core::OpenTransport(replica::Credentials credentials, replica::TransportOptions options) {
+void Core::OpenTransport(transport::Credentials credentials, transport::TransportOptions options) {
   options.link.clock = [this] { return engine_->published_revision().latest(); };
   options.seed = engine_->identity().node_id + number_;
-  const replica::PeerLinkOptions link_options = options.link;
-  transport_ = std::make_unique<replica::Transport>(&loop_, std::move(credentials),
-                                                    std::move(options), this);
+  const transport::PeerLinkOptions link_options = options.link;
+  transport_ = std::make_unique<transport::Transport>(&loop_, std::move(credentials),
+                                                      std::move(options), this);
   links_ = std::make_unique<TransportLinks>(transport_.get(), link_options);
   forwarding_->SetLinks(links_.get());
 }
@@ -315,16 +315,16 @@ bool Core::Reaches(raft::NodeId node) const {
   return transport_ != nullptr && transport_->Reaches(node);
 }
 
-void Core::OnUp(replica::PeerLink& link) {
+void Core::OnUp(transport::PeerLink& link) {
   forwarding_->OnLinkUp();
   if (peer_events.on_up) peer_events.on_up(link);
 }
 
-void Core::OnClock(replica::PeerLink&, uint64_t clock) {
+void Core::OnClock(transport::PeerLink&, uint64_t clock) {
   engine_->published_revision().Observe(clock);
 }
 
-void Core::OnDown(replica::PeerLink& link, const Status&) { forwarding_->OnLinkDown(link.id()); }
+void Core::OnDown(transport::PeerLink& link, const Status&) { forwarding_->OnLinkDown(link.id()); }
 
 // ---- Clients
 

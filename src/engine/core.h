@@ -1,5 +1,5 @@
 // One core: a thread with its loop, its clients, timers and links, and with what it lends to other
-// cores' threads between two requests (engine/lent_core.h). Cores also exchange messages (Post).
+// cores' threads between two requests (engine/core_state.h). Cores also exchange messages (Post).
 //
 // The end of a turn, in order: partitions propose what the turn gathered and confirm its reads; the
 // log thread gets one batch; messages to other cores leave with at most one wake-up each; replies
@@ -21,21 +21,21 @@
 #include <string>
 #include <vector>
 
-#include "engine/access_control.h"
-#include "engine/change_polls.h"
-#include "engine/client.h"
-#include "engine/forwarding.h"
-#include "engine/lent_core.h"
+#include "engine/client/access_control.h"
+#include "engine/client/client.h"
+#include "engine/core_lock.h"
+#include "engine/core_state.h"
 #include "engine/node_watch.h"
-#include "engine/pubsub.h"
-#include "engine/rates.h"
-#include "engine/snapshots.h"
-#include "engine/tracking.h"
-#include "engine/visit.h"
+#include "engine/notify/change_polls.h"
+#include "engine/notify/pubsub.h"
+#include "engine/notify/tracking.h"
+#include "engine/route/forwarding.h"
+#include "engine/stats/rates.h"
+#include "engine/store/snapshots.h"
 #include "net/event_loop.h"
 #include "net/mailbox.h"
 #include "net/send_ring.h"
-#include "replica/transport.h"
+#include "transport/transport.h"
 
 namespace holdfast::engine {
 
@@ -51,7 +51,7 @@ struct CoreLoop {
 class Core final : private CoreLoop,
                    public LentCore,
                    public replica::MessageSink,
-                   public replica::PeerHandler {
+                   public transport::PeerHandler {
  public:
   Core(Engine* engine, uint32_t number, const Config& config);
   ~Core() override;
@@ -72,9 +72,9 @@ class Core final : private CoreLoop,
   // in memory; in a cluster, the loop runs. Any thread.
   bool ready() const { return ready_.load(std::memory_order_acquire); }
   // Makes the links to other nodes. This core's thread, or before it runs.
-  void OpenTransport(replica::Credentials credentials, replica::TransportOptions options);
+  void OpenTransport(transport::Credentials credentials, transport::TransportOptions options);
   // Null when the node is alone.
-  replica::Transport* transport() { return transport_.get(); }
+  transport::Transport* transport() { return transport_.get(); }
   // Takes no more requests, lets what is in flight finish, flushes the store; then `done` runs.
   void Drain(absl::AnyInvocable<void()> done);
   // Ends what is suspended, without a reply. REQUIRES: the loop has ended.
@@ -83,7 +83,7 @@ class Core final : private CoreLoop,
   // ended.
   uint64_t CountUnanswered() const;
 
-  // ---- Groups that come and go; see engine/successions.h and core_groups.cc.
+  // ---- Groups that come and go; see engine/split/repartitions.h and core_groups.cc.
   // The listener hears of all partitions of the keyspace that live here, now or later.
   void ListenToAll(CommitListener* listener);
   void StopListeningToAll(CommitListener* listener);
@@ -190,7 +190,7 @@ class Core final : private CoreLoop,
   // Whether the other node can be sent anything at present.
   bool Reaches(raft::NodeId node) const;
 
-  // ---- Visits (engine/visit.h).
+  // ---- Visits (engine/core_lock.h).
   // Takes these cores, in rising order, for a request over several partitions. They may stay taken
   // until EndVisitHere, which this core calls itself between two requests and at the turn's end.
   void VisitFor(std::span<const uint32_t> cores);
@@ -214,8 +214,8 @@ class Core final : private CoreLoop,
   // For what the engine doesn't handle itself: items from other nodes, and links that come up. Set
   // by cluster::Cluster.
   struct PeerEvents {
-    std::function<void(replica::PeerLink&, replica::ItemKind, std::string_view)> on_item;
-    std::function<void(replica::PeerLink&)> on_up;
+    std::function<void(transport::PeerLink&, transport::ItemKind, std::string_view)> on_item;
+    std::function<void(transport::PeerLink&)> on_up;
     // One of this core's partitions has another leader.
     std::function<void(Partition&)> on_standing;
   };
@@ -245,12 +245,12 @@ class Core final : private CoreLoop,
   // ---- replica::MessageSink
   void Send(uint32_t partition, const raft::Message& message) override;
   bool MayConfirm(uint32_t partition) override;
-  // ---- replica::PeerHandler
-  void OnUp(replica::PeerLink& link) override;
-  void OnClock(replica::PeerLink& link, uint64_t clock) override;
-  void OnItem(replica::PeerLink& link, replica::ItemKind kind, std::string_view bytes) override;
-  void OnLargeItem(replica::PeerLink& link, replica::ItemKind kind, std::string bytes) override;
-  void OnDown(replica::PeerLink& link, const Status& why) override;
+  // ---- transport::PeerHandler
+  void OnUp(transport::PeerLink& link) override;
+  void OnClock(transport::PeerLink& link, uint64_t clock) override;
+  void OnItem(transport::PeerLink& link, transport::ItemKind kind, std::string_view bytes) override;
+  void OnLargeItem(transport::PeerLink& link, transport::ItemKind kind, std::string bytes) override;
+  void OnDown(transport::PeerLink& link, const Status& why) override;
   // Not ok: the item is malformed, and the link is closed.
   Status OnRaftItem(raft::NodeId from, std::string_view bytes);
   Status DeliverMessage(raft::NodeId from, uint32_t partition, raft::Message message);
@@ -271,7 +271,7 @@ class Core final : private CoreLoop,
   void CheckReady();
 
   std::unique_ptr<net::Notifier> durable_;
-  std::unique_ptr<replica::Transport> transport_;
+  std::unique_ptr<transport::Transport> transport_;
   std::unique_ptr<PeerLinks> links_;  // of transport_
   std::unique_ptr<Forwarding> forwarding_;
   std::unique_ptr<Snapshots> snapshots_;

@@ -1,4 +1,4 @@
-// A core's part in groups that come and go while it runs (engine/successions.h).
+// A core's part in groups that come and go while it runs (engine/split/repartitions.h).
 #include <algorithm>
 #include <utility>
 

@@ -5,12 +5,12 @@
 
 #include "base/log.h"
 #include "data/effect.h"
-#include "data/persist.h"
-#include "data/record.h"
-#include "engine/stored_groups.h"
+#include "data/store/persist.h"
+#include "data/store/record.h"
+#include "engine/store/stored_groups.h"
 #include "storage/identity.h"
-#include "storage/store.h"
-#include "storage/wal_reader.h"
+#include "storage/store/store.h"
+#include "storage/wal/wal_reader.h"
 
 namespace holdfast::engine {
 namespace {

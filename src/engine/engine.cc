@@ -6,7 +6,7 @@
 
 #include "base/log.h"
 #include "base/memory.h"
-#include "engine/successions.h"
+#include "engine/split/repartitions.h"
 
 namespace holdfast::engine {
 

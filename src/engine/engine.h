@@ -25,15 +25,15 @@
 #include "config/config.h"
 #include "engine/core.h"
 #include "engine/engine_host.h"
-#include "engine/node_counters.h"
+#include "engine/stats/node_counters.h"
 #include "engine/wide_scripts.h"
 #include "request/command.h"
 #include "request/slot_map.h"
-#include "storage/disk_room.h"
-#include "storage/file_system.h"
+#include "storage/fs/disk_room.h"
+#include "storage/fs/file_system.h"
 #include "storage/identity.h"
-#include "storage/store.h"
-#include "storage/wal.h"
+#include "storage/store/store.h"
+#include "storage/wal/wal.h"
 #include "txn/commit_board.h"
 
 namespace holdfast::engine {
@@ -95,7 +95,7 @@ class Engine {
   const std::shared_ptr<const SlotMap>& shared_map() const { return shared_map_; }
   Successions& successions() const { return *successions_; }
   bool in_cluster() const { return identity_.cluster_id != 0; }
-  // Bytes of requests of a core's clients that partitions hold (partition/value_loads.h). Any
+  // Bytes of requests of a core's clients that partitions hold (partition/wait/value_loads.h). Any
   // thread.
   std::atomic<size_t>& held_bytes(uint32_t core) { return held_bytes_[core]; }
   data::CollectionOptions collection_options() const {
@@ -127,8 +127,8 @@ class Engine {
   Core& CoreOf(uint32_t partition) { return core(map().Get(partition).core); }
   // The first so many cores have clients. Most of a request's time goes into its connection, so
   // that cores without partitions take a share, and visit those that have some
-  // (dispatch/run_visiting.h). With two cores the one that would help is busy with what the other's
-  // log and store have to do.
+  // (dispatch/run_under_core_lock.h). With two cores the one that would help is busy with what the
+  // other's log and store have to do.
   uint32_t client_cores() const { return client_cores_; }
   // See Partition::databases_in_memory; all partitions have the same. Any thread.
   uint32_t DatabasesInMemory() const;

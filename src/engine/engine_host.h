@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "engine/router.h"
+#include "engine/route/router.h"
 #include "request/caller.h"
 #include "request/peer_request.h"
 
@@ -28,7 +28,7 @@ class EngineHost {
  public:
   virtual ~EngineHost() = default;
   // Runs a request over several partitions that another node has sent to this core, where it is
-  // known as `place` (dispatch/peer_spread.h).
+  // known as `place` (dispatch/peer_multi_partition.h).
   virtual void RunSpread(Core& core, const ReplyAddress& place, PeerRequest request,
                          absl::AnyInvocable<void(PeerReply)> done) = 0;
   // See RouterHost (dispatch/pass_on.h).

@@ -8,14 +8,14 @@
 // Another core needs a turn to answer. The write doesn't wait for it: it is let through, and this
 // core takes nothing more from its clients until the answers are there (LentCore::Overloaded).
 //
-// Of what a core lends (engine/lent_core.h).
+// Of what a core lends (engine/core_state.h).
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <vector>
 
-#include "partition/key_use.h"
+#include "partition/memory/key_use.h"
 
 namespace holdfast::engine {
 

@@ -11,7 +11,7 @@
 #include <string>
 #include <string_view>
 
-#include "engine/client.h"
+#include "engine/client/client.h"
 #include "etcd/errors.h"
 #include "etcd/room.h"
 #include "etcd/wire.h"

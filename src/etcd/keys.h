@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "config/config.h"
-#include "data/change.h"
-#include "data/history.h"
+#include "data/history/change.h"
+#include "data/history/history.h"
 #include "etcd/errors.h"
 #include "resp/reply_parser.h"
 

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "admin/metrics.h"
+#include "admin/info/metrics.h"
 #include "admin/services.h"
 #include "cluster/topology.h"
 #include "engine/engine.h"

@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/shape_policy.h"
+#include "cluster/split/shape_policy.h"
 #include "engine/engine.h"
 #include "etcd/port.h"
 #include "etcd/rights.h"

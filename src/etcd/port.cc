@@ -6,10 +6,10 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/protocol.h"
 #include "engine/engine.h"
 #include "etcd/connection.h"
 #include "etcd/handlers.h"
-#include "replica/hello.h"
 #include "request/errors.h"
 #include "request/history_request.h"
 
@@ -146,7 +146,7 @@ bool Port::HasNoLeader(std::string_view prefix) const {
 }
 
 uint64_t Port::TermOf(const std::string& prefix) {
-  if (core_->AllRead(replica::kProtocolWithSteadyTerm)) return kSteadyTerm;
+  if (core_->AllRead(kProtocolWithSteadyTerm)) return kSteadyTerm;
   if (core_->WhyNoNewRecords() == engine::kVersionsUnknown) return 0;
   // Older nodes tell the partition's term, and would be refused after a higher one.
   const engine::PartitionStanding& standing = *core_->engine().map().OfKey(prefix).standing;

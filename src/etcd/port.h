@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "config/config.h"
-#include "data/history.h"
+#include "data/history/history.h"
 #include "dispatch/internal_client.h"
 #include "etcd/errors.h"
 #include "etcd/room.h"

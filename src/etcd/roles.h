@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "access/acl_table.h"
-#include "data/history.h"
+#include "data/history/history.h"
 
 namespace holdfast::etcd {
 

@@ -6,7 +6,7 @@
 
 #include "etcd/keys.h"
 #include "partition/partition.h"
-#include "types/histories.h"
+#include "types/key/histories.h"
 #include "types/limits.h"
 
 namespace holdfast::etcd {

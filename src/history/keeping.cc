@@ -9,11 +9,11 @@
 
 #include "base/log.h"
 #include "base/numbers.h"
-#include "data/history.h"
+#include "base/protocol.h"
+#include "data/history/history.h"
 #include "data/table.h"
 #include "dispatch/internal_client.h"
 #include "engine/engine.h"
-#include "replica/hello.h"
 #include "request/errors.h"
 #include "request/history_request.h"
 
@@ -105,8 +105,7 @@ class Keepings::Keeping {
       client_.Call({"HISTORY", "DROP", wish_.prefix}, [this, error](const resp::Reply& reply) {
         reply.is_error() ? LeaveOpen(error) : Finish(error);
       });
-    } else if (lacks_room && !may_have_replaced_ &&
-               client_.core->AllRead(replica::kProtocolWithAbandon)) {
+    } else if (lacks_room && !may_have_replaced_ && client_.core->AllRead(kProtocolWithAbandon)) {
       // Not DROP: a KEEP through another node may have found room, and have answered OK.
       client_.Call({"HISTORY", "ABANDON", wish_.prefix, std::to_string(opened_)},
                    [this, error](const resp::Reply& reply) {
@@ -188,7 +187,7 @@ void Keepings::Keep(engine::SessionContext& ctx) {
   if (ctx.args[2].size() > data::kMaxHistoryPrefix) {
     return ctx.Error("ERR the prefix of a history has at most 1024 bytes");
   }
-  if (!core_->AllRead(replica::kProtocolWithHistories)) {
+  if (!core_->AllRead(kProtocolWithHistories)) {
     return ctx.Error(core_->WhyNoNewRecords().empty() ? engine::kOldNodes
                                                       : core_->WhyNoNewRecords());
   }

@@ -1,4 +1,4 @@
-// HISTORY KEEP, which the client's node makes of small steps (types/histories.cc):
+// HISTORY KEEP, which the client's node makes of small steps (types/key/histories.cc):
 //
 //     FILL … CHECK   in each partition: are all keys with the prefix strings, and small enough?
 //     OPEN           in all at once: from now on they are, and their changes are recorded

@@ -4,11 +4,11 @@
 
 #include "access/acl_check.h"
 #include "base/log.h"
+#include "base/protocol.h"
 #include "dispatch/gather.h"
-#include "engine/client_request.h"
+#include "engine/client/client_request.h"
 #include "engine/engine.h"
 #include "history/readers.h"
-#include "replica/hello.h"
 #include "request/history_request.h"
 
 namespace holdfast::history {
@@ -106,7 +106,7 @@ void Reader::BePatient() {
 
 bool Reader::AwaitLeaders() {
   const View::Known* const known = view_->known();
-  if (round_ == kNotAsked && known == nullptr && !core_->AllRead(replica::kProtocolWithHistories)) {
+  if (round_ == kNotAsked && known == nullptr && !core_->AllRead(kProtocolWithHistories)) {
     // There can't be any, and a leader might not know the question.
     Fail(core_->WhyNoNewRecords() == engine::kVersionsUnknown ? engine::kVersionsUnknown
                                                               : engine::kNoHistory);

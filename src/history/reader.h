@@ -17,7 +17,7 @@
 #include <string>
 #include <string_view>
 
-#include "data/past_reads.h"
+#include "data/history/past_reads.h"
 #include "dispatch/session_context.h"
 #include "history/view.h"
 

@@ -8,8 +8,8 @@
 #include <cstdint>
 #include <vector>
 
-#include "data/history.h"
-#include "data/priority_search_tree.h"
+#include "data/history/history.h"
+#include "data/objects/priority_search_tree.h"
 #include "history/reader.h"
 
 namespace holdfast::history {

@@ -17,8 +17,8 @@
 #include <string>
 #include <vector>
 
-#include "data/history.h"
-#include "data/past_reads.h"
+#include "data/history/history.h"
+#include "data/history/past_reads.h"
 #include "dispatch/internal_client.h"
 
 namespace holdfast::history {

@@ -7,7 +7,7 @@
 #include <string>
 #include <utility>
 
-#include "admin/metrics.h"
+#include "admin/info/metrics.h"
 #include "base/log.h"
 #include "config/descriptors.h"
 #include "engine/engine.h"

@@ -215,7 +215,7 @@ class TlsContext {
   // The same where HTTP/2 is spoken: a client that offers it (ALPN) is told so, which gRPC needs.
   std::unique_ptr<TlsStream> AcceptHttp2() const;
   // Another node has connected, or is dialed. Either way it has to show a certificate of the CA.
-  // The certificate's address or name doesn't matter: replica/hello.h finds out which node it is.
+  // The certificate's address or name doesn't matter: transport/hello.h finds out which node it is.
   std::unique_ptr<TlsStream> AcceptPeer() const;
   std::unique_ptr<TlsStream> DialPeer() const;
   // A health check dials the server of these options. It shows the server's certificate, and looks

@@ -9,11 +9,11 @@
 #include "base/log.h"
 #include "base/numbers.h"
 #include "config/redact.h"
-#include "data/lock_holders.h"
-#include "partition/guest.h"
+#include "data/objects/lock_holders.h"
 #include "partition/latency_timer.h"
 #include "partition/partition.h"
-#include "partition/span.h"
+#include "partition/txn/local_txn.h"
+#include "partition/txn/workspace.h"
 
 namespace holdfast::engine {
 namespace {
@@ -340,7 +340,7 @@ void ExecContext::Emit(data::Effect* effect, Key* key) {
   if (!logs && NeedsLog(effect->meta)) throw Failure{kNotInMemory};
   if (!key->database->histories.empty()) CheckHistory(*effect, *key);
   if (span_ != nullptr) span_->Change(logs);
-  // What happens as a request begins to wait serves nobody (served_requests.h).
+  // What happens as a request begins to wait serves nobody (partition/wait/served_requests.h).
   partition_->Emit(effect, key, now_ms_, blocked_ ? data::Author() : caller.author);
   if (effect->history.id != 0) partition_->histories_.transaction.has_written = true;
   if (effect->meta.expire_at_ms < 0) NoteSession(data::SessionId::Of(effect->meta));
@@ -378,7 +378,7 @@ uint64_t ExecContext::Put(Key* key, data::ObjectType type, std::string_view valu
   const bool continues = key->object != nullptr && key->object->type() == type;
   effect.keep_revision = keep_revision && continues;
   if (continues) effect.meta = data::Keyspace::MetaOf(*key->database, key->object);
-  // So that a renewed lease can be told from a grant (engine/tracking.cc).
+  // So that a renewed lease can be told from a grant (engine/notify/tracking.cc).
   if (effect.keep_revision && type == data::ObjectType::kLock && effect.meta.version < UINT32_MAX) {
     ++effect.meta.version;
   }

@@ -18,8 +18,8 @@
 #include <vector>
 
 #include "data/keyspace.h"
-#include "data/succession.h"
-#include "partition/cold_value.h"
+#include "data/split/repartition.h"
+#include "partition/memory/cold_value.h"
 #include "request/caller.h"
 #include "request/command.h"
 #include "request/errors.h"
@@ -259,7 +259,7 @@ class ExecContext {
               std::string_view elements = {});
   bool WantsElements(uint32_t event_class) const;
 
-  // ---- Successions; see partition/succession.cc.
+  // ---- Successions; see partition/partition_repartition.cc.
   // Ends the groups of all partitions that the request has.
   void EndPartitions(const data::Succession& succession);
   void DeclineSuccession(uint32_t id);
@@ -316,7 +316,7 @@ class ExecContext {
   // Why a command with these flags can't be taken now; empty when it can. May evict keys.
   std::string_view WhyRefused(uint32_t flags);
 
-  // ---- Commands that take long; see partition/long_commands.cc.
+  // ---- Commands that take long; see partition/fiber/long_runs_commands.cc.
   // Asked by a handler that will look at so many elements, before it replies or changes anything.
   // True: it has to return, and runs again where GiveWay lets others in.
   [[nodiscard]] bool NeedsTime(uint64_t elements);
@@ -340,7 +340,7 @@ class ExecContext {
   // replies.
   [[nodiscard]] bool ReplyTooLong(uint64_t most = kMaxRepeatedBytes);
   // False, with an error replied, while a member can't read what this version has, by default what
-  // 13e851b can't (replica/hello.h).
+  // 13e851b can't (transport/hello.h).
   [[nodiscard]] bool MayWriteNewRecords(uint16_t version = 0);
   // The same, without an error: for what can do with the older form.
   bool MembersReadNewRecords() const;

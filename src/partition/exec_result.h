@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "partition/gate.h"
+#include "partition/reply/gate.h"
 
 namespace holdfast::engine {
 

@@ -6,7 +6,7 @@
 
 #include "config/config.h"
 #include "partition/partition.h"
-#include "partition/span.h"
+#include "partition/txn/local_txn.h"
 #include "request/history_request.h"
 
 namespace holdfast::engine {

@@ -1,5 +1,5 @@
-// A partition's part of all histories (data/history.h): which revisions their changes get, how far
-// these are closed, and where the past begins.
+// A partition's part of all histories (data/history/history.h): which revisions their changes get,
+// how far these are closed, and where the past begins.
 //
 //     Partition::Emit ──RevisionIn──▶ effect ──in force──▶ recent() ──▶ readers, on any core
 //
@@ -17,9 +17,9 @@
 #include <vector>
 
 #include "data/effect.h"
-#include "data/history.h"
-#include "data/past_removal.h"
-#include "data/recent_changes.h"
+#include "data/history/history.h"
+#include "data/history/past_removal.h"
+#include "data/history/recent_changes.h"
 
 namespace holdfast::engine {
 

@@ -5,11 +5,11 @@
 
 #include "base/check.h"
 #include "base/log.h"
-#include "data/stream_object.h"
-#include "partition/gate_waiters.h"
-#include "partition/guest.h"
-#include "partition/key_use.h"
-#include "partition/span.h"
+#include "data/objects/stream_object.h"
+#include "partition/memory/key_use.h"
+#include "partition/reply/gate_waiters.h"
+#include "partition/txn/local_txn.h"
+#include "partition/txn/workspace.h"
 
 namespace holdfast::engine {
 namespace {

@@ -3,9 +3,9 @@
 // turn, and opens the gates of replies when that is in force.
 //
 //     Admit ──▶ Execute ──effects──▶ keyspace (at once) and open batch         partition.cc
-//               TurnEnd ──payload──▶ replica::Replica ──▶ log thread, peers    effects.cc
-//      OnCommit ◀── committed ── replica; gates open, the store gets it        commits.cc
-//    OnStanding ◀── another leader; what isn't committed is forgotten          lead_and_follow.cc
+//               TurnEnd ──payload──▶ replica::Replica ──▶ log thread, peers    partition_effects.cc
+//      OnCommit ◀── committed ── replica; gates open, the store gets it        partition_commit.cc
+//    OnStanding ◀── another leader; what isn't committed is forgotten partition_leadership.cc
 //
 // Memory runs ahead of the commit index, and replies wait until what they tell is committed
 // (docs/design.md#replies-wait-for-gates). That is all that this class keeps. Each other subject is
@@ -18,7 +18,7 @@
 //     Eviction         maxmemory                 ColdValues       values in the store only
 //     Histories        keys with a past          Holds, FarSteps  far transactions
 //
-// One thread at a time: that of the owning core, or of a visitor (engine/visit.h). A simulation
+// One thread at a time: that of the owning core, or of a visitor (engine/core_lock.h). A simulation
 // drives it without one.
 #pragma once
 
@@ -37,35 +37,35 @@
 #include "base/hlc.h"
 #include "base/rng.h"
 #include "data/keyspace.h"
-#include "data/stream_id.h"
-#include "data/succession.h"
-#include "partition/admission.h"
-#include "partition/cold_values.h"
+#include "data/objects/stream_id.h"
+#include "data/split/repartition.h"
 #include "partition/commit_listener.h"
 #include "partition/context.h"
-#include "partition/eviction.h"
 #include "partition/exec_result.h"
-#include "partition/expirer.h"
-#include "partition/far_steps.h"
-#include "partition/gate.h"
+#include "partition/expiry/expirer.h"
+#include "partition/expiry/sessions.h"
+#include "partition/fiber/long_runs.h"
 #include "partition/histories.h"
-#include "partition/holds.h"
-#include "partition/key_event_queue.h"
 #include "partition/key_sample.h"
 #include "partition/leadership.h"
-#include "partition/long_runs.h"
+#include "partition/memory/cold_values.h"
+#include "partition/memory/eviction.h"
+#include "partition/memory/unlogged_keys.h"
 #include "partition/open_batch.h"
 #include "partition/outcome.h"
 #include "partition/partition_host.h"
 #include "partition/partition_options.h"
-#include "partition/read_rounds.h"
-#include "partition/receipts.h"
-#include "partition/sessions.h"
-#include "partition/settlement.h"
+#include "partition/reply/gate.h"
+#include "partition/reply/key_event_queue.h"
+#include "partition/reply/read_rounds.h"
+#include "partition/reply/receipts.h"
+#include "partition/reply/touched_keys.h"
 #include "partition/stats.h"
-#include "partition/touched_keys.h"
-#include "partition/unlogged_keys.h"
-#include "partition/waiting_requests.h"
+#include "partition/txn/apply_queue.h"
+#include "partition/txn/latches.h"
+#include "partition/txn/participant.h"
+#include "partition/wait/admission.h"
+#include "partition/wait/waiting_requests.h"
 #include "replica/replica.h"
 #include "txn/watch.h"
 
@@ -222,7 +222,7 @@ class Partition : public replica::StateMachine {
   // An empty keyspace for this partition. Any thread.
   std::unique_ptr<data::Keyspace> NewKeyspace() const { return new_keyspace_(); }
 
-  // ---- Its end, and its birth as an heir (data/succession.h); succession.cc.
+  // ---- Its end, and its birth as an heir (data/split/repartition.h); partition_repartition.cc.
   // It executes nothing any more, unless the entry that says so is lost.
   bool has_ended() const { return keyspace_->has_ended(); }
   // That entry is in force, and memory has it.
@@ -307,7 +307,7 @@ class Partition : public replica::StateMachine {
   Expirer& expirer() { return expirer_; }
   Receipts& receipts() { return receipts_; }
 
-  // ---- admission.cc
+  // ---- partition/wait/admission.cc
   // What may be suspended while a request runs.
   enum class Company : uint8_t { kNone, kLongCommand, kScript };
   // Admit, without regard to holds.
@@ -346,7 +346,7 @@ class Partition : public replica::StateMachine {
   // Runs a request that has waited and delivers its reply; false when only a leader can do it.
   // REQUIRES: it neither waits again nor changes anything.
   bool AnswerNow(BlockedRequest* request);
-  // A request uses the object at this monotonic time; see partition/key_use.h.
+  // A request uses the object at this monotonic time; see partition/memory/key_use.h.
   void NoteUse(uint32_t db, data::Object* object, bool is_new, int64_t now_ns);
   // A command is over: counts it here and on the core.
   void Account(const Request& request, const Caller& caller, int64_t ns, std::string_view reply) {
@@ -357,7 +357,7 @@ class Partition : public replica::StateMachine {
     host_->CommandDone(request, caller, ns, reply);
   }
 
-  // ---- effects.cc
+  // ---- partition_effects.cc
   // Applies the effect and adds it to the open batch. A fault in the middle of that ends the
   // process: memory and log wouldn't agree. With `session`, the keys of a session that it deletes
   // are left to the caller, which gets its id.
@@ -395,7 +395,7 @@ class Partition : public replica::StateMachine {
   void DateBatch(uint64_t revision);    // if it is undated
   void AddTimeMark(uint64_t revision);  // to the batch; see MarkTime
 
-  // ---- in_memory.cc
+  // ---- partition/memory/partition_in_memory.cc
   data::Object* EmitUnlogged(const data::Effect& effect, data::Object* existing,
                              const data::Author& author);
   // The request is over. True: it has changed keys in memory, and waits for no entry of its own.
@@ -405,7 +405,7 @@ class Partition : public replica::StateMachine {
   // The leader is about to lose all their keys.
   void LoseDatabasesInMemory();
 
-  // ---- commits.cc
+  // ---- partition_commit.cc
   void Commit(uint64_t commit_index, uint64_t last);
   void PlaceEmptyBatch();
   void TakeCommitted();
@@ -415,7 +415,7 @@ class Partition : public replica::StateMachine {
   bool TellHistories(uint64_t index, const SharedBytes& payload);
   void OpenGates();
 
-  // ---- lead_and_follow.cc
+  // ---- partition_leadership.cc
   // Begins to lead if it is elected, and memory is far enough. Whether it has.
   bool LeadIfReady();
   void GiveUpOffice();
@@ -426,7 +426,7 @@ class Partition : public replica::StateMachine {
   void ReadAgain(RebuildRequest request);
   void EndRebuild();
 
-  // ---- key_event_queue.cc
+  // ---- partition/reply/key_event_queue.cc
   // Queues an event of a key of database `logical`, for when the open batch is committed, or, if
   // there is none, all entries so far. `name` is static.
   void Notify(uint32_t event_class, std::string_view name, uint32_t logical, std::string_view key,
@@ -435,7 +435,7 @@ class Partition : public replica::StateMachine {
   void PublishKeyEvents();
   void ForgetKeyEvents(bool only_open);
 
-  // ---- source.cc: while it follows a Redis
+  // ---- partition_source.cc: while it follows a Redis
   std::string_view WhyRefusedByReplica(uint32_t flags) const;
   // Whether it knows the state that this record has.
   bool KnowsSource(std::string_view record) const;

@@ -15,16 +15,16 @@
 #include "base/clock.h"
 #include "config/config.h"
 #include "data/keyspace.h"
-#include "data/persist.h"
-#include "partition/blocking.h"
-#include "partition/cold_value.h"
+#include "data/store/persist.h"
+#include "partition/memory/cold_value.h"
 #include "partition/stats.h"
+#include "partition/wait/blocking.h"
 #include "raft/types.h"
 #include "request/caller.h"
 #include "request/command.h"
-#include "request/far_message.h"
 #include "request/key_events.h"
 #include "request/peer_request.h"
+#include "request/txn_message.h"
 
 namespace holdfast::engine {
 
@@ -88,12 +88,13 @@ class PartitionHost {
   // Whether any partition of this node has keys in a database in memory that may be evicted.
   virtual bool HasVictimsInMemory() const { return false; }
   virtual bool ActiveExpireEnabled() const = 0;
-  // Bytes of memory that receipts take on this node, all cores together (partition/receipts.h).
+  // Bytes of memory that receipts take on this node, all cores together
+  // (partition/reply/receipts.h).
   virtual uint64_t ReceiptBytes() const { return 0; }
-  // Empty when all members can read what 13e851b can't (replica::kProtocolWithNewRecords);
+  // Empty when all members can read what 13e851b can't (kProtocolWithNewRecords);
   // otherwise the error for requests that need it.
   virtual std::string_view WhyNoNewRecords() const { return {}; }
-  // All members read what this version has (replica/hello.h).
+  // All members read what this version has (base/protocol.h).
   virtual bool AllRead(uint16_t) const { return true; }
   // Hands a finished reply to its client, on whatever core.
   virtual void Deliver(const ReplyAddress& address, std::string bytes) = 0;
@@ -116,7 +117,7 @@ class PartitionHost {
   virtual void GiveBack(class Partition* partition, BlockedRequest request) = 0;
   // The partition leads from now on, or follows another node.
   virtual void StandingChanged(class Partition* partition) = 0;
-  // An ancestor has come nearer to its end (data/succession.h).
+  // An ancestor has come nearer to its end (data/split/repartition.h).
   virtual void SuccessionGoesOn() {}
   // A partition follows, and lacks changes that were acknowledged a while ago.
   virtual void FellBehind() {}
@@ -132,7 +133,7 @@ class PartitionHost {
   virtual std::shared_ptr<std::string> BufferOf(std::string_view /*argument*/) { return nullptr; }
   // Calls Settlement::Settle when another partition has committed more. Asked anew each time.
   virtual void WaitsForOthers(class Partition*) {}
-  // Another thread uses the partition at present (engine/visit.h).
+  // Another thread uses the partition at present (engine/core_lock.h).
   virtual bool visited() const { return false; }
   // A partition has committed more: for those that wait for others.
   virtual void TellWaiting() {}
@@ -162,7 +163,7 @@ class PartitionHost {
   // it.
   virtual void SessionEnded(const data::SessionId& /*session*/) {}
   // Asks other partitions what is left of sessions, and has the asking one learn the answers
-  // (partition/sessions_elsewhere.h), later.
+  // (partition/expiry/sessions_elsewhere.h), later.
   virtual void AskSessions(class Partition* /*asking*/, std::vector<data::SessionId>) {}
   // The request runs a script that has used keys of partitions which it didn't declare.
   virtual void NoteWideScript(const Request&) {}

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "partition/gate_waiters.h"
+#include "partition/reply/gate_waiters.h"
 #include "request/errors.h"
 
 namespace holdfast::engine {

@@ -32,8 +32,8 @@
 #include <string_view>
 
 #include "base/status.h"
-#include "data/collection.h"
-#include "data/object.h"
+#include "data/objects/collection.h"
+#include "data/objects/object.h"
 
 namespace holdfast::data {
 

@@ -7,8 +7,8 @@
 
 #include "base/bytes.h"
 #include "base/numbers.h"
-#include "data/record.h"
-#include "data/sorted_set_object.h"
+#include "data/objects/sorted_set_object.h"
+#include "data/store/record.h"
 #include "rdb/dump_types.h"
 #include "rdb/dumped_elements.h"
 #include "rdb/expiring_dump.h"

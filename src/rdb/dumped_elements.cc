@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "base/numbers.h"
-#include "data/list_object.h"
-#include "data/sorted_set_object.h"
+#include "data/objects/list_object.h"
+#include "data/objects/sorted_set_object.h"
 
 namespace holdfast::data {
 

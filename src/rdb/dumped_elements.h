@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "base/text_arena.h"
-#include "data/element_expiries.h"
+#include "data/objects/element_expiries.h"
 #include "rdb/dump.h"
 
 namespace holdfast::data {

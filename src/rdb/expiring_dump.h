@@ -20,7 +20,7 @@
 #include <string>
 
 #include "base/bytes.h"
-#include "data/element_expiries.h"
+#include "data/objects/element_expiries.h"
 #include "rdb/dump.h"
 
 namespace holdfast::data {

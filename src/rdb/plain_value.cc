@@ -1,8 +1,8 @@
 #include "rdb/plain_value.h"
 
 #include "base/check.h"
-#include "data/lock_holders.h"
-#include "data/record.h"
+#include "data/objects/lock_holders.h"
+#include "data/store/record.h"
 
 namespace holdfast::data {
 namespace {

@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "data/object.h"
+#include "data/objects/object.h"
 
 namespace holdfast::data {
 

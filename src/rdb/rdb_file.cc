@@ -4,7 +4,7 @@
 
 #include "base/hash.h"
 #include "base/numbers.h"
-#include "data/record.h"
+#include "data/store/record.h"
 #include "rdb/dump_types.h"
 #include "rdb/rdb.h"
 

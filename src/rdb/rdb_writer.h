@@ -16,10 +16,10 @@
 #include <vector>
 
 #include "base/status.h"
-#include "data/list_object.h"
-#include "data/persist.h"
-#include "data/record.h"
-#include "storage/store.h"
+#include "data/objects/list_object.h"
+#include "data/store/persist.h"
+#include "data/store/record.h"
+#include "storage/store/store.h"
 
 namespace holdfast::data {
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/numbers.h"
-#include "data/stream_record.h"
+#include "data/store/stream_record.h"
 #include "rdb/listpack.h"
 #include "rdb/rdb.h"
 

@@ -29,7 +29,7 @@
 #include <string>
 
 #include "base/bytes.h"
-#include "data/stream_object.h"
+#include "data/objects/stream_object.h"
 #include "rdb/dump.h"
 #include "rdb/dump_types.h"
 

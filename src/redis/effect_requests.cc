@@ -5,9 +5,9 @@
 
 #include "base/check.h"
 #include "base/numbers.h"
-#include "data/hash_object.h"
-#include "data/sorted_set_object.h"
-#include "data/stream_record.h"
+#include "data/objects/hash_object.h"
+#include "data/objects/sorted_set_object.h"
+#include "data/store/stream_record.h"
 #include "rdb/plain_value.h"
 #include "resp/request_writer.h"
 

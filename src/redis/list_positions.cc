@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/check.h"
-#include "data/list_object.h"
+#include "data/objects/list_object.h"
 
 namespace holdfast::redis {
 namespace {

@@ -1,6 +1,6 @@
-// At which index each item of a list is, by its position (data/list_object.h): what a Redis needs
-// to be told of a change in the middle. Few bytes, however long the list: items that were pushed
-// one after the other are a run.
+// At which index each item of a list is, by its position (data/objects/list_object.h): what a Redis
+// needs to be told of a change in the middle. Few bytes, however long the list: items that were
+// pushed one after the other are a run.
 #pragma once
 
 #include <cstddef>

@@ -7,7 +7,7 @@
 #include "base/log.h"
 #include "base/numbers.h"
 #include "base/rng.h"
-#include "cluster/moment.h"
+#include "cluster/cut.h"
 #include "data/source_record.h"
 #include "partition/partition.h"
 #include "redis/give_back.h"

@@ -5,10 +5,10 @@
 
 #include "base/check.h"
 #include "base/log.h"
-#include "cluster/moment.h"
+#include "cluster/cut.h"
 #include "engine/core.h"
 #include "engine/version.h"
-#include "storage/file_system.h"
+#include "storage/fs/file_system.h"
 
 namespace holdfast::redis {
 namespace {

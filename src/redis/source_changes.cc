@@ -6,12 +6,12 @@
 
 #include "base/log.h"
 #include "base/numbers.h"
+#include "base/protocol.h"
 #include "data/source_record.h"
 #include "engine/core.h"
 #include "engine/engine.h"
 #include "partition/partition.h"
 #include "rdb/passed_on.h"
-#include "replica/hello.h"
 #include "request/errors.h"
 #include "resp/request_parser.h"
 
@@ -236,7 +236,7 @@ class Change {
         port > UINT16_MAX) {
       return ctx_.Error(engine::kSyntaxError);
     }
-    if (!ctx_.partition().host()->AllRead(replica::kProtocolWithGiveBack)) {
+    if (!ctx_.partition().host()->AllRead(kProtocolWithGiveBack)) {
       return ctx_.Error(engine::kOldNodes);
     }
     engine::WaitingRequests::UnblockAll(ctx_.partitions());

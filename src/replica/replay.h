@@ -7,7 +7,7 @@
 
 #include "base/status.h"
 #include "raft/types.h"
-#include "storage/wal.h"
+#include "storage/wal/wal.h"
 
 namespace holdfast::replica {
 

@@ -20,8 +20,8 @@
 #include "base/clock.h"
 #include "base/status.h"
 #include "raft/raft.h"
-#include "storage/log_thread.h"
-#include "storage/wal.h"
+#include "storage/wal/log_thread.h"
+#include "storage/wal/wal.h"
 
 namespace holdfast::replica {
 

@@ -22,11 +22,11 @@ struct ReplyAddress {
   bool operator==(const ReplyAddress&) const = default;
 };
 
-// The mark of a blocking write that went through a router (engine/router.h): the effects that serve
-// it name it as their author, so that the log tells whether it was served
-// (partition/served_requests.h). `node`: Engine::author_node, which is odd; marks have the even
-// number below. A client's marks repeat after a million replies. They have the lower 44 bits of its
-// id, in which a node's clients differ (Engine::BeginClientIds).
+// The mark of a blocking write that went through a router (engine/route/router.h): the effects that
+// serve it name it as their author, so that the log tells whether it was served
+// (partition/wait/served_requests.h). `node`: Engine::author_node, which is odd; marks have the
+// even number below. A client's marks repeat after a million replies. They have the lower 44 bits
+// of its id, in which a node's clients differ (Engine::BeginClientIds).
 inline data::Author MarkOf(uint64_t node, const ReplyAddress& place) {
   return {node - 1, place.client << 20 | (place.slot & 0xfffff)};
 }

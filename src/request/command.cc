@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "base/numbers.h"
-#include "data/history.h"
+#include "data/history/history.h"
 
 namespace holdfast::engine {
 namespace {

@@ -183,7 +183,7 @@ struct Command {
   // come from a Redis.
   bool needs_every_partition = false;
   // It has no keys, and changes nothing but the map of databases. So it can run far, in each
-  // partition by itself (request/far_message.h); `merge` makes one reply of theirs.
+  // partition by itself (request/txn_message.h); `merge` makes one reply of theirs.
   bool runs_in_each = false;
   DataHandler data = nullptr;
   SessionHandler session = nullptr;

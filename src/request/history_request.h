@@ -1,5 +1,5 @@
 // What clients ask of histories, and the form of what they get: for the leader, which answers what
-// is there now (types/ranges.cc), and for the client's own node, which answers the rest
+// is there now (types/key/ranges.cc), and for the client's own node, which answers the rest
 // (history/readers.h). Any thread.
 #pragma once
 
@@ -9,8 +9,8 @@
 #include <string>
 #include <string_view>
 
-#include "data/change.h"
-#include "data/history.h"
+#include "data/history/change.h"
+#include "data/history/history.h"
 #include "request/command.h"
 #include "resp/writer.h"
 

@@ -11,7 +11,7 @@
 // most once: a leader that loses its office doesn't publish what it still has.
 //
 // What a transaction does in several partitions is told in one go, so that RENAME tells of the old
-// name first. Each of them waits for that in its queue (engine/pubsub.h).
+// name first. Each of them waits for that in its queue (engine/notify/pubsub.h).
 //
 // Plain data and pure functions: any thread.
 #pragma once

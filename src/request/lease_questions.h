@@ -1,5 +1,5 @@
 // How a leader asks other partitions what is left of sessions that its keys end with
-// (partition/sessions_elsewhere.h):
+// (partition/expiry/sessions_elsewhere.h):
 //
 //     SESSION LEASES partition created:first-slot:last-slot …   ──▶   an integer for each
 //

@@ -1,6 +1,6 @@
 // A request that a client may send again (ONCE): what names it, so that it runs once. The client's
 // core makes it of the request as it came; it travels with the request, and the partition keeps the
-// reply under that name (partition/receipts.h).
+// reply under that name (partition/reply/receipts.h).
 //
 // Plain data and pure functions: any thread.
 #pragma once

@@ -5,10 +5,10 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
-#include "data/record.h"
-#include "replica/hello.h"
+#include "base/protocol.h"
+#include "data/store/record.h"
 #include "request/errors.h"
-#include "request/far_message.h"
+#include "request/txn_message.h"
 
 namespace holdfast::engine {
 namespace {
@@ -180,9 +180,9 @@ bool HasItsParts(const PeerRequest& request) {
 
 void PeerRequest::FitTo(uint16_t peer_protocol, int64_t now_ms,
                         absl::FunctionRef<int64_t()> wall_ms) {
-  if (peer_protocol < replica::kProtocolWithWaited) has_waited = false;
+  if (peer_protocol < kProtocolWithWaited) has_waited = false;
   once_limit.reset();
-  if (peer_protocol < replica::kProtocolWithRequestLimits) {
+  if (peer_protocol < kProtocolWithRequestLimits) {
     if (std::exchange(acl_allowed_all, false)) acl_user.clear();
   } else if (once.has_value() && once->provable_until_ms != 0) {
     const int64_t left_ms = std::max<int64_t>(0, once->provable_until_ms - now_ms);

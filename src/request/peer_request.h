@@ -1,5 +1,5 @@
 // A client's request on its way to the core or node that leads its partition, and what comes back.
-// Between nodes they are the items kRequest, kReply and kCancel of a peer link (replica/frame.h):
+// Between nodes they are the items kRequest, kReply and kCancel of a peer link (transport/frame.h):
 //
 //   request: u8 version (1), varint id, partition, epoch, u8 type (+ 128: it has waited,
 //            + 64: a limit for ONCE follows, + 32: the user could do everything),
@@ -13,7 +13,7 @@
 //            [varint milliseconds until the limit, varint the limit as a time of day], varint
 //            milliseconds waited, address, name, varint count, then for each command: varint db,
 //            varint argc, its arguments, varint count, then for each watched key: varint db, key,
-//            varint revision; [kFar: the message (far_message.h)]
+//            varint revision; [kFar: the message (txn_message.h)]
 //   reply:   u8 version (1), varint id, u8 outcome, u8 flags (1: executed, 2: refused,
 //            4: the script has read nothing, when that was asked), error, varint count, replies,
 //            varint count, varint revisions

@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "base/status.h"
-#include "data/succession.h"
+#include "data/split/repartition.h"
 
 namespace holdfast::engine {
 

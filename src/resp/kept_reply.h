@@ -1,8 +1,8 @@
 // Replies that are kept for a client that may ask for them again, perhaps by the other protocol.
 //
 // They are written with kAnyProtocol: as RESP3, but for what the two protocols have in different
-// shapes. These types are on no wire, only in receipts (partition/receipts.h), which are stored;
-// never give them another meaning.
+// shapes. These types are on no wire, only in receipts (partition/reply/receipts.h), which are
+// stored; never give them another meaning.
 //   &n   n pairs, without headers of their own    RESP2: flat          RESP3: an array of pairs
 //   @n   n names with a reply each                RESP2: array of pairs  RESP3: a map
 //   _*   nothing                                  RESP2: a null array    RESP3: null

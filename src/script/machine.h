@@ -27,7 +27,7 @@
 
 #include "request/command.h"
 #include "script/cache.h"
-#include "script/json.h"
+#include "script/lib/json.h"
 #include "script/library.h"
 #include "script/lua.h"
 

@@ -17,11 +17,11 @@ void PushRedisApi(lua_State* lua);  // redis_api.cc
 // The `redis` of a library that is being loaded.
 void PushLibraryApi(lua_State* lua);   // redis_api.cc
 int RegisterFunction(lua_State* lua);  // register_function.cc
-void PushCmsgpack(lua_State* lua);     // cmsgpack.cc
-void PushStruct(lua_State* lua);       // struct_pack.cc
-void PushBit(lua_State* lua);          // bit.cc
-void PushJson(lua_State* lua);         // json.cc
+void PushCmsgpack(lua_State* lua);     // script/lib/cmsgpack.cc
+void PushStruct(lua_State* lua);       // script/lib/struct_pack.cc
+void PushBit(lua_State* lua);          // script/lib/bit.cc
+void PushJson(lua_State* lua);         // script/lib/json.cc
 // Sets string.find and the other functions with patterns in the table at the top.
-void SetPatternFunctions(lua_State* lua);  // patterns.cc
+void SetPatternFunctions(lua_State* lua);  // script/lib/patterns.cc
 
 }  // namespace holdfast::script

@@ -3,7 +3,7 @@
 #include "base/numbers.h"
 #include "config/config.h"
 #include "dispatch/gather.h"
-#include "engine/client.h"
+#include "engine/client/client.h"
 #include "engine/core.h"
 #include "engine/engine.h"
 #include "partition/partition.h"

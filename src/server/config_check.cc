@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "base/check.h"
-#include "cluster/users.h"
+#include "cluster/meta/users.h"
 #include "commands/table.h"
 #include "net/address.h"
 #include "net/listener.h"

@@ -19,7 +19,7 @@
 #include "admin/save.h"
 #include "base/log.h"
 #include "base/rng.h"
-#include "cluster/entrance.h"
+#include "cluster/members/bootstrap.h"
 #include "commands/table.h"
 #include "engine/version.h"
 #include "http/ask.h"

@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "dispatch/dispatcher.h"
-#include "engine/client.h"
+#include "engine/client/client.h"
 #include "engine/core.h"
 #include "http/link.h"
 #include "net/connection.h"

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "access/acl_table.h"
-#include "engine/client.h"
+#include "engine/client/client.h"
 #include "net/socket.h"
 #include "net/tls.h"
 #include "server/session.h"

@@ -4,8 +4,8 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
-#include "data/record.h"
-#include "data/value_pieces.h"
+#include "data/store/record.h"
+#include "data/store/value_pieces.h"
 
 namespace holdfast::data {
 

@@ -7,7 +7,7 @@
 //   chunk: records in key order, each a length-prefixed key and a length-prefixed value
 //
 // A large string that the store has as a whole, because an earlier release wrote it, goes in pieces
-// (data/value_pieces.h), unless some node of the cluster can't read that.
+// (data/store/value_pieces.h), unless some node of the cluster can't read that.
 //
 // Everything here blocks on the disk: an I/O thread, one at a time.
 #pragma once
@@ -20,9 +20,9 @@
 #include <string_view>
 
 #include "base/status.h"
-#include "data/persist.h"
-#include "data/record.h"
-#include "storage/store.h"
+#include "data/store/persist.h"
+#include "data/store/record.h"
+#include "storage/store/store.h"
 
 namespace holdfast::data {
 

@@ -29,7 +29,7 @@
 #include "raft/types.h"
 #include "snapshot/snapshot.h"
 #include "snapshot/snapshot_items.h"
-#include "storage/store.h"
+#include "storage/store/store.h"
 
 namespace holdfast::engine {
 
@@ -56,7 +56,7 @@ class SnapshotSender {
     virtual bool IsNeeded(uint32_t partition, raft::NodeId peer, uint64_t term) const = 0;
     virtual void Ended(uint32_t partition, const raft::SnapshotStatus& status) = 0;
     virtual uint64_t BytesPerSecond() const = 0;
-    // Of the pieces that large values may be sent in (data/value_pieces.h); 0: they may not.
+    // Of the pieces that large values may be sent in (data/store/value_pieces.h); 0: they may not.
     virtual size_t PieceBytes() const = 0;
     // Its snapshot is small, and a node lets no client in without it: it waits for no other.
     virtual bool GoesFirst(uint32_t /*partition*/) const { return false; }

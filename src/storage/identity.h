@@ -25,7 +25,7 @@
 #include <string>
 
 #include "base/status.h"
-#include "storage/file_system.h"
+#include "storage/fs/file_system.h"
 
 namespace holdfast::storage {
 

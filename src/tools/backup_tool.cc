@@ -10,17 +10,17 @@
 #include <utility>
 #include <vector>
 
-#include "backup/chain.h"
-#include "backup/committed_log.h"
 #include "backup/files.h"
-#include "backup/restore.h"
-#include "backup/roll_forward.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "cluster/new_node.h"
+#include "offline/chain.h"
+#include "offline/committed_log.h"
+#include "offline/new_node.h"
+#include "offline/restore.h"
+#include "offline/roll_forward.h"
 #include "server/config_loader.h"
-#include "tools/import_report.h"
+#include "tools/import/import_report.h"
 #include "tools/recover_text.h"
 #include "tools/tool_client.h"
 #include "tools/tool_flags.h"
@@ -168,17 +168,17 @@ Status CheckGoesOn(const backup::Manifest& base, const backup::Writer& writer) {
         "that is a backup of another cluster, or all nodes were replaced since: make one without "
         "--since");
   }
-  backup::Goal goal;
+  offline::Goal goal;
   goal.positions = manifest.ById();
-  backup::CommittedLog::Places places = backup::PlacesOf(base);
+  offline::CommittedLog::Places places = offline::PlacesOf(base);
   bool was_given_up = base.cluster_id != 0 && base.cluster_id != manifest.cluster_id;
   for (const auto& [id, group] : goal.positions) {
     was_given_up |= places.contains(id) && group.applied.index < places.at(id).at.index;
   }
   backup::Manifest of_base = manifest;  // as a restore will see the log
   of_base.cluster_id = base.cluster_id;
-  const Result<backup::CommittedLog> log =
-      backup::CommittedLog::Open(storage::PosixFileSystem(), {writer.log_path()}, of_base);
+  const Result<offline::CommittedLog> log =
+      offline::CommittedLog::Open(storage::PosixFileSystem(), {writer.log_path()}, of_base);
   RETURN_IF_ERROR(log.status());
   const Result<bool> contradicts = log.value().Contradicts(base);
   RETURN_IF_ERROR(contradicts.status());
@@ -188,18 +188,18 @@ Status CheckGoesOn(const backup::Manifest& base, const backup::Writer& writer) {
         "was put back from a copy: make a backup without --since");
   }
   std::vector<std::string> idle;
-  const auto follow = [&places](const storage::WalRecord& entry, backup::CommittedLog::Progress*) {
-    (void)backup::CommittedLog::FollowEnd(entry, entry.payload, &places);
+  const auto follow = [&places](const storage::WalRecord& entry, offline::CommittedLog::Progress*) {
+    (void)offline::CommittedLog::FollowEnd(entry, entry.payload, &places);
     return Status::Ok();
   };
   RETURN_IF_ERROR(log.value().Walk(&places, follow, &idle));
-  if (!backup::CheckArrived(log.value(), goal, places).ok()) {
+  if (!offline::CheckArrived(log.value(), goal, places).ok()) {
     return Status::NotFound(
         "the server no longer has the whole log since then. Make a backup without --since; with "
         "log-archive-dir it keeps the log for the next one");
   }
   // The server was writing there while it was read. Nothing that is needed stands behind it.
-  for (const backup::CommittedLog::Torn& torn : log.value().torn()) {
+  for (const offline::CommittedLog::Torn& torn : log.value().torn()) {
     RETURN_IF_ERROR(storage::PosixFileSystem()->Truncate(torn.path, torn.end));
   }
   for (const std::string& path : idle) {
@@ -223,7 +223,7 @@ Status Backup(const BackupCall& call, const engine::Config& config) {
                 UtcTime(writer.manifest().moment_ms).c_str());
     return Status::Ok();
   }
-  const Result<backup::Chain> chain = backup::OpenChain(fs, call.since);
+  const Result<offline::Chain> chain = offline::OpenChain(fs, call.since);
   RETURN_IF_ERROR(chain.status());
   const backup::Manifest& base = chain.value().last;
   const std::string since_ms = std::to_string(base.moment_ms);
@@ -240,13 +240,13 @@ Status Backup(const BackupCall& call, const engine::Config& config) {
 }
 
 // The backup as of the moment that was asked for. `*is_whole`: false when the log is damaged.
-Result<std::unique_ptr<backup::RolledForward>> RollForward(const BackupCall& call,
-                                                           const backup::Chain& chain,
-                                                           const engine::Config& config,
-                                                           bool* is_whole) {
+Result<std::unique_ptr<offline::RolledForward>> RollForward(const BackupCall& call,
+                                                            const offline::Chain& chain,
+                                                            const engine::Config& config,
+                                                            bool* is_whole) {
   storage::FileSystem* fs = storage::PosixFileSystem();
   std::vector<std::string> logs = chain.logs;
-  backup::Goal goal;
+  offline::Goal goal;
   if (!call.until_ms.has_value()) {
     goal.positions = chain.last.ById();
   } else {
@@ -263,8 +263,8 @@ Result<std::unique_ptr<backup::RolledForward>> RollForward(const BackupCall& cal
                                      " UTC: for a later time name the log by --log-archive-dir");
     }
   }
-  const Result<backup::CommittedLog> log =
-      backup::CommittedLog::Open(fs, logs, chain.whole.manifest());
+  const Result<offline::CommittedLog> log =
+      offline::CommittedLog::Open(fs, logs, chain.whole.manifest());
   RETURN_IF_ERROR(log.status());
   if (call.until_ms.has_value() && log.value().empty()) {
     return Status::NotFound(
@@ -275,22 +275,23 @@ Result<std::unique_ptr<backup::RolledForward>> RollForward(const BackupCall& cal
     std::fprintf(stderr, "holdfast: %s: what came behind that may be missing\n",
                  log.value().damage().c_str());
   }
-  return backup::RolledForward::Make(fs, chain.whole, log.value(), goal, config.dir + "/restoring");
+  return offline::RolledForward::Make(fs, chain.whole, log.value(), goal,
+                                      config.dir + "/restoring");
 }
 
 Status RestoreIt(const BackupCall& call, const engine::Config& config, bool* is_whole) {
   storage::FileSystem* fs = storage::PosixFileSystem();
-  const Result<backup::Chain> chain = backup::OpenChain(fs, call.directory);
+  const Result<offline::Chain> chain = offline::OpenChain(fs, call.directory);
   RETURN_IF_ERROR(chain.status());
-  RETURN_IF_ERROR(cluster::NewNode::CheckIsNew(fs, config.dir));
+  RETURN_IF_ERROR(offline::NewNode::CheckIsNew(fs, config.dir));
   ImportProgress progress;
   const auto tell = [&progress](uint64_t keys, uint64_t all) { progress.At(keys, all, keys); };
   // Everything is read once before anything is written.
-  RETURN_IF_ERROR(backup::Check(chain.value().whole, tell));
+  RETURN_IF_ERROR(offline::Check(chain.value().whole, tell));
   const backup::Contents* contents = &chain.value().whole;
-  std::unique_ptr<backup::RolledForward> rolled;
+  std::unique_ptr<offline::RolledForward> rolled;
   if (call.until_ms.has_value() || !chain.value().logs.empty()) {
-    Result<std::unique_ptr<backup::RolledForward>> made =
+    Result<std::unique_ptr<offline::RolledForward>> made =
         RollForward(call, chain.value(), config, is_whole);
     RETURN_IF_ERROR(made.status());
     rolled = std::move(made).value();
@@ -300,12 +301,13 @@ Status RestoreIt(const BackupCall& call, const engine::Config& config, bool* is_
       *is_whole = false;
     }
   }
-  backup::RestoreOptions options;
+  offline::RestoreOptions options;
   options.directory = config.dir;
   options.partitions = static_cast<uint32_t>(config.partitions);
   options.sequence_leap = call.sequence_leap;
   options.progress = tell;
-  const Result<backup::Restored> restored = backup::Restore(*contents, options, fs, *SystemClock());
+  const Result<offline::Restored> restored =
+      offline::Restore(*contents, options, fs, *SystemClock());
   progress.End();
   RETURN_IF_ERROR(restored.status());
   std::printf("%llu keys, as of %s UTC\n", static_cast<unsigned long long>(restored.value().keys),

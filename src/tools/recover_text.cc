@@ -5,14 +5,14 @@
 #include <algorithm>
 #include <ctime>
 
-#include "cluster/view.h"
+#include "cluster/meta/view.h"
 #include "config/redact.h"
 
 namespace holdfast::server {
 namespace {
 
-using cluster::GroupState;
-using cluster::NodeSummary;
+using offline::GroupState;
+using offline::NodeSummary;
 
 std::string LastChange(const GroupState& group) {
   return group.changed_ms == 0 ? "-" : UtcTime(group.changed_ms);
@@ -43,15 +43,15 @@ std::string ShortName(const GroupState& group) {
   return group.is_meta ? "meta" : std::to_string(group.partition);
 }
 
-std::string DescribeSequences(const std::vector<cluster::LeaptSequence>& sequences) {
+std::string DescribeSequences(const std::vector<offline::LeaptSequence>& sequences) {
   std::string text;
-  for (const cluster::LeaptSequence& sequence : sequences) {
+  for (const offline::LeaptSequence& sequence : sequences) {
     std::string name;
     engine::AppendQuoted(sequence.name, &name);
     text +=
         fmt::format("  sequence {} in database {}: next number {} -> {}{}\n", name,
                     sequence.database, sequence.before.next, sequence.after.next,
-                    cluster::IsExhausted(sequence.after) && !cluster::IsExhausted(sequence.before)
+                    offline::IsExhausted(sequence.after) && !offline::IsExhausted(sequence.before)
                         ? fmt::format(" EXHAUSTED, its MAX is {}: choose a smaller "
                                       "--sequence-leap if you know how far it was",
                                       sequence.before.max)
@@ -105,7 +105,7 @@ std::string CompareNodes(const std::vector<NodeSummary>& nodes) {
            "Not all have heard of the last splits and merges. Try --recover of one, with the "
            "others named by --with: it says when another one has to be taken.\n";
   }
-  const std::vector<std::vector<size_t>> newest = cluster::NewestByGroup(nodes);
+  const std::vector<std::vector<size_t>> newest = offline::NewestByGroup(nodes);
   for (size_t i = 0; i < nodes.size(); ++i) {
     const bool everywhere = std::all_of(newest.begin(), newest.end(), [i](const auto& best) {
       return std::find(best.begin(), best.end(), i) != best.end();
@@ -115,13 +115,13 @@ std::string CompareNodes(const std::vector<NodeSummary>& nodes) {
   text += "None is the newest in every group:\n";
   for (size_t group = 0; group < newest.size(); ++group) {
     const NodeSummary& best = nodes[newest[group].front()];
-    text += fmt::format("  {}: {}\n", cluster::GroupName(best.groups[group]),
+    text += fmt::format("  {}: {}\n", offline::GroupName(best.groups[group]),
                         best.groups[group].last.index == 0 ? "none has it" : best.directory);
   }
   return text + "--recover of one takes the newest of each from those that --with names.\n";
 }
 
-std::string DescribeRecovery(const cluster::Recovery& recovery, bool done) {
+std::string DescribeRecovery(const offline::Recovery& recovery, bool done) {
   const NodeSummary& node = recovery.before;
   std::string text = done ? fmt::format("This node is the only member of the new cluster {} now.\n",
                                         cluster::FormatId(recovery.cluster_id))
@@ -129,7 +129,7 @@ std::string DescribeRecovery(const cluster::Recovery& recovery, bool done) {
   text += "\nWhat the old cluster acknowledged behind the logs that this node keeps is lost:\n";
   for (const GroupState& group : node.groups) {
     text += fmt::format("  {}: {} after index {}; the last change here is of {} UTC\n",
-                        cluster::GroupName(group),
+                        offline::GroupName(group),
                         group.is_meta ? "users, functions and settings changed" : "writes",
                         group.last.index, LastChange(group));
   }
@@ -167,7 +167,7 @@ std::string DescribeRecovery(const cluster::Recovery& recovery, bool done) {
       "  revisions and fencing tokens begin above {}, which is {} hours ahead\n"
       "  of where the old cluster's would be by now, or of the last change here.\n"
       "  The clock has to be right; it says {} UTC\n",
-      recovery.revision, cluster::kRevisionLeadMs / 3'600'000, UtcTime(recovery.clock_ms));
+      recovery.revision, offline::kRevisionLeadMs / 3'600'000, UtcTime(recovery.clock_ms));
   text += DescribeSequences(recovery.sequences);
   text +=
       "  a sequence that this node never heard of begins anew: give it a START above the old ones\n"
@@ -183,7 +183,7 @@ std::string DescribeRecovery(const cluster::Recovery& recovery, bool done) {
   return text;
 }
 
-std::string DescribeRestored(const backup::Restored& restored, const std::string& directory) {
+std::string DescribeRestored(const offline::Restored& restored, const std::string& directory) {
   std::string text = fmt::format(
       "{} is the data directory of a new node, with {} partitions. Start it as ever; new nodes "
       "may\n"

@@ -4,19 +4,19 @@
 #include <string>
 #include <vector>
 
-#include "backup/restore.h"
-#include "cluster/recovery.h"
-#include "cluster/stopped_node.h"
+#include "offline/recovery.h"
+#include "offline/restore.h"
+#include "offline/stopped_node.h"
 
 namespace holdfast::server {
 
 // A table of the node's groups, with a line above it that names the node.
-std::string DescribeNode(const cluster::NodeSummary& node);
+std::string DescribeNode(const offline::NodeSummary& node);
 // How to tell which of several nodes is the newest; for more than one, which it is.
-std::string CompareNodes(const std::vector<cluster::NodeSummary>& nodes);
+std::string CompareNodes(const std::vector<offline::NodeSummary>& nodes);
 // What a recovery keeps, loses and changes; `done`: it has happened.
-std::string DescribeRecovery(const cluster::Recovery& recovery, bool done);
+std::string DescribeRecovery(const offline::Recovery& recovery, bool done);
 // What a restored node in `directory` is like.
-std::string DescribeRestored(const backup::Restored& restored, const std::string& directory);
+std::string DescribeRestored(const offline::Restored& restored, const std::string& directory);
 
 }  // namespace holdfast::server

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "base/log.h"
-#include "storage/overlay_file_system.h"
+#include "storage/fs/overlay_file_system.h"
 #include "tools/recover_text.h"
 #include "tools/tool_flags.h"
 
@@ -27,7 +27,7 @@ constexpr std::string_view kLeap = "--sequence-leap";
 struct ToolCall {
   bool recover = false;
   bool yes = false;
-  uint64_t sequence_leap = cluster::kDefaultSequenceLeap;
+  uint64_t sequence_leap = offline::kDefaultSequenceLeap;
   std::vector<std::string> directories;
   std::vector<std::string> others;  // of --with
 };
@@ -83,13 +83,13 @@ Result<ToolCall> ParseToolCall(const std::vector<std::string_view>& words) {
 void Print(const std::string& text) { std::fputs(text.c_str(), stdout); }
 
 Status InspectAll(const std::vector<std::string>& directories) {
-  std::vector<cluster::NodeSummary> nodes;
+  std::vector<offline::NodeSummary> nodes;
   for (const std::string& directory : directories) {
-    Result<cluster::NodeSummary> node = cluster::Inspect(directory);
+    Result<offline::NodeSummary> node = offline::Inspect(directory);
     RETURN_IF_ERROR(node.status());
     nodes.push_back(std::move(node).value());
   }
-  for (const cluster::NodeSummary& node : nodes) Print(DescribeNode(node) + '\n');
+  for (const offline::NodeSummary& node : nodes) Print(DescribeNode(node) + '\n');
   Print(CompareNodes(nodes));
   return Status::Ok();
 }
@@ -114,8 +114,8 @@ Status RecoverOne(const ToolCall& call) {
   const std::string& directory = call.directories.front();
   {
     storage::OverlayFileSystem fs(storage::PosixFileSystem());
-    const Result<cluster::Recovery> rehearsal =
-        cluster::Recover(&fs, directory, call.sequence_leap, *SystemClock(), call.others);
+    const Result<offline::Recovery> rehearsal =
+        offline::Recover(&fs, directory, call.sequence_leap, *SystemClock(), call.others);
     RETURN_IF_ERROR(rehearsal.status());
     Print(DescribeNode(rehearsal.value().before) + '\n');
     if (!call.yes) {
@@ -125,7 +125,7 @@ Status RecoverOne(const ToolCall& call) {
           "nothing was changed. If the other nodes are lost for good, say so with --yes");
     }
   }
-  const Result<cluster::Recovery> recovery = cluster::Recover(
+  const Result<offline::Recovery> recovery = offline::Recover(
       storage::PosixFileSystem(), directory, call.sequence_leap, *SystemClock(), call.others);
   const Status given = GiveToOwner(directory);
   RETURN_IF_ERROR(recovery.status());

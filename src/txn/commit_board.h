@@ -53,7 +53,8 @@ class CommitBoard {
   // Whether Restore was given a record of them.
   bool HasRecord(uint32_t partition) const;
 
-  // ---- Of partitions that this node has no copy of, other nodes tell (cluster/hearsay.h).
+  // ---- Of partitions that this node has no copy of, other nodes tell
+  // (cluster/placement/remote_groups.h).
   struct Told {
     TermHistory terms;
     uint64_t committed = 0;

@@ -2,7 +2,7 @@
 // moment, the only node that is left of a cluster.
 //
 // At the end of one log may stand a part of a transaction whose other part another log doesn't have
-// yet (txn/settling.h). Nobody can tell any more what became of it: the cluster may have had it in
+// yet (txn/resolver.h). Nobody can tell any more what became of it: the cluster may have had it in
 // force, and what follows may stand on it. So the log ends before that part, which may let others
 // end earlier, too:
 //
@@ -11,7 +11,7 @@
 //
 // A part that needs an entry which is known to be lost stays: it is void. A log that is older than
 // the entry knows no such thing. The entries of a far transaction name those that they stand on
-// (data/far_records.h), and end a log in the same way.
+// (data/txn_records.h), and end a log in the same way.
 #pragma once
 
 #include <cstdint>
@@ -22,7 +22,7 @@
 #include <vector>
 
 #include "base/status.h"
-#include "data/far_records.h"
+#include "data/txn_records.h"
 #include "txn/commit_board.h"
 
 namespace holdfast::txn {

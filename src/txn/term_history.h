@@ -1,6 +1,6 @@
 // Which term each entry of a partition's committed log has, for as long as somebody may ask: also
 // of entries that the log has dropped. And from where on the entries of a term are void
-// (txn/settling.h).
+// (txn/resolver.h).
 //
 // Committed entries stay, and their terms never fall. So it is enough to keep the first index of
 // each term.

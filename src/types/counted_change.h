@@ -1,4 +1,5 @@
-// What one command changes in a set or a hash (hash_change.h), as one modification of the key.
+// What one command changes in a set or a hash (types/hash/hash_change.h), as one modification of
+// the key.
 #pragma once
 
 #include <absl/container/flat_hash_set.h>
@@ -7,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "data/element_expiries.h"
+#include "data/objects/element_expiries.h"
 #include "partition/context.h"
 #include "types/changed_elements.h"
 

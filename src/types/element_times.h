@@ -1,14 +1,14 @@
 // When elements of a hash or a set expire: what HEXPIRE, SEXPIRE and their kin have in common. An
 // element whose time has come is never seen here: looking the key up has deleted it
-// (partition/element_expiry.cc). Loop thread of the core that owns the partition.
+// (partition/expiry/expirer_elements.cc). Loop thread of the core that owns the partition.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
 
+#include "base/protocol.h"
 #include "partition/context.h"
-#include "replica/hello.h"
 #include "types/options.h"
 
 namespace holdfast::commands {
@@ -16,7 +16,7 @@ namespace holdfast::commands {
 // How commands name the elements of a type, and what clients hear of them.
 struct TimedType {
   data::ObjectType type;
-  // The first version of the cluster whose nodes all read their times (replica/hello.h).
+  // The first version of the cluster whose nodes all read their times (base/protocol.h).
   uint16_t version;
   char letter;             // of the options FNX and FXX, or MNX and MXX
   std::string_view block;  // stands in front of their number
@@ -31,7 +31,7 @@ struct TimedType {
 };
 inline constexpr TimedType kTimedFields = {
     .type = data::ObjectType::kHash,
-    .version = replica::kProtocolWithNewRecords,
+    .version = kProtocolWithNewRecords,
     .letter = 'F',
     .block = "FIELDS",
     .no_block = "ERR Mandatory argument FIELDS is missing or not at the right position",
@@ -42,7 +42,7 @@ inline constexpr TimedType kTimedFields = {
     .persists = "hpersist"};
 inline constexpr TimedType kTimedMembers = {
     .type = data::ObjectType::kSet,
-    .version = replica::kProtocolWithExpiringMembers,
+    .version = kProtocolWithExpiringMembers,
     .letter = 'M',
     .block = "MEMBERS",
     .no_block = "ERR Mandatory argument MEMBERS is missing or not at the right position",

@@ -9,18 +9,18 @@ class ExecContext;
 
 namespace holdfast::commands {
 
-// bitfield.cc
+// types/string/bitfield.cc
 void Bitfield(engine::ExecContext& ctx);
 void BitfieldRo(engine::ExecContext& ctx);
 
-// bitops.cc
+// types/string/bitops.cc
 void Bitcount(engine::ExecContext& ctx);
 void Bitop(engine::ExecContext& ctx);
 void Bitpos(engine::ExecContext& ctx);
 void Getbit(engine::ExecContext& ctx);
 void Setbit(engine::ExecContext& ctx);
 
-// cas.cc
+// types/string/cas.cc
 void Cas(engine::ExecContext& ctx);
 void Casrev(engine::ExecContext& ctx);
 void Delex(engine::ExecContext& ctx);
@@ -31,7 +31,7 @@ void Getrev(engine::ExecContext& ctx);
 void Ifrev(engine::ExecContext& ctx);
 void Msetex(engine::ExecContext& ctx);
 
-// databases.cc
+// types/key/databases.cc
 void ClusterCountkeysinslot(engine::ExecContext& ctx);
 void ClusterGetkeysinslot(engine::ExecContext& ctx);
 void Dbsize(engine::ExecContext& ctx);
@@ -42,11 +42,11 @@ void Randomkey(engine::ExecContext& ctx);
 void Scan(engine::ExecContext& ctx);
 void Swapdb(engine::ExecContext& ctx);
 
-// dump_restore.cc
+// types/key/dump_restore.cc
 void Dump(engine::ExecContext& ctx);
 void Restore(engine::ExecContext& ctx);
 
-// expiry.cc
+// types/key/expiry.cc
 void Expire(engine::ExecContext& ctx);
 void Expireat(engine::ExecContext& ctx);
 void Expiretime(engine::ExecContext& ctx);
@@ -61,7 +61,7 @@ void Pexpiretime(engine::ExecContext& ctx);
 void Pttl(engine::ExecContext& ctx);
 void Ttl(engine::ExecContext& ctx);
 
-// geo.cc
+// types/zset/geo.cc
 void Geoadd(engine::ExecContext& ctx);
 void Geodist(engine::ExecContext& ctx);
 void Geohash(engine::ExecContext& ctx);
@@ -73,7 +73,7 @@ void GeoradiusbymemberRo(engine::ExecContext& ctx);
 void Geosearch(engine::ExecContext& ctx);
 void Geosearchstore(engine::ExecContext& ctx);
 
-// hash_fields.cc
+// types/hash/hash_fields.cc
 void Hexpire(engine::ExecContext& ctx);
 void Hexpireat(engine::ExecContext& ctx);
 void Hexpiretime(engine::ExecContext& ctx);
@@ -87,7 +87,7 @@ void Hpttl(engine::ExecContext& ctx);
 void Hsetex(engine::ExecContext& ctx);
 void Httl(engine::ExecContext& ctx);
 
-// hashes.cc
+// types/hash/hashes.cc
 void Hdel(engine::ExecContext& ctx);
 void Hexists(engine::ExecContext& ctx);
 void Hget(engine::ExecContext& ctx);
@@ -106,7 +106,7 @@ void Hsetnx(engine::ExecContext& ctx);
 void Hstrlen(engine::ExecContext& ctx);
 void Hvals(engine::ExecContext& ctx);
 
-// keys.cc
+// types/key/keys.cc
 void Copy(engine::ExecContext& ctx);
 void Del(engine::ExecContext& ctx);
 void Exists(engine::ExecContext& ctx);
@@ -116,7 +116,7 @@ void Renamenx(engine::ExecContext& ctx);
 void Touch(engine::ExecContext& ctx);
 void Type(engine::ExecContext& ctx);
 
-// lcs.cc
+// types/string/lcs.cc
 void Lcs(engine::ExecContext& ctx);
 
 // lists.cc
@@ -145,17 +145,17 @@ void Rpoplpush(engine::ExecContext& ctx);
 void Rpush(engine::ExecContext& ctx);
 void Rpushx(engine::ExecContext& ctx);
 
-// locks.cc
+// types/lock/locks.cc
 void Held(engine::ExecContext& ctx);
 void Lock(engine::ExecContext& ctx);
 void Lockinfo(engine::ExecContext& ctx);
 void Lockm(engine::ExecContext& ctx);
 void Unlock(engine::ExecContext& ctx);
 
-// debug_object.cc
+// types/key/debug_object.cc
 void DebugObject(engine::ExecContext& ctx);
 
-// object.cc
+// types/key/object.cc
 void MemoryUsage(engine::ExecContext& ctx);
 void ObjectEncoding(engine::ExecContext& ctx);
 void ObjectFreq(engine::ExecContext& ctx);
@@ -163,16 +163,16 @@ void ObjectRevision(engine::ExecContext& ctx);
 void ObjectIdletime(engine::ExecContext& ctx);
 void ObjectRefcount(engine::ExecContext& ctx);
 
-// ranges.cc
+// types/key/ranges.cc
 void Range(engine::ExecContext& ctx);
 void Revision(engine::ExecContext& ctx);
 
-// sequences.cc
+// types/lock/sequences.cc
 void Seqcreate(engine::ExecContext& ctx);
 void Seqinfo(engine::ExecContext& ctx);
 void Seqnext(engine::ExecContext& ctx);
 
-// sessions.cc
+// types/lock/sessions.cc
 void SessionClose(engine::ExecContext& ctx);
 void SessionInfo(engine::ExecContext& ctx);
 void SessionKeep(engine::ExecContext& ctx);
@@ -212,7 +212,7 @@ void Sscan(engine::ExecContext& ctx);
 void Sunion(engine::ExecContext& ctx);
 void Sunionstore(engine::ExecContext& ctx);
 
-// histories.cc
+// types/key/histories.cc
 void HistoryClose(engine::ExecContext& ctx);
 void HistoryDrop(engine::ExecContext& ctx);
 void HistoryFill(engine::ExecContext& ctx);
@@ -222,17 +222,17 @@ void HistoryReady(engine::ExecContext& ctx);
 void HistoryAbandon(engine::ExecContext& ctx);
 void HistoryTrim(engine::ExecContext& ctx);
 
-// hyperloglog.cc
+// types/string/hyperloglog.cc
 void Pfadd(engine::ExecContext& ctx);
 void Pfcount(engine::ExecContext& ctx);
 void Pfdebug(engine::ExecContext& ctx);
 void Pfmerge(engine::ExecContext& ctx);
 
-// sort.cc
+// types/key/sort.cc
 void Sort(engine::ExecContext& ctx);
 void SortRo(engine::ExecContext& ctx);
 
-// sorted_sets.cc
+// types/zset/sorted_sets.cc
 void Zadd(engine::ExecContext& ctx);
 void Zcard(engine::ExecContext& ctx);
 void Zincrby(engine::ExecContext& ctx);
@@ -244,7 +244,7 @@ void Zrevrank(engine::ExecContext& ctx);
 void Zscan(engine::ExecContext& ctx);
 void Zscore(engine::ExecContext& ctx);
 
-// sorted_set_algebra.cc
+// types/zset/sorted_set_algebra.cc
 void Zdiff(engine::ExecContext& ctx);
 void Zdiffstore(engine::ExecContext& ctx);
 void Zinter(engine::ExecContext& ctx);
@@ -253,12 +253,12 @@ void Zinterstore(engine::ExecContext& ctx);
 void Zunion(engine::ExecContext& ctx);
 void Zunionstore(engine::ExecContext& ctx);
 
-// sorted_set_moves.cc
+// types/zset/sorted_set_moves.cc
 void Bzmove(engine::ExecContext& ctx);
 void Zmove(engine::ExecContext& ctx);
 void Zmovemember(engine::ExecContext& ctx);
 
-// sorted_set_pops.cc
+// types/zset/sorted_set_pops.cc
 void Bzmpop(engine::ExecContext& ctx);
 void Bzpopmax(engine::ExecContext& ctx);
 void Bzpopmin(engine::ExecContext& ctx);
@@ -266,7 +266,7 @@ void Zmpop(engine::ExecContext& ctx);
 void Zpopmax(engine::ExecContext& ctx);
 void Zpopmin(engine::ExecContext& ctx);
 
-// sorted_set_ranges.cc
+// types/zset/sorted_set_ranges.cc
 void Zcount(engine::ExecContext& ctx);
 void Zlexcount(engine::ExecContext& ctx);
 void Zrange(engine::ExecContext& ctx);
@@ -280,7 +280,8 @@ void Zrevrange(engine::ExecContext& ctx);
 void Zrevrangebylex(engine::ExecContext& ctx);
 void Zrevrangebyscore(engine::ExecContext& ctx);
 
-// streams.cc, stream_groups.cc, stream_info.cc, stream_reads.cc
+// types/stream/streams.cc, types/stream/stream_groups.cc, types/stream/stream_info.cc,
+// types/stream/stream_reads.cc
 void Xack(engine::ExecContext& ctx);
 void Xadd(engine::ExecContext& ctx);
 void Xautoclaim(engine::ExecContext& ctx);
@@ -308,7 +309,7 @@ void Xrevrange(engine::ExecContext& ctx);
 void Xsetid(engine::ExecContext& ctx);
 void Xtrim(engine::ExecContext& ctx);
 
-// strings.cc
+// types/string/strings.cc
 void Append(engine::ExecContext& ctx);
 void Decr(engine::ExecContext& ctx);
 void Decrby(engine::ExecContext& ctx);

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/numbers.h"
-#include "data/list_object.h"
+#include "data/objects/list_object.h"
 #include "partition/partition.h"
 #include "types/blocking.h"
 #include "types/handlers.h"

@@ -8,8 +8,8 @@
 
 #include "base/numbers.h"
 #include "base/text_arena.h"
-#include "data/hyperloglog.h"
-#include "data/set_object.h"
+#include "data/objects/hyperloglog.h"
+#include "data/objects/set_object.h"
 #include "partition/partition.h"
 #include "types/counted_change.h"
 #include "types/handlers.h"

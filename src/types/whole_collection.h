@@ -6,7 +6,7 @@
 #include <memory>
 #include <string_view>
 
-#include "data/collection.h"
+#include "data/objects/collection.h"
 #include "partition/context.h"
 
 namespace holdfast::commands {

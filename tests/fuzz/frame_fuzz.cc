@@ -11,13 +11,13 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/hash.h"
-#include "replica/command_reader.h"
-#include "replica/frame.h"
-#include "replica/hello.h"
-#include "replica/message_codec.h"
-#include "replica/publication.h"
+#include "transport/command_reader.h"
+#include "transport/frame.h"
+#include "transport/hello.h"
+#include "transport/message_codec.h"
+#include "transport/publication.h"
 
-namespace holdfast::replica {
+namespace holdfast::transport {
 namespace {
 
 void FuzzMessage(std::string_view bytes) {
@@ -117,9 +117,9 @@ void Fuzz(std::string_view input) {
 }
 
 }  // namespace
-}  // namespace holdfast::replica
+}  // namespace holdfast::transport
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
-  holdfast::replica::Fuzz({reinterpret_cast<const char*>(data), size});
+  holdfast::transport::Fuzz({reinterpret_cast<const char*>(data), size});
   return 0;
 }

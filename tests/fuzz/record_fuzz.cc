@@ -19,10 +19,10 @@
 #include "base/clock.h"
 #include "data/effect.h"
 #include "data/keyspace.h"
-#include "data/persist.h"
-#include "data/record.h"
+#include "data/store/persist.h"
+#include "data/store/record.h"
 #include "rdb/dump.h"
-#include "storage/mem_store.h"
+#include "storage/store/mem_store.h"
 
 #include "../unit/data/world.h"
 

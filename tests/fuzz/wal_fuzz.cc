@@ -15,9 +15,9 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
-#include "storage/sim_file_system.h"
-#include "storage/wal.h"
-#include "storage/wal_format.h"
+#include "storage/fs/sim_file_system.h"
+#include "storage/wal/wal.h"
+#include "storage/wal/wal_format.h"
 
 namespace holdfast::storage {
 namespace {

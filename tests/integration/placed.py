@@ -66,7 +66,7 @@ def varint(number: int) -> bytes:
 
 
 def plan_value(voters: list[str]) -> bytes:
-    """With any leader; see src/cluster/plans.h."""
+    """With any leader; see src/cluster/placement/plans.h."""
     return b"\1" + varint(len(voters)) + b"".join(varint(int(each, 16)) for each in sorted(voters)) + varint(0)
 
 

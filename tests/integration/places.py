@@ -9,7 +9,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from backups import ARCHIVE, archived, restore, run, take
-from far_loads import KEYS, PARTITIONS, A, B, Bank, C, D, far, random_command, transaction, wait_blocked, whole, whole_partitions
+from distributed_loads import KEYS, PARTITIONS, A, B, Bank, C, D, far, random_command, transaction, wait_blocked, whole, whole_partitions
 from harness import ReplyError, Server, equal, long, main, ports, scaled, temp_dir, test, wait_for, working
 from nodes import cluster, lead_all, lead_meta, members, node, node_id, others, raft, spread_leaders, voters
 from placed import copies, hears_no_more, move, placed, places, plan, plan_value, rests, stay, without

@@ -7,7 +7,7 @@ import random
 import time
 
 from backups import ARCHIVE, archived, moment, recovered, restore, run, take
-from far_loads import wait_blocked
+from distributed_loads import wait_blocked
 from harness import Server, equal, long, main, scaled, temp_dir, test, wait_for, working
 from nodes import cluster, lead_all, leader_of, members, node, node_id, others, spread_leaders
 from placed import placed, places

@@ -552,7 +552,7 @@ def nodes_renew_their_certificates_one_by_one():
 
 
 class Stranger:
-    """Speaks as a node on the cluster port: replica/hello.h."""
+    """Speaks as a node on the cluster port: transport/hello.h."""
 
     def __init__(self, server: Server, tls: ssl.SSLContext | None, secret: bytes, cluster_id: int, node_id: int):
         self.c = Client(int(server.options["cluster_port"]), tls=tls, timeout=30 * SLOWNESS)

@@ -6,7 +6,7 @@ import signal
 import threading
 import time
 
-from far_loads import C, D, wait_blocked
+from distributed_loads import C, D, wait_blocked
 from harness import PATIENCE, Server, equal, main, test, wait_for
 from nodes import cluster, lead_all, raft
 from resp import encode

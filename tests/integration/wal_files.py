@@ -1,4 +1,4 @@
-"""The log of a stopped server, as src/storage/wal.h describes it."""
+"""The log of a stopped server, as src/storage/wal/wal.h describes it."""
 
 import struct
 from pathlib import Path

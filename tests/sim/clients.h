@@ -12,7 +12,7 @@
 #include "../linear/history.h"
 #include "base/rng.h"
 #include "commands.h"
-#include "engine/client.h"
+#include "engine/client/client.h"
 #include "mutants.h"
 #include "raft/types.h"
 #include "report.h"

@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "node.h"
-#include "storage/wal_format.h"
+#include "storage/wal/wal_format.h"
 
 namespace holdfast::sim {
 

@@ -1,11 +1,11 @@
-// What a simulated node does for histories, as engine/persister.cc does it, and what its mutants do
-// wrong there.
+// What a simulated node does for histories, as engine/store/persister.cc does it, and what its
+// mutants do wrong there.
 #include <map>
 #include <utility>
 
 #include "base/check.h"
 #include "base/numbers.h"
-#include "data/past_record.h"
+#include "data/history/past_record.h"
 #include "node.h"
 
 namespace holdfast::sim {

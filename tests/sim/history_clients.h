@@ -21,7 +21,7 @@
 
 #include "base/rng.h"
 #include "clients.h"
-#include "data/past_reads.h"
+#include "data/history/past_reads.h"
 #include "node.h"
 #include "past.h"
 

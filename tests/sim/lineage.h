@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/rng.h"
-#include "data/succession.h"
+#include "data/split/repartition.h"
 #include "request/slot_map.h"
 
 namespace holdfast::sim {

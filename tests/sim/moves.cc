@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "cluster/reconcile.h"
+#include "cluster/members/reconcile.h"
 #include "raft/membership.h"
 #include "snapshots.h"
 #include "world.h"

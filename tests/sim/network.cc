@@ -2,11 +2,11 @@
 #include <algorithm>
 
 #include "base/check.h"
-#include "far.h"
+#include "distributed.h"
 #include "raft/membership.h"
-#include "replica/message_codec.h"
 #include "snapshot/snapshot_items.h"
 #include "snapshots.h"
+#include "transport/message_codec.h"
 #include "world.h"
 
 namespace holdfast::sim {
@@ -29,14 +29,14 @@ void World::Machine::Send(uint32_t partition, const raft::Message& message) {
     world_->SendSlowly({id_, message.to}, partition, message);
     return;
   }
-  const size_t size = replica::EncodedMessageSize(partition, message);
-  std::string* const item = outbox_[message.to].Add(replica::ItemKind::kRaft, size);
-  replica::AppendMessage(item, partition, message);
+  const size_t size = transport::EncodedMessageSize(partition, message);
+  std::string* const item = outbox_[message.to].Add(transport::ItemKind::kRaft, size);
+  transport::AppendMessage(item, partition, message);
   if (world_->weather_.items_alone) Flush();
 }
 
-bool World::Machine::SendItem(raft::NodeId to, replica::ItemKind kind, std::string_view bytes) {
-  replica::FrameWriter writer;
+bool World::Machine::SendItem(raft::NodeId to, transport::ItemKind kind, std::string_view bytes) {
+  transport::FrameWriter writer;
   writer.Add(kind, bytes.size())->append(bytes);
   world_->SendInOrder({{id_, to}, std::string(writer.Finish(0))});
   return true;
@@ -90,9 +90,9 @@ void World::SendRaft(Frame frame) {
 
 void World::SendSlowly(Link link, uint32_t partition, const raft::Message& message) {
   if (link.second > machines_.size() || cut_.contains(link)) return;
-  replica::FrameWriter writer;
-  const size_t size = replica::EncodedMessageSize(partition, message);
-  replica::AppendMessage(writer.Add(replica::ItemKind::kRaft, size), partition, message);
+  transport::FrameWriter writer;
+  const size_t size = transport::EncodedMessageSize(partition, message);
+  transport::AppendMessage(writer.Add(transport::ItemKind::kRaft, size), partition, message);
   uint64_t bytes = size;
   for (const raft::Entry& entry : message.entries) {
     if (entry.payload != nullptr) bytes += 1000 * entry.payload->size();
@@ -124,13 +124,13 @@ void World::Arrive(const Frame& frame) {
   machine.Later(
       0,
       [this, &machine, frame](Node* node) {
-        replica::FrameHeader header;
-        if (!replica::CheckFrame(frame.bytes, &header).ok()) {
+        transport::FrameHeader header;
+        if (!transport::CheckFrame(frame.bytes, &header).ok()) {
           report_.Violation("a frame arrives damaged");
           return;
         }
         node->revisions()->Observe(header.clock);
-        replica::ForEachItem(frame.bytes, [&](replica::ItemKind kind, std::string_view bytes) {
+        transport::ForEachItem(frame.bytes, [&](transport::ItemKind kind, std::string_view bytes) {
           DeliverItem(&machine, frame.link.first, kind, bytes);
           return true;
         });
@@ -138,15 +138,15 @@ void World::Arrive(const Frame& frame) {
       Machine::Way::kPeers);
 }
 
-void World::DeliverItem(Machine* machine, raft::NodeId from, replica::ItemKind kind,
+void World::DeliverItem(Machine* machine, raft::NodeId from, transport::ItemKind kind,
                         std::string_view bytes) {
   bool fine = true;
-  if (kind == replica::ItemKind::kRaft) {
+  if (kind == transport::ItemKind::kRaft) {
     uint32_t partition = 0;
     raft::Message message;
-    fine = replica::DecodeMessage(bytes, &partition, &message).ok();
+    fine = transport::DecodeMessage(bytes, &partition, &message).ok();
     if (fine) DeliverMessage(machine, partition, std::move(message));
-  } else if (kind == replica::ItemKind::kSnapshot) {
+  } else if (kind == transport::ItemKind::kSnapshot) {
     replica::SnapshotItem item;
     fine = replica::DecodeSnapshotItem(bytes, &item).ok();
     if (fine) machine->node()->snapshots()->OnItem(from, std::move(item));
@@ -168,9 +168,9 @@ void World::DeliverMessage(Machine* machine, uint32_t partition, raft::Message m
 void World::Forge(const raft::Message& asked, uint32_t partition, raft::Message reply) {
   reply.from = asked.to;
   reply.to = asked.from;
-  replica::FrameWriter writer;
-  replica::AppendMessage(
-      writer.Add(replica::ItemKind::kRaft, replica::EncodedMessageSize(partition, reply)),
+  transport::FrameWriter writer;
+  transport::AppendMessage(
+      writer.Add(transport::ItemKind::kRaft, transport::EncodedMessageSize(partition, reply)),
       partition, reply);
   SendRaft({{reply.from, reply.to}, std::string(writer.Finish(0))});
 }

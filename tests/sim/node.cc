@@ -1,18 +1,18 @@
 #include "node.h"
-#include "far.h"
+#include "distributed.h"
 
 #include <algorithm>
 #include <utility>
 
 #include "base/check.h"
+#include "children.h"
 #include "commands/table.h"
-#include "engine/stored_groups.h"
-#include "heirs.h"
+#include "engine/store/stored_groups.h"
 #include "raft/membership.h"
 #include "replica/replay.h"
 #include "request/slot_map.h"
 #include "snapshots.h"
-#include "storage/store_switch.h"
+#include "storage/store/store_switch.h"
 
 namespace holdfast::sim {
 namespace {

@@ -17,18 +17,18 @@
 #include "base/hlc.h"
 #include "base/rng.h"
 #include "config/config.h"
-#include "data/collect.h"
-#include "data/past_removal.h"
-#include "data/persist.h"
+#include "data/history/past_removal.h"
+#include "data/store/collect.h"
+#include "data/store/persist.h"
 #include "lineage.h"
 #include "mutants.h"
 #include "partition/partition.h"
-#include "replica/frame.h"
 #include "replica/replay.h"
 #include "replica/replica.h"
-#include "storage/log_thread.h"
-#include "storage/mem_store.h"
-#include "storage/sim_file_system.h"
+#include "storage/fs/sim_file_system.h"
+#include "storage/store/mem_store.h"
+#include "storage/wal/log_thread.h"
+#include "transport/frame.h"
 
 namespace holdfast::sim {
 
@@ -37,8 +37,8 @@ class Heirs;
 class Node;
 class Snapshots;
 
-// Stores whose directories can fail to change: the places where a switch (storage/store_switch.h)
-// is interrupted.
+// Stores whose directories can fail to change: the places where a switch
+// (storage/store/store_switch.h) is interrupted.
 class DirectoryFaults final : public storage::StoreFactory {
  public:
   explicit DirectoryFaults(storage::MemStoreDisk* disk) : disk_(disk) {}
@@ -90,7 +90,7 @@ struct Journal {
 class Surroundings : public replica::MessageSink {
  public:
   // An item for another node. False: it was dropped.
-  virtual bool SendItem(raft::NodeId to, replica::ItemKind kind, std::string_view bytes) = 0;
+  virtual bool SendItem(raft::NodeId to, transport::ItemKind kind, std::string_view bytes) = 0;
   virtual void Deliver(const engine::ReplyAddress& address, std::string reply) = 0;
   virtual uint64_t SnapshotBytesPerSecond() const = 0;
   // Runs `what` at this node later, unless its process ends before.

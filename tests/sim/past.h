@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
-#include "data/change.h"
-#include "data/history.h"
+#include "data/history/change.h"
+#include "data/history/history.h"
 #include "data/keyspace.h"
 #include "report.h"
 

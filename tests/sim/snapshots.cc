@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "node.h"
 #include "raft/membership.h"
-#include "storage/store_switch.h"
+#include "storage/store/store_switch.h"
 
 namespace holdfast::sim {
 
@@ -59,7 +59,7 @@ int64_t Snapshots::NowMs() const { return node_->clock().MonotonicMs(); }
 // ---- Sending
 
 bool Snapshots::SendItem(raft::NodeId to, std::string_view item) {
-  return node_->options().surroundings->SendItem(to, replica::ItemKind::kSnapshot, item);
+  return node_->options().surroundings->SendItem(to, transport::ItemKind::kSnapshot, item);
 }
 
 std::shared_ptr<storage::Store> Snapshots::StoreOf(uint32_t partition) {
@@ -87,7 +87,7 @@ size_t Snapshots::PieceBytes() const { return node_->options().piece_bytes; }
 // ---- Receiving
 
 void Snapshots::SendAck(raft::NodeId to, const replica::SnapshotAck& ack) {
-  node_->options().surroundings->SendItem(to, replica::ItemKind::kSnapshotAck,
+  node_->options().surroundings->SendItem(to, transport::ItemKind::kSnapshotAck,
                                           replica::EncodeSnapshotAck(ack));
 }
 

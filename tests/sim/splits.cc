@@ -2,7 +2,7 @@
 // all nodes know (lineage.h), and for the leader's reshaper, which tries until the ancestors end.
 #include <algorithm>
 
-#include "heirs.h"
+#include "children.h"
 #include "world.h"
 
 namespace holdfast::sim {

@@ -5,8 +5,8 @@
 
 #include "base/hash.h"
 #include "data/effect.h"
-#include "data/heritage.h"
-#include "engine/stored_groups.h"
+#include "data/split/inheritance.h"
+#include "engine/store/stored_groups.h"
 #include "raft/membership.h"
 #include "request/slot_map.h"
 

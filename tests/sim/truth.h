@@ -15,7 +15,7 @@
 #include "past.h"
 #include "raft/types.h"
 #include "report.h"
-#include "txn/settling.h"
+#include "txn/resolver.h"
 
 namespace holdfast::sim {
 

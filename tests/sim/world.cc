@@ -4,11 +4,11 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "children.h"
 #include "group.h"
-#include "heirs.h"
 #include "raft/membership.h"
-#include "replica/message_codec.h"
 #include "snapshots.h"
+#include "transport/message_codec.h"
 
 namespace holdfast::sim {
 namespace {
@@ -303,9 +303,9 @@ World::World(uint64_t seed, Mutant mutant)
   const bool spreads = has_lists || HasHistories(seed, mutant);
   if (spreads) {
     lineage_ = splits ? Lineage::Random(&rng_) : Lineage(2 + static_cast<uint32_t>(seed % 2));
-    // A node votes nowhere before it has the data of all partitions (cluster/reconcile.h), and so
-    // it can tell what is in force. Here each group would have members of its own, which takes
-    // plans.
+    // A node votes nowhere before it has the data of all partitions (cluster/members/reconcile.h),
+    // and so it can tell what is in force. Here each group would have members of its own, which
+    // takes plans.
     weather_.membership = moves ? 5 + rng_.Below(20) : 0;
   }
   partitions_ = static_cast<uint32_t>(lineage_.groups().size());

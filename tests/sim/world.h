@@ -17,13 +17,13 @@
 #include "base/clock.h"
 #include "base/rng.h"
 #include "clients.h"
-#include "cluster/view.h"
+#include "cluster/meta/view.h"
 #include "history_clients.h"
 #include "mutants.h"
 #include "node.h"
-#include "replica/frame.h"
-#include "replica/signs.h"
 #include "report.h"
+#include "transport/frame.h"
+#include "transport/liveness.h"
 #include "truth.h"
 
 namespace holdfast::sim {
@@ -134,12 +134,12 @@ class World final : public HistoryClients::Host {
   void SendReply(raft::NodeId from, const engine::ReplyAddress& address, std::string bytes);
   void SendRaft(Frame frame);
   // Appends, and heartbeats that aren't urgent, where links have a bandwidth: one after the other,
-  // and overtaken by everything else (replica/pieces.h).
+  // and overtaken by everything else (transport/pieces.h).
   void SendSlowly(Link link, uint32_t partition, const raft::Message& message);
   // Nothing of these is repeated or overtaken: links that lose something are down.
   void SendInOrder(Frame frame);
   void Arrive(const Frame& frame);
-  void DeliverItem(Machine* machine, raft::NodeId from, replica::ItemKind kind,
+  void DeliverItem(Machine* machine, raft::NodeId from, transport::ItemKind kind,
                    std::string_view bytes);
   void DeliverMessage(Machine* machine, uint32_t partition, raft::Message message);
   // What a mutant makes of a message; false: it is answered already.
@@ -148,7 +148,7 @@ class World final : public HistoryClients::Host {
   // Forges a vote or a pre-vote.
   void Grant(const raft::Message& asked, uint32_t partition);
 
-  // ---- signs.cc
+  // ---- liveness.cc
   // All nodes whose processes run show the others that they live.
   void Beat();
 
@@ -244,15 +244,15 @@ class World::Machine final : public Surroundings {
 
   // ---- Surroundings
   void Send(uint32_t partition, const raft::Message& message) override;
-  bool SendItem(raft::NodeId to, replica::ItemKind kind, std::string_view bytes) override;
+  bool SendItem(raft::NodeId to, transport::ItemKind kind, std::string_view bytes) override;
   void Deliver(const engine::ReplyAddress& address, std::string reply) override;
   uint64_t SnapshotBytesPerSecond() const override { return world_->snapshot_rate_; }
   void After(uint64_t us, std::function<void(Node*)> what) override { Later(us, std::move(what)); }
   void Call(raft::NodeId to, std::function<void(Node*)> what) override;
 
-  // ---- signs.cc
+  // ---- liveness.cc
   // Null while its process shows none.
-  replica::SignsOfLife* signs();
+  transport::SignsOfLife* signs();
 
  private:
   // As cluster::Cluster::ExchangeSigns.
@@ -283,14 +283,14 @@ class World::Machine final : public Surroundings {
   uint64_t life_ = 0;
   uint64_t paused_until_us_[3] = {};  // by way
   uint64_t stopped_until_us_ = 0;     // the process as a whole
-  std::unique_ptr<replica::SignsOfLife> signs_;
+  std::unique_ptr<transport::SignsOfLife> signs_;
   size_t view_ = 0;  // the one of views_ that it goes by
   uint64_t view_due_us_ = 0;
   // Steps that are in the queue.
   bool turn_ = false, log_ = false, persist_ = false, io_ = false, heirs_ = false;
   bool rested_ = false;  // nothing was done since the turn ended
   // What the turn has for others.
-  std::map<raft::NodeId, replica::FrameWriter> outbox_;
+  std::map<raft::NodeId, transport::FrameWriter> outbox_;
 };
 
 }  // namespace holdfast::sim

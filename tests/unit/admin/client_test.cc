@@ -1,9 +1,9 @@
 #include <memory>
 #include <string>
 
-#include "admin/client_list.h"
-#include "admin/client_name.h"
-#include "engine/client.h"
+#include "admin/client/client_list.h"
+#include "admin/client/client_name.h"
+#include "engine/client/client.h"
 
 #include <doctest/doctest.h>
 

@@ -1,8 +1,8 @@
 #include <string>
 #include <vector>
 
-#include "admin/info_report.h"
-#include "admin/info_sections.h"
+#include "admin/info/info_report.h"
+#include "admin/info/info_sections.h"
 #include "admin/lolwut.h"
 
 #include <doctest/doctest.h>

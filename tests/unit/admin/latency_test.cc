@@ -1,6 +1,6 @@
 #include <string>
 
-#include "admin/latency_report.h"
+#include "admin/info/latency_report.h"
 
 #include <doctest/doctest.h>
 

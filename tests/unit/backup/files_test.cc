@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "base/bytes.h"
-#include "storage/sim_file_system.h"
+#include "storage/fs/sim_file_system.h"
 
 // Last, because its CHECK replaces the one of base/check.h.
 #include <doctest/doctest.h>

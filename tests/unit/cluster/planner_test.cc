@@ -1,9 +1,9 @@
-#include "cluster/planner.h"
+#include "cluster/placement/planner.h"
 
 #include <doctest/doctest.h>
 
-#include "cluster/reconcile.h"
-#include "replica/hello.h"
+#include "base/protocol.h"
+#include "cluster/members/reconcile.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -16,7 +16,7 @@ struct Planned {
   Circumstances now{.factor = 3};
 
   Planned() {
-    view.version = replica::kProtocolWithPlans;
+    view.version = kProtocolWithPlans;
     for (const raft::NodeId id : {1, 2, 3}) Add(id);
     for (const uint32_t id : map.group_ids()) view.partitions[id] = {5, {1, 2, 3}, {}, {}};
   }
@@ -46,7 +46,7 @@ struct Planned {
 TEST_CASE("an older cluster keeps everything everywhere until its factor is set") {
   View view;
   CHECK(FactorOf(view, 3) == SIZE_MAX);
-  view.version = replica::kProtocolWithPlans;
+  view.version = kProtocolWithPlans;
   CHECK((FactorOf(view, 0) == SIZE_MAX && FactorOf(view, 3) == 3));
   view.plans.is_new = true;
   CHECK(FactorOf(view, 0) == 5);

@@ -1,4 +1,4 @@
-#include "cluster/reconcile.h"
+#include "cluster/members/reconcile.h"
 
 #include <map>
 

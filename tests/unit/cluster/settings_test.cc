@@ -1,4 +1,4 @@
-#include "cluster/settings.h"
+#include "cluster/meta/settings.h"
 
 #include <string>
 

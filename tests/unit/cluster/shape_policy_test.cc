@@ -1,4 +1,4 @@
-#include "cluster/shape_policy.h"
+#include "cluster/split/shape_policy.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "cluster/view.h"
+#include "cluster/meta/view.h"
 
 #include <string>
 

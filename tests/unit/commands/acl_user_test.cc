@@ -15,7 +15,7 @@
 #include "access/acl_table.h"
 #include "base/sha256.h"
 #include "commands/table.h"
-#include "engine/access_control.h"
+#include "engine/client/access_control.h"
 
 #include <doctest/doctest.h>
 

@@ -19,7 +19,7 @@
 #include "partition/partition.h"
 #include "replica/replica.h"
 #include "resp/reply_parser.h"
-#include "storage/log_thread.h"
+#include "storage/wal/log_thread.h"
 
 namespace holdfast::commands {
 

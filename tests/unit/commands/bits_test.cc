@@ -1,4 +1,4 @@
-#include "types/bits.h"
+#include "types/string/bits.h"
 
 #include <string>
 #include <vector>

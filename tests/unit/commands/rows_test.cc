@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "admin/syntax.h"
+#include "admin/command/syntax.h"
 #include "base/numbers.h"
 #include "base/rng.h"
 #include "bench.h"

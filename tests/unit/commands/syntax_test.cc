@@ -1,4 +1,4 @@
-#include "admin/syntax.h"
+#include "admin/command/syntax.h"
 
 #include <string>
 #include <vector>

@@ -1,6 +1,6 @@
 #include "commands/table.h"
-#include "admin/command_flags.h"
-#include "admin/command_lookup.h"
+#include "admin/command/command_flags.h"
+#include "admin/command/command_lookup.h"
 #include "base/numbers.h"
 
 #include <doctest/doctest.h>

@@ -1,5 +1,5 @@
 // Records of users, and the users of a node's own files.
-#include "cluster/users.h"
+#include "cluster/meta/users.h"
 
 #include <string>
 

@@ -2,8 +2,8 @@
 #include "base/clock.h"
 #include "base/rng.h"
 #include "data/keyspace.h"
-#include "data/persist.h"
-#include "storage/mem_store.h"
+#include "data/store/persist.h"
+#include "storage/store/mem_store.h"
 #include "world.h"
 
 #include <memory>

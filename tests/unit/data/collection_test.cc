@@ -1,5 +1,5 @@
 // Collections on their way through effects, store and memory.
-#include "data/collection.h"
+#include "data/objects/collection.h"
 
 #include <map>
 #include <memory>
@@ -7,11 +7,11 @@
 #include <vector>
 
 #include "base/clock.h"
-#include "data/collect.h"
 #include "data/effect.h"
-#include "data/hash_object.h"
 #include "data/keyspace.h"
-#include "data/persist.h"
+#include "data/objects/hash_object.h"
+#include "data/store/collect.h"
+#include "data/store/persist.h"
 
 // Last, because of doctest.
 #include "stores.h"

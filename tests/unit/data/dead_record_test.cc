@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "base/rng.h"
-#include "data/collect.h"
-#include "data/persist.h"
+#include "data/store/collect.h"
+#include "data/store/persist.h"
 
 // Last, because of doctest.
 #include "stores.h"

@@ -1,4 +1,4 @@
-#include "data/element_expiries.h"
+#include "data/objects/element_expiries.h"
 
 #include <algorithm>
 #include <map>
@@ -6,8 +6,8 @@
 #include <string>
 
 #include "base/rng.h"
-#include "data/hash_object.h"
-#include "data/set_object.h"
+#include "data/objects/hash_object.h"
+#include "data/objects/set_object.h"
 
 // Last, because its CHECK replaces the one of base/check.h.
 #include <doctest/doctest.h>

@@ -1,4 +1,4 @@
-#include "data/hash_object.h"
+#include "data/objects/hash_object.h"
 
 #include <map>
 #include <set>

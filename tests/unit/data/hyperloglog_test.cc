@@ -1,4 +1,4 @@
-#include "data/hyperloglog.h"
+#include "data/objects/hyperloglog.h"
 
 #include "base/rng.h"
 

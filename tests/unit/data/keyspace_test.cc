@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 #include "base/rng.h"
-#include "data/heritage.h"
+#include "data/split/inheritance.h"
 #include "world.h"
 
 // Last, because its CHECK replaces the one of base/check.h.

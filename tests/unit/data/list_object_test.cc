@@ -1,4 +1,4 @@
-#include "data/list_object.h"
+#include "data/objects/list_object.h"
 
 #include <chrono>
 #include <iterator>

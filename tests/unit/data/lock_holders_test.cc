@@ -1,4 +1,4 @@
-#include "data/lock_holders.h"
+#include "data/objects/lock_holders.h"
 
 #include <string>
 

@@ -1,4 +1,4 @@
-#include "data/object.h"
+#include "data/objects/object.h"
 
 #include <memory>
 #include <string>

@@ -8,12 +8,12 @@
 
 #include "base/clock.h"
 #include "base/rng.h"
+#include "data/history/past_reads.h"
+#include "data/history/past_record.h"
+#include "data/history/past_removal.h"
 #include "data/keyspace.h"
-#include "data/past_reads.h"
-#include "data/past_record.h"
-#include "data/past_removal.h"
-#include "data/persist.h"
-#include "storage/mem_store.h"
+#include "data/store/persist.h"
+#include "storage/store/mem_store.h"
 
 // Last, because its CHECK replaces that of base/check.h.
 #include <doctest/doctest.h>

@@ -1,4 +1,4 @@
-#include "data/persist.h"
+#include "data/store/persist.h"
 
 #include <map>
 #include <memory>
@@ -8,9 +8,9 @@
 
 #include "base/clock.h"
 #include "base/rng.h"
-#include "data/collect.h"
-#include "data/value_pieces.h"
-#include "storage/mem_store.h"
+#include "data/store/collect.h"
+#include "data/store/value_pieces.h"
+#include "storage/store/mem_store.h"
 #include "world.h"
 
 // Last, because of doctest.

@@ -1,4 +1,4 @@
-#include "data/priority_search_tree.h"
+#include "data/objects/priority_search_tree.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "data/score_tree.h"
+#include "data/objects/score_tree.h"
 
 #include <algorithm>
 #include <limits>

@@ -1,4 +1,4 @@
-#include "data/set_object.h"
+#include "data/objects/set_object.h"
 
 #include <set>
 #include <string>

@@ -1,4 +1,4 @@
-#include "data/sorted_set_object.h"
+#include "data/objects/sorted_set_object.h"
 
 #include <algorithm>
 #include <cmath>

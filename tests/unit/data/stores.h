@@ -12,8 +12,8 @@
 
 #include "base/clock.h"
 #include "base/rng.h"
-#include "data/persist.h"
-#include "storage/mem_store.h"
+#include "data/store/persist.h"
+#include "storage/store/mem_store.h"
 #include "world.h"
 
 #include <doctest/doctest.h>

@@ -1,4 +1,4 @@
-#include "data/stream_entries.h"
+#include "data/objects/stream_entries.h"
 
 #include <iterator>
 #include <map>
@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "base/rng.h"
-#include "data/collection.h"
-#include "data/stream_record.h"
+#include "data/objects/collection.h"
+#include "data/store/stream_record.h"
 
 #include <doctest/doctest.h>
 

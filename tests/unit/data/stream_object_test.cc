@@ -1,11 +1,11 @@
-#include "data/stream_object.h"
+#include "data/objects/stream_object.h"
 
 #include <map>
 #include <string>
 #include <vector>
 
 #include "base/rng.h"
-#include "data/stream_record.h"
+#include "data/store/stream_record.h"
 
 #include <doctest/doctest.h>
 

@@ -1,13 +1,13 @@
 // Large strings in the store.
-#include "data/value_pieces.h"
+#include "data/store/value_pieces.h"
 
 #include <memory>
 #include <string>
 #include <vector>
 
-#include "data/collect.h"
-#include "data/persist.h"
-#include "storage/mem_store.h"
+#include "data/store/collect.h"
+#include "data/store/persist.h"
+#include "storage/store/mem_store.h"
 #include "world.h"
 
 // Last, because of doctest.

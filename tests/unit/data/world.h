@@ -10,10 +10,10 @@
 
 #include "base/rng.h"
 #include "data/effect.h"
-#include "data/element_expiries.h"
 #include "data/keyspace.h"
-#include "data/lock_holders.h"
-#include "data/record.h"
+#include "data/objects/element_expiries.h"
+#include "data/objects/lock_holders.h"
+#include "data/store/record.h"
 
 namespace holdfast::data {
 

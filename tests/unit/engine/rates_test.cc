@@ -1,4 +1,4 @@
-#include "engine/rates.h"
+#include "engine/stats/rates.h"
 
 #include <doctest/doctest.h>
 

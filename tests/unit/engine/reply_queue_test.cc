@@ -1,4 +1,4 @@
-#include "engine/reply_queue.h"
+#include "engine/client/reply_queue.h"
 
 #include <doctest/doctest.h>
 

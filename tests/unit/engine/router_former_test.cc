@@ -1,6 +1,6 @@
 // Requests that a node has when it leads no more, and those that wait behind them.
-#include "engine/router.h"
-#include "request/far_message.h"
+#include "engine/route/router.h"
+#include "request/txn_message.h"
 #include "router_model.h"
 
 #include <doctest/doctest.h>

@@ -14,11 +14,11 @@
 
 #include "base/check.h"
 #include "base/rng.h"
-#include "engine/epoch_guard.h"
-#include "engine/router.h"
-#include "replica/hello.h"
+#include "engine/route/epoch_guard.h"
+#include "engine/route/router.h"
 #include "request/command.h"
 #include "request/errors.h"
+#include "transport/hello.h"
 
 namespace holdfast::engine {
 
@@ -43,7 +43,7 @@ class RouterModel final : public RouterHost {
     std::deque<Pending> pending;  // executed, not committed
   };
   struct Item {
-    replica::ItemKind kind;
+    transport::ItemKind kind;
     std::string bytes;
     uint64_t client;
   };
@@ -169,7 +169,7 @@ class RouterModel final : public RouterHost {
     const auto [kind, bytes, client] = std::move(*item);
     from.out.erase(item);
     Node& node = nodes[from.node];
-    if (kind == replica::ItemKind::kCancel) {
+    if (kind == transport::ItemKind::kCancel) {
       PeerCancel cancel;
       CHECK(DecodePeerCancel(bytes, &cancel).ok());
       const auto it = std::find_if(node.pending.begin(), node.pending.end(), [&](const auto& p) {
@@ -265,7 +265,7 @@ class RouterModel final : public RouterHost {
     }
     return newest;
   }
-  bool Send(uint64_t link, replica::ItemKind kind, std::string_view bytes,
+  bool Send(uint64_t link, transport::ItemKind kind, std::string_view bytes,
             uint64_t client) override {
     const auto it = links.find(link);
     if (it == links.end() || it->second.full) return false;
@@ -307,7 +307,7 @@ class RouterModel final : public RouterHost {
   int64_t repeat_for_ms = kAlwaysSafeMs;
   int64_t last_waited_ms = 0;
   bool last_in_doubt = false;
-  uint16_t protocol = replica::kProtocolMax;
+  uint16_t protocol = kProtocolMax;
   bool peers_live = false;
   bool has_ended = false;
   size_t passed_on = 0;

@@ -1,5 +1,5 @@
 // What becomes of a write that is sent to a second leader.
-#include "engine/router.h"
+#include "engine/route/router.h"
 
 #include <doctest/doctest.h>
 

@@ -1,7 +1,7 @@
-#include "engine/router.h"
+#include "engine/route/router.h"
 
 #include "base/numbers.h"
-#include "partition/served_requests.h"
+#include "partition/wait/served_requests.h"
 #include "router_model.h"
 
 #include <doctest/doctest.h>
@@ -386,7 +386,7 @@ TEST_CASE("a blocked write is in doubt when no leader is left that could tell") 
     model.Settle();
     model.Advance(60'000);
     model.Break(led.link);
-    if (!takes_doubt) model.protocol = replica::kProtocolWithDoubt - 1;
+    if (!takes_doubt) model.protocol = kProtocolWithDoubt - 1;
     if (takes_doubt) {
       model.Advance(model.retry_timeout_ms);
     } else {

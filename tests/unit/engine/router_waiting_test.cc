@@ -1,5 +1,5 @@
 // Requests that wait for keys at a leader, and what others notice of them.
-#include "engine/router.h"
+#include "engine/route/router.h"
 #include "router_model.h"
 
 #include <doctest/doctest.h>

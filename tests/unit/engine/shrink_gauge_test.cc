@@ -1,4 +1,4 @@
-#include "engine/shrink_gauge.h"
+#include "engine/store/shrink_gauge.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "engine/subscriptions.h"
+#include "engine/client/subscriptions.h"
 
 #include <doctest/doctest.h>
 

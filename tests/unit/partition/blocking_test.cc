@@ -1,4 +1,4 @@
-#include "partition/blocking.h"
+#include "partition/wait/blocking.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "partition/follower_reads.h"
+#include "partition/reply/follower_reads.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "partition/gate.h"
+#include "partition/reply/gate.h"
 
 #include <algorithm>
 

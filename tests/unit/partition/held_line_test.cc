@@ -1,4 +1,4 @@
-#include "partition/held_line.h"
+#include "partition/wait/held_line.h"
 
 #include <string>
 

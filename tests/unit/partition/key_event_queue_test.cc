@@ -1,4 +1,4 @@
-#include "partition/key_event_queue.h"
+#include "partition/reply/key_event_queue.h"
 
 #include <memory>
 #include <string>

@@ -1,4 +1,4 @@
-#include "partition/key_use.h"
+#include "partition/memory/key_use.h"
 
 #include <doctest/doctest.h>
 

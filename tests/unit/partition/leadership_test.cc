@@ -1,6 +1,6 @@
 #include "partition/leadership.h"
 
-#include "partition/fiber_run.h"
+#include "partition/fiber/fiber_run.h"
 
 #include <doctest/doctest.h>
 

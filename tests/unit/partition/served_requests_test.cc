@@ -1,4 +1,4 @@
-#include "partition/served_requests.h"
+#include "partition/wait/served_requests.h"
 
 #include "request/caller.h"
 

@@ -1,4 +1,4 @@
-#include "partition/sessions_elsewhere.h"
+#include "partition/expiry/sessions_elsewhere.h"
 
 #include <map>
 

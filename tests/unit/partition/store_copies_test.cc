@@ -1,9 +1,9 @@
-#include "partition/store_copies.h"
+#include "partition/memory/store_copies.h"
 
 #include <string>
 #include <vector>
 
-#include "partition/value_loads.h"
+#include "partition/wait/value_loads.h"
 
 // Last, because its CHECK replaces the one of base/check.h.
 #include <doctest/doctest.h>

@@ -1,4 +1,4 @@
-#include "partition/touched_keys.h"
+#include "partition/reply/touched_keys.h"
 
 #include <map>
 

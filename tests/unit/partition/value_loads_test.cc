@@ -1,4 +1,4 @@
-#include "partition/value_loads.h"
+#include "partition/wait/value_loads.h"
 
 #include <functional>
 #include <string>

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "base/bytes.h"
-#include "data/list_object.h"
-#include "data/sorted_set_object.h"
+#include "data/objects/list_object.h"
+#include "data/objects/sorted_set_object.h"
 #include "packs.h"
 #include "rdb/dump_types.h"
 #include "rdb/listpack.h"

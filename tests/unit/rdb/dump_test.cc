@@ -10,9 +10,9 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/rng.h"
-#include "data/list_object.h"
-#include "data/record.h"
-#include "data/sorted_set_object.h"
+#include "data/objects/list_object.h"
+#include "data/objects/sorted_set_object.h"
+#include "data/store/record.h"
 
 // Last, because its CHECK replaces the one of base/check.h.
 #include <doctest/doctest.h>

@@ -3,8 +3,8 @@
 #include <map>
 #include <string>
 
-#include "data/collection.h"
-#include "data/hash_object.h"
+#include "data/objects/collection.h"
+#include "data/objects/hash_object.h"
 #include "rdb/dump_read.h"
 #include "rdb/dump_types.h"
 #include "rdb/listpack.h"

@@ -8,11 +8,11 @@
 
 #include "base/hash.h"
 #include "data/effect.h"
-#include "data/hash_object.h"
+#include "data/objects/hash_object.h"
 #include "rdb/dump_read.h"
 #include "rdb/dump_types.h"
 #include "rdb/rdb_file.h"
-#include "storage/mem_store.h"
+#include "storage/store/mem_store.h"
 
 #include <doctest/doctest.h>
 

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "base/hash.h"
-#include "data/hash_object.h"
-#include "data/record.h"
+#include "data/objects/hash_object.h"
+#include "data/store/record.h"
 #include "resp/request_parser.h"
 
 #include <doctest/doctest.h>

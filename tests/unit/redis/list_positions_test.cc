@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "base/rng.h"
-#include "data/list_object.h"
+#include "data/objects/list_object.h"
 
 #include <doctest/doctest.h>
 

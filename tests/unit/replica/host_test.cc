@@ -3,7 +3,7 @@
 #include <string>
 #include <utility>
 
-#include "storage/sim_file_system.h"
+#include "storage/fs/sim_file_system.h"
 
 #include <doctest/doctest.h>
 

@@ -9,7 +9,7 @@
 #include "base/check.h"
 #include "base/fiber.h"
 #include "base/sha1.h"
-#include "partition/fiber_run.h"
+#include "partition/fiber/fiber_run.h"
 #include "script/machine.h"
 #include "script/shebang.h"
 

@@ -5,9 +5,9 @@
 #include <utility>
 #include <vector>
 
-#include "data/persist.h"
+#include "data/store/persist.h"
 #include "raft/membership.h"
-#include "storage/mem_store.h"
+#include "storage/store/mem_store.h"
 
 #include <doctest/doctest.h>
 

@@ -14,7 +14,7 @@
 #include "raft/membership.h"
 #include "snapshot/snapshot_receiver.h"
 #include "snapshot/snapshot_sender.h"
-#include "storage/mem_store.h"
+#include "storage/store/mem_store.h"
 
 namespace holdfast::engine {
 namespace {

@@ -1,9 +1,9 @@
-#include "storage/disk_room.h"
+#include "storage/fs/disk_room.h"
 
 #include <string>
 #include <thread>
 
-#include "storage/sim_file_system.h"
+#include "storage/fs/sim_file_system.h"
 
 // Last, because its CHECK replaces the one of base/check.h.
 #include <doctest/doctest.h>

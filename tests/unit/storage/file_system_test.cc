@@ -1,4 +1,4 @@
-#include "storage/file_system.h"
+#include "storage/fs/file_system.h"
 
 #include <algorithm>
 #include <functional>
@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "base/rng.h"
-#include "storage/overlay_file_system.h"
-#include "storage/sim_file_system.h"
+#include "storage/fs/overlay_file_system.h"
+#include "storage/fs/sim_file_system.h"
 #include "test_files.h"
 
 // Last, because its CHECK replaces the one of base/check.h.

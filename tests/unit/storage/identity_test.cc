@@ -5,7 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/rng.h"
-#include "storage/sim_file_system.h"
+#include "storage/fs/sim_file_system.h"
 #include "test_files.h"
 
 // Last, because its CHECK replaces the one of base/check.h.

@@ -1,4 +1,4 @@
-#include "storage/level_checksum.h"
+#include "storage/store/level_checksum.h"
 
 #include <doctest/doctest.h>
 

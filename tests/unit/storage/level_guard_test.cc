@@ -10,10 +10,10 @@
 #include <string>
 #include <thread>
 
+#include "storage/fs/sim_file_system.h"
 #include "storage/io_thread.h"
-#include "storage/level_env.h"
-#include "storage/sim_file_system.h"
-#include "storage/store.h"
+#include "storage/store/level_env.h"
+#include "storage/store/store.h"
 #include "test_files.h"
 
 // Last, because its CHECK replaces the one of base/check.h.

@@ -1,4 +1,4 @@
-#include "storage/log_thread.h"
+#include "storage/wal/log_thread.h"
 
 #include <atomic>
 #include <condition_variable>
@@ -8,7 +8,7 @@
 #include <thread>
 #include <vector>
 
-#include "storage/sim_file_system.h"
+#include "storage/fs/sim_file_system.h"
 #include "test_files.h"
 #include "wal_model.h"
 

@@ -1,4 +1,4 @@
-#include "storage/store.h"
+#include "storage/store/store.h"
 
 #include <functional>
 #include <map>
@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "base/rng.h"
-#include "storage/mem_store.h"
-#include "storage/sim_file_system.h"
+#include "storage/fs/sim_file_system.h"
+#include "storage/store/mem_store.h"
 #include "test_files.h"
 
 // Last, because its CHECK replaces the one of base/check.h.

@@ -1,9 +1,9 @@
-#include "storage/table_files.h"
+#include "storage/store/table_files.h"
 
 #include <string>
 #include <vector>
 
-#include "storage/sim_file_system.h"
+#include "storage/fs/sim_file_system.h"
 
 // Last, because its CHECK replaces the one of base/check.h.
 #include <doctest/doctest.h>

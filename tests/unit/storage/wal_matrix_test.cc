@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/rng.h"
-#include "storage/wal.h"
+#include "storage/wal/wal.h"
 #include "test_files.h"
 #include "wal_model.h"
 

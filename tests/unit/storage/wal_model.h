@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "storage/sim_file_system.h"
-#include "storage/wal.h"
+#include "storage/fs/sim_file_system.h"
+#include "storage/wal/wal.h"
 
 namespace holdfast::storage {
 

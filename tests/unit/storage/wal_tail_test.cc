@@ -3,8 +3,8 @@
 #include <vector>
 
 #include "base/rng.h"
-#include "storage/wal.h"
-#include "storage/wal_format.h"
+#include "storage/wal/wal.h"
+#include "storage/wal/wal_format.h"
 #include "test_files.h"
 #include "wal_model.h"
 

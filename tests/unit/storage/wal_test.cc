@@ -1,4 +1,4 @@
-#include "storage/wal.h"
+#include "storage/wal/wal.h"
 
 #include <string>
 #include <vector>

@@ -1,4 +1,4 @@
-#include "tools/import_times.h"
+#include "tools/import/import_times.h"
 
 #include <absl/strings/str_split.h>
 

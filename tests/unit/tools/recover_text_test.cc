@@ -9,7 +9,7 @@
 namespace holdfast::server {
 namespace {
 
-using cluster::NodeSummary;
+using offline::NodeSummary;
 
 NodeSummary NodeAt(const std::string& directory, raft::LogPosition data, raft::LogPosition meta) {
   NodeSummary node;

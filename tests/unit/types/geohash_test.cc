@@ -1,4 +1,4 @@
-#include "types/geohash.h"
+#include "types/zset/geohash.h"
 
 #include <algorithm>
 #include <cmath>

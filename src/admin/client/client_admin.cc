@@ -1,0 +1,308 @@
+// CLIENT LIST and KILL, which concern the clients of all nodes, and PAUSE, UNPAUSE and UNBLOCK, for
+// those of all cores.
+#include <algorithm>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "admin/all_nodes.h"
+#include "admin/client/client_list.h"
+#include "admin/deferred.h"
+#include "admin/server_handlers.h"
+#include "base/numbers.h"
+#include "dispatch/dispatcher.h"
+
+namespace holdfast::commands {
+namespace {
+
+using engine::Client;
+using engine::Core;
+using engine::SessionContext;
+
+// Clients' lines by id: of each node the oldest connection comes first.
+using LinesById = std::map<uint64_t, std::string>;
+
+// The id at the beginning of a line.
+uint64_t IdOf(std::string_view line) {
+  constexpr std::string_view kBefore = "id=";
+  uint64_t id = 0;
+  (void)ParseUint64(line.substr(kBefore.size(), line.find(' ') - kBefore.size()), &id);
+  return id;
+}
+
+bool ParseType(SessionContext& ctx, std::string_view name, std::optional<ClientType>* type) {
+  *type = ParseClientType(name);
+  if (*type) return true;
+  ctx.Error("ERR Unknown client type '" + std::string(name) + "'");
+  return false;
+}
+
+bool IsFilterName(std::string_view word) {
+  for (const std::string_view name : {"id", "type", "addr", "laddr", "user", "skipme", "maxage"}) {
+    if (EqualsIgnoreCase(word, name)) return true;
+  }
+  return false;
+}
+
+// What CLIENT LIST and CLIENT KILL are given: pairs of a name and a value, behind ID any number.
+class FilterParser {
+ public:
+  FilterParser(SessionContext& ctx, bool is_kill, ClientFilter* filter)
+      : ctx_(ctx), is_kill_(is_kill), skip_me_(is_kill), filter_(*filter) {}
+
+  // `ids` gets those of the ID option in the order in which they were given. False, with the error
+  // replied, when the arguments are wrong.
+  bool Parse(std::vector<uint64_t>* ids) {
+    for (size_t i = 2; i < ctx_.args.size();) {
+      if (i + 1 == ctx_.args.size()) {
+        ctx_.Error(engine::kSyntaxError);
+        return false;
+      }
+      const bool is_id = EqualsIgnoreCase(ctx_.args[i], "id");
+      if (is_id ? !ParseIds(&i, ids) : !ParsePair(ctx_.args[i], ctx_.args[i + 1])) return false;
+      if (!is_id) i += 2;
+    }
+    if (skip_me_) filter_.except = ctx_.client.id;
+    return true;
+  }
+
+ private:
+  // Reads ids behind ID at args[*i], up to the name of the next filter.
+  bool ParseIds(size_t* i, std::vector<uint64_t>* ids) {
+    ids->clear();
+    for (++*i; *i < ctx_.args.size(); ++*i) {
+      int64_t id;
+      const bool is_number = ParseInt64(ctx_.args[*i], &id);
+      if (!is_number && !ids->empty() && (is_kill_ || IsFilterName(ctx_.args[*i]))) break;
+      if (!is_number || (is_kill_ && id < 1)) {
+        ctx_.Error(is_kill_ ? "ERR client-id should be greater than 0" : "ERR Invalid client ID");
+        return false;
+      }
+      ids->push_back(static_cast<uint64_t>(id));
+    }
+    filter_.ids = {ids->begin(), ids->end()};
+    return true;
+  }
+
+  bool ParsePair(std::string_view name, std::string_view value) {
+    if (EqualsIgnoreCase(name, "type")) return ParseType(ctx_, value, &filter_.type);
+    if (EqualsIgnoreCase(name, "maxage")) return ParseAge(value);
+    if (EqualsIgnoreCase(name, "addr")) {
+      filter_.address = value;
+      return true;
+    }
+    if (EqualsIgnoreCase(name, "laddr")) {
+      filter_.local_address = value;
+      return true;
+    }
+    if (EqualsIgnoreCase(name, "user")) {
+      filter_.user = value;
+      if (ctx_.core.access().users().Find(value) != nullptr) return true;
+      ctx_.Error("ERR No such user '" + std::string(value) + "'");
+      return false;
+    }
+    if (EqualsIgnoreCase(name, "skipme") &&
+        (EqualsIgnoreCase(value, "yes") || EqualsIgnoreCase(value, "no"))) {
+      skip_me_ = EqualsIgnoreCase(value, "yes");
+      return true;
+    }
+    ctx_.Error(engine::kSyntaxError);
+    return false;
+  }
+
+  bool ParseAge(std::string_view value) {
+    if (!ParseInt64(value, &filter_.min_age_s)) {
+      ctx_.Error("ERR maxage is not an integer or out of range");
+      return false;
+    }
+    if (filter_.min_age_s > 0) return true;
+    ctx_.Error("ERR maxage should be greater than 0");
+    return false;
+  }
+
+  SessionContext& ctx_;
+  const bool is_kill_;
+  bool skip_me_;
+  ClientFilter& filter_;
+};
+
+}  // namespace
+
+void ClientList(SessionContext& ctx) {
+  ClientQuery query;
+  std::vector<uint64_t> ids;
+  if (!FilterParser(ctx, /*is_kill=*/false, &query.filter).Parse(&ids)) return;
+  query.asking = ctx.client.id;
+  query.request_bytes = RequestBytes(ctx.args);
+  ReplyAudience(ctx, {{}, query.Words(), {}, true, false}, /*whole=*/false,
+                [ids](const cluster::Audience& lines, resp::Writer& reply) {
+                  LinesById all;
+                  for (const auto& [line, times] : lines) all.emplace(IdOf(line), line);
+                  std::string text;
+                  if (ids.empty()) {
+                    for (const auto& [id, line] : all) text += line;
+                  }
+                  for (const uint64_t id : ids) {
+                    const auto line = all.find(id);
+                    if (line != all.end()) text += line->second;
+                  }
+                  reply.Verbatim("txt", text);
+                });
+}
+
+void ClientKill(SessionContext& ctx) {
+  ClientQuery query;
+  query.kills = true;
+  const bool old_form = ctx.args.size() == 3;
+  std::vector<uint64_t> ids;
+  if (old_form) {
+    query.filter.address = ctx.args[2];
+  } else if (!FilterParser(ctx, /*is_kill=*/true, &query.filter).Parse(&ids)) {
+    return;
+  }
+  const uint64_t asking = query.asking = ctx.client.id;
+  const bool asking_too = query.filter.Matches(ctx.client);
+  Core* home = &ctx.core;
+  ReplyAudience(
+      ctx, {{}, query.Words(), {}, true, true}, /*whole=*/false,
+      [home, asking, asking_too, old_form](const cluster::Audience& closed, resp::Writer& reply) {
+        const int64_t killed = closed.empty() ? 0 : closed.begin()->second;
+        if (!old_form) {
+          reply.Integer(killed);
+        } else if (killed == 0) {
+          reply.Error("ERR No such client");
+        } else {
+          reply.Ok();
+        }
+        Client* client = asking_too ? home->FindClient(asking) : nullptr;
+        if (client != nullptr) client->close_after_reply = true;
+      });
+}
+
+void ClientPause(SessionContext& ctx) {
+  bool only_writes = false;
+  if (ctx.args.size() > 4) {
+    ctx.ErrorUnknownSubcommand();
+    return;
+  }
+  if (ctx.args.size() == 4) {
+    only_writes = EqualsIgnoreCase(ctx.args[3], "write");
+    if (!only_writes && !EqualsIgnoreCase(ctx.args[3], "all")) {
+      ctx.Error("ERR CLIENT PAUSE mode must be WRITE or ALL");
+      return;
+    }
+  }
+  int64_t timeout_ms;
+  if (!ctx.ParseInt(2, &timeout_ms, "ERR timeout is not an integer or out of range")) return;
+  if (timeout_ms < 0) {
+    ctx.Error("ERR timeout is negative");
+    return;
+  }
+  const int64_t now_ms = ctx.core.clock().MonotonicMs();
+  if (timeout_ms > INT64_MAX - now_ms) {
+    ctx.Error("ERR timeout is out of range");
+    return;
+  }
+  OnAllCores(ctx, [until_ms = now_ms + timeout_ms, only_writes](Core& core) {
+    // A pause that is under way is never made shorter or weaker, as in Redis.
+    const Core::Pause& now = core.pause();
+    const bool all_wait = now.until_ms != 0 && !now.only_writes;
+    core.SetPause({std::max(until_ms, now.until_ms), only_writes && !all_wait});
+  });
+}
+
+void ClientUnpause(SessionContext& ctx) {
+  OnAllCores(ctx, [](Core& core) { core.SetPause({}); });
+}
+
+namespace {
+
+// Where a blocked request waits.
+struct BlockedAt {
+  engine::ReplyAddress address;
+  uint32_t partition = 0;
+  bool found = false;
+  bool ended = false;  // already
+};
+
+// Finds where a client's blocked request waits. Ends the wait at once if the request is at another
+// node, or on its way there.
+BlockedAt FindBlocked(Core& core, uint64_t id, bool with_error) {
+  Client* const client = core.FindClient(id);
+  if (client != nullptr && client->waits_for_changes()) {
+    client->history->Unblock(with_error);
+    return {{}, 0, /*found=*/true, /*ended=*/true};
+  }
+  if (client != nullptr && client->unblock_copies) {
+    std::exchange(client->unblock_copies, nullptr)(with_error);
+    return {{}, 0, /*found=*/true, /*ended=*/true};
+  }
+  if (client == nullptr || !client->blocked) return {};
+  if (client->unblock_far) {
+    client->unblock_far(with_error);
+    client->KeepEndingWait(with_error);
+    return {{}, 0, /*found=*/true, /*ended=*/true};
+  }
+  BlockedAt place{{core.number(), id, client->blocked_slot}, client->blocked_partition, true};
+  place.ended = core.router().Unblock(place.partition, place.address, with_error);
+  if (place.ended && client->blocked) client->KeepEndingWait(with_error);
+  return place;
+}
+
+// A partition may put the answer off until a script is over, and lose its leadership before that.
+void SeeThatItEnds(Core& from, const engine::ReplyAddress& place, bool with_error) {
+  from.Post(place.core, [engine = &from.engine(), place, with_error] {
+    Client* const client = engine->core(place.core).FindClient(place.client);
+    if (client != nullptr && client->blocked && client->blocked_slot == place.slot) {
+      client->KeepEndingWait(with_error);
+    }
+  });
+}
+
+}  // namespace
+
+void ClientUnblock(SessionContext& ctx) {
+  bool with_error = false;
+  if (ctx.args.size() > 4) {
+    ctx.ErrorUnknownSubcommand();
+    return;
+  }
+  if (ctx.args.size() == 4) {
+    with_error = EqualsIgnoreCase(ctx.args[3], "error");
+    if (!with_error && !EqualsIgnoreCase(ctx.args[3], "timeout")) {
+      ctx.Error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
+      return;
+    }
+  }
+  int64_t wanted;
+  if (!ctx.ParseInt(2, &wanted)) return;
+  // The client's own core finds out where it waits. Then the partition's core ends the wait.
+  const auto id = static_cast<uint64_t>(wanted);
+  std::shared_ptr<Deferred> deferred = Deferred::Make(ctx);
+  engine::Engine* engine = &ctx.core.engine();
+  engine->Gather<BlockedAt>(
+      ctx.core, [id, with_error](Core& core) { return FindBlocked(core, id, with_error); },
+      [engine, deferred, with_error](std::vector<BlockedAt> places) {
+        const auto place =
+            std::find_if(places.begin(), places.end(), [](const BlockedAt& p) { return p.found; });
+        if (place == places.end() || place->ended) {
+          const int64_t ended = place == places.end() ? 0 : 1;
+          deferred->Finish([ended](resp::Writer& reply) { reply.Integer(ended); });
+          return;
+        }
+        const uint32_t target = engine->map().Get(place->partition).core;
+        const uint32_t home = deferred->home().number();
+        deferred->home().Post(target, [engine, target, home, at = *place, deferred, with_error] {
+          Core& core = engine->core(target);
+          const bool ended =
+              core.FindPartition(at.partition)->waits().Unblock(at.address, with_error);
+          if (ended) SeeThatItEnds(core, at.address, with_error);
+          core.Post(home, [deferred, ended] {
+            deferred->Finish([ended](resp::Writer& reply) { reply.Integer(ended ? 1 : 0); });
+          });
+        });
+      });
+}
+
+}  // namespace holdfast::commands

@@ -1,0 +1,42 @@
+#include "admin/client/library_habits.h"
+
+#include <array>
+
+#include "access/acl_check.h"
+#include "engine/engine.h"
+
+namespace holdfast::commands {
+namespace {
+
+// StackExchange.Redis takes what answers CLUSTER NODES for a cluster, unless CONFIG GET says that
+// it has several databases.
+bool MaySeeDatabases(const engine::SessionContext& ctx) {
+  if (ctx.client.unrestricted || ctx.client.user == nullptr) return true;
+  const std::array<std::string_view, 3> args = {"CONFIG", "GET", "databases"};
+  const engine::CommandTable& table = ctx.core.engine().commands();
+  const engine::Command* get = table.FindSubcommand(*table.Find(args[0]), args[1]);
+  return CheckAcl(*ctx.client.user, *get, args).allowed();
+}
+
+}  // namespace
+
+bool HidesCluster(engine::SessionContext& ctx) {
+  const std::string_view library = ctx.client.lib_name;
+  // Both take the class for clusters when they can, and that one panics when keys are of several
+  // slots. With more addresses than one they insist on a cluster.
+  const bool is_rueidis = library == "rueidis" || library == "valkey";
+  const bool is_dot_net = library.find("SE.Redis") != std::string_view::npos;
+  if ((is_rueidis && !ctx.core.engine().in_cluster()) || (is_dot_net && !MaySeeDatabases(ctx))) {
+    ctx.Error(engine::kNoCluster);
+    return true;
+  }
+  return false;
+}
+
+// StackExchange.Redis, when it is given a serviceName. Its ordinary connections ask for SENTINEL
+// MASTERS as well, but say who they are before.
+bool TakesForSentinel(const engine::Client& client) {
+  return client.asked_masters && client.name.empty() && client.lib_name.empty();
+}
+
+}  // namespace holdfast::commands

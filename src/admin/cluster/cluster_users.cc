@@ -1,0 +1,222 @@
+// CLUSTER SETUSERS: how ACL's subcommands change the records of users (cluster/meta/users.h), on
+// the meta partition. Their replies are [revision, reply].
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "access/acl_rules.h"
+#include "admin/meta_handlers.h"
+#include "admin/services.h"
+#include "base/check.h"
+#include "base/numbers.h"
+#include "cluster/meta/users.h"
+#include "engine/core.h"
+#include "engine/engine.h"
+#include "partition/partition.h"
+
+namespace holdfast::commands {
+namespace {
+
+using cluster::UserMap;
+using engine::AclUser;
+using engine::ExecContext;
+using engine::Expiry;
+using engine::Key;
+
+constexpr std::string_view kTooManyRules = "ERR The user would have too many rules";
+
+const engine::CommandTable& TableOf(ExecContext& ctx) {
+  return ctx.partition().host()->core()->engine().commands();
+}
+
+const UserMap& OwnUsers(ExecContext& ctx) {
+  static const UserMap kNone;
+  const cluster::Users* users = ServicesOf(*ctx.partition().host()->core()).users;
+  return users == nullptr ? kNone : users->own();
+}
+
+uint64_t PutRecord(ExecContext& ctx, std::string_view key_name, std::string_view record) {
+  Key key = ctx.FindForWriteIn(0, key_name);
+  if (key && key.object->value() == record) return key.object->revision();
+  return ctx.Put(&key, data::ObjectType::kString, record, Expiry::Clear());
+}
+
+uint64_t PutUser(ExecContext& ctx, const AclUser& user) {
+  return PutRecord(ctx, cluster::UserKey(user.name()), cluster::EncodeUser(TableOf(ctx), user));
+}
+
+// Whether users are records. An uncommitted mark counts, too: the reply waits for its commit.
+bool AreRecords(ExecContext& ctx) {
+  return static_cast<bool>(ctx.FindForWriteIn(0, cluster::kUsersMark));
+}
+
+// Whether all nodes can read the user's rules, since older ones don't know limits. If not, the
+// error is written.
+bool MayStore(ExecContext& ctx, const AclUser& user) {
+  return user.share() == nullptr || ctx.MayWriteNewRecords();
+}
+
+// Makes this node's own users records, the first time that anything is changed. False: it can't,
+// and the error is written.
+bool MakeRecords(ExecContext& ctx) {
+  if (AreRecords(ctx)) return true;
+  for (const auto& [name, user] : OwnUsers(ctx)) {
+    if (!MayStore(ctx, *user)) return false;
+  }
+  (void)PutRecord(ctx, cluster::kUsersMark, cluster::kUsersMarkValue);
+  for (const auto& [name, user] : OwnUsers(ctx)) (void)PutUser(ctx, *user);
+  return true;
+}
+
+// The user's record; while there are no records, the user from this node's files.
+std::optional<AclUser> FindUser(ExecContext& ctx, std::string_view name) {
+  if (!AreRecords(ctx)) {
+    const auto it = OwnUsers(ctx).find(name);
+    return it == OwnUsers(ctx).end() ? std::nullopt : std::optional<AclUser>(*it->second);
+  }
+  const std::string key_name = cluster::UserKey(name);
+  const Key key = ctx.FindForWriteIn(0, key_name);
+  if (!key) return std::nullopt;
+  Result<AclUser> user = cluster::DecodeUser(TableOf(ctx), key_name, key.object->value());
+  CHECK(user.ok());
+  return std::move(user).value();
+}
+
+std::vector<std::string> NamesOfRecords(ExecContext& ctx) {
+  std::vector<std::string> names;
+  uint64_t cursor = 0;
+  do {
+    const data::Keyspace& keyspace = ctx.partition().keyspace();
+    cursor = keyspace.Logical(0)->table.Scan(cursor, 1000, [&names](data::Object* object) {
+      if (!object->key().starts_with(cluster::kUserPrefix)) return;
+      names.emplace_back(object->key().substr(cluster::kUserPrefix.size()));
+    });
+  } while (cursor != 0);
+  return names;
+}
+
+AclUser NewUser(ExecContext& ctx, std::string_view name) {
+  if (name == "default") {
+    return *ctx.partition().host()->core()->access().users().default_user();
+  }
+  return {std::string(name), ctx.config().acl_all_channels};
+}
+
+// SET name rule […]
+void SetOne(ExecContext& ctx) {
+  const std::string_view name = ctx.args[3];
+  if (const auto wrong = engine::WhyBadUserName(name); !wrong.empty()) return ctx.Error(wrong);
+  if (name.size() > cluster::kMaxUserNameBytes) return ctx.Error("ERR Usernames can't be so long");
+  const std::optional<AclUser> present = FindUser(ctx, name);
+  AclUser user = present ? *present : NewUser(ctx, name);
+  const std::string wrong =
+      engine::ApplyRules(TableOf(ctx), ctx.args.subspan(4), ctx.config().acl_all_channels, &user);
+  if (!wrong.empty()) return ctx.Error("ERR " + wrong);
+  if (!MayStore(ctx, user)) return;
+  if (user.Describe(TableOf(ctx)).size() > cluster::kMaxUserBytes) {
+    return ctx.Error(kTooManyRules);
+  }
+  if (!present && ctx.partition().keyspace().Logical(0)->table.size() >= cluster::kMaxUsers) {
+    return ctx.Error("ERR There are too many users");
+  }
+  if (!MakeRecords(ctx)) return;
+  const uint64_t revision = PutUser(ctx, user);
+  ctx.reply.Array(2);
+  ctx.reply.Integer(static_cast<int64_t>(revision));
+  ctx.reply.Ok();
+}
+
+// DEL name […]
+void DeleteSome(ExecContext& ctx) {
+  const engine::Args names = ctx.args.subspan(3);
+  if (std::find(names.begin(), names.end(), "default") != names.end()) {
+    return ctx.Error("ERR The 'default' user cannot be removed");
+  }
+  if (!MakeRecords(ctx)) return;
+  uint64_t revision = 0;
+  int64_t deleted = 0;
+  for (const std::string_view name : names) {
+    const uint64_t at = DeleteUser(ctx, name);
+    revision = std::max(revision, at);
+    deleted += at == 0 ? 0 : 1;
+  }
+  ctx.reply.Array(2);
+  ctx.reply.Integer(static_cast<int64_t>(revision));
+  ctx.reply.Integer(deleted);
+}
+
+// The default user after a file without a line for it. As in Redis it may do everything again, but
+// a file that doesn't name its passwords takes none away.
+AclUser WithoutRules(ExecContext& ctx, const AclUser& present) {
+  AclUser user = AclUser::Default(TableOf(ctx), {}, ctx.config().disabled_commands);
+  for (const std::string& hash : present.passwords()) {
+    const std::string rule = "#" + hash;
+    const std::string_view rules[] = {rule};
+    CHECK(engine::ApplyRules(TableOf(ctx), rules, /*all_channels=*/true, &user).empty());
+  }
+  return user;
+}
+
+// LOAD [name rules […]]: these and no others, each with its canonical text.
+void Replace(ExecContext& ctx) {
+  if (ctx.args.size() % 2 == 0) return ctx.Error(engine::kSyntaxError);
+  std::map<std::string, AclUser, std::less<>> users;
+  for (size_t i = 3; i < ctx.args.size(); i += 2) {
+    if (ctx.args[i + 1].size() > cluster::kMaxUserBytes) return ctx.Error(kTooManyRules);
+    AclUser user(std::string(ctx.args[i]), /*all_channels=*/false);
+    if (!engine::WhyBadUserName(ctx.args[i]).empty() ||
+        ctx.args[i].size() > cluster::kMaxUserNameBytes ||
+        !engine::ReadUser(TableOf(ctx), ctx.args[i + 1], &user)) {
+      return ctx.Error(engine::kSyntaxError);
+    }
+    if (!MayStore(ctx, user)) return;
+    users.insert_or_assign(std::string(ctx.args[i]), std::move(user));
+  }
+  if (users.size() > cluster::kMaxUsers) return ctx.Error("ERR There are too many users");
+  // Without a record it goes by the configuration.
+  const std::optional<AclUser> present = FindUser(ctx, "default");
+  if (present.has_value() && !present->passwords().empty()) {
+    users.emplace("default", WithoutRules(ctx, *present));
+  }
+  uint64_t revision = PutRecord(ctx, cluster::kUsersMark, cluster::kUsersMarkValue);
+  for (const std::string& name : NamesOfRecords(ctx)) {
+    if (!users.contains(name)) revision = std::max(revision, DeleteUser(ctx, name));
+  }
+  for (const auto& [name, user] : users) revision = std::max(revision, PutUser(ctx, user));
+  ctx.reply.Array(2);
+  ctx.reply.Integer(static_cast<int64_t>(revision));
+  ctx.reply.Ok();
+}
+
+// ASK: the index of the log at which a node knows every change that was acknowledged so far.
+void AskIndex(ExecContext& ctx) {
+  ctx.DependsOnAll();
+  ctx.reply.Integer(static_cast<int64_t>(ctx.partition().replica()->group().last_index()));
+}
+
+}  // namespace
+
+uint64_t DeleteUser(ExecContext& ctx, std::string_view name) {
+  const std::string key_name = cluster::UserKey(name);
+  Key key = ctx.FindForWriteIn(0, key_name);
+  if (!key) return 0;
+  (void)ctx.Delete(&key);
+  // A node that starts tells by the records that are left when users were changed last.
+  Key mark = ctx.FindForWriteIn(0, cluster::kUsersMark);
+  return ctx.Put(&mark, data::ObjectType::kString, cluster::kUsersMarkValue, Expiry::Clear());
+}
+
+void ClusterSetusers(ExecContext& ctx) {
+  const std::string_view what = ctx.args[2];
+  if (EqualsIgnoreCase(what, "SET") && ctx.args.size() >= 4) return SetOne(ctx);
+  if (EqualsIgnoreCase(what, "DEL") && ctx.args.size() >= 4) return DeleteSome(ctx);
+  if (EqualsIgnoreCase(what, "LOAD")) return Replace(ctx);
+  if (EqualsIgnoreCase(what, "ASK")) return AskIndex(ctx);
+  ctx.Error(engine::kSyntaxError);
+}
+
+}  // namespace holdfast::commands

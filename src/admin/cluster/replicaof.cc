@@ -1,0 +1,256 @@
+// REPLICAOF, and what a Redis that hands over to this server sends it: REPLCONF and PSYNC. What
+// becomes of them is in redis/.
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "admin/client/client_name.h"
+#include "admin/deferred.h"
+#include "admin/server_handlers.h"
+#include "admin/services.h"
+#include "base/numbers.h"
+#include "dispatch/internal_client.h"
+#include "redis/give_back.h"
+#include "redis/replica_feed.h"
+#include "redis/source_changes.h"
+#include "request/errors.h"
+
+namespace holdfast::commands {
+namespace {
+
+using engine::SessionContext;
+
+// As long as a name in DNS may be.
+constexpr size_t kMostHostBytes = 255;
+
+// One request to CLUSTER SOURCE, and its answer.
+class SourceQuestion : public std::enable_shared_from_this<SourceQuestion> {
+ public:
+  using Answer = std::function<void(const resp::Reply& result, resp::Writer& reply)>;
+
+  SourceQuestion(std::shared_ptr<Deferred> deferred, Answer answer)
+      : deferred_(std::move(deferred)),
+        answer_(std::move(answer)),
+        asker_(std::make_unique<engine::InternalClient>(&deferred_->home())) {}
+
+  void Ask(const std::vector<std::string>& words) {
+    Call("source", words, [self = shared_from_this(), words](const resp::Reply& result) {
+      result.string == engine::kReshaped ? self->Ask(words) : self->Finish(result);
+    });
+  }
+
+  // CLUSTER SOURCE brings all partitions to one node. That is spared when no Redis is followed.
+  void AskIfFollowing(std::vector<std::string> words) {
+    Call("following", {},
+         [self = shared_from_this(), words = std::move(words)](const resp::Reply& result) {
+           result.string == redis::kNoSource ? self->Finish(result) : self->Ask(words);
+         });
+  }
+
+ private:
+  void Call(const std::string& subcommand, std::vector<std::string> words,
+            absl::AnyInvocable<void(const resp::Reply&)> done) {
+    const engine::Engine& engine = deferred_->home().engine();
+    const engine::CommandTable& table = engine.commands();
+    words.insert(words.begin(), {"CLUSTER", subcommand});
+    asker_->CallOn(engine.map().first().id,
+                   *table.FindSubcommand(*table.Find("cluster"), subcommand), std::move(words),
+                   std::move(done));
+  }
+
+  void Finish(const resp::Reply& result) {
+    deferred_->Finish([&](resp::Writer& reply) { answer_(result, reply); });
+    // The client that has brought the answer outlives this call.
+    deferred_->home().RunAfter(0, [self = shared_from_this()] {});
+  }
+
+  const std::shared_ptr<Deferred> deferred_;
+  const Answer answer_;
+  const std::unique_ptr<engine::InternalClient> asker_;
+};
+
+void PassOn(const resp::Reply& result, resp::Writer& reply) {
+  result.is_error() ? reply.Error(result.string) : reply.Simple(result.string);
+}
+
+}  // namespace
+
+// REPLICAOF host port | NO ONE
+void Replicaof(SessionContext& ctx) {
+  const std::string host(ctx.args[1]);
+  const std::string port(ctx.args[2]);
+  if (EqualsIgnoreCase(host, "no") && EqualsIgnoreCase(port, "one")) {
+    const auto answer = [](const resp::Reply& result, resp::Writer& reply) {
+      // Nobody is followed: fine, as in Redis.
+      if (result.is_error() && result.string == redis::kNoSource) {
+        reply.Ok();
+      } else {
+        PassOn(result, reply);
+      }
+    };
+    return Deferred::InTurnAtHome(ctx, [answer](engine::Core&, const auto& deferred) {
+      std::make_shared<SourceQuestion>(deferred, answer)->AskIfFollowing({"LEAVE"});
+    });
+  }
+  int64_t number;
+  if (!ctx.ParseInt(2, &number)) return;
+  Deferred::InTurnAtHome(ctx, [host, port](engine::Core&, const auto& deferred) {
+    std::make_shared<SourceQuestion>(deferred, PassOn)->Ask({"FOLLOW", host, port});
+  });
+}
+
+namespace {
+
+struct FailoverCall {
+  std::string host;  // empty: not named
+  uint16_t port = 0;
+  int64_t timeout_ms = 0;
+  bool aborts = false;
+};
+
+// False, with an error replied, for words that don't fit.
+bool ParseFailover(SessionContext& ctx, FailoverCall* call) {
+  bool forces = false;
+  for (size_t i = 1; i < ctx.args.size(); ++i) {
+    const std::string_view word = ctx.args[i];
+    int64_t number;
+    if (EqualsIgnoreCase(word, "to") && i + 2 < ctx.args.size() && call->host.empty()) {
+      call->host = ctx.args[i + 1];
+      if (!ctx.ParseInt(i + 2, &number)) return false;
+      if (call->host.empty() || number < 1 || number > UINT16_MAX) {
+        ctx.Error("ERR Invalid replica address");
+        return false;
+      }
+      call->port = static_cast<uint16_t>(number);
+      i += 2;
+    } else if (EqualsIgnoreCase(word, "timeout") && i + 1 < ctx.args.size() &&
+               call->timeout_ms == 0) {
+      if (!ctx.ParseInt(++i, &call->timeout_ms)) return false;
+      if (call->timeout_ms <= 0) {
+        ctx.Error("ERR FAILOVER timeout must be greater than 0");
+        return false;
+      }
+    } else if (EqualsIgnoreCase(word, "abort") && ctx.args.size() == 2) {
+      call->aborts = true;
+    } else if (EqualsIgnoreCase(word, "force") && !forces) {
+      forces = true;
+    } else {
+      ctx.Error(engine::kSyntaxError);
+      return false;
+    }
+  }
+  if (!forces) return true;
+  ctx.Error("ERR FORCE would lose what the replica lacks: leave it out, and take a longer TIMEOUT");
+  return false;
+}
+
+}  // namespace
+
+// FAILOVER [TO host port] [TIMEOUT ms] | ABORT
+void Failover(SessionContext& ctx) {
+  FailoverCall call;
+  if (!ParseFailover(ctx, &call)) return;
+  Deferred::InTurn(ctx, [call](engine::Core& first, const std::shared_ptr<Deferred>& deferred) {
+    const auto done = [&first, deferred](std::string_view error) {
+      first.Post(deferred->home().number(), [deferred, error = std::string(error)] {
+        error.empty() ? deferred->FinishOk() : deferred->FinishError(error);
+      });
+    };
+    redis::GiveBack& give_back = ServicesOf(first).replica_feeds->give_back();
+    if (call.aborts) return give_back.Abort(done);
+    give_back.Begin(call.host, call.port, call.timeout_ms, done);
+  });
+}
+
+// REPLCONF option value [option value ...]
+void Replconf(SessionContext& ctx) {
+  if (ctx.args.size() % 2 == 0) return ctx.Error(engine::kSyntaxError);
+  std::unique_ptr<engine::ReplicaState>& replica = ctx.client.replica;
+  if (replica == nullptr) replica = std::make_unique<engine::ReplicaState>();
+  for (size_t i = 1; i < ctx.args.size(); i += 2) {
+    const std::string_view option = ctx.args[i];
+    const std::string_view value = ctx.args[i + 1];
+    uint64_t number = 0;
+    const bool is_number = ParseUint64(value, &number);
+    if (EqualsIgnoreCase(option, "ack")) {
+      // The one request without a reply, which would leave a gap in that of EXEC.
+      if (ctx.in_transaction) return ctx.Error("ERR Command not allowed inside a transaction");
+      if (is_number) ServicesOf(ctx.core).replica_feeds->Acknowledge(&ctx.client, number);
+      return;
+    } else if (EqualsIgnoreCase(option, "listening-port")) {
+      if (!is_number || number > UINT16_MAX) return ctx.Error(engine::kNotInteger);
+      replica->port = static_cast<uint16_t>(number);
+    } else if (EqualsIgnoreCase(option, "ip-address")) {
+      // It stands in a line of INFO.
+      if (!IsPlainName(value) || value.size() > kMostHostBytes) {
+        return ctx.Error("ERR Invalid ip-address");
+      }
+      replica->host = value;
+    } else if (EqualsIgnoreCase(option, "capa")) {
+      replica->takes_mark |= EqualsIgnoreCase(value, "eof");
+    } else if (EqualsIgnoreCase(option, "rdb-only")) {
+      if (!is_number || number > 1) return ctx.Error(engine::kOutOfRange);
+      replica->snapshot_only = number == 1;
+    } else if (EqualsIgnoreCase(option, "rdb-filter-only")) {
+      return ctx.Error("ERR Unsupported rdb-filter-only option: " + std::string(value));
+    } else if (!EqualsIgnoreCase(option, "getack") && !EqualsIgnoreCase(option, "version")) {
+      return ctx.Error("ERR Unrecognized REPLCONF option: " + std::string(option));
+    }
+  }
+  ctx.reply.Ok();
+}
+
+namespace {
+
+// False, with an error replied, when the client hasn't moved to core 0 (kAtFirstCore), and so can't
+// become a replica.
+bool IsAtFirstCore(SessionContext& ctx) {
+  if (ctx.core.number() == 0) return true;
+  ctx.Error(
+      "ERR a connection that watches or tracks keys, or listens to channels, can't be a "
+      "replica's: send this on a new one");
+  return false;
+}
+
+}  // namespace
+
+// PSYNC history offset [FAILOVER]
+void Psync(SessionContext& ctx) {
+  if (ctx.client.is_fed() || !IsAtFirstCore(ctx)) return;
+  redis::ReplicaFeeds& feeds = *ServicesOf(ctx.core).replica_feeds;
+  if (ctx.args.size() < 4 || !EqualsIgnoreCase(ctx.args[3], "FAILOVER")) {
+    if (const std::string_view why = feeds.WhyNot(); !why.empty()) return ctx.Error(why);
+    uint64_t next_byte;
+    std::string answer;
+    if (ParseUint64(ctx.args[2], &next_byte)) {
+      if (feeds.IsCutOff()) {
+        return ctx.Error(
+            "NOMASTERLINK this node hears no leader of a partition: follow another one");
+      }
+      answer = feeds.Resume(&ctx.client, ctx.args[1], next_byte);
+    }
+    return ctx.reply.Simple(answer.empty() ? feeds.Start(&ctx.client) : answer);
+  }
+  const auto answer = [core = &ctx.core, id = ctx.client.id, &feeds](const resp::Reply& result,
+                                                                     resp::Writer& reply) {
+    if (result.is_error()) return reply.Error(result.string);
+    // After an error the Redis goes on as it was, and is followed again.
+    if (const std::string_view why = feeds.WhyNot(); !why.empty()) return reply.Error(why);
+    engine::Client* client = core->FindClient(id);
+    reply.Simple(client == nullptr ? "FULLRESYNC" : feeds.Start(client));
+  };
+  std::make_shared<SourceQuestion>(Deferred::Make(ctx), answer)
+      ->Ask({"HANDOVER", std::string(ctx.args[1]), std::string(ctx.args[2]),
+             ctx.client.local_address + " " + ctx.core.config().client_announce});
+}
+
+// As PSYNC, for tools that only want the data: nothing stands in front of the snapshot.
+void Sync(SessionContext& ctx) {
+  if (ctx.client.is_fed() || !IsAtFirstCore(ctx)) return;
+  redis::ReplicaFeeds& feeds = *ServicesOf(ctx.core).replica_feeds;
+  if (const std::string_view why = feeds.WhyNot(); !why.empty()) return ctx.Error(why);
+  feeds.Start(&ctx.client);
+}
+
+}  // namespace holdfast::commands

@@ -1,0 +1,192 @@
+#include "backup/remote_views.h"
+
+#include <spdlog/fmt/fmt.h>
+
+#include <chrono>
+#include <condition_variable>
+#include <mutex>
+#include <optional>
+
+#include "base/fields.h"
+#include "data/store/value_pieces.h"
+
+namespace holdfast::backup {
+namespace {
+
+constexpr uint64_t kWatchMs = 1000;
+// A view goes, and a backup fails, when the other node has been silent for so long.
+constexpr int64_t kSilentViewMs = 15'000;
+// Between two repetitions of a question.
+constexpr std::chrono::milliseconds kAskAgain(100);
+
+}  // namespace
+
+struct FarViews::Asked {
+  raft::NodeId node = raft::kNoNode;
+  uint64_t index = 0;
+  std::atomic<bool> is_over{false};
+  std::mutex mutex;
+  std::condition_variable answered;
+  std::optional<Message> answer;  // guarded by mutex
+};
+
+class FarViews::Records final : public GroupRecords {
+ public:
+  Records(FarViews* views, Name name, std::shared_ptr<Asked> asked)
+      : views_(views), stopped_(views->stopped_), name_(name), asked_(std::move(asked)) {}
+  ~Records() override { asked_->is_over = true; }
+
+  Result<bool> Next(std::string* chunk) override {
+    const Message question{Message::Kind::kAsk, name_.first, name_.second, ++block_};
+    const int64_t until_ms = SystemClock()->MonotonicMs() + kSilentViewMs;
+    std::unique_lock lock(asked_->mutex);
+    std::optional<Message>& answer = asked_->answer;
+    const auto is_answered = [&] { return answer.has_value() && answer->block == block_; };
+    do {
+      if (*stopped_ || asked_->is_over || SystemClock()->MonotonicMs() > until_ms) {
+        return Failure("doesn't answer");
+      }
+      views_->core_->PostFromAnyThread(
+          [views = views_, node = asked_->node, question] { views->Send(node, question); });
+    } while (!asked_->answered.wait_for(lock, kAskAgain, is_answered));
+    if (answer->kind == Message::Kind::kFailed) return Failure(answer->bytes);
+    if (answer->kind == Message::Kind::kBlock) {
+      chunk->append(answer->bytes);
+      return true;
+    }
+    // The request for the view may have been repeated.
+    if (answer->index != asked_->index) return Failure("has a view of another moment");
+    about_ = {{answer->index, answer->term}, answer->revision, answer->bytes};
+    return false;
+  }
+  About about() const override { return about_; }
+
+ private:
+  Status Failure(std::string_view why) const {
+    return Status::IoError(fmt::format("node {:016x}, which has partition {}, {}: try again",
+                                       asked_->node, name_.second, why));
+  }
+
+  FarViews* const views_;
+  const std::shared_ptr<std::atomic<bool>> stopped_;
+  const Name name_;
+  const std::shared_ptr<Asked> asked_;
+  uint64_t block_ = 0;
+  About about_;
+};
+
+bool FarViews::Keep(engine::Partition* partition, uint64_t holder, const data::AppliedState& at) {
+  engine::LentCore* const there = partition->host()->core();
+  if (at.index == 0 || !there->persister().HoldStores(holder, partition)) return false;
+  const Name name(holder, partition->id());
+  there->persister().ShowAt(
+      partition, holder, at, [this, name](std::shared_ptr<storage::Store> store) {
+        std::shared_ptr<data::SnapshotReader> reader;
+        if (store != nullptr) {
+          auto opened = data::SnapshotReader::Open(std::move(store), data::kPieceBytes);
+          if (opened.ok()) reader = std::move(opened).value();
+        }
+        core_->PostFromAnyThread([this, name, reader = std::move(reader)] {
+          kept_[name] = {reader, core_->clock().MonotonicMs()};
+          Watch();
+        });
+      });
+  // The entry may never come: this node may lose its office, and then the partition.
+  there->AtOwner([holder](engine::Core& core) {
+    core.RunAfter(kSilentViewMs, [&core, holder] { core.persister().EndHold(holder); });
+  });
+  return true;
+}
+
+void FarViews::DropViewsOf(uint32_t partition) {
+  for (auto& [name, kept] : kept_) {
+    if (name.second == partition) kept.reader = nullptr;
+  }
+}
+
+std::unique_ptr<GroupRecords> FarViews::Open(raft::NodeId node, uint64_t holder, uint32_t partition,
+                                             uint64_t index) {
+  const auto asked = asked_[{holder, partition}] = std::make_shared<Asked>();
+  asked->node = node;
+  asked->index = index;
+  Watch();
+  return std::make_unique<Records>(this, Name(holder, partition), asked);
+}
+
+void FarViews::Abort() {
+  for (const auto& [name, asked] : asked_) asked->is_over = true;
+}
+
+void FarViews::Send(raft::NodeId to, const Message& message) {
+  std::string bytes;
+  AppendFields(&bytes, message);
+  core_->transport()->Send(to, transport::ItemKind::kBackup, bytes);
+}
+
+void FarViews::OnItem(raft::NodeId from, std::string_view bytes) {
+  Message message;
+  if (ByteReader in(bytes); !ReadFields(&in, &message) || !in.empty()) return;
+  const Name name(message.holder, message.partition);
+  if (message.kind == Message::Kind::kDrop) return (void)kept_.erase(name);
+  if (message.kind == Message::Kind::kAsk || message.kind == Message::Kind::kKeep) {
+    // Without one the store isn't that far yet.
+    if (!kept_.contains(name)) return;
+    kept_[name].heard_ms = core_->clock().MonotonicMs();
+    if (message.kind == Message::Kind::kAsk) Answer(from, message);
+  } else if (const auto asked = asked_.find(name); asked != asked_.end()) {
+    const std::lock_guard lock(asked->second->mutex);
+    std::optional<Message>& answer = asked->second->answer;
+    if (!answer.has_value() || answer->block < message.block) answer = std::move(message);
+    asked->second->answered.notify_one();
+  }
+}
+
+void FarViews::Answer(raft::NodeId to, const Message& question) {
+  Kept& kept = kept_.at({question.holder, question.partition});
+  if (kept.is_reading || core_->transport()->StillSends(to, transport::ItemKind::kBackup)) return;
+  if (question.block == kept.last.block) return Send(to, kept.last);
+  if (question.block != kept.last.block + 1) return;
+  if (thread_ == nullptr) thread_ = std::make_unique<storage::IoThread>("hf-view");
+  kept.is_reading = thread_->TryPost([this, to, answer = question, reader = kept.reader]() mutable {
+    const Result<bool> more =
+        reader != nullptr ? reader->Next(Source::kBlockBytes, &answer.bytes)
+                          : Status::IoError("has lost its view of it to a change of leaders");
+    answer.kind = !more.ok()     ? Message::Kind::kFailed
+                  : more.value() ? Message::Kind::kBlock
+                                 : Message::Kind::kEnd;
+    if (answer.kind == Message::Kind::kFailed) answer.bytes = more.status().message();
+    if (answer.kind == Message::Kind::kEnd) {
+      answer.bytes = reader->membership();
+      answer.index = reader->applied().index;
+      answer.term = reader->applied().term;
+      answer.revision = reader->revision();
+    }
+    reader = nullptr;
+    core_->PostFromAnyThread([this, to, answer = std::move(answer)]() mutable {
+      const auto it = kept_.find({answer.holder, answer.partition});
+      if (it == kept_.end()) return;
+      it->second.is_reading = false;
+      if (answer.kind != Message::Kind::kBlock) it->second.reader = nullptr;
+      Send(to, it->second.last = std::move(answer));
+    });
+  });
+}
+
+// Each second, while there are views on either side.
+void FarViews::Watch() {
+  if (std::exchange(is_watching_, true)) return;
+  core_->RunAfter(kWatchMs, [this] {
+    is_watching_ = false;
+    const int64_t since_ms = core_->clock().MonotonicMs() - kSilentViewMs;
+    std::erase_if(kept_, [since_ms](const auto& one) { return one.second.heard_ms < since_ms; });
+    std::erase_if(asked_, [this](const auto& one) {
+      const bool is_over = one.second->is_over;
+      Send(one.second->node, {is_over ? Message::Kind::kDrop : Message::Kind::kKeep,
+                              one.first.first, one.first.second});
+      return is_over;
+    });
+    if (!kept_.empty() || !asked_.empty()) Watch();
+  });
+}
+
+}  // namespace holdfast::backup

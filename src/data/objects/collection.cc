@@ -1,0 +1,166 @@
+#include "data/objects/collection.h"
+
+#include "base/bytes.h"
+#include "base/check.h"
+#include "data/objects/element_expiries.h"
+#include "data/objects/hash_object.h"
+#include "data/objects/list_object.h"
+#include "data/objects/lock_holders.h"
+#include "data/objects/set_object.h"
+#include "data/objects/sorted_set_object.h"
+#include "data/objects/stream_object.h"
+
+namespace holdfast::data {
+
+const EncodingLimits& CollectionOptions::Limits() const {
+  static const EncodingLimits defaults;
+  return limits != nullptr ? *limits : defaults;
+}
+
+std::string EncodeCount(uint64_t count) {
+  std::string head;
+  AppendVarint(&head, count);
+  return head;
+}
+
+bool DecodeCount(std::string_view head, uint64_t* count) {
+  ByteReader in(head);
+  return in.ReadVarint(count) && in.empty();
+}
+
+std::unique_ptr<Collection> NewCollection(ObjectType type, const CollectionOptions& options) {
+  switch (type) {
+    case ObjectType::kHash:
+      return std::make_unique<HashObject>(options);
+    case ObjectType::kSet:
+      return std::make_unique<SetObject>(options);
+    case ObjectType::kList:
+      return std::make_unique<ListObject>();
+    case ObjectType::kSortedSet:
+      return std::make_unique<SortedSetObject>(options);
+    case ObjectType::kStream:
+      return std::make_unique<StreamObject>(options);
+    case ObjectType::kSharedLock:
+      return std::make_unique<LockHolders>();
+    default:
+      CHECK_MSG(false, "a collection of a type that has no elements");
+      return nullptr;
+  }
+}
+
+void Collection::SetExpiry(std::string_view /*element*/, int64_t /*at_ms*/) {
+  CHECK_MSG(false, "elements of this type don't expire");
+}
+
+void Collection::SetExpiryIn(std::unique_ptr<ElementExpiries>* expiries, uint64_t hash_seed,
+                             std::string_view element, int64_t at_ms) {
+  if (at_ms != 0) {
+    if (*expiries == nullptr) *expiries = std::make_unique<ElementExpiries>(hash_seed);
+    (*expiries)->Set(element, at_ms);
+  } else if (*expiries != nullptr) {
+    (*expiries)->Remove(element);
+    if ((*expiries)->size() == 0) expiries->reset();
+  }
+}
+
+int64_t Collection::ExpiryOf(std::string_view element) const {
+  const ElementExpiries* const times = expiries();
+  return times == nullptr ? 0 : times->Of(element);
+}
+
+bool SomeExpire(ObjectType type, std::string_view head) {
+  ElementsHead elements;
+  return ElementsMayExpire(type) && DecodeElementsHead(head, &elements) && elements.expiring > 0;
+}
+
+Status CheckElement(ObjectType type, std::string_view element, std::string_view value) {
+  if (!HasElements(type)) return Status::Corruption("an element of a value that has none");
+  if (element.size() > UINT32_MAX || value.size() > UINT32_MAX) {
+    return Status::Corruption("an element of 4 GiB or more");
+  }
+  if (type == ObjectType::kSet && !value.empty()) {
+    return Status::Corruption("a member of a set with a value");
+  }
+  int64_t position;
+  if (type == ObjectType::kList && !ListObject::DecodePosition(element, &position)) {
+    return Status::Corruption("an item of a list without a position");
+  }
+  double score;
+  if (type == ObjectType::kSortedSet && !SortedSetObject::DecodeScore(value, &score)) {
+    return Status::Corruption("a member of a sorted set without a score");
+  }
+  if (type == ObjectType::kStream) return CheckStreamElement(element, value);
+  LockHolder holder;
+  if (type == ObjectType::kSharedLock && !DecodeHolder(element, value, &holder)) {
+    return Status::Corruption("a damaged holder of a lock");
+  }
+  return Status::Ok();
+}
+
+Status CheckHead(ObjectType type, std::string_view head) {
+  if (!HasElements(type)) return Status::Corruption("the head of a value that has no elements");
+  StreamHead stream;
+  ElementsHead elements;
+  uint64_t count = 0;
+  bool is_good;
+  if (type == ObjectType::kStream) {
+    is_good = DecodeStreamHead(head, &stream);
+  } else if (ElementsMayExpire(type)) {
+    is_good = DecodeElementsHead(head, &elements);
+    count = elements.elements;
+  } else {
+    is_good = DecodeCount(head, &count);
+  }
+  if (!is_good) return Status::Corruption("a collection with a damaged head");
+  if (!MayBeEmpty(type) && count == 0) return Status::Corruption("a collection without elements");
+  return Status::Ok();
+}
+
+void ElementChanges::Reserve(size_t elements, size_t bytes) {
+  constexpr size_t kMostOverhead = 1 + 2 * 5;  // kind and two lengths
+  bytes_.reserve(bytes_.size() + elements * kMostOverhead + bytes);
+}
+
+void ElementChanges::Put(std::string_view element, std::string_view value) {
+  // Two lengths and a kind: a short item of a list needs no memory of its own.
+  const size_t bytes = element.size() + value.size();
+  if (bytes_.empty() && bytes + 3 > bytes_.capacity()) Reserve(1, bytes);
+  bytes_.push_back('+');
+  AppendLengthPrefixed(&bytes_, element);
+  AppendLengthPrefixed(&bytes_, value);
+}
+
+void ElementChanges::SetExpiry(std::string_view element, int64_t at_ms) {
+  CHECK(at_ms >= 0);
+  bytes_.push_back('t');
+  AppendLengthPrefixed(&bytes_, element);
+  AppendVarint(&bytes_, static_cast<uint64_t>(at_ms));
+}
+
+void ElementChanges::Delete(std::string_view element) {
+  bytes_.push_back('-');
+  AppendLengthPrefixed(&bytes_, element);
+}
+
+Status ForEachChange(std::string_view changes,
+                     absl::FunctionRef<Status(const ElementChange&)> visit) {
+  ByteReader in(changes);
+  while (!in.empty()) {
+    uint8_t kind;
+    ElementChange change;
+    if (!in.ReadByte(&kind) || !in.ReadLengthPrefixed(&change.element)) {
+      return Status::Corruption("a change of an element is cut short");
+    }
+    change.is_delete = kind == '-';
+    uint64_t at_ms;
+    if (kind == 't' && in.ReadVarint(&at_ms) && at_ms <= INT64_MAX) {
+      change.expire_at_ms = static_cast<int64_t>(at_ms);
+    } else if (!change.is_delete && (kind != '+' || !in.ReadLengthPrefixed(&change.value))) {
+      return Status::Corruption("a damaged change of an element");
+    }
+    RETURN_IF_ERROR(visit(change));
+  }
+  return Status::Ok();
+}
+
+}  // namespace holdfast::data

@@ -1,0 +1,602 @@
+#include "data/store/coalescer.h"
+
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <span>
+#include <tuple>
+#include <utility>
+
+#include "base/bytes.h"
+#include "base/check.h"
+#include "base/hash.h"
+#include "data/objects/collection.h"
+#include "data/store/value_pieces.h"
+
+namespace holdfast::data {
+namespace {
+
+static_assert(kGarbageValue[0] == kRecordFormat && kGarbageWithExpiries[0] == kRecordFormat);
+
+// The keys that a partition keeps for itself are read as single records.
+bool MayBeInPieces(std::string_view record_key) {
+  uint16_t slot;
+  uint32_t database;
+  std::string_view name;
+  return ParseMetaKey(record_key, &slot, &database, &name) && database != kOwnDatabase;
+}
+
+std::string EncodeRevision(uint64_t revision) {
+  std::string out(1, static_cast<char>(kRecordFormat));
+  AppendFixed64(&out, revision);
+  return out;
+}
+
+// REQUIRES: the value is in pieces.
+std::string PieceKey(const Pending& pending, const Merged& merged, uint32_t number) {
+  uint16_t slot;
+  uint32_t database;
+  std::string_view name;
+  CHECK(ParseMetaKey(pending.record_key, &slot, &database, &name));
+  std::string key;
+  AppendPieceKey(&key, slot, database, merged.pieces->generation, number);
+  return key;
+}
+
+}  // namespace
+
+size_t PlaceByKey::CellOf(uint32_t hash, std::string_view key,
+                          const std::vector<Pending>& records) const {
+  const size_t mask = cells_.size() - 1;
+  size_t i = hash & mask;
+  for (; cells_[i].place_and_1 != 0; i = (i + 1) & mask) {
+    const size_t place = cells_[i].place_and_1 - 1;
+    if (cells_[i].hash == hash && records[place].record_key == key) break;
+  }
+  return i;
+}
+
+size_t PlaceByKey::Find(std::string_view key, const std::vector<Pending>& records) const {
+  // A free cell has 0 here, which gives kNone.
+  return size_t{cells_[CellOf(Hash(key), key, records)].place_and_1} - 1;
+}
+
+size_t PlaceByKey::Place(uint32_t hash, std::string_view key, const std::vector<Pending>& records) {
+  const size_t i = CellOf(hash, key, records);
+  if (cells_[i].place_and_1 != 0) return cells_[i].place_and_1 - 1;
+  CHECK(records.size() < UINT32_MAX / 2);
+  cells_[i] = {hash, static_cast<uint32_t>(records.size() + 1)};
+  if ((records.size() + 1) * 2 > cells_.size()) Grow();
+  return records.size();
+}
+
+void PlaceByKey::Grow() {
+  std::vector<Cell> old(cells_.size() * 2);
+  old.swap(cells_);
+  const size_t mask = cells_.size() - 1;
+  for (const Cell& cell : old) {
+    if (cell.place_and_1 == 0) continue;
+    size_t i = cell.hash & mask;
+    while (cells_[i].place_and_1 != 0) i = (i + 1) & mask;
+    cells_[i] = cell;
+  }
+}
+
+Pending* Coalescer::Touch(uint32_t hash, std::string_view record_key, uint32_t database,
+                          bool* fresh) {
+  const size_t place = places_.Place(hash, record_key, records_);
+  *fresh = place == records_.size();
+  if (*fresh) {
+    records_.emplace_back();
+    records_.back().record_key = record_key;
+    records_.back().database = database;
+    memory_bytes_ += kRecordBytes + record_key.size();
+  }
+  return &records_[place];
+}
+
+// Carries out the changes that wait, in their order.
+void Coalescer::CarryOut() {
+  const std::span<const Change> changes(waiting_.data(), waiting_count_);
+  std::array<size_t, std::tuple_size_v<decltype(waiting_)>> guesses;
+  for (size_t i = 0; i < changes.size(); ++i) {
+    guesses[i] = places_.Guess(changes[i].hash);
+    if (guesses[i] != PlaceByKey::kNone) __builtin_prefetch(&records_[guesses[i]]);
+  }
+  for (size_t i = 0; i < changes.size(); ++i) {
+    if (guesses[i] != PlaceByKey::kNone) {
+      __builtin_prefetch(records_[guesses[i]].record_key.data());
+    }
+  }
+  for (const Change& change : changes) {
+    bool fresh;
+    Pending* pending = Touch(change.hash, change.record_key, change.database, &fresh);
+    // The key that stands beside the value: both are read when the batch is built.
+    pending->record_key = change.record_key;
+    if (fresh) memory_bytes_ += change.record.size();
+    pending->record = change.record;
+    pending->merged.reset();
+    pending->deleted = change.deleted;
+  }
+  waiting_count_ = 0;
+}
+
+Status Coalescer::Add(const Effect& effect) {
+  ++stats_.effects;
+  revision_ = std::max(revision_, effect.meta.revision);
+  stats_.max_revision = std::max(stats_.max_revision, effect.meta.revision);
+  if (effect.kind == EffectKind::kDatabases) {
+    databases_ = effect.value;
+    return Status::Ok();
+  }
+  if (effect.database == kReceiptsDatabase) {
+    memory_bytes_ += receipts_.Add(effect);
+    return Status::Ok();
+  }
+  if (effect.history.id != 0) memory_bytes_ += past_.Add(effect);
+  switch (effect.kind) {
+    case EffectKind::kPut:
+    case EffectKind::kDelete:
+      // `record` is empty for a deletion.
+      Add(effect.record_key, effect.record, effect.database, effect.kind == EffectKind::kDelete);
+      return Status::Ok();
+    case EffectKind::kElements:
+      return AddElements(effect);
+    case EffectKind::kRemove:
+      AddRemoved(effect);
+      return Status::Ok();
+    case EffectKind::kCopy:
+      return AddCopied(effect);
+    default:
+      break;
+  }
+  CarryOut();
+  bool fresh;
+  Pending* pending =
+      Touch(places_.Hash(effect.record_key), effect.record_key, effect.database, &fresh);
+  return Merge(effect, pending, fresh);
+}
+
+void Coalescer::Add(std::string_view record_key, std::string_view record, uint32_t database,
+                    bool deleted) {
+  const uint32_t hash = places_.Hash(record_key);
+  places_.Prefetch(hash);
+  waiting_[waiting_count_++] = {record_key, record, database, hash, deleted};
+  if (waiting_count_ == waiting_.size()) CarryOut();
+}
+
+std::string_view Coalescer::Keep(std::string_view front, std::string_view back) {
+  const size_t size = front.size() + back.size();
+  char* const place = static_cast<char*>(kept_.allocate(size, /*alignment=*/1));
+  back.copy(place + front.copy(place, front.size()), back.size());
+  memory_bytes_ += size;
+  return {place, size};
+}
+
+void Coalescer::AddHead(const Effect& effect) {
+  char meta[kMostMetaBytes];
+  Add(effect.record_key, Keep({meta, PutMeta(meta, effect.meta)}, effect.value), effect.database,
+      /*deleted=*/false);
+}
+
+Status Coalescer::AddElements(const Effect& effect) {
+  AddHead(effect);
+  std::string prefix;
+  AppendElementPrefix(&prefix, effect.slot, effect.database, effect.meta.created);
+  return ForEachChange(effect.changes, [&](const ElementChange& change) {
+    if (change.expire_at_ms.has_value()) {
+      AddExpiry(effect, change);
+      return Status::Ok();
+    }
+    Add(Keep(prefix, change.element), change.value, effect.database, change.is_delete);
+    return Status::Ok();
+  });
+}
+
+void Coalescer::AddExpiry(const Effect& effect, const ElementChange& change) {
+  std::string prefix;
+  AppendExpiryPrefix(&prefix, effect.slot, effect.database, effect.meta.created);
+  const bool ends = *change.expire_at_ms != 0;
+  Add(Keep(prefix, change.element),
+      ends ? Keep(EncodeExpiry(*change.expire_at_ms)) : std::string_view(), effect.database,
+      /*deleted=*/!ends);
+}
+
+void Coalescer::AddRemoved(const Effect& effect) {
+  ++stats_.removed;
+  Add(effect.record_key, {}, effect.database, /*deleted=*/true);
+  std::string key;
+  AppendGarbageKey(&key, effect.slot, effect.database, effect.meta.created);
+  Add(Keep(key), effect.has_expiries ? kGarbageWithExpiries : kGarbageValue, effect.database,
+      /*deleted=*/false);
+}
+
+const std::vector<uint32_t>& Coalescer::ElementsOf(const std::string& prefix) {
+  for (; listed_ < records_.size(); ++listed_) {
+    const std::string_view key = records_[listed_].record_key;
+    if (!key.starts_with('e') && !key.starts_with('x')) continue;
+    elements_[std::string(key.substr(0, prefix.size()))].push_back(static_cast<uint32_t>(listed_));
+  }
+  return elements_[prefix];
+}
+
+// The elements of the copy go to the store at once, since there may be any number of them. They
+// belong to no key until the meta record follows with the rest of the job. After a crash before
+// that, the entry is replayed, and they are written again.
+Status Coalescer::AddCopied(const Effect& effect) {
+  CarryOut();
+  uint16_t slot;
+  uint32_t database;
+  std::string_view name;
+  if (!ParseMetaKey(effect.source, &slot, &database, &name)) {
+    return Status::Corruption("a copy of a key that can't be");
+  }
+  std::string from;
+  AppendElementPrefix(&from, slot, database, effect.generation);
+  std::string to;
+  AppendElementPrefix(&to, effect.slot, effect.database, effect.meta.created);
+  storage::StoreBatch batch;
+  RETURN_IF_ERROR(CopyRecords(from, to, &batch));
+  if (SomeExpire(effect.meta.type, effect.value)) {
+    from.clear();
+    to.clear();
+    AppendExpiryPrefix(&from, slot, database, effect.generation);
+    AppendExpiryPrefix(&to, effect.slot, effect.database, effect.meta.created);
+    RETURN_IF_ERROR(CopyRecords(from, to, &batch));
+  }
+  RETURN_IF_ERROR(store_->Write(batch, /*sync=*/false));
+  AddHead(effect);
+  return Status::Ok();
+}
+
+Status Coalescer::CopyRecords(const std::string& from, const std::string& to,
+                              storage::StoreBatch* batch) {
+  // What this job has done to the source.
+  std::map<std::string_view, const Pending*> changed;
+  for (const uint32_t i : ElementsOf(from)) changed[records_[i].record_key] = &records_[i];
+  Status status;
+  const auto copy = [&](std::string_view record_key, std::string_view value) {
+    batch->Put(to + std::string(record_key.substr(from.size())), value);
+    ++stats_.records_written;
+    stats_.bytes_written += record_key.size() + value.size();
+    if (batch->bytes() < kMaxBatchBytes || !status.ok()) return;
+    status = store_->Write(*batch, /*sync=*/false);
+    batch->Clear();
+  };
+  auto next_changed = changed.begin();
+  const auto copy_changed = [&] {
+    const auto& [record_key, pending] = *next_changed++;
+    if (!pending->deleted) copy(record_key, pending->record);
+  };
+  const std::unique_ptr<storage::StoreIterator> stored = store_->NewIterator();
+  for (stored->Seek(from); stored->Valid() && stored->key().starts_with(from); stored->Next()) {
+    while (next_changed != changed.end() && next_changed->first < stored->key()) copy_changed();
+    if (next_changed != changed.end() && next_changed->first == stored->key()) {
+      copy_changed();
+    } else {
+      copy(stored->key(), stored->value());
+    }
+  }
+  RETURN_IF_ERROR(stored->status());
+  while (next_changed != changed.end()) copy_changed();
+  return status;
+}
+
+Status Coalescer::ReadBase(Pending* pending, Merged* merged) {
+  ++stats_.base_reads;
+  Status status = store_->Get(pending->record_key, &merged->value);
+  if (status.code() == Code::kNotFound) {
+    return Status::Corruption("an effect changes a part of a record that the store lacks");
+  }
+  RETURN_IF_ERROR(status);
+  std::string_view value;
+  RETURN_IF_ERROR(ParseStoredMeta(merged->value, &merged->meta, &value, &merged->pieces));
+  if (merged->pieces.has_value()) merged->stored_size = merged->pieces->size;
+  merged->value.erase(0, merged->value.size() - value.size());
+  merged->owned = true;
+  memory_bytes_ += merged->value.size();
+  return Status::Ok();
+}
+
+Status Coalescer::ReadValue(const Pending& pending, Merged* merged) {
+  uint16_t slot;
+  uint32_t database;
+  std::string_view name;
+  CHECK(ParseMetaKey(pending.record_key, &slot, &database, &name));
+  const std::unique_ptr<storage::StoreIterator> records = store_->NewIterator();
+  const ValuePieces stored{merged->stored_size, merged->pieces->generation};
+  RETURN_IF_ERROR(ReadPieces(records.get(), slot, database, stored, &merged->value));
+  merged->value.resize(merged->pieces->size);
+  for (const auto& [number, piece] : merged->patched) {
+    merged->value.replace(number * merged->piece_bytes, piece.size(), piece);
+  }
+  merged->patched.clear();
+  merged->pieces.reset();
+  memory_bytes_ += merged->value.size();
+  return Status::Ok();
+}
+
+Status Coalescer::ReadPiece(const Pending& pending, const Merged& merged, uint32_t number,
+                            std::string* piece) {
+  ++stats_.base_reads;
+  Status status = store_->Get(PieceKey(pending, merged, number), piece);
+  if (status.code() == Code::kNotFound || (status.ok() && piece->empty())) {
+    return Status::Corruption("a value lacks a piece");
+  }
+  return status;
+}
+
+Result<bool> Coalescer::PatchPieces(const Effect& effect, const Pending& pending, Merged* merged) {
+  const uint64_t old_size = merged->pieces->size;
+  if (effect.new_size < old_size) return false;
+  if (merged->piece_bytes == 0) {
+    RETURN_IF_ERROR(ReadPiece(pending, *merged, 0, &scratch_));
+    merged->piece_bytes = scratch_.size();
+  }
+  const uint64_t piece_bytes = merged->piece_bytes;
+  const uint64_t value_end = effect.offset + effect.value.size();
+  // What is added belongs to it, zeros in front of the patch as well.
+  const uint64_t begin = std::min<uint64_t>(effect.offset, old_size);
+  const uint64_t end = effect.new_size > old_size ? effect.new_size : value_end;
+  if (end - begin + (merged->patched.size() + 2) * piece_bytes > kMaxBatchBytes) return false;
+  for (uint64_t at = begin / piece_bytes * piece_bytes; at < end; at += piece_bytes) {
+    const auto number = static_cast<uint32_t>(at / piece_bytes);
+    const auto [it, fresh] = merged->patched.try_emplace(number);
+    std::string& piece = it->second;
+    if (fresh && at < old_size) RETURN_IF_ERROR(ReadPiece(pending, *merged, number, &piece));
+    if (fresh) memory_bytes_ += piece_bytes;
+    piece.resize(std::min(piece_bytes, effect.new_size - at));
+    const uint64_t from = std::max<uint64_t>(effect.offset, at);
+    const uint64_t to = std::min(value_end, at + piece.size());
+    if (from < to) effect.value.copy(piece.data() + (from - at), to - from, from - effect.offset);
+  }
+  merged->pieces->size = effect.new_size;
+  return true;
+}
+
+Status Coalescer::Merge(const Effect& effect, Pending* pending, bool fresh) {
+  if (pending->deleted) {
+    return Status::Corruption("an effect changes a part of a record deleted before it");
+  }
+  if (pending->merged == nullptr) {
+    pending->merged = std::make_unique<Merged>();
+    Merged* merged = pending->merged.get();
+    if (fresh) {
+      RETURN_IF_ERROR(ReadBase(pending, merged));
+    } else {
+      RETURN_IF_ERROR(ParseMeta(pending->record, &merged->meta, &merged->kept));
+    }
+  }
+  Merged* merged = pending->merged.get();
+  if (merged->meta.type != effect.meta.type) {
+    return Status::Corruption("an effect changes the type of a record but keeps its value");
+  }
+  // As long as its revision stays, other keys may have the same, also when the history is dropped.
+  const bool in_history = merged->meta.revision == effect.meta.revision ? merged->meta.in_history
+                                                                        : effect.meta.in_history;
+  merged->meta = effect.meta;
+  merged->meta.in_history = in_history;
+  if (effect.kind == EffectKind::kMeta) return Status::Ok();
+  if (merged->pieces.has_value()) {
+    const Result<bool> patched = PatchPieces(effect, *pending, merged);
+    RETURN_IF_ERROR(patched.status());
+    if (patched.value()) return Status::Ok();
+    RETURN_IF_ERROR(ReadValue(*pending, merged));
+  }
+  if (!merged->owned) {
+    merged->value = merged->kept;
+    merged->owned = true;
+    memory_bytes_ += merged->value.size();
+  }
+  if (effect.new_size > merged->value.size()) {
+    memory_bytes_ += effect.new_size - merged->value.size();
+  }
+  merged->value.resize(effect.new_size);
+  // An empty view may have a null pointer, which replace() must not see.
+  if (!effect.value.empty()) {
+    merged->value.replace(effect.offset, effect.value.size(), effect.value);
+  }
+  return Status::Ok();
+}
+
+Status Coalescer::Write(const AppliedState& position, const PersistJob& job, bool sync) {
+  CarryOut();
+  batch_.Clear();
+  RETURN_IF_ERROR(FindPieces());
+  RETURN_IF_ERROR(Build(&batch_));
+  RETURN_IF_ERROR(receipts_.Write(store_, &batch_));
+  RETURN_IF_ERROR(past_.Write(store_, &batch_));
+  if (job.membership != nullptr) batch_.Put(kMembershipRecord, *job.membership);
+  if (job.terms != nullptr) batch_.Put(kTermsRecord, *job.terms);
+  if (revision_ > 0) {
+    // An effect may keep an older revision, and so may all of a job.
+    Result<uint64_t> stored = ReadRevision(store_);
+    if (!stored.ok()) return stored.status();
+    revision_ = std::max(revision_, stored.value());
+    batch_.Put(kRevisionRecord, EncodeRevision(revision_));
+  }
+  batch_.Put(kAppliedRecord, EncodeApplied(position));
+  pieces_.clear();
+  records_.clear();
+  places_.Clear();
+  elements_.clear();
+  listed_ = 0;
+  kept_.release();
+  databases_ = {};
+  memory_bytes_ = 0;
+  ++stats_.batches;
+  return store_->Write(batch_, sync);
+}
+
+// The store inserts into a skip list, and searches it from the front each time. Neighbours in a row
+// find their way in the cache, and a key passes none of the others when they are all behind it.
+void Coalescer::SortBackwards(std::span<Ordered> order, size_t known) {
+  constexpr size_t kMostKnown = 64;
+  if (known == kMostKnown) {
+    const auto key_of = [](const Ordered& one) { return one.pending->record_key; };
+    std::ranges::sort(order, std::greater(), key_of);
+    return;
+  }
+  for (size_t i = 0; i < order.size(); ++i) {
+    if (i + 8 < order.size()) __builtin_prefetch(order[i + 8].pending->record_key.data() + known);
+    const std::string_view key = order[i].pending->record_key;
+    char part[16] = {};
+    key.copy(part, sizeof part, std::min(known, key.size()));
+    order[i].head = LoadFixed64BE(part);
+    order[i].next = LoadFixed64BE(part + 8);
+  }
+  const auto is_behind = [](const Ordered& a, const Ordered& b) {
+    return a.head != b.head ? a.head > b.head : a.next > b.next;
+  };
+  // The elements of one collection are all alike at first.
+  if (!std::ranges::is_sorted(order, is_behind)) std::ranges::sort(order, is_behind);
+  for (auto first = order.begin(); first != order.end();) {
+    const auto end = std::find_if(first + 1, order.end(),
+                                  [&](const Ordered& one) { return is_behind(*first, one); });
+    if (end - first > 1) SortBackwards({first, end}, known + 16);
+    first = end;
+  }
+}
+
+// A walk over all large values, of which there can't be many, instead of a look at what each record
+// replaces.
+Status Coalescer::FindPieces() {
+  if (records_.empty()) return Status::Ok();
+  const std::unique_ptr<storage::StoreIterator> large = store_->NewIterator();
+  std::string record_key;
+  for (large->Seek("l"); large->Valid() && large->key().starts_with('l'); large->Next()) {
+    record_key = large->key();
+    record_key[0] = 'm';
+    const size_t place = places_.Find(record_key, records_);
+    if (place == PlaceByKey::kNone) continue;
+    if (!DecodeLarge(large->value(), &pieces_[&records_[place]])) {
+      return Status::Corruption("store holds a damaged record of a large value");
+    }
+  }
+  return large->status();
+}
+
+// The value that the store has of this key goes. `replaced`: by one that is in pieces, too.
+void Coalescer::DropPieces(const Pending& pending, bool replaced, storage::StoreBatch* batch) {
+  const auto found = pieces_.find(&pending);
+  if (found == pieces_.end()) return;
+  uint16_t slot;
+  uint32_t database;
+  std::string_view name;
+  CHECK(ParseMetaKey(pending.record_key, &slot, &database, &name));
+  std::string key;
+  AppendGarbageKey(&key, slot, database, found->second);
+  batch->Put(key, kGarbageValue);
+  ++stats_.removed;
+  if (replaced) return;
+  key.clear();
+  AppendLargeKey(&key, pending.record_key);
+  batch->Delete(key);
+}
+
+Status Coalescer::PutInPieces(std::string_view record_key, const Meta& meta, std::string_view value,
+                              storage::StoreBatch* batch) {
+  uint16_t slot;
+  uint32_t database;
+  std::string_view name;
+  CHECK(ParseMetaKey(record_key, &slot, &database, &name));
+  const ValuePieces pieces{value.size(), meta.revision};
+  RETURN_IF_ERROR(WritePieces(store_, slot, database, pieces.generation, value, piece_bytes_));
+  std::string key;
+  AppendGarbageKey(&key, slot, database, pieces.generation);
+  batch->Delete(key);
+  key.clear();
+  AppendLargeKey(&key, record_key);
+  batch->Put(key, EncodeLarge(pieces.generation));
+  std::string record;
+  AppendMetaInPieces(&record, meta, pieces);
+  batch->Put(record_key, record);
+  stats_.bytes_written += value.size() + record.size();
+  return Status::Ok();
+}
+
+Status Coalescer::PutRecord(const Pending& pending, storage::StoreBatch* batch) {
+  ++stats_.records_written;
+  stats_.bytes_written += pending.record_key.size();
+  const Merged* const merged = pending.merged.get();
+  if (merged != nullptr && merged->pieces.has_value()) {
+    for (const auto& [number, piece] : merged->patched) {
+      batch->Put(PieceKey(pending, *merged, number), piece);
+      stats_.bytes_written += piece.size();
+    }
+    scratch_.clear();
+    AppendMetaInPieces(&scratch_, merged->meta, *merged->pieces);
+    batch->Put(pending.record_key, scratch_);
+    stats_.bytes_written += scratch_.size();
+    return Status::Ok();
+  }
+  const size_t size = merged != nullptr ? merged->bytes().size() : pending.record.size();
+  if (piece_bytes_ > 0 && size > kMaxWholePieces * piece_bytes_ &&
+      MayBeInPieces(pending.record_key)) {
+    Meta meta;
+    std::string_view value;
+    if (merged != nullptr) {
+      meta = merged->meta;
+      value = merged->bytes();
+    } else {
+      RETURN_IF_ERROR(ParseMeta(pending.record, &meta, &value));
+    }
+    // `size` may count the meta, too. An empty value has no piece that would tell their size.
+    if (meta.type == ObjectType::kString && !value.empty() && !meta.in_history) {
+      DropPieces(pending, /*replaced=*/true, batch);
+      return PutInPieces(pending.record_key, meta, value, batch);
+    }
+  }
+  DropPieces(pending, /*replaced=*/false, batch);
+  std::string_view record = pending.record;
+  if (merged != nullptr) {
+    scratch_.clear();
+    AppendMeta(&scratch_, merged->meta);
+    scratch_.append(merged->bytes());
+    record = scratch_;
+  }
+  batch->Put(pending.record_key, record);
+  stats_.bytes_written += record.size();
+  return Status::Ok();
+}
+
+Status Coalescer::Build(storage::StoreBatch* batch) {
+  // Physical numbers are never used again, so a database that is dead at the end of the job was
+  // dead ever since its last record in it: what the job did to it doesn't matter.
+  DatabaseMap live;
+  const bool remapped = !databases_.empty();
+  if (remapped) {
+    CHECK(ParseDatabaseMap(databases_, &live).ok());  // ForEachEffect has parsed it
+    batch->Put(kDatabasesRecord, databases_);
+    ++stats_.records_written;
+    stats_.bytes_written += kDatabasesRecord.size() + databases_.size();
+  }
+  std::vector<Ordered> order;
+  order.reserve(records_.size());
+  for (const Pending& pending : records_) order.push_back({0, 0, &pending});
+  SortBackwards(order, 0);
+  for (size_t i = 0; i < order.size(); ++i) {
+    // The payloads of a job are larger than any cache.
+    if (i + 16 < order.size()) __builtin_prefetch(order[i + 16].pending);
+    if (i + 8 < order.size()) {
+      __builtin_prefetch(order[i + 8].pending->record_key.data());
+      __builtin_prefetch(order[i + 8].pending->record_key.data() + 64);
+    }
+    const Pending& pending = *order[i].pending;
+    if (remapped && !live.IsLive(pending.database)) {
+      ++stats_.records_skipped;
+      continue;
+    }
+    if (pending.deleted) {
+      DropPieces(pending, /*replaced=*/false, batch);
+      batch->Delete(pending.record_key);
+      ++stats_.records_deleted;
+      stats_.bytes_written += pending.record_key.size();
+      continue;
+    }
+    RETURN_IF_ERROR(PutRecord(pending, batch));
+  }
+  return Status::Ok();
+}
+
+}  // namespace holdfast::data

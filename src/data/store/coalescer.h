@@ -1,0 +1,184 @@
+// What a persist job does to the store, each record once (data/store/persist.h). Persister thread.
+#pragma once
+
+#include <absl/container/flat_hash_map.h>
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <memory_resource>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/hash.h"
+#include "data/effect.h"
+#include "data/history/past_record.h"
+#include "data/objects/collection.h"
+#include "data/receipt_blocks.h"
+#include "data/store/persist.h"
+
+namespace holdfast::data {
+
+// A record that was changed in part: its final meta, and its value, which stays where it was read
+// from until a patch changes its bytes.
+struct Merged {
+  Meta meta;
+  // The value is in the store, and wasn't read as a whole; its size is that after the changes.
+  std::optional<ValuePieces> pieces;
+  uint64_t stored_size = 0;                 // before them
+  size_t piece_bytes = 0;                   // of each piece but the last; 0: not known yet
+  std::map<uint32_t, std::string> patched;  // the pieces that change, by their numbers
+  std::string_view kept;                    // the value while !owned; points into a payload
+  std::string value;                        // the value when owned
+  bool owned = false;
+
+  std::string_view bytes() const { return owned ? std::string_view(value) : kept; }
+};
+
+// What one job does to one record.
+struct Pending {
+  std::string_view record_key;
+  std::string_view record;  // the whole record's value; unused when merged is set
+  std::unique_ptr<Merged> merged;
+  uint32_t database = 0;
+  bool deleted = false;
+};
+
+// Where each record's Pending stands, by the record's key. Lookups take the hash and the list apart
+// from each other, so that the memory for several of them can be asked for before it is needed: a
+// job has far more keys than a cache, and waiting for memory was most of the persister's work.
+class PlaceByKey {
+ public:
+  // `seed` must be unknown to clients.
+  explicit PlaceByKey(uint64_t seed) : seed_(seed), cells_(kMinCells) {}
+
+  uint32_t Hash(std::string_view key) const { return static_cast<uint32_t>(Hash64(key, seed_)); }
+  void Prefetch(uint32_t hash) const { __builtin_prefetch(&cells_[hash & (cells_.size() - 1)]); }
+  // The place that is likely the key's; kNone when it has none.
+  size_t Guess(uint32_t hash) const {
+    const Cell& cell = cells_[hash & (cells_.size() - 1)];
+    return cell.place_and_1 != 0 && cell.hash == hash ? cell.place_and_1 - 1 : kNone;
+  }
+  // The key's place; records->size() becomes its place when it has none yet.
+  size_t Place(uint32_t hash, std::string_view key, const std::vector<Pending>& records);
+  // The key's place; kNone when it has none.
+  size_t Find(std::string_view key, const std::vector<Pending>& records) const;
+  void Clear() { cells_.assign(kMinCells, Cell()); }
+
+  static constexpr size_t kNone = SIZE_MAX;
+
+ private:
+  static constexpr size_t kMinCells = 1024;
+  struct Cell {
+    uint32_t hash = 0;
+    uint32_t place_and_1 = 0;  // 0 = free
+  };
+
+  void Grow();
+  // The key's cell, or the free one that it would take.
+  size_t CellOf(uint32_t hash, std::string_view key, const std::vector<Pending>& records) const;
+
+  uint64_t seed_;
+  std::vector<Cell> cells_;  // open addressing, at most half full
+};
+
+// Collects the effects of a job. The views of payloads stay valid as long as the job.
+class Coalescer {
+ public:
+  // `piece_bytes`: see PersistJob.
+  Coalescer(storage::Store* store, size_t piece_bytes)
+      : store_(store), piece_bytes_(piece_bytes), places_(reinterpret_cast<uint64_t>(store)) {}
+
+  Status Add(const Effect& effect);
+  // Writes the outcome and the position in one batch, and starts over. Records are sorted by
+  // their keys: the same job gives the same batches everywhere.
+  // `job`: has the records besides those of keys.
+  Status Write(const AppliedState& position, const PersistJob& job, bool sync);
+
+  // Roughly the memory that the batch takes: records, their order, and values that were read or
+  // rebuilt.
+  size_t memory_bytes() const { return memory_bytes_; }
+  const PersistStats& stats() const { return stats_; }
+
+ private:
+  // A whole record, or its deletion, that waits until the memory it needs is in the cache.
+  struct Change {
+    std::string_view record_key;
+    std::string_view record;
+    uint32_t database;
+    uint32_t hash;
+    bool deleted;
+  };
+  // A record while it is sorted, with sixteen bytes of its key as numbers: the keys are spread over
+  // more memory than a cache has.
+  struct Ordered {
+    uint64_t head;
+    uint64_t next;
+    const Pending* pending;
+  };
+  // What a record takes here besides its key and value.
+  static constexpr size_t kRecordBytes = sizeof(Pending) + sizeof(Ordered) + 24;
+
+  void CarryOut();
+  void Add(std::string_view record_key, std::string_view record, uint32_t database, bool deleted);
+  Status AddElements(const Effect& effect);
+  void AddExpiry(const Effect& effect, const ElementChange& change);
+  void AddRemoved(const Effect& effect);
+  Status AddCopied(const Effect& effect);
+  // Copies records in the store, as this job leaves them: those whose keys begin with `from`. The
+  // last ones are in the batch then.
+  Status CopyRecords(const std::string& from, const std::string& to, storage::StoreBatch* batch);
+  // A copy of both in a row, which lives as long as the batch that is being made.
+  std::string_view Keep(std::string_view front, std::string_view back = {});
+  // The meta record of a collection that the effect leaves.
+  void AddHead(const Effect& effect);
+  Pending* Touch(uint32_t hash, std::string_view record_key, uint32_t database, bool* fresh);
+  Status Merge(const Effect& effect, Pending* pending, bool fresh);
+  Status ReadBase(Pending* pending, Merged* merged);
+  Status ReadValue(const Pending& pending, Merged* merged);
+  Status ReadPiece(const Pending& pending, const Merged& merged, uint32_t number,
+                   std::string* piece);
+  // Changes the pieces that a patch touches, which go with the batch. False when that isn't worth
+  // it: then the value is read, and gets new ones.
+  Result<bool> PatchPieces(const Effect& effect, const Pending& pending, Merged* merged);
+  Status Build(storage::StoreBatch* batch);
+  Status PutRecord(const Pending& pending, storage::StoreBatch* batch);
+  Status PutInPieces(std::string_view record_key, const Meta& meta, std::string_view value,
+                     storage::StoreBatch* batch);
+  Status FindPieces();
+  void DropPieces(const Pending& pending, bool replaced, storage::StoreBatch* batch);
+  // The last key comes first. REQUIRES: the keys have the same `known` bytes in front.
+  static void SortBackwards(std::span<Ordered> order, size_t known);
+  // The places in records_ of a generation's elements, or of their expiry records. `prefix`: what
+  // their record keys begin with.
+  const std::vector<uint32_t>& ElementsOf(const std::string& prefix);
+
+  storage::Store* store_;
+  size_t piece_bytes_;
+  std::vector<Pending> records_;
+  PlaceByKey places_;
+  std::array<Change, 16> waiting_{};
+  size_t waiting_count_ = 0;
+  // For ElementsOf: places by prefix, of the first listed_ records. Made for copy effects only.
+  absl::flat_hash_map<std::string, std::vector<uint32_t>> elements_;
+  size_t listed_ = 0;
+  // While a batch is built: the generations of the pieces that the store has of values in records_.
+  absl::flat_hash_map<const Pending*, uint64_t> pieces_;
+  // Keys and values that no payload contains as they are.
+  std::pmr::monotonic_buffer_resource kept_;
+  storage::StoreBatch batch_;  // of Write: it grows once in a job
+  ReceiptBlocks receipts_;
+  PastWriter past_;
+  std::string scratch_;         // for records that are put together
+  std::string_view databases_;  // the last "databases" effect's map; empty without one
+  uint64_t revision_ = 0;       // the largest of any effect
+  size_t memory_bytes_ = 0;
+  PersistStats stats_;
+};
+
+}  // namespace holdfast::data

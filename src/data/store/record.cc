@@ -1,0 +1,365 @@
+#include "data/store/record.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cstdlib>
+#include <cstring>
+
+#include "base/bytes.h"
+#include "base/check.h"
+#include "base/hash.h"
+
+namespace holdfast::data {
+namespace {
+
+enum MetaFlags : uint8_t {
+  kHasExpiry = 1,
+  kHasFence = 2,
+  kIsRaw = 4,
+  kHasSession = 8,  // in the place of an expiry
+  kIsBlessed = 16,
+  kHasSessionSlot = 32,
+  kInHistory = 64,
+  kKnownFlags = 127
+};
+
+}  // namespace
+
+char* PutMetaKeyPrefix(char* at, uint16_t slot, uint32_t database) {
+  const uint16_t slot_bytes = __builtin_bswap16(slot);
+  const uint32_t database_bytes = __builtin_bswap32(database);
+  at[0] = 'm';
+  std::memcpy(at + 1, &slot_bytes, sizeof slot_bytes);
+  std::memcpy(at + 3, &database_bytes, sizeof database_bytes);
+  return at + kMetaKeyPrefix;
+}
+
+void AppendMetaKey(std::string* out, uint16_t slot, uint32_t database, std::string_view key) {
+  char prefix[kMetaKeyPrefix];
+  AppendUpTo(out, prefix, PutMetaKeyPrefix(prefix, slot, database));
+  out->append(key);
+}
+
+bool ParseMetaKey(std::string_view record_key, uint16_t* slot, uint32_t* database,
+                  std::string_view* key) {
+  if (record_key.size() < kMetaKeyPrefix || record_key[0] != 'm') return false;
+  *slot = LoadFixed16BE(record_key.data() + 1);
+  *database = LoadFixed32BE(record_key.data() + 3);
+  *key = record_key.substr(kMetaKeyPrefix);
+  return *slot < kSlots;
+}
+
+namespace {
+
+// type slot database generation
+constexpr size_t kGenerationPrefix = kMetaKeyPrefix + 8;
+
+void AppendGeneration(std::string* out, char type, uint16_t slot, uint32_t database,
+                      uint64_t generation) {
+  out->push_back(type);
+  AppendFixed16BE(out, slot);
+  AppendFixed32BE(out, database);
+  AppendFixed64BE(out, generation);
+}
+
+bool ParseGeneration(std::string_view record_key, char type, uint16_t* slot, uint32_t* database,
+                     uint64_t* generation) {
+  if (record_key.size() < kGenerationPrefix || record_key[0] != type) return false;
+  *slot = LoadFixed16BE(record_key.data() + 1);
+  *database = LoadFixed32BE(record_key.data() + 3);
+  *generation = LoadFixed64BE(record_key.data() + kMetaKeyPrefix);
+  return *slot < kSlots;
+}
+
+}  // namespace
+
+void AppendElementPrefix(std::string* out, uint16_t slot, uint32_t database, uint64_t generation) {
+  AppendGeneration(out, 'e', slot, database, generation);
+}
+
+bool ParseElementKey(std::string_view record_key, uint16_t* slot, uint32_t* database,
+                     uint64_t* generation, std::string_view* element) {
+  if (!ParseGeneration(record_key, 'e', slot, database, generation)) return false;
+  *element = record_key.substr(kGenerationPrefix);
+  return true;
+}
+
+void AppendExpiryPrefix(std::string* out, uint16_t slot, uint32_t database, uint64_t generation) {
+  AppendGeneration(out, 'x', slot, database, generation);
+}
+
+bool ParseExpiryKey(std::string_view record_key, uint16_t* slot, uint32_t* database,
+                    uint64_t* generation, std::string_view* element) {
+  if (!ParseGeneration(record_key, 'x', slot, database, generation)) return false;
+  *element = record_key.substr(kGenerationPrefix);
+  return true;
+}
+
+std::string EncodeExpiry(int64_t at_ms) {
+  CHECK(at_ms > 0);
+  std::string out;
+  AppendFixed64(&out, static_cast<uint64_t>(at_ms));
+  return out;
+}
+
+bool DecodeExpiry(std::string_view value, int64_t* at_ms) {
+  ByteReader in(value);
+  uint64_t at;
+  if (!in.ReadFixed64(&at) || !in.empty() || at == 0 || at > INT64_MAX) return false;
+  *at_ms = static_cast<int64_t>(at);
+  return true;
+}
+
+void AppendGarbageKey(std::string* out, uint16_t slot, uint32_t database, uint64_t generation) {
+  AppendGeneration(out, 'g', slot, database, generation);
+}
+
+bool ParseGarbageKey(std::string_view record_key, uint16_t* slot, uint32_t* database,
+                     uint64_t* generation) {
+  return record_key.size() == kGenerationPrefix &&
+         ParseGeneration(record_key, 'g', slot, database, generation);
+}
+
+void AppendLargeKey(std::string* out, std::string_view record_key) {
+  CHECK(record_key.starts_with('m'));
+  out->push_back('l');
+  out->append(record_key.substr(1));
+}
+
+char* PutMeta(char* at, const Meta& meta) {
+  // What ParseMeta would refuse must not reach a log or a store.
+  CHECK(meta.version > 0 && meta.created <= meta.revision);
+  CHECK(!HasLease(meta.type) || meta.expire_at_ms <= 0);
+  const bool has_slot = meta.expire_at_ms < 0 && meta.session_slot != kUnknownSlot;
+  const uint8_t flags = static_cast<uint8_t>(
+      (meta.expire_at_ms > 0 ? kHasExpiry : 0) | (meta.expire_at_ms < 0 ? kHasSession : 0) |
+      (meta.fence != 0 ? kHasFence : 0) | (meta.raw ? kIsRaw : 0) |
+      (meta.blessed ? kIsBlessed : 0) | (has_slot ? kHasSessionSlot : 0) |
+      (meta.in_history ? kInHistory : 0));
+  *at++ = static_cast<char>(kRecordFormat);
+  *at++ = static_cast<char>(meta.type);
+  *at++ = static_cast<char>(flags);
+  std::memcpy(at, &meta.revision, sizeof meta.revision);
+  at = PutVarint(at + sizeof meta.revision, meta.revision - meta.created);
+  at = PutVarint(at, meta.version);
+  // Its sign is a flag.
+  if (meta.expire_at_ms != 0)
+    at = PutVarint(at, static_cast<uint64_t>(std::abs(meta.expire_at_ms)));
+  if (has_slot) at = PutVarint(at, meta.session_slot);
+  return meta.fence != 0 ? PutVarint(at, meta.fence) : at;
+}
+
+void AppendMeta(std::string* out, const Meta& meta) {
+  char bytes[kMostMetaBytes];
+  AppendUpTo(out, bytes, PutMeta(bytes, meta));
+}
+
+namespace {
+
+Status ParseMetaBehindFormat(std::string_view record, Meta* meta, std::string_view* value) {
+  ByteReader in(record);
+  uint8_t type;
+  uint8_t flags;
+  uint64_t age;
+  uint64_t version;
+  if (!in.ReadByte(&type) || !in.ReadByte(&flags) || !in.ReadFixed64(&meta->revision) ||
+      !in.ReadVarint(&age) || !in.ReadVarint(&version)) {
+    return Status::Corruption("meta record is cut short");
+  }
+  if (type > static_cast<uint8_t>(ObjectType::kSession) || (flags & ~kKnownFlags) != 0 ||
+      age > meta->revision || version == 0 || version > UINT32_MAX) {
+    return Status::Corruption("meta record has impossible fields");
+  }
+  meta->type = static_cast<ObjectType>(type);
+  meta->raw = (flags & kIsRaw) != 0;
+  meta->blessed = (flags & kIsBlessed) != 0;
+  meta->in_history = (flags & kInHistory) != 0;
+  if (meta->in_history && meta->type != ObjectType::kString) {
+    return Status::Corruption("meta record of a history has no string");
+  }
+  meta->created = meta->revision - age;
+  meta->version = static_cast<uint32_t>(version);
+  meta->expire_at_ms = 0;
+  meta->fence = 0;
+  meta->session_slot = kUnknownSlot;
+  if ((flags & (kHasExpiry | kHasSession)) != 0) {
+    uint64_t at;
+    if (!in.ReadVarint(&at) || at == 0 || at > INT64_MAX) {
+      return Status::Corruption("meta record has an impossible expiry");
+    }
+    const bool in_session = (flags & kHasSession) != 0;
+    if ((in_session && (flags & kHasExpiry) != 0) || (!in_session && HasLease(meta->type))) {
+      return Status::Corruption("meta record has an expiry that it can't have");
+    }
+    meta->expire_at_ms = in_session ? -static_cast<int64_t>(at) : static_cast<int64_t>(at);
+  }
+  if ((flags & kHasSessionSlot) != 0) {
+    uint64_t slot;
+    if ((flags & kHasSession) == 0 || !in.ReadVarint(&slot) || slot >= kSlots) {
+      return Status::Corruption("meta record has an impossible slot of its session");
+    }
+    meta->session_slot = static_cast<uint16_t>(slot);
+  }
+  if ((flags & kHasFence) != 0 && (!in.ReadVarint(&meta->fence) || meta->fence == 0)) {
+    return Status::Corruption("meta record has an impossible fence");
+  }
+  *value = in.rest();
+  return Status::Ok();
+}
+
+}  // namespace
+
+Status ParseMeta(std::string_view record, Meta* meta, std::string_view* value) {
+  if (record.empty()) return Status::Corruption("empty meta record");
+  const auto format = static_cast<uint8_t>(record[0]);
+  if (format != kRecordFormat) {
+    return Status::Unsupported("meta record of format " + std::to_string(format) +
+                               "; this holdfast reads format " + std::to_string(kRecordFormat));
+  }
+  return ParseMetaBehindFormat(record.substr(1), meta, value);
+}
+
+void AppendMetaInPieces(std::string* out, const Meta& meta, const ValuePieces& pieces) {
+  CHECK(meta.type == ObjectType::kString);
+  const size_t begin = out->size();
+  AppendMeta(out, meta);
+  (*out)[begin] = static_cast<char>(kPiecesFormat);
+  AppendVarint(out, pieces.size);
+  AppendFixed64(out, pieces.generation);
+}
+
+Status ParseStoredMeta(std::string_view record, Meta* meta, std::string_view* value,
+                       std::optional<ValuePieces>* pieces) {
+  pieces->reset();
+  if (!record.starts_with(static_cast<char>(kPiecesFormat))) return ParseMeta(record, meta, value);
+  RETURN_IF_ERROR(ParseMetaBehindFormat(record.substr(1), meta, value));
+  ByteReader in(*value);
+  *value = {};
+  ValuePieces found;
+  if (!in.ReadVarint(&found.size) || !in.ReadFixed64(&found.generation) || !in.empty() ||
+      meta->type != ObjectType::kString || found.size > UINT32_MAX) {
+    return Status::Corruption("meta record of a value in pieces is damaged");
+  }
+  *pieces = found;
+  return Status::Ok();
+}
+
+std::string EncodeLarge(uint64_t generation) {
+  std::string out(1, static_cast<char>(kRecordFormat));
+  AppendFixed64(&out, generation);
+  return out;
+}
+
+bool DecodeLarge(std::string_view value, uint64_t* generation) {
+  ByteReader in(value);
+  uint8_t format;
+  return in.ReadByte(&format) && format == kRecordFormat && in.ReadFixed64(generation) &&
+         in.empty();
+}
+
+uint32_t SlotIn(uint32_t database, std::string_view key) {
+  if (database < kOwnDatabase) return KeySlot(key);
+  return key.size() < 2 ? kSlots : LoadFixed16BE(key.data());
+}
+
+DatabaseMap DatabaseMap::Initial() {
+  DatabaseMap map;
+  for (uint32_t i = 0; i < kLogicalDatabases; ++i) map.physical[i] = i;
+  return map;
+}
+
+bool DatabaseMap::IsLive(uint32_t database) const {
+  return database >= kOwnDatabase ||
+         std::find(physical.begin(), physical.end(), database) != physical.end();
+}
+
+void AppendDatabaseMap(std::string* out, const DatabaseMap& map) {
+  const uint8_t format = !map.histories.empty() ? kHistoriesFormat
+                         : map.in_memory != 0   ? kInMemoryFormat
+                                                : kRecordFormat;
+  out->push_back(static_cast<char>(format));
+  for (const uint32_t physical : map.physical) AppendVarint(out, physical);
+  AppendVarint(out, map.next);
+  if (format >= kInMemoryFormat) AppendVarint(out, map.in_memory);
+  if (format == kHistoriesFormat) AppendHistoryTable(out, map.histories);
+}
+
+Status ParseDatabaseMap(std::string_view bytes, DatabaseMap* map) {
+  ByteReader in(bytes);
+  uint8_t format;
+  if (!in.ReadByte(&format)) return Status::Corruption("empty databases record");
+  if (format < kRecordFormat || format > kHistoriesFormat)
+    return Status::Unsupported("databases record of a newer format");
+  uint64_t number;
+  for (uint32_t& physical : map->physical) {
+    if (!in.ReadVarint(&number) || number >= kOwnDatabase) {
+      return Status::Corruption("databases record is damaged");
+    }
+    physical = static_cast<uint32_t>(number);
+  }
+  uint64_t in_memory = 0;
+  map->histories = {};
+  if (!in.ReadVarint(&number) || number >= kOwnDatabase ||
+      (format >= kInMemoryFormat && !in.ReadVarint(&in_memory)) ||
+      (format == kInMemoryFormat && in_memory == 0) ||
+      (format == kHistoriesFormat &&
+       (!ReadHistoryTable(&in, &map->histories) || map->histories.empty())) ||
+      in_memory >> kLogicalDatabases != 0 || !in.empty()) {
+    return Status::Corruption("databases record is damaged");
+  }
+  map->in_memory = static_cast<uint32_t>(in_memory);
+  map->next = static_cast<uint32_t>(number);
+  for (auto at = map->physical.begin(); at != map->physical.end(); ++at) {
+    if (*at >= map->next || std::find(map->physical.begin(), at, *at) != at) {
+      return Status::Corruption("databases record is damaged");
+    }
+  }
+  return Status::Ok();
+}
+
+std::string EncodeLock(const LockValue& lock) {
+  std::string out;
+  AppendVarint(&out, lock.lease_ms);
+  out.append(lock.owner);
+  return out;
+}
+
+bool DecodeLock(std::string_view bytes, LockValue* lock) {
+  ByteReader in(bytes);
+  if (!in.ReadVarint(&lock->lease_ms) || lock->lease_ms > kMaxLeaseMs) return false;
+  lock->owner = in.rest();
+  return true;
+}
+
+uint64_t ChosenNumberOf(std::string_view name, std::string_view value) {
+  LockValue lease;
+  if (!DecodeLock(value, &lease) || !name.ends_with(lease.owner)) return 0;
+  uint64_t number = 0;
+  std::from_chars(lease.owner.data(), lease.owner.data() + lease.owner.size(), number, 16);
+  return number <= INT64_MAX ? number : 0;
+}
+
+std::string EncodeSequence(const SequenceValue& sequence) {
+  std::string out;
+  AppendFixed64(&out, static_cast<uint64_t>(sequence.next));
+  AppendFixed64(&out, static_cast<uint64_t>(sequence.increment));
+  AppendFixed64(&out, static_cast<uint64_t>(sequence.max));
+  return out;
+}
+
+bool DecodeSequence(std::string_view bytes, SequenceValue* sequence) {
+  ByteReader in(bytes);
+  uint64_t next;
+  uint64_t increment;
+  uint64_t max;
+  if (!in.ReadFixed64(&next) || !in.ReadFixed64(&increment) || !in.ReadFixed64(&max) ||
+      !in.empty()) {
+    return false;
+  }
+  sequence->next = static_cast<int64_t>(next);
+  sequence->increment = static_cast<int64_t>(increment);
+  sequence->max = static_cast<int64_t>(max);
+  return true;
+}
+
+}  // namespace holdfast::data

@@ -1,0 +1,245 @@
+#include "data/txn_records.h"
+
+#include <algorithm>
+#include <memory>
+
+#include "base/bytes.h"
+#include "base/check.h"
+#include "base/fields.h"
+#include "data/store/persist.h"
+#include "data/store/value_pieces.h"
+#include "storage/store/store.h"
+
+namespace holdfast::data {
+namespace {
+
+constexpr uint8_t kFarFormat = 1;
+constexpr std::string_view kPreparedWord = "prepared";
+constexpr std::string_view kDecidedWord = "decided";
+constexpr std::string_view kFootingWord = "stands on";
+// Late effects that are told apart. More are counted with the last ones.
+constexpr size_t kMostLate = 64;
+
+std::string BeginFarName(uint16_t first_slot, std::string_view word) {
+  std::string name;
+  AppendFixed16BE(&name, first_slot);
+  return name.append(word);
+}
+
+std::string FarNameOf(uint16_t first_slot, std::string_view word, const FarId& id) {
+  std::string name = BeginFarName(first_slot, word);
+  AppendFixed64BE(&name, id.first);
+  AppendFixed64BE(&name, id.second);
+  return name;
+}
+
+// The bytes behind the word; null unless the name has that, and so many.
+const char* BehindWord(std::string_view name, std::string_view word, size_t bytes) {
+  const size_t front = sizeof(uint16_t) + word.size();
+  if (name.size() != front + bytes || name.substr(sizeof(uint16_t), word.size()) != word) {
+    return nullptr;
+  }
+  return name.data() + front;
+}
+
+std::optional<FarId> FarIdIn(std::string_view name, std::string_view word) {
+  const char* const id = BehindWord(name, word, 2 * sizeof(uint64_t));
+  if (id == nullptr) return std::nullopt;
+  return FarId(LoadFixed64BE(id), LoadFixed64BE(id + sizeof(uint64_t)));
+}
+
+std::string EncodeFar(const auto&... values) {
+  std::string bytes(1, static_cast<char>(kFarFormat));
+  (AppendFields(&bytes, values), ...);
+  return bytes;
+}
+
+// Bytes may be left.
+bool DecodeFar(std::string_view bytes, auto*... values) {
+  ByteReader in(bytes);
+  uint8_t format;
+  return in.ReadByte(&format) && format == kFarFormat && (ReadFields(&in, values) && ...);
+}
+
+}  // namespace
+
+std::string PreparedName(uint16_t first_slot, const FarId& id) {
+  return FarNameOf(first_slot, kPreparedWord, id);
+}
+
+std::string DecidedName(uint16_t first_slot, const FarId& id) {
+  return FarNameOf(first_slot, kDecidedWord, id);
+}
+
+std::string FootingName(uint16_t first_slot, uint32_t partition) {
+  std::string name = BeginFarName(first_slot, kFootingWord);
+  AppendFixed32BE(&name, partition);
+  return name;
+}
+
+std::string EncodePrepared(const Prepared& prepared, const FarPart& part) {
+  return EncodeFar(prepared, part);
+}
+
+std::string EncodeDecided(const Decided& decided) { return EncodeFar(decided); }
+
+std::string EncodeFooting(uint64_t index) { return EncodeFar(index); }
+
+bool DecodePrepared(std::string_view value, Prepared* prepared, FarPart* part) {
+  return part == nullptr ? DecodeFar(value, prepared) : DecodeFar(value, prepared, part);
+}
+
+std::optional<Footing> FootingOf(std::string_view name, std::string_view value) {
+  const char* const partition = BehindWord(name, kFootingWord, sizeof(uint32_t));
+  uint64_t index;
+  if (partition == nullptr || !DecodeFar(value, &index)) return std::nullopt;
+  return Footing(LoadFixed32BE(partition), index);
+}
+
+bool IsSoundFarRecord(std::string_view name, std::string_view value) {
+  if (FarIdIn(name, kPreparedWord).has_value()) {
+    Prepared prepared;
+    FarPart part;
+    return DecodePrepared(value, &prepared, &part);
+  }
+  Decided decided;
+  return !FarIdIn(name, kDecidedWord).has_value() || DecodeFar(value, &decided);
+}
+
+// ---- In memory
+
+void FarRecords::Note(const Effect& effect) {
+  const bool is_put = effect.kind == EffectKind::kPut;
+  if (const std::optional<FarId> id = FarIdIn(effect.key, kDecidedWord)) {
+    decided_.erase(*id);
+    if (!is_put) return;
+    Decided& decided = decided_[*id];
+    CHECK(DecodeFar(effect.value, &decided));
+    return NoteLate(decided.floor, effect.meta.revision);
+  }
+  const std::optional<FarId> id = FarIdIn(effect.key, kPreparedWord);
+  if (!id.has_value()) return;
+  if (const auto old = prepared_.extract(*id)) {
+    // A leader that steps down reads its records again in any order.
+    for (const uint16_t slot : old.mapped().slots) {
+      const auto it = by_slot_.find(slot);
+      if (it != by_slot_.end() && it->second == *id) by_slot_.erase(it);
+    }
+    NoteLate(old.mapped().floor, effect.meta.revision);
+  }
+  if (!is_put) return;
+  Prepared& prepared = prepared_[*id];
+  CHECK(DecodePrepared(effect.value, &prepared, nullptr));
+  for (const uint16_t slot : prepared.slots) by_slot_[slot] = *id;
+}
+
+void FarRecords::NoteLate(uint64_t floor, uint64_t revision) {
+  if (late_.size() < kMostLate) return late_.push_back({floor, revision});
+  late_.back() = {std::min(late_.back().floor, floor), std::max(late_.back().revision, revision)};
+}
+
+uint64_t FarRecords::StoredUpTo(uint64_t largest) const {
+  uint64_t all = largest;
+  for (const Late& late : late_) {
+    if (late.revision > largest) all = std::min(all, late.floor);
+  }
+  return all;
+}
+
+void FarRecords::ForgetStored(uint64_t largest) {
+  std::erase_if(late_, [largest](const Late& late) { return late.revision <= largest; });
+}
+
+// ---- In stores
+
+namespace {
+
+// Names and values of a store's keys of kOwnDatabase.
+using OwnRecords = std::map<std::string, std::string>;
+
+Result<OwnRecords> ReadOwnRecords(storage::Store* store) {
+  OwnRecords records;
+  const std::unique_ptr<storage::StoreIterator> walk = store->NewIterator();
+  // They are in the partition's first slot. No key is in an earlier one.
+  walk->Seek("m");
+  uint16_t slot;
+  uint32_t database;
+  std::string_view name;
+  if (walk->Valid() && ParseMetaKey(walk->key(), &slot, &database, &name)) {
+    std::string prefix;
+    AppendMetaKey(&prefix, slot, kOwnDatabase, {});
+    for (walk->Seek(prefix); walk->Valid() && walk->key().starts_with(prefix); walk->Next()) {
+      Meta meta;
+      std::string_view value;
+      RETURN_IF_ERROR(ParseMeta(walk->value(), &meta, &value));
+      records.emplace(walk->key().substr(prefix.size()), value);
+    }
+  }
+  RETURN_IF_ERROR(walk->status());
+  return records;
+}
+
+bool HasDecided(const OwnRecords& records, const FarId& id) {
+  if (records.empty()) return false;
+  return records.contains(DecidedName(LoadFixed16BE(records.begin()->first.data()), id));
+}
+
+void AppendOwnDeletion(std::string* payload, std::string_view name) {
+  Effect effect;
+  effect.kind = EffectKind::kDelete;
+  effect.slot = LoadFixed16BE(name.data());
+  effect.database = kOwnDatabase;
+  effect.key = name;
+  AppendEffect(payload, effect);
+}
+
+}  // namespace
+
+Result<std::vector<Footing>> ReadFootings(storage::Store* store) {
+  const Result<OwnRecords> records = ReadOwnRecords(store);
+  RETURN_IF_ERROR(records.status());
+  std::vector<Footing> footings;
+  for (const auto& [name, value] : records.value()) {
+    if (const std::optional<Footing> one = FootingOf(name, value)) footings.push_back(*one);
+  }
+  return footings;
+}
+
+// Decisions stay, so that it can run again after an interruption.
+Status EndFarTransactions(const std::map<uint32_t, storage::Store*>& stores) {
+  std::map<uint32_t, OwnRecords> all;  // a group that is gone had no decisions left
+  for (const auto& [group, store] : stores) {
+    Result<OwnRecords> records = ReadOwnRecords(store);
+    RETURN_IF_ERROR(records.status());
+    all[group] = std::move(records).value();
+  }
+  for (const auto& [group, store] : stores) {
+    PersistJob job;
+    for (const auto& [name, value] : all[group]) {
+      std::string payload;
+      if (const std::optional<FarId> id = FarIdIn(name, kPreparedWord)) {
+        Prepared prepared;
+        FarPart part;
+        if (!DecodePrepared(value, &prepared, &part)) {
+          return Status::Corruption("the record of a far transaction is damaged");
+        }
+        if (HasDecided(all[prepared.decider], *id)) payload = std::move(part.effects);
+      } else if (!FootingOf(name, value).has_value()) {
+        continue;
+      }
+      if (payload.empty()) AppendPayloadHeader(&payload);
+      AppendOwnDeletion(&payload, name);
+      job.payloads.push_back(std::make_shared<const std::string>(std::move(payload)));
+    }
+    if (job.payloads.empty()) continue;
+    const Result<AppliedState> applied = ReadApplied(store);
+    RETURN_IF_ERROR(applied.status());
+    job.applied_index = applied.value().index;
+    job.applied_term = applied.value().term;
+    job.piece_bytes = kPieceBytes;
+    RETURN_IF_ERROR(PersistEntries(store, job, /*sync=*/true, nullptr));
+  }
+  return Status::Ok();
+}
+
+}  // namespace holdfast::data

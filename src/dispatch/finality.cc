@@ -1,0 +1,142 @@
+#include "dispatch/finality.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "dispatch/dispatcher.h"
+#include "dispatch/gather.h"
+#include "engine/core.h"
+#include "engine/engine.h"
+#include "request/errors.h"
+
+namespace holdfast::engine {
+namespace {
+
+// Waits for gates of several partitions, on their cores, and then tells the client's core.
+struct Gates {
+  Core* home = nullptr;
+  uint64_t client = 0;
+  bool is_write = false;
+  size_t missing = 0;  // on the home core only, as all below
+  std::string_view error = {};
+  AfterGates then;
+
+  void Opened(std::string_view lost) {
+    if (!lost.empty()) error = lost;
+    if (--missing > 0) return;
+    if (Client* const owner = home->FindClient(client)) then(owner, error);
+  }
+};
+
+class SpreadGate final : public GateWaiter {
+ public:
+  SpreadGate(LentCore* core, std::shared_ptr<Gates> gates)
+      : core_(core), gates_(std::move(gates)) {}
+
+  void OnGateOpen() override { Tell({}); }
+  void OnGateLost(bool proposed) override { Tell(LostReply(gates_->is_write, proposed)); }
+
+ private:
+  void Tell(std::string_view error) {
+    const uint32_t home = gates_->home->number();
+    core_->Post(home, [gates = std::move(gates_), error] { gates->Opened(error); });
+  }
+
+  LentCore* const core_;  // of the partition
+  std::shared_ptr<Gates> gates_;
+};
+
+void WaitForGates(Core* home, uint64_t client, const std::vector<SpanResult::Wait>& waits,
+                  bool is_write, AfterGates then) {
+  auto gates = std::make_shared<Gates>();
+  gates->home = home;
+  gates->client = client;
+  gates->is_write = is_write;
+  gates->missing = waits.size();
+  gates->then = std::move(then);
+  for (const SpanResult::Wait& wait : waits) {
+    wait.partition->WaitAt(wait.gate,
+                           std::make_unique<SpreadGate>(wait.partition->host()->core(), gates));
+  }
+}
+
+// A transaction that writes is in force everywhere when it is in one partition. A client that
+// listens to changes has to hear of all of them before the one that wrote does. One that
+// writes in memory only has rounds instead of entries, and a round tells of its own partition only.
+std::vector<SpanResult::Wait> WaitsOf(const Client& client, const SpanResult& result) {
+  const Engine& engine = client.core->engine();
+  const auto has_round = [](const SpanResult::Wait& wait) { return wait.gate.round != 0; };
+  if (!result.is_write || result.waits.size() < 2 || std::ranges::any_of(result.waits, has_round) ||
+      engine.counters().tracking_clients.load() > 0 ||
+      client.core->config().notify_key_events != 0) {
+    return result.waits;
+  }
+  for (const SpanResult::Wait& wait : result.waits) {
+    if (wait.partition->host() == client.core) return {wait};
+  }
+  return {result.waits.front()};
+}
+
+void FillWhenInForce(Client* client, uint64_t slot, const std::vector<SpanResult::Wait>& waits,
+                     bool is_write, std::string bytes) {
+  WaitForGates(client->core, client->id, waits, is_write,
+               [slot, bytes = std::move(bytes)](Client* owner, std::string_view error) {
+                 owner->ReplyArrived(slot,
+                                     error.empty() ? bytes : "-" + std::string(error) + "\r\n");
+               });
+}
+
+}  // namespace
+
+void AnswerSpread(Client* client, const SpanResult& result, std::string bytes) {
+  const std::vector<SpanResult::Wait> waits = WaitsOf(*client, result);
+  if (waits.empty()) {
+    client->replies.Begin(nullptr)->append(bytes);
+    FinishReply(client);
+    return;
+  }
+  if (waits.size() == 1 && waits[0].partition->host() == client->core) {
+    ExecResult own;
+    own.gate = waits[0].gate;
+    own.is_write = result.is_write;
+    client->replies.Begin(waits[0].partition)->append(bytes);
+    FinishReply(client, waits[0].partition, own);
+    return;
+  }
+  const uint64_t slot = client->replies.ReserveFor(bytes.size());
+  NoteReserved(client, slot);
+  FillWhenInForce(client, slot, waits, result.is_write, std::move(bytes));
+}
+
+void AnswerSpreadAt(Client* client, uint64_t slot, const SpanResult& result, std::string bytes) {
+  const std::vector<SpanResult::Wait> waits = WaitsOf(*client, result);
+  if (waits.empty()) return client->ReplyArrived(slot, bytes);
+  FillWhenInForce(client, slot, waits, result.is_write, std::move(bytes));
+}
+
+void WhenInForce(Client* client, const SpanResult& result, AfterGates then) {
+  const std::vector<SpanResult::Wait> waits = WaitsOf(*client, result);
+  if (waits.empty()) return then(client, {});
+  ++client->waiting;
+  WaitForGates(client->core, client->id, waits, result.is_write,
+               [then = std::move(then)](Client* owner, std::string_view error) mutable {
+                 --owner->waiting;
+                 then(owner, error);
+                 owner->GateOpened();
+                 if (owner->waiting == 0) owner->core->ResumeLater(owner);
+               });
+}
+
+void WhenInForceAt(LentCore* here, Core* home, uint64_t client, const SpanResult& result,
+                   AfterGates then) {
+  if (!result.waits.empty()) {
+    return WaitForGates(home, client, result.waits, result.is_write, std::move(then));
+  }
+  here->Post(home->number(), [home, client, then = std::move(then)]() mutable {
+    if (Client* const owner = home->FindClient(client)) then(owner, {});
+  });
+}
+
+}  // namespace holdfast::engine

@@ -1,0 +1,242 @@
+// One connected client, as the engine and the commands see it. The socket belongs to
+// server::Session, which derives from this. Loop thread of the client's core only.
+#pragma once
+
+#include <absl/container/flat_hash_map.h>
+#include <absl/functional/any_invocable.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "access/acl_table.h"
+#include "engine/client/field_sets.h"
+#include "engine/client/reply_queue.h"
+#include "engine/client/subscriptions.h"
+#include "engine/notify/tracking.h"
+#include "request/caller.h"
+#include "request/command.h"
+#include "request/owned_args.h"
+
+namespace holdfast::engine {
+
+class Core;
+
+// A command queued by MULTI.
+struct QueuedCommand {
+  const Command* command;
+  OwnedArgs args;
+  std::string refusal = {};  // not empty: EXEC found that it may not be run any more
+};
+
+// CLIENT REPLY.
+enum class ReplyMode : uint8_t { kOn, kOff, kSkipNext, kSkipThis };
+
+// What a client has said of itself as a Redis's replica (REPLCONF), and how far it has come.
+struct ReplicaState {
+  std::string host;  // empty: where it connects from
+  uint16_t port = 0;
+  bool takes_mark = false;     // a snapshot that ends with a mark, instead of having a length
+  bool snapshot_only = false;  // and no stream behind it
+  bool fed = false;            // it gets what is written here (redis/replica_feed.h)
+  bool online = false;         // it has the snapshot
+  uint64_t behind = 0;         // entries that it hasn't acknowledged
+  int64_t acknowledged_ms = 0;
+};
+
+// What a client reads of histories at its own node: a request that waits, and its feeds
+// (history/readers.h). They end with this.
+class HistoryReads {
+ public:
+  virtual ~HistoryReads() = default;
+  virtual size_t feeds() const = 0;
+  // Whether it waits in CHANGES … BLOCK.
+  virtual bool is_blocked() const = 0;
+  // Ends that wait, as CLIENT UNBLOCK does. REQUIRES: is_blocked().
+  virtual void Unblock(bool with_error) = 0;
+};
+
+class Client {
+ public:
+  explicit Client(Core* the_core, uint64_t the_id) : core(the_core), id(the_id) {}
+  Client(const Client&) = delete;
+  Client& operator=(const Client&) = delete;
+  virtual ~Client() = default;
+
+  Core* const core;
+  const uint64_t id;          // unique in the process, increasing
+  std::string address;        // "127.0.0.1:51234"
+  std::string local_address;  // "127.0.0.1:6379"
+  int fd = -1;
+  bool encrypted = false;  // it speaks TLS
+  bool by_http = false;    // it is a program at the HTTP port; so is its local address
+
+  // ---- What the connection has set.
+  uint32_t db = 0;
+  int protocol = 2;
+  bool authenticated = false;
+  // The user that it has logged in as; null: an InternalClient, which may do everything. Changed by
+  // AccessControl only, as is `unrestricted`.
+  AclUserPtr user;
+  bool unrestricted = true;  // it has logged in, if it must, and its user may do everything
+  std::string name;          // CLIENT SETNAME
+  std::string lib_name;      // CLIENT SETINFO
+  std::string lib_version;
+  bool no_evict = false;
+  bool no_touch = false;
+  bool readonly = false;       // READONLY: this node may answer reads
+  bool asked_masters = false;  // SENTINEL MASTERS
+  bool monitor = false;
+  std::unique_ptr<Subscriptions> subscriptions;  // null: none. Changed by PubSub only
+  std::unique_ptr<ClientTracking> tracking;      // null: off. Changed by Tracking only
+  ReplyMode reply_mode = ReplyMode::kOn;
+  std::unique_ptr<FieldSets> field_sets;  // null: none
+  std::unique_ptr<ReplicaState> replica;  // null: it is none
+  std::unique_ptr<HistoryReads> history;  // null: it has read none
+  bool has_feeds() const { return history != nullptr && history->feeds() > 0; }
+  bool waits_for_changes() const { return history != nullptr && history->is_blocked(); }
+  // What it waits for is no key, and may never come: changes, or the copies of WAIT.
+  bool MayWaitForEver() const;
+  bool is_fed() const { return replica != nullptr && replica->fed; }
+  // It gets what others do, and asks for nothing.
+  bool is_replica() const { return monitor || is_fed(); }
+
+  // ---- Transaction.
+  bool in_multi = false;
+  bool multi_failed = false;  // a command was refused while queueing: EXEC aborts
+  std::vector<QueuedCommand> queued;
+  size_t queued_bytes = 0;
+  bool queued_may_write = false;
+  std::vector<WatchedKey> watched;  // added to by AddWatched only
+  size_t watched_bytes = 0;         // of these, if there are any; see memory_bytes
+  void AddWatched(WatchedKey key) {
+    // The partition keeps the name as well.
+    constexpr size_t kAround = sizeof(WatchedKey) + 64;
+    watched_bytes = (watched.empty() ? 0 : watched_bytes) + 2 * key.key.size() + kAround;
+    watched.push_back(std::move(key));
+  }
+  // The partition of the keys queued so far; -1: there are none; -2: there are several.
+  int64_t multi_partition = -1;
+
+  // ---- State.
+  // Blocking or asynchronous commands that run; no further request is taken until this is 0.
+  uint32_t waiting = 0;
+  // The slot that a blocked data command waits for, with its partition; for CLIENT UNBLOCK and for
+  // cancelling when the client goes.
+  bool blocked = false;
+  bool reply_is_late = false;  // its reply is here, but held back (Forwarding::Answer)
+  uint64_t blocked_slot = 0;
+  uint32_t blocked_partition = 0;
+  OwnedArgs blocked_args;
+  // Set: it waits as a far transaction, and this ends the wait as CLIENT UNBLOCK does.
+  std::function<void(bool with_error)> unblock_far;
+  // The same while it is in WAIT or WAITAOF.
+  std::function<void(bool with_error)> unblock_copies;
+  const Once* once = nullptr;  // while a request that may come again is dispatched
+  std::string revoked;  // not empty: the error that ends its wait, since it may not wait any longer
+  // Its place among those that CLIENT PAUSE holds; 0 = it isn't held. Changed by Core only.
+  uint64_t pause_ticket = 0;
+  bool close_after_reply = false;
+  bool dismissed = false;  // it has lost its rights, and gets nothing but the replies that are due
+  bool closing = false;
+  ReplyQueue replies;
+
+  // ---- Statistics.
+  int64_t created_ms = 0;           // monotonic
+  int64_t last_interaction_ms = 0;  // monotonic
+  uint64_t commands = 0;
+  const Command* last_command = nullptr;
+
+  // ---- Replies that come later; for Core and Dispatcher.
+  // The reply of a reserved slot is here; empty when it is muted by CLIENT REPLY.
+  void ReplyArrived(uint64_t slot, std::string_view bytes);
+  // The request that might have waited has run, and its reply, of so many bytes, is on its way: the
+  // client takes further requests. REQUIRES: blocked.
+  void NeedsNoWait(size_t reply_bytes);
+  // A follower's read (follower_slots) has been answered, or given back. False when the slot isn't
+  // one of those.
+  bool TakeFollowerSlot(uint64_t slot);
+  // A reply that a gate held back may leave.
+  void GateOpened();
+  // Has Flush called when the turn ends.
+  void MarkDirty();
+  // The same when the first of the replies that are left may leave. It may be so already: whatever
+  // ran since the last ones were taken may have opened its gate.
+  void FlushWhenOpen();
+  // Ends the wait of a blocked client with the error of CLIENT UNBLOCK, unless it is over and the
+  // reply on its way.
+  void EndWait();
+  // A request that is held somewhere, or on its way, misses the word to end its wait. So that is
+  // repeated until it has ended. REQUIRES: blocked.
+  void KeepEndingWait(bool with_error);
+  bool dirty = false;                    // in the core's list of clients to flush
+  bool wake_registered = false;          // a partition will call GateOpened
+  std::vector<uint64_t> muted_slots;     // reserved while CLIENT REPLY was off
+  std::vector<uint64_t> deferred_slots;  // of replies that hold up the next request
+  std::weak_ptr<void> changes_in_turn;   // see commands::Deferred::InTurn
+  std::vector<uint64_t> follower_slots;  // of reads that this node is to answer as a follower
+  bool waits_for_reads = false;          // the next request is held until those are answered
+  // How long a late reply is expected to be, for Session::OutputAhead: as long as the longest of
+  // the last ones. It begins with a guess that lets some requests through at once.
+  size_t late_reply_bytes = size_t{1} << 20;
+  // What a request that is sent to another core is expected to take there, in the same way: 0 until
+  // one has been answered.
+  int64_t late_request_ns = 0;
+  void NoteLateRequest(int64_t ns) {
+    late_request_ns = std::max(ns, late_request_ns - late_request_ns / 8);
+  }
+  absl::flat_hash_map<uint32_t, uint64_t> last_writes;  // by partition; RouterHost::LastWrite
+  std::vector<int> key_positions;                       // scratch
+  uint32_t map_epoch = 0;                               // of the map by which its requests went
+  // Called once all earlier requests have run (replies.pending_requests()), or the client is gone.
+  absl::AnyInvocable<void()> when_others_ran;
+
+  // ---- What the socket does.
+  // Writes the replies that may leave; called at the end of a turn after MarkDirty.
+  virtual void Flush() = 0;
+  // Ends the connection now, or after the replies that are due.
+  virtual void Close(std::string_view why) = 0;
+  // Has core 0 serve the client, beginning with the request that is being dispatched. False: it
+  // can't.
+  virtual bool MoveToFirstCore() { return false; }
+  // A reply was given up since it doesn't fit into the client's buffer.
+  void CloseForReply();
+  // Takes further requests from the input (after `waiting` became 0).
+  virtual void Resume() = 0;
+  // Bytes of unread input, and bytes of output that the peer has not taken.
+  virtual size_t input_bytes() const = 0;
+  virtual size_t output_bytes() const = 0;
+  // Bytes that the input buffer has room for beyond input_bytes().
+  virtual size_t input_free_bytes() const { return 0; }
+  // What the client holds in buffers, queues and names, and what it has the server remember.
+  size_t memory_bytes() const {
+    return sizeof(Client) + input_bytes() + input_free_bytes() + output_bytes() + queued_bytes +
+           name.size() + lib_name.size() + lib_version.size() + subscription_bytes() +
+           (field_sets == nullptr ? 0 : field_sets->bytes()) +
+           (watched.empty() ? 0 : watched_bytes) +
+           (tracking == nullptr ? 0 : tracking->prefix_bytes) + waiting_bytes();
+  }
+  // Of a request that waits for keys. Its partition has the arguments, too, and the keys by name.
+  size_t waiting_bytes() const { return blocked ? 4 * blocked_args.MemoryBytes() : 0; }
+
+  // ---- Publish and subscribe.
+  bool subscribed() const { return subscriptions != nullptr; }
+  size_t subscription_count(SubscriptionKind kind) const {
+    return subscriptions == nullptr ? 0 : subscriptions->count(kind);
+  }
+  size_t subscription_bytes() const {
+    return subscriptions == nullptr ? 0 : subscriptions->bytes();
+  }
+
+ private:
+  void TryToEndWait(bool with_error) const;
+
+  uint64_t ending_slot_ = 0;  // of the wait for which KeepEndingWait has set a timer
+};
+
+}  // namespace holdfast::engine

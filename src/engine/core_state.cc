@@ -1,0 +1,325 @@
+#include "engine/core_state.h"
+
+#include <algorithm>
+
+#include "engine/core.h"
+#include "engine/engine.h"
+
+namespace holdfast::engine {
+namespace {
+
+// Of requests that partitions hold for a core's clients.
+constexpr size_t kMaxHeldBytes = size_t{8} << 20;
+
+}  // namespace
+
+LentCore::LentCore(Core* owner, Engine* engine, uint32_t number, const Config& config)
+    : engine_(engine),
+      number_(number),
+      config_(config),
+      owner_(owner),
+      at_work_(owner),
+      revisions_(SystemClock(), &engine->published_revision()) {
+  stats_.commands.resize(engine->commands().size());
+}
+
+LentCore::~LentCore() = default;
+
+void LentCore::Adopt(std::unique_ptr<Partition> partition) {
+  if (partition->id() >= by_id_.size()) by_id_.resize(partition->id() + 1);
+  by_id_[partition->id()] = partition.get();
+  partitions_.push_back(std::move(partition));
+}
+
+std::unique_ptr<Partition> LentCore::GiveUp(Partition* partition) {
+  const auto it = std::ranges::find(partitions_, partition, &std::unique_ptr<Partition>::get);
+  std::unique_ptr<Partition> given = std::move(*it);
+  partitions_.erase(it);
+  std::erase(settling_, partition);
+  heard_leaders_.erase(partition->id());
+  return given;
+}
+
+// ---- The end of a turn
+
+bool LentCore::EndPartitionTurns() {
+  // Commits from here on are told in the next turn, which begins at once.
+  const bool tells_waiting = std::exchange(tells_waiting_, false);
+  if (tells_waiting && !settling_.empty()) SettleMore();
+  // A reply may give a partition something to do that has ended its turn: that is the next one's.
+  ending_.swap(turn_end_);
+  for (Partition* partition : ending_) partition->TurnEnd();
+  ending_.clear();
+  replicas_->EndTurn();
+  return tells_waiting;
+}
+
+void LentCore::TellWaitingCores() {
+  for (uint32_t i = 0; i < engine_->cores(); ++i) {
+    LentCore* there = &engine_->core(i);
+    if (there != this && there->wants_commits_) Post(i, [there] { there->SettleMore(); });
+  }
+}
+
+void LentCore::FlushOutboxes() {
+  for (auto& outbox : outboxes_) outbox->Flush();
+}
+
+void LentCore::PublishFigures() {
+  keyspace_bytes_.store(KeyspaceBytesNow(), std::memory_order_relaxed);
+  victims_in_memory_.store(VictimsInMemoryNow(), std::memory_order_relaxed);
+  if (config_.maxmemory_bytes != 0) {
+    evictable_keys_.store(EvictableKeysNow(), std::memory_order_relaxed);
+    next_victim_.store(NextVictimNow(), std::memory_order_relaxed);
+  }
+  receipt_bytes_.store(ReceiptBytesNow(), std::memory_order_relaxed);
+  const uint64_t log_bytes = log_->pending_bytes() + persister_->pending_bytes();
+  log_bytes_.store(log_bytes, std::memory_order_relaxed);
+  disk_claim_.store(log_bytes + persister_->CompactionBytes(), std::memory_order_relaxed);
+  all_disk_claims_ = engine_->DiskClaims();
+}
+
+// ---- Visits
+
+void LentCore::BeginVisit(Core* visitor) {
+  at_work_ = visitor;
+  // What either of them changes now is later than what the other one has changed.
+  visitor->revisions()->Publish();
+  revisions_.Publish();
+  wall_turn_ = UINT64_MAX;  // the last turn may be long ago
+}
+
+void LentCore::ProposeForVisitor() {
+  std::erase_if(turn_end_, [](Partition* partition) { return partition->ProposeEarly(); });
+  replicas_->EndTurn();
+}
+
+bool LentCore::EndVisit() {
+  at_work_ = owner_;
+  revisions_.Publish();
+  const bool has_posted = std::any_of(outboxes_.begin(), outboxes_.end(),
+                                      [](const auto& outbox) { return outbox->size() > 0; });
+  return has_posted || WantsTurn() || visit_tick_ms_ != 0;
+}
+
+// ---- Partitions
+
+void LentCore::NeedsTurnEnd(Partition* partition) {
+  if (std::find(turn_end_.begin(), turn_end_.end(), partition) == turn_end_.end()) {
+    turn_end_.push_back(partition);
+  }
+  // A deadline may have come closer.
+  const int64_t blocked_ms = partition->waits().NextForBlockedMs();
+  if (blocked_ms != 0) WakeAt(blocked_ms);
+}
+
+void LentCore::WaitsForOthers(Partition* partition) {
+  if (std::find(settling_.begin(), settling_.end(), partition) != settling_.end()) return;
+  settling_.push_back(partition);
+  // Others look at this after they have told the board. One of them may have done that
+  // a moment ago, so the partition looks once more.
+  if (!wants_commits_.exchange(true) || visited()) {
+    Post(number_, [this] { SettleMore(); });
+  }
+}
+
+void LentCore::SettleMore() {
+  // Each is entered anew if it still has to wait.
+  for (Partition* partition : std::exchange(settling_, {})) partition->settlement().Settle();
+  if (settling_.empty()) wants_commits_.store(false);
+}
+
+void LentCore::ContinueLater(Partition* partition) {
+  Post(number_, [partition] { partition->runs().Continue(); });
+}
+
+std::vector<Partition*> LentCore::AllPartitions() {
+  std::vector<Partition*> all;
+  if (!engine_->map().is_divided() || !WhyNoNewRecords().empty()) return all;
+  // See MayRunNear, dispatch/distributed.h.
+  const uint64_t family = engine_->map().first().standing->family();
+  if (family == PartitionStanding::kGathered) return all;
+  for (const uint32_t p : engine_->map().partition_ids()) {
+    if (engine_->in_cluster() && !engine_->Leads(p)) return {};
+    if (engine_->map().Get(p).standing->family() != family) return {};
+    all.push_back(engine_->CoreOf(p).FindPartition(p));
+  }
+  return all;
+}
+
+const Command* LentCore::FindCommand(Args args) const {
+  const CommandTable& table = engine_->commands();
+  const Command* command = table.Find(args[0]);
+  if (command != nullptr && !command->subcommands.empty() && args.size() > 1) {
+    command = table.FindSubcommand(*command, args[1]);
+  }
+  const bool fits =
+      command != nullptr && command->data != nullptr && ArityFits(*command, args.size());
+  return fits ? command : nullptr;
+}
+
+void LentCore::NoteWideScript(const Request& request) {
+  engine_->wide_scripts().Add(request.args[1]);
+}
+
+void LentCore::NoteBusy(uint32_t partition, std::string_view why) {
+  engine_->NoteBusy(partition, why);
+}
+
+std::shared_ptr<std::string> LentCore::BufferOf(std::string_view argument) {
+  const std::string_view large = large_argument.bytes;
+  const bool is_it = argument.data() == large.data() && argument.size() == large.size();
+  return is_it ? large_argument.buffer : nullptr;
+}
+
+void LentCore::Persist(Partition* partition, data::PersistJob job) {
+  persister_->Add(partition, std::move(job));
+}
+
+void LentCore::Rebuild(Partition* partition, RebuildRequest request) {
+  persister_->Rebuild(partition, std::move(request));
+}
+
+void LentCore::LoadValues(Partition* partition, ValueRequest request) {
+  persister_->LoadValues(partition, std::move(request));
+}
+
+void LentCore::Retire(uint32_t id, std::unique_ptr<data::Database> database) {
+  // While loading there is nothing to collect that loading doesn't find by itself.
+  if (Partition* partition = FindPartition(id)) persister_->CollectDead(partition);
+  const size_t keys = database->table.size();
+  persister_->FreeLater(std::move(database), keys);
+}
+
+bool LentCore::Overloaded() const {
+  if (log_->saturated() || StoreIsBehind() || evictor_.on_credit()) return true;
+  if (engine_->held_bytes(number_).load(std::memory_order_relaxed) > kMaxHeldBytes) return true;
+  for (const auto& outbox : outboxes_) {
+    if (outbox->congested()) return true;
+  }
+  return false;
+}
+
+bool LentCore::DiskIsFull() const {
+  return log_->free_bytes() < config_.disk_reserve_bytes + all_disk_claims_;
+}
+
+uint64_t LentCore::DiskRoom() const {
+  const uint64_t free_bytes = log_->free_bytes();
+  return free_bytes - std::min(free_bytes, config_.disk_reserve_bytes + engine_->DiskClaims());
+}
+
+bool LentCore::StoreIsBehind() const { return persister_->saturated(); }
+
+bool LentCore::MayEvict() const { return !engine_->counters().maxmemory_in_log; }
+
+bool LentCore::HasVictimsInMemory() const {
+  const MaxmemoryPolicy policy = config_.PolicyOf(/*in_memory=*/true);
+  if (MayTake(policy, VictimsInMemoryNow())) return true;
+  for (uint32_t i = 0; i < engine_->cores(); ++i) {
+    const LentCore& other = engine_->core(i);
+    if (&other == this) continue;
+    if (MayTake(policy, other.victims_in_memory_.load(std::memory_order_relaxed))) return true;
+  }
+  return false;
+}
+
+// ---- Counters
+
+int64_t LentCore::NowMs() {
+  // One reading of the clock per turn is exact enough for expiry times, but not in a long turn.
+  if (wall_turn_ != owner_->loop().turns() || ++wall_uses_ >= 64) {
+    wall_turn_ = owner_->loop().turns();
+    wall_uses_ = 0;
+    wall_ms_ = clock().WallMs();
+  }
+  return wall_ms_;
+}
+
+uint64_t LentCore::KeyspaceBytesNow() const {
+  uint64_t bytes = 0;
+  for (const auto& partition : partitions_) bytes += partition->MemoryBytes();
+  return bytes;
+}
+
+uint64_t LentCore::EvictableKeysNow() const {
+  uint64_t keys = 0;
+  for (const auto& partition : partitions_) keys += partition->eviction().EvictableKeys();
+  return keys;
+}
+
+VictimsInMemory LentCore::VictimsInMemoryNow() const {
+  VictimsInMemory most = VictimsInMemory::kNone;
+  for (const auto& partition : partitions_) {
+    if (partition->keyspace().map().in_memory == 0) continue;
+    most = std::max(most, partition->eviction().InMemory());
+  }
+  return most;
+}
+
+int64_t LentCore::NextVictimNow() const {
+  int64_t least = kNoVictim;
+  for (const auto& partition : partitions_)
+    least = std::min(least, partition->eviction().next_victim());
+  return least;
+}
+
+uint64_t LentCore::ReceiptBytesNow() const {
+  // In the table and the expiry heap.
+  constexpr uint64_t kPlaceBytes = 8 + sizeof(data::DeadlineHeap::Item);
+  uint64_t bytes = 0;
+  for (const auto& partition : partitions_) {
+    const data::Database& receipts = *partition->keyspace().receipts();
+    bytes += receipts.Total(&data::Tally::object_bytes) + receipts.table.size() * kPlaceBytes;
+  }
+  return bytes;
+}
+
+uint64_t LentCore::ReceiptBytes() const {
+  uint64_t bytes = 0;
+  for (uint32_t i = 0; i < engine_->cores(); ++i) {
+    bytes += i == number_ ? ReceiptBytesNow()
+                          : static_cast<LentCore&>(engine_->core(i))
+                                .receipt_bytes_.load(std::memory_order_relaxed);
+  }
+  return bytes;
+}
+
+uint64_t LentCore::UsedMemory() const { return engine_->UsedMemory(*this); }
+
+void LentCore::CommandDone(const Request& request, const Caller& caller, int64_t ns,
+                           std::string_view reply) {
+  CommandStats& stats = stats_.commands[request.command->id];
+  ++stats.calls;
+  ++stats_.commands_processed;
+  stats.ns += static_cast<uint64_t>(ns);
+  stats_.command_ns += static_cast<uint64_t>(ns);
+  command_ns_ += ns;
+  if (config_.latency_tracking) stats.latency.Add(static_cast<uint64_t>(ns));
+  if (hot_keys_ != nullptr && hot_keys_->active()) hot_keys_->Note(request, ns, reply.size());
+  if (!reply.empty() && reply[0] == '-') {
+    ++stats.failed;
+    if (!caller.error_counted) stats_.CountError(reply.substr(1, reply.find('\r') - 1));
+  }
+  const int64_t us = ns / 1000;
+  NoteLatency(request.command->has(kFast) ? "fast-command" : "command", ns);
+  if (config_.slowlog_slower_than_us < 0 || us < config_.slowlog_slower_than_us ||
+      request.command->has(kSkipSlowlog)) {
+    return;
+  }
+  slowlog_.Add(engine_->NextSlowId(), clock().WallMs() / 1000, us, *request.command, request.args,
+               caller.address, caller.name, static_cast<size_t>(config_.slowlog_max_len));
+}
+
+void LentCore::NoteLatency(std::string_view event, int64_t ns) {
+  const int64_t threshold_ms = config_.latency_monitor_threshold_ms;
+  if (threshold_ms == 0 || ns / 1'000'000 < threshold_ms) return;
+  latency_.Add(event, clock().WallMs() / 1000, ns / 1'000'000);
+}
+
+void LentCore::CommandRejected(const Command& command, std::string_view error) {
+  ++stats_.commands[command.id].rejected;
+  stats_.CountError(error);
+}
+
+}  // namespace holdfast::engine

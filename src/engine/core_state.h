@@ -1,0 +1,282 @@
+// What a core lends to a visitor (engine/core_lock.h): its partitions with their log and stores,
+// its outboxes and its counters. A visitor, and so each command on keys, gets this and no Core.
+//
+// Clients, timers, links and all else that libuv has stay with the core's own thread, which may be
+// in the middle of writing to them during a visit. From here they are reached in three ways:
+//
+//     at_work()      the core whose thread runs this: its own, or the visitor
+//     AtOwner(task)  its own: at once, or by a message during a visit
+//     own()          its own, for what no visitor gets to: commits, elections, ticks
+//
+// The thread that holds the core's turn lock only, unless a function says otherwise.
+#pragma once
+
+#include <absl/container/flat_hash_map.h>
+
+#include <algorithm>
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/hlc.h"
+#include "config/config.h"
+#include "engine/evictor.h"
+#include "engine/notify/changed_keys.h"
+#include "engine/stats/hot_keys.h"
+#include "engine/stats/slowlog.h"
+#include "engine/store/persister.h"
+#include "net/mailbox.h"
+#include "partition/partition.h"
+#include "partition/stats.h"
+#include "replica/replica.h"
+#include "storage/wal/log_thread.h"
+
+namespace holdfast::engine {
+
+class AccessControl;
+class Core;
+class Engine;
+class PubSub;
+
+class LentCore : public PartitionHost {
+ public:
+  uint32_t number() const { return number_; }
+  Engine& engine() const { return *engine_; }
+
+  // ---- The ways to what isn't lent.
+  bool visited() const final { return at_work_ != owner_; }
+  Core& at_work() const { return *at_work_; }
+  template <typename Task>
+  void AtOwner(Task task) {
+    if (!visited()) return task(*owner_);
+    Post(number_, [owner = owner_, task = std::move(task)]() mutable { task(*owner); });
+  }
+  // REQUIRES: !visited().
+  Core& own() const {
+    CHECK(!visited());
+    return *owner_;
+  }
+  // To look at, for scripts.
+  const AccessControl& access() const;
+  const PubSub& pubsub() const;
+  bool paused() const;  // by CLIENT PAUSE
+
+  // Runs `task` on core `target`, in the order of the calls; in the next turn when that is this
+  // core.
+  void Post(uint32_t target, net::Task task) { outboxes_[target]->Post(std::move(task)); }
+  // Has the core's Tick called at this monotonic time at the latest.
+  void WakeAt(int64_t at_ms);
+
+  // ---- Visits. The visitor's thread, which has the turn lock.
+  void BeginVisit(Core* visitor);
+  void ProposeForVisitor();
+  // Whether the visitor has left something to do.
+  bool EndVisit();
+
+  // ---- Partitions.
+  // Also groups that have no slots yet, or none any more (SlotMap::Serves).
+  const std::vector<std::unique_ptr<Partition>>& partitions() const { return partitions_; }
+  // nullptr when it lives on another core. For a group that is gone, one that has ended.
+  Partition* FindPartition(uint32_t id) const { return id < by_id_.size() ? by_id_[id] : nullptr; }
+  // REQUIRES: no other core runs meanwhile, since they all may look.
+  void MakeRoomForIds(uint32_t end) { by_id_.resize(std::max<size_t>(end, by_id_.size())); }
+  void StandFor(uint32_t id, Partition* partition) { by_id_[id] = partition; }
+  storage::Log& log() { return *log_; }
+  bool AwaitsLog(const replica::Replica* replica) const { return replicas_->AwaitsLog(replica); }
+  Persister& persister() { return *persister_; }
+  Evictor& evictor() { return evictor_; }
+  // Of the partitions that live here.
+  HybridLogicalClock* revisions() { return &revisions_; }
+  // Frees a flushed database of a partition on the persister thread, and has its records removed
+  // from the store.
+  void Retire(uint32_t id, std::unique_ptr<data::Database> database);
+  // Whether clients have to wait with further requests: the log, the persister or another core is
+  // behind, or evicts for this one, or too many of their requests are held. They are resumed when
+  // it has caught up.
+  bool Overloaded() const;
+  void set_active_expire(bool on) { active_expire_ = on; }
+  // The version that all members of the cluster read (base/protocol.h).
+  void SetCommonVersion(uint16_t version) { common_version_ = version; }
+  // Who leads the partition, as other nodes tell; kNoNode: none does. It counts while this node has
+  // no copy. Again and again, on the core's own thread.
+  void HearLeader(Partition* partition, raft::NodeId leader);
+  // For nodes without a copy whose clients cache keys.
+  ChangedKeys& changed_keys() { return changed_keys_; }
+  // One of them can't read kProtocolWithNewRecords.
+  void NoteOldNode() { old_nodes_ = true; }
+
+  // While a request with a large argument is dispatched: the buffer that it lies in, if nothing
+  // else is needed of that. A partition that stores the argument may keep the buffer, and write
+  // around the argument. Else null.
+  struct LargeArgument {
+    std::string_view bytes;
+    std::shared_ptr<std::string> buffer;
+  };
+  LargeArgument large_argument;
+
+  // ---- Counters.
+  // What this core's commands have taken, and what it has run on others, in nanoseconds.
+  int64_t command_ns() const { return command_ns_; }
+  void NoteVisit(int64_t ns) { command_ns_ += ns; }
+  SlowLog& slowlog() { return slowlog_; }
+  LatencyMonitor& latency() { return latency_; }
+  // What keys cost; null until a client asks for it.
+  std::unique_ptr<HotKeys>& hot_keys() { return hot_keys_; }
+  uint64_t KeyspaceBytesNow() const;
+  uint64_t EvictableKeysNow() const;
+  int64_t NextVictimNow() const;
+  VictimsInMemory VictimsInMemoryNow() const;
+
+  // ---- As of the last turn. Any thread.
+  // Bytes of the keys of this core's partitions.
+  uint64_t keyspace_bytes() const { return keyspace_bytes_.load(std::memory_order_relaxed); }
+  // How many of them maxmemory-policy may take, when there is a limit.
+  uint64_t evictable_keys() const { return evictable_keys_.load(std::memory_order_relaxed); }
+  // What the first of them to go is worth (partition/memory/key_use.h).
+  int64_t next_victim() const { return next_victim_.load(std::memory_order_relaxed); }
+  // Bytes of entries that are held for the log or the store.
+  uint64_t log_bytes() const { return log_bytes_.load(std::memory_order_relaxed); }
+  // What the disk has yet to take: those entries, and LevelDB's next compaction.
+  uint64_t disk_claim() const { return disk_claim_.load(std::memory_order_relaxed); }
+  // What is free beyond the reserve and all claims.
+  uint64_t DiskRoom() const;
+
+  // ---- PartitionHost: what is lent as well.
+  LentCore* core() final { return this; }
+  const Config& config() const final { return config_; }
+  const Clock& clock() const final { return *SystemClock(); }
+  CoreStats* stats() final { return &stats_; }
+  int64_t NowMs() final;
+  bool draining() const final { return draining_; }
+  void CommandDone(const Request& request, const Caller& caller, int64_t ns,
+                   std::string_view reply) final;
+  void CommandRejected(const Command& command, std::string_view error) final;
+  void NoteLatency(std::string_view event, int64_t ns) final;
+  uint64_t UsedMemory() const final;
+  uint64_t ReceiptBytes() const final;
+  bool DiskIsFull() const final;
+  bool StoreIsBehind() const final;
+  bool MayEvict() const final;
+  bool HasVictimsInMemory() const final;
+  void TickSoon() final { WakeAt(1); }
+  std::string_view WhyNoNewRecords() const final;
+  bool AllRead(uint16_t version) const final;
+  bool MaySpan() const final { return WhyNoNewRecords().empty(); }
+  bool EvictElsewhere(Partition* asking, size_t max_keys) final {
+    return evictor_.EvictElsewhere(asking, max_keys);
+  }
+  bool EvictLessUsed(Partition* asking, size_t max_keys) final {
+    return evictor_.EvictLessUsed(asking, max_keys);
+  }
+  // As in Redis, keys don't expire in the background while clients are paused.
+  bool ActiveExpireEnabled() const final { return active_expire_ && !paused(); }
+  void Rebuild(Partition* partition, RebuildRequest request) final;
+  void LoadValues(Partition* partition, ValueRequest request) final;
+  void Persist(Partition* partition, data::PersistJob job) final;
+  std::shared_ptr<std::string> BufferOf(std::string_view argument) final;
+  void NeedsTurnEnd(Partition* partition) final;
+  void WaitsForOthers(Partition* partition) final;
+  void TellWaiting() final { tells_waiting_ = true; }
+  std::vector<Partition*> AllPartitions() final;
+  void SessionEnded(const data::SessionId& session) final;
+  const Command* FindCommand(Args args) const final;
+  void NoteWideScript(const Request& request) final;
+  void ContinueLater(Partition* partition) final;
+  void NoteBusy(uint32_t partition, std::string_view why) final;
+
+  // ---- PartitionHost: what goes on to the core; see engine/core_state_calls.cc.
+  void Deliver(const ReplyAddress& address, std::string bytes) final;
+  void WakeClient(uint64_t client) final;
+  void NoteRead(uint64_t reader, const Request& request, const ChangePosition& seen) final;
+  void PublishKeyEvent(const KeyEvent& event) final;
+  void JoinKeyEvents(const std::shared_ptr<JointKeyEvents>& joint, bool in_force) final;
+  void GatesLost(Partition* partition) final;
+  void GiveBack(Partition* partition, BlockedRequest request) final;
+  void StandingChanged(Partition* partition) final;
+  void FellBehind() final;
+  void Visit(const std::vector<Partition*>& partitions, absl::FunctionRef<void()> work) final;
+  bool BringTogether(bool must) final;
+  void RunSpread(PeerRequest request, absl::AnyInvocable<void(PeerReply)> done) final;
+  void SendFar(uint32_t partition, FarMessage message,
+               absl::AnyInvocable<void(PeerReply)> done) final;
+  void AskSessions(Partition* asking, std::vector<data::SessionId> sessions) final;
+  void ContinueSoon(Partition* partition) final;
+  void SendSnapshot(Partition* partition, raft::NodeId peer) final;
+  void SuccessionGoesOn() final;
+
+ protected:
+  LentCore(Core* owner, Engine* engine, uint32_t number, const Config& config);
+  ~LentCore() override;
+
+  // ---- For the core's own thread.
+  void Adopt(std::unique_ptr<Partition> partition);
+  std::unique_ptr<Partition> GiveUp(Partition* partition);
+  // The partitions propose what the turn gathered, and the log gets it. Whether some have committed
+  // more, so that TellWaitingCores has to follow.
+  bool EndPartitionTurns();
+  void TellWaitingCores();
+  void FlushOutboxes();
+  // Notes what other threads may ask for.
+  void PublishFigures();
+  // Whether partitions want another turn at once.
+  bool WantsTurn() const { return !turn_end_.empty() || tells_waiting_; }
+  // When visitors have wanted a Tick; 0: none has.
+  int64_t TakeVisitTickMs() { return std::exchange(visit_tick_ms_, 0); }
+
+  Engine* const engine_;
+  const uint32_t number_;
+  Config config_;
+  CoreStats stats_;
+  bool draining_ = false;  // until the process ends: other cores may still want something
+  std::vector<std::unique_ptr<net::Outbox>> outboxes_;  // by core; made at the first turn
+  std::unique_ptr<storage::SharedLog> log_;
+  std::unique_ptr<replica::Host> replicas_;
+  std::unique_ptr<Persister> persister_;
+
+ private:
+  void SettleMore();
+  uint64_t ReceiptBytesNow() const;
+
+  Core* const owner_;
+  Core* at_work_;
+  int64_t visit_tick_ms_ = 0;
+  HybridLogicalClock revisions_;
+  std::vector<std::unique_ptr<Partition>> partitions_;
+  std::vector<Partition*> by_id_;           // null: not here; see SlotMap::by_id_
+  std::vector<Partition*> turn_end_;        // those that have something to do at the turn's end
+  std::vector<Partition*> ending_;          // of this turn
+  std::vector<Partition*> settling_;        // they wait for other partitions
+  std::atomic<bool> wants_commits_{false};  // settling_ isn't empty
+  bool tells_waiting_ = false;              // in this turn, partitions have committed more
+  absl::flat_hash_map<uint32_t, raft::NodeId> heard_leaders_;  // by partition
+  ChangedKeys changed_keys_;
+  Evictor evictor_{this};
+  bool active_expire_ = true;
+  uint16_t common_version_ = 0;
+  bool old_nodes_ = false;
+  int64_t wall_ms_ = 0;
+  uint64_t wall_turn_ = UINT64_MAX;
+  uint32_t wall_uses_ = 0;
+
+  int64_t command_ns_ = 0;
+  SlowLog slowlog_;
+  LatencyMonitor latency_;
+  std::unique_ptr<HotKeys> hot_keys_;
+  std::atomic<uint64_t> keyspace_bytes_{0};
+  std::atomic<uint64_t> evictable_keys_{0};
+  std::atomic<int64_t> next_victim_{kNoVictim};
+  // Whatever the options say: another core may get new ones first.
+  std::atomic<VictimsInMemory> victims_in_memory_{VictimsInMemory::kNone};
+  std::atomic<uint64_t> receipt_bytes_{0};
+  std::atomic<uint64_t> log_bytes_{0};
+  std::atomic<uint64_t> disk_claim_{0};
+  uint64_t all_disk_claims_ = 0;  // all cores', as of this core's last turn
+};
+
+}  // namespace holdfast::engine

@@ -1,0 +1,434 @@
+#include "engine/notify/pubsub.h"
+
+#include <utility>
+
+#include "base/check.h"
+#include "base/glob.h"
+#include "engine/core.h"
+#include "engine/engine.h"
+#include "partition/context.h"
+#include "resp/writer.h"
+#include "transport/peer_link.h"
+#include "transport/transport.h"
+
+namespace holdfast::engine {
+namespace {
+
+// A node that has this much to read already gets no messages: it is behind, and the entries of
+// partitions go by the same link.
+constexpr size_t kMaxPeerPendingBytes = size_t{8} << 20;
+// A client is written to at once each time its queue has grown by this much, so that its buffer
+// shows what it doesn't read and not what one turn brought.
+constexpr size_t kWriteEarlyBytes = size_t{256} << 10;
+// What a message on its way takes besides its bytes, roughly.
+constexpr size_t kFlightOverhead = 256;
+
+// A client that is about to be closed hears nothing more.
+bool IsLeaving(const Client& client) { return client.closing || client.close_after_reply; }
+
+// A message in the two protocols, made when the first client needs it.
+class MessageForms {
+ public:
+  // `pattern`: the one that matched; null for the channel's own subscribers.
+  MessageForms(const transport::Publication& publication, const std::string* pattern)
+      : publication_(publication), pattern_(pattern) {}
+
+  const std::string& For(int protocol) {
+    std::string& form = forms_[protocol == 3 ? 1 : 0];
+    if (!form.empty()) return form;
+    form.reserve(publication_.channel.size() + publication_.message.size() + 64 +
+                 (pattern_ == nullptr ? 0 : pattern_->size()));
+    resp::Writer writer(&form, protocol);
+    writer.Push(pattern_ == nullptr ? 3 : 4);
+    if (pattern_ != nullptr) {
+      writer.Bulk("pmessage");
+      writer.Bulk(*pattern_);
+    } else {
+      writer.Bulk(publication_.sharded ? "smessage" : "message");
+    }
+    writer.Bulk(publication_.channel);
+    writer.Bulk(publication_.message);
+    return form;
+  }
+
+ private:
+  const transport::Publication& publication_;
+  const std::string* const pattern_;
+  std::array<std::string, 2> forms_;
+};
+
+// A publication that waits for a transaction to be committed.
+class HeldPublication final : public GateWaiter {
+ public:
+  HeldPublication(PubSub* pubsub, const transport::Publication& publication, PubSub::Done done,
+                  absl::AnyInvocable<void(bool proposed)> lost)
+      : pubsub_(pubsub),
+        sharded_(publication.sharded),
+        channel_(publication.channel),
+        message_(publication.message),
+        done_(std::move(done)),
+        lost_(std::move(lost)) {}
+
+  void OnGateOpen() override {
+    const std::optional<int64_t> receivers =
+        pubsub_->Publish({sharded_, channel_, message_}, [this] { return std::move(done_); });
+    if (receivers.has_value()) done_(*receivers);
+  }
+  void OnGateLost(bool proposed) override { lost_(proposed); }
+
+ private:
+  PubSub* const pubsub_;
+  const bool sharded_;
+  const std::string channel_;
+  const std::string message_;
+  PubSub::Done done_;
+  absl::AnyInvocable<void(bool)> lost_;
+};
+
+SubscriptionKind ChannelKind(const transport::Publication& publication) {
+  return publication.sharded ? SubscriptionKind::kShardChannel : SubscriptionKind::kChannel;
+}
+
+size_t InterestBucket(SubscriptionKind kind, std::string_view name, size_t buckets) {
+  return Hash64(name, static_cast<uint64_t>(kind)) % buckets;
+}
+
+}  // namespace
+
+PubSub::PubSub(Core* core) : core_(core) {}
+
+// ---- Listening
+
+std::atomic<uint32_t>& PubSub::Interest(SubscriptionKind kind, std::string_view name) {
+  if (kind == SubscriptionKind::kPattern) return patterns_;
+  return interest_[InterestBucket(kind, name, kInterestBuckets)];
+}
+
+bool PubSub::Subscribe(Client* client, SubscriptionKind kind, std::string_view name) {
+  if (client->subscriptions == nullptr) client->subscriptions = std::make_unique<Subscriptions>();
+  if (!client->subscriptions->Add(kind, name)) return false;
+  Interest(kind, name).fetch_add(1);
+  NameTable& table = tables_[static_cast<size_t>(kind)];
+  CHECK(table.try_emplace(name).first->second.insert(client).second);
+  return true;
+}
+
+bool PubSub::Unsubscribe(Client* client, SubscriptionKind kind, std::string_view name) {
+  if (client->subscriptions == nullptr) return false;
+  // The name may be the one that the set holds and is about to free.
+  const std::string kept(name);
+  if (!client->subscriptions->Remove(kind, kept)) return false;
+  if (client->subscriptions->empty()) client->subscriptions.reset();
+  Interest(kind, kept).fetch_sub(1);
+  NameTable& table = tables_[static_cast<size_t>(kind)];
+  const auto it = table.find(kept);
+  CHECK(it != table.end() && it->second.erase(client) == 1);
+  if (it->second.empty()) table.erase(it);
+  return true;
+}
+
+void PubSub::UnsubscribeAll(Client* client) {
+  for (const SubscriptionKind kind :
+       {SubscriptionKind::kChannel, SubscriptionKind::kPattern, SubscriptionKind::kShardChannel}) {
+    while (client->subscriptions != nullptr && client->subscriptions->count(kind) > 0) {
+      Unsubscribe(client, kind, *client->subscriptions->names(kind).begin());
+    }
+  }
+}
+
+size_t PubSub::SubscribersOf(SubscriptionKind kind, std::string_view name) const {
+  const NameTable& table = Table(kind);
+  const auto it = table.find(name);
+  return it == table.end() ? 0 : it->second.size();
+}
+
+void PubSub::ForEachName(SubscriptionKind kind,
+                         absl::FunctionRef<void(std::string_view)> visit) const {
+  for (const auto& [name, clients] : Table(kind)) visit(name);
+}
+
+bool PubSub::MayWant(const Publication& publication) const {
+  // Sequentially consistent, as the writes: a message that is published after a subscription was
+  // answered finds it here.
+  if (!publication.sharded && patterns_.load() > 0) return true;
+  return interest_[InterestBucket(ChannelKind(publication), publication.channel, kInterestBuckets)]
+             .load() > 0;
+}
+
+// ---- To this core's clients
+
+int64_t PubSub::Deliver(const Publication& publication) {
+  int64_t receivers = 0;
+  const auto deliver = [this, &publication, &receivers](const std::string* pattern,
+                                                        const Clients& clients) {
+    MessageForms forms(publication, pattern);
+    for (Client* client : clients) {
+      if (IsLeaving(*client)) continue;
+      Push(client, forms.For(client->protocol));
+      ++receivers;
+    }
+  };
+  const NameTable& channels = Table(ChannelKind(publication));
+  const auto it = channels.find(publication.channel);
+  if (it != channels.end()) deliver(nullptr, it->second);
+  if (publication.sharded) return receivers;
+  for (const auto& [pattern, clients] : Table(SubscriptionKind::kPattern)) {
+    if (GlobMatch(pattern, publication.channel)) deliver(&pattern, clients);
+  }
+  return receivers;
+}
+
+void PubSub::Tell(std::string_view channel, absl::FunctionRef<std::string(const Client&)> text) {
+  const auto tell = [this, channel, text](const std::string* pattern, const Clients& clients) {
+    for (Client* client : clients) {
+      if (IsLeaving(*client)) continue;
+      const std::string message = text(*client);
+      const Publication publication{false, channel, message};
+      Push(client, MessageForms(publication, pattern).For(client->protocol));
+    }
+  };
+  const NameTable& channels = Table(SubscriptionKind::kChannel);
+  const auto it = channels.find(channel);
+  if (it != channels.end()) tell(nullptr, it->second);
+  for (const auto& [pattern, clients] : Table(SubscriptionKind::kPattern)) {
+    if (GlobMatch(pattern, channel)) tell(&pattern, clients);
+  }
+}
+
+int64_t PubSub::ReceiversOf(const Publication& publication) const {
+  int64_t receivers = 0;
+  const auto count = [&receivers](const Clients& clients) {
+    for (const Client* client : clients) receivers += IsLeaving(*client) ? 0 : 1;
+  };
+  const NameTable& channels = Table(ChannelKind(publication));
+  const auto it = channels.find(publication.channel);
+  if (it != channels.end()) count(it->second);
+  if (publication.sharded) return receivers;
+  for (const auto& [pattern, clients] : Table(SubscriptionKind::kPattern)) {
+    if (GlobMatch(pattern, publication.channel)) count(clients);
+  }
+  return receivers;
+}
+
+void PubSub::Push(Client* client, std::string_view bytes) {
+  if (!KeepForAfterReply(client, bytes)) PutBefore(client, bytes);
+}
+
+bool PubSub::KeepForAfterReply(Client* client, std::string_view bytes) {
+  for (AfterReply* keeping = keeping_; keeping != nullptr; keeping = keeping->outer_) {
+    if (keeping->client_ != client) continue;
+    keeping->kept_.append(bytes);
+    return true;
+  }
+  return false;
+}
+
+// CLIENT REPLY doesn't mute messages, as in Redis.
+void PubSub::PutBefore(Client* client, std::string_view bytes) {
+  if (client->closing || client->dismissed) return;
+  const size_t before = client->replies.bytes();
+  // A client that waits in a blocking command, or in WAIT, gets its messages before the reply.
+  const bool awaits_copies = !client->deferred_slots.empty() && client->MayWaitForEver();
+  const uint64_t slot = awaits_copies ? client->deferred_slots.back() : client->blocked_slot;
+  if (!(client->blocked || awaits_copies) || !client->replies.PutBefore(slot, bytes)) {
+    client->replies.Begin(nullptr)->append(bytes);
+    client->replies.CommitReady();
+  }
+  client->MarkDirty();
+  // An InternalClient would go on with its calls, in the middle of what has sent this.
+  const bool has_socket = client->user != nullptr;
+  if (has_socket && client->replies.bytes() / kWriteEarlyBytes > before / kWriteEarlyBytes) {
+    core_->FlushEarly(client);
+  }
+}
+
+PubSub::AfterReply::AfterReply(Client* client)
+    : pubsub_(&client->core->pubsub()), client_(client), outer_(pubsub_->keeping_) {
+  pubsub_->keeping_ = this;
+}
+
+PubSub::AfterReply::~AfterReply() {
+  pubsub_->keeping_ = outer_;
+  if (!kept_.empty()) pubsub_->Push(client_, kept_);
+}
+
+// ---- To other cores and nodes
+
+// A message on its way to other cores. What it says doesn't change; the rest is touched on the core
+// that sent it only.
+struct PubSub::Flight {
+  bool sharded = false;
+  std::string channel;
+  std::string message;
+  uint32_t missing = 0;  // cores that have not answered
+  int64_t receivers = 0;
+  Done done;
+
+  Publication publication() const { return {sharded, channel, message}; }
+  size_t bytes() const { return channel.size() + message.size() + kFlightOverhead; }
+};
+
+std::optional<int64_t> PubSub::Publish(const Publication& publication,
+                                       absl::FunctionRef<Done()> wait) {
+  SendToNodes(publication);
+  const int64_t receivers = Deliver(publication);
+  if (SendToCores(publication, receivers, wait)) return std::nullopt;
+  return receivers;
+}
+
+void PubSub::ForEachMessage(const KeyEvent& event,
+                            absl::FunctionRef<void(const Publication&)> visit) const {
+  const uint32_t wanted = core_->config().notify_key_events;
+  const std::string db = std::to_string(event.db);
+  if ((wanted & kEventsOfKeys) != 0) {
+    visit({false, "__keyspace@" + db + "__:" + event.key, event.name});
+  }
+  if ((wanted & kEventsByName) != 0) {
+    visit({false, "__keyevent@" + db + "__:" + std::string(event.name), event.key});
+  }
+  if (!event.elements.empty()) ForEachElementMessage(event, "@" + db + "__:", visit);
+}
+
+void PubSub::ForEachElementMessage(const KeyEvent& event, const std::string& at,
+                                   absl::FunctionRef<void(const Publication&)> visit) const {
+  const uint32_t wanted = core_->config().notify_key_events;
+  const std::string name(event.name);
+  if ((wanted & kElementsOfKeys) != 0) {
+    visit({false, "__subkeyspace" + at + event.key, name + "|" + event.elements});
+  }
+  if ((wanted & kElementsByName) != 0) {
+    std::string message;
+    AppendElement(&message, event.key);
+    visit({false, "__subkeyevent" + at + name, message + "|" + event.elements});
+  }
+  // A line break is what ends the key there.
+  if ((wanted & kEventsOfElements) != 0 && event.key.find('\n') == std::string::npos) {
+    std::string_view left = event.elements;
+    while (!left.empty()) {
+      const std::string element(TakeElement(&left));
+      visit({false, "__subkeyspaceitem" + at + event.key + "\n" + element, name});
+    }
+  }
+  if ((wanted & kElementsOfKeyEvents) != 0) {
+    visit({false, "__subkeyspaceevent" + at + name + "|" + event.key, event.elements});
+  }
+}
+
+void PubSub::PublishKeyEvent(const KeyEvent& event) {
+  ForEachMessage(event, [this](const Publication& publication) {
+    SendToNodes(publication);
+    PassOn(publication, Deliver(publication));
+  });
+}
+
+void PubSub::JoinKeyEvents(const std::shared_ptr<JointKeyEvents>& joint, bool in_force) {
+  // In the next turn, when all cores have what was published before.
+  core_->Post(core_->number(), [this, joint, in_force] {
+    core_->AtPartition(joint->partitions[0], [joint, in_force](Core& there) {
+      there.pubsub().PublishJointly(joint, in_force);
+    });
+  });
+}
+
+void PubSub::PublishJointly(const std::shared_ptr<JointKeyEvents>& joint, bool in_force) {
+  joint->in_force |= in_force;
+  if (--joint->missing > 0) return;
+  for (const KeyEvent& event : joint->events) {
+    if (!joint->in_force) break;
+    ForEachMessage(event, [this](const Publication& publication) {
+      PassOn(publication, Deliver(publication));
+    });
+  }
+  core_->Post(core_->number(), [this, joint] {
+    for (const uint32_t number : joint->partitions) {
+      core_->AtPartition(number, [joint, number](Core& there) {
+        there.pubsub().SendEventsOf(number, *joint);
+        there.FindPartition(number)->EndJointEvents(*joint);
+      });
+    }
+  });
+}
+
+void PubSub::SendEventsOf(uint32_t partition, const JointKeyEvents& joint) {
+  for (const KeyEvent& event : joint.events) {
+    if (!joint.in_force) return;
+    if (!core_->FindPartition(partition)->Owns(KeySlot(event.key))) continue;
+    ForEachMessage(event, [this](const Publication& publication) { SendToNodes(publication); });
+  }
+}
+
+bool PubSub::SendToCores(const Publication& publication, int64_t receivers,
+                         absl::FunctionRef<Done()> done) {
+  Engine* engine = &core_->engine();
+  std::shared_ptr<Flight> flight;
+  for (uint32_t i = 0; i < engine->cores(); ++i) {
+    if (i == core_->number() || !engine->core(i).pubsub().MayWant(publication)) continue;
+    if (flight == nullptr) {
+      flight = std::make_shared<Flight>();
+      flight->sharded = publication.sharded;
+      flight->channel = publication.channel;
+      flight->message = publication.message;
+      flight->receivers = receivers;
+      flight->done = done();
+      in_flight_bytes_ += flight->bytes();
+    }
+    ++flight->missing;
+    core_->Post(i, [engine, i, home = core_, flight] {
+      const int64_t there = engine->core(i).pubsub().Deliver(flight->publication());
+      engine->core(i).Post(home->number(), [home, flight, there] {
+        flight->receivers += there;
+        if (--flight->missing > 0) return;
+        home->pubsub().in_flight_bytes_ -= flight->bytes();
+        flight->done(flight->receivers);
+      });
+    });
+  }
+  return flight != nullptr;
+}
+
+void PubSub::SendToNodes(const Publication& publication) {
+  transport::Transport* transport = core_->transport();
+  if (transport == nullptr) return;
+  const size_t missed =
+      transport->Broadcast(transport::ItemKind::kPublish, kMaxPeerPendingBytes,
+                           transport::EncodePublicationHead(publication), publication.message);
+  CoreStats* stats = core_->stats();
+  ++stats->publications_sent;
+  stats->publications_dropped += missed;
+}
+
+void PubSub::OnPeerItem(transport::PeerLink& link, std::string_view bytes) {
+  Publication publication;
+  const Status status = transport::DecodePublication(bytes, &publication);
+  if (!status.ok()) {
+    link.Close(status);
+    return;
+  }
+  ++core_->stats()->publications_received;
+  PassOn(publication, Deliver(publication));
+}
+
+void PubSub::PassOn(const Publication& publication, int64_t receivers) {
+  if (crowded()) {
+    ++core_->stats()->publications_dropped;
+    return;
+  }
+  SendToCores(publication, receivers, [] { return [](int64_t) {}; });
+}
+
+void PubSub::PublishBehind(Partition* partition, const Gate& gate, const Publication& publication,
+                           Done done, absl::AnyInvocable<void(bool proposed)> lost) {
+  partition->WaitAt(
+      gate, std::make_unique<HeldPublication>(this, publication, std::move(done), std::move(lost)));
+}
+
+void PubSub::PublishWhenCommitted(ExecContext* context, const Publication& publication) {
+  context->WhenCommitted([core = context->partition().host()->core(), sharded = publication.sharded,
+                          channel = std::string(publication.channel),
+                          message = std::string(publication.message)] {
+    (void)core->own().pubsub().Publish({sharded, channel, message},
+                                       [] { return Done([](int64_t) {}); });
+  });
+}
+
+}  // namespace holdfast::engine

@@ -1,0 +1,21 @@
+#include "engine/route/epoch_guard.h"
+
+namespace holdfast::engine {
+
+EpochGuard::EpochGuard() = default;
+EpochGuard::~EpochGuard() = default;
+
+bool EpochGuard::Admit(uint64_t source, uint32_t partition, uint64_t epoch, uint64_t term) {
+  Bound& bound = sources_[source][partition];
+  if (epoch < bound.epoch) return false;
+  if (epoch > bound.epoch) bound = {epoch, term};
+  return term != 0 && bound.term == term;
+}
+
+void EpochGuard::Forget(uint64_t source) { sources_.erase(source); }
+
+void EpochGuard::ForgetPartition(uint32_t partition) {
+  for (auto& [source, bounds] : sources_) bounds.erase(partition);
+}
+
+}  // namespace holdfast::engine

@@ -1,0 +1,327 @@
+// Sends this core's requests to partitions that another node leads, or that this node leads only
+// since a moment ago. One lane for each partition:
+//
+//     Submit ──▶ held ──────────────▶ run here          (this node leads, nothing is outstanding)
+//                 ▲ └──▶ sent to the leader ──▶ answered
+//                 │            │
+//                 └── back ◀───┘  not executed, or a read that couldn't be confirmed
+//
+// Order. A client's requests run in the order in which they came; others may overtake a large one
+// on its way. They are sent without waiting for each other, so a leader that refuses one has to
+// refuse all behind it: those of an epoch run under one leadership only (EpochGuard). What comes
+// back is held again, in front, when nothing of the epoch is outstanding any more, and goes out in
+// the next epoch. The same goes for what was handed to another core of this node, where a fence (a
+// message there and back) shows that nothing is outstanding. Blocking requests that a leader keeps
+// although it has refused others aren't waited for: their clients have sent nothing behind them.
+//
+//     lane         node B (leads until *)
+//      1,2,3 ────▶ 1 done, 2 done, * 3 not leader
+//      4     ────▶ 4 not leader
+//      3,4 are held, epoch + 1, sent to node C
+//
+// Once. A request that was sent and may modify something is never sent again unless the answer says
+// that it was not executed: when its link breaks, it is answered INDOUBT. The exception are
+// blocking commands: the log has the marks of those that were served, so the next leader can tell
+// (partition/wait/served_requests.h), and requests that are safe to repeat (Routed::repeatable). If
+// a leader vanishes without an answer, other requests are sent again once only: one of them may be
+// what ended the leader, and would end one after the other. A request that only waited there is
+// sent again as often as need be.
+//
+// What a lane holds when its partition's group has ended is passed on, in its order.
+//
+// Loop thread of the owning core only; no sockets and no clients in here, so that it can be tested.
+#pragma once
+
+#include <absl/container/flat_hash_map.h>
+#include <absl/functional/any_invocable.h>
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "partition/stats.h"
+#include "raft/types.h"
+#include "request/caller.h"
+#include "request/peer_request.h"
+#include "transport/frame.h"
+
+namespace holdfast::engine {
+
+// A request that waits for its answer. Belongs to its client's core; may visit the partition's.
+struct Routed {
+  PeerRequest request;
+  bool is_write = false;  // once executed it may have modified something
+  bool blocking = false;  // may wait at the partition for as long as it likes
+  // A write that does nothing more when it runs again, and answers the same.
+  bool repeatable = false;
+  int64_t repeat_for_ms = kAlwaysSafeMs;  // after it was sent; later it may not
+  // The client's place for the reply. Blocked requests are known by it.
+  ReplyAddress reply;
+  // Takes the answer, on the client's core. Null for a command: then its bytes go to `reply`.
+  absl::AnyInvocable<void(PeerReply)> answer;
+  int64_t began_ms = 0;     // when the client asked; monotonic. 0: when it is submitted
+  int64_t sent_ms = 0;      // when it was sent or run last
+  int64_t deadline_ms = 0;  // held no longer than that; the time that it is outstanding is added
+  size_t bytes = 0;
+  uint64_t link = 0;  // where it was sent; 0: nowhere
+  bool lost = false;  // a leader that had it has vanished
+  // With request.in_doubt: from then on leaders may have forgotten whether it was served.
+  int64_t doubt_ends_ms = 0;
+  bool cancelled = false;  // its client is gone: it isn't sent again
+  // Not empty: the answer, whatever comes. The client was unblocked while this request, which waits
+  // for nothing, was outstanding for one that is going to.
+  std::string unblocked;
+  // The same if it comes back unserved: the leader that was to unblock it may have had it no more.
+  std::string unblocked_if_back;
+
+  // Its answer doesn't matter any more.
+  bool over() const { return cancelled || !unblocked.empty(); }
+};
+
+using RoutedRequests = std::deque<std::unique_ptr<Routed>>;
+
+// What a router needs of its core and node.
+class RouterHost {
+ public:
+  virtual ~RouterHost() = default;
+  virtual int64_t NowMs() const = 0;  // monotonic
+  virtual int64_t WallMs() const = 0;
+  // How long a request is held without a leader that takes it.
+  virtual int64_t RetryTimeoutMs() const = 0;
+  // This node executes the partition's commands.
+  virtual bool Leads(uint32_t partition) const = 0;
+  // The node that leads the partition, as far as is known; 0: unknown.
+  virtual raft::NodeId LeaderOf(uint32_t partition) const = 0;
+  // Others have the partition's slots now (SlotMap::HasEnded), and get these requests. None of
+  // them has been executed since it was submitted or came back.
+  virtual bool HasEnded(uint32_t /*partition*/) const { return false; }
+  virtual void PassOn(RoutedRequests /*requests*/) {}
+  // The link to send to a node by; 0: none is up.
+  virtual uint64_t LinkTo(raft::NodeId node) const = 0;
+  // False: not taken, because it is down or too much waits. `client`: whose request or cancellation
+  // it is. Those of other clients may overtake it.
+  virtual bool Send(uint64_t link, transport::ItemKind kind, std::string_view bytes,
+                    uint64_t client) = 0;
+  // The version that both ends of the link speak (base/protocol.h).
+  virtual uint16_t ProtocolOf(uint64_t link) const = 0;
+  // Whether the node at the other end still shows signs of life.
+  virtual bool PeerLives(uint64_t link) const = 0;
+  // This node as author of changes; see MarkOf.
+  virtual uint64_t AuthorNode() const = 0;
+  // Larger items can't be sent.
+  virtual size_t MaxItemBytes() const = 0;
+  // Takes the request to its partition on this node, on whatever core, in the order of the calls.
+  // It is answered, or comes back by Router::TakeBack.
+  virtual void RunHere(std::unique_ptr<Routed> routed) = 0;
+  // Router::Fenced(partition) is called, later, when all that RunHere took for it before has been
+  // executed or has come back.
+  virtual void Fence(uint32_t partition) = 0;
+  // Gives the reply to the client.
+  virtual void Answer(std::unique_ptr<Routed> routed, PeerReply reply) = 0;
+  // Where the router keeps the id of the last write that the request's client may have done in its
+  // partition; 0 at first. Null: the client is gone.
+  virtual uint64_t* LastWrite(const Routed& routed) = 0;
+  // Router::Tick is called at this time at the latest.
+  virtual void WakeAt(int64_t at_ms) = 0;
+  virtual CoreStats* stats() = 0;
+};
+
+class Router {
+ public:
+  // Larger requests have limits of their own, so that nobody waits for what takes long on its way.
+  static constexpr size_t kLargeBytes = size_t{64} << 10;
+  // Limits of one lane. A client whose next request is for a full lane has to wait. Blocking
+  // requests don't count once they are sent: what would serve them has to get through.
+  static constexpr size_t kMaxLaneRequests = 8192;
+  static constexpr size_t kMaxLaneBytes = size_t{8} << 20;
+  // Limits of all lanes together.
+  static constexpr size_t kMaxRequests = 64 * 1024;
+  static constexpr size_t kMaxBytes = size_t{64} << 20;
+  // Between two attempts at a leader that refused or whose link is full.
+  static constexpr int64_t kRetryMs = 10;
+  // How long a node isn't asked whose link has gone down, unless a link comes up.
+  static constexpr int64_t kLostLinkMs = 50;
+  // How long the answers of a node that doesn't lead any more are waited for, unless it lives.
+  static constexpr int64_t kAbandonMs = 250;
+  // A blocking request that a leader has had for longer only waits there.
+  static constexpr int64_t kOnlyWaitsMs = 250;
+  // When a request may have been served by a former leader, and the next one has had it for longer
+  // than this without an answer, it wasn't served: otherwise that leader would have said so, or its
+  // link would be down.
+  static constexpr int64_t kSettlesMs = 5000;
+
+  explicit Router(RouterHost* host);
+  ~Router();
+
+  // Nothing of the partition is under way, and this node leads it: a request may run at once, if
+  // it is on this core.
+  bool Direct(uint32_t partition) const {
+    return (idle() || !busy(partition)) && host_->Leads(partition);
+  }
+  // Sends, holds or runs the request.
+  void Submit(std::unique_ptr<Routed> routed);
+
+  // ---- Bounds.
+  // Whether a client with a request of this size for the partition has to wait. If it does,
+  // TakeRoom tells when to ask again.
+  bool Full(uint32_t partition, size_t bytes);
+  // Some lane may be full: a quick test before the exact one.
+  bool crowded() const {
+    return load_.requests >= kMaxLaneRequests || load_.small_bytes >= kMaxLaneBytes ||
+           load_.large_bytes >= kMaxLaneBytes;
+  }
+  // True once when there is room again after a lane was full.
+  bool TakeRoom();
+
+  // ---- Cancelling a client's blocking request, which is known by the place of its reply.
+  // The client is gone. False when its request is in no lane.
+  bool Cancel(uint32_t partition, const ReplyAddress& reply);
+  // CLIENT UNBLOCK. False when its request is in no lane.
+  bool Unblock(uint32_t partition, const ReplyAddress& reply, bool with_error);
+
+  // Whether a request with this outcome, which isn't kDone, may go to the next leader. Notes that a
+  // leader has lost it.
+  static bool MayGoOn(Routed* routed, PeerOutcome outcome);
+  // It was sent again after a leader had vanished, and its answer doesn't tell what that one did.
+  static bool IsUnclear(const Routed& routed, const PeerReply& reply);
+
+  // Whether a former leader may have done what the request asks for.
+  static bool MayBeDone(const Routed& routed) {
+    return routed.request.in_doubt || (routed.repeatable && routed.lost);
+  }
+
+  // ---- What happens around it.
+  // A request that RunHere took was not executed, or was blocked when the partition stopped leading
+  // (its id is 0 then).
+  void TakeBack(std::unique_ptr<Routed> routed);
+  void Fenced(uint32_t partition);
+  // The request may have been executed: RouterHost::Answer says so of each.
+  void NoteExecuted(const Routed& routed);
+  // A kReply came. Not ok: it is malformed, and the link has to be closed.
+  Status OnReply(uint64_t link, std::string_view bytes);
+  void LinkUp();
+  void LinkDown(uint64_t link);
+  // Leads(partition) or LeaderOf(partition) has changed.
+  void LeaderChanged(uint32_t partition);
+  // HasEnded has changed. Not inside another call.
+  void MapChanged();
+  // Deadlines and retries; at least every second. Returns when it wants to be called again at the
+  // latest; 0: no wish.
+  int64_t Tick();
+  // The node shuts down: nothing is held any more.
+  void Drain();
+
+  // ---- For RunHere's side, INFO and tests.
+  uint64_t epoch(uint32_t partition) const { return Look(partition).epoch; }
+  // Above the ids of all requests that have left, and not above that of any later one.
+  uint64_t next_id() const { return next_id_; }
+  bool busy(uint32_t partition) const { return Look(partition).busy; }
+  bool idle() const { return busy_lanes_ == 0; }
+  size_t held(uint32_t partition) const { return Look(partition).held.size(); }
+  size_t requests() const { return load_.requests + sent_blocking_; }
+  size_t bytes() const { return load_.small_bytes + load_.large_bytes; }
+
+ private:
+  using Requests = RoutedRequests;
+
+  struct Load {
+    size_t requests = 0;
+    size_t small_bytes = 0;
+    size_t large_bytes = 0;
+
+    size_t& BytesOf(const Routed& routed) {
+      return routed.bytes > kLargeBytes ? large_bytes : small_bytes;
+    }
+  };
+
+  struct Lane {
+    uint64_t epoch = 1;
+    bool busy = false;  // it has requests, or a fence is under way
+    Requests held;      // in their order
+    // How many are outstanding at another node (they are in sent_), the link that they went by, and
+    // the node.
+    size_t sent = 0;
+    size_t sent_blocking = 0;  // of those
+    uint64_t link = 0;
+    raft::NodeId node = raft::kNoNode;
+    // `over`: a request of this epoch has come back, so no more are sent in it. `back` has what
+    // came back, to be held again when nothing is outstanding.
+    bool over = false;
+    Requests back;
+    int64_t back_ms = 0;   // when the last one came
+    bool posted = false;   // RunHere was used in this epoch
+    bool fencing = false;  // a fence behind those requests is under way
+    Load load;             // held, back, and outstanding unless they are blocking
+    raft::NodeId refused_by = raft::kNoNode;
+    int64_t retry_at_ms = 0;    // not before that, unless another node leads
+    bool link_lost = false;     // that is because its link went down: a new one ends the pause
+    int64_t abandon_at_ms = 0;  // from then on what was sent may be given up; 0: it is waited for
+  };
+
+  // A lane is made when it gets its first request.
+  Lane& LaneOf(const Routed& routed) { return lanes_[routed.request.partition]; }
+  const Lane& Look(uint32_t partition) const {
+    const auto it = lanes_.find(partition);
+    return it == lanes_.end() ? unused_ : it->second;
+  }
+  // Whether all lanes are well below their limits.
+  bool HasRoom(size_t Load::*bytes) const;
+  // Counts what enters or has left a lane.
+  void Enter(Routed* routed);
+  void Leave(const Routed& routed);
+  void Finish(std::unique_ptr<Routed> routed, PeerReply reply);
+  std::unique_ptr<Routed> TakeSent(uint64_t id);
+  // Prepares a request that is about to be sent or run.
+  void Depart(Lane* lane, Routed* routed);
+  // Gets the lane's held requests going, as far as possible.
+  void Pump(uint32_t partition);
+  bool SendFront(Lane* lane, raft::NodeId leader);
+  void PassOn(uint32_t partition);
+  void BeginFence(uint32_t partition);
+  // The leader that had the request is gone, or was given up: sends it again, or answers an error.
+  void Lose(std::unique_ptr<Routed> routed);
+  // A leader vanished that had this blocking write.
+  void NoteDoubt(Routed* routed);
+  void NoteAwake(int64_t now_ms);
+  void FinishInDoubt(std::unique_ptr<Routed> routed);
+  void LoseAll(uint32_t partition);
+  // It has changed nothing, and would run behind a later write of its client if it were repeated.
+  bool IsOvertaken(const Routed& routed) const;
+  void BringBack(std::unique_ptr<Routed> routed);
+  // The epoch is over and nothing of it is outstanding, but for blocking requests: the next one.
+  void NextEpoch(Lane* lane);
+  void AnswerOverdue(uint32_t partition, int64_t now_ms);
+  // Limits how long the answers of a node that leads no more are waited for.
+  void WatchFormerLeader(Lane* lane, raft::NodeId leader);
+  bool MayStillAnswer(const Lane& lane, int64_t now_ms) const;
+  Routed* FindSent(uint32_t partition, const ReplyAddress& reply);
+  // Takes a held request out; nullptr when there is none.
+  std::unique_ptr<Routed> TakeHeld(uint32_t partition, const ReplyAddress& reply);
+  bool SendCancel(const Routed& routed, PeerCancelMode mode);
+  void Update(Lane* lane);
+
+  RouterHost* const host_;
+  std::map<uint32_t, Lane> lanes_;                               // by partition
+  absl::flat_hash_map<uint64_t, std::unique_ptr<Routed>> sent_;  // by id
+  const Lane unused_ = {};
+  std::vector<uint64_t> uncancelled_;  // whose cancel has to be sent again, by id
+  uint64_t next_id_ = 1;
+  Load load_;  // of all lanes
+  size_t sent_blocking_ = 0;
+  size_t busy_lanes_ = 0;
+  // The last time for which this thread stood still, as in a machine that was paused.
+  struct {
+    int64_t began_ms = 0;
+    int64_t ended_ms = -kSettlesMs;
+  } stall_;
+  int64_t awake_ms_ = 0;
+  bool small_waits_ = false;  // clients were told that their lane is full
+  bool large_waits_ = false;
+  bool draining_ = false;
+};
+
+}  // namespace holdfast::engine

@@ -1,0 +1,51 @@
+// A core's transport as its forwarding sees it. Loop thread of the owning core only.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+#include <utility>
+
+#include "engine/route/peer_links.h"
+#include "transport/peer_link.h"
+#include "transport/transport.h"
+
+namespace holdfast::engine {
+
+// REQUIRES: the transport's link ids are above 0.
+class TransportLinks final : public PeerLinks {
+ public:
+  TransportLinks(transport::Transport* transport, const transport::PeerLinkOptions& options)
+      : transport_(transport), max_item_bytes_(options.max_frame_bytes - kFrameRoom) {}
+
+  uint64_t LinkTo(raft::NodeId node) const override {
+    const transport::PeerLink* link = transport_->Need(node);
+    return link == nullptr ? 0 : link->id();
+  }
+  bool Send(uint64_t link, transport::ItemKind kind, std::string_view bytes,
+            uint64_t stream) override {
+    transport::PeerLink* found = transport_->FindLink(link);
+    return found != nullptr && found->Send(kind, bytes, {}, stream);
+  }
+  void Close(uint64_t link, Status why) override {
+    if (transport::PeerLink* found = transport_->FindLink(link)) found->Close(std::move(why));
+  }
+  uint16_t ProtocolOf(uint64_t link) const override {
+    const transport::PeerLink* found = transport_->FindLink(link);
+    return found == nullptr ? 0 : found->protocol();
+  }
+  bool PeerLives(uint64_t link, int64_t ms) const override {
+    const transport::PeerLink* found = transport_->FindLink(link);
+    return found != nullptr && found->PeerLives(ms);
+  }
+  size_t max_item_bytes() const override { return max_item_bytes_; }
+
+ private:
+  // A frame's header and trailer, and the item's kind and length.
+  static constexpr size_t kFrameRoom = 64;
+
+  transport::Transport* const transport_;
+  const size_t max_item_bytes_;
+};
+
+}  // namespace holdfast::engine

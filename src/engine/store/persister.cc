@@ -1,0 +1,541 @@
+#include "engine/store/persister.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/check.h"
+#include "base/log.h"
+#include "data/store/value_pieces.h"
+#include "engine/core.h"
+#include "engine/engine.h"
+
+namespace holdfast::engine {
+namespace {
+
+// Records that one step of collecting dead ones looks at.
+constexpr size_t kCollectStep = 2000;
+// Between two looks at what histories have that is too old.
+constexpr int64_t kRemovePastMs = 1000;
+// Bytes that one step of a compaction rewrites, roughly: a fraction of a second, for which the
+// core's stores are not written.
+constexpr uint64_t kCompactStep = uint64_t{32} << 20;
+// The most that a compaction of LevelDB rewrites at once, but for rare ones: some files of one
+// level and what they overlap with in the next. More than that waits for room
+// (storage/fs/disk_room.h).
+constexpr uint64_t kMaxCompactionBytes = uint64_t{256} << 20;
+// Values that are read at once, and pieces of so many that wait for the reading thread.
+constexpr size_t kReadAtOnce = 32;
+constexpr size_t kMaxReads = 64;
+
+// What one entry counts at most of persist-queue-limit: others still have room beside a value that
+// is larger than all of it.
+uint64_t MostLoad(uint64_t limit) { return limit / 4 * 3; }
+
+}  // namespace
+
+Persister::Persister(Core* core)
+    : core_(core),
+      thread_("hf-persist-" + std::to_string(core->number())),
+      reader_("hf-read-" + std::to_string(core->number()), kMaxReads) {
+  removed_->writing = true;
+}
+
+Persister::~Persister() { Stop(); }
+
+void Persister::Stop() {
+  thread_.Stop();
+  reader_.Stop();
+}
+
+void Persister::AddPartition(Partition* partition, std::unique_ptr<storage::Store> store,
+                             uint64_t applied_index, bool collect_dead) {
+  auto slot = std::make_unique<Slot>();
+  slot->partition = partition;
+  slot->store = std::move(store);
+  slot->stored_index = applied_index;
+  slot->pending.applied_index = applied_index;
+  if (collect_dead) slot->collect_at = 0;
+  slot->has_garbage = partition->keyspace().found_garbage();
+  slot->store_bytes = slot->store->ApproximateBytes("", "");
+  slot->gauge.Opened(slot->store_bytes);
+  slots_.push_back(std::move(slot));
+}
+
+void Persister::Add(Partition* partition, data::PersistJob job) {
+  Slot* slot = Find(partition);
+  if (slot->oldest_ms == 0) slot->oldest_ms = core_->clock().MonotonicMs();
+  pending_bytes_ += job.bytes;
+  const uint64_t most = MostLoad(core_->config().persist_queue_limit_bytes);
+  for (const auto& payload : job.payloads) job.load += std::min<uint64_t>(payload->size(), most);
+  pending_load_ += job.load;
+  data::AppendJob(&slot->pending, std::move(job));
+  // Of many partitions none may have much by itself, and the core stops reading at the limit.
+  if (slot->pending.bytes >= core_->config().flush_max_bytes ||
+      pending_bytes_ > core_->config().persist_queue_limit_bytes / 2) {
+    Write(slot);
+  }
+}
+
+size_t Persister::piece_bytes() const {
+  return core_->WhyNoNewRecords().empty() ? data::kPieceBytes : 0;
+}
+
+bool Persister::saturated() const {
+  return pending_load_ > core_->config().persist_queue_limit_bytes;
+}
+
+bool Persister::TakesMore(Partition* partition) const {
+  const Slot* slot = Find(partition);
+  // It may be held until it has just the entries that are still to come.
+  if (slot->hold.has_value()) return true;
+  return !saturated() &&
+         partition->replica()->group().committed_bytes_after(slot->pending.applied_index) <=
+             core_->config().persist_queue_limit_bytes;
+}
+
+void Persister::TellCaughtUp() {
+  if (saturated()) return;
+  for (const auto& slot : slots_) slot->partition->values().StoreCaughtUp();
+}
+
+bool Persister::WriteIsDue(const Slot& slot) const {
+  // Nothing more comes while everybody waits for the stores.
+  if (saturated() || slot.pending.bytes >= core_->config().flush_max_bytes) return true;
+  // Also when there are only entries without effects: the log's files stay until then.
+  return slot.oldest_ms != 0 &&
+         core_->clock().MonotonicMs() - slot.oldest_ms >= core_->config().flush_interval_ms;
+}
+
+void Persister::Pump(bool force) {
+  for (auto& slot : slots_) {
+    if (force || WriteIsDue(*slot)) Write(slot.get());
+    Tidy(slot.get());
+  }
+}
+
+void Persister::Write(Slot* slot) {
+  if (slot->writing) return;
+  if (slot->pending.applied_index == slot->stored_index) {
+    slot->oldest_ms = 0;
+    return;
+  }
+  if (slot->hold.has_value()) return ShowIfThere(slot);
+  data::PersistJob job = std::exchange(slot->pending, {});
+  slot->oldest_ms = 0;
+  slot->pending.applied_index = job.applied_index;
+  slot->pending.applied_term = job.applied_term;
+  WriteJob(slot, std::move(job));
+}
+
+void Persister::WriteJob(Slot* slot, data::PersistJob due) {
+  auto job = std::make_shared<data::PersistJob>(std::move(due));
+  job->piece_bytes = piece_bytes();
+  slot->writing = true;
+  ++writing_;
+  const bool posted = thread_.TryPost([this, slot, job] {
+    data::PersistStats stats;
+    const Status status = data::PersistEntries(slot->store.get(), *job, true, &stats);
+    // The log still has everything: end, and replay it into a newly opened store (docs/pitfalls.md
+    // P52, P53).
+    if (!status.ok()) Fatal("LevelDB write failed, ending: " + status.message());
+    job->payloads.clear();
+    core_->PostFromAnyThread([this, slot, job, store_bytes = slot->store->ApproximateBytes("", ""),
+                              stats] { Written(slot, *job, store_bytes, stats); });
+  });
+  CHECK_MSG(posted, "the persister's queue is bounded by its partitions");
+}
+
+void Persister::Written(Slot* slot, const data::PersistJob& job, uint64_t store_bytes,
+                        const data::PersistStats& stats) {
+  const uint64_t index = job.applied_index;
+  slot->writing = false;
+  --writing_;
+  slot->stored_index = index;
+  slot->store_bytes = store_bytes;
+  slot->written_bytes += stats.bytes_written;
+  CHECK(pending_bytes_ >= job.bytes && pending_load_ >= job.load);
+  pending_bytes_ -= job.bytes;
+  pending_load_ -= job.load;
+  stats_.jobs += stats.jobs;
+  stats_.effects += stats.effects;
+  stats_.records_written += stats.records_written;
+  stats_.records_deleted += stats.records_deleted;
+  stats_.records_skipped += stats.records_skipped;
+  stats_.base_reads += stats.base_reads;
+  slot->partition->values().Stored(stats.max_revision);
+  if (auto changes = slot->partition->histories().recent().Stored(index); !changes.empty()) {
+    FreeLater(std::make_shared<data::RecentChanges::Chunks>(std::move(changes)));
+  }
+  if (stats.removed > 0) slot->has_garbage = true;
+  stats_.bytes_written += stats.bytes_written;
+  last_flush_unix_s_ = core_->clock().WallMs() / 1000;
+  core_->engine().counters().last_flush_s.store(last_flush_unix_s_, std::memory_order_relaxed);
+  // The store is synced up to here: memory, log and old segments may forget it.
+  slot->partition->replica()->Compact(index);
+  core_->log().RemoveObsolete({{slot->partition->id(), index}});
+  CheckWaiters();
+  // Before the next write, or a store that is behind would keep all of its past.
+  slot->effects_since_removal += stats.effects;
+  if (!slot->hold.has_value() && !slot->rebuild.has_value() && RemovalIsDue(*slot)) {
+    RemovePast(slot);
+  }
+  if (slot->pending.bytes >= core_->config().flush_max_bytes || !waiters_.empty()) Write(slot);
+  slot->gauge.Written(stats.bytes_written, slot->partition->keyspace().MemoryBytes());
+  Tidy(slot);
+  if (slot->partition->has_ended()) core_->SuccessionGoesOn();
+  TellCaughtUp();
+}
+
+void Persister::Tidy(Slot* slot) {
+  if (slot->hold.has_value()) return ShowIfThere(slot);
+  ContinueRebuild(slot);
+  // Its heirs copy it as it is.
+  if (slot->partition->has_ended()) return;
+  if (RemovalIsDue(*slot)) {
+    RemovePast(slot);
+  } else if (CollectIsDue(*slot)) {
+    Collect(slot);
+  } else if (!slot->writing && (slot->has_garbage || slot->garbage_collector != nullptr)) {
+    CollectGarbage(slot);
+  } else if (CompactIsDue(slot)) {
+    Compact(slot);
+  }
+}
+
+namespace {
+
+Rebuilt ReadForRebuild(const Partition& partition, storage::Store* store,
+                       const RebuildRequest& request) {
+  Rebuilt rebuilt;
+  Status status;
+  if (request.whole) {
+    rebuilt.keyspace = partition.NewKeyspace();
+    status = data::LoadKeyspace(store, rebuilt.keyspace.get(), nullptr);
+  } else {
+    status = data::ReadRecords(store, request.keys, partition.keyspace().collection_options(),
+                               &rebuilt.records);
+  }
+  if (!status.ok()) Fatal("LevelDB read failed, ending: " + status.message());
+  return rebuilt;
+}
+
+}  // namespace
+
+void Persister::Rebuild(Partition* partition, RebuildRequest request) {
+  Slot* slot = Find(partition);
+  CHECK(!slot->rebuild.has_value());
+  slot->rebuild = std::move(request);
+  // Nothing more comes before it has what it asks for.
+  DropHold(slot);
+  ContinueRebuild(slot);
+}
+
+void Persister::ContinueRebuild(Slot* slot) {
+  if (!slot->rebuild.has_value() || slot->writing) return;
+  if (slot->pending.applied_index != slot->stored_index) {
+    Write(slot);
+    return;
+  }
+  slot->writing = true;
+  ++writing_;
+  const bool posted = thread_.TryPost([this, slot, request = std::move(*slot->rebuild)] {
+    auto rebuilt =
+        std::make_shared<Rebuilt>(ReadForRebuild(*slot->partition, slot->store.get(), request));
+    core_->PostFromAnyThread([this, slot, rebuilt = std::move(rebuilt)]() mutable {
+      slot->writing = false;
+      --writing_;
+      slot->partition->TakeRebuilt(rebuilt.get());
+      FreeLater(std::move(rebuilt));
+      CheckWaiters();
+    });
+  });
+  CHECK_MSG(posted, "the persister's queue is bounded by its partitions");
+  slot->rebuild.reset();
+}
+
+void Persister::LoadValues(Partition* partition, ValueRequest request) {
+  Slot* slot = Find(partition);
+  if (request.after_flush) {
+    request.after_flush = false;
+    ++slot->reading;
+    Flush([this, slot, partition, request = std::move(request)]() mutable {
+      --slot->reading;
+      LoadValues(partition, std::move(request));
+    });
+    return;
+  }
+  for (size_t i = 0; i < request.values.size(); i += kReadAtOnce) {
+    const size_t end = std::min(i + kReadAtOnce, request.values.size());
+    Reading piece{slot, {request.period, false, {}}};
+    for (size_t k = i; k < end; ++k) piece.request.values.push_back(std::move(request.values[k]));
+    ++slot->reading;
+    if (slot->store == nullptr) {
+      slot->put_off.push_back(std::move(piece));
+    } else {
+      reads_.push_back(std::move(piece));
+    }
+  }
+  PumpReads();
+}
+
+void Persister::PumpReads() {
+  while (!reads_.empty() && reader_.pending() < kMaxReads) {
+    auto piece = std::make_shared<Reading>(std::move(reads_.front()));
+    reads_.pop_front();
+    const data::CollectionOptions options = piece->slot->partition->keyspace().collection_options();
+    const bool posted =
+        reader_.TryPost([this, piece, options, store = piece->slot->store]() mutable {
+          auto loaded = std::make_shared<LoadedValues>();
+          loaded->period = piece->request.period;
+          std::vector<std::string> keys;
+          for (const ColdValue& value : piece->request.values) {
+            keys.push_back(value.record_key);
+            loaded->created.push_back(value.created);
+          }
+          const Status status = data::ReadRecords(store.get(), keys, options, &loaded->records);
+          if (!status.ok()) Fatal("LevelDB read failed, ending: " + status.message());
+          store.reset();  // from then on the loop may lend it
+          core_->PostFromAnyThread([this, slot = piece->slot, loaded] {
+            --slot->reading;
+            slot->partition->values().TakeValues(std::move(*loaded));
+            PumpReads();
+          });
+        });
+    CHECK_MSG(posted, "the loop alone posts reads, and has seen room");
+  }
+}
+
+Persister::Slot* Persister::Find(const Partition* partition) const {
+  for (const auto& slot : slots_) {
+    if (slot->partition == partition) return slot.get();
+  }
+  return removed_.get();
+}
+
+bool Persister::CollectIsDue(const Slot& slot) const {
+  if (slot.writing) return false;
+  return slot.in_pass || (slot.collect_at.has_value() && *slot.collect_at <= slot.stored_index);
+}
+
+void Persister::Collect(Slot* slot) {
+  // A flush while a pass is under way asks for another one, behind it.
+  if (!slot->in_pass) slot->collect_at.reset();
+  slot->in_pass = false;
+  slot->writing = true;
+  ++writing_;
+  const bool posted = thread_.TryPost(
+      [this, slot, first = slot->partition->slots().first, last = slot->partition->slots().last] {
+        if (slot->collector == nullptr) {
+          // What is dead is what the store says is dead. The memory runs ahead of it: records of a
+          // database whose flush is not stored yet are still needed.
+          Result<data::DatabaseMap> live = data::ReadDatabases(slot->store.get());
+          if (!live.ok()) Fatal("LevelDB collection failed, ending: " + live.status().message());
+          slot->collector = std::make_unique<data::DeadRecordCollector>(first, last, live.value());
+        }
+        Result<bool> step = slot->collector->Step(slot->store.get(), kCollectStep);
+        if (!step.ok()) Fatal("LevelDB collection failed, ending: " + step.status().message());
+        core_->PostFromAnyThread([this, slot, finished = step.value()] {
+          slot->writing = false;
+          --writing_;
+          if (finished) {
+            slot->collector = nullptr;
+          } else {
+            slot->in_pass = true;
+          }
+          ContinueRebuild(slot);
+          CheckWaiters();
+        });
+      });
+  CHECK_MSG(posted, "the persister's queue is bounded by its partitions");
+}
+
+void Persister::CollectGarbage(Slot* slot) {
+  // What becomes garbage while a pass is under way may lie behind it.
+  if (slot->garbage_collector == nullptr) {
+    slot->garbage_collector = std::make_unique<data::GarbageCollector>();
+    slot->has_garbage = false;
+  }
+  slot->writing = true;
+  ++writing_;
+  const bool posted = thread_.TryPost([this, slot] {
+    Result<bool> step = slot->garbage_collector->Step(slot->store.get(), kCollectStep);
+    if (!step.ok()) Fatal("LevelDB collection failed, ending: " + step.status().message());
+    core_->PostFromAnyThread([this, slot, finished = step.value()] {
+      slot->writing = false;
+      --writing_;
+      if (finished) slot->garbage_collector = nullptr;
+      ContinueRebuild(slot);
+      CheckWaiters();
+    });
+  });
+  CHECK_MSG(posted, "the persister's queue is bounded by its partitions");
+}
+
+bool Persister::RemovalIsDue(const Slot& slot) const {
+  return !slot.writing && !slot.partition->has_ended() &&
+         slot.partition->keyspace().map().next != slot.no_past_below &&
+         core_->clock().MonotonicMs() >= slot.past_at_ms && !core_->draining();
+}
+
+void Persister::RemovePast(Slot* slot) {
+  if (slot->past_remover == nullptr) {
+    slot->past_remover = std::make_unique<data::PastRemover>(slot->partition->slots());
+  }
+  slot->writing = true;
+  ++writing_;
+  // It has to keep pace with the writes: it may remove twice the records that they have added.
+  const uint64_t steps = 1 + 2 * std::exchange(slot->effects_since_removal, 0) / kCollectStep;
+  const bool posted = thread_.TryPost([this, slot, steps, has_room = !core_->DiskIsFull()] {
+    bool finished = false;
+    for (uint64_t i = 0; i < steps && !finished; ++i) {
+      const Result<bool> step = slot->past_remover->Step(slot->store.get(), kCollectStep, has_room);
+      if (!step.ok()) Fatal("LevelDB collection failed, ending: " + step.status().message());
+      finished = step.value();
+    }
+    const bool measures = finished || steps > 1;
+    Result<std::vector<data::PastFigures>> figures = std::vector<data::PastFigures>();
+    if (measures) figures = slot->past_remover->Measure(slot->store.get(), core_->clock().WallMs());
+    if (!figures.ok()) Fatal("LevelDB read failed, ending: " + figures.status().message());
+    core_->PostFromAnyThread(
+        [this, slot, finished, measures, figures = std::move(figures).value()]() mutable {
+          slot->writing = false;
+          --writing_;
+          if (finished) {
+            slot->past_at_ms = core_->clock().MonotonicMs() + kRemovePastMs;
+            slot->no_past_below = slot->past_remover->clean_below();
+          }
+          if (measures) slot->partition->histories().TakeFigures(std::move(figures));
+          // The next step doesn't wait for a tick.
+          if (WriteIsDue(*slot)) Write(slot);
+          CheckWaiters();
+          Tidy(slot);
+        });
+  });
+  CHECK_MSG(posted, "the persister's queue is bounded by its partitions");
+}
+
+uint64_t Persister::Slot::BufferedBytes() const {
+  return std::min<uint64_t>(written_bytes, storage::LevelStoreOptions().write_buffer_bytes);
+}
+
+uint64_t Persister::CompactionBytes() const {
+  uint64_t largest = 0;
+  for (const auto& slot : slots_) {
+    largest = std::max(largest, slot->store_bytes + slot->BufferedBytes());
+  }
+  return std::min(largest, kMaxCompactionBytes);
+}
+
+// A piece needs room for its new files before the old ones go: for what LevelDB has in its buffer,
+// and for what is left of the store's keys. It may come from the reserve, since this is what gives
+// the room of deleted keys back on a full disk (P43).
+uint64_t Persister::RoomForPiece(const Slot& slot) {
+  const uint64_t most = std::min(kCompactStep, slot.store_bytes);
+  const data::Keyspace& keyspace = slot.partition->keyspace();
+  const uint64_t left = keyspace.has_cold() ? most : std::min(most, keyspace.MemoryBytes());
+  return left + slot.BufferedBytes();
+}
+
+bool Persister::CompactIsDue(Slot* slot) {
+  if (slot->writing || compacting_ || core_->draining()) return false;
+  if (core_->log().free_bytes() < RoomForPiece(*slot)) return false;
+  if (slot->compactor != nullptr) return true;
+  const Partition& partition = *slot->partition;
+  const uint64_t live = partition.keyspace().MemoryBytes();
+  if (!slot->shrunk.has_value()) {
+    const bool helps = core_->DiskIsFull() && slot->gauge.DueOnFullDisk(live);
+    if (!slot->gauge.Due(live) && !helps) return false;
+    slot->shrunk = Slot::Shrunk{partition.memory_end(), live};
+  }
+  // The memory runs ahead of the store: what made it due has to be stored first, and the records of
+  // flushed databases have to be collected.
+  if (slot->stored_index < slot->shrunk->index) return false;
+  if (slot->collect_at.has_value()) return false;
+  if (slot->has_garbage || slot->garbage_collector != nullptr) return false;
+  slot->gauge.PassBegins(std::max(slot->shrunk->live_bytes, live));
+  slot->shrunk.reset();
+  slot->compactor =
+      std::make_unique<data::StoreCompactor>(partition.slots().first, partition.slots().last);
+  return true;
+}
+
+void Persister::Compact(Slot* slot) {
+  slot->writing = compacting_ = true;
+  ++writing_;
+  const bool posted = thread_.TryPost([this, slot] {
+    Result<bool> step = slot->compactor->Step(slot->store.get(), kCompactStep);
+    if (!step.ok()) Fatal("LevelDB compaction failed, ending: " + step.status().message());
+    core_->PostFromAnyThread([this, slot, finished = step.value()] { Compacted(slot, finished); });
+  });
+  CHECK_MSG(posted, "the persister's queue is bounded by its partitions");
+}
+
+void Persister::Compacted(Slot* slot, bool finished) {
+  slot->writing = compacting_ = false;
+  --writing_;
+  if (finished) slot->compactor = nullptr;
+  // What has become due meanwhile goes first; the next piece comes with a later tick.
+  if (slot->pending.bytes >= core_->config().flush_max_bytes) Write(slot);
+  ContinueRebuild(slot);
+  CheckWaiters();
+}
+
+void Persister::CollectDead(Partition* partition) {
+  for (auto& slot : slots_) {
+    if (slot->partition == partition) slot->collect_at = partition->memory_end();
+  }
+}
+
+void Persister::Flush(absl::AnyInvocable<void()> done) {
+  Waiter waiter;
+  for (const auto& slot : slots_) waiter.indexes[slot.get()] = slot->pending.applied_index;
+  waiter.done = std::move(done);
+  waiters_.push_back(std::move(waiter));
+  Pump(true);
+  CheckWaiters();
+}
+
+void Persister::CheckWaiters() {
+  for (size_t i = 0; i < waiters_.size();) {
+    bool reached = true;
+    for (const auto& [slot, index] : waiters_[i].indexes) {
+      if (slot->stored_index < index) {
+        reached = false;
+        Write(slot);
+      }
+    }
+    if (!reached) {
+      ++i;
+      continue;
+    }
+    absl::AnyInvocable<void()> done = std::move(waiters_[i].done);
+    waiters_.erase(waiters_.begin() + static_cast<ptrdiff_t>(i));
+    done();
+  }
+}
+
+void Persister::FreeLater(std::shared_ptr<void> garbage, size_t keys) {
+  keys_to_free_.fetch_add(keys, std::memory_order_relaxed);
+  {
+    const std::lock_guard lock(garbage_mutex_);
+    garbage_.emplace_back(std::move(garbage), keys);
+    if (garbage_.size() > 1) return;  // the task is posted
+  }
+  // When the thread has ended, it is freed here.
+  if (!thread_.TryPost([this] { FreeGarbage(); })) FreeGarbage();
+}
+
+void Persister::FreeGarbage() {
+  std::vector<std::pair<std::shared_ptr<void>, size_t>> garbage;
+  {
+    const std::lock_guard lock(garbage_mutex_);
+    garbage.swap(garbage_);
+  }
+  for (auto& [what, keys] : garbage) {
+    what.reset();
+    keys_freed_.fetch_add(keys, std::memory_order_relaxed);
+    keys_to_free_.fetch_sub(keys, std::memory_order_relaxed);
+  }
+}
+
+}  // namespace holdfast::engine

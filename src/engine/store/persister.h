@@ -1,0 +1,248 @@
+// Write-behind of one core: gathers committed entries of its partitions and has the persister
+// thread write them to LevelDB, coalesced, every flush-interval-ms or flush-max-bytes.
+//
+// Loop thread of the core only. The stores are used by the persister thread alone once the core
+// runs.
+#pragma once
+
+#include <absl/functional/any_invocable.h>
+
+#include <atomic>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "data/history/past_removal.h"
+#include "data/store/collect.h"
+#include "data/store/persist.h"
+#include "engine/store/shrink_gauge.h"
+#include "partition/partition.h"
+#include "storage/io_thread.h"
+#include "storage/store/store.h"
+
+namespace holdfast::engine {
+
+class Core;
+
+class Persister {
+ public:
+  explicit Persister(Core* core);
+  ~Persister();
+
+  // `store` holds everything up to `applied_index`. `collect_dead`: it was found to contain records
+  // of databases that were flushed.
+  void AddPartition(Partition* partition, std::unique_ptr<storage::Store> store,
+                    uint64_t applied_index, bool collect_dead);
+
+  // Committed entries that follow the last ones of this partition.
+  void Add(Partition* partition, data::PersistJob job);
+  // Starts writing what is due: called at the end of turns and by a timer. `force`: everything.
+  void Pump(bool force);
+  // The same for one partition, whether it is due or not.
+  void WriteNow(const Partition* partition) { Write(Find(partition)); }
+  // Lets requests run that wait for the stores, if these aren't behind any more. Not inside of
+  // anything that uses partitions.
+  void TellCaughtUp();
+  // Everything committed so far is written and synced, then `done` runs on the loop thread.
+  void Flush(absl::AnyInvocable<void()> done);
+
+  // Writes what the partition has handed over and then reads what is asked for; ends with
+  // Partition::TakeRebuilt. REQUIRES: nothing more is handed over before that.
+  void Rebuild(Partition* partition, RebuildRequest request);
+
+  // Reads values; ends with Partition::TakeValues. What the thread has no room for waits.
+  void LoadValues(Partition* partition, ValueRequest request);
+
+  // See data::PersistJob.
+  size_t piece_bytes() const;
+
+  // Bytes of entries that are committed and not yet in the store.
+  uint64_t pending_bytes() const { return pending_bytes_; }
+  // Whether that is so much that the core must stop taking in work. One large value alone isn't,
+  // however large.
+  bool saturated() const;
+  // Whether the partition may follow on. A leader is confirmed no more entries while the stores are
+  // behind, or when the partition has committed much that other partitions have to come into force
+  // with (txn/resolver.h).
+  bool TakesMore(Partition* partition) const;
+  // The room that LevelDB may need for its next compaction, which writes new files before the old
+  // ones go. All stores of a core share one thread for it.
+  uint64_t CompactionBytes() const;
+  bool idle() const { return pending_bytes_ == 0 && writing_ == 0; }
+  // The last entry of the partition that its store holds.
+  uint64_t stored_index(const Partition* partition) const { return Find(partition)->stored_index; }
+  // What its tables take on the disk, roughly.
+  uint64_t store_bytes(const Partition* partition) const { return Find(partition)->store_bytes; }
+  int64_t last_flush_unix_s() const { return last_flush_unix_s_; }
+  const data::PersistStats& stats() const { return stats_; }
+  // Ends the thread. REQUIRES: the loop does not run any more.
+  void Stop();
+  // Frees something large on the persister thread, or right here when that is busy. `keys`: how
+  // many keys it was, for INFO.
+  void FreeLater(std::shared_ptr<void> garbage, size_t keys = 0);
+  // Keys that are to be freed on the thread, and that were since CONFIG RESETSTAT. Any thread.
+  uint64_t keys_to_free() const { return keys_to_free_.load(std::memory_order_relaxed); }
+  uint64_t keys_freed() const { return keys_freed_.load(std::memory_order_relaxed); }
+  void ResetKeysFreed() { keys_freed_.store(0, std::memory_order_relaxed); }
+  // Dead records of this partition have to be collected (again).
+  void CollectDead(Partition* partition);
+
+  // The partition's store, for reading only, on any thread and for as long as it is held: no
+  // snapshot of another node takes its place meanwhile. Null: one does right now, or is about to.
+  std::shared_ptr<storage::Store> HoldStore(const Partition* partition);
+
+  // ---- One moment of several stores (cluster/cut.h).
+  // From now on no store passes an entry, until ShowAt or EndHold. False, and nothing is held, when
+  // somebody else holds one, or one is missing because a snapshot of another node takes its place.
+  // `holder`: any number.
+  // `only`: that one's store, and no other.
+  [[nodiscard]] bool HoldStores(uint64_t holder, const Partition* only = nullptr);
+  // `show` runs on the persister thread when the store has exactly the entries up to `at`, and then
+  // writing goes on. It gets null when the store can't have just them any more, or isn't held.
+  // REQUIRES: `at` isn't 0.
+  using Show = absl::AnyInvocable<void(std::shared_ptr<storage::Store>)>;
+  void ShowAt(const Partition* partition, uint64_t holder, const data::AppliedState& at, Show show);
+  // Of all partitions that aren't shown yet.
+  void EndHold(uint64_t holder);
+
+  // ---- Snapshots (engine/store/snapshots.h).
+  // The partition's store, for reading only. The caller must let go of it before Lend.
+  std::shared_ptr<storage::Store> StoreOf(const Partition* partition) {
+    return Find(partition)->store;
+  }
+  // Whether nothing uses the store, so that it can be lent. While this is asked again and again,
+  // the store gets no new holders: they could follow each other for ever. Ends HoldStores for it.
+  bool AskToLend(const Partition* partition);
+  // Hands the store out; nothing is written until Return.
+  std::shared_ptr<storage::Store> Lend(const Partition* partition);
+  // A store that holds everything up to `index` takes the place of the one that was lent; what was
+  // to be written to that one is forgotten. `bytes`: how large it is.
+  void Return(Partition* partition, std::shared_ptr<storage::Store> store, uint64_t index,
+              uint64_t term, uint64_t bytes);
+
+  // ---- Successions (engine/split/repartitions.h).
+  // Whether the store could have all that is committed in a moment.
+  bool IsAtRest(const Partition* partition) const;
+  // As HoldStore, of a group that has ended for good. Null: it hasn't got all yet.
+  std::shared_ptr<storage::Store> HoldEndedStore(const Partition* partition);
+  // Hands an heir's empty store out. Nothing is written until it comes back with all that is
+  // inherited. Values are read from `ancestors` meanwhile; null: they wait.
+  std::shared_ptr<storage::Store> BeginInheriting(const Partition* partition,
+                                                  std::shared_ptr<storage::Store> ancestors);
+  void EndInheriting(const Partition* partition, std::shared_ptr<storage::Store> store);
+  bool inherits(const Partition* partition) const { return Find(partition)->inherits; }
+  // Gives the store up for good. REQUIRES: AskToLend.
+  std::shared_ptr<storage::Store> Remove(const Partition* partition);
+
+ private:
+  std::atomic<uint64_t> keys_to_free_{0};
+  std::atomic<uint64_t> keys_freed_{0};
+
+  struct Slot;
+  // A piece of a value request.
+  struct Reading {
+    Slot* slot;
+    ValueRequest request;
+  };
+  struct Slot {
+    Partition* partition = nullptr;
+    std::shared_ptr<storage::Store> store;
+    bool inherits = false;
+    bool has_store() const { return store != nullptr && !inherits; }
+    std::vector<Reading> put_off;  // until it has
+    data::PersistJob pending;
+    uint64_t stored_index = 0;
+    uint64_t store_bytes = 0;    // in LevelDB's tables, roughly, as of the last write
+    uint64_t written_bytes = 0;  // since the store was opened
+    // What LevelDB has in memory and its log at most, and has yet to write to a table.
+    uint64_t BufferedBytes() const;
+    int64_t oldest_ms = 0;  // monotonic; when the oldest pending entry came; 0: there is none
+    bool writing = false;
+    // Dead records are to be looked for once the store has reached this index.
+    std::optional<uint64_t> collect_at;
+    bool in_pass = false;      // a pass has begun and goes on
+    bool has_garbage = false;  // a pass for elements of deleted collections has to begin
+    std::optional<RebuildRequest> rebuild;
+    uint32_t reading = 0;  // pieces of value requests that are under way
+    // Who got the store from HoldStore and has it still.
+    std::shared_ptr<std::atomic<uint32_t>> holders = std::make_shared<std::atomic<uint32_t>>(0);
+    int64_t wanted_until_ms = 0;  // see AskToLend
+    // The passes that are under way. The persister thread's while `writing`, else the loop's.
+    std::unique_ptr<data::DeadRecordCollector> collector;
+    std::unique_ptr<data::GarbageCollector> garbage_collector;
+    std::unique_ptr<data::PastRemover> past_remover;
+    int64_t past_at_ms = 0;  // monotonic: when it has to look again
+    uint64_t effects_since_removal = 0;
+    // The store has nothing of histories while DatabaseMap::next is this.
+    uint32_t no_past_below = data::kLogicalDatabases;
+    ShrinkGauge gauge;
+    // A compaction is due once the store has reached `index`. `live_bytes`: what the keys took in
+    // memory when that was found.
+    struct Shrunk {
+      uint64_t index;
+      uint64_t live_bytes;
+    };
+    std::optional<Shrunk> shrunk;
+    // The compaction that is under way; used like `collector`.
+    std::unique_ptr<data::StoreCompactor> compactor;
+    // The store may not pass `at`, where it is to be shown; 0, 0: nor what it has now.
+    struct Hold {
+      uint64_t holder;
+      data::AppliedState at;
+      Show show;
+    };
+    std::optional<Hold> hold;
+  };
+  struct Waiter {
+    std::map<Slot*, uint64_t> indexes;
+    absl::AnyInvocable<void()> done;
+  };
+
+  void PumpReads();
+  bool WriteIsDue(const Slot& slot) const;
+  void Write(Slot* slot);
+  void WriteJob(Slot* slot, data::PersistJob job);
+  void ShowIfThere(Slot* slot);
+  void ShowNothing(Show show);
+  void DropHold(Slot* slot);
+  void Written(Slot* slot, const data::PersistJob& job, uint64_t store_bytes,
+               const data::PersistStats& stats);
+  void Collect(Slot* slot);
+  void CollectGarbage(Slot* slot);
+  bool RemovalIsDue(const Slot& slot) const;
+  void RemovePast(Slot* slot);
+  void ContinueRebuild(Slot* slot);
+  Slot* Find(const Partition* partition) const;
+  bool CollectIsDue(const Slot& slot) const;
+  void Compact(Slot* slot);
+  static uint64_t RoomForPiece(const Slot& slot);
+  bool CompactIsDue(Slot* slot);
+  void Compacted(Slot* slot, bool finished);
+  void FreeGarbage();
+  // Background work on a store that isn't being written.
+  void Tidy(Slot* slot);
+  void CheckWaiters();
+
+  Core* const core_;
+  std::vector<std::unique_ptr<Slot>> slots_;
+  // Of all partitions that were removed: it has no store, and is never free.
+  const std::unique_ptr<Slot> removed_ = std::make_unique<Slot>();
+  std::vector<Waiter> waiters_;
+  uint64_t pending_bytes_ = 0;
+  uint64_t pending_load_ = 0;  // the same, but a large value counts less; see saturated()
+  uint32_t writing_ = 0;
+  bool compacting_ = false;  // one piece at a time, whatever the number of partitions
+  int64_t last_flush_unix_s_ = 0;
+  data::PersistStats stats_;
+  std::deque<Reading> reads_;  // that wait for room
+  std::mutex garbage_mutex_;
+  // What FreeLater was given, with how many keys. One task frees all of it.
+  std::vector<std::pair<std::shared_ptr<void>, size_t>> garbage_;  // guarded
+  storage::IoThread thread_;  // the threads are last: they end before the stores go
+  storage::IoThread reader_;
+};
+
+}  // namespace holdfast::engine

@@ -1,0 +1,234 @@
+#include "engine/store/stored_groups.h"
+
+#include <algorithm>
+#include <charconv>
+#include <utility>
+
+#include "base/log.h"
+#include "data/split/inheritance.h"
+#include "data/store/persist.h"
+#include "raft/membership.h"
+#include "replica/replay.h"
+#include "storage/store/store_switch.h"
+
+namespace holdfast::engine {
+namespace {
+
+// What the store of one partition says of its group.
+Result<replica::LogReplay::Stored> ReadStored(storage::Store* store, uint64_t node_id,
+                                              uint32_t partition, bool is_heir) {
+  const Result<data::AppliedState> applied = data::ReadApplied(store);
+  RETURN_IF_ERROR(applied.status());
+  const Result<std::string> record = data::ReadMembership(store);
+  RETURN_IF_ERROR(record.status());
+  raft::Membership members{{node_id}, {}, {}};
+  if (is_heir && applied.value().index == 0) members = MembersOfUnborn();
+  if (!record.value().empty()) {
+    Result<raft::Membership> decoded = raft::DecodeMembership(record.value());
+    RETURN_IF_ERROR(decoded.status());
+    members = std::move(decoded).value();
+  }
+  const Result<uint64_t> left_at = data::ReadLeft(store);
+  RETURN_IF_ERROR(left_at.status());
+  return replica::LogReplay::Stored{partition,
+                                    {applied.value().index, applied.value().term},
+                                    std::move(members),
+                                    left_at.value()};
+}
+
+// Acknowledged writes are gone from this disk. A node of a cluster gets them from the others. If it
+// can't, somebody has to decide.
+Status ReplayDamaged(storage::FileSystem* fs, const storage::Identity& identity,
+                     const std::vector<storage::WalDamage>& damages, replica::LogReplay* replay,
+                     StoredGroups* stored) {
+  uint64_t term = 0;
+  for (const storage::WalDamage& damage : damages) term = std::max(term, damage.term);
+  Result<std::vector<raft::Restored>> groups =
+      replay->FinishDamaged(identity.node_id, term, &stored->log.hard_states);
+  if (groups.status().code() == Code::kInvalidArgument) {
+    const storage::WalDamage& first = damages.front();
+    return Status::Corruption(
+        first.what + ". Acknowledged writes were there" +
+        (identity.cluster_id != 0 ? ", and " + groups.status().message() : std::string()) +
+        ". Restore a copy of the data directory, or start without them after: truncate -s " +
+        std::to_string(first.offset) + " '" + first.path + "' && rm '" + first.note_path + "'");
+  }
+  RETURN_IF_ERROR(groups.status());
+  for (const storage::WalDamage& damage : damages) {
+    LogWarning("{}. This node gets what it lacks from the others, and votes again when it has it",
+               damage.what);
+    RETURN_IF_ERROR(storage::CutDamage(fs, damage));
+  }
+  stored->groups = std::move(groups).value();
+  return Status::Ok();
+}
+
+// To a store the end of its files may look like a torn tail, and no files like a new node.
+Status CheckNothingLost(storage::FileSystem* fs, const storage::DataDirectory& directory,
+                        const SlotMap& map, const std::vector<raft::Restored>& groups) {
+  for (size_t i = 0; i < groups.size(); ++i) {
+    const uint32_t id = map.all()[i].id;
+    const Result<uint64_t> had =
+        storage::ReadNotedApplied(fs, directory.wal_path(), directory.identity().node_id, id);
+    RETURN_IF_ERROR(had.status());
+    const raft::Restored& group = groups[i];
+    if (group.left_at == UINT64_MAX) continue;  // a recovery was taking it from another node
+    const uint64_t has = group.entries.empty() ? group.applied.index : group.entries.back().index;
+    if (has >= had.value()) continue;
+    return Status::Corruption(
+        fmt::format("{} is damaged: it had entries up to {}, and those behind {} are gone. Replace "
+                    "the node if it is one of a cluster. Else restore a copy of the data "
+                    "directory, or go on without them after: rm '{}/applied'",
+                    StorePath(directory, map, id), had.value(), has, directory.wal_path()));
+  }
+  return Status::Ok();
+}
+
+Status RemoveStoresOfGone(storage::FileSystem* fs, const storage::DataDirectory& directory,
+                          const Shape& shape) {
+  const std::string all = directory.path() + "/partitions";
+  RETURN_IF_ERROR(fs->CreateDirectory(all));
+  const Result<std::vector<std::string>> names = fs->List(all);
+  RETURN_IF_ERROR(names.status());
+  for (const std::string& name : names.value()) {
+    uint32_t id = 0;
+    const auto read = std::from_chars(name.data(), name.data() + name.size(), id);
+    if (read.ec != std::errc() || id >= shape.next_id || shape.HasGroup(id)) continue;
+    RETURN_IF_ERROR(storage::RemoveTree(fs, all + "/" + name));
+  }
+  return Status::Ok();
+}
+
+}  // namespace
+
+raft::Membership MembersOfUnborn() { return {{raft::kForgotten - 1}, {}, {}}; }
+
+Result<std::unique_ptr<storage::Store>> OpenStore(storage::StoreFactory* factory,
+                                                  const std::string& path, uint64_t node_id,
+                                                  uint32_t id) {
+  RETURN_IF_ERROR(storage::SettleSwitch(factory, path));
+  Result<std::unique_ptr<storage::Store>> store = factory->Open(path);
+  RETURN_IF_ERROR(store.status());
+  RETURN_IF_ERROR(data::CheckOrWriteIdentity(store.value().get(), node_id, id));
+  return store;
+}
+
+Status AddFates(const Shape::Change& change, Fates* fates) {
+  for (size_t i = 0; i < change.fates.size(); ++i) {
+    txn::CommitBoard::Told& told = (*fates)[change.succession.ancestors.at(i).id];
+    told.committed = change.fates[i].first;
+    RETURN_IF_ERROR(txn::TermHistory::Decode(change.fates[i].second, &told.terms));
+  }
+  return Status::Ok();
+}
+
+Result<StoredChange> SettleChange(const data::Succession& succession,
+                                  storage::StoreFactory* factory, uint64_t node_id,
+                                  absl::FunctionRef<std::string(uint32_t id)> path_of) {
+  const auto open = [&](const data::Share& group) {
+    return OpenStore(factory, path_of(group.id), node_id, group.id);
+  };
+  data::End end;
+  std::vector<std::unique_ptr<storage::Store>> owned;
+  std::vector<storage::Store*> ended;
+  for (const data::Share& ancestor : succession.ancestors) {
+    Result<std::unique_ptr<storage::Store>> store = open(ancestor);
+    RETURN_IF_ERROR(store.status());
+    const auto own = data::ReadSuccessionEnd(store.value().get(), ancestor.first);
+    RETURN_IF_ERROR(own.status());
+    if (!own.value().has_value() || own.value()->succession != succession) continue;
+    end = *own.value();
+    ended.push_back(owned.emplace_back(std::move(store).value()).get());
+  }
+  const bool has_ended = ended.size() == succession.ancestors.size();
+  StoredChange change{has_ended, has_ended};
+  for (const data::Share& heir : succession.heirs) {
+    Result<std::unique_ptr<storage::Store>> store = open(heir);
+    RETURN_IF_ERROR(store.status());
+    const auto stored = ReadStored(store.value().get(), 0, heir.id, /*is_heir=*/true);
+    RETURN_IF_ERROR(stored.status());
+    change.is_done |= stored.value().applied.index > 0;
+    if (!has_ended || stored.value().applied.index > 0 || stored.value().left_at != 0) continue;
+    // Whatever an earlier run had copied goes.
+    store.value().reset();
+    RETURN_IF_ERROR(factory->Destroy(path_of(heir.id)));
+    const Result<std::unique_ptr<storage::Store>> fresh = open(heir);
+    RETURN_IF_ERROR(fresh.status());
+    RETURN_IF_ERROR(data::InheritStore(end, ended, heir, fresh.value().get(), [] { return true; }));
+  }
+  return change;
+}
+
+Result<StoredShape> SettleShape(storage::FileSystem* fs, const storage::DataDirectory& directory,
+                                uint32_t founded) {
+  const Result<Shape> known = Shape::Decode(directory.identity().shape, founded);
+  RETURN_IF_ERROR(known.status());
+  StoredShape shape{known.value(), known.value(), {}};
+  if (shape.known.version == 0) return shape;
+  RETURN_IF_ERROR(RemoveStoresOfGone(fs, directory, shape.known));
+  const auto factory = storage::NewLevelStoreFactory(fs, storage::LevelStoreOptions());
+  for (const Shape::Change& change : shape.known.changes) {
+    const Result<StoredChange> stored =
+        SettleChange(change.succession, factory.get(), directory.identity().node_id,
+                     [&directory](uint32_t id) { return directory.partition_path(id); });
+    RETURN_IF_ERROR(stored.status());
+    if (stored.value().is_done) shape.in_force.Finish(change.succession.id());
+    for (const data::Share& ancestor : change.succession.ancestors) {
+      if (stored.value().has_ended) shape.bequeathed.insert(ancestor.id);
+    }
+  }
+  return shape;
+}
+
+std::string StorePath(const storage::DataDirectory& directory, const SlotMap& map,
+                      uint32_t partition) {
+  return partition == map.meta().id ? directory.meta_path() : directory.partition_path(partition);
+}
+
+Result<StoredGroups> OpenStoredGroups(
+    storage::FileSystem* fs, const storage::DataDirectory& directory, const SlotMap& map,
+    absl::FunctionRef<storage::StoreFactory*(const SlotMap::Row& row)> factory_of) {
+  const storage::Identity& identity = directory.identity();
+  RETURN_IF_ERROR(fs->CreateDirectory(directory.path() + "/partitions"));
+  RETURN_IF_ERROR(fs->SyncDirectory(directory.path()));
+  StoredGroups result;
+  std::vector<replica::LogReplay::Stored> stored;
+  for (const SlotMap::Row& row : map.all()) {
+    Result<std::unique_ptr<storage::Store>> store =
+        OpenStore(factory_of(row), StorePath(directory, map, row.id), identity.node_id, row.id);
+    RETURN_IF_ERROR(store.status());
+    Result<replica::LogReplay::Stored> group =
+        ReadStored(store.value().get(), identity.node_id, row.id, row.id > map.meta().id);
+    RETURN_IF_ERROR(group.status());
+    stored.push_back(std::move(group).value());
+    result.stores.push_back(std::move(store).value());
+  }
+  replica::LogReplay replay(std::move(stored));
+  std::vector<storage::WalDamage> damages;
+  const auto take = [&](const storage::WalRecord& record) {
+    if (identity.shape.empty() || map.Find(record.partition) != nullptr) return replay.Take(record);
+    result.gone[record.partition] = UINT64_MAX;
+    return Status::Ok();
+  };
+  Result<storage::WalRecovery> recovered = storage::RecoverWal(
+      fs, directory.wal_path(), identity.node_id, identity.boot, take, &damages);
+  RETURN_IF_ERROR(recovered.status());
+  result.log = std::move(recovered).value();
+  storage::HardStates needless;
+  for (const auto& [id, state] : result.log.hard_states) {
+    if (map.Find(id) == nullptr && !identity.shape.empty()) needless[id] = state;
+  }
+  for (const auto& [id, state] : needless) result.log.hard_states.erase(id);
+  if (!needless.empty()) result.log.old_segments->TakeOver(needless);
+  if (!damages.empty()) {
+    RETURN_IF_ERROR(ReplayDamaged(fs, identity, damages, &replay, &result));
+    return result;
+  }
+  Result<std::vector<raft::Restored>> groups = replay.Finish(result.log.hard_states);
+  RETURN_IF_ERROR(groups.status());
+  result.groups = std::move(groups).value();
+  RETURN_IF_ERROR(CheckNothingLost(fs, directory, map, result.groups));
+  return result;
+}
+
+}  // namespace holdfast::engine

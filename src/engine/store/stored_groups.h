@@ -1,0 +1,79 @@
+// What a node has on disk of its groups: the stores, and the log above them. Blocks on the disk:
+// start-up, and tools that look at a stopped node.
+#pragma once
+
+#include <absl/functional/function_ref.h>
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/status.h"
+#include "raft/types.h"
+#include "request/slot_map.h"
+#include "storage/identity.h"
+#include "storage/store/store.h"
+#include "storage/wal/wal.h"
+#include "txn/commit_board.h"
+
+namespace holdfast::engine {
+
+struct StoredShape {
+  Shape known;  // as the meta group had it
+  // The same with the changes done of which the stores tell.
+  Shape in_force;
+  std::set<uint32_t> bequeathed;  // ancestors of which all heirs have what they get
+};
+
+// What became of the entries of ancestors, by id.
+using Fates = std::map<uint32_t, txn::CommitBoard::Told>;
+// Adds those that the change tells of.
+Status AddFates(const Shape::Change& change, Fates* fates);
+
+// A change, as far as the stores have it.
+struct StoredChange {
+  bool has_ended = false;  // in the stores of all ancestors; then the heirs have theirs
+  bool is_done = false;    // that, or an heir's store has come from another node
+};
+// Makes the stores of heirs whose ancestors' stores have ended. REQUIRES: none of them is open.
+Result<StoredChange> SettleChange(const data::Succession& succession,
+                                  storage::StoreFactory* factory, uint64_t node_id,
+                                  absl::FunctionRef<std::string(uint32_t id)> path_of);
+
+// The same for each change that the node knows of, and deletes the stores of groups that
+// are gone. `founded`: see Shape. REQUIRES: no store is open.
+Result<StoredShape> SettleShape(storage::FileSystem* fs, const storage::DataDirectory& directory,
+                                uint32_t founded);
+
+// In the order of SlotMap::all.
+struct StoredGroups {
+  std::vector<std::unique_ptr<storage::Store>> stores;
+  std::vector<raft::Restored> groups;
+  storage::WalRecovery log;
+  storage::AppliedIndexes gone;  // groups of which only the log has something
+};
+
+// Whom an heir takes for its members until it is born: not this node, so that it never campaigns.
+raft::Membership MembersOfUnborn();
+
+// Opens a group's store, which is created when it is missing.
+Result<std::unique_ptr<storage::Store>> OpenStore(storage::StoreFactory* factory,
+                                                  const std::string& path, uint64_t node_id,
+                                                  uint32_t id);
+
+// Where a partition's store is.
+std::string StorePath(const storage::DataDirectory& directory, const SlotMap& map,
+                      uint32_t partition);
+
+// Opens the stores, which are created when missing, and reads the log. `factory_of` gives what
+// opens a partition's store, and outlives the result. The error is that of the first store or
+// segment which can't be read or isn't this node's, or tells what to do when the log has lost
+// acknowledged writes that nobody else can replace.
+Result<StoredGroups> OpenStoredGroups(
+    storage::FileSystem* fs, const storage::DataDirectory& directory, const SlotMap& map,
+    absl::FunctionRef<storage::StoreFactory*(const SlotMap::Row& row)> factory_of);
+
+}  // namespace holdfast::engine

@@ -1,0 +1,404 @@
+#include "partition/fiber/long_runs.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/check.h"
+#include "base/fiber.h"
+#include "partition/fiber/fiber_run.h"
+#include "partition/partition.h"
+#include "request/errors.h"
+
+namespace holdfast::engine {
+namespace {
+
+// A script runs for so long before anything else does on its core, heartbeats included.
+constexpr int64_t kFirstSliceNs = 10'000'000;
+// How long it runs each time that it goes on.
+constexpr int64_t kSliceNs = 5'000'000;
+
+constexpr std::string_view kKilled =
+    "Script killed by user with SCRIPT KILL...";  // Redis's words for both kinds
+
+bool MayRunScript(const Command& command) {
+  return (command.acl & kAclScripting) != 0 && !command.has(kAllowBusy);
+}
+
+}  // namespace
+
+LongRuns::LongRuns(Partition* partition, uint64_t long_elements, int64_t long_slice_ns)
+    : partition_(partition),
+      host_(partition->host()),
+      long_elements_(long_elements),
+      long_slice_ns_(long_slice_ns) {}
+
+LongRuns::~LongRuns() = default;
+
+// ---- What others may do meanwhile
+
+bool LongRuns::IsSuspended() const {
+  return run_->phase.now() != RunPhase::kBegins && !run_->is_inside();
+}
+
+bool LongRuns::IsAlone() const { return IsSuspended() && !run_->shares; }
+
+bool LongRuns::HoldsBatch() const { return run_->holds_batch; }
+
+bool LongRuns::IsInside() const { return !run_->is_lent() && run_->fiber->inside(); }
+
+std::string_view LongRuns::WhyBusyWith(uint32_t flags) const {
+  if (!IsAlone() || (flags & kAllowBusy) != 0) return {};
+  return RunsFunction() ? kBusyFunction : kBusy;
+}
+
+std::optional<std::string> LongRuns::WaitsInLine(const Origin& origin) const {
+  // If a run was set aside, the request may still wait when that one goes on.
+  if (runs_alone() && !run_->busy) return aside_ == nullptr ? std::string() : origin.Name();
+  // What has waited for the end of a run goes first.
+  const bool is_kept = line_.kept_until_ns() != 0;
+  if (suspended() || (!is_kept && line_.empty())) return std::nullopt;
+  if (is_kept && line_.IsKeptFor(origin)) return std::nullopt;
+  return std::string();
+}
+
+bool LongRuns::IsFor(const Command& command) const {
+  if (MayRunScript(command)) return true;
+  return command.reads_other_keys && partition_->keyspace_->has_cold();
+}
+
+bool LongRuns::RunsScript() const { return MayRunScript(*run_->request().command); }
+
+bool LongRuns::RunsFunction() const { return run_->request().command->name.starts_with("fcall"); }
+
+void LongRuns::SetBusy(bool busy) {
+  run_->busy = busy;
+  host_->NoteBusy(partition_->id(), !busy            ? std::string_view()
+                                    : RunsFunction() ? kBusyFunction
+                                                     : kBusy);
+}
+
+std::optional<LongRuns::Script> LongRuns::FindScript() const {
+  if (!runs_alone() || run_->is_lent() || !RunsScript()) return std::nullopt;
+  Script script;
+  script.function = RunsFunction();
+  for (const std::string_view arg : run_->request().args) script.request.emplace_back(arg);
+  script.duration_ms = (host_->clock().MonotonicNs() - run_->began_ns) / 1'000'000;
+  return script;
+}
+
+LongRuns::Killed LongRuns::KillScript(bool function) {
+  // A suspended transaction may be waiting for values, without a script.
+  if (!runs_alone() || run_->is_lent() || !RunsScript()) return Killed::kNoScript;
+  if (HasWritten()) return Killed::kHasWritten;
+  if (RunsFunction() != function) return Killed::kOtherKind;
+  run_->end_reason = kKilled;
+  return Killed::kKilled;
+}
+
+// Keys that were evicted for it, or that it has found expired, are no writes of its own.
+bool LongRuns::HasWritten() const {
+  const auto before = std::span(run_->requests).first(run_->current);
+  const auto writes = [](const Request& one) { return one.command->has(kWrite); };
+  if (!run_->script_writes && std::ranges::none_of(before, writes)) return false;
+  if (run_->span != nullptr) return run_->span->changes();
+  return run_->holds_batch && partition_->has_open_changes();
+}
+
+// ---- What runs
+
+FiberRun& LongRuns::Make(Task task) {
+  CHECK(run_ == nullptr);
+  if (spare_ == nullptr) spare_ = std::make_unique<Fiber>(kStackBytes);
+  run_ = std::make_unique<FiberRun>(std::move(spare_), std::move(task));
+  FiberRun& run = *run_;
+  run.closed = !line_.empty();
+  line_.EndTurn();
+  run.began_ns = host_->clock().MonotonicNs();
+  run.slice_end_ns = run.began_ns + (run.shares ? long_slice_ns_ : kFirstSliceNs);
+  partition_->begin_ = run.begin;
+  return run;
+}
+
+bool LongRuns::RunFirstSlice() {
+  FiberRun& run = *run_;
+  return run.fiber->Run([this, &run] {
+    for (size_t i = run.first; i < run.requests.size(); ++i) {
+      if (run.failed() || !run.outcome.failure.empty()) return;
+      run.current = i;
+      // It was the request before this one that was killed.
+      if (run.end_reason == kKilled) run.end_reason = {};
+      const bool begins_again = run.phase.now() == RunPhase::kAnew;
+      const std::string_view end = begins_again ? ReachAll() : std::string_view();
+      if (begins_again && end.empty() && !MayBeginAgain()) return;
+      const Caller& caller = run.caller.get();
+      std::string* const reply = &run.replies[i];
+      if (!end.empty()) {
+        resp::Writer(reply, caller.reply_protocol()).Error("ERR " + std::string(end));
+      } else if (run.span != nullptr) {
+        run.span->Run(run.requests[i], caller, reply, &run.outcome);
+      } else {
+        partition_->Run(run.requests[i], caller, {}, reply, &run.outcome);
+      }
+      run.outcome.cut_short |= !run.end_reason.empty();
+    }
+  });
+}
+
+ExecResult LongRuns::Start(Task task, std::vector<std::string>* replies) {
+  FiberRun& run = Make(std::move(task));
+  const bool is_over = RunFirstSlice();
+  const bool has_failed = is_over && !run.outcome.failure.empty();
+  if (is_over && !has_failed) {
+    // Finish serves others, and one of them may need the other stack.
+    const std::unique_ptr<FiberRun> ended = End();
+    const Caller& caller = ended->caller.get();
+    if (caller.once != nullptr)
+      partition_->receipts().KeepReplies(caller, ended->replies, &ended->outcome);
+    *replies = std::move(ended->replies);
+    return partition_->Finish(ended->outcome, caller.unconfirmed);
+  }
+  run.shares &= !has_failed;
+  if (run.shares) {
+    PinKeys();
+  } else {
+    HoldEffects();
+  }
+  run.phase.Become(has_failed ? RunPhase::kFailed : RunPhase::kGoesOn);
+  host_->ContinueLater(partition_);
+  ExecResult result;
+  result.suspended = true;
+  return result;
+}
+
+std::unique_ptr<FiberRun> LongRuns::End() {
+  std::unique_ptr<FiberRun> ended = std::exchange(run_, std::move(aside_));
+  if (spare_ == nullptr) spare_ = std::move(ended->fiber);
+  return ended;
+}
+
+void LongRuns::SetAside() {
+  if (run_ == nullptr) return;
+  CHECK((run_->phase.now() == RunPhase::kAnew || run_->shares) && aside_ == nullptr);
+  aside_ = std::move(run_);
+}
+
+void LongRuns::HoldEffects() {
+  CHECK(!run_->holds_batch);  // or what is in front of them couldn't be proposed
+  partition_->SeparateBatch(run_->begin);
+  run_->holds_batch = true;
+}
+
+void LongRuns::ReleaseEffects() {
+  if (!std::exchange(run_->holds_batch, false) || partition_->batch_.empty()) return;
+  const uint64_t index = partition_->PlaceBatch();
+  Outcome& outcome = run_->outcome;
+  if (outcome.wrote) outcome.index = std::max(outcome.index, index);
+}
+
+std::string_view LongRuns::ScriptPoint() {
+  CHECK(inside());
+  if (run_->end_reason.empty() && host_->clock().MonotonicNs() >= run_->slice_end_ns) {
+    run_->fiber->Pause();
+  }
+  return run_->end_reason;
+}
+
+std::string_view LongRuns::Await() {
+  CHECK(inside());
+  if (run_->end_reason.empty()) run_->fiber->Pause();
+  return run_->end_reason;
+}
+
+std::string_view LongRuns::end_reason() const { return run_->end_reason; }
+
+void LongRuns::NoteScriptWrites() { run_->script_writes = true; }
+
+void LongRuns::EndScript(std::string_view error) {
+  CHECK(inside());
+  run_->end_reason = error;
+}
+
+void LongRuns::FailTransaction(std::string_view error) {
+  CHECK(inside());
+  if (!run_->failed()) run_->outcome.failure = error;
+}
+
+std::string_view LongRuns::AwaitValues(const Request& request) {
+  // One of its partitions may follow by now.
+  if (run_->failed()) return run_->end_reason;
+  std::vector<Partition*> owners{partition_};
+  if (run_->span != nullptr) owners = run_->span->partitions();
+  for (size_t i = 0; i < owners.size();) {
+    std::vector<ColdValue> missing;
+    if (owners[i]->keyspace_->has_cold()) owners[i]->values().AddMissing(request, &missing);
+    if (missing.empty()) {
+      ++i;
+      continue;
+    }
+    const std::string_view end = AwaitValues(owners[i], missing);
+    if (!end.empty()) return end;
+    i = 0;  // others may have gone meanwhile
+  }
+  return {};
+}
+
+std::string_view LongRuns::AwaitValues(Partition* owner, const std::vector<ColdValue>& values) {
+  owner->values().WantValues(values, nullptr);
+  const auto is_loading = [owner](const ColdValue& value) {
+    return owner->values().loads().IsLoading(value.record_key);
+  };
+  while (std::any_of(values.begin(), values.end(), is_loading)) {
+    const std::string_view end = Await();
+    if (!end.empty()) return end;
+  }
+  return {};
+}
+
+void LongRuns::WhenOver(OnOver done, const Origin* origin) {
+  CHECK(suspended());
+  std::string name = origin == nullptr ? std::string() : origin->Name();
+  if (Postponed* const postponed = std::exchange(unanswered_, nullptr)) {
+    postponed->done = std::move(done);
+    postponed->origin = name;
+    return line_.AddOrigin(std::move(name));
+  }
+  CHECK(!run_->done);
+  run_->done = std::move(done);
+  run_->origin = std::move(name);
+}
+
+void LongRuns::ServeHeld() {
+  // Timeouts, leases and keys that were due meanwhile: else requests that follow each other closely
+  // would put them off for ever.
+  if (!suspended() && std::exchange(misses_tick_, false)) {
+    partition_->Tick();
+    host_->NeedsTurnEnd(partition_);
+  }
+  line_.Serve(host_->clock(), [this] {
+    using Fiber = HeldLine::Fiber;
+    return !suspended() ? Fiber::kFree : run_->busy ? Fiber::kRefuses : Fiber::kTaken;
+  });
+  if (line_.kept_until_ns() != 0) host_->ContinueSoon(partition_);
+}
+
+void LongRuns::Continue() {
+  if (run_ == nullptr && line_.kept_until_ns() != 0) {
+    if (host_->clock().MonotonicNs() < line_.kept_until_ns()) {
+      return host_->ContinueSoon(partition_);
+    }
+    line_.EndTurn();
+  }
+  // Behind a run over several partitions others are served here; see EndSpan.
+  if ((run_ == nullptr || run_->busy) && (misses_tick_ || !line_.empty())) ServeHeld();
+  if (run_ == nullptr) return;
+  FiberRun& run = *run_;
+  const RunPhase::Name phase = run.phase.now();
+  if (phase == RunPhase::kLent) return;
+  if (run.span != nullptr) {
+    return host_->Visit(run.span->partitions(), [this, &run] {
+      // Before all were in one hand, another visitor may have set it aside.
+      if (run_.get() == &run) ContinueSpan();
+    });
+  }
+  if (phase == RunPhase::kFailed || phase == RunPhase::kReturns) return Undo();
+  // Leadership is on its way to another node, so that nothing could be proposed at the end.
+  if (!partition_->ready()) return host_->ContinueLater(partition_);
+  if (run.wants_all_until_ns != 0 && run.end_reason.empty()) return TakeAll();
+  if (BeginSlice()) {
+    SetBusy(true);
+    ServeHeld();
+  }
+  if (run.shares) {
+    // It changes something in its last slice only.
+    partition_->NoteBegin();
+    run.begin = partition_->begin_;
+  }
+  if (!run.fiber->Resume()) return host_->ContinueLater(partition_);
+  if (run.outcome.failure.empty()) return Answer();
+  if (run.shares) HoldEffects();
+  run.shares = false;
+  run.phase.Become(RunPhase::kFailed);
+  Undo();
+}
+
+bool LongRuns::BeginSlice() {
+  FiberRun& run = *run_;
+  const int64_t now_ns = host_->clock().MonotonicNs();
+  run.slice_end_ns = now_ns + (run.shares ? long_slice_ns_ : kSliceNs);
+  if (run.busy && !HasWritten() && host_->draining()) run.end_reason = "The server shuts down";
+  // A transaction that only waits for values isn't busy: SCRIPT KILL couldn't end it.
+  return !run.busy && RunsScript() &&
+         now_ns - run.began_ns >= host_->config().busy_reply_threshold_ms * 1'000'000;
+}
+
+void LongRuns::Answer() {
+  const Caller& caller = run_->caller.get();
+  if (caller.once != nullptr)
+    partition_->receipts().KeepReplies(caller, run_->replies, &run_->outcome);
+  if (!run_->shares) SetBusy(false);
+  ReleaseEffects();
+  // Finish serves others, and one of them may need the other stack.
+  const std::unique_ptr<FiberRun> ended = End();
+  if (partition_->key_events_.open() > 0 || partition_->waits().blocked().next_due_ms() != 0) {
+    host_->NeedsTurnEnd(partition_);
+  }
+  const ExecResult result = partition_->Finish(ended->outcome, caller.unconfirmed);
+  if (ended->done) ended->done(result, std::move(ended->replies));
+  partition_->waits().ServeReadyKeys();
+  ServeHeld();
+}
+
+void LongRuns::Abandon(bool answer) {
+  if (!answer) {
+    line_.Clear();
+    for (; run_ != nullptr; (void)End()) {
+      if (!run_->is_lent()) EndFiber();
+    }
+    return;
+  }
+  if (run_ == nullptr) return;
+  FiberRun& run = *run_;
+  if (run.span != nullptr) {
+    // It was set aside. ContinueSpan gives the other partitions back.
+    EndFiber();
+    return host_->ContinueLater(partition_);
+  }
+  if (run.is_lent()) {
+    (void)End();
+    if (run_ != nullptr) return Abandon(answer);
+    if (!line_.empty()) ServeHeld();
+    return;
+  }
+  const std::string_view failure = run.outcome.failure;
+  ExecResult lost;
+  lost.executed = false;
+  lost.refusal = failure.empty() ? kTryAgain : failure;
+  // One that takes long may never end, and would keep one leader busy after the other.
+  lost.may_repeat = !run.busy && failure.empty();
+  EndFiber();
+  if (!run.shares) SetBusy(false);
+  const std::unique_ptr<FiberRun> ended = End();
+  const bool has_other = run_ != nullptr;
+  if (ended->done) ended->done(lost, std::move(ended->replies));
+  if (ended->span_done) {
+    SpanResult span_lost;
+    span_lost.executed = false;
+    span_lost.refusal = lost.refusal;
+    span_lost.may_repeat = lost.may_repeat;
+    ended->span_done(span_lost, {});
+  }
+  if (has_other) {
+    // What was held waits behind the one that was set aside.
+    if (!partition_->leadership().leads()) return Abandon(answer);
+    return host_->ContinueLater(partition_);
+  }
+  partition_->waits().ServeReadyKeys();
+  ServeHeld();
+}
+
+bool LongRuns::EndsOnSpan() const {
+  if (run_ == nullptr) return false;
+  return run_->phase.now() == RunPhase::kLent || run_->span != nullptr;
+}
+
+}  // namespace holdfast::engine

@@ -1,0 +1,325 @@
+// What takes long and has several partitions runs at one of them, the home of its span. The others
+// are lent to it:
+//
+//     Span::Execute ──▶ over
+//         └──▶ suspended: LendTo ──▶ ContinueSpan visits them all for each slice ──▶ EndSpan
+//
+// Between the slices the cores are free for everything else. A script or transaction has all of the
+// partitions for itself; beside a command that gives way others run there
+// (partition/fiber/long_runs_commands.cc).
+//
+// A script that comes to a key of another partition keeps its own and waits until all others are
+// free (ReachAll). If two wait for each other, one starts over: the one that has changed nothing,
+// or else the later one. What it has changed is undone, and it runs again, with all partitions from
+// its start. So does one that has changed a history without a hash tag. Where other nodes go on
+// leading some, or far transactions have slots, it starts over as a request over all partitions
+// (HandOver).
+#include <algorithm>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "base/check.h"
+#include "base/protocol.h"
+#include "partition/fiber/fiber_run.h"
+#include "partition/fiber/long_runs.h"
+#include "partition/partition.h"
+#include "request/errors.h"
+
+namespace holdfast::engine {
+
+SpanResult LongRuns::StartSpan(std::unique_ptr<Span> span, Task task,
+                               std::vector<std::string>* replies) {
+  SetAside();
+  FiberRun& run = Make(std::move(task));
+  run.span = std::move(span);
+  const bool is_over = RunFirstSlice();
+  const bool has_failed = is_over && !run.outcome.failure.empty();
+  SpanResult result;
+  if (is_over && !has_failed) {
+    const std::unique_ptr<FiberRun> ended = End();
+    *replies = std::move(ended->replies);
+    ended->span->End(ended->caller.get(), *replies, &ended->outcome, &result);
+    return result;
+  }
+  run.shares &= !has_failed;
+  for (Partition* const partition : run.span->partitions()) {
+    if (partition != partition_) partition->runs().LendTo(run);
+  }
+  if (run.shares) {
+    PinKeys();
+  } else {
+    HoldEffects();
+    run.span->Separate();
+  }
+  run.phase.Become(has_failed ? RunPhase::kFailed : RunPhase::kGoesOn);
+  host_->ContinueLater(partition_);
+  result.suspended = true;
+  return result;
+}
+
+void LongRuns::LendTo(const FiberRun& run) {
+  SetAside();
+  run_ = std::make_unique<FiberRun>(run, partition_);
+  run_->closed = !line_.empty();
+  line_.EndScriptTurn();
+  run_->shares ? PinKeys() : HoldEffects();
+  run_->phase.Become(RunPhase::kLent);
+}
+
+bool LongRuns::IsLentTo(const FiberRun& run) const {
+  return run_ != nullptr && run_->lent_to == &run;
+}
+
+void LongRuns::WhenSpanOver(OnSpanOver done) {
+  CHECK(suspended() && run_->span != nullptr && !run_->span_done);
+  run_->span_done = std::move(done);
+}
+
+// REQUIRES: all partitions of the span are in this thread's hands.
+void LongRuns::ContinueSpan() {
+  FiberRun& run = *run_;
+  const std::vector<Partition*>& all = run.span->partitions();
+  // A request that has failed beside this one is taken back first.
+  const auto is_aside = [&run](Partition* partition) {
+    const FiberRun* const aside = partition->runs().aside_.get();
+    return aside != nullptr && aside->lent_to == &run;
+  };
+  if (std::any_of(all.begin(), all.end(), is_aside)) return host_->ContinueSoon(partition_);
+  const auto is_lost = [this, &run](Partition* partition) {
+    return !partition->leadership().leads() ||
+           (partition != partition_ && !partition->runs().IsLentTo(run));
+  };
+  if (run.failed() || std::any_of(all.begin(), all.end(), is_lost)) return AbortSpan();
+  if (!std::all_of(all.begin(), all.end(), [](const Partition* p) { return p->ready(); })) {
+    // Leadership is on its way to another node, so that nothing could be proposed at the end.
+    return host_->ContinueLater(partition_);
+  }
+  if (BeginSlice()) {
+    for (Partition* const partition : all) {
+      partition->runs().SetBusy(true);
+      partition->host()->ContinueLater(partition);  // answers those that wait
+    }
+  }
+  // It changes something in its last slice only.
+  if (run.shares) {
+    run.span->BeginAnew();
+    Histories::BeginTogether(all);
+  }
+  if (!run.fiber->Resume()) return host_->ContinueLater(partition_);
+  if (run.outcome.failure.empty()) return EndSpan();
+  for (Partition* const partition : all) partition->runs().FailOn(*run.span);
+  run.phase.Become(RunPhase::kFailed);
+  AbortSpan();
+}
+
+void LongRuns::EndSpan() {
+  const std::vector<Partition*>& all = run_->span->partitions();
+  std::unique_ptr<FiberRun> ended;
+  for (Partition* const partition : all) {
+    LongRuns& runs = partition->runs();
+    runs.SetBusy(false);
+    runs.ReleaseEffects();
+    std::unique_ptr<FiberRun> over = runs.End();
+    if (partition == partition_) ended = std::move(over);
+    // Serves those that have waited, when the cores are on their own again.
+    partition->host()->ContinueLater(partition);
+    partition->host()->NeedsTurnEnd(partition);
+  }
+  Span* const span = ended->span.get();
+  // The reply of one that began on this partition waits here for all that it has used, also if it
+  // has only read.
+  if (ended->done && span->used_count() > 1) span->Change();
+  SpanResult result;
+  span->End(ended->caller.get(), ended->replies, &ended->outcome, &result);
+  if (ended->span_done) {
+    ended->span_done(result, std::move(ended->replies));
+  } else if (ended->done) {
+    // It began on this partition, whose part is in force when all are.
+    ExecResult own = ended->not_begun.value_or(result.announced);
+    own.is_write = result.is_write;
+    for (const SpanResult::Wait& wait : result.waits) {
+      if (wait.partition == partition_) own.gate = wait.gate;
+    }
+    ended->done(own, std::move(ended->replies));
+  }
+}
+
+// The span's run has failed in its last slice, beside others: now only its effects are held.
+void LongRuns::FailOn(const Span& span) {
+  if (!run_->shares) return;
+  run_->begin = span.BeginIn(partition_);
+  HoldEffects();
+  run_->shares = false;
+}
+
+// The run has failed, or one of its partitions is led by another node now.
+void LongRuns::AbortSpan() {
+  EndFiber();
+  const std::unique_ptr<Span> span = std::move(run_->span);
+  for (Partition* const partition : span->partitions()) {
+    LongRuns& runs = partition->runs();
+    // It has lost its leadership beside a request that had failed there, and is free already.
+    if (partition != partition_ && !runs.IsLentTo(*run_)) continue;
+    runs.SetBusy(false);
+    if (partition != partition_) {
+      runs.run_->phase.Become(RunPhase::kReturns);
+      runs.run_->lent_to = nullptr;
+    }
+    partition->host()->ContinueLater(partition);
+  }
+}
+
+// ---- A script that comes to a key of another partition
+
+std::string_view LongRuns::ReachAll() {
+  CHECK(inside());
+  run_->wants_all_until_ns =
+      host_->clock().MonotonicNs() + host_->config().cluster_retry_timeout_ms * 1'000'000;
+  std::string_view end;
+  while (run_->span == nullptr && end.empty()) end = Await();
+  run_->wants_all_until_ns = 0;
+  return end;
+}
+
+Span* LongRuns::span() const { return run_->span.get(); }
+
+std::vector<WatchedKey> LongRuns::AsFound(std::vector<WatchedKey> watched) const {
+  const data::Keyspace& keyspace = *partition_->keyspace_;
+  for (WatchedKey& one : watched) {
+    const data::Object* const object = keyspace.Logical(one.db)->table.Find(keyspace.Hash(one.key));
+    one.revision = object == nullptr ? 0 : object->revision();
+  }
+  return watched;
+}
+
+// Looks at a transaction's conditions once more. REQUIRES: it has all partitions.
+bool LongRuns::MayBeginAgain() {
+  FiberRun& run = *run_;
+  const data::Keyspace& keyspace = *partition_->keyspace_;
+  const int64_t now_ms = host_->NowMs();
+  ExecResult verdict;
+  const std::vector<WatchedKey> found = AsFound(run.watched);
+  for (size_t i = 0; i < found.size() && verdict.executed; ++i) {
+    const data::HashedKey key = keyspace.Hash(found[i].key);
+    const data::Database& database = *keyspace.Logical(found[i].db);
+    const data::Object* const object = database.table.Find(key);
+    const bool has_expired =
+        object != nullptr && (partition_->expirer().IsExpired(database, object, now_ms) ||
+                              Expirer::HasExpiredElements(database, object, now_ms));
+    verdict.executed = found[i].revision == run.watched[i].revision && !has_expired;
+    run.span->NoteSeen(partition_, partition_->touched_.Find(key.hash, partition_->commit_index_));
+  }
+  if (verdict.executed) {
+    Caller asks = run.caller.get();
+    asks.guards_asked = false;
+    verdict.guard_error = partition_->AskGuards(run.requests, asks, &run.outcome);
+    verdict.executed = verdict.guard_error.empty();
+  }
+  if (verdict.executed) return true;
+  ++partition_->load_.transactions_aborted;
+  run.replies.clear();
+  run.not_begun = std::move(verdict);
+  return false;
+}
+
+bool LongRuns::GoesBefore(const LongRuns& other) const {
+  const bool has_nothing = !partition_->has_open_changes();
+  const bool others_is_empty = !other.partition_->has_open_changes();
+  if (has_nothing != others_is_empty) return others_is_empty;
+  return std::pair(run_->began_ns, partition_->id()) <
+         std::pair(other.run_->began_ns, other.partition_->id());
+}
+
+void LongRuns::TakeAll() {
+  FiberRun& run = *run_;
+  // What it does may lie behind positions that partitions have told already
+  // (partition/partition_cut.cc), and in front of others. So that moment is given up. To wait until
+  // it is over would take long, since this partition has to answer for it, too.
+  partition_->settlement().EndHold();
+  const std::vector<Partition*> all = host_->AllPartitions();
+  Reach reach = Reach::kWaits;
+  if (partition_->has_holds()) {
+    reach = Reach::kHandsOver;
+  } else if (run.phase.now() != RunPhase::kAnew && partition_->histories().transaction.is_used) {
+    // The revision of its changes in histories may be closed in the others by now.
+    reach = Reach::kGivesWay;
+  } else if (!all.empty()) {
+    host_->Visit(all, [this, &run, &all, &reach] {
+      // Before all were in one hand, another visitor may have set it aside.
+      if (run_.get() != &run) return;
+      reach = LookAt(all);
+      if (reach == Reach::kAll) Take(all);
+    });
+  } else if (host_->MaySpan() &&
+             !host_->BringTogether(/*must=*/!host_->AllRead(kProtocolWithFar))) {
+    reach = Reach::kHandsOver;
+  } else if (host_->clock().MonotonicNs() >= run.wants_all_until_ns) {
+    // It has waited in vain. If this partition goes to another node, that one runs the script.
+    run.outcome.failure = host_->MaySpan() ? kTryAgain : kVersionsUnknown;
+    reach = Reach::kGivesWay;
+  }
+  if (reach == Reach::kWaits) host_->ContinueSoon(partition_);
+  if (reach != Reach::kHandsOver && reach != Reach::kGivesWay) return;
+  run.hands_over = reach == Reach::kHandsOver;
+  // Another run would find them missing. The next attempt takes all partitions from its start.
+  if (!partition_->unlogged_.empty() && run.holds_batch) {
+    run.outcome.failure = kLostKeysInMemory;
+    host_->NoteWideScript(run.request());
+  }
+  EndFiber();
+  Undo();
+}
+
+LongRuns::Reach LongRuns::LookAt(const std::vector<Partition*>& all) {
+  Reach reach = Reach::kAll;
+  for (Partition* const partition : all) {
+    if (partition == partition_) continue;
+    // That one may be waiting for this partition.
+    if (partition->has_holds()) return Reach::kHandsOver;
+    LongRuns& other = partition->runs();
+    const FiberRun* const run = other.run_.get();
+    const bool is_free = run == nullptr || run->phase.now() == RunPhase::kAnew;
+    if (reach == Reach::kAll && !(is_free && partition->ready())) reach = Reach::kWaits;
+    if (is_free) continue;
+    if (run->busy) {
+      // Its own partition would stand still for as long, and tell nobody why.
+      run_->outcome.failure = other.WhyBusyWith(0);
+      if (!run_->outcome.failure.empty()) return Reach::kGivesWay;
+    }
+    other.line_.WantForScript();
+    const bool has_begun = run_->phase.now() != RunPhase::kAnew;
+    if (has_begun && run->wants_all_until_ns != 0 && other.GoesBefore(*this)) {
+      reach = Reach::kGivesWay;
+    }
+  }
+  return reach;
+}
+
+void LongRuns::Take(const std::vector<Partition*>& all) {
+  FiberRun& run = *run_;
+  if (run.phase.now() == RunPhase::kAnew) {
+    run.begin = partition_->BeginHere();
+    HoldEffects();
+    run.phase.Become(RunPhase::kGoesOn);
+  }
+  run.wants_all_until_ns = 0;
+  run.span = std::make_unique<Span>(all, partition_);
+  Histories::BeginTogether(all);
+  run.outcome.span = run.span.get();
+  host_->NoteWideScript(run.request());
+  run.span->Use(partition_);
+  run.span->NoteSeen(partition_, run.outcome.index);
+  for (Partition* const partition : all) {
+    if (partition == partition_) continue;
+    partition->settlement().EndHold();
+    partition->runs().LendTo(run);
+  }
+  run.span->Separate();
+  // What it has changed before it came to the others is a part of it.
+  partition_->begin_ = {};
+  if (partition_->has_open_changes()) run.span->Change(/*logs=*/!partition_->batch_.empty());
+  ContinueSpan();
+}
+
+}  // namespace holdfast::engine

@@ -1,0 +1,150 @@
+// A request that comes to nothing after it has changed something: its partition forgets the open
+// batch, in which nothing else is by then, and reads the keys again from the store.
+//
+//     fails, or gives way to another one ──▶ Undo ──▶ PartitionHost::Rebuild ──▶ Undone
+//                                                                                 │
+//                               runs again with all partitions, or is answered ◀──┘
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/check.h"
+#include "partition/fiber/fiber_run.h"
+#include "partition/fiber/long_runs.h"
+#include "partition/partition.h"
+#include "request/errors.h"
+
+namespace holdfast::engine {
+
+ExecResult LongRuns::UndoFailed(const Request& request, const Caller& caller, Outcome outcome) {
+  SetAside();
+  const Request bare{request.command, {}, request.db};
+  std::vector<std::string> replies;
+  // Nothing is left to run.
+  return Start({.requests = {&bare, 1},
+                .caller = caller,
+                .begin = partition_->begin_,
+                .first = 1,
+                .outcome = std::move(outcome)},
+               &replies);
+}
+
+void LongRuns::EndFiber() {
+  FiberRun& run = *run_;
+  if (run.failed()) return;
+  run.phase.Become(RunPhase::kFailed);
+  run.end_reason = "The partition lost its leadership";
+  // The hook raises that error after each instruction, which no script survives for long.
+  while (!run.fiber->Resume()) {
+  }
+}
+
+// No client has seen its effects, which are the open batch. The store has the keys as they were,
+// once it has everything from before.
+void LongRuns::Undo() {
+  using Memory = Partition::Memory;
+  Partition& partition = *partition_;
+  if (partition.guest() != nullptr) return EndUndo();  // it is thrown away
+  if (!partition.leadership().leads()) {
+    const bool was_kept = partition.memory_ == Memory::kKept;
+    if (was_kept) partition.ForgetUncommitted();
+    EndUndo();
+    if (was_kept && partition.memory_ == Memory::kWhole) partition.EndRebuild();
+    return;
+  }
+  if (partition.memory_ != Memory::kWhole) return;
+  if (holds_batch()) partition.UndoUnlogged();
+  if (!holds_batch() || partition.batch_.empty()) return EndUndo();
+  if (!partition.proposed_.empty()) return host_->ContinueSoon(partition_);
+  const std::string_view failure = run_->outcome.failure;
+  if (run_->is_lent() || failure.empty() || failure == kTryAgain) ++partition.load_.scripts_undone;
+  partition.ReadAgain(partition.UncommittedKeys());
+}
+
+void LongRuns::Undone() {
+  // What waits for values waits for the end of this run next. Beside a busy one it would ask for
+  // them again at once, which EndLoads doesn't allow.
+  SetBusy(false);
+  partition_->values().EndLoads();
+  EndUndo();
+}
+
+void LongRuns::EndUndo() {
+  FiberRun& run = *run_;
+  if (run.phase.now() == RunPhase::kReturns) {
+    (void)End();
+    // What was set aside for it is back, and has missed the loss of leadership.
+    if (!partition_->leadership().leads()) Abandon(/*answer=*/true);
+    host_->ContinueLater(partition_);  // serves those that have waited
+  } else if (partition_->leadership().leads() && !run.span_done && run.outcome.failure.empty()) {
+    run.hands_over ? HandOver() : RunAgain();
+  } else {
+    Abandon(/*answer=*/true);
+  }
+}
+
+// Nothing of it is left here. Its client takes no other request meanwhile.
+void LongRuns::HandOver() {
+  SetBusy(false);
+  const std::unique_ptr<FiberRun> ended = End();
+  const Caller& caller = ended->caller.get();
+  host_->NoteWideScript(ended->request());
+  PeerRequest request = PeerRequest::Of(caller);
+  request.partition = partition_->id();
+  request.type =
+      caller.in_transaction ? PeerRequestType::kSpreadTransaction : PeerRequestType::kSpreadCommand;
+  for (const Request& one : ended->requests) {
+    request.commands.push_back({one.command, one.db, OwnedArgs(one.args)});
+    // Where it runs next, nobody knows that its client caches what it reads.
+    if (caller.reader != 0) host_->NoteRead(caller.reader, one, {});
+  }
+  // The client's watches ended when it began. Watch deletes a key that has expired since.
+  for (WatchedKey one : ended->watched) {
+    one.revision = partition_->Watch(one.db, one.key);
+    request.watched.push_back(std::move(one));
+  }
+  auto answer = [partition = partition_, stays = handed_over_, done = std::move(ended->done),
+                 watched = request.watched,
+                 is_one = !caller.in_transaction](PeerReply reply) mutable {
+    if (partition->has_ended()) watched.clear();  // see PartitionHost::RunSpread
+    for (const WatchedKey& one : watched) partition->Unwatch(one.db, one.key);
+    if (!done) return;
+    ExecResult result;
+    if (reply.IsNotTogether()) {
+      result.refusal = kNotTogether;
+      result.may_repeat = !partition->ready();
+    }
+    result.executed = is_one ? result.refusal.empty() : reply.executed && reply.error.empty();
+    if (is_one) return done(result, {reply.TakeBytes()});
+    if (result.refusal.empty()) result.guard_error = std::move(reply.error);
+    done(result, std::move(reply.replies));
+  };
+  if (std::ranges::equal(AsFound(ended->watched), ended->watched, {}, &WatchedKey::revision,
+                         &WatchedKey::revision)) {
+    host_->RunSpread(std::move(request), std::move(answer));
+  } else {
+    PeerReply aborted;
+    aborted.executed = false;
+    answer(std::move(aborted));
+  }
+  host_->ContinueLater(partition_);  // serves those that have waited
+  partition_->waits().ServeReadyKeys();
+}
+
+void LongRuns::RunAgain() {
+  FiberRun& run = *run_;
+  run.phase.Become(RunPhase::kAnew);
+  run.holds_batch = false;
+  run.end_reason = {};
+  run.first = 0;
+  for (std::string& reply : run.replies) reply.clear();
+  const uint64_t seen = run.outcome.index;
+  run.outcome = {};
+  if (seen < partition_->open_index_) run.outcome.index = seen;
+  CHECK(!RunFirstSlice());
+  host_->ContinueSoon(partition_);
+}
+
+}  // namespace holdfast::engine

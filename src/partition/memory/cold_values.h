@@ -1,0 +1,121 @@
+// The values of a partition that are in its store only: which leave memory, how they come back, and
+// the requests that wait for that (partition/wait/value_loads.h) or for room in the store
+// (partition/memory/store_copies.h).
+//
+//     DropValues ──▶ cold ──Hold, WantValues──▶ PartitionHost::LoadValues ──▶ TakeValues
+//
+// A part of its partition, on that one's thread.
+#pragma once
+
+#include <absl/container/flat_hash_map.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "data/keyspace.h"
+#include "partition/context.h"
+#include "partition/memory/cold_value.h"
+#include "partition/memory/store_copies.h"
+#include "partition/partition_host.h"
+#include "partition/wait/admission.h"
+#include "partition/wait/value_loads.h"
+
+namespace holdfast::engine {
+
+class Partition;
+
+class ColdValues {
+ public:
+  // `stored_revision`: see Stored. `smallest_dropped`: see PartitionOptions.
+  ColdValues(Partition* partition, PartitionHost* host, uint64_t stored_revision,
+             size_t smallest_dropped)
+      : partition_(partition),
+        host_(host),
+        smallest_dropped_(smallest_dropped),
+        stored_revision_(stored_revision) {}
+
+  ValueLoads& loads() { return loads_; }
+  const ValueLoads& loads() const { return loads_; }
+  const StoreCopies& copies() const { return copies_; }
+
+  // ---- Into memory.
+  static ColdValue ColdValueOf(const data::Database& database, const data::Object& object);
+  // Adds the values that the request needs and that aren't in memory.
+  void AddMissing(const Request& request, std::vector<ColdValue>* missing) const;
+  // Adds the request's collections that have more elements due than a lookup may delete in one go.
+  void AddExpiring(const Request& request, std::vector<ColdValue>* expiring) const;
+  // Deletes some of them, and runs the requests that have waited. Whether there is more to do.
+  bool ExpireAwaitedElements();
+  // See Partition::Hold. REQUIRES: the verdict is kWithValues.
+  void Hold(Admission admission, HeldRequest request);
+  // These values aren't dropped while what this adds to `kept` lives, on whatever thread.
+  using Kept = std::shared_ptr<char>;
+  void Keep(const std::vector<ColdValue>& values, std::vector<Kept>* kept);
+  // Holds the request as if it waited for a value. Returns what stands for it in the line of a long
+  // run, and lets it go on.
+  HeldRequest HoldForTurn(const std::string& origin, HeldRequest request);
+  // `waited`: a key whose waiting requests are tried when the values are there; may be null.
+  void WantValues(const std::vector<ColdValue>& wanted, const ValueLoads::WaitedKey* waited);
+  // The answer to PartitionHost::LoadValues.
+  void TakeValues(LoadedValues loaded);
+  // What is being loaded isn't wanted any more. Requests that wait for it ask again.
+  void EndLoads();
+
+  // ---- What the store has.
+  // It holds every effect up to this revision.
+  void Stored(uint64_t revision);
+  uint64_t stored_revision() const { return stored_revision_; }
+  // It was replaced by one that holds every effect up to this revision, which may be an earlier
+  // one.
+  void StoreReplaced(uint64_t revision) { stored_revision_ = revision; }
+  // The partition has followed up to this revision, and leads from now on.
+  void NoteFollowed(uint64_t revision) { followed_revision_ = revision; }
+  // It was given the entries up to the partition's applied index.
+  void NoteApplied();
+  // PartitionHost::StoreIsBehind is false again.
+  void StoreCaughtUp();
+
+  // ---- Copies that the store makes.
+  // The open batch has made this key by one. Its value is loaded when the store has it, or, with a
+  // limit on resident memory, when a request wants it.
+  void NoteCopy(const Key& copy, bool moves, uint64_t bytes);
+  // The bytes of a large collection that the request gives to another key while the store has no
+  // room for that; else 0. (Also when the other key turns out to be there, and stays.)
+  uint64_t CopyWithoutRoom(const Request& request) const;
+  // What isn't committed is forgotten.
+  void ForgetCopies() { copies_.Clear(); }
+
+  // Takes values out of memory while it is above resident-memory; bounded work. Whether there is
+  // more to do.
+  bool DropValues();
+
+ private:
+  void RequestValues(std::vector<ColdValue> values);
+  // Has the store written at once if a request waits for that.
+  void FlushForCopies();
+  void WakeWaited();
+  uint64_t DropSome();  // how many records less memory holds
+  bool MayBeDropped(const data::Database& database, const data::Object& object) const;
+
+  Partition* const partition_;
+  PartitionHost* const host_;
+  const size_t smallest_dropped_;
+  ValueLoads loads_;
+  absl::flat_hash_map<std::string, std::weak_ptr<char>> kept_;  // by record key; see Keep
+  uint64_t load_period_ = 1;  // changes when what is being loaded isn't wanted any more
+  uint64_t stored_revision_;
+  // Cold values up to this revision may exist only in the persister's jobs that aren't written yet.
+  uint64_t followed_revision_ = 0;
+  StoreCopies copies_;
+  std::deque<std::string> expiring_;  // what requests are held by, see AddExpiring
+  uint64_t drop_cursor_ = 0;
+  uint32_t drop_db_ = 0;
+  int64_t next_drop_ms_ = 0;  // monotonic
+};
+
+}  // namespace holdfast::engine

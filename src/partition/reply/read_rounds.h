@@ -1,0 +1,69 @@
+// The rounds that prove a partition's reads to be up to date
+// (docs/design.md#reads-are-linearizable), and the reads that wait for one while another node leads
+// (partition/reply/follower_reads.h).
+//
+//     UseRound ──end of the turn──▶ BeginRound ──raft──▶ TakeAnswer ──▶ gates open, or
+//                                                                       ServeFollowerReads
+//
+// A part of its partition, on that one's thread.
+#pragma once
+
+#include <absl/functional/any_invocable.h>
+
+#include <cstdint>
+
+#include "partition/reply/follower_reads.h"
+#include "partition/wait/blocking.h"
+#include "raft/types.h"
+
+namespace holdfast::engine {
+
+class Partition;
+class PartitionHost;
+
+class ReadRounds {
+ public:
+  ReadRounds(Partition* partition, PartitionHost* host, uint64_t first_round)
+      : partition_(partition), host_(host), open_round_(first_round) {}
+
+  // The round that this turn's reads wait for, and the last one that is confirmed.
+  uint64_t open_round() const { return open_round_; }
+  uint64_t confirmed_round() const { return confirmed_round_; }
+  // Has the open round begin at the end of this turn.
+  void UseRound();
+  bool round_used() const { return round_used_; }
+  // REQUIRES: round_used().
+  void BeginRound();
+  // True: a round is confirmed.
+  bool TakeAnswer(const raft::ReadAnswer& answer);
+  // Begins another round when one came to nothing, and gives back reads that wait for too long.
+  void Tick(int64_t now_ms);
+  // No reply waits for a round any more.
+  void Forget() { round_used_ = round_refused_ = false; }
+
+  // ---- While another node leads.
+  // A read for a client that lets this node answer. The reply goes to the request's address, or the
+  // request goes back by PartitionHost::GiveBack. With `confirm` it is as linearizable as a
+  // leader's; without, it may be behind by any time.
+  void ReadAsFollower(BlockedRequest request, bool confirm);
+  // Calls `then` when the partition's listeners have heard everything that the group had committed
+  // before the call, or when this node can't find that out. May be at once. REQUIRES: `then`
+  // doesn't call the partition.
+  void CatchUp(absl::AnyInvocable<void()> then);
+  // Answers those for which memory is far enough.
+  void ServeFollowerReads();
+  void GiveReadsBack();
+
+ private:
+  void ServeAsFollower(BlockedRequest request);
+
+  Partition* const partition_;
+  PartitionHost* const host_;
+  uint64_t open_round_;
+  uint64_t confirmed_round_ = 0;
+  bool round_used_ = false;
+  bool round_refused_ = false;  // it came to nothing: Tick begins another one
+  FollowerReads follower_reads_;
+};
+
+}  // namespace holdfast::engine

@@ -1,0 +1,537 @@
+#include "partition/txn/coordinator.h"
+
+#include <algorithm>
+
+#include "base/check.h"
+#include "partition/run_request.h"
+#include "partition/txn/participant.h"
+#include "request/errors.h"
+#include "request/merge_replies.h"
+
+namespace holdfast::engine {
+namespace {
+
+// A script that comes to keys which it hasn't declared runs again with them, so often at most.
+constexpr size_t kMostRuns = 32;
+// What runs for longer would lose its holds, and nobody could kill it.
+constexpr int64_t kLongestRunMs = FarSteps::kHoldMs / 4;
+// Between two attempts of a request that waits for keys, while a script is busy, and while no holds
+// are given.
+constexpr uint64_t kBusyRetryMs = 100;
+constexpr uint64_t kClosedRetryMs = 5;
+
+}  // namespace
+
+FarRun::FarRun(FarSetting setting, Task task, const Caller& caller, Done done)
+    : setting_(std::move(setting)),
+      task_(std::move(task)),
+      caller_(caller),
+      done_(std::move(done)),
+      began_ms_(NowMs() - caller.waited_ms),
+      id_(task_.name, 0) {
+  for (const PeerCommand& one : task_.commands) AddKeysOf({one.command, one.args.args(), one.db});
+  if (!task_.in_transaction && task_.commands[0].command->runs_in_each) {
+    const Args args = task_.commands[0].args.args();
+    whole_ = {task_.commands[0].db,
+              {args.begin(), args.end()},
+              static_cast<uint8_t>(caller.protocol),
+              setting_.revisions->NextAt(setting_.node->NowMs())};
+    for (const uint32_t id : setting_.map->partition_ids()) sites_[id];
+  }
+  for (const WatchedKey& watch : task_.watched) {
+    AddKey({watch.db, watch.key, /*needs_value=*/false});
+    sites_[setting_.map->OfKey(watch.key).id].watched.push_back(watch);
+    writes_ = true;  // one that has expired is deleted
+  }
+}
+
+FarRun::~FarRun() = default;
+
+void FarRun::AddKey(const FarKey& key) {
+  Site& site = sites_[setting_.map->OfKey(key.name).id];
+  const auto [place, is_new] = places_.try_emplace({key.db, key.name}, site.keys.size());
+  if (is_new) {
+    site.keys.push_back(key);
+  } else {
+    site.keys[place->second].needs_value |= key.needs_value;
+  }
+  if (site.state == Site::State::kHeld) site.state = Site::State::kShort;
+}
+
+void FarRun::AddKeysOf(const Request& request) {
+  const Command& command = *request.command;
+  writes_ |= command.may_write();
+  needs_room_ |= command.has(kDenyOom) || (RunsScript(command) && command.may_write());
+  std::vector<int> positions;
+  // What makes no sense is for the handler to refuse.
+  if (!FindKeys(command, request.args, &positions)) return;
+  for (size_t i = 0; i < positions.size(); ++i) {
+    const bool needs_value =
+        command.NeedsValues(request.args) && (i == 0 || command.values != ValueUse::kOfFirstKey);
+    AddKey({request.db, std::string(request.args[static_cast<size_t>(positions[i])]), needs_value});
+  }
+}
+
+void FarRun::Start() {
+  if (!sites_.empty()) return Attempt();
+  setting_.run_after(0, [self = shared_from_this()] { self->Attempt(); });
+}
+
+void FarRun::Unblock(bool with_error) {
+  if (!unblocked_.has_value() || with_error) unblocked_ = with_error;
+  setting_.run_after(0, [self = shared_from_this()] { self->Called(self->id_.second, {}); });
+}
+
+// ---- Steps
+
+void FarRun::Tell(uint32_t partition, FarMessage::Step step) {
+  setting_.node->SendFar(partition, {id_, std::move(step)}, [](const PeerReply&) {});
+}
+
+void FarRun::Ask(Steps steps, Then then) {
+  if (steps.empty()) return (this->*then)();
+  missing_ = steps.size();
+  for (auto& [partition, step] : steps) {
+    auto take = [self = shared_from_this(), partition = partition, then](const PeerReply& reply) {
+      self->TakeAnswer(partition, reply);
+      if (--self->missing_ > 0) return;
+      if (const std::optional<PeerReply> error = std::exchange(self->error_, {})) {
+        const bool waits_on = self->first_blocked_.has_value() && error->error.starts_with("BUSY ");
+        return waits_on ? self->AttemptAfter(kBusyRetryMs) : self->End(*error);
+      }
+      if (self->verdict_ == FarAnswer::Verdict::kYes) return (self.get()->*then)();
+      if (self->verdict_ == FarAnswer::Verdict::kNotNow && self->first_blocked_.has_value()) {
+        return self->AttemptAfter(kClosedRetryMs);
+      }
+      self->EndUndone(self->verdict_ == FarAnswer::Verdict::kNeedsOneNode);
+    };
+    setting_.node->SendFar(partition, {id_, std::move(step)}, std::move(take));
+  }
+}
+
+void FarRun::TakeAnswer(uint32_t partition, const PeerReply& reply) {
+  std::optional<FarAnswer> answer = FarAnswerIn(reply);
+  if (answer.has_value()) {
+    if (answer->verdict != FarAnswer::Verdict::kTaken)
+      verdict_ = std::max(verdict_, answer->verdict);
+    sites_.at(partition).answer = std::move(*answer);
+    return;
+  }
+  if (is_deciding_ && !SaysUndone(reply.error)) {
+    // The others ask the deciding partition.
+    for (auto& [id, site] : sites_) site.state = Site::State::kFree;
+    error_ = caller_.get().once != nullptr ? PeerReply::NotTogether() : PeerReply::Error(kInDoubt);
+    error_->may_be_done = true;
+  } else if (!error_.has_value() || reply.error == kInDoubt) {
+    error_ = PeerReply::Error(reply.error.empty() ? kTryAgain : reply.error);
+  }
+}
+
+void FarRun::Attempt() {
+  if (unblocked_ == true && EndsWithoutRun()) return;
+  ++id_.second;
+  runs_ = 0;
+  Hold();
+}
+
+FarHold FarRun::HoldOf(uint32_t partition, bool may_wait) const {
+  const Site& site = sites_.at(partition);
+  const Once* const once = caller_.get().once;
+  FarHold hold;
+  hold.keys = site.keys;
+  hold.watched = site.watched;
+  hold.writes = writes_;
+  hold.may_wait = may_wait;
+  hold.needs_room = needs_room_ && !first_blocked_.has_value();
+  hold.no_touch = caller_.get().no_touch;
+  if (once != nullptr && setting_.map->OfSlot(SlotOf(*once)).id == partition) {
+    hold.once = once->Name();
+    hold.digest = once->digest;
+  }
+  // With ONCE its receipt tells.
+  if (task_.mark.has_value() && once == nullptr) hold.mark = {task_.mark->node, task_.mark->client};
+  hold.waited_ms = WaitedMs();
+  hold.whole = whole_;
+  return hold;
+}
+
+void FarRun::Hold() {
+  Steps steps;
+  for (auto& [partition, site] : sites_) {
+    if (site.state == Site::State::kHeld) continue;
+    site.state = Site::State::kShort;
+    steps.emplace_back(partition, HoldOf(partition, /*may_wait=*/false));
+  }
+  if (!steps.empty()) return Ask(std::move(steps), &FarRun::Held);
+  const std::string why = task_.why_revoked ? task_.why_revoked(task_.commands) : "";
+  if (!why.empty()) return End(PeerReply::Error(why));
+  whole_.has_value() ? ConcludeWhole() : FindKeysOfSessions();
+}
+
+void FarRun::Held() {
+  std::optional<uint32_t> taken;  // the first
+  for (auto& [partition, site] : sites_) {
+    if (site.state == Site::State::kShort) {
+      const bool is_given = site.answer.verdict == FarAnswer::Verdict::kYes;
+      site.state = is_given ? Site::State::kHeld : Site::State::kFree;
+      site.lent = std::move(site.answer);
+      if (!is_given && !taken.has_value()) taken = partition;
+    }
+    if (taken.has_value() && std::exchange(site.state, Site::State::kFree) == Site::State::kHeld) {
+      Tell(partition, FarRelease());
+    }
+  }
+  if (!taken.has_value()) return Hold();
+  sites_.at(*taken).state = Site::State::kShort;
+  Steps steps;
+  steps.emplace_back(*taken, HoldOf(*taken, /*may_wait=*/true));
+  Ask(std::move(steps), &FarRun::Held);
+}
+
+void FarRun::ConcludeWhole() {
+  std::vector<std::string> replies;
+  bool changes = false;
+  for (auto& [partition, site] : sites_) {
+    setting_.revisions->Observe(site.lent.ticket.second);
+    changes |= site.lent.changes;
+    replies.push_back(std::move(site.lent.reply));
+  }
+  const std::string reply = MergeReplies(*task_.commands[0].command, whole_->protocol, 0, replies);
+  reply_ = PeerReply::Bytes(reply);
+  if (!changes || reply[0] == '-') return Confirm();
+  for (const auto& [partition, site] : sites_) changes_.parts[partition];
+  // Each partition is asked for its histories by itself.
+  changes_.has_histories = true;
+  Prepare();
+}
+
+// ---- The keys of sessions
+
+void FarRun::FindKeysOfSessions() {
+  for (const PeerCommand& one : task_.commands) {
+    if (!one.command->needs_every_partition) continue;
+    const std::string name(one.args.args()[2]);
+    const Site& site = sites_.at(setting_.map->OfKey(name).id);
+    const size_t at = places_.at({one.db, name});
+    data::Meta meta;
+    std::string_view value;
+    if (at >= site.lent.values.size() ||
+        !data::ParseMeta(site.lent.values[at].record, &meta, &value).ok() ||
+        meta.type != data::ObjectType::kSession) {
+      continue;
+    }
+    const data::SessionId id =
+        data::SessionId::Of(name, value, meta.created, setting_.map->founded());
+    // A hold that was given back may have let the session get more keys.
+    if (!asked_sessions_.emplace(id.number, site.lent.ticket).second) continue;
+    return AskForKeys({id.number, id.slot, site.lent.ticket.second});
+  }
+  Run();
+}
+
+void FarRun::AskForKeys(const FarSessionKeys& session) {
+  missing_ = setting_.map->partition_ids().size();
+  for (const uint32_t partition : setting_.map->partition_ids()) {
+    auto take = [self = shared_from_this()](const PeerReply& reply) {
+      if (const std::optional<FarAnswer> answer = FarAnswerIn(reply)) {
+        // Its heirs may have keys of the session.
+        if (answer->verdict == FarAnswer::Verdict::kNo) self->error_ = PeerReply::NotTogether();
+        for (const FarKey& key : answer->keys) {
+          if (!self->places_.contains({key.db, key.name})) self->AddKey(key);
+        }
+      } else {
+        self->error_ = PeerReply::Error(reply.error.empty() ? kTryAgain : reply.error);
+      }
+      if (--self->missing_ > 0) return;
+      const std::optional<PeerReply> error = std::exchange(self->error_, {});
+      error.has_value() ? self->End(*error) : self->Hold();
+    };
+    setting_.node->SendFar(partition, {id_, session}, std::move(take));
+  }
+}
+
+// ---- The guest
+
+void FarRun::Run() {
+  if (++runs_ > kMostRuns) return EndUndone(/*needs_one_node=*/true);
+  if (caller_.get().once == nullptr) task_.mark.reset();
+  if (unblocked_ == true && EndsWithoutRun()) return;
+  std::vector<Guest::Lent> lent;
+  for (const auto& [partition, site] : sites_) lent.push_back({&site.keys, &site.lent});
+  requests_.clear();
+  for (const PeerCommand& one : task_.commands) {
+    requests_.push_back({one.command, one.args.args(), one.db});
+  }
+  inside_ = caller_.get();
+  inside_.reader = 0;
+  inside_.retry = first_blocked_.has_value();
+  auto guest =
+      std::make_unique<Guest>(setting_, lent, inside_.once != nullptr ? inside_.once->Name() : "");
+  guest->Start(requests_, inside_, task_.in_transaction);
+  Drive(std::move(guest), NowMs() + kLongestRunMs);
+}
+
+void FarRun::Drive(std::unique_ptr<Guest> guest, int64_t until_ms) {
+  if (!guest->misses().empty()) {
+    const std::vector<FarKey> misses = guest->misses();
+    guest = nullptr;
+    for (const FarKey& key : misses) AddKey(key);
+    return Hold();
+  }
+  if (guest->needs_one_node() || (!guest->is_over() && NowMs() >= until_ms)) {
+    guest = nullptr;
+    return EndUndone(/*needs_one_node=*/true);
+  }
+  if (guest->is_over()) return Conclude(guest.get());
+  // The guest goes before the run, whose keys it has.
+  struct Later {
+    std::shared_ptr<FarRun> run;
+    std::unique_ptr<Guest> guest;
+  };
+  setting_.run_after(0, [later = Later{shared_from_this(), std::move(guest)}, until_ms]() mutable {
+    later.guest->Continue();
+    later.run->Drive(std::move(later.guest), until_ms);
+  });
+}
+
+void FarRun::Conclude(Guest* guest) {
+  if (const std::optional<Guest::Blocked>& blocked = guest->blocked()) {
+    task_.mark.reset();  // there is no receipt
+    if (!first_blocked_.has_value()) first_blocked_ = blocked;
+    if (IsTimeUp()) {
+      guest->AnswerInVain(inside_);
+      setting_.node->CommandDone(requests_[0], inside_, 0, {});
+    }
+  }
+  blocked_ = guest->blocked();
+  reply_ = TransactionOutcome(guest->result(), guest->TakeReplies());
+  // What a request has changed before it failed is dropped with the guest.
+  if (reply_.refused) return End(std::move(reply_));
+  changes_ = guest->TakeChanges();
+  bool writes = !changes_.receipt.empty();
+  for (const auto& [partition, part] : changes_.parts) {
+    if (part.effects.size() > kMostFarChangeBytes) return EndUndone(/*needs_one_node=*/true);
+    writes |= part.changes();
+  }
+  if (writes && !std::exchange(writes_, true)) {
+    // It has found a key expired.
+    for (auto& [partition, site] : sites_) site.state = Site::State::kShort;
+    return Hold();
+  }
+  if (blocked_.has_value() && !blocked_->wait.args.empty()) {
+    const std::vector<std::string>& args = blocked_->wait.args;
+    task_.commands[0].args = OwnedArgs(std::vector<std::string_view>(args.begin(), args.end()));
+  }
+  if (writes) return Prepare();
+  blocked_.has_value() ? Wait() : Confirm();
+}
+
+// Each partition confirms that what it has lent was, and stayed, what it had.
+void FarRun::Confirm() {
+  Steps steps;
+  for (auto& [partition, site] : sites_) {
+    steps.emplace_back(
+        partition, FarDecide{site.lent.ticket, 0, std::move(changes_.parts[partition]), {}, {}});
+  }
+  changes_.parts.clear();
+  Ask(std::move(steps), &FarRun::Succeed);
+}
+
+// ---- The decision
+
+// The receipt is in the entry that decides. Else one that is led here spares an exchange.
+uint32_t FarRun::Decider() const {
+  const SlotMap& map = *setting_.map;
+  if (const Once* const once = caller_.get().once) return map.OfSlot(SlotOf(*once)).id;
+  for (const auto& [partition, site] : sites_) {
+    if (map.Get(partition).standing->leads()) return partition;
+  }
+  return changes_.parts.begin()->first;
+}
+
+void FarRun::Prepare() {
+  decider_ = Decider();
+  Steps steps;
+  for (auto& [partition, site] : sites_) {
+    if (partition == decider_) continue;
+    site.state = Site::State::kPrepared;
+    steps.emplace_back(partition, FarPrepare{site.lent.ticket, setting_.revisions->last(),
+                                             std::move(changes_.parts[partition]), decider_});
+  }
+  Ask(std::move(steps), &FarRun::Decide);
+}
+
+void FarRun::Decide() {
+  FarDecide decide{sites_.at(decider_).lent.ticket,
+                   setting_.revisions->last(),
+                   std::move(changes_.parts[decider_]),
+                   {},
+                   {}};
+  if (!changes_.receipt.empty()) {
+    const Once& once = *caller_.get().once;
+    decide.receipt = {std::string(once.Name()), once.keep_ms, std::move(changes_.receipt)};
+  }
+  for (const auto& [partition, site] : sites_) {
+    if (partition != decider_) decide.prepared.emplace_back(partition, site.answer.index);
+  }
+  is_deciding_ = true;
+  decided_ms_ = NowMs();
+  Steps steps;
+  steps.emplace_back(decider_, std::move(decide));
+  Ask(std::move(steps), &FarRun::Decided);
+}
+
+void FarRun::Decided() {
+  is_deciding_ = false;
+  const FarOutcome outcome{{id_}, data::Footing(decider_, sites_.at(decider_).answer.index)};
+  // Who reads a history asks no leader for what is prepared.
+  const bool awaits = task_.awaits_outcome || changes_.has_histories;
+  missing_ = 1;
+  for (auto& [partition, site] : sites_) {
+    if (std::exchange(site.state, Site::State::kFree) != Site::State::kPrepared) continue;
+    if (!awaits) {
+      Tell(partition, outcome);
+      continue;
+    }
+    ++missing_;
+    // It is done, whatever the answer is.
+    setting_.node->SendFar(partition, {id_, outcome},
+                           [self = shared_from_this()](const PeerReply&) {
+                             if (--self->missing_ == 0) self->Succeed();
+                           });
+  }
+  if (--missing_ == 0) Succeed();
+}
+
+void FarRun::Succeed() {
+  for (auto& [partition, site] : sites_) site.state = Site::State::kFree;
+  for (const auto& announcement : std::exchange(changes_.announcements, {})) {
+    announcement->OnGateOpen();
+  }
+  // It has changed something as it began to wait.
+  if (blocked_.has_value()) return Attempt();
+  ++setting_.node->stats()->far_transactions;
+  End(std::move(reply_));
+}
+
+// ---- Waiting for keys
+
+void FarRun::Wait() {
+  if (unblocked_ == true) return End(PeerReply::Error(kUnblocked));
+  const SlotMap& map = *setting_.map;
+  waits_ = true;
+  for (auto& [partition, site] : sites_) {
+    FarWait wait{.ticket = site.lent.ticket,
+                 .db = first_blocked_->db,
+                 .keys = {},
+                 .due = {},
+                 .in_line = static_cast<uint8_t>(first_blocked_->wait.in_line),
+                 .goes_on = static_cast<uint8_t>(blocked_->wait.in_line),
+                 .needs_keys = first_blocked_->wait.needs_keys,
+                 .waited_ms = WaitedMs()};
+    for (const std::string& key : first_blocked_->keys) {
+      if (map.OfKey(key).id == partition) wait.keys.push_back(key);
+    }
+    for (const auto& due : blocked_->due) {
+      if (map.OfKey(due.first).id == partition) wait.due.push_back(due);
+    }
+    site.state = Site::State::kFree;
+    if (wait.keys.empty()) {
+      Tell(partition, FarRelease());
+      continue;
+    }
+    site.is_in_line = true;
+    setting_.node->SendFar(partition, {id_, std::move(wait)},
+                           [self = shared_from_this(), attempt = id_.second](PeerReply reply) {
+                             self->Called(attempt, std::move(reply));
+                           });
+  }
+  // Else a partition calls it before that.
+  const int64_t left_ms = first_blocked_->wait.timeout_ms - WaitedMs();
+  if (first_blocked_->wait.timeout_ms == 0 || left_ms > 2 * FarSteps::kLongestWaitMs) return;
+  if (std::exchange(has_timer_, true)) return;
+  setting_.run_after(static_cast<uint64_t>(std::max<int64_t>(0, left_ms) + 1),
+                     [weak = weak_from_this()] {
+                       const std::shared_ptr<FarRun> self = weak.lock();
+                       if (self == nullptr) return;
+                       self->has_timer_ = false;
+                       self->Called(self->id_.second, {});
+                     });
+}
+
+void FarRun::Called(uint64_t attempt, PeerReply reply) {
+  if (attempt != id_.second || !std::exchange(waits_, false)) return;
+  const std::optional<FarAnswer> answer = FarAnswerIn(reply);
+  if (answer.has_value() && answer->verdict == FarAnswer::Verdict::kNeedsOneNode) {
+    return EndUndone(/*needs_one_node=*/true);
+  }
+  if (reply.error == kClusterDown) return End(std::move(reply));
+  Attempt();
+}
+
+bool FarRun::IsTimeUp() const {
+  const int64_t timeout_ms = first_blocked_->wait.timeout_ms;
+  return unblocked_ == false || (timeout_ms > 0 && WaitedMs() >= timeout_ms);
+}
+
+bool FarRun::EndsWithoutRun() {
+  if (unblocked_ == true) {
+    End(PeerReply::Error(task_.mark.has_value() ? kInDoubt : kUnblocked));
+    return true;
+  }
+  // It takes a run to keep the reply in a receipt.
+  if (!first_blocked_.has_value() || !IsTimeUp() || caller_.get().once != nullptr) return false;
+  std::string bytes;
+  resp::Writer writer(&bytes, caller_.get().reply_protocol());
+  WriteInVain(first_blocked_->wait.in_vain, &writer);
+  changes_.parts.clear();
+  End(PeerReply::Bytes(std::move(bytes)));
+  return true;
+}
+
+// It keeps its places in the lines.
+void FarRun::AttemptAfter(uint64_t ms) {
+  if (EndsWithoutRun()) return;
+  GiveBack();
+  is_deciding_ = false;
+  verdict_ = FarAnswer::Verdict::kYes;
+  setting_.run_after(ms, [self = shared_from_this()] { self->Attempt(); });
+}
+
+// ---- The end
+
+void FarRun::GiveBack() {
+  for (auto& [partition, site] : sites_) {
+    const Site::State state = std::exchange(site.state, Site::State::kFree);
+    if (state == Site::State::kPrepared) {
+      Tell(partition, FarOutcome{{id_}, {}});
+    } else if (state != Site::State::kFree) {
+      Tell(partition, FarRelease());
+    }
+  }
+}
+
+void FarRun::EndUndone(bool needs_one_node) {
+  ++setting_.node->stats()->far_transactions_undone;
+  // The next run wouldn't know of it.
+  if (unblocked_.has_value() && EndsWithoutRun()) return;
+  PeerReply reply = PeerReply::NotTogether();
+  // One that has waited in an earlier run goes on waiting, too.
+  const bool waits = first_blocked_.has_value() || (caller_.get().has_waited && !needs_one_node);
+  reply.executed = !waits;
+  End(std::move(reply), needs_one_node);
+}
+
+void FarRun::End(PeerReply reply, bool needs_one_node) {
+  Result result{std::move(reply), needs_one_node, std::move(task_), {}, decided_ms_};
+  GiveBack();
+  for (const auto& [partition, site] : sites_) {
+    if (site.is_in_line) Tell(partition, FarLeave());
+    if (result.reply.error.empty() && changes_.parts.contains(partition)) {
+      result.changed.push_back(partition);
+    }
+  }
+  std::exchange(done_, nullptr)(std::move(result));
+}
+
+}  // namespace holdfast::engine

@@ -1,0 +1,353 @@
+// Whole databases of one partition: walking, counting, emptying and swapping them.
+#include <absl/functional/function_ref.h>
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "base/hash.h"
+#include "base/numbers.h"
+#include "base/protocol.h"
+#include "base/text_arena.h"
+#include "partition/context.h"
+#include "partition/partition.h"
+#include "types/handlers.h"
+#include "types/key/histories.h"
+#include "types/key/keys.h"
+#include "types/options.h"
+
+namespace holdfast::commands {
+namespace {
+
+using data::Database;
+using data::Object;
+using data::ObjectType;
+using data::Table;
+using engine::ExecContext;
+using engine::Key;
+
+// Keys that KEYS and SCAN look at between two chances for others to run.
+constexpr size_t kKeysAtOnce = 64;
+
+// Looks at objects on the way through a table. An object, with its name, is valid only until the
+// command gives way: a read beside it may load the value, which replaces the object.
+class Walk {
+ public:
+  explicit Walk(ExecContext& ctx)
+      : ctx_(ctx), database_(ctx.partition().keyspace().Logical(ctx.db())) {}
+
+  const Table& table() const { return database_->table; }
+
+  // Whether the object hasn't expired. Remembers the names of expired ones.
+  bool IsAlive(Object* object) {
+    const bool alive =
+        !HasEnded(object) && !data::Keyspace::AllElementsExpired(*database_, object, ctx_.now_ms());
+    if (!alive) expired_.emplace_back(object->key());
+    return alive;
+  }
+
+  // Deletes the expired keys that were met: the reply tells that they are gone, so it has to wait
+  // until that is committed.
+  void DeleteExpired() {
+    for (const std::string& name : expired_) {
+      [[maybe_unused]] const Key key = ctx_.Peek(name);
+    }
+    expired_.clear();
+  }
+
+ private:
+  bool HasEnded(Object* object) const {
+    if (object->heap_position == data::kNotInHeap) return false;
+    // What ends with a session is there until it is deleted.
+    if (object->heap_position == data::kInSession) return false;
+    if (data::HasLease(object->type())) {
+      Key key;
+      key.hashed.slot = KeySlot(object->key());
+      key.database = database_;
+      key.object = object;
+      return !ctx_.LeasesLast(key) && ctx_.LeaseRemainingMs(key) <= 0;
+    }
+    return data::Keyspace::ExpireAt(*database_, object) <= ctx_.now_ms();
+  }
+
+  ExecContext& ctx_;
+  Database* database_;
+  std::vector<std::string> expired_;
+};
+
+bool HasSlot(ExecContext& ctx, int64_t slot) {
+  return slot >= ctx.partition().slots().first && slot <= ctx.partition().slots().last;
+}
+
+void ReplyNames(ExecContext& ctx, const std::vector<std::string_view>& names) {
+  ctx.reply.Array(names.size());
+  for (const std::string_view name : names) {
+    ctx.GiveWay();
+    ctx.reply.Bulk(name);
+  }
+}
+
+// Whether FLUSHDB or FLUSHALL has this option, and no other.
+bool HasOption(const ExecContext& ctx, std::string_view name) {
+  return ctx.args.size() == 2 && EqualsIgnoreCase(ctx.args[1], name);
+}
+
+// Both ways free the memory in the background.
+bool ParseFlushMode(ExecContext& ctx) {
+  if (ctx.args.size() == 1 || HasOption(ctx, "ASYNC") || HasOption(ctx, "SYNC")) return true;
+  ctx.Error(engine::kSyntaxError);
+  return false;
+}
+
+// Empties the databases first..last: their numbers mean new physical databases from now on.
+// `in_memory`: see data::DatabaseMap.
+void Flush(ExecContext& ctx, uint32_t first, uint32_t last, uint32_t in_memory) {
+  const data::Keyspace& keyspace = ctx.partition().keyspace();
+  data::DatabaseMap map = keyspace.map();
+  if (!HasNumbersLeft(ctx, map)) return;
+  map.in_memory = in_memory;
+  uint32_t affected = 0;
+  for (uint32_t db = first; db <= last; ++db) {
+    if (keyspace.Logical(db)->table.size() == 0) continue;
+    map.physical[db] = map.next++;
+    affected |= 1u << db;
+  }
+  for (data::History& history : map.histories.all) {
+    if (history.db < first || history.db > last) continue;
+    ctx.partition().histories().BeginAnew(&history, map.next++, ctx.now_ms());
+  }
+  // Also when the databases are empty: clients that cache what they have read are always told.
+  ctx.SetDatabases(map, affected);
+  // A database may be empty because of an entry that isn't committed yet.
+  ctx.DependsOnAll();
+  ctx.reply.Ok();
+}
+
+// FLUSHDB MEMORY IFEMPTY leaves a database alone that is in memory already, or that has keys in any
+// partition. In a far transaction each leader looks at its own, and one error stops all.
+bool AnswersWithoutFlush(ExecContext& ctx) {
+  ctx.DependsOnAll();
+  if (ctx.partition().keyspace().map().IsInMemory(ctx.db())) {
+    ctx.reply.Ok();
+    return true;
+  }
+  const auto is_empty = [&ctx](engine::Partition* partition) {
+    return partition->keyspace().Logical(ctx.db())->table.size() == 0;
+  };
+  if (std::ranges::all_of(ctx.partitions(), is_empty)) return false;
+  ctx.Error(
+      "ERR this database has keys on disk: FLUSHDB MEMORY deletes them, and keeps it in memory");
+  return true;
+}
+
+bool ParseKeyCursor(ExecContext& ctx, size_t i, uint64_t* cursor) {
+  if (!ParseCursor(ctx, i, cursor)) return false;
+  *cursor = data::TableCursor(*cursor);
+  if (Table::CursorSlot(*cursor) < kSlots) return true;
+  ctx.Error("ERR invalid cursor");
+  return false;
+}
+
+void ScanKeys(ExecContext& ctx, uint64_t cursor, int64_t count,
+              absl::FunctionRef<bool(const Object& object)> wanted) {
+  ctx.DependsOnAll();
+  Walk walk(ctx);
+  auto left = static_cast<uint64_t>(count);
+  if (ctx.NeedsTime(std::min<uint64_t>(left, walk.table().size()))) return;
+  TextArena copies;
+  std::vector<std::string_view> names;
+  do {
+    const size_t some = std::min<uint64_t>(left, kKeysAtOnce);
+    ctx.GiveWay(some);
+    cursor = walk.table().Scan(cursor, some, [&](Object* object) {
+      if (walk.IsAlive(object) && wanted(*object)) names.push_back(copies.Add(object->key()));
+    });
+    left -= some;
+  } while (cursor != 0 && left > 0);
+  // The walk goes on in the partition of the next slot.
+  const uint32_t next_slot = ctx.partition().slots().last + 1u;
+  if (cursor == 0 && next_slot < kSlots) {
+    cursor = Table::SlotCursor(static_cast<uint16_t>(next_slot));
+  }
+  if (ctx.partition().host()->AllRead(kProtocolWithClientCursors)) {
+    cursor = data::ClientCursor(cursor);
+  }
+  ctx.reply.Array(2);
+  ctx.reply.Bulk(std::to_string(cursor));
+  ReplyNames(ctx, names);
+  walk.DeleteExpired();
+}
+
+}  // namespace
+
+void Scan(ExecContext& ctx) {
+  uint64_t cursor;
+  ScanOptions options;
+  if (!ParseKeyCursor(ctx, 1, &cursor) || !ParseScanOptions(ctx, 2, /*has_type=*/true, &options)) {
+    return;
+  }
+  ScanKeys(ctx, cursor, options.count, [&options](const Object& object) {
+    return Matches(options.pattern, object.key()) &&
+           (!options.type || EqualsIgnoreCase(*options.type, data::TypeName(object.type())));
+  });
+}
+
+void BlessScan(ExecContext& ctx) {
+  uint64_t cursor;
+  if (!ParseKeyCursor(ctx, 2, &cursor)) return;
+  int64_t count = 1024;
+  const bool has_count = ctx.args.size() == 6 && EqualsIgnoreCase(ctx.args[4], "COUNT");
+  if (!EqualsIgnoreCase(ctx.args[3], "NO-EVICT") || (ctx.args.size() != 4 && !has_count)) {
+    return ctx.Error(engine::kSyntaxError);
+  }
+  if (has_count && !ctx.ParseInt(5, &count)) return;
+  if (count < 1) return ctx.Error(engine::kSyntaxError);
+  ScanKeys(ctx, cursor, count, [](const Object& object) { return object.blessed(); });
+}
+
+void Keys(ExecContext& ctx) {
+  ctx.DependsOnAll();
+  Walk walk(ctx);
+  if (ctx.NeedsTime(walk.table().size())) return;
+  const size_t mark = ctx.reply.Mark();
+  size_t count = 0;
+  uint64_t cursor = 0;
+  do {
+    ctx.GiveWay();
+    cursor = walk.table().Scan(cursor, kKeysAtOnce, [&](Object* object) {
+      if (!walk.IsAlive(object) || !Matches(ctx.args[1], object->key())) return;
+      ctx.reply.Bulk(object->key());
+      ++count;
+    });
+  } while (cursor != 0);
+  ctx.reply.ArrayAt(mark, count);
+  walk.DeleteExpired();
+}
+
+void Randomkey(ExecContext& ctx) {
+  ctx.DependsOnAll();
+  Walk walk(ctx);
+  // Most draws find a key that is there, or delete an expired one. Those of a Redis that is
+  // followed stay until it deletes them, and there may be no others.
+  constexpr int kMaxDraws = 100;
+  for (int i = 0; i < kMaxDraws; ++i) {
+    const Object* object = walk.table().Random(ctx.partition().rng());
+    if (object == nullptr) return ctx.reply.Null();
+    const std::string name(object->key());
+    if (ctx.Peek(name)) return ctx.reply.Bulk(name);
+  }
+  const Object* found = nullptr;
+  uint64_t cursor = 0;
+  do {
+    cursor = walk.table().Scan(cursor, kKeysAtOnce, [&](Object* object) {
+      if (found == nullptr && walk.IsAlive(object)) found = object;
+    });
+  } while (found == nullptr && cursor != 0);
+  if (found != nullptr) {
+    ctx.reply.Bulk(found->key());
+  } else {
+    ctx.reply.Null();
+  }
+  walk.DeleteExpired();
+}
+
+void Dbsize(ExecContext& ctx) {
+  ctx.DependsOnAll();
+  const Database* database = ctx.partition().keyspace().Logical(ctx.db());
+  ctx.reply.Integer(static_cast<int64_t>(database->table.size()));
+}
+
+// CLUSTER COUNTKEYSINSLOT slot
+void ClusterCountkeysinslot(ExecContext& ctx) {
+  int64_t slot;
+  if (!ctx.ParseInt(2, &slot)) return;
+  if (!HasSlot(ctx, slot)) return ctx.Error("ERR Invalid slot");
+  ctx.DependsOnAll();
+  const Table& table = ctx.partition().keyspace().Logical(ctx.db())->table;
+  ctx.reply.Integer(static_cast<int64_t>(table.SlotSize(static_cast<uint16_t>(slot))));
+}
+
+// CLUSTER GETKEYSINSLOT slot count
+void ClusterGetkeysinslot(ExecContext& ctx) {
+  int64_t number;
+  int64_t wanted;
+  if (!ctx.ParseInt(2, &number) || !ctx.ParseInt(3, &wanted)) return;
+  if (!HasSlot(ctx, number) || wanted < 0) {
+    return ctx.Error("ERR Invalid slot or number of keys");
+  }
+  ctx.DependsOnAll();
+  const auto slot = static_cast<uint16_t>(number);
+  Walk walk(ctx);
+  const auto most = std::min(static_cast<uint64_t>(wanted), walk.table().SlotSize(slot));
+  if (ctx.NeedsTime(most)) return;
+  const size_t mark = ctx.reply.Mark();
+  size_t count = 0;
+  uint64_t cursor = Table::SlotCursor(slot);
+  while (count < most) {
+    ctx.GiveWay();
+    cursor = walk.table().Scan(cursor, kKeysAtOnce, [&](Object* object) {
+      // The walk may end in the next slot.
+      if (count == most || KeySlot(object->key()) != slot || !walk.IsAlive(object)) return;
+      ctx.reply.Bulk(object->key());
+      ++count;
+    });
+    if (cursor == 0 || Table::CursorSlot(cursor) != slot) break;
+  }
+  ctx.reply.ArrayAt(mark, count);
+  walk.DeleteExpired();
+}
+
+void Flushdb(ExecContext& ctx) {
+  uint32_t in_memory = ctx.partition().keyspace().map().in_memory;
+  const bool if_empty = ctx.args.size() == 3 && EqualsIgnoreCase(ctx.args[1], "MEMORY") &&
+                        EqualsIgnoreCase(ctx.args[2], "IFEMPTY");
+  if (if_empty && AnswersWithoutFlush(ctx)) return;
+  if (if_empty || HasOption(ctx, "MEMORY")) {
+    if (!ctx.MayWriteNewRecords(kProtocolWithDatabasesInMemory)) return;
+    if (ctx.partition().keyspace().map().histories.HasAnyIn(ctx.db())) {
+      ctx.DependsOnAll();
+      return ctx.Error(
+          "ERR this database has histories, which need the log: HISTORY DROP them first");
+    }
+    in_memory |= 1u << ctx.db();
+  } else if (HasOption(ctx, "DISK")) {
+    in_memory &= ~(1u << ctx.db());
+  } else if (!ParseFlushMode(ctx)) {
+    return;
+  }
+  Flush(ctx, ctx.db(), ctx.db(), in_memory);
+}
+
+void Flushall(ExecContext& ctx) {
+  if (!ParseFlushMode(ctx)) return;
+  Flush(ctx, 0, data::kLogicalDatabases - 1, ctx.partition().keyspace().map().in_memory);
+}
+
+void Swapdb(ExecContext& ctx) {
+  uint32_t first;
+  uint32_t second;
+  int64_t first_number;
+  int64_t second_number;
+  if (!ParseDatabaseNumber(ctx, 1, "ERR invalid first DB index", &first_number)) return;
+  if (!ParseDatabaseNumber(ctx, 2, "ERR invalid second DB index", &second_number)) return;
+  if (!CheckDatabase(ctx, first_number, &first)) return;
+  if (!CheckDatabase(ctx, second_number, &second)) return;
+  if (first != second) {
+    data::DatabaseMap map = ctx.partition().keyspace().map();
+    if (map.IsInMemory(first) != map.IsInMemory(second)) {
+      ctx.DependsOnAll();
+      return ctx.Error(
+          "ERR one of these databases is in memory only, and the other on disk: swap two of a "
+          "kind");
+    }
+    if (map.histories.HasAnyIn(first) || map.histories.HasAnyIn(second)) {
+      ctx.DependsOnAll();
+      return ctx.Error("ERR one of these databases has histories: HISTORY DROP them first");
+    }
+    std::swap(map.physical[first], map.physical[second]);
+    ctx.SetDatabases(map, (1u << first) | (1u << second));
+  }
+  ctx.reply.Ok();
+}
+
+}  // namespace holdfast::commands

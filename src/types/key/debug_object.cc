@@ -1,0 +1,23 @@
+// DEBUG OBJECT, on the partition of the key.
+#include "base/log.h"
+#include "partition/partition.h"
+#include "rdb/dump.h"
+#include "types/handlers.h"
+#include "types/key/object.h"
+
+namespace holdfast::commands {
+
+void DebugObject(engine::ExecContext& ctx) {
+  const engine::Key key = ctx.Peek(ctx.args[2]);
+  if (!key) {
+    ctx.Error(engine::kNoSuchKey);
+    return;
+  }
+  const std::string serialized = data::EncodeDump(*key.object);
+  ctx.reply.Simple(fmt::format(
+      "Value at:{} refcount:1 encoding:{} serializedlength:{} lru:{} lru_seconds_idle:{}",
+      static_cast<const void*>(key.object), EncodingOf(*key.object), serialized.size(),
+      LastUseSeconds(ctx, key) & 0xffffff, IdleSeconds(ctx, key)));
+}
+
+}  // namespace holdfast::commands

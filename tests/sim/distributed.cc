@@ -1,0 +1,190 @@
+#include "distributed.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "base/check.h"
+#include "node.h"
+#include "partition/run_request.h"
+#include "partition/txn/coordinator.h"
+#include "request/errors.h"
+
+namespace holdfast::sim {
+namespace {
+
+using engine::FarAnswer;
+using engine::FarMessage;
+using engine::PeerReply;
+
+constexpr uint64_t kFarAnswerUs = 150'000;  // then a step, or its answer, counts as lost
+constexpr uint64_t kFarRetryUs = 20'000;
+constexpr int64_t kFarPatienceMs = 1000;
+
+bool Decides(const FarMessage& message) {
+  const auto* const decide = std::get_if<engine::FarDecide>(&message.step);
+  return decide != nullptr && decide->writes();
+}
+
+}  // namespace
+
+Far::Far(Node* node) : node_(node), rng_(node->options().seed), next_id_(rng_.Next()) {}
+
+bool Far::Run(uint32_t db, const std::vector<Command>& commands, const std::string& once,
+              const engine::ReplyAddress& address, bool must) {
+  if (!must && !rng_.Chance(1, 4)) return false;
+  engine::FarRun::Task task{.name = ++next_id_, .commands = {}};
+  task.in_transaction = commands.size() > 1;
+  for (const Command& command : commands) {
+    const std::vector<std::string_view> args(command.begin(), command.end());
+    if (!engine::MayRunFar(*RowOf(args))) return false;
+    task.commands.push_back({RowOf(args), db, engine::OwnedArgs(args)});
+  }
+  std::vector<engine::Request> requests;
+  for (const auto& one : task.commands) requests.push_back({one.command, one.args.args(), db});
+  engine::Caller caller;
+  engine::Once name;
+  if (!once.empty() && NameRequest(requests, once, &name)) caller.once = &name;
+  const auto run_after = [this](uint64_t ms, absl::AnyInvocable<void()> what) {
+    later_[++next_id_] = std::move(what);
+    node_->options().surroundings->After(
+        ms * 1000, [id = next_id_](Node* node) { node->far()->later_.extract(id).mapped()(); });
+  };
+  const auto answer = [node = node_, address](engine::FarRun::Result result) {
+    PeerReply& reply = result.reply;
+    if (reply.may_be_done) reply = PeerReply::Error(engine::kInDoubt);
+    const bool is_array = result.task.in_transaction && reply.error.empty();
+    node->Deliver(address, is_array ? JoinReplies({}, reply.replies) : reply.TakeBytes());
+  };
+  const engine::FarSetting setting{
+      node_, &node_->map(), node_->revisions(), {kHashSeed}, run_after};
+  std::make_shared<engine::FarRun>(setting, std::move(task), caller, answer)->Start();
+  return true;
+}
+
+// ---- At the sender
+
+void Far::Send(uint32_t partition, FarMessage message, Done done) {
+  const uint64_t id = ++next_id_;
+  Sent& sent = sent_[id];
+  sent.request.id = id;
+  sent.request.partition = partition;
+  sent.request.type = engine::PeerRequestType::kFar;
+  sent.request.far = std::make_shared<const FarMessage>(std::move(message));
+  sent.done = std::move(done);
+  sent.until_ms = node_->clock().MonotonicMs() + kFarPatienceMs;
+  Attempt(id);
+}
+
+void Far::Attempt(uint64_t id) {
+  const auto it = sent_.find(id);
+  if (it == sent_.end()) return;
+  Sent& sent = it->second;
+  // As dispatch/pass_on.cc.
+  if (node_->map().HasEnded(sent.request.partition)) {
+    return End(id, PeerReply::Bytes(engine::EncodeFarAnswer({.verdict = FarAnswer::Verdict::kNo})));
+  }
+  const raft::NodeId leader = node_->LeaderOf(sent.request.partition);
+  if (leader == raft::kNoNode) return Again(id);
+  Surroundings* const world = node_->options().surroundings;
+  const auto take = [from = node_->options().id, bytes = engine::EncodePeerRequest(sent.request)](
+                        Node* at) { at->far()->Take(from, bytes); };
+  world->Call(leader, take);
+  if (!Decides(*sent.request.far) && rng_.Chance(1, 200)) world->Call(leader, take);
+  world->After(kFarAnswerUs,
+               [id, attempt = ++sent.attempt](Node* node) { node->far()->Overdue(id, attempt); });
+}
+
+void Far::Overdue(uint64_t id, uint64_t attempt) {
+  const auto it = sent_.find(id);
+  if (it == sent_.end() || it->second.attempt != attempt) return;
+  if (!Decides(*it->second.request.far)) return Again(id);
+  const bool says_no = node_->options().mutant == Mutant::kLostDecisionIsNo;
+  End(id, PeerReply::Error(says_no ? engine::kTryAgain : engine::kInDoubt));
+}
+
+void Far::Again(uint64_t id) {
+  const uint64_t attempt = ++sent_.at(id).attempt;
+  node_->options().surroundings->After(1 + rng_.Below(kFarRetryUs), [id, attempt](Node* node) {
+    Far* const far = node->far();
+    const auto it = far->sent_.find(id);
+    if (it == far->sent_.end() || it->second.attempt != attempt) return;
+    if (node->clock().MonotonicMs() < it->second.until_ms) return far->Attempt(id);
+    far->End(id, PeerReply::Error(engine::kTryAgain));
+  });
+}
+
+void Far::TakeReply(const std::string& bytes) {
+  PeerReply reply;
+  CHECK(engine::DecodePeerReply(bytes, &reply).ok());
+  if (!sent_.contains(reply.id)) return;
+  const uint64_t id = reply.id;
+  reply.outcome == engine::PeerOutcome::kDone ? End(id, std::move(reply)) : Again(id);
+}
+
+void Far::End(uint64_t id, PeerReply reply) {
+  auto sent = sent_.extract(id);
+  Distort(*sent.mapped().request.far, &reply);
+  sent.mapped().done(std::move(reply));
+}
+
+// ---- At the partition's leader
+
+void Far::Take(raft::NodeId from, const std::string& bytes) {
+  engine::PeerRequest request;
+  CHECK(engine::DecodePeerRequest(bytes, &request).ok());
+  engine::Partition* const partition = node_->partition(request.partition);
+  const std::string name = std::to_string(request.far->id.first);
+  const engine::Origin origin{{0, from, request.id}, name};
+  if (engine::Admission admission = partition->far().Admit(origin, *request.far);
+      admission.waits()) {
+    return partition->Hold(std::move(admission),
+                           {origin.place, [this, from, bytes] { Take(from, bytes); }});
+  }
+  const auto answer = [node = node_, from, id = request.id](PeerReply reply) {
+    reply.id = id;
+    node->options().surroundings->Call(from, [encoded = engine::EncodePeerReply(reply)](Node* at) {
+      at->far()->TakeReply(encoded);
+    });
+  };
+  if (!partition->ready()) {
+    PeerReply refusal;
+    refusal.outcome = engine::PeerOutcome::kNotLeader;
+    return answer(std::move(refusal));
+  }
+  const Mutant mutant = node_->options().mutant;
+  const auto yes = [&] { answer(PeerReply::Bytes(engine::EncodeFarAnswer({}))); };
+  if (IsSkipped(*request.far)) return yes();
+  const bool is_early = (mutant == Mutant::kPreparedEarly &&
+                         std::holds_alternative<engine::FarPrepare>(request.far->step)) ||
+                        (mutant == Mutant::kDecidedEarly && Decides(*request.far));
+  if (is_early && partition->holds().Find(request.far->id) != nullptr) yes();
+  engine::RunRequest(partition, request, origin, answer);
+}
+
+// ---- Mutants
+
+bool Far::IsSkipped(const FarMessage& message) const {
+  // What the deciding partition tells is of no attempt.
+  return node_->options().mutant == Mutant::kForgottenEarly && message.id.second == 0;
+}
+
+void Far::Distort(const FarMessage& message, PeerReply* reply) const {
+  std::optional<FarAnswer> answer = engine::FarAnswerIn(*reply);
+  if (!answer.has_value()) return;
+  const Mutant mutant = node_->options().mutant;
+  const bool is_no = answer->verdict == FarAnswer::Verdict::kNo;
+  const bool only_reads =
+      std::holds_alternative<engine::FarDecide>(message.step) && !Decides(message);
+  if ((mutant == Mutant::kReadsNotHeld && is_no && only_reads) ||
+      (mutant == Mutant::kPreparedUnheld && is_no &&
+       std::holds_alternative<engine::FarPrepare>(message.step))) {
+    answer->verdict = FarAnswer::Verdict::kYes;
+  } else if (mutant == Mutant::kUndecidedIsNo && answer->verdict == FarAnswer::Verdict::kTaken &&
+             std::holds_alternative<engine::FarAsk>(message.step)) {
+    answer->verdict = FarAnswer::Verdict::kNo;
+  }
+  reply->replies[0] = engine::EncodeFarAnswer(*answer);
+}
+
+}  // namespace holdfast::sim

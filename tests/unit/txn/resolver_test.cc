@@ -1,0 +1,165 @@
+#include "txn/resolver.h"
+
+#include <doctest/doctest.h>
+
+#include <string>
+#include <vector>
+
+namespace holdfast::txn {
+namespace {
+
+using data::Place;
+
+data::Effect Delete(std::string_view key) {
+  data::Effect effect;
+  effect.kind = data::EffectKind::kDelete;
+  effect.key = key;
+  effect.meta.revision = 1;
+  return effect;
+}
+
+// Effects on a, then a part with these needs, then effects on b.
+std::string Payload(const std::vector<Place>& needs) {
+  std::string payload;
+  data::AppendPayloadHeader(&payload);
+  data::AppendEffect(&payload, Delete("a"));
+  const size_t place = payload.size();
+  data::AppendEffect(&payload, Delete("b"));
+  if (!needs.empty()) data::InsertPart(&payload, 0, place, data::Needs(needs));
+  return payload;
+}
+
+std::string KeysOf(std::string_view payload) {
+  std::string keys;
+  REQUIRE(data::ForEachEffect(payload, [&keys](const data::Effect& effect) {
+            keys.append(effect.key);
+            return Status::Ok();
+          }).ok());
+  return keys;
+}
+
+struct TwoPartitions {
+  TwoPartitions() {
+    REQUIRE(board.Restore(0, {}, 4, 1).ok());
+    REQUIRE(board.Restore(1, {}, 9, 1).ok());
+  }
+  CommitBoard board{{0, 1}};
+  Settling first{&board, 0};
+};
+
+TEST_CASE("a store that has a record of terms gets the later ones, also without a part") {
+  TwoPartitions two;
+  CHECK_FALSE(two.first.MustStoreTerms());
+  REQUIRE(two.board.Restore(0, two.board.TermsOf(0).Encode(), 4, 1).ok());
+  CHECK(Settling(&two.board, 0).MustStoreTerms());
+}
+
+TEST_CASE("an entry without parts is in force") {
+  TwoPartitions two;
+  const auto verdict = two.first.Judge(5, 1, Payload({}));
+  REQUIRE(verdict.ok());
+  CHECK_FALSE(verdict.value().open);
+  CHECK_FALSE(verdict.value().is_void);
+}
+
+TEST_CASE("a part waits until all that it needs is kept") {
+  TwoPartitions two;
+  const std::string payload = Payload({{0, 1, 5}, {1, 1, 10}});
+  CHECK(KeysOf(payload) == "ab");
+  two.board.NoteCommit(0, 5);
+  CHECK(two.first.Judge(5, 1, payload).value().open);
+  two.board.NoteCommit(1, 10);
+  const auto verdict = two.first.Judge(5, 1, payload).value();
+  CHECK_FALSE(verdict.open);
+  CHECK_FALSE(verdict.is_void);
+}
+
+TEST_CASE("with a lost part goes what is behind it in its term") {
+  TwoPartitions two;
+  const std::string payload = Payload({{0, 1, 5}, {1, 1, 10}});
+  two.board.NoteCommit(0, 5);
+  two.board.AddTerm(1, 10, 2);  // another leader has put something else there
+  const auto verdict = two.first.Judge(5, 1, payload).value();
+  CHECK(verdict.is_void);
+  CHECK(KeysOf(std::string_view(payload).substr(0, verdict.in_force)) == "a");
+  const auto next = two.first.Judge(6, 1, Payload({})).value();
+  CHECK(next.is_void);
+  CHECK(next.in_force == 0);
+  two.board.AddTerm(0, 7, 2);
+  CHECK_FALSE(two.first.Judge(7, 2, Payload({})).value().is_void);
+  // Who begins anew knows it, too.
+  Settling again(&two.board, 0);
+  CHECK(again.Judge(6, 1, Payload({})).value().is_void);
+}
+
+TEST_CASE("a recovery finds a lost part behind one that nobody can tell of") {
+  TwoPartitions two;
+  two.board.KnowAll();
+  std::string payload = Payload({{0, 1, 5}, {1, 1, 8}});
+  const size_t end = payload.size();
+  data::AppendEffect(&payload, Delete("c"));
+  data::InsertPart(&payload, 0, end, data::Needs({{0, 1, 5}, {1, 1, 11}}));
+  two.board.NoteCommit(0, 5);
+  two.board.AddTerm(1, 10, 2);
+  const auto verdict = two.first.Judge(5, 1, payload).value();
+  CHECK((verdict.is_void && verdict.in_force == end));
+}
+
+TEST_CASE("a part may be void behind one that is in force") {
+  TwoPartitions two;
+  std::string payload = Payload({{0, 1, 5}, {1, 1, 9}});
+  const size_t end = payload.size();
+  data::AppendEffect(&payload, Delete("c"));
+  data::InsertPart(&payload, 0, end, data::Needs({{0, 1, 5}, {1, 1, 11}}));
+  two.board.NoteCommit(0, 5);
+  two.board.AddTerm(1, 10, 2);
+  const auto verdict = two.first.Judge(5, 1, payload).value();
+  CHECK(verdict.is_void);
+  CHECK(KeysOf(std::string_view(payload).substr(0, verdict.in_force)) == "ab");
+}
+
+TEST_CASE("a node that follows a partition asks others only for what lies before its terms") {
+  TwoPartitions two;
+  CHECK(two.board.FateOf(Place{1, 1, 10}) == Fate::kOpen);
+  CHECK_FALSE(two.board.TakeWanted(1, /*follows=*/true));
+  CHECK(two.board.FateOf(Place{1, 1, 8}) == Fate::kOpen);
+  CHECK(two.board.TakeWanted(1, /*follows=*/true));
+  CHECK_FALSE(two.board.TakeWanted(1, /*follows=*/true));
+}
+
+TEST_CASE("a node that stops following a partition asks for what it has waited for") {
+  TwoPartitions two;
+  CHECK(two.board.FateOf(Place{1, 1, 10}) == Fate::kOpen);
+  CHECK_FALSE(two.board.TakeWanted(1, /*follows=*/true));
+  CHECK(two.board.TakeWanted(1, /*follows=*/false));
+}
+
+TEST_CASE("a node that lacks earlier terms doesn't hide what another one tells") {
+  CommitBoard::Told whole{{}, 9};
+  whole.terms.Add(1, 1);
+  whole.terms.Add(5, 2);
+  CommitBoard::Told further{{}, 12};
+  further.terms.Add(8, 2);
+  for (const bool whole_is_first : {true, false}) {
+    CommitBoard board{{0, 1}};
+    board.Hear(1, whole_is_first ? whole : further);
+    board.Hear(1, whole_is_first ? further : whole);
+    CHECK(board.FateOf(Place{1, 1, 4}) == Fate::kKept);
+    CHECK(board.FateOf(Place{1, 1, 6}) == Fate::kLost);
+    CHECK(board.FateOf(Place{1, 2, 12}) == Fate::kKept);
+  }
+}
+
+TEST_CASE("a damaged part is refused") {
+  TwoPartitions two;
+  const std::string payload = Payload({{0, 1, 5}, {1, 1, 10}});
+  for (size_t size = 1; size < payload.size(); ++size) {
+    Settling settling(&two.board, 0);
+    const auto verdict = settling.Judge(5, 1, std::string_view(payload).substr(0, size));
+    // Cut behind an effect, or behind the part, it is a payload.
+    if (verdict.ok()) CHECK(KeysOf(std::string_view(payload).substr(0, size)).size() < 2);
+  }
+}
+
+}  // namespace
+}  // namespace holdfast::txn
