@@ -39,14 +39,14 @@ const UserMap& OwnUsers(ExecContext& ctx) {
   return users == nullptr ? kNone : users->own();
 }
 
-uint64_t PutRecord(ExecContext& ctx, std::string_view key_name, std::string_view record) {
+uint64_t PutMetaKey(ExecContext& ctx, std::string_view key_name, std::string_view record) {
   Key key = ctx.FindForWriteIn(0, key_name);
   if (key && key.object->value() == record) return key.object->revision();
   return ctx.Put(&key, data::ObjectType::kString, record, Expiry::Clear());
 }
 
 uint64_t PutUser(ExecContext& ctx, const AclUser& user) {
-  return PutRecord(ctx, cluster::UserKey(user.name()), cluster::EncodeUser(TableOf(ctx), user));
+  return PutMetaKey(ctx, cluster::UserKey(user.name()), cluster::EncodeUser(TableOf(ctx), user));
 }
 
 // Whether users are records. An uncommitted mark counts, too: the reply waits for its commit.
@@ -67,7 +67,7 @@ bool MakeRecords(ExecContext& ctx) {
   for (const auto& [name, user] : OwnUsers(ctx)) {
     if (!MayStore(ctx, *user)) return false;
   }
-  (void)PutRecord(ctx, cluster::kUsersMark, cluster::kUsersMarkValue);
+  (void)PutMetaKey(ctx, cluster::kUsersMark, cluster::kUsersMarkValue);
   for (const auto& [name, user] : OwnUsers(ctx)) (void)PutUser(ctx, *user);
   return true;
 }
@@ -182,7 +182,7 @@ void Replace(ExecContext& ctx) {
   if (present.has_value() && !present->passwords().empty()) {
     users.emplace("default", WithoutRules(ctx, *present));
   }
-  uint64_t revision = PutRecord(ctx, cluster::kUsersMark, cluster::kUsersMarkValue);
+  uint64_t revision = PutMetaKey(ctx, cluster::kUsersMark, cluster::kUsersMarkValue);
   for (const std::string& name : NamesOfRecords(ctx)) {
     if (!users.contains(name)) revision = std::max(revision, DeleteUser(ctx, name));
   }

@@ -11,7 +11,7 @@ namespace holdfast::engine {
 namespace {
 
 // Events that wait for their entries beyond this are dropped.
-constexpr size_t kMaxBytes = size_t{64} << 20;
+constexpr size_t kMaxQueuedEventBytes = size_t{64} << 20;
 // Room for so many is kept from batch to batch.
 constexpr size_t kKeptEvents = 1024;
 
@@ -25,7 +25,7 @@ size_t BytesOf(const KeyEvent& event) {
 }  // namespace
 
 bool KeyEventQueue::Add(KeyEvent event) {
-  if (bytes_ + BytesOf(event) > kMaxBytes) return false;
+  if (bytes_ + BytesOf(event) > kMaxQueuedEventBytes) return false;
   bytes_ += BytesOf(event);
   open_.push_back(std::move(event));
   return true;

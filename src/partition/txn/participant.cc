@@ -12,8 +12,6 @@
 namespace holdfast::engine {
 namespace {
 
-using Verdict = FarAnswer::Verdict;
-
 // Each of them takes a few hundred bytes, and stays for a second after its node has gone.
 constexpr size_t kMostFarWaiters = 100'000;
 
@@ -103,7 +101,7 @@ void FarSteps::Take(const FarMessage& message, Done done) {
                           ? waiters_.find(message.id.first)
                           : waiters_.end();
   if (waiter != waiters_.end() && !waiter->second->is_called &&
-      result.answer.verdict == Verdict::kYes) {
+      result.answer.verdict == FarAnswer::Verdict::kYes) {
     waiter->second->reply = std::move(reply);
   }
   const Gate gate = partition_->Finish(result.outcome, !result.is_confirmed).gate;
@@ -115,7 +113,7 @@ const Holds::Hold* FarSteps::HoldOf(const FarId& id, const FarTicket& ticket,
                                     Result* result) const {
   const Holds::Hold* const hold = partition_->holds().Find(id);
   if (hold != nullptr && hold->ticket == ticket) return hold;
-  result->answer.verdict = Verdict::kNo;
+  result->answer.verdict = FarAnswer::Verdict::kNo;
   return nullptr;
 }
 
@@ -153,17 +151,17 @@ void FarSteps::Do(const FarId& id, const FarHold& hold, Result* result) {
     return partition_->Owns(KeySlot(key.name)) && !keyspace.map().IsInMemory(key.db);
   };
   if (keyspace.has_source() || partition_->is_meta() || !std::ranges::all_of(hold.keys, is_here)) {
-    answer.verdict = Verdict::kNeedsOneNode;
+    answer.verdict = FarAnswer::Verdict::kNeedsOneNode;
     return;
   }
   Holds::Hold given = HoldFor(hold);
   if (const std::optional<Obstacle> obstacle = holds.ObstacleOf(id, given)) {
     if (holds.IsStuck(obstacle->id)) result->error = kHeldTooLong;
-    answer.verdict = Verdict::kTaken;
+    answer.verdict = FarAnswer::Verdict::kTaken;
     return;
   }
   if (!had_one && holds.IsClosed()) {
-    answer.verdict = Verdict::kNotNow;
+    answer.verdict = FarAnswer::Verdict::kNotNow;
     return;
   }
   WaitingRequests& waits = partition_->waits();
@@ -187,7 +185,7 @@ void FarSteps::Do(const FarId& id, const FarHold& hold, Result* result) {
   }
   if (hold.whole.has_value() ? !RunOnTrial(*hold.whole, &answer, &given.part)
                              : !AddValues(hold, &answer)) {
-    answer = {.verdict = Verdict::kNeedsOneNode};
+    answer = {.verdict = FarAnswer::Verdict::kNeedsOneNode};
     return;
   }
   given.seen = given.is_whole() ? partition_->newest_index()
@@ -218,7 +216,8 @@ void FarSteps::Do(const FarId& id, const FarPrepare& prepare, Result* result) {
   if (hold == nullptr) return;
   const std::optional<data::FarPart> part = Translate(prepare.part, *hold);
   if (!part.has_value() || partition_->holds().IsCalm()) {
-    result->answer.verdict = part.has_value() ? Verdict::kNotNow : Verdict::kNeedsOneNode;
+    result->answer.verdict =
+        part.has_value() ? FarAnswer::Verdict::kNotNow : FarAnswer::Verdict::kNeedsOneNode;
     return;
   }
   partition_->revisions_->Observe(prepare.revision);
@@ -240,7 +239,7 @@ void FarSteps::Do(const FarId& id, const FarDecide& decide, Result* result) {
   result->ended.push_back(id);
   partition_->holds().Remove(id);
   if (!part.has_value()) {
-    result->answer.verdict = Verdict::kNeedsOneNode;
+    result->answer.verdict = FarAnswer::Verdict::kNeedsOneNode;
     return;
   }
   partition_->revisions_->Observe(decide.revision);
@@ -280,10 +279,11 @@ void FarSteps::Do(const FarId&, const FarOutcome& outcome, Result* result) {
 // decided is in memory.
 void FarSteps::Do(const FarId& id, const FarAsk&, Result* result) {
   if (partition_->holds().Find(id) != nullptr) {
-    result->answer.verdict = Verdict::kTaken;
+    result->answer.verdict = FarAnswer::Verdict::kTaken;
     return;
   }
-  if (!partition_->keyspace().far().decided().contains(id)) result->answer.verdict = Verdict::kNo;
+  if (!partition_->keyspace().far().decided().contains(id))
+    result->answer.verdict = FarAnswer::Verdict::kNo;
   NoteWritten(result);
 }
 
@@ -306,7 +306,7 @@ void FarSteps::Do(const FarId& id, const FarWait& wait, Result* result) {
     host_->NeedsTurnEnd(partition_);
     waits.ServeBehind(place, as_line(wait.goes_on));
   } else if (wait.keys.empty() || waiters_.size() >= kMostFarWaiters) {
-    result->answer.verdict = Verdict::kNeedsOneNode;
+    result->answer.verdict = FarAnswer::Verdict::kNeedsOneNode;
     return;
   } else {
     BlockedRequest request;

@@ -76,7 +76,7 @@ bool ParseStrategy(ExecContext& ctx, size_t* i, StreamTrim* trim) {
   return true;
 }
 
-bool ParseLimit(ExecContext& ctx, size_t i, uint64_t* limit) {
+bool ParseTrimLimit(ExecContext& ctx, size_t i, uint64_t* limit) {
   int64_t value;
   if (!ctx.ParseInt(i, &value)) return false;
   if (value < 0) {
@@ -118,7 +118,7 @@ bool ParseAddOrTrim(ExecContext& ctx, bool is_xtrim, XaddOptions* options) {
     if (has_more && (EqualsIgnoreCase(option, "MAXLEN") || EqualsIgnoreCase(option, "MINID"))) {
       if (!ParseStrategy(ctx, &i, trim)) return false;
     } else if (has_more && EqualsIgnoreCase(option, "LIMIT")) {
-      if (!ParseLimit(ctx, ++i, &trim->limit)) return false;
+      if (!ParseTrimLimit(ctx, ++i, &trim->limit)) return false;
       has_limit = true;
     } else if (!has_references && ParseStreamReferences(option, &trim->references)) {
       has_references = true;
