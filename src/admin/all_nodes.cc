@@ -11,27 +11,28 @@
 
 namespace holdfast::commands {
 
-using cluster::Audience;
+using cluster::ClusterSubscribers;
 using engine::Core;
 
-Audience AudienceOn(Core& core, const cluster::AudienceQuery& query) {
+ClusterSubscribers SubscribersOn(Core& core, const cluster::SubscriberQuery& query) {
   return query.of_clients ? AskClients(core, query.names) : cluster::ListenersOn(core, query);
 }
 
-void ReplyAudience(engine::SessionContext& ctx, const cluster::AudienceQuery& query, bool whole,
-                   std::function<void(const Audience&, resp::Writer&)> answer) {
+void ReplyFromAllNodes(engine::SessionContext& ctx, const cluster::SubscriberQuery& query,
+                       bool whole,
+                       std::function<void(const ClusterSubscribers&, resp::Writer&)> answer) {
   cluster::Cluster* cluster = ServicesOf(ctx.core).cluster;
   if (ctx.client.user == nullptr) cluster = nullptr;
   const cluster::Asker asker{cluster::ClusterPrograms::ProgramOf(ctx.client),
                              ctx.client.created_ms};
   auto ask = [=](Core& home, const std::shared_ptr<Deferred>& deferred) {
-    auto done = [deferred, answer](Audience audience) {
-      deferred->Finish([&](resp::Writer& reply) { answer(audience, reply); });
+    auto done = [deferred, answer](ClusterSubscribers subscribers) {
+      deferred->Finish([&](resp::Writer& reply) { answer(subscribers, reply); });
     };
-    if (cluster != nullptr) return cluster->TellAudience(home, asker, query, whole, done);
-    home.engine().Gather<Audience>(
-        home, [query](Core& core) { return AudienceOn(core, query); },
-        [done](std::vector<Audience> parts) { done(cluster::Sum(std::move(parts))); });
+    if (cluster != nullptr) return cluster->TellSubscribers(home, asker, query, whole, done);
+    home.engine().Gather<ClusterSubscribers>(
+        home, [query](Core& core) { return SubscribersOn(core, query); },
+        [done](std::vector<ClusterSubscribers> parts) { done(cluster::Sum(std::move(parts))); });
   };
   // Clients that are closed ahead of a change of their password would come back with the old one.
   query.closes ? Deferred::InTurnAtHome(ctx, ask) : ask(ctx.core, Deferred::Make(ctx));

@@ -10,11 +10,13 @@
 namespace holdfast::commands {
 
 // A cluster::AskCore.
-cluster::Audience AudienceOn(engine::Core& core, const cluster::AudienceQuery& query);
+cluster::ClusterSubscribers SubscribersOn(engine::Core& core,
+                                          const cluster::SubscriberQuery& query);
 
 // Answers with who listens, or is connected, on all nodes. In a script and for this node itself: on
 // this node. `whole`: also when the client's program adds nodes up by itself.
-void ReplyAudience(engine::SessionContext& ctx, const cluster::AudienceQuery& query, bool whole,
-                   std::function<void(const cluster::Audience&, resp::Writer&)> answer);
+void ReplyFromAllNodes(
+    engine::SessionContext& ctx, const cluster::SubscriberQuery& query, bool whole,
+    std::function<void(const cluster::ClusterSubscribers&, resp::Writer&)> answer);
 
 }  // namespace holdfast::commands

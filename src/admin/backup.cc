@@ -141,9 +141,10 @@ void BackupClose(SessionContext& ctx) {
 void ClusterMoment(ExecContext& ctx) {
   uint64_t holder;
   uint64_t ms = 0;
-  const auto prepared = static_cast<int64_t>(ctx.partition().keyspace().far().prepared().size());
+  const auto prepared =
+      static_cast<int64_t>(ctx.partition().keyspace().txn_records().intents().size());
   if (EqualsIgnoreCase(ctx.args[3], "calm") && ParseUint64(ctx.args[4], &ms) && ms <= INT32_MAX) {
-    ctx.partition().holds().Calm(static_cast<int64_t>(ms));
+    ctx.partition().latches().Calm(static_cast<int64_t>(ms));
     return ctx.reply.Integer(prepared);
   }
   const bool holds = EqualsIgnoreCase(ctx.args[3], "hold");
@@ -152,16 +153,16 @@ void ClusterMoment(ExecContext& ctx) {
                           : EqualsIgnoreCase(ctx.args[3], "release") && ctx.args.size() == 5;
   if (!fits || !ParseUint64(ctx.args[4], &holder)) return ctx.Error(engine::kSyntaxError);
   if (!holds) {
-    ctx.partition().holds().Calm(0);
-    return ctx.reply.Integer(ctx.partition().settlement().ReleaseCommits(holder) ? 1 : 0);
+    ctx.partition().latches().Calm(0);
+    return ctx.reply.Integer(ctx.partition().apply_queue().ReleaseCommits(holder) ? 1 : 0);
   }
   // Other partitions may have carried it out.
   if (prepared > 0) return ctx.Error(engine::kHeldTooLong);
-  const raft::LogPosition end = ctx.partition().settlement().HoldCommits(holder, ms);
+  const raft::LogPosition end = ctx.partition().apply_queue().HoldCommits(holder, ms);
   const engine::Engine& engine = ctx.partition().host()->core()->engine();
-  if (keeps && !ServicesOf(engine).backups->far_views().Keep(&ctx.partition(), holder,
-                                                             {end.index, end.term})) {
-    ctx.partition().settlement().ReleaseCommits(holder);
+  if (keeps && !ServicesOf(engine).backups->remote_views().Keep(&ctx.partition(), holder,
+                                                                {end.index, end.term})) {
+    ctx.partition().apply_queue().ReleaseCommits(holder);
     return ctx.Error("TRYAGAIN the partition's store is held for another backup");
   }
   ctx.reply.Array(keeps ? 3 : 2);

@@ -15,8 +15,8 @@
 namespace holdfast::commands {
 namespace {
 
-using cluster::Audience;
-using cluster::AudienceQuery;
+using cluster::ClusterSubscribers;
+using cluster::SubscriberQuery;
 using engine::Core;
 using engine::PubSub;
 using engine::SessionContext;
@@ -139,30 +139,32 @@ void ReplyActive(SessionContext& ctx, SubscriptionKind kind) {
     ctx.ErrorUnknownSubcommand();
     return;
   }
-  AudienceQuery query{kind, {}, {}, false, false};
+  SubscriberQuery query{kind, {}, {}, false, false};
   if (ctx.args.size() == 3) query.pattern = ctx.args[2];
-  ReplyAudience(ctx, query, /*whole=*/true, [](const Audience& audience, resp::Writer& reply) {
-    reply.Array(audience.size());
-    for (const auto& [name, listeners] : audience) reply.Bulk(name);
-  });
+  ReplyFromAllNodes(ctx, query, /*whole=*/true,
+                    [](const ClusterSubscribers& subscribers, resp::Writer& reply) {
+                      reply.Array(subscribers.size());
+                      for (const auto& [name, listeners] : subscribers) reply.Bulk(name);
+                    });
 }
 
 void ReplySubscribers(SessionContext& ctx, SubscriptionKind kind) {
-  const AudienceQuery query{kind, {ctx.args.begin() + 2, ctx.args.end()}, {}, false, false};
+  const SubscriberQuery query{kind, {ctx.args.begin() + 2, ctx.args.end()}, {}, false, false};
   if (query.names.empty()) {
     ctx.reply.Array(0);
     return;
   }
-  ReplyAudience(ctx, query, /*whole=*/false,
-                [names = query.names](const Audience& audience, resp::Writer& reply) {
-                  // A list of pairs that is flat in RESP3, too.
-                  reply.Array(2 * names.size());
-                  for (const std::string& name : names) {
-                    const auto it = audience.find(name);
-                    reply.Bulk(name);
-                    reply.Integer(it == audience.end() ? 0 : it->second);
-                  }
-                });
+  ReplyFromAllNodes(
+      ctx, query, /*whole=*/false,
+      [names = query.names](const ClusterSubscribers& subscribers, resp::Writer& reply) {
+        // A list of pairs that is flat in RESP3, too.
+        reply.Array(2 * names.size());
+        for (const std::string& name : names) {
+          const auto it = subscribers.find(name);
+          reply.Bulk(name);
+          reply.Integer(it == subscribers.end() ? 0 : it->second);
+        }
+      });
 }
 
 }  // namespace
@@ -194,10 +196,10 @@ void PubsubShardnumsub(SessionContext& ctx) {
 }
 
 void PubsubNumpat(SessionContext& ctx) {
-  ReplyAudience(ctx, {SubscriptionKind::kPattern, {}, {}, false, false}, /*whole=*/false,
-                [](const Audience& audience, resp::Writer& reply) {
-                  reply.Integer(static_cast<int64_t>(audience.size()));
-                });
+  ReplyFromAllNodes(ctx, {SubscriptionKind::kPattern, {}, {}, false, false}, /*whole=*/false,
+                    [](const ClusterSubscribers& subscribers, resp::Writer& reply) {
+                      reply.Integer(static_cast<int64_t>(subscribers.size()));
+                    });
 }
 
 }  // namespace holdfast::commands

@@ -18,7 +18,9 @@ using engine::SessionContext;
 
 namespace {
 
-script::Scripting& ScriptingOf(const engine::LentCore& core) { return *ServicesOf(core).scripting; }
+script::Scripting& ScriptingOf(const engine::CoreState& core) {
+  return *ServicesOf(core).scripting;
+}
 
 void RunScript(ExecContext& ctx, bool by_sha, bool read_only) {
   ScriptingOf(*ctx.partition().host()->core()).Run(ctx, by_sha, read_only);

@@ -12,10 +12,10 @@
 
 namespace holdfast::commands {
 
-void Services::RunSpread(engine::Core& core, const engine::ReplyAddress& place,
-                         engine::PeerRequest request,
-                         absl::AnyInvocable<void(engine::PeerReply)> done) {
-  engine::RunSpreadForPeer(core, place, std::move(request), std::move(done));
+void Services::RunMultiPartition(engine::Core& core, const engine::ReplyAddress& place,
+                                 engine::PeerRequest request,
+                                 absl::AnyInvocable<void(engine::PeerReply)> done) {
+  engine::RunMultiPartitionForPeer(core, place, std::move(request), std::move(done));
 }
 
 void Services::PassOn(engine::Core& core, engine::RoutedRequests requests) {
@@ -27,10 +27,10 @@ void Services::OnReshaped(engine::Core& core) {
   if (cluster != nullptr) cluster->OnReshaped(core);
 }
 
-engine::Together Services::BringTogether(engine::Core& core,
-                                         const std::vector<uint32_t>& partitions, bool must) {
-  return cluster == nullptr ? engine::Together::kSoon
-                            : cluster->BringTogether(core, partitions, must);
+engine::Colocation Services::ColocateLeaders(engine::Core& core,
+                                             const std::vector<uint32_t>& partitions, bool must) {
+  return cluster == nullptr ? engine::Colocation::kSoon
+                            : cluster->ColocateLeaders(core, partitions, must);
 }
 
 bool Services::Borrow(engine::Core& core, const std::vector<uint32_t>& partitions) {
@@ -43,7 +43,7 @@ void Services::OnStoresWanted(engine::Core& core, uint32_t partition) {
 }
 
 void Services::OnBackupItem(uint64_t from, std::string_view bytes) {
-  backups->far_views().OnItem(from, bytes);
+  backups->remote_views().OnItem(from, bytes);
 }
 
 std::string Services::Describe(const engine::Client& client) { return DescribeClient(client); }

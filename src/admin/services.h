@@ -88,12 +88,13 @@ class Services final : public engine::EngineHost {
   LoadHistory load_history;  // filled by admin/history.h
 
   // ---- engine::EngineHost
-  void RunSpread(engine::Core& core, const engine::ReplyAddress& place, engine::PeerRequest request,
-                 absl::AnyInvocable<void(engine::PeerReply)> done) override;
+  void RunMultiPartition(engine::Core& core, const engine::ReplyAddress& place,
+                         engine::PeerRequest request,
+                         absl::AnyInvocable<void(engine::PeerReply)> done) override;
   void PassOn(engine::Core& core, engine::RoutedRequests requests) override;
   void OnReshaped(engine::Core& core) override;
-  engine::Together BringTogether(engine::Core& core, const std::vector<uint32_t>& partitions,
-                                 bool must) override;
+  engine::Colocation ColocateLeaders(engine::Core& core, const std::vector<uint32_t>& partitions,
+                                     bool must) override;
   bool Borrow(engine::Core& core, const std::vector<uint32_t>& partitions) override;
   void OnStoresWanted(engine::Core& core, uint32_t partition) override;
   void OnBackupItem(uint64_t from, std::string_view bytes) override;
@@ -104,6 +105,6 @@ class Services final : public engine::EngineHost {
 inline Services& ServicesOf(const engine::Engine& engine) {
   return static_cast<Services&>(engine.host());
 }
-inline Services& ServicesOf(const engine::LentCore& core) { return ServicesOf(core.engine()); }
+inline Services& ServicesOf(const engine::CoreState& core) { return ServicesOf(core.engine()); }
 
 }  // namespace holdfast::commands

@@ -53,7 +53,7 @@ Backups::Backups(engine::Engine* engine)
       self_(std::make_unique<engine::InternalClient>(core_)) {}
 
 void Backups::OnStoresWanted(uint32_t partition) {
-  core_->PostFromAnyThread([this, partition] { far_views_.DropViewsOf(partition); });
+  core_->PostFromAnyThread([this, partition] { remote_views_.DropViewsOf(partition); });
   // The backup has no view of the store of a partition that only now comes to this node.
   if (running_ && engine_->HasCopy(partition))
     core_->PostFromAnyThread([this] { Abort("this node gets its data from another one"); });
@@ -102,7 +102,7 @@ void Backups::Begin(std::optional<int64_t> since_ms,
     };
     viewer.elsewhere = [this, views, map](size_t position, raft::NodeId node, uint64_t holder,
                                           uint64_t index) {
-      (*views)[position] = far_views_.Open(node, holder, map->groups()[position].id, index);
+      (*views)[position] = remote_views_.Open(node, holder, map->groups()[position].id, index);
     };
     // Only this node's own logs could be given out.
     if (since_ms.has_value()) viewer.elsewhere = nullptr;
@@ -114,7 +114,7 @@ void Backups::Begin(std::optional<int64_t> since_ms,
     };
     return viewer;
   };
-  cluster::SeeOneMoment(self_.get(), make_viewer);
+  cluster::TakeCut(self_.get(), make_viewer);
 }
 
 void Backups::Seen(const RunPtr& run, const engine::SlotMap& map, Views views,
@@ -263,7 +263,7 @@ bool Backups::Abort(std::string why) {
   if (run_ == nullptr || run_->aborted) return false;
   run_->why_aborted = std::move(why);
   run_->aborted = true;
-  far_views_.Abort();
+  remote_views_.Abort();
   // Else whoever has it finds out.
   if (!run_->busy) End(run_, Outcome(*run_, Status::Ok()));
   return true;
@@ -271,7 +271,7 @@ bool Backups::Abort(std::string why) {
 
 void Backups::Stop() {
   stopped_ = true;
-  far_views_.Stop();
+  remote_views_.Stop();
   Abort("the server is shutting down");
 }
 

@@ -1,7 +1,7 @@
 // The backups that a server makes: written into a directory of its own (BACKUP TO), or read by
 // `holdfast --backup` (BACKUP OPEN, READ and CLOSE). One at a time.
 //
-//   SeeOneMoment ─▶ Source ─▶ blocks on the I/O thread ─┬▶ Writer
+//   TakeCut ─▶ Source ─▶ blocks on the I/O thread ─┬▶ Writer
 //                                                       └▶ replies to BACKUP READ
 //
 // Loop thread of core 0, unless a function says otherwise.
@@ -52,7 +52,7 @@ class Backups {
   // The core is about to end.
   void Stop();
   // Any thread; see there.
-  FarViews& far_views() { return far_views_; }
+  RemoteViews& remote_views() { return remote_views_; }
 
   static constexpr size_t kPieceBytes = size_t{512} << 10;
 
@@ -105,7 +105,7 @@ class Backups {
   engine::Engine* const engine_;
   engine::Core* const core_;
   std::unique_ptr<engine::InternalClient> self_;
-  FarViews far_views_{core_};
+  RemoteViews remote_views_{core_};
   RunPtr run_;  // null: none is under way
   bool stopped_ = false;
   std::atomic<bool> running_{false};

@@ -21,7 +21,7 @@ constexpr std::chrono::milliseconds kAskAgain(100);
 
 }  // namespace
 
-struct FarViews::Asked {
+struct RemoteViews::Asked {
   raft::NodeId node = raft::kNoNode;
   uint64_t index = 0;
   std::atomic<bool> is_over{false};
@@ -30,9 +30,9 @@ struct FarViews::Asked {
   std::optional<Message> answer;  // guarded by mutex
 };
 
-class FarViews::Records final : public GroupRecords {
+class RemoteViews::Records final : public GroupRecords {
  public:
-  Records(FarViews* views, Name name, std::shared_ptr<Asked> asked)
+  Records(RemoteViews* views, Name name, std::shared_ptr<Asked> asked)
       : views_(views), stopped_(views->stopped_), name_(name), asked_(std::move(asked)) {}
   ~Records() override { asked_->is_over = true; }
 
@@ -67,7 +67,7 @@ class FarViews::Records final : public GroupRecords {
                                        asked_->node, name_.second, why));
   }
 
-  FarViews* const views_;
+  RemoteViews* const views_;
   const std::shared_ptr<std::atomic<bool>> stopped_;
   const Name name_;
   const std::shared_ptr<Asked> asked_;
@@ -75,8 +75,9 @@ class FarViews::Records final : public GroupRecords {
   About about_;
 };
 
-bool FarViews::Keep(engine::Partition* partition, uint64_t holder, const data::AppliedState& at) {
-  engine::LentCore* const there = partition->host()->core();
+bool RemoteViews::Keep(engine::Partition* partition, uint64_t holder,
+                       const data::AppliedState& at) {
+  engine::CoreState* const there = partition->host()->core();
   if (at.index == 0 || !there->persister().HoldStores(holder, partition)) return false;
   const Name name(holder, partition->id());
   there->persister().ShowAt(
@@ -98,14 +99,14 @@ bool FarViews::Keep(engine::Partition* partition, uint64_t holder, const data::A
   return true;
 }
 
-void FarViews::DropViewsOf(uint32_t partition) {
+void RemoteViews::DropViewsOf(uint32_t partition) {
   for (auto& [name, kept] : kept_) {
     if (name.second == partition) kept.reader = nullptr;
   }
 }
 
-std::unique_ptr<GroupRecords> FarViews::Open(raft::NodeId node, uint64_t holder, uint32_t partition,
-                                             uint64_t index) {
+std::unique_ptr<GroupRecords> RemoteViews::Open(raft::NodeId node, uint64_t holder,
+                                                uint32_t partition, uint64_t index) {
   const auto asked = asked_[{holder, partition}] = std::make_shared<Asked>();
   asked->node = node;
   asked->index = index;
@@ -113,17 +114,17 @@ std::unique_ptr<GroupRecords> FarViews::Open(raft::NodeId node, uint64_t holder,
   return std::make_unique<Records>(this, Name(holder, partition), asked);
 }
 
-void FarViews::Abort() {
+void RemoteViews::Abort() {
   for (const auto& [name, asked] : asked_) asked->is_over = true;
 }
 
-void FarViews::Send(raft::NodeId to, const Message& message) {
+void RemoteViews::Send(raft::NodeId to, const Message& message) {
   std::string bytes;
   AppendFields(&bytes, message);
   core_->transport()->Send(to, transport::ItemKind::kBackup, bytes);
 }
 
-void FarViews::OnItem(raft::NodeId from, std::string_view bytes) {
+void RemoteViews::OnItem(raft::NodeId from, std::string_view bytes) {
   Message message;
   if (ByteReader in(bytes); !ReadFields(&in, &message) || !in.empty()) return;
   const Name name(message.holder, message.partition);
@@ -141,7 +142,7 @@ void FarViews::OnItem(raft::NodeId from, std::string_view bytes) {
   }
 }
 
-void FarViews::Answer(raft::NodeId to, const Message& question) {
+void RemoteViews::Answer(raft::NodeId to, const Message& question) {
   Kept& kept = kept_.at({question.holder, question.partition});
   if (kept.is_reading || core_->transport()->StillSends(to, transport::ItemKind::kBackup)) return;
   if (question.block == kept.last.block) return Send(to, kept.last);
@@ -173,7 +174,7 @@ void FarViews::Answer(raft::NodeId to, const Message& question) {
 }
 
 // Each second, while there are views on either side.
-void FarViews::Watch() {
+void RemoteViews::Watch() {
   if (std::exchange(is_watching_, true)) return;
   core_->RunAfter(kWatchMs, [this] {
     is_watching_ = false;

@@ -5,9 +5,9 @@
 //   Source, on its thread ── block n? ───────▶ reads it, on a thread of its own
 //                        ◀── block n ────────
 //
-// The view stays at that node, whoever leads later, for as long as the backup shows signs of life.
-// A question is repeated until it is answered, so the last answer is kept. Item kBackup has the
-// fields of a Message (base/fields.h).
+// The view stays at that node, whoever leads later, for as long as the backup shows node
+// heartbeats. A question is repeated until it is answered, so the last answer is kept. Item kBackup
+// has the fields of a Message (base/fields.h).
 //
 // Loop thread of core 0, unless a function says otherwise.
 #pragma once
@@ -27,9 +27,9 @@
 
 namespace holdfast::backup {
 
-class FarViews {
+class RemoteViews {
  public:
-  explicit FarViews(engine::Core* first) : core_(first) {}
+  explicit RemoteViews(engine::Core* first) : core_(first) {}
 
   // ---- At the leader.
   // Keeps a view of the partition's store as of entry `at`. False: the store is held for another

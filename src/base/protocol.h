@@ -16,8 +16,8 @@ inline constexpr uint16_t kProtocolMax = 6;
 inline constexpr uint16_t kProtocolWithDoubt = 4;
 // From this version on nonces name the process.
 inline constexpr uint16_t kProtocolWithRun = 4;
-// From this version on nodes show each other signs of life (transport/node_heartbeat.h).
-inline constexpr uint16_t kProtocolWithPulse = 4;
+// From this version on nodes show each other node heartbeats (transport/node_heartbeat.h).
+inline constexpr uint16_t kProtocolWithNodeHeartbeat = 4;
 // From this version on large items may come in pieces (transport/pieces.h).
 inline constexpr uint16_t kProtocolWithPieces = 4;
 // From this version on entries and stores, and so snapshots, may have what 13e851b can't read:
@@ -50,8 +50,8 @@ inline constexpr uint16_t kProtocolWithDatabasesInMemory = 5;
 inline constexpr uint16_t kProtocolWithHistories = 5;
 // The deletion of an option's record gives each node its own value back.
 inline constexpr uint16_t kProtocolWithForgottenOptions = 5;
-// From this version on there may be far transactions (request/txn_message.h).
-inline constexpr uint16_t kProtocolWithFar = 5;
+// From this version on there may be distributed transactions (request/txn_message.h).
+inline constexpr uint16_t kProtocolWithDistributedTxns = 5;
 // From this version on partitions may live on some of the nodes (cluster/placement/plans.h).
 inline constexpr uint16_t kProtocolWithPlans = 5;
 // From this version on partitions may be split and merged (request/shape.h).

@@ -71,12 +71,12 @@ Cluster::Cluster(engine::Engine* engine, const engine::Config& config, const net
       credentials_(CredentialsOf(config, engine->identity(), tls)),
       seeds_(config.cluster_nodes),
       rebalancer_(engine),
-      signs_(engine->cores(), config.loop_stall_limit_ms) {
+      liveness_(engine->cores(), config.loop_stall_limit_ms) {
   seeds_.insert(seeds_.end(), config.join.begin(), config.join.end());
   credentials_.self.cores = engine->cores();
   engine->BeginClientIds(static_cast<uint32_t>(node_));
-  pulse_ = std::make_unique<transport::Pulse>(&signs_, credentials_,
-                                              static_cast<uint64_t>(config.heartbeat_interval_ms));
+  node_heartbeat_ = std::make_unique<transport::NodeHeartbeat>(
+      &liveness_, credentials_, static_cast<uint64_t>(config.heartbeat_interval_ms));
   for (uint32_t i = 0; i < engine->cores(); ++i) {
     engine::Core* core = &engine->core(i);
     auto side = std::make_unique<Side>(core, &programs_, ask_core);
@@ -93,14 +93,15 @@ Cluster::Cluster(engine::Engine* engine, const engine::Config& config, const net
     options.link.max_frame_bytes = kMaxFrameBytes;
     options.link.busy_ms = static_cast<uint64_t>(config.loop_stall_limit_ms);
     options.link.lives = [this](const transport::Hello& peer, int64_t ms) {
-      return signs_.Lives(peer.node_id, peer.run(), SystemClock()->MonotonicMs(), ms);
+      return liveness_.Lives(peer.node_id, peer.run(), SystemClock()->MonotonicMs(), ms);
     };
-    if (i > 0) options.on_demand = [this](raft::NodeId node) { return signs_.IsLinked(0, node); };
+    if (i > 0)
+      options.on_demand = [this](raft::NodeId node) { return liveness_.IsLinked(0, node); };
     core->OpenTransport(std::move(credentials), std::move(options));
     // At once: what the new leader does first may take long.
     core->peer_events.on_standing = [this, raw](engine::Partition& partition) {
-      TellSigns(*raw);
-      if (raw->view->plans.has_places()) raw->hearsay.Announce(partition);
+      TellLiveness(*raw);
+      if (raw->view->plans.has_places()) raw->remote_groups.Announce(partition);
     };
     core->peer_events.on_up = [this, raw](transport::PeerLink& link) { OnUp(raw, link); };
     core->peer_events.on_item = [this, raw](transport::PeerLink& link, transport::ItemKind kind,
@@ -148,8 +149,8 @@ void Cluster::Listen(net::Socket socket) {
   listener_ = std::make_unique<transport::PeerListener>(
       &first->core->loop(), std::move(socket), std::move(credentials),
       transport::PeerListenerOptions(), [this, first](transport::AcceptedPeer accepted) {
-        if (accepted.peer.core_index == transport::kPulseCore) {
-          pulse_->Adopt(std::move(accepted));
+        if (accepted.peer.core_index == transport::kHeartbeatCore) {
+          node_heartbeat_->Adopt(std::move(accepted));
           return;
         }
         const uint32_t target = accepted.peer.core_index % engine_->cores();
@@ -163,8 +164,8 @@ void Cluster::Listen(net::Socket socket) {
 bool Cluster::HandOver(engine::Core& core) {
   // Else the successors would hand back what this node is planned to lead.
   if (core.number() == 0 && core.AllRead(kProtocolWithPlans)) {
-    core.transport()->Broadcast(transport::ItemKind::kPulse, SIZE_MAX, transport::EncodeSigns({}),
-                                {});
+    core.transport()->Broadcast(transport::ItemKind::kNodeHeartbeat, SIZE_MAX,
+                                transport::EncodeLiveness({}), {});
   }
   bool done = true;
   for (const auto& partition : core.partitions()) {
@@ -263,10 +264,10 @@ void Cluster::UpdatePeers(Side* side) {
       peers.push_back({raft::kNoNode, seed});
     }
   }
-  if (side->core->number() == 0 && side->view->version >= kProtocolWithPulse) {
+  if (side->core->number() == 0 && side->view->version >= kProtocolWithNodeHeartbeat) {
     std::vector<transport::Peer> known = peers;
     std::erase_if(known, [](const transport::Peer& peer) { return peer.id == raft::kNoNode; });
-    pulse_->SetPeers(std::move(known));
+    node_heartbeat_->SetPeers(std::move(known));
   }
   side->core->transport()->SetPeers(std::move(peers));
 }
@@ -338,7 +339,7 @@ void Cluster::OnUp(Side* side, transport::PeerLink& link) {
     }
   }
   if (side->core->number() == 0) {
-    TellSigns(*side);  // the other cores go by this one's links
+    TellLiveness(*side);  // the other cores go by this one's links
     settings_->OnUp(link);
   }
   if (peer.cluster_id == 0) return;
@@ -367,33 +368,35 @@ void Cluster::OnItem(Side* side, transport::PeerLink& link, transport::ItemKind 
   Status status;
   if (kind == kJoin) OnJoin(side, link, bytes);
   if (kind == kWhoListens || kind == kListeners) status = side->audiences.OnItem(link, kind, bytes);
-  if (kind == kAskFates || kind == kFates) status = side->hearsay.OnFates(link, kind, bytes);
-  if (kind == kPulse) status = OnSigns(side, link.peer(), bytes);
+  if (kind == kAskCommitStatuses || kind == kCommitStatuses)
+    status = side->remote_groups.OnCommitStatuses(link, kind, bytes);
+  if (kind == kNodeHeartbeat) status = OnLiveness(side, link.peer(), bytes);
   if (kind == kSettings && side->core->number() == 0) settings_->OnItem(link, bytes);
   if (!status.ok()) link.Close(status);
 }
 
-Status Cluster::OnSigns(Side* side, const transport::Hello& peer, std::string_view bytes) {
-  std::vector<transport::GroupSign> signs;
-  RETURN_IF_ERROR(transport::DecodeSigns(bytes, &signs));
+Status Cluster::OnLiveness(Side* side, const transport::Hello& peer, std::string_view bytes) {
+  std::vector<transport::GroupLiveness> liveness;
+  RETURN_IF_ERROR(transport::DecodeLiveness(bytes, &liveness));
   const raft::NodeId from = peer.node_id;
-  if (signs.empty()) {
+  if (liveness.empty()) {
     for (const auto& each : sides_) {
       side->core->Post(each->core->number(),
                        [there = each.get(), from, run = peer.run()] { there->ending[from] = run; });
     }
   }
-  for (const transport::GroupSign& sign : signs) {
+  for (const transport::GroupLiveness& sign : liveness) {
     if (engine_->map().Find(sign.group) == nullptr) continue;
     side->core->AtPartition(sign.group, [this, from, sign](engine::Core& there) {
-      sides_[there.number()]->hearsay.Hear(from, sign);
+      sides_[there.number()]->remote_groups.Hear(from, sign);
     });
   }
   return Status::Ok();
 }
 
-void Cluster::TellAudience(const engine::Core& core, const Asker& asker, const AudienceQuery& query,
-                           bool whole, absl::AnyInvocable<void(Audience)> done) {
+void Cluster::TellSubscribers(const engine::Core& core, const Asker& asker,
+                              const SubscriberQuery& query, bool whole,
+                              absl::AnyInvocable<void(ClusterSubscribers)> done) {
   Side* side = sides_[core.number()].get();
   std::vector<raft::NodeId> others;
   if (side->core->AllRead(kProtocolWithListeners)) {
@@ -401,24 +404,24 @@ void Cluster::TellAudience(const engine::Core& core, const Asker& asker, const A
       if (id != node_) others.push_back(id);
     }
   }
-  absl::AnyInvocable<void(Audience, bool)> add_own = [side, query, whole, ask = ask_core_,
-                                                      done = std::move(done)](
-                                                         Audience elsewhere, bool adds_up) mutable {
-    side->core->engine().Gather<Audience>(
-        *side->core, [query, ask](engine::Core& each) { return ask(each, query); },
-        [whole, adds_up, elsewhere = std::move(elsewhere),
-         done = std::move(done)](std::vector<Audience> parts) mutable {
-          if (whole || !adds_up) parts.push_back(std::move(elsewhere));
-          done(Sum(std::move(parts)));
-        });
-  };
+  absl::AnyInvocable<void(ClusterSubscribers, bool)> add_own =
+      [side, query, whole, ask = ask_core_, done = std::move(done)](ClusterSubscribers elsewhere,
+                                                                    bool adds_up) mutable {
+        side->core->engine().Gather<ClusterSubscribers>(
+            *side->core, [query, ask](engine::Core& each) { return ask(each, query); },
+            [whole, adds_up, elsewhere = std::move(elsewhere),
+             done = std::move(done)](std::vector<ClusterSubscribers> parts) mutable {
+              if (whole || !adds_up) parts.push_back(std::move(elsewhere));
+              done(Sum(std::move(parts)));
+            });
+      };
   if (!query.closes) return side->audiences.Ask(others, asker, query, std::move(add_own));
   // What is closed can't be left out of the answer: so first whether the program adds nodes up,
   // which another node may know.
-  const AudienceQuery nobody{query.kind, {std::string()}, {}, false, false};
+  const SubscriberQuery nobody{query.kind, {std::string()}, {}, false, false};
   side->audiences.Ask(others, asker, nobody,
                       [side, others, asker, query, add_own = std::move(add_own)](
-                          const Audience&, bool adds_up) mutable {
+                          const ClusterSubscribers&, bool adds_up) mutable {
                         if (adds_up) others.clear();
                         side->audiences.Ask(others, asker, query, std::move(add_own));
                       });

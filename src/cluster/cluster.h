@@ -55,16 +55,16 @@ class Cluster final : private engine::CommitListener {
   const View& view(const engine::Core& core) const { return *sides_[core.number()]->view; }
   // How long messages took to each other node and back. Any thread.
   std::vector<std::pair<raft::NodeId, Durations::Counts>> RoundTrips() const {
-    return pulse_->RoundTrips();
+    return node_heartbeat_->RoundTrips();
   }
   // Who listens on all nodes, as PUBSUB tells this client: on this one alone if its program asks
   // the others itself. Not for `whole`: a list of names is the same from each node.
-  void TellAudience(const engine::Core& core, const Asker& asker, const AudienceQuery& query,
-                    bool whole, absl::AnyInvocable<void(Audience)> done);
+  void TellSubscribers(const engine::Core& core, const Asker& asker, const SubscriberQuery& query,
+                       bool whole, absl::AnyInvocable<void(ClusterSubscribers)> done);
   // Has the partitions come to the node that leads the first one of all. So requests that want
-  // different partitions don't pull them to and fro. See EngineHost::BringTogether.
-  engine::Together BringTogether(const engine::Core& core, const std::vector<uint32_t>& partitions,
-                                 bool must);
+  // different partitions don't pull them to and fro. See EngineHost::ColocateLeaders.
+  engine::Colocation ColocateLeaders(const engine::Core& core,
+                                     const std::vector<uint32_t>& partitions, bool must);
   // See EngineHost.
   void OnReshaped(engine::Core& core);
   Rebalancer& rebalancer() { return rebalancer_; }
@@ -96,7 +96,7 @@ class Cluster final : private engine::CommitListener {
     Side(engine::Core* the_core, ClusterPrograms* programs, AskCore ask_core)
         : core(the_core),
           audiences(the_core, programs, ask_core),
-          hearsay(the_core),
+          remote_groups(the_core),
           timer(&the_core->loop()) {}
     engine::Core* const core;
     std::shared_ptr<const View> view;
@@ -119,7 +119,7 @@ class Cluster final : private engine::CommitListener {
     int64_t durable_at_ms = 0;  // and when it had nothing to do, or a new one
     SwitchTeller switches;
     Audiences audiences;
-    Hearsay hearsay;
+    RemoteGroups remote_groups;
     net::Timer timer;
     std::unique_ptr<engine::InternalClient> self;
   };
@@ -142,14 +142,14 @@ class Cluster final : private engine::CommitListener {
   void OnItem(Side* side, transport::PeerLink& link, transport::ItemKind kind,
               std::string_view bytes);
   // A new leader's, by a core's link. None at all: the node ends.
-  Status OnSigns(Side* side, const transport::Hello& peer, std::string_view bytes);
+  Status OnLiveness(Side* side, const transport::Hello& peer, std::string_view bytes);
   void OnJoin(Side* side, transport::PeerLink& link, std::string_view bytes);
 
   void Tick(Side* side);
   // Tells the pulse of this core's groups.
-  void TellSigns(const Side& side);
+  void TellLiveness(const Side& side);
   // The same, and tells the groups what the pulse has heard.
-  void ExchangeSigns(Side* side);
+  void ExchangeLiveness(Side* side);
   // For so long that another node has to lead. Once in each tick.
   static bool DiskHangs(Side* side);
   void Reconcile(Side* side, engine::Partition* partition, bool disk_hangs);
@@ -188,8 +188,8 @@ class Cluster final : private engine::CommitListener {
   Rebalancer rebalancer_;
   std::vector<std::unique_ptr<Side>> sides_;
   std::unique_ptr<transport::PeerListener> listener_;  // core 0
-  transport::SignsOfLife signs_;
-  std::unique_ptr<transport::Pulse> pulse_;
+  transport::Liveness liveness_;
+  std::unique_ptr<transport::NodeHeartbeat> node_heartbeat_;
   std::unique_ptr<Settings> settings_;  // core 0
 };
 

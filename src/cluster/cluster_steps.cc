@@ -28,8 +28,8 @@ void LogRefusal(const resp::Reply& reply) {
 
 }  // namespace
 
-void Cluster::TellSigns(const Side& side) {
-  std::vector<transport::GroupSign> groups;
+void Cluster::TellLiveness(const Side& side) {
+  std::vector<transport::GroupLiveness> groups;
   for (const auto& partition : side.core->partitions()) {
     const raft::Group& group = partition->replica()->group();
     const bool leads = group.role() == raft::Role::kLeader;
@@ -39,24 +39,25 @@ void Cluster::TellSigns(const Side& side) {
   for (const auto& [id, record] : side.view->nodes) {
     if (id != node_ && side.core->Reaches(id)) linked.push_back(id);
   }
-  signs_.Tell(side.core->number(), SystemClock()->MonotonicMs(), std::move(groups),
-              std::move(linked));
+  liveness_.Tell(side.core->number(), SystemClock()->MonotonicMs(), std::move(groups),
+                 std::move(linked));
 }
 
-void Cluster::ExchangeSigns(Side* side) {
-  TellSigns(*side);
-  signs_.Take(side->core->number(), [side](raft::NodeId from, const transport::GroupSign& sign) {
-    engine::Partition* const partition = side->core->FindPartition(sign.group);
-    if (partition == nullptr) return;
-    partition->replica()->NoteAlive(from, sign.leads);
-    side->hearsay.Hear(from, sign);
-  });
+void Cluster::ExchangeLiveness(Side* side) {
+  TellLiveness(*side);
+  liveness_.Take(side->core->number(),
+                 [side](raft::NodeId from, const transport::GroupLiveness& sign) {
+                   engine::Partition* const partition = side->core->FindPartition(sign.group);
+                   if (partition == nullptr) return;
+                   partition->replica()->NoteAlive(from, sign.leads);
+                   side->remote_groups.Hear(from, sign);
+                 });
 }
 
 void Cluster::Tick(Side* side) {
   LinkMembers(*side);
-  ExchangeSigns(side);
-  side->hearsay.Tick(*side->view);
+  ExchangeLiveness(side);
+  side->remote_groups.Tick(*side->view);
   const bool disk_hangs = DiskHangs(side);
   rebalancer_.Tick(*side->core, disk_hangs);
   if (!seeds_.empty()) SeekPeers(side);
@@ -87,7 +88,7 @@ void Cluster::OnReshaped(engine::Core& core) {
   const auto has_ended = [this](const auto& one) { return engine_->map().HasEnded(one.first); };
   std::erase_if(side->unready_ms, has_ended);
   std::erase_if(side->planned_at_ms, has_ended);
-  side->hearsay.ForgetGone();
+  side->remote_groups.ForgetGone();
   rebalancer_.TakeView(core, side->view);
 }
 
@@ -178,9 +179,9 @@ void Cluster::Transfer(engine::Partition* partition, raft::NodeId to) {
   LogNotice("{}: hands leadership over to node {}", partition->Name(), FormatId(to));
 }
 
-engine::Together Cluster::BringTogether(const engine::Core& core,
-                                        const std::vector<uint32_t>& partitions, bool must) {
-  using enum engine::Together;
+engine::Colocation Cluster::ColocateLeaders(const engine::Core& core,
+                                            const std::vector<uint32_t>& partitions, bool must) {
+  using enum engine::Colocation;
   Side* const side = sides_[core.number()].get();
   const int64_t now_ms = side->core->clock().MonotonicMs();
   if (!side->view->plans.of_partitions.empty()) {
@@ -191,7 +192,8 @@ engine::Together Cluster::BringTogether(const engine::Core& core,
   if (!must && !core.config().rebalance) return lacks_leader ? kSoon : kNo;
   if (lacks_leader || now_ms - side->apart_at_ms > kApartPauseMs) side->apart_since_ms = now_ms;
   side->apart_at_ms = now_ms;
-  const engine::Together waits = must || now_ms - side->apart_since_ms < kMostApartMs ? kSoon : kNo;
+  const engine::Colocation waits =
+      must || now_ms - side->apart_since_ms < kMostApartMs ? kSoon : kNo;
   const raft::NodeId to = engine_->map().first().standing->leader();
   if (now_ms < side->together_at_ms || to == raft::kNoNode) return waits;
   side->together_at_ms = now_ms + kTogetherMs;

@@ -20,7 +20,7 @@ namespace {
 // For so long a leader keeps commits back at most. It is a few milliseconds, unless a node is
 // gone or a script keeps a partition busy.
 constexpr uint64_t kHoldMs = 300;
-// How often leaders are asked whether far transactions are still prepared, 2 ms apart.
+// How often leaders are asked whether distributed transactions are still prepared, 2 ms apart.
 constexpr int kCalmRounds = 50;
 // For so long after that no other one is prepared; less than the pause between two attempts.
 constexpr uint64_t kCalmMs = 100;
@@ -82,9 +82,9 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
     }
   }
 
-  // No far transaction is prepared any more, and those that are come to their ends.
+  // No distributed transaction is prepared any more, and those that are come to their ends.
   void Calm(int rounds) {
-    if (hold_ms_ == 0 || !core_->AllRead(kProtocolWithFar)) return AskForPositions();
+    if (hold_ms_ == 0 || !core_->AllRead(kProtocolWithDistributedTxns)) return AskForPositions();
     AskAll({"CALM", std::to_string(kCalmMs)},
            [self = shared_from_this(), rounds](const Answers& all) {
              const auto is_calm = [](const resp::Reply& one) {
@@ -248,7 +248,7 @@ void BorrowAll(engine::Core* core, absl::AnyInvocable<void(const Status&)> done)
   AwaitCopies(core, core->clock().MonotonicMs() + lacked * kCopyMs, std::move(done));
 }
 
-void SeeOneMoment(engine::InternalClient* asker, MakeViewer make_viewer) {
+void TakeCut(engine::InternalClient* asker, MakeViewer make_viewer) {
   std::make_shared<Attempt>(asker, 1, std::move(make_viewer))->Begin();
 }
 

@@ -42,6 +42,6 @@ using MakeViewer = std::function<Viewer(std::shared_ptr<const engine::SlotMap> m
 void BorrowAll(engine::Core* core, absl::AnyInvocable<void(const Status&)> done);
 
 // `asker` asks the leaders.
-void SeeOneMoment(engine::InternalClient* asker, MakeViewer make_viewer);
+void TakeCut(engine::InternalClient* asker, MakeViewer make_viewer);
 
 }  // namespace holdfast::cluster

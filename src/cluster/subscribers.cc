@@ -12,7 +12,7 @@ namespace {
 
 using transport::ItemKind;
 
-constexpr uint8_t kAudienceVersion = 1;
+constexpr uint8_t kSubscribersVersion = 1;
 constexpr uint8_t kHasPattern = 1;
 constexpr uint8_t kOfClients = 2;
 constexpr uint8_t kAddsUp = 1;
@@ -21,7 +21,7 @@ constexpr int64_t kDayMs = 86'400'000;
 Status Malformed() { return Status::Corruption("a question about subscribers, or its answer"); }
 
 // The fields behind the id.
-[[nodiscard]] bool DecodeQuery(ByteReader* in, AudienceQuery* query, uint64_t* connected_ms,
+[[nodiscard]] bool DecodeQuery(ByteReader* in, SubscriberQuery* query, uint64_t* connected_ms,
                                std::string_view* program) {
   uint8_t kind;
   uint8_t flags;
@@ -48,24 +48,24 @@ Status Malformed() { return Status::Corruption("a question about subscribers, or
 
 }  // namespace
 
-Audience ListenersOn(engine::Core& core, const AudienceQuery& query) {
-  Audience audience;
+ClusterSubscribers ListenersOn(engine::Core& core, const SubscriberQuery& query) {
+  ClusterSubscribers subscribers;
   const auto add = [&](std::string_view name) {
     if (query.pattern && !GlobMatch(*query.pattern, name)) return;
     const size_t listeners = core.pubsub().SubscribersOf(query.kind, name);
-    if (listeners > 0) audience.emplace(name, listeners);
+    if (listeners > 0) subscribers.emplace(name, listeners);
   };
   if (query.names.empty()) {
     core.pubsub().ForEachName(query.kind, add);
   } else {
     for (const std::string& name : query.names) add(name);
   }
-  return audience;
+  return subscribers;
 }
 
-Audience Sum(std::vector<Audience> parts) {
-  Audience all;
-  for (Audience& part : parts) {
+ClusterSubscribers Sum(std::vector<ClusterSubscribers> parts) {
+  ClusterSubscribers all;
+  for (ClusterSubscribers& part : parts) {
     all.merge(part);
     for (const auto& [name, listeners] : part) all[name] += listeners;
   }
@@ -106,7 +106,8 @@ bool ClusterPrograms::Has(const std::string& program, int64_t now_ms, int64_t co
 // ---- Audiences
 
 void Audiences::Ask(const std::vector<raft::NodeId>& nodes, const Asker& asker,
-                    const AudienceQuery& query, absl::AnyInvocable<void(Audience, bool)> done) {
+                    const SubscriberQuery& query,
+                    absl::AnyInvocable<void(ClusterSubscribers, bool)> done) {
   const int64_t now_ms = core_->clock().MonotonicMs();
   Question question;
   question.ends_ms = now_ms + kPatienceMs;
@@ -115,7 +116,7 @@ void Audiences::Ask(const std::vector<raft::NodeId>& nodes, const Asker& asker,
   question.adds_up = programs_->Has(question.program, now_ms, question.connected_ms);
   question.done = std::move(done);
 
-  std::string item(1, static_cast<char>(kAudienceVersion));
+  std::string item(1, static_cast<char>(kSubscribersVersion));
   AppendVarint(&item, ++last_id_);
   item += static_cast<char>(query.kind);
   item +=
@@ -155,21 +156,21 @@ Status Audiences::Answer(const transport::PeerLink& link, std::string_view bytes
   uint8_t version;
   uint64_t id;
   uint64_t connected_ms;
-  AudienceQuery query;
+  SubscriberQuery query;
   std::string_view program;
-  if (!in.ReadByte(&version) || version != kAudienceVersion || !in.ReadVarint(&id) ||
+  if (!in.ReadByte(&version) || version != kSubscribersVersion || !in.ReadVarint(&id) ||
       !DecodeQuery(&in, &query, &connected_ms, &program)) {
     return Malformed();
   }
   const bool adds_up = programs_->Has(std::string(program), core_->clock().MonotonicMs(),
                                       static_cast<int64_t>(connected_ms));
-  core_->engine().Gather<Audience>(
+  core_->engine().Gather<ClusterSubscribers>(
       *core_, [query, ask = ask_core_](engine::Core& core) { return ask(core, query); },
-      [this, id, adds_up, from = link.id()](std::vector<Audience> parts) {
+      [this, id, adds_up, from = link.id()](std::vector<ClusterSubscribers> parts) {
         transport::PeerLink* back = core_->transport()->FindLink(from);
         if (back == nullptr) return;
-        const Audience all = Sum(std::move(parts));
-        std::string item(1, static_cast<char>(kAudienceVersion));
+        const ClusterSubscribers all = Sum(std::move(parts));
+        std::string item(1, static_cast<char>(kSubscribersVersion));
         AppendVarint(&item, id);
         item += static_cast<char>(adds_up ? kAddsUp : 0);
         AppendVarint(&item, all.size());
@@ -188,22 +189,22 @@ Status Audiences::Take(std::string_view bytes) {
   uint8_t flags;
   uint64_t id;
   uint64_t count;
-  if (!in.ReadByte(&version) || version != kAudienceVersion || !in.ReadVarint(&id) ||
+  if (!in.ReadByte(&version) || version != kSubscribersVersion || !in.ReadVarint(&id) ||
       !in.ReadByte(&flags) || flags > kAddsUp || !in.ReadVarint(&count)) {
     return Malformed();
   }
-  Audience audience;
+  ClusterSubscribers subscribers;
   for (; count > 0; --count) {
     std::string_view name;
     uint64_t listeners;
     if (!in.ReadLengthPrefixed(&name) || !in.ReadVarint(&listeners)) return Malformed();
-    audience.emplace(name, static_cast<int64_t>(listeners));
+    subscribers.emplace(name, static_cast<int64_t>(listeners));
   }
   if (!in.empty()) return Malformed();
   const auto it = questions_.find(id);
   if (it == questions_.end()) return Status::Ok();  // given up
   Question& question = it->second;
-  question.answers.push_back(std::move(audience));
+  question.answers.push_back(std::move(subscribers));
   if (flags == kAddsUp && !question.adds_up) {
     question.adds_up = true;
     programs_->Learn(question.program, core_->clock().MonotonicMs(), question.connected_ms);

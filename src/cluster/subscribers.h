@@ -37,7 +37,7 @@
 
 namespace holdfast::cluster {
 
-struct AudienceQuery {
+struct SubscriberQuery {
   engine::SubscriptionKind kind = engine::SubscriptionKind::kChannel;
   std::vector<std::string> names;      // these; empty: all that have listeners
   std::optional<std::string> pattern;  // only those that it matches
@@ -53,14 +53,14 @@ struct Asker {
 };
 
 // By name: how many clients listen.
-using Audience = std::map<std::string, int64_t>;
+using ClusterSubscribers = std::map<std::string, int64_t>;
 
 // Answers a query for the clients of one core, on that core.
-using AskCore = Audience (*)(engine::Core& core, const AudienceQuery& query);
+using AskCore = ClusterSubscribers (*)(engine::Core& core, const SubscriberQuery& query);
 // What they listen to. REQUIRES: !query.of_clients.
-Audience ListenersOn(engine::Core& core, const AudienceQuery& query);
+ClusterSubscribers ListenersOn(engine::Core& core, const SubscriberQuery& query);
 // Adds the parts up.
-Audience Sum(std::vector<Audience> parts);
+ClusterSubscribers Sum(std::vector<ClusterSubscribers> parts);
 
 // Programs that use a client for Redis Cluster. Any thread.
 class ClusterPrograms {
@@ -93,8 +93,8 @@ class Audiences {
 
   // Asks `nodes`, as far as they are linked. `done` gets the sum of those that answer, and whether
   // the client adds nodes up by itself.
-  void Ask(const std::vector<raft::NodeId>& nodes, const Asker& asker, const AudienceQuery& query,
-           absl::AnyInvocable<void(Audience, bool adds_up)> done);
+  void Ask(const std::vector<raft::NodeId>& nodes, const Asker& asker, const SubscriberQuery& query,
+           absl::AnyInvocable<void(ClusterSubscribers, bool adds_up)> done);
   // An item of kind kWhoListens or kListeners.
   Status OnItem(const transport::PeerLink& link, transport::ItemKind kind, std::string_view bytes);
   // Gives up what has waited for too long. To be called regularly.
@@ -107,8 +107,8 @@ class Audiences {
     std::string program;
     int64_t connected_ms = 0;
     bool adds_up = false;
-    std::vector<Audience> answers;
-    absl::AnyInvocable<void(Audience, bool)> done;
+    std::vector<ClusterSubscribers> answers;
+    absl::AnyInvocable<void(ClusterSubscribers, bool)> done;
   };
 
   Status Answer(const transport::PeerLink& link, std::string_view bytes);

@@ -88,10 +88,10 @@ void Keyspace::NoteOwn(const Effect& effect) {
     if (is_put) CHECK(marks_.emplace().Decode(effect.value));
   } else if (effect.key == SourceName(options_.first_slot)) {
     has_source_ = is_put;
-  } else if (IsEndName(effect.key)) {
+  } else if (IsSealName(effect.key)) {
     has_ended_ = is_put;
   } else {
-    far_.Note(effect);
+    txn_records_.Note(effect);
   }
 }
 

@@ -69,14 +69,14 @@ class Keyspace {
   // The partition follows a Redis: see data/source_record.h, which has the record.
   bool has_source() const { return has_source_; }
   std::string_view source() const;
-  // Its group has ended (data/split/repartition.h). The record may have gone to the heirs with the
-  // keys.
+  // Its group has ended (data/split/repartition.h). The record may have gone to the children with
+  // the keys.
   bool has_ended() const { return has_ended_; }
   void NoteEnded() { has_ended_ = true; }
   // The value of one of own()'s keys; empty without it.
   std::string_view OwnValue(std::string_view name) const;
-  FarRecords& far() { return far_; }
-  const FarRecords& far() const { return far_; }
+  TxnRecords& txn_records() { return txn_records_; }
+  const TxnRecords& txn_records() const { return txn_records_; }
   // nullptr when no SELECT number means it any more.
   Database* Physical(uint32_t physical) const;
   uint32_t LogicalOf(uint32_t physical) const;
@@ -139,7 +139,7 @@ class Keyspace {
   // Removes all keys of the databases that are in memory only.
   void EmptyDatabasesInMemory();
 
-  // ---- For heirs; see data/split/inheritance.h. What `from` keeps for itself stays there.
+  // ---- For children; see data/split/inheritance.h. What `from` keeps for itself stays there.
   // Moves Database::boundary. The keys follow by Divide.
   void SetBoundary(uint32_t slot);
   // Looks at about so many keys, and brings them to their sides. True if more are left.
@@ -273,7 +273,7 @@ class Keyspace {
   bool has_source_ = false;
   bool has_ended_ = false;
   std::optional<HistoryMarks> marks_;
-  FarRecords far_;
+  TxnRecords txn_records_;
   uint64_t released_revision_ = 0;
   DeadlineHeap leases_;
   std::map<std::pair<uint64_t, uint16_t>, Object*> sessions_;  // by PlaceOfSession

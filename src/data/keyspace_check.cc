@@ -74,7 +74,7 @@ Status Keyspace::CheckEffect(const Effect& effect, const Object* existing) const
     return Status::Corruption("the marks of histories are damaged");
   }
   if (effect.kind == EffectKind::kPut && effect.database == kOwnDatabase &&
-      !IsSoundFarRecord(effect.key, effect.value)) {
+      !IsSoundTxnRecord(effect.key, effect.value)) {
     return Status::Corruption("the record of a far transaction is damaged");
   }
   LockValue lock;

@@ -6,7 +6,7 @@
 //                 value  format(1), then for each receipt: length record-key length record-value,
 //                        as a meta record has them
 //
-// The revision only tells blocks apart. Those that an heir begins with have a count in its place.
+// The revision only tells blocks apart. Those that a child begins with have a count in its place.
 //
 // A block goes as a whole when all of it has expired. So that few wait long for others, receipts
 // that are kept for about the same time share blocks. What is in a block and has expired already is

@@ -13,21 +13,21 @@
 namespace holdfast::data {
 namespace {
 
-constexpr uint8_t kFarFormat = 1;
-constexpr std::string_view kPreparedWord = "prepared";
-constexpr std::string_view kDecidedWord = "decided";
-constexpr std::string_view kFootingWord = "stands on";
+constexpr uint8_t kTxnFormat = 1;
+constexpr std::string_view kIntentWord = "prepared";
+constexpr std::string_view kCommitRecordWord = "decided";
+constexpr std::string_view kDependencyWord = "stands on";
 // Late effects that are told apart. More are counted with the last ones.
 constexpr size_t kMostLate = 64;
 
-std::string BeginFarName(uint16_t first_slot, std::string_view word) {
+std::string BeginTxnName(uint16_t first_slot, std::string_view word) {
   std::string name;
   AppendFixed16BE(&name, first_slot);
   return name.append(word);
 }
 
-std::string FarNameOf(uint16_t first_slot, std::string_view word, const FarId& id) {
-  std::string name = BeginFarName(first_slot, word);
+std::string TxnNameOf(uint16_t first_slot, std::string_view word, const TxnId& id) {
+  std::string name = BeginTxnName(first_slot, word);
   AppendFixed64BE(&name, id.first);
   AppendFixed64BE(&name, id.second);
   return name;
@@ -42,84 +42,84 @@ const char* BehindWord(std::string_view name, std::string_view word, size_t byte
   return name.data() + front;
 }
 
-std::optional<FarId> FarIdIn(std::string_view name, std::string_view word) {
+std::optional<TxnId> TxnIdIn(std::string_view name, std::string_view word) {
   const char* const id = BehindWord(name, word, 2 * sizeof(uint64_t));
   if (id == nullptr) return std::nullopt;
-  return FarId(LoadFixed64BE(id), LoadFixed64BE(id + sizeof(uint64_t)));
+  return TxnId(LoadFixed64BE(id), LoadFixed64BE(id + sizeof(uint64_t)));
 }
 
-std::string EncodeFar(const auto&... values) {
-  std::string bytes(1, static_cast<char>(kFarFormat));
+std::string EncodeTxnRecord(const auto&... values) {
+  std::string bytes(1, static_cast<char>(kTxnFormat));
   (AppendFields(&bytes, values), ...);
   return bytes;
 }
 
 // Bytes may be left.
-bool DecodeFar(std::string_view bytes, auto*... values) {
+bool DecodeTxnRecord(std::string_view bytes, auto*... values) {
   ByteReader in(bytes);
   uint8_t format;
-  return in.ReadByte(&format) && format == kFarFormat && (ReadFields(&in, values) && ...);
+  return in.ReadByte(&format) && format == kTxnFormat && (ReadFields(&in, values) && ...);
 }
 
 }  // namespace
 
-std::string PreparedName(uint16_t first_slot, const FarId& id) {
-  return FarNameOf(first_slot, kPreparedWord, id);
+std::string IntentName(uint16_t first_slot, const TxnId& id) {
+  return TxnNameOf(first_slot, kIntentWord, id);
 }
 
-std::string DecidedName(uint16_t first_slot, const FarId& id) {
-  return FarNameOf(first_slot, kDecidedWord, id);
+std::string CommitRecordName(uint16_t first_slot, const TxnId& id) {
+  return TxnNameOf(first_slot, kCommitRecordWord, id);
 }
 
-std::string FootingName(uint16_t first_slot, uint32_t partition) {
-  std::string name = BeginFarName(first_slot, kFootingWord);
+std::string DependencyName(uint16_t first_slot, uint32_t partition) {
+  std::string name = BeginTxnName(first_slot, kDependencyWord);
   AppendFixed32BE(&name, partition);
   return name;
 }
 
-std::string EncodePrepared(const Prepared& prepared, const FarPart& part) {
-  return EncodeFar(prepared, part);
+std::string EncodeIntent(const Intent& intent, const WriteSet& part) {
+  return EncodeTxnRecord(intent, part);
 }
 
-std::string EncodeDecided(const Decided& decided) { return EncodeFar(decided); }
+std::string EncodeCommitRecord(const CommitRecord& committed) { return EncodeTxnRecord(committed); }
 
-std::string EncodeFooting(uint64_t index) { return EncodeFar(index); }
+std::string EncodeDependency(uint64_t index) { return EncodeTxnRecord(index); }
 
-bool DecodePrepared(std::string_view value, Prepared* prepared, FarPart* part) {
-  return part == nullptr ? DecodeFar(value, prepared) : DecodeFar(value, prepared, part);
+bool DecodeIntent(std::string_view value, Intent* intent, WriteSet* part) {
+  return part == nullptr ? DecodeTxnRecord(value, intent) : DecodeTxnRecord(value, intent, part);
 }
 
-std::optional<Footing> FootingOf(std::string_view name, std::string_view value) {
-  const char* const partition = BehindWord(name, kFootingWord, sizeof(uint32_t));
+std::optional<Dependency> DependencyOf(std::string_view name, std::string_view value) {
+  const char* const partition = BehindWord(name, kDependencyWord, sizeof(uint32_t));
   uint64_t index;
-  if (partition == nullptr || !DecodeFar(value, &index)) return std::nullopt;
-  return Footing(LoadFixed32BE(partition), index);
+  if (partition == nullptr || !DecodeTxnRecord(value, &index)) return std::nullopt;
+  return Dependency(LoadFixed32BE(partition), index);
 }
 
-bool IsSoundFarRecord(std::string_view name, std::string_view value) {
-  if (FarIdIn(name, kPreparedWord).has_value()) {
-    Prepared prepared;
-    FarPart part;
-    return DecodePrepared(value, &prepared, &part);
+bool IsSoundTxnRecord(std::string_view name, std::string_view value) {
+  if (TxnIdIn(name, kIntentWord).has_value()) {
+    Intent intent;
+    WriteSet part;
+    return DecodeIntent(value, &intent, &part);
   }
-  Decided decided;
-  return !FarIdIn(name, kDecidedWord).has_value() || DecodeFar(value, &decided);
+  CommitRecord committed;
+  return !TxnIdIn(name, kCommitRecordWord).has_value() || DecodeTxnRecord(value, &committed);
 }
 
 // ---- In memory
 
-void FarRecords::Note(const Effect& effect) {
+void TxnRecords::Note(const Effect& effect) {
   const bool is_put = effect.kind == EffectKind::kPut;
-  if (const std::optional<FarId> id = FarIdIn(effect.key, kDecidedWord)) {
-    decided_.erase(*id);
+  if (const std::optional<TxnId> id = TxnIdIn(effect.key, kCommitRecordWord)) {
+    commit_records_.erase(*id);
     if (!is_put) return;
-    Decided& decided = decided_[*id];
-    CHECK(DecodeFar(effect.value, &decided));
-    return NoteLate(decided.floor, effect.meta.revision);
+    CommitRecord& committed = commit_records_[*id];
+    CHECK(DecodeTxnRecord(effect.value, &committed));
+    return NoteLate(committed.floor, effect.meta.revision);
   }
-  const std::optional<FarId> id = FarIdIn(effect.key, kPreparedWord);
+  const std::optional<TxnId> id = TxnIdIn(effect.key, kIntentWord);
   if (!id.has_value()) return;
-  if (const auto old = prepared_.extract(*id)) {
+  if (const auto old = intents_.extract(*id)) {
     // A leader that steps down reads its records again in any order.
     for (const uint16_t slot : old.mapped().slots) {
       const auto it = by_slot_.find(slot);
@@ -128,17 +128,17 @@ void FarRecords::Note(const Effect& effect) {
     NoteLate(old.mapped().floor, effect.meta.revision);
   }
   if (!is_put) return;
-  Prepared& prepared = prepared_[*id];
-  CHECK(DecodePrepared(effect.value, &prepared, nullptr));
-  for (const uint16_t slot : prepared.slots) by_slot_[slot] = *id;
+  Intent& intent = intents_[*id];
+  CHECK(DecodeIntent(effect.value, &intent, nullptr));
+  for (const uint16_t slot : intent.slots) by_slot_[slot] = *id;
 }
 
-void FarRecords::NoteLate(uint64_t floor, uint64_t revision) {
+void TxnRecords::NoteLate(uint64_t floor, uint64_t revision) {
   if (late_.size() < kMostLate) return late_.push_back({floor, revision});
   late_.back() = {std::min(late_.back().floor, floor), std::max(late_.back().revision, revision)};
 }
 
-uint64_t FarRecords::StoredUpTo(uint64_t largest) const {
+uint64_t TxnRecords::StoredUpTo(uint64_t largest) const {
   uint64_t all = largest;
   for (const Late& late : late_) {
     if (late.revision > largest) all = std::min(all, late.floor);
@@ -146,7 +146,7 @@ uint64_t FarRecords::StoredUpTo(uint64_t largest) const {
   return all;
 }
 
-void FarRecords::ForgetStored(uint64_t largest) {
+void TxnRecords::ForgetStored(uint64_t largest) {
   std::erase_if(late_, [largest](const Late& late) { return late.revision <= largest; });
 }
 
@@ -179,9 +179,9 @@ Result<OwnRecords> ReadOwnRecords(storage::Store* store) {
   return records;
 }
 
-bool HasDecided(const OwnRecords& records, const FarId& id) {
+bool HasDecided(const OwnRecords& records, const TxnId& id) {
   if (records.empty()) return false;
-  return records.contains(DecidedName(LoadFixed16BE(records.begin()->first.data()), id));
+  return records.contains(CommitRecordName(LoadFixed16BE(records.begin()->first.data()), id));
 }
 
 void AppendOwnDeletion(std::string* payload, std::string_view name) {
@@ -195,18 +195,19 @@ void AppendOwnDeletion(std::string* payload, std::string_view name) {
 
 }  // namespace
 
-Result<std::vector<Footing>> ReadFootings(storage::Store* store) {
+Result<std::vector<Dependency>> ReadDependencies(storage::Store* store) {
   const Result<OwnRecords> records = ReadOwnRecords(store);
   RETURN_IF_ERROR(records.status());
-  std::vector<Footing> footings;
+  std::vector<Dependency> dependencies;
   for (const auto& [name, value] : records.value()) {
-    if (const std::optional<Footing> one = FootingOf(name, value)) footings.push_back(*one);
+    if (const std::optional<Dependency> one = DependencyOf(name, value))
+      dependencies.push_back(*one);
   }
-  return footings;
+  return dependencies;
 }
 
 // Decisions stay, so that it can run again after an interruption.
-Status EndFarTransactions(const std::map<uint32_t, storage::Store*>& stores) {
+Status ResolveIntents(const std::map<uint32_t, storage::Store*>& stores) {
   std::map<uint32_t, OwnRecords> all;  // a group that is gone had no decisions left
   for (const auto& [group, store] : stores) {
     Result<OwnRecords> records = ReadOwnRecords(store);
@@ -217,14 +218,14 @@ Status EndFarTransactions(const std::map<uint32_t, storage::Store*>& stores) {
     PersistJob job;
     for (const auto& [name, value] : all[group]) {
       std::string payload;
-      if (const std::optional<FarId> id = FarIdIn(name, kPreparedWord)) {
-        Prepared prepared;
-        FarPart part;
-        if (!DecodePrepared(value, &prepared, &part)) {
+      if (const std::optional<TxnId> id = TxnIdIn(name, kIntentWord)) {
+        Intent intent;
+        WriteSet part;
+        if (!DecodeIntent(value, &intent, &part)) {
           return Status::Corruption("the record of a far transaction is damaged");
         }
-        if (HasDecided(all[prepared.decider], *id)) payload = std::move(part.effects);
-      } else if (!FootingOf(name, value).has_value()) {
+        if (HasDecided(all[intent.primary], *id)) payload = std::move(part.effects);
+      } else if (!DependencyOf(name, value).has_value()) {
         continue;
       }
       if (payload.empty()) AppendPayloadHeader(&payload);

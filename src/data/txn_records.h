@@ -1,9 +1,10 @@
-// What a partition keeps of far transactions (docs/design.md#a-far-transaction-holds-its-slots).
-// They are keys of kOwnDatabase, so log, store, snapshots and failover treat them as any other.
-// Names begin with the partition's first slot(u16 BE), values with format(1); see base/fields.h.
+// What a partition keeps of distributed transactions
+// (docs/design.md#a-distributed-transaction-latches-its-slots). They are keys of kOwnDatabase, so
+// log, store, snapshots and failover treat them as any other. Names begin with the partition's
+// first slot(u16 BE), values with format(1); see base/fields.h.
 //
 //   name                        value
-//   "prepared" id(2 u64 BE)     Prepared, FarPart    effects that wait for the decision
+//   "prepared" id(2 u64 BE)     Prepared, WriteSet    effects that wait for the decision
 //   "decided" id(2 u64 BE)      Decided              it was yes, and others may yet ask
 //   "stands on" partition(u32 BE)   index            an entry that was in force there before the
 //                                                    one that has this record was written
@@ -34,9 +35,9 @@ class Store;
 namespace holdfast::data {
 
 // A request, and one of its attempts.
-using FarId = std::pair<uint64_t, uint64_t>;
+using TxnId = std::pair<uint64_t, uint64_t>;
 // An entry that is in force: its partition and index.
-using Footing = std::pair<uint32_t, uint64_t>;
+using Dependency = std::pair<uint32_t, uint64_t>;
 
 // Held like a slot, for the keys of all histories without a hash tag: their revisions have to grow
 // along the log.
@@ -44,8 +45,8 @@ inline constexpr uint16_t kHistoriesSlot = kSlots;
 // Stands for all slots of the partition.
 inline constexpr uint16_t kEverySlot = kSlots + 1;
 
-// What a far transaction does in one partition.
-struct FarPart {
+// What a distributed transaction does in one partition.
+struct WriteSet {
   // The lease of a lock's holder, or with token 0 of the key as a whole, has a new end.
   struct Renewal {
     uint32_t db = 0;
@@ -75,49 +76,49 @@ struct FarPart {
   bool changes() const { return !effects.empty() || !renewals.empty(); }
 };
 
-struct Prepared {
-  uint32_t decider = 0;
+struct Intent {
+  uint32_t primary = 0;
   uint64_t floor = 0;  // its effects have revisions above this one
   std::vector<uint16_t> slots;
-  static auto Fields(auto& self) { return std::tie(self.decider, self.floor, self.slots); }
+  static auto Fields(auto& self) { return std::tie(self.primary, self.floor, self.slots); }
 };
 
-struct Decided {
+struct CommitRecord {
   uint64_t floor = 0;                // as Prepared's
   std::vector<uint32_t> partitions;  // that are prepared
   static auto Fields(auto& self) { return std::tie(self.floor, self.partitions); }
 };
 
-std::string PreparedName(uint16_t first_slot, const FarId& id);
-std::string DecidedName(uint16_t first_slot, const FarId& id);
-std::string FootingName(uint16_t first_slot, uint32_t partition);
-std::string EncodePrepared(const Prepared& prepared, const FarPart& part);
-std::string EncodeDecided(const Decided& decided);
-std::string EncodeFooting(uint64_t index);
+std::string IntentName(uint16_t first_slot, const TxnId& id);
+std::string CommitRecordName(uint16_t first_slot, const TxnId& id);
+std::string DependencyName(uint16_t first_slot, uint32_t partition);
+std::string EncodeIntent(const Intent& intent, const WriteSet& part);
+std::string EncodeCommitRecord(const CommitRecord& committed);
+std::string EncodeDependency(uint64_t index);
 // `part` may be null.
-[[nodiscard]] bool DecodePrepared(std::string_view value, Prepared* prepared, FarPart* part);
+[[nodiscard]] bool DecodeIntent(std::string_view value, Intent* intent, WriteSet* part);
 // What a put of a key of kOwnDatabase stands on; nothing for any other key.
-std::optional<Footing> FootingOf(std::string_view name, std::string_view value);
+std::optional<Dependency> DependencyOf(std::string_view name, std::string_view value);
 // False when the key is one of these records, and damaged.
-[[nodiscard]] bool IsSoundFarRecord(std::string_view name, std::string_view value);
+[[nodiscard]] bool IsSoundTxnRecord(std::string_view name, std::string_view value);
 
 // Those records of a keyspace, by what is asked of them.
-class FarRecords {
+class TxnRecords {
  public:
   // Before an effect on a key of kOwnDatabase is applied.
   void Note(const Effect& effect);
 
-  const std::map<FarId, Prepared>& prepared() const { return prepared_; }
-  const std::map<FarId, Decided>& decided() const { return decided_; }
+  const std::map<TxnId, Intent>& intents() const { return intents_; }
+  const std::map<TxnId, CommitRecord>& commit_records() const { return commit_records_; }
   // Null: none is prepared there.
-  const FarId* PreparedIn(uint16_t slot) const {
+  const TxnId* IntentIn(uint16_t slot) const {
     auto it = by_slot_.find(slot);
     if (it == by_slot_.end()) it = by_slot_.find(kEverySlot);
     return it == by_slot_.end() ? nullptr : &it->second;
   }
 
-  // Effects of a far transaction come into the log behind others with later revisions. Given the
-  // largest revision that the store has: up to which one it has all.
+  // Effects of a distributed transaction come into the log behind others with later revisions.
+  // Given the largest revision that the store has: up to which one it has all.
   uint64_t StoredUpTo(uint64_t largest) const;
   void ForgetStored(uint64_t largest);
 
@@ -129,16 +130,16 @@ class FarRecords {
   };
   void NoteLate(uint64_t floor, uint64_t revision);
 
-  std::map<FarId, Prepared> prepared_;
-  std::map<FarId, Decided> decided_;
-  absl::flat_hash_map<uint16_t, FarId> by_slot_;
+  std::map<TxnId, Intent> intents_;
+  std::map<TxnId, CommitRecord> commit_records_;
+  absl::flat_hash_map<uint16_t, TxnId> by_slot_;
   std::deque<Late> late_;
 };
 
-// What the store's last far transactions with each other partition stand on.
-Result<std::vector<Footing>> ReadFootings(storage::Store* store);
+// What the store's last distributed transactions with each other partition stand on.
+Result<std::vector<Dependency>> ReadDependencies(storage::Store* store);
 // For a cluster of which nothing will be committed any more: carries out what is prepared in its
-// stores and decided, and drops the rest, and the footings. `stores`: of all groups, by id.
-Status EndFarTransactions(const std::map<uint32_t, storage::Store*>& stores);
+// stores and decided, and drops the rest, and the dependencies. `stores`: of all groups, by id.
+Status ResolveIntents(const std::map<uint32_t, storage::Store*>& stores);
 
 }  // namespace holdfast::data

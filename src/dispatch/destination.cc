@@ -10,7 +10,7 @@ namespace holdfast::engine {
 namespace {
 
 // Whether the command may run on several partitions at one moment.
-bool MaySpread(const Command& command) {
+bool MayBeMultiPartition(const Command& command) {
   if ((command.acl & kAclScripting) != 0 && !RunsScript(command)) return false;
   // KEYS takes long, and lets others run meanwhile; it sees each partition at another moment.
   return command.name != "keys";
@@ -93,13 +93,13 @@ bool LeadsAll(const Core& core, const std::vector<uint32_t>& partitions) {
 }
 
 bool RunsAtOnce(const Core& core, const Command& command, const std::vector<uint32_t>& partitions) {
-  if (!MaySpread(command)) return false;
+  if (!MayBeMultiPartition(command)) return false;
   if (!core.engine().in_cluster()) return true;
   if (LeadsAll(core, partitions) && core.engine().map().first().standing->family() == 0)
     return true;
   // What only counts or lists keys isn't worth that leaders move, or stay together.
-  const bool is_wanted =
-      command.may_write() || command.route == Route::kKeys || command.route == Route::kSpread;
+  const bool is_wanted = command.may_write() || command.route == Route::kKeys ||
+                         command.route == Route::kMultiPartition;
   return core.WhyNoNewRecords().empty() && is_wanted;
 }
 

@@ -24,7 +24,7 @@ struct Destination {
   // It may use keys that it doesn't name, and there are several partitions.
   bool any_key = false;
 
-  bool is_spread() const { return any_key || of_keys.size() > 1; }
+  bool is_multi_partition() const { return any_key || of_keys.size() > 1; }
   // All that it needs, in rising order.
   std::vector<uint32_t> Partitions(const SlotMap& map) const {
     return any_key ? map.partition_ids() : std::vector<uint32_t>(of_keys.begin(), of_keys.end());

@@ -158,8 +158,8 @@ namespace {
 // together.
 bool NotePartition(Client* client, const Destination& where) {
   int64_t* const all = &client->multi_partition;
-  if (!where.is_spread() && where.of_keys.empty()) return true;
-  const bool same = !where.is_spread() && (*all == -1 || *all == where.of_keys.front());
+  if (!where.is_multi_partition() && where.of_keys.empty()) return true;
+  const bool same = !where.is_multi_partition() && (*all == -1 || *all == where.of_keys.front());
   if (!same && !client->core->WhyNoNewRecords().empty()) return false;
   *all = same ? int64_t{where.of_keys.front()} : -2;
   return true;
@@ -211,7 +211,7 @@ bool MustWait(const Client& client, const Command& command, Args args, const Des
   const auto is_full = [&router, bytes](uint32_t partition) {
     return router.Full(partition, bytes);
   };
-  const bool has_keys = command.route == Route::kKeys || command.route == Route::kSpread;
+  const bool has_keys = command.route == Route::kKeys || command.route == Route::kMultiPartition;
   return has_keys ? std::ranges::any_of(where.of_keys, is_full)
                   : std::ranges::any_of(client.core->engine().map().partition_ids(), is_full);
 }
@@ -229,7 +229,7 @@ bool ReadsPast(const Client& client, const Command& command, Args args) {
 
 // Whether the request reads a history here, or runs a script that may come to keys of any partition
 // (LongRuns::ReachAll), and would overtake what the client has sent to other cores before. So would
-// any request for the heir of a partition.
+// any request for the child of a partition.
 bool MustWaitForOthers(const Client& client, const Command& command, Args args) {
   if (client.replies.pending_requests() == 0) return false;
   if (!client.in_multi && ReadsPast(client, command, args)) return true;
@@ -421,7 +421,7 @@ void CancelBlocked(Client* client) {
   const uint32_t number = client->blocked_partition;
   engine->counters().blocked_clients.fetch_sub(1, std::memory_order_relaxed);
   client->blocked = false;
-  if (client->unblock_far) return client->unblock_far(/*with_error=*/true);
+  if (client->unblock_distributed) return client->unblock_distributed(/*with_error=*/true);
   if (core->router().Cancel(number, address)) return;
   core->AtPartition(number, [number, address](Core& there) {
     there.FindPartition(number)->waits().CancelBlocked(address);

@@ -180,7 +180,7 @@ void ReplyOutcome(Client* client, const TransactionRequest& transaction, size_t 
 // Answers a transaction that was suspended (partition/fiber/long_runs.h).
 class TransactionReply final : public GateWaiter {
  public:
-  TransactionReply(LentCore* there, Core* home, uint64_t client,
+  TransactionReply(CoreState* there, Core* home, uint64_t client,
                    std::shared_ptr<TransactionRequest> transaction, bool is_write,
                    PeerReply outcome)
       : there_(there),
@@ -213,7 +213,7 @@ class TransactionReply final : public GateWaiter {
     if (owner->waiting == 0) home->ResumeLater(owner);
   }
 
-  LentCore* const there_;  // with the partition
+  CoreState* const there_;  // with the partition
   Core* const home_;
   const uint64_t client_;
   const std::shared_ptr<TransactionRequest> transaction_;
@@ -380,11 +380,12 @@ bool AwaitsCommit(const TransactionRequest& transaction) {
   return HasSessionCommands(transaction) && std::ranges::none_of(transaction.queued, publishes);
 }
 
-void AnswerSpreadTransaction(Client* client, const std::shared_ptr<TransactionRequest>& transaction,
-                             const SpanResult& result, std::vector<std::string> replies) {
+void AnswerMultiPartitionExec(Client* client,
+                              const std::shared_ptr<TransactionRequest>& transaction,
+                              const LocalTxnResult& result, std::vector<std::string> replies) {
   if (!result.refusal.empty()) return ReplyRefused(client, result.refusal);
   if (result.executed && HasSessionCommands(*transaction)) {
-    WhenInForce(
+    WhenFinal(
         client, result,
         [transaction, replies = std::move(replies)](Client* owner, std::string_view error) mutable {
           PeerReply outcome;
@@ -404,41 +405,39 @@ void AnswerSpreadTransaction(Client* client, const std::shared_ptr<TransactionRe
   } else {
     writer.NullArray();
   }
-  AnswerSpread(client, result, std::move(bytes));
+  AnswerMultiPartition(client, result, std::move(bytes));
 }
 
 // What is queued, or watched, is in several partitions.
-void RunSpreadTransaction(Client* client, const Command& exec,
-                          const std::shared_ptr<TransactionRequest>& transaction) {
-  SpreadRequest spread;
+void RunMultiPartitionExec(Client* client, const Command& exec,
+                           const std::shared_ptr<TransactionRequest>& transaction) {
+  MultiPartitionRequest multi;
   if (!client->core->WhyNoNewRecords().empty()) {
     Unwatch(client->core, std::move(transaction->watched));
     Reject(client, &exec, kCrossSlot);
     return;
   }
   Once once;
-  if (NameTransaction(*client, *transaction, transaction->DataRequests(), &once))
-    spread.once = once;
+  if (NameTransaction(*client, *transaction, transaction->DataRequests(), &once)) multi.once = once;
   for (size_t i = 0; i < transaction->queued.size(); ++i) {
     const QueuedCommand& queued = transaction->queued[i];
     if (!TransactionRequest::RunsOnPartition(queued)) continue;
     if (Tracking::Remembers(*client)) {
       client->core->tracking().Remember(client, *queued.command, queued.args.args());
     }
-    spread.commands.push_back({queued.command, transaction->dbs[i], OwnedArgs(queued.args.args())});
+    multi.commands.push_back({queued.command, transaction->dbs[i], OwnedArgs(queued.args.args())});
   }
-  spread.watched = std::move(transaction->watched);
-  spread.partitions = PartitionsOf(*client->core, spread.commands, spread.watched);
-  spread.in_transaction = true;
-  spread.answer = [transaction](Client* owner, const SpanResult& result,
-                                std::vector<std::string> replies) {
-    AnswerSpreadTransaction(owner, transaction, result, std::move(replies));
+  multi.watched = std::move(transaction->watched);
+  multi.partitions = PartitionsOf(*client->core, multi.commands, multi.watched);
+  multi.in_transaction = true;
+  multi.answer = [transaction](Client* owner, const LocalTxnResult& result,
+                               std::vector<std::string> replies) {
+    AnswerMultiPartitionExec(owner, transaction, result, std::move(replies));
   };
-  spread.answer_late = [transaction, count = spread.commands.size()](Client* owner,
-                                                                     PeerReply reply) {
+  multi.answer_late = [transaction, count = multi.commands.size()](Client* owner, PeerReply reply) {
     ReplyOutcome(owner, *transaction, count, std::move(reply));
   };
-  RunSpread(client, std::move(spread));
+  RunMultiPartition(client, std::move(multi));
 }
 
 }  // namespace
@@ -458,7 +457,7 @@ void RunTransaction(Client* client, const Command& exec) {
   }
   const SlotMap& map = client->core->engine().map();
   if (number == -2 || (number >= 0 && !map.Serves(static_cast<uint32_t>(number)))) {
-    RunSpreadTransaction(client, exec, transaction);
+    RunMultiPartitionExec(client, exec, transaction);
     return;
   }
   if (number < 0) {
@@ -478,10 +477,10 @@ void RunTransaction(Client* client, const Command& exec) {
                                            /*passes_script=*/false);
   Once once;
   client->once = NameTransaction(*client, *transaction, requests, &once) ? &once : nullptr;
-  const bool visits = partition == nullptr;
-  if (visits) {
-    partition = VisitPartition(client, static_cast<uint32_t>(number), requests,
-                               /*passes_script=*/false);
+  const bool locks_core = partition == nullptr;
+  if (locks_core) {
+    partition = LockCoreOfPartition(client, static_cast<uint32_t>(number), requests,
+                                    /*passes_script=*/false);
   }
   if (partition == nullptr) {
     RouteTransaction(client, std::move(transaction), static_cast<uint32_t>(number));
@@ -494,11 +493,12 @@ void RunTransaction(Client* client, const Command& exec) {
   const ExecResult result =
       partition->ExecuteTransaction(requests, CallerOf(*client), transaction->watched, &replies);
   client->once = nullptr;
-  if (visits) client->core->NoteVisit(partition->host()->core()->command_ns() - before_ns);
+  if (locks_core)
+    client->core->NoteRunElsewhere(partition->host()->core()->command_ns() - before_ns);
   for (const WatchedKey& watch : transaction->watched) partition->Unwatch(watch.db, watch.key);
   if (result.suspended) {
     // It goes on without this thread, and nothing was committed yet.
-    if (visits && Tracking::Remembers(*client)) {
+    if (locks_core && Tracking::Remembers(*client)) {
       for (const Request& one : requests) {
         client->core->tracking().Remember(client, *one.command, one.args);
       }
@@ -506,13 +506,13 @@ void RunTransaction(Client* client, const Command& exec) {
     WaitForTransaction(client, partition, std::move(transaction));
   } else if (!result.refusal.empty()) {
     ReplyRefused(client, result.refusal);
-  } else if (visits || (client->core->engine().in_cluster() && AwaitsCommit(*transaction))) {
-    SpanResult gated;
+  } else if (locks_core || (client->core->engine().in_cluster() && AwaitsCommit(*transaction))) {
+    LocalTxnResult gated;
     gated.executed = result.executed;
     gated.guard_error = result.guard_error;
     gated.is_write = result.is_write;
     if (!partition->IsOpen(result.gate)) gated.waits.push_back({partition, result.gate});
-    AnswerSpreadTransaction(client, transaction, gated, std::move(replies));
+    AnswerMultiPartitionExec(client, transaction, gated, std::move(replies));
     WaitForAnnouncement(client, partition, result);
   } else if (result.executed) {
     ReplyTransaction(client, *transaction, partition, &result, std::move(replies));

@@ -30,9 +30,9 @@ struct Gates {
   }
 };
 
-class SpreadGate final : public GateWaiter {
+class MultiPartitionGate final : public GateWaiter {
  public:
-  SpreadGate(LentCore* core, std::shared_ptr<Gates> gates)
+  MultiPartitionGate(CoreState* core, std::shared_ptr<Gates> gates)
       : core_(core), gates_(std::move(gates)) {}
 
   void OnGateOpen() override { Tell({}); }
@@ -44,11 +44,11 @@ class SpreadGate final : public GateWaiter {
     core_->Post(home, [gates = std::move(gates_), error] { gates->Opened(error); });
   }
 
-  LentCore* const core_;  // of the partition
+  CoreState* const core_;  // of the partition
   std::shared_ptr<Gates> gates_;
 };
 
-void WaitForGates(Core* home, uint64_t client, const std::vector<SpanResult::Wait>& waits,
+void WaitForGates(Core* home, uint64_t client, const std::vector<LocalTxnResult::Wait>& waits,
                   bool is_write, AfterGates then) {
   auto gates = std::make_shared<Gates>();
   gates->home = home;
@@ -56,31 +56,31 @@ void WaitForGates(Core* home, uint64_t client, const std::vector<SpanResult::Wai
   gates->is_write = is_write;
   gates->missing = waits.size();
   gates->then = std::move(then);
-  for (const SpanResult::Wait& wait : waits) {
-    wait.partition->WaitAt(wait.gate,
-                           std::make_unique<SpreadGate>(wait.partition->host()->core(), gates));
+  for (const LocalTxnResult::Wait& wait : waits) {
+    wait.partition->WaitAt(
+        wait.gate, std::make_unique<MultiPartitionGate>(wait.partition->host()->core(), gates));
   }
 }
 
 // A transaction that writes is in force everywhere when it is in one partition. A client that
 // listens to changes has to hear of all of them before the one that wrote does. One that
 // writes in memory only has rounds instead of entries, and a round tells of its own partition only.
-std::vector<SpanResult::Wait> WaitsOf(const Client& client, const SpanResult& result) {
+std::vector<LocalTxnResult::Wait> WaitsOf(const Client& client, const LocalTxnResult& result) {
   const Engine& engine = client.core->engine();
-  const auto has_round = [](const SpanResult::Wait& wait) { return wait.gate.round != 0; };
+  const auto has_round = [](const LocalTxnResult::Wait& wait) { return wait.gate.round != 0; };
   if (!result.is_write || result.waits.size() < 2 || std::ranges::any_of(result.waits, has_round) ||
       engine.counters().tracking_clients.load() > 0 ||
       client.core->config().notify_key_events != 0) {
     return result.waits;
   }
-  for (const SpanResult::Wait& wait : result.waits) {
+  for (const LocalTxnResult::Wait& wait : result.waits) {
     if (wait.partition->host() == client.core) return {wait};
   }
   return {result.waits.front()};
 }
 
-void FillWhenInForce(Client* client, uint64_t slot, const std::vector<SpanResult::Wait>& waits,
-                     bool is_write, std::string bytes) {
+void FillWhenFinal(Client* client, uint64_t slot, const std::vector<LocalTxnResult::Wait>& waits,
+                   bool is_write, std::string bytes) {
   WaitForGates(client->core, client->id, waits, is_write,
                [slot, bytes = std::move(bytes)](Client* owner, std::string_view error) {
                  owner->ReplyArrived(slot,
@@ -90,8 +90,8 @@ void FillWhenInForce(Client* client, uint64_t slot, const std::vector<SpanResult
 
 }  // namespace
 
-void AnswerSpread(Client* client, const SpanResult& result, std::string bytes) {
-  const std::vector<SpanResult::Wait> waits = WaitsOf(*client, result);
+void AnswerMultiPartition(Client* client, const LocalTxnResult& result, std::string bytes) {
+  const std::vector<LocalTxnResult::Wait> waits = WaitsOf(*client, result);
   if (waits.empty()) {
     client->replies.Begin(nullptr)->append(bytes);
     FinishReply(client);
@@ -107,17 +107,18 @@ void AnswerSpread(Client* client, const SpanResult& result, std::string bytes) {
   }
   const uint64_t slot = client->replies.ReserveFor(bytes.size());
   NoteReserved(client, slot);
-  FillWhenInForce(client, slot, waits, result.is_write, std::move(bytes));
+  FillWhenFinal(client, slot, waits, result.is_write, std::move(bytes));
 }
 
-void AnswerSpreadAt(Client* client, uint64_t slot, const SpanResult& result, std::string bytes) {
-  const std::vector<SpanResult::Wait> waits = WaitsOf(*client, result);
+void AnswerMultiPartitionAt(Client* client, uint64_t slot, const LocalTxnResult& result,
+                            std::string bytes) {
+  const std::vector<LocalTxnResult::Wait> waits = WaitsOf(*client, result);
   if (waits.empty()) return client->ReplyArrived(slot, bytes);
-  FillWhenInForce(client, slot, waits, result.is_write, std::move(bytes));
+  FillWhenFinal(client, slot, waits, result.is_write, std::move(bytes));
 }
 
-void WhenInForce(Client* client, const SpanResult& result, AfterGates then) {
-  const std::vector<SpanResult::Wait> waits = WaitsOf(*client, result);
+void WhenFinal(Client* client, const LocalTxnResult& result, AfterGates then) {
+  const std::vector<LocalTxnResult::Wait> waits = WaitsOf(*client, result);
   if (waits.empty()) return then(client, {});
   ++client->waiting;
   WaitForGates(client->core, client->id, waits, result.is_write,
@@ -129,8 +130,8 @@ void WhenInForce(Client* client, const SpanResult& result, AfterGates then) {
                });
 }
 
-void WhenInForceAt(LentCore* here, Core* home, uint64_t client, const SpanResult& result,
-                   AfterGates then) {
+void WhenFinalAt(CoreState* here, Core* home, uint64_t client, const LocalTxnResult& result,
+                 AfterGates then) {
   if (!result.waits.empty()) {
     return WaitForGates(home, client, result.waits, result.is_write, std::move(then));
   }

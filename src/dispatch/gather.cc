@@ -214,10 +214,10 @@ void RunOnManyPartitions(Client* client, const Command& command, Args args) {
   spread->client = client->id;
   spread->slot = client->replies.Reserve();
   NoteReserved(client, spread->slot);
-  if (command.route == Route::kSpread) {
+  if (command.route == Route::kMultiPartition) {
     SplitByKey(engine, args, client->key_positions, spread.get());
   } else {
-    // Heirs that are asked anew must not see what the client asks for after it.
+    // Children that are asked anew must not see what the client asks for after it.
     spread->whole = OwnedArgs(args);
     client->deferred_slots.push_back(spread->slot);
     ++client->waiting;

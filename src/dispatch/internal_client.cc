@@ -40,7 +40,7 @@ void InternalClient::Run() {
     const std::vector<std::string_view> args(call.args.begin(), call.args.end());
     if (call.command != nullptr && call.command->needs_every_partition &&
         core->engine().map().is_divided() && core->WhyNoNewRecords().empty()) {
-      RunSpreadCommand(this, *call.command, args, core->engine().map().partition_ids());
+      RunMultiPartitionCommand(this, *call.command, args, core->engine().map().partition_ids());
     } else if (call.command != nullptr) {
       RunOn(this, *call.command, args, call.partition);
     } else if (Dispatch(this, args) == Dispatched::kTryLater) {

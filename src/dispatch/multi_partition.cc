@@ -23,9 +23,9 @@ namespace {
 // Between two looks whether a partition has a leader again.
 constexpr uint64_t kRetryMs = 5;
 
-class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
+class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun> {
  public:
-  SpreadRun(const Client& client, SpreadRequest request)
+  MultiPartitionRun(const Client& client, MultiPartitionRequest request)
       : home_(client.core),
         client_(client.id),
         request_(std::move(request)),
@@ -48,7 +48,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   void WatchLeader() {
     if (!request_.of_peer.has_value()) return;
     home_->FindPeerClient(request_.of_peer->place)->give_back = [weak = weak_from_this()] {
-      if (const std::shared_ptr<SpreadRun> self = weak.lock()) self->GiveBack();
+      if (const std::shared_ptr<MultiPartitionRun> self = weak.lock()) self->Redirect();
     };
   }
 
@@ -64,16 +64,17 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     }
     const auto serves = [this](uint32_t id) { return home_->engine().map().Serves(id); };
     if (!std::ranges::all_of(request_.partitions, serves)) {
-      if (request_.of_peer.has_value() && request_.may_block()) return GiveBack();
+      if (request_.of_peer.has_value() && request_.may_block()) return Redirect();
       // What the client has asked before is passed on to them as well.
       if (slot_ == 0 && client->replies.pending_requests() > 0) return WaitForOthers(client);
-      TurnToHeirs();
+      TurnToChildren();
     }
     if (FamilyOf(request_.partitions.front()) == PartitionStanding::kGathered &&
         (NeedsOneNode() || WaitsInMemory(*home_, request_))) {
-      home_->engine().host().BringTogether(*home_, request_.partitions, /*must=*/true);  // and stay
+      home_->engine().host().ColocateLeaders(*home_, request_.partitions,
+                                             /*must=*/true);  // and stay
     }
-    if (!LeadsAll(*home_, request_.partitions) || !IsNear()) return GoElsewhere(client);
+    if (!LeadsAll(*home_, request_.partitions) || !IsLocal()) return GoElsewhere(client);
     const Router& router = home_->router();
     const auto is_busy = [&router](uint32_t partition) { return router.busy(partition); };
     if (std::any_of(request_.partitions.begin(), request_.partitions.end(), is_busy)) {
@@ -99,7 +100,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     }
   }
 
-  void TurnToHeirs() {
+  void TurnToChildren() {
     if (std::exchange(in_line_, false)) LeaveLines();
     KeepArgs();
     kept_values_.clear();
@@ -118,8 +119,8 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   uint64_t FamilyOf(uint32_t partition) const {
     return home_->engine().map().Get(partition).standing->family();
   }
-  bool NeedsOneNode() const { return needs_one_node_ || !MayRunFar(*home_, request_); }
-  bool IsNear() const { return MayRunNear(*home_, request_, needs_one_node_); }
+  bool NeedsOneNode() const { return needs_one_node_ || !MayRunDistributed(*home_, request_); }
+  bool IsLocal() const { return MayRunLocal(*home_, request_, needs_one_node_); }
 
   void Wait(Client* client) {
     if (!std::exchange(waits_, true)) ++client->waiting;
@@ -145,49 +146,49 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     const std::vector<uint32_t>& all = request_.partitions;
     const raft::NodeId leader = engine.LeaderOf(all.front());
     const auto is_led_there = [&](uint32_t id) { return engine.LeaderOf(id) == leader; };
-    const bool together = std::ranges::all_of(all, is_led_there) && IsNear();
-    const Together coming =
-        together ? Together::kSoon : engine.host().BringTogether(*home_, all, NeedsOneNode());
-    if (coming == Together::kTooLarge) {
+    const bool together = std::ranges::all_of(all, is_led_there) && IsLocal();
+    const Colocation coming =
+        together ? Colocation::kSoon : engine.host().ColocateLeaders(*home_, all, NeedsOneNode());
+    if (coming == Colocation::kTooLarge) {
       Wait(client);
       EndEarly();
       return FinishLater(std::string(request_.may_be_done ? kInDoubt : kTooMuchToBorrow));
     }
-    const bool is_far =
-        coming == Together::kNo && (AllHaveLeaders() || !NamesKeyWithoutLeader(*home_, request_));
+    const bool is_distributed =
+        coming == Colocation::kNo && (AllHaveLeaders() || !NamesKeyWithoutLeader(*home_, request_));
     const bool is_away = together && leader != raft::kNoNode && leader != engine.identity().node_id;
-    if (!(is_away || is_far) || !engine.in_cluster()) return WaitForLeaders(client);
+    if (!(is_away || is_distributed) || !engine.in_cluster()) return WaitForLeaders(client);
     // A request that waits is ended at its client's node.
-    if (request_.of_peer.has_value() && (is_away || request_.may_block())) return GiveBack();
+    if (request_.of_peer.has_value() && (is_away || request_.may_block())) return Redirect();
     if (slot_ == 0 && client->replies.pending_requests() > 0) {
       return WaitForOthers(client);
     }
     is_away_ = true;
     if (!request_.may_block()) {
       Wait(client);
-      return is_far ? SendFar(client) : Send(client);
+      return is_distributed ? SendTxnMessage(client) : Send(client);
     }
     if (std::exchange(in_line_, false)) LeaveLines();
     if (slot_ == 0) Reserve(client, request_.partitions.front());
     client->blocked_partition = request_.partitions.front();
     GoOn(client);  // it waits for its reply
-    if (is_far) return SendFar(client);
+    if (is_distributed) return SendTxnMessage(client);
     NameStreamEnds(client, ReplyPlace(), &request_.commands[0],
                    [self = shared_from_this()](Client* owner) { self->Send(owner); });
   }
 
   // The other node, whose request it is, finds out where it may run now.
-  void GiveBack() {
+  void Redirect() {
     Client* const client = home_->FindClient(client_);
     if (has_run_ || is_away_ || client == nullptr) return;
-    PeerReply reply = NotTogether();
+    PeerReply reply = NotColocated();
     EndEarly();
     request_.answer_late(client, std::move(reply));
   }
 
   // `executed` is false when the request has waited for keys here; 0.2.0 doesn't look at it.
-  PeerReply NotTogether() const {
-    PeerReply reply = PeerReply::NotTogether();
+  PeerReply NotColocated() const {
+    PeerReply reply = PeerReply::NotColocated();
     reply.executed = !in_line_;
     reply.may_be_done = request_.may_be_done;
     return reply;
@@ -203,16 +204,17 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   void Send(Client* client) {
     // The router has it in that partition's lane: there it is found when it is to end.
     if (request_.may_block()) client->blocked_partition = request_.partitions.front();
-    ForwardSpread(client, request_, ReplyPlace(), began_ms_,
-                  [self = shared_from_this()](PeerReply reply) { self->Return(std::move(reply)); });
+    ForwardMultiPartition(
+        client, request_, ReplyPlace(), began_ms_,
+        [self = shared_from_this()](PeerReply reply) { self->Return(std::move(reply)); });
   }
 
-  void SendFar(Client* client) {
-    RunFar(client, &request_, ReplyPlace(), began_ms_,
-           [self = shared_from_this()](PeerReply reply, bool needs_one_node) {
-             self->needs_one_node_ |= needs_one_node;
-             self->Return(std::move(reply));
-           });
+  void SendTxnMessage(Client* client) {
+    RunDistributed(client, &request_, ReplyPlace(), began_ms_,
+                   [self = shared_from_this()](PeerReply reply, bool needs_one_node) {
+                     self->needs_one_node_ |= needs_one_node;
+                     self->Return(std::move(reply));
+                   });
   }
 
   // Other nodes have run it, or haven't.
@@ -221,7 +223,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     Client* const client = home_->FindClient(client_);
     if (client == nullptr) return EndEarly();
     request_.may_be_done |= reply.may_be_done;
-    if (reply.IsNotTogether()) {
+    if (reply.IsNotColocated()) {
       if (!reply.executed) deadline_ms_ = 0;  // this change of leaders gets its own time
       request_.has_waited |= !reply.executed && request_.may_block();
       return WaitForLeaders(client);
@@ -281,7 +283,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     Client* const client = home_->FindClient(client_);
     if (client == nullptr || (in_line_ && !IsWaiting())) return Try();
     if (request_.may_be_done) why = kInDoubt;
-    PeerReply reply = request_.of_peer.has_value() ? NotTogether() : PeerReply::Error(why);
+    PeerReply reply = request_.of_peer.has_value() ? NotColocated() : PeerReply::Error(why);
     EndEarly();
     Finish(client, std::move(reply));
   }
@@ -305,7 +307,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     if (!held_.expired()) return;
     KeepArgs();
     partition->values().Keep(admission.missing, &kept_values_);
-    LentCore* const there = partition->host()->core();
+    CoreState* const there = partition->host()->core();
     size_t bytes = 0;
     for (const PeerCommand& command : request_.commands) bytes += command.args.MemoryBytes();
     HeldCharge charge(&home_->engine().held_bytes(home_->number()), bytes);
@@ -315,9 +317,10 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
       held.reset();
       there->Post(self->home_->number(), [self] { self->Try(); });
     };
-    partition->Hold(
-        std::move(admission),
-        {{home_->number(), client_, 0}, std::move(again), std::move(charge), /*is_spread=*/true});
+    partition->Hold(std::move(admission), {{home_->number(), client_, 0},
+                                           std::move(again),
+                                           std::move(charge),
+                                           /*is_multi_partition=*/true});
   }
 
   // That partition is kept for another request, which may need the others next. REQUIRES: a Visit.
@@ -330,15 +333,15 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   // A partition where the request waits for some of its keys.
   class TriesAgain final : public KeyWaiter {
    public:
-    TriesAgain(LentCore* there, std::shared_ptr<SpreadRun> run)
+    TriesAgain(CoreState* there, std::shared_ptr<MultiPartitionRun> run)
         : there_(there), run_(std::move(run)) {}
     void Look() override {
       there_->Post(run_->home_->number(), [run = run_] { run->Try(); });
     }
 
    private:
-    LentCore* const there_;
-    const std::shared_ptr<SpreadRun> run_;
+    CoreState* const there_;
+    const std::shared_ptr<MultiPartitionRun> run_;
   };
 
   ReplyAddress ReplyPlace() const { return {home_->number(), client_, slot_}; }
@@ -350,7 +353,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   // Has the request wait for its keys, each in its own partition. One of these also ends the wait
   // when its time is up, or when the client wants that: the first, or with ONCE the one that keeps
   // the answer.
-  void Block(Client* client, std::vector<Partition*> partitions, Span::Blocked blocked) {
+  void Block(Client* client, std::vector<Partition*> partitions, LocalTxn::Blocked blocked) {
     KeepArgs();
     if (request_.once.has_value()) {
       std::stable_partition(partitions.begin(), partitions.end(), [this](Partition* partition) {
@@ -402,7 +405,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
       request.has_due = !due.empty();
       request.in_vain = blocked.wait.in_vain;
       request.began_ms = now_ms;
-      request.spread = std::make_shared<TriesAgain>(partition->host()->core(), shared_from_this());
+      request.multi = std::make_shared<TriesAgain>(partition->host()->core(), shared_from_this());
       partition->waits().WaitHere(std::move(request), due);
     }
   }
@@ -417,7 +420,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   // unblocked it. The client may have gone on to its next request, so its own state doesn't tell.
   // Begins a Visit.
   bool IsWaiting() const {
-    home_->VisitFor(cores_);
+    home_->LockCores(cores_);
     return std::ranges::any_of(Living(), [this](Partition* partition) {
       return partition->id() == timed_at_ && partition->waits().IsWaiting(WaitingPlace());
     });
@@ -434,7 +437,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   }
 
   void LeaveLines() {
-    home_->VisitFor(cores_);
+    home_->LockCores(cores_);
     for (Partition* const partition : Living()) partition->waits().EndWait(WaitingPlace());
   }
 
@@ -475,12 +478,12 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     return it == partitions.end() ? partitions.front() : *it;
   }
 
-  void Answer(Client* client, Partition* partition, const SpanResult& result,
+  void Answer(Client* client, Partition* partition, const LocalTxnResult& result,
               std::vector<std::string> replies) {
     if (slot_ != 0 && !request_.of_peer.has_value()) {
       std::string bytes = result.refusal.empty() ? std::move(replies[0])
                                                  : "-" + std::string(result.refusal) + "\r\n";
-      AnswerSpreadAt(client, slot_, result, std::move(bytes));
+      AnswerMultiPartitionAt(client, slot_, result, std::move(bytes));
       return;
     }
     request_.answer(client, result, std::move(replies));
@@ -515,7 +518,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   // A backup has to see all of a transaction or nothing, and a busy script refuses no request that
   // waits already. REQUIRES: a Visit.
   bool MayRunIn(Partition* partition) const {
-    return partition->ready() && !partition->settlement().holds_commits() &&
+    return partition->ready() && !partition->apply_queue().holds_commits() &&
            !(in_line_ && partition->runs().runs_alone());
   }
 
@@ -526,14 +529,14 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
       requests.push_back({one.command, borrowed_.empty() ? one.args.args() : borrowed_, one.db});
     }
     // From here until the visit ends, the partitions are in this thread's hands: what they answer
-    // below holds until Span::Execute has run. What Try has found out may hold no longer, since
+    // below holds until LocalTxn::Execute has run. What Try has found out may hold no longer, since
     // other cores may have been let in here while this one waited for theirs.
-    home_->VisitFor(cores_);
+    home_->LockCores(cores_);
     const std::vector<Partition*>& partitions = partitions_;
     // A partition may be kept free for an earlier request, with others of this client behind that.
     const bool is_next = slot_ != 0 || client->replies.pending_requests() == 0;
     const bool has_all = partitions.size() == home_->engine().map().partitions().size();
-    const Origin origin{{home_->number(), client_, 0}, {}, /*is_spread=*/is_next, has_all};
+    const Origin origin{{home_->number(), client_, 0}, {}, /*is_multi_partition=*/is_next, has_all};
     for (Partition* const partition : partitions) {
       Admission admission = partition->Admit(origin, requests, /*passes_script=*/false);
       if (admission.waits()) {
@@ -548,7 +551,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
       }
     }
     for (Partition* const partition : partitions) {
-      partition->holds().NoteNearRuns();
+      partition->latches().NoteLocalRuns();
       partition->runs().line().NoteCame(origin);
     }
     deadline_ms_ = 0;
@@ -567,8 +570,8 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     }
     Partition* const first = HomeOf(partitions);
     std::vector<std::string> replies;
-    SpanResult result = Span::Execute(std::make_unique<Span>(partitions, first), requests, caller,
-                                      request_.watched, &replies);
+    LocalTxnResult result = LocalTxn::Execute(std::make_unique<LocalTxn>(partitions, first),
+                                              requests, caller, request_.watched, &replies);
     kept_values_.clear();
     // A far attempt with ONCE leaves no mark. Only if it waits now is there surely no receipt.
     if (result.blocked || (request_.may_block() && !request_.once)) request_.may_be_done = false;
@@ -587,8 +590,8 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
     }
     Wait(client);
     if (result.suspended) {
-      first->runs().WhenSpanOver(
-          std::bind_front(&SpreadRun::TakeLate, shared_from_this(), first->host()->core(), first));
+      first->runs().WhenLocalTxnOver(std::bind_front(
+          &MultiPartitionRun::TakeLate, shared_from_this(), first->host()->core(), first));
     } else {
       TakeLate(home_, first, std::move(result), std::move(replies));
     }
@@ -596,11 +599,12 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   }
 
   // The request is over. On the thread of `here`, which has all its partitions.
-  void TakeLate(LentCore* here, Partition* first, SpanResult result, std::vector<std::string> all) {
+  void TakeLate(CoreState* here, Partition* first, LocalTxnResult result,
+                std::vector<std::string> all) {
     if (here == home_ && !request_.may_be_done) return AnswerLate(first, result, std::move(all));
     // The client's core gets a result that waits for nothing. Without a partition it couldn't look
     // at gates, and a lost gate knows nothing of an earlier attempt.
-    const SpanResult gated = result;
+    const LocalTxnResult gated = result;
     result.waits.clear();
     result.announced = {};
     auto then = [self = shared_from_this(), first, result, all = std::move(all)](
@@ -610,16 +614,17 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
       if (!error.empty()) return self->Finish(client, PeerReply::Error(error));
       self->AnswerLate(first, result, std::move(all));
     };
-    WhenInForceAt(here, home_, client_, gated, std::move(then));
+    WhenFinalAt(here, home_, client_, gated, std::move(then));
   }
 
-  void AnswerLate(Partition* first, const SpanResult& result, std::vector<std::string> replies) {
+  void AnswerLate(Partition* first, const LocalTxnResult& result,
+                  std::vector<std::string> replies) {
     Client* const client = home_->FindClient(client_);
     if (client == nullptr) return;
     if (result.may_repeat) {
       // A leader was lost meanwhile, and nothing of it is left.
       has_run_ = false;
-      return request_.of_peer.has_value() ? GiveBack() : WaitForLeaders(client);
+      return request_.of_peer.has_value() ? Redirect() : WaitForLeaders(client);
     }
     Answer(client, first, result, std::move(replies));
     GoOn(client);
@@ -629,7 +634,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   const uint64_t client_;
   std::string user_;     // when it was let through; empty: everything is allowed
   uint64_t rights_ = 0;  // the revision of the rules by which it was let through
-  SpreadRequest request_;
+  MultiPartitionRequest request_;
   Args borrowed_;  // see Borrow
   // Those of the request, of which one may have ended until Try has looked; their cores, in rising
   // order.
@@ -642,7 +647,7 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
   bool has_run_ = false;
   // Its watches have ended. Those of another node's client end when that node says so.
   bool unwatched_ = request_.of_peer.has_value();
-  bool is_away_ = false;         // another node has it, or it runs far
+  bool is_away_ = false;         // another node has it, or it runs distributed
   bool needs_one_node_ = false;  // it has turned out that it can't
   bool looks_again_ = false;
   std::weak_ptr<char> held_;  // lives while a partition has it in a line, and is going to call Try
@@ -656,32 +661,32 @@ class SpreadRun : public std::enable_shared_from_this<SpreadRun> {
 
 }  // namespace
 
-void RunSpread(Client* client, SpreadRequest request) {
-  auto run = std::make_shared<SpreadRun>(*client, std::move(request));
+void RunMultiPartition(Client* client, MultiPartitionRequest request) {
+  auto run = std::make_shared<MultiPartitionRun>(*client, std::move(request));
   run->WatchLeader();
   run->Try();
 }
 
-void RunSpreadCommand(Client* client, const Command& command, Args args,
-                      std::vector<uint32_t> partitions) {
+void RunMultiPartitionCommand(Client* client, const Command& command, Args args,
+                              std::vector<uint32_t> partitions) {
   if (Tracking::Remembers(*client)) client->core->tracking().Remember(client, command, args);
-  SpreadRequest request;
+  MultiPartitionRequest request;
   request.partitions = std::move(partitions);
   request.commands.push_back({&command, client->db, {}});
   if (client->once != nullptr) request.once = *client->once;
-  request.answer = [&command](Client* owner, const SpanResult& result,
+  request.answer = [&command](Client* owner, const LocalTxnResult& result,
                               std::vector<std::string> replies) {
     if (!result.refusal.empty()) {
       Reject(owner, &command, result.refusal);
     } else {
-      AnswerSpread(owner, result, std::move(replies[0]));
+      AnswerMultiPartition(owner, result, std::move(replies[0]));
     }
   };
   request.answer_late = [](Client* owner, PeerReply reply) {
     owner->replies.Begin(nullptr)->append(reply.TakeBytes());
     FinishReply(owner);
   };
-  const auto run = std::make_shared<SpreadRun>(*client, std::move(request));
+  const auto run = std::make_shared<MultiPartitionRun>(*client, std::move(request));
   run->Borrow(args);
   // A partition would make its payload around such an argument, without room for the part.
   if (client->core->large_argument.buffer != nullptr) run->KeepArgs();

@@ -2,7 +2,7 @@
 // transaction. Where one node leads them, that is near (partition/txn/local_txn.h); else far
 // (dispatch/distributed.h).
 //
-//     RunSpread ──▶ Visit ──▶ Span::Execute ──▶ answer
+//     RunMultiPartition ──▶ Visit ──▶ LocalTxn::Execute ──▶ answer
 //         │ ▲
 //         └─┘ waits while an earlier request of the client is on its way to another core, while a
 //             script runs in one of the partitions, or until values are in memory
@@ -27,7 +27,7 @@ namespace holdfast::engine {
 
 class Engine;
 
-struct SpreadRequest {
+struct MultiPartitionRequest {
   std::vector<uint32_t> partitions;  // in rising order, each once
   std::vector<PeerCommand> commands;
   std::vector<WatchedKey> watched;  // ends the watches
@@ -41,15 +41,15 @@ struct SpreadRequest {
   std::optional<OfPeer> of_peer;
   // A leader that vanished may have run it.
   bool may_be_done = false;
-  std::optional<int64_t> decided_ms;  // monotonic: when, if that attempt ran far
-  bool has_waited = false;            // see Caller
+  std::optional<int64_t> commit_ms;  // monotonic: when, if that attempt ran distributed
+  bool has_waited = false;           // see Caller
   // Of one that has waited for keys in a partition that has ended: the place of its reply, which
   // needs neither function below, and since when it waits (monotonic). Else 0.
   uint64_t slot = 0;
   int64_t began_ms = 0;
   // Gets one reply for each command. The partitions that the result waits for are in this
   // thread's hands.
-  absl::AnyInvocable<void(Client* client, const SpanResult& result,
+  absl::AnyInvocable<void(Client* client, const LocalTxnResult& result,
                           std::vector<std::string> replies)>
       answer;
   // Gets the answer instead when another node has run it.
@@ -60,10 +60,10 @@ struct SpreadRequest {
 
 // Runs the request, here or at the node that leads its partitions, or far. The client's next
 // request is taken when this one has run.
-void RunSpread(Client* client, SpreadRequest request);
+void RunMultiPartition(Client* client, MultiPartitionRequest request);
 // The same for one command, whose reply goes to the client. Its arguments are copied only if it
 // has to wait.
-void RunSpreadCommand(Client* client, const Command& command, Args args,
-                      std::vector<uint32_t> partitions);
+void RunMultiPartitionCommand(Client* client, const Command& command, Args args,
+                              std::vector<uint32_t> partitions);
 
 }  // namespace holdfast::engine

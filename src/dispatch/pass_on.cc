@@ -25,8 +25,8 @@ bool IsOfClient(const Routed& routed) {
   return route != Route::kPartition && route != Route::kSession;
 }
 
-// The heir that can run it as it is. REQUIRES: IsOfClient.
-std::optional<uint32_t> OnlyHeirOf(const Core& core, const Routed& routed) {
+// The child that can run it as it is. REQUIRES: IsOfClient.
+std::optional<uint32_t> OnlyChildOf(const Core& core, const Routed& routed) {
   const PeerRequest& request = routed.request;
   const SlotMap& map = core.engine().map();
   if (map.is_divided() && request.type == PeerRequestType::kCommand &&
@@ -45,36 +45,36 @@ Client* BlockedClientOf(const Core& core, const Routed& routed) {
   return waits ? client : nullptr;
 }
 
-SpreadRequest SpreadOf(const Core& core, const Routed& routed) {
-  SpreadRequest spread;
+MultiPartitionRequest MultiPartitionOf(const Core& core, const Routed& routed) {
+  MultiPartitionRequest multi;
   for (const PeerCommand& one : routed.request.commands) {
-    spread.commands.push_back({one.command, one.db, OwnedArgs(one.args.args())});
+    multi.commands.push_back({one.command, one.db, OwnedArgs(one.args.args())});
   }
-  spread.watched = routed.request.watched;
-  spread.partitions = PartitionsOf(core, spread.commands, spread.watched);
-  spread.in_transaction = routed.request.type == PeerRequestType::kTransaction;
-  spread.once = routed.request.once;
-  spread.has_waited = routed.request.has_waited;
-  spread.may_be_done = routed.is_write && Router::MayBeDone(routed);
-  return spread;
+  multi.watched = routed.request.watched;
+  multi.partitions = PartitionsOf(core, multi.commands, multi.watched);
+  multi.in_transaction = routed.request.type == PeerRequestType::kTransaction;
+  multi.once = routed.request.once;
+  multi.has_waited = routed.request.has_waited;
+  multi.may_be_done = routed.is_write && Router::MayBeDone(routed);
+  return multi;
 }
 
-// REQUIRES: it has only one heir, or may wait for keys.
-void SubmitToHeirs(Core& core, std::unique_ptr<Routed> routed) {
+// REQUIRES: it has only one child, or may wait for keys.
+void SubmitToChildren(Core& core, std::unique_ptr<Routed> routed) {
   Client* const blocked = BlockedClientOf(core, *routed);
   if (routed->blocking && blocked == nullptr) return;
   if (routed->blocking && !blocked->revoked.empty()) {
     return core.forwarding().Answer(std::move(routed), PeerReply::Error(kUnblocked));
   }
-  if (const std::optional<uint32_t> heir = OnlyHeirOf(core, *routed)) {
-    routed->request.partition = *heir;
-    if (blocked != nullptr) blocked->blocked_partition = *heir;
+  if (const std::optional<uint32_t> child = OnlyChildOf(core, *routed)) {
+    routed->request.partition = *child;
+    if (blocked != nullptr) blocked->blocked_partition = *child;
     return core.router().Submit(std::move(routed));
   }
-  SpreadRequest spread = SpreadOf(core, *routed);
-  spread.slot = routed->reply.slot;
-  spread.began_ms = routed->began_ms;
-  RunSpread(blocked, std::move(spread));
+  MultiPartitionRequest multi = MultiPartitionOf(core, *routed);
+  multi.slot = routed->reply.slot;
+  multi.began_ms = routed->began_ms;
+  RunMultiPartition(blocked, std::move(multi));
 }
 
 void RefusePart(Core& core, std::unique_ptr<Routed> routed) {
@@ -82,16 +82,16 @@ void RefusePart(Core& core, std::unique_ptr<Routed> routed) {
   if (routed->request.type == PeerRequestType::kUnwatch) {
     return Unwatch(&core, std::move(routed->request.watched));
   }
-  if (routed->request.IsSpread()) reply = PeerReply::NotTogether();
+  if (routed->request.IsMultiPartition()) reply = PeerReply::NotColocated();
   // A group ends only when nothing is prepared there, and all know what it has decided.
-  if (routed->request.type == PeerRequestType::kFar) {
-    reply = PeerReply::Bytes(EncodeFarAnswer({.verdict = FarAnswer::Verdict::kNo}));
+  if (routed->request.type == PeerRequestType::kDistributed) {
+    reply = PeerReply::Bytes(EncodeTxnAnswer({.verdict = TxnAnswer::Verdict::kNo}));
   }
   core.forwarding().Answer(std::move(routed), std::move(reply));
 }
 
 void PassOnAsItIs(Core& core, std::unique_ptr<Routed> routed) {
-  IsOfClient(*routed) ? SubmitToHeirs(core, std::move(routed))
+  IsOfClient(*routed) ? SubmitToChildren(core, std::move(routed))
                       : RefusePart(core, std::move(routed));
 }
 
@@ -176,15 +176,15 @@ class StandIn final : public Client {
 
   void BeginTransaction(const Routed& routed, const std::string& refusal) {
     if (!refusal.empty()) return AnswerFirst(PeerReply::Error(refusal));
-    SpreadRequest spread = SpreadOf(*core, routed);
-    AnswerAsToPeer(&spread, [this](PeerReply reply) {
+    MultiPartitionRequest multi = MultiPartitionOf(*core, routed);
+    AnswerAsToPeer(&multi, [this](PeerReply reply) {
       // Not while partitions are in this thread's hands.
       core->Post(core->number(), [this, reply = std::move(reply)]() mutable {
         AnswerFirst(std::move(reply));
         Resume();
       });
     });
-    RunSpread(this, std::move(spread));
+    RunMultiPartition(this, std::move(multi));
   }
 
   void AnswerFirst(PeerReply reply) {
@@ -215,7 +215,7 @@ void PassOn(Core& core, RoutedRequests requests) {
     if (!IsOfClient(*routed)) continue;
     const uint64_t client = routed->reply.client;
     const bool is_only = ++counts[client] == 1 && routed->blocking;
-    if (is_only || stand_ins.contains(client) || OnlyHeirOf(core, *routed).has_value()) continue;
+    if (is_only || stand_ins.contains(client) || OnlyChildOf(core, *routed).has_value()) continue;
     auto stand_in = std::make_unique<StandIn>(&core);
     const ReplyAddress place = (stand_ins[client] = stand_in.get())->place();
     core.KeepPeerClient(place, {std::move(stand_in), 0, nullptr});

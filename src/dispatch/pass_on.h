@@ -1,6 +1,6 @@
-// Takes the requests that a router held for a group that has ended to its heirs.
+// Takes the requests that a router held for a group that has ended to its children.
 //
-//     of one heir                  into that one's lane, as it is
+//     of one child                  into that one's lane, as it is
 //     of several                   dispatched anew by a stand-in for its client, and with it all of
 //                                  that client's, so that they keep their order
 //     steps, parts and questions   refused: whoever has sent them looks at the map again

@@ -53,13 +53,13 @@ Done BehindCaches(Core* core, std::vector<uint32_t> partitions, Done done) {
       };
 }
 
-void ForwardSpread(Client* client, const SpreadRequest& request, const ReplyAddress& reply,
-                   int64_t began_ms, Done done) {
+void ForwardMultiPartition(Client* client, const MultiPartitionRequest& request,
+                           const ReplyAddress& reply, int64_t began_ms, Done done) {
   Core* const core = client->core;
   std::unique_ptr<Routed> routed =
       MakeRouted(*client, request.partitions.front(),
-                 request.in_transaction ? PeerRequestType::kSpreadTransaction
-                                        : PeerRequestType::kSpreadCommand);
+                 request.in_transaction ? PeerRequestType::kMultiPartitionExec
+                                        : PeerRequestType::kMultiPartitionCommand);
   PeerRequest& sent = routed->request;
   sent.once = request.once;
   sent.has_waited = request.has_waited;
@@ -99,9 +99,9 @@ void ForwardSpread(Client* client, const SpreadRequest& request, const ReplyAddr
   core->router().Submit(std::move(routed));
 }
 
-void AnswerAsToPeer(SpreadRequest* request, Done done) {
+void AnswerAsToPeer(MultiPartitionRequest* request, Done done) {
   auto answer = std::make_shared<Done>(std::move(done));
-  request->answer = [answer](Client* owner, const SpanResult& result,
+  request->answer = [answer](Client* owner, const LocalTxnResult& result,
                              std::vector<std::string> replies) {
     PeerReply reply;
     reply.executed = result.executed;
@@ -109,44 +109,45 @@ void AnswerAsToPeer(SpreadRequest* request, Done done) {
     reply.error = reply.refused ? std::string(result.refusal) : result.guard_error;
     reply.replies = std::move(replies);
     if (reply.refused) return (*answer)(std::move(reply));
-    WhenInForce(owner, result,
-                [answer, is_write = result.is_write, reply = std::move(reply)](
-                    Client*, std::string_view error) mutable {
-                  if (!error.empty())
-                    reply = is_write ? PeerReply::Error(error) : PeerReply::NotTogether();
-                  (*answer)(std::move(reply));
-                });
+    WhenFinal(owner, result,
+              [answer, is_write = result.is_write, reply = std::move(reply)](
+                  Client*, std::string_view error) mutable {
+                if (!error.empty())
+                  reply = is_write ? PeerReply::Error(error) : PeerReply::NotColocated();
+                (*answer)(std::move(reply));
+              });
   };
   request->answer_late = [answer](Client*, PeerReply reply) { (*answer)(std::move(reply)); };
 }
 
-void RunSpreadForPeer(Core& core, const ReplyAddress& place, PeerRequest request, Done done) {
+void RunMultiPartitionForPeer(Core& core, const ReplyAddress& place, PeerRequest request,
+                              Done done) {
   auto owned = std::make_unique<PeerClient>(&core, std::move(request));
   PeerClient* const client = owned.get();
   const PeerRequest& asked = client->request();
-  SpreadRequest spread;
+  MultiPartitionRequest multi;
   for (const PeerCommand& one : asked.commands) {
-    spread.commands.push_back({one.command, one.db, OwnedArgs(one.args.args())});
+    multi.commands.push_back({one.command, one.db, OwnedArgs(one.args.args())});
   }
-  spread.watched = asked.watched;
-  spread.partitions = PartitionsOf(core, spread.commands, spread.watched);
-  spread.in_transaction = asked.type == PeerRequestType::kSpreadTransaction;
-  spread.once = asked.once;
-  spread.of_peer = SpreadRequest::OfPeer{asked.MakeCaller(), place};
-  spread.may_be_done = asked.in_doubt;
+  multi.watched = asked.watched;
+  multi.partitions = PartitionsOf(core, multi.commands, multi.watched);
+  multi.in_transaction = asked.type == PeerRequestType::kMultiPartitionExec;
+  multi.once = asked.once;
+  multi.of_peer = MultiPartitionRequest::OfPeer{asked.MakeCaller(), place};
+  multi.may_be_done = asked.in_doubt;
   auto end = [&core, place, doubts = asked.in_doubt,
               done = std::move(done)](PeerReply reply) mutable {
     // A doubt that has come up here doesn't travel with the reply.
-    if (reply.IsNotTogether() && reply.may_be_done && !doubts) reply = PeerReply::Error(kInDoubt);
+    if (reply.IsNotColocated() && reply.may_be_done && !doubts) reply = PeerReply::Error(kInDoubt);
     done(std::move(reply));
     core.Post(core.number(), [&core, place] { core.EndPeerClient(place); });
   };
-  AnswerAsToPeer(&spread, std::move(end));
+  AnswerAsToPeer(&multi, std::move(end));
   core.KeepPeerClient(place, {std::move(owned), asked.partition, nullptr});
-  RunSpread(client, std::move(spread));
+  RunMultiPartition(client, std::move(multi));
 }
 
-bool LimitProofOfReceipt(const Core& core, SpreadRequest* request, int64_t began_ms) {
+bool LimitProofOfReceipt(const Core& core, MultiPartitionRequest* request, int64_t began_ms) {
   if (!request->once.has_value()) return true;
   Once& once = *request->once;
   if (!request->may_be_done) {
@@ -154,7 +155,7 @@ bool LimitProofOfReceipt(const Core& core, SpreadRequest* request, int64_t began
     if (!request->of_peer.has_value()) once.provable_until_ms = 0;
     return true;
   }
-  const std::optional<int64_t> since_ms = request->may_block() ? request->decided_ms : began_ms;
+  const std::optional<int64_t> since_ms = request->may_block() ? request->commit_ms : began_ms;
   if (since_ms.has_value()) LimitProof(*since_ms + once.keep_ms, &once);
   return once.provable_until_ms == 0 || core.clock().MonotonicMs() < once.provable_until_ms;
 }

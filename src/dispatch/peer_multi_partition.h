@@ -1,8 +1,8 @@
 // A request over several partitions that another node leads: it runs there as a whole
 // (dispatch/multi_partition.h).
 //
-//     client's node   SpreadRun ──▶ ForwardSpread ──lane of the first partition──┐
-//     leading node    RunSpreadForPeer ──▶ SpreadRun ──▶ the reply, in force ◀───┘
+//     client's node   MultiPartitionRun ──▶ ForwardMultiPartition ──lane of the first partition──┐
+//     leading node    RunMultiPartitionForPeer ──▶ MultiPartitionRun ──▶ the reply, in force ◀───┘
 //
 // Loop thread of the core where the client, or the link to its node, is.
 #pragma once
@@ -21,14 +21,15 @@ class Core;
 // answer, if it has one already, by which a blocked request is known. `began_ms`: when it asked.
 // `done` gets the answer, also when the client is gone by then. REQUIRES: everything that the
 // client has asked before is answered.
-void ForwardSpread(Client* client, const SpreadRequest& request, const ReplyAddress& reply,
-                   int64_t began_ms, absl::AnyInvocable<void(PeerReply)> done);
+void ForwardMultiPartition(Client* client, const MultiPartitionRequest& request,
+                           const ReplyAddress& reply, int64_t began_ms,
+                           absl::AnyInvocable<void(PeerReply)> done);
 
-// Runs one of another node, which is known as `place`. The answer is PeerReply::NotTogether when
+// Runs one of another node, which is known as `place`. The answer is PeerReply::NotColocated when
 // this node doesn't lead all of it. It doesn't come by `done` when a blocked request ends in vain:
 // then it goes to `place`.
-void RunSpreadForPeer(Core& core, const ReplyAddress& place, PeerRequest request,
-                      absl::AnyInvocable<void(PeerReply)> done);
+void RunMultiPartitionForPeer(Core& core, const ReplyAddress& place, PeerRequest request,
+                              absl::AnyInvocable<void(PeerReply)> done);
 
 // Calls `done` when the clients' caches of this node have been told what changed in all of these
 // partitions.
@@ -36,10 +37,10 @@ absl::AnyInvocable<void(PeerReply)> BehindCaches(Core* core, std::vector<uint32_
                                                  absl::AnyInvocable<void(PeerReply)> done);
 
 // Has `done` get the request's whole outcome when it is in force, wherever it runs.
-void AnswerAsToPeer(SpreadRequest* request, absl::AnyInvocable<void(PeerReply)> done);
+void AnswerAsToPeer(MultiPartitionRequest* request, absl::AnyInvocable<void(PeerReply)> done);
 
 // Sets Once::provable_until_ms if an earlier attempt may be done. False: that time is over. The age
-// of a request that waits for keys tells nothing of when the attempt was: its `decided_ms` counts.
-bool LimitProofOfReceipt(const Core& core, SpreadRequest* request, int64_t began_ms);
+// of a request that waits for keys tells nothing of when the attempt was: its `commit_ms` counts.
+bool LimitProofOfReceipt(const Core& core, MultiPartitionRequest* request, int64_t began_ms);
 
 }  // namespace holdfast::engine

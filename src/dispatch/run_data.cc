@@ -23,7 +23,7 @@ namespace holdfast::engine {
 bool IsKeyRead(const Command& command) {
   return command.has(kReadonly) && !command.may_write() && !command.has(kBlocking) &&
          (command.acl & (kAclLock | kAclScripting)) == 0 &&
-         (command.route == Route::kKeys || command.route == Route::kSpread);
+         (command.route == Route::kKeys || command.route == Route::kMultiPartition);
 }
 
 namespace {
@@ -87,7 +87,7 @@ void ForwardWithIds(Client* client, const Command& command, OwnedArgs args,
   ReplaceStreamEnds(
       client, number, reply, std::move(args), std::move(ends),
       [&command, number, reply, began_ms, has_waited](Client* asking, OwnedArgs fixed) {
-        asking->blocked_partition = number;  // an heir may have got the question
+        asking->blocked_partition = number;  // a child may have got the question
         Forward(asking, command, &command, std::move(fixed), number, reply, began_ms, has_waited);
       });
 }
@@ -112,7 +112,7 @@ void Repeat(Core* home, const Command& command, OwnedArgs args, uint32_t number,
 
 class Announced final : public GateWaiter {
  public:
-  Announced(LentCore* there, const Client& client)
+  Announced(CoreState* there, const Client& client)
       : there_(there), home_(client.core), client_(client.id) {}
 
   void OnGateOpen() override {
@@ -127,7 +127,7 @@ class Announced final : public GateWaiter {
     if (owner != nullptr && --owner->waiting == 0) home->ResumeLater(owner);
   }
 
-  LentCore* const there_;  // of the partition
+  CoreState* const there_;  // of the partition
   Core* const home_;
   const uint64_t client_;
 };
@@ -213,7 +213,7 @@ void WaitForAnnouncement(Client* client, Partition* partition, const ExecResult&
   if (!result.announces) return;
   ++client->waiting;
   Core* const core = client->core;
-  LentCore* const there = partition->host()->core();
+  CoreState* const there = partition->host()->core();
   auto waiter = std::make_unique<Announced>(there, *client);
   // On another core it is out when the reply may leave.
   const Gate gate = there == core ? result.AnnounceGate() : result.gate;
@@ -250,7 +250,7 @@ void RunOn(Client* client, const Command& command, Args args, uint32_t number) {
     partition = FindFreePartition(*client, number, {&request, 1}, command.has(kAllowBusy));
   }
   const bool direct = partition != nullptr;
-  if (!direct && ends.empty() && RunVisiting(client, command, args, number)) return;
+  if (!direct && ends.empty() && RunUnderCoreLock(client, command, args, number)) return;
   // The keys are registered before the request is forwarded, so that a change that is committed
   // after the read is reported. Requests that this thread runs register theirs in Partition::Run.
   const bool remembers = !direct && Tracking::Remembers(*client);
@@ -339,17 +339,17 @@ void RunData(Client* client, const Command& command, Args args, const Destinatio
     if (!ParseUint64(args[2], &slot) || slot >= kSlots) slot = 0;
     return RunOn(client, command, args, map.OfSlot(static_cast<uint16_t>(slot)).id);
   }
-  if (where.is_spread() && command.route != Route::kByCursor) {
+  if (where.is_multi_partition() && command.route != Route::kByCursor) {
     std::vector<uint32_t> partitions = where.Partitions(map);
     if (RunsAtOnce(*client->core, command, partitions)) {
-      return RunSpreadCommand(client, command, args, std::move(partitions));
+      return RunMultiPartitionCommand(client, command, args, std::move(partitions));
     }
   }
-  const bool has_keys = command.route == Route::kKeys || command.route == Route::kSpread;
-  if (!where.is_spread() || (has_keys && where.of_keys.size() < 2)) {
+  const bool has_keys = command.route == Route::kKeys || command.route == Route::kMultiPartition;
+  if (!where.is_multi_partition() || (has_keys && where.of_keys.size() < 2)) {
     // Without keys any partition will do.
     RunOn(client, command, args, where.of_keys.empty() ? map.first().id : where.of_keys.front());
-  } else if (!has_keys || (command.route == Route::kSpread && client->once == nullptr)) {
+  } else if (!has_keys || (command.route == Route::kMultiPartition && client->once == nullptr)) {
     RunOnManyPartitions(client, command, args);
   } else {
     Reject(client, &command, kCrossSlot);

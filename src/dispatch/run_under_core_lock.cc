@@ -35,8 +35,8 @@ void AnswerLater(Client* client, Partition* partition, const ExecResult& result,
 
 }  // namespace
 
-Partition* VisitPartition(Client* client, uint32_t number, std::span<const Request> requests,
-                          bool passes_script) {
+Partition* LockCoreOfPartition(Client* client, uint32_t number, std::span<const Request> requests,
+                               bool passes_script) {
   Core* const home = client->core;
   Engine& engine = home->engine();
   const uint32_t place = engine.map().Get(number).core;
@@ -45,7 +45,7 @@ Partition* VisitPartition(Client* client, uint32_t number, std::span<const Reque
                    [client](const Request& request) { return MayRunThere(*client, request); })) {
     return nullptr;
   }
-  LentCore* const there = home->TryVisit(place);
+  CoreState* const there = home->TryLockCore(place);
   if (there == nullptr) return nullptr;
   // What is sent there is held back when too much is.
   const auto may_write = [](const Request& request) { return request.command->may_write(); };
@@ -57,10 +57,10 @@ Partition* VisitPartition(Client* client, uint32_t number, std::span<const Reque
   return partition->Admit(origin, requests, passes_script).runs() ? partition : nullptr;
 }
 
-bool RunVisiting(Client* client, const Command& command, Args args, uint32_t number) {
+bool RunUnderCoreLock(Client* client, const Command& command, Args args, uint32_t number) {
   const Request request{&command, args, client->db};
   Partition* const partition =
-      VisitPartition(client, number, {&request, 1}, command.has(kAllowBusy));
+      LockCoreOfPartition(client, number, {&request, 1}, command.has(kAllowBusy));
   if (partition == nullptr) return false;
   Core* const home = client->core;
   if (command.has(kBlocking)) {
@@ -70,13 +70,13 @@ bool RunVisiting(Client* client, const Command& command, Args args, uint32_t num
     RunBlocking(client, partition, request, caller);
     return true;
   }
-  const LentCore& there = *partition->host()->core();
+  const CoreState& there = *partition->host()->core();
   const PubSub::AfterReply after_reply(client);  // a script may come to this core's partitions
   std::string* const out = client->replies.Begin(nullptr);
   const size_t begin = out->size();
   const int64_t before_ns = there.command_ns();
   const ExecResult result = partition->Execute(request, CallerOf(*client), {}, out, true);
-  home->NoteVisit(there.command_ns() - before_ns);
+  home->NoteRunElsewhere(there.command_ns() - before_ns);
   if (result.suspended) {
     client->replies.Abandon();
     // It goes on without this thread, and nothing was committed yet.

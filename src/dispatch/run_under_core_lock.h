@@ -19,9 +19,10 @@
 namespace holdfast::engine {
 
 // Goes to the partition's core, if the requests may run there at once. Null: they have to be sent.
-Partition* VisitPartition(Client* client, uint32_t number, std::span<const Request> requests,
-                          bool passes_script);
+Partition* LockCoreOfPartition(Client* client, uint32_t number, std::span<const Request> requests,
+                               bool passes_script);
 // Runs the request on the partition, and replies. False: nothing was done; it has to be sent there.
-[[nodiscard]] bool RunVisiting(Client* client, const Command& command, Args args, uint32_t number);
+[[nodiscard]] bool RunUnderCoreLock(Client* client, const Command& command, Args args,
+                                    uint32_t number);
 
 }  // namespace holdfast::engine

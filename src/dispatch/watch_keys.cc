@@ -76,13 +76,13 @@ void RouteWatch(Client* client, std::vector<WatchedKey> wanted,
       return;
     }
     if (outcome.error == kReshaped) {
-      std::map<uint32_t, std::vector<WatchedKey>> of_heirs;
+      std::map<uint32_t, std::vector<WatchedKey>> of_children;
       for (WatchedKey& key : wanted) {
         key.partition = home->engine().map().OfKey(key.key).id;
-        of_heirs[key.partition].push_back(std::move(key));
+        of_children[key.partition].push_back(std::move(key));
       }
-      watching->missing += of_heirs.size();
-      for (auto& [heir, keys] : of_heirs) RouteWatch(owner, std::move(keys), watching);
+      watching->missing += of_children.size();
+      for (auto& [child, keys] : of_children) RouteWatch(owner, std::move(keys), watching);
     } else if (watched) {
       for (size_t i = 0; i < wanted.size(); ++i) {
         wanted[i].revision = outcome.revisions[i];

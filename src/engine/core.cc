@@ -31,7 +31,7 @@ bool ManyWait(const Core& core) {
 }  // namespace
 
 Core::Core(Engine* engine, uint32_t number, const Config& config)
-    : LentCore(this, engine, number, config),
+    : CoreState(this, engine, number, config),
       watch_(this, config.election_timeout_ms),
       tick_(&loop_),
       pause_timer_(&loop_) {
@@ -53,7 +53,7 @@ Core::~Core() {
 
 void Core::AbandonRuns() {
   for (const auto& partition : partitions()) partition->runs().Abandon(/*answer=*/false);
-  delayed_.clear();  // a script of a far transaction is suspended in one of these
+  delayed_.clear();  // a script of a distributed transaction is suspended in one of these
 }
 
 void Core::OpenLog(storage::LogThread* log) {
@@ -99,11 +99,11 @@ void Core::Run() {
 // ---- The turn
 
 bool Core::TurnEnd() {
-  if (const int64_t at_ms = TakeVisitTickMs(); at_ms != 0) ArmTick(at_ms);
+  if (const int64_t at_ms = TakeDeferredTickMs(); at_ms != 0) ArmTick(at_ms);
   if (!to_resume_.empty()) ResumeAll(&to_resume_);
   // To other nodes only the core itself can send.
-  if (visit_.has_value() && transport_ == nullptr) visit_->Propose();
-  EndVisitHere();
+  if (core_lock_.has_value() && transport_ == nullptr) core_lock_->Propose();
+  ReleaseCoreLock();
   const bool tells_waiting = EndPartitionTurns();
   if (log_->Start(MayWaitForDisk())) loop_.RequestErrand();
   forwarding_->TurnEnd();
@@ -115,8 +115,8 @@ bool Core::TurnEnd() {
   // Messages leave before replies: whatever a client does after its answer, on any core, comes
   // behind what the answered command had to tell that core.
   FlushOutboxes();
-  EndVisitHere();  // others come in while clients are written to, and may want that core as well
-  WakeVisited();
+  ReleaseCoreLock();  // others come in while clients are written to, and may want that core as well
+  WakeUnlockedCores();
   FlushClients();
   FlushOutboxes();
   if (transport_ != nullptr) transport_->Flush();
@@ -125,8 +125,8 @@ bool Core::TurnEnd() {
   loop_.Linger(LingerNs());
   if (drained_) CheckDrained();
   if (!ready()) CheckReady();
-  EndVisitHere();
-  WakeVisited();
+  ReleaseCoreLock();
+  WakeUnlockedCores();
   return WantsTurn() || !dirty_.empty() || !to_resume_.empty();
 }
 
@@ -165,22 +165,22 @@ void Core::CheckReady() {
 
 // ---- Visits
 
-void Core::VisitFor(std::span<const uint32_t> cores) {
-  brief_visit_ = false;
-  if (visit_.has_value() && visit_->Has(cores)) return;
-  EndVisitHere();
-  visit_.emplace(this, cores);
-  requests_of_visit_ = 0;
+void Core::LockCores(std::span<const uint32_t> cores) {
+  brief_core_lock_ = false;
+  if (core_lock_.has_value() && core_lock_->Has(cores)) return;
+  ReleaseCoreLock();
+  core_lock_.emplace(this, cores);
+  requests_under_lock_ = 0;
 }
 
-LentCore* Core::TryVisit(uint32_t core) {
+CoreState* Core::TryLockCore(uint32_t core) {
   Core& there = engine_->core(core);
-  if (visit_.has_value() && visit_->Has({&core, 1})) return &there;
-  EndVisitHere();
+  if (core_lock_.has_value() && core_lock_->Has({&core, 1})) return &there;
+  ReleaseCoreLock();
   if (!there.loop_.turn_lock().TryLockSoon()) return nullptr;
-  visit_.emplace(this, core);
-  brief_visit_ = true;
-  requests_of_visit_ = 0;
+  core_lock_.emplace(this, core);
+  brief_core_lock_ = true;
+  requests_under_lock_ = 0;
   return &there;
 }
 
@@ -188,13 +188,13 @@ void Core::WakeLater(uint32_t core) {
   if (std::find(to_wake_.begin(), to_wake_.end(), core) == to_wake_.end()) to_wake_.push_back(core);
 }
 
-void Core::WakeVisited() {
-  for (const uint32_t core : to_wake_) engine_->core(core).loop().WakeAfterVisit();
+void Core::WakeUnlockedCores() {
+  for (const uint32_t core : to_wake_) engine_->core(core).loop().WakeAfterCoreLock();
   to_wake_.clear();
 }
 
-void Core::EndUnwelcomeVisit() {
-  if (loop_.turn_lock().wanted() || visit_->unwelcome()) EndVisitHere();
+void Core::ReleaseContendedCoreLock() {
+  if (loop_.turn_lock().wanted() || core_lock_->contended()) ReleaseCoreLock();
 }
 
 // ---- Replies and time

@@ -49,7 +49,7 @@ struct CoreLoop {
 };
 
 class Core final : private CoreLoop,
-                   public LentCore,
+                   public CoreState,
                    public replica::MessageSink,
                    public transport::PeerHandler {
  public:
@@ -98,7 +98,7 @@ class Core final : private CoreLoop,
   // One that never was open.
   Closed MakeClosed(std::unique_ptr<Partition> partition, const raft::GroupConfig& config,
                     raft::Restored restored);
-  // An heir gets the entries that have come before its birth.
+  // A child gets the entries that have come before its birth.
   void DeliverEarly(uint32_t partition);
   // The node has another map. `has_switched`: with other partitions.
   void TakeMap(bool has_switched);
@@ -192,22 +192,23 @@ class Core final : private CoreLoop,
 
   // ---- Visits (engine/core_lock.h).
   // Takes these cores, in rising order, for a request over several partitions. They may stay taken
-  // until EndVisitHere, which this core calls itself between two requests and at the turn's end.
-  void VisitFor(std::span<const uint32_t> cores);
+  // until ReleaseCoreLock, which this core calls itself between two requests and at the turn's end.
+  void LockCores(std::span<const uint32_t> cores);
   // The same for one other core. Null: it isn't free at present, and won't be in a moment.
-  LentCore* TryVisit(uint32_t core);
-  void EndVisitHere() { visit_.reset(); }
+  CoreState* TryLockCore(uint32_t core);
+  void ReleaseCoreLock() { core_lock_.reset(); }
   // A client's requests have run. What others have to wait for is over, unless it was for a request
   // over several partitions: where there are many, cores would take turns at each of them.
   void RequestsDone() {
-    if (visit_.has_value() && brief_visit_) EndVisitHere();
+    if (core_lock_.has_value() && brief_core_lock_) ReleaseCoreLock();
   }
   // A visit has left something to do there: the core's thread is woken when this turn ends.
   void WakeLater(uint32_t core);
   // Between two requests: lets in the cores that wait for this one, or for one that it visits.
-  void LetVisitorsIn() {
-    if (visit_.has_value() && ++requests_of_visit_ >= kRequestsOfVisit) EndUnwelcomeVisit();
-    if (!visit_.has_value()) loop_.LetVisitorsIn();
+  void YieldToCoreLocks() {
+    if (core_lock_.has_value() && ++requests_under_lock_ >= kRequestsPerCoreLock)
+      ReleaseContendedCoreLock();
+    if (!core_lock_.has_value()) loop_.YieldToCoreLocks();
   }
 
   // ---- The rest.
@@ -240,8 +241,8 @@ class Core final : private CoreLoop,
  private:
   Core& CoreOf(uint32_t partition);
   bool TurnEnd();
-  void EndUnwelcomeVisit();
-  void WakeVisited();
+  void ReleaseContendedCoreLock();
+  void WakeUnlockedCores();
   // ---- replica::MessageSink
   void Send(uint32_t partition, const raft::Message& message) override;
   bool MayConfirm(uint32_t partition) override;
@@ -280,7 +281,7 @@ class Core final : private CoreLoop,
   // By the numbers of link and request.
   absl::flat_hash_map<std::pair<uint64_t, uint64_t>, PeerClient> peer_clients_;
   std::vector<CommitListener*> listeners_;
-  absl::flat_hash_map<uint32_t, std::vector<raft::Message>> early_;  // by heir
+  absl::flat_hash_map<uint32_t, std::vector<raft::Message>> early_;  // by child
   std::vector<uint64_t> dirty_;
   std::vector<uint64_t> flushing_;
   std::unique_ptr<net::SendRing> send_ring_;  // may be null
@@ -299,12 +300,12 @@ class Core final : private CoreLoop,
   int thread_id_ = 0;
   net::Timer tick_;
   int64_t tick_at_ms_ = 0;
-  std::optional<engine::Visit> visit_;  // this core's to others
-  bool brief_visit_ = false;            // it was begun by TryVisit
-  std::vector<uint32_t> to_wake_;       // others, each once
+  std::optional<engine::CoreLock> core_lock_;  // this core's to others
+  bool brief_core_lock_ = false;               // it was begun by TryLockCore
+  std::vector<uint32_t> to_wake_;              // others, each once
   // With less than that no core gets anything done where all requests are over several partitions.
-  static constexpr uint32_t kRequestsOfVisit = 128;
-  uint32_t requests_of_visit_ = 0;
+  static constexpr uint32_t kRequestsPerCoreLock = 128;
+  uint32_t requests_under_lock_ = 0;
   net::Timer pause_timer_;
   // As of the last turn, and whether clients sent several requests at once then; see LingerNs.
   uint64_t seen_reads_ = 0;

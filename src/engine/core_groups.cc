@@ -9,9 +9,9 @@
 namespace holdfast::engine {
 namespace {
 
-// For so long an heir's leader may think that its entries are on their way. Then it learns that
+// For so long a child's leader may think that its entries are on their way. Then it learns that
 // this node has nothing, and sends a snapshot.
-constexpr uint64_t kBirthMs = 2000;
+constexpr uint64_t kChildStartMs = 2000;
 // It sends one at a time until it is answered.
 constexpr size_t kMostEarly = 16;
 
@@ -32,15 +32,15 @@ void Core::StopListeningToAll(CommitListener* listener) {
 bool Core::KeepIfEarly(uint32_t partition, raft::Message* message) {
   if (message->kind != raft::MessageKind::kAppend) return false;
   const PartitionStanding& standing = *engine_->map().Get(partition).standing;
-  if (!standing.awaits_birth.load() || !FindPartition(partition)->is_unborn()) return false;
+  if (!standing.awaits_start.load() || !FindPartition(partition)->is_unstarted()) return false;
   std::vector<raft::Message>& kept = early_[partition];
-  if (kept.empty()) RunAfter(kBirthMs, [this, partition] { DeliverEarly(partition); });
+  if (kept.empty()) RunAfter(kChildStartMs, [this, partition] { DeliverEarly(partition); });
   if (kept.size() < kMostEarly) kept.push_back(std::move(*message));
   return true;
 }
 
 void Core::DeliverEarly(uint32_t partition) {
-  engine_->map().Get(partition).standing->awaits_birth.store(false);
+  engine_->map().Get(partition).standing->awaits_start.store(false);
   auto kept = early_.extract(partition);
   if (kept.empty()) return;
   for (raft::Message& message : kept.mapped()) replicas_->Deliver(partition, std::move(message));
@@ -65,7 +65,7 @@ std::optional<Core::Closed> Core::Close(Partition* partition) {
   LoseGates(partition);
   forwarding_->Forget(id);
   log_->RemoveObsolete({{id, UINT64_MAX}});
-  persister_->FreeLater(std::move(partition->Bequeath().keyspace));
+  persister_->FreeLater(std::move(partition->HandOff().keyspace));
   return closed;
 }
 
@@ -74,7 +74,7 @@ Core::Closed Core::MakeClosed(std::unique_ptr<Partition> partition, const raft::
   replica::Replica* const replica =
       replicas_->Add(partition->id(), config, std::move(restored), partition.get()).value();
   partition->Attach(replica);
-  (void)partition->Bequeath();
+  (void)partition->HandOff();
   return {replicas_->Remove(replica), std::move(partition)};
 }
 

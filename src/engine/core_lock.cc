@@ -9,7 +9,7 @@
 
 namespace holdfast::engine {
 
-Visit::Visit(Core* home, std::span<const uint32_t> cores) : home_(home) {
+CoreLock::CoreLock(Core* home, std::span<const uint32_t> cores) : home_(home) {
   CHECK(std::is_sorted(cores.begin(), cores.end()));
   std::copy_if(cores.begin(), cores.end(), std::back_inserter(cores_),
                [home](uint32_t core) { return core != home->number(); });
@@ -33,34 +33,34 @@ Visit::Visit(Core* home, std::span<const uint32_t> cores) : home_(home) {
   Begin();
 }
 
-Visit::Visit(Core* home, uint32_t core) : home_(home), cores_(1, core) { Begin(); }
+CoreLock::CoreLock(Core* home, uint32_t core) : home_(home), cores_(1, core) { Begin(); }
 
-void Visit::Begin() {
+void CoreLock::Begin() {
   home_->loop().BeginNoBreaks();
-  for (const uint32_t number : cores_) home_->engine().core(number).BeginVisit(home_);
+  for (const uint32_t number : cores_) home_->engine().core(number).BeginCoreLock(home_);
 }
 
-bool Visit::Has(std::span<const uint32_t> cores) const {
+bool CoreLock::Has(std::span<const uint32_t> cores) const {
   return std::all_of(cores.begin(), cores.end(), [this](uint32_t core) {
     return core == home_->number() || std::binary_search(cores_.begin(), cores_.end(), core);
   });
 }
 
-bool Visit::unwelcome() const {
+bool CoreLock::contended() const {
   return std::any_of(cores_.begin(), cores_.end(), [this](uint32_t core) {
     return home_->engine().core(core).loop().turn_lock().wanted();
   });
 }
 
-void Visit::Propose() {
-  for (const uint32_t number : cores_) home_->engine().core(number).ProposeForVisitor();
+void CoreLock::Propose() {
+  for (const uint32_t number : cores_) home_->engine().core(number).ProposeUnderCoreLock();
 }
 
-Visit::~Visit() {
+CoreLock::~CoreLock() {
   Engine& engine = home_->engine();
   for (const uint32_t number : cores_) {
     Core& core = engine.core(number);
-    const bool has_work = core.EndVisit();
+    const bool has_work = core.EndCoreLock();
     core.loop().turn_lock().Unlock();
     // That core's thread may run from here on: `has_work` was read while the lock was held.
     if (has_work) home_->WakeLater(number);

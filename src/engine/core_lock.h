@@ -6,10 +6,11 @@
 //     core 2   (waits) ┘  nobody else touches these      └─turn
 //
 // The cores' threads wait for as long as the request takes. What one core asks of the same others
-// in a turn is one visit, as long as these don't mind (Core::VisitFor); a visit to a single core
-// ends with the client's requests (Core::TryVisit). Cores are taken in the order of their numbers,
-// so that visitors can't wait for each other in a circle; for the same reason the visiting core
-// lets nobody in until the visit ends. A visitor has only what a core lends (engine/core_state.h).
+// in a turn is one visit, as long as these don't mind (Core::LockCores); a visit to a single core
+// ends with the client's requests (Core::TryLockCore). Cores are taken in the order of their
+// numbers, so that visitors can't wait for each other in a circle; for the same reason the visiting
+// core lets nobody in until the visit ends. A visitor has only what a core lends
+// (engine/core_state.h).
 //
 // Loop thread of the visiting core only.
 #pragma once
@@ -23,22 +24,22 @@ namespace holdfast::engine {
 
 class Core;
 
-class Visit {
+class CoreLock {
  public:
   // `cores`: their numbers, in rising order, each once; `home` may be among them. REQUIRES: in a
   // turn of `home`, where everything that lives there may change meanwhile.
-  Visit(Core* home, std::span<const uint32_t> cores);
+  CoreLock(Core* home, std::span<const uint32_t> cores);
   // Of another core, whose turn lock the caller has taken.
-  Visit(Core* home, uint32_t core);
-  ~Visit();
+  CoreLock(Core* home, uint32_t core);
+  ~CoreLock();
   bool Has(std::span<const uint32_t> cores) const;
   // Whether one of the cores' threads waits for the end.
-  bool unwelcome() const;
+  bool contended() const;
   // The visitor's turn ends: what it has changed goes to the log now, and not only when the cores'
   // threads have been woken. A visit that ended earlier leaves that to them.
   void Propose();
-  Visit(const Visit&) = delete;
-  Visit& operator=(const Visit&) = delete;
+  CoreLock(const CoreLock&) = delete;
+  CoreLock& operator=(const CoreLock&) = delete;
 
  private:
   void Begin();

@@ -13,7 +13,7 @@ constexpr size_t kMaxHeldBytes = size_t{8} << 20;
 
 }  // namespace
 
-LentCore::LentCore(Core* owner, Engine* engine, uint32_t number, const Config& config)
+CoreState::CoreState(Core* owner, Engine* engine, uint32_t number, const Config& config)
     : engine_(engine),
       number_(number),
       config_(config),
@@ -23,29 +23,29 @@ LentCore::LentCore(Core* owner, Engine* engine, uint32_t number, const Config& c
   stats_.commands.resize(engine->commands().size());
 }
 
-LentCore::~LentCore() = default;
+CoreState::~CoreState() = default;
 
-void LentCore::Adopt(std::unique_ptr<Partition> partition) {
+void CoreState::Adopt(std::unique_ptr<Partition> partition) {
   if (partition->id() >= by_id_.size()) by_id_.resize(partition->id() + 1);
   by_id_[partition->id()] = partition.get();
   partitions_.push_back(std::move(partition));
 }
 
-std::unique_ptr<Partition> LentCore::GiveUp(Partition* partition) {
+std::unique_ptr<Partition> CoreState::GiveUp(Partition* partition) {
   const auto it = std::ranges::find(partitions_, partition, &std::unique_ptr<Partition>::get);
   std::unique_ptr<Partition> given = std::move(*it);
   partitions_.erase(it);
-  std::erase(settling_, partition);
+  std::erase(resolving_, partition);
   heard_leaders_.erase(partition->id());
   return given;
 }
 
 // ---- The end of a turn
 
-bool LentCore::EndPartitionTurns() {
+bool CoreState::EndPartitionTurns() {
   // Commits from here on are told in the next turn, which begins at once.
   const bool tells_waiting = std::exchange(tells_waiting_, false);
-  if (tells_waiting && !settling_.empty()) SettleMore();
+  if (tells_waiting && !resolving_.empty()) ResolveMore();
   // A reply may give a partition something to do that has ended its turn: that is the next one's.
   ending_.swap(turn_end_);
   for (Partition* partition : ending_) partition->TurnEnd();
@@ -54,18 +54,18 @@ bool LentCore::EndPartitionTurns() {
   return tells_waiting;
 }
 
-void LentCore::TellWaitingCores() {
+void CoreState::TellWaitingCores() {
   for (uint32_t i = 0; i < engine_->cores(); ++i) {
-    LentCore* there = &engine_->core(i);
-    if (there != this && there->wants_commits_) Post(i, [there] { there->SettleMore(); });
+    CoreState* there = &engine_->core(i);
+    if (there != this && there->wants_commits_) Post(i, [there] { there->ResolveMore(); });
   }
 }
 
-void LentCore::FlushOutboxes() {
+void CoreState::FlushOutboxes() {
   for (auto& outbox : outboxes_) outbox->Flush();
 }
 
-void LentCore::PublishFigures() {
+void CoreState::PublishFigures() {
   keyspace_bytes_.store(KeyspaceBytesNow(), std::memory_order_relaxed);
   victims_in_memory_.store(VictimsInMemoryNow(), std::memory_order_relaxed);
   if (config_.maxmemory_bytes != 0) {
@@ -81,30 +81,30 @@ void LentCore::PublishFigures() {
 
 // ---- Visits
 
-void LentCore::BeginVisit(Core* visitor) {
-  at_work_ = visitor;
+void CoreState::BeginCoreLock(Core* locker) {
+  at_work_ = locker;
   // What either of them changes now is later than what the other one has changed.
-  visitor->revisions()->Publish();
+  locker->revisions()->Publish();
   revisions_.Publish();
   wall_turn_ = UINT64_MAX;  // the last turn may be long ago
 }
 
-void LentCore::ProposeForVisitor() {
+void CoreState::ProposeUnderCoreLock() {
   std::erase_if(turn_end_, [](Partition* partition) { return partition->ProposeEarly(); });
   replicas_->EndTurn();
 }
 
-bool LentCore::EndVisit() {
+bool CoreState::EndCoreLock() {
   at_work_ = owner_;
   revisions_.Publish();
   const bool has_posted = std::any_of(outboxes_.begin(), outboxes_.end(),
                                       [](const auto& outbox) { return outbox->size() > 0; });
-  return has_posted || WantsTurn() || visit_tick_ms_ != 0;
+  return has_posted || WantsTurn() || deferred_tick_ms_ != 0;
 }
 
 // ---- Partitions
 
-void LentCore::NeedsTurnEnd(Partition* partition) {
+void CoreState::NeedsTurnEnd(Partition* partition) {
   if (std::find(turn_end_.begin(), turn_end_.end(), partition) == turn_end_.end()) {
     turn_end_.push_back(partition);
   }
@@ -113,30 +113,30 @@ void LentCore::NeedsTurnEnd(Partition* partition) {
   if (blocked_ms != 0) WakeAt(blocked_ms);
 }
 
-void LentCore::WaitsForOthers(Partition* partition) {
-  if (std::find(settling_.begin(), settling_.end(), partition) != settling_.end()) return;
-  settling_.push_back(partition);
+void CoreState::WaitsForOthers(Partition* partition) {
+  if (std::find(resolving_.begin(), resolving_.end(), partition) != resolving_.end()) return;
+  resolving_.push_back(partition);
   // Others look at this after they have told the board. One of them may have done that
   // a moment ago, so the partition looks once more.
-  if (!wants_commits_.exchange(true) || visited()) {
-    Post(number_, [this] { SettleMore(); });
+  if (!wants_commits_.exchange(true) || locked_by_other()) {
+    Post(number_, [this] { ResolveMore(); });
   }
 }
 
-void LentCore::SettleMore() {
+void CoreState::ResolveMore() {
   // Each is entered anew if it still has to wait.
-  for (Partition* partition : std::exchange(settling_, {})) partition->settlement().Settle();
-  if (settling_.empty()) wants_commits_.store(false);
+  for (Partition* partition : std::exchange(resolving_, {})) partition->apply_queue().Resolve();
+  if (resolving_.empty()) wants_commits_.store(false);
 }
 
-void LentCore::ContinueLater(Partition* partition) {
+void CoreState::ContinueLater(Partition* partition) {
   Post(number_, [partition] { partition->runs().Continue(); });
 }
 
-std::vector<Partition*> LentCore::AllPartitions() {
+std::vector<Partition*> CoreState::AllPartitions() {
   std::vector<Partition*> all;
   if (!engine_->map().is_divided() || !WhyNoNewRecords().empty()) return all;
-  // See MayRunNear, dispatch/distributed.h.
+  // See MayRunLocal, dispatch/distributed.h.
   const uint64_t family = engine_->map().first().standing->family();
   if (family == PartitionStanding::kGathered) return all;
   for (const uint32_t p : engine_->map().partition_ids()) {
@@ -147,7 +147,7 @@ std::vector<Partition*> LentCore::AllPartitions() {
   return all;
 }
 
-const Command* LentCore::FindCommand(Args args) const {
+const Command* CoreState::FindCommand(Args args) const {
   const CommandTable& table = engine_->commands();
   const Command* command = table.Find(args[0]);
   if (command != nullptr && !command->subcommands.empty() && args.size() > 1) {
@@ -158,40 +158,40 @@ const Command* LentCore::FindCommand(Args args) const {
   return fits ? command : nullptr;
 }
 
-void LentCore::NoteWideScript(const Request& request) {
+void CoreState::NoteWideScript(const Request& request) {
   engine_->wide_scripts().Add(request.args[1]);
 }
 
-void LentCore::NoteBusy(uint32_t partition, std::string_view why) {
+void CoreState::NoteBusy(uint32_t partition, std::string_view why) {
   engine_->NoteBusy(partition, why);
 }
 
-std::shared_ptr<std::string> LentCore::BufferOf(std::string_view argument) {
+std::shared_ptr<std::string> CoreState::BufferOf(std::string_view argument) {
   const std::string_view large = large_argument.bytes;
   const bool is_it = argument.data() == large.data() && argument.size() == large.size();
   return is_it ? large_argument.buffer : nullptr;
 }
 
-void LentCore::Persist(Partition* partition, data::PersistJob job) {
+void CoreState::Persist(Partition* partition, data::PersistJob job) {
   persister_->Add(partition, std::move(job));
 }
 
-void LentCore::Rebuild(Partition* partition, RebuildRequest request) {
+void CoreState::Rebuild(Partition* partition, RebuildRequest request) {
   persister_->Rebuild(partition, std::move(request));
 }
 
-void LentCore::LoadValues(Partition* partition, ValueRequest request) {
+void CoreState::LoadValues(Partition* partition, ValueRequest request) {
   persister_->LoadValues(partition, std::move(request));
 }
 
-void LentCore::Retire(uint32_t id, std::unique_ptr<data::Database> database) {
+void CoreState::Retire(uint32_t id, std::unique_ptr<data::Database> database) {
   // While loading there is nothing to collect that loading doesn't find by itself.
   if (Partition* partition = FindPartition(id)) persister_->CollectDead(partition);
   const size_t keys = database->table.size();
   persister_->FreeLater(std::move(database), keys);
 }
 
-bool LentCore::Overloaded() const {
+bool CoreState::Overloaded() const {
   if (log_->saturated() || StoreIsBehind() || evictor_.on_credit()) return true;
   if (engine_->held_bytes(number_).load(std::memory_order_relaxed) > kMaxHeldBytes) return true;
   for (const auto& outbox : outboxes_) {
@@ -200,24 +200,24 @@ bool LentCore::Overloaded() const {
   return false;
 }
 
-bool LentCore::DiskIsFull() const {
+bool CoreState::DiskIsFull() const {
   return log_->free_bytes() < config_.disk_reserve_bytes + all_disk_claims_;
 }
 
-uint64_t LentCore::DiskRoom() const {
+uint64_t CoreState::DiskRoom() const {
   const uint64_t free_bytes = log_->free_bytes();
   return free_bytes - std::min(free_bytes, config_.disk_reserve_bytes + engine_->DiskClaims());
 }
 
-bool LentCore::StoreIsBehind() const { return persister_->saturated(); }
+bool CoreState::StoreIsBehind() const { return persister_->saturated(); }
 
-bool LentCore::MayEvict() const { return !engine_->counters().maxmemory_in_log; }
+bool CoreState::MayEvict() const { return !engine_->counters().maxmemory_in_log; }
 
-bool LentCore::HasVictimsInMemory() const {
+bool CoreState::HasVictimsInMemory() const {
   const MaxmemoryPolicy policy = config_.PolicyOf(/*in_memory=*/true);
   if (MayTake(policy, VictimsInMemoryNow())) return true;
   for (uint32_t i = 0; i < engine_->cores(); ++i) {
-    const LentCore& other = engine_->core(i);
+    const CoreState& other = engine_->core(i);
     if (&other == this) continue;
     if (MayTake(policy, other.victims_in_memory_.load(std::memory_order_relaxed))) return true;
   }
@@ -226,7 +226,7 @@ bool LentCore::HasVictimsInMemory() const {
 
 // ---- Counters
 
-int64_t LentCore::NowMs() {
+int64_t CoreState::NowMs() {
   // One reading of the clock per turn is exact enough for expiry times, but not in a long turn.
   if (wall_turn_ != owner_->loop().turns() || ++wall_uses_ >= 64) {
     wall_turn_ = owner_->loop().turns();
@@ -236,19 +236,19 @@ int64_t LentCore::NowMs() {
   return wall_ms_;
 }
 
-uint64_t LentCore::KeyspaceBytesNow() const {
+uint64_t CoreState::KeyspaceBytesNow() const {
   uint64_t bytes = 0;
   for (const auto& partition : partitions_) bytes += partition->MemoryBytes();
   return bytes;
 }
 
-uint64_t LentCore::EvictableKeysNow() const {
+uint64_t CoreState::EvictableKeysNow() const {
   uint64_t keys = 0;
   for (const auto& partition : partitions_) keys += partition->eviction().EvictableKeys();
   return keys;
 }
 
-VictimsInMemory LentCore::VictimsInMemoryNow() const {
+VictimsInMemory CoreState::VictimsInMemoryNow() const {
   VictimsInMemory most = VictimsInMemory::kNone;
   for (const auto& partition : partitions_) {
     if (partition->keyspace().map().in_memory == 0) continue;
@@ -257,14 +257,14 @@ VictimsInMemory LentCore::VictimsInMemoryNow() const {
   return most;
 }
 
-int64_t LentCore::NextVictimNow() const {
+int64_t CoreState::NextVictimNow() const {
   int64_t least = kNoVictim;
   for (const auto& partition : partitions_)
     least = std::min(least, partition->eviction().next_victim());
   return least;
 }
 
-uint64_t LentCore::ReceiptBytesNow() const {
+uint64_t CoreState::ReceiptBytesNow() const {
   // In the table and the expiry heap.
   constexpr uint64_t kPlaceBytes = 8 + sizeof(data::DeadlineHeap::Item);
   uint64_t bytes = 0;
@@ -275,20 +275,20 @@ uint64_t LentCore::ReceiptBytesNow() const {
   return bytes;
 }
 
-uint64_t LentCore::ReceiptBytes() const {
+uint64_t CoreState::ReceiptBytes() const {
   uint64_t bytes = 0;
   for (uint32_t i = 0; i < engine_->cores(); ++i) {
     bytes += i == number_ ? ReceiptBytesNow()
-                          : static_cast<LentCore&>(engine_->core(i))
+                          : static_cast<CoreState&>(engine_->core(i))
                                 .receipt_bytes_.load(std::memory_order_relaxed);
   }
   return bytes;
 }
 
-uint64_t LentCore::UsedMemory() const { return engine_->UsedMemory(*this); }
+uint64_t CoreState::UsedMemory() const { return engine_->UsedMemory(*this); }
 
-void LentCore::CommandDone(const Request& request, const Caller& caller, int64_t ns,
-                           std::string_view reply) {
+void CoreState::CommandDone(const Request& request, const Caller& caller, int64_t ns,
+                            std::string_view reply) {
   CommandStats& stats = stats_.commands[request.command->id];
   ++stats.calls;
   ++stats_.commands_processed;
@@ -311,13 +311,13 @@ void LentCore::CommandDone(const Request& request, const Caller& caller, int64_t
                caller.address, caller.name, static_cast<size_t>(config_.slowlog_max_len));
 }
 
-void LentCore::NoteLatency(std::string_view event, int64_t ns) {
+void CoreState::NoteLatency(std::string_view event, int64_t ns) {
   const int64_t threshold_ms = config_.latency_monitor_threshold_ms;
   if (threshold_ms == 0 || ns / 1'000'000 < threshold_ms) return;
   latency_.Add(event, clock().WallMs() / 1000, ns / 1'000'000);
 }
 
-void LentCore::CommandRejected(const Command& command, std::string_view error) {
+void CoreState::CommandRejected(const Command& command, std::string_view error) {
   ++stats_.commands[command.id].rejected;
   stats_.CountError(error);
 }

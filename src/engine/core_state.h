@@ -44,22 +44,22 @@ class Core;
 class Engine;
 class PubSub;
 
-class LentCore : public PartitionHost {
+class CoreState : public PartitionHost {
  public:
   uint32_t number() const { return number_; }
   Engine& engine() const { return *engine_; }
 
   // ---- The ways to what isn't lent.
-  bool visited() const final { return at_work_ != owner_; }
+  bool locked_by_other() const final { return at_work_ != owner_; }
   Core& at_work() const { return *at_work_; }
   template <typename Task>
   void AtOwner(Task task) {
-    if (!visited()) return task(*owner_);
+    if (!locked_by_other()) return task(*owner_);
     Post(number_, [owner = owner_, task = std::move(task)]() mutable { task(*owner); });
   }
   // REQUIRES: !visited().
   Core& own() const {
-    CHECK(!visited());
+    CHECK(!locked_by_other());
     return *owner_;
   }
   // To look at, for scripts.
@@ -74,10 +74,10 @@ class LentCore : public PartitionHost {
   void WakeAt(int64_t at_ms);
 
   // ---- Visits. The visitor's thread, which has the turn lock.
-  void BeginVisit(Core* visitor);
-  void ProposeForVisitor();
+  void BeginCoreLock(Core* locker);
+  void ProposeUnderCoreLock();
   // Whether the visitor has left something to do.
-  bool EndVisit();
+  bool EndCoreLock();
 
   // ---- Partitions.
   // Also groups that have no slots yet, or none any more (SlotMap::Serves).
@@ -123,7 +123,7 @@ class LentCore : public PartitionHost {
   // ---- Counters.
   // What this core's commands have taken, and what it has run on others, in nanoseconds.
   int64_t command_ns() const { return command_ns_; }
-  void NoteVisit(int64_t ns) { command_ns_ += ns; }
+  void NoteRunElsewhere(int64_t ns) { command_ns_ += ns; }
   SlowLog& slowlog() { return slowlog_; }
   LatencyMonitor& latency() { return latency_; }
   // What keys cost; null until a client asks for it.
@@ -148,7 +148,7 @@ class LentCore : public PartitionHost {
   uint64_t DiskRoom() const;
 
   // ---- PartitionHost: what is lent as well.
-  LentCore* core() final { return this; }
+  CoreState* core() final { return this; }
   const Config& config() const final { return config_; }
   const Clock& clock() const final { return *SystemClock(); }
   CoreStats* stats() final { return &stats_; }
@@ -167,7 +167,7 @@ class LentCore : public PartitionHost {
   void TickSoon() final { WakeAt(1); }
   std::string_view WhyNoNewRecords() const final;
   bool AllRead(uint16_t version) const final;
-  bool MaySpan() const final { return WhyNoNewRecords().empty(); }
+  bool MayRunLocalTxn() const final { return WhyNoNewRecords().empty(); }
   bool EvictElsewhere(Partition* asking, size_t max_keys) final {
     return evictor_.EvictElsewhere(asking, max_keys);
   }
@@ -195,24 +195,25 @@ class LentCore : public PartitionHost {
   void WakeClient(uint64_t client) final;
   void NoteRead(uint64_t reader, const Request& request, const ChangePosition& seen) final;
   void PublishKeyEvent(const KeyEvent& event) final;
-  void JoinKeyEvents(const std::shared_ptr<JointKeyEvents>& joint, bool in_force) final;
+  void JoinKeyEvents(const std::shared_ptr<JointKeyEvents>& joint, bool is_final) final;
   void GatesLost(Partition* partition) final;
-  void GiveBack(Partition* partition, BlockedRequest request) final;
+  void Requeue(Partition* partition, BlockedRequest request) final;
   void StandingChanged(Partition* partition) final;
   void FellBehind() final;
-  void Visit(const std::vector<Partition*>& partitions, absl::FunctionRef<void()> work) final;
-  bool BringTogether(bool must) final;
-  void RunSpread(PeerRequest request, absl::AnyInvocable<void(PeerReply)> done) final;
-  void SendFar(uint32_t partition, FarMessage message,
-               absl::AnyInvocable<void(PeerReply)> done) final;
+  void WithCoresLocked(const std::vector<Partition*>& partitions,
+                       absl::FunctionRef<void()> work) final;
+  bool ColocateLeaders(bool must) final;
+  void RunMultiPartition(PeerRequest request, absl::AnyInvocable<void(PeerReply)> done) final;
+  void SendTxnMessage(uint32_t partition, TxnMessage message,
+                      absl::AnyInvocable<void(PeerReply)> done) final;
   void AskSessions(Partition* asking, std::vector<data::SessionId> sessions) final;
   void ContinueSoon(Partition* partition) final;
   void SendSnapshot(Partition* partition, raft::NodeId peer) final;
-  void SuccessionGoesOn() final;
+  void RepartitionGoesOn() final;
 
  protected:
-  LentCore(Core* owner, Engine* engine, uint32_t number, const Config& config);
-  ~LentCore() override;
+  CoreState(Core* owner, Engine* engine, uint32_t number, const Config& config);
+  ~CoreState() override;
 
   // ---- For the core's own thread.
   void Adopt(std::unique_ptr<Partition> partition);
@@ -227,7 +228,7 @@ class LentCore : public PartitionHost {
   // Whether partitions want another turn at once.
   bool WantsTurn() const { return !turn_end_.empty() || tells_waiting_; }
   // When visitors have wanted a Tick; 0: none has.
-  int64_t TakeVisitTickMs() { return std::exchange(visit_tick_ms_, 0); }
+  int64_t TakeDeferredTickMs() { return std::exchange(deferred_tick_ms_, 0); }
 
   Engine* const engine_;
   const uint32_t number_;
@@ -240,18 +241,18 @@ class LentCore : public PartitionHost {
   std::unique_ptr<Persister> persister_;
 
  private:
-  void SettleMore();
+  void ResolveMore();
   uint64_t ReceiptBytesNow() const;
 
   Core* const owner_;
   Core* at_work_;
-  int64_t visit_tick_ms_ = 0;
+  int64_t deferred_tick_ms_ = 0;
   HybridLogicalClock revisions_;
   std::vector<std::unique_ptr<Partition>> partitions_;
   std::vector<Partition*> by_id_;           // null: not here; see SlotMap::by_id_
   std::vector<Partition*> turn_end_;        // those that have something to do at the turn's end
   std::vector<Partition*> ending_;          // of this turn
-  std::vector<Partition*> settling_;        // they wait for other partitions
+  std::vector<Partition*> resolving_;       // they wait for other partitions
   std::atomic<bool> wants_commits_{false};  // settling_ isn't empty
   bool tells_waiting_ = false;              // in this turn, partitions have committed more
   absl::flat_hash_map<uint32_t, raft::NodeId> heard_leaders_;  // by partition

@@ -10,21 +10,21 @@
 
 namespace holdfast::engine {
 
-const AccessControl& LentCore::access() const { return owner_->access(); }
+const AccessControl& CoreState::access() const { return owner_->access(); }
 
-const PubSub& LentCore::pubsub() const { return owner_->pubsub(); }
+const PubSub& CoreState::pubsub() const { return owner_->pubsub(); }
 
-bool LentCore::paused() const { return owner_->pause().until_ms != 0; }
+bool CoreState::paused() const { return owner_->pause().until_ms != 0; }
 
-void LentCore::WakeAt(int64_t at_ms) {
-  if (!visited()) return owner_->ArmTick(at_ms);
+void CoreState::WakeAt(int64_t at_ms) {
+  if (!locked_by_other()) return owner_->ArmTick(at_ms);
   // Not a message each time: any write may ask for it.
-  visit_tick_ms_ = visit_tick_ms_ == 0 ? at_ms : std::min(visit_tick_ms_, at_ms);
+  deferred_tick_ms_ = deferred_tick_ms_ == 0 ? at_ms : std::min(deferred_tick_ms_, at_ms);
 }
 
 // ---- Also during a visit
 
-void LentCore::Deliver(const ReplyAddress& address, std::string bytes) {
+void CoreState::Deliver(const ReplyAddress& address, std::string bytes) {
   auto deliver = [address, bytes = std::move(bytes)](Core& core) mutable {
     if (Client* client = core.FindClient(address.client)) {
       client->ReplyArrived(address.slot, bytes);
@@ -37,52 +37,52 @@ void LentCore::Deliver(const ReplyAddress& address, std::string bytes) {
                       deliver = std::move(deliver)]() mutable { deliver(*there); });
 }
 
-void LentCore::WakeClient(uint64_t client) {
+void CoreState::WakeClient(uint64_t client) {
   AtOwner([client](Core& core) {
     if (Client* found = core.FindClient(client)) found->GateOpened();
   });
 }
 
-void LentCore::NoteRead(uint64_t reader, const Request& request, const ChangePosition& seen) {
+void CoreState::NoteRead(uint64_t reader, const Request& request, const ChangePosition& seen) {
   if (Client* client = at_work_->FindClient(reader)) {
     at_work_->tracking().Remember(client, *request.command, request.args, seen);
   }
 }
 
-void LentCore::JoinKeyEvents(const std::shared_ptr<JointKeyEvents>& joint, bool in_force) {
-  AtOwner([joint, in_force](Core& core) { core.pubsub().JoinKeyEvents(joint, in_force); });
+void CoreState::JoinKeyEvents(const std::shared_ptr<JointKeyEvents>& joint, bool is_final) {
+  AtOwner([joint, is_final](Core& core) { core.pubsub().JoinKeyEvents(joint, is_final); });
 }
 
-void LentCore::GiveBack(Partition* partition, BlockedRequest request) {
+void CoreState::Requeue(Partition* partition, BlockedRequest request) {
   const uint32_t home = request.address.core;
   auto give = [id = partition->id(), request = std::move(request)](Core& core) mutable {
-    core.forwarding().GiveBack(id, std::move(request));
+    core.forwarding().Requeue(id, std::move(request));
   };
   if (home == number_) return AtOwner(std::move(give));
   Post(home, [there = &engine_->core(home), give = std::move(give)]() mutable { give(*there); });
 }
 
-void LentCore::ContinueSoon(Partition* partition) {
+void CoreState::ContinueSoon(Partition* partition) {
   AtOwner(
       [partition](Core& core) { core.RunAfter(1, [partition] { partition->runs().Continue(); }); });
 }
 
 // A visitor may propose, and raft may find then that a follower lacks too much.
-void LentCore::SendSnapshot(Partition* partition, raft::NodeId peer) {
+void CoreState::SendSnapshot(Partition* partition, raft::NodeId peer) {
   AtOwner([partition, peer, term = partition->replica()->term()](Core& core) {
     if (partition->replica()->term() == term) core.snapshots().Send(partition, peer);
   });
 }
 
-void LentCore::SuccessionGoesOn() { engine_->successions().Wake(); }
+void CoreState::RepartitionGoesOn() { engine_->repartitions().Wake(); }
 
 // ---- At commits, elections and ticks, which no visitor causes
 
-void LentCore::PublishKeyEvent(const KeyEvent& event) { own().pubsub().PublishKeyEvent(event); }
+void CoreState::PublishKeyEvent(const KeyEvent& event) { own().pubsub().PublishKeyEvent(event); }
 
-void LentCore::GatesLost(Partition* partition) { own().LoseGates(partition); }
+void CoreState::GatesLost(Partition* partition) { own().LoseGates(partition); }
 
-void LentCore::StandingChanged(Partition* partition) {
+void CoreState::StandingChanged(Partition* partition) {
   Core& core = own();
   const uint32_t id = partition->id();
   const SlotMap& map = engine_->map();
@@ -96,13 +96,13 @@ void LentCore::StandingChanged(Partition* partition) {
                       partition->ready());
   if (core.peer_events.on_standing) core.peer_events.on_standing(*partition);
   if (!map.Serves(id)) {
-    SuccessionGoesOn();
+    RepartitionGoesOn();
   } else if (had_leader && standing.leader() == raft::kNoNode) {
     // It may be this node that is cut off, and hears of no change any more.
     core.tracking().EverythingChanged();
   }
   const bool loses_watches = !partition->ready() && map.Serves(id) && !partition->is_meta() &&
-                             !partition->passes_watches_on() && !partition->is_unborn();
+                             !partition->passes_watches_on() && !partition->is_unstarted();
   // Before the cores run there is nothing to tell them.
   for (uint32_t i = 0; i < outboxes_.size(); ++i) {
     Forwarding* there = &engine_->core(i).forwarding();
@@ -113,8 +113,8 @@ void LentCore::StandingChanged(Partition* partition) {
   }
 }
 
-void LentCore::HearLeader(Partition* partition, raft::NodeId leader) {
-  // An heir is on its core before it is in the map. Its leader has to be news then.
+void CoreState::HearLeader(Partition* partition, raft::NodeId leader) {
+  // A child is on its core before it is in the map. Its leader has to be news then.
   if (engine_->map().Find(partition->id()) == nullptr) return;
   const bool is_news = std::exchange(heard_leaders_[partition->id()], leader) != leader;
   const bool has_copy = partition->has_copy();
@@ -123,27 +123,28 @@ void LentCore::HearLeader(Partition* partition, raft::NodeId leader) {
   }
 }
 
-void LentCore::FellBehind() {
+void CoreState::FellBehind() {
   AtOwner([](Core& core) { core.tracking().EverythingChanged(); });
 }
 
-void LentCore::Visit(const std::vector<Partition*>& partitions, absl::FunctionRef<void()> work) {
+void CoreState::WithCoresLocked(const std::vector<Partition*>& partitions,
+                                absl::FunctionRef<void()> work) {
   std::vector<uint32_t> cores;
   cores.reserve(partitions.size());
   for (Partition* partition : partitions) cores.push_back(partition->host()->core()->number());
   std::sort(cores.begin(), cores.end());
   cores.erase(std::unique(cores.begin(), cores.end()), cores.end());
-  own().VisitFor(cores);
+  own().LockCores(cores);
   work();
-  own().EndVisitHere();  // it may have taken long
+  own().ReleaseCoreLock();  // it may have taken long
 }
 
-bool LentCore::BringTogether(bool must) {
-  return engine_->host().BringTogether(own(), engine_->map().partition_ids(), must) ==
-         Together::kSoon;
+bool CoreState::ColocateLeaders(bool must) {
+  return engine_->host().ColocateLeaders(own(), engine_->map().partition_ids(), must) ==
+         Colocation::kSoon;
 }
 
-void LentCore::RunSpread(PeerRequest request, absl::AnyInvocable<void(PeerReply)> done) {
+void CoreState::RunMultiPartition(PeerRequest request, absl::AnyInvocable<void(PeerReply)> done) {
   Post(number_, [this, request = std::move(request), done = std::move(done)]() mutable {
     const ReplyAddress place{number_, engine_->NextClientId(), 0};
     auto end = [this, id = request.partition, watched = request.watched,
@@ -152,7 +153,7 @@ void LentCore::RunSpread(PeerRequest request, absl::AnyInvocable<void(PeerReply)
       done(std::move(reply));
       if (is_inherited) own().forwarding().SendUnwatch(id, std::move(watched));
     };
-    engine_->host().RunSpread(
+    engine_->host().RunMultiPartition(
         own(), place, std::move(request), [this, end = std::move(end)](PeerReply reply) mutable {
           Post(number_, [end = std::move(end), reply = std::move(reply)]() mutable {
             end(std::move(reply));
@@ -161,10 +162,10 @@ void LentCore::RunSpread(PeerRequest request, absl::AnyInvocable<void(PeerReply)
   });
 }
 
-void LentCore::SendFar(uint32_t partition, FarMessage message,
-                       absl::AnyInvocable<void(PeerReply)> done) {
+void CoreState::SendTxnMessage(uint32_t partition, TxnMessage message,
+                               absl::AnyInvocable<void(PeerReply)> done) {
   AtOwner([partition, message = std::move(message), done = std::move(done)](Core& core) mutable {
-    core.forwarding().SendFar(partition, std::move(message), std::move(done));
+    core.forwarding().SendTxnMessage(partition, std::move(message), std::move(done));
   });
 }
 

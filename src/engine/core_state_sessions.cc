@@ -11,7 +11,7 @@
 
 namespace holdfast::engine {
 
-void LentCore::AskSessions(Partition* asking, std::vector<data::SessionId> sessions) {
+void CoreState::AskSessions(Partition* asking, std::vector<data::SessionId> sessions) {
   const CommandTable& table = engine_->commands();
   const Command* const command = table.FindSubcommand(*table.Find("session"), "leases");
   const auto questions = std::make_shared<LeaseQuestions>(engine_->map(), sessions,
@@ -37,7 +37,7 @@ void LentCore::AskSessions(Partition* asking, std::vector<data::SessionId> sessi
   }
 }
 
-void LentCore::SessionEnded(const data::SessionId& session) {
+void CoreState::SessionEnded(const data::SessionId& session) {
   if (!engine_->map().is_divided()) return;
   for (uint32_t core = 0; core < engine_->cores(); ++core) {
     Post(core, [there = &engine_->core(core), session] {

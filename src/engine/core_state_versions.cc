@@ -5,12 +5,12 @@
 
 namespace holdfast::engine {
 
-std::string_view LentCore::WhyNoNewRecords() const {
+std::string_view CoreState::WhyNoNewRecords() const {
   if (AllRead(kProtocolWithNewRecords)) return {};
   return old_nodes_ ? kOldNodes : kVersionsUnknown;
 }
 
-bool LentCore::AllRead(uint16_t version) const {
+bool CoreState::AllRead(uint16_t version) const {
   return common_version_ >= version || !engine_->in_cluster();
 }
 

@@ -39,7 +39,7 @@ Engine::~Engine() {
   for (std::thread& thread : threads_) thread.join();
   AbandonRuns();
   if (log_ != nullptr) log_->Stop();
-  successions_.reset();
+  repartitions_.reset();
   cores_.clear();
   factories_.clear();
   if (started_) disk_room_->Close();
@@ -134,7 +134,7 @@ uint64_t Engine::ClientBytes() const {
 }
 
 uint64_t Engine::DiskClaims() const {
-  uint64_t bytes = successions_ == nullptr ? 0 : successions_->disk_claim();
+  uint64_t bytes = repartitions_ == nullptr ? 0 : repartitions_->disk_claim();
   for (const auto& core : cores_) bytes += core->disk_claim();
   return bytes;
 }
@@ -173,7 +173,7 @@ void Engine::SampleMemory() {
 
 // What evicting keys can change, and nothing else: entries that wait for the disk and LevelDB's
 // buffers have limits of their own and come and go with the write rate.
-uint64_t Engine::UsedMemory(const LentCore& asking) const {
+uint64_t Engine::UsedMemory(const CoreState& asking) const {
   uint64_t keyspace = 0;
   for (const auto& core : cores_) {
     keyspace += core.get() == &asking ? core->KeyspaceBytesNow() : core->keyspace_bytes();

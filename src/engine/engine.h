@@ -38,7 +38,7 @@
 
 namespace holdfast::engine {
 
-class Successions;
+class Repartitions;
 struct StoredShape;
 
 // How a node that belongs to no cluster yet becomes part of one.
@@ -93,7 +93,7 @@ class Engine {
   const SlotMap& map() const { return *map_.load(std::memory_order_acquire); }
   // The same for as long as it is held. Cores' threads only.
   const std::shared_ptr<const SlotMap>& shared_map() const { return shared_map_; }
-  Successions& successions() const { return *successions_; }
+  Repartitions& repartitions() const { return *repartitions_; }
   bool in_cluster() const { return identity_.cluster_id != 0; }
   // Bytes of requests of a core's clients that partitions hold (partition/wait/value_loads.h). Any
   // thread.
@@ -156,7 +156,7 @@ class Engine {
   int64_t clients() const { return clients_.load(); }
   // Memory of keys and clients, with what the process had before it loaded anything: what maxmemory
   // is compared with.
-  uint64_t UsedMemory(const LentCore& asking) const;
+  uint64_t UsedMemory(const CoreState& asking) const;
   // What the disk has yet to take of what was accepted, all cores together.
   uint64_t DiskClaims() const;
   // What a backup or a SAVE leaves free: more than the least with which clients may write.
@@ -187,7 +187,7 @@ class Engine {
   void SampleMemory();
 
  private:
-  friend class Successions;
+  friend class Repartitions;
 
   Engine(const Config& config, const CommandTable* table, EngineHost* host);
   Status Load(const EnterCluster& enter);
@@ -199,7 +199,7 @@ class Engine {
   std::shared_ptr<const SlotMap> SetMap(SlotMap map);
   Partition::Options OptionsOf(const SlotMap::Row& row);
   raft::GroupConfig GroupConfigOf(uint32_t id) const;
-  // `records` null: its keys aren't loaded, since its heirs have them.
+  // `records` null: its keys aren't loaded, since its children have them.
   Status LoadPartition(const SlotMap::Row& row, std::unique_ptr<storage::Store> store,
                        raft::Restored restored, uint64_t* records);
   Status OpenLog();
@@ -234,7 +234,7 @@ class Engine {
   std::vector<std::unique_ptr<storage::StoreFactory>> factories_;  // one a core
   std::unique_ptr<storage::LogThread> log_;                        // of all cores
   std::vector<std::unique_ptr<Core>> cores_;
-  std::unique_ptr<Successions> successions_;
+  std::unique_ptr<Repartitions> repartitions_;
   std::vector<std::thread> threads_;
   std::atomic<uint64_t> next_client_id_{0};
   std::atomic<uint64_t> next_slow_id_{0};

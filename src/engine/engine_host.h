@@ -18,9 +18,9 @@ namespace holdfast::engine {
 class Client;
 class Core;
 
-enum class Together : uint8_t {
+enum class Colocation : uint8_t {
   kSoon,      // the request is to wait for it
-  kNo,        // it is to run far
+  kNo,        // it is to run distributed
   kTooLarge,  // it can do neither; see kTooMuchToBorrow
 };
 
@@ -29,16 +29,16 @@ class EngineHost {
   virtual ~EngineHost() = default;
   // Runs a request over several partitions that another node has sent to this core, where it is
   // known as `place` (dispatch/peer_multi_partition.h).
-  virtual void RunSpread(Core& core, const ReplyAddress& place, PeerRequest request,
-                         absl::AnyInvocable<void(PeerReply)> done) = 0;
+  virtual void RunMultiPartition(Core& core, const ReplyAddress& place, PeerRequest request,
+                                 absl::AnyInvocable<void(PeerReply)> done) = 0;
   // See RouterHost (dispatch/pass_on.h).
   virtual void PassOn(Core& core, RoutedRequests requests) = 0;
   // The map has other partitions now. On each core.
   virtual void OnReshaped(Core& core) = 0;
   // Has these partitions come to one leader. Takes its time, and is to be called until they have.
   // Unless a request `must` have that, it is a habit (the option `rebalance`).
-  virtual Together BringTogether(Core& core, const std::vector<uint32_t>& partitions,
-                                 bool must) = 0;
+  virtual Colocation ColocateLeaders(Core& core, const std::vector<uint32_t>& partitions,
+                                     bool must) = 0;
   // Has this node get copies of these partitions, or keep them. Takes its time, and is to be called
   // every half second while they are needed. False: see kTooMuchToBorrow.
   virtual bool Borrow(Core& core, const std::vector<uint32_t>& partitions) = 0;

@@ -34,7 +34,7 @@ raft::GroupConfig Engine::GroupConfigOf(uint32_t id) const {
   group.lease_promises = in_cluster();
   group.lease_reads = group.lease_promises && config_.reads == Reads::kLease;
   group.lease_drift_ms = group.election_timeout_ms / 10;
-  // Clients are kept from sending more long before this; see LentCore::Overloaded.
+  // Clients are kept from sending more long before this; see CoreState::Overloaded.
   group.max_uncommitted_bytes = UINT64_MAX / 2;
   // A node whose disk is full confirms nothing, and still has to hear of changes of users.
   if (id == map().meta().id) group.max_inflight_appends = 4096;
@@ -131,10 +131,10 @@ Status Engine::LoadGroups(const std::optional<ClusterEntry>& entry) {
   recovery_ = std::move(groups.log);
   if (entry.has_value()) RETURN_IF_ERROR(Enter(*entry, groups.stores, &groups.groups));
   RETURN_IF_ERROR(OpenLog());
-  successions_ = std::make_unique<Successions>(this, shape.value());
+  repartitions_ = std::make_unique<Repartitions>(this, shape.value());
   RETURN_IF_ERROR(
       LoadPartitions(std::move(groups.stores), std::move(groups.groups), shape.value()));
-  successions_->Begin(std::move(groups.gone));
+  repartitions_->Begin(std::move(groups.gone));
   return Status::Ok();
 }
 

@@ -15,19 +15,19 @@ namespace {
 constexpr size_t kMaxEvictedPerRequest = 5000;
 constexpr size_t kMaxEvictedPerTick = 500;
 
-bool OverMaxmemory(const LentCore& core) {
+bool OverMaxmemory(const CoreState& core) {
   const uint64_t limit = core.config().maxmemory_bytes;
   return limit != 0 && core.UsedMemory() > limit;
 }
 
-bool HasDatabaseInMemory(const LentCore& core) {
+bool HasDatabaseInMemory(const CoreState& core) {
   return std::ranges::any_of(core.partitions(),
                              [](const auto& one) { return one->keyspace().map().in_memory != 0; });
 }
 
 // Whether the core has keys on disk that wait only for keys in memory, which another core is about
 // to evict or has just evicted. A script may keep that core from it, so the hope has a limit.
-bool HoldsKeysBack(const LentCore& core) {
+bool HoldsKeysBack(const CoreState& core) {
   const uint64_t limit = core.config().maxmemory_bytes;
   return HasDatabaseInMemory(core) && core.MayEvict() && core.UsedMemory() <= limit + limit / 2 &&
          std::ranges::any_of(core.partitions(), [](const auto& one) {
@@ -71,7 +71,7 @@ bool Evictor::Tick() {
   Engine& engine = core_->engine();
   for (uint32_t i = 0; i < engine.cores(); ++i) {
     if (!engine.map().HasPartitionOn(i)) continue;
-    const LentCore& other = engine.core(i);
+    const CoreState& other = engine.core(i);
     if (&other != core_ && GoesFirst(other.next_victim(), own)) return false;
   }
   return EvictHere(nullptr, kMaxEvictedPerTick).keys == kMaxEvictedPerTick;
@@ -124,7 +124,7 @@ bool Evictor::EvictLessUsed(Partition* asking, size_t max_keys) {
   helpers_.resize(engine.cores());
   for (uint32_t i = 0; i < engine.cores(); ++i) {
     if (!engine.map().HasPartitionOn(i)) continue;
-    const LentCore& other = engine.core(i);
+    const CoreState& other = engine.core(i);
     if (&other == core_ || !GoesFirst(other.next_victim(), own)) continue;
     if (!helpers_[i].MayHelp(other.evictable_keys())) continue;
     if (!helpers_[i].asked()) Ask(i);
@@ -151,8 +151,8 @@ bool Evictor::AskOthers() {
 void Evictor::Ask(uint32_t number) {
   helpers_[number].Ask();
   ++outstanding_;
-  LentCore* const home = core_;
-  LentCore* const other = &core_->engine().core(number);
+  CoreState* const home = core_;
+  CoreState* const other = &core_->engine().core(number);
   core_->Post(number, [home, other] {
     const bool exhausted = other->evictor().EvictHere(nullptr, kMaxEvictedPerRequest).exhausted &&
                            !HoldsKeysBack(*other);

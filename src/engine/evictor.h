@@ -6,7 +6,7 @@
 //         ─▶ its partition ─▶ the core's other partitions ─▶ a message to each other core
 //
 // Another core needs a turn to answer. The write doesn't wait for it: it is let through, and this
-// core takes nothing more from its clients until the answers are there (LentCore::Overloaded).
+// core takes nothing more from its clients until the answers are there (CoreState::Overloaded).
 //
 // Of what a core lends (engine/core_state.h).
 #pragma once
@@ -19,7 +19,7 @@
 
 namespace holdfast::engine {
 
-class LentCore;
+class CoreState;
 class Partition;
 struct Evicted;
 
@@ -45,7 +45,7 @@ class EvictionHelper {
 
 class Evictor {
  public:
-  explicit Evictor(LentCore* core) : core_(core) {}
+  explicit Evictor(CoreState* core) : core_(core) {}
 
   // See PartitionHost.
   bool EvictElsewhere(Partition* asking, size_t max_keys);
@@ -70,7 +70,7 @@ class Evictor {
   void Ask(uint32_t number);
   void Answered(uint32_t number, bool exhausted, uint64_t keys);
 
-  LentCore* const core_;
+  CoreState* const core_;
   std::vector<EvictionHelper> helpers_;  // by core; made when first needed
   uint32_t outstanding_ = 0;             // requests under way
   bool on_credit_ = false;

@@ -27,7 +27,7 @@ void View::FindPartitions() {
   partitions_.clear();
   recents_.clear();
   versions_ = UINT64_MAX;
-  // That this node had all of the ancestors tells nothing of their heirs.
+  // That this node had all of the parents tells nothing of their children.
   rounds_done_ = 0;
   round_.has_failed = true;
   for (const engine::SlotMap::Row& row : engine.map().partitions()) {
@@ -105,7 +105,7 @@ void View::TakeReply(uint32_t partition, const resp::Reply& reply) {
 void View::AwaitEntry(uint32_t partition, uint64_t index) {
   if (core_->engine().map().HasEnded(partition)) return EndPart(/*has_failed=*/true);
   if (!core_->engine().HasCopy(partition)) {
-    const bool inherits = core_->engine().map().Get(partition).standing->awaits_birth;
+    const bool inherits = core_->engine().map().Get(partition).standing->awaits_start;
     if (!inherits && !core_->engine().host().Borrow(*core_, partitions_))
       round_.error = engine::kTooMuchToBorrow;
     return EndPart(/*has_failed=*/true);

@@ -145,7 +145,7 @@ class Connection {
 
   // From now on visitors may come while the kernel reads and writes (EventLoop::Break). REQUIRES:
   // at each Write, and at the calls to the handler, what lives on the loop may have changed.
-  void LetVisitorsIn() { shared_loop_ = loop_; }
+  void YieldToCoreLocks() { shared_loop_ = loop_; }
 
   void set_handler(ConnectionHandler* handler) { handler_ = handler; }
   ConnectionHandler* handler() const { return handler_; }
@@ -202,7 +202,7 @@ class Connection {
   void CloseHandle();
 
   EventLoop* const loop_;
-  EventLoop* shared_loop_ = nullptr;  // the same, after LetVisitorsIn
+  EventLoop* shared_loop_ = nullptr;  // the same, after YieldToCoreLocks
   ConnectionHandler* handler_;
   Socket socket_;
   uv_poll_s* poll_;  // freed by libuv's close callback

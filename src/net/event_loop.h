@@ -67,17 +67,17 @@ class EventLoop {
   void StandIn();
 
   // ---- Visits. What lives on a loop belongs to its thread during a turn, and to nobody while the
-  // loop waits. Another thread may take it then, or between two requests (LetVisitorsIn), and use
-  // it as if it were that thread, but for what libuv has: timers, sockets, the loop itself.
+  // loop waits. Another thread may take it then, or between two requests (YieldToCoreLocks), and
+  // use it as if it were that thread, but for what libuv has: timers, sockets, the loop itself.
   TurnLock& turn_lock() { return turn_lock_; }
   // Lets visitors in who wait. REQUIRES: in a turn, where what lives here may change.
-  void LetVisitorsIn() {
+  void YieldToCoreLocks() {
     if (!turn_lock_.wanted()) return;
     turn_lock_.Unlock();
     turn_lock_.Lock();
   }
   // Lets them in for as long as it lives, if there is a loop: while the kernel works, say.
-  // REQUIRES: as LetVisitorsIn.
+  // REQUIRES: as YieldToCoreLocks.
   class Break {
    public:
     explicit Break(EventLoop* loop)
@@ -98,7 +98,7 @@ class EventLoop {
   void BeginNoBreaks() { ++no_breaks_; }
   void EndNoBreaks() { --no_breaks_; }
   // After a visit: has the loop run a turn. Any thread.
-  void WakeAfterVisit() { Wake(); }
+  void WakeAfterCoreLock() { Wake(); }
 
   // Before it waits for I/O this time, the loop lets events gather for `ns` nanoseconds, so that
   // fewer turns do the same work. A notification by another thread ends that. Timers that are due

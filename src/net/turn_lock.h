@@ -1,5 +1,5 @@
 // Who may use what lives on a loop: the loop's own thread during a turn, or another thread for a
-// moment between two turns, or between two requests of one (EventLoop::LetVisitorsIn).
+// moment between two turns, or between two requests of one (EventLoop::YieldToCoreLocks).
 //
 // First come, first served, so that nobody waits for longer than everybody before him takes. Taking
 // it while nobody else wants it costs one atomic operation.

@@ -147,7 +147,7 @@ Result<bool> CommittedLog::Contradicts(const backup::Manifest& earlier) const {
     const backup::Group& group = groups[record.partition];
     // Older backups of the log alone tell no revision.
     if (record.kind != storage::WalKind::kData || record.index > group.applied.index ||
-        record.term < group.applied.term || group.revision == 0 || IsVoid(record)) {
+        record.term < group.applied.term || group.revision == 0 || IsAborted(record)) {
       return Status::Ok();
     }
     const Result<uint64_t> revision = data::RevisionOf(record.payload);
@@ -199,12 +199,12 @@ Status CommittedLog::Note(const storage::WalRecord& record, Reading* reading,
 }
 
 void CommittedLog::NoteEnd(const storage::WalRecord& record) {
-  const auto end = record.payload.empty() ? std::nullopt : data::EndIn(record.payload);
+  const auto end = record.payload.empty() ? std::nullopt : data::SealIn(record.payload);
   if (!end.has_value()) return;
   ended_.insert(record.partition);
   const auto has_ended = [this](const data::Share& one) { return ended_.contains(one.id); };
-  if (!std::ranges::all_of(end->succession.ancestors, has_ended)) return;
-  for (const data::Share& heir : end->succession.heirs) born_.insert(heir.id);
+  if (!std::ranges::all_of(end->repartition.parents, has_ended)) return;
+  for (const data::Share& child : end->repartition.children) born_.insert(child.id);
 }
 
 void CommittedLog::DropOverruledTerms() {
@@ -218,7 +218,7 @@ void CommittedLog::DropOverruledTerms() {
 
 // Terms never go down within a log. So an entry of a later term, at an index or before it, shows
 // that what an earlier term had there is void.
-bool CommittedLog::IsVoid(const storage::WalRecord& record) const {
+bool CommittedLog::IsAborted(const storage::WalRecord& record) const {
   if (!terms_.contains(record.partition)) return true;
   const std::map<uint64_t, Begin>& terms = terms_.at(record.partition);
   const auto own = terms.find(record.term);
@@ -227,20 +227,20 @@ bool CommittedLog::IsVoid(const storage::WalRecord& record) const {
                      [&record](const auto& term) { return term.second.index <= record.index; });
 }
 
-std::optional<data::End> CommittedLog::FollowEnd(const storage::WalRecord& entry,
-                                                 std::string_view payload, Places* places) {
-  std::optional<data::End> end;
-  if (entry.kind == storage::WalKind::kData && !payload.empty()) end = data::EndIn(payload);
+std::optional<data::SealRecord> CommittedLog::FollowEnd(const storage::WalRecord& entry,
+                                                        std::string_view payload, Places* places) {
+  std::optional<data::SealRecord> end;
+  if (entry.kind == storage::WalKind::kData && !payload.empty()) end = data::SealIn(payload);
   if (!end.has_value()) return end;
-  const data::Succession& succession = end->succession;
-  places->at(entry.partition).succession = succession.id();
+  const data::Repartition& repartition = end->repartition;
+  places->at(entry.partition).repartition = repartition.id();
   places->at(entry.partition).ended_at = entry.index;
   const auto has_ended = [&](const data::Share& one) {
-    return places->contains(one.id) && places->at(one.id).succession == succession.id();
+    return places->contains(one.id) && places->at(one.id).repartition == repartition.id();
   };
-  if (!std::ranges::all_of(succession.ancestors, has_ended)) return std::nullopt;
-  for (const data::Share& heir : succession.heirs) {
-    places->try_emplace(heir.id, Progress{{data::kInheritedIndex, data::kInheritedTerm}});
+  if (!std::ranges::all_of(repartition.parents, has_ended)) return std::nullopt;
+  for (const data::Share& child : repartition.children) {
+    places->try_emplace(child.id, Progress{{data::kInheritedIndex, data::kInheritedTerm}});
   }
   return end;
 }
@@ -254,11 +254,11 @@ Status CommittedLog::Walk(
   bool skipped = false;
   bool moved = false;
   const auto next = [&](const storage::WalRecord& record) {
-    // An heir whose ancestors are yet to end, or a group that had ended before the backup.
+    // A child whose parents are yet to end, or a group that had ended before the backup.
     if (!places->contains(record.partition)) return Status::Ok();
     Progress& place = places->at(record.partition);
     if (place.arrived || record.index <= place.at.index || record.term < place.at.term ||
-        IsVoid(record)) {
+        IsAborted(record)) {
       return Status::Ok();
     }
     // A snapshot stands for entries that this log never had.

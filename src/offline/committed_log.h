@@ -41,14 +41,14 @@ class CommittedLog {
     bool arrived = false;  // it needs nothing more
     bool has_gap = false;  // the log goes on, but lacks the next entry
     // Its end has been taken, with this entry (data/split/repartition.h).
-    uint32_t succession = 0;
+    uint32_t repartition = 0;
     uint64_t ended_at = 0;
   };
   using Places = std::map<uint32_t, Progress>;  // by id
-  // For `take`: if this, which is in force of the entry, is the last end of some ancestors, their
-  // heirs get places.
-  static std::optional<data::End> FollowEnd(const storage::WalRecord& entry,
-                                            std::string_view payload, Places* places);
+  // For `take`: if this, which is in force of the entry, is the last end of some parents, their
+  // children get places.
+  static std::optional<data::SealRecord> FollowEnd(const storage::WalRecord& entry,
+                                                   std::string_view payload, Places* places);
   // Calls `take` for the entry behind each group's place, in order, as long as there are any; then
   // the group is there. `take` may say instead that the group had arrived before it. `idle`: gets
   // the segments that had nothing for it; may be null.
@@ -67,8 +67,8 @@ class CommittedLog {
   };
   using Reach = std::map<std::pair<uint64_t, uint32_t>, Revisions>;  // by node and group
   const Reach& reach() const { return reach_; }
-  // Whether it has the ends of all of this group's ancestors.
-  bool HasBirthOf(uint32_t id) const { return born_.contains(id); }
+  // Whether it has the ends of all of this group's parents.
+  bool HasChildStartOf(uint32_t id) const { return born_.contains(id); }
 
   bool empty() const { return segments_.empty(); }
   // A node was made a new cluster (offline/recovery.h). What it has written since is left out.
@@ -98,7 +98,7 @@ class CommittedLog {
   void NoteEnd(const storage::WalRecord& record);
   bool HasLeft(const storage::SegmentFile& segment) const;
   void DropOverruledTerms();
-  bool IsVoid(const storage::WalRecord& record) const;
+  bool IsAborted(const storage::WalRecord& record) const;
 
   storage::FileSystem* fs_ = nullptr;
   std::vector<storage::SegmentFile> segments_;

@@ -199,60 +199,59 @@ std::vector<uint64_t> CertainIndexes(StoppedNode* node) {
 }
 
 // A log ends before an entry that stands on one which is missing. But a store may have got that
-// entry already, when this node was seconds behind in the other partition. And a footing has no
+// entry already, when this node was seconds behind in the other partition. And a dependency has no
 // term, so a deposed leader may have another entry in its place.
 Status FindAhead(StoppedNode* node, const std::vector<raft::LogPosition>& kept,
                  const std::vector<uint64_t>& certain, std::set<uint32_t>* ahead) {
   const engine::SlotMap& map = node->map();
-  const auto is_missing = [&](const data::Footing& footing) {
-    if (!map.Serves(footing.first)) return !map.HasEnded(footing.first);
-    const size_t position = map.PositionOf(footing.first);
-    return footing.second > std::min(kept[position].index, certain[position]);
+  const auto is_missing = [&](const data::Dependency& dependency) {
+    if (!map.Serves(dependency.first)) return !map.HasEnded(dependency.first);
+    const size_t position = map.PositionOf(dependency.first);
+    return dependency.second > std::min(kept[position].index, certain[position]);
   };
-  // Ancestors as well, since heirs don't inherit footings.
+  // Parents as well, since children don't inherit dependencies.
   for (size_t p = 0; p < map.all().size(); ++p) {
-    const auto footings = data::ReadFootings(node->stored().stores[p].get());
-    RETURN_IF_ERROR(footings.status());
-    if (std::ranges::none_of(footings.value(), is_missing)) continue;
+    const auto dependencies = data::ReadDependencies(node->stored().stores[p].get());
+    RETURN_IF_ERROR(dependencies.status());
+    if (std::ranges::none_of(dependencies.value(), is_missing)) continue;
     for (const auto& row : map.OfSlots(map.all()[p].slots)) ahead->insert(row.number);
   }
   return Status::Ok();
 }
 
-Status EndFar(StoppedNode* node) {
+Status EndDistributed(StoppedNode* node) {
   std::map<uint32_t, storage::Store*> stores;
   for (size_t p = 0; p < node->map().groups().size(); ++p) {
     stores[node->map().groups()[p].id] = node->stored().stores[p].get();
   }
-  return data::EndFarTransactions(stores);
+  return data::ResolveIntents(stores);
 }
 
 // Leaves only the partitions in the node's shape, and changes for those whose stores have ended.
-// True: there are such, and the next look at the directory finds their heirs.
+// True: there are such, and the next look at the directory finds their children.
 Result<bool> EndChanges(StoppedNode* node) {
   engine::Shape shape = node->shape();
   shape.changes.clear();
   for (size_t p = 0; p < shape.partitions.size(); ++p) {
-    const auto end =
-        data::ReadSuccessionEnd(node->stored().stores[p].get(), shape.partitions[p].first);
+    const auto end = data::ReadSeal(node->stored().stores[p].get(), shape.partitions[p].first);
     RETURN_IF_ERROR(end.status());
     if (!end.value().has_value()) continue;
-    const data::Succession& succession = end.value()->succession;
+    const data::Repartition& repartition = end.value()->repartition;
     const auto other =
-        data::ReadSuccessionEnd(node->stored().stores[p + succession.ancestors.size() - 1].get(),
-                                succession.ancestors.back().first);
+        data::ReadSeal(node->stored().stores[p + repartition.parents.size() - 1].get(),
+                       repartition.parents.back().first);
     RETURN_IF_ERROR(other.status());
-    if (succession.ancestors.front() != shape.partitions[p] || !other.value().has_value()) {
+    if (repartition.parents.front() != shape.partitions[p] || !other.value().has_value()) {
       return Status::InvalidArgument("this node has only one half of the merge of partition " +
-                                     std::to_string(succession.heirs[0].number) +
+                                     std::to_string(repartition.children[0].number) +
                                      ": name another node by --with");
     }
-    shape.changes.push_back({succession});
-    shape.next_id = std::max({shape.next_id, succession.heirs[0].id + 1, succession.id() + 1});
-    p += succession.ancestors.size() - 1;
+    shape.changes.push_back({repartition});
+    shape.next_id = std::max({shape.next_id, repartition.children[0].id + 1, repartition.id() + 1});
+    p += repartition.parents.size() - 1;
   }
   if (shape == node->shape() && shape.changes.empty()) return false;
-  std::ranges::sort(shape.changes, {}, [](const auto& one) { return one.succession.id(); });
+  std::ranges::sort(shape.changes, {}, [](const auto& one) { return one.repartition.id(); });
   ++shape.version;
   RETURN_IF_ERROR(node->directory().SetShape(shape.Encode()));
   return !shape.changes.empty();
@@ -317,19 +316,18 @@ Status WriteGivenLog(uint32_t id, raft::Restored* group, std::string_view mark,
 
 // The latest groups that the nodes have of a partition's slots: one, or those that were merged.
 // None unless they have all slots.
-StoppedNode::Ancestors FindAncestors(const std::vector<StoppedNode*>& nodes,
-                                     const GroupState& heir) {
-  StoppedNode::Ancestors found;
-  for (SlotRange rest = heir.slots; rest.first <= rest.last;) {
+StoppedNode::Parents FindParents(const std::vector<StoppedNode*>& nodes, const GroupState& child) {
+  StoppedNode::Parents found;
+  for (SlotRange rest = child.slots; rest.first <= rest.last;) {
     std::tuple<bool, uint32_t, uint64_t, uint64_t> best;
     StoppedNode* owner = nullptr;
     for (StoppedNode* const one : nodes) {
       for (const engine::SlotMap::Row& row : one->map().all()) {
         const raft::LogPosition last = one->LastOf(row.id);
         const bool fits = found.empty() ? row.slots.Has(rest.first) : row.slots.first == rest.first;
-        const bool is_ancestor = fits && row.id < heir.id && row.id != one->map().meta().id;
+        const bool is_parent = fits && row.id < child.id && row.id != one->map().meta().id;
         const auto rank = std::make_tuple(row.slots.Has(rest), row.id, last.term, last.index);
-        if (!is_ancestor || last.index == 0 || rank <= best) continue;
+        if (!is_parent || last.index == 0 || rank <= best) continue;
         best = rank;
         owner = one;
       }
@@ -368,11 +366,11 @@ class Donors {
       NoteVotes(summary.value());
       for (const GroupState& group : summary.value().groups) {
         const auto own = std::ranges::find(node->groups, group.id, &GroupState::id);
-        const auto is_ancestor = [&group](const GroupState& one) {
+        const auto is_parent = [&group](const GroupState& one) {
           return !one.is_meta && one.id < group.id && one.slots.Has(group.slots.first);
         };
         if (!group.is_meta && group.last.index > 0 &&
-            std::ranges::any_of(node->groups, is_ancestor)) {
+            std::ranges::any_of(node->groups, is_parent)) {
           return Status::InvalidArgument("the node of " + directory +
                                          " knows of later splits or merges: recover that one, "
                                          "and name this one by --with");
@@ -385,23 +383,23 @@ class Donors {
     return Status::Ok();
   }
 
-  // A partition that nobody has received is to be made of the ancestors that anybody has.
-  void ChooseAncestors(StoppedNode* own, NodeSummary* node) {
+  // A partition that nobody has received is to be made of the parents that anybody has.
+  void ChooseParents(StoppedNode* own, NodeSummary* node) {
     std::vector<StoppedNode*> all = {own};
     for (StoppedNode& other : nodes_) all.push_back(&other);
     for (GroupState& group : node->groups) {
       if (group.is_meta || group.has_left || group.last.index > 0) continue;
-      StoppedNode::Ancestors found = FindAncestors(all, group);
+      StoppedNode::Parents found = FindParents(all, group);
       if (found.empty()) continue;
-      ancestors_[group.id] = std::move(found);
+      parents_[group.id] = std::move(found);
       group.last = {data::kInheritedIndex, data::kInheritedTerm};
     }
   }
 
   // Before Give, which takes stores from the other nodes.
-  Status Bequeath(StoppedNode* node, Recovery* recovery) {
-    for (const auto& [id, from] : ancestors_) {
-      for (const auto& [owner, one] : from) RETURN_IF_ERROR(TakeLogOfAncestor(owner, one));
+  Status HandOff(StoppedNode* node, Recovery* recovery) {
+    for (const auto& [id, from] : parents_) {
+      for (const auto& [owner, one] : from) RETURN_IF_ERROR(TakeLogOfParent(owner, one));
       RETURN_IF_ERROR(node->InheritGroup(id, from));
       const Result<NodeSummary> summary = node->Summarize();
       RETURN_IF_ERROR(summary.status());
@@ -461,9 +459,9 @@ class Donors {
 
   storage::OverlayFileSystem unchanged_{storage::PosixFileSystem()};
   std::deque<StoppedNode> nodes_;
-  std::set<std::pair<uint32_t, raft::NodeId>> votes_;     // groups, and who may vote in them
-  std::map<uint32_t, StoppedNode*> chosen_;               // by partition
-  std::map<uint32_t, StoppedNode::Ancestors> ancestors_;  // by heir
+  std::set<std::pair<uint32_t, raft::NodeId>> votes_;  // groups, and who may vote in them
+  std::map<uint32_t, StoppedNode*> chosen_;            // by partition
+  std::map<uint32_t, StoppedNode::Parents> parents_;   // by child
 };
 
 }  // namespace
@@ -526,7 +524,7 @@ std::string RecoveryMark(uint64_t old_cluster_id) {
 
 namespace {
 
-// A node may have heard of heirs without having got them. Then their ancestors are what there is.
+// A node may have heard of children without having got them. Then their parents are what there is.
 Result<Holdings> HoldingsOf(storage::FileSystem* fs, const std::string& directory,
                             const std::vector<std::string>& others) {
   Holdings held;
@@ -543,7 +541,7 @@ Result<Holdings> HoldingsOf(storage::FileSystem* fs, const std::string& director
   return held;
 }
 
-// False: a partition has turned out to have heirs, with which it has to be done again.
+// False: a partition has turned out to have children, with which it has to be done again.
 Result<bool> TryToRecover(storage::FileSystem* fs, const std::string& directory,
                           uint64_t sequence_leap, const Clock& clock,
                           const std::vector<std::string>& others, Recovery* recovery) {
@@ -557,7 +555,7 @@ Result<bool> TryToRecover(storage::FileSystem* fs, const std::string& directory,
   recovery->before = std::move(summary).value();
   Donors donors;
   RETURN_IF_ERROR(donors.Choose(others, held.value(), &recovery->before));
-  donors.ChooseAncestors(&node, &recovery->before);
+  donors.ChooseParents(&node, &recovery->before);
   RETURN_IF_ERROR(CheckNeedsRecovery(recovery->before));
 
   recovery->cluster_id = 0;
@@ -571,7 +569,7 @@ Result<bool> TryToRecover(storage::FileSystem* fs, const std::string& directory,
   RETURN_IF_ERROR(created.status());
   storage::WalWriter* const log = created.value().get();
   const std::string mark = RecoveryMark(old_id.value());
-  RETURN_IF_ERROR(donors.Bequeath(&node, recovery));
+  RETURN_IF_ERROR(donors.HandOff(&node, recovery));
   RETURN_IF_ERROR(donors.Give(&node, mark, log));
   donors.TellTerms(&node);
   donors.TellQuorums(recovery->before, &node);
@@ -591,10 +589,10 @@ Result<bool> TryToRecover(storage::FileSystem* fs, const std::string& directory,
     recovery->before.groups[p].last = kept.value()[p];
   RETURN_IF_ERROR(TakeWholeLogs(&node));
   RETURN_IF_ERROR(FindAhead(&node, kept.value(), certain, &recovery->ahead));
-  const Result<bool> has_heirs = EndChanges(&node);
-  RETURN_IF_ERROR(has_heirs.status());
-  if (has_heirs.value()) return false;
-  RETURN_IF_ERROR(EndFar(&node));
+  const Result<bool> has_children = EndChanges(&node);
+  RETURN_IF_ERROR(has_children.status());
+  if (has_children.value()) return false;
+  RETURN_IF_ERROR(EndDistributed(&node));
   const Result<std::vector<data::DatabaseMap>> maps = RenewDatabases(&node, recovery);
   RETURN_IF_ERROR(maps.status());
   storage::WalBatch closing;

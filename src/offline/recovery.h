@@ -12,7 +12,7 @@
 //      directories have more of are copied, and count as left until their logs are written
 //   2. each log ends with an entry of a new term, all in one write. So it is known of every
 //      transaction over several partitions whether it is in force
-//      (docs/design.md#a-transaction-is-in-force-everywhere-or-nowhere)
+//      (docs/design.md#a-local-transaction-is-final-everywhere-or-nowhere)
 //   3. each store gets what is in force of its log, committed or not
 //   4. each store gets the new members, numbers and records, as the entry behind the log: to raft
 //      that is a snapshot which was installed, and the old log is void
@@ -59,7 +59,7 @@ struct Recovery {
   int64_t clock_ms = 0;               // the time of the recovery, since 1970
   uint64_t revision = 0;              // the next ones are above it
   std::vector<LeaptSequence> sequences;
-  std::set<uint32_t> ahead;  // partitions that may have a far transaction which others lack
+  std::set<uint32_t> ahead;  // partitions that may have a distributed transaction which others lack
   std::set<uint32_t> torn;   // partitions that lose their part of one which others keep
   // Partitions that nobody had received, and that were made of what there was before a split.
   std::vector<uint32_t> inherited;

@@ -12,8 +12,8 @@
 namespace holdfast::offline {
 namespace {
 
-// What the stores and the logs say of all groups together. Ancestors tell only which of their
-// entries were void: their heirs have all the others. Not so the one that is `revived`.
+// What the stores and the logs say of all groups together. Parents tell only which of their
+// entries were void: their children have all the others. Not so the one that is `revived`.
 class AllLogs {
  public:
   explicit AllLogs(StoppedNode* node, uint32_t revived = UINT32_MAX)
@@ -33,7 +33,7 @@ class AllLogs {
       board_.CutBehind(id, applied.index);
       if (applied.index > 0) board_.AddTerm(id, applied.index, applied.term);
       if (node_->map().HasEnded(id)) board_.NoteCommit(id, applied.index);
-      if (node_->fates().contains(id)) board_.Hear(id, node_->fates().at(id));
+      if (node_->commit_statuses().contains(id)) board_.Hear(id, node_->commit_statuses().at(id));
     }
     for (size_t p = 0; p < stored.groups.size(); ++p) {
       const uint32_t id = node_->map().all()[p].id;
@@ -73,20 +73,20 @@ Status TakeLog(StoppedNode* node, uint32_t id, uint64_t end, AllLogs* logs) {
   engine::StoredGroups& stored = node->stored();
   const size_t p = node->map().PositionOf(id);
   raft::Restored& group = stored.groups[p];
-  txn::Settling settling(&logs->board(), id);
+  txn::Resolver resolver(&logs->board(), id);
   data::PersistJob job;
   for (const raft::Entry& entry : group.entries) {
     if (entry.index <= group.applied.index || entry.index > end) continue;
     job.applied_index = entry.index;
     job.applied_term = entry.term;
     if (entry.kind != raft::EntryKind::kData) continue;
-    const Result<txn::Settling::Verdict> verdict =
-        settling.Judge(entry.index, entry.term, *entry.payload);
+    const Result<txn::Resolver::Verdict> verdict =
+        resolver.Judge(entry.index, entry.term, *entry.payload);
     RETURN_IF_ERROR(verdict.status());
-    if (verdict.value().is_void && verdict.value().in_force == 0) continue;
-    job.payloads.push_back(verdict.value().is_void ? entry.payload.Part(entry.payload->substr(
-                                                         0, verdict.value().in_force))
-                                                   : entry.payload);
+    if (verdict.value().is_aborted && verdict.value().final_bytes == 0) continue;
+    job.payloads.push_back(verdict.value().is_aborted ? entry.payload.Part(entry.payload->substr(
+                                                            0, verdict.value().final_bytes))
+                                                      : entry.payload);
     job.positions.push_back({entry.index, entry.term});
   }
   if (job.applied_index == 0) return Status::Ok();
@@ -147,7 +147,7 @@ Status TakeWholeLogs(StoppedNode* node) {
   return Status::Ok();
 }
 
-Status TakeLogOfAncestor(StoppedNode* node, uint32_t id) {
+Status TakeLogOfParent(StoppedNode* node, uint32_t id) {
   AllLogs logs(node, id);
   RETURN_IF_ERROR(logs.Read());
   return TakeLog(node, id, logs.ends().Find().at(id), &logs);

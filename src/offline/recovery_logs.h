@@ -22,6 +22,6 @@ Result<std::vector<raft::LogPosition>> EndLogs(StoppedNode* node, std::string_vi
 // Each store gets what is in force of its log. REQUIRES: the logs are ended.
 Status TakeWholeLogs(StoppedNode* node);
 // The same for a group that is to be inherited from, up to where its log would be ended.
-Status TakeLogOfAncestor(StoppedNode* node, uint32_t id);
+Status TakeLogOfParent(StoppedNode* node, uint32_t id);
 
 }  // namespace holdfast::offline

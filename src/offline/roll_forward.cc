@@ -142,15 +142,15 @@ Status RolledForward::LookAhead(const CommittedLog& log, const Goal& goal) {
     applied[id] = place.at.index;
   }
   txn::LogEnds ends(board_.get(), std::move(applied));
-  const auto add_heirs = [&](const data::Succession& succession) {
-    for (const data::Share& heir : succession.heirs) {
-      if (!parts_.contains(heir.id)) {
-        parts_[heir.id].ahead_ms = parts_.at(succession.ancestors[0].id).ahead_ms;
-        board_->Add(heir.id);
-        RETURN_IF_ERROR(board_->Restore(heir.id, {}, data::kInheritedIndex, data::kInheritedTerm));
+  const auto add_children = [&](const data::Repartition& repartition) {
+    for (const data::Share& child : repartition.children) {
+      if (!parts_.contains(child.id)) {
+        parts_[child.id].ahead_ms = parts_.at(repartition.parents[0].id).ahead_ms;
+        board_->Add(child.id);
+        RETURN_IF_ERROR(board_->Restore(child.id, {}, data::kInheritedIndex, data::kInheritedTerm));
       }
-      for (const data::Share& one : succession.ancestors) {
-        ends.AddHeir({heir.id, data::kInheritedIndex}, {one.id, places.at(one.id).ended_at});
+      for (const data::Share& one : repartition.parents) {
+        ends.AddChild({child.id, data::kInheritedIndex}, {one.id, places.at(one.id).ended_at});
       }
     }
     return Status::Ok();
@@ -162,14 +162,15 @@ Status RolledForward::LookAhead(const CommittedLog& log, const Goal& goal) {
     const bool has_effects = entry.kind == storage::WalKind::kData;
     RETURN_IF_ERROR(ends.Add(entry.partition, entry.index, entry.term,
                              has_effects ? entry.payload : std::string_view()));
-    const std::optional<data::End> end = CommittedLog::FollowEnd(entry, entry.payload, &places);
-    return end.has_value() ? add_heirs(end->succession) : Status::Ok();
+    const std::optional<data::SealRecord> end =
+        CommittedLog::FollowEnd(entry, entry.payload, &places);
+    return end.has_value() ? add_children(end->repartition) : Status::Ok();
   });
   RETURN_IF_ERROR(walked);
   for (const auto& [id, place] : places) parts_.at(id).goes_on = place.arrived;
   for (const auto& [id, end] : ends.Find()) {
     parts_.at(id).end = end;
-    parts_.at(id).settling = std::make_unique<txn::Settling>(board_.get(), id);
+    parts_.at(id).resolver = std::make_unique<txn::Resolver>(board_.get(), id);
   }
   return Status::Ok();
 }
@@ -186,11 +187,11 @@ Status RolledForward::Apply(const CommittedLog& log, const Goal& goal) {
   const bool has_gaps = !arrived.ok();
   int64_t whole_ms = INT64_MAX;  // the last change of the group that may lack most
   for (const auto& [id, place] : places) {
-    const bool may_lack = has_gaps ? place.has_gap : !place.arrived && place.succession == 0;
+    const bool may_lack = has_gaps ? place.has_gap : !place.arrived && place.repartition == 0;
     if (may_lack) whole_ms = std::min(whole_ms, std::max(backup_ms, parts_.at(id).changed_ms));
   }
   if (!has_gaps && whole_ms != INT64_MAX && goal.positions.empty())
-    arrived = CheckHeirs(log, goal, whole_ms);
+    arrived = CheckChildren(log, goal, whole_ms);
   if (!arrived.ok()) {
     return Status(arrived.code(),
                   arrived.message() + ". It is whole up to " + UtcTime(whole_ms) + " UTC");
@@ -242,10 +243,10 @@ Result<RolledForward::Known> RolledForward::KnownOf(const CommittedLog& log, con
   return Known{std::max(own_ms, ReachedInEachMajority(members.value().voters, ends_ms)), likely_ms};
 }
 
-// No later entry of an ancestor shows that its end is missing, but those of its heirs do. They have
+// No later entry of a parent shows that its end is missing, but those of its children do. They have
 // higher ids than all that had ended before the backup.
-Status RolledForward::CheckHeirs(const CommittedLog& log, const Goal& goal,
-                                 int64_t whole_ms) const {
+Status RolledForward::CheckChildren(const CommittedLog& log, const Goal& goal,
+                                    int64_t whole_ms) const {
   const uint32_t last_id = manifest_.ById().rbegin()->first;
   const int64_t ahead_ms = parts_.begin()->second.ahead_ms;
   const int64_t until_ms = goal.until_ms.value_or(INT64_MAX);
@@ -254,7 +255,7 @@ Status RolledForward::CheckHeirs(const CommittedLog& log, const Goal& goal,
     if (id <= last_id || parts_.contains(id)) continue;
     const int64_t first_ms = HybridLogicalClock::WallMsOf(revisions.first) - ahead_ms;
     // An end that comes too late to matter may be missing together with entries that don't.
-    const bool lacks_nothing = log.HasBirthOf(id) || until_ms / 1000 <= whole_ms / 1000;
+    const bool lacks_nothing = log.HasChildStartOf(id) || until_ms / 1000 <= whole_ms / 1000;
     if (first_ms > until_ms && lacks_nothing) continue;
     return Status::Corruption(
         fmt::format("the log lacks the split or merge that made group {}", id));
@@ -297,7 +298,7 @@ Status RolledForward::Take(const storage::WalRecord& entry, const Goal& goal, Pl
   Progress* const place = &places->at(entry.partition);
   Part& part = parts_.at(entry.partition);
   if (part.store == nullptr) return Status::Ok();  // it has ended
-  std::optional<data::End> end;
+  std::optional<data::SealRecord> end;
   int64_t changed_ms = 0;
   RETURN_IF_ERROR(Judge(entry, goal, place, &changed_ms));
   place->arrived |= entry.index > part.end;
@@ -305,10 +306,11 @@ Status RolledForward::Take(const storage::WalRecord& entry, const Goal& goal, Pl
   if (entry.kind == storage::WalKind::kData) {
     part.changed_ms = changed_ms;
     manifest_.moment_ms = std::max(manifest_.moment_ms, changed_ms);
-    const Result<txn::Settling::Verdict> verdict =
-        part.settling->Judge(entry.index, entry.term, entry.payload);
+    const Result<txn::Resolver::Verdict> verdict =
+        part.resolver->Judge(entry.index, entry.term, entry.payload);
     RETURN_IF_ERROR(verdict.status());
-    const size_t bytes = verdict.value().is_void ? verdict.value().in_force : entry.payload.size();
+    const size_t bytes =
+        verdict.value().is_aborted ? verdict.value().final_bytes : entry.payload.size();
     if (bytes > 0) {
       part.pending.payloads.push_back(
           std::make_shared<const std::string>(entry.payload.substr(0, bytes)));
@@ -325,29 +327,28 @@ Status RolledForward::Take(const storage::WalRecord& entry, const Goal& goal, Pl
   return part.pending.bytes < kJobBytes ? Status::Ok() : Write(&part);
 }
 
-Status RolledForward::Inherit(const data::End& end) {
-  const data::Succession& succession = end.succession;
-  std::vector<storage::Store*> ancestors;
-  for (const data::Share& one : succession.ancestors) {
+Status RolledForward::Inherit(const data::SealRecord& end) {
+  const data::Repartition& repartition = end.repartition;
+  std::vector<storage::Store*> parents;
+  for (const data::Share& one : repartition.parents) {
     RETURN_IF_ERROR(Write(&parts_.at(one.id)));
-    ancestors.push_back(parts_.at(one.id).store.get());
+    parents.push_back(parts_.at(one.id).store.get());
   }
-  for (const data::Share& heir : succession.heirs) {
-    RETURN_IF_ERROR(OpenStore(heir.id));
-    Part& part = parts_.at(heir.id);
-    RETURN_IF_ERROR(
-        data::InheritStore(end, ancestors, heir, part.store.get(), [] { return true; }));
-    part.changed_ms = parts_.at(succession.ancestors[0].id).changed_ms;
-    shape_.next_id = std::max(shape_.next_id, heir.id + 1);
+  for (const data::Share& child : repartition.children) {
+    RETURN_IF_ERROR(OpenStore(child.id));
+    Part& part = parts_.at(child.id);
+    RETURN_IF_ERROR(data::InheritStore(end, parents, child, part.store.get(), [] { return true; }));
+    part.changed_ms = parts_.at(repartition.parents[0].id).changed_ms;
+    shape_.next_id = std::max(shape_.next_id, child.id + 1);
   }
-  for (const data::Share& one : succession.ancestors) {
+  for (const data::Share& one : repartition.parents) {
     parts_.at(one.id).store.reset();
     RETURN_IF_ERROR(factory_->Destroy(directory_ + "/" + std::to_string(one.id)));
   }
   ++shape_.version;
-  shape_.changes.push_back({succession});
-  shape_.Finish(succession.id());
-  shape_.Close(succession.id());
+  shape_.changes.push_back({repartition});
+  shape_.Finish(repartition.id());
+  shape_.Close(repartition.id());
   return Status::Ok();
 }
 
@@ -364,7 +365,7 @@ Status RolledForward::Finish() {
   for (const auto& [id, part] : parts_) {
     if (part.store != nullptr) stores[id] = part.store.get();
   }
-  RETURN_IF_ERROR(data::EndFarTransactions(stores));
+  RETURN_IF_ERROR(data::ResolveIntents(stores));
   for (size_t i = 0; i < manifest_.groups.size(); ++i) {
     const Result<data::DatabaseMap> databases = data::ReadDatabases(stores.at(IdAt(shape_, i)));
     RETURN_IF_ERROR(databases.status());
@@ -403,7 +404,7 @@ Status CheckArrived(const CommittedLog& log, const Goal& goal, const Places& pla
                               ? place.at.index >= wanted->second.applied.index
                           : goal.positions.empty() ? place.arrived || !place.has_gap
                                                    : false;
-    if (is_there || place.succession != 0) continue;
+    if (is_there || place.repartition != 0) continue;
     return lacks(fmt::format("what group {} did behind entry {}", id, place.at.index));
   }
   for (const auto& [id, group] : goal.positions) {

@@ -55,7 +55,7 @@ class RolledForward final : public backup::Contents {
     int64_t changed_ms = 0;  // when its last change was made
     uint64_t end = 0;        // the last entry to take
     bool goes_on = false;    // its log has something behind the goal
-    std::unique_ptr<txn::Settling> settling;
+    std::unique_ptr<txn::Resolver> resolver;
   };
 
   RolledForward(storage::FileSystem* fs, std::string directory)
@@ -71,14 +71,14 @@ class RolledForward final : public backup::Contents {
                int64_t* changed_ms) const;
   Status Take(const storage::WalRecord& entry, const Goal& goal, CommittedLog::Places* places);
   Status OpenStore(uint32_t id);
-  Status Inherit(const data::End& end);
+  Status Inherit(const data::SealRecord& end);
   // Up to when the log has all that the group did.
   struct Known {
     int64_t surely_ms = INT64_MAX;
     int64_t likely_ms = INT64_MAX;  // unless a voter has lagged, or a missing file had some
   };
   Result<Known> KnownOf(const CommittedLog& log, const Goal& goal, uint32_t id) const;
-  Status CheckHeirs(const CommittedLog& log, const Goal& goal, int64_t whole_ms) const;
+  Status CheckChildren(const CommittedLog& log, const Goal& goal, int64_t whole_ms) const;
   Status CheckReaches(const CommittedLog& log, const Goal& goal);
   static Status Write(Part* part);
   Status Finish();
@@ -87,7 +87,7 @@ class RolledForward final : public backup::Contents {
   const std::string directory_;
   std::unique_ptr<storage::FileLock> lock_;
   std::unique_ptr<storage::StoreFactory> factory_;
-  std::map<uint32_t, Part> parts_;  // by id; those of ancestors have no store
+  std::map<uint32_t, Part> parts_;  // by id; those of parents have no store
   engine::Shape shape_;
   std::unique_ptr<txn::CommitBoard> board_;
   backup::Manifest manifest_;

@@ -95,14 +95,14 @@ Result<StoppedNode> StoppedNode::Open(storage::FileSystem* fs, const std::string
       engine::SettleShape(fs, opened.value(), opened.value().identity().partitions);
   RETURN_IF_ERROR(shape.status());
   engine::Shape in_force = shape.value().in_force;
-  const auto is_held = [held](const data::Share& heir) {
-    return held == nullptr || held->groups.contains(heir.id);
+  const auto is_held = [held](const data::Share& child) {
+    return held == nullptr || held->groups.contains(child.id);
   };
   for (size_t i = in_force.changes.size(); i-- > 0;) {
-    const data::Succession& succession = in_force.changes[i].succession;
-    // A store that has ended is no partition again, also if its heirs were given away.
-    if (!gives && shape.value().bequeathed.contains(succession.ancestors.front().id)) continue;
-    if (std::ranges::none_of(succession.heirs, is_held)) in_force.Unfinish(succession.id());
+    const data::Repartition& repartition = in_force.changes[i].repartition;
+    // A store that has ended is no partition again, also if its children were given away.
+    if (!gives && shape.value().bequeathed.contains(repartition.parents.front().id)) continue;
+    if (std::ranges::none_of(repartition.children, is_held)) in_force.Unfinish(repartition.id());
   }
   StoppedNode node(fs, std::move(opened).value(), std::move(in_force));
   node.factory_ = storage::NewLevelStoreFactory(fs, storage::LevelStoreOptions());
@@ -111,12 +111,12 @@ Result<StoppedNode> StoppedNode::Open(storage::FileSystem* fs, const std::string
       [&node](const engine::SlotMap::Row&) { return node.factory_.get(); });
   RETURN_IF_ERROR(stored.status());
   node.stored_ = std::move(stored).value();
-  if (held != nullptr) node.fates_ = held->fates;
-  RETURN_IF_ERROR(node.ReadFates());
+  if (held != nullptr) node.commit_statuses_ = held->commit_statuses;
+  RETURN_IF_ERROR(node.ReadCommitStatuses());
   return node;
 }
 
-Status StoppedNode::ReadFates() {
+Status StoppedNode::ReadCommitStatuses() {
   // The directory's own shape is written only when its groups change, and fates may come later.
   const size_t meta = map_.PositionOf(map_.meta().id);
   const Result<std::string> record =
@@ -125,14 +125,16 @@ Status StoppedNode::ReadFates() {
   const Result<engine::Shape> latest = engine::Shape::Decode(record.value(), shape_.founded);
   RETURN_IF_ERROR(latest.status());
   for (const engine::Shape* const one : {&shape(), &latest.value()}) {
-    for (const auto& change : one->changes) RETURN_IF_ERROR(engine::AddFates(change, &fates_));
+    for (const auto& change : one->changes)
+      RETURN_IF_ERROR(engine::AddCommitStatuses(change, &commit_statuses_));
   }
   for (const engine::SlotMap::Row& row : map_.all()) {
-    if (!fates_.contains(row.id)) continue;
-    const txn::CommitBoard::Told& told = fates_.at(row.id);
+    if (!commit_statuses_.contains(row.id)) continue;
+    const txn::CommitBoard::Told& told = commit_statuses_.at(row.id);
     const auto is_lost_part = [&told](const raft::Entry& entry) {
       return entry.kind == raft::EntryKind::kData && data::HasParts(*entry.payload) &&
-             told.terms.FateOf(entry.term, entry.index, told.committed) == txn::Fate::kLost;
+             told.terms.StatusOf(entry.term, entry.index, told.committed) ==
+                 txn::CommitStatus::kLost;
     };
     std::vector<raft::Entry>& entries = stored_.groups[map_.PositionOf(row.id)].entries;
     entries.erase(std::ranges::find_if(entries, is_lost_part), entries.end());
@@ -141,7 +143,7 @@ Status StoppedNode::ReadFates() {
 }
 
 void StoppedNode::AddHoldings(Holdings* held) const {
-  held->fates.insert(fates_.begin(), fates_.end());
+  held->commit_statuses.insert(commit_statuses_.begin(), commit_statuses_.end());
   for (const engine::SlotMap::Row& row : map_.all()) {
     if (LastOf(row.id).index > 0) held->groups.insert(row.id);
   }
@@ -155,24 +157,24 @@ raft::LogPosition StoppedNode::LastOf(uint32_t id) const {
 
 bool StoppedNode::MayBeOverruled(uint32_t id) const {
   return stored_.groups[map_.PositionOf(id)].hard_state.term > LastOf(id).term &&
-         !fates_.contains(id) && !complete_.contains(id);
+         !commit_statuses_.contains(id) && !complete_.contains(id);
 }
 
-Status StoppedNode::InheritGroup(uint32_t id, const Ancestors& ancestors) {
+Status StoppedNode::InheritGroup(uint32_t id, const Parents& parents) {
   const auto share_of = [](const engine::SlotMap::Row& row) {
     return data::Share{row.id, row.number, row.slots.first, row.slots.last};
   };
   const size_t here = map_.PositionOf(id);
-  data::End end;
-  end.succession.heirs.push_back(share_of(map_.Get(id)));
+  data::SealRecord end;
+  end.repartition.children.push_back(share_of(map_.Get(id)));
   std::vector<storage::Store*> from;
   std::vector<data::DatabaseMap> maps;
-  for (const auto& [owner, ancestor] : ancestors) {
-    from.push_back(owner->stored_.stores[owner->map_.PositionOf(ancestor)].get());
+  for (const auto& [owner, parent] : parents) {
+    from.push_back(owner->stored_.stores[owner->map_.PositionOf(parent)].get());
     const Result<data::DatabaseMap> databases = data::ReadDatabases(from.back());
     RETURN_IF_ERROR(databases.status());
     maps.push_back(databases.value());
-    if (!data::Heritage::MayMerge(maps.front(), maps.back())) {
+    if (!data::Inheritance::MayMerge(maps.front(), maps.back())) {
       return Status::InvalidArgument(
           "partition " + std::to_string(map_.Get(id).number) +
           " can't be made of earlier ones, which differ in histories or databases in memory: name "
@@ -180,7 +182,7 @@ Status StoppedNode::InheritGroup(uint32_t id, const Ancestors& ancestors) {
     }
     const Result<uint64_t> revision = data::ReadRevision(from.back());
     RETURN_IF_ERROR(revision.status());
-    end.succession.ancestors.push_back(share_of(owner->map_.Get(ancestor)));
+    end.repartition.parents.push_back(share_of(owner->map_.Get(parent)));
     end.revision = std::max(end.revision, revision.value());
     const Result<int64_t> receipts_ms = data::ReadReceiptsMs(from.back());
     RETURN_IF_ERROR(receipts_ms.status());
@@ -189,7 +191,7 @@ Status StoppedNode::InheritGroup(uint32_t id, const Ancestors& ancestors) {
   // One whose time isn't known may have receipts nevertheless, which keep their ends.
   const int64_t latest_ms = std::max<int64_t>(1, std::ranges::max(end.receipts_ms));
   std::ranges::replace(end.receipts_ms, 0, latest_ms);
-  const auto& [holder, first] = ancestors.front();
+  const auto& [holder, first] = parents.front();
   const Result<raft::Membership> members =
       replica::LastMembership(holder->stored_.groups[holder->map_.PositionOf(first)]);
   RETURN_IF_ERROR(members.status());
@@ -205,7 +207,7 @@ Status StoppedNode::InheritGroup(uint32_t id, const Ancestors& ancestors) {
   group.applied = {data::kInheritedIndex, data::kInheritedTerm};
   group.membership = members.value();
   group.installed = true;
-  return data::InheritStore(end, from, end.succession.heirs[0], stored_.stores[here].get(),
+  return data::InheritStore(end, from, end.repartition.children[0], stored_.stores[here].get(),
                             [] { return true; });
 }
 

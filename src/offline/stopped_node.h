@@ -45,8 +45,8 @@ struct NodeSummary {
 
 // What the nodes of a recovery have together.
 struct Holdings {
-  std::set<uint32_t> groups;  // of which they have anything, also ancestors
-  engine::Fates fates;
+  std::set<uint32_t> groups;  // of which they have anything, also parents
+  engine::CommitStatuses commit_statuses;
 };
 
 // An open directory with its stores and its log. No other process can use it meanwhile.
@@ -56,8 +56,9 @@ class StoppedNode {
   //  - kNotFound, kInvalidArgument: no such directory, not one of Holdfast, in use.
   //  - kUnsupported: of a newer Holdfast. kCorruption: damaged.
   // Opening changes the directory as a start does: a look goes through an OverlayFileSystem.
-  // With `held`, a split or merge counts as not done unless one of its heirs is among those groups.
-  // One whose ancestors have ended here stays done, unless the node only `gives` to another one.
+  // With `held`, a split or merge counts as not done unless one of its children is among those
+  // groups. One whose parents have ended here stays done, unless the node only `gives` to another
+  // one.
   static Result<StoppedNode> Open(storage::FileSystem* fs, const std::string& directory,
                                   const Holdings* held = nullptr, bool gives = false);
   void AddHoldings(Holdings* held) const;
@@ -73,10 +74,10 @@ class StoppedNode {
   // counts as left (data::kLeftRecord) until the caller says otherwise: the log is in memory only.
   Status TakeGroup(uint32_t id, StoppedNode* other);
   // Each with the node that has it, which may be this one; in the order of their slots.
-  using Ancestors = std::vector<std::pair<StoppedNode*, uint32_t>>;
-  // A group of which this node has nothing gets its slots' part of the ancestors' stores, as if
+  using Parents = std::vector<std::pair<StoppedNode*, uint32_t>>;
+  // A group of which this node has nothing gets its slots' part of the parents' stores, as if
   // these had ended there.
-  Status InheritGroup(uint32_t id, const Ancestors& ancestors);
+  Status InheritGroup(uint32_t id, const Parents& parents);
   storage::DataDirectory& directory() { return directory_; }
   engine::StoredGroups& stored() { return stored_; }
 
@@ -84,7 +85,7 @@ class StoppedNode {
   const engine::Shape& shape() const { return shape_; }
   const engine::SlotMap& map() const { return map_; }
   // What its shapes tell, and `held`; also of groups that its map doesn't have.
-  const engine::Fates& fates() const { return fates_; }
+  const engine::CommitStatuses& commit_statuses() const { return commit_statuses_; }
 
  private:
   StoppedNode(storage::FileSystem* fs, storage::DataDirectory directory, engine::Shape shape)
@@ -93,14 +94,14 @@ class StoppedNode {
         shape_(std::move(shape)),
         map_(engine::SlotMap::Of(shape_)) {}
 
-  // Also ends the logs of ancestors before a part of a transaction that is known to be lost.
-  Status ReadFates();
+  // Also ends the logs of parents before a part of a transaction that is known to be lost.
+  Status ReadCommitStatuses();
 
   storage::FileSystem* fs_;
   storage::DataDirectory directory_;
   engine::Shape shape_;
   engine::SlotMap map_;
-  engine::Fates fates_;
+  engine::CommitStatuses commit_statuses_;
   std::set<uint32_t> complete_;
   std::unique_ptr<storage::StoreFactory> factory_;
   engine::StoredGroups stored_;  // closed before its factory goes

@@ -121,47 +121,47 @@ bool ExecContext::ReplyTooLong(uint64_t most) {
   return too_long_;
 }
 
-void ExecContext::GoTo(uint16_t slot) { GoTo(span_->Of(slot)); }
+void ExecContext::GoTo(uint16_t slot) { GoTo(local_txn_->Of(slot)); }
 
 void ExecContext::GoTo(Partition* partition) {
   if (partition == partition_ && has_moved_) return;
   has_moved_ = true;
-  span_->Use(partition);
+  local_txn_->Use(partition);
   if (partition == partition_) return;
-  span_->NoteSeen(partition_, gate_index_);
+  local_txn_->NoteSeen(partition_, gate_index_);
   partition_ = partition;
-  gate_index_ = span_->SeenIn(partition);
+  gate_index_ = local_txn_->SeenIn(partition);
 }
 
 Partition* ExecContext::OwnerOf(const Key& key) const {
-  return span_ == nullptr ? partition_ : span_->Of(key.hashed.slot);
+  return local_txn_ == nullptr ? partition_ : local_txn_->Of(key.hashed.slot);
 }
 
 const Config& ExecContext::config() const { return partition_->host_->config(); }
 
 std::vector<Partition*> ExecContext::partitions() const {
-  return span_ == nullptr ? std::vector<Partition*>{home_} : span_->partitions();
+  return local_txn_ == nullptr ? std::vector<Partition*>{home_} : local_txn_->partitions();
 }
 
 bool ExecContext::HasAllKeys() const {
-  if (span_ != nullptr) return span_->HasAll();
-  return partition_->slots().size() == kSlots || partition_->far_.trial() != nullptr;
+  if (local_txn_ != nullptr) return local_txn_->HasAll();
+  return partition_->slots().size() == kSlots || partition_->participant_.trial() != nullptr;
 }
 
 bool ExecContext::IsHeld(const Request& inner) const {
-  return span_ == nullptr && home_->has_holds() &&
-         home_->holds().ObstacleOf({&inner, 1}).has_value();
+  return local_txn_ == nullptr && home_->has_latches() &&
+         home_->latches().ObstacleOf({&inner, 1}).has_value();
 }
 
 std::string_view ExecContext::ReachAllKeys() {
   // An error would leave what the script has written. So it waits for versions that aren't known.
-  if (!home_->host_->MaySpan() && home_->host_->WhyNoNewRecords() != kVersionsUnknown) {
+  if (!home_->host_->MayRunLocalTxn() && home_->host_->WhyNoNewRecords() != kVersionsUnknown) {
     return "Script attempted to access a non local key in a cluster node";
   }
   const std::string_view end = home_->runs().ReachAll();
   if (!end.empty()) return end;
-  span_ = home_->runs().span();
-  span_->NoteSeen(home_, gate_index_);
+  local_txn_ = home_->runs().local_txn();
+  local_txn_->NoteSeen(home_, gate_index_);
   return {};
 }
 
@@ -179,9 +179,9 @@ Key ExecContext::Find(std::string_view name, uint32_t db, bool count, bool touch
   Key key;
   saw_keys_ = true;
   key.hashed = Hash(name);
-  if (span_ != nullptr) GoTo(key.hashed.slot);
-  if (Guest* const guest = partition_->guest_) {
-    guest->NoteLookup(db, name, !may_be_cold && command.NeedsValues(args));
+  if (local_txn_ != nullptr) GoTo(key.hashed.slot);
+  if (Workspace* const workspace = partition_->workspace_) {
+    workspace->NoteLookup(db, name, !may_be_cold && command.NeedsValues(args));
   }
   key.db = db;
   key.database = partition_->keyspace_->Logical(db);
@@ -220,8 +220,8 @@ bool ExecContext::WantsElements(uint32_t event_class) const {
 
 void ExecContext::PassOnKeyEvents() {
   for (KeyEvent& event : key_events_) {
-    span_ != nullptr ? span_->AddEvent(std::move(event))
-                     : partition_->AddKeyEvent(std::move(event));
+    local_txn_ != nullptr ? local_txn_->AddEvent(std::move(event))
+                          : partition_->AddKeyEvent(std::move(event));
   }
   key_events_.clear();
 }
@@ -242,7 +242,7 @@ bool ExecContext::StillThere(const Key& key) {
   }
   // A suspended command may hold what a request beside it finds. It was there when the request was
   // admitted (LongRuns::MayRunBeside).
-  // The same goes for a far transaction (Holds::ObstacleOf).
+  // The same goes for a distributed transaction (Latches::ObstacleOf).
   if (partition_->runs_.suspended() || partition_->Keeps(*key.database, key.hashed.key))
     return true;
   if (LeasesLast(key)) return true;
@@ -296,10 +296,11 @@ void ExecContext::Prefetch(size_t i, size_t step) {
   const auto end = std::copy(ahead_.begin(), ahead_.end(), keys.begin());
   // Those of one partition at a time.
   for (auto begin = keys.begin(); begin != end;) {
-    const Partition* const owner = span_ == nullptr ? partition_ : span_->Of(begin->slot);
-    const auto next = span_ == nullptr ? end : std::partition(begin, end, [owner](const auto& key) {
-      return owner->Owns(key.slot);
-    });
+    const Partition* const owner = local_txn_ == nullptr ? partition_ : local_txn_->Of(begin->slot);
+    const auto next =
+        local_txn_ == nullptr ? end : std::partition(begin, end, [owner](const auto& key) {
+          return owner->Owns(key.slot);
+        });
     for (auto key = begin; key != next; ++key) owner->touched_.Prefetch(key->hash);
     owner->keyspace_->Logical(db_)->table.Prefetch({begin, next});
     begin = next;
@@ -332,14 +333,14 @@ void ExecContext::CheckChanges(const data::ElementChanges& changes) const {
 void ExecContext::Emit(data::Effect* effect, Key* key) {
   const bool is_new = key->object == nullptr;
   if (is_new) effect->meta.blessed = key->blessed;
-  if (span_ != nullptr) GoTo(key->hashed.slot);
+  if (local_txn_ != nullptr) GoTo(key->hashed.slot);
   CHECK(!partition_->Keeps(*key->database, key->hashed.key));  // here it ends only the command
   if (!partition_->HasRoom(*effect, most_changes())) throw Failure{kTooManyChanges};
   const bool logs = !key->database->in_memory;
   // MOVE and COPY may bring what no command makes there.
   if (!logs && NeedsLog(effect->meta)) throw Failure{kNotInMemory};
   if (!key->database->histories.empty()) CheckHistory(*effect, *key);
-  if (span_ != nullptr) span_->Change(logs);
+  if (local_txn_ != nullptr) local_txn_->Change(logs);
   // What happens as a request begins to wait serves nobody (partition/wait/served_requests.h).
   partition_->Emit(effect, key, now_ms_, blocked_ ? data::Author() : caller.author);
   if (effect->history.id != 0) partition_->histories_.transaction.has_written = true;
@@ -413,7 +414,7 @@ uint64_t ExecContext::Change(Key* key, data::ObjectType type, const data::Elemen
 }
 
 bool ExecContext::MayCopy(const Key& source, const Key& target, bool moves) const {
-  if (OwnerOf(source) != OwnerOf(target) || partition_->guest_ != nullptr) return false;
+  if (OwnerOf(source) != OwnerOf(target) || partition_->workspace_ != nullptr) return false;
   // No store has their elements.
   if (source.database->in_memory || target.database->in_memory) {
     return moves && source.database->in_memory && target.database->in_memory;
@@ -496,15 +497,15 @@ uint64_t ExecContext::Delete(Key* key) {
   }
   data::Effect effect = EffectOn(data::EffectKind::kDelete, *key);
   Emit(&effect, key);
-  if (session && span_ != nullptr) EndKeysElsewhere(partition_, session);
+  if (session && local_txn_ != nullptr) EndKeysElsewhere(partition_, session);
   return effect.meta.revision;
 }
 
 void ExecContext::SetDatabases(const data::DatabaseMap& map, uint32_t affected) {
-  if (const FarSteps::Trial* const trial = partition_->far_.trial()) {
+  if (const Participant::Trial* const trial = partition_->participant_.trial()) {
     return trial->SetDatabases(map, affected, partition_->revisions_->NextAt(now_ms_));
   }
-  if (span_ != nullptr) span_->Change();
+  if (local_txn_ != nullptr) local_txn_->Change();
   partition_->EmitDatabases(map, affected, now_ms_);
   partition_->histories_.transaction.has_written = true;
   emitted_ = true;
@@ -532,10 +533,10 @@ void ExecContext::RunInside(const Command& inner, Args inner_args, uint32_t db, 
   inside.once = nullptr;
   inside.now_ms = now_ms_;
   Outcome outcome;
-  outcome.span = span_;
+  outcome.local_txn = local_txn_;
   const Request request{&inner, inner_args, db};
-  if (span_ != nullptr) {
-    span_->Run(request, inside, out, &outcome);
+  if (local_txn_ != nullptr) {
+    local_txn_->Run(request, inside, out, &outcome);
   } else {
     partition_->Run(request, inside, {}, out, &outcome);
   }
@@ -555,7 +556,7 @@ void ExecContext::RunInside(const Command& inner, Args inner_args, uint32_t db, 
 std::string_view ExecContext::WhyRefused(uint32_t flags) { return partition_->WhyRefused(flags); }
 
 bool ExecContext::IsDueToOthers(const Key& key) const {
-  if (home_->guest_ != nullptr) return home_->guest_->Facts(key.db, key.hashed.key).is_due;
+  if (home_->workspace_ != nullptr) return home_->workspace_->Facts(key.db, key.hashed.key).is_due;
   const int64_t at_ms = OwnerOf(key)->waits().blocked().DueOf(key.db, key.hashed.key);
   return at_ms != 0 && at_ms <= now_ms_;
 }

@@ -30,7 +30,7 @@ namespace holdfast::engine {
 
 class LongRuns;
 class Partition;
-class Span;
+class LocalTxn;
 struct Config;
 
 // A key that was looked up. `object` is nullptr when the key doesn't exist (or has just expired).
@@ -141,7 +141,7 @@ class ExecContext {
 
   // Whether the command may use any key.
   bool HasAllKeys() const;
-  // Whether a command that a script calls would have to wait for a far transaction.
+  // Whether a command that a script calls would have to wait for a distributed transaction.
   bool IsHeld(const Request& inner) const;
   // For a script that wants other keys, or those: returns when it may have all. Not empty: why it
   // can't.
@@ -259,10 +259,10 @@ class ExecContext {
               std::string_view elements = {});
   bool WantsElements(uint32_t event_class) const;
 
-  // ---- Successions; see partition/partition_repartition.cc.
+  // ---- Repartitions; see partition/partition_repartition.cc.
   // Ends the groups of all partitions that the request has.
-  void EndPartitions(const data::Succession& succession);
-  void DeclineSuccession(uint32_t id);
+  void EndPartitions(const data::Repartition& repartition);
+  void DeclineRepartition(uint32_t id);
 
   // ---- Histories; see partition/histories.h.
 
@@ -414,7 +414,7 @@ class ExecContext {
 
   Partition* const home_;
   Partition* partition_;                // with several, that of the last key that was looked up
-  Span* span_ = nullptr;                // null: the request has this partition only
+  LocalTxn* local_txn_ = nullptr;       // null: the request has this partition only
   bool has_moved_ = false;              // GoTo was called
   std::vector<data::HashedKey> ahead_;  // the keys that were last prefetched, and the next of them
   size_t next_ahead_ = 0;

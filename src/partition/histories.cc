@@ -156,7 +156,7 @@ void Histories::TakeFigures(std::vector<data::PastFigures> figures) {
 
 void Histories::GiveUpDue() {
   // The begin might pass the revision of a change that is yet to come.
-  if (partition_->has_holds() && partition_->holds().KeepsHistories()) return;
+  if (partition_->has_latches() && partition_->latches().KeepsHistories()) return;
   for (const data::History& history : partition_->keyspace().map().histories.all) {
     const auto it = std::ranges::find(figures_, history.id, &data::PastFigures::id);
     if (it == figures_.end() || it->due_begin == 0) continue;
@@ -194,7 +194,7 @@ void ExecContext::CheckHistory(const data::Effect& effect, const Key& key) {
 }
 
 void ExecContext::DependsOn(Partition* partition) {
-  if (span_ != nullptr) GoTo(partition);
+  if (local_txn_ != nullptr) GoTo(partition);
   DependsOnAll();
 }
 
@@ -211,7 +211,7 @@ void ExecContext::TrimHistory(Partition* partition, const data::History& history
                               uint64_t revision) {
   DependsOn(partition);
   if (revision <= partition->keyspace().marks().BeginOf(history)) return;
-  if (span_ != nullptr) span_->Change();
+  if (local_txn_ != nullptr) local_txn_->Change();
   partition->histories().RaiseBegin(history, revision, now_ms_);
   emitted_ = true;
   gate_index_ = partition->open_index_;
@@ -223,7 +223,7 @@ void ExecContext::GoOnAboveRevision() {
   const auto has_written = [](Partition* one) { return one->histories().transaction.has_written; };
   if (std::ranges::any_of(all, has_written)) return;
   for (Partition* const partition : all) partition->histories().EndTransaction();
-  if (span_ != nullptr) Histories::BeginTogether(all);
+  if (local_txn_ != nullptr) Histories::BeginTogether(all);
 }
 
 void ExecContext::PutFromElsewhere(Key* key, std::string_view value, Expiry expiry,

@@ -54,7 +54,7 @@ class Histories {
   void TryOut(absl::FunctionRef<void()> request);
   // The history in which this effect is a change, which it is marked as then; else null.
   const data::History* Describe(data::Effect* effect, const Key& key, int64_t now_ms) const;
-  // A far transaction has given a change in this history its revision.
+  // A distributed transaction has given a change in this history its revision.
   void NoteChange(uint32_t id, uint64_t revision);
   // Whether this leader has given a change in the history this revision, or one on either side of
   // it. A key with such a revision has a past record.

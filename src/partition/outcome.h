@@ -12,7 +12,7 @@
 
 namespace holdfast::engine {
 
-class Span;
+class LocalTxn;
 
 struct Outcome {
   uint64_t index = 0;  // the last entry that a reply depends on
@@ -32,7 +32,7 @@ struct Outcome {
   bool cut_short = false;  // a script was ended from outside
   // Not empty: the request ends with this error, and what it has changed is taken back.
   std::string_view failure;
-  Span* span = nullptr;                               // the request has more partitions than one
+  LocalTxn* local_txn = nullptr;                      // the request has more partitions than one
   std::vector<absl::AnyInvocable<void()>> committed;  // ExecContext::WhenCommitted
 };
 

@@ -29,7 +29,7 @@ Partition::Partition(Options options)
       slots_(options.slots),
       is_meta_(options.is_meta),
       host_(options.host),
-      guest_(options.guest),
+      workspace_(options.workspace),
       revisions_(options.revisions),
       rng_(options.seed),
       new_keyspace_(std::move(options.new_keyspace)),
@@ -37,7 +37,7 @@ Partition::Partition(Options options)
       applied_index_(options.applied_index),
       handed_out_(options.applied_index),
       memory_index_(options.applied_index),
-      settlement_(this, host_, options.board),
+      apply_queue_(this, host_, options.board),
       reads_(this, host_, options.first_round),
       sessions_(this, host_, options.founded),
       values_(this, host_, keyspace_->max_revision(), options.smallest_dropped),
@@ -54,7 +54,7 @@ void Partition::Attach(replica::Replica* replica) {
   CHECK(replica_ == nullptr);
   replica_ = replica;
   commit_index_ = told_index_ = replica->commit_index();
-  settlement_.BeginSettling();
+  apply_queue_.BeginResolving();
   open_index_ = replica->last_index() + 1;
 }
 
@@ -77,7 +77,8 @@ std::string_view Partition::WhyRefused(uint32_t flags, bool needs_disk) {
   // What may take room is refused; what gives it back always works.
   if ((flags & kDenyOom) == 0) return {};
   if (needs_disk && host_->DiskIsFull()) return kDiskFull;
-  if (guest_ != nullptr ? guest_->lacks_memory() : !eviction_.EnsureMemory()) return kOutOfMemory;
+  if (workspace_ != nullptr ? workspace_->lacks_memory() : !eviction_.EnsureMemory())
+    return kOutOfMemory;
   return {};
 }
 
@@ -96,7 +97,7 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   const int64_t begin_ns = host_->clock().MonotonicNs();
   const size_t begin = out->size();
   resp::Writer writer(out, caller.reply_protocol());
-  if (runs_.inside() && (keyspace_->has_cold() || runs_.span() != nullptr)) {
+  if (runs_.inside() && (keyspace_->has_cold() || runs_.local_txn() != nullptr)) {
     const std::string_view end = runs_.AwaitValues(request);
     if (!end.empty()) {
       writer.Error("ERR " + std::string(end));
@@ -107,7 +108,7 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   context.may_postpone_ = outcome->may_postpone;
   context.may_leave_value_ = outcome->may_leave_value;
   context.runs_again_ = std::exchange(outcome->runs_again, false);
-  context.span_ = outcome->span;
+  context.local_txn_ = outcome->local_txn;
   context.RunHandler();
   if (context.postponed_) {
     CHECK(!context.emitted() && out->size() == begin);
@@ -129,20 +130,23 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   BoundReplies(begin, &writer, outcome);
   outcome->leaves_value = context.leaves_value_;
   context.PassOnKeyEvents();
-  if (outcome->span != nullptr) outcome->span->NoteSeen(context.partition_, context.gate_index());
+  if (outcome->local_txn != nullptr)
+    outcome->local_txn->NoteSeen(context.partition_, context.gate_index());
   // A script that reads at all may have read whatever it has declared.
   outcome->read_nothing = (request.command->acl & kAclScripting) != 0 && !context.read_inside_;
   if (caller.reader != 0 && !outcome->read_nothing) {
     // A position in this log says nothing about keys of other partitions.
     const ChangePosition here{leadership_.period(), open_index_, batch_.effects()};
-    host_->NoteRead(caller.reader, request, outcome->span == nullptr ? here : ChangePosition());
+    host_->NoteRead(caller.reader, request,
+                    outcome->local_txn == nullptr ? here : ChangePosition());
   }
-  if (outcome->span == nullptr) outcome->index = std::max(outcome->index, context.gate_index());
+  if (outcome->local_txn == nullptr)
+    outcome->index = std::max(outcome->index, context.gate_index());
   outcome->wrote |= context.emitted();
   if (!context.failure().empty()) {
     // Earlier commands of the request count, too. Later ones mustn't run without their lock.
     const bool here = batch_.effects() != begin_.effects.effects || !unlogged_.empty();
-    const bool has_changed = outcome->span != nullptr ? outcome->span->changes() : here;
+    const bool has_changed = outcome->local_txn != nullptr ? outcome->local_txn->changes() : here;
     if (has_changed || context.failure() == kSessionUnknown) outcome->failure = context.failure();
   }
   outcome->saw_keys |= context.saw_keys_;
@@ -153,10 +157,10 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   if (context.blocked()) {
     CHECK(out->size() == begin);
     outcome->blocked = true;
-    if (outcome->span != nullptr) {
-      outcome->span->Block({std::move(context.blocked_keys_), std::move(context.wait_)});
-    } else if (guest_ != nullptr) {
-      guest_->Block(request.db, std::move(context.blocked_keys_), std::move(context.wait_));
+    if (outcome->local_txn != nullptr) {
+      outcome->local_txn->Block({std::move(context.blocked_keys_), std::move(context.wait_)});
+    } else if (workspace_ != nullptr) {
+      workspace_->Block(request.db, std::move(context.blocked_keys_), std::move(context.wait_));
     } else {
       waits_.KeepBlocked(&context, request, caller, address);
     }
@@ -182,7 +186,7 @@ void Partition::RunWithWanted(const Request& request, const Caller& caller,
     uint32_t database;
     std::string_view name;
     CHECK(data::ParseMetaKey(value.record_key, &slot, &database, &name));
-    Partition* const owner = outcome->span == nullptr ? this : outcome->span->Of(slot);
+    Partition* const owner = outcome->local_txn == nullptr ? this : outcome->local_txn->Of(slot);
     if (may_wait && end.empty()) {
       end = runs_.AwaitValues(owner, {value});
     } else {
@@ -287,7 +291,7 @@ bool Partition::Unmodified(const WatchedKey& watch, Outcome* outcome) {
   data::Database* database = keyspace_->Logical(watch.db);
   data::Object* object = database->table.Find(hashed);
   if (Keeps(*database, watch.key)) {
-    if (holds_.MayHaveChanged(*database, watch.key)) return false;
+    if (latches_.MayHaveChanged(*database, watch.key)) return false;
     return object == nullptr || !expirer_.IsDue(*database, object, host_->NowMs());
   }
   if (object == nullptr || keyspace_->has_source()) return true;
@@ -319,17 +323,18 @@ std::string Partition::AskGuards(const std::vector<Request>& requests, const Cal
     std::string reply;
     resp::Writer writer(&reply, caller.protocol);
     ExecContext context(this, request, caller, &writer, host_->clock().MonotonicNs());
-    context.span_ = outcome->span;
+    context.local_txn_ = outcome->local_txn;
     context.RunHandler();
     context.PassOnKeyEvents();
-    if (outcome->span != nullptr) outcome->span->NoteSeen(context.partition_, context.gate_index());
+    if (outcome->local_txn != nullptr)
+      outcome->local_txn->NoteSeen(context.partition_, context.gate_index());
     outcome->index = std::max(outcome->index, context.gate_index());
     outcome->wrote |= context.emitted();
     if (!reply.starts_with('-')) continue;
     std::string error = reply.substr(1, reply.size() - 3);
     if (caller.once != nullptr) {
       Partition* const keeper =
-          outcome->span == nullptr ? this : outcome->span->Of(SlotOf(*caller.once));
+          outcome->local_txn == nullptr ? this : outcome->local_txn->Of(SlotOf(*caller.once));
       keeper->receipts_.KeepGuardError(caller, error, requests, outcome);
     }
     return error;

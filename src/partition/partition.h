@@ -12,11 +12,11 @@
 // a part with fields of its own:
 //
 //     Leadership       whether it leads          LongRuns         requests that are suspended
-//     Settlement       what is in force          WaitingRequests  BLPOP, LOCK … WAIT, WAIT
+//     ApplyQueue       what is in force          WaitingRequests  BLPOP, LOCK … WAIT, WAIT
 //     ReadRounds       proof for reads           Receipts         ONCE
 //     Expirer          keys and leases that end  Sessions         keys that end with a session
 //     Eviction         maxmemory                 ColdValues       values in the store only
-//     Histories        keys with a past          Holds, FarSteps  far transactions
+//     Histories        keys with a past          Holds, Participant  distributed transactions
 //
 // One thread at a time: that of the owning core, or of a visitor (engine/core_lock.h). A simulation
 // drives it without one.
@@ -111,7 +111,7 @@ class Partition : public replica::StateMachine {
 
   // ---- Its parts.
   const Leadership& leadership() const { return leadership_; }
-  Settlement& settlement() { return settlement_; }
+  ApplyQueue& apply_queue() { return apply_queue_; }
   ReadRounds& reads() { return reads_; }
   Eviction& eviction() { return eviction_; }
   MaxmemoryPolicy PolicyOf(uint32_t db) const {
@@ -124,16 +124,18 @@ class Partition : public replica::StateMachine {
   Histories& histories() { return histories_; }
   const Histories& histories() const { return histories_; }
   KeySample& sample() { return sample_; }
-  Holds& holds() { return holds_; }
-  FarSteps& far() { return far_; }
-  // Far transactions have some of its slots.
-  bool has_holds() const { return !holds_.empty() || !keyspace_->far().prepared().empty(); }
+  Latches& latches() { return latches_; }
+  Participant& participant() { return participant_; }
+  // Distributed transactions have some of its slots.
+  bool has_latches() const {
+    return !latches_.empty() || !keyspace_->txn_records().intents().empty();
+  }
   // The key has to stay as it is for one of them.
   bool Keeps(const data::Database& database, std::string_view name) const {
-    return has_holds() && holds_.Keeps(database, name);
+    return has_latches() && latches_.Keeps(database, name);
   }
   // Not null: it is no real partition, but that one's.
-  Guest* guest() const { return guest_; }
+  Workspace* workspace() const { return workspace_; }
 
   // ---- Whether requests may run now.
   // Decides that for all requests, whether clients of this core, other cores or other nodes sent
@@ -207,7 +209,7 @@ class Partition : public replica::StateMachine {
   void OnStanding(const raft::Standing& standing) override;
   void BeforeOwnEntry() override { ProposeBatch(); }
   bool MayWaitForOthers() const override {
-    return settlement_.may_have_parts() && !leadership_.gives_up();
+    return apply_queue_.may_have_parts() && !leadership_.gives_up();
   }
   void OnSnapshotWanted(raft::NodeId peer) override { host_->SendSnapshot(this, peer); }
 
@@ -222,46 +224,46 @@ class Partition : public replica::StateMachine {
   // An empty keyspace for this partition. Any thread.
   std::unique_ptr<data::Keyspace> NewKeyspace() const { return new_keyspace_(); }
 
-  // ---- Its end, and its birth as an heir (data/split/repartition.h); partition_repartition.cc.
+  // ---- Its end, and its birth as a child (data/split/repartition.h); partition_repartition.cc.
   // It executes nothing any more, unless the entry that says so is lost.
   bool has_ended() const { return keyspace_->has_ended(); }
   // That entry is in force, and memory has it.
   bool has_ended_for_good() const {
     return has_ended() && memory_ == Memory::kWhole && memory_end() <= applied_index_;
   }
-  // Why these, which are all of its ancestors, can't end for a succession now.
+  // Why these, which are all of its parents, can't end for a repartition now.
   // REQUIRES: they are ready, and nothing is suspended or held there.
   struct EndObstacle {
     enum class Kind : uint8_t {
       kNone,
-      kFar,      // far transactions, and nothing else
-      kMembers,  // they differ, and don't change while an end is planned
+      kDistributed,  // distributed transactions, and nothing else
+      kMembers,      // they differ, and don't change while an end is planned
       kOther,
     };
     Kind kind = Kind::kNone;
     std::string why = {};
   };
-  static EndObstacle WhyNotEnd(const std::vector<Partition*>& ancestors, uint32_t succession);
+  static EndObstacle WhyNotEnd(const std::vector<Partition*>& parents, uint32_t repartition);
   // Gives each its last effect. AfterEnd has to follow when the request is over.
-  static void End(const std::vector<Partition*>& ancestors, const data::Succession& succession);
+  static void Seal(const std::vector<Partition*>& parents, const data::Repartition& repartition);
   void AfterEnd();
-  // It will never end for that succession. REQUIRES: ready().
-  void Decline(uint32_t succession);
+  // It will never end for that repartition. REQUIRES: ready().
+  void Decline(uint32_t repartition);
   // What it has in memory. Only a leader's has watches, leases that run and databases in memory.
-  struct Estate {
+  struct ParentState {
     std::unique_ptr<data::Keyspace> keyspace;
     ServedRequests served;
     txn::WatchTable watches = {};
     bool is_leaders = false;
   };
   // It is empty afterwards, and has ended. REQUIRES: has_ended_for_good() or follows().
-  Estate Bequeath();
+  ParentState HandOff();
   // It has never had any state, and may take one.
-  bool is_unborn() const;
-  // REQUIRES: is_unborn(); the store is going to have the same.
-  void Inherit(Estate estate, raft::Membership members);
+  bool is_unstarted() const;
+  // REQUIRES: is_unstarted(); the store is going to have the same.
+  void Inherit(ParentState parent_state, raft::Membership members);
   // What clients watch here stays watched, although it doesn't serve.
-  bool passes_watches_on() const { return has_ended() || has_leaders_estate_; }
+  bool passes_watches_on() const { return has_ended() || has_leader_state_; }
 
   // ---- For INFO, DEBUG, SCAN and tests.
   data::Keyspace& keyspace() { return *keyspace_; }
@@ -289,20 +291,20 @@ class Partition : public replica::StateMachine {
  private:
   // They run commands on it.
   friend class ExecContext;
-  friend class Span;
+  friend class LocalTxn;
   // Its parts use what follows, but not each other's fields.
   friend class ColdValues;
   friend class Eviction;
   friend class Expirer;
-  friend class FarSteps;
-  friend class Guest;
+  friend class Participant;
+  friend class Workspace;
   friend class Histories;
-  friend class Holds;
+  friend class Latches;
   friend class LongRuns;
   friend class ReadRounds;
   friend class Receipts;
   friend class Sessions;
-  friend class Settlement;
+  friend class ApplyQueue;
   friend class WaitingRequests;
   Expirer& expirer() { return expirer_; }
   Receipts& receipts() { return receipts_; }
@@ -313,9 +315,9 @@ class Partition : public replica::StateMachine {
   // Admit, without regard to holds.
   Admission AdmitInOrder(const Origin& origin, std::span<const Request> requests,
                          Company company) const;
-  // A far transaction has a slot that they need. Then they are refused: it is stuck.
+  // A distributed transaction has a slot that they need. Then they are refused: it is stuck.
   bool IsHeld(std::span<const Request> requests, bool has_all = false) const {
-    return has_holds() && holds_.Blocks(requests, has_all);
+    return has_latches() && latches_.Blocks(requests, has_all);
   }
 
   // ---- partition.cc
@@ -363,8 +365,8 @@ class Partition : public replica::StateMachine {
   // are left to the caller, which gets its id.
   void Emit(data::Effect* effect, Key* key, int64_t now_ms, const data::Author& author = {},
             data::SessionId* session = nullptr) noexcept;
-  // The same for an effect that a guest has made, with its revision. Returns the session that it
-  // deletes, if any.
+  // The same for an effect that a workspace has made, with its revision. Returns the session that
+  // it deletes, if any.
   data::SessionId Adopt(data::Effect effect, int64_t now_ms) noexcept;
   void EmitDelete(uint32_t logical, data::Database* database, data::Object* object, int64_t now_ms,
                   bool has_expired = false, data::SessionId* session = nullptr);
@@ -418,8 +420,8 @@ class Partition : public replica::StateMachine {
   // ---- partition_leadership.cc
   // Begins to lead if it is elected, and memory is far enough. Whether it has.
   bool LeadIfReady();
-  void GiveUpOffice();
-  void HandOver();
+  void GiveUpLeadership();
+  void TransferLeadership();
   void StepDown();
   void ForgetUncommitted();
   RebuildRequest UncommittedKeys() const;
@@ -445,7 +447,7 @@ class Partition : public replica::StateMachine {
   const SlotRange slots_;
   const bool is_meta_;
   PartitionHost* const host_;
-  Guest* const guest_;
+  Workspace* const workspace_;
   HybridLogicalClock* const revisions_;
   replica::Replica* replica_ = nullptr;
   std::vector<CommitListener*> listeners_;
@@ -463,7 +465,7 @@ class Partition : public replica::StateMachine {
   };
   Memory memory_ = Memory::kWhole;
   txn::WatchTable watches_;
-  bool has_leaders_estate_ = false;  // and waits for its first office
+  bool has_leader_state_ = false;  // and waits for its first office
   UnloggedKeys unlogged_;
   std::atomic<uint32_t> databases_in_memory_{keyspace_->map().in_memory};
 
@@ -493,15 +495,15 @@ class Partition : public replica::StateMachine {
   std::vector<std::unique_ptr<GateWaiter>> announcements_;  // see Announce
 
   Leadership leadership_;
-  Settlement settlement_;
+  ApplyQueue apply_queue_;
   ReadRounds reads_;
   Expirer expirer_{this, host_};
   Eviction eviction_{this, host_};
   WaitingRequests waits_{this, host_};
   Receipts receipts_{this, host_};
   Histories histories_{this, host_};
-  Holds holds_{this, host_};
-  FarSteps far_{this, host_};
+  Latches latches_{this, host_};
+  Participant participant_{this, host_};
   Sessions sessions_;
   ColdValues values_;
   LongRuns runs_;

@@ -36,7 +36,7 @@ bool Partition::ProposeEarly() {
 }
 
 void Partition::TurnEnd() {
-  if (leadership_.leaves()) HandOver();
+  if (leadership_.leaves()) TransferLeadership();
   for (const auto& waiter : std::exchange(announcements_, {})) waiter->OnGateOpen();
   ProposeBatch();
   // Without effects the events only tell what was seen, perhaps in an entry that isn't committed.
@@ -47,7 +47,7 @@ void Partition::TurnEnd() {
 
 int64_t Partition::Tick() {
   const int64_t now_ms = host_->clock().MonotonicMs();
-  settlement_.Tick(now_ms);
+  apply_queue_.Tick(now_ms);
   // No node could take over when it was tried last.
   if (leadership_.gives_up()) host_->NeedsTurnEnd(this);
   reads_.Tick(now_ms);
@@ -75,7 +75,7 @@ int64_t Partition::Tick() {
   more |= waits_.FindDueKeys();
   waits_.ServeReadyKeys();
   waits_.EndOverdueRequests();
-  if (!runs_.suspended()) far_.Tick();
+  if (!runs_.suspended()) participant_.Tick();
   if (more) return now_ms + 1;
   int64_t next = waits_.NextForBlockedMs();
   const auto not_after = [&next](int64_t at_ms) {
@@ -96,7 +96,7 @@ int64_t Partition::Tick() {
 
 void Partition::OnCommit(uint64_t commit_index, uint64_t first, uint64_t last) {
   CHECK(commit_index >= commit_index_);
-  settlement_.TakeCommit(commit_index, first <= last ? last : 0);
+  apply_queue_.TakeCommit(commit_index, first <= last ? last : 0);
 }
 
 void Partition::OnReads(const raft::ReadAnswer& answer) {
@@ -177,7 +177,7 @@ void Partition::TakeCommitted() {
     const raft::Entry& entry = replica_->EntryAt(index);
     if (entry.kind == raft::EntryKind::kConfiguration) job.membership = entry.payload;
     if (entry.kind != raft::EntryKind::kData) continue;
-    const SharedBytes payload = settlement_.InForce(entry);
+    const SharedBytes payload = apply_queue_.FinalPayload(entry);
     if (payload == nullptr) continue;
     if (index > memory_index_) {
       const Status status = keyspace_->ApplyPayload(
@@ -199,13 +199,13 @@ void Partition::TakeCommitted() {
   while (!proposed_.empty() && proposed_.front().first <= applied_index_) proposed_.pop_front();
   job.applied_index = applied_index_;
   job.applied_term = replica_->TermAt(applied_index_);
-  job.terms = settlement_.TakeChangedTerms();
+  job.terms = apply_queue_.TakeChangedTerms();
   host_->Persist(this, std::move(job));
   values_.NoteApplied();
   if (!has_ended()) return;
-  // The heirs wait for their other members, which a round tells now what is committed.
+  // The children wait for their other members, which a round tells now what is committed.
   if (leadership_.leads() && replica_->group().membership().voters.size() > 1) reads_.UseRound();
-  host_->SuccessionGoesOn();
+  host_->RepartitionGoesOn();
 }
 
 // ---- Gates

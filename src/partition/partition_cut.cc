@@ -15,7 +15,7 @@
 
 namespace holdfast::engine {
 
-raft::LogPosition Settlement::HoldCommits(uint64_t holder, uint64_t ms) {
+raft::LogPosition ApplyQueue::HoldCommits(uint64_t holder, uint64_t ms) {
   EndHold();
   const uint64_t index = partition_->memory_end();
   const bool is_open = index > partition_->replica()->last_index();
@@ -28,14 +28,14 @@ raft::LogPosition Settlement::HoldCommits(uint64_t holder, uint64_t ms) {
   return position;
 }
 
-bool Settlement::ReleaseCommits(uint64_t holder) {
+bool ApplyQueue::ReleaseCommits(uint64_t holder) {
   const bool held = held_commits_.has_value() && held_commits_->holder == holder &&
                     host_->clock().MonotonicMs() < held_commits_->until_ms;
   if (held) EndHold();
   return held;
 }
 
-void Settlement::EndHold() {
+void ApplyQueue::EndHold() {
   if (!held_commits_.has_value()) return;
   const HeldCommits held = *held_commits_;
   held_commits_.reset();

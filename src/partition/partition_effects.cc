@@ -232,7 +232,7 @@ void Partition::SeparateBatch(const RequestBegin& begin) {
 }
 
 uint64_t Partition::PlaceBatch() {
-  if (guest_ != nullptr) return open_index_;
+  if (workspace_ != nullptr) return open_index_;
   open_index_ = replica_->last_index() + 1;
   const auto touch = [this](const data::Effect& effect) {
     if (effect.kind == data::EffectKind::kDatabases) {
@@ -251,7 +251,7 @@ uint64_t Partition::PlaceBatch() {
 // another node may have one, and a backup --since takes the log as it is. But not where that alone
 // would keep a node from going back to an older release.
 void Partition::DateBatch(uint64_t revision) {
-  if (!std::exchange(is_undated_, false) || guest_ != nullptr) return;
+  if (!std::exchange(is_undated_, false) || workspace_ != nullptr) return;
   const bool is_shared =
       replica_->group().membership().voters.size() > 1 && host_->AllRead(kProtocolWithHistories);
   if (is_shared || !host_->config().log_archive_dir.empty() ||
@@ -262,7 +262,7 @@ void Partition::DateBatch(uint64_t revision) {
 
 void Partition::ProposeBatch() {
   if (batch_.empty() || runs_.holds_batch()) return;
-  if (guest_ != nullptr) return guest_->Keep(batch_.Take());
+  if (workspace_ != nullptr) return workspace_->Keep(batch_.Take());
   histories_.EndTransaction();  // no revision is in two entries
   if (is_undated_) DateBatch(revisions_->NextAt(host_->NowMs()));
   revisions_->Publish();
@@ -276,7 +276,7 @@ void Partition::ProposeBatch() {
   // not reading from clients: a refusal here would lose effects that are in memory.
   CHECK_MSG(proposal.accepted(), "raft refused an entry whose effects are applied");
   CHECK(proposal.index == index);
-  if (needs != nullptr) settlement_.NoteProposed(index, std::move(needs));
+  if (needs != nullptr) apply_queue_.NoteProposed(index, std::move(needs));
   key_events_.Close(index);
   memory_index_ = proposal.index;
   open_index_ = proposal.index + 1;

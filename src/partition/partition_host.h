@@ -57,7 +57,7 @@ class PartitionHost {
  public:
   virtual ~PartitionHost() = default;
   // nullptr in a simulation.
-  virtual class LentCore* core() { return nullptr; }
+  virtual class CoreState* core() { return nullptr; }
   virtual const Config& config() const = 0;
   virtual const Clock& clock() const = 0;
   virtual CoreStats* stats() = 0;
@@ -102,7 +102,7 @@ class PartitionHost {
   virtual void PublishKeyEvent(const KeyEvent&) {}
   // This partition has published what comes before them, or, not `in_force`, never will.
   // Partition::EndJointEvents follows.
-  virtual void JoinKeyEvents(const std::shared_ptr<JointKeyEvents>&, bool /*in_force*/) {}
+  virtual void JoinKeyEvents(const std::shared_ptr<JointKeyEvents>&, bool /*is_final*/) {}
 
   // The client `reader` of this core has read the request's keys, and seen all changes up to
   // `seen`.
@@ -114,11 +114,11 @@ class PartitionHost {
   virtual void GatesLost(class Partition* partition) = 0;
   // The request has done nothing and can't be done here: the partition lost its leadership while it
   // waited, or a follower can't answer it.
-  virtual void GiveBack(class Partition* partition, BlockedRequest request) = 0;
+  virtual void Requeue(class Partition* partition, BlockedRequest request) = 0;
   // The partition leads from now on, or follows another node.
   virtual void StandingChanged(class Partition* partition) = 0;
-  // An ancestor has come nearer to its end (data/split/repartition.h).
-  virtual void SuccessionGoesOn() {}
+  // A parent has come nearer to its end (data/split/repartition.h).
+  virtual void RepartitionGoesOn() {}
   // A partition follows, and lacks changes that were acknowledged a while ago.
   virtual void FellBehind() {}
   // Reads the state as of the last entry handed to Persist from the store, and then calls
@@ -131,34 +131,36 @@ class PartitionHost {
   // The buffer with the bytes of an argument, if they are in one that nobody else needs any more
   // and that holds little else.
   virtual std::shared_ptr<std::string> BufferOf(std::string_view /*argument*/) { return nullptr; }
-  // Calls Settlement::Settle when another partition has committed more. Asked anew each time.
+  // Calls ApplyQueue::Settle when another partition has committed more. Asked anew each time.
   virtual void WaitsForOthers(class Partition*) {}
   // Another thread uses the partition at present (engine/core_lock.h).
-  virtual bool visited() const { return false; }
+  virtual bool locked_by_other() const { return false; }
   // A partition has committed more: for those that wait for others.
   virtual void TellWaiting() {}
   // The partition has something to do at the end of this turn.
   virtual void NeedsTurnEnd(class Partition* partition) = 0;
   // Calls `work` with all of the partitions in this thread's hands. Not inside of anything that
   // uses partitions.
-  virtual void Visit(const std::vector<class Partition*>&, absl::FunctionRef<void()> work) {
+  virtual void WithCoresLocked(const std::vector<class Partition*>&,
+                               absl::FunctionRef<void()> work) {
     work();
   }
   // The same with all partitions of the keyspace. Empty: a request can't have more than one.
   virtual std::vector<class Partition*> AllPartitions() { return {}; }
   // Whether that can come to be: other nodes may lead some of them.
-  virtual bool MaySpan() const { return false; }
-  // See EngineHost::BringTogether.
-  virtual bool BringTogether(bool /*must*/) { return true; }
+  virtual bool MayRunLocalTxn() const { return false; }
+  // See EngineHost::ColocateLeaders.
+  virtual bool ColocateLeaders(bool /*must*/) { return true; }
   // Runs a request of this partition as one over all of them, near or far. `done` gets the reply on
-  // this loop, later. If the partition has ended by then, the watches are ended at its heirs.
-  virtual void RunSpread(PeerRequest /*request*/, absl::AnyInvocable<void(PeerReply)> /*done*/) {}
+  // this loop, later. If the partition has ended by then, the watches are ended at its children.
+  virtual void RunMultiPartition(PeerRequest /*request*/,
+                                 absl::AnyInvocable<void(PeerReply)> /*done*/) {}
   // The command that these arguments are a request of; null without one.
   virtual const Command* FindCommand(Args) const { return nullptr; }
-  // Takes a step of a far transaction to the partition's leader, behind earlier ones. `done` gets
-  // the reply on this loop, later, and not inside of anything that uses a partition.
-  virtual void SendFar(uint32_t /*partition*/, FarMessage /*message*/,
-                       absl::AnyInvocable<void(PeerReply)> /*done*/) {}
+  // Takes a step of a distributed transaction to the partition's leader, behind earlier ones.
+  // `done` gets the reply on this loop, later, and not inside of anything that uses a partition.
+  virtual void SendTxnMessage(uint32_t /*partition*/, TxnMessage /*message*/,
+                              absl::AnyInvocable<void(PeerReply)> /*done*/) {}
   // A session of this partition is gone, unless the deletion is lost: for those that have keys of
   // it.
   virtual void SessionEnded(const data::SessionId& /*session*/) {}

@@ -14,10 +14,10 @@
 namespace holdfast::engine {
 
 void Partition::OnStanding(const raft::Standing& standing) {
-  settlement_.EndHold();
+  apply_queue_.EndHold();
   const bool is_first = standing.term <= data::kInheritedTerm + 1 &&
                         (standing.leader == raft::kNoNode || standing.role == raft::Role::kLeader);
-  if (!is_first && std::exchange(has_leaders_estate_, false)) {
+  if (!is_first && std::exchange(has_leader_state_, false)) {
     // Another node may lead before this one does.
     watches_ = txn::WatchTable();
     keyspace_->EmptyDatabasesInMemory();
@@ -58,7 +58,7 @@ bool Partition::has_copy() const {
 
 bool Partition::LeadIfReady() {
   if (leadership_.state() != Leadership::State::kElected) return false;
-  if (memory_ != Memory::kWhole || !settlement_.IsSettled()) return false;
+  if (memory_ != Memory::kWhole || !apply_queue_.IsResolved()) return false;
   // Memory has to contain every effect of the log. Entries that aren't handed out yet hold none
   // when they end a membership change that a former leader had begun.
   for (uint64_t index = applied_index_ + 1; index <= replica_->last_index(); ++index) {
@@ -71,7 +71,7 @@ bool Partition::LeadIfReady() {
   values_.NoteFollowed(keyspace_->max_revision());
   revisions_->Observe(std::max(keyspace_->max_revision(), keyspace_->marks().until));
   revisions_->Publish();
-  if (!std::exchange(has_leaders_estate_, false)) keyspace_->RestartLeases();
+  if (!std::exchange(has_leader_state_, false)) keyspace_->RestartLeases();
   if (has_ended()) return true;
   sessions_.FindSessionsElsewhere();
   // A session and its keys may be in two entries, when a long command has found it over.
@@ -85,7 +85,7 @@ bool Partition::LeadIfReady() {
 
 // A part of a transaction is void, and memory has seen what it did. So another node has to lead, or
 // this one anew; what has gathered since is void as well, and nobody was told of it.
-void Partition::GiveUpOffice() {
+void Partition::GiveUpLeadership() {
   if (leadership_.gives_up()) return;
   leadership_.GiveUp();
   LogNotice(
@@ -96,11 +96,11 @@ void Partition::GiveUpOffice() {
   host_->NeedsTurnEnd(this);
 }
 
-void Partition::HandOver() {
+void Partition::TransferLeadership() {
   if (leadership_.transferring()) {
     // What is void will never be in force. And a leader that doesn't serve yet owes no reply.
     if (leadership_.state() != Leadership::State::kLeads ||
-        settlement_.IsSettledUpTo(replica_->last_index())) {
+        apply_queue_.IsResolvedUpTo(replica_->last_index())) {
       replica_->EndTransferWait();
     }
     return;
@@ -121,11 +121,11 @@ void Partition::HandOver() {
 // in their place. So the keys that they touched are read again from the store. Entries that turn
 // out to be committed come again by the log (docs/design.md#a-leader-that-steps-down-forgets).
 void Partition::StepDown() {
-  settlement_.ForgetOpenNeeds();
+  apply_queue_.ForgetOpenNeeds();
   reads_.Forget();
-  const bool ends_later = runs_.EndsOnSpan();
+  const bool ends_later = runs_.EndsOnLocalTxn();
   if (!ends_later) runs_.Abandon(/*answer=*/true);
-  far_.Forget();
+  participant_.Forget();
   values_.ForgetCopies();
   values_.EndLoads();
   // EXEC takes keys that were watched here for modified: they may be changed under another leader.
@@ -245,7 +245,7 @@ std::unique_ptr<data::Keyspace> Partition::Replace(std::unique_ptr<data::Keyspac
   revisions_->Observe(keyspace_->max_revision());
   memory_index_ = applied_index_ = handed_out_ = index;
   commit_index_ = told_index_ = std::max(commit_index_, index);
-  settlement_.BeginSettling();
+  apply_queue_.BeginResolving();
   // Revisions that were watched are of another history.
   watches_ = txn::WatchTable();
   touched_ = TouchedKeys();

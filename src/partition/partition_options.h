@@ -21,7 +21,7 @@ struct PartitionOptions {
   bool is_meta = false;
   uint32_t founded = 1;  // see SlotMap::founded
   PartitionHost* host = nullptr;
-  class Guest* guest = nullptr;  // not null: it is that one's, and has no log
+  class Workspace* workspace = nullptr;  // not null: it is that one's, and has no log
   // Of all partitions that live on the same thread.
   HybridLogicalClock* revisions = nullptr;
   // Makes an empty keyspace for this partition. Any thread.

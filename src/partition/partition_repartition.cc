@@ -1,6 +1,7 @@
-// How a partition's group ends, and how an heir begins (docs/design.md#groups-end-and-have-heirs).
-// One that has ended is like a leader that hands over for ever: it keeps its office and its gates,
-// and refuses requests, which their routers take to the heirs.
+// How a partition's group ends, and how a child begins
+// (docs/design.md#sealed-groups-have-children). One that has ended is like a leader that hands over
+// for ever: it keeps its office and its gates, and refuses requests, which their routers take to
+// the children.
 #include <algorithm>
 #include <utility>
 
@@ -29,84 +30,85 @@ bool HaveSameNodes(const raft::Membership& a, const raft::Membership& b) {
 
 }  // namespace
 
-Partition::EndObstacle Partition::WhyNotEnd(const std::vector<Partition*>& ancestors,
-                                            uint32_t succession) {
+Partition::EndObstacle Partition::WhyNotEnd(const std::vector<Partition*>& parents,
+                                            uint32_t repartition) {
   using enum EndObstacle::Kind;
-  const Partition& first = *ancestors.front();
+  const Partition& first = *parents.front();
   EndObstacle far;
-  for (const Partition* const one : ancestors) {
+  for (const Partition* const one : parents) {
     const raft::Group& group = one->replica_->group();
     const auto because = [one](std::string_view why, EndObstacle::Kind kind = kOther) {
       return EndObstacle{kind, fmt::format("partition {} {}", one->number(), why)};
     };
-    if (DeclinedBy(*one) >= succession) return because("wasn't at rest in time");
+    if (DeclinedBy(*one) >= repartition) return because("wasn't at rest in time");
     if (one->keyspace().has_source()) return because("follows a Redis: REPLICAOF NO ONE first");
     if (one->runs_.suspended()) return because("is busy with a long command");
-    if (one->settlement_.holds_commits()) return because("is being backed up");
+    if (one->apply_queue_.holds_commits()) return because("is being backed up");
     if (group.changing()) return because("is on its way to other nodes");
     if (!HaveSameNodes(group.membership(), first.replica_->group().membership())) {
       return because("lives on other nodes than its neighbour, or one of them has borrowed it",
                      kMembers);
     }
-    if (!data::Heritage::MayMerge(one->keyspace().map(), first.keyspace().map())) {
+    if (!data::Inheritance::MayMerge(one->keyspace().map(), first.keyspace().map())) {
       return because("has other histories than its neighbour");
     }
-    if (one->has_holds() || !one->keyspace().far().decided().empty()) {
-      far = because("has far transactions that wait for other partitions", kFar);
+    if (one->has_latches() || !one->keyspace().txn_records().commit_records().empty()) {
+      far = because("has far transactions that wait for other partitions", kDistributed);
     }
   }
   return far;
 }
 
-void Partition::End(const std::vector<Partition*>& ancestors, const data::Succession& succession) {
-  Partition& first = *ancestors.front();
+void Partition::Seal(const std::vector<Partition*>& parents, const data::Repartition& repartition) {
+  Partition& first = *parents.front();
   const int64_t now_ms = first.host_->NowMs();
-  data::End end{succession, raft::EncodeMembership(first.replica_->group().membership()), 0, {}};
-  for (const Partition* const one : ancestors) {
+  data::SealRecord end{
+      repartition, raft::EncodeMembership(first.replica_->group().membership()), 0, {}};
+  for (const Partition* const one : parents) {
     const data::Keyspace& keyspace = one->keyspace();
     end.revision = std::max(end.revision, one->revisions_->NextAt(now_ms));
     end.receipts_ms.push_back(keyspace.receipts()->table.size() == 0 ? 0
                                                                      : keyspace.ReceiptsMs(now_ms));
   }
-  const std::string value = data::EncodeEnd(end);
-  for (Partition* const one : ancestors) {
-    one->PutOwn(data::EndName(one->slots_.first), value, now_ms);
+  const std::string value = data::EncodeSeal(end);
+  for (Partition* const one : parents) {
+    one->PutOwn(data::SealName(one->slots_.first), value, now_ms);
   }
 }
 
 void Partition::AfterEnd() {
-  far_.Forget();
+  participant_.Forget();
   values_.EndLoads();
   waits_.GiveBlockedBack();
   host_->StandingChanged(this);
 }
 
-void Partition::Decline(uint32_t succession) {
-  if (DeclinedBy(*this) >= succession) return;
-  PutOwn(data::DeclinedName(slots_.first), std::to_string(succession), host_->NowMs());
+void Partition::Decline(uint32_t repartition) {
+  if (DeclinedBy(*this) >= repartition) return;
+  PutOwn(data::DeclinedName(slots_.first), std::to_string(repartition), host_->NowMs());
 }
 
-Partition::Estate Partition::Bequeath() {
-  Estate estate{std::exchange(keyspace_, NewKeyspace()), waits_.ForgetServed(),
-                std::exchange(watches_, {}), leadership_.leads()};
-  estate.keyspace->loaded_ends = histories_.recent().Ends();
+Partition::ParentState Partition::HandOff() {
+  ParentState parent_state{std::exchange(keyspace_, NewKeyspace()), waits_.ForgetServed(),
+                           std::exchange(watches_, {}), leadership_.leads()};
+  parent_state.keyspace->loaded_ends = histories_.recent().Ends();
   keyspace_->NoteEnded();
-  values_.StoreReplaced(estate.keyspace->max_revision());
-  return estate;
+  values_.StoreReplaced(parent_state.keyspace->max_revision());
+  return parent_state;
 }
 
-bool Partition::is_unborn() const {
+bool Partition::is_unstarted() const {
   return !replica_->frozen() && replica_->last_index() == 0 && follows();
 }
 
-void Partition::Inherit(Estate estate, raft::Membership members) {
+void Partition::Inherit(ParentState parent_state, raft::Membership members) {
   replica_->Freeze();
-  Replace(std::move(estate.keyspace), data::kInheritedIndex);
-  waits_.InheritServed(std::move(estate.served));
+  Replace(std::move(parent_state.keyspace), data::kInheritedIndex);
+  waits_.InheritServed(std::move(parent_state.served));
   const raft::Group& group = replica_->group();
-  has_leaders_estate_ = estate.is_leaders && group.term() <= data::kInheritedTerm;
-  if (has_leaders_estate_) {
-    watches_ = std::move(estate.watches);
+  has_leader_state_ = parent_state.is_leaders && group.term() <= data::kInheritedTerm;
+  if (has_leader_state_) {
+    watches_ = std::move(parent_state.watches);
   } else {
     keyspace_->EmptyDatabasesInMemory();
   }
@@ -114,20 +116,20 @@ void Partition::Inherit(Estate estate, raft::Membership members) {
                      std::move(members),
                      data::kInheritedTerm,
                      raft::kNoNode});
-  if (has_leaders_estate_) replica_->LeadFirst(data::kInheritedTerm);
+  if (has_leader_state_) replica_->LeadFirst(data::kInheritedTerm);
   host_->StandingChanged(this);
 }
 
 // ---- For the handlers
 
-void ExecContext::EndPartitions(const data::Succession& succession) {
-  for (Partition* const partition : partitions()) span_->Use(partition);
-  span_->Change();
-  Partition::End(partitions(), succession);
+void ExecContext::EndPartitions(const data::Repartition& repartition) {
+  for (Partition* const partition : partitions()) local_txn_->Use(partition);
+  local_txn_->Change();
+  Partition::Seal(partitions(), repartition);
   emitted_ = true;
 }
 
-void ExecContext::DeclineSuccession(uint32_t id) {
+void ExecContext::DeclineRepartition(uint32_t id) {
   home_->Decline(id);
   DependsOnAll();
 }

@@ -28,9 +28,9 @@ void ExecContext::SetSource(std::string_view record) {
   if (ends_in_vain()) return;
   for (Partition* const partition : partitions()) {
     if (partition != home_ && partition->KnowsSource(record)) continue;
-    if (span_ != nullptr) {
+    if (local_txn_ != nullptr) {
       GoTo(partition);
-      span_->Change();
+      local_txn_->Change();
     }
     partition->PutOwn(data::SourceName(partition->slots().first), record, now_ms_);
     gate_index_ = partition->open_index_;

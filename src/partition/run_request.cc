@@ -124,13 +124,13 @@ void RunRequest(Partition* partition, const PeerRequest& request, const Origin& 
       for (const WatchedKey& key : request.watched) partition->Unwatch(key.db, key.key);
       done(PeerReply());
       return;
-    case PeerRequestType::kFar:
-      partition->far().Take(*request.far, std::move(done));
+    case PeerRequestType::kDistributed:
+      partition->participant().Take(*request.txn, std::move(done));
       return;
-    case PeerRequestType::kSpreadCommand:
-    case PeerRequestType::kSpreadTransaction:
+    case PeerRequestType::kMultiPartitionCommand:
+    case PeerRequestType::kMultiPartitionExec:
       // It was on its way to another node, and leadership came here.
-      done(PeerReply::NotTogether());
+      done(PeerReply::NotColocated());
       return;
   }
 }

@@ -54,7 +54,7 @@ struct PartitionLoad {
   uint64_t scripts_undone = 0;        // they gave way to others, and ran again
   uint64_t internal_errors = 0;       // commands that have met a CHECK, and were taken back
   uint64_t waits_for_others = 0;  // how often committed entries had to wait for other partitions
-  uint64_t waits_for_holds = 0;   // how often a request had to wait for a far transaction
+  uint64_t waits_for_holds = 0;   // how often a request had to wait for a distributed transaction
   uint64_t far_stuck = 0;         // those that were prepared for so long that requests were refused
   uint64_t failed_proposals = 0;  // leadership was lost before they were committed
 };

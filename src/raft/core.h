@@ -38,7 +38,7 @@ class Group::Core {
   bool needs_ticks() const {
     return !(role_ == Role::kLeader && alone_is_quorum_ && peers_.empty());
   }
-  Fate FateOf(uint64_t term, uint64_t index) const;
+  CommitStatus StatusOf(uint64_t term, uint64_t index) const;
   bool changing() const;
   uint64_t membership_index() const { return configurations_.back().index; }
   std::optional<PeerStatus> StatusOf(NodeId id) const;
@@ -66,7 +66,7 @@ class Group::Core {
     // another node.
     uint64_t promised_until_ms = 0;
     // The follower lags and got no further for a heartbeat interval: an append or its answer may
-    // be lost, and its next sign of life is the moment to ask.
+    // be lost, and its next node heartbeat is the moment to ask.
     bool stuck = false;
     uint64_t match_at_heartbeat = 0;
     // A read on the follower waits until the follower knows that this index is committed.
@@ -90,7 +90,7 @@ class Group::Core {
   void On(const EndTransferWait&);
   void On(const SnapshotStatus& status);
   void On(const InstallSnapshot& snapshot);
-  void On(const SignOfLife& sign);
+  void On(const PeerAlive& sign);
   void On(const Leave& leave);
   void On(const LeadFirst& first);
   void FinishUpdate(const Standing& before);

@@ -20,7 +20,7 @@
 //     duplicated and reordered after that.
 //  5. Apply [apply_first, apply_last] in order. What is stored as applied must be able to say the
 //     applied index and its term when the group starts again (Restored::applied).
-//  6. Acknowledge a proposal when its (term, index) is committed: FateOf says kCommitted. When
+//  6. Acknowledge a proposal when its (term, index) is committed: StatusOf says kCommitted. When
 //     leadership ended before, it is in doubt.
 //  7. A leader executes only while Standing::ready, on a state that contains every entry up to
 //     last_index().
@@ -46,8 +46,8 @@
 
 namespace holdfast::raft {
 
-// What became of a proposal, see FateOf.
-enum class Fate : uint8_t {
+// What became of a proposal, see StatusOf.
+enum class CommitStatus : uint8_t {
   kPending,    // in the log, not committed
   kCommitted,  // will be kept forever
   kLost,       // another entry has its place: it never took effect and never will
@@ -121,7 +121,7 @@ class Group {
   // REQUIRES: first_index() - 1 <= index <= last_index().
   uint64_t TermAt(uint64_t index) const;
   // REQUIRES: index >= first_index(), that is, the place was not compacted since.
-  Fate FateOf(uint64_t term, uint64_t index) const;
+  CommitStatus StatusOf(uint64_t term, uint64_t index) const;
 
   // Entry::charged_bytes of the entries that are in the log and not committed.
   uint64_t uncommitted_bytes() const;

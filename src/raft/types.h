@@ -280,7 +280,7 @@ struct InstallSnapshot {
 // Another member has shown that it lives, and that messages reach it and come back, by other means
 // than a Message: this node's messages, or its own, may wait behind other work (docs/pitfalls.md
 // P23).
-struct SignOfLife {
+struct PeerAlive {
   NodeId from = kNoNode;
   uint64_t leads = 0;  // the term in which it leads this group; 0: it doesn't
 };
@@ -302,7 +302,7 @@ struct LeadFirst {
 // A Message is an event, too: it came from a peer.
 using Event = std::variant<Tick, Propose, Persisted, ReadIndex, Compact, Message, ChangeMembership,
                            TransferLeadership, EndTransferWait, SnapshotStatus, InstallSnapshot,
-                           SignOfLife, Leave, LeadFirst>;
+                           PeerAlive, Leave, LeadFirst>;
 
 // --- Updates -----------------------------------------------------------------------------------
 

@@ -101,7 +101,7 @@ Status EffectRequests::Append(const txn::MergedLog::Step& step, int64_t now_ms, 
   count_ = 0;
   std::vector<std::vector<Effect>> effects(step.size());
   for (size_t i = 0; i < step.size(); ++i) {
-    // An ancestor may commit here between the arrival of its heirs and the switch to them.
+    // A parent may commit here between the arrival of its children and the switch to them.
     if (!partitions_.contains(step[i].partition)) {
       return Status::Unsupported("a partition was split or merged while its snapshot was made");
     }

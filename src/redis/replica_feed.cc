@@ -78,7 +78,7 @@ void ReplicaFeeds::Tap::Tell(absl::AnyInvocable<void()> task) {
 }
 
 void ReplicaFeeds::Tap::OnCommitted(const engine::Committed& entry) {
-  // An ancestor's last entries are in the snapshots of its heirs.
+  // A parent's last entries are in the snapshots of its children.
   if (!core_->engine().map().Serves(entry.partition)) return;
   if (core_ == feeds_->core_) return feeds_->OnCommitted(entry);
   if (behind_) return;

@@ -56,7 +56,7 @@ void SeeStores(engine::InternalClient* self, data::RdbWriter::Options options,
     };
     return viewer;
   };
-  cluster::SeeOneMoment(self, make_viewer);
+  cluster::TakeCut(self, make_viewer);
 }
 
 }  // namespace

@@ -113,7 +113,7 @@ class Replay {
   static bool MayReplay(const Command& command) {
     return !command.has(engine::kInternal) &&
            (command.route == Route::kSession || command.route == Route::kKeys ||
-            command.route == Route::kSpread || command.route == Route::kEveryPartition);
+            command.route == Route::kMultiPartition || command.route == Route::kEveryPartition);
   }
   static std::string Describe(Args args) {
     std::string text(args[0]);
@@ -137,7 +137,7 @@ class Replay {
   }
 
   ExecContext& ctx_;
-  const engine::LentCore& core_;
+  const engine::CoreState& core_;
   uint32_t db_;
   resp::RequestParser parser_;
   std::string reply_;
@@ -374,7 +374,7 @@ class Change {
                  record_.offset);
     }
     record_.state = State::kHandedOver;
-    record_.heir = ctx_.args[5];
+    record_.child = ctx_.args[5];
     StoreAndReply();
   }
 

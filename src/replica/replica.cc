@@ -91,7 +91,7 @@ void Replica::Deliver(raft::Message message) {
 }
 
 void Replica::NoteAlive(raft::NodeId from, uint64_t leads) {
-  if (!frozen_) Step(raft::SignOfLife{from, leads});
+  if (!frozen_) Step(raft::PeerAlive{from, leads});
 }
 
 void Replica::SnapshotEnded(const raft::SnapshotStatus& status) {

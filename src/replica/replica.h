@@ -92,7 +92,7 @@ class Replica {
   // A message of this group has come from another node.
   void Deliver(raft::Message message);
 
-  // See raft::SignOfLife.
+  // See raft::PeerAlive.
   void NoteAlive(raft::NodeId from, uint64_t leads);
 
   // ---- Snapshots (src/raft/README.md, duties 12 and 13).

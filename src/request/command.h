@@ -140,7 +140,7 @@ struct KeySpec {
 enum class Route : uint8_t {
   kSession,         // no keys; on the connection's core
   kKeys,            // on the one partition of all its keys; else -CROSSSLOT
-  kSpread,          // keys may span partitions: split by key, replies merged as `merge` says
+  kMultiPartition,  // keys may span partitions: split by key, replies merged as `merge` says
   kEveryPartition,  // the whole keyspace: on every partition, replies merged
   kByCursor,        // SCAN: on the partition that its cursor points into
   kMeta,            // on the meta partition, which holds the cluster's records
@@ -182,8 +182,8 @@ struct Command {
   // It concerns keys that it doesn't name, which may be anywhere: those that end with a session, or
   // come from a Redis.
   bool needs_every_partition = false;
-  // It has no keys, and changes nothing but the map of databases. So it can run far, in each
-  // partition by itself (request/txn_message.h); `merge` makes one reply of theirs.
+  // It has no keys, and changes nothing but the map of databases. So it can run distributed, in
+  // each partition by itself (request/txn_message.h); `merge` makes one reply of theirs.
   bool runs_in_each = false;
   DataHandler data = nullptr;
   SessionHandler session = nullptr;

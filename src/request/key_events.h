@@ -92,7 +92,7 @@ struct JointKeyEvents {
   std::vector<uint32_t> partitions;  // that have some; the core of the first one publishes them all
   // Only that core knows:
   size_t missing = 0;     // partitions that haven't published what comes before
-  bool in_force = false;  // one of them says so
+  bool is_final = false;  // one of them says so
 };
 
 }  // namespace holdfast::engine

@@ -51,7 +51,7 @@ std::string_view ParseOnce(Args args, OncePrefix* prefix) {
 
 bool MayRunOnce(const Command& command) {
   return command.data != nullptr &&
-         (command.route == Route::kKeys || command.route == Route::kSpread);
+         (command.route == Route::kKeys || command.route == Route::kMultiPartition);
 }
 
 OnceNamer::OnceNamer(const OncePrefix& prefix, std::string_view user)

@@ -153,25 +153,25 @@ bool ReadWatched(ByteReader* reader, uint32_t partition, std::vector<WatchedKey>
 }
 
 bool HasItsParts(const PeerRequest& request) {
-  const bool is_one =
-      request.type == PeerRequestType::kCommand || request.type == PeerRequestType::kSpreadCommand;
+  const bool is_one = request.type == PeerRequestType::kCommand ||
+                      request.type == PeerRequestType::kMultiPartitionCommand;
   if (request.in_doubt && (!is_one || !IsMark(request.author))) return false;
   const bool runs = request.type == PeerRequestType::kCommand ||
-                    request.type == PeerRequestType::kTransaction || request.IsSpread();
+                    request.type == PeerRequestType::kTransaction || request.IsMultiPartition();
   if (request.once.has_value() ? !runs : request.once_limit.has_value()) return false;
   if (request.acl_allowed_all && request.acl_user.empty()) return false;
   switch (request.type) {
     case PeerRequestType::kCommand:
-    case PeerRequestType::kSpreadCommand:
+    case PeerRequestType::kMultiPartitionCommand:
       return request.commands.size() == 1 && request.watched.empty();
     case PeerRequestType::kTransaction:
-    case PeerRequestType::kSpreadTransaction:
+    case PeerRequestType::kMultiPartitionExec:
       return true;
     case PeerRequestType::kWatch:
     case PeerRequestType::kUnwatch:
       return request.commands.empty() && !request.watched.empty();
-    case PeerRequestType::kFar:
-      return request.commands.empty() && request.watched.empty() && request.far != nullptr;
+    case PeerRequestType::kDistributed:
+      return request.commands.empty() && request.watched.empty() && request.txn != nullptr;
   }
   return false;
 }
@@ -196,7 +196,7 @@ size_t PeerRequest::MemoryBytes() const {
     bytes += sizeof(PeerCommand) + command.args.MemoryBytes();
   }
   for (const WatchedKey& key : watched) bytes += sizeof(WatchedKey) + key.key.size();
-  return far == nullptr ? bytes : bytes + far->MemoryBytes();
+  return txn == nullptr ? bytes : bytes + txn->MemoryBytes();
 }
 
 Caller PeerRequest::MakeCaller() const {
@@ -243,13 +243,13 @@ PeerReply PeerReply::Error(std::string_view text) {
   return reply;
 }
 
-PeerReply PeerReply::NotTogether() {
-  PeerReply reply = Error(kNotTogether);
+PeerReply PeerReply::NotColocated() {
+  PeerReply reply = Error(kNotColocated);
   reply.refused = true;
   return reply;
 }
 
-bool PeerReply::IsNotTogether() const { return refused && error == kNotTogether; }
+bool PeerReply::IsNotColocated() const { return refused && error == kNotColocated; }
 
 PeerReply PeerReply::Bytes(std::string bytes) {
   PeerReply reply;
@@ -315,7 +315,7 @@ std::string EncodePeerRequest(const PeerRequest& request) {
     AppendLengthPrefixed(&out, key.key);
     AppendVarint(&out, key.revision);
   }
-  if (request.type == PeerRequestType::kFar) AppendFarMessage(&out, *request.far);
+  if (request.type == PeerRequestType::kDistributed) AppendTxnMessage(&out, *request.txn);
   return out;
 }
 
@@ -340,10 +340,10 @@ Status DecodePeerRequest(std::string_view bytes, PeerRequest* request) {
   request->type = static_cast<PeerRequestType>(type & ~(kHasWaited | kHasOnceLimit | kAllowedAll));
   request->acl_allowed_all = (type & kAllowedAll) != 0;
   request->has_waited = (type & kHasWaited) != 0;
-  if (request->type == PeerRequestType::kFar) {
-    auto far = std::make_shared<FarMessage>();
-    if (!ReadFarMessage(&reader, far.get())) return Bad("request");
-    request->far = std::move(far);
+  if (request->type == PeerRequestType::kDistributed) {
+    auto txn = std::make_shared<TxnMessage>();
+    if (!ReadTxnMessage(&reader, txn.get())) return Bad("request");
+    request->txn = std::move(txn);
   }
   if (!reader.empty()) return Bad("request");
   request->no_touch = (flags & kNoTouch) != 0;

@@ -13,7 +13,7 @@
 //            [varint milliseconds until the limit, varint the limit as a time of day], varint
 //            milliseconds waited, address, name, varint count, then for each command: varint db,
 //            varint argc, its arguments, varint count, then for each watched key: varint db, key,
-//            varint revision; [kFar: the message (txn_message.h)]
+//            varint revision; [kTxn: the message (txn_message.h)]
 //   reply:   u8 version (1), varint id, u8 outcome, u8 flags (1: executed, 2: refused,
 //            4: the script has read nothing, when that was asked), error, varint count, replies,
 //            varint count, varint revisions
@@ -39,7 +39,7 @@
 
 namespace holdfast::engine {
 
-struct FarMessage;
+struct TxnMessage;
 
 // The numbers are sent to peers; never renumber.
 enum class PeerRequestType : uint8_t {
@@ -49,9 +49,9 @@ enum class PeerRequestType : uint8_t {
   kUnwatch = 4,      // the keys are watched no more
   // The same as the first two, on partitions that the node leads all. Only for nodes that can read
   // what comes of it (PartitionHost::WhyNoNewRecords).
-  kSpreadCommand = 5,
-  kSpreadTransaction = 6,
-  kFar = 7,  // a step of a far transaction. Its one reply is a FarAnswer
+  kMultiPartitionCommand = 5,
+  kMultiPartitionExec = 6,
+  kDistributed = 7,  // a step of a distributed transaction. Its one reply is a TxnAnswer
 };
 
 struct PeerCommand {
@@ -97,10 +97,11 @@ struct PeerRequest {
   uint32_t client_core = 0;
   std::vector<PeerCommand> commands;      // kCommand: exactly one
   std::vector<WatchedKey> watched;        // of one partition: that of the request
-  std::shared_ptr<const FarMessage> far;  // kFar
+  std::shared_ptr<const TxnMessage> txn;  // kTxn
 
-  bool IsSpread() const {
-    return type == PeerRequestType::kSpreadCommand || type == PeerRequestType::kSpreadTransaction;
+  bool IsMultiPartition() const {
+    return type == PeerRequestType::kMultiPartitionCommand ||
+           type == PeerRequestType::kMultiPartitionExec;
   }
 
   // Before it is sent: leaves out what a node of that protocol can't read, and sets `once_limit`.
@@ -139,8 +140,8 @@ struct PeerReply {
   // A reply to one command, from its RESP bytes.
   static PeerReply Bytes(std::string bytes);
   // To a request over several partitions: nothing has run, since not all of them are led here.
-  static PeerReply NotTogether();
-  bool IsNotTogether() const;
+  static PeerReply NotColocated();
+  bool IsNotColocated() const;
   // The reply of a command, as RESP.
   std::string TakeBytes();
 };

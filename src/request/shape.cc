@@ -45,10 +45,10 @@ bool Shape::IsSound() const {
     next_slot = share.last + 1u;
   }
   for (const Change& change : changes) {
-    const std::vector<data::Share>& ancestors = change.succession.ancestors;
-    if (!change.succession.IsSound()) return false;
+    const std::vector<data::Share>& parents = change.repartition.parents;
+    if (!change.repartition.IsSound()) return false;
     const auto old =
-        std::search(partitions.begin(), partitions.end(), ancestors.begin(), ancestors.end());
+        std::search(partitions.begin(), partitions.end(), parents.begin(), parents.end());
     if (!change.is_done && old == partitions.end()) return false;
   }
   std::set<uint32_t> ids = {founded};
@@ -61,14 +61,14 @@ bool Shape::IsSound() const {
 }
 
 Shape::Change* Shape::FindChange(uint32_t id) {
-  const auto is_it = [id](const Change& change) { return change.succession.id() == id; };
+  const auto is_it = [id](const Change& change) { return change.repartition.id() == id; };
   const auto it = std::ranges::find_if(changes, is_it);
   return it == changes.end() ? nullptr : &*it;
 }
 
 const Shape::Change* Shape::PlannedFor(uint32_t group) const {
   for (const Change& change : changes) {
-    if (!change.is_done && change.succession.HasAncestor(group)) return &change;
+    if (!change.is_done && change.repartition.HasParent(group)) return &change;
   }
   return nullptr;
 }
@@ -76,7 +76,7 @@ const Shape::Change* Shape::PlannedFor(uint32_t group) const {
 std::vector<data::Share> Shape::AllGroups() const {
   std::vector<data::Share> all = partitions;
   for (const Change& change : changes) {
-    const auto& idle = change.is_done ? change.succession.ancestors : change.succession.heirs;
+    const auto& idle = change.is_done ? change.repartition.parents : change.repartition.children;
     all.insert(all.end(), idle.begin(), idle.end());
   }
   return all;
@@ -104,7 +104,7 @@ Result<uint32_t> Shape::PlanSplit(uint32_t id, uint16_t slot) {
   std::set<uint32_t> numbers = {founded};
   for (const data::Share& share : partitions) numbers.insert(share.number);
   for (const Change& change : changes) {
-    if (!change.is_done) numbers.insert(change.succession.heirs.back().number);
+    if (!change.is_done) numbers.insert(change.repartition.children.back().number);
   }
   if (numbers.size() > kMostPartitions) {
     return Status::NoSpace(
@@ -133,11 +133,11 @@ Result<uint32_t> Shape::PlanRenewal(uint32_t id) {
   return Plan({{partitions[at.value()]}, {partitions[at.value()]}});
 }
 
-Result<uint32_t> Shape::Plan(data::Succession succession) {
-  for (const data::Share& ancestor : succession.ancestors) {
-    if (PlannedFor(ancestor.id) == nullptr) continue;
+Result<uint32_t> Shape::Plan(data::Repartition repartition) {
+  for (const data::Share& parent : repartition.parents) {
+    if (PlannedFor(parent.id) == nullptr) continue;
     return Status::InvalidArgument(
-        fmt::format("partition {} is being split or merged already", ancestor.number));
+        fmt::format("partition {} is being split or merged already", parent.number));
   }
   if (changes.size() == kMostChanges) {
     return Status::NoSpace(fmt::format(
@@ -145,46 +145,47 @@ Result<uint32_t> Shape::Plan(data::Succession succession) {
         "away, or CLUSTER REMOVENODE them",
         kMostChanges));
   }
-  if (next_id + succession.heirs.size() > kMostIds) {
+  if (next_id + repartition.children.size() > kMostIds) {
     return Status::NoSpace("all ids of groups are used up: restore a backup with --partitions");
   }
   // So at the first split the new partition's number is its group's id.
-  for (auto heir = succession.heirs.rbegin(); heir != succession.heirs.rend(); ++heir) {
-    heir->id = next_id++;
+  for (auto child = repartition.children.rbegin(); child != repartition.children.rend(); ++child) {
+    child->id = next_id++;
   }
-  changes.push_back({std::move(succession)});
-  return changes.back().succession.id();
+  changes.push_back({std::move(repartition)});
+  return changes.back().repartition.id();
 }
 
 void Shape::Finish(uint32_t id) {
   Change* const change = FindChange(id);
   if (change == nullptr || std::exchange(change->is_done, true)) return;
-  const data::Succession& succession = change->succession;
-  const auto old = std::ranges::find(partitions, succession.ancestors.front());
-  partitions.insert(partitions.erase(old, old + std::ssize(succession.ancestors)),
-                    succession.heirs.begin(), succession.heirs.end());
+  const data::Repartition& repartition = change->repartition;
+  const auto old = std::ranges::find(partitions, repartition.parents.front());
+  partitions.insert(partitions.erase(old, old + std::ssize(repartition.parents)),
+                    repartition.children.begin(), repartition.children.end());
 }
 
 void Shape::Unfinish(uint32_t id) {
   Change* const change = FindChange(id);
   if (change == nullptr) return;
-  const auto& [ancestors, heirs] = change->succession;
-  const auto first = std::search(partitions.begin(), partitions.end(), heirs.begin(), heirs.end());
+  const auto& [parents, children] = change->repartition;
+  const auto first =
+      std::search(partitions.begin(), partitions.end(), children.begin(), children.end());
   if (first == partitions.end()) return;
-  partitions.insert(partitions.erase(first, first + std::ssize(heirs)), ancestors.begin(),
-                    ancestors.end());
+  partitions.insert(partitions.erase(first, first + std::ssize(children)), parents.begin(),
+                    parents.end());
   change->is_done = false;
 }
 
 void Shape::Drop(uint32_t id, std::string_view why) {
-  const auto is_it = [id](const Change& one) { return one.succession.id() == id && !one.is_done; };
+  const auto is_it = [id](const Change& one) { return one.repartition.id() == id && !one.is_done; };
   if (std::erase_if(changes, is_it) == 0) return;
   dropped = id;
   why_dropped = why;
 }
 
 void Shape::Close(uint32_t id) {
-  std::erase_if(changes, [id](const Change& c) { return c.succession.id() == id && c.is_done; });
+  std::erase_if(changes, [id](const Change& c) { return c.repartition.id() == id && c.is_done; });
 }
 
 }  // namespace holdfast::engine

@@ -1,8 +1,8 @@
 // Which groups there are, and which slots they have. The meta group keeps it as one record, and
-// each node has a copy in its identity file (docs/design.md#groups-end-and-have-heirs).
+// each node has a copy in its identity file (docs/design.md#sealed-groups-have-children).
 //
-//     Plan ──▶ planned ──Finish──▶ done ──Close──▶ the ancestors are gone
-//                 └──Drop──▶ the heirs are gone
+//     Plan ──▶ planned ──Finish──▶ done ──Close──▶ the parents are gone
+//                 └──Drop──▶ the children are gone
 //
 // Its bytes are format(1) and the fields, as base/fields.h has them. A value: any thread.
 #pragma once
@@ -30,14 +30,14 @@ struct Shape {
   static constexpr uint32_t kMostIds = 1 << 22;
 
   struct Change {
-    data::Succession succession;
-    bool is_done = false;              // the ancestors have ended
+    data::Repartition repartition;
+    bool is_done = false;              // the parents have ended
     std::vector<uint64_t> nodes = {};  // that need them no more
-    // By ancestor: its last committed entry, and its terms (txn/term_history.h). A node that is
+    // By parent: its last committed entry, and its terms (txn/term_history.h). A node that is
     // behind has to know what became of its entries, also when all its members are gone.
-    std::vector<std::pair<uint64_t, std::string>> fates = {};
+    std::vector<std::pair<uint64_t, std::string>> commit_statuses = {};
     static auto Fields(auto& self) {
-      return std::tie(self.succession, self.is_done, self.nodes, self.fates);
+      return std::tie(self.repartition, self.is_done, self.nodes, self.commit_statuses);
     }
     bool operator==(const Change&) const = default;
   };
@@ -81,15 +81,15 @@ struct Shape {
   Result<uint32_t> PlanRenewal(uint32_t id);
   // Each does nothing unless the change is there, and in the state that it needs.
   void Finish(uint32_t change);
-  // The other way, if its heirs are partitions.
+  // The other way, if its children are partitions.
   void Unfinish(uint32_t change);
   void Drop(uint32_t change, std::string_view why);
   void Close(uint32_t change);
 
  private:
   Result<size_t> PositionOf(uint32_t id) const;
-  // The heirs get their ids.
-  Result<uint32_t> Plan(data::Succession succession);
+  // The children get their ids.
+  Result<uint32_t> Plan(data::Repartition repartition);
   bool IsSound() const;
 };
 

@@ -53,8 +53,8 @@ SlotMap SlotMap::Of(const Shape& shape, absl::FunctionRef<Row(const data::Share&
   groups.push_back(before.rows_.empty() ? Row{.id = shape.founded} : before.meta());
   std::vector<Row> idle;
   for (const Shape::Change& change : shape.changes) {
-    const data::Succession& succession = change.succession;
-    for (const data::Share& share : change.is_done ? succession.ancestors : succession.heirs) {
+    const data::Repartition& repartition = change.repartition;
+    for (const data::Share& share : change.is_done ? repartition.parents : repartition.children) {
       idle.push_back(make(share, change.is_done));
     }
   }

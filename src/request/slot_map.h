@@ -56,8 +56,8 @@ class PartitionStanding {
   std::atomic<int64_t> needed_ms{0};
   // What its commands take of a core here, as of the last period; in millionths.
   std::atomic<uint32_t> load{0};
-  // Of an heir: this node has its ancestors, and needs no snapshot.
-  std::atomic<bool> awaits_birth{false};
+  // Of a child: this node has its parents, and needs no snapshot.
+  std::atomic<bool> awaits_start{false};
   // The term, and ids of nodes, as of the core's last tick.
   std::atomic<uint64_t> term{0};
   std::vector<uint64_t> voters() const;
@@ -110,7 +110,7 @@ class SlotMap {
   // The same, and behind them the meta group. A node that is alone has it, too: it keeps what
   // belongs to no slot, and becomes the cluster's when the node founds one.
   std::span<const Row> groups() const { return all().first(meta_at_ + 1); }
-  // The same, and behind them the idle ones: ancestors that have ended, and heirs that wait.
+  // The same, and behind them the idle ones: parents that have ended, and children that wait.
   std::span<const Row> all() const { return rows_; }
   const Row& meta() const { return rows_[meta_at_]; }
   // It has slot 0, lives on core 0, and does what any partition could.
@@ -140,7 +140,7 @@ class SlotMap {
   const Row& Get(uint32_t id) const { return Has(id) ? rows_[by_id_[id]] : gone_; }
   // Whether it is among groups().
   bool Serves(uint32_t id) const { return Has(id) && by_id_[id] <= meta_at_; }
-  // Whether others have its slots now. Not so for an heir that this node has yet to hear of.
+  // Whether others have its slots now. Not so for a child that this node has yet to hear of.
   bool HasEnded(uint32_t id) const { return id < by_id_.size() && Get(id).has_ended; }
   // In all().
   size_t PositionOf(uint32_t id) const {

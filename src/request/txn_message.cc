@@ -8,10 +8,10 @@
 namespace holdfast::engine {
 namespace {
 
-const data::FarPart* PartIn(const FarMessage& message) {
-  if (const auto* prepare = std::get_if<FarPrepare>(&message.step)) return &prepare->part;
-  const auto* decide = std::get_if<FarDecide>(&message.step);
-  return decide == nullptr ? nullptr : &decide->part;
+const data::WriteSet* PartIn(const TxnMessage& message) {
+  if (const auto* prepare = std::get_if<TxnPrepare>(&message.step)) return &prepare->part;
+  const auto* commit = std::get_if<TxnCommit>(&message.step);
+  return commit == nullptr ? nullptr : &commit->part;
 }
 
 bool HaveDatabases(const auto& all) {
@@ -20,39 +20,39 @@ bool HaveDatabases(const auto& all) {
 
 }  // namespace
 
-size_t FarMessage::MemoryBytes() const {
-  size_t bytes = sizeof(FarMessage);
-  if (const data::FarPart* const part = PartIn(*this)) bytes += part->effects.size();
-  if (const auto* hold = std::get_if<FarHold>(&step)) {
-    for (const FarKey& key : hold->keys) bytes += sizeof key + key.name.size();
+size_t TxnMessage::MemoryBytes() const {
+  size_t bytes = sizeof(TxnMessage);
+  if (const data::WriteSet* const part = PartIn(*this)) bytes += part->effects.size();
+  if (const auto* latch = std::get_if<TxnLatch>(&step)) {
+    for (const TxnKey& key : latch->keys) bytes += sizeof key + key.name.size();
   }
   return bytes;
 }
 
-void AppendFarMessage(std::string* out, const FarMessage& message) { AppendFields(out, message); }
+void AppendTxnMessage(std::string* out, const TxnMessage& message) { AppendFields(out, message); }
 
-bool ReadFarMessage(ByteReader* in, FarMessage* message) {
+bool ReadTxnMessage(ByteReader* in, TxnMessage* message) {
   if (!ReadFields(in, message)) return false;
-  if (const data::FarPart* const part = PartIn(*message)) {
+  if (const data::WriteSet* const part = PartIn(*message)) {
     return HaveDatabases(part->renewals) && HaveDatabases(part->events);
   }
-  if (const auto* hold = std::get_if<FarHold>(&message->step)) {
-    const auto& whole = hold->whole;
+  if (const auto* latch = std::get_if<TxnLatch>(&message->step)) {
+    const auto& whole = latch->whole;
     if (whole.has_value() && (whole->db >= data::kLogicalDatabases || whole->args.empty()))
       return false;
-    return HaveDatabases(hold->keys) && HaveDatabases(hold->watched);
+    return HaveDatabases(latch->keys) && HaveDatabases(latch->watched);
   }
-  const auto* wait = std::get_if<FarWait>(&message->step);
+  const auto* wait = std::get_if<TxnWait>(&message->step);
   return wait == nullptr || wait->db < data::kLogicalDatabases;
 }
 
-std::string EncodeFarAnswer(const FarAnswer& answer) {
+std::string EncodeTxnAnswer(const TxnAnswer& answer) {
   std::string bytes;
   AppendFields(&bytes, answer);
   return bytes;
 }
 
-bool DecodeFarAnswer(std::string_view bytes, FarAnswer* answer) {
+bool DecodeTxnAnswer(std::string_view bytes, TxnAnswer* answer) {
   ByteReader in(bytes);
   *answer = {};
   return ReadFields(&in, answer) && in.empty() && HaveDatabases(answer->histories) &&

@@ -81,7 +81,7 @@ bool ScriptCalls::Permits(Args args) {
 bool ScriptCalls::IsHere(const Command& command, Args args) {
   if (context_.HasAllKeys() || command.route == Route::kSession) return true;
   const engine::Partition& partition = context_.partition();
-  if (command.route != Route::kKeys && command.route != Route::kSpread) return false;
+  if (command.route != Route::kKeys && command.route != Route::kMultiPartition) return false;
   if (engine::UsesOtherKeys(command, args)) return false;
   positions_.clear();
   // When keys are missing, or not where they should be, the handler refuses the command.
@@ -98,7 +98,7 @@ std::string_view ScriptCalls::Judge(const Command& command, Args args) {
       command.route == Route::kPartition) {
     return kNotAllowed;
   }
-  engine::LentCore* const core = context_.partition().host()->core();
+  engine::CoreState* const core = context_.partition().host()->core();
   if (!context_.caller.acl_user.empty() && core->access().Judges(context_.caller)) {
     refusal_ = core->access().WhyRefusedInScript(context_.caller, command, args, core->at_work());
     if (!refusal_.empty()) return refusal_;
@@ -123,7 +123,8 @@ std::string_view ScriptCalls::Judge(const Command& command, Args args) {
       return "-OOM command not allowed when used memory > 'maxmemory'.";
     }
   }
-  if (engine::Guest* const guest = context_.partition().guest()) return guest->WhyNot(command);
+  if (engine::Workspace* const workspace = context_.partition().workspace())
+    return workspace->WhyNot(command);
   const bool is_held = command.route != Route::kSession && context_.IsHeld({&command, args, db_});
   return IsHere(command, args) && !is_held ? std::string_view() : context_.ReachAllKeys();
 }
@@ -176,7 +177,7 @@ void ScriptCalls::Publish(bool sharded, Args args, resp::Writer& writer) {
     writer.Error("ERR the script publishes too much");
     return;
   }
-  const engine::LentCore* core = context_.partition().host()->core();
+  const engine::CoreState* core = context_.partition().host()->core();
   const engine::PubSub::Publication publication{sharded, args[1], args[2]};
   writer.Integer(core->pubsub().ReceiversOf(publication));
   engine::PubSub::PublishWhenCommitted(&context_, publication);

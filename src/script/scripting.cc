@@ -72,7 +72,7 @@ Scripting::Scripting(engine::Engine* engine)
 
 Scripting::~Scripting() = default;
 
-Machine* Scripting::FreeMachine(const engine::LentCore& core) {
+Machine* Scripting::FreeMachine(const engine::CoreState& core) {
   CoreSide& side = sides_[core.number()];
   if (side.generation != cache_.generation()) {
     side.generation = cache_.generation();
@@ -106,7 +106,7 @@ void Scripting::CountBytes(CoreSide* side) {
   side->counted = bytes;
 }
 
-std::string Scripting::Prepare(const engine::LentCore& core, Machine* machine,
+std::string Scripting::Prepare(const engine::CoreState& core, Machine* machine,
                                std::string_view body, std::shared_ptr<Script>* script) {
   const std::string sha = Sha1Hex(body);
   const int64_t now_ms = core.clock().MonotonicMs();
@@ -125,7 +125,7 @@ std::string Scripting::Prepare(const engine::LentCore& core, Machine* machine,
   return wrong.empty() ? "" : "ERR Error compiling script (new function): " + wrong;
 }
 
-std::string Scripting::PrepareSha(const engine::LentCore& core, Machine* machine,
+std::string Scripting::PrepareSha(const engine::CoreState& core, Machine* machine,
                                   std::string_view sha, std::shared_ptr<Script>* script) {
   const std::string name = LowerSha(sha);
   *script = machine->Find(name);
@@ -141,7 +141,7 @@ void Scripting::Run(engine::ExecContext& ctx, bool by_sha, bool read_only) {
   if (!late.empty()) return RefuseForNow(ctx, late);
   Invocation invocation;
   if (!ReadInvocation(ctx, engine::kNotInteger, &invocation)) return;
-  const engine::LentCore& core = *ctx.partition().host()->core();
+  const engine::CoreState& core = *ctx.partition().host()->core();
   Machine* machine = FreeMachine(core);
   std::shared_ptr<Script> script;
   const std::string error = by_sha ? PrepareSha(core, machine, ctx.args[1], &script)
@@ -199,7 +199,7 @@ void Scripting::RunFunction(engine::ExecContext& ctx, bool read_only) {
   std::string_view late = AwaitUsers(ctx);
   if (late.empty()) late = AwaitLibraries(ctx);
   if (!late.empty()) return RefuseForNow(ctx, late);
-  const engine::LentCore& core = *ctx.partition().host()->core();
+  const engine::CoreState& core = *ctx.partition().host()->core();
   Machine* machine = FreeMachine(core);
   CoreSide& side = sides_[core.number()];
   const LibrarySet::Found* found = side.libraries->Find(ctx.args[1]);
@@ -258,7 +258,7 @@ class LoadingHost final : public ScriptHost {
 
 std::string Scripting::CheckLibrary(engine::ExecContext& ctx, std::string_view body,
                                     std::vector<Function>* functions) {
-  const engine::LentCore& core = *ctx.partition().host()->core();
+  const engine::CoreState& core = *ctx.partition().host()->core();
   LoadingHost host(&ctx.partition());
   std::string wrong = FreeMachine(core)->CheckLibrary(body, &host, functions);
   CountBytes(&sides_[core.number()]);

@@ -102,7 +102,7 @@ class Scripting {
     std::unique_ptr<engine::InternalClient> self;
     std::vector<WaitingChange> waiting;
   };
-  Machine* FreeMachine(const engine::LentCore& core);
+  Machine* FreeMachine(const engine::CoreState& core);
   void TakeLibraries(CoreSide* side);
   // Waits in the script until this node's libraries are as new as the caller knows them. Returns
   // the error when that takes too long, else an empty text.
@@ -114,9 +114,9 @@ class Scripting {
   void CountBytes(CoreSide* side);
   // Finds or adds the script and compiles it on the core. Returns the error reply, or an empty
   // text.
-  std::string Prepare(const engine::LentCore& core, Machine* machine, std::string_view body,
+  std::string Prepare(const engine::CoreState& core, Machine* machine, std::string_view body,
                       std::shared_ptr<Script>* script);
-  std::string PrepareSha(const engine::LentCore& core, Machine* machine, std::string_view sha,
+  std::string PrepareSha(const engine::CoreState& core, Machine* machine, std::string_view sha,
                          std::shared_ptr<Script>* script);
 
   engine::Engine* const engine_;

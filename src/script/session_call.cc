@@ -49,8 +49,8 @@ class ScriptClient final : public engine::Client {
 std::string_view RunForScript(engine::ExecContext& context, const engine::Command& command,
                               engine::Args args, uint32_t db, int protocol, std::string* reply) {
   // Clients aren't lent. A script that was suspended goes on in the core's own thread.
-  engine::LentCore& core = *context.partition().host()->core();
-  while (core.visited()) {
+  engine::CoreState& core = *context.partition().host()->core();
+  while (core.locked_by_other()) {
     const std::string_view end = context.partition().runs().Await();
     if (!end.empty()) return end;
   }

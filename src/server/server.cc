@@ -196,7 +196,7 @@ Status Server::Start() {
           "whoever reaches the cluster port may join and read everything: set cluster-secret");
     }
     cluster_ =
-        std::make_unique<cluster::Cluster>(engine_.get(), config, &tls_, commands::AudienceOn);
+        std::make_unique<cluster::Cluster>(engine_.get(), config, &tls_, commands::SubscribersOn);
     services_.cluster = cluster_.get();
     cluster_->Listen(std::move(cluster_socket_));
   }
@@ -384,7 +384,7 @@ Result<std::optional<engine::ClusterEntry>> Server::EnterCluster(const storage::
         "data directory " + config.dir +
         " holds data of its own, or a log that isn't archived yet: join with an empty one");
   }
-  cluster::EntranceOptions options;
+  cluster::BootstrapOptions options;
   options.nodes = config.cluster_nodes;
   options.nodes.insert(options.nodes.end(), config.join.begin(), config.join.end());
   options.listen_ms = static_cast<uint64_t>(config.bootstrap_wait_ms);

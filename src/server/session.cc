@@ -77,7 +77,8 @@ Session::Session(engine::Core* the_core, uint64_t the_id, net::Socket socket,
   fd = connection_.fd();
   created_ms = last_interaction_ms = core->clock().MonotonicMs();
   // Nobody visits a core without partitions.
-  if (core->engine().client_cores() > 1 && !core->partitions().empty()) connection_.LetVisitorsIn();
+  if (core->engine().client_cores() > 1 && !core->partitions().empty())
+    connection_.YieldToCoreLocks();
   core->access().Admit(this);
   const Status status = connection_.SetKeepAlive(static_cast<int>(core->config().tcp_keepalive_s));
   if (!status.ok()) LogVerbose("client {}: keepalive: {}", address, status.message());
@@ -245,7 +246,7 @@ size_t Session::Process(std::string_view input) {
   checked_bytes_ = 0;
   const int64_t began_ns = core->command_ns();
   while (MayProcess() && used < input.size()) {
-    core->LetVisitorsIn();
+    core->YieldToCoreLocks();
     if (used >= seen_ahead) seen_ahead = used + engine::LookAhead(*this, input.substr(used));
     limits.authenticated = authenticated || !core->access().MustAuthenticate(*this);
     const resp::ParseOutcome outcome = parser_.Next(input.substr(used), limits);

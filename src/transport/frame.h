@@ -29,18 +29,18 @@ enum class ItemKind : uint8_t {
   kSnapshotAck = 6,  // it arrived
   kJoin = 7,         // a node asks to join the cluster
   kJoinReply = 8,
-  kPublish = 9,    // a message for subscribers (publication.h)
-  kSettings = 10,  // how far a node has followed settings
-  kEmpty = 11,     // between nodes that belong to no cluster yet (cluster/members/bootstrap.h)
-  kPulse = 12,     // signs of life (liveness.h)
-  kPiece = 13,     // a part of a large item (pieces.h)
-  kEcho = 14,      // on a pulse's connection: u64 the asker's clock, to be sent back as kEchoed
+  kPublish = 9,         // a message for subscribers (publication.h)
+  kSettings = 10,       // how far a node has followed settings
+  kEmpty = 11,          // between nodes that belong to no cluster yet (cluster/members/bootstrap.h)
+  kNodeHeartbeat = 12,  // node heartbeats (liveness.h)
+  kPiece = 13,          // a part of a large item (pieces.h)
+  kEcho = 14,  // on a pulse's connection: u64 the asker's clock, to be sent back as kEchoed
   kEchoed = 15,
-  kWhoListens = 16,  // who listens to what (cluster/subscribers.h)
-  kListeners = 17,   // the answer
-  kAskFates = 18,    // what a partition has committed (cluster/placement/remote_groups.h)
-  kFates = 19,       // the answer
-  kBackup = 20,      // a partition's records for a backup, and the question (backup/remote_views.h)
+  kWhoListens = 16,         // who listens to what (cluster/subscribers.h)
+  kListeners = 17,          // the answer
+  kAskCommitStatuses = 18,  // what a partition has committed (cluster/placement/remote_groups.h)
+  kCommitStatuses = 19,     // the answer
+  kBackup = 20,  // a partition's records for a backup, and the question (backup/remote_views.h)
 };
 inline constexpr uint8_t kMaxItemKind = 20;
 

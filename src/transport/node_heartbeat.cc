@@ -12,30 +12,30 @@ namespace holdfast::transport {
 namespace {
 
 // Signs of a few thousand groups.
-constexpr size_t kMaxPulseBytes = 64 * 1024;
+constexpr size_t kMaxHeartbeatBytes = 64 * 1024;
 
-Credentials AsPulse(Credentials credentials) {
-  credentials.self.core_index = kPulseCore;
+Credentials AsHeartbeat(Credentials credentials) {
+  credentials.self.core_index = kHeartbeatCore;
   credentials.self.cores = kMaxCores;
   // The cores' own links judge the peer.
   credentials.authorize = nullptr;
   return credentials;
 }
 
-TransportOptions PulseOptions() {
+TransportOptions NodeHeartbeatOptions() {
   TransportOptions options;
   options.quiet = true;
-  options.link.max_frame_bytes = kMaxPulseBytes;
-  options.link.max_pending_bytes = kMaxPulseBytes;
+  options.link.max_frame_bytes = kMaxHeartbeatBytes;
+  options.link.max_pending_bytes = kMaxHeartbeatBytes;
   return options;
 }
 
 }  // namespace
 
-Pulse::Pulse(SignsOfLife* signs, Credentials credentials, uint64_t interval_ms)
-    : signs_(signs),
+NodeHeartbeat::NodeHeartbeat(Liveness* liveness, Credentials credentials, uint64_t interval_ms)
+    : liveness_(liveness),
       mailbox_(&loop_),
-      transport_(&loop_, AsPulse(std::move(credentials)), PulseOptions(), this),
+      transport_(&loop_, AsHeartbeat(std::move(credentials)), NodeHeartbeatOptions(), this),
       timer_(&loop_) {
   timer_.Start(interval_ms, interval_ms, [this] { Beat(); });
   thread_ = std::thread([this] {
@@ -44,12 +44,12 @@ Pulse::Pulse(SignsOfLife* signs, Credentials credentials, uint64_t interval_ms)
   });
 }
 
-Pulse::~Pulse() {
+NodeHeartbeat::~NodeHeartbeat() {
   loop_.Stop();
   thread_.join();
 }
 
-void Pulse::SetPeers(std::vector<Peer> peers) {
+void NodeHeartbeat::SetPeers(std::vector<Peer> peers) {
   mailbox_.PostFromAnyThread([this, peers = std::move(peers)]() mutable {
     peers_ = peers;
     {
@@ -63,24 +63,24 @@ void Pulse::SetPeers(std::vector<Peer> peers) {
   });
 }
 
-void Pulse::Adopt(AcceptedPeer accepted) {
+void NodeHeartbeat::Adopt(AcceptedPeer accepted) {
   mailbox_.PostFromAnyThread(
       [this, accepted = std::move(accepted)]() mutable { transport_.Adopt(std::move(accepted)); });
 }
 
-void Pulse::Beat() {
+void NodeHeartbeat::Beat() {
   const int64_t now_ns = SystemClock()->MonotonicNs();
   std::string clock;
   AppendFixed64(&clock, static_cast<uint64_t>(now_ns));
   for (const Peer& peer : peers_) {
-    transport_.Send(peer.id, ItemKind::kPulse,
-                    EncodeSigns(signs_->For(peer.id, now_ns / 1'000'000)));
+    transport_.Send(peer.id, ItemKind::kNodeHeartbeat,
+                    EncodeLiveness(liveness_->For(peer.id, now_ns / 1'000'000)));
     transport_.Send(peer.id, ItemKind::kEcho, clock);
   }
   transport_.Flush();
 }
 
-void Pulse::OnItem(PeerLink& link, ItemKind kind, std::string_view bytes) {
+void NodeHeartbeat::OnItem(PeerLink& link, ItemKind kind, std::string_view bytes) {
   if (kind == ItemKind::kEcho) {
     // By the link that it came by, which may not be the one to send to this node.
     if (link.Send(ItemKind::kEchoed, bytes)) link.Flush();
@@ -93,17 +93,18 @@ void Pulse::OnItem(PeerLink& link, ItemKind kind, std::string_view bytes) {
     if (ns >= 0) round_trips_[link.node()].Add(ns);
     return;
   }
-  if (kind != ItemKind::kPulse) return;
-  std::vector<GroupSign> signs;
-  const Status status = DecodeSigns(bytes, &signs);
+  if (kind != ItemKind::kNodeHeartbeat) return;
+  std::vector<GroupLiveness> liveness;
+  const Status status = DecodeLiveness(bytes, &liveness);
   if (!status.ok()) {
     link.Close(status);
     return;
   }
-  signs_->Heard(link.node(), link.peer().run(), SystemClock()->MonotonicMs(), std::move(signs));
+  liveness_->Heard(link.node(), link.peer().run(), SystemClock()->MonotonicMs(),
+                   std::move(liveness));
 }
 
-std::vector<std::pair<raft::NodeId, Durations::Counts>> Pulse::RoundTrips() const {
+std::vector<std::pair<raft::NodeId, Durations::Counts>> NodeHeartbeat::RoundTrips() const {
   std::vector<std::pair<raft::NodeId, Durations::Counts>> all;
   const std::lock_guard lock(mutex_);
   for (const auto& [node, durations] : round_trips_) all.emplace_back(node, durations.Read());

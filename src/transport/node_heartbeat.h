@@ -22,18 +22,18 @@
 
 namespace holdfast::transport {
 
-class Pulse final : private PeerHandler {
+class NodeHeartbeat final : private PeerHandler {
  public:
   // `signs` outlives it.
-  Pulse(SignsOfLife* signs, Credentials credentials, uint64_t interval_ms);
-  ~Pulse() override;
-  Pulse(const Pulse&) = delete;
-  Pulse& operator=(const Pulse&) = delete;
+  NodeHeartbeat(Liveness* liveness, Credentials credentials, uint64_t interval_ms);
+  ~NodeHeartbeat() override;
+  NodeHeartbeat(const NodeHeartbeat&) = delete;
+  NodeHeartbeat& operator=(const NodeHeartbeat&) = delete;
 
   // ---- Any thread.
-  // The nodes to show signs to, by id. All of them speak kProtocolWithPulse.
+  // The nodes to show signs to, by id. All of them speak kProtocolWithNodeHeartbeat.
   void SetPeers(std::vector<Peer> peers);
-  // A connection of another node's pulse (Hello::core_index is kPulseCore).
+  // A connection of another node's pulse (Hello::core_index is kHeartbeatCore).
   void Adopt(AcceptedPeer accepted);
   // How long messages took to each node and back.
   std::vector<std::pair<raft::NodeId, Durations::Counts>> RoundTrips() const;
@@ -45,7 +45,7 @@ class Pulse final : private PeerHandler {
   void OnDown(PeerLink&, const Status&) override {}
   void Beat();
 
-  SignsOfLife* const signs_;
+  Liveness* const liveness_;
   net::EventLoop loop_;
   net::Mailbox mailbox_;
   Transport transport_;

@@ -57,7 +57,7 @@ Transport::Transport(net::EventLoop* loop, Credentials credentials, TransportOpt
       options_(std::move(options)),
       handler_(handler),
       relay_(std::make_unique<Relay>(this)),
-      name_(credentials_.self.core_index == kPulseCore
+      name_(credentials_.self.core_index == kHeartbeatCore
                 ? "pulse"
                 : "core " + std::to_string(credentials_.self.core_index)),
       rng_(options_.seed),

@@ -37,32 +37,32 @@ void CommitBoard::NoteCommit(uint32_t partition, uint64_t committed) {
   line.committed = std::max(line.committed, committed);
 }
 
-void CommitBoard::MarkVoid(uint32_t partition, uint64_t index, uint64_t term) {
+void CommitBoard::MarkAborted(uint32_t partition, uint64_t index, uint64_t term) {
   Line& line = lines_.at(partition);
   const std::lock_guard lock(line.mutex);
-  line.terms.MarkVoid(index, term);
+  line.terms.MarkAborted(index, term);
 }
 
-Fate CommitBoard::FateOf(const data::Place& place) const {
+CommitStatus CommitBoard::StatusOf(const data::Place& place) const {
   const auto it = lines_.find(place.partition);
   if (it == lines_.end()) return unknown_;
   const Line& line = it->second;
   const std::lock_guard lock(line.mutex);
-  Fate fate = line.terms.FateOf(place.term, place.index, line.committed);
-  if (fate == Fate::kOpen)
-    fate = line.heard.terms.FateOf(place.term, place.index, line.heard.committed);
-  line.is_wanted |= fate == Fate::kOpen;
-  line.is_forgotten |= fate == Fate::kOpen && place.index <= line.committed;
+  CommitStatus commit_status = line.terms.StatusOf(place.term, place.index, line.committed);
+  if (commit_status == CommitStatus::kOpen)
+    commit_status = line.heard.terms.StatusOf(place.term, place.index, line.heard.committed);
+  line.is_wanted |= commit_status == CommitStatus::kOpen;
+  line.is_forgotten |= commit_status == CommitStatus::kOpen && place.index <= line.committed;
   // Who knows all has nobody to ask. An open part would hide a lost one behind it in its entry.
-  return fate == Fate::kOpen ? unknown_ : fate;
+  return commit_status == CommitStatus::kOpen ? unknown_ : commit_status;
 }
 
-Fate CommitBoard::FateOf(const std::vector<data::Place>& places) const {
-  Fate all = Fate::kKept;
+CommitStatus CommitBoard::StatusOf(const std::vector<data::Place>& places) const {
+  CommitStatus all = CommitStatus::kKept;
   for (const data::Place& place : places) {
-    const Fate fate = FateOf(place);
-    if (fate == Fate::kLost) return fate;
-    if (fate == Fate::kOpen) all = fate;
+    const CommitStatus commit_status = StatusOf(place);
+    if (commit_status == CommitStatus::kLost) return commit_status;
+    if (commit_status == CommitStatus::kOpen) all = commit_status;
   }
   return all;
 }

@@ -33,7 +33,7 @@ class CommitBoard {
   void Remove(uint32_t partition) { lines_.erase(partition); }
   // They are kept instead: for those who know all groups, so that it can only be one that ended
   // long ago. So are places whose terms no store knows. Entries that are missing: see LogEnds.
-  void KnowAll() { unknown_ = Fate::kKept; }
+  void KnowAll() { unknown_ = CommitStatus::kKept; }
 
   // What the partition's store says, or a snapshot that takes its place: `terms` is its record of
   // them (TermHistory::Encode), and may be empty. Corruption when it can't be read. All entries up
@@ -44,11 +44,11 @@ class CommitBoard {
   // Entries of a partition have been committed: up to this one, the first one of its term.
   void AddTerm(uint32_t partition, uint64_t index, uint64_t term);
   void NoteCommit(uint32_t partition, uint64_t committed);
-  void MarkVoid(uint32_t partition, uint64_t index, uint64_t term);
+  void MarkAborted(uint32_t partition, uint64_t index, uint64_t term);
 
-  Fate FateOf(const data::Place& place) const;
+  CommitStatus StatusOf(const data::Place& place) const;
   // kLost if one of them is; else kOpen if one of them is.
-  Fate FateOf(const std::vector<data::Place>& places) const;
+  CommitStatus StatusOf(const std::vector<data::Place>& places) const;
   TermHistory TermsOf(uint32_t partition) const;
   // Whether Restore was given a record of them.
   bool HasRecord(uint32_t partition) const;
@@ -61,8 +61,8 @@ class CommitBoard {
   };
   Told Tell(uint32_t partition) const;
   void Hear(uint32_t partition, Told told);
-  // Whether FateOf has found a place of the partition open since the last call. `follows`: only one
-  // counts that its log won't tell of any more, since it lies before the terms that are known.
+  // Whether StatusOf has found a place of the partition open since the last call. `follows`: only
+  // one counts that its log won't tell of any more, since it lies before the terms that are known.
   bool TakeWanted(uint32_t partition, bool follows);
 
  private:
@@ -77,7 +77,7 @@ class CommitBoard {
   };
 
   absl::node_hash_map<uint32_t, Line> lines_;  // by partition
-  Fate unknown_ = Fate::kOpen;
+  CommitStatus unknown_ = CommitStatus::kOpen;
 };
 
 }  // namespace holdfast::txn

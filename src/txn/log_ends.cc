@@ -14,8 +14,8 @@ Status LogEnds::Add(uint32_t partition, uint64_t index, uint64_t term, std::stri
     if (effect.kind != data::EffectKind::kPut || effect.database != data::kOwnDatabase) {
       return Status::Ok();
     }
-    const std::optional<data::Footing> footing = data::FootingOf(effect.key, effect.value);
-    if (footing.has_value()) footings_.push_back({{partition, index}, *footing});
+    const std::optional<data::Dependency> dependency = data::DependencyOf(effect.key, effect.value);
+    if (dependency.has_value()) dependencies_.push_back({{partition, index}, *dependency});
     return Status::Ok();
   }));
   return data::ForEachPart(payload, [&](size_t, const std::vector<data::Place>& needs) {
@@ -24,12 +24,12 @@ Status LogEnds::Add(uint32_t partition, uint64_t index, uint64_t term, std::stri
   });
 }
 
-void LogEnds::AddHeir(const data::Footing& applied, const data::Footing& ancestor) {
+void LogEnds::AddChild(const data::Dependency& applied, const data::Dependency& parent) {
   ends_.insert(applied);
-  footings_.push_back({{applied.first, applied.second + 1}, ancestor});
+  dependencies_.push_back({{applied.first, applied.second + 1}, parent});
 }
 
-bool LogEnds::Lacks(const data::Footing& entry) const {
+bool LogEnds::Lacks(const data::Dependency& entry) const {
   const auto end = ends_.find(entry.first);
   return end == ends_.end() ? entry.first > highest_ : entry.second > end->second;
 }
@@ -48,8 +48,8 @@ void LogEnds::EndBehindDoubtedParts() {
   };
   for (const Part& part : parts_) {
     if (std::ranges::none_of(part.needs, is_doubted)) continue;
-    if (board_->FateOf(part.needs) == Fate::kLost) continue;
-    const auto next = term_begins_.upper_bound(data::Footing(part.partition, part.index));
+    if (board_->StatusOf(part.needs) == CommitStatus::kLost) continue;
+    const auto next = term_begins_.upper_bound(data::Dependency(part.partition, part.index));
     if (next == term_begins_.end() || next->first != part.partition) continue;
     ends_[part.partition] = std::min(ends_[part.partition], next->second - 1);
   }
@@ -59,10 +59,10 @@ const LogEnds::Indexes& LogEnds::Find() {
   EndBehindDoubtedParts();
   const auto is_missing = [this](const data::Place& need) {
     if (IsOlderThan(need)) return true;
-    return Lacks({need.partition, need.index}) && board_->FateOf(need) != Fate::kLost;
+    return Lacks({need.partition, need.index}) && board_->StatusOf(need) != CommitStatus::kLost;
   };
   const auto is_lost = [this](const data::Place& need) {
-    return !IsOlderThan(need) && board_->FateOf(need) == Fate::kLost;
+    return !IsOlderThan(need) && board_->StatusOf(need) == CommitStatus::kLost;
   };
   for (bool changed = true; changed;) {
     changed = false;
@@ -75,8 +75,8 @@ const LogEnds::Indexes& LogEnds::Find() {
       end = part.index - 1;
       changed = true;
     }
-    for (const auto& [entry, footing] : footings_) {
-      if (entry.second > ends_[entry.first] || !Lacks(footing)) continue;
+    for (const auto& [entry, dependency] : dependencies_) {
+      if (entry.second > ends_[entry.first] || !Lacks(dependency)) continue;
       ends_[entry.first] = entry.second - 1;
       changed = true;
     }
@@ -93,7 +93,7 @@ std::set<uint32_t> LogEnds::Torn() const {
   std::set<uint32_t> torn;
   for (const Part& part : parts_) {
     if (part.index > ends_.at(part.partition) && std::ranges::any_of(part.needs, is_stored) &&
-        board_->FateOf(part.needs) != Fate::kLost) {
+        board_->StatusOf(part.needs) != CommitStatus::kLost) {
       torn.insert(part.partition);
     }
   }

@@ -10,8 +10,8 @@
 //     partition 1   … 3                             ──▶   ends with 3
 //
 // A part that needs an entry which is known to be lost stays: it is void. A log that is older than
-// the entry knows no such thing. The entries of a far transaction name those that they stand on
-// (data/txn_records.h), and end a log in the same way.
+// the entry knows no such thing. The entries of a distributed transaction name those that they
+// stand on (data/txn_records.h), and end a log in the same way.
 #pragma once
 
 #include <cstdint>
@@ -40,8 +40,8 @@ class LogEnds {
         ends_(std::move(applied)),
         highest_(ends_.rbegin()->first) {}
 
-  // An heir, whose log goes on behind `applied` only if this entry of an ancestor is taken.
-  void AddHeir(const data::Footing& applied, const data::Footing& ancestor);
+  // A child, whose log goes on behind `applied` only if this entry of a parent is taken.
+  void AddChild(const data::Dependency& applied, const data::Dependency& parent);
 
   // A later leader may have replaced the entries of this log's last term. A part that needs one of
   // them stays, but later terms behind it don't: their leaders may have found it void. REQUIRES:
@@ -66,7 +66,7 @@ class LogEnds {
     std::vector<data::Place> needs;
   };
 
-  bool Lacks(const data::Footing& entry) const;
+  bool Lacks(const data::Dependency& entry) const;
   // The log reaches that far, but is older than the entry: a deposed leader's, which can't tell.
   bool IsOlderThan(const data::Place& need) const;
   void EndBehindDoubtedParts();
@@ -76,10 +76,11 @@ class LogEnds {
   Indexes ends_;
   const uint32_t highest_;
   std::map<uint32_t, data::Place> last_;  // that was added, by partition
-  std::set<data::Footing> term_begins_;
+  std::set<data::Dependency> term_begins_;
   Indexes certain_;  // up to where the doubted logs are committed
   std::vector<Part> parts_;
-  std::vector<std::pair<data::Footing, data::Footing>> footings_;  // the first stands on the second
+  std::vector<std::pair<data::Dependency, data::Dependency>>
+      dependencies_;  // the first stands on the second
 };
 
 }  // namespace holdfast::txn

@@ -4,10 +4,10 @@
 
 namespace holdfast::txn {
 
-Settling::Settling(CommitBoard* board, uint32_t partition)
-    : board_(board), partition_(partition), has_void_(board->TermsOf(partition).has_void()) {}
+Resolver::Resolver(CommitBoard* board, uint32_t partition)
+    : board_(board), partition_(partition), has_aborted_(board->TermsOf(partition).has_aborted()) {}
 
-Status Settling::Read(uint64_t index, uint64_t term, std::string_view payload) {
+Status Resolver::Read(uint64_t index, uint64_t term, std::string_view payload) {
   while (!known_.empty() && known_.front().index < index) known_.pop_front();
   if (!known_.empty() && known_.front().index == index && known_.front().term == term) {
     last_ = std::move(known_.front());
@@ -26,31 +26,31 @@ Status Settling::Read(uint64_t index, uint64_t term, std::string_view payload) {
   return Status::Ok();
 }
 
-Result<Settling::Verdict> Settling::Judge(uint64_t index, uint64_t term, std::string_view payload) {
+Result<Resolver::Verdict> Resolver::Judge(uint64_t index, uint64_t term, std::string_view payload) {
   Verdict verdict;
-  if (has_void_ && board_->TermsOf(partition_).IsVoid(index, term)) {
-    verdict.is_void = true;
+  if (has_aborted_ && board_->TermsOf(partition_).IsAborted(index, term)) {
+    verdict.is_aborted = true;
     return verdict;
   }
   if (!data::HasParts(payload)) return verdict;
   if (index != last_.index || term != last_.term) RETURN_IF_ERROR(Read(index, term, payload));
   // What an open part needs, the parts behind it need, too.
-  const Fate last = board_->FateOf(last_.needs->places);
-  verdict.open = last == Fate::kOpen;
-  if (last != Fate::kLost) return verdict;
+  const CommitStatus last = board_->StatusOf(last_.needs->places);
+  verdict.open = last == CommitStatus::kOpen;
+  if (last != CommitStatus::kLost) return verdict;
   RETURN_IF_ERROR(
       data::ForEachPart(payload, [&](size_t offset, const std::vector<data::Place>& needs) {
         // What is behind a part that is lost, or may be, goes with it.
-        if (verdict.open || verdict.is_void) return Status::Ok();
-        const Fate fate = board_->FateOf(needs);
-        verdict.open = fate == Fate::kOpen;
-        verdict.is_void = fate == Fate::kLost;
-        if (verdict.is_void) verdict.in_force = offset;
+        if (verdict.open || verdict.is_aborted) return Status::Ok();
+        const CommitStatus commit_status = board_->StatusOf(needs);
+        verdict.open = commit_status == CommitStatus::kOpen;
+        verdict.is_aborted = commit_status == CommitStatus::kLost;
+        if (verdict.is_aborted) verdict.final_bytes = offset;
         return Status::Ok();
       }));
-  if (!verdict.is_void) return verdict;
-  has_void_ = true;
-  board_->MarkVoid(partition_, index, term);
+  if (!verdict.is_aborted) return verdict;
+  has_aborted_ = true;
+  board_->MarkAborted(partition_, index, term);
   return verdict;
 }
 

@@ -13,7 +13,7 @@
 // The leader's memory runs ahead of that, as it runs ahead of the commit, and only replies wait. So
 // what is behind a part may have seen what it did. When the part is lost, everything behind it is
 // void that has the same term. None of it was acknowledged. What has a later term is by a leader
-// that has seen nothing of it (docs/design.md#a-transaction-is-in-force-everywhere-or-nowhere).
+// that has seen nothing of it (docs/design.md#a-local-transaction-is-final-everywhere-or-nowhere).
 #pragma once
 
 #include <cstddef>
@@ -29,15 +29,15 @@
 
 namespace holdfast::txn {
 
-class Settling {
+class Resolver {
  public:
   // `board` outlives this, and has the partition's terms already.
-  Settling(CommitBoard* board, uint32_t partition);
+  Resolver(CommitBoard* board, uint32_t partition);
 
   struct Verdict {
-    bool open = false;     // it isn't known yet: ask again when others have committed more
-    bool is_void = false;  // only the payload's first `in_force` bytes are in force
-    size_t in_force = 0;   // 0: nothing of it
+    bool open = false;        // it isn't known yet: ask again when others have committed more
+    bool is_aborted = false;  // only the payload's first `in_force` bytes are in force
+    size_t final_bytes = 0;   // 0: nothing of it
   };
   // What the last part of this entry needs, from the leader that has proposed it: it needn't be
   // read.
@@ -57,7 +57,7 @@ class Settling {
 
   CommitBoard* const board_;
   const uint32_t partition_;
-  bool has_void_;  // some of the partition's terms have void entries
+  bool has_aborted_;  // some of the partition's terms have void entries
   struct LastPart {
     uint64_t index = 0;
     uint64_t term = 0;

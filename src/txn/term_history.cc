@@ -20,16 +20,16 @@ bool TermHistory::Add(uint64_t index, uint64_t term) {
   return true;
 }
 
-void TermHistory::MarkVoid(uint64_t index, uint64_t term) {
+void TermHistory::MarkAborted(uint64_t index, uint64_t term) {
   const auto it = std::find_if(terms_.begin(), terms_.end(),
                                [term](const Term& known) { return known.term == term; });
   CHECK(it != terms_.end() && index >= it->first);
-  if (it->void_behind == 0) it->void_behind = index;
+  if (it->aborted_after == 0) it->aborted_after = index;
 }
 
 void TermHistory::CutBehind(uint64_t index) {
   std::erase_if(terms_, [index](const Term& term) { return term.first > index; });
-  if (!terms_.empty() && terms_.back().void_behind > index) terms_.back().void_behind = 0;
+  if (!terms_.empty() && terms_.back().aborted_after > index) terms_.back().aborted_after = 0;
 }
 
 void TermHistory::TakeEarlier(const TermHistory& other, uint64_t committed) {
@@ -41,29 +41,29 @@ void TermHistory::TakeEarlier(const TermHistory& other, uint64_t committed) {
   terms_.insert(terms_.begin(), same - std::min(room, same - other.terms_.begin()), same);
 }
 
-bool TermHistory::IsVoid(uint64_t index, uint64_t term) const {
+bool TermHistory::IsAborted(uint64_t index, uint64_t term) const {
   return std::any_of(terms_.begin(), terms_.end(), [index, term](const Term& known) {
-    return known.term == term && known.void_behind != 0 && index > known.void_behind;
+    return known.term == term && known.aborted_after != 0 && index > known.aborted_after;
   });
 }
 
-bool TermHistory::has_void() const {
+bool TermHistory::has_aborted() const {
   return std::any_of(terms_.begin(), terms_.end(),
-                     [](const Term& known) { return known.void_behind != 0; });
+                     [](const Term& known) { return known.aborted_after != 0; });
 }
 
-Fate TermHistory::FateOf(uint64_t term, uint64_t index, uint64_t committed) const {
-  if (terms_.empty()) return Fate::kOpen;
+CommitStatus TermHistory::StatusOf(uint64_t term, uint64_t index, uint64_t committed) const {
+  if (terms_.empty()) return CommitStatus::kOpen;
   // The record in the store may know of terms that are committed anew after a restart.
   if (index > std::max(committed, terms_.back().first)) {
-    return last_term() > term ? Fate::kLost : Fate::kOpen;
+    return last_term() > term ? CommitStatus::kLost : CommitStatus::kOpen;
   }
   // The last term that begins at or before it.
   const auto behind =
       std::upper_bound(terms_.begin(), terms_.end(), index,
                        [](uint64_t wanted, const Term& known) { return wanted < known.first; });
-  if (behind == terms_.begin()) return Fate::kOpen;
-  return std::prev(behind)->term == term ? Fate::kKept : Fate::kLost;
+  if (behind == terms_.begin()) return CommitStatus::kOpen;
+  return std::prev(behind)->term == term ? CommitStatus::kKept : CommitStatus::kLost;
 }
 
 std::string TermHistory::Encode() const {
@@ -73,7 +73,7 @@ std::string TermHistory::Encode() const {
   for (const Term& term : terms_) {
     AppendVarint(&out, term.first - before.first);
     AppendVarint(&out, term.term - before.term);
-    AppendVarint(&out, term.void_behind);
+    AppendVarint(&out, term.aborted_after);
     before = term;
   }
   return out;
@@ -93,7 +93,7 @@ Status TermHistory::Decode(std::string_view bytes, TermHistory* history) {
   for (uint64_t i = 0; i < count; ++i) {
     uint64_t first;
     uint64_t number;
-    if (!in.ReadVarint(&first) || !in.ReadVarint(&number) || !in.ReadVarint(&term.void_behind) ||
+    if (!in.ReadVarint(&first) || !in.ReadVarint(&number) || !in.ReadVarint(&term.aborted_after) ||
         number == 0 || (first == 0 && i > 0)) {
       return Status::Corruption("the record of a log's terms is damaged");
     }

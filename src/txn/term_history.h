@@ -17,7 +17,7 @@
 namespace holdfast::txn {
 
 // What became of an entry. Never changes, once it isn't open.
-enum class Fate : uint8_t { kOpen, kKept, kLost };
+enum class CommitStatus : uint8_t { kOpen, kKept, kLost };
 
 class TermHistory {
  public:
@@ -28,18 +28,18 @@ class TermHistory {
   // term has to be told, in order. Returns whether that was news.
   bool Add(uint64_t index, uint64_t term);
   // What is behind entry `index` and has its term is void.
-  void MarkVoid(uint64_t index, uint64_t term);
-  bool IsVoid(uint64_t index, uint64_t term) const;
+  void MarkAborted(uint64_t index, uint64_t term);
+  bool IsAborted(uint64_t index, uint64_t term) const;
   // Forgets what is behind entry `index`.
   void CutBehind(uint64_t index);
   // Takes the earlier terms that `other` knows, if it reaches to these: up to `committed`.
   void TakeEarlier(const TermHistory& other, uint64_t committed);
   // Whether there is anything void.
-  bool has_void() const;
+  bool has_aborted() const;
 
   // The fate of the entry with this term and index, when everything up to `committed` is committed.
   // kOpen as well when its time is forgotten.
-  Fate FateOf(uint64_t term, uint64_t index, uint64_t committed) const;
+  CommitStatus StatusOf(uint64_t term, uint64_t index, uint64_t committed) const;
   uint64_t last_term() const { return terms_.empty() ? 0 : terms_.back().term; }
   bool empty() const { return terms_.empty(); }
 
@@ -54,7 +54,7 @@ class TermHistory {
   struct Term {
     uint64_t first = 0;
     uint64_t term = 0;
-    uint64_t void_behind = 0;  // 0: nothing of it is void
+    uint64_t aborted_after = 0;  // 0: nothing of it is void
     bool operator==(const Term&) const = default;
   };
 

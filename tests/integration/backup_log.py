@@ -4,7 +4,6 @@
 # also under: asan
 
 import os
-import random
 import shutil
 import signal
 import subprocess

@@ -10,7 +10,7 @@ import random
 import signal
 import threading
 
-from harness import PATIENCE, SLOWNESS, Client, Closed, ReplyError, Server, equal, long, main, scaled, test, wait_for
+from harness import PATIENCE, SLOWNESS, Client, Closed, ReplyError, equal, long, main, scaled, test, wait_for
 from nodes import cluster, lead_all, node_id, raft, spread_leaders
 from slots import key_of
 

@@ -1,19 +1,17 @@
 #!/usr/bin/env python3
-"""Far transactions: requests over partitions whose leaders are on several nodes, and stay there."""
+"""Distributed transactions: requests over partitions whose leaders are on several nodes, and stay there."""
 
 # also under: tsan asan
 
 import contextlib
 import random
 import signal
-import threading
 import time
 
 from backups import ARCHIVE, archived, moment, recovered, restore, take
 from distributed_loads import KEYS, PARTITIONS, A, B, Bank, C, D, far, random_command, transaction, wait_blocked, whole, whole_partitions
-from harness import PATIENCE, Client, Closed, ReplyError, Server, equal, long, main, scaled, temp_dir, test, wait_for, working
+from harness import PATIENCE, ReplyError, Server, equal, long, main, scaled, temp_dir, test, wait_for, working
 from nodes import cluster, paused, raft, spread_leaders
-from slots import key_of
 
 HOUR = 3_600_000
 MOVE = "redis.call('decrby', KEYS[1], ARGV[1]) return redis.call('incrby', KEYS[2], ARGV[1])"

@@ -13,7 +13,7 @@ KEYS = A, B, C, D = [key_of(partition, PARTITIONS) for partition in range(PARTIT
 
 
 def far(nodes: list[Server]) -> int:
-    """How many far transactions have run."""
+    """How many distributed transactions have run."""
     counts = []
     for each in nodes:
         with each.client() as c:

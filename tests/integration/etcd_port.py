@@ -11,7 +11,7 @@ import time
 
 from encrypted import certificates, context, flags
 from etcd_frames import PREFACE, grpc_call
-from etcd_json import Etcd, etcd_of, etcd_server, prefix, revision
+from etcd_json import etcd_of, etcd_server, prefix, revision
 from harness import SLOWNESS, equal, main, ports, refused_start, scaled, temp_dir, test, wait_for
 from web import get
 

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """Functions: FUNCTION and FCALL on one node with several cores and partitions, beside Redis, and on three nodes."""
 
-import os
 import shutil
 import signal
 import subprocess

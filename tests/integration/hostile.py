@@ -8,7 +8,6 @@ import os
 import random
 import resource
 import socket
-import ssl
 import struct
 import threading
 

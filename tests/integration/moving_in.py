@@ -2,7 +2,6 @@
 """A Redis's data is brought in: its snapshot file, into a new directory and into a running server."""
 
 import gzip
-import os
 import shutil
 import subprocess
 import time
@@ -11,7 +10,7 @@ from pathlib import Path
 from harness import BINARY, PATIENCE, Server, equal, main, refused_start, temp_dir, test, wait_for
 from nodes import leader_of, members, node, voters
 from redis_servers import Redis, content, fill, import_data
-from resp import Client, encode
+from resp import encode
 
 
 def snapshot_of_everything() -> tuple[Path, dict]:

@@ -208,7 +208,7 @@ def one_half_of_a_split_is_made_of_two_that_were_merged_before():
         wait_for("it is merged", lambda: c.ask("CLUSTER", "MERGE", 0) == "OK")
         survivor.kill()
         wait_for("it is split", lambda: c.ask("CLUSTER", "SPLIT", 0, 256) == 1)
-        # So that the small heir waits behind no other snapshot.
+        # So that the small child waits behind no other snapshot.
         wait_for("it leads", lambda: c.ask("CLUSTER", "TRANSFER", 0, node_id(third)) and raft(third)["role"] == "leader")
         c("SET", first, "new")
     time.sleep(1)  # the ancestors' logs are gone

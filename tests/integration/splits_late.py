@@ -468,7 +468,7 @@ def so_is_one_that_has_one_half_of_a_split():
         for i in range(40):
             c("SET", f"{{{KEYS[3]}}}{i}", random.randbytes(500_000))
         c("CLUSTER", "SPLIT", 0)
-        # So that the small heir waits behind no other snapshot: here, or at a core of the survivor.
+        # So that the small child waits behind no other snapshot: here, or at a core of the survivor.
         wait_for("it leads", lambda: c.ask("CLUSTER", "TRANSFER", 0, node_id(third)) and raft(third)["role"] == "leader")
     set_all(leader, "new")
     time.sleep(1)  # the ancestor's log is gone

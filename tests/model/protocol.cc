@@ -38,7 +38,7 @@ Set PartitionsOf(Set keys) {
   return partitions;
 }
 
-bool IsInForce(const Partition& partition, Place place) {
+bool IsFinal(const Partition& partition, Place place) {
   return place.index < partition.settled && IsAt(partition.log, place) &&
          !Has(partition.skipped, place.index);
 }
@@ -73,35 +73,35 @@ bool Protocol::HasEntry(int number, int partition) const {
   return written != 0 && Has(partitions_of_[number], partition);
 }
 
-Protocol::Fate Protocol::FateOf(const Partition& partition, Place place) const {
+Protocol::CommitStatus Protocol::StatusOf(const Partition& partition, Place place) const {
   const Log& log = partition.log;
   const bool is_there = IsAt(log, place) || Is(Mutant::kKeptByIndex);
-  if (place.index < partition.committed && is_there) return Fate::kKept;
+  if (place.index < partition.committed && is_there) return CommitStatus::kKept;
   const int known = Is(Mutant::kLostTooEarly) ? log.length : partition.committed;
   const Entry& last = log.entries[std::min<int>(place.index, known - 1)];
-  return last.term > place.term ? Fate::kLost : Fate::kOpen;
+  return last.term > place.term ? CommitStatus::kLost : CommitStatus::kOpen;
 }
 
-Protocol::Fate Protocol::FateOfParts(const State& state, int number) const {
+Protocol::CommitStatus Protocol::StatusOfParts(const State& state, int number) const {
   const Operation& operation = state.operations[number];
-  Fate all = Fate::kKept;
+  CommitStatus all = CommitStatus::kKept;
   for (int p = 0; p < kPartitions; ++p) {
     if (!HasEntry(number, p)) continue;
-    if (!Has(operation.ran, p)) return Fate::kOpen;
-    const Fate fate = FateOf(state.partitions[p], operation.places[p]);
-    if (fate == Fate::kLost) return fate;
-    if (fate == Fate::kOpen) all = fate;
+    if (!Has(operation.ran, p)) return CommitStatus::kOpen;
+    const CommitStatus commit_status = StatusOf(state.partitions[p], operation.places[p]);
+    if (commit_status == CommitStatus::kLost) return commit_status;
+    if (commit_status == CommitStatus::kOpen) all = commit_status;
   }
   return all;
 }
 
-Protocol::Fate Protocol::FateOfNeeds(const State& state, int number) const {
-  Fate all = Fate::kKept;
+Protocol::CommitStatus Protocol::StatusOfNeeds(const State& state, int number) const {
+  CommitStatus all = CommitStatus::kKept;
   for (int i = 0; i < operations(); ++i) {
     if (!Has(state.operations[number].needs, i)) continue;
-    const Fate fate = FateOfParts(state, i);
-    if (fate == Fate::kLost) return fate;
-    if (fate == Fate::kOpen) all = fate;
+    const CommitStatus commit_status = StatusOfParts(state, i);
+    if (commit_status == CommitStatus::kLost) return commit_status;
+    if (commit_status == CommitStatus::kOpen) all = commit_status;
   }
   return all;
 }
@@ -111,7 +111,7 @@ Set Protocol::NeedsOfOpenParts(const State& state, const Partition& partition,
                                const Log& log) const {
   Set needs = 0;
   for (int i = log.first + 1; i < log.length && !Is(Mutant::kNeedsOnlyItself); ++i) {
-    if (IsInForce(partition, PlaceOf(log, i))) continue;
+    if (IsFinal(partition, PlaceOf(log, i))) continue;
     const int number = log.entries[i].operation;
     const Set its_needs = state.operations[number].needs;
     needs |= Is(Mutant::kNeedsNotClosed) ? its_needs & Only(number) : its_needs;
@@ -121,24 +121,24 @@ Set Protocol::NeedsOfOpenParts(const State& state, const Partition& partition,
 
 void Protocol::Settle(const State& state, Partition* partition) const {
   const bool has_more = partition->settled < partition->committed;
-  if (Is(Mutant::kForgetsVoidTerm) && has_more) partition->void_term = 0;
+  if (Is(Mutant::kForgetsAbortedTerm) && has_more) partition->aborted_term = 0;
   for (; partition->settled < partition->committed; ++partition->settled) {
     const Entry& entry = partition->log.entries[partition->settled];
     const bool is_part = entry.operation != kNobody && state.operations[entry.operation].needs != 0;
-    bool is_void = entry.term == partition->void_term && !Is(Mutant::kSkipsOnlyThePart);
-    if (is_part && !is_void) {
-      const Fate fate = FateOfNeeds(state, entry.operation);
-      if (fate == Fate::kOpen) return;
-      is_void = fate == Fate::kLost;
+    bool is_aborted = entry.term == partition->aborted_term && !Is(Mutant::kSkipsOnlyThePart);
+    if (is_part && !is_aborted) {
+      const CommitStatus commit_status = StatusOfNeeds(state, entry.operation);
+      if (commit_status == CommitStatus::kOpen) return;
+      is_aborted = commit_status == CommitStatus::kLost;
     }
-    if (!is_void) continue;
-    partition->void_term = entry.term;
+    if (!is_aborted) continue;
+    partition->aborted_term = entry.term;
     partition->skipped |= static_cast<uint16_t>(1 << partition->settled);
   }
 }
 
 bool Protocol::Serves(const Partition& partition) const {
-  if (Is(Mutant::kServesUnsettled)) return partition.committed > partition.log.first;
+  if (Is(Mutant::kServesUnresolved)) return partition.committed > partition.log.first;
   if (Is(Mutant::kServesUncommitted)) return partition.settled >= partition.log.first;
   return partition.settled > partition.log.first;
 }
@@ -148,17 +148,17 @@ bool Protocol::MayAnswer(const State& state, int number) const {
   if (operation.answered || request(number).at_follower) return false;
   if (operation.ran != partitions_of_[number]) return false;
   bool is_done = request(number).writes == 0;
-  if (Is(Mutant::kAnswersCommitted)) is_done |= FateOfParts(state, number) == Fate::kKept;
+  if (Is(Mutant::kAnswersCommitted)) is_done |= StatusOfParts(state, number) == CommitStatus::kKept;
   for (int p = 0; p < kPartitions; ++p) {
     if (!Has(operation.ran, p)) continue;
-    const bool is_in_force = IsInForce(state.partitions[p], operation.places[p]);
+    const bool is_final = IsFinal(state.partitions[p], operation.places[p]);
     if (HasEntry(number, p)) {
-      is_done |= is_in_force;
+      is_done |= is_final;
       continue;
     }
     const bool is_confirmed =
         Is(Mutant::kConfirmedOnce) ? operation.confirmed != 0 : Has(operation.confirmed, p);
-    if (!is_confirmed || (!is_in_force && !Is(Mutant::kReadDoesNotWait))) return false;
+    if (!is_confirmed || (!is_final && !Is(Mutant::kReadDoesNotWait))) return false;
   }
   return is_done;
 }
@@ -262,7 +262,7 @@ void Protocol::AddElections(const State& state, int number, std::vector<Move>* m
   const Partition& partition = state.partitions[number];
   const Log& log = partition.log;
   const Log& former = partition.former;
-  const bool gives_up = partition.void_term == log.term && !Is(Mutant::kStaysAfterVoid);
+  const bool gives_up = partition.aborted_term == log.term && !Is(Mutant::kStaysAfterAbort);
   const bool has_all = IsAt(former, PlaceOf(log, partition.committed - 1));
   for (const Move::Type type : {Move::Type::kElect, Move::Type::kGiveUp}) {
     if (type == Move::Type::kGiveUp ? !gives_up : state.leader_changes == 0) continue;

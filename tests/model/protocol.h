@@ -86,12 +86,12 @@ enum class Mutant {
   kNeedsOnlyItself,
   kNeedsNotClosed,
   kSkipsOnlyThePart,
-  kForgetsVoidTerm,
+  kForgetsAbortedTerm,
   kAnswersCommitted,
   kNoPartWhereOnlyRead,
-  kServesUnsettled,
+  kServesUnresolved,
   kServesUncommitted,
-  kStaysAfterVoid,
+  kStaysAfterAbort,
   kKeptByIndex,
   kLostTooEarly,
   kReadDoesNotWait,
@@ -133,9 +133,9 @@ struct Partition {
   Log former;  // of a former leader that goes on; empty: there is none
   uint8_t committed;
   uint8_t settled;
-  uint8_t linked;     // index of the last entry that something in other partitions may depend on
-  uint8_t void_term;  // the last one that has a void part
-  uint16_t skipped;   // a bit for each settled entry that is void
+  uint8_t linked;        // index of the last entry that something in other partitions may depend on
+  uint8_t aborted_term;  // the last one that has a void part
+  uint16_t skipped;      // a bit for each settled entry that is void
 };
 
 struct Operation {
@@ -183,7 +183,7 @@ class Protocol {
   std::string FindFault(const State& end) const;
 
  private:
-  enum class Fate { kOpen, kKept, kLost };
+  enum class CommitStatus { kOpen, kKept, kLost };
 
   // Operations are named by their number in the scenario.
   int operations() const { return static_cast<int>(scenario_.requests.size()); }
@@ -192,9 +192,9 @@ class Protocol {
 
   // The rules.
   bool HasEntry(int number, int partition) const;
-  Fate FateOf(const Partition& partition, Place place) const;
-  Fate FateOfParts(const State& state, int number) const;
-  Fate FateOfNeeds(const State& state, int number) const;
+  CommitStatus StatusOf(const Partition& partition, Place place) const;
+  CommitStatus StatusOfParts(const State& state, int number) const;
+  CommitStatus StatusOfNeeds(const State& state, int number) const;
   Set NeedsOfOpenParts(const State& state, const Partition& partition, const Log& log) const;
   void Settle(const State& state, Partition* partition) const;
   bool Serves(const Partition& partition) const;
@@ -222,7 +222,7 @@ class Protocol {
   std::string FindBrokenPromise(const State& end) const;
   std::string FindCircle(const State& end) const;
   List FinalValue(const State& end, int key) const;
-  int CountInForce(const State& end, int number) const;
+  int CountFinal(const State& end, int number) const;
 
   const Scenario& scenario_;
   const Mutant mutant_;
@@ -230,6 +230,6 @@ class Protocol {
 };
 
 // Settled, and not void.
-bool IsInForce(const Partition& partition, Place place);
+bool IsFinal(const Partition& partition, Place place);
 
 }  // namespace holdfast::model

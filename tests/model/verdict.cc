@@ -77,7 +77,7 @@ std::string Protocol::FindDifference(const State& end) const {
   State late = end;
   for (Partition& partition : late.partitions) {
     partition.settled = 1;
-    partition.void_term = 0;
+    partition.aborted_term = 0;
     partition.skipped = 0;
   }
   Progress(&late);
@@ -99,7 +99,7 @@ std::string Protocol::FindBrokenPromise(const State& end) const {
   for (int i = 0; i < operations(); ++i) {
     int entries = 0;
     for (int p = 0; p < kPartitions; ++p) entries += HasEntry(i, p);
-    const int in_force = CountInForce(end, i);
+    const int in_force = CountFinal(end, i);
     const std::string name = request(i).name;
     if (in_force != 0 && in_force != entries) return name + " is half done";
     if (end.operations[i].answered && in_force != entries)
@@ -113,7 +113,7 @@ std::string Protocol::FindBrokenPromise(const State& end) const {
 std::string Protocol::FindCircle(const State& end) const {
   Set done = 0;
   for (int i = 0; i < operations(); ++i) {
-    if (end.operations[i].answered || CountInForce(end, i) > 0) done |= Only(i);
+    if (end.operations[i].answered || CountFinal(end, i) > 0) done |= Only(i);
   }
   Order order;
   for (int i = 0; i < operations(); ++i) {
@@ -145,10 +145,10 @@ List Protocol::FinalValue(const State& end, int key) const {
 }
 
 // Of its entries.
-int Protocol::CountInForce(const State& end, int number) const {
+int Protocol::CountFinal(const State& end, int number) const {
   int count = 0;
   for (int p = 0; p < kPartitions; ++p) {
-    count += HasEntry(number, p) && IsInForce(end.partitions[p], end.operations[number].places[p]);
+    count += HasEntry(number, p) && IsFinal(end.partitions[p], end.operations[number].places[p]);
   }
   return count;
 }

@@ -327,7 +327,7 @@ class RandomWorld {
   void ShowAlive(NodeId id, NodeId from) {
     if (id == from || !world_.Runs(id) || !world_.Runs(from) || cut_.count({from, id}) > 0) return;
     const Group& group = *world_.At(from).group;
-    world_.Step(id, SignOfLife{from, group.role() == Role::kLeader ? group.term() : 0});
+    world_.Step(id, PeerAlive{from, group.role() == Role::kLeader ? group.term() : 0});
   }
 
   // A sending arrives, or fails, or power is lost at the worst moment; and sometimes it comes once

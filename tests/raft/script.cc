@@ -303,7 +303,7 @@ Lines Scenario::ShowAlive(const Arguments& a) {
   if (!id.has_value() || !from.has_value() || (a.size() > 2 && !leads.has_value())) {
     return Error("alive ID FROM [leads=TERM]");
   }
-  return StepNode(*id, SignOfLife{*from, leads.value_or(0)});
+  return StepNode(*id, PeerAlive{*from, leads.value_or(0)});
 }
 
 Lines Scenario::MoveSnapshot(const Arguments& a) {

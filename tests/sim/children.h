@@ -1,6 +1,6 @@
 // Splits, merges and renewals at one simulated node: as cluster::Reshaper ends groups and
-// engine::Successions bears their heirs, with steps in place of threads. What is ended, dealt out,
-// copied and settled at a start is so by the real code. No ancestor is deleted.
+// engine::Repartitions bears their children, with steps in place of threads. What is ended, dealt
+// out, copied and settled at a start is so by the real code. No parent is deleted.
 #pragma once
 
 #include <cstdint>
@@ -18,9 +18,9 @@ namespace holdfast::sim {
 
 class Node;
 
-class Heirs {
+class Children {
  public:
-  explicit Heirs(Node* node);
+  explicit Children(Node* node);
 
   // At a start, before any store is open.
   Status Settle();
@@ -29,36 +29,36 @@ class Heirs {
 
   // By which the node passes requests on. Earlier ones stay.
   const engine::SlotMap& map() const { return maps_.back(); }
-  // Takes the heirs into the map where this node knows that their ancestors have ended.
+  // Takes the children into the map where this node knows that their parents have ended.
   void Switch();
-  // Ends the ancestors, if this node leads them and nothing is in the way.
-  void TryToEnd(const data::Succession& succession);
+  // Ends the parents, if this node leads them and nothing is in the way.
+  void TryToEnd(const data::Repartition& repartition);
 
   bool HasWork() const;
   // One birth goes on, if it can.
   void Step(Rng* rng);
-  // Whether heirs are going to read this group's store.
+  // Whether children are going to read this group's store.
   bool NeedStoreOf(uint32_t group) const;
 
  private:
-  struct Birth {
+  struct ChildStart {
     bool is_dealt = false;
     bool has_switched = false;
-    data::End end = {};
-    // By heir, until it is born; then it is among `copies` until its store is there.
-    std::map<size_t, engine::Partition::Estate> estates = {};
+    data::SealRecord end = {};
+    // By child, until it is born; then it is among `copies` until its store is there.
+    std::map<size_t, engine::Partition::ParentState> parent_states = {};
     std::deque<size_t> copies = {};
-    bool is_at_work() const { return !estates.empty() || !copies.empty(); }
+    bool is_at_work() const { return !parent_states.empty() || !copies.empty(); }
   };
 
-  std::vector<engine::Partition*> AncestorsOf(const data::Succession& succession) const;
-  bool MayDeal(const data::Succession& succession, data::End* end) const;
-  void Deal(const data::Succession& succession, Birth* birth);
-  void Bear(Birth* birth, size_t heir);
-  void Copy(Birth* birth);
+  std::vector<engine::Partition*> ParentsOf(const data::Repartition& repartition) const;
+  bool MayDeal(const data::Repartition& repartition, data::SealRecord* end) const;
+  void Deal(const data::Repartition& repartition, ChildStart* start);
+  void Bear(ChildStart* start, size_t child);
+  void Copy(ChildStart* start);
 
   Node* const node_;
-  std::map<uint32_t, Birth> births_;  // by the id of the succession
+  std::map<uint32_t, ChildStart> births_;  // by the id of the repartition
   std::deque<engine::SlotMap> maps_;
 };
 

@@ -181,7 +181,7 @@ void Clients::End(uint64_t c, Outcome outcome) {
     transaction.steps = client.request.steps;
     report_->Note(Hash64(linear::Format(transaction)));
     transactions_.push_back(std::move(transaction));
-    ++(*report_)[Count::kSpread];
+    ++(*report_)[Count::kMultiPartition];
   }
   ++(*report_)[outcome == Outcome::kOk       ? Count::kOperationsOk
                : outcome == Outcome::kFailed ? Count::kOperationsFailed
@@ -519,7 +519,7 @@ Request Clients::OnLists(uint64_t c) {
     linear::ListStep step;
     step.list = Key(request.partition, "t", rng_.Below(kLists));
     AddStep(&request, std::move(step));
-    request.is_spread = false;
+    request.is_multi_partition = false;
     return request;
   }
   for (uint64_t n = 2 + rng_.Below(4); n > 0; --n) {
@@ -555,7 +555,7 @@ void Clients::AddStep(Request* request, linear::ListStep step) {
     request->commands.push_back({"lrange", step.list, "0", "-1"});
   }
   request->steps.push_back(std::move(step));
-  request->is_spread = true;
+  request->is_multi_partition = true;
 }
 
 void Clients::Check() {

@@ -29,7 +29,7 @@ struct Request {
   std::vector<linear::Operation> operations;
   bool is_pair = false;                 // reads two counters that always change together
   std::vector<linear::ListStep> steps;  // of a transaction on lists in several partitions
-  bool is_spread = false;               // may have keys of several partitions
+  bool is_multi_partition = false;      // may have keys of several partitions
   std::string once;  // not empty: the id with which it is sent until it is answered
 };
 

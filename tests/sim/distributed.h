@@ -1,5 +1,6 @@
-// Far transactions at a simulated node: the real FarRun, and in place of the router something that
-// promises less. Steps are lost and overtake each other, and those that may come twice do.
+// Distributed transactions at a simulated node: the real Coordinator, and in place of the router
+// something that promises less. Steps are lost and overtake each other, and those that may come
+// twice do.
 #pragma once
 
 #include <absl/functional/any_invocable.h>
@@ -20,18 +21,18 @@ namespace holdfast::sim {
 
 class Node;
 
-class Far {
+class Distributed {
  public:
   using Done = absl::AnyInvocable<void(engine::PeerReply)>;
 
-  explicit Far(Node* node);
+  explicit Distributed(Node* node);
 
-  // Runs the request as a far transaction and answers it, unless it can't be one. Unless it `must`,
-  // that is left to chance.
+  // Runs the request as a distributed transaction and answers it, unless it can't be one. Unless it
+  // `must`, that is left to chance.
   bool Run(uint32_t db, const std::vector<Command>& commands, const std::string& once,
            const engine::ReplyAddress& address, bool must);
-  // See PartitionHost::SendFar.
-  void Send(uint32_t partition, engine::FarMessage message, Done done);
+  // See PartitionHost::SendTxnMessage.
+  void Send(uint32_t partition, engine::TxnMessage message, Done done);
 
  private:
   struct Sent {
@@ -48,8 +49,8 @@ class Far {
   void Again(uint64_t id);
   void End(uint64_t id, engine::PeerReply reply);
   // What a mutant answers without asking the partition, and what it makes of an answer.
-  bool IsSkipped(const engine::FarMessage& message) const;
-  void Distort(const engine::FarMessage& message, engine::PeerReply* reply) const;
+  bool IsSkipped(const engine::TxnMessage& message) const;
+  void Distort(const engine::TxnMessage& message, engine::PeerReply* reply) const;
 
   Node* const node_;
   Rng rng_;

@@ -37,7 +37,7 @@ void World::Fault() {
     Machine* const leader = Leader(AnyPartition());
     Machine& paused = leader != nullptr && rng_.Chance(1, 2) ? *leader : machine;
     const uint64_t us = 1000 + rng_.Below(1'500'000);
-    const bool busy = has_signs_ && signs_rng_.Chance(1, 2);
+    const bool busy = has_liveness_ && liveness_rng_.Chance(1, 2);
     paused.Pause(busy ? 4 * us : us, busy);
   } else if (is(w.process)) {
     if (machine.node() != nullptr) machine.Crash(false);

@@ -16,7 +16,7 @@ constexpr size_t kBallastBytes = 50'000;
 Request Spread(std::vector<Command> commands) {
   Request request;
   request.commands = std::move(commands);
-  request.is_spread = true;
+  request.is_multi_partition = true;
   return request;
 }
 
@@ -172,7 +172,7 @@ void HistoryClients::WriteSome() {
         static_cast<uint32_t>(KeySlot(command[1]) * kept_[0].partitions.size() / kSlots));
   }
   request.partition = *partitions.begin();
-  request.is_spread = partitions.size() > 1;
+  request.is_multi_partition = partitions.size() > 1;
   writes_.push_back(std::move(write));
   const raft::NodeId leader = LeaderAt(AnyMember(), request.partition);
   Ask(leader, request,

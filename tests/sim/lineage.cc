@@ -8,7 +8,7 @@ namespace holdfast::sim {
 namespace {
 
 constexpr uint32_t kRanges = 4;
-constexpr uint64_t kMostSuccessions = 4;
+constexpr uint64_t kMostRepartitions = 4;
 
 uint32_t RangeOf(uint16_t slot) { return slot * kRanges / kSlots; }
 
@@ -24,8 +24,8 @@ Lineage::Lineage(uint32_t partitions) : ranges_(partitions), founded_(partitions
 Lineage Lineage::Random(Rng* rng) {
   Lineage lineage(1 + static_cast<uint32_t>(rng->Below(2)));
   lineage.ranges_ = kRanges;
-  for (uint64_t n = 1 + rng->Below(kMostSuccessions); n > 0; --n) {
-    const engine::SlotMap map = lineage.Map([](const data::Succession&) { return true; });
+  for (uint64_t n = 1 + rng->Below(kMostRepartitions); n > 0; --n) {
+    const engine::SlotMap map = lineage.Map([](const data::Repartition&) { return true; });
     const data::Share one =
         lineage.groups_[map.partitions()[rng->Below(map.partitions().size())].id];
     const uint32_t first = RangeOf(one.first);
@@ -41,22 +41,22 @@ Lineage Lineage::Random(Rng* rng) {
   return lineage;
 }
 
-void Lineage::Plan(std::vector<data::Share> ancestors, const std::vector<uint32_t>& first_ranges) {
-  std::vector<data::Share> heirs;
+void Lineage::Plan(std::vector<data::Share> parents, const std::vector<uint32_t>& first_ranges) {
+  std::vector<data::Share> children;
   for (const uint32_t range : first_ranges) {
-    const auto id = static_cast<uint32_t>(groups_.size() + heirs.size());
+    const auto id = static_cast<uint32_t>(groups_.size() + children.size());
     const uint16_t first = EqualRange(range, kRanges).first;
-    if (!heirs.empty()) heirs.back().last = first - 1;
-    heirs.push_back({id, id, first, ancestors.back().last});
+    if (!children.empty()) children.back().last = first - 1;
+    children.push_back({id, id, first, parents.back().last});
   }
-  groups_.insert(groups_.end(), heirs.begin(), heirs.end());
-  successions_.push_back({std::move(ancestors), std::move(heirs)});
+  groups_.insert(groups_.end(), children.begin(), children.end());
+  repartitions_.push_back({std::move(parents), std::move(children)});
 }
 
-const data::Succession* Lineage::EndOf(uint32_t group) const {
+const data::Repartition* Lineage::EndOf(uint32_t group) const {
   const auto it = std::ranges::find_if(
-      successions_, [group](const data::Succession& one) { return one.HasAncestor(group); });
-  return it == successions_.end() ? nullptr : &*it;
+      repartitions_, [group](const data::Repartition& one) { return one.HasParent(group); });
+  return it == repartitions_.end() ? nullptr : &*it;
 }
 
 std::vector<uint32_t> Lineage::ids() const {
@@ -65,13 +65,13 @@ std::vector<uint32_t> Lineage::ids() const {
   return ids;
 }
 
-engine::SlotMap Lineage::Map(absl::FunctionRef<bool(const data::Succession&)> is_done) const {
+engine::SlotMap Lineage::Map(absl::FunctionRef<bool(const data::Repartition&)> is_done) const {
   std::set<uint32_t> ended;
   std::set<uint32_t> unborn;
-  for (auto it = successions_.rbegin(); it != successions_.rend(); ++it) {
-    const auto has_ended = [&ended](const data::Share& heir) { return ended.contains(heir.id); };
-    const bool done = std::ranges::any_of(it->heirs, has_ended) || is_done(*it);
-    for (const data::Share& one : done ? it->ancestors : it->heirs) {
+  for (auto it = repartitions_.rbegin(); it != repartitions_.rend(); ++it) {
+    const auto has_ended = [&ended](const data::Share& child) { return ended.contains(child.id); };
+    const bool done = std::ranges::any_of(it->children, has_ended) || is_done(*it);
+    for (const data::Share& one : done ? it->parents : it->children) {
       (done ? ended : unborn).insert(one.id);
     }
   }
@@ -89,7 +89,7 @@ engine::SlotMap Lineage::Map(absl::FunctionRef<bool(const data::Succession&)> is
 }
 
 engine::SlotMap Lineage::FirstMap() const {
-  return Map([](const data::Succession&) { return false; });
+  return Map([](const data::Repartition&) { return false; });
 }
 
 }  // namespace holdfast::sim

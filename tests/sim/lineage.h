@@ -23,25 +23,25 @@ class Lineage {
   // Clients ask for keys of so many equal ranges of slots. No group has a part of one.
   uint32_t ranges() const { return ranges_; }
   uint32_t founded() const { return founded_; }
-  bool IsHeir(uint32_t group) const { return group >= founded_; }
+  bool IsChild(uint32_t group) const { return group >= founded_; }
   const std::vector<data::Share>& groups() const { return groups_; }
-  const std::vector<data::Succession>& successions() const { return successions_; }
+  const std::vector<data::Repartition>& repartitions() const { return repartitions_; }
   // The one that is to end this group; null: it stays.
-  const data::Succession* EndOf(uint32_t group) const;
+  const data::Repartition* EndOf(uint32_t group) const;
   std::vector<uint32_t> ids() const;
-  // Who has the slots behind the successions that are done. One is, too, when a later one of its
-  // heirs is.
-  engine::SlotMap Map(absl::FunctionRef<bool(const data::Succession&)> is_done) const;
+  // Who has the slots behind the repartitions that are done. One is, too, when a later one of its
+  // children is.
+  engine::SlotMap Map(absl::FunctionRef<bool(const data::Repartition&)> is_done) const;
   engine::SlotMap FirstMap() const;
 
  private:
-  // Its heirs begin at these ranges, and the last one ends where the ancestors do.
-  void Plan(std::vector<data::Share> ancestors, const std::vector<uint32_t>& first_ranges);
+  // Its children begin at these ranges, and the last one ends where the parents do.
+  void Plan(std::vector<data::Share> parents, const std::vector<uint32_t>& first_ranges);
 
   uint32_t ranges_;
   uint32_t founded_;
   std::vector<data::Share> groups_;
-  std::vector<data::Succession> successions_;
+  std::vector<data::Repartition> repartitions_;
 };
 
 }  // namespace holdfast::sim

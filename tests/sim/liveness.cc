@@ -10,37 +10,37 @@ constexpr int64_t kStallLimitMs = 10'000;
 
 }  // namespace
 
-transport::SignsOfLife* World::Machine::signs() {
+transport::Liveness* World::Machine::liveness() {
   if (node_ == nullptr || stopped_until_us_ > world_->now_us_) return nullptr;
-  if (signs_ == nullptr) signs_ = std::make_unique<transport::SignsOfLife>(1, kStallLimitMs);
-  return signs_.get();
+  if (liveness_ == nullptr) liveness_ = std::make_unique<transport::Liveness>(1, kStallLimitMs);
+  return liveness_.get();
 }
 
-void World::Machine::ExchangeSigns() {
-  std::vector<transport::GroupSign> groups;
+void World::Machine::ExchangeLiveness() {
+  std::vector<transport::GroupLiveness> groups;
   for (uint32_t p = 0; p < node_->partitions(); ++p) {
     const raft::Group& group = node_->group(p);
     groups.push_back({p, group.role() == raft::Role::kLeader ? group.term() : 0});
   }
   std::vector<raft::NodeId> linked;
   for (const auto& machine : world_->machines_) linked.push_back(machine->id());
-  signs_->Tell(0, clock_.MonotonicMs(), std::move(groups), std::move(linked));
-  signs_->Take(0, [this](raft::NodeId from, const transport::GroupSign& sign) {
+  liveness_->Tell(0, clock_.MonotonicMs(), std::move(groups), std::move(linked));
+  liveness_->Take(0, [this](raft::NodeId from, const transport::GroupLiveness& sign) {
     node_->partition(sign.group)->replica()->NoteAlive(from, sign.leads);
   });
 }
 
 void World::Beat() {
   for (const auto& from : machines_) {
-    const transport::SignsOfLife* const signs = from->signs();
-    if (signs == nullptr) continue;
+    const transport::Liveness* const liveness = from->liveness();
+    if (liveness == nullptr) continue;
     for (const auto& to : machines_) {
       const Link link{from->id(), to->id()};
-      if (to == from || cut_.contains(link) || signs_rng_.Chance(1, 20)) continue;
-      After(20 + signs_rng_.Below(weather_.latency_us),
+      if (to == from || cut_.contains(link) || liveness_rng_.Chance(1, 20)) continue;
+      After(20 + liveness_rng_.Below(weather_.latency_us),
             [to = to.get(), id = from->id(),
-             groups = signs->For(to->id(), from->clock().MonotonicMs())] {
-              if (transport::SignsOfLife* const there = to->signs()) {
+             groups = liveness->For(to->id(), from->clock().MonotonicMs())] {
+              if (transport::Liveness* const there = to->liveness()) {
                 there->Heard(id, /*run=*/0, to->clock().MonotonicMs(), groups);
               }
             });

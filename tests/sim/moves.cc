@@ -1,6 +1,6 @@
 // Partitions that live on some of the nodes, and move. The world stands for the meta group: it
 // plans, and takes the leaders' reports. Nodes act on what they have heard of that, which may be
-// old, as cluster::Cluster::Tick and cluster::Hearsay do.
+// old, as cluster::Cluster::Tick and cluster::RemoteGroups do.
 #include <algorithm>
 #include <utility>
 
@@ -43,14 +43,14 @@ void World::ChangePlans() {
 
 void World::Move(uint32_t partition) {
   std::vector<raft::NodeId>& voters = NewView().plans.of_partitions[partition].voters;
-  if (voters.empty()) return;  // an heir that hasn't reported yet
+  if (voters.empty()) return;  // a child that hasn't reported yet
   raft::NodeId to = AnyNode();
   while (cluster::Contains(voters, to)) to = AnyNode();
   voters[rng_.Below(voters.size())] = to;
   std::ranges::sort(voters);
 }
 
-// As cluster::Reshaper::BringTogether.
+// As cluster::Reshaper::ColocateLeaders.
 void World::PlaceTogether(uint32_t first, uint32_t second) {
   const cluster::Plans& plans = views_.back().plans;
   const std::vector<raft::NodeId> voters = plans.Of(first).voters;
@@ -104,7 +104,7 @@ void World::Machine::FollowPlans() {
     const Machine* const leader = world_->Leader(p);
     const bool is_heard = leader != nullptr && !world_->cut_.contains({leader->id(), id_});
     node_->HearLeader(p, is_heard ? leader->id() : raft::kNoNode);
-    AskForFates(p, record);
+    AskForCommitStatuses(p, record);
     if (!node_->map().Serves(p)) continue;
     if (partition->ready()) {
       ReportMembers(p, record);
@@ -129,7 +129,7 @@ void World::Machine::ReportMembers(uint32_t partition, const cluster::PartitionR
     if (record.epoch <= world->views_.back().RecordOf(partition).epoch) return;
     cluster::View& view = world->NewView();
     view.partitions[partition] = record;
-    // An heir is to stay at nodes where it is born. Voters are added before others go.
+    // A child is to stay at nodes where it is born. Voters are added before others go.
     std::vector<raft::NodeId>& planned = view.plans.of_partitions[partition].voters;
     if (!planned.empty()) return;
     planned = record.voters;
@@ -157,23 +157,24 @@ void World::Machine::Reconcile(uint32_t partition, const cluster::View& view) {
   }
 }
 
-void World::Machine::AskForFates(uint32_t partition, const cluster::PartitionRecord& record) {
+void World::Machine::AskForCommitStatuses(uint32_t partition,
+                                          const cluster::PartitionRecord& record) {
   const bool follows =
       node_->partition(partition)->has_copy() && node_->group(partition).leader() != raft::kNoNode;
   if (!node_->board()->TakeWanted(partition, follows)) return;
-  if (world_->mutant_ == Mutant::kFatesNotAsked) return;
+  if (world_->mutant_ == Mutant::kStatusesNotAsked) return;
   const auto answer = [world = world_, asker = id_, partition](Node* at) {
     if (!at->partition(partition)->has_copy()) return;
     txn::CommitBoard::Told told = at->board()->Tell(partition);
-    if (world->mutant_ == Mutant::kFatesToldEarly) told.committed = UINT64_MAX;
+    if (world->mutant_ == Mutant::kStatusesToldEarly) told.committed = UINT64_MAX;
     at->options().surroundings->Call(asker, [world, partition, told](Node* node) {
-      ++world->report_[Count::kFatesHeard];
+      ++world->report_[Count::kStatusesHeard];
       node->board()->Hear(partition, told);
       node->TellWaiting();
     });
   };
   for (const raft::NodeId voter : record.voters) Call(voter, answer);
-  // An heir may end before it has reported its members. Real nodes have its fates from the shape.
+  // A child may end before it has reported its members. Real nodes have its fates from the shape.
   if (record.voters.empty() && world_->truth_->map().HasEnded(partition)) {
     for (const auto& machine : world_->machines_) Call(machine->id(), answer);
   }

@@ -22,9 +22,9 @@ struct Waiting {
   size_t missing = 0;
 };
 
-class SpreadGate final : public engine::GateWaiter {
+class MultiPartitionGate final : public engine::GateWaiter {
  public:
-  SpreadGate(engine::PartitionHost* host, std::shared_ptr<Waiting> waiting)
+  MultiPartitionGate(engine::PartitionHost* host, std::shared_ptr<Waiting> waiting)
       : host_(host), waiting_(std::move(waiting)) {}
   void OnGateOpen() override { Count(); }
   void OnGateLost(bool proposed) override {
@@ -42,20 +42,20 @@ class SpreadGate final : public engine::GateWaiter {
 };
 
 void AnswerAll(engine::PartitionHost* host, const engine::ReplyAddress& address,
-               const engine::SpanResult& result, const std::vector<std::string>& replies) {
+               const engine::LocalTxnResult& result, const std::vector<std::string>& replies) {
   engine::ExecResult whole;
   whole.refusal = result.refusal;
   auto waiting = std::make_shared<Waiting>();
   waiting->address = address;
   waiting->reply = JoinReplies(whole, replies);
   waiting->is_write = result.is_write;
-  std::vector<engine::SpanResult::Wait> waits = result.waits;
+  std::vector<engine::LocalTxnResult::Wait> waits = result.waits;
   // In force in one partition is in force in all.
   if (result.is_write && waits.size() > 1) waits.resize(1);
   if (waits.empty()) return host->Deliver(address, std::move(waiting->reply));
   waiting->missing = waits.size();
-  for (const engine::SpanResult::Wait& wait : waits) {
-    wait.partition->WaitAt(wait.gate, std::make_unique<SpreadGate>(host, waiting));
+  for (const engine::LocalTxnResult::Wait& wait : waits) {
+    wait.partition->WaitAt(wait.gate, std::make_unique<MultiPartitionGate>(host, waiting));
   }
 }
 
@@ -70,12 +70,12 @@ Status Node::RestoreTerms(uint32_t partition, storage::Store* store, raft::LogPo
 }
 
 void Node::WaitsForOthers(engine::Partition* partition) {
-  if (std::find(settling_.begin(), settling_.end(), partition) == settling_.end()) {
-    settling_.push_back(partition);
+  if (std::find(resolving_.begin(), resolving_.end(), partition) == resolving_.end()) {
+    resolving_.push_back(partition);
   }
 }
 
-void Node::SettleMore() {
+void Node::ResolveMore() {
   if (mutant_ == Mutant::kPartsCountEarly && board_ != nullptr) {
     for (const Slot& slot : slots_) {
       board_->NoteCommit(slot.partition->id(), slot.partition->replica()->last_index());
@@ -83,11 +83,11 @@ void Node::SettleMore() {
     }
   }
   if (!std::exchange(tells_waiting_, false)) return;
-  for (engine::Partition* const partition : std::exchange(settling_, {}))
-    partition->settlement().Settle();
+  for (engine::Partition* const partition : std::exchange(resolving_, {}))
+    partition->apply_queue().Resolve();
 }
 
-bool Node::BringTogether(bool) {
+bool Node::ColocateLeaders(bool) {
   if (options_.has_moves) return true;  // plans do that
   const raft::NodeId first = group(map().first().id).leader();
   if (first == raft::kNoNode || first == options_.id) return true;
@@ -98,13 +98,13 @@ bool Node::BringTogether(bool) {
   return true;
 }
 
-void Node::SendFar(uint32_t partition, engine::FarMessage message,
-                   absl::AnyInvocable<void(engine::PeerReply)> done) {
-  far_->Send(partition, std::move(message), std::move(done));
+void Node::SendTxnMessage(uint32_t partition, engine::TxnMessage message,
+                          absl::AnyInvocable<void(engine::PeerReply)> done) {
+  distributed_->Send(partition, std::move(message), std::move(done));
 }
 
-void Node::ServeSpread(uint32_t db, const std::vector<std::vector<std::string>>& commands,
-                       const engine::ReplyAddress& address) {
+void Node::ServeMultiPartition(uint32_t db, const std::vector<std::vector<std::string>>& commands,
+                               const engine::ReplyAddress& address) {
   std::vector<std::vector<std::string_view>> views;
   std::vector<engine::Request> requests;
   std::vector<engine::Partition*> involved;
@@ -119,8 +119,9 @@ void Node::ServeSpread(uint32_t db, const std::vector<std::vector<std::string>>&
       if (!known && is_needed) involved.push_back(partition);
     }
   }
-  const bool is_near = std::ranges::all_of(involved, &engine::Partition::ready);
-  if (far_ != nullptr && far_->Run(db, commands, {}, address, /*must=*/!is_near)) return;
+  const bool is_local = std::ranges::all_of(involved, &engine::Partition::ready);
+  if (distributed_ != nullptr && distributed_->Run(db, commands, {}, address, /*must=*/!is_local))
+    return;
   for (engine::Partition* const partition : involved) {
     const engine::Admission admission = partition->Admit({address, {}}, requests, false);
     if (admission.runs() && partition->ready()) continue;
@@ -130,11 +131,11 @@ void Node::ServeSpread(uint32_t db, const std::vector<std::vector<std::string>>&
   caller.in_transaction = true;
   std::vector<std::string> replies;
   engine::Partition* const home = involved.front();
-  const engine::SpanResult result = engine::Span::Execute(
-      std::make_unique<engine::Span>(involved, home), requests, caller, {}, &replies);
+  const engine::LocalTxnResult result = engine::LocalTxn::Execute(
+      std::make_unique<engine::LocalTxn>(involved, home), requests, caller, {}, &replies);
   if (!result.suspended) return AnswerAll(this, address, result, replies);
-  home->runs().WhenSpanOver([this, address](const engine::SpanResult& late,
-                                            const std::vector<std::string>& late_replies) {
+  home->runs().WhenLocalTxnOver([this, address](const engine::LocalTxnResult& late,
+                                                const std::vector<std::string>& late_replies) {
     AnswerAll(this, address, late, late_replies);
   });
 }

@@ -60,29 +60,29 @@ enum class Mutant : uint8_t {
   kNewIdEachTime,  // who repeats a request with ONCE takes another id
 
   // ---- Partitions that move.
-  kLeftVotes,        // a node that has left a group votes as one with an empty log
-  kLeftForgotten,    // after a restart it takes its empty store for the partition's state
-  kLeavesAsMember,   // it leaves by an old view, although its log says that it is a member again
-  kEpochNotRenewed,  // a leader reports its members only when the meta group knows of others
-  kFatesNotAsked,    // a node doesn't ask what became of parts in partitions that it lacks
-  kFatesToldEarly,   // it is told that they are committed, whether they are or not
+  kLeftVotes,          // a node that has left a group votes as one with an empty log
+  kLeftForgotten,      // after a restart it takes its empty store for the partition's state
+  kLeavesAsMember,     // it leaves by an old view, although its log says that it is a member again
+  kEpochNotRenewed,    // a leader reports its members only when the meta group knows of others
+  kStatusesNotAsked,   // a node doesn't ask what became of parts in partitions that it lacks
+  kStatusesToldEarly,  // it is told that they are committed, whether they are or not
 
-  // ---- Far transactions.
-  kPreparedEarly,     // a partition says that it is prepared before that is committed
-  kPreparedUnheld,    // or although the hold has ended
-  kDecidedEarly,      // the others hear of a decision before it is committed
-  kLostDecisionIsNo,  // a decision that isn't answered is taken for no
-  kUndecidedIsNo,     // a partition that asks takes "not yet" for no
-  kForgottenEarly,    // a decision is forgotten before all know it
-  kReadsNotHeld,      // what only reads is answered although a hold has ended
+  // ---- Distributed transactions.
+  kPreparedEarly,      // a partition says that it is prepared before that is committed
+  kPreparedUnlatched,  // or although the hold has ended
+  kCommitsEarly,       // the others hear of a decision before it is committed
+  kLostCommitIsAbort,  // a decision that isn't answered is taken for no
+  kUndecidedIsNo,      // a partition that asks takes "not yet" for no
+  kForgottenEarly,     // a decision is forgotten before all know it
+  kReadsNotHeld,       // what only reads is answered although a hold has ended
 
   // ---- Splits and merges.
-  kBornEarly,        // heirs take the keys before the end is committed
-  kCopiedEarly,      // their stores are copied before those of the ancestors have the end
-  kBirthNotSettled,  // a copy that a crash has interrupted isn't made again
-  kEndsWhileFar,     // a group ends although far transactions wait there
-  kHeirsOfFounders,  // heirs begin with the founding members
-  kMergesApart,      // groups with different members are merged
+  kStartsEarly,         // children take the keys before the end is committed
+  kCopiedEarly,         // their stores are copied before those of the parents have the end
+  kStartNotResolved,    // a copy that a crash has interrupted isn't made again
+  kSealsWithIntents,    // a group ends although distributed transactions wait there
+  kChildrenOfFounders,  // children begin with the founding members
+  kMergesApart,         // groups with different members are merged
 
   // ---- Histories; these are the last ones.
   kClockNotPassed,   // a leader closes a revision, and its clock stays below it
@@ -100,15 +100,15 @@ enum class Mutant : uint8_t {
 };
 
 inline bool IsOfMoves(Mutant mutant) {
-  return (mutant >= Mutant::kLeftVotes && mutant <= Mutant::kFatesToldEarly) ||
-         mutant == Mutant::kHeirsOfFounders || mutant == Mutant::kMergesApart;
+  return (mutant >= Mutant::kLeftVotes && mutant <= Mutant::kStatusesToldEarly) ||
+         mutant == Mutant::kChildrenOfFounders || mutant == Mutant::kMergesApart;
 }
-inline bool IsOfFar(Mutant mutant) {
+inline bool IsOfDistributed(Mutant mutant) {
   return (mutant >= Mutant::kPreparedEarly && mutant <= Mutant::kReadsNotHeld) ||
-         mutant == Mutant::kEndsWhileFar;
+         mutant == Mutant::kSealsWithIntents;
 }
 inline bool IsOfSplits(Mutant mutant) {
-  return mutant >= Mutant::kBornEarly && mutant <= Mutant::kMergesApart;
+  return mutant >= Mutant::kStartsEarly && mutant <= Mutant::kMergesApart;
 }
 inline bool IsOfHistories(Mutant mutant) { return mutant >= Mutant::kClockNotPassed; }
 

@@ -263,10 +263,12 @@ void World::SendRequest(raft::NodeId node, const Request& request,
       machine.Later(
           0,
           [request, address](Node* at) {
-            if (request.is_spread) return at->ServeSpread(request.db, request.commands, address);
-            // One partition is enough for a far transaction.
-            if (at->far() != nullptr && at->far()->Run(request.db, request.commands, request.once,
-                                                       address, /*must=*/false)) {
+            if (request.is_multi_partition)
+              return at->ServeMultiPartition(request.db, request.commands, address);
+            // One partition is enough for a distributed transaction.
+            if (at->distributed() != nullptr &&
+                at->distributed()->Run(request.db, request.commands, request.once, address,
+                                       /*must=*/false)) {
               return;
             }
             at->Serve(request.partition, request.db, request.commands, request.once, address);

@@ -84,20 +84,20 @@ Node::Node(Disks* disks, NodeOptions options)
       options_(std::move(options)),
       mutant_(options_.mutant),
       slots_(options_.lineage.groups().size()),
-      heirs_(std::make_unique<Heirs>(this)) {
+      children_(std::make_unique<Children>(this)) {
   config_.resident_memory_bytes = options_.drops_values ? 1 : 0;
   config_.once_max_memory_bytes = UINT64_MAX;
   CHECK((options_.journals == nullptr) != (options_.surroundings == nullptr));
   stats_.commands.resize(commands::Table().size());
   if (mutant_ == Mutant::kLeaseShort) late_clock_ = std::make_unique<LateClock>(options_.clock);
-  if (options_.runs_far) far_ = std::make_unique<Far>(this);
+  if (options_.runs_distributed) distributed_ = std::make_unique<Distributed>(this);
 }
 
 Node::~Node() = default;
 
 Status Node::Boot() {
   ++disks_->boot;
-  RETURN_IF_ERROR(heirs_->Settle());
+  RETURN_IF_ERROR(children_->Settle());
   RETURN_IF_ERROR(OpenStores());
   storage::WalRecovery recovery;
   Result<std::vector<raft::Restored>> groups = Replay(&recovery);
@@ -117,7 +117,7 @@ Status Node::Boot() {
   RETURN_IF_ERROR(MakePartitions(std::move(groups).value()));
   if (options_.surroundings == nullptr) return Elect();
   snapshots_ = std::make_unique<Snapshots>(this, options_.seed);
-  heirs_->Switch();
+  children_->Switch();
   for (uint32_t p = 0; p < partitions(); ++p) {
     // Its store is never written, which is what frees the log otherwise.
     if (slots_[p].left_at != 0) log_->RemoveObsolete({{p, slots_[p].stored}});
@@ -140,18 +140,18 @@ Status Node::OpenStores() {
     const Result<uint64_t> left_at = data::ReadLeft(slot.store.get());
     RETURN_IF_ERROR(left_at.status());
     if (mutant_ != Mutant::kLeftForgotten) slot.left_at = left_at.value();
-    RETURN_IF_ERROR(FoundGroup(&slot, lineage().IsHeir(p)));
+    RETURN_IF_ERROR(FoundGroup(&slot, lineage().IsChild(p)));
   }
   return Status::Ok();
 }
 
 // As engine::Engine::Enter.
-Status Node::FoundGroup(Slot* slot, bool is_heir) {
+Status Node::FoundGroup(Slot* slot, bool is_child) {
   slot->membership = {{options_.id}, {}, {}};
   if (options_.surroundings == nullptr) return Status::Ok();
   Result<std::string> record = data::ReadMembership(slot->store.get());
   if (!record.ok()) return record.status();
-  if (record.value().empty() && is_heir) {
+  if (record.value().empty() && is_child) {
     slot->membership = engine::MembersOfUnborn();
     return Status::Ok();
   }
@@ -255,7 +255,7 @@ Status Node::MakePartitions(std::vector<raft::Restored> groups) {
       partition.board = board_.get();
     }
     partition.keyspace = partition.new_keyspace();
-    if (heirs_->IsBequeathed(p)) {
+    if (children_->IsBequeathed(p)) {
       partition.keyspace->NoteEnded();
     } else {
       RETURN_IF_ERROR(data::LoadKeyspace(slot.store.get(), partition.keyspace.get(), nullptr));
@@ -297,8 +297,8 @@ void Node::ContinueLater(engine::Partition* partition) { continued_.push_back(pa
 
 void Node::TurnEnd() {
   for (engine::Partition* partition : std::exchange(continued_, {})) partition->runs().Continue();
-  SettleMore();
-  heirs_->Switch();
+  ResolveMore();
+  children_->Switch();
   for (size_t i = 0; i < turn_end_.size(); ++i) turn_end_[i]->TurnEnd();
   turn_end_.clear();
   NoteProposals();
@@ -341,12 +341,13 @@ void Node::Tick() {
   for (const Slot& slot : slots_) slot.partition->Tick();
   for (uint32_t p = 0; p < partitions(); ++p) {
     // Its store may never be written again; a real node frees the log when it deletes that.
-    if (heirs_->IsBequeathed(p)) log_->RemoveObsolete({{p, slots_[p].stored}});
+    if (children_->IsBequeathed(p)) log_->RemoveObsolete({{p, slots_[p].stored}});
   }
   // Leaders with clocks of their own close revisions, too.
   const int64_t third = clock().MonotonicMs() / 1500 % 3;
-  const bool stay_apart = options_.runs_far ? third != 0 : options_.has_histories && third == 2;
-  if (options_.spreads && !stay_apart) BringTogether(/*must=*/true);
+  const bool stay_apart =
+      options_.runs_distributed ? third != 0 : options_.has_histories && third == 2;
+  if (options_.spreads && !stay_apart) ColocateLeaders(/*must=*/true);
   if (snapshots_ != nullptr) snapshots_->Tick();
 }
 
@@ -510,7 +511,7 @@ void Node::CollectStep(Rng* rng) {
 bool Node::CanLend(uint32_t partition) const {
   const Slot& slot = slots_[partition];
   return slot.store != nullptr && !slot.rebuild.has_value() && slot.rebuilt == nullptr &&
-         slot.wanted.empty() && !Inherits(partition) && !heirs_->NeedStoreOf(partition);
+         slot.wanted.empty() && !Inherits(partition) && !children_->NeedStoreOf(partition);
 }
 
 std::shared_ptr<storage::Store> Node::Lend(uint32_t partition) {
@@ -530,11 +531,11 @@ void Node::Return(uint32_t partition, std::shared_ptr<storage::Store> store, uin
   slot.left_at = 0;
 }
 
-void Node::BeginInheriting(uint32_t partition, std::shared_ptr<storage::Store> ancestors) {
+void Node::BeginInheriting(uint32_t partition, std::shared_ptr<storage::Store> parents) {
   Slot& slot = slots_[partition];
   CHECK(slot.jobs.empty());
   slot.own = Lend(partition);
-  slot.store = std::move(ancestors);
+  slot.store = std::move(parents);
 }
 
 storage::Store* Node::EndInheriting(uint32_t partition) {
@@ -551,7 +552,7 @@ void Node::Leave(uint32_t partition, uint64_t removed_at) {
   log_->RemoveObsolete({{partition, slot.stored}});
 }
 
-const engine::SlotMap& Node::map() const { return heirs_->map(); }
+const engine::SlotMap& Node::map() const { return children_->map(); }
 
 uint32_t Node::GroupOf(uint32_t range) const {
   return map().OfSlot(EqualRange(range, lineage().ranges()).first).id;

@@ -32,8 +32,8 @@
 
 namespace holdfast::sim {
 
-class Far;
-class Heirs;
+class Distributed;
+class Children;
 class Node;
 class Snapshots;
 
@@ -119,9 +119,9 @@ struct NodeOptions {
   // It serves transactions over several partitions, and hands those that it leads to the leader of
   // the first one, since one node has to lead them all.
   bool spreads = false;
-  bool has_histories = false;  // then they stay apart for a third of the time
-  bool runs_far = false;       // then for two thirds, and it runs far transactions
-  bool has_moves = false;      // partitions live on some of the nodes, and plans name their leaders
+  bool has_histories = false;     // then they stay apart for a third of the time
+  bool runs_distributed = false;  // then for two thirds, and it runs distributed transactions
+  bool has_moves = false;  // partitions live on some of the nodes, and plans name their leaders
 };
 
 inline constexpr uint64_t kHashSeed = 12345;
@@ -200,8 +200,8 @@ class Node final : public engine::PartitionHost {
   replica::Host* host() { return host_.get(); }
   const replica::Host* host() const { return host_.get(); }
   Snapshots* snapshots() { return snapshots_.get(); }
-  Far* far() { return far_.get(); }
-  Heirs* heirs() { return heirs_.get(); }
+  Distributed* distributed() { return distributed_.get(); }
+  Children* children() { return children_.get(); }
   txn::CommitBoard* board() { return board_.get(); }
   // By its group, or by what it has heard if it has no copy of the partition.
   raft::NodeId LeaderOf(uint32_t partition) const;
@@ -214,8 +214,8 @@ class Node final : public engine::PartitionHost {
   void Serve(uint32_t range, uint32_t db, const std::vector<std::vector<std::string>>& commands,
              const std::string& once, const engine::ReplyAddress& address);
   // The same for a transaction on keys of several partitions.
-  void ServeSpread(uint32_t db, const std::vector<std::vector<std::string>>& commands,
-                   const engine::ReplyAddress& address);
+  void ServeMultiPartition(uint32_t db, const std::vector<std::vector<std::string>>& commands,
+                           const engine::ReplyAddress& address);
   // Null while it is lent, or not copied yet.
   std::shared_ptr<storage::Store> StoreOf(uint32_t partition) {
     return Inherits(partition) ? nullptr : slots_[partition].store;
@@ -226,8 +226,8 @@ class Node final : public engine::PartitionHost {
   std::shared_ptr<storage::Store> Lend(uint32_t partition);
   void Return(uint32_t partition, std::shared_ptr<storage::Store> store, uint64_t index);
   bool Inherits(uint32_t partition) const { return slots_[partition].own != nullptr; }
-  // Until its own store is there, values are read from `ancestors`, or wait if that is null.
-  void BeginInheriting(uint32_t partition, std::shared_ptr<storage::Store> ancestors);
+  // Until its own store is there, values are read from `parents`, or wait if that is null.
+  void BeginInheriting(uint32_t partition, std::shared_ptr<storage::Store> parents);
   // The result has to get what is inherited, before the next step.
   storage::Store* EndInheriting(uint32_t partition);
   // The store that was returned is empty.
@@ -251,7 +251,7 @@ class Node final : public engine::PartitionHost {
   void Deliver(const engine::ReplyAddress& address, std::string bytes) override;
   void WakeClient(uint64_t) override {}
   void GatesLost(engine::Partition* partition) override;
-  void GiveBack(engine::Partition* partition, engine::BlockedRequest request) override;
+  void Requeue(engine::Partition* partition, engine::BlockedRequest request) override;
   void StandingChanged(engine::Partition* partition) override;
   void Rebuild(engine::Partition* partition, engine::RebuildRequest request) override;
   void LoadValues(engine::Partition* partition, engine::ValueRequest request) override;
@@ -260,8 +260,8 @@ class Node final : public engine::PartitionHost {
   void NeedsTurnEnd(engine::Partition* partition) override;
   void ContinueLater(engine::Partition* partition) override;
   void WaitsForOthers(engine::Partition* partition) override;
-  void SendFar(uint32_t partition, engine::FarMessage message,
-               absl::AnyInvocable<void(engine::PeerReply)> done) override;
+  void SendTxnMessage(uint32_t partition, engine::TxnMessage message,
+                      absl::AnyInvocable<void(engine::PeerReply)> done) override;
   void TellWaiting() override { tells_waiting_ = true; }
 
   uint64_t step_downs() const { return step_downs_; }
@@ -277,7 +277,7 @@ class Node final : public engine::PartitionHost {
   // A partition and what the persister knows of it.
   struct Slot {
     std::shared_ptr<storage::Store> store;  // null while lent
-    std::shared_ptr<storage::Store> own;    // while `store` is an ancestor's
+    std::shared_ptr<storage::Store> own;    // while `store` is a parent's
     std::unique_ptr<engine::Partition> partition;
     raft::LogPosition applied;
     raft::Membership membership;
@@ -302,7 +302,7 @@ class Node final : public engine::PartitionHost {
                                                     replica::LogReplay* replay,
                                                     storage::HardStates* hard_states);
   Status OpenStores();
-  Status FoundGroup(Slot* slot, bool is_heir);
+  Status FoundGroup(Slot* slot, bool is_child);
   Result<std::vector<raft::Restored>> Replay(storage::WalRecovery* recovery);
   // What a mutant remembers wrongly.
   void Distort(std::vector<raft::Restored>* groups) const;
@@ -310,8 +310,8 @@ class Node final : public engine::PartitionHost {
   Status MakePartitions(std::vector<raft::Restored> groups);
   Status Elect();
   void NoteProposals();
-  void SettleMore();
-  bool BringTogether(bool must) override;
+  void ResolveMore();
+  bool ColocateLeaders(bool must) override;
   void WriteJobs(uint32_t number, Rng* rng);
   void ReadForRebuild(Slot* slot);
   // Whether there was something to do.
@@ -338,7 +338,7 @@ class Node final : public engine::PartitionHost {
   storage::WalWriter* writer_ = nullptr;     // of log_
   std::unique_ptr<txn::CommitBoard> board_;  // null: transactions stay in one partition
   std::vector<Slot> slots_;
-  std::vector<engine::Partition*> settling_;
+  std::vector<engine::Partition*> resolving_;
   bool tells_waiting_ = false;
   std::vector<engine::Partition*> turn_end_;
   std::vector<engine::Partition*> continued_;
@@ -347,8 +347,8 @@ class Node final : public engine::PartitionHost {
   mutable uint64_t memory_asked_ = 0;
   bool dead_ = false;
   // Last: they use the rest.
-  std::unique_ptr<Heirs> heirs_;
-  std::unique_ptr<Far> far_;
+  std::unique_ptr<Children> children_;
+  std::unique_ptr<Distributed> distributed_;
   std::unique_ptr<Snapshots> snapshots_;
 };
 

@@ -33,7 +33,7 @@ enum class Count : uint8_t {
   kSnapshotsInstalled,
   kSwitchesInterrupted,
   kGroupsLeft,
-  kFatesHeard,
+  kStatusesHeard,
   kSplits,
   kMerges,
   kRenewals,
@@ -41,8 +41,8 @@ enum class Count : uint8_t {
   kOperationsOk,
   kOperationsFailed,
   kOperationsInDoubt,
-  kSpread,  // transactions over several partitions, whatever came of them
-  kFar,     // entries that carry out far ones
+  kMultiPartition,  // transactions over several partitions, whatever came of them
+  kDistributed,     // entries that carry out distributed ones
   kHistories,
   kStatesCompared,
   kClosings,  // rounds of HISTORY CLOSE that all leaders have answered

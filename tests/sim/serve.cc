@@ -109,7 +109,7 @@ void Node::Deliver(const engine::ReplyAddress& address, std::string bytes) {
   options_.surroundings->Deliver(address, std::move(bytes));
 }
 
-void Node::GiveBack(engine::Partition*, engine::BlockedRequest request) {
+void Node::Requeue(engine::Partition*, engine::BlockedRequest request) {
   Deliver(request.address, "-" + std::string(engine::kTryAgain) + "\r\n");
 }
 

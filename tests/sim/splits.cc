@@ -1,5 +1,5 @@
 // Splits, merges and renewals among the faults. The world stands for the meta group, whose plans
-// all nodes know (lineage.h), and for the leader's reshaper, which tries until the ancestors end.
+// all nodes know (lineage.h), and for the leader's reshaper, which tries until the parents end.
 #include <algorithm>
 
 #include "children.h"
@@ -12,21 +12,21 @@ constexpr uint64_t kTryUs = 40'000;  // at most, between two attempts
 
 }  // namespace
 
-void World::NextSuccession(size_t number) {
-  if (number == lineage_.successions().size()) return;
-  const uint64_t pause_us = weather_.run_us / lineage_.successions().size();
+void World::NextRepartition(size_t number) {
+  if (number == lineage_.repartitions().size()) return;
+  const uint64_t pause_us = weather_.run_us / lineage_.repartitions().size();
   // Often the next one comes while nodes are still busy with this one.
   After(1 + rng_.Below(rng_.Chance(1, 3) ? kTryUs : pause_us), [this, number] { End(number); });
 }
 
 void World::End(size_t number) {
   if (repaired_) return;
-  const data::Succession& succession = lineage_.successions()[number];
-  const uint32_t first = succession.ancestors.front().id;
-  if (truth_->map().HasEnded(first)) return NextSuccession(number + 1);
-  if (has_moves() && succession.merges()) PlaceTogether(first, succession.ancestors.back().id);
+  const data::Repartition& repartition = lineage_.repartitions()[number];
+  const uint32_t first = repartition.parents.front().id;
+  if (truth_->map().HasEnded(first)) return NextRepartition(number + 1);
+  if (has_moves() && repartition.merges()) PlaceTogether(first, repartition.parents.back().id);
   if (Machine* const leader = Leader(first)) {
-    leader->Later(0, [&succession](Node* node) { node->heirs()->TryToEnd(succession); });
+    leader->Later(0, [&repartition](Node* node) { node->children()->TryToEnd(repartition); });
   }
   After(1 + rng_.Below(kTryUs), [this, number] { End(number); });
 }

@@ -22,7 +22,7 @@ std::string_view Bytes(const raft::Entry& entry) {
 }
 
 // Then its revisions may be below those of other slots.
-bool CarriesOutFar(std::string_view payload) {
+bool AppliesIntent(std::string_view payload) {
   bool carries_out = false;
   // What is damaged is found when it is applied.
   (void)data::ForEachEffect(payload, [&carries_out](const data::Effect& effect) {
@@ -65,8 +65,8 @@ Truth::Truth(const Lineage* lineage, raft::Membership founding, Report* report)
   for (uint32_t p = 0; p < groups_.size(); ++p) {
     groups_[p].keyspace = EmptyKeyspace(lineage->groups()[p].slots(), &clock_);
     groups_[p].states.push_back(Hash64(Dump(*groups_[p].keyspace)));
-    groups_[p].memberships[0] = lineage->IsHeir(p) ? engine::MembersOfUnborn() : founding;
-    groups_[p].settling = std::make_unique<txn::Settling>(&board_, p);
+    groups_[p].memberships[0] = lineage->IsChild(p) ? engine::MembersOfUnborn() : founding;
+    groups_[p].resolver = std::make_unique<txn::Resolver>(&board_, p);
   }
 }
 
@@ -151,7 +151,7 @@ void Truth::Watch(const Node& node) {
                       std::to_string(it->second));
       }
     }
-    if (raft.last_index() > 0 && lineage_->IsHeir(p) && groups_[p].entries.empty()) {
+    if (raft.last_index() > 0 && lineage_->IsChild(p) && groups_[p].entries.empty()) {
       return Violation(p, id, "is born, but its ancestors haven't ended");
     }
     known.durable = raft.durable_index();
@@ -233,16 +233,16 @@ bool Truth::Advance(uint32_t partition) {
   uint64_t state = group.states.back();
   if (entry.kind == raft::EntryKind::kData) {
     std::string_view payload = Bytes(entry);
-    const auto verdict = group.settling->Judge(entry.index, entry.term, payload);
+    const auto verdict = group.resolver->Judge(entry.index, entry.term, payload);
     if (!verdict.ok()) Violation(partition, raft::kNoNode, "an entry is damaged");
     if (!verdict.ok() || verdict.value().open) return false;
-    if (verdict.value().is_void) payload = payload.substr(0, verdict.value().in_force);
+    if (verdict.value().is_aborted) payload = payload.substr(0, verdict.value().final_bytes);
     if (!payload.empty()) {
       if (group.has_ended) Violation(partition, raft::kNoNode, "goes on behind its end");
-      const bool is_far = CarriesOutFar(payload);
-      (*report_)[Count::kFar] += is_far ? 1 : 0;
-      const uint64_t before = is_far ? 0 : group.revision;
-      CheckRevisions(partition, entry, payload, is_far);
+      const bool is_distributed = AppliesIntent(payload);
+      (*report_)[Count::kDistributed] += is_distributed ? 1 : 0;
+      const uint64_t before = is_distributed ? 0 : group.revision;
+      CheckRevisions(partition, entry, payload, is_distributed);
       const Status applied = group.keyspace->ApplyPayload(payload);
       if (!applied.ok()) {
         Violation(
@@ -261,48 +261,48 @@ bool Truth::Advance(uint32_t partition) {
 void Truth::MindEnd(uint32_t partition) {
   Group& group = groups_[partition];
   group.has_ended = true;
-  const std::string name = data::EndName(lineage_->groups()[partition].first);
-  const data::End end = data::DecodeEnd(group.keyspace->OwnValue(name)).value();
-  const auto has_ended = [this](const data::Succession& succession) {
-    return std::ranges::all_of(succession.ancestors,
+  const std::string name = data::SealName(lineage_->groups()[partition].first);
+  const data::SealRecord end = data::DecodeSeal(group.keyspace->OwnValue(name)).value();
+  const auto has_ended = [this](const data::Repartition& repartition) {
+    return std::ranges::all_of(repartition.parents,
                                [this](const auto& one) { return groups_[one.id].has_ended; });
   };
-  // A merge with others would lose the majorities that have the ancestors' entries.
+  // A merge with others would lose the majorities that have the parents' entries.
   if (raft::DecodeMembership(end.membership).value() !=
       std::prev(group.memberships.upper_bound(group.states.size() - 1))->second) {
     Violation(partition, raft::kNoNode, "its heirs have other members than it had");
   }
-  if (!has_ended(end.succession)) return;
+  if (!has_ended(end.repartition)) return;
   Bear(end);
   map_ = lineage_->Map(has_ended);
-  const data::Succession& done = end.succession;
+  const data::Repartition& done = end.repartition;
   ++(*report_)[done.splits() ? Count::kSplits : done.merges() ? Count::kMerges : Count::kRenewals];
 }
 
-void Truth::Bear(const data::End& end) {
-  std::vector<std::unique_ptr<data::Keyspace>> ancestors;
-  std::vector<std::unique_ptr<data::Keyspace>> heirs;
+void Truth::Bear(const data::SealRecord& end) {
+  std::vector<std::unique_ptr<data::Keyspace>> parents;
+  std::vector<std::unique_ptr<data::Keyspace>> children;
   std::multiset<std::string> keys;
   uint64_t revision = 0;
-  for (const data::Share& one : end.succession.ancestors) {
+  for (const data::Share& one : end.repartition.parents) {
     Group& group = groups_[one.id];
     keys.merge(KeysOf(*group.keyspace));
     revision = std::max(revision, group.revision);
-    ancestors.push_back(std::exchange(group.keyspace, EmptyKeyspace(one.slots(), &clock_)));
+    parents.push_back(std::exchange(group.keyspace, EmptyKeyspace(one.slots(), &clock_)));
   }
-  for (const data::Share& one : end.succession.heirs) {
-    heirs.push_back(std::move(groups_[one.id].keyspace));
+  for (const data::Share& one : end.repartition.children) {
+    children.push_back(std::move(groups_[one.id].keyspace));
   }
-  data::InheritKeyspaces(end, ancestors, heirs);
+  data::InheritKeyspaces(end, parents, children);
   std::multiset<std::string> inherited;
-  for (size_t i = 0; i < heirs.size(); ++i) {
-    const uint32_t id = end.succession.heirs[i].id;
+  for (size_t i = 0; i < children.size(); ++i) {
+    const uint32_t id = end.repartition.children[i].id;
     Group& group = groups_[id];
-    group.keyspace = std::move(heirs[i]);
+    group.keyspace = std::move(children[i]);
     inherited.merge(KeysOf(*group.keyspace));
     group.revision = revision;
     group.revisions = RevisionsOf(*group.keyspace);
-    for (const data::Share& one : end.succession.ancestors) {
+    for (const data::Share& one : end.repartition.parents) {
       const std::map<uint16_t, uint64_t>& of_slots = groups_[one.id].slot_revisions;
       group.slot_revisions.insert(of_slots.begin(), of_slots.end());
     }
@@ -314,12 +314,13 @@ void Truth::Bear(const data::End& end) {
     board_.AddTerm(id, first.index, first.term);
   }
   if (inherited != keys) {
-    Violation(end.succession.id(), raft::kNoNode, "heirs have other keys than their ancestors had");
+    Violation(end.repartition.id(), raft::kNoNode,
+              "heirs have other keys than their ancestors had");
   }
 }
 
 void Truth::CheckRevisions(uint32_t partition, const raft::Entry& entry, std::string_view payload,
-                           bool is_far) {
+                           bool is_distributed) {
   Group& group = groups_[partition];
   const Status status = data::ForEachEffect(payload, [&](const data::Effect& effect) {
     const uint64_t revision = effect.meta.revision;
@@ -330,7 +331,7 @@ void Truth::CheckRevisions(uint32_t partition, const raft::Entry& entry, std::st
     // The changes of a transaction in a history share theirs, which Past looks at.
     const bool is_clients = effect.database < data::kOwnDatabase && !effect.key.empty();
     uint64_t& in_slot = group.slot_revisions[is_clients ? effect.slot : kSlots];
-    const uint64_t before = is_far && is_clients ? in_slot : group.revision;
+    const uint64_t before = is_distributed && is_clients ? in_slot : group.revision;
     in_slot = std::max(in_slot, revision);
     // A mark of the time changes nothing, and may repeat the last one (Partition::SeparateBatch).
     const bool is_mark =
@@ -340,8 +341,8 @@ void Truth::CheckRevisions(uint32_t partition, const raft::Entry& entry, std::st
                 "revision " + std::to_string(revision) + " of entry " +
                     Text({entry.index, entry.term}) + " comes behind " + std::to_string(before));
     }
-    // No client sees that of an end, and heirs go on from the one that it names.
-    const bool is_end = effect.database == data::kOwnDatabase && data::IsEndName(effect.key);
+    // No client sees that of an end, and children go on from the one that it names.
+    const bool is_end = effect.database == data::kOwnDatabase && data::IsSealName(effect.key);
     if (!is_end) group.revision = std::max(group.revision, revision);
     return Status::Ok();
   });
@@ -372,7 +373,7 @@ void Truth::CompareState(const Node& node) {
     const uint64_t applied = partition->applied_index();
     const bool idle_leader = partition->ready() && partition->memory_end() == applied;
     if (!partition->follows() && !idle_leader) continue;
-    if (partition->has_ended()) continue;               // its heirs may have taken the keys
+    if (partition->has_ended()) continue;               // its children may have taken the keys
     if (applied >= groups_[p].states.size()) continue;  // a violation already
     const std::optional<std::string> state = node.DumpOf(p);
     if (!state.has_value()) continue;

@@ -47,7 +47,7 @@ class Truth {
     std::map<uint64_t, raft::Membership> memberships;  // by the index of their entry; 0: founding
     std::map<uint64_t, raft::NodeId> leaders;          // by term
     std::unique_ptr<data::Keyspace> keyspace;          // the state behind the last of `states`
-    std::unique_ptr<txn::Settling> settling;           // what of the entries is in force
+    std::unique_ptr<txn::Resolver> resolver;           // what of the entries is in force
     bool has_ended = false;
     uint64_t revision = 0;                        // the last one given out
     std::map<std::string, uint64_t> revisions;    // by record key
@@ -70,11 +70,11 @@ class Truth {
   void Append(uint32_t partition, const raft::Entry& entry);
   // Goes on to the state behind the next entry. False: it isn't known yet what that does.
   bool Advance(uint32_t partition);
-  // Bears its heirs when all ancestors have ended.
+  // Bears its children when all parents have ended.
   void MindEnd(uint32_t partition);
-  void Bear(const data::End& end);
+  void Bear(const data::SealRecord& end);
   void CheckRevisions(uint32_t partition, const raft::Entry& entry, std::string_view payload,
-                      bool is_far);
+                      bool is_distributed);
   void Violation(uint32_t partition, raft::NodeId node, const std::string& what);
 
   const Lineage* const lineage_;

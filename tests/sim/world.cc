@@ -35,8 +35,8 @@ bool HasMoves(uint64_t seed, Mutant mutant) {
 }
 
 // One seed of seven, none of those in regressions.txt. Other mutants are caught without.
-bool RunsFar(uint64_t seed, Mutant mutant) {
-  if (mutant != Mutant::kNone) return IsOfFar(mutant);
+bool RunsDistributed(uint64_t seed, Mutant mutant) {
+  if (mutant != Mutant::kNone) return IsOfDistributed(mutant);
   return seed % 7 == 0 || (HasMoves(seed, mutant) && seed % 7 < 3);
 }
 
@@ -84,7 +84,7 @@ void World::Machine::Start() {
   const Status booted = node_->Boot();
   if (booted.ok()) {
     world_->truth_->Booted(*node_);
-    turn_ = log_ = persist_ = io_ = heirs_ = false;
+    turn_ = log_ = persist_ = io_ = children_ = false;
     ScheduleTick();
     if (options_.has_histories) SchedulePast();
     Touched();
@@ -124,7 +124,7 @@ void World::Machine::Crash(bool machine) {
     disks_->stores.KillProcess(&rng);
   }
   node_ = nullptr;
-  signs_ = nullptr;
+  liveness_ = nullptr;
   // Its store of the meta group may be behind.
   if (world_->has_moves()) view_ -= rng.Below(std::min<size_t>(view_, 8) + 1);
   MaybeDamage();
@@ -235,11 +235,11 @@ void World::Machine::ScheduleWork() {
       if (world_->rng_.Chance(1, 10)) node->CollectStep(&world_->rng_);
     });
   }
-  if (!heirs_ && node_->heirs()->HasWork()) {
-    heirs_ = true;
+  if (!children_ && node_->children()->HasWork()) {
+    children_ = true;
     Later(1 + rng.Below(rng.Chance(1, 2) ? weather.disk_us : weather.io_us), [this](Node* node) {
-      heirs_ = false;
-      node->heirs()->Step(&world_->rng_);
+      children_ = false;
+      node->children()->Step(&world_->rng_);
     });
   }
   if (!io_ && node_->snapshots()->HasWork()) {
@@ -268,7 +268,7 @@ void World::Machine::TurnEnd() {
 void World::Machine::ScheduleTick() {
   Later(1 + world_->rng_.Below(world_->weather_.tick_us), [this](Node* node) {
     node->Tick();
-    if (signs_ != nullptr) ExchangeSigns();
+    if (liveness_ != nullptr) ExchangeLiveness();
     if (options_.has_moves) FollowPlans();
     ScheduleTick();
   });
@@ -286,7 +286,7 @@ void World::Machine::SchedulePast() {
 World::World(uint64_t seed, Mutant mutant)
     : rng_(seed),
       damage_rng_(seed + 1),
-      signs_rng_(seed + 2),
+      liveness_rng_(seed + 2),
       past_rng_(seed + 3),
       seed_(seed),
       mutant_(mutant) {
@@ -299,7 +299,8 @@ World::World(uint64_t seed, Mutant mutant)
   lineage_ = Lineage(rng_.Chance(1, 4) ? 2 : 1);
   const bool splits = HasSplits(seed, mutant);
   // None of those in regressions.txt.
-  const bool has_lists = seed % 7 == 2 || seed % 7 == 6 || RunsFar(seed, mutant) || moves || splits;
+  const bool has_lists =
+      seed % 7 == 2 || seed % 7 == 6 || RunsDistributed(seed, mutant) || moves || splits;
   const bool spreads = has_lists || HasHistories(seed, mutant);
   if (spreads) {
     lineage_ = splits ? Lineage::Random(&rng_) : Lineage(2 + static_cast<uint32_t>(seed % 2));
@@ -314,9 +315,9 @@ World::World(uint64_t seed, Mutant mutant)
   options.mutant = mutant;
   options.spreads = spreads;
   options.has_histories = HasHistories(seed, mutant);
-  options.runs_far = RunsFar(seed, mutant);
+  options.runs_distributed = RunsDistributed(seed, mutant);
   options.has_moves = moves;
-  if (options.runs_far) weather_.transfer += 5;  // which takes leaders apart
+  if (options.runs_distributed) weather_.transfer += 5;  // which takes leaders apart
   options.notes_synced = mutant == Mutant::kNone && weather_.membership == 0 && seed % 4 != 0;
   options.group = RandomGroupConfig();
   options.drops_values = seed % 3 == 1;
@@ -340,7 +341,7 @@ World::World(uint64_t seed, Mutant mutant)
   clients.long_commands = options.gives_way;
   clients.repeats = seed % 5 == 2;
   clients.spreads = has_lists;
-  clients.reads_lists = options.runs_far;
+  clients.reads_lists = options.runs_distributed;
   clients.clients = 2 + rng_.Below(6);
   clients.timeout_us = 200'000 + rng_.Below(1'300'000);
   clients.wander_percent = rng_.Below(40);
@@ -448,13 +449,13 @@ Report World::Run() {
   clients_->Start();
   if (histories_ != nullptr) BeginHistories();
   // Two seeds of five.
-  has_signs_ = seed_ % 5 == 2 || seed_ % 5 == 4;
-  if (has_signs_) Beat();
-  if (has_signs_ && signs_rng_.Chance(1, 2)) {
-    weather_.bytes_per_second = 125'000 << signs_rng_.Below(8);  // from 1 Mbit/s on
+  has_liveness_ = seed_ % 5 == 2 || seed_ % 5 == 4;
+  if (has_liveness_) Beat();
+  if (has_liveness_ && liveness_rng_.Chance(1, 2)) {
+    weather_.bytes_per_second = 125'000 << liveness_rng_.Below(8);  // from 1 Mbit/s on
   }
   NextFault();
-  NextSuccession(0);
+  NextRepartition(0);
   RunUntil(weather_.run_us);
   if (report_.violation.empty()) Repair();
   for (const auto& machine : machines_) {
@@ -546,9 +547,9 @@ bool World::Converged() {
     if (leader == nullptr || !leader->node()->partition(p)->ready()) return false;
     const raft::Group& best = leader->node()->group(p);
     if (best.changing() || best.commit_index() != best.last_index()) return false;
-    // Nothing is left of far transactions.
+    // Nothing is left of distributed transactions.
     const engine::Partition& led = *leader->node()->partition(p);
-    if (led.has_holds() || !led.keyspace().far().decided().empty()) return false;
+    if (led.has_latches() || !led.keyspace().txn_records().commit_records().empty()) return false;
     for (const auto& machine : machines_) {
       if (machine->node() == nullptr) return false;
       if (!raft::IsMemberOf(best.membership(), machine->id())) continue;
@@ -584,15 +585,15 @@ void World::CheckBounds() {
                           std::to_string(group.log_bytes()) + " bytes of log in memory");
       }
     }
-    // A node that is removed may never hear what became of an ancestor's last entries. Their files
-    // go with the ancestor, which is never deleted here.
-    const bool keeps_ancestor = std::ranges::any_of(lineage_.ids(), [&](uint32_t p) {
+    // A node that is removed may never hear what became of a parent's last entries. Their files
+    // go with the parent, which is never deleted here.
+    const bool keeps_parent = std::ranges::any_of(lineage_.ids(), [&](uint32_t p) {
       const raft::Group& group = machine->node()->group(p);
       return has_moves() && truth_->map().HasEnded(p) &&
              !machine->node()->partition(p)->has_ended() &&
              group.last_index() > group.applied_index();
     });
-    if (keeps_ancestor) continue;
+    if (keeps_parent) continue;
     if (member && files_are_bounded && machine->disks().files.UsedBytes() > kMostFileBytes) {
       report_.Violation("node " + std::to_string(machine->id()) + " keeps " +
                         std::to_string(machine->disks().files.UsedBytes()) +

@@ -167,8 +167,8 @@ class World final : public HistoryClients::Host {
   bool IsPlaced(uint32_t partition);
 
   // ---- splits.cc
-  // The succession at this place of the lineage comes after a while, and then the later ones.
-  void NextSuccession(size_t number);
+  // The repartition at this place of the lineage comes after a while, and then the later ones.
+  void NextRepartition(size_t number);
   void End(size_t number);
   // One that has slots.
   uint32_t AnyPartition();
@@ -187,7 +187,7 @@ class World final : public HistoryClients::Host {
 
   Rng rng_;
   Rng damage_rng_;
-  Rng signs_rng_;
+  Rng liveness_rng_;
   Rng past_rng_;
   const uint64_t seed_;
   const Mutant mutant_;
@@ -207,7 +207,7 @@ class World final : public HistoryClients::Host {
   std::map<Link, uint64_t> slow_us_;      // when the last one of SendSlowly has left
   std::vector<Frame> old_frames_;
   std::deque<cluster::View> views_;  // all that the meta group has known; none in most seeds
-  bool has_signs_ = false;
+  bool has_liveness_ = false;
   bool repaired_ = false;
   std::unique_ptr<Truth> truth_;
   std::unique_ptr<Clients> clients_;
@@ -252,18 +252,18 @@ class World::Machine final : public Surroundings {
 
   // ---- liveness.cc
   // Null while its process shows none.
-  transport::SignsOfLife* signs();
+  transport::Liveness* liveness();
 
  private:
-  // As cluster::Cluster::ExchangeSigns.
-  void ExchangeSigns();
+  // As cluster::Cluster::ExchangeLiveness.
+  void ExchangeLiveness();
 
   // ---- moves.cc
   bool ReachesMeta();
   void FollowPlans();
   void ReportMembers(uint32_t partition, const cluster::PartitionRecord& known);
   void Reconcile(uint32_t partition, const cluster::View& view);
-  void AskForFates(uint32_t partition, const cluster::PartitionRecord& record);
+  void AskForCommitStatuses(uint32_t partition, const cluster::PartitionRecord& record);
 
   // ---- world.cc
   void MaybeDamage();
@@ -283,11 +283,11 @@ class World::Machine final : public Surroundings {
   uint64_t life_ = 0;
   uint64_t paused_until_us_[3] = {};  // by way
   uint64_t stopped_until_us_ = 0;     // the process as a whole
-  std::unique_ptr<transport::SignsOfLife> signs_;
+  std::unique_ptr<transport::Liveness> liveness_;
   size_t view_ = 0;  // the one of views_ that it goes by
   uint64_t view_due_us_ = 0;
   // Steps that are in the queue.
-  bool turn_ = false, log_ = false, persist_ = false, io_ = false, heirs_ = false;
+  bool turn_ = false, log_ = false, persist_ = false, io_ = false, children_ = false;
   bool rested_ = false;  // nothing was done since the turn ended
   // What the turn has for others.
   std::map<raft::NodeId, transport::FrameWriter> outbox_;

@@ -1,4 +1,4 @@
-"""Keeps the leaders of the partitions on several nodes, and counts the far transactions that come of it."""
+"""Keeps the leaders of the partitions on several nodes, and counts the distributed transactions that come of it."""
 
 import contextlib
 import threading

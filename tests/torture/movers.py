@@ -36,7 +36,7 @@ class Movers:
         ids = [line.split()[0] for line in c("CLUSTER", "NODES").splitlines() if b"noaddr" not in line and b"handshake" not in line]
         if len(ids) <= self.factor:
             return
-        # Two get the same voters, so that there are near transactions as well.
+        # Two get the same voters, so that there are local transactions as well.
         voters = self.random.sample(ids, self.factor)
         for row in self.random.sample(rows, min(2, len(rows))):
             c("CLUSTER", "SETPLACE", 0, f"place/plan/{row[b'id']}", plan_value([each.decode() for each in voters]))

@@ -9,7 +9,6 @@ Prints `N passed, N failed`. Namespaces are tested where the machine allows them
 import functools
 import os
 import random
-import socket
 import subprocess
 import sys
 import tempfile

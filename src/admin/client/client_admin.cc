@@ -135,20 +135,20 @@ void ClientList(SessionContext& ctx) {
   if (!FilterParser(ctx, /*is_kill=*/false, &query.filter).Parse(&ids)) return;
   query.asking = ctx.client.id;
   query.request_bytes = RequestBytes(ctx.args);
-  ReplyAudience(ctx, {{}, query.Words(), {}, true, false}, /*whole=*/false,
-                [ids](const cluster::Audience& lines, resp::Writer& reply) {
-                  LinesById all;
-                  for (const auto& [line, times] : lines) all.emplace(IdOf(line), line);
-                  std::string text;
-                  if (ids.empty()) {
-                    for (const auto& [id, line] : all) text += line;
-                  }
-                  for (const uint64_t id : ids) {
-                    const auto line = all.find(id);
-                    if (line != all.end()) text += line->second;
-                  }
-                  reply.Verbatim("txt", text);
-                });
+  ReplyFromAllNodes(ctx, {{}, query.Words(), {}, true, false}, /*whole=*/false,
+                    [ids](const cluster::ClusterSubscribers& lines, resp::Writer& reply) {
+                      LinesById all;
+                      for (const auto& [line, times] : lines) all.emplace(IdOf(line), line);
+                      std::string text;
+                      if (ids.empty()) {
+                        for (const auto& [id, line] : all) text += line;
+                      }
+                      for (const uint64_t id : ids) {
+                        const auto line = all.find(id);
+                        if (line != all.end()) text += line->second;
+                      }
+                      reply.Verbatim("txt", text);
+                    });
 }
 
 void ClientKill(SessionContext& ctx) {
@@ -164,20 +164,20 @@ void ClientKill(SessionContext& ctx) {
   const uint64_t asking = query.asking = ctx.client.id;
   const bool asking_too = query.filter.Matches(ctx.client);
   Core* home = &ctx.core;
-  ReplyAudience(
-      ctx, {{}, query.Words(), {}, true, true}, /*whole=*/false,
-      [home, asking, asking_too, old_form](const cluster::Audience& closed, resp::Writer& reply) {
-        const int64_t killed = closed.empty() ? 0 : closed.begin()->second;
-        if (!old_form) {
-          reply.Integer(killed);
-        } else if (killed == 0) {
-          reply.Error("ERR No such client");
-        } else {
-          reply.Ok();
-        }
-        Client* client = asking_too ? home->FindClient(asking) : nullptr;
-        if (client != nullptr) client->close_after_reply = true;
-      });
+  ReplyFromAllNodes(ctx, {{}, query.Words(), {}, true, true}, /*whole=*/false,
+                    [home, asking, asking_too, old_form](const cluster::ClusterSubscribers& closed,
+                                                         resp::Writer& reply) {
+                      const int64_t killed = closed.empty() ? 0 : closed.begin()->second;
+                      if (!old_form) {
+                        reply.Integer(killed);
+                      } else if (killed == 0) {
+                        reply.Error("ERR No such client");
+                      } else {
+                        reply.Ok();
+                      }
+                      Client* client = asking_too ? home->FindClient(asking) : nullptr;
+                      if (client != nullptr) client->close_after_reply = true;
+                    });
 }
 
 void ClientPause(SessionContext& ctx) {
@@ -239,8 +239,8 @@ BlockedAt FindBlocked(Core& core, uint64_t id, bool with_error) {
     return {{}, 0, /*found=*/true, /*ended=*/true};
   }
   if (client == nullptr || !client->blocked) return {};
-  if (client->unblock_far) {
-    client->unblock_far(with_error);
+  if (client->unblock_distributed) {
+    client->unblock_distributed(with_error);
     client->KeepEndingWait(with_error);
     return {{}, 0, /*found=*/true, /*ended=*/true};
   }

@@ -333,7 +333,7 @@ void ClusterTransfer(ExecContext& ctx) {
   ctx.TellsNoState();
   if (id == ctx.partition().replica()->group().self()) return ctx.reply.Simple("OK");
   // An attempt stops the partition's writes for an election timeout, and a request over several
-  // partitions asks again and again (Cluster::BringTogether).
+  // partitions asks again and again (Cluster::ColocateLeaders).
   const auto status = ctx.partition().replica()->group().StatusOf(id);
   if (status.has_value() && (!status->active || status->stalls)) {
     return ctx.Error("ERR Node " + FormatId(id) + " can't lead now: it doesn't answer the leader");

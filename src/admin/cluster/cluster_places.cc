@@ -41,19 +41,19 @@ CopiesHere FindCopies(engine::Core& core) {
   return copies;
 }
 
-// Until an heir's are known they are its ancestor's, which it begins with.
+// Until a child's are known they are its parent's, which it begins with.
 cluster::PartitionRecord MembersOf(const engine::Core& core, const engine::SlotMap::Row& row) {
   const cluster::Cluster* const all = ServicesOf(core).cluster;
   cluster::PartitionRecord record;
   if (all != nullptr) record = all->view(core).RecordOf(row.id);
   if (record.voters.empty() && row.standing->has_copy()) record.voters = row.standing->voters();
   if (!record.voters.empty()) return record;
-  const engine::SlotMap::Row* ancestor = nullptr;
+  const engine::SlotMap::Row* parent = nullptr;
   for (const engine::SlotMap::Row& other : core.engine().map().all()) {
     const bool is_one = other.has_ended && other.id < row.id && other.slots.Has(row.slots.first);
-    if (is_one && (ancestor == nullptr || other.id > ancestor->id)) ancestor = &other;
+    if (is_one && (parent == nullptr || other.id > parent->id)) parent = &other;
   }
-  return ancestor == nullptr ? record : MembersOf(core, *ancestor);
+  return parent == nullptr ? record : MembersOf(core, *parent);
 }
 
 // `copy`: null when this node has none.
@@ -158,7 +158,7 @@ void ClusterChanged(engine::ExecContext& ctx) {
   uint64_t index;
   if (!ParseUint64(ctx.args[3], &index)) return ctx.Error(engine::kNotInteger);
   if (ctx.partition().is_meta()) return ctx.Error("ERR Invalid partition number");
-  engine::LentCore* const core = ctx.partition().host()->core();
+  engine::CoreState* const core = ctx.partition().host()->core();
   std::string bytes;
   AppendFields(&bytes,
                core->changed_keys().Since(ctx.partition(), index, core->clock().MonotonicMs()));

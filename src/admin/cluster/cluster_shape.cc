@@ -54,22 +54,22 @@ void PutRecord(engine::ExecContext& ctx, std::string_view name, std::string_view
   ctx.Put(&key, data::ObjectType::kString, value, expiry);
 }
 
-// The planner may know of the heirs already, but its plans give way to the latest move.
-void BequeathPlan(engine::ExecContext& ctx, const cluster::Plans& plans,
-                  const data::Succession& succession) {
+// The planner may know of the children already, but its plans give way to the latest move.
+void HandOffPlan(engine::ExecContext& ctx, const cluster::Plans& plans,
+                 const data::Repartition& repartition) {
   const auto moved_ms = [&plans](const data::Share& one) { return plans.MovedMs(one.id); };
-  const uint32_t old = std::ranges::max(succession.ancestors, {}, moved_ms).id;
+  const uint32_t old = std::ranges::max(repartition.parents, {}, moved_ms).id;
   if (!plans.of_partitions.contains(old)) return;
   const std::string pin_name = cluster::PinKey(old);
-  for (const data::Share& heir : succession.heirs) {
+  for (const data::Share& child : repartition.children) {
     const engine::Key pin = ctx.FindForWriteIn(0, pin_name);
     const bool was_moved = pin && plans.MovedMs(old) != 0;
     if (was_moved) {
-      PutRecord(ctx, cluster::PinKey(heir.id), cluster::PlaceValue(plans.MovedMs(old)),
+      PutRecord(ctx, cluster::PinKey(child.id), cluster::PlaceValue(plans.MovedMs(old)),
                 ctx.ExpiryOf(pin));
     }
-    if (was_moved || !plans.of_partitions.contains(heir.id)) {
-      PutRecord(ctx, cluster::PlanKey(heir.id), cluster::PlaceValue(plans.Lasting(old)));
+    if (was_moved || !plans.of_partitions.contains(child.id)) {
+      PutRecord(ctx, cluster::PlanKey(child.id), cluster::PlaceValue(plans.Lasting(old)));
     }
   }
 }
@@ -191,24 +191,24 @@ void ClusterSetshape(engine::ExecContext& ctx) {
   cluster::ViewBuilder all;
   CHECK(all.Reset(ctx.partition().keyspace()).ok());
   for (const engine::Shape::Change& change : wanted.value().changes) {
-    const engine::Shape::Change* const before = present.FindChange(change.succession.id());
+    const engine::Shape::Change* const before = present.FindChange(change.repartition.id());
     if (change.is_done && before != nullptr && !before->is_done) {
-      BequeathPlan(ctx, all.view().plans, change.succession);
+      HandOffPlan(ctx, all.view().plans, change.repartition);
     }
   }
   ForgetGoneGroups(ctx, all.view(), wanted.value());
   ctx.reply.Ok();
 }
 
-// CLUSTER END partition FOR succession | DECLINE id
+// CLUSTER END partition FOR repartition | DECLINE id
 void ClusterEnd(engine::ExecContext& ctx) {
   uint64_t id;
-  data::Succession succession;
+  data::Repartition repartition;
   ByteReader in(ctx.args[4]);
   if (ctx.args[3] == "DECLINE" && ParseUint64(ctx.args[4], &id) && id <= UINT32_MAX) {
-    ctx.DeclineSuccession(static_cast<uint32_t>(id));
-  } else if (ctx.args[3] == "FOR" && ReadFields(&in, &succession)) {
-    ctx.EndPartitions(succession);
+    ctx.DeclineRepartition(static_cast<uint32_t>(id));
+  } else if (ctx.args[3] == "FOR" && ReadFields(&in, &repartition)) {
+    ctx.EndPartitions(repartition);
   } else {
     return ctx.Error(engine::kSyntaxError);
   }

@@ -173,7 +173,7 @@ void ClusterHasleader(engine::ExecContext& ctx) {
   for (const std::string_view word : ctx.args.subspan(2)) {
     uint64_t id;
     if (!ParseUint64(word, &id) || id > UINT32_MAX) return ctx.Error(engine::kNotInteger);
-    // One that this node doesn't know may be an heir with a leader.
+    // One that this node doesn't know may be a child with a leader.
     const auto partition = static_cast<uint32_t>(id);
     led += !engine.map().Serves(partition) || engine.LeaderOf(partition) != raft::kNoNode;
   }

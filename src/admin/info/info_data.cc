@@ -475,7 +475,7 @@ InfoValue Persisted(const InfoContext& info) {
 
 template <auto kMember>
 InfoValue Reshaped(const InfoContext& info) {
-  return (info.engine.successions().counts().*kMember).load();
+  return (info.engine.repartitions().counts().*kMember).load();
 }
 
 constexpr InfoRow kHoldfast[] = {
@@ -486,13 +486,13 @@ constexpr InfoRow kHoldfast[] = {
      [](const InfoContext& info) -> InfoValue {
        return uint64_t{info.engine.map().partitions().size()};
      }},
-    {"partition_splits", Reshaped<&engine::Successions::Counts::splits>, kCounter,
+    {"partition_splits", Reshaped<&engine::Repartitions::Counts::splits>, kCounter,
      "holdfast_partition_splits_total", "Splits that this node has seen"},
-    {"partition_merges", Reshaped<&engine::Successions::Counts::merges>, kCounter,
+    {"partition_merges", Reshaped<&engine::Repartitions::Counts::merges>, kCounter,
      "holdfast_partition_merges_total", "Merges that this node has seen"},
-    {"partition_core_moves", Reshaped<&engine::Successions::Counts::renewals>, kCounter,
+    {"partition_core_moves", Reshaped<&engine::Repartitions::Counts::renewals>, kCounter,
      "holdfast_partition_core_moves_total", "How often a partition went to another core"},
-    {"partition_changes_open", Reshaped<&engine::Successions::Counts::open>, kGauge,
+    {"partition_changes_open", Reshaped<&engine::Repartitions::Counts::open>, kGauge,
      "holdfast_partition_changes_open",
      "Those of the three whose old stores aren't deleted yet, since not all nodes have caught up"},
     {"durability",

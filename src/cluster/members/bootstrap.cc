@@ -19,7 +19,7 @@
 namespace holdfast::cluster {
 namespace {
 
-constexpr uint64_t kEntranceTickMs = 100;
+constexpr uint64_t kBootstrapTickMs = 100;
 // Between two attempts to reach a node.
 constexpr uint64_t kRedialMs = 200;
 // How long a member of a cluster may take to let this node in.
@@ -27,7 +27,7 @@ constexpr uint64_t kJoinMs = 10'000;
 // Nodes that dial this address are remembered for so long; they try at least every two seconds.
 constexpr uint64_t kCallerMs = 5000;
 constexpr size_t kMaxCallers = 16;
-constexpr size_t kMaxGuests = 256;
+constexpr size_t kMaxWorkspaces = 256;
 // What this node waits for is logged when it changes, and else so often.
 constexpr uint64_t kRemindMs = 60'000;
 
@@ -47,10 +47,10 @@ struct Seed {
   std::string state = "no answer yet";   // for the log
 };
 
-class Entrance final : public transport::PeerHandler {
+class Bootstrap final : public transport::PeerHandler {
  public:
-  Entrance(const EntranceOptions& options, const transport::Credentials& credentials,
-           net::Socket listening)
+  Bootstrap(const BootstrapOptions& options, const transport::Credentials& credentials,
+            net::Socket listening)
       : options_(options), credentials_(credentials), ticker_(&loop_) {
     for (const std::string& address : options.nodes) {
       if (address != credentials_.self.cluster_address) AddSeed(address);
@@ -60,7 +60,7 @@ class Entrance final : public transport::PeerHandler {
     listener_ = std::make_unique<transport::PeerListener>(
         &loop_, std::move(listening), credentials_, std::move(listener),
         [this](transport::AcceptedPeer accepted) { Welcome(std::move(accepted)); });
-    ticker_.Start(kEntranceTickMs, kEntranceTickMs, [this] { Tick(); });
+    ticker_.Start(kBootstrapTickMs, kBootstrapTickMs, [this] { Tick(); });
   }
 
   Result<engine::ClusterEntry> Run() {
@@ -115,7 +115,7 @@ class Entrance final : public transport::PeerHandler {
   void OnDown(transport::PeerLink& link, const Status& why) override {
     Seed* const seed = SeedOf(link);
     if (seed == nullptr) {
-      guests_.remove_if([&link](const auto& guest) { return guest.get() == &link; });
+      workspaces_.remove_if([&link](const auto& workspace) { return workspace.get() == &link; });
       return;
     }
     const transport::Hello& self = credentials_.self;
@@ -172,9 +172,9 @@ class Entrance final : public transport::PeerHandler {
   }
 
   void Welcome(transport::AcceptedPeer accepted) {
-    if (guests_.size() == kMaxGuests) return;  // it dials again
-    guests_.push_back(std::make_unique<transport::PeerLink>(&loop_, ++links_, std::move(accepted),
-                                                            &link_options_, this));
+    if (workspaces_.size() == kMaxWorkspaces) return;  // it dials again
+    workspaces_.push_back(std::make_unique<transport::PeerLink>(
+        &loop_, ++links_, std::move(accepted), &link_options_, this));
   }
 
   void SendState(transport::PeerLink& link) {
@@ -196,8 +196,8 @@ class Entrance final : public transport::PeerHandler {
     const raft::NodeId choice = complete ? ChooseFounder(nodes) : raft::kNoNode;
     if (choice != choice_) {
       choice_ = choice;
-      for (const auto& guest : guests_) {
-        if (guest->up()) SendState(*guest);
+      for (const auto& workspace : workspaces_) {
+        if (workspace->up()) SendState(*workspace);
       }
     }
     nodes.front().choice = choice;
@@ -213,15 +213,15 @@ class Entrance final : public transport::PeerHandler {
   }
 
   void Tick() {
-    waited_ms_ += kEntranceTickMs;
-    reminded_ms_ += kEntranceTickMs;
-    for (const auto& guest : guests_) guest->Tick(kEntranceTickMs);
+    waited_ms_ += kBootstrapTickMs;
+    reminded_ms_ += kBootstrapTickMs;
+    for (const auto& workspace : workspaces_) workspace->Tick(kBootstrapTickMs);
     for (const auto& seed : seeds_) {
-      seed->called_ms += kEntranceTickMs;
+      seed->called_ms += kBootstrapTickMs;
       if (seed->link == nullptr) continue;
-      seed->link->Tick(kEntranceTickMs);
+      seed->link->Tick(kBootstrapTickMs);
       if (!seed->asked_ms.has_value()) continue;
-      *seed->asked_ms += kEntranceTickMs;
+      *seed->asked_ms += kBootstrapTickMs;
       if (*seed->asked_ms >= kJoinMs) {
         seed->link->Close(Status::IoError("it did not let this node in in time"));
       }
@@ -257,7 +257,7 @@ class Entrance final : public transport::PeerHandler {
 
   void Report() {
     const std::string waiting = WaitingFor();
-    if (waiting.empty() || waited_ms_ < 10 * kEntranceTickMs) return;
+    if (waiting.empty() || waited_ms_ < 10 * kBootstrapTickMs) return;
     if (waiting == reported_ && reminded_ms_ < kRemindMs) return;
     reported_ = waiting;
     reminded_ms_ = 0;
@@ -269,13 +269,13 @@ class Entrance final : public transport::PeerHandler {
     loop_.Stop();
   }
 
-  const EntranceOptions options_;
+  const BootstrapOptions options_;
   const transport::Credentials credentials_;
   const transport::PeerLinkOptions link_options_;
   net::EventLoop loop_;
   uint64_t links_ = 0;
   std::vector<std::unique_ptr<Seed>> seeds_;
-  std::list<std::unique_ptr<transport::PeerLink>> guests_;  // nodes that have dialed this one
+  std::list<std::unique_ptr<transport::PeerLink>> workspaces_;  // nodes that have dialed this one
   std::unique_ptr<transport::PeerListener> listener_;
   net::Timer ticker_;
   uint64_t waited_ms_ = 0;
@@ -315,11 +315,11 @@ raft::NodeId ChooseFounder(const std::vector<EmptyNode>& nodes) {
   return founder.id;
 }
 
-Result<engine::ClusterEntry> EnterCluster(const EntranceOptions& options,
+Result<engine::ClusterEntry> EnterCluster(const BootstrapOptions& options,
                                           const transport::Credentials& credentials,
                                           net::Socket listening) {
   CHECK(credentials.self.cluster_id == 0);
-  return Entrance(options, credentials, std::move(listening)).Run();
+  return Bootstrap(options, credentials, std::move(listening)).Run();
 }
 
 }  // namespace holdfast::cluster

@@ -48,7 +48,7 @@ Status DecodeEmptyNode(std::string_view bytes, EmptyNode* node);
 // the same ones.
 raft::NodeId ChooseFounder(const std::vector<EmptyNode>& nodes);
 
-struct EntranceOptions {
+struct BootstrapOptions {
   std::vector<std::string> nodes;  // cluster addresses; this node's own may be among them
   Claim claim = Claim::kJoin;
   uint64_t listen_ms = 0;   // how long a founder listens that was told of nobody else
@@ -58,7 +58,7 @@ struct EntranceOptions {
 // Blocks until the node may found a cluster or was let into one. `listening`: the cluster port.
 // `credentials` are those of a node without a cluster. Start-up thread. Errors: the time is over,
 // or the data directory was copied (Code::kDuplicate).
-Result<engine::ClusterEntry> EnterCluster(const EntranceOptions& options,
+Result<engine::ClusterEntry> EnterCluster(const BootstrapOptions& options,
                                           const transport::Credentials& credentials,
                                           net::Socket listening);
 

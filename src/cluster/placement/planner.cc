@@ -106,8 +106,8 @@ bool AllHaveEverything(const View& view, const engine::SlotMap& map,
   });
 }
 
-// A busy node gives leaders away, unless that would make many of its requests far transactions.
-// They come together again when one node could do it all.
+// A busy node gives leaders away, unless that would make many of its requests distributed
+// transactions. They come together again when one node could do it all.
 bool AreLeadersApart(const View& view, const std::vector<PlacementNode>& nodes) {
   uint32_t all = 0;
   bool is_busy = false;
@@ -212,7 +212,7 @@ PlaceRecords NextPlans(const View& view, const engine::SlotMap& map, const Circu
     if (plan == view.plans.Lasting(partition.id)) continue;
     records.emplace_back(PlanKey(partition.id), plan == Plan() ? "" : PlaceValue(plan));
   }
-  // Plans::has_places may go by that of an ancestor, which stays as long as a node is away.
+  // Plans::has_places may go by that of a parent, which stays as long as a node is away.
   for (const auto& [id, plan] : view.plans.of_partitions) {
     if (!map.Serves(id) && plan.voters.empty() == has_places) records.emplace_back(PlanKey(id), "");
   }

@@ -15,8 +15,8 @@
 //
 // Values are format(1) and the fields, as base/fields.h has them. CLUSTER SETPLACE writes them,
 // from kProtocolWithPlans on. It writes nothing unless each record named behind
-// kIfPrefix has the value given there: nobody may undo a CLUSTER MOVE that it hasn't seen. Heirs
-// get their ancestor's plan, and the pin of a move, in the entry that makes them partitions.
+// kIfPrefix has the value given there: nobody may undo a CLUSTER MOVE that it hasn't seen. Children
+// get their parent's plan, and the pin of a move, in the entry that makes them partitions.
 #pragma once
 
 #include <cstdint>
@@ -45,7 +45,7 @@ struct NodeReport {
   std::string zone;
   uint32_t busy = 0;           // percent of the time, of its busiest core, over some minutes
   uint32_t spread = 0;         // percent of its requests that have keys of several partitions
-  uint64_t room = UINT64_MAX;  // LentCore::DiskRoom, give or take a tenth
+  uint64_t room = UINT64_MAX;  // CoreState::DiskRoom, give or take a tenth
   static auto Fields(auto& self) {
     return std::tie(self.weight, self.zone, self.busy, self.spread, self.room);
   }

@@ -103,7 +103,7 @@ Rebalancer::Rebalancer(engine::Engine* engine)
 
 void Rebalancer::TakeView(const engine::Core& core, std::shared_ptr<const View> view) {
   for (const engine::SlotMap::Row& row : engine_->map().partitions()) {
-    // An heir is where its ancestors were, also before it has said so.
+    // A child is where its parents were, also before it has said so.
     const bool is_known = !view->plans.has_places() || !view->RecordOf(row.id).voters.empty();
     if (row.core == core.number() && is_known) row.standing->NoteFamily(FamilyOf(*view, row.id));
   }
@@ -189,9 +189,9 @@ void Rebalancer::ReportNode(Side* side) {
   const auto it = side->view->plans.reports.find(node_);
   if (it != side->view->plans.reports.end()) {
     const NodeReport& known = it->second;
-    const auto is_near = [](double a, double b) { return std::abs(a - b) < kLeastLoadChange; };
+    const auto is_local = [](double a, double b) { return std::abs(a - b) < kLeastLoadChange; };
     if (known.weight == report.weight && known.zone == report.zone &&
-        is_near(known.busy, report.busy) && is_near(known.spread, report.spread) &&
+        is_local(known.busy, report.busy) && is_local(known.spread, report.spread) &&
         IsAbout(known.room, report.room)) {
       return;
     }
@@ -220,8 +220,8 @@ bool Rebalancer::Borrow(const engine::Core& core, const std::vector<uint32_t>& p
   return true;
 }
 
-// Two that are merged have to have the same learners. Reshaper::BringTogether pins them to the same
-// nodes.
+// Two that are merged have to have the same learners. Reshaper::ColocateLeaders pins them to the
+// same nodes.
 void Rebalancer::NeedBothOfMerges(const Side& side) {
   const Plans& plans = side.view->plans;
   const std::span<const engine::SlotMap::Row> all = engine_->map().partitions();
@@ -282,7 +282,7 @@ bool Rebalancer::Gather(const engine::Core& core, const std::vector<uint32_t>& p
     }
     if (wanted.node == raft::kNoNode) return true;
   }
-  // Ancestors would count as copies that the node lacks.
+  // Parents would count as copies that the node lacks.
   std::erase_if(wanted.partitions, [this](uint32_t id) { return engine_->map().HasEnded(id); });
   const size_t before = wanted.partitions.size();
   engine::AddPartitions(partitions, &wanted.partitions);

@@ -49,7 +49,7 @@ class Rebalancer {
 
   void TakeView(const engine::Core& core, std::shared_ptr<const View> view);
   void Tick(const engine::Core& core, bool disk_hangs);
-  // See EngineHost::Borrow and BringTogether. False: beyond borrow-max-bytes or maxmemory.
+  // See EngineHost::Borrow and ColocateLeaders. False: beyond borrow-max-bytes or maxmemory.
   bool Borrow(const engine::Core& core, const std::vector<uint32_t>& partitions);
   bool Gather(const engine::Core& core, const std::vector<uint32_t>& partitions);
 

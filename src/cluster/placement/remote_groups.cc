@@ -7,27 +7,27 @@
 
 namespace holdfast::cluster {
 
-void Hearsay::Hear(raft::NodeId from, const transport::GroupSign& sign) {
+void RemoteGroups::Hear(raft::NodeId from, const transport::GroupLiveness& sign) {
   Leader& leader = leaders_[sign.group];
   if (sign.leads == 0 || sign.leads < leader.term) return;
   leader = {from, sign.leads, core_->clock().MonotonicMs()};
   core_->HearLeader(core_->FindPartition(sign.group), from);
 }
 
-void Hearsay::Announce(engine::Partition& partition) {
+void RemoteGroups::Announce(engine::Partition& partition) {
   constexpr size_t kMostPendingBytes = size_t{8} << 20;
   if (!partition.ready()) return;
-  const transport::GroupSign sign{partition.id(), partition.replica()->term()};
+  const transport::GroupLiveness sign{partition.id(), partition.replica()->term()};
   // Only core 0 has links to all nodes.
   const auto tell = [first = &core_->engine().core(0), sign] {
-    first->transport()->Broadcast(transport::ItemKind::kPulse, kMostPendingBytes,
-                                  transport::EncodeSigns({sign}), {});
+    first->transport()->Broadcast(transport::ItemKind::kNodeHeartbeat, kMostPendingBytes,
+                                  transport::EncodeLiveness({sign}), {});
   };
   core_->number() == 0 ? tell() : core_->Post(0, tell);
 }
 
-Status Hearsay::OnFates(transport::PeerLink& link, transport::ItemKind kind,
-                        std::string_view bytes) {
+Status RemoteGroups::OnCommitStatuses(transport::PeerLink& link, transport::ItemKind kind,
+                                      std::string_view bytes) {
   engine::Engine& engine = core_->engine();
   ByteReader in(bytes);
   uint64_t number;
@@ -37,12 +37,12 @@ Status Hearsay::OnFates(transport::PeerLink& link, transport::ItemKind kind,
   if (engine.map().Find(number) == nullptr) return Status::Ok();
   const auto partition = static_cast<uint32_t>(number);
   txn::CommitBoard::Told told;
-  if (kind == transport::ItemKind::kAskFates) {
+  if (kind == transport::ItemKind::kAskCommitStatuses) {
     if (!engine.HasCopy(partition)) return Status::Ok();
     told = engine.board()->Tell(partition);
     std::string head(bytes);
     AppendVarint(&head, told.committed);
-    link.Send(transport::ItemKind::kFates, head, told.terms.Encode());
+    link.Send(transport::ItemKind::kCommitStatuses, head, told.terms.Encode());
     return Status::Ok();
   }
   if (!in.ReadVarint(&told.committed)) return Status::Corruption("an item of fates ends early");
@@ -52,7 +52,7 @@ Status Hearsay::OnFates(transport::PeerLink& link, transport::ItemKind kind,
   return Status::Ok();
 }
 
-void Hearsay::Tick(const View& view) {
+void RemoteGroups::Tick(const View& view) {
   const int64_t since_ms = core_->clock().MonotonicMs() - 2 * core_->config().election_timeout_ms;
   for (const auto& partition : core_->partitions()) {
     Leader& leader = leaders_[partition->id()];
@@ -62,17 +62,17 @@ void Hearsay::Tick(const View& view) {
     partition->NoteRemoved(is_out ? record.epoch : 0);
     core_->HearLeader(partition.get(), leader.node);
   }
-  if (core_->number() == 0 && view.version >= kProtocolWithPlans) AskForFates(view);
+  if (core_->number() == 0 && view.version >= kProtocolWithPlans) AskForCommitStatuses(view);
 }
 
-void Hearsay::ForgetGone() {
+void RemoteGroups::ForgetGone() {
   const engine::SlotMap& map = core_->engine().map();
   for (auto it = leaders_.begin(); it != leaders_.end();) {
     map.Find(it->first) == nullptr ? (void)leaders_.erase(it++) : (void)++it;
   }
 }
 
-void Hearsay::AskForFates(const View& view) {
+void RemoteGroups::AskForCommitStatuses(const View& view) {
   engine::Engine& engine = core_->engine();
   for (const engine::SlotMap::Row& row : engine.map().all()) {
     const uint32_t partition = row.id;
@@ -84,7 +84,7 @@ void Hearsay::AskForFates(const View& view) {
     std::string question;
     AppendVarint(&question, partition);
     for (const raft::NodeId voter : view.RecordOf(partition).voters) {
-      core_->transport()->Send(voter, transport::ItemKind::kAskFates, question);
+      core_->transport()->Send(voter, transport::ItemKind::kAskCommitStatuses, question);
     }
     core_->TellWaiting();  // what still waits then wants it again
   }

@@ -1,6 +1,6 @@
 // What a node needs to know of partitions that it has no copy of, and hears from those that have.
 //
-//   who leads          signs of life say that (transport/liveness.h). A new leader sends one at
+//   who leads          node heartbeats say that (transport/liveness.h). A new leader sends one at
 //   once what is committed  a part of a transaction needs entries of other partitions
 //   (txn/resolver.h).
 //                      Any of their voters tells, also without a leader: what it says stays true
@@ -8,7 +8,8 @@
 // A node with a copy asks as well, when its store lacks the terms of such entries. 0.2.0 could
 // leave it so.
 //
-// Item kAskFates: varint partition. kFates: the same, varint committed, TermHistory::Encode.
+// Item kAskCommitStatuses: varint partition. kCommitStatuses: the same, varint committed,
+// TermHistory::Encode.
 //
 // Loop thread of its core.
 #pragma once
@@ -25,16 +26,17 @@
 
 namespace holdfast::cluster {
 
-class Hearsay {
+class RemoteGroups {
  public:
-  explicit Hearsay(engine::Core* core) : core_(core) {}
+  explicit RemoteGroups(engine::Core* core) : core_(core) {}
 
   // Of a partition of this core.
-  void Hear(raft::NodeId from, const transport::GroupSign& sign);
+  void Hear(raft::NodeId from, const transport::GroupLiveness& sign);
   // Tells all nodes, if the partition is led here now.
   void Announce(engine::Partition& partition);
-  // kAskFates or kFates. Not ok: it is malformed.
-  Status OnFates(transport::PeerLink& link, transport::ItemKind kind, std::string_view bytes);
+  // kAskCommitStatuses or kCommitStatuses. Not ok: it is malformed.
+  Status OnCommitStatuses(transport::PeerLink& link, transport::ItemKind kind,
+                          std::string_view bytes);
   void Tick(const View& view);
   void ForgetGone();
 
@@ -45,7 +47,7 @@ class Hearsay {
     int64_t heard_ms = 0;
   };
 
-  void AskForFates(const View& view);
+  void AskForCommitStatuses(const View& view);
 
   engine::Core* const core_;
   absl::flat_hash_map<uint32_t, Leader> leaders_;  // by partition

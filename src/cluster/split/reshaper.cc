@@ -29,14 +29,14 @@ std::vector<raft::NodeId> Sorted(std::vector<raft::NodeId> ids) {
   return ids;
 }
 
-// Until then INFO and CLUSTER PARTITIONS wouldn't count the heirs' keys.
-bool AreServedHere(const engine::SlotMap& map, const data::Succession& succession) {
-  const auto is_unborn = [&map](const data::Share& heir) {
-    const engine::SlotMap::Row* const row = map.Find(heir.id);
-    return row != nullptr && row->standing->awaits_birth.load();
+// Until then INFO and CLUSTER PARTITIONS wouldn't count the children's keys.
+bool AreServedHere(const engine::SlotMap& map, const data::Repartition& repartition) {
+  const auto is_unstarted = [&map](const data::Share& child) {
+    const engine::SlotMap::Row* const row = map.Find(child.id);
+    return row != nullptr && row->standing->awaits_start.load();
   };
-  return map.Find(succession.id()) != nullptr && !map.Serves(succession.ancestors[0].id) &&
-         std::ranges::none_of(succession.heirs, is_unborn);
+  return map.Find(repartition.id()) != nullptr && !map.Serves(repartition.parents[0].id) &&
+         std::ranges::none_of(repartition.children, is_unstarted);
 }
 
 }  // namespace
@@ -48,7 +48,7 @@ std::string NoPartition(uint32_t number) {
 Reshaper::Reshaper(engine::Engine* engine, Cluster* cluster)
     : engine_(engine),
       core_(&engine->core(0)),
-      successions_(&engine->successions()),
+      repartitions_(&engine->repartitions()),
       cluster_(cluster),
       node_(engine->identity().node_id),
       set_shape_(ClusterCommand(*engine, "setshape")),
@@ -98,7 +98,7 @@ void Reshaper::Take(std::string_view record) {
   Result<Shape> shape = Shape::Decode(record, engine_->map().founded());
   if (!shape.ok()) Fatal(shape.status().message());
   shape_ = std::move(shape).value();
-  successions_->Follow(shape_);
+  repartitions_->Follow(shape_);
   TickSoon();
 }
 
@@ -114,8 +114,8 @@ void Reshaper::Tick() {
   if (stopped_) return;
   Shape next = shape_;
   // After a recovery or a restore only this node knows it.
-  if (successions_->shape().version > shape_.version) {
-    Write(successions_->shape());
+  if (repartitions_->shape().version > shape_.version) {
+    Write(repartitions_->shape());
   } else {
     MindChanges(&next);
     std::erase_if(jobs_, [this, &next](Job& job) { return !Advance(&job, &next); });
@@ -173,20 +173,21 @@ bool Reshaper::Advance(Job* job, Shape* next) {
     return fmt::format("{} partition {} can't be {}: {}", code, job->number, job->verb, why);
   };
   if (job->tried.has_value() && shape_.version >= job->version) {
-    const data::Succession& tried = *job->tried;
+    const data::Repartition& tried = *job->tried;
     const Shape::Change* const change = shape_.FindChange(tried.id());
-    const bool is_done = std::ranges::count(shape_.partitions, tried.heirs.back()) > 0 ||
-                         (change != nullptr && change->succession == tried && change->is_done);
-    if (is_done && AreServedHere(engine_->map(), tried)) return end({}, tried.heirs.back().number);
+    const bool is_done = std::ranges::count(shape_.partitions, tried.children.back()) > 0 ||
+                         (change != nullptr && change->repartition == tried && change->is_done);
+    if (is_done && AreServedHere(engine_->map(), tried))
+      return end({}, tried.children.back().number);
     if (shape_.dropped == tried.id()) {
       // A merge may have been planned before the meta group heard that a move had begun.
       Shape scratch = shape_;
       const bool is_early =
-          tried.merges() && std::ranges::count(shape_.partitions, tried.ancestors[0]) > 0 &&
-          job->plan(tried.ancestors[0], &scratch).status().code() == Code::kNotFound;
+          tried.merges() && std::ranges::count(shape_.partitions, tried.parents[0]) > 0 &&
+          job->plan(tried.parents[0], &scratch).status().code() == Code::kNotFound;
       if (!is_early) return end(cannot("TRYAGAIN", shape_.why_dropped));
     }
-    if (!is_done && (change == nullptr || change->succession != tried)) job->tried.reset();
+    if (!is_done && (change == nullptr || change->repartition != tried)) job->tried.reset();
   }
   if (NowMs() >= job->until_ms) {
     if (!job->tried.has_value()) return end(cannot("TRYAGAIN", job->obstacle));
@@ -222,7 +223,7 @@ bool Reshaper::Advance(Job* job, Shape* next) {
   job->obstacle = planned.status().message();
   if (planned.status().code() == Code::kNotFound) return true;
   if (!planned.ok()) return end(cannot("ERR", job->obstacle));
-  job->tried = next->FindChange(planned.value())->succession;
+  job->tried = next->FindChange(planned.value())->repartition;
   job->version = shape_.version + 1;
   job->planned = *next;
   return true;
@@ -253,14 +254,14 @@ void Reshaper::Merge(uint32_t number, bool is_asked, Done done) {
       if (!is_asked && WasMoved(second->id)) {
         return Status::InvalidArgument("the next one has been moved meanwhile");
       }
-      RETURN_IF_ERROR(BringTogether(share, *second));
+      RETURN_IF_ERROR(ColocateLeaders(share, *second));
     }
     return shape->PlanMerge(share.id);
   };
   Add({"merged", number, plan, std::move(done)});
 }
 
-Status Reshaper::BringTogether(const data::Share& first, const data::Share& second) {
+Status Reshaper::ColocateLeaders(const data::Share& first, const data::Share& second) {
   if (cluster_ == nullptr) return Status::Ok();
   const View& view = cluster_->view(*core_);
   for (const auto& [id, node] : view.nodes) {

@@ -4,9 +4,9 @@
 // (engine/split/repartitions.h):
 //
 //     plan       the node that was asked
-//     end        the ancestors' leader, in their logs; or it declines there, and drops the plan
+//     end        the parents' leader, in their logs; or it declines there, and drops the plan
 //     finish     any node that has seen that end
-//     let go     each node, when nothing that it has or could hand on names the ancestors
+//     let go     each node, when nothing that it has or could hand on names the parents
 //     close      any node, when all have
 //
 // Loop thread of core 0; made and destroyed while the cores don't run.
@@ -63,23 +63,23 @@ class Reshaper final : private engine::CommitListener {
     Done done;
     int64_t until_ms = 0;  // monotonic, as all times here
     // What was written last as that version.
-    std::optional<data::Succession> tried = {};
+    std::optional<data::Repartition> tried = {};
     uint64_t version = 0;
     Shape planned = {};  // the version before it, with `tried`
     std::string obstacle = "this node doesn't hear from the cluster's leader";
   };
-  // Of a planned change whose first ancestor is led here.
+  // Of a planned change whose first parent is led here.
   struct Ending {
     int64_t since_ms = 0;
     int64_t opened_ms = 0;
-    int64_t asked_ms = 0;           // for the other ancestor's leadership
+    int64_t asked_ms = 0;           // for the other parent's leadership
     std::weak_ptr<char> busy = {};  // lives while it waits in a partition's line, or for an answer
     std::string obstacle = "its leader hasn't opened the new groups";
-    int64_t calm_ms = 0;  // when it last began to keep far transactions out
+    int64_t calm_ms = 0;  // when it last began to keep distributed transactions out
     bool is_hopeless = false;
     bool has_declined = false;
   };
-  // In which this node lets go of ancestors.
+  // In which this node lets go of parents.
   struct Round;
 
   // ---- engine::CommitListener, of the meta partition
@@ -97,7 +97,7 @@ class Reshaper final : private engine::CommitListener {
   void Add(Job job);
   // False: it is over, and answered.
   bool Advance(Job* job, Shape* next);
-  Status BringTogether(const data::Share& first, const data::Share& second);
+  Status ColocateLeaders(const data::Share& first, const data::Share& second);
   bool WasMoved(uint32_t id) const;
   std::string PinnedMs() const;
   // The first member that can't be reached, or whose disk hangs; kNoNode: there is none.
@@ -107,13 +107,13 @@ class Reshaper final : private engine::CommitListener {
 
   // ---- reshaper_steps.cc
   void MindChanges(Shape* next);
-  void Drive(const data::Succession& succession, Shape* next);
+  void Drive(const data::Repartition& repartition, Shape* next);
   // Why they haven't ended; empty: they have, or wait for their turn.
   // Partition::WhyNotEnd, and what follows from it.
-  std::string LookAtAncestors(uint32_t change, const std::vector<engine::Partition*>& ancestors,
-                              Ending* ending);
-  std::string TryToEnd(const data::Succession& succession);
-  std::string WhyNotYet(uint32_t change, const std::vector<engine::Partition*>& ancestors,
+  std::string LookAtParents(uint32_t change, const std::vector<engine::Partition*>& parents,
+                            Ending* ending);
+  std::string TryToEnd(const data::Repartition& repartition);
+  std::string WhyNotYet(uint32_t change, const std::vector<engine::Partition*>& parents,
                         Ending* ending);
   bool AllHaveLetGo(const Shape::Change& change) const;
   void BeginRound();
@@ -121,7 +121,7 @@ class Reshaper final : private engine::CommitListener {
 
   engine::Engine* const engine_;
   engine::Core* const core_;
-  engine::Successions* const successions_;
+  engine::Repartitions* const repartitions_;
   Cluster* const cluster_;
   const raft::NodeId node_;
   const engine::Command* const set_shape_;

@@ -10,7 +10,7 @@
 namespace holdfast::cluster {
 namespace {
 
-// For so long other nodes get to open the heirs. One that hasn't misses their first election.
+// For so long other nodes get to open the children. One that hasn't misses their first election.
 constexpr int64_t kOpeningMs = 100;
 // For so long it waits until the keys are divided; the times below count from then.
 constexpr int64_t kDividingMs = 20'000;
@@ -19,26 +19,27 @@ constexpr int64_t kFlushingMs = 1000;
 // After so long it is given up.
 constexpr int64_t kEndingMs = 5000;
 constexpr int64_t kTransferMs = 200;
-// For so long no far transaction gets new slots, so that those which have some come to their ends.
+// For so long no distributed transaction gets new slots, so that those which have some come to
+// their ends.
 constexpr int64_t kCalmForEndMs = 50;
 // They may never end, so that is renewed only at the beginning of each second.
 constexpr int64_t kCalmPeriodMs = 1000;
 constexpr int64_t kCalmOfPeriodMs = 250;
-// Requests and messages for the ancestors have arrived by then.
+// Requests and messages for the parents have arrived by then.
 constexpr int64_t kLetGoMs = 1000;
 constexpr int64_t kRoundMs = 10'000;
 constexpr uint64_t kRoundLookMs = 20;
 
-std::string Describe(const data::Succession& succession) {
-  const data::Share& old = succession.ancestors.front();
-  const data::Share& heir = succession.heirs.back();
-  if (succession.splits()) {
+std::string Describe(const data::Repartition& repartition) {
+  const data::Share& old = repartition.parents.front();
+  const data::Share& child = repartition.children.back();
+  if (repartition.splits()) {
     return fmt::format("partition {} is split: partition {} has slots {} to {}", old.number,
-                       heir.number, heir.first, heir.last);
+                       child.number, child.first, child.last);
   }
-  if (!succession.merges()) return fmt::format("partition {} goes to another core", old.number);
+  if (!repartition.merges()) return fmt::format("partition {} goes to another core", old.number);
   return fmt::format("partition {} is merged into partition {}, which has slots {} to {}",
-                     succession.ancestors.back().number, heir.number, heir.first, heir.last);
+                     repartition.parents.back().number, child.number, child.first, child.last);
 }
 
 }  // namespace
@@ -47,7 +48,7 @@ struct Reshaper::Round {
   std::vector<uint32_t> changes;
   int64_t until_ms = 0;
   size_t missing = 0;  // leaders
-  // By partition: no entry behind this one names those ancestors.
+  // By partition: no entry behind this one names those parents.
   std::map<uint32_t, uint64_t> indexes = {};
 };
 
@@ -57,13 +58,13 @@ void Reshaper::MindChanges(Shape* next) {
   std::erase_if(done_ms_, is_gone);
   std::erase_if(let_go_, [this](uint32_t id) { return shape_.FindChange(id) == nullptr; });
   for (const Shape::Change& change : shape_.changes) {
-    const uint32_t id = change.succession.id();
-    successions_->TellFates(next->FindChange(id));
+    const uint32_t id = change.repartition.id();
+    repartitions_->TellCommitStatuses(next->FindChange(id));
     if (!change.is_done) {
-      successions_->HasSwitched(id) ? next->Finish(id) : Drive(change.succession, next);
+      repartitions_->HasSwitched(id) ? next->Finish(id) : Drive(change.repartition, next);
       continue;
     }
-    if (done_ms_.try_emplace(id, NowMs()).second) LogNotice("{}", Describe(change.succession));
+    if (done_ms_.try_emplace(id, NowMs()).second) LogNotice("{}", Describe(change.repartition));
     Shape::Change* const later = next->FindChange(id);
     if (let_go_.contains(id) && !Contains(later->nodes, node_)) later->nodes.push_back(node_);
     if (AllHaveLetGo(*later)) next->Close(id);
@@ -73,27 +74,27 @@ void Reshaper::MindChanges(Shape* next) {
 
 // ---- The end
 
-void Reshaper::Drive(const data::Succession& succession, Shape* next) {
-  const uint32_t first = succession.ancestors.front().id;
-  const uint32_t last = succession.ancestors.back().id;
-  if (const auto it = endings_.find(succession.id()); it != endings_.end()) {
-    if (it->second.has_declined) return next->Drop(succession.id(), it->second.obstacle);
+void Reshaper::Drive(const data::Repartition& repartition, Shape* next) {
+  const uint32_t first = repartition.parents.front().id;
+  const uint32_t last = repartition.parents.back().id;
+  if (const auto it = endings_.find(repartition.id()); it != endings_.end()) {
+    if (it->second.has_declined) return next->Drop(repartition.id(), it->second.obstacle);
   }
   if (!engine_->Leads(first)) return;
   const int64_t now_ms = NowMs();
-  Ending& ending = endings_.try_emplace(succession.id(), Ending{now_ms}).first->second;
+  Ending& ending = endings_.try_emplace(repartition.id(), Ending{now_ms}).first->second;
   if (!ending.busy.expired()) return;
   if (ending.is_hopeless || now_ms - ending.since_ms >= kEndingMs) {
     const auto busy = std::make_shared<char>();
     ending.busy = busy;
-    const std::string id = std::to_string(succession.id());
+    const std::string id = std::to_string(repartition.id());
     return asker_.CallOn(first, *end_, {"CLUSTER", "END", std::to_string(first), "DECLINE", id},
-                         [this, busy, id = succession.id()](const resp::Reply& reply) {
+                         [this, busy, id = repartition.id()](const resp::Reply& reply) {
                            const auto it = endings_.find(id);
                            if (it != endings_.end()) it->second.has_declined = !reply.is_error();
                          });
   }
-  if (successions_->shape().FindChange(succession.id()) == nullptr) return;
+  if (repartitions_->shape().FindChange(repartition.id()) == nullptr) return;
   if (ending.opened_ms == 0) ending.opened_ms = now_ms;
   if (!engine_->Leads(last)) {
     ending.obstacle = "the next one's leader doesn't come to the same node";
@@ -103,12 +104,12 @@ void Reshaper::Drive(const data::Succession& succession, Shape* next) {
                        [](const resp::Reply&) {});
   }
   if (cluster_ != nullptr && now_ms - ending.opened_ms < kOpeningMs) return;
-  ending.obstacle = TryToEnd(succession);
+  ending.obstacle = TryToEnd(repartition);
 }
 
-std::string Reshaper::WhyNotYet(uint32_t change, const std::vector<engine::Partition*>& ancestors,
+std::string Reshaper::WhyNotYet(uint32_t change, const std::vector<engine::Partition*>& parents,
                                 Ending* ending) {
-  for (engine::Partition* const one : ancestors) {
+  for (engine::Partition* const one : parents) {
     const engine::Persister& persister = one->host()->core()->persister();
     if (!one->ready()) return "its leader has changed";
     if (persister.inherits(one)) return "its store is still being copied since the last time";
@@ -123,18 +124,19 @@ std::string Reshaper::WhyNotYet(uint32_t change, const std::vector<engine::Parti
   }
   // A copy claims all of its room until it is done, beside what it has written by then. That is a
   // little more than the original, and clients' writes need what is left.
-  const uint64_t bytes = successions_->PlannedBytes(change) * 9 / 4;
+  const uint64_t bytes = repartitions_->PlannedBytes(change) * 9 / 4;
   if (core_->DiskRoom() < bytes) return "its leader's disk has no room for a copy of it";
   if (cluster_ == nullptr) return {};
   const View& view = cluster_->view(*core_);
-  // With a copy or without, it couldn't open the heirs, nor pass its clients' requests on to them.
+  // With a copy or without, it couldn't open the children, nor pass its clients' requests on to
+  // them.
   for (const auto& [id, node] : view.nodes) {
     if (node.present() && view.plans.hanging.contains(id) && core_->Reaches(id)) {
       return fmt::format("the disk of node {} hangs", FormatId(id));
     }
   }
   for (const auto& [id, report] : view.plans.reports) {
-    if (id != node_ && report.room < bytes && view.RecordOf(ancestors[0]->id()).Has(id) &&
+    if (id != node_ && report.room < bytes && view.RecordOf(parents[0]->id()).Has(id) &&
         core_->Reaches(id)) {
       return fmt::format("the disk of node {} has no room for a copy of it", FormatId(id));
     }
@@ -142,60 +144,59 @@ std::string Reshaper::WhyNotYet(uint32_t change, const std::vector<engine::Parti
   return {};
 }
 
-std::string Reshaper::LookAtAncestors(uint32_t change,
-                                      const std::vector<engine::Partition*>& ancestors,
-                                      Ending* ending) {
+std::string Reshaper::LookAtParents(uint32_t change, const std::vector<engine::Partition*>& parents,
+                                    Ending* ending) {
   using Kind = engine::Partition::EndObstacle::Kind;
-  auto [kind, why] = engine::Partition::WhyNotEnd(ancestors, change);
+  auto [kind, why] = engine::Partition::WhyNotEnd(parents, change);
   ending->is_hopeless = kind == Kind::kMembers;
-  if (kind != Kind::kFar) return std::move(why);
+  if (kind != Kind::kDistributed) return std::move(why);
   if (NowMs() - ending->calm_ms >= kCalmPeriodMs) ending->calm_ms = NowMs();
   if (NowMs() - ending->calm_ms + kCalmForEndMs <= kCalmOfPeriodMs) {
-    for (engine::Partition* const one : ancestors) one->holds().Calm(kCalmForEndMs);
+    for (engine::Partition* const one : parents) one->latches().Calm(kCalmForEndMs);
   }
   return std::move(why);
 }
 
-std::string Reshaper::TryToEnd(const data::Succession& succession) {
-  Ending& ending = endings_.at(succession.id());
-  const std::vector<engine::Partition*> ancestors = successions_->Visit(succession.ancestors);
+std::string Reshaper::TryToEnd(const data::Repartition& repartition) {
+  Ending& ending = endings_.at(repartition.id());
+  const std::vector<engine::Partition*> parents = repartitions_->LockCoresOf(repartition.parents);
   std::string bytes;
-  AppendFields(&bytes, succession);
-  const std::string id = std::to_string(ancestors[0]->id());
+  AppendFields(&bytes, repartition);
+  const std::string id = std::to_string(parents[0]->id());
   const std::vector<std::string_view> args = {"CLUSTER", "END", id, "FOR", bytes};
   const std::vector<engine::Request> requests = {{end_, args, 0}};
-  const engine::Origin origin{{0, asker_.id, 0}, {}, /*is_spread=*/true};
-  std::string why = WhyNotYet(succession.id(), ancestors, &ending);
-  for (size_t i = 0; i < ancestors.size() && why.empty(); ++i) {
-    engine::Admission admission = ancestors[i]->Admit(origin, requests, /*passes_script=*/false);
+  const engine::Origin origin{{0, asker_.id, 0}, {}, /*is_multi_partition=*/true};
+  std::string why = WhyNotYet(repartition.id(), parents, &ending);
+  for (size_t i = 0; i < parents.size() && why.empty(); ++i) {
+    engine::Admission admission = parents[i]->Admit(origin, requests, /*passes_script=*/false);
     if (admission.runs()) continue;
     why = "it is busy";
     if (!admission.waits()) break;
     // The partition is kept free for a moment when it is this one's turn.
     auto busy = std::make_shared<char>();
     ending.busy = busy;
-    auto again = [this, there = ancestors[i]->host()->core(), busy = std::move(busy)]() mutable {
+    auto again = [this, there = parents[i]->host()->core(), busy = std::move(busy)]() mutable {
       busy.reset();
       there->Post(0, [this] { Tick(); });
     };
-    ancestors[i]->Hold(std::move(admission), {origin.place, std::move(again), {}, true});
+    parents[i]->Hold(std::move(admission), {origin.place, std::move(again), {}, true});
   }
   if (why.empty()) {
-    for (engine::Partition* const one : ancestors) one->runs().line().NoteCame(origin);
-    why = LookAtAncestors(succession.id(), ancestors, &ending);
+    for (engine::Partition* const one : parents) one->runs().line().NoteCame(origin);
+    why = LookAtParents(repartition.id(), parents, &ending);
   }
   if (why.empty()) {
     std::vector<std::string> replies;
-    (void)engine::Span::Execute(std::make_unique<engine::Span>(ancestors, ancestors[0]), requests,
-                                engine::Caller(), {}, &replies);
-    why = ancestors[0]->has_ended() ? "its leader has changed" : "it is busy";
-    for (engine::Partition* const one : ancestors) {
+    (void)engine::LocalTxn::Execute(std::make_unique<engine::LocalTxn>(parents, parents[0]),
+                                    requests, engine::Caller(), {}, &replies);
+    why = parents[0]->has_ended() ? "its leader has changed" : "it is busy";
+    for (engine::Partition* const one : parents) {
       one->host()->core()->AtOwner([one](engine::Core&) {
         if (one->has_ended()) one->AfterEnd();
       });
     }
   }
-  core_->EndVisitHere();
+  core_->ReleaseCoreLock();
   return why;
 }
 
@@ -210,18 +211,19 @@ bool Reshaper::AllHaveLetGo(const Shape::Change& change) const {
          });
 }
 
-// Entries of other partitions may be parts of transactions with the ancestors, and can be judged
-// only while these are known. And each heir has to be alive, which its leader's answer shows.
+// Entries of other partitions may be parts of transactions with the parents, and can be judged
+// only while these are known. And each child has to be alive, which its leader's answer shows.
 void Reshaper::BeginRound() {
   const int64_t now_ms = NowMs();
   if (!round_.expired() || now_ms < round_at_ms_) return;
   const auto round = std::make_shared<Round>(Round{{}, now_ms + kRoundMs});
   for (const auto& [id, since_ms] : done_ms_) {
-    const bool is_due = now_ms - since_ms >= kLetGoMs && successions_->HasSwitched(id);
+    const bool is_due = now_ms - since_ms >= kLetGoMs && repartitions_->HasSwitched(id);
     if (is_due && !let_go_.contains(id)) round->changes.push_back(id);
   }
   // A node that is away would need snapshots of all partitions, and has to let go as well.
-  if (round->changes.empty() || FindAbsent() != raft::kNoNode || !successions_->IsSettled()) return;
+  if (round->changes.empty() || FindAbsent() != raft::kNoNode || !repartitions_->IsSettled())
+    return;
   round_ = round;
   round_at_ms_ = now_ms + kLetGoMs / 4;
   const std::vector<uint32_t> all = engine_->map().partition_ids();

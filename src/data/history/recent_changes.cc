@@ -58,16 +58,16 @@ void RecentChanges::Reset(const Keyspace& keyspace) {
   ++version_;
 }
 
-void RecentChanges::Inherit(const std::vector<const RecentChanges*>& ancestors,
+void RecentChanges::Inherit(const std::vector<const RecentChanges*>& parents,
                             const SlotRange& slots) {
   const std::lock_guard lock(mutex_);
   for (auto& [id, state] : histories_) {
     const History& history = state.standing.history;
     Chunk all{kInheritedIndex, nullptr, {}};
     uint64_t stored = 0;
-    for (const RecentChanges* const ancestor : ancestors) {
-      const std::optional<Standing> old = ancestor->Find(history.db, history.prefix);
-      const Found found = old.has_value() ? ancestor->After(old->history.id, 0, PTRDIFF_MAX)
+    for (const RecentChanges* const parent : parents) {
+      const std::optional<Standing> old = parent->Find(history.db, history.prefix);
+      const Found found = old.has_value() ? parent->After(old->history.id, 0, PTRDIFF_MAX)
                                           : Found{state.stored, {}};
       stored = std::max(stored, found.stored);
       all.inherited.insert(all.inherited.end(), found.chunks.begin(), found.chunks.end());

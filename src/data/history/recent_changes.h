@@ -33,7 +33,7 @@ class RecentChanges {
     uint64_t index = 0;
     SharedBytes payload;          // that the changes point into
     std::vector<Change> changes;  // at least one
-    // Of an heir's first one, instead of a payload: its ancestors' chunks, and what they hold.
+    // Of a child's first one, instead of a payload: its parents' chunks, and what they hold.
     std::vector<std::shared_ptr<const Chunk>> inherited = {};
     size_t inherited_bytes = 0;
 
@@ -59,9 +59,9 @@ class RecentChanges {
   // ---- The partition's thread.
   // Begins anew, with a keyspace that was just loaded from the store.
   void Reset(const Keyspace& keyspace);
-  // For an heir, behind Reset: the ancestors' last changes in these slots. So readers that keep up
-  // needn't wait for its store. REQUIRES: the ancestors' stores have all of theirs.
-  void Inherit(const std::vector<const RecentChanges*>& ancestors, const SlotRange& slots);
+  // For a child, behind Reset: the parents' last changes in these slots. So readers that keep up
+  // needn't wait for its store. REQUIRES: the parents' stores have all of theirs.
+  void Inherit(const std::vector<const RecentChanges*>& parents, const SlotRange& slots);
   // An entry comes into force. Whether it concerns histories.
   bool Take(uint64_t index, const SharedBytes& payload);
   // The store has all entries up to this one. Returns what isn't needed any more.

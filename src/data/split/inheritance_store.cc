@@ -1,4 +1,4 @@
-// How an heir's store is made of its ancestors'; see data/split/inheritance.h.
+// How a child's store is made of its parents'; see data/split/inheritance.h.
 #include <algorithm>
 #include <deque>
 #include <utility>
@@ -27,7 +27,7 @@ Result<std::string> ReadOwnKey(storage::Store* store, uint16_t slot, std::string
   return std::string(value);
 }
 
-// The changes that one ancestor's time blocks list of a history.
+// The changes that one parent's time blocks list of a history.
 class ListedWalk {
  public:
   ListedWalk(storage::Store* store, uint32_t id) : id_(id), blocks_(store->NewIterator()) {}
@@ -67,18 +67,22 @@ class ListedWalk {
   size_t at_ = 0;
 };
 
-class HeirWriter {
+class ChildWriter {
  public:
-  HeirWriter(const Heritage& heritage, std::span<storage::Store* const> ancestors,
-             const Share& heir, storage::Store* store, absl::FunctionRef<bool()> goes_on)
-      : heritage_(heritage), ancestors_(ancestors), heir_(heir), store_(store), goes_on_(goes_on) {}
+  ChildWriter(const Inheritance& inheritance, std::span<storage::Store* const> parents,
+              const Share& child, storage::Store* store, absl::FunctionRef<bool()> goes_on)
+      : inheritance_(inheritance),
+        parents_(parents),
+        child_(child),
+        store_(store),
+        goes_on_(goes_on) {}
 
   Status CopyAll() {
     for (const char kind : std::string_view("eglmx")) {
-      for (size_t i = 0; i < ancestors_.size(); ++i) RETURN_IF_ERROR(CopyKeys(i, kind));
+      for (size_t i = 0; i < parents_.size(); ++i) RETURN_IF_ERROR(CopyKeys(i, kind));
     }
-    for (size_t i = 0; i < ancestors_.size(); ++i) RETURN_IF_ERROR(CopyReceipts(i));
-    const std::vector<History>& histories = heritage_.map().histories.all;
+    for (size_t i = 0; i < parents_.size(); ++i) RETURN_IF_ERROR(CopyReceipts(i));
+    const std::vector<History>& histories = inheritance_.map().histories.all;
     for (size_t position = 0; position < histories.size(); ++position) {
       const History& history = histories[position];
       if (history.is_numbered && !Owns(history.prefix)) continue;
@@ -90,7 +94,7 @@ class HeirWriter {
  private:
   static constexpr size_t kBatchBytes = size_t{1} << 20;
 
-  bool Owns(std::string_view key) const { return heir_.slots().Has(KeySlot(key)); }
+  bool Owns(std::string_view key) const { return child_.slots().Has(KeySlot(key)); }
 
   Status Write() {
     if (!goes_on_()) return Status::IoError("the node ends");
@@ -105,11 +109,11 @@ class HeirWriter {
     return batch_.bytes() + receipt_bytes_ < kBatchBytes ? Status::Ok() : Write();
   }
 
-  Status ForEach(size_t ancestor, std::string_view begin, std::string_view end,
+  Status ForEach(size_t parent, std::string_view begin, std::string_view seal,
                  absl::FunctionRef<Status(std::string_view, std::string_view)> take) {
     Status status;
     RETURN_IF_ERROR(
-        ancestors_[ancestor]->Scan(begin, end, [&](std::string_view key, std::string_view value) {
+        parents_[parent]->Scan(begin, seal, [&](std::string_view key, std::string_view value) {
           status = take(key, value);
           if (status.ok()) status = WriteIfFull();
           return status.ok();
@@ -118,15 +122,15 @@ class HeirWriter {
   }
 
   // Records that begin with kind, slot and database.
-  Status CopyKeys(size_t ancestor, char kind) {
+  Status CopyKeys(size_t parent, char kind) {
     std::string begin(1, kind);
-    std::string end(1, kind);
-    AppendFixed16BE(&begin, heir_.first);
-    AppendFixed16BE(&end, static_cast<uint16_t>(heir_.last + 1));
+    std::string seal(1, kind);
+    AppendFixed16BE(&begin, child_.first);
+    AppendFixed16BE(&seal, static_cast<uint16_t>(child_.last + 1));
     std::string moved;
-    return ForEach(ancestor, begin, end, [&](std::string_view key, std::string_view value) {
+    return ForEach(parent, begin, seal, [&](std::string_view key, std::string_view value) {
       if (key.size() < kMetaKeyPrefix) return Status::Corruption("a record's key is damaged");
-      const auto database = heritage_.DatabaseOf(ancestor, LoadFixed32BE(key.data() + 3));
+      const auto database = inheritance_.DatabaseOf(parent, LoadFixed32BE(key.data() + 3));
       if (!database.has_value()) return Status::Ok();
       moved.assign(key.substr(0, 3));
       AppendFixed32BE(&moved, *database);
@@ -135,18 +139,18 @@ class HeirWriter {
     });
   }
 
-  Status CopyReceipts(size_t ancestor) {
-    const int64_t own_ms = heritage_.end().receipts_ms[ancestor];
+  Status CopyReceipts(size_t parent) {
+    const int64_t own_ms = inheritance_.seal().receipts_ms[parent];
     if (own_ms == 0) return Status::Ok();
-    const int64_t later_ms = heritage_.ReceiptsPutOffMs(ancestor);
+    const int64_t later_ms = inheritance_.ReceiptsPutOffMs(parent);
     const auto take = [&](std::string_view record_key, std::string_view stored) {
       Effect effect;
       if (!ParseMetaKey(record_key, &effect.slot, &effect.database, &effect.key)) {
         return Status::Corruption("a receipt's key is damaged");
       }
-      if (!heir_.slots().Has(effect.slot)) return Status::Ok();
+      if (!child_.slots().Has(effect.slot)) return Status::Ok();
       RETURN_IF_ERROR(ParseMeta(stored, &effect.meta, &effect.value));
-      // The time may have gone back since. It would end the other ancestor's receipts early.
+      // The time may have gone back since. It would end the other parent's receipts early.
       if (ReceiptMadeMs(effect.meta, /*ahead_ms=*/0) > own_ms) {
         DateReceipt(&effect.meta, own_ms, effect.meta.expire_at_ms - own_ms);
       }
@@ -155,12 +159,12 @@ class HeirWriter {
       AppendMeta(&record, effect.meta);
       effect.record_key = record_key;
       effect.record = record.append(effect.value);
-      // Only names its block. Receipts of two ancestors may share a revision.
+      // Only names its block. Receipts of two parents may share a revision.
       effect.meta.revision = ++copied_receipts_;
       receipt_bytes_ += receipts_.Add(effect);
       return Status::Ok();
     };
-    return ForEach(ancestor, "o", "p", [&take](std::string_view, std::string_view block) {
+    return ForEach(parent, "o", "p", [&take](std::string_view, std::string_view block) {
       return ForEachReceipt(block, take);
     });
   }
@@ -168,10 +172,10 @@ class HeirWriter {
   Status CopyPast(const History& history, size_t position) {
     std::deque<ListedWalk> walks;
     const std::string prefix = HistoryPrefix(kPastKind, history.id);
-    for (size_t i = 0; i < ancestors_.size(); ++i) {
-      const uint32_t id = heritage_.HistoryIn(i, position);
+    for (size_t i = 0; i < parents_.size(); ++i) {
+      const uint32_t id = inheritance_.HistoryIn(i, position);
       if (id == 0) continue;
-      RETURN_IF_ERROR(walks.emplace_back(ancestors_[i], id).Begin());
+      RETURN_IF_ERROR(walks.emplace_back(parents_[i], id).Begin());
       std::string name;
       uint64_t revision;
       RETURN_IF_ERROR(ForEach(i, HistoryPrefix(kPastKind, id), HistoryPrefix(kPastKind, id + 1),
@@ -214,9 +218,9 @@ class HeirWriter {
     return Status::Ok();
   }
 
-  const Heritage& heritage_;
-  const std::span<storage::Store* const> ancestors_;
-  const Share& heir_;
+  const Inheritance& inheritance_;
+  const std::span<storage::Store* const> parents_;
+  const Share& child_;
   storage::Store* const store_;
   const absl::FunctionRef<bool()> goes_on_;
   storage::StoreBatch batch_;
@@ -227,40 +231,40 @@ class HeirWriter {
 
 }  // namespace
 
-Result<std::optional<End>> ReadSuccessionEnd(storage::Store* store, uint16_t first_slot) {
-  const Result<std::string> value = ReadOwnKey(store, first_slot, EndName(first_slot));
+Result<std::optional<SealRecord>> ReadSeal(storage::Store* store, uint16_t first_slot) {
+  const Result<std::string> value = ReadOwnKey(store, first_slot, SealName(first_slot));
   RETURN_IF_ERROR(value.status());
-  std::optional<End> end = DecodeEnd(value.value());
-  if (end.has_value() || value.value().empty()) return end;
+  std::optional<SealRecord> seal = DecodeSeal(value.value());
+  if (seal.has_value() || value.value().empty()) return seal;
   return Status::Corruption("the record of a group's end is damaged");
 }
 
-Status InheritStore(const End& end, std::span<storage::Store* const> ancestors, const Share& heir,
-                    storage::Store* store, absl::FunctionRef<bool()> goes_on) {
-  std::vector<Heritage::Ancestor> told;
+Status InheritStore(const SealRecord& seal, std::span<storage::Store* const> parents,
+                    const Share& child, storage::Store* store, absl::FunctionRef<bool()> goes_on) {
+  std::vector<Inheritance::Parent> told;
   int64_t ahead_ms = 0;
-  for (size_t i = 0; i < ancestors.size(); ++i) {
-    const uint16_t first = end.succession.ancestors[i].first;
-    const Result<DatabaseMap> map = ReadDatabases(ancestors[i]);
+  for (size_t i = 0; i < parents.size(); ++i) {
+    const uint16_t first = seal.repartition.parents[i].first;
+    const Result<DatabaseMap> map = ReadDatabases(parents[i]);
     RETURN_IF_ERROR(map.status());
-    const Result<std::string> marks = ReadOwnKey(ancestors[i], first, MarksName(first));
+    const Result<std::string> marks = ReadOwnKey(parents[i], first, MarksName(first));
     RETURN_IF_ERROR(marks.status());
     told.push_back({map.value(), {}});
     if (!marks.value().empty() && !told.back().marks.Decode(marks.value())) {
       return Status::Corruption("the marks of histories are damaged");
     }
-    const Result<int64_t> ahead = ReadAhead(ancestors[i]);
+    const Result<int64_t> ahead = ReadAhead(parents[i]);
     RETURN_IF_ERROR(ahead.status());
     ahead_ms = std::max(ahead_ms, ahead.value());
   }
-  const Heritage heritage(end, std::move(told));
-  RETURN_IF_ERROR(HeirWriter(heritage, ancestors, heir, store, goes_on).CopyAll());
+  const Inheritance inheritance(seal, std::move(told));
+  RETURN_IF_ERROR(ChildWriter(inheritance, parents, child, store, goes_on).CopyAll());
   if (ahead_ms != 0) RETURN_IF_ERROR(WriteAhead(store, ahead_ms));
   PersistJob job;
-  job.payloads = {std::make_shared<const std::string>(heritage.FirstPayload(heir))};
+  job.payloads = {std::make_shared<const std::string>(inheritance.FirstPayload(child))};
   job.applied_index = kInheritedIndex;
   job.applied_term = kInheritedTerm;
-  job.membership = std::make_shared<const std::string>(end.membership);
+  job.membership = std::make_shared<const std::string>(seal.membership);
   return PersistEntries(store, job, /*sync=*/true, nullptr);
 }
 

@@ -27,50 +27,50 @@ bool FollowEachOther(const std::vector<Share>& shares) {
 
 }  // namespace
 
-bool Succession::HasAncestor(uint32_t group) const {
-  return std::ranges::find(ancestors, group, &Share::id) != ancestors.end();
+bool Repartition::HasParent(uint32_t group) const {
+  return std::ranges::find(parents, group, &Share::id) != parents.end();
 }
 
-bool Succession::IsSound() const {
-  return ancestors.size() + heirs.size() <= 3 && FollowEachOther(ancestors) &&
-         FollowEachOther(heirs) && ancestors.front().first == heirs.front().first &&
-         ancestors.back().last == heirs.back().last;
+bool Repartition::IsSound() const {
+  return parents.size() + children.size() <= 3 && FollowEachOther(parents) &&
+         FollowEachOther(children) && parents.front().first == children.front().first &&
+         parents.back().last == children.back().last;
 }
 
-std::string EndName(uint16_t first_slot) { return NameInSlot(first_slot, kEndWord); }
+std::string SealName(uint16_t first_slot) { return NameInSlot(first_slot, kEndWord); }
 
-bool IsEndName(std::string_view name) {
+bool IsSealName(std::string_view name) {
   return name.size() == sizeof(uint16_t) + kEndWord.size() && name.ends_with(kEndWord);
 }
 
 std::string DeclinedName(uint16_t first_slot) { return NameInSlot(first_slot, "declines"); }
 
-std::string EncodeEnd(const End& end) {
+std::string EncodeSeal(const SealRecord& seal) {
   std::string value(1, static_cast<char>(kRecordFormat));
-  AppendFields(&value, end);
+  AppendFields(&value, seal);
   return value;
 }
 
-std::optional<End> DecodeEnd(std::string_view value) {
+std::optional<SealRecord> DecodeSeal(std::string_view value) {
   ByteReader in(value);
   uint8_t format;
-  End end;
-  if (!in.ReadByte(&format) || format != kRecordFormat || !ReadFields(&in, &end) || !in.empty() ||
-      !end.succession.IsSound() || end.receipts_ms.size() != end.succession.ancestors.size()) {
+  SealRecord seal;
+  if (!in.ReadByte(&format) || format != kRecordFormat || !ReadFields(&in, &seal) || !in.empty() ||
+      !seal.repartition.IsSound() || seal.receipts_ms.size() != seal.repartition.parents.size()) {
     return std::nullopt;
   }
-  return end;
+  return seal;
 }
 
-std::optional<End> EndIn(std::string_view payload) {
-  std::optional<End> end;
-  if (payload.find(kEndWord) == std::string_view::npos) return end;
+std::optional<SealRecord> SealIn(std::string_view payload) {
+  std::optional<SealRecord> seal;
+  if (payload.find(kEndWord) == std::string_view::npos) return seal;
   // Whoever applies the entry finds what is damaged.
-  (void)ForEachEffect(payload, [&end](const Effect& effect) {
-    if (effect.database == kOwnDatabase && IsEndName(effect.key)) end = DecodeEnd(effect.value);
+  (void)ForEachEffect(payload, [&seal](const Effect& effect) {
+    if (effect.database == kOwnDatabase && IsSealName(effect.key)) seal = DecodeSeal(effect.value);
     return Status::Ok();
   });
-  return end;
+  return seal;
 }
 
 }  // namespace holdfast::data

@@ -1,12 +1,12 @@
 // Groups that end, and those that take their slots over: a split, a merge, or a move to another
-// core (docs/design.md#groups-end-and-have-heirs).
+// core (docs/design.md#sealed-groups-have-children).
 //
-// An ancestor's last change is a key of kOwnDatabase, so log, store and snapshots treat it as any
+// A parent's last change is a key of kOwnDatabase, so log, store and snapshots treat it as any
 // other. Names begin with the group's first slot(u16 BE), values with format(1); see base/fields.h.
 //
 //   name         value
 //   "ends"       End
-//   "declines"   the id of a succession, which it will never end for, nor for an earlier one
+//   "declines"   the id of a repartition, which it will never end for, nor for an earlier one
 //
 // 6e30b37 knows neither.
 #pragma once
@@ -34,45 +34,45 @@ struct Share {
   bool operator==(const Share&) const = default;
 };
 
-struct Succession {
+struct Repartition {
   // Both in the order of their slots, of which they have the same.
-  std::vector<Share> ancestors;
-  std::vector<Share> heirs;
-  static auto Fields(auto& self) { return std::tie(self.ancestors, self.heirs); }
+  std::vector<Share> parents;
+  std::vector<Share> children;
+  static auto Fields(auto& self) { return std::tie(self.parents, self.children); }
 
   // Later ones have higher ones.
-  uint32_t id() const { return heirs.back().id; }
-  bool splits() const { return heirs.size() > 1; }
-  bool merges() const { return ancestors.size() > 1; }
-  // The first slot of the second heir or ancestor. REQUIRES: it splits or merges.
-  uint16_t boundary() const { return (splits() ? heirs : ancestors)[1].first; }
-  bool HasAncestor(uint32_t group) const;
+  uint32_t id() const { return children.back().id; }
+  bool splits() const { return children.size() > 1; }
+  bool merges() const { return parents.size() > 1; }
+  // The first slot of the second child or parent. REQUIRES: it splits or merges.
+  uint16_t boundary() const { return (splits() ? children : parents)[1].first; }
+  bool HasParent(uint32_t group) const;
   bool IsSound() const;
-  bool operator==(const Succession&) const = default;
+  bool operator==(const Repartition&) const = default;
 };
 
-// The same in all ancestors.
-struct End {
-  Succession succession;
-  std::string membership;  // of the heirs, in raft's encoding
-  uint64_t revision = 0;   // above all that the ancestors have
-  // By ancestor: the time of its receipts (data/receipt_clock.h); 0: it has none.
+// The same in all parents.
+struct SealRecord {
+  Repartition repartition;
+  std::string membership;  // of the children, in raft's encoding
+  uint64_t revision = 0;   // above all that the parents have
+  // By parent: the time of its receipts (data/receipt_clock.h); 0: it has none.
   std::vector<int64_t> receipts_ms;
   static auto Fields(auto& self) {
-    return std::tie(self.succession, self.membership, self.revision, self.receipts_ms);
+    return std::tie(self.repartition, self.membership, self.revision, self.receipts_ms);
   }
 };
 
-// An heir's log begins behind this entry, which stands for all that it inherits.
+// A child's log begins behind this entry, which stands for all that it inherits.
 inline constexpr uint64_t kInheritedIndex = 1;
 inline constexpr uint64_t kInheritedTerm = 1;
 
-std::string EndName(uint16_t first_slot);
-bool IsEndName(std::string_view name);
+std::string SealName(uint16_t first_slot);
+bool IsSealName(std::string_view name);
 std::string DeclinedName(uint16_t first_slot);
-std::string EncodeEnd(const End& end);
-std::optional<End> DecodeEnd(std::string_view value);
+std::string EncodeSeal(const SealRecord& seal);
+std::optional<SealRecord> DecodeSeal(std::string_view value);
 // That of an entry, if it has one.
-std::optional<End> EndIn(std::string_view payload);
+std::optional<SealRecord> SealIn(std::string_view payload);
 
 }  // namespace holdfast::data

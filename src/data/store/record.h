@@ -67,8 +67,9 @@ inline constexpr size_t kMetaKeyPrefix = 7;
 // with whose number(u16 BE) its name begins.
 inline constexpr uint32_t kReceiptsDatabase = UINT32_MAX;
 // That of what a partition keeps for itself: the Redis that it follows (data/source_record.h), the
-// marks of its histories (data/history/history.h), and far transactions (data/txn_records.h). Its
-// names begin with a slot's number as well, and it is never flushed, either.
+// marks of its histories (data/history/history.h), and distributed transactions
+// (data/txn_records.h). Its names begin with a slot's number as well, and it is never flushed,
+// either.
 inline constexpr uint32_t kOwnDatabase = UINT32_MAX - 1;
 // The slot of a key of this physical database; kSlots when it can't be one.
 uint32_t SlotIn(uint32_t database, std::string_view key);

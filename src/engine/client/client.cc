@@ -58,7 +58,7 @@ void Client::KeepEndingWait(bool with_error) {
 }
 
 void Client::TryToEndWait(bool with_error) const {
-  if (unblock_far) return unblock_far(with_error);
+  if (unblock_distributed) return unblock_distributed(with_error);
   const ReplyAddress place{core->number(), id, blocked_slot};
   const uint32_t number = blocked_partition;
   if (core->router().Unblock(number, place, with_error)) return;

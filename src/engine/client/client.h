@@ -133,8 +133,8 @@ class Client {
   uint64_t blocked_slot = 0;
   uint32_t blocked_partition = 0;
   OwnedArgs blocked_args;
-  // Set: it waits as a far transaction, and this ends the wait as CLIENT UNBLOCK does.
-  std::function<void(bool with_error)> unblock_far;
+  // Set: it waits as a distributed transaction, and this ends the wait as CLIENT UNBLOCK does.
+  std::function<void(bool with_error)> unblock_distributed;
   // The same while it is in WAIT or WAITAOF.
   std::function<void(bool with_error)> unblock_copies;
   const Once* once = nullptr;  // while a request that may come again is dispatched

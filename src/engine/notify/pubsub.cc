@@ -321,20 +321,20 @@ void PubSub::PublishKeyEvent(const KeyEvent& event) {
   });
 }
 
-void PubSub::JoinKeyEvents(const std::shared_ptr<JointKeyEvents>& joint, bool in_force) {
+void PubSub::JoinKeyEvents(const std::shared_ptr<JointKeyEvents>& joint, bool is_final) {
   // In the next turn, when all cores have what was published before.
-  core_->Post(core_->number(), [this, joint, in_force] {
-    core_->AtPartition(joint->partitions[0], [joint, in_force](Core& there) {
-      there.pubsub().PublishJointly(joint, in_force);
+  core_->Post(core_->number(), [this, joint, is_final] {
+    core_->AtPartition(joint->partitions[0], [joint, is_final](Core& there) {
+      there.pubsub().PublishJointly(joint, is_final);
     });
   });
 }
 
-void PubSub::PublishJointly(const std::shared_ptr<JointKeyEvents>& joint, bool in_force) {
-  joint->in_force |= in_force;
+void PubSub::PublishJointly(const std::shared_ptr<JointKeyEvents>& joint, bool is_final) {
+  joint->is_final |= is_final;
   if (--joint->missing > 0) return;
   for (const KeyEvent& event : joint->events) {
-    if (!joint->in_force) break;
+    if (!joint->is_final) break;
     ForEachMessage(event, [this](const Publication& publication) {
       PassOn(publication, Deliver(publication));
     });
@@ -351,7 +351,7 @@ void PubSub::PublishJointly(const std::shared_ptr<JointKeyEvents>& joint, bool i
 
 void PubSub::SendEventsOf(uint32_t partition, const JointKeyEvents& joint) {
   for (const KeyEvent& event : joint.events) {
-    if (!joint.in_force) return;
+    if (!joint.is_final) return;
     if (!core_->FindPartition(partition)->Owns(KeySlot(event.key))) continue;
     ForEachMessage(event, [this](const Publication& publication) { SendToNodes(publication); });
   }

@@ -88,7 +88,7 @@ class PubSub {
   //     partition 1   joint ─────┴▶ a, b, c ┴─▶ z
   //
   // Other nodes get each partition's from its core, so that what happens to one key stays in order.
-  void JoinKeyEvents(const std::shared_ptr<JointKeyEvents>& joint, bool in_force);
+  void JoinKeyEvents(const std::shared_ptr<JointKeyEvents>& joint, bool is_final);
   // So much is on its way to other cores that publishers should wait until theirs has arrived.
   bool crowded() const { return in_flight_bytes_ > kMaxInFlightBytes; }
   // Tells those of this core's clients that listen to a channel, each by a text of its own.
@@ -161,7 +161,7 @@ class PubSub {
   // `at`: what stands between the kind of a channel and the key.
   void ForEachElementMessage(const KeyEvent& event, const std::string& at,
                              absl::FunctionRef<void(const Publication&)> visit) const;
-  void PublishJointly(const std::shared_ptr<JointKeyEvents>& joint, bool in_force);
+  void PublishJointly(const std::shared_ptr<JointKeyEvents>& joint, bool is_final);
   void SendEventsOf(uint32_t partition, const JointKeyEvents& joint);
 
   Core* const core_;

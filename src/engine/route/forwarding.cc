@@ -77,7 +77,7 @@ void Forwarding::Deliver(const ReplyAddress& place, std::string bytes) {
   server_.Reply(place.client, std::move(reply));
 }
 
-void Forwarding::GiveBack(uint32_t partition, BlockedRequest request) {
+void Forwarding::Requeue(uint32_t partition, BlockedRequest request) {
   const ReplyAddress place = request.address;
   Client* client = core_->FindClient(place.client);
   if (client == nullptr) {
@@ -115,17 +115,17 @@ void Forwarding::GiveBack(uint32_t partition, BlockedRequest request) {
   }
 }
 
-void Forwarding::SendFar(uint32_t partition, FarMessage message,
-                         absl::AnyInvocable<void(PeerReply)> done) {
+void Forwarding::SendTxnMessage(uint32_t partition, TxnMessage message,
+                                absl::AnyInvocable<void(PeerReply)> done) {
   auto routed = std::make_unique<Routed>();
-  const auto* const decide = std::get_if<FarDecide>(&message.step);
-  routed->is_write = decide != nullptr && decide->writes();
-  routed->blocking = std::holds_alternative<FarWait>(message.step);
+  const auto* const commit = std::get_if<TxnCommit>(&message.step);
+  routed->is_write = commit != nullptr && commit->writes();
+  routed->blocking = std::holds_alternative<TxnWait>(message.step);
   routed->reply = {core_->number(), 0, 0};
   routed->request.partition = partition;
-  routed->request.type = PeerRequestType::kFar;
+  routed->request.type = PeerRequestType::kDistributed;
   AppendFixed64(&routed->request.address, message.id.first);
-  routed->request.far = std::make_shared<const FarMessage>(std::move(message));
+  routed->request.txn = std::make_shared<const TxnMessage>(std::move(message));
   routed->answer = [core = core_, done = std::move(done)](PeerReply reply) mutable {
     core->Post(core->number(), [done = std::move(done), reply = std::move(reply)]() mutable {
       done(std::move(reply));
@@ -151,7 +151,7 @@ void Forwarding::SendUnwatch(uint32_t partition, std::vector<WatchedKey> watched
 namespace {
 
 Admission Admit(Partition& partition, const Origin& origin, const PeerRequest& request) {
-  if (request.far != nullptr) return partition.far().Admit(origin, *request.far);
+  if (request.txn != nullptr) return partition.participant().Admit(origin, *request.txn);
   absl::InlinedVector<Request, 1> requests;
   for (const PeerCommand& one : request.commands) {
     requests.push_back({one.command, one.args.args(), one.db});
@@ -170,8 +170,8 @@ std::string Forwarding::WhyRevoked(const PeerRequest& request) const {
 void Forwarding::RunFor(uint32_t home, std::unique_ptr<Routed> routed) {
   const PeerRequest& request = routed->request;
   Partition* partition = core_->FindPartition(request.partition);
-  // Steps of far transactions are of no client, and keep their order by their address.
-  const Origin origin{routed->reply, request.far != nullptr ? std::string_view(request.address)
+  // Steps of distributed transactions are of no client, and keep their order by their address.
+  const Origin origin{routed->reply, request.txn != nullptr ? std::string_view(request.address)
                                                             : std::string_view()};
   if (Admission admission = Admit(*partition, origin, request); admission.waits()) {
     HeldCharge charge(&core_->engine().held_bytes(home), request.MemoryBytes());
@@ -382,8 +382,9 @@ void Forwarding::Answer(std::unique_ptr<Routed> routed, PeerReply reply) {
   router_.NoteExecuted(*routed);
   if (Router::IsUnclear(*routed, reply)) reply = PeerReply::Error(kInDoubt);
   reply.may_be_done = routed->is_write && Router::MayBeDone(*routed);
-  // A leader that is lost can't say that the request has waited there: see SpreadRun::Return.
-  if (routed->lost && reply.IsNotTogether()) reply.executed = false;
+  // A leader that is lost can't say that the request has waited there: see
+  // MultiPartitionRun::Return.
+  if (routed->lost && reply.IsNotColocated()) reply.executed = false;
   if (!routed->is_write || Leads(partition) ||
       core_->engine().counters().tracking_clients.load() == 0) {
     GiveAnswer(routed.get(), std::move(reply));

@@ -58,11 +58,12 @@ class Forwarding final : public RouterHost {
   void Deliver(const ReplyAddress& place, std::string bytes);
   // A partition gives back a request of this core's clients or links: it was blocked when the
   // partition stopped leading, or a follower can't answer it.
-  void GiveBack(uint32_t partition, BlockedRequest request);
+  void Requeue(uint32_t partition, BlockedRequest request);
 
   // See PartitionHost.
-  void SendFar(uint32_t partition, FarMessage message, absl::AnyInvocable<void(PeerReply)> done);
-  // Ends the watches at the partition's leader, or at its heirs.
+  void SendTxnMessage(uint32_t partition, TxnMessage message,
+                      absl::AnyInvocable<void(PeerReply)> done);
+  // Ends the watches at the partition's leader, or at its children.
   void SendUnwatch(uint32_t partition, std::vector<WatchedKey> watched);
 
   // ---- On the partition's core.

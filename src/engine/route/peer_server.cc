@@ -51,8 +51,8 @@ std::string PeerServer::Resolve(PeerRequest* request) const {
     }
     one.command = command;
     positions.clear();
-    if (request->IsSpread()) continue;
-    if (command->route != Route::kKeys && command->route != Route::kSpread) continue;
+    if (request->IsMultiPartition()) continue;
+    if (command->route != Route::kKeys && command->route != Route::kMultiPartition) continue;
     // What doesn't fit is for the handler to refuse.
     if (!FindKeys(*command, args, &positions)) continue;
     for (const int i : positions) {
@@ -60,7 +60,8 @@ std::string PeerServer::Resolve(PeerRequest* request) const {
     }
   }
   for (const WatchedKey& key : request->watched) {
-    if (!request->IsSpread() && !slots.Has(KeySlot(key.key))) return std::string(kCrossSlot);
+    if (!request->IsMultiPartition() && !slots.Has(KeySlot(key.key)))
+      return std::string(kCrossSlot);
   }
   return {};
 }
@@ -106,7 +107,7 @@ Status PeerServer::OnRequest(uint64_t link, std::string_view bytes) {
     return Status::Ok();
   }
   std::string error = Resolve(&request);
-  if (error.empty() && !request.IsSpread() && !CountWatches(caller, &request)) {
+  if (error.empty() && !request.IsMultiPartition() && !CountWatches(caller, &request)) {
     error = "ERR the clients of this node watch too many keys of another one";
   }
   if (!error.empty()) {
@@ -125,13 +126,13 @@ Status PeerServer::OnRequest(uint64_t link, std::string_view bytes) {
   if (request.waited_ms > 0 && links_->ProtocolOf(link) < kProtocolWithWaited) {
     request.has_waited = !request.commands.empty() && !request.commands[0].command->may_write();
   }
-  if (request.IsSpread()) {
+  if (request.IsMultiPartition()) {
     auto answer = [this, id, number = request.id](PeerReply reply) {
       reply.id = number;
       Reply(id, std::move(reply));
     };
     const ReplyAddress place{core_->number(), id, request.id};
-    engine->host().RunSpread(*core_, place, std::move(request), std::move(answer));
+    engine->host().RunMultiPartition(*core_, place, std::move(request), std::move(answer));
     return Status::Ok();
   }
   const uint32_t partition = request.partition;

@@ -67,12 +67,12 @@ std::string UnblockedReply(int protocol, bool with_error) {
   return bytes;
 }
 
-bool IsFarStep(const std::unique_ptr<Routed>& routed) { return routed->request.far != nullptr; }
+bool IsTxnStep(const std::unique_ptr<Routed>& routed) { return routed->request.txn != nullptr; }
 
 // Appends them to `steps`.
-void TakeFarSteps(RoutedRequests* requests, RoutedRequests* steps) {
+void TakeTxnSteps(RoutedRequests* requests, RoutedRequests* steps) {
   for (std::unique_ptr<Routed>& routed : *requests) {
-    if (IsFarStep(routed)) steps->push_back(std::move(routed));
+    if (IsTxnStep(routed)) steps->push_back(std::move(routed));
   }
   std::erase(*requests, nullptr);
 }
@@ -219,11 +219,11 @@ void Router::WatchFormerLeader(Lane* lane, raft::NodeId leader) {
 
 // After a transfer, a split or a merge it may be at work on a request, such as a script that came
 // to keys of other partitions. Those that are held meanwhile keep half of their time. But it may be
-// waiting for the slots of a far transaction whose next step is among them.
+// waiting for the slots of a distributed transaction whose next step is among them.
 bool Router::MayStillAnswer(const Lane& lane, int64_t now_ms) const {
   const int64_t waited_ms = now_ms - lane.abandon_at_ms + kAbandonMs;
   return waited_ms < std::min(host_->RetryTimeoutMs() / 2, kLatestAnswerMs) &&
-         std::ranges::none_of(lane.held, IsFarStep) && std::ranges::none_of(lane.back, IsFarStep) &&
+         std::ranges::none_of(lane.held, IsTxnStep) && std::ranges::none_of(lane.back, IsTxnStep) &&
          host_->PeerLives(lane.link);
 }
 
@@ -240,8 +240,8 @@ void Router::Pump(uint32_t partition) {
     if (has_ended && lane.sent > 0) {
       // They will be refused, and what is outstanding may wait for their transactions' other slots.
       Requests steps;
-      TakeFarSteps(&lane.back, &steps);
-      TakeFarSteps(&lane.held, &steps);
+      TakeTxnSteps(&lane.back, &steps);
+      TakeTxnSteps(&lane.held, &steps);
       for (const auto& step : steps) Leave(*step);
       if (!steps.empty()) host_->PassOn(std::move(steps));
     }
@@ -504,7 +504,7 @@ Status Router::OnReply(uint64_t link, std::string_view bytes) {
       NoteDoubt(routed.get());
     }
   }
-  const bool is_back = reply.outcome != PeerOutcome::kDone || reply.IsNotTogether();
+  const bool is_back = reply.outcome != PeerOutcome::kDone || reply.IsNotColocated();
   if (is_back && routed->blocking && !routed->repeatable && !MayBeDone(*routed)) {
     routed->unblocked = std::move(routed->unblocked_if_back);
   }

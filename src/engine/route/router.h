@@ -108,7 +108,7 @@ class RouterHost {
                     uint64_t client) = 0;
   // The version that both ends of the link speak (base/protocol.h).
   virtual uint16_t ProtocolOf(uint64_t link) const = 0;
-  // Whether the node at the other end still shows signs of life.
+  // Whether the node at the other end still shows node heartbeats.
   virtual bool PeerLives(uint64_t link) const = 0;
   // This node as author of changes; see MarkOf.
   virtual uint64_t AuthorNode() const = 0;

@@ -20,33 +20,33 @@ bool HaveSameGroups(const Shape& a, const Shape& b) {
   return a.partitions == b.partitions && a.AllGroups() == b.AllGroups();
 }
 
-// The change that has this heir; null: there is none (any more).
-const data::Succession* OriginOf(const Shape& shape, const data::Share& heir) {
+// The change that has this child; null: there is none (any more).
+const data::Repartition* OriginOf(const Shape& shape, const data::Share& child) {
   for (const Shape::Change& change : shape.changes) {
-    if (std::ranges::count(change.succession.heirs, heir) > 0) return &change.succession;
+    if (std::ranges::count(change.repartition.children, child) > 0) return &change.repartition;
   }
   return nullptr;
 }
 
 }  // namespace
 
-Successions::Successions(Engine* engine, const StoredShape& stored)
+Repartitions::Repartitions(Engine* engine, const StoredShape& stored)
     : engine_(engine),
       core_(&engine->core(0)),
       shape_(stored.known),
       wanted_(stored.known),
       timer_(&core_->loop()) {
   for (const Shape::Change& change : stored.in_force.changes) {
-    Birth& birth = births_[change.succession.id()];
-    birth.has_switched = change.is_done;
-    if (stored.bequeathed.contains(change.succession.ancestors.front().id)) {
-      birth.stage = Birth::Stage::kOver;
+    ChildStart& start = births_[change.repartition.id()];
+    start.has_switched = change.is_done;
+    if (stored.bequeathed.contains(change.repartition.parents.front().id)) {
+      start.stage = ChildStart::Stage::kOver;
     }
   }
   for (uint32_t i = 0; i < engine->cores(); ++i) engine->core(i).MakeRoomForIds(shape_.next_id);
 }
 
-void Successions::Begin(storage::AppliedIndexes gone) {
+void Repartitions::Begin(storage::AppliedIndexes gone) {
   if (!gone.empty()) core_->log().RemoveObsolete(std::move(gone));
   raft::Restored nothing;
   nothing.membership = MembersOfUnborn();
@@ -57,76 +57,76 @@ void Successions::Begin(storage::AppliedIndexes gone) {
     if (engine_->map().Find(id) == nullptr) core_->StandFor(id, tombstone_.partition.get());
   }
   for (const Shape::Change& change : shape_.changes) {
-    for (const data::Share& heir : change.succession.heirs) {
-      PartitionStanding& standing = *engine_->map().Get(heir.id).standing;
-      standing.awaits_birth =
-          !standing.has_copy() && births_.at(change.succession.id()).stage != Birth::Stage::kOver;
+    for (const data::Share& child : change.repartition.children) {
+      PartitionStanding& standing = *engine_->map().Get(child.id).standing;
+      standing.awaits_start = !standing.has_copy() &&
+                              births_.at(change.repartition.id()).stage != ChildStart::Stage::kOver;
     }
   }
   if (!births_.empty()) Wake();
 }
 
-Successions::~Successions() {
+Repartitions::~Repartitions() {
   ends_ = true;
   quick_.reset();
   copier_.reset();
 }
 
-void Successions::Follow(const Shape& shape) {
+void Repartitions::Follow(const Shape& shape) {
   if (shape.version <= wanted_.version) return;
   wanted_ = shape;
   Wake();
 }
 
-void Successions::Wake() {
+void Repartitions::Wake() {
   if (!is_woken_.exchange(true)) core_->PostFromAnyThread([this] { Look(); });
 }
 
-bool Successions::HasSwitched(uint32_t change) const {
+bool Repartitions::HasSwitched(uint32_t change) const {
   const auto it = births_.find(change);
   return it != births_.end() && it->second.has_switched;
 }
 
-void Successions::TellFates(Shape::Change* change) const {
-  const auto it = births_.find(change->succession.id());
-  const bool has_seen =
-      it != births_.end() && it->second.has_switched && it->second.stage != Birth::Stage::kAwaited;
-  if (!has_seen || !change->fates.empty()) return;
-  for (const data::Share& ancestor : change->succession.ancestors) {
-    const txn::CommitBoard::Told told = engine_->board()->Tell(ancestor.id);
-    change->fates.emplace_back(told.committed, told.terms.Encode());
+void Repartitions::TellCommitStatuses(Shape::Change* change) const {
+  const auto it = births_.find(change->repartition.id());
+  const bool has_seen = it != births_.end() && it->second.has_switched &&
+                        it->second.stage != ChildStart::Stage::kAwaited;
+  if (!has_seen || !change->commit_statuses.empty()) return;
+  for (const data::Share& parent : change->repartition.parents) {
+    const txn::CommitBoard::Told told = engine_->board()->Tell(parent.id);
+    change->commit_statuses.emplace_back(told.committed, told.terms.Encode());
   }
 }
 
-void Successions::HearFates(const Shape::Change& change) {
-  Fates fates;
-  const Status status = AddFates(change, &fates);
+void Repartitions::HearCommitStatuses(const Shape::Change& change) {
+  CommitStatuses commit_statuses;
+  const Status status = AddCommitStatuses(change, &commit_statuses);
   if (!status.ok()) Fatal("the table of partitions is damaged: " + status.message());
-  for (auto& [id, told] : fates) engine_->board()->Hear(id, std::move(told));
+  for (auto& [id, told] : commit_statuses) engine_->board()->Hear(id, std::move(told));
   core_->TellWaiting();
 }
 
-bool Successions::IsSettled() const {
-  const auto awaits = [this](const data::Share& heir) {
-    return engine_->map().Get(heir.id).standing->awaits_birth.load();
+bool Repartitions::IsSettled() const {
+  const auto awaits = [this](const data::Share& child) {
+    return engine_->map().Get(child.id).standing->awaits_start.load();
   };
   return std::ranges::none_of(shape_.changes, [&](const Shape::Change& change) {
-    const Birth& birth = births_.at(change.succession.id());
-    return birth.is_at_work() ||
-           (birth.has_switched && std::ranges::any_of(change.succession.heirs, awaits));
+    const ChildStart& start = births_.at(change.repartition.id());
+    return start.is_at_work() ||
+           (start.has_switched && std::ranges::any_of(change.repartition.children, awaits));
   });
 }
 
-uint64_t Successions::PlannedBytes(uint32_t change) const {
+uint64_t Repartitions::PlannedBytes(uint32_t change) const {
   uint64_t bytes = 0;
-  for (const auto& [id, birth] : births_) {
-    if (id <= change && birth.stage == Birth::Stage::kAwaited && !birth.has_switched)
-      bytes += birth.bytes;
+  for (const auto& [id, start] : births_) {
+    if (id <= change && start.stage == ChildStart::Stage::kAwaited && !start.has_switched)
+      bytes += start.bytes;
   }
   return bytes;
 }
 
-std::vector<Partition*> Successions::Visit(const std::vector<data::Share>& groups) {
+std::vector<Partition*> Repartitions::LockCoresOf(const std::vector<data::Share>& groups) {
   std::vector<uint32_t> cores;
   std::vector<Partition*> partitions;
   for (const data::Share& group : groups) {
@@ -135,33 +135,34 @@ std::vector<Partition*> Successions::Visit(const std::vector<data::Share>& group
   }
   std::ranges::sort(cores);
   cores.erase(std::unique(cores.begin(), cores.end()), cores.end());
-  core_->VisitFor(cores);
+  core_->LockCores(cores);
   return partitions;
 }
 
-void Successions::StopOthers() {
+void Repartitions::StopOthers() {
   std::vector<uint32_t> all(engine_->cores());
   std::iota(all.begin(), all.end(), 0);
-  core_->VisitFor(all);
+  core_->LockCores(all);
 }
 
-void Successions::Run(std::unique_ptr<storage::IoThread>* thread, storage::IoThread::Task task) {
+void Repartitions::Run(std::unique_ptr<storage::IoThread>* thread, storage::IoThread::Task task) {
   if (*thread == nullptr) *thread = std::make_unique<storage::IoThread>("hf-heirs");
   CHECK_MSG((*thread)->TryPost(std::move(task)), "bounded by Shape::kMostChanges");
 }
 
-void Successions::Look() {
+void Repartitions::Look() {
   is_woken_ = false;
   bool switches = false;
   bool is_busy = wanted_.version > shape_.version;
   for (const Shape::Change& change : shape_.changes) {
-    Birth& birth = births_.at(change.succession.id());
-    if (!change.fates.empty() && !std::exchange(birth.has_fates, true)) HearFates(change);
-    Advance(change.succession, &birth);
-    if (!birth.has_switched && MaySwitch(change.succession, &birth)) {
-      switches = birth.has_switched = true;
+    ChildStart& start = births_.at(change.repartition.id());
+    if (!change.commit_statuses.empty() && !std::exchange(start.has_commit_statuses, true))
+      HearCommitStatuses(change);
+    Advance(change.repartition, &start);
+    if (!start.has_switched && MaySwitch(change.repartition, &start)) {
+      switches = start.has_switched = true;
     }
-    is_busy |= !birth.has_switched || birth.is_at_work();
+    is_busy |= !start.has_switched || start.is_at_work();
   }
   if (switches) Publish({});
   counts_.open = shape_.changes.size();
@@ -174,17 +175,17 @@ void Successions::Look() {
 
 // ---- New groups
 
-bool Successions::MayOpen() const {
-  // A restart needs the ancestors' stores until the heirs have their own.
-  const auto holds_back = [this](const auto& birth) {
-    return birth.second.is_at_work() && wanted_.FindChange(birth.first) == nullptr;
+bool Repartitions::MayOpen() const {
+  // A restart needs the parents' stores until the children have their own.
+  const auto holds_back = [this](const auto& start) {
+    return start.second.is_at_work() && wanted_.FindChange(start.first) == nullptr;
   };
   return wanted_.version > shape_.version && !is_opening_ && !core_->draining() &&
          core_->clock().MonotonicMs() >= open_at_ms_ && std::ranges::none_of(births_, holds_back);
 }
 
-uint32_t Successions::ChooseCore(const Shape& shape, const data::Share& share,
-                                 const Rows& fresh) const {
+uint32_t Repartitions::ChooseCore(const Shape& shape, const data::Share& share,
+                                  const Rows& fresh) const {
   if (share.first == 0) return 0;
   const SlotMap& map = engine_->map();
   // By core: twentieths of its time, then partitions.
@@ -198,8 +199,8 @@ uint32_t Successions::ChooseCore(const Shape& shape, const data::Share& share,
   std::ranges::for_each(map.partitions(), count);
   for (const auto& [id, row] : fresh) count(row);
   for (auto& [load, partitions] : taken) load /= kTwentieth;
-  const data::Succession* const origin = OriginOf(shape, share);
-  const SlotMap::Row* const old = origin == nullptr ? nullptr : map.Find(origin->ancestors[0].id);
+  const data::Repartition* const origin = OriginOf(shape, share);
+  const SlotMap::Row* const old = origin == nullptr ? nullptr : map.Find(origin->parents[0].id);
   if (old != nullptr && old->slots.first == share.first) {
     if (origin->splits() || origin->merges()) return old->core;
     if (old->core < taken.size()) taken[old->core].first = UINT64_MAX;
@@ -207,7 +208,7 @@ uint32_t Successions::ChooseCore(const Shape& shape, const data::Share& share,
   return static_cast<uint32_t>(std::ranges::min_element(taken) - taken.begin());
 }
 
-void Successions::Open() {
+void Repartitions::Open() {
   if (HaveSameGroups(wanted_, shape_)) {
     shape_ = wanted_;
     return Wake();
@@ -240,13 +241,13 @@ void Successions::Open() {
   });
 }
 
-void Successions::Adopt(
+void Repartitions::Adopt(
     const Shape& shape, const Rows& fresh,
     std::shared_ptr<std::map<uint32_t, std::unique_ptr<storage::Store>>> stores) {
   StopOthers();
   for (uint32_t i = 0; i < engine_->cores(); ++i) engine_->core(i).MakeRoomForIds(shape.next_id);
   for (const auto& [id, row] : fresh) engine_->board()->Add(id);
-  core_->EndVisitHere();
+  core_->ReleaseCoreLock();
   const auto load = [this, fresh, stores = std::move(stores)](Core& there) {
     for (const auto& [id, row] : fresh) {
       if (row.core != there.number()) continue;
@@ -265,14 +266,14 @@ void Successions::Adopt(
     shape_ = shape;
     std::erase_if(births_, [this](auto& one) { return shape_.FindChange(one.first) == nullptr; });
     for (const Shape::Change& change : shape_.changes) {
-      births_[change.succession.id()].has_switched |= change.is_done;
-      const SlotMap::Row& old = engine_->map().Get(change.succession.ancestors.front().id);
-      for (const data::Share& heir : change.succession.heirs) {
-        if (!fresh.contains(heir.id)) continue;
-        PartitionStanding& standing = *fresh.at(heir.id).standing;
+      births_[change.repartition.id()].has_switched |= change.is_done;
+      const SlotMap::Row& old = engine_->map().Get(change.repartition.parents.front().id);
+      for (const data::Share& child : change.repartition.children) {
+        if (!fresh.contains(child.id)) continue;
+        PartitionStanding& standing = *fresh.at(child.id).standing;
         standing.NoteFamily(old.standing->family());
         standing.needed_ms = old.standing->needed_ms.load();
-        standing.awaits_birth = old.standing->has_copy();
+        standing.awaits_start = old.standing->has_copy();
       }
     }
     Publish(fresh);
@@ -280,17 +281,17 @@ void Successions::Adopt(
   });
 }
 
-void Successions::Publish(const Rows& fresh) {
+void Repartitions::Publish(const Rows& fresh) {
   const SlotMap& before = engine_->map();
   Shape shape = shape_;
-  for (const auto& [id, birth] : births_) {
-    if (!birth.has_switched) continue;
-    const data::Succession succession = shape.FindChange(id)->succession;
+  for (const auto& [id, start] : births_) {
+    if (!start.has_switched) continue;
+    const data::Repartition repartition = shape.FindChange(id)->repartition;
     shape.Finish(id);
-    if (!before.Serves(succession.ancestors.front().id)) continue;
-    ++(succession.splits()   ? counts_.splits
-       : succession.merges() ? counts_.merges
-                             : counts_.renewals);
+    if (!before.Serves(repartition.parents.front().id)) continue;
+    ++(repartition.splits()   ? counts_.splits
+       : repartition.merges() ? counts_.merges
+                              : counts_.renewals);
   }
   const auto row_of = [&before, &fresh](const data::Share& share) {
     return fresh.contains(share.id) ? fresh.at(share.id) : before.Get(share.id);
@@ -304,7 +305,7 @@ void Successions::Publish(const Rows& fresh) {
       core_->StandFor(id, tombstone_.partition.get());
     }
   }
-  core_->EndVisitHere();
+  core_->ReleaseCoreLock();
   for (const SlotMap::Row& row : before.all()) {
     if (engine_->map().Find(row.id) != nullptr) continue;
     Core* const there = &engine_->core(row.core);
@@ -319,7 +320,7 @@ void Successions::Publish(const Rows& fresh) {
 
 // ---- Groups that are gone
 
-void Successions::CloseWhenIdle(Core& there, Partition* partition) {
+void Repartitions::CloseWhenIdle(Core& there, Partition* partition) {
   std::optional<Core::Closed> closed = there.Close(partition);
   if (!closed.has_value()) {
     return there.RunAfter(kBusyLookMs,
@@ -331,20 +332,20 @@ void Successions::CloseWhenIdle(Core& there, Partition* partition) {
   });
 }
 
-void Successions::FreeRelics() {
+void Repartitions::FreeRelics() {
   const int64_t keep_ms = std::max(kLeastRelicMs, 3 * core_->config().cluster_retry_timeout_ms);
   const int64_t until_ms = core_->clock().MonotonicMs() - keep_ms;
   for (; !relics_.empty() && relics_.front().since_ms <= until_ms; relics_.pop_front()) {
     Partition* const partition = relics_.front().group.partition.get();
     if (partition == nullptr) continue;
     StopOthers();
-    LentCore* const there = partition->host()->core();
+    CoreState* const there = partition->host()->core();
     // The log may have yet to tell its replica of a record.
     if (there->AwaitsLog(relics_.front().group.replica.get())) break;
     there->StandFor(partition->id(), there == core_ ? tombstone_.partition.get() : nullptr);
     engine_->board()->Remove(partition->id());
   }
-  core_->EndVisitHere();
+  core_->ReleaseCoreLock();
 }
 
 }  // namespace holdfast::engine

@@ -1,14 +1,14 @@
 // A node's groups follow the shape that the meta group has (request/shape.h,
-// docs/design.md#groups-end-and-have-heirs). cluster/split/reshaper.h makes the plans, and ends
+// docs/design.md#sealed-groups-have-children). cluster/split/reshaper.h makes the plans, and ends
 // groups.
 //
-//   planned            the heirs are opened: empty, and no members of anything
-//   ancestors end      their keys are dealt out by pointers, their stores get the last entries
-//     ─▶ birth         the heirs take the keys, and serve; their stores are copied meanwhile
-//     ─▶ switch        the map has the heirs, and routers pass on what they hold
-//   closed             the ancestors' stores are deleted; what is left of them a minute later
+//   planned            the children are opened: empty, and no members of anything
+//   parents end      their keys are dealt out by pointers, their stores get the last entries
+//     ─▶ birth         the children take the keys, and serve; their stores are copied meanwhile
+//     ─▶ switch        the map has the children, and routers pass on what they hold
+//   closed             the parents' stores are deleted; what is left of them a minute later
 //
-// A node without the ancestors only switches, and gets an heir that it is a member of as a
+// A node without the parents only switches, and gets a child that it is a member of as a
 // snapshot. Maps change while all other cores stand still. Loop thread of core 0.
 #pragma once
 
@@ -27,38 +27,39 @@
 
 namespace holdfast::engine {
 
-// The heirs' estates, for which those of the ancestors are emptied. `empty`: a new keyspace of each
-// heir. Any thread.
-std::vector<Partition::Estate> DealOut(const data::End& end, std::vector<Partition::Estate> estates,
-                                       std::vector<std::unique_ptr<data::Keyspace>> empty);
+// The children's estates, for which those of the parents are emptied. `empty`: a new keyspace of
+// each child. Any thread.
+std::vector<Partition::ParentState> DealOut(const data::SealRecord& end,
+                                            std::vector<Partition::ParentState> parent_states,
+                                            std::vector<std::unique_ptr<data::Keyspace>> empty);
 
-class Successions {
+class Repartitions {
  public:
   // Both before the cores run: before the partitions are loaded, and after.
-  Successions(Engine* engine, const StoredShape& stored);
+  Repartitions(Engine* engine, const StoredShape& stored);
   void Begin(storage::AppliedIndexes gone);
   // REQUIRES: the cores have ended.
-  ~Successions();
+  ~Repartitions();
 
   // An earlier one than it has is ignored.
   void Follow(const Shape& shape);
-  // Something has become of an ancestor or an heir. Any thread.
+  // Something has become of a parent or a child. Any thread.
   void Wake();
 
   // The last one of which this node has all groups.
   const Shape& shape() const { return shape_; }
-  // Whether the heirs have the slots in this node's map.
+  // Whether the children have the slots in this node's map.
   bool HasSwitched(uint32_t change) const;
-  // Gives a change its fates, if it has none and this node has seen the ancestors end.
-  void TellFates(Shape::Change* change) const;
-  // Whether no heir in the map waits for something that this node's ancestors have.
+  // Gives a change its fates, if it has none and this node has seen the parents end.
+  void TellCommitStatuses(Shape::Change* change) const;
+  // Whether no child in the map waits for something that this node's parents have.
   bool IsSettled() const;
   // The room on the disk that copies under way may yet take. Any thread.
   uint64_t disk_claim() const { return disk_claim_.load(std::memory_order_relaxed); }
   // What those are going to take that are planned, up to this change.
   uint64_t PlannedBytes(uint32_t change) const;
-  // Takes the cores of these groups into this thread's hands, until Core::EndVisitHere.
-  std::vector<Partition*> Visit(const std::vector<data::Share>& groups);
+  // Takes the cores of these groups into this thread's hands, until Core::ReleaseCoreLock.
+  std::vector<Partition*> LockCoresOf(const std::vector<data::Share>& groups);
 
   // Since the node has started. Any thread.
   struct Counts {
@@ -74,16 +75,16 @@ class Successions {
   using Rows = std::map<uint32_t, SlotMap::Row>;  // by id
 
   // Of one change.
-  struct Birth {
+  struct ChildStart {
     enum class Stage : uint8_t { kAwaited, kDealing, kDealt, kCopying, kOver };
     Stage stage = Stage::kAwaited;
     bool has_switched = false;
-    bool has_fates = false;
-    int64_t ended_ms = 0;  // when this node learned that the ancestors have; monotonic
-    uint64_t bytes = 0;    // of the ancestors' stores
-    data::End end = {};
-    std::vector<Partition::Estate> estates = {};  // of the heirs
-    size_t copies = 0;                            // that are under way
+    bool has_commit_statuses = false;
+    int64_t ended_ms = 0;  // when this node learned that the parents have; monotonic
+    uint64_t bytes = 0;    // of the parents' stores
+    data::SealRecord end = {};
+    std::vector<Partition::ParentState> parent_states = {};  // of the children
+    size_t copies = 0;                                       // that are under way
     bool is_at_work() const { return stage != Stage::kAwaited && stage != Stage::kOver; }
   };
   // What requests on their way may still point to.
@@ -95,14 +96,14 @@ class Successions {
 
   void Look();
   // ---- repartitions_start.cc
-  void Advance(const data::Succession& succession, Birth* birth);
-  void Deal(const std::vector<Partition*>& ancestors, Birth* birth);
-  void Bear(Core& there, const data::End& end, const data::Share& share, Partition::Estate estate,
-            Stores ancestors);
+  void Advance(const data::Repartition& repartition, ChildStart* start);
+  void Deal(const std::vector<Partition*>& parents, ChildStart* start);
+  void Bear(Core& there, const data::SealRecord& end, const data::Share& share,
+            Partition::ParentState parent_state, Stores parents);
   void Copied(uint32_t change);
-  bool MaySwitch(const data::Succession& succession, Birth* birth) const;
+  bool MaySwitch(const data::Repartition& repartition, ChildStart* start) const;
   // ---- repartitions.cc
-  void HearFates(const Shape::Change& change);
+  void HearCommitStatuses(const Shape::Change& change);
   bool MayOpen() const;
   void Open();
   uint32_t ChooseCore(const Shape& shape, const data::Share& share, const Rows& fresh) const;
@@ -119,8 +120,8 @@ class Successions {
   Shape shape_;
   Shape wanted_;
   bool is_opening_ = false;
-  int64_t open_at_ms_ = 0;            // behind an attempt that has failed
-  std::map<uint32_t, Birth> births_;  // for each change of shape_
+  int64_t open_at_ms_ = 0;                 // behind an attempt that has failed
+  std::map<uint32_t, ChildStart> births_;  // for each change of shape_
   std::deque<Relic> relics_;
   Core::Closed tombstone_;  // stands for all groups that are gone
   Counts counts_;

@@ -1,4 +1,4 @@
-// How heirs get what their ancestors had on this node; see engine/split/repartitions.h.
+// How children get what their parents had on this node; see engine/split/repartitions.h.
 #include <algorithm>
 #include <utility>
 
@@ -12,168 +12,172 @@
 namespace holdfast::engine {
 namespace {
 
-// For so long the map waits for the heirs' leaders, so that nobody is told that they have none.
+// For so long the map waits for the children's leaders, so that nobody is told that they have none.
 constexpr int64_t kElectionMs = 100;
-// For so long behind the switch this node hopes for its ancestors' ends. Those who could send them
-// may be gone, and no leader of an heir speaks to a node that isn't its member.
+// For so long behind the switch this node hopes for its parents' ends. Those who could send them
+// may be gone, and no leader of a child speaks to a node that isn't its member.
 constexpr int64_t kHopeMs = 5000;
 
 }  // namespace
 
-std::vector<Partition::Estate> DealOut(const data::End& end, std::vector<Partition::Estate> estates,
-                                       std::vector<std::unique_ptr<data::Keyspace>> empty) {
+std::vector<Partition::ParentState> DealOut(const data::SealRecord& end,
+                                            std::vector<Partition::ParentState> parent_states,
+                                            std::vector<std::unique_ptr<data::Keyspace>> empty) {
   std::vector<std::unique_ptr<data::Keyspace>> keyspaces;
-  for (Partition::Estate& estate : estates) keyspaces.push_back(std::move(estate.keyspace));
+  for (Partition::ParentState& parent_state : parent_states)
+    keyspaces.push_back(std::move(parent_state.keyspace));
   data::InheritKeyspaces(end, keyspaces, empty);
-  if (estates.size() > 1) estates[0].served.Merge(estates[1].served);
-  std::vector<Partition::Estate> dealt;
+  if (parent_states.size() > 1) parent_states[0].served.Merge(parent_states[1].served);
+  std::vector<Partition::ParentState> dealt;
   for (size_t i = 0; i < empty.size(); ++i) {
-    Partition::Estate& own =
-        dealt.emplace_back(Partition::Estate{std::move(empty[i]), estates[0].served});
-    own.is_leaders = std::ranges::all_of(estates, &Partition::Estate::is_leaders);
-    for (Partition::Estate& estate : estates) {
-      own.watches.TakeFrom(&estate.watches, end.succession.heirs[i].slots());
+    Partition::ParentState& own =
+        dealt.emplace_back(Partition::ParentState{std::move(empty[i]), parent_states[0].served});
+    own.is_leaders = std::ranges::all_of(parent_states, &Partition::ParentState::is_leaders);
+    for (Partition::ParentState& parent_state : parent_states) {
+      own.watches.TakeFrom(&parent_state.watches, end.repartition.children[i].slots());
     }
   }
   return dealt;
 }
 
-void Successions::Advance(const data::Succession& succession, Birth* birth) {
-  using enum Birth::Stage;
-  if (birth->stage == kCopying || birth->stage == kOver) return;
+void Repartitions::Advance(const data::Repartition& repartition, ChildStart* start) {
+  using enum ChildStart::Stage;
+  if (start->stage == kCopying || start->stage == kOver) return;
   // What is closed in the shape that is being opened begins no more.
-  if (birth->stage == kAwaited && wanted_.FindChange(succession.id()) == nullptr) return;
-  const std::vector<Partition*> ancestors = Visit(succession.ancestors);
-  if (birth->stage == kAwaited) {
+  if (start->stage == kAwaited && wanted_.FindChange(repartition.id()) == nullptr) return;
+  const std::vector<Partition*> parents = LockCoresOf(repartition.parents);
+  if (start->stage == kAwaited) {
     // So little is left to do in store and memory when the end comes.
-    birth->bytes = 0;
-    for (Partition* const one : ancestors) {
+    start->bytes = 0;
+    for (Partition* const one : parents) {
       Persister& persister = one->host()->core()->persister();
-      birth->bytes += persister.store_bytes(one);
+      start->bytes += persister.store_bytes(one);
       persister.WriteNow(one);
-      data::PrepareKeyspace(succession, &one->keyspace());
+      data::PrepareKeyspace(repartition, &one->keyspace());
       if (!one->keyspace().is_divided()) one->host()->core()->WakeAt(1);
     }
     const auto has_ended = [&](Partition* one) {
       if (!one->has_ended_for_good()) return false;
-      const auto end = data::DecodeEnd(one->keyspace().OwnValue(data::EndName(one->slots().first)));
-      if (end.has_value()) birth->end = *end;
-      return end.has_value() && end->succession == succession;
+      const auto end =
+          data::DecodeSeal(one->keyspace().OwnValue(data::SealName(one->slots().first)));
+      if (end.has_value()) start->end = *end;
+      return end.has_value() && end->repartition == repartition;
     };
-    if (std::ranges::all_of(ancestors, has_ended)) Deal(ancestors, birth);
+    if (std::ranges::all_of(parents, has_ended)) Deal(parents, start);
     const int64_t now_ms = core_->clock().MonotonicMs();
-    if (birth->has_switched && birth->ended_ms == 0) birth->ended_ms = now_ms;
+    if (start->has_switched && start->ended_ms == 0) start->ended_ms = now_ms;
     const bool is_late =
-        birth->stage == kAwaited && birth->has_switched && now_ms - birth->ended_ms >= kHopeMs;
-    const bool may_bear = !is_late && std::ranges::all_of(ancestors, &Partition::has_copy);
-    for (const data::Share& heir : succession.heirs) {
-      PartitionStanding& standing = *engine_->map().Get(heir.id).standing;
-      if (standing.has_copy() || !may_bear) standing.awaits_birth = false;
+        start->stage == kAwaited && start->has_switched && now_ms - start->ended_ms >= kHopeMs;
+    const bool may_bear = !is_late && std::ranges::all_of(parents, &Partition::has_copy);
+    for (const data::Share& child : repartition.children) {
+      PartitionStanding& standing = *engine_->map().Get(child.id).standing;
+      if (standing.has_copy() || !may_bear) standing.awaits_start = false;
     }
   }
   Stores stores;
-  for (Partition* const one : ancestors) {
-    if (birth->stage == kAwaited) break;
+  for (Partition* const one : parents) {
+    if (start->stage == kAwaited) break;
     stores.push_back(one->host()->core()->persister().HoldEndedStore(one));
   }
-  core_->EndVisitHere();
-  if (birth->stage != kDealt || std::ranges::count(stores, nullptr) > 0) return;
-  birth->stage = kCopying;
-  birth->copies = succession.heirs.size();
-  for (size_t i = 0; i < succession.heirs.size(); ++i) {
-    Core* const there = &engine_->CoreOf(succession.heirs[i].id);
-    core_->Post(there->number(), [this, there, end = birth->end, i, stores,
-                                  estate = std::move(birth->estates[i])]() mutable {
-      Bear(*there, end, end.succession.heirs[i], std::move(estate), std::move(stores));
+  core_->ReleaseCoreLock();
+  if (start->stage != kDealt || std::ranges::count(stores, nullptr) > 0) return;
+  start->stage = kCopying;
+  start->copies = repartition.children.size();
+  for (size_t i = 0; i < repartition.children.size(); ++i) {
+    Core* const there = &engine_->CoreOf(repartition.children[i].id);
+    core_->Post(there->number(), [this, there, end = start->end, i, stores,
+                                  parent_state = std::move(start->parent_states[i])]() mutable {
+      Bear(*there, end, end.repartition.children[i], std::move(parent_state), std::move(stores));
     });
   }
 }
 
-void Successions::Deal(const std::vector<Partition*>& ancestors, Birth* birth) {
-  birth->stage = Birth::Stage::kDealing;
-  disk_claim_ += birth->bytes;
-  std::vector<Partition::Estate> estates;
-  for (Partition* const one : ancestors) estates.push_back(one->Bequeath());
+void Repartitions::Deal(const std::vector<Partition*>& parents, ChildStart* start) {
+  start->stage = ChildStart::Stage::kDealing;
+  disk_claim_ += start->bytes;
+  std::vector<Partition::ParentState> parent_states;
+  for (Partition* const one : parents) parent_states.push_back(one->HandOff());
   std::vector<std::unique_ptr<data::Keyspace>> empty;
-  for (const data::Share& heir : birth->end.succession.heirs) {
-    empty.push_back(engine_->CoreOf(heir.id).FindPartition(heir.id)->NewKeyspace());
+  for (const data::Share& child : start->end.repartition.children) {
+    empty.push_back(engine_->CoreOf(child.id).FindPartition(child.id)->NewKeyspace());
   }
-  Run(&quick_, [this, birth, end = birth->end, estates = std::move(estates),
+  Run(&quick_, [this, start, end = start->end, parent_states = std::move(parent_states),
                 empty = std::move(empty)]() mutable {
-    auto dealt = DealOut(end, std::move(estates), std::move(empty));
-    core_->PostFromAnyThread([this, birth, dealt = std::move(dealt)]() mutable {
-      birth->estates = std::move(dealt);
-      birth->stage = Birth::Stage::kDealt;
+    auto dealt = DealOut(end, std::move(parent_states), std::move(empty));
+    core_->PostFromAnyThread([this, start, dealt = std::move(dealt)]() mutable {
+      start->parent_states = std::move(dealt);
+      start->stage = ChildStart::Stage::kDealt;
       Look();
     });
   });
 }
 
-// On the heir's core.
-void Successions::Bear(Core& there, const data::End& end, const data::Share& share,
-                       Partition::Estate estate, Stores ancestors) {
-  Partition* const heir = there.FindPartition(share.id);
+// On the child's core.
+void Repartitions::Bear(Core& there, const data::SealRecord& end, const data::Share& share,
+                        Partition::ParentState parent_state, Stores parents) {
+  Partition* const child = there.FindPartition(share.id);
   const raft::LogPosition first{data::kInheritedIndex, data::kInheritedTerm};
-  if (!heir->is_unborn() || !heir->replica()->group().WantsSnapshot(first)) {
+  if (!child->is_unstarted() || !child->replica()->group().WantsSnapshot(first)) {
     // Its leader has been quicker.
-    there.persister().FreeLater(std::move(estate.keyspace));
+    there.persister().FreeLater(std::move(parent_state.keyspace));
     there.DeliverEarly(share.id);
-    return there.Post(0, [this, id = end.succession.id()] { Copied(id); });
+    return there.Post(0, [this, id = end.repartition.id()] { Copied(id); });
   }
   CHECK(engine_->board()->Restore(share.id, {}, first.index, first.term).ok());
   // In a merge the second one's databases get other numbers.
   std::shared_ptr<storage::Store> store =
-      there.persister().BeginInheriting(heir, end.succession.merges() ? nullptr : ancestors[0]);
-  heir->Inherit(std::move(estate), raft::DecodeMembership(end.membership).value());
+      there.persister().BeginInheriting(child, end.repartition.merges() ? nullptr : parents[0]);
+  child->Inherit(std::move(parent_state), raft::DecodeMembership(end.membership).value());
   std::vector<const data::RecentChanges*> recents;
-  for (const data::Share& one : end.succession.ancestors) {
+  for (const data::Share& one : end.repartition.parents) {
     recents.push_back(&engine_->CoreOf(one.id).FindPartition(one.id)->histories().recent());
   }
-  heir->histories().recent().Inherit(recents, share.slots());
+  child->histories().recent().Inherit(recents, share.slots());
   there.DeliverEarly(share.id);
   there.TellWaiting();
   there.WakeAt(1);
-  auto copy = [this, &there, heir, end, share, ancestors = std::move(ancestors),
+  auto copy = [this, &there, child, end, share, parents = std::move(parents),
                store = std::move(store)]() mutable {
     std::vector<storage::Store*> from;
-    for (const auto& one : ancestors) from.push_back(one.get());
+    for (const auto& one : parents) from.push_back(one.get());
     const Status status =
         data::InheritStore(end, from, share, store.get(), [this] { return !ends_.load(); });
     if (ends_) return;
     if (!status.ok()) Fatal("a store can't be inherited, ending: " + status.message());
     there.PostFromAnyThread(
-        [this, &there, heir, id = end.succession.id(), store = std::move(store)]() mutable {
-          there.persister().EndInheriting(heir, std::move(store));
-          there.snapshots().SendPutOff(heir);
+        [this, &there, child, id = end.repartition.id(), store = std::move(store)]() mutable {
+          there.persister().EndInheriting(child, std::move(store));
+          there.snapshots().SendPutOff(child);
           there.Post(0, [this, id] { Copied(id); });
         });
   };
   there.Post(0, [this, copy = std::move(copy)]() mutable { Run(&copier_, std::move(copy)); });
 }
 
-void Successions::Copied(uint32_t change) {
-  Birth& birth = births_.at(change);
-  if (--birth.copies == 0) {
-    birth.stage = Birth::Stage::kOver;
-    disk_claim_ -= birth.bytes;
+void Repartitions::Copied(uint32_t change) {
+  ChildStart& start = births_.at(change);
+  if (--start.copies == 0) {
+    start.stage = ChildStart::Stage::kOver;
+    disk_claim_ -= start.bytes;
   }
   Wake();
 }
 
-// An heir has a leader only when its ancestors have ended.
-bool Successions::MaySwitch(const data::Succession& succession, Birth* birth) const {
-  const auto is_led = [this](const data::Share& heir) {
-    const raft::NodeId leader = engine_->LeaderOf(heir.id);
-    return engine_->Leads(heir.id) ||
+// A child has a leader only when its parents have ended.
+bool Repartitions::MaySwitch(const data::Repartition& repartition, ChildStart* start) const {
+  const auto is_led = [this](const data::Share& child) {
+    const raft::NodeId leader = engine_->LeaderOf(child.id);
+    return engine_->Leads(child.id) ||
            (leader != raft::kNoNode && leader != engine_->identity().node_id);
   };
   const int64_t now_ms = core_->clock().MonotonicMs();
-  if (birth->ended_ms == 0) {
-    const bool knows = birth->stage != Birth::Stage::kAwaited;
-    if (!knows && std::ranges::none_of(succession.heirs, is_led)) return false;
-    birth->ended_ms = now_ms;
+  if (start->ended_ms == 0) {
+    const bool knows = start->stage != ChildStart::Stage::kAwaited;
+    if (!knows && std::ranges::none_of(repartition.children, is_led)) return false;
+    start->ended_ms = now_ms;
   }
-  return std::ranges::all_of(succession.heirs, is_led) || now_ms - birth->ended_ms >= kElectionMs;
+  return std::ranges::all_of(repartition.children, is_led) ||
+         now_ms - start->ended_ms >= kElectionMs;
 }
 
 }  // namespace holdfast::engine

@@ -182,14 +182,14 @@ void Persister::Written(Slot* slot, const data::PersistJob& job, uint64_t store_
   if (slot->pending.bytes >= core_->config().flush_max_bytes || !waiters_.empty()) Write(slot);
   slot->gauge.Written(stats.bytes_written, slot->partition->keyspace().MemoryBytes());
   Tidy(slot);
-  if (slot->partition->has_ended()) core_->SuccessionGoesOn();
+  if (slot->partition->has_ended()) core_->RepartitionGoesOn();
   TellCaughtUp();
 }
 
 void Persister::Tidy(Slot* slot) {
   if (slot->hold.has_value()) return ShowIfThere(slot);
   ContinueRebuild(slot);
-  // Its heirs copy it as it is.
+  // Its children copy it as it is.
   if (slot->partition->has_ended()) return;
   if (RemovalIsDue(*slot)) {
     RemovePast(slot);

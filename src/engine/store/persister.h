@@ -123,15 +123,15 @@ class Persister {
   void Return(Partition* partition, std::shared_ptr<storage::Store> store, uint64_t index,
               uint64_t term, uint64_t bytes);
 
-  // ---- Successions (engine/split/repartitions.h).
+  // ---- Repartitions (engine/split/repartitions.h).
   // Whether the store could have all that is committed in a moment.
   bool IsAtRest(const Partition* partition) const;
   // As HoldStore, of a group that has ended for good. Null: it hasn't got all yet.
   std::shared_ptr<storage::Store> HoldEndedStore(const Partition* partition);
-  // Hands an heir's empty store out. Nothing is written until it comes back with all that is
-  // inherited. Values are read from `ancestors` meanwhile; null: they wait.
+  // Hands a child's empty store out. Nothing is written until it comes back with all that is
+  // inherited. Values are read from `parents` meanwhile; null: they wait.
   std::shared_ptr<storage::Store> BeginInheriting(const Partition* partition,
-                                                  std::shared_ptr<storage::Store> ancestors);
+                                                  std::shared_ptr<storage::Store> parents);
   void EndInheriting(const Partition* partition, std::shared_ptr<storage::Store> store);
   bool inherits(const Partition* partition) const { return Find(partition)->inherits; }
   // Gives the store up for good. REQUIRES: AskToLend.

@@ -1,4 +1,4 @@
-// What others than the persister get of its stores: readers, backups, snapshots and heirs.
+// What others than the persister get of its stores: readers, backups, snapshots and children.
 #include <algorithm>
 #include <utility>
 
@@ -149,7 +149,7 @@ void Persister::DropHold(Slot* slot) {
   slot->hold.reset();
 }
 
-// ---- Successions
+// ---- Repartitions
 
 bool Persister::IsAtRest(const Partition* partition) const {
   constexpr uint64_t kFewBytes = uint64_t{256} << 10;
@@ -165,7 +165,7 @@ std::shared_ptr<storage::Store> Persister::HoldEndedStore(const Partition* parti
 }
 
 std::shared_ptr<storage::Store> Persister::BeginInheriting(
-    const Partition* partition, std::shared_ptr<storage::Store> ancestors) {
+    const Partition* partition, std::shared_ptr<storage::Store> parents) {
   Slot* const slot = Find(partition);
   CHECK(!slot->writing && slot->pending.applied_index == 0);
   DropHold(slot);
@@ -173,7 +173,7 @@ std::shared_ptr<storage::Store> Persister::BeginInheriting(
   ++writing_;
   slot->pending.applied_index = data::kInheritedIndex;
   slot->pending.applied_term = data::kInheritedTerm;
-  return std::exchange(slot->store, std::move(ancestors));
+  return std::exchange(slot->store, std::move(parents));
 }
 
 void Persister::EndInheriting(const Partition* partition, std::shared_ptr<storage::Store> store) {
@@ -184,7 +184,7 @@ void Persister::EndInheriting(const Partition* partition, std::shared_ptr<storag
   slot->stored_index = data::kInheritedIndex;
   slot->store_bytes = slot->store->ApproximateBytes("", "");
   slot->gauge.Opened(slot->store_bytes);
-  slot->has_garbage = true;  // what the ancestors hadn't collected
+  slot->has_garbage = true;  // what the parents hadn't collected
   for (Reading& piece : std::exchange(slot->put_off, {})) reads_.push_back(std::move(piece));
   PumpReads();
   Write(slot);

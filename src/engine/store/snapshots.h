@@ -37,7 +37,7 @@ class Snapshots final : private SnapshotSender::Host, private SnapshotReceiver::
 
   // `peer` waits for a snapshot of this partition, which is led here.
   void Send(Partition* partition, raft::NodeId peer);
-  // An heir has got its store.
+  // A child has got its store.
   void SendPutOff(Partition* partition);
   // Items and acknowledgements from other nodes, for partitions of this core.
   void OnItem(raft::NodeId from, replica::SnapshotItem item);

@@ -16,13 +16,13 @@ namespace {
 
 // What the store of one partition says of its group.
 Result<replica::LogReplay::Stored> ReadStored(storage::Store* store, uint64_t node_id,
-                                              uint32_t partition, bool is_heir) {
+                                              uint32_t partition, bool is_child) {
   const Result<data::AppliedState> applied = data::ReadApplied(store);
   RETURN_IF_ERROR(applied.status());
   const Result<std::string> record = data::ReadMembership(store);
   RETURN_IF_ERROR(record.status());
   raft::Membership members{{node_id}, {}, {}};
-  if (is_heir && applied.value().index == 0) members = MembersOfUnborn();
+  if (is_child && applied.value().index == 0) members = MembersOfUnborn();
   if (!record.value().empty()) {
     Result<raft::Membership> decoded = raft::DecodeMembership(record.value());
     RETURN_IF_ERROR(decoded.status());
@@ -113,48 +113,49 @@ Result<std::unique_ptr<storage::Store>> OpenStore(storage::StoreFactory* factory
   return store;
 }
 
-Status AddFates(const Shape::Change& change, Fates* fates) {
-  for (size_t i = 0; i < change.fates.size(); ++i) {
-    txn::CommitBoard::Told& told = (*fates)[change.succession.ancestors.at(i).id];
-    told.committed = change.fates[i].first;
-    RETURN_IF_ERROR(txn::TermHistory::Decode(change.fates[i].second, &told.terms));
+Status AddCommitStatuses(const Shape::Change& change, CommitStatuses* commit_statuses) {
+  for (size_t i = 0; i < change.commit_statuses.size(); ++i) {
+    txn::CommitBoard::Told& told = (*commit_statuses)[change.repartition.parents.at(i).id];
+    told.committed = change.commit_statuses[i].first;
+    RETURN_IF_ERROR(txn::TermHistory::Decode(change.commit_statuses[i].second, &told.terms));
   }
   return Status::Ok();
 }
 
-Result<StoredChange> SettleChange(const data::Succession& succession,
+Result<StoredChange> SettleChange(const data::Repartition& repartition,
                                   storage::StoreFactory* factory, uint64_t node_id,
                                   absl::FunctionRef<std::string(uint32_t id)> path_of) {
   const auto open = [&](const data::Share& group) {
     return OpenStore(factory, path_of(group.id), node_id, group.id);
   };
-  data::End end;
+  data::SealRecord end;
   std::vector<std::unique_ptr<storage::Store>> owned;
   std::vector<storage::Store*> ended;
-  for (const data::Share& ancestor : succession.ancestors) {
-    Result<std::unique_ptr<storage::Store>> store = open(ancestor);
+  for (const data::Share& parent : repartition.parents) {
+    Result<std::unique_ptr<storage::Store>> store = open(parent);
     RETURN_IF_ERROR(store.status());
-    const auto own = data::ReadSuccessionEnd(store.value().get(), ancestor.first);
+    const auto own = data::ReadSeal(store.value().get(), parent.first);
     RETURN_IF_ERROR(own.status());
-    if (!own.value().has_value() || own.value()->succession != succession) continue;
+    if (!own.value().has_value() || own.value()->repartition != repartition) continue;
     end = *own.value();
     ended.push_back(owned.emplace_back(std::move(store).value()).get());
   }
-  const bool has_ended = ended.size() == succession.ancestors.size();
+  const bool has_ended = ended.size() == repartition.parents.size();
   StoredChange change{has_ended, has_ended};
-  for (const data::Share& heir : succession.heirs) {
-    Result<std::unique_ptr<storage::Store>> store = open(heir);
+  for (const data::Share& child : repartition.children) {
+    Result<std::unique_ptr<storage::Store>> store = open(child);
     RETURN_IF_ERROR(store.status());
-    const auto stored = ReadStored(store.value().get(), 0, heir.id, /*is_heir=*/true);
+    const auto stored = ReadStored(store.value().get(), 0, child.id, /*is_child=*/true);
     RETURN_IF_ERROR(stored.status());
     change.is_done |= stored.value().applied.index > 0;
     if (!has_ended || stored.value().applied.index > 0 || stored.value().left_at != 0) continue;
     // Whatever an earlier run had copied goes.
     store.value().reset();
-    RETURN_IF_ERROR(factory->Destroy(path_of(heir.id)));
-    const Result<std::unique_ptr<storage::Store>> fresh = open(heir);
+    RETURN_IF_ERROR(factory->Destroy(path_of(child.id)));
+    const Result<std::unique_ptr<storage::Store>> fresh = open(child);
     RETURN_IF_ERROR(fresh.status());
-    RETURN_IF_ERROR(data::InheritStore(end, ended, heir, fresh.value().get(), [] { return true; }));
+    RETURN_IF_ERROR(
+        data::InheritStore(end, ended, child, fresh.value().get(), [] { return true; }));
   }
   return change;
 }
@@ -169,12 +170,12 @@ Result<StoredShape> SettleShape(storage::FileSystem* fs, const storage::DataDire
   const auto factory = storage::NewLevelStoreFactory(fs, storage::LevelStoreOptions());
   for (const Shape::Change& change : shape.known.changes) {
     const Result<StoredChange> stored =
-        SettleChange(change.succession, factory.get(), directory.identity().node_id,
+        SettleChange(change.repartition, factory.get(), directory.identity().node_id,
                      [&directory](uint32_t id) { return directory.partition_path(id); });
     RETURN_IF_ERROR(stored.status());
-    if (stored.value().is_done) shape.in_force.Finish(change.succession.id());
-    for (const data::Share& ancestor : change.succession.ancestors) {
-      if (stored.value().has_ended) shape.bequeathed.insert(ancestor.id);
+    if (stored.value().is_done) shape.in_force.Finish(change.repartition.id());
+    for (const data::Share& parent : change.repartition.parents) {
+      if (stored.value().has_ended) shape.bequeathed.insert(parent.id);
     }
   }
   return shape;

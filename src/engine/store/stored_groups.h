@@ -25,21 +25,21 @@ struct StoredShape {
   Shape known;  // as the meta group had it
   // The same with the changes done of which the stores tell.
   Shape in_force;
-  std::set<uint32_t> bequeathed;  // ancestors of which all heirs have what they get
+  std::set<uint32_t> bequeathed;  // parents of which all children have what they get
 };
 
-// What became of the entries of ancestors, by id.
-using Fates = std::map<uint32_t, txn::CommitBoard::Told>;
+// What became of the entries of parents, by id.
+using CommitStatuses = std::map<uint32_t, txn::CommitBoard::Told>;
 // Adds those that the change tells of.
-Status AddFates(const Shape::Change& change, Fates* fates);
+Status AddCommitStatuses(const Shape::Change& change, CommitStatuses* commit_statuses);
 
 // A change, as far as the stores have it.
 struct StoredChange {
-  bool has_ended = false;  // in the stores of all ancestors; then the heirs have theirs
-  bool is_done = false;    // that, or an heir's store has come from another node
+  bool has_ended = false;  // in the stores of all parents; then the children have theirs
+  bool is_done = false;    // that, or a child's store has come from another node
 };
-// Makes the stores of heirs whose ancestors' stores have ended. REQUIRES: none of them is open.
-Result<StoredChange> SettleChange(const data::Succession& succession,
+// Makes the stores of children whose parents' stores have ended. REQUIRES: none of them is open.
+Result<StoredChange> SettleChange(const data::Repartition& repartition,
                                   storage::StoreFactory* factory, uint64_t node_id,
                                   absl::FunctionRef<std::string(uint32_t id)> path_of);
 
@@ -56,7 +56,7 @@ struct StoredGroups {
   storage::AppliedIndexes gone;  // groups of which only the log has something
 };
 
-// Whom an heir takes for its members until it is born: not this node, so that it never campaigns.
+// Whom a child takes for its members until it is born: not this node, so that it never campaigns.
 raft::Membership MembersOfUnborn();
 
 // Opens a group's store, which is created when it is missing.

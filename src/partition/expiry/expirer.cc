@@ -34,12 +34,12 @@ bool Expirer::IsDue(const data::Database& database, const data::Object* object,
 data::Object* Expirer::NextDue(const data::DeadlineHeap& heap, const data::Database* database,
                                int64_t until_ms) const {
   if (heap.empty() || heap.top().deadline_ms > until_ms) return nullptr;
-  if (!partition_->has_holds()) return heap.top().object;
+  if (!partition_->has_latches()) return heap.top().object;
   data::Object* due = nullptr;
   heap.VisitUntil(until_ms, [&](const data::DeadlineHeap::Item& item) {
     const data::Database& of =
         database != nullptr ? *database : *partition_->keyspace().DatabaseOfLease(item.object);
-    if (!partition_->holds().PutsOffEnd(of, item.object->key())) due = item.object;
+    if (!partition_->latches().PutsOffEnd(of, item.object->key())) due = item.object;
     return due == nullptr;
   });
   return due;

@@ -56,8 +56,8 @@ class Expirer {
   bool EndHolders(uint32_t logical, data::Database* database, data::Object* lock, int64_t now_ms);
 
  private:
-  // One of the heap whose time has come, and that no far transaction keeps; null: there is none.
-  // `database`: null for leases, which are of all.
+  // One of the heap whose time has come, and that no distributed transaction keeps; null: there is
+  // none. `database`: null for leases, which are of all.
   data::Object* NextDue(const data::DeadlineHeap& heap, const data::Database* database,
                         int64_t until_ms) const;
   // Whether there may be more.

@@ -89,7 +89,7 @@ bool Expirer::ExpireElementsInBackground(size_t* budget) {
     if (database->element_expiries.empty()) continue;
     std::vector<data::Object*> due;
     database->element_expiries.VisitUntil(now_ms, [&](const auto& item) {
-      if (partition_->holds().PutsOffEnd(*database, item.object->key())) return true;
+      if (partition_->latches().PutsOffEnd(*database, item.object->key())) return true;
       if (!item.object->cold()) {
         due.push_back(item.object);
       } else if (cold.size() < kMaxLoadedPerTick) {

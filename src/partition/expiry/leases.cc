@@ -19,8 +19,8 @@ constexpr size_t kMaxEndedPerTick = 500;
 }  // namespace
 
 int64_t Expirer::LeaseClockMs() const {
-  const Guest* const guest = partition_->guest();
-  return guest != nullptr ? guest->began_ms() : host_->clock().MonotonicMs();
+  const Workspace* const workspace = partition_->workspace();
+  return workspace != nullptr ? workspace->began_ms() : host_->clock().MonotonicMs();
 }
 
 bool Expirer::LeaseIsOver(const data::Object* lock) const {
@@ -119,25 +119,25 @@ void ExecContext::RenewLease(const Key& key, uint64_t token, int64_t ms) {
   owner.keyspace_->SetLeaseEnd(key.object, token, end_ms);
   // It has no entry, and another leader may be counting the lease already.
   needs_round_ |= config().reads == Reads::kLocal;
-  if (owner.guest_ != nullptr) owner.guest_->NoteRenewal(key.db, key.hashed.key, token);
+  if (owner.workspace_ != nullptr) owner.workspace_->NoteRenewal(key.db, key.hashed.key, token);
 }
 
 uint64_t ExecContext::NewToken() {
-  if (const FarSteps::Trial* const trial = partition_->far_.trial()) return trial->token;
-  if (span_ == nullptr) return partition_->revisions_->NextAt(now_ms_);
-  for (const Partition* other : span_->partitions()) other->revisions_->Publish();
+  if (const Participant::Trial* const trial = partition_->participant_.trial()) return trial->token;
+  if (local_txn_ == nullptr) return partition_->revisions_->NextAt(now_ms_);
+  for (const Partition* other : local_txn_->partitions()) other->revisions_->Publish();
   const uint64_t token = partition_->revisions_->NextAt(now_ms_);
   partition_->revisions_->Publish();
   return token;
 }
 
 size_t ExecContext::Waiters(const Key& key) const {
-  if (home_->guest_ != nullptr) return home_->guest_->Facts(key.db, key.hashed.key).waiters;
+  if (home_->workspace_ != nullptr) return home_->workspace_->Facts(key.db, key.hashed.key).waiters;
   return OwnerOf(key)->waits().blocked().Waiting(key.db, key.hashed.key);
 }
 
 size_t ExecContext::WaitersInTurn(const Key& key) const {
-  if (home_->guest_ != nullptr) return home_->guest_->Facts(key.db, key.hashed.key).in_turn;
+  if (home_->workspace_ != nullptr) return home_->workspace_->Facts(key.db, key.hashed.key).in_turn;
   return OwnerOf(key)->waits().blocked().WaitingInTurn(key.db, key.hashed.key);
 }
 

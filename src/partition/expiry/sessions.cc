@@ -29,7 +29,7 @@ void Sessions::EndKeysOf(const data::SessionId& session, int64_t now_ms) {
   for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
     data::Database* database = partition_->keyspace().Logical(db);
     for (data::Object* object : database->sessions.KeysOf(session)) {
-      if (partition_->holds().PutsOffEnd(*database, object->key())) {
+      if (partition_->latches().PutsOffEnd(*database, object->key())) {
         gone_.insert(session);
       } else {
         partition_->expirer().EmitExpiry(db, database, object, now_ms);
@@ -84,7 +84,7 @@ void Sessions::NoteKeyOf(const data::SessionId& session) {
 }
 
 int64_t Sessions::SessionEndMs(const data::SessionId& session) const {
-  // A guest judges all sessions, and has few.
+  // A workspace judges all sessions, and has few.
   const data::Object* const object = Judges(session) ? Find(session) : nullptr;
   if (object == nullptr) return sessions_elsewhere_.EndOf(session);
   return std::as_const(partition_->keyspace()).leases().DeadlineOf(object);
@@ -162,7 +162,7 @@ std::vector<Key> ExecContext::KeysOfSession(const Key& session) {
               [](const Key& a, const Key& b) { return a.hashed.key < b.hashed.key; });
   }
   for (Partition* partition : all) {
-    if (span_ != nullptr) GoTo(partition);
+    if (local_txn_ != nullptr) GoTo(partition);
     DependsOnAll();
   }
   return keys;
@@ -181,8 +181,8 @@ bool ExecContext::MustAskSession(const Key& key) {
   if (key.object->heap_position != data::kInSession) return false;
   Partition* const owner = OwnerOf(key);
   const data::SessionId session = key.database->sessions.SessionOf(key.object);
-  // A guest can ask nobody, and what it was told of the session may be too short by now.
-  if (owner->guest_ != nullptr) owner->guest_->NeedOneNode();
+  // A workspace can ask nobody, and what it was told of the session may be too short by now.
+  if (owner->workspace_ != nullptr) owner->workspace_->NeedOneNode();
   if (owner->sessions().Judges(session)) return false;
   if (caller.in_transaction) return AwaitSession(owner, session);
   if (!caller.retry) owner->sessions().elsewhere().Await(session);
@@ -232,8 +232,8 @@ int64_t ExecContext::SessionLeftMs(uint64_t created, const SlotRange& slots) {
 void ExecContext::NoteSession(const data::SessionId& session) {
   if (partition_->sessions().Judges(session)) return;
   int64_t end_ms = 0;
-  if (span_ != nullptr) {
-    for (Partition* partition : span_->partitions()) {
+  if (local_txn_ != nullptr) {
+    for (Partition* partition : local_txn_->partitions()) {
       end_ms = std::max(end_ms, partition->sessions().SessionEndMs(session));
     }
   }
@@ -242,7 +242,7 @@ void ExecContext::NoteSession(const data::SessionId& session) {
 }
 
 void ExecContext::EndKeysElsewhere(const Partition* owner, const data::SessionId& session) {
-  for (Partition* const partition : span_->partitions()) {
+  for (Partition* const partition : local_txn_->partitions()) {
     if (partition == owner || partition->sessions().CountOfSession(session) == 0) continue;
     GoTo(partition);
     partition->sessions().EndKeysOf(session, now_ms_);

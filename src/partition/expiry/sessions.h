@@ -34,16 +34,17 @@ class Sessions {
   // over.
   bool Judges(const data::SessionId& session) const;
 
-  // The session is gone: so are the keys that end with it, when no far transaction keeps them.
+  // The session is gone: so are the keys that end with it, when no distributed transaction keeps
+  // them.
   void EndKeysOf(const data::SessionId& session, int64_t now_ms);
   void EndSession(const data::SessionId& session, int64_t now_ms);  // the same, and others are told
   size_t CountOfSession(const data::SessionId& session) const;      // in all databases
   bool IsInHistories(const data::SessionId& session) const;         // any of its keys
-  // Ends keys that far transactions kept when their sessions went.
+  // Ends keys that distributed transactions kept when their sessions went.
   void EndLeftKeys();
   // Ends keys whose sessions were flushed in another database, of one of these partitions.
   void EndOrphans(std::span<Partition* const> owners, int64_t now_ms);
-  // A far transaction has made a key that ends with it.
+  // A distributed transaction has made a key that ends with it.
   void NoteKeyOf(const data::SessionId& session);
   // When the lease is over at the earliest, as far as is known here; monotonic. 0: unknown.
   int64_t SessionEndMs(const data::SessionId& session) const;

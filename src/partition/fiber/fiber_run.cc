@@ -48,7 +48,7 @@ FiberRun::FiberRun(const FiberRun& run, const Partition* partition)
     : lent_to(&run),
       requests({run.request()}),  // its arguments are that run's: only for kLent
       caller(Caller()),
-      begin(run.span->BeginIn(partition)),
+      begin(run.local_txn->BeginIn(partition)),
       shares(run.shares) {}
 
 }  // namespace holdfast::engine

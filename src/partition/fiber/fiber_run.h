@@ -123,11 +123,11 @@ struct FiberRun {
   bool closed = false;  // something has waited since before: nothing runs beside it
 
   // Of a request over several partitions.
-  std::unique_ptr<Span> span;
-  LongRuns::OnSpanOver span_done;
+  std::unique_ptr<LocalTxn> local_txn;
+  LongRuns::OnLocalTxnOver local_txn_done;
   // Not 0: it has come to a key of another partition, and waits until then for all of them.
   int64_t wants_all_until_ns = 0;
-  bool hands_over = false;  // when it is undone: see LongRuns::HandOver
+  bool restarts_on_all = false;  // when it is undone: see LongRuns::HandOver
   // Of a transaction that has given way: others have run since its conditions were looked at. What
   // it has WATCHed, as LongRuns::AsFound said when it began.
   std::vector<WatchedKey> watched;

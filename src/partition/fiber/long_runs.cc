@@ -100,7 +100,7 @@ bool LongRuns::HasWritten() const {
   const auto before = std::span(run_->requests).first(run_->current);
   const auto writes = [](const Request& one) { return one.command->has(kWrite); };
   if (!run_->script_writes && std::ranges::none_of(before, writes)) return false;
-  if (run_->span != nullptr) return run_->span->changes();
+  if (run_->local_txn != nullptr) return run_->local_txn->changes();
   return run_->holds_batch && partition_->has_open_changes();
 }
 
@@ -134,8 +134,8 @@ bool LongRuns::RunFirstSlice() {
       std::string* const reply = &run.replies[i];
       if (!end.empty()) {
         resp::Writer(reply, caller.reply_protocol()).Error("ERR " + std::string(end));
-      } else if (run.span != nullptr) {
-        run.span->Run(run.requests[i], caller, reply, &run.outcome);
+      } else if (run.local_txn != nullptr) {
+        run.local_txn->Run(run.requests[i], caller, reply, &run.outcome);
       } else {
         partition_->Run(run.requests[i], caller, {}, reply, &run.outcome);
       }
@@ -227,7 +227,7 @@ std::string_view LongRuns::AwaitValues(const Request& request) {
   // One of its partitions may follow by now.
   if (run_->failed()) return run_->end_reason;
   std::vector<Partition*> owners{partition_};
-  if (run_->span != nullptr) owners = run_->span->partitions();
+  if (run_->local_txn != nullptr) owners = run_->local_txn->partitions();
   for (size_t i = 0; i < owners.size();) {
     std::vector<ColdValue> missing;
     if (owners[i]->keyspace_->has_cold()) owners[i]->values().AddMissing(request, &missing);
@@ -288,16 +288,16 @@ void LongRuns::Continue() {
     }
     line_.EndTurn();
   }
-  // Behind a run over several partitions others are served here; see EndSpan.
+  // Behind a run over several partitions others are served here; see EndLocalTxn.
   if ((run_ == nullptr || run_->busy) && (misses_tick_ || !line_.empty())) ServeHeld();
   if (run_ == nullptr) return;
   FiberRun& run = *run_;
   const RunPhase::Name phase = run.phase.now();
   if (phase == RunPhase::kLent) return;
-  if (run.span != nullptr) {
-    return host_->Visit(run.span->partitions(), [this, &run] {
+  if (run.local_txn != nullptr) {
+    return host_->WithCoresLocked(run.local_txn->partitions(), [this, &run] {
       // Before all were in one hand, another visitor may have set it aside.
-      if (run_.get() == &run) ContinueSpan();
+      if (run_.get() == &run) ContinueLocalTxn();
     });
   }
   if (phase == RunPhase::kFailed || phase == RunPhase::kReturns) return Undo();
@@ -358,8 +358,8 @@ void LongRuns::Abandon(bool answer) {
   }
   if (run_ == nullptr) return;
   FiberRun& run = *run_;
-  if (run.span != nullptr) {
-    // It was set aside. ContinueSpan gives the other partitions back.
+  if (run.local_txn != nullptr) {
+    // It was set aside. ContinueLocalTxn gives the other partitions back.
     EndFiber();
     return host_->ContinueLater(partition_);
   }
@@ -380,12 +380,12 @@ void LongRuns::Abandon(bool answer) {
   const std::unique_ptr<FiberRun> ended = End();
   const bool has_other = run_ != nullptr;
   if (ended->done) ended->done(lost, std::move(ended->replies));
-  if (ended->span_done) {
-    SpanResult span_lost;
-    span_lost.executed = false;
-    span_lost.refusal = lost.refusal;
-    span_lost.may_repeat = lost.may_repeat;
-    ended->span_done(span_lost, {});
+  if (ended->local_txn_done) {
+    LocalTxnResult local_txn_lost;
+    local_txn_lost.executed = false;
+    local_txn_lost.refusal = lost.refusal;
+    local_txn_lost.may_repeat = lost.may_repeat;
+    ended->local_txn_done(local_txn_lost, {});
   }
   if (has_other) {
     // What was held waits behind the one that was set aside.
@@ -396,9 +396,9 @@ void LongRuns::Abandon(bool answer) {
   ServeHeld();
 }
 
-bool LongRuns::EndsOnSpan() const {
+bool LongRuns::EndsOnLocalTxn() const {
   if (run_ == nullptr) return false;
-  return run_->phase.now() == RunPhase::kLent || run_->span != nullptr;
+  return run_->phase.now() == RunPhase::kLent || run_->local_txn != nullptr;
 }
 
 }  // namespace holdfast::engine

@@ -44,7 +44,7 @@ namespace holdfast::engine {
 
 struct ColdValue;
 struct FiberRun;
-struct SpanResult;
+struct LocalTxnResult;
 class Partition;
 class PartitionHost;
 
@@ -105,7 +105,8 @@ class LongRuns {
   // Memory and batch are without its effects.
   void Undone();
   // The same on several partitions, of which this one is the span's home.
-  SpanResult StartSpan(std::unique_ptr<Span> span, Task task, std::vector<std::string>* replies);
+  LocalTxnResult StartLocalTxn(std::unique_ptr<LocalTxn> local_txn, Task task,
+                               std::vector<std::string>* replies);
   // The keys with the revisions that they have in this partition; 0: there is no such key.
   std::vector<WatchedKey> AsFound(std::vector<WatchedKey> watched) const;
 
@@ -116,18 +117,18 @@ class LongRuns {
   // REQUIRES: the request that was executed last is suspended, and this is the first call for it.
   // `origin`: whose later requests wait for it; null when they do so anyway.
   void WhenOver(OnOver done, const Origin* origin = nullptr);
-  using OnSpanOver =
-      absl::AnyInvocable<void(const SpanResult& result, std::vector<std::string> replies)>;
+  using OnLocalTxnOver =
+      absl::AnyInvocable<void(const LocalTxnResult& result, std::vector<std::string> replies)>;
   // The same for a request on a span. `done` is called with all of its partitions in this thread's
   // hands.
-  void WhenSpanOver(OnSpanOver done);
+  void WhenLocalTxnOver(OnLocalTxnOver done);
   // Called once after PartitionHost::ContinueLater.
   void Continue();
   // Ends a suspended request and forgets its effects. With `answer` it and what waits behind it are
   // told. REQUIRES: the partition doesn't lead any more, has nothing of it, or the core ends.
   void Abandon(bool answer);
   // It ends only when all of its partitions are in one hand, and needs its memory until then.
-  bool EndsOnSpan() const;
+  bool EndsOnLocalTxn() const;
 
   // ---- For what runs on the other stack. Where they return an error, it has to end with that.
   // Called by a script every now and then.
@@ -139,7 +140,7 @@ class LongRuns {
   std::string_view AwaitValues(Partition* owner, const std::vector<ColdValue>& values);
   // For a script that comes to a key of another partition: returns when it has all of them.
   std::string_view ReachAll();
-  Span* span() const;
+  LocalTxn* local_txn() const;
   // For a command that gives way: lets others in when it has run for long enough, and adds to
   // `paused_ns` for how long. False: nobody wants its outcome any more.
   bool LetOthersIn(bool has_changed, int64_t* paused_ns);
@@ -201,22 +202,22 @@ class LongRuns {
   // See partition/fiber/long_runs_local_txn.cc.
   void LendTo(const FiberRun& run);
   bool IsLentTo(const FiberRun& run) const;
-  void ContinueSpan();
-  void EndSpan();
-  void FailOn(const Span& span);
+  void ContinueLocalTxn();
+  void EndLocalTxn();
+  void FailOn(const LocalTxn& local_txn);
   void TakeAll();
   enum class Reach : uint8_t { kWaits, kGivesWay, kHandsOver, kAll };
   Reach LookAt(const std::vector<Partition*>& all);
   void Take(const std::vector<Partition*>& all);
   bool GoesBefore(const LongRuns& other) const;
-  void AbortSpan();
+  void AbortLocalTxn();
 
   // See partition/fiber/long_runs_undo.cc.
   void EndFiber();
   void Undo();
   void EndUndo();
   void RunAgain();
-  void HandOver();
+  void RestartOnAll();
 
   Partition* const partition_;
   PartitionHost* const host_;

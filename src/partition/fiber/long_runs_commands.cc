@@ -39,7 +39,9 @@ bool IsSessionKeep(const Command& command) {
 // ---- For the handler
 
 // What looks at all keys runs on each partition by itself, on the stack of the span's home.
-LongRuns& ExecContext::runs() const { return (span_ == nullptr ? home_ : span_->home())->runs(); }
+LongRuns& ExecContext::runs() const {
+  return (local_txn_ == nullptr ? home_ : local_txn_->home())->runs();
+}
 
 bool ExecContext::NeedsTime(uint64_t elements) {
   const uint64_t many = home_->runs().long_elements();
@@ -112,7 +114,8 @@ void LongRuns::RunPostponed(std::unique_ptr<Postponed> postponed) {
   }
   std::string_view refusal = partition_->WhyRefused(postponed->command->flags);
   const Request request{postponed->command, postponed->args.args(), postponed->db};
-  // A far transaction that was in front of it in the line has a key. It comes again by its router.
+  // A distributed transaction that was in front of it in the line has a key. It comes again by its
+  // router.
   const bool is_held = refusal.empty() && partition_->IsHeld({&request, 1});
   if (is_held) refusal = kHeldTooLong;
   ExecResult result;

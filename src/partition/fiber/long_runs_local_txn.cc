@@ -1,8 +1,9 @@
 // What takes long and has several partitions runs at one of them, the home of its span. The others
 // are lent to it:
 //
-//     Span::Execute ──▶ over
-//         └──▶ suspended: LendTo ──▶ ContinueSpan visits them all for each slice ──▶ EndSpan
+//     LocalTxn::Execute ──▶ over
+//         └──▶ suspended: LendTo ──▶ ContinueLocalTxn visits them all for each slice ──▶
+//         EndLocalTxn
 //
 // Between the slices the cores are free for everything else. A script or transaction has all of the
 // partitions for itself; beside a command that gives way others run there
@@ -12,8 +13,8 @@
 // free (ReachAll). If two wait for each other, one starts over: the one that has changed nothing,
 // or else the later one. What it has changed is undone, and it runs again, with all partitions from
 // its start. So does one that has changed a history without a hash tag. Where other nodes go on
-// leading some, or far transactions have slots, it starts over as a request over all partitions
-// (HandOver).
+// leading some, or distributed transactions have slots, it starts over as a request over all
+// partitions (HandOver).
 #include <algorithm>
 #include <memory>
 #include <utility>
@@ -28,29 +29,29 @@
 
 namespace holdfast::engine {
 
-SpanResult LongRuns::StartSpan(std::unique_ptr<Span> span, Task task,
-                               std::vector<std::string>* replies) {
+LocalTxnResult LongRuns::StartLocalTxn(std::unique_ptr<LocalTxn> local_txn, Task task,
+                                       std::vector<std::string>* replies) {
   SetAside();
   FiberRun& run = Make(std::move(task));
-  run.span = std::move(span);
+  run.local_txn = std::move(local_txn);
   const bool is_over = RunFirstSlice();
   const bool has_failed = is_over && !run.outcome.failure.empty();
-  SpanResult result;
+  LocalTxnResult result;
   if (is_over && !has_failed) {
     const std::unique_ptr<FiberRun> ended = End();
     *replies = std::move(ended->replies);
-    ended->span->End(ended->caller.get(), *replies, &ended->outcome, &result);
+    ended->local_txn->End(ended->caller.get(), *replies, &ended->outcome, &result);
     return result;
   }
   run.shares &= !has_failed;
-  for (Partition* const partition : run.span->partitions()) {
+  for (Partition* const partition : run.local_txn->partitions()) {
     if (partition != partition_) partition->runs().LendTo(run);
   }
   if (run.shares) {
     PinKeys();
   } else {
     HoldEffects();
-    run.span->Separate();
+    run.local_txn->Separate();
   }
   run.phase.Become(has_failed ? RunPhase::kFailed : RunPhase::kGoesOn);
   host_->ContinueLater(partition_);
@@ -71,15 +72,15 @@ bool LongRuns::IsLentTo(const FiberRun& run) const {
   return run_ != nullptr && run_->lent_to == &run;
 }
 
-void LongRuns::WhenSpanOver(OnSpanOver done) {
-  CHECK(suspended() && run_->span != nullptr && !run_->span_done);
-  run_->span_done = std::move(done);
+void LongRuns::WhenLocalTxnOver(OnLocalTxnOver done) {
+  CHECK(suspended() && run_->local_txn != nullptr && !run_->local_txn_done);
+  run_->local_txn_done = std::move(done);
 }
 
 // REQUIRES: all partitions of the span are in this thread's hands.
-void LongRuns::ContinueSpan() {
+void LongRuns::ContinueLocalTxn() {
   FiberRun& run = *run_;
-  const std::vector<Partition*>& all = run.span->partitions();
+  const std::vector<Partition*>& all = run.local_txn->partitions();
   // A request that has failed beside this one is taken back first.
   const auto is_aside = [&run](Partition* partition) {
     const FiberRun* const aside = partition->runs().aside_.get();
@@ -90,7 +91,7 @@ void LongRuns::ContinueSpan() {
     return !partition->leadership().leads() ||
            (partition != partition_ && !partition->runs().IsLentTo(run));
   };
-  if (run.failed() || std::any_of(all.begin(), all.end(), is_lost)) return AbortSpan();
+  if (run.failed() || std::any_of(all.begin(), all.end(), is_lost)) return AbortLocalTxn();
   if (!std::all_of(all.begin(), all.end(), [](const Partition* p) { return p->ready(); })) {
     // Leadership is on its way to another node, so that nothing could be proposed at the end.
     return host_->ContinueLater(partition_);
@@ -103,18 +104,18 @@ void LongRuns::ContinueSpan() {
   }
   // It changes something in its last slice only.
   if (run.shares) {
-    run.span->BeginAnew();
+    run.local_txn->BeginAnew();
     Histories::BeginTogether(all);
   }
   if (!run.fiber->Resume()) return host_->ContinueLater(partition_);
-  if (run.outcome.failure.empty()) return EndSpan();
-  for (Partition* const partition : all) partition->runs().FailOn(*run.span);
+  if (run.outcome.failure.empty()) return EndLocalTxn();
+  for (Partition* const partition : all) partition->runs().FailOn(*run.local_txn);
   run.phase.Become(RunPhase::kFailed);
-  AbortSpan();
+  AbortLocalTxn();
 }
 
-void LongRuns::EndSpan() {
-  const std::vector<Partition*>& all = run_->span->partitions();
+void LongRuns::EndLocalTxn() {
+  const std::vector<Partition*>& all = run_->local_txn->partitions();
   std::unique_ptr<FiberRun> ended;
   for (Partition* const partition : all) {
     LongRuns& runs = partition->runs();
@@ -126,19 +127,19 @@ void LongRuns::EndSpan() {
     partition->host()->ContinueLater(partition);
     partition->host()->NeedsTurnEnd(partition);
   }
-  Span* const span = ended->span.get();
+  LocalTxn* const local_txn = ended->local_txn.get();
   // The reply of one that began on this partition waits here for all that it has used, also if it
   // has only read.
-  if (ended->done && span->used_count() > 1) span->Change();
-  SpanResult result;
-  span->End(ended->caller.get(), ended->replies, &ended->outcome, &result);
-  if (ended->span_done) {
-    ended->span_done(result, std::move(ended->replies));
+  if (ended->done && local_txn->used_count() > 1) local_txn->Change();
+  LocalTxnResult result;
+  local_txn->End(ended->caller.get(), ended->replies, &ended->outcome, &result);
+  if (ended->local_txn_done) {
+    ended->local_txn_done(result, std::move(ended->replies));
   } else if (ended->done) {
     // It began on this partition, whose part is in force when all are.
     ExecResult own = ended->not_begun.value_or(result.announced);
     own.is_write = result.is_write;
-    for (const SpanResult::Wait& wait : result.waits) {
+    for (const LocalTxnResult::Wait& wait : result.waits) {
       if (wait.partition == partition_) own.gate = wait.gate;
     }
     ended->done(own, std::move(ended->replies));
@@ -146,18 +147,18 @@ void LongRuns::EndSpan() {
 }
 
 // The span's run has failed in its last slice, beside others: now only its effects are held.
-void LongRuns::FailOn(const Span& span) {
+void LongRuns::FailOn(const LocalTxn& local_txn) {
   if (!run_->shares) return;
-  run_->begin = span.BeginIn(partition_);
+  run_->begin = local_txn.BeginIn(partition_);
   HoldEffects();
   run_->shares = false;
 }
 
 // The run has failed, or one of its partitions is led by another node now.
-void LongRuns::AbortSpan() {
+void LongRuns::AbortLocalTxn() {
   EndFiber();
-  const std::unique_ptr<Span> span = std::move(run_->span);
-  for (Partition* const partition : span->partitions()) {
+  const std::unique_ptr<LocalTxn> local_txn = std::move(run_->local_txn);
+  for (Partition* const partition : local_txn->partitions()) {
     LongRuns& runs = partition->runs();
     // It has lost its leadership beside a request that had failed there, and is free already.
     if (partition != partition_ && !runs.IsLentTo(*run_)) continue;
@@ -177,12 +178,12 @@ std::string_view LongRuns::ReachAll() {
   run_->wants_all_until_ns =
       host_->clock().MonotonicNs() + host_->config().cluster_retry_timeout_ms * 1'000'000;
   std::string_view end;
-  while (run_->span == nullptr && end.empty()) end = Await();
+  while (run_->local_txn == nullptr && end.empty()) end = Await();
   run_->wants_all_until_ns = 0;
   return end;
 }
 
-Span* LongRuns::span() const { return run_->span.get(); }
+LocalTxn* LongRuns::local_txn() const { return run_->local_txn.get(); }
 
 std::vector<WatchedKey> LongRuns::AsFound(std::vector<WatchedKey> watched) const {
   const data::Keyspace& keyspace = *partition_->keyspace_;
@@ -208,7 +209,8 @@ bool LongRuns::MayBeginAgain() {
         object != nullptr && (partition_->expirer().IsExpired(database, object, now_ms) ||
                               Expirer::HasExpiredElements(database, object, now_ms));
     verdict.executed = found[i].revision == run.watched[i].revision && !has_expired;
-    run.span->NoteSeen(partition_, partition_->touched_.Find(key.hash, partition_->commit_index_));
+    run.local_txn->NoteSeen(partition_,
+                            partition_->touched_.Find(key.hash, partition_->commit_index_));
   }
   if (verdict.executed) {
     Caller asks = run.caller.get();
@@ -236,32 +238,32 @@ void LongRuns::TakeAll() {
   // What it does may lie behind positions that partitions have told already
   // (partition/partition_cut.cc), and in front of others. So that moment is given up. To wait until
   // it is over would take long, since this partition has to answer for it, too.
-  partition_->settlement().EndHold();
+  partition_->apply_queue().EndHold();
   const std::vector<Partition*> all = host_->AllPartitions();
   Reach reach = Reach::kWaits;
-  if (partition_->has_holds()) {
+  if (partition_->has_latches()) {
     reach = Reach::kHandsOver;
   } else if (run.phase.now() != RunPhase::kAnew && partition_->histories().transaction.is_used) {
     // The revision of its changes in histories may be closed in the others by now.
     reach = Reach::kGivesWay;
   } else if (!all.empty()) {
-    host_->Visit(all, [this, &run, &all, &reach] {
+    host_->WithCoresLocked(all, [this, &run, &all, &reach] {
       // Before all were in one hand, another visitor may have set it aside.
       if (run_.get() != &run) return;
       reach = LookAt(all);
       if (reach == Reach::kAll) Take(all);
     });
-  } else if (host_->MaySpan() &&
-             !host_->BringTogether(/*must=*/!host_->AllRead(kProtocolWithFar))) {
+  } else if (host_->MayRunLocalTxn() &&
+             !host_->ColocateLeaders(/*must=*/!host_->AllRead(kProtocolWithDistributedTxns))) {
     reach = Reach::kHandsOver;
   } else if (host_->clock().MonotonicNs() >= run.wants_all_until_ns) {
     // It has waited in vain. If this partition goes to another node, that one runs the script.
-    run.outcome.failure = host_->MaySpan() ? kTryAgain : kVersionsUnknown;
+    run.outcome.failure = host_->MayRunLocalTxn() ? kTryAgain : kVersionsUnknown;
     reach = Reach::kGivesWay;
   }
   if (reach == Reach::kWaits) host_->ContinueSoon(partition_);
   if (reach != Reach::kHandsOver && reach != Reach::kGivesWay) return;
-  run.hands_over = reach == Reach::kHandsOver;
+  run.restarts_on_all = reach == Reach::kHandsOver;
   // Another run would find them missing. The next attempt takes all partitions from its start.
   if (!partition_->unlogged_.empty() && run.holds_batch) {
     run.outcome.failure = kLostKeysInMemory;
@@ -276,7 +278,7 @@ LongRuns::Reach LongRuns::LookAt(const std::vector<Partition*>& all) {
   for (Partition* const partition : all) {
     if (partition == partition_) continue;
     // That one may be waiting for this partition.
-    if (partition->has_holds()) return Reach::kHandsOver;
+    if (partition->has_latches()) return Reach::kHandsOver;
     LongRuns& other = partition->runs();
     const FiberRun* const run = other.run_.get();
     const bool is_free = run == nullptr || run->phase.now() == RunPhase::kAnew;
@@ -304,22 +306,22 @@ void LongRuns::Take(const std::vector<Partition*>& all) {
     run.phase.Become(RunPhase::kGoesOn);
   }
   run.wants_all_until_ns = 0;
-  run.span = std::make_unique<Span>(all, partition_);
+  run.local_txn = std::make_unique<LocalTxn>(all, partition_);
   Histories::BeginTogether(all);
-  run.outcome.span = run.span.get();
+  run.outcome.local_txn = run.local_txn.get();
   host_->NoteWideScript(run.request());
-  run.span->Use(partition_);
-  run.span->NoteSeen(partition_, run.outcome.index);
+  run.local_txn->Use(partition_);
+  run.local_txn->NoteSeen(partition_, run.outcome.index);
   for (Partition* const partition : all) {
     if (partition == partition_) continue;
-    partition->settlement().EndHold();
+    partition->apply_queue().EndHold();
     partition->runs().LendTo(run);
   }
-  run.span->Separate();
+  run.local_txn->Separate();
   // What it has changed before it came to the others is a part of it.
   partition_->begin_ = {};
-  if (partition_->has_open_changes()) run.span->Change(/*logs=*/!partition_->batch_.empty());
-  ContinueSpan();
+  if (partition_->has_open_changes()) run.local_txn->Change(/*logs=*/!partition_->batch_.empty());
+  ContinueLocalTxn();
 }
 
 }  // namespace holdfast::engine

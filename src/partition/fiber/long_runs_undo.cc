@@ -46,7 +46,7 @@ void LongRuns::EndFiber() {
 void LongRuns::Undo() {
   using Memory = Partition::Memory;
   Partition& partition = *partition_;
-  if (partition.guest() != nullptr) return EndUndo();  // it is thrown away
+  if (partition.workspace() != nullptr) return EndUndo();  // it is thrown away
   if (!partition.leadership().leads()) {
     const bool was_kept = partition.memory_ == Memory::kKept;
     if (was_kept) partition.ForgetUncommitted();
@@ -78,23 +78,24 @@ void LongRuns::EndUndo() {
     // What was set aside for it is back, and has missed the loss of leadership.
     if (!partition_->leadership().leads()) Abandon(/*answer=*/true);
     host_->ContinueLater(partition_);  // serves those that have waited
-  } else if (partition_->leadership().leads() && !run.span_done && run.outcome.failure.empty()) {
-    run.hands_over ? HandOver() : RunAgain();
+  } else if (partition_->leadership().leads() && !run.local_txn_done &&
+             run.outcome.failure.empty()) {
+    run.restarts_on_all ? RestartOnAll() : RunAgain();
   } else {
     Abandon(/*answer=*/true);
   }
 }
 
 // Nothing of it is left here. Its client takes no other request meanwhile.
-void LongRuns::HandOver() {
+void LongRuns::RestartOnAll() {
   SetBusy(false);
   const std::unique_ptr<FiberRun> ended = End();
   const Caller& caller = ended->caller.get();
   host_->NoteWideScript(ended->request());
   PeerRequest request = PeerRequest::Of(caller);
   request.partition = partition_->id();
-  request.type =
-      caller.in_transaction ? PeerRequestType::kSpreadTransaction : PeerRequestType::kSpreadCommand;
+  request.type = caller.in_transaction ? PeerRequestType::kMultiPartitionExec
+                                       : PeerRequestType::kMultiPartitionCommand;
   for (const Request& one : ended->requests) {
     request.commands.push_back({one.command, one.db, OwnedArgs(one.args)});
     // Where it runs next, nobody knows that its client caches what it reads.
@@ -108,12 +109,12 @@ void LongRuns::HandOver() {
   auto answer = [partition = partition_, stays = handed_over_, done = std::move(ended->done),
                  watched = request.watched,
                  is_one = !caller.in_transaction](PeerReply reply) mutable {
-    if (partition->has_ended()) watched.clear();  // see PartitionHost::RunSpread
+    if (partition->has_ended()) watched.clear();  // see PartitionHost::RunMultiPartition
     for (const WatchedKey& one : watched) partition->Unwatch(one.db, one.key);
     if (!done) return;
     ExecResult result;
-    if (reply.IsNotTogether()) {
-      result.refusal = kNotTogether;
+    if (reply.IsNotColocated()) {
+      result.refusal = kNotColocated;
       result.may_repeat = !partition->ready();
     }
     result.executed = is_one ? result.refusal.empty() : reply.executed && reply.error.empty();
@@ -123,7 +124,7 @@ void LongRuns::HandOver() {
   };
   if (std::ranges::equal(AsFound(ended->watched), ended->watched, {}, &WatchedKey::revision,
                          &WatchedKey::revision)) {
-    host_->RunSpread(std::move(request), std::move(answer));
+    host_->RunMultiPartition(std::move(request), std::move(answer));
   } else {
     PeerReply aborted;
     aborted.executed = false;

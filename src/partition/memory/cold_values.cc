@@ -112,7 +112,7 @@ void ColdValues::RequestValues(std::vector<ColdValue> values) {
   // keys went to the store alone, and may still be on their way there. (As a leader it changes at
   // most their metas, so `revision` alone doesn't tell.) And a copy is made in the store, when its
   // entry gets there.
-  const uint64_t stored = partition_->keyspace().far().StoredUpTo(stored_revision_);
+  const uint64_t stored = partition_->keyspace().txn_records().StoredUpTo(stored_revision_);
   const bool may_be_older = stored < followed_revision_;
   for (const ColdValue& value : values) {
     request.after_flush |= may_be_older && value.revision > stored;
@@ -131,7 +131,7 @@ void ColdValues::NoteCopy(const Key& copy, bool moves, uint64_t bytes) {
 
 void ColdValues::Stored(uint64_t revision) {
   stored_revision_ = std::max(stored_revision_, revision);
-  partition_->keyspace().far().ForgetStored(stored_revision_);
+  partition_->keyspace().txn_records().ForgetStored(stored_revision_);
   copies_.Stored(stored_revision_);
   copies_.Serve([this](const std::string& place) {
     loads_.Loaded(place);
@@ -309,7 +309,7 @@ uint64_t ColdValues::DropSome() {
 bool ColdValues::MayBeDropped(const data::Database& database, const data::Object& object) const {
   if (!data::MayBeCold(object.type()) || object.cold() || database.in_memory) return false;
   const uint64_t released = partition_->keyspace().released_revision();
-  const uint64_t stored = partition_->keyspace().far().StoredUpTo(stored_revision_);
+  const uint64_t stored = partition_->keyspace().txn_records().StoredUpTo(stored_revision_);
   if (object.in_history() || std::max(object.revision(), released) > stored) return false;
   const data::Collection* collection = object.collection();
   const size_t bytes = collection != nullptr ? collection->MemoryBytes() : object.value_size();

@@ -17,7 +17,7 @@ constexpr size_t kMaxEvictedForFollower = 5000;
 // until it is one of so many.
 constexpr size_t kIndexBegins = 32;
 constexpr size_t kIndexEnds = 8;
-// Keys that are looked at for one that may be evicted: far transactions may keep them all.
+// Keys that are looked at for one that may be evicted: distributed transactions may keep them all.
 constexpr int64_t kMaxDraws = 2000;
 // Keys that are passed over on the way to the one that expires first. With more of them, that one
 // is looked for as under the other policies.

@@ -97,7 +97,7 @@ void Partition::Notify(uint32_t event_class, std::string_view name, uint32_t log
 
 void Partition::AddKeyEvent(KeyEvent event) {
   if (is_meta_) return;
-  if (guest_ != nullptr) return guest_->Keep(std::move(event));
+  if (workspace_ != nullptr) return workspace_->Keep(std::move(event));
   const std::shared_ptr<JointKeyEvents> joint = event.joint;
   if (key_events_.Add(std::move(event))) {
     host_->NeedsTurnEnd(this);

@@ -19,7 +19,7 @@ void ReadRounds::ReadAsFollower(BlockedRequest request, bool confirm) {
   const bool lags = confirm && follower_reads_.Lags(partition_->applied_index());
   if (!partition_->follows() || !partition_->has_copy() || partition_->replica()->frozen() ||
       follower_reads_.full() || lags) {
-    host_->GiveBack(partition_, std::move(request));
+    host_->Requeue(partition_, std::move(request));
     return;
   }
   if (!confirm) {
@@ -63,8 +63,8 @@ void ReadRounds::ServeAsFollower(BlockedRequest request) {
   }
   // The client's later reads go to the leader as well, behind this one.
   std::vector<BlockedRequest> later = follower_reads_.TakeAllOf(request.address);
-  host_->GiveBack(partition_, std::move(request));
-  for (BlockedRequest& other : later) host_->GiveBack(partition_, std::move(other));
+  host_->Requeue(partition_, std::move(request));
+  for (BlockedRequest& other : later) host_->Requeue(partition_, std::move(other));
 }
 
 void ReadRounds::GiveReadsBack() {
@@ -74,7 +74,7 @@ void ReadRounds::GiveReadsBack() {
     if (read.then) {
       read.then();
     } else {
-      host_->GiveBack(partition_, std::move(read.request));
+      host_->Requeue(partition_, std::move(read.request));
     }
   }
 }
@@ -104,7 +104,7 @@ void ReadRounds::Tick(int64_t now_ms) {
   std::vector<FollowerRead> late = follower_reads_.TakeLate(now_ms - FollowerReads::kMostLagMs);
   if (!late.empty()) host_->FellBehind();
   for (FollowerRead& read : late) {
-    read.then ? read.then() : host_->GiveBack(partition_, std::move(read.request));
+    read.then ? read.then() : host_->Requeue(partition_, std::move(read.request));
   }
   if (std::exchange(round_refused_, false)) UseRound();
 }

@@ -148,9 +148,9 @@ void Receipts::KeepReplies(const Caller& caller, std::span<std::string> replies,
     std::string value(1, kReceiptFormat);
     AppendFixed64(&value, caller.once->digest);
     for (const std::string& reply : replies) value.append(bytes <= kMostKept ? reply : kNotKept);
-    if (outcome->span != nullptr) {
-      outcome->span->Use(partition_);
-      outcome->span->Change();
+    if (outcome->local_txn != nullptr) {
+      outcome->local_txn->Use(partition_);
+      outcome->local_txn->Change();
     }
     Put(caller.once->Name(), caller.once->keep_ms, value, caller.author);
     outcome->wrote = true;

@@ -16,33 +16,33 @@ constexpr size_t kMostTermsAhead = txn::TermHistory::kMostTerms / 2;
 
 }  // namespace
 
-void Settlement::BeginSettling() {
-  void_entries_.clear();
+void ApplyQueue::BeginResolving() {
+  aborted_entries_.clear();
   terms_ahead_ = 0;
-  committed_ = committed_last_ = settled_ = partition_->commit_index();
+  committed_ = committed_last_ = resolved_ = partition_->commit_index();
   if (board_ == nullptr) return;
-  settling_.emplace(board_, partition_->id());
+  resolver_.emplace(board_, partition_->id());
   noted_term_ = board_->TermsOf(partition_->id()).last_term();
   // The store may have no record of that term. The next start would know of no entry before its
   // own.
   terms_changed_ = true;
 }
 
-void Settlement::TakeCommit(uint64_t commit_index, uint64_t last) {
+void ApplyQueue::TakeCommit(uint64_t commit_index, uint64_t last) {
   if (!held_commits_.has_value()) return Advance(commit_index, last);
   held_commits_->commit_index = commit_index;
   if (last != 0) held_commits_->last = last;
   partition_->PlaceEmptyBatch();
 }
 
-void Settlement::Advance(uint64_t commit_index, uint64_t last) {
+void ApplyQueue::Advance(uint64_t commit_index, uint64_t last) {
   if (board_ == nullptr) return partition_->Commit(commit_index, last);
   if (last != 0) committed_last_ = last;
   if (commit_index > committed_) NoteCommitted(commit_index);
-  Settle();
+  Resolve();
 }
 
-void Settlement::NoteCommitted(uint64_t commit_index) {
+void ApplyQueue::NoteCommitted(uint64_t commit_index) {
   const uint64_t last_term = partition_->replica()->TermAt(commit_index);
   if (last_term != noted_term_) {
     // A leader begins its term with an entry, so no term is missed.
@@ -64,33 +64,33 @@ void Settlement::NoteCommitted(uint64_t commit_index) {
   host_->TellWaiting();
 }
 
-void Settlement::Settle() {
+void ApplyQueue::Resolve() {
   // What comes into force opens gates and wakes clients, which only the core's own thread may do.
-  if (host_->visited()) return host_->WaitsForOthers(partition_);
+  if (host_->locked_by_other()) return host_->WaitsForOthers(partition_);
   const Leadership& leadership = partition_->leadership();
   bool waits = false;
   // No lock is held: other cores write to the board meanwhile. What it has said stays true, so only
   // a verdict "open" can be out of date, and WaitsForOthers has the entry judged once more after
   // the others know that this partition waits.
-  while (!waits && settled_ < committed_) {
-    const raft::Entry& entry = partition_->replica()->EntryAt(settled_ + 1);
+  while (!waits && resolved_ < committed_) {
+    const raft::Entry& entry = partition_->replica()->EntryAt(resolved_ + 1);
     if (entry.kind == raft::EntryKind::kData) {
-      const Result<txn::Settling::Verdict> verdict =
-          settling_->Judge(entry.index, entry.term, *entry.payload);
+      const Result<txn::Resolver::Verdict> verdict =
+          resolver_->Judge(entry.index, entry.term, *entry.payload);
       if (!verdict.ok()) Fatal("a committed entry can't be read: " + verdict.status().message());
       waits = verdict.value().open;
-      if (verdict.value().is_void) {
+      if (verdict.value().is_aborted) {
         terms_changed_ = true;
         if (leadership.leads() && entry.term == leadership.term()) {
           // Memory has the entry's effects. It is judged again when the partition has stepped down.
-          partition_->GiveUpOffice();
+          partition_->GiveUpLeadership();
           return;
         }
-        void_entries_.emplace(entry.index, verdict.value().in_force);
+        aborted_entries_.emplace(entry.index, verdict.value().final_bytes);
       }
     }
-    if (!waits) ++settled_;
-    if (!IsSettled()) continue;
+    if (!waits) ++resolved_;
+    if (!IsResolved()) continue;
     terms_ahead_ = 0;
     if (committed_last_ > committed_) NoteCommitted(committed_last_);
   }
@@ -99,45 +99,45 @@ void Settlement::Settle() {
     host_->WaitsForOthers(partition_);
   }
   if (leadership.transferring()) host_->NeedsTurnEnd(partition_);
-  const uint64_t last = std::min(committed_last_, settled_);
+  const uint64_t last = std::min(committed_last_, resolved_);
   // The waiters of gates run in there: LeadIfReady has to look at the state anew.
-  partition_->Commit(settled_, last > partition_->handed_out_ ? last : 0);
+  partition_->Commit(resolved_, last > partition_->handed_out_ ? last : 0);
   if (partition_->LeadIfReady()) host_->StandingChanged(partition_);
 }
 
-SharedBytes Settlement::InForce(const raft::Entry& entry) {
-  if (void_entries_.empty()) return entry.payload;
-  const auto it = void_entries_.find(entry.index);
-  if (it == void_entries_.end()) return entry.payload;
+SharedBytes ApplyQueue::FinalPayload(const raft::Entry& entry) {
+  if (aborted_entries_.empty()) return entry.payload;
+  const auto it = aborted_entries_.find(entry.index);
+  if (it == aborted_entries_.end()) return entry.payload;
   const size_t bytes = it->second;
-  void_entries_.erase(it);
+  aborted_entries_.erase(it);
   if (bytes == 0) return nullptr;
   return std::make_shared<const std::string>(entry.payload->substr(0, bytes));
 }
 
-SharedBytes Settlement::TakeChangedTerms() {
+SharedBytes ApplyQueue::TakeChangedTerms() {
   if (!terms_changed_) return nullptr;
   // A part or a record shows that all members read it, also before the meta group says so here.
-  if (!settling_->MustStoreTerms() && !host_->WhyNoNewRecords().empty()) return nullptr;
+  if (!resolver_->MustStoreTerms() && !host_->WhyNoNewRecords().empty()) return nullptr;
   terms_changed_ = false;
   return std::make_shared<const std::string>(board_->TermsOf(partition_->id()).Encode());
 }
 
 // ---- Transactions that begin here
 
-void Settlement::NoteProposed(uint64_t index, std::shared_ptr<const data::Needs> needs) {
-  settling_->Know(index, partition_->replica()->term(), std::move(needs));
+void ApplyQueue::NoteProposed(uint64_t index, std::shared_ptr<const data::Needs> needs) {
+  resolver_->Know(index, partition_->replica()->term(), std::move(needs));
 }
 
-data::Place Settlement::NextPlace() const {
+data::Place ApplyQueue::NextPlace() const {
   return {partition_->id(), partition_->replica()->term(), partition_->open_index_, true};
 }
 
-const data::Needs* Settlement::OpenNeeds() const {
+const data::Needs* ApplyQueue::OpenNeeds() const {
   return open_needs_index_ > partition_->commit_index() ? open_needs_.get() : nullptr;
 }
 
-void Settlement::NameNeeds(const OpenBatch::Extent& begin,
+void ApplyQueue::NameNeeds(const OpenBatch::Extent& begin,
                            std::shared_ptr<const data::Needs> needs) {
   CHECK(partition_->leadership().leads() && board_ != nullptr);
   if (partition_->batch_.empty()) host_->NeedsTurnEnd(partition_);

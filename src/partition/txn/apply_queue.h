@@ -24,25 +24,25 @@ namespace holdfast::engine {
 class Partition;
 class PartitionHost;
 
-class Settlement {
+class ApplyQueue {
  public:
   // `board`: see PartitionOptions.
-  Settlement(Partition* partition, PartitionHost* host, txn::CommitBoard* board)
+  ApplyQueue(Partition* partition, PartitionHost* host, txn::CommitBoard* board)
       : partition_(partition), host_(host), board_(board) {}
 
   // Everything up to the partition's commit index is in force, and nothing else is known.
-  void BeginSettling();
+  void BeginResolving();
   // What raft says. `last`: of the entries that it hands out; 0: none.
   void TakeCommit(uint64_t commit_index, uint64_t last);
   // Judges entries until one has to wait. Called again when other partitions have committed more.
-  void Settle();
+  void Resolve();
   // Whether every entry that is committed, or up to this one, is in force or void.
-  bool IsSettled() const { return settled_ == committed_; }
-  bool IsSettledUpTo(uint64_t index) const { return settled_ == index; }
+  bool IsResolved() const { return resolved_ == committed_; }
+  bool IsResolvedUpTo(uint64_t index) const { return resolved_ == index; }
   // Whether the partition may have parts of transactions at all.
   bool may_have_parts() const { return board_ != nullptr; }
   // The payload of a settled entry, as far as it is in force; null: nothing of it. Once an entry.
-  SharedBytes InForce(const raft::Entry& entry);
+  SharedBytes FinalPayload(const raft::Entry& entry);
   // The record of the partition's terms, when the store has to be told; else null.
   SharedBytes TakeChangedTerms();
 
@@ -86,12 +86,12 @@ class Settlement {
   Partition* const partition_;
   PartitionHost* const host_;
   txn::CommitBoard* const board_;
-  std::optional<txn::Settling> settling_;  // with a board
+  std::optional<txn::Resolver> resolver_;  // with a board
   uint64_t committed_ = 0;                 // as raft says
   uint64_t committed_last_ = 0;            // the last entry that raft has handed out
-  uint64_t settled_ = 0;                   // every entry up to this one is in force, or void
+  uint64_t resolved_ = 0;                  // every entry up to this one is in force, or void
   // Of those that aren't applied yet: how many bytes are in force.
-  std::map<uint64_t, size_t> void_entries_;
+  std::map<uint64_t, size_t> aborted_entries_;
   uint64_t noted_term_ = 0;                        // the last term that the board knows
   size_t terms_ahead_ = 0;                         // of these, how many may be behind settled_
   bool terms_changed_ = false;                     // the store has to be told

@@ -14,7 +14,7 @@ namespace {
 // A script that comes to keys which it hasn't declared runs again with them, so often at most.
 constexpr size_t kMostRuns = 32;
 // What runs for longer would lose its holds, and nobody could kill it.
-constexpr int64_t kLongestRunMs = FarSteps::kHoldMs / 4;
+constexpr int64_t kLongestRunMs = Participant::kLatchMs / 4;
 // Between two attempts of a request that waits for keys, while a script is busy, and while no holds
 // are given.
 constexpr uint64_t kBusyRetryMs = 100;
@@ -22,7 +22,7 @@ constexpr uint64_t kClosedRetryMs = 5;
 
 }  // namespace
 
-FarRun::FarRun(FarSetting setting, Task task, const Caller& caller, Done done)
+Coordinator::Coordinator(TxnSetting setting, Task task, const Caller& caller, Done done)
     : setting_(std::move(setting)),
       task_(std::move(task)),
       caller_(caller),
@@ -45,9 +45,9 @@ FarRun::FarRun(FarSetting setting, Task task, const Caller& caller, Done done)
   }
 }
 
-FarRun::~FarRun() = default;
+Coordinator::~Coordinator() = default;
 
-void FarRun::AddKey(const FarKey& key) {
+void Coordinator::AddKey(const TxnKey& key) {
   Site& site = sites_[setting_.map->OfKey(key.name).id];
   const auto [place, is_new] = places_.try_emplace({key.db, key.name}, site.keys.size());
   if (is_new) {
@@ -58,7 +58,7 @@ void FarRun::AddKey(const FarKey& key) {
   if (site.state == Site::State::kHeld) site.state = Site::State::kShort;
 }
 
-void FarRun::AddKeysOf(const Request& request) {
+void Coordinator::AddKeysOf(const Request& request) {
   const Command& command = *request.command;
   writes_ |= command.may_write();
   needs_room_ |= command.has(kDenyOom) || (RunsScript(command) && command.may_write());
@@ -72,23 +72,23 @@ void FarRun::AddKeysOf(const Request& request) {
   }
 }
 
-void FarRun::Start() {
+void Coordinator::Start() {
   if (!sites_.empty()) return Attempt();
   setting_.run_after(0, [self = shared_from_this()] { self->Attempt(); });
 }
 
-void FarRun::Unblock(bool with_error) {
+void Coordinator::Unblock(bool with_error) {
   if (!unblocked_.has_value() || with_error) unblocked_ = with_error;
   setting_.run_after(0, [self = shared_from_this()] { self->Called(self->id_.second, {}); });
 }
 
 // ---- Steps
 
-void FarRun::Tell(uint32_t partition, FarMessage::Step step) {
-  setting_.node->SendFar(partition, {id_, std::move(step)}, [](const PeerReply&) {});
+void Coordinator::Tell(uint32_t partition, TxnMessage::Step step) {
+  setting_.node->SendTxnMessage(partition, {id_, std::move(step)}, [](const PeerReply&) {});
 }
 
-void FarRun::Ask(Steps steps, Then then) {
+void Coordinator::Ask(Steps steps, Then then) {
   if (steps.empty()) return (this->*then)();
   missing_ = steps.size();
   for (auto& [partition, step] : steps) {
@@ -99,96 +99,97 @@ void FarRun::Ask(Steps steps, Then then) {
         const bool waits_on = self->first_blocked_.has_value() && error->error.starts_with("BUSY ");
         return waits_on ? self->AttemptAfter(kBusyRetryMs) : self->End(*error);
       }
-      if (self->verdict_ == FarAnswer::Verdict::kYes) return (self.get()->*then)();
-      if (self->verdict_ == FarAnswer::Verdict::kNotNow && self->first_blocked_.has_value()) {
+      if (self->verdict_ == TxnAnswer::Verdict::kYes) return (self.get()->*then)();
+      if (self->verdict_ == TxnAnswer::Verdict::kNotNow && self->first_blocked_.has_value()) {
         return self->AttemptAfter(kClosedRetryMs);
       }
-      self->EndUndone(self->verdict_ == FarAnswer::Verdict::kNeedsOneNode);
+      self->EndUndone(self->verdict_ == TxnAnswer::Verdict::kNeedsOneNode);
     };
-    setting_.node->SendFar(partition, {id_, std::move(step)}, std::move(take));
+    setting_.node->SendTxnMessage(partition, {id_, std::move(step)}, std::move(take));
   }
 }
 
-void FarRun::TakeAnswer(uint32_t partition, const PeerReply& reply) {
-  std::optional<FarAnswer> answer = FarAnswerIn(reply);
+void Coordinator::TakeAnswer(uint32_t partition, const PeerReply& reply) {
+  std::optional<TxnAnswer> answer = TxnAnswerIn(reply);
   if (answer.has_value()) {
-    if (answer->verdict != FarAnswer::Verdict::kTaken)
+    if (answer->verdict != TxnAnswer::Verdict::kTaken)
       verdict_ = std::max(verdict_, answer->verdict);
     sites_.at(partition).answer = std::move(*answer);
     return;
   }
-  if (is_deciding_ && !SaysUndone(reply.error)) {
+  if (is_committing_ && !SaysUndone(reply.error)) {
     // The others ask the deciding partition.
     for (auto& [id, site] : sites_) site.state = Site::State::kFree;
-    error_ = caller_.get().once != nullptr ? PeerReply::NotTogether() : PeerReply::Error(kInDoubt);
+    error_ = caller_.get().once != nullptr ? PeerReply::NotColocated() : PeerReply::Error(kInDoubt);
     error_->may_be_done = true;
   } else if (!error_.has_value() || reply.error == kInDoubt) {
     error_ = PeerReply::Error(reply.error.empty() ? kTryAgain : reply.error);
   }
 }
 
-void FarRun::Attempt() {
+void Coordinator::Attempt() {
   if (unblocked_ == true && EndsWithoutRun()) return;
   ++id_.second;
   runs_ = 0;
-  Hold();
+  Latch();
 }
 
-FarHold FarRun::HoldOf(uint32_t partition, bool may_wait) const {
+TxnLatch Coordinator::LatchOf(uint32_t partition, bool may_wait) const {
   const Site& site = sites_.at(partition);
   const Once* const once = caller_.get().once;
-  FarHold hold;
-  hold.keys = site.keys;
-  hold.watched = site.watched;
-  hold.writes = writes_;
-  hold.may_wait = may_wait;
-  hold.needs_room = needs_room_ && !first_blocked_.has_value();
-  hold.no_touch = caller_.get().no_touch;
+  TxnLatch latch;
+  latch.keys = site.keys;
+  latch.watched = site.watched;
+  latch.writes = writes_;
+  latch.may_wait = may_wait;
+  latch.needs_room = needs_room_ && !first_blocked_.has_value();
+  latch.no_touch = caller_.get().no_touch;
   if (once != nullptr && setting_.map->OfSlot(SlotOf(*once)).id == partition) {
-    hold.once = once->Name();
-    hold.digest = once->digest;
+    latch.once = once->Name();
+    latch.digest = once->digest;
   }
   // With ONCE its receipt tells.
-  if (task_.mark.has_value() && once == nullptr) hold.mark = {task_.mark->node, task_.mark->client};
-  hold.waited_ms = WaitedMs();
-  hold.whole = whole_;
-  return hold;
+  if (task_.mark.has_value() && once == nullptr)
+    latch.mark = {task_.mark->node, task_.mark->client};
+  latch.waited_ms = WaitedMs();
+  latch.whole = whole_;
+  return latch;
 }
 
-void FarRun::Hold() {
+void Coordinator::Latch() {
   Steps steps;
   for (auto& [partition, site] : sites_) {
     if (site.state == Site::State::kHeld) continue;
     site.state = Site::State::kShort;
-    steps.emplace_back(partition, HoldOf(partition, /*may_wait=*/false));
+    steps.emplace_back(partition, LatchOf(partition, /*may_wait=*/false));
   }
-  if (!steps.empty()) return Ask(std::move(steps), &FarRun::Held);
+  if (!steps.empty()) return Ask(std::move(steps), &Coordinator::Held);
   const std::string why = task_.why_revoked ? task_.why_revoked(task_.commands) : "";
   if (!why.empty()) return End(PeerReply::Error(why));
   whole_.has_value() ? ConcludeWhole() : FindKeysOfSessions();
 }
 
-void FarRun::Held() {
+void Coordinator::Held() {
   std::optional<uint32_t> taken;  // the first
   for (auto& [partition, site] : sites_) {
     if (site.state == Site::State::kShort) {
-      const bool is_given = site.answer.verdict == FarAnswer::Verdict::kYes;
+      const bool is_given = site.answer.verdict == TxnAnswer::Verdict::kYes;
       site.state = is_given ? Site::State::kHeld : Site::State::kFree;
       site.lent = std::move(site.answer);
       if (!is_given && !taken.has_value()) taken = partition;
     }
     if (taken.has_value() && std::exchange(site.state, Site::State::kFree) == Site::State::kHeld) {
-      Tell(partition, FarRelease());
+      Tell(partition, TxnRelease());
     }
   }
-  if (!taken.has_value()) return Hold();
+  if (!taken.has_value()) return Latch();
   sites_.at(*taken).state = Site::State::kShort;
   Steps steps;
-  steps.emplace_back(*taken, HoldOf(*taken, /*may_wait=*/true));
-  Ask(std::move(steps), &FarRun::Held);
+  steps.emplace_back(*taken, LatchOf(*taken, /*may_wait=*/true));
+  Ask(std::move(steps), &Coordinator::Held);
 }
 
-void FarRun::ConcludeWhole() {
+void Coordinator::ConcludeWhole() {
   std::vector<std::string> replies;
   bool changes = false;
   for (auto& [partition, site] : sites_) {
@@ -207,7 +208,7 @@ void FarRun::ConcludeWhole() {
 
 // ---- The keys of sessions
 
-void FarRun::FindKeysOfSessions() {
+void Coordinator::FindKeysOfSessions() {
   for (const PeerCommand& one : task_.commands) {
     if (!one.command->needs_every_partition) continue;
     const std::string name(one.args.args()[2]);
@@ -229,14 +230,14 @@ void FarRun::FindKeysOfSessions() {
   Run();
 }
 
-void FarRun::AskForKeys(const FarSessionKeys& session) {
+void Coordinator::AskForKeys(const TxnSessionKeys& session) {
   missing_ = setting_.map->partition_ids().size();
   for (const uint32_t partition : setting_.map->partition_ids()) {
     auto take = [self = shared_from_this()](const PeerReply& reply) {
-      if (const std::optional<FarAnswer> answer = FarAnswerIn(reply)) {
-        // Its heirs may have keys of the session.
-        if (answer->verdict == FarAnswer::Verdict::kNo) self->error_ = PeerReply::NotTogether();
-        for (const FarKey& key : answer->keys) {
+      if (const std::optional<TxnAnswer> answer = TxnAnswerIn(reply)) {
+        // Its children may have keys of the session.
+        if (answer->verdict == TxnAnswer::Verdict::kNo) self->error_ = PeerReply::NotColocated();
+        for (const TxnKey& key : answer->keys) {
           if (!self->places_.contains({key.db, key.name})) self->AddKey(key);
         }
       } else {
@@ -244,19 +245,19 @@ void FarRun::AskForKeys(const FarSessionKeys& session) {
       }
       if (--self->missing_ > 0) return;
       const std::optional<PeerReply> error = std::exchange(self->error_, {});
-      error.has_value() ? self->End(*error) : self->Hold();
+      error.has_value() ? self->End(*error) : self->Latch();
     };
-    setting_.node->SendFar(partition, {id_, session}, std::move(take));
+    setting_.node->SendTxnMessage(partition, {id_, session}, std::move(take));
   }
 }
 
-// ---- The guest
+// ---- The workspace
 
-void FarRun::Run() {
+void Coordinator::Run() {
   if (++runs_ > kMostRuns) return EndUndone(/*needs_one_node=*/true);
   if (caller_.get().once == nullptr) task_.mark.reset();
   if (unblocked_ == true && EndsWithoutRun()) return;
-  std::vector<Guest::Lent> lent;
+  std::vector<Workspace::Lent> lent;
   for (const auto& [partition, site] : sites_) lent.push_back({&site.keys, &site.lent});
   requests_.clear();
   for (const PeerCommand& one : task_.commands) {
@@ -265,58 +266,59 @@ void FarRun::Run() {
   inside_ = caller_.get();
   inside_.reader = 0;
   inside_.retry = first_blocked_.has_value();
-  auto guest =
-      std::make_unique<Guest>(setting_, lent, inside_.once != nullptr ? inside_.once->Name() : "");
-  guest->Start(requests_, inside_, task_.in_transaction);
-  Drive(std::move(guest), NowMs() + kLongestRunMs);
+  auto workspace = std::make_unique<Workspace>(setting_, lent,
+                                               inside_.once != nullptr ? inside_.once->Name() : "");
+  workspace->Start(requests_, inside_, task_.in_transaction);
+  Drive(std::move(workspace), NowMs() + kLongestRunMs);
 }
 
-void FarRun::Drive(std::unique_ptr<Guest> guest, int64_t until_ms) {
-  if (!guest->misses().empty()) {
-    const std::vector<FarKey> misses = guest->misses();
-    guest = nullptr;
-    for (const FarKey& key : misses) AddKey(key);
-    return Hold();
+void Coordinator::Drive(std::unique_ptr<Workspace> workspace, int64_t until_ms) {
+  if (!workspace->misses().empty()) {
+    const std::vector<TxnKey> misses = workspace->misses();
+    workspace = nullptr;
+    for (const TxnKey& key : misses) AddKey(key);
+    return Latch();
   }
-  if (guest->needs_one_node() || (!guest->is_over() && NowMs() >= until_ms)) {
-    guest = nullptr;
+  if (workspace->needs_one_node() || (!workspace->is_over() && NowMs() >= until_ms)) {
+    workspace = nullptr;
     return EndUndone(/*needs_one_node=*/true);
   }
-  if (guest->is_over()) return Conclude(guest.get());
-  // The guest goes before the run, whose keys it has.
+  if (workspace->is_over()) return Conclude(workspace.get());
+  // The workspace goes before the run, whose keys it has.
   struct Later {
-    std::shared_ptr<FarRun> run;
-    std::unique_ptr<Guest> guest;
+    std::shared_ptr<Coordinator> run;
+    std::unique_ptr<Workspace> workspace;
   };
-  setting_.run_after(0, [later = Later{shared_from_this(), std::move(guest)}, until_ms]() mutable {
-    later.guest->Continue();
-    later.run->Drive(std::move(later.guest), until_ms);
-  });
+  setting_.run_after(0,
+                     [later = Later{shared_from_this(), std::move(workspace)}, until_ms]() mutable {
+                       later.workspace->Continue();
+                       later.run->Drive(std::move(later.workspace), until_ms);
+                     });
 }
 
-void FarRun::Conclude(Guest* guest) {
-  if (const std::optional<Guest::Blocked>& blocked = guest->blocked()) {
+void Coordinator::Conclude(Workspace* workspace) {
+  if (const std::optional<Workspace::Blocked>& blocked = workspace->blocked()) {
     task_.mark.reset();  // there is no receipt
     if (!first_blocked_.has_value()) first_blocked_ = blocked;
     if (IsTimeUp()) {
-      guest->AnswerInVain(inside_);
+      workspace->AnswerInVain(inside_);
       setting_.node->CommandDone(requests_[0], inside_, 0, {});
     }
   }
-  blocked_ = guest->blocked();
-  reply_ = TransactionOutcome(guest->result(), guest->TakeReplies());
-  // What a request has changed before it failed is dropped with the guest.
+  blocked_ = workspace->blocked();
+  reply_ = TransactionOutcome(workspace->result(), workspace->TakeReplies());
+  // What a request has changed before it failed is dropped with the workspace.
   if (reply_.refused) return End(std::move(reply_));
-  changes_ = guest->TakeChanges();
+  changes_ = workspace->TakeChanges();
   bool writes = !changes_.receipt.empty();
   for (const auto& [partition, part] : changes_.parts) {
-    if (part.effects.size() > kMostFarChangeBytes) return EndUndone(/*needs_one_node=*/true);
+    if (part.effects.size() > kMostTxnChangeBytes) return EndUndone(/*needs_one_node=*/true);
     writes |= part.changes();
   }
   if (writes && !std::exchange(writes_, true)) {
     // It has found a key expired.
     for (auto& [partition, site] : sites_) site.state = Site::State::kShort;
-    return Hold();
+    return Latch();
   }
   if (blocked_.has_value() && !blocked_->wait.args.empty()) {
     const std::vector<std::string>& args = blocked_->wait.args;
@@ -327,20 +329,20 @@ void FarRun::Conclude(Guest* guest) {
 }
 
 // Each partition confirms that what it has lent was, and stayed, what it had.
-void FarRun::Confirm() {
+void Coordinator::Confirm() {
   Steps steps;
   for (auto& [partition, site] : sites_) {
     steps.emplace_back(
-        partition, FarDecide{site.lent.ticket, 0, std::move(changes_.parts[partition]), {}, {}});
+        partition, TxnCommit{site.lent.ticket, 0, std::move(changes_.parts[partition]), {}, {}});
   }
   changes_.parts.clear();
-  Ask(std::move(steps), &FarRun::Succeed);
+  Ask(std::move(steps), &Coordinator::Succeed);
 }
 
 // ---- The decision
 
 // The receipt is in the entry that decides. Else one that is led here spares an exchange.
-uint32_t FarRun::Decider() const {
+uint32_t Coordinator::Primary() const {
   const SlotMap& map = *setting_.map;
   if (const Once* const once = caller_.get().once) return map.OfSlot(SlotOf(*once)).id;
   for (const auto& [partition, site] : sites_) {
@@ -349,41 +351,41 @@ uint32_t FarRun::Decider() const {
   return changes_.parts.begin()->first;
 }
 
-void FarRun::Prepare() {
-  decider_ = Decider();
+void Coordinator::Prepare() {
+  primary_ = Primary();
   Steps steps;
   for (auto& [partition, site] : sites_) {
-    if (partition == decider_) continue;
+    if (partition == primary_) continue;
     site.state = Site::State::kPrepared;
-    steps.emplace_back(partition, FarPrepare{site.lent.ticket, setting_.revisions->last(),
-                                             std::move(changes_.parts[partition]), decider_});
+    steps.emplace_back(partition, TxnPrepare{site.lent.ticket, setting_.revisions->last(),
+                                             std::move(changes_.parts[partition]), primary_});
   }
-  Ask(std::move(steps), &FarRun::Decide);
+  Ask(std::move(steps), &Coordinator::Commit);
 }
 
-void FarRun::Decide() {
-  FarDecide decide{sites_.at(decider_).lent.ticket,
+void Coordinator::Commit() {
+  TxnCommit commit{sites_.at(primary_).lent.ticket,
                    setting_.revisions->last(),
-                   std::move(changes_.parts[decider_]),
+                   std::move(changes_.parts[primary_]),
                    {},
                    {}};
   if (!changes_.receipt.empty()) {
     const Once& once = *caller_.get().once;
-    decide.receipt = {std::string(once.Name()), once.keep_ms, std::move(changes_.receipt)};
+    commit.receipt = {std::string(once.Name()), once.keep_ms, std::move(changes_.receipt)};
   }
   for (const auto& [partition, site] : sites_) {
-    if (partition != decider_) decide.prepared.emplace_back(partition, site.answer.index);
+    if (partition != primary_) commit.prepared.emplace_back(partition, site.answer.index);
   }
-  is_deciding_ = true;
-  decided_ms_ = NowMs();
+  is_committing_ = true;
+  commit_ms_ = NowMs();
   Steps steps;
-  steps.emplace_back(decider_, std::move(decide));
-  Ask(std::move(steps), &FarRun::Decided);
+  steps.emplace_back(primary_, std::move(commit));
+  Ask(std::move(steps), &Coordinator::Committed);
 }
 
-void FarRun::Decided() {
-  is_deciding_ = false;
-  const FarOutcome outcome{{id_}, data::Footing(decider_, sites_.at(decider_).answer.index)};
+void Coordinator::Committed() {
+  is_committing_ = false;
+  const TxnResolve outcome{{id_}, data::Dependency(primary_, sites_.at(primary_).answer.index)};
   // Who reads a history asks no leader for what is prepared.
   const bool awaits = task_.awaits_outcome || changes_.has_histories;
   missing_ = 1;
@@ -395,15 +397,15 @@ void FarRun::Decided() {
     }
     ++missing_;
     // It is done, whatever the answer is.
-    setting_.node->SendFar(partition, {id_, outcome},
-                           [self = shared_from_this()](const PeerReply&) {
-                             if (--self->missing_ == 0) self->Succeed();
-                           });
+    setting_.node->SendTxnMessage(partition, {id_, outcome},
+                                  [self = shared_from_this()](const PeerReply&) {
+                                    if (--self->missing_ == 0) self->Succeed();
+                                  });
   }
   if (--missing_ == 0) Succeed();
 }
 
-void FarRun::Succeed() {
+void Coordinator::Succeed() {
   for (auto& [partition, site] : sites_) site.state = Site::State::kFree;
   for (const auto& announcement : std::exchange(changes_.announcements, {})) {
     announcement->OnGateOpen();
@@ -416,12 +418,12 @@ void FarRun::Succeed() {
 
 // ---- Waiting for keys
 
-void FarRun::Wait() {
+void Coordinator::Wait() {
   if (unblocked_ == true) return End(PeerReply::Error(kUnblocked));
   const SlotMap& map = *setting_.map;
   waits_ = true;
   for (auto& [partition, site] : sites_) {
-    FarWait wait{.ticket = site.lent.ticket,
+    TxnWait wait{.ticket = site.lent.ticket,
                  .db = first_blocked_->db,
                  .keys = {},
                  .due = {},
@@ -437,44 +439,45 @@ void FarRun::Wait() {
     }
     site.state = Site::State::kFree;
     if (wait.keys.empty()) {
-      Tell(partition, FarRelease());
+      Tell(partition, TxnRelease());
       continue;
     }
     site.is_in_line = true;
-    setting_.node->SendFar(partition, {id_, std::move(wait)},
-                           [self = shared_from_this(), attempt = id_.second](PeerReply reply) {
-                             self->Called(attempt, std::move(reply));
-                           });
+    setting_.node->SendTxnMessage(
+        partition, {id_, std::move(wait)},
+        [self = shared_from_this(), attempt = id_.second](PeerReply reply) {
+          self->Called(attempt, std::move(reply));
+        });
   }
   // Else a partition calls it before that.
   const int64_t left_ms = first_blocked_->wait.timeout_ms - WaitedMs();
-  if (first_blocked_->wait.timeout_ms == 0 || left_ms > 2 * FarSteps::kLongestWaitMs) return;
+  if (first_blocked_->wait.timeout_ms == 0 || left_ms > 2 * Participant::kLongestWaitMs) return;
   if (std::exchange(has_timer_, true)) return;
   setting_.run_after(static_cast<uint64_t>(std::max<int64_t>(0, left_ms) + 1),
                      [weak = weak_from_this()] {
-                       const std::shared_ptr<FarRun> self = weak.lock();
+                       const std::shared_ptr<Coordinator> self = weak.lock();
                        if (self == nullptr) return;
                        self->has_timer_ = false;
                        self->Called(self->id_.second, {});
                      });
 }
 
-void FarRun::Called(uint64_t attempt, PeerReply reply) {
+void Coordinator::Called(uint64_t attempt, PeerReply reply) {
   if (attempt != id_.second || !std::exchange(waits_, false)) return;
-  const std::optional<FarAnswer> answer = FarAnswerIn(reply);
-  if (answer.has_value() && answer->verdict == FarAnswer::Verdict::kNeedsOneNode) {
+  const std::optional<TxnAnswer> answer = TxnAnswerIn(reply);
+  if (answer.has_value() && answer->verdict == TxnAnswer::Verdict::kNeedsOneNode) {
     return EndUndone(/*needs_one_node=*/true);
   }
   if (reply.error == kClusterDown) return End(std::move(reply));
   Attempt();
 }
 
-bool FarRun::IsTimeUp() const {
+bool Coordinator::IsTimeUp() const {
   const int64_t timeout_ms = first_blocked_->wait.timeout_ms;
   return unblocked_ == false || (timeout_ms > 0 && WaitedMs() >= timeout_ms);
 }
 
-bool FarRun::EndsWithoutRun() {
+bool Coordinator::EndsWithoutRun() {
   if (unblocked_ == true) {
     End(PeerReply::Error(task_.mark.has_value() ? kInDoubt : kUnblocked));
     return true;
@@ -490,43 +493,43 @@ bool FarRun::EndsWithoutRun() {
 }
 
 // It keeps its places in the lines.
-void FarRun::AttemptAfter(uint64_t ms) {
+void Coordinator::AttemptAfter(uint64_t ms) {
   if (EndsWithoutRun()) return;
-  GiveBack();
-  is_deciding_ = false;
-  verdict_ = FarAnswer::Verdict::kYes;
+  Release();
+  is_committing_ = false;
+  verdict_ = TxnAnswer::Verdict::kYes;
   setting_.run_after(ms, [self = shared_from_this()] { self->Attempt(); });
 }
 
 // ---- The end
 
-void FarRun::GiveBack() {
+void Coordinator::Release() {
   for (auto& [partition, site] : sites_) {
     const Site::State state = std::exchange(site.state, Site::State::kFree);
     if (state == Site::State::kPrepared) {
-      Tell(partition, FarOutcome{{id_}, {}});
+      Tell(partition, TxnResolve{{id_}, {}});
     } else if (state != Site::State::kFree) {
-      Tell(partition, FarRelease());
+      Tell(partition, TxnRelease());
     }
   }
 }
 
-void FarRun::EndUndone(bool needs_one_node) {
+void Coordinator::EndUndone(bool needs_one_node) {
   ++setting_.node->stats()->far_transactions_undone;
   // The next run wouldn't know of it.
   if (unblocked_.has_value() && EndsWithoutRun()) return;
-  PeerReply reply = PeerReply::NotTogether();
+  PeerReply reply = PeerReply::NotColocated();
   // One that has waited in an earlier run goes on waiting, too.
   const bool waits = first_blocked_.has_value() || (caller_.get().has_waited && !needs_one_node);
   reply.executed = !waits;
   End(std::move(reply), needs_one_node);
 }
 
-void FarRun::End(PeerReply reply, bool needs_one_node) {
-  Result result{std::move(reply), needs_one_node, std::move(task_), {}, decided_ms_};
-  GiveBack();
+void Coordinator::End(PeerReply reply, bool needs_one_node) {
+  Result result{std::move(reply), needs_one_node, std::move(task_), {}, commit_ms_};
+  Release();
   for (const auto& [partition, site] : sites_) {
-    if (site.is_in_line) Tell(partition, FarLeave());
+    if (site.is_in_line) Tell(partition, TxnLeave());
     if (result.reply.error.empty() && changes_.parts.contains(partition)) {
       result.changed.push_back(partition);
     }

@@ -1,7 +1,7 @@
 // A request whose partitions are led by several nodes, at the node that runs it
-// (docs/design.md#a-far-transaction-holds-its-slots). It leads the transaction through its steps
-// (request/txn_message.h). Nothing depends on it: when its node dies, the partitions end what it
-// has begun (partition/txn/participant.h).
+// (docs/design.md#a-distributed-transaction-latches-its-slots). It leads the transaction through
+// its steps (request/txn_message.h). Nothing depends on it: when its node dies, the partitions end
+// what it has begun (partition/txn/participant.h).
 //
 // Slots are first asked for everywhere at once, and nobody waits. Where some are taken, it gives
 // back what it has in partitions with higher ids, and waits. So no two wait for each other.
@@ -29,7 +29,7 @@
 
 namespace holdfast::engine {
 
-class FarRun : public std::enable_shared_from_this<FarRun> {
+class Coordinator : public std::enable_shared_from_this<Coordinator> {
  public:
   struct Task {
     uint64_t name = 0;  // that no other run of the cluster has
@@ -44,18 +44,18 @@ class FarRun : public std::enable_shared_from_this<FarRun> {
     std::function<std::string(const std::vector<PeerCommand>&)> why_revoked = nullptr;
   };
   struct Result {
-    // PeerReply::NotTogether: nothing was done, unless `may_be_done` says so. It may run again.
+    // PeerReply::NotColocated: nothing was done, unless `may_be_done` says so. It may run again.
     PeerReply reply;
     bool needs_one_node = false;  // but not far
     Task task;  // as it is to run again: a command that waits may have other arguments
     std::vector<uint32_t> changed = {};  // partitions
-    int64_t decided_ms = 0;              // monotonic: when it last asked for a decision
+    int64_t commit_ms = 0;               // monotonic: when it last asked for a decision
   };
   using Done = absl::AnyInvocable<void(Result)>;
 
-  // REQUIRES: MayRunFar for each command.
-  FarRun(FarSetting setting, Task task, const Caller& caller, Done done);
-  ~FarRun();
+  // REQUIRES: MayRunDistributed for each command.
+  Coordinator(TxnSetting setting, Task task, const Caller& caller, Done done);
+  ~Coordinator();
 
   // `done` is called once, and not inside of this.
   void Start();
@@ -65,7 +65,7 @@ class FarRun : public std::enable_shared_from_this<FarRun> {
  private:
   // One of its partitions.
   struct Site {
-    std::vector<FarKey> keys;
+    std::vector<TxnKey> keys;
     std::vector<WatchedKey> watched;
     enum class State : uint8_t {
       kFree,
@@ -74,38 +74,38 @@ class FarRun : public std::enable_shared_from_this<FarRun> {
       kPrepared,  // perhaps
     };
     State state = State::kFree;
-    FarAnswer lent;
-    FarAnswer answer;  // to the last step
+    TxnAnswer lent;
+    TxnAnswer answer;  // to the last step
     bool is_in_line = false;
   };
-  using Steps = std::vector<std::pair<uint32_t, FarMessage::Step>>;
-  using Then = void (FarRun::*)();
+  using Steps = std::vector<std::pair<uint32_t, TxnMessage::Step>>;
+  using Then = void (Coordinator::*)();
 
-  void AddKey(const FarKey& key);
+  void AddKey(const TxnKey& key);
   void AddKeysOf(const Request& request);
   int64_t NowMs() const { return setting_.node->clock().MonotonicMs(); }
   int64_t WaitedMs() const { return NowMs() - began_ms_; }
   // Sends the steps, and goes on when all are answered. Ends the run when one has failed.
   void Ask(Steps steps, Then then);
-  void Tell(uint32_t partition, FarMessage::Step step);
+  void Tell(uint32_t partition, TxnMessage::Step step);
   void TakeAnswer(uint32_t partition, const PeerReply& reply);
 
   // ---- In their order.
   void Attempt();
-  FarHold HoldOf(uint32_t partition, bool may_wait) const;
-  void Hold();
+  TxnLatch LatchOf(uint32_t partition, bool may_wait) const;
+  void Latch();
   void Held();
   void ConcludeWhole();
   void FindKeysOfSessions();
-  void AskForKeys(const FarSessionKeys& session);
+  void AskForKeys(const TxnSessionKeys& session);
   void Run();
-  void Drive(std::unique_ptr<Guest> guest, int64_t until_ms);
-  void Conclude(Guest* guest);
+  void Drive(std::unique_ptr<Workspace> workspace, int64_t until_ms);
+  void Conclude(Workspace* workspace);
   void Confirm();
-  uint32_t Decider() const;
+  uint32_t Primary() const;
   void Prepare();
-  void Decide();
-  void Decided();
+  void Commit();
+  void Committed();
   void Succeed();
   void Wait();
   void Called(uint64_t attempt, PeerReply reply);
@@ -115,11 +115,11 @@ class FarRun : public std::enable_shared_from_this<FarRun> {
   void AttemptAfter(uint64_t ms);
 
   // Gives back what it holds, and drops what is prepared.
-  void GiveBack();
+  void Release();
   void End(PeerReply reply, bool needs_one_node = false);
   void EndUndone(bool needs_one_node);
 
-  const FarSetting setting_;
+  const TxnSetting setting_;
   Task task_;
   const OwnedCaller caller_;
   Done done_;  // null: it is over
@@ -128,27 +128,27 @@ class FarRun : public std::enable_shared_from_this<FarRun> {
   absl::flat_hash_map<std::pair<uint32_t, std::string>, size_t> places_;  // in Site::keys
   bool writes_ = caller_.get().once != nullptr;
   bool needs_room_ = false;
-  std::optional<FarWhole> whole_;
-  std::set<std::pair<uint64_t, FarTicket>> asked_sessions_;  // and the holds under which
+  std::optional<TxnWhole> whole_;
+  std::set<std::pair<uint64_t, TxnTicket>> asked_sessions_;  // and the holds under which
 
   // Of the attempt.
-  FarId id_;
+  TxnId id_;
   size_t runs_ = 0;
   std::vector<Request> requests_;
   Caller inside_;       // as the commands see it
   size_t missing_ = 0;  // answers
   std::optional<PeerReply> error_;
-  FarAnswer::Verdict verdict_ = FarAnswer::Verdict::kYes;  // the worst so far, but for kTaken
-  Guest::Changes changes_;
+  TxnAnswer::Verdict verdict_ = TxnAnswer::Verdict::kYes;  // the worst so far, but for kTaken
+  Workspace::Changes changes_;
   PeerReply reply_;
-  uint32_t decider_ = 0;
-  int64_t decided_ms_ = 0;  // see Result
-  bool is_deciding_ = false;
+  uint32_t primary_ = 0;
+  int64_t commit_ms_ = 0;  // see Result
+  bool is_committing_ = false;
 
   // Of a request that waits for keys.
-  std::optional<Guest::Blocked> first_blocked_;
-  std::optional<Guest::Blocked> blocked_;  // as of this attempt
-  bool waits_ = false;                     // nothing is under way but FarWait
+  std::optional<Workspace::Blocked> first_blocked_;
+  std::optional<Workspace::Blocked> blocked_;  // as of this attempt
+  bool waits_ = false;                         // nothing is under way but TxnWait
   bool has_timer_ = false;
   std::optional<bool> unblocked_;  // whether with an error
 };

@@ -23,37 +23,38 @@ std::string NameOfWait(const std::string& origin) { return "held for " + origin;
 
 // ---- What others may do
 
-std::optional<FarId> Holds::InTheWay(uint16_t slot, bool writes) const {
-  if (const FarId* const prepared = partition_->keyspace().far().PreparedIn(slot)) return *prepared;
+std::optional<TxnId> Latches::InTheWay(uint16_t slot, bool writes) const {
+  if (const TxnId* const prepared = partition_->keyspace().txn_records().IntentIn(slot))
+    return *prepared;
   if (!writes) return std::nullopt;
   auto it = by_slot_.find(slot);
   if (it == by_slot_.end()) it = by_slot_.find(data::kEverySlot);
   return it == by_slot_.end() ? std::nullopt : std::optional(it->second.front());
 }
 
-std::optional<FarId> Holds::InTheWay(const data::Database& database, std::string_view name,
-                                     bool writes) const {
-  const std::optional<FarId> id = InTheWay(KeySlot(name), writes);
+std::optional<TxnId> Latches::InTheWay(const data::Database& database, std::string_view name,
+                                       bool writes) const {
+  const std::optional<TxnId> id = InTheWay(KeySlot(name), writes);
   if (id.has_value() || !writes || !IsInClockHistory(database, name)) return id;
   return InTheWay(data::kHistoriesSlot, writes);
 }
 
-std::optional<Obstacle> Holds::InTheWayOfAll(bool writes) const {
-  const auto& prepared = partition_->keyspace().far().prepared();
+std::optional<Obstacle> Latches::InTheWayOfAll(bool writes) const {
+  const auto& prepared = partition_->keyspace().txn_records().intents();
   if (!stuck_.empty()) return Obstacle{*stuck_.begin(), /*wants_all=*/true};
   if (!prepared.empty()) return Obstacle{prepared.begin()->first, /*wants_all=*/true};
-  if (!writes || held_.empty()) return std::nullopt;
-  return Obstacle{held_.begin()->first, /*wants_all=*/true};
+  if (!writes || latched_.empty()) return std::nullopt;
+  return Obstacle{latched_.begin()->first, /*wants_all=*/true};
 }
 
-bool Holds::Keeps(const data::Database& database, std::string_view name) const {
+bool Latches::Keeps(const data::Database& database, std::string_view name) const {
   return InTheWay(database, name, /*writes=*/true).has_value();
 }
 
-bool Holds::MayHaveChanged(const data::Database& database, std::string_view name) const {
-  const FarId* const id = partition_->keyspace().far().PreparedIn(KeySlot(name));
+bool Latches::MayHaveChanged(const data::Database& database, std::string_view name) const {
+  const TxnId* const id = partition_->keyspace().txn_records().IntentIn(KeySlot(name));
   if (id == nullptr) return false;
-  const data::FarPart part = partition_->far().PreparedPart(*id);
+  const data::WriteSet part = partition_->participant().IntentWriteSet(*id);
   // Its database may be flushed or swapped.
   bool changes = (part.databases >> partition_->keyspace().LogicalOf(database.physical) & 1) != 0;
   const auto look = [&](const data::Effect& effect) {
@@ -64,18 +65,18 @@ bool Holds::MayHaveChanged(const data::Database& database, std::string_view name
   return changes;
 }
 
-std::optional<Obstacle> Holds::ObstacleOf(const Request& request, bool has_all,
-                                          bool heeds_time) const {
+std::optional<Obstacle> Latches::ObstacleOf(const Request& request, bool has_all,
+                                            bool heeds_time) const {
   const Command& command = *request.command;
   const bool is_about_group = command.route == Route::kPartition && command.parent == "cluster" &&
                               !command.needs_every_partition;
   if (is_about_group || command.has(kAllowBusy)) return std::nullopt;
   if (has_all && RunsScript(command)) return InTheWayOfAll(/*writes=*/true);
-  const bool has_keys = command.route == Route::kKeys || command.route == Route::kSpread;
+  const bool has_keys = command.route == Route::kKeys || command.route == Route::kMultiPartition;
   if (!has_keys || UsesOtherKeys(command, request.args)) {
     // These close revisions, of which the transaction may have drawn one.
     if (command.names_prefix() || command.parent == "history") {
-      const std::optional<FarId> id = InTheWay(data::kHistoriesSlot, /*writes=*/true);
+      const std::optional<TxnId> id = InTheWay(data::kHistoriesSlot, /*writes=*/true);
       if (id.has_value()) return Obstacle{*id};
       if (command.name == "close") return std::nullopt;
     }
@@ -99,38 +100,39 @@ std::optional<Obstacle> Holds::ObstacleOf(const Request& request, bool has_all,
     const bool writes =
         command.may_write() ||
         (object != nullptr && partition_->expirer().IsDue(database, object, host_->NowMs()));
-    if (const std::optional<FarId> id = InTheWay(database, key.key, writes)) return Obstacle{*id};
+    if (const std::optional<TxnId> id = InTheWay(database, key.key, writes)) return Obstacle{*id};
   }
   return std::nullopt;
 }
 
-std::optional<Obstacle> Holds::ObstacleOf(std::span<const Request> requests, bool has_all) const {
+std::optional<Obstacle> Latches::ObstacleOf(std::span<const Request> requests, bool has_all) const {
   for (const Request& request : requests) {
     if (const auto obstacle = ObstacleOf(request, has_all, /*heeds_time=*/true)) return obstacle;
   }
   return std::nullopt;
 }
 
-bool Holds::Blocks(std::span<const Request> requests, bool has_all) const {
+bool Latches::Blocks(std::span<const Request> requests, bool has_all) const {
   return std::ranges::any_of(requests, [this, has_all](const Request& request) {
     return ObstacleOf(request, has_all, /*heeds_time=*/false).has_value();
   });
 }
 
-std::optional<Obstacle> Holds::ObstacleOf(const FarId& id, const Hold& hold) const {
-  if (hold.is_whole()) return held_.contains(id) ? std::nullopt : InTheWayOfAll(/*writes=*/true);
+std::optional<Obstacle> Latches::ObstacleOf(const TxnId& id, const Latch& latch) const {
+  if (latch.is_whole())
+    return latched_.contains(id) ? std::nullopt : InTheWayOfAll(/*writes=*/true);
   if (const auto whole = by_slot_.find(data::kEverySlot); whole != by_slot_.end()) {
     return Obstacle{whole->second.front()};
   }
-  for (const uint16_t slot : hold.slots) {
-    if (const FarId* const prepared = partition_->keyspace().far().PreparedIn(slot)) {
+  for (const uint16_t slot : latch.slots) {
+    if (const TxnId* const prepared = partition_->keyspace().txn_records().IntentIn(slot)) {
       return Obstacle{*prepared};
     }
     const auto it = by_slot_.find(slot);
     if (it == by_slot_.end()) continue;
-    for (const FarId& other : it->second) {
+    for (const TxnId& other : it->second) {
       // Readers that follow each other would keep a writer waiting for ever.
-      if (other != id && (hold.writes || held_.at(other).writes || lines_.contains(other))) {
+      if (other != id && (latch.writes || latched_.at(other).writes || lines_.contains(other))) {
         return Obstacle{other};
       }
     }
@@ -138,20 +140,20 @@ std::optional<Obstacle> Holds::ObstacleOf(const FarId& id, const Hold& hold) con
   return std::nullopt;
 }
 
-bool Holds::IsClosed() const {
+bool Latches::IsClosed() const {
   return host_->clock().MonotonicMs() <
-         std::max({closed_until_ms_, near_until_ms_, calm_until_ms_});
+         std::max({closed_until_ms_, local_until_ms_, calm_until_ms_});
 }
 
-bool Holds::IsCalm() const { return host_->clock().MonotonicMs() < calm_until_ms_; }
+bool Latches::IsCalm() const { return host_->clock().MonotonicMs() < calm_until_ms_; }
 
 // ---- Waiting
 
-void Holds::Wait(const Obstacle& obstacle, std::string origin, HeldRequest request) {
+void Latches::Wait(const Obstacle& obstacle, std::string origin, HeldRequest request) {
   if (obstacle.wants_all && std::exchange(closed_for_, obstacle.id) != obstacle.id) {
     closed_until_ms_ = host_->clock().MonotonicMs() + kMostClosedMs;
   }
-  if (request.is_spread) near_until_ms_ = host_->clock().MonotonicMs() + kMostClosedMs;
+  if (request.is_multi_partition) local_until_ms_ = host_->clock().MonotonicMs() + kMostClosedMs;
   ++partition_->load_.waits_for_holds;
   lines_[obstacle.id].origins.push_back(origin);
   const ColdValue wait{NameOfWait(origin), 0, 0};
@@ -159,19 +161,19 @@ void Holds::Wait(const Obstacle& obstacle, std::string origin, HeldRequest reque
   partition_->values().loads().Hold(std::move(origin), std::move(request), {wait}, &fresh);
 }
 
-void Holds::WakeBehind(const FarId& id, uint32_t db, std::string_view key) {
+void Latches::WakeBehind(const TxnId& id, uint32_t db, std::string_view key) {
   std::vector<ValueLoads::WaitedKey>& keys = lines_[id].keys;
   const ValueLoads::WaitedKey waited(db, key);
   if (std::ranges::find(keys, waited) == keys.end()) keys.push_back(waited);
 }
 
-bool Holds::PutsOffEnd(const data::Database& database, std::string_view name) {
+bool Latches::PutsOffEnd(const data::Database& database, std::string_view name) {
   if (!partition_->Keeps(database, name)) return false;
   lines_[*InTheWay(database, name, /*writes=*/true)].puts_off_ends = true;
   return true;
 }
 
-void Holds::Wake(const FarId& id) {
+void Latches::Wake(const TxnId& id) {
   if (closed_for_ == id) {
     closed_for_ = {};
     closed_until_ms_ = 0;
@@ -189,47 +191,48 @@ void Holds::Wake(const FarId& id) {
 
 // ---- The table
 
-void Holds::AddSlots(const data::Database& database, std::string_view name, Hold* hold) {
-  hold->slots.push_back(KeySlot(name));
-  if (hold->writes && IsInClockHistory(database, name)) hold->slots.push_back(data::kHistoriesSlot);
+void Latches::AddSlots(const data::Database& database, std::string_view name, Latch* latch) {
+  latch->slots.push_back(KeySlot(name));
+  if (latch->writes && IsInClockHistory(database, name))
+    latch->slots.push_back(data::kHistoriesSlot);
 }
 
-const Holds::Hold* Holds::Find(const FarId& id) const {
-  const auto it = held_.find(id);
-  return it == held_.end() ? nullptr : &it->second;
+const Latches::Latch* Latches::Find(const TxnId& id) const {
+  const auto it = latched_.find(id);
+  return it == latched_.end() ? nullptr : &it->second;
 }
 
-void Holds::Add(const FarId& id, Hold hold) {
-  for (const uint16_t slot : hold.slots) by_slot_[slot].push_back(id);
-  CHECK(held_.emplace(id, std::move(hold)).second);
+void Latches::Add(const TxnId& id, Latch latch) {
+  for (const uint16_t slot : latch.slots) by_slot_[slot].push_back(id);
+  CHECK(latched_.emplace(id, std::move(latch)).second);
 }
 
-void Holds::Remove(const FarId& id) {
-  const auto hold = held_.extract(id);
-  if (hold.empty()) return;
-  for (const uint16_t slot : hold.mapped().slots) {
+void Latches::Remove(const TxnId& id) {
+  const auto latch = latched_.extract(id);
+  if (latch.empty()) return;
+  for (const uint16_t slot : latch.mapped().slots) {
     const auto it = by_slot_.find(slot);
     it->second.erase(std::ranges::find(it->second, id));
     if (it->second.empty()) by_slot_.erase(it);
   }
 }
 
-std::vector<FarId> Holds::GivenUntil(int64_t ms) const {
-  std::vector<FarId> ids;
-  for (const auto& [id, hold] : held_) {
-    if (hold.since_ms <= ms) ids.push_back(id);
+std::vector<TxnId> Latches::GivenUntil(int64_t ms) const {
+  std::vector<TxnId> ids;
+  for (const auto& [id, latch] : latched_) {
+    if (latch.since_ms <= ms) ids.push_back(id);
   }
   return ids;
 }
 
-void Holds::Calm(int64_t ms) { calm_until_ms_ = ms == 0 ? 0 : host_->clock().MonotonicMs() + ms; }
+void Latches::Calm(int64_t ms) { calm_until_ms_ = ms == 0 ? 0 : host_->clock().MonotonicMs() + ms; }
 
-void Holds::Clear() {
-  held_.clear();
+void Latches::Clear() {
+  latched_.clear();
   by_slot_.clear();
   lines_.clear();
   stuck_.clear();
-  closed_until_ms_ = near_until_ms_ = 0;
+  closed_until_ms_ = local_until_ms_ = 0;
 }
 
 }  // namespace holdfast::engine

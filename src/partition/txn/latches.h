@@ -1,5 +1,5 @@
-// The slots of a partition that far transactions have, and what waits for them
-// (docs/design.md#a-far-transaction-holds-its-slots).
+// The slots of a partition that distributed transactions have, and what waits for them
+// (docs/design.md#a-distributed-transaction-latches-its-slots).
 //
 //                          lets others   ends
 //     held, to read        read          in memory: with the leader's office, or after a second
@@ -37,28 +37,28 @@ namespace holdfast::engine {
 class Partition;
 class PartitionHost;
 
-class Holds {
+class Latches {
  public:
-  struct Hold {
+  struct Latch {
     std::vector<uint16_t> slots;  // each once
     bool writes = false;
-    FarTicket ticket = {};
+    TxnTicket ticket = {};
     uint64_t seen = 0;     // the last entry that has touched its keys
     int64_t since_ms = 0;  // monotonic
     // Its keys, and how many requests waited for them.
-    std::vector<FarKey> keys = {};
+    std::vector<TxnKey> keys = {};
     uint64_t waiters = 0;
-    data::FarPart part = {};  // of a FarWhole
+    data::WriteSet part = {};  // of a TxnWhole
 
     bool is_whole() const { return !slots.empty() && slots.back() == data::kEverySlot; }
   };
 
-  Holds(Partition* partition, PartitionHost* host) : partition_(partition), host_(host) {}
+  Latches(Partition* partition, PartitionHost* host) : partition_(partition), host_(host) {}
 
-  // Nothing is held; something may be prepared. See Partition::has_holds.
-  bool empty() const { return held_.empty(); }
+  // Nothing is held; something may be prepared. See Partition::has_latches.
+  bool empty() const { return latched_.empty(); }
 
-  // ---- What others may do. REQUIRES: Partition::has_holds.
+  // ---- What others may do. REQUIRES: Partition::has_latches.
   // Whether the key has to stay as it is.
   bool Keeps(const data::Database& database, std::string_view name) const;
   bool KeepsHistories() const { return InTheWay(data::kHistoriesSlot, true).has_value(); }
@@ -69,10 +69,10 @@ class Holds {
   // The same for one that is about to run: a key that it only reads may have expired by now.
   bool Blocks(std::span<const Request> requests, bool has_all = false) const;
   // The same for a hold.
-  std::optional<Obstacle> ObstacleOf(const FarId& id, const Hold& hold) const;
+  std::optional<Obstacle> ObstacleOf(const TxnId& id, const Latch& latch) const;
   // It has been prepared for so long that requests are refused instead of waiting for it.
-  bool IsStuck(const FarId& id) const { return stuck_.contains(id); }
-  // No new holds are given: for a request that waits for all of them, for a near transaction, or
+  bool IsStuck(const TxnId& id) const { return stuck_.contains(id); }
+  // No new holds are given: for a request that waits for all of them, for a local transaction, or
   // for a backup.
   bool IsClosed() const;
   // Nothing is prepared, either.
@@ -80,27 +80,27 @@ class Holds {
 
   // ---- Waiting for one.
   void Wait(const Obstacle& obstacle, std::string origin, HeldRequest request);
-  // A near transaction that has waited runs a moment after it is called, on another core perhaps.
-  // Until it says so here, the next far one doesn't get ahead of it.
-  void NoteNearRuns() { near_until_ms_ = 0; }
+  // A local transaction that has waited runs a moment after it is called, on another core perhaps.
+  // Until it says so here, the next distributed one doesn't get ahead of it.
+  void NoteLocalRuns() { local_until_ms_ = 0; }
   // Requests that wait for the key are tried when the transaction has ended.
-  void WakeBehind(const FarId& id, uint32_t db, std::string_view key);
+  void WakeBehind(const TxnId& id, uint32_t db, std::string_view key);
   // The key's time has come. True: it has to stay, and ends before its slot is given again.
   bool PutsOffEnd(const data::Database& database, std::string_view name);
   // Runs what waits for it, in the order of arrival. What still has to wait does so anew.
-  void Wake(const FarId& id);
+  void Wake(const TxnId& id);
 
-  // ---- For FarSteps.
+  // ---- For Participant.
   // The slots that a transaction needs for the key are added to the hold.
-  static void AddSlots(const data::Database& database, std::string_view name, Hold* hold);
-  const Hold* Find(const FarId& id) const;
-  void Add(const FarId& id, Hold hold);
+  static void AddSlots(const data::Database& database, std::string_view name, Latch* latch);
+  const Latch* Find(const TxnId& id) const;
+  void Add(const TxnId& id, Latch latch);
   // Wake has to follow, unless it is prepared now.
-  void Remove(const FarId& id);
+  void Remove(const TxnId& id);
   // Those that were given at this time or before.
-  std::vector<FarId> GivenUntil(int64_t ms) const;
-  void NoteStuck(const FarId& id) { stuck_.insert(id); }
-  void NoteEnded(const FarId& id) { stuck_.erase(id); }
+  std::vector<TxnId> GivenUntil(int64_t ms) const;
+  void NoteStuck(const TxnId& id) { stuck_.insert(id); }
+  void NoteEnded(const TxnId& id) { stuck_.erase(id); }
   // IsCalm for so long; 0 ends that.
   void Calm(int64_t ms);
   // The partition leads no more.
@@ -113,21 +113,21 @@ class Holds {
     bool puts_off_ends = false;
   };
 
-  std::optional<FarId> InTheWay(uint16_t slot, bool writes) const;
-  std::optional<FarId> InTheWay(const data::Database& database, std::string_view name,
+  std::optional<TxnId> InTheWay(uint16_t slot, bool writes) const;
+  std::optional<TxnId> InTheWay(const data::Database& database, std::string_view name,
                                 bool writes) const;
   std::optional<Obstacle> InTheWayOfAll(bool writes) const;
   std::optional<Obstacle> ObstacleOf(const Request& request, bool has_all, bool heeds_time) const;
 
   Partition* const partition_;
   PartitionHost* const host_;
-  std::map<FarId, Hold> held_;
-  absl::flat_hash_map<uint16_t, absl::InlinedVector<FarId, 1>> by_slot_;
-  std::map<FarId, Line> lines_;
-  std::set<FarId> stuck_;
-  FarId closed_for_;  // until this one has ended, or the time below; monotonic
+  std::map<TxnId, Latch> latched_;
+  absl::flat_hash_map<uint16_t, absl::InlinedVector<TxnId, 1>> by_slot_;
+  std::map<TxnId, Line> lines_;
+  std::set<TxnId> stuck_;
+  TxnId closed_for_;  // until this one has ended, or the time below; monotonic
   int64_t closed_until_ms_ = 0;
-  int64_t near_until_ms_ = 0;
+  int64_t local_until_ms_ = 0;
   int64_t calm_until_ms_ = 0;
 };
 

@@ -27,7 +27,7 @@ void AddPlace(const data::Place& place, std::vector<data::Place>* places) {
 
 }  // namespace
 
-Span::Span(std::vector<Partition*> partitions, Partition* home)
+LocalTxn::LocalTxn(std::vector<Partition*> partitions, Partition* home)
     : partitions_(std::move(partitions)), home_(home) {
   CHECK(!partitions_.empty());
   std::sort(partitions_.begin(), partitions_.end(), [](const Partition* a, const Partition* b) {
@@ -39,25 +39,25 @@ Span::Span(std::vector<Partition*> partitions, Partition* home)
   BeginAnew();
 }
 
-void Span::BeginAnew() {
+void LocalTxn::BeginAnew() {
   for (Member& member : members_) {
     member.partition->NoteBegin();
     member.begin = member.partition->BeginHere();
   }
 }
 
-void Span::Separate() {
+void LocalTxn::Separate() {
   for (Member& member : members_) member.begin = {};
 }
 
-Partition* Span::Of(uint16_t slot) const {
+Partition* LocalTxn::Of(uint16_t slot) const {
   const auto behind = std::upper_bound(
       partitions_.begin(), partitions_.end(), slot,
       [](uint16_t wanted, const Partition* p) { return wanted < p->slots().first; });
   return behind == partitions_.begin() ? partitions_.front() : *std::prev(behind);
 }
 
-bool Span::HasAll() const {
+bool LocalTxn::HasAll() const {
   uint32_t next = 0;
   for (const Partition* partition : partitions_) {
     if (partition->slots().first != next) return false;
@@ -66,7 +66,7 @@ bool Span::HasAll() const {
   return next == kSlots;
 }
 
-const Span::Member* Span::Find(const Partition* partition) const {
+const LocalTxn::Member* LocalTxn::Find(const Partition* partition) const {
   const auto it = std::find_if(members_.begin(), members_.end(), [partition](const Member& member) {
     return member.partition == partition;
   });
@@ -74,18 +74,18 @@ const Span::Member* Span::Find(const Partition* partition) const {
   return &*it;
 }
 
-void Span::NoteSeen(const Partition* partition, uint64_t index) {
+void LocalTxn::NoteSeen(const Partition* partition, uint64_t index) {
   Member* const member = Find(partition);
   member->seen = std::max(member->seen, index);
 }
 
-size_t Span::used_count() const {
+size_t LocalTxn::used_count() const {
   return static_cast<size_t>(std::count_if(members_.begin(), members_.end(),
                                            [](const Member& member) { return member.used; }));
 }
 
 // Queues the events: of one partition there, of several to be told together.
-void Span::PassOnEvents() {
+void LocalTxn::PassOnEvents() {
   std::vector<Partition*> owners;
   for (const KeyEvent& event : events_) {
     Partition* const owner = Of(KeySlot(event.key));
@@ -105,7 +105,7 @@ void Span::PassOnEvents() {
 
 // Keys in memory may tell what it has seen in another partition. While that isn't committed, or
 // another node may lead there by now, they wait for an entry that needs it.
-bool Span::NeedsEntries() const {
+bool LocalTxn::NeedsEntries() const {
   const auto may_be_wrong = [](const Member& member) {
     if (!member.used) return false;
     const raft::Membership& nodes = member.partition->replica()->group().membership();
@@ -116,7 +116,7 @@ bool Span::NeedsEntries() const {
 }
 
 // The request has changed something.
-void Span::NameNeeds() {
+void LocalTxn::NameNeeds() {
   if (used_count() < 2) return;
   std::vector<data::Place> places;
   places.reserve(members_.size());
@@ -124,8 +124,8 @@ void Span::NameNeeds() {
   absl::InlinedVector<const data::Needs*, 8> known;
   for (const Member& member : members_) {
     if (!member.used) continue;
-    AddPlace(member.partition->settlement().NextPlace(), &places);
-    const data::Needs* const open = member.partition->settlement().OpenNeeds();
+    AddPlace(member.partition->apply_queue().NextPlace(), &places);
+    const data::Needs* const open = member.partition->apply_queue().OpenNeeds();
     if (open == nullptr || std::find(known.begin(), known.end(), open) != known.end()) continue;
     known.push_back(open);
     for (data::Place place : open->places) {
@@ -135,7 +135,7 @@ void Span::NameNeeds() {
   }
   const auto needs = std::make_shared<const data::Needs>(std::move(places));
   for (const Member& member : members_) {
-    if (member.used) member.partition->settlement().NameNeeds(member.begin.effects, needs);
+    if (member.used) member.partition->apply_queue().NameNeeds(member.begin.effects, needs);
   }
 }
 

@@ -1,8 +1,9 @@
 // The partitions of a request whose keys are in several of them. All are led by this node, and all
 // are in this thread's hands until the request is over (engine/core_lock.h), so it runs as on one:
 //
-//     Span::Execute          ──▶ ExecContext::Find(key) ──▶ Span::Of(slot): that one's keyspace
-//     the request is over    ──▶ Span::End: the logs of all partitions that it has used name each
+//     LocalTxn::Execute          ──▶ ExecContext::Find(key) ──▶ LocalTxn::Of(slot): that one's
+//     keyspace the request is over    ──▶ LocalTxn::End: the logs of all partitions that it has
+//     used name each
 //                                other's entries
 //
 // What it has changed is in force in all partitions or in none (txn/resolver.h).
@@ -25,20 +26,21 @@
 
 namespace holdfast::engine {
 
-struct SpanResult;
+struct LocalTxnResult;
 
-class Span {
+class LocalTxn {
  public:
   // Runs the requests as one unit, as Partition::ExecuteTransaction does; also a single command.
-  // When they are suspended, the reply comes to LongRuns::WhenSpanOver of the span's home.
+  // When they are suspended, the reply comes to LongRuns::WhenLocalTxnOver of the span's home.
   // REQUIRES: all partitions are in this thread's hands (engine/core_lock.h).
-  static SpanResult Execute(std::unique_ptr<Span> span, const std::vector<Request>& requests,
-                            const Caller& caller, const std::vector<WatchedKey>& watched,
-                            std::vector<std::string>* replies);
+  static LocalTxnResult Execute(std::unique_ptr<LocalTxn> local_txn,
+                                const std::vector<Request>& requests, const Caller& caller,
+                                const std::vector<WatchedKey>& watched,
+                                std::vector<std::string>* replies);
 
   // `home`: one of them, which runs the commands; it lives on this thread's core. REQUIRES: each
   // has ready(), and is there once.
-  Span(std::vector<Partition*> partitions, Partition* home);
+  LocalTxn(std::vector<Partition*> partitions, Partition* home);
 
   const std::vector<Partition*>& partitions() const { return partitions_; }
   Partition* home() const { return home_; }
@@ -72,7 +74,7 @@ class Span {
   void Run(const Request& request, const Caller& caller, std::string* reply, Outcome* outcome);
   // The request is over: keeps its replies if it is to run once, and finds what they wait for.
   void End(const Caller& caller, std::span<std::string> replies, Outcome* outcome,
-           SpanResult* result);
+           LocalTxnResult* result);
 
   // It has found nothing, and is to wait for keys.
   struct Blocked {
@@ -99,12 +101,12 @@ class Span {
   std::string_view WhyRefused(uint32_t flags) const;
   // For a request with ONCE. False: it has to run.
   bool AnswerByReceipt(const std::vector<Request>& requests, const Caller& caller,
-                       std::span<std::string> replies, SpanResult* result);
+                       std::span<std::string> replies, LocalTxnResult* result);
   std::string Scan(const Request& request, const Caller& caller, Outcome* outcome);
   void PassOnEvents();
   bool NeedsEntries() const;
   void NameNeeds();
-  void MakeGates(Outcome* outcome, const Caller& caller, SpanResult* result);
+  void MakeGates(Outcome* outcome, const Caller& caller, LocalTxnResult* result);
 
   std::vector<Partition*> partitions_;
   Partition* const home_;
@@ -116,18 +118,18 @@ class Span {
 };
 
 // What came of requests that ran on a span.
-struct SpanResult {
+struct LocalTxnResult {
   struct Wait {
     Partition* partition = nullptr;
     Gate gate;
   };
 
-  std::optional<Span::Blocked> blocked;  // it is to wait for keys, and there is no reply
-  bool suspended = false;                // see LongRuns::WhenSpanOver
-  bool executed = true;                  // false: a watched key was modified, and nothing ran
-  std::string_view refusal;              // not empty: why nothing ran
-  bool may_repeat = false;               // with a refusal: see ExecResult
-  std::string guard_error;               // not empty: what a guard answered, so that nothing ran
+  std::optional<LocalTxn::Blocked> blocked;  // it is to wait for keys, and there is no reply
+  bool suspended = false;                    // see LongRuns::WhenLocalTxnOver
+  bool executed = true;                      // false: a watched key was modified, and nothing ran
+  std::string_view refusal;                  // not empty: why nothing ran
+  bool may_repeat = false;                   // with a refusal: see ExecResult
+  std::string guard_error;  // not empty: what a guard answered, so that nothing ran
   bool is_write = false;
   ExecResult announced;     // of the home partition, when something is published
   std::vector<Wait> waits;  // the replies leave when all of them are open

@@ -16,7 +16,7 @@
 
 namespace holdfast::engine {
 
-bool Span::AllUnmodified(const std::vector<WatchedKey>& watched) {
+bool LocalTxn::AllUnmodified(const std::vector<WatchedKey>& watched) {
   return std::all_of(watched.begin(), watched.end(), [this](const WatchedKey& watch) {
     Partition* const owner = Of(KeySlot(watch.key));
     Use(owner);
@@ -27,7 +27,7 @@ bool Span::AllUnmodified(const std::vector<WatchedKey>& watched) {
   });
 }
 
-void Span::MakeGates(Outcome* outcome, const Caller& caller, SpanResult* result) {
+void LocalTxn::MakeGates(Outcome* outcome, const Caller& caller, LocalTxnResult* result) {
   // What is announced waits at the partition that ran the commands.
   if (!outcome->committed.empty()) Use(home_);
   PassOnEvents();
@@ -49,7 +49,8 @@ void Span::MakeGates(Outcome* outcome, const Caller& caller, SpanResult* result)
   }
 }
 
-void Span::Run(const Request& request, const Caller& caller, std::string* reply, Outcome* outcome) {
+void LocalTxn::Run(const Request& request, const Caller& caller, std::string* reply,
+                   Outcome* outcome) {
   if (request.command->route == Route::kEveryPartition) {
     std::vector<std::string> replies(partitions_.size());
     for (size_t i = 0; i < partitions_.size(); ++i) {
@@ -84,7 +85,7 @@ void Span::Run(const Request& request, const Caller& caller, std::string* reply,
   (is_first ? partitions_.front() : home_)->Run(request, caller, {}, reply, outcome);
 }
 
-std::string Span::Scan(const Request& request, const Caller& caller, Outcome* outcome) {
+std::string LocalTxn::Scan(const Request& request, const Caller& caller, Outcome* outcome) {
   ScanPages pages(request.args);
   std::vector<std::string_view> args(request.args.begin(), request.args.end());
   std::string cursor_text;
@@ -109,7 +110,7 @@ std::string Span::Scan(const Request& request, const Caller& caller, Outcome* ou
   }
 }
 
-std::string_view Span::WhyRefused(uint32_t flags) const {
+std::string_view LocalTxn::WhyRefused(uint32_t flags) const {
   for (Partition* const partition : partitions_) {
     const std::string_view refusal = partition->WhyRefused(flags);
     if (!refusal.empty()) return refusal;
@@ -117,8 +118,8 @@ std::string_view Span::WhyRefused(uint32_t flags) const {
   return {};
 }
 
-bool Span::AnswerByReceipt(const std::vector<Request>& requests, const Caller& caller,
-                           std::span<std::string> replies, SpanResult* result) {
+bool LocalTxn::AnswerByReceipt(const std::vector<Request>& requests, const Caller& caller,
+                               std::span<std::string> replies, LocalTxnResult* result) {
   Partition* const keeper = Of(SlotOf(*caller.once));
   ExecResult known;
   if (!keeper->receipts().AnswerOnce(requests, caller, replies, &known)) return false;
@@ -130,13 +131,14 @@ bool Span::AnswerByReceipt(const std::vector<Request>& requests, const Caller& c
   return true;
 }
 
-SpanResult Span::Execute(std::unique_ptr<Span> owned, const std::vector<Request>& requests,
-                         const Caller& caller, const std::vector<WatchedKey>& watched,
-                         std::vector<std::string>* replies) {
-  Span& span = *owned;
-  const std::vector<Partition*>& all = span.partitions_;
-  Partition* const home = span.home_;
-  SpanResult result;
+LocalTxnResult LocalTxn::Execute(std::unique_ptr<LocalTxn> owned,
+                                 const std::vector<Request>& requests, const Caller& caller,
+                                 const std::vector<WatchedKey>& watched,
+                                 std::vector<std::string>* replies) {
+  LocalTxn& local_txn = *owned;
+  const std::vector<Partition*>& all = local_txn.partitions_;
+  Partition* const home = local_txn.home_;
+  LocalTxnResult result;
   uint32_t flags = 0;
   for (const Request& request : requests) flags |= request.command->flags & ~uint32_t{kAllowBusy};
   if (caller.waits_already()) flags &= ~uint32_t{kDenyOom};
@@ -147,21 +149,21 @@ SpanResult Span::Execute(std::unique_ptr<Span> owned, const std::vector<Request>
   };
   for (Partition* const partition : all) partition->runs_.line().EndTurn();
   // What was done before gets its answer, also when there is no room to do it now.
-  if (is_refused(span.WhyRefused(caller.once != nullptr ? 0 : flags))) return result;
+  if (is_refused(local_txn.WhyRefused(caller.once != nullptr ? 0 : flags))) return result;
   replies->resize(requests.size());
   if (caller.once != nullptr) {
-    if (span.AnswerByReceipt(requests, caller, *replies, &result)) return result;
-    if (is_refused(span.WhyRefused(flags))) return result;
+    if (local_txn.AnswerByReceipt(requests, caller, *replies, &result)) return result;
+    if (is_refused(local_txn.WhyRefused(flags))) return result;
   }
-  const auto is_held = [&](Partition* p) { return p->IsHeld(requests, span.HasAll()); };
+  const auto is_held = [&](Partition* p) { return p->IsHeld(requests, local_txn.HasAll()); };
   if (std::ranges::any_of(all, is_held) && is_refused(kHeldTooLong)) return result;
   // Not before: a script that keeps a partition busy has a revision there, which has to stay.
   Histories::BeginTogether(all);
   Outcome outcome;
-  outcome.span = &span;
+  outcome.local_txn = &local_txn;
   Caller inside = caller;
   inside.now_ms = home->host_->NowMs();
-  result.executed = span.AllUnmodified(watched);
+  result.executed = local_txn.AllUnmodified(watched);
   if (!result.executed) {
     ++home->load_.transactions_aborted;
   } else if ((flags & kGuard) != 0 && caller.in_transaction) {
@@ -170,7 +172,7 @@ SpanResult Span::Execute(std::unique_ptr<Span> owned, const std::vector<Request>
     inside.guards_asked = true;
   }
   if (!result.executed) {
-    span.MakeGates(&outcome, caller, &result);
+    local_txn.MakeGates(&outcome, caller, &result);
     return result;
   }
   ++home->load_.transactions_spread;
@@ -187,7 +189,7 @@ SpanResult Span::Execute(std::unique_ptr<Span> owned, const std::vector<Request>
   if (!may_miss && std::none_of(requests.begin(), requests.end(), is_long)) {
     outcome.may_postpone = may_postpone;
     while (next < requests.size() && !outcome.postponed && outcome.failure.empty()) {
-      span.Run(requests[next], inside, &(*replies)[next], &outcome);
+      local_txn.Run(requests[next], inside, &(*replies)[next], &outcome);
       if (!outcome.postponed) ++next;
     }
   }
@@ -196,23 +198,23 @@ SpanResult Span::Execute(std::unique_ptr<Span> owned, const std::vector<Request>
     outcome.may_postpone = outcome.postponed = false;
     LongRuns::Task task{.requests = requests,
                         .caller = inside,
-                        .begin = span.BeginIn(home),
+                        .begin = local_txn.BeginIn(home),
                         .first = outcome.failure.empty() ? next : requests.size(),
                         .outcome = std::move(outcome),
                         .replies = std::move(*replies)};
-    return home->runs_.StartSpan(std::move(owned), std::move(task), replies);
+    return home->runs_.StartLocalTxn(std::move(owned), std::move(task), replies);
   }
-  result.blocked = span.TakeBlocked();
+  result.blocked = local_txn.TakeBlocked();
   if (!result.blocked.has_value()) {
-    span.End(caller, *replies, &outcome, &result);
-  } else if (span.changes_) {
-    span.MakeGates(&outcome, caller, &result);
+    local_txn.End(caller, *replies, &outcome, &result);
+  } else if (local_txn.changes_) {
+    local_txn.MakeGates(&outcome, caller, &result);
   }
   return result;
 }
 
-void Span::End(const Caller& caller, std::span<std::string> replies, Outcome* outcome,
-               SpanResult* result) {
+void LocalTxn::End(const Caller& caller, std::span<std::string> replies, Outcome* outcome,
+                   LocalTxnResult* result) {
   if (caller.once != nullptr) {
     Of(SlotOf(*caller.once))->receipts().KeepReplies(caller, replies, outcome);
   }

@@ -1,4 +1,4 @@
-// What a partition's leader does for far transactions: it takes their steps
+// What a partition's leader does for distributed transactions: it takes their steps
 // (request/txn_message.h), and sees to those whose node isn't heard of any more.
 //
 //     held for a second            the hold ends, and the transaction can't be prepared or decided
@@ -31,36 +31,36 @@ class Partition;
 class PartitionHost;
 
 // What a reply to a step says; nothing when it is an error.
-std::optional<FarAnswer> FarAnswerIn(const PeerReply& reply);
+std::optional<TxnAnswer> TxnAnswerIn(const PeerReply& reply);
 
-class FarSteps {
+class Participant {
  public:
   using Done = absl::AnyInvocable<void(PeerReply)>;
 
   // A hold that isn't prepared or decided by then ends.
-  static constexpr int64_t kHoldMs = 1000;
-  // A FarWait is answered after so long at the latest.
+  static constexpr int64_t kLatchMs = 1000;
+  // A TxnWait is answered after so long at the latest.
   static constexpr int64_t kLongestWaitMs = 5000;
 
-  FarSteps(Partition* partition, PartitionHost* host);
-  ~FarSteps();
+  Participant(Partition* partition, PartitionHost* host);
+  ~Participant();
 
   // As Partition::Admit.
-  Admission Admit(const Origin& origin, const FarMessage& message) const;
+  Admission Admit(const Origin& origin, const TxnMessage& message) const;
   // `done` gets the reply when it may leave. REQUIRES: the step is admitted.
-  void Take(const FarMessage& message, Done done);
+  void Take(const TxnMessage& message, Done done);
   // REQUIRES: the partition is ready, and nothing is suspended.
   void Tick();
   // The partition leads no more.
   void Forget();
 
   // REQUIRES: it is prepared.
-  data::FarPart PreparedPart(const FarId& id) const;
+  data::WriteSet IntentWriteSet(const TxnId& id) const;
 
-  // The command of a FarWhole runs, and changes nothing yet.
+  // The command of a TxnWhole runs, and changes nothing yet.
   struct Trial {
     uint64_t token = 0;
-    data::FarPart* part = nullptr;
+    data::WriteSet* part = nullptr;
     void SetDatabases(const data::DatabaseMap& map, uint32_t affected, uint64_t revision) const;
   };
   // Null: none does.
@@ -69,11 +69,11 @@ class FarSteps {
  private:
   // Of one step.
   struct Result {
-    FarAnswer answer = {};
+    TxnAnswer answer = {};
     std::string_view error = {};
     Outcome outcome = {};
     bool is_confirmed = false;  // the answer waits for proof that this node leads
-    std::vector<FarId> ended = {};
+    std::vector<TxnId> ended = {};
   };
   // A request that stands in the lines of keys.
   class Waiter;
@@ -86,20 +86,20 @@ class FarSteps {
   };
 
   // ---- participant.cc
-  void Do(const FarId& id, const FarHold& hold, Result* result);
-  void Do(const FarId& id, const FarRelease& release, Result* result);
-  void Do(const FarId& id, const FarPrepare& prepare, Result* result);
-  void Do(const FarId& id, const FarDecide& decide, Result* result);
-  void Do(const FarId& id, const FarOutcome& outcome, Result* result);
-  void Do(const FarId& id, const FarAsk& ask, Result* result);
-  void Do(const FarId& id, const FarWait& wait, Result* result);
-  void Do(const FarId& id, const FarLeave& leave, Result* result);
-  void Do(const FarId& id, const FarSessionKeys& session, Result* result);
+  void Do(const TxnId& id, const TxnLatch& latch, Result* result);
+  void Do(const TxnId& id, const TxnRelease& release, Result* result);
+  void Do(const TxnId& id, const TxnPrepare& prepare, Result* result);
+  void Do(const TxnId& id, const TxnCommit& commit, Result* result);
+  void Do(const TxnId& id, const TxnResolve& outcome, Result* result);
+  void Do(const TxnId& id, const TxnCheck& ask, Result* result);
+  void Do(const TxnId& id, const TxnWait& wait, Result* result);
+  void Do(const TxnId& id, const TxnLeave& leave, Result* result);
+  void Do(const TxnId& id, const TxnSessionKeys& session, Result* result);
   // Null, with the verdict kNo: it has ended.
-  const Holds::Hold* HoldOf(const FarId& id, const FarTicket& ticket, Result* result) const;
-  void StandOn(const data::Footing& footing);
+  const Latches::Latch* LatchOf(const TxnId& id, const TxnTicket& ticket, Result* result) const;
+  void StandOn(const data::Dependency& dependency);
   void NoteWritten(Result* result) const;
-  uint64_t WaitersOf(const std::vector<FarKey>& keys) const;
+  uint64_t WaitersOf(const std::vector<TxnKey>& keys) const;
   void EndWaiter(uint64_t request);
 
   // ---- participant_ticks.cc
@@ -109,28 +109,29 @@ class FarSteps {
   void MindWaiters(int64_t now_ms);
 
   // ---- participant_keys.cc
-  Holds::Hold HoldFor(const FarHold& hold) const;
+  Latches::Latch LatchFor(const TxnLatch& latch) const;
   // Whether the transaction gets the key's value, or only its meta.
-  bool SendsValue(const FarKey& key, const data::Object& object) const;
+  bool SendsValue(const TxnKey& key, const data::Object& object) const;
   // False: they are too large. REQUIRES: they are in memory.
-  bool AddValues(const FarHold& hold, FarAnswer* answer);
-  // False: it can't run far.
-  bool RunOnTrial(const FarWhole& whole, FarAnswer* answer, data::FarPart* part);
-  void AddHistory(const FarKey& key, FarAnswer* answer) const;
-  void AddLeases(const data::Database& database, const data::Object* object, FarValue* value) const;
+  bool AddValues(const TxnLatch& latch, TxnAnswer* answer);
+  // False: it can't run distributed.
+  bool RunOnTrial(const TxnWhole& whole, TxnAnswer* answer, data::WriteSet* part);
+  void AddHistory(const TxnKey& key, TxnAnswer* answer) const;
+  void AddLeases(const data::Database& database, const data::Object* object, TxnValue* value) const;
   // The part as this partition's log is to have it. Nothing: it isn't one for this hold.
-  std::optional<data::FarPart> Translate(const data::FarPart& part, const Holds::Hold& hold) const;
-  void AddMissing(const data::FarPart& part, bool is_translated,
+  std::optional<data::WriteSet> Translate(const data::WriteSet& part,
+                                          const Latches::Latch& latch) const;
+  void AddMissing(const data::WriteSet& part, bool is_translated,
                   std::vector<ColdValue>* missing) const;
   // REQUIRES: it is translated, and its slots are neither held nor prepared any more.
-  void CarryOut(const data::FarPart& part);
-  void Renew(const data::FarPart::Renewal& renewal);
+  void CarryOut(const data::WriteSet& part);
+  void Renew(const data::WriteSet::Renewal& renewal);
 
   Partition* const partition_;
   PartitionHost* const host_;
   const Trial* trial_ = nullptr;
-  std::map<uint64_t, std::shared_ptr<Waiter>> waiters_;  // by FarId::first
-  std::map<FarId, Open> open_;
+  std::map<uint64_t, std::shared_ptr<Waiter>> waiters_;  // by TxnId::first
+  std::map<TxnId, Open> open_;
   std::shared_ptr<Telling> telling_;  // null: none is under way
   // When decisions are told next, and waiters looked at; monotonic.
   int64_t tell_ms_ = 0;

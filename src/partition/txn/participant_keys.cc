@@ -1,5 +1,5 @@
-// What goes between a partition and the guest of a far transaction (partition/txn/workspace.h):
-// keys there, and the transaction's part back.
+// What goes between a partition and the workspace of a distributed transaction
+// (partition/txn/workspace.h): keys there, and the transaction's part back.
 #include <absl/container/node_hash_set.h>
 
 #include <algorithm>
@@ -44,29 +44,29 @@ std::string ElementsOf(const data::Collection& collection) {
 
 // ---- Keys
 
-Holds::Hold FarSteps::HoldFor(const FarHold& hold) const {
-  Holds::Hold wanted{.slots = {}, .writes = hold.writes};
-  if (hold.whole.has_value()) wanted.slots.push_back(data::kEverySlot);
-  for (const FarKey& key : hold.keys) {
-    Holds::AddSlots(*partition_->keyspace().Logical(key.db), key.name, &wanted);
+Latches::Latch Participant::LatchFor(const TxnLatch& latch) const {
+  Latches::Latch wanted{.slots = {}, .writes = latch.writes};
+  if (latch.whole.has_value()) wanted.slots.push_back(data::kEverySlot);
+  for (const TxnKey& key : latch.keys) {
+    Latches::AddSlots(*partition_->keyspace().Logical(key.db), key.name, &wanted);
   }
   std::ranges::sort(wanted.slots);
   wanted.slots.erase(std::unique(wanted.slots.begin(), wanted.slots.end()), wanted.slots.end());
   return wanted;
 }
 
-bool FarSteps::SendsValue(const FarKey& key, const data::Object& object) const {
+bool Participant::SendsValue(const TxnKey& key, const data::Object& object) const {
   const data::Database& database = *partition_->keyspace().Logical(key.db);
   return key.needs_value || !data::MayBeCold(object.type()) || object.in_history() ||
          Expirer::HasExpiredElements(database, &object, host_->NowMs());
 }
 
-bool FarSteps::AddValues(const FarHold& hold, FarAnswer* answer) {
+bool Participant::AddValues(const TxnLatch& latch, TxnAnswer* answer) {
   const BlockedRequests& blocked = partition_->waits().blocked();
   const int64_t now_ns = host_->clock().MonotonicNs();
   size_t bytes = 0;
-  for (const FarKey& key : hold.keys) {
-    FarValue& value = answer->values.emplace_back();
+  for (const TxnKey& key : latch.keys) {
+    TxnValue& value = answer->values.emplace_back();
     value.waiters = blocked.Waiting(key.db, key.name);
     value.in_turn = blocked.WaitingInTurn(key.db, key.name);
     const int64_t due_ms = blocked.DueOf(key.db, key.name);
@@ -75,7 +75,7 @@ bool FarSteps::AddValues(const FarHold& hold, FarAnswer* answer) {
     const data::Database& database = *partition_->keyspace().Logical(key.db);
     data::Object* const object = database.table.Find(partition_->keyspace().Hash(key.name));
     if (object == nullptr) continue;
-    if (!hold.no_touch) partition_->NoteUse(key.db, object, /*is_new=*/false, now_ns);
+    if (!latch.no_touch) partition_->NoteUse(key.db, object, /*is_new=*/false, now_ns);
     data::AppendMeta(&value.record, data::Keyspace::MetaOf(database, object));
     AddLeases(database, object, &value);
     // Its elements may have expired since it was admitted.
@@ -83,7 +83,7 @@ bool FarSteps::AddValues(const FarHold& hold, FarAnswer* answer) {
     if (value.is_cold) continue;
     const data::Collection* const collection = object->collection();
     bytes += collection != nullptr ? collection->MemoryBytes() : object->value_size();
-    if (bytes > kMostFarValueBytes) return false;
+    if (bytes > kMostTxnValueBytes) return false;
     if (collection == nullptr) {
       value.record.append(object->value());
     } else {
@@ -94,11 +94,11 @@ bool FarSteps::AddValues(const FarHold& hold, FarAnswer* answer) {
   return true;
 }
 
-void FarSteps::AddHistory(const FarKey& key, FarAnswer* answer) const {
+void Participant::AddHistory(const TxnKey& key, TxnAnswer* answer) const {
   const data::NameIndex* const index = partition_->keyspace().Logical(key.db)->HistoryOf(key.name);
   if (index == nullptr) return;
   const data::History& history = index->history;
-  const auto is_it = [&history](const FarHistory& known) {
+  const auto is_it = [&history](const TxnHistory& known) {
     return known.db == history.db && known.prefix == history.prefix;
   };
   if (std::ranges::any_of(answer->histories, is_it)) return;
@@ -106,8 +106,8 @@ void FarSteps::AddHistory(const FarKey& key, FarAnswer* answer) const {
       {history.db, history.prefix, history.keep_ms, partition_->histories().NewestOf(history)});
 }
 
-void FarSteps::AddLeases(const data::Database& database, const data::Object* object,
-                         FarValue* value) const {
+void Participant::AddLeases(const data::Database& database, const data::Object* object,
+                            TxnValue* value) const {
   const int64_t now_ms = host_->clock().MonotonicMs();
   if (object->heap_position == data::kInSession) {
     const int64_t end_ms = partition_->sessions().SessionEndMs(database.sessions.SessionOf(object));
@@ -123,7 +123,7 @@ void FarSteps::AddLeases(const data::Database& database, const data::Object* obj
 
 // ---- The whole partition
 
-bool FarSteps::RunOnTrial(const FarWhole& whole, FarAnswer* answer, data::FarPart* part) {
+bool Participant::RunOnTrial(const TxnWhole& whole, TxnAnswer* answer, data::WriteSet* part) {
   const std::vector<std::string_view> args(whole.args.begin(), whole.args.end());
   const Command* const command = host_->FindCommand(args);
   if (command == nullptr || !command->runs_in_each) return false;
@@ -140,8 +140,8 @@ bool FarSteps::RunOnTrial(const FarWhole& whole, FarAnswer* answer, data::FarPar
   return outcome.failure.empty() && !answer->reply.empty();
 }
 
-void FarSteps::Trial::SetDatabases(const data::DatabaseMap& map, uint32_t affected,
-                                   uint64_t revision) const {
+void Participant::Trial::SetDatabases(const data::DatabaseMap& map, uint32_t affected,
+                                      uint64_t revision) const {
   std::string encoded;
   data::AppendDatabaseMap(&encoded, map);
   data::Effect effect;
@@ -156,17 +156,17 @@ void FarSteps::Trial::SetDatabases(const data::DatabaseMap& map, uint32_t affect
 // ---- Parts
 
 // No database is flushed or swapped, and no history comes or goes, while a slot is held.
-std::optional<data::FarPart> FarSteps::Translate(const data::FarPart& part,
-                                                 const Holds::Hold& hold) const {
-  if (hold.is_whole()) return hold.part;
-  data::FarPart own{{}, part.renewals, part.events};
-  if (part.changes() && !hold.writes) return std::nullopt;
+std::optional<data::WriteSet> Participant::Translate(const data::WriteSet& part,
+                                                     const Latches::Latch& latch) const {
+  if (latch.is_whole()) return latch.part;
+  data::WriteSet own{{}, part.renewals, part.events};
+  if (part.changes() && !latch.writes) return std::nullopt;
   if (part.effects.empty()) return own;
   const data::Keyspace& keyspace = partition_->keyspace();
   data::AppendPayloadHeader(&own.effects);
   data::Author author;
   const Status status = data::ForEachEffect(part.effects, [&](data::Effect effect) {
-    const bool is_held = std::ranges::binary_search(hold.slots, effect.slot);
+    const bool is_held = std::ranges::binary_search(latch.slots, effect.slot);
     if (!is_held || effect.database >= data::kLogicalDatabases ||
         effect.kind == data::EffectKind::kDatabases || effect.kind == data::EffectKind::kCopy) {
       return Status::InvalidArgument("not of this hold");
@@ -178,7 +178,7 @@ std::optional<data::FarPart> FarSteps::Translate(const data::FarPart& part,
       if (index == nullptr) return Status::InvalidArgument("in no history");
       effect.history.id = index->history.id;
     }
-    // The guest may have had only its meta, and it has only some of a session's keys.
+    // The workspace may have had only its meta, and it has only some of a session's keys.
     const data::Object* const object = database.table.Find(keyspace.Hash(effect.key));
     if (effect.kind == data::EffectKind::kRemove && object != nullptr &&
         object->created() == effect.meta.created) {
@@ -201,8 +201,8 @@ std::optional<data::FarPart> FarSteps::Translate(const data::FarPart& part,
 
 // A leader changes no part of a value that isn't in memory: it might be read before the store has
 // the change.
-void FarSteps::AddMissing(const data::FarPart& part, bool is_translated,
-                          std::vector<ColdValue>* missing) const {
+void Participant::AddMissing(const data::WriteSet& part, bool is_translated,
+                             std::vector<ColdValue>* missing) const {
   if (part.effects.empty()) return;
   const data::Keyspace& keyspace = partition_->keyspace();
   // What can't be read is refused later.
@@ -221,7 +221,7 @@ void FarSteps::AddMissing(const data::FarPart& part, bool is_translated,
   });
 }
 
-void FarSteps::CarryOut(const data::FarPart& part) {
+void Participant::CarryOut(const data::WriteSet& part) {
   const int64_t now_ms = host_->NowMs();
   std::vector<data::SessionId> ended;
   std::vector<data::SessionId> joined;
@@ -240,15 +240,15 @@ void FarSteps::CarryOut(const data::FarPart& part) {
   };
   if (!part.effects.empty()) CHECK(data::ForEachEffect(part.effects, adopt).ok());
   partition_->histories().EndTransaction();
-  for (const data::FarPart::Renewal& renewal : part.renewals) Renew(renewal);
-  for (const data::FarPart::Event& event : part.events) {
+  for (const data::WriteSet::Renewal& renewal : part.renewals) Renew(renewal);
+  for (const data::WriteSet::Event& event : part.events) {
     partition_->AddKeyEvent({0, event.db, LastingName(event.name), event.key, event.elements});
   }
   for (const data::SessionId& session : ended) partition_->sessions().EndSession(session, now_ms);
   for (const data::SessionId& session : joined) partition_->sessions().NoteKeyOf(session);
 }
 
-void FarSteps::Renew(const data::FarPart::Renewal& renewal) {
+void Participant::Renew(const data::WriteSet::Renewal& renewal) {
   data::Keyspace& keyspace = partition_->keyspace();
   const data::HashedKey key = keyspace.Hash(renewal.key);
   if (!partition_->Owns(key.slot)) return;

@@ -1,4 +1,5 @@
-// What a leader does by itself for far transactions, so that none depends on the node that runs it.
+// What a leader does by itself for distributed transactions, so that none depends on the node that
+// runs it.
 #include <algorithm>
 #include <map>
 #include <utility>
@@ -20,104 +21,106 @@ constexpr size_t kMostTold = 4000;
 
 }  // namespace
 
-struct FarSteps::Telling {
-  std::vector<FarId> ids;
+struct Participant::Telling {
+  std::vector<TxnId> ids;
   uint64_t index = 0;  // they are in force with this entry
   bool is_sent = false;
   size_t missing = 0;                 // answers
   std::map<uint32_t, uint64_t> told;  // partitions that have them all, up to which entry
 };
 
-void FarSteps::Tick() {
+void Participant::Tick() {
   const int64_t now_ms = host_->clock().MonotonicMs();
   AskForOutcomes(now_ms);
   TellOutcomes(now_ms);
   // The rest may run requests, and one of them may be suspended.
   const auto may_go_on = [this] { return !partition_->runs().suspended(); };
-  Holds& holds = partition_->holds();
-  for (const FarId& id : holds.GivenUntil(now_ms - kHoldMs)) {
+  Latches& latches = partition_->latches();
+  for (const TxnId& id : latches.GivenUntil(now_ms - kLatchMs)) {
     if (!may_go_on()) return;
     // It may have been prepared, or given anew.
-    const Holds::Hold* const hold = holds.Find(id);
-    if (hold == nullptr || hold->since_ms > now_ms - kHoldMs) continue;
-    holds.Remove(id);
-    holds.Wake(id);
+    const Latches::Latch* const latch = latches.Find(id);
+    if (latch == nullptr || latch->since_ms > now_ms - kLatchMs) continue;
+    latches.Remove(id);
+    latches.Wake(id);
   }
-  const int64_t patience_ms = std::max(kHoldMs, host_->config().cluster_retry_timeout_ms);
+  const int64_t patience_ms = std::max(kLatchMs, host_->config().cluster_retry_timeout_ms);
   const auto is_overdue = [&](const auto& one) {
-    return one.second.since_ms + patience_ms <= now_ms && !holds.IsStuck(one.first);
+    return one.second.since_ms + patience_ms <= now_ms && !latches.IsStuck(one.first);
   };
   if (const auto it = std::ranges::find_if(open_, is_overdue); it != open_.end() && may_go_on()) {
-    const FarId id = it->first;
+    const TxnId id = it->first;
     LogWarning(
         "{}: refuses requests for the keys of a far transaction: partition {} doesn't say what "
         "became of it",
-        partition_->Name(), partition_->keyspace().far().prepared().at(id).decider);
+        partition_->Name(), partition_->keyspace().txn_records().intents().at(id).primary);
     ++partition_->load_.far_stuck;
-    holds.NoteStuck(id);
-    holds.Wake(id);
+    latches.NoteStuck(id);
+    latches.Wake(id);
   }
   if (may_go_on()) MindWaiters(now_ms);
 }
 
-void FarSteps::AskForOutcomes(int64_t now_ms) {
-  for (const auto& [id, prepared] : partition_->keyspace().far().prepared()) {
+void Participant::AskForOutcomes(int64_t now_ms) {
+  for (const auto& [id, prepared] : partition_->keyspace().txn_records().intents()) {
     Open& open = open_.try_emplace(id, Open{now_ms, now_ms + kAskMs}).first->second;
     if (open.ask_ms == 0 || open.ask_ms > now_ms) continue;
     open.ask_ms = 0;
-    auto take = [this, id = id, decider = prepared.decider](const PeerReply& reply) {
+    auto take = [this, id = id, primary = prepared.primary](const PeerReply& reply) {
       const auto it = open_.find(id);
       if (it == open_.end()) return;
       it->second.ask_ms = host_->clock().MonotonicMs() + kAskMs;
-      const std::optional<FarAnswer> answer = FarAnswerIn(reply);
-      if (!answer.has_value() || answer->verdict == FarAnswer::Verdict::kTaken) return;
-      FarOutcome outcome{{id}, {}};
-      if (answer->verdict == FarAnswer::Verdict::kYes) outcome.decided = {decider, answer->index};
+      const std::optional<TxnAnswer> answer = TxnAnswerIn(reply);
+      if (!answer.has_value() || answer->verdict == TxnAnswer::Verdict::kTaken) return;
+      TxnResolve outcome{{id}, {}};
+      if (answer->verdict == TxnAnswer::Verdict::kYes) outcome.committed = {primary, answer->index};
       // As any other step: it may have to wait for values, or for a script.
-      host_->SendFar(partition_->id(), {id, std::move(outcome)}, [](const PeerReply&) {});
+      host_->SendTxnMessage(partition_->id(), {id, std::move(outcome)}, [](const PeerReply&) {});
     };
-    host_->SendFar(prepared.decider, {id, FarAsk()}, std::move(take));
+    host_->SendTxnMessage(prepared.primary, {id, TxnCheck()}, std::move(take));
   }
 }
 
 // As a rule the node that ran them has told everybody. This makes sure of it, for many at once.
-void FarSteps::TellOutcomes(int64_t now_ms) {
-  const auto& decided = partition_->keyspace().far().decided();
+void Participant::TellOutcomes(int64_t now_ms) {
+  const auto& committed = partition_->keyspace().txn_records().commit_records();
   if (telling_ == nullptr) {
-    if (decided.empty() || (now_ms < tell_ms_ && !partition_->holds().IsCalm())) return;
+    if (committed.empty() || (now_ms < tell_ms_ && !partition_->latches().IsCalm())) return;
     telling_ = std::make_shared<Telling>();
     telling_->index = partition_->newest_index();
-    for (auto it = decided.begin(); it != decided.end() && telling_->ids.size() < kMostTold; ++it) {
+    for (auto it = committed.begin(); it != committed.end() && telling_->ids.size() < kMostTold;
+         ++it) {
       telling_->ids.push_back(it->first);
     }
-    tell_ms_ = decided.size() > kMostTold ? 0 : now_ms + kTellMs;
+    tell_ms_ = committed.size() > kMostTold ? 0 : now_ms + kTellMs;
   }
   if (telling_->is_sent) return telling_->missing == 0 ? ForgetTold() : void();
   if (partition_->commit_index() < telling_->index) return;
-  std::map<uint32_t, FarOutcome> outcomes;
-  for (const FarId& id : telling_->ids) {
-    for (const uint32_t other : decided.at(id).partitions) outcomes[other].ids.push_back(id);
+  std::map<uint32_t, TxnResolve> outcomes;
+  for (const TxnId& id : telling_->ids) {
+    for (const uint32_t other : committed.at(id).partitions) outcomes[other].ids.push_back(id);
   }
   telling_->is_sent = true;
   telling_->missing = outcomes.size();
   for (auto& [other, outcome] : outcomes) {
-    outcome.decided = {partition_->id(), telling_->index};
-    host_->SendFar(other, {{partition_->id(), 0}, std::move(outcome)},
-                   [telling = telling_, other = other](const PeerReply& reply) {
-                     --telling->missing;
-                     const std::optional<FarAnswer> answer = FarAnswerIn(reply);
-                     if (answer.has_value()) telling->told[other] = answer->index;
-                   });
+    outcome.committed = {partition_->id(), telling_->index};
+    host_->SendTxnMessage(other, {{partition_->id(), 0}, std::move(outcome)},
+                          [telling = telling_, other = other](const PeerReply& reply) {
+                            --telling->missing;
+                            const std::optional<TxnAnswer> answer = TxnAnswerIn(reply);
+                            if (answer.has_value()) telling->told[other] = answer->index;
+                          });
   }
 }
 
 // Nobody will ask for these: a partition that did would be told no.
-void FarSteps::ForgetTold() {
+void Participant::ForgetTold() {
   const std::shared_ptr<Telling> telling = std::exchange(telling_, nullptr);
   const auto is_told = [&telling](uint32_t other) { return telling->told.contains(other); };
-  for (const FarId& id : telling->ids) {
-    if (std::ranges::all_of(partition_->keyspace().far().decided().at(id).partitions, is_told)) {
-      partition_->PutOwn(data::DecidedName(partition_->slots().first, id), {}, host_->NowMs());
+  for (const TxnId& id : telling->ids) {
+    if (std::ranges::all_of(partition_->keyspace().txn_records().commit_records().at(id).partitions,
+                            is_told)) {
+      partition_->PutOwn(data::CommitRecordName(partition_->slots().first, id), {}, host_->NowMs());
     } else {
       tell_ms_ = host_->clock().MonotonicMs() + kTellMs;
     }
@@ -126,13 +129,13 @@ void FarSteps::ForgetTold() {
 }
 
 // A waiter is answered now and then, so that one whose node has gone is noticed.
-void FarSteps::MindWaiters(int64_t now_ms) {
+void Participant::MindWaiters(int64_t now_ms) {
   if (now_ms < mind_ms_) return;
   mind_ms_ = now_ms + kAskMs;
   std::vector<uint64_t> gone;
   for (const auto& [request, waiter] : waiters_) {
     if (waiter->reply == nullptr) {
-      if (waiter->since_ms + kHoldMs <= now_ms) gone.push_back(request);
+      if (waiter->since_ms + kLatchMs <= now_ms) gone.push_back(request);
     } else if (waiter->since_ms + kLongestWaitMs <= now_ms) {
       waiter->Answer();
     }

@@ -1,5 +1,5 @@
-// A far transaction that stands in the lines of a partition's keys (FarWait). The thread that has
-// the partition in its hands.
+// A distributed transaction that stands in the lines of a partition's keys (TxnWait). The thread
+// that has the partition in its hands.
 #pragma once
 
 #include <cstdint>
@@ -12,7 +12,7 @@
 
 namespace holdfast::engine {
 
-class FarSteps::Waiter final : public KeyWaiter {
+class Participant::Waiter final : public KeyWaiter {
  public:
   explicit Waiter(Partition* partition) : partition_(partition) {}
 
@@ -31,7 +31,7 @@ class FarSteps::Waiter final : public KeyWaiter {
   }
 
   bool is_called = false;             // since it has last looked at the keys
-  std::unique_ptr<GateWaiter> reply;  // to its FarWait; null: its node is at work
+  std::unique_ptr<GateWaiter> reply;  // to its TxnWait; null: its node is at work
   int64_t since_ms = 0;               // either of these; monotonic
 
  private:

@@ -14,20 +14,20 @@ constexpr size_t kMostMisses = 100'000;
 
 }  // namespace
 
-bool MayRunFar(const Command& command) {
+bool MayRunDistributed(const Command& command) {
   // These tell how a key is kept, and how it was used.
   const bool looks_inside =
       command.parent == "object" || command.parent == "memory" || command.parent == "debug";
-  return (command.route == Route::kKeys || command.route == Route::kSpread) &&
+  return (command.route == Route::kKeys || command.route == Route::kMultiPartition) &&
          !command.names_prefix() && !looks_inside &&
          (!command.needs_every_partition || command.parent == "session");
 }
 
-Guest::Guest(const FarSetting& setting, std::span<const Lent> lent, std::string_view once)
+Workspace::Workspace(const TxnSetting& setting, std::span<const Lent> lent, std::string_view once)
     : node_(setting.node), map_(setting.map), began_ms_(node_->clock().MonotonicMs()) {
   PartitionOptions options;
   options.founded = map_->founded();
-  options.host = options.guest = this;
+  options.host = options.workspace = this;
   options.revisions = setting.revisions;
   options.seed = setting.revisions->NextAt(node_->NowMs());
   data::Keyspace::Options keys;
@@ -59,12 +59,12 @@ Guest::Guest(const FarSetting& setting, std::span<const Lent> lent, std::string_
   }
 }
 
-Guest::~Guest() = default;
+Workspace::~Workspace() = default;
 
-void Guest::AddHistories(std::span<const Lent> lent, data::Keyspace* keyspace) {
+void Workspace::AddHistories(std::span<const Lent> lent, data::Keyspace* keyspace) {
   data::DatabaseMap map = keyspace->map();
   for (const Lent& one : lent) {
-    for (const FarHistory& known : one.answer->histories) {
+    for (const TxnHistory& known : one.answer->histories) {
       if (map.histories.Of(known.db, known.prefix) != nullptr) continue;
       map.histories.all.push_back({.id = map.next++,
                                    .db = known.db,
@@ -78,7 +78,7 @@ void Guest::AddHistories(std::span<const Lent> lent, data::Keyspace* keyspace) {
   keyspace->SetDatabases(std::move(map), /*revision=*/0);
 }
 
-bool Guest::Add(const FarKey& key, const FarValue& value) {
+bool Workspace::Add(const TxnKey& key, const TxnValue& value) {
   facts_[{key.db, key.name}] = &value;
   if (value.record.empty()) return true;
   data::Keyspace& keyspace = partition_->keyspace();
@@ -113,7 +113,8 @@ bool Guest::Add(const FarKey& key, const FarValue& value) {
 
 // ---- For the transaction
 
-void Guest::Start(const std::vector<Request>& requests, const Caller& caller, bool in_transaction) {
+void Workspace::Start(const std::vector<Request>& requests, const Caller& caller,
+                      bool in_transaction) {
   if (needs_one_node_) return;
   if (caller.waits_already()) lacks_memory_ = lacks_disk_ = lacks_receipts_ = false;
   ExecResult result;
@@ -134,9 +135,9 @@ void Guest::Start(const std::vector<Request>& requests, const Caller& caller, bo
   });
 }
 
-void Guest::Continue() { partition_->runs().Continue(); }
+void Workspace::Continue() { partition_->runs().Continue(); }
 
-void Guest::AnswerInVain(const Caller& caller) {
+void Workspace::AnswerInVain(const Caller& caller) {
   resp::Writer writer(&replies_[0], caller.reply_protocol());
   WriteInVain(blocked_->wait.in_vain, &writer);
   blocked_.reset();
@@ -145,7 +146,7 @@ void Guest::AnswerInVain(const Caller& caller) {
   if (caller.once != nullptr) partition_->receipts().KeepReplies(caller, replies_, &outcome);
 }
 
-Guest::Changes Guest::TakeChanges() {
+Workspace::Changes Workspace::TakeChanges() {
   Changes changes;
   partition_->ProposeBatch();
   std::map<uint32_t, data::Author> authors;
@@ -167,7 +168,7 @@ Guest::Changes Guest::TakeChanges() {
   for (const SharedBytes& payload : payloads_) CHECK(data::ForEachEffect(*payload, take).ok());
   AddRenewals(&changes);
   for (KeyEvent& event : events_) {
-    std::vector<data::FarPart::Event>& all = changes.parts[map_->OfKey(event.key).id].events;
+    std::vector<data::WriteSet::Event>& all = changes.parts[map_->OfKey(event.key).id].events;
     all.push_back(
         {event.db, std::string(event.name), std::move(event.key), std::move(event.elements)});
   }
@@ -179,9 +180,9 @@ Guest::Changes Guest::TakeChanges() {
 }
 
 // What is left to them now, whatever has happened since they were renewed.
-void Guest::AddRenewals(Changes* changes) const {
+void Workspace::AddRenewals(Changes* changes) const {
   data::Keyspace& keyspace = partition_->keyspace();
-  for (data::FarPart::Renewal renewal : renewals_) {
+  for (data::WriteSet::Renewal renewal : renewals_) {
     const data::Object* const object =
         keyspace.Logical(renewal.db)->table.Find(keyspace.Hash(renewal.key));
     if (object == nullptr || !data::HasLease(object->type())) continue;
@@ -198,7 +199,7 @@ void Guest::AddRenewals(Changes* changes) const {
 
 // ---- For its partition
 
-void Guest::NoteLookup(uint32_t db, std::string_view name, bool needs_value) {
+void Workspace::NoteLookup(uint32_t db, std::string_view name, bool needs_value) {
   if (misses_.size() >= kMostMisses) {
     needs_one_node_ = true;
   } else if (facts_.try_emplace({db, std::string(name)}, nullptr).second) {
@@ -206,28 +207,28 @@ void Guest::NoteLookup(uint32_t db, std::string_view name, bool needs_value) {
   }
 }
 
-const FarValue& Guest::Facts(uint32_t db, std::string_view name) const {
-  static const FarValue nothing;
+const TxnValue& Workspace::Facts(uint32_t db, std::string_view name) const {
+  static const TxnValue nothing;
   const auto it = facts_.find(Name(db, name));
   return it == facts_.end() || it->second == nullptr ? nothing : *it->second;
 }
 
-std::string_view Guest::WhyNot(const Command& command) {
+std::string_view Workspace::WhyNot(const Command& command) {
   // WAIT asks for the copies of a log.
   const bool may_run = command.route == Route::kSession
                            ? command.name != "wait" && command.name != "waitaof"
-                           : MayRunFar(command) && !command.needs_every_partition;
+                           : MayRunDistributed(command) && !command.needs_every_partition;
   if (may_run) return {};
   needs_one_node_ = true;
-  partition_->runs().EndScript(kNotTogether);
-  return kNotTogether;
+  partition_->runs().EndScript(kNotColocated);
+  return kNotColocated;
 }
 
-void Guest::NoteRenewal(uint32_t db, std::string_view name, uint64_t token) {
+void Workspace::NoteRenewal(uint32_t db, std::string_view name, uint64_t token) {
   renewals_.push_back({db, std::string(name), token, 0});
 }
 
-void Guest::Block(uint32_t db, std::vector<std::string> keys, Wait wait) {
+void Workspace::Block(uint32_t db, std::vector<std::string> keys, Wait wait) {
   Blocked& blocked = blocked_.emplace(Blocked());
   for (const Wait::Due& due : std::exchange(wait.due, {})) {
     blocked.due.emplace_back(due.key, due.at_ms);
@@ -239,16 +240,16 @@ void Guest::Block(uint32_t db, std::vector<std::string> keys, Wait wait) {
 
 // ---- PartitionHost. A run that has missed a key doesn't count.
 
-void Guest::CommandDone(const Request& request, const Caller& caller, int64_t ns,
-                        std::string_view reply) {
+void Workspace::CommandDone(const Request& request, const Caller& caller, int64_t ns,
+                            std::string_view reply) {
   if (misses_.empty() && !needs_one_node_) node_->CommandDone(request, caller, ns, reply);
 }
 
-void Guest::CommandRejected(const Command& command, std::string_view error) {
+void Workspace::CommandRejected(const Command& command, std::string_view error) {
   if (misses_.empty() && !needs_one_node_) node_->CommandRejected(command, error);
 }
 
-void Guest::LoadValues(Partition*, ValueRequest request) {
+void Workspace::LoadValues(Partition*, ValueRequest request) {
   for (const ColdValue& value : request.values) {
     uint16_t slot;
     uint32_t db;

@@ -1,6 +1,6 @@
-// Where a far transaction runs: a partition with all slots and without a log, which has copies of
-// the keys that are held. It runs commands as any other does, so no handler knows of it. What they
-// change is taken out as parts for the real partitions, and the guest is thrown away.
+// Where a distributed transaction runs: a partition with all slots and without a log, which has
+// copies of the keys that are held. It runs commands as any other does, so no handler knows of it.
+// What they change is taken out as parts for the real partitions, and the workspace is thrown away.
 //
 // A key that it hasn't got is missing to the handler, and noted: then nothing of the run counts,
 // and the transaction runs again with that key, too.
@@ -32,10 +32,10 @@ namespace holdfast::engine {
 
 // Whether the command needs nothing but keys that it looks up by their names, or those of a session
 // that it names.
-bool MayRunFar(const Command& command);
+bool MayRunDistributed(const Command& command);
 
-// Of the core that runs far transactions. All of it outlives them.
-struct FarSetting {
+// Of the core that runs distributed transactions. All of it outlives them.
+struct TxnSetting {
   PartitionHost* node = nullptr;
   const SlotMap* map = nullptr;
   HybridLogicalClock* revisions = nullptr;
@@ -45,12 +45,12 @@ struct FarSetting {
   std::shared_ptr<const void> map_owner = nullptr;
 };
 
-class Guest final : public PartitionHost {
+class Workspace final : public PartitionHost {
  public:
   // What one partition has answered.
   struct Lent {
-    const std::vector<FarKey>* keys = nullptr;
-    const FarAnswer* answer = nullptr;
+    const std::vector<TxnKey>* keys = nullptr;
+    const TxnAnswer* answer = nullptr;
   };
   // A command has found nothing, and is to wait.
   struct Blocked {
@@ -61,17 +61,17 @@ class Guest final : public PartitionHost {
   };
 
   // `lent` outlives it. `once`: the name of the request's receipt; may be empty.
-  Guest(const FarSetting& setting, std::span<const Lent> lent, std::string_view once);
-  ~Guest() override;
+  Workspace(const TxnSetting& setting, std::span<const Lent> lent, std::string_view once);
+  ~Workspace() override;
 
   // ---- For the transaction.
-  // One command, or those of EXEC. They, and the caller, outlive the guest.
+  // One command, or those of EXEC. They, and the caller, outlive the workspace.
   void Start(const std::vector<Request>& requests, const Caller& caller, bool in_transaction);
   // The next slice of what is suspended.
   void Continue();
   bool is_over() const { return result_.has_value(); }
   // Keys that it has wanted and not got, or only the metas of.
-  const std::vector<FarKey>& misses() const { return misses_; }
+  const std::vector<TxnKey>& misses() const { return misses_; }
   bool needs_one_node() const { return needs_one_node_; }
   // REQUIRES, from here on: is_over().
   const std::optional<Blocked>& blocked() const { return blocked_; }
@@ -80,8 +80,8 @@ class Guest final : public PartitionHost {
   const ExecResult& result() const { return *result_; }
   std::vector<std::string> TakeReplies() { return std::move(replies_); }
   struct Changes {
-    std::map<uint32_t, data::FarPart> parts;  // by partition
-    std::string receipt;                      // its value; empty: there is none to keep
+    std::map<uint32_t, data::WriteSet> parts;  // by partition
+    std::string receipt;                       // its value; empty: there is none to keep
     bool has_histories = false;
     std::vector<std::unique_ptr<GateWaiter>> announcements;  // of ExecContext::WhenCommitted
   };
@@ -91,7 +91,7 @@ class Guest final : public PartitionHost {
   // A handler looks the key up.
   void NoteLookup(uint32_t db, std::string_view name, bool needs_value);
   // What the key's partition has said of requests that wait for it; nothing of a miss.
-  const FarValue& Facts(uint32_t db, std::string_view name) const;
+  const TxnValue& Facts(uint32_t db, std::string_view name) const;
   // A script calls it. Not empty: it can't here, and has to end with this error.
   std::string_view WhyNot(const Command& command);
   // The run doesn't count, and leaders have to come together.
@@ -105,7 +105,7 @@ class Guest final : public PartitionHost {
   void Block(uint32_t db, std::vector<std::string> keys, Wait wait);
 
   // ---- PartitionHost
-  LentCore* core() override { return node_->core(); }
+  CoreState* core() override { return node_->core(); }
   const Config& config() const override { return node_->config(); }
   const Clock& clock() const override { return node_->clock(); }
   CoreStats* stats() override { return node_->stats(); }
@@ -124,7 +124,7 @@ class Guest final : public PartitionHost {
   void Deliver(const ReplyAddress&, std::string) override {}
   void WakeClient(uint64_t) override {}
   void GatesLost(Partition*) override {}
-  void GiveBack(Partition*, BlockedRequest) override {}
+  void Requeue(Partition*, BlockedRequest) override {}
   void StandingChanged(Partition*) override {}
   void Rebuild(Partition*, RebuildRequest) override {}
   void Persist(Partition*, data::PersistJob) override {}
@@ -136,7 +136,7 @@ class Guest final : public PartitionHost {
 
   static void AddHistories(std::span<const Lent> lent, data::Keyspace* keyspace);
   // False: the value is damaged.
-  bool Add(const FarKey& key, const FarValue& value);
+  bool Add(const TxnKey& key, const TxnValue& value);
   void AddRenewals(Changes* changes) const;
 
   PartitionHost* const node_;
@@ -146,8 +146,8 @@ class Guest final : public PartitionHost {
   bool lacks_memory_ = false;
   bool lacks_disk_ = false;
   bool lacks_receipts_ = false;
-  absl::flat_hash_map<Name, const FarValue*> facts_;  // null: a miss
-  std::vector<FarKey> misses_;
+  absl::flat_hash_map<Name, const TxnValue*> facts_;  // null: a miss
+  std::vector<TxnKey> misses_;
   bool needs_one_node_ = false;
 
   std::optional<ExecResult> result_;
@@ -155,7 +155,7 @@ class Guest final : public PartitionHost {
   std::optional<Blocked> blocked_;
   std::vector<SharedBytes> payloads_;
   std::vector<KeyEvent> events_;
-  std::vector<data::FarPart::Renewal> renewals_;
+  std::vector<data::WriteSet::Renewal> renewals_;
   std::unique_ptr<Partition> partition_;  // last: what is suspended there uses the rest
 };
 

@@ -19,10 +19,10 @@ Admission Partition::Admit(const Origin& origin, std::span<const Request> reques
                            bool passes_script) const {
   Admission admission =
       AdmitInOrder(origin, requests, passes_script ? Company::kScript : Company::kLongCommand);
-  if (!has_holds() || !admission.runs()) return admission;
-  admission.behind = holds_.ObstacleOf(requests, origin.has_all);
+  if (!has_latches() || !admission.runs()) return admission;
+  admission.behind = latches_.ObstacleOf(requests, origin.has_all);
   // Else it is refused when it runs.
-  if (admission.behind.has_value() && !holds_.IsStuck(admission.behind->id)) {
+  if (admission.behind.has_value() && !latches_.IsStuck(admission.behind->id)) {
     admission.verdict = Admission::Verdict::kWithValues;
     admission.origin = origin.Name();
   }
@@ -58,7 +58,7 @@ Admission Partition::AdmitInOrder(const Origin& origin, std::span<const Request>
     return after_run(origin.Name());
   }
   Admission admission;
-  // Clients of this core wait in their sessions (LentCore::Overloaded); here wait those of other
+  // Clients of this core wait in their sessions (CoreState::Overloaded); here wait those of other
   // cores and nodes. The meta group's few writes may be what helps.
   if (!behind_values && !passes_script && !is_meta_ && host_->StoreIsBehind() &&
       MayWrite(requests)) {
@@ -88,7 +88,7 @@ Admission Partition::AdmitInOrder(const Origin& origin, std::span<const Request>
 void Partition::Hold(Admission admission, HeldRequest request) {
   CHECK(admission.waits());
   if (admission.behind.has_value()) {
-    return holds_.Wait(*admission.behind, std::move(admission.origin), std::move(request));
+    return latches_.Wait(*admission.behind, std::move(admission.origin), std::move(request));
   }
   if (admission.verdict == Admission::Verdict::kWithValues) {
     return values_.Hold(std::move(admission), std::move(request));

@@ -12,9 +12,9 @@
 
 namespace holdfast::engine {
 
-// A far transaction that has a slot which a request needs (partition/txn/latches.h).
+// A distributed transaction that has a slot which a request needs (partition/txn/latches.h).
 struct Obstacle {
-  data::FarId id;
+  data::TxnId id;
   bool wants_all = false;  // the request needs all slots
 };
 

@@ -58,7 +58,7 @@ void HeldLine::Serve(const Clock& clock, absl::FunctionRef<Fiber()> fiber) {
     return now_ns - one.second.at_ns > 2 * kLongestTurnNs;
   });
   for (HeldRequest& request : held) {
-    const bool comes_later = request.is_spread;
+    const bool comes_later = request.is_multi_partition;
     if (kept_until_ns_ != 0 || (comes_later && fiber() == Fiber::kTaken)) {
       held_.push_back(std::move(request));
       continue;

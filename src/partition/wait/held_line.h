@@ -47,7 +47,7 @@ class HeldLine {
   int64_t kept_until_ns() const { return kept_until_ns_; }
   // Other requests of its client would overtake those that are held.
   bool IsKeptFor(const Origin& origin) const {
-    return origin.is_spread && expected_ == origin.Name();
+    return origin.is_multi_partition && expected_ == origin.Name();
   }
   void EndTurn() { kept_until_ns_ = 0; }
   // The request waits for a partition that is kept for another one, which may want this one next.

@@ -59,15 +59,15 @@ struct HeldRequest {
   absl::AnyInvocable<void()> task;
   HeldCharge charge = {};  // its bytes, counted for its client's core
   // It needs other partitions as well: `task` only calls it, and it comes for this one later.
-  bool is_spread = false;
+  bool is_multi_partition = false;
 };
 
 // The connection that a request came by.
 struct Origin {
   ReplyAddress place;
-  std::string_view address;  // for another node's client: its address there
-  bool is_spread = false;    // as HeldRequest's
-  bool has_all = false;      // partitions: a script of the request may come to any key
+  std::string_view address;         // for another node's client: its address there
+  bool is_multi_partition = false;  // as HeldRequest's
+  bool has_all = false;             // partitions: a script of the request may come to any key
 
   std::string Name() const;
 };

@@ -11,14 +11,14 @@ namespace holdfast::engine {
 
 uint64_t WaitingRequests::CopiesOf(uint64_t index) const {
   const raft::Group& group = partition_->replica()->group();
-  const auto holds = [&group, index](raft::NodeId id) {
+  const auto latches = [&group, index](raft::NodeId id) {
     const std::optional<raft::PeerStatus> status = group.StatusOf(id);
     return status.has_value() && status->match >= index;
   };
   const raft::Membership& members = group.membership();
   return static_cast<uint64_t>(
-      std::count_if(members.voters.begin(), members.voters.end(), holds) +
-      std::count_if(members.learners.begin(), members.learners.end(), holds));
+      std::count_if(members.voters.begin(), members.voters.end(), latches) +
+      std::count_if(members.learners.begin(), members.learners.end(), latches));
 }
 
 void WaitingRequests::ServeCopyWaits(int64_t now_ms) {

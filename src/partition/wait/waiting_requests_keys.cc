@@ -90,7 +90,7 @@ void WaitingRequests::ServeBehind(const ReplyAddress& address, InLine in_line) {
   if (tried == nullptr) return;
   const uint32_t db = tried->db;
   // In the lines of its other keys it may be the turn of one in front of it.
-  const std::set<std::string> keys = std::exchange(tried->spread->stopped, {});
+  const std::set<std::string> keys = std::exchange(tried->multi->stopped, {});
   if (keys.empty() || in_line != InLine::kTogether) return;
   CHECK(!serving_);
   if (partition_->runs().suspended() || !partition_->ready()) {
@@ -126,14 +126,14 @@ void WaitingRequests::ServeReadyKey(uint32_t db, const std::string& key, const R
       host_->NeedsTurnEnd(partition_);
       return Served::kWhenDue;
     }
-    if (request.spread != nullptr) {
-      if (request.in_line == InLine::kInTurn) request.spread->stopped.insert(key);
-      request.spread->Look();
+    if (request.multi != nullptr) {
+      if (request.in_line == InLine::kInTurn) request.multi->stopped.insert(key);
+      request.multi->Look();
       return BlockedRequests::StaysAs(request.in_line);
     }
-    if (const Request asked = request.request(); partition_->has_holds()) {
-      if (const std::optional<Obstacle> held = partition_->holds().ObstacleOf({&asked, 1})) {
-        partition_->holds().WakeBehind(held->id, db, key);
+    if (const Request asked = request.request(); partition_->has_latches()) {
+      if (const std::optional<Obstacle> held = partition_->latches().ObstacleOf({&asked, 1})) {
+        partition_->latches().WakeBehind(held->id, db, key);
         return BlockedRequests::StaysAs(request.in_line);
       }
     }

@@ -124,7 +124,7 @@ void Flush(ExecContext& ctx, uint32_t first, uint32_t last, uint32_t in_memory) 
 }
 
 // FLUSHDB MEMORY IFEMPTY leaves a database alone that is in memory already, or that has keys in any
-// partition. In a far transaction each leader looks at its own, and one error stops all.
+// partition. In a distributed transaction each leader looks at its own, and one error stops all.
 bool AnswersWithoutFlush(ExecContext& ctx) {
   ctx.DependsOnAll();
   if (ctx.partition().keyspace().map().IsInMemory(ctx.db())) {

@@ -69,7 +69,7 @@ TEST_CASE(
   CHECK(!planned.view.plans.reports.contains(1));
 }
 
-TEST_CASE("the plan of an ancestor doesn't say whether partitions have places") {
+TEST_CASE("the plan of a parent doesn't say whether partitions have places") {
   Planned planned;
   planned.view.plans.of_partitions[7] = {{1, 2, 3}};
   REQUIRE(NextPlans(planned.view, planned.map, planned.now).size() == 1);

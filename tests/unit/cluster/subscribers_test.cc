@@ -33,7 +33,7 @@ TEST_CASE("the programs that are remembered are bounded") {
 
 TEST_CASE("listeners of several cores add up") {
   CHECK(Sum({{{"a", 1}, {"b", 2}}, {}, {{"b", 3}, {"c", 4}}}) ==
-        Audience{{"a", 1}, {"b", 5}, {"c", 4}});
+        ClusterSubscribers{{"a", 1}, {"b", 5}, {"c", 4}});
 }
 
 }  // namespace

@@ -234,9 +234,9 @@ TEST_CASE("every row of a data command is complete") {
     if (has_keys && !is_script) CHECK(row.has(engine::kWrite) != row.has(engine::kReadonly));
     const bool names_history = row.parent == "history" && row.needs_every_partition;
     CHECK((has_keys || names_history) ==
-          (row.route == Route::kKeys || row.route == Route::kSpread));
+          (row.route == Route::kKeys || row.route == Route::kMultiPartition));
     CHECK((row.merge != engine::Merge::kNone) ==
-          (row.route == Route::kSpread || row.route == Route::kEveryPartition ||
+          (row.route == Route::kMultiPartition || row.route == Route::kEveryPartition ||
            (row.runs_in_each && !row.has(engine::kWrite))));
     if (row.name != "revision") CHECK(row.arity * (row.arity < 0 ? -1 : 1) > row.keys.first);
     CHECK((row.keys.flags != 0) == has_keys);

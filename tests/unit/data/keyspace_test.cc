@@ -123,20 +123,20 @@ TEST_CASE("leader, follower and a dumb model agree after every entry") {
 
 using Keyspaces = std::vector<std::unique_ptr<Keyspace>>;
 
-Keyspaces Inherit(const Succession& succession, const Keyspaces& ancestors, const Clock* clock) {
-  Keyspaces heirs;
-  for (const Share& heir : succession.heirs) {
+Keyspaces Inherit(const Repartition& repartition, const Keyspaces& parents, const Clock* clock) {
+  Keyspaces children;
+  for (const Share& child : repartition.children) {
     Keyspace::Options options = WithClock(clock);
-    options.first_slot = heir.first;
-    options.last_slot = heir.last;
-    heirs.push_back(std::make_unique<Keyspace>(options));
+    options.first_slot = child.first;
+    options.last_slot = child.last;
+    children.push_back(std::make_unique<Keyspace>(options));
   }
-  const End end{succession, {}, 1, std::vector<int64_t>(ancestors.size())};
-  InheritKeyspaces(end, ancestors, heirs);
-  return heirs;
+  const End end{repartition, {}, 1, std::vector<int64_t>(parents.size())};
+  InheritKeyspaces(end, parents, children);
+  return children;
 }
 
-TEST_CASE("heirs have their keys with counts and times, however far these were divided ahead") {
+TEST_CASE("children have their keys with counts and times, however far these were divided ahead") {
   for (uint64_t seed = 1; seed <= 10; ++seed) {
     CAPTURE(seed);
     ManualClock clock(1'700'000'000'000);

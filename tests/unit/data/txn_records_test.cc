@@ -34,13 +34,13 @@ void WriteOwn(storage::Store* store, const std::string& name, const std::string&
   REQUIRE(PersistEntries(store, job, /*sync=*/false, nullptr).ok());
 }
 
-FarPart PartThatSets(std::string_view key) {
+WriteSet PartThatSets(std::string_view key) {
   Effect effect;
   effect.slot = KeySlot(key);
   effect.key = key;
   effect.meta = {.version = 1, .revision = 50, .created = 50};
   effect.value = "value";
-  FarPart part;
+  WriteSet part;
   AppendPayloadHeader(&part.effects);
   AppendEffect(&part.effects, effect);
   return part;
@@ -53,32 +53,33 @@ bool StoreHas(storage::Store* store, uint16_t slot, uint32_t database, std::stri
   return store->Get(key, &value).ok();
 }
 
-TEST_CASE("records of far transactions have these bytes") {
+TEST_CASE("records of distributed transactions have these bytes") {
   using std::string_literals::operator""s;
-  CHECK(DecidedName(0x0102, {3, 4}) == "\1\2decided\0\0\0\0\0\0\0\3\0\0\0\0\0\0\0\4"s);
-  CHECK(FootingName(0, 5) == "\0\0stands on\0\0\0\5"s);
-  CHECK(EncodeDecided({9, {1, 2}}) == "\1\11\2\1\2");
-  CHECK(EncodePrepared({1, 9, {7}}, {"e", {{0, "k", 2, 3}}, {}, 5}) ==
+  CHECK(CommitRecordName(0x0102, {3, 4}) == "\1\2decided\0\0\0\0\0\0\0\3\0\0\0\0\0\0\0\4"s);
+  CHECK(DependencyName(0, 5) == "\0\0stands on\0\0\0\5"s);
+  CHECK(EncodeCommitRecord({9, {1, 2}}) == "\1\11\2\1\2");
+  CHECK(EncodeIntent({1, 9, {7}}, {"e", {{0, "k", 2, 3}}, {}, 5}) ==
         "\1\1\11\1\7\1e\1\0\1k\2\3\0\5"s);
-  CHECK(!IsSoundFarRecord(PreparedName(0, {3, 4}), "\1\1\11"));
+  CHECK(!IsSoundTxnRecord(IntentName(0, {3, 4}), "\1\1\11"));
 }
 
 TEST_CASE(
     "a slot is prepared for as long as the record is there, in whichever order they are read") {
-  FarRecords records;
-  records.Note(OwnEffect(PreparedName(0, {2, 1}), EncodePrepared({0, 10, {7, 8}}, {}), 20));
+  TxnRecords records;
+  records.Note(OwnEffect(IntentName(0, {2, 1}), EncodeIntent({0, 10, {7, 8}}, {}), 20));
   // The leader steps down: the later one goes, and the one that it had ended comes back.
-  records.Note(OwnEffect(PreparedName(0, {1, 1}), EncodePrepared({0, 5, {7}}, {}), 6));
-  records.Note(OwnEffect(PreparedName(0, {2, 1}), "", 0));
-  REQUIRE(records.PreparedIn(7) != nullptr);
-  CHECK(*records.PreparedIn(7) == FarId(1, 1));
-  CHECK(records.PreparedIn(8) == nullptr);
+  records.Note(OwnEffect(IntentName(0, {1, 1}), EncodeIntent({0, 5, {7}}, {}), 6));
+  records.Note(OwnEffect(IntentName(0, {2, 1}), "", 0));
+  REQUIRE(records.IntentIn(7) != nullptr);
+  CHECK(*records.IntentIn(7) == TxnId(1, 1));
+  CHECK(records.IntentIn(8) == nullptr);
 }
 
 TEST_CASE("late effects count as stored when the record behind them is") {
-  FarRecords records;
+  TxnRecords records;
   for (uint64_t i = 1; i <= 200; ++i) {
-    records.Note(OwnEffect(DecidedName(0, {i, 1}), EncodeDecided({i * 100, {}}), i * 100 + 50));
+    records.Note(
+        OwnEffect(CommitRecordName(0, {i, 1}), EncodeCommitRecord({i * 100, {}}), i * 100 + 50));
   }
   CHECK(records.StoredUpTo(90) == 90);
   CHECK(records.StoredUpTo(140) == 100);
@@ -90,21 +91,21 @@ TEST_CASE("late effects count as stored when the record behind them is") {
 
 TEST_CASE("at the end of a cluster what is decided is carried out, and the rest is dropped") {
   storage::MemStoreDisk disk;
-  const std::unique_ptr<storage::Store> decider = disk.Open("0").value();
+  const std::unique_ptr<storage::Store> primary = disk.Open("0").value();
   const std::unique_ptr<storage::Store> other = disk.Open("1").value();
-  WriteOwn(decider.get(), DecidedName(0, {1, 1}), EncodeDecided({10, {1}}));
-  WriteOwn(decider.get(), FootingName(0, 1), EncodeFooting(77));
-  WriteOwn(other.get(), PreparedName(1, {1, 1}), EncodePrepared({0, 10, {}}, PartThatSets("yes")));
-  WriteOwn(other.get(), PreparedName(1, {1, 2}), EncodePrepared({0, 10, {}}, PartThatSets("no")));
-  CHECK(ReadFootings(decider.get()).value() == std::vector<Footing>{{1, 77}});
-  const std::map<uint32_t, storage::Store*> stores{{0, decider.get()}, {1, other.get()}};
+  WriteOwn(primary.get(), CommitRecordName(0, {1, 1}), EncodeCommitRecord({10, {1}}));
+  WriteOwn(primary.get(), DependencyName(0, 1), EncodeDependency(77));
+  WriteOwn(other.get(), IntentName(1, {1, 1}), EncodeIntent({0, 10, {}}, PartThatSets("yes")));
+  WriteOwn(other.get(), IntentName(1, {1, 2}), EncodeIntent({0, 10, {}}, PartThatSets("no")));
+  CHECK(ReadDependencies(primary.get()).value() == std::vector<Dependency>{{1, 77}});
+  const std::map<uint32_t, storage::Store*> stores{{0, primary.get()}, {1, other.get()}};
   for (int run = 0; run < 2; ++run) {
-    REQUIRE(EndFarTransactions(stores).ok());
+    REQUIRE(ResolveIntents(stores).ok());
     CHECK(StoreHas(other.get(), KeySlot("yes"), 0, "yes"));
     CHECK(!StoreHas(other.get(), KeySlot("no"), 0, "no"));
-    CHECK(!StoreHas(other.get(), 1, kOwnDatabase, PreparedName(1, {1, 1})));
-    CHECK(!StoreHas(other.get(), 1, kOwnDatabase, PreparedName(1, {1, 2})));
-    CHECK(ReadFootings(decider.get()).value().empty());
+    CHECK(!StoreHas(other.get(), 1, kOwnDatabase, IntentName(1, {1, 1})));
+    CHECK(!StoreHas(other.get(), 1, kOwnDatabase, IntentName(1, {1, 2})));
+    CHECK(ReadDependencies(primary.get()).value().empty());
   }
 }
 

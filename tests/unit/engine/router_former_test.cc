@@ -10,10 +10,10 @@ namespace {
 
 using Names = std::vector<std::string>;
 
-std::unique_ptr<Routed> FarStep() {
+std::unique_ptr<Routed> TxnStep() {
   auto step = std::make_unique<Routed>();
-  step->request.type = PeerRequestType::kFar;
-  step->request.far = std::make_shared<const FarMessage>(FarMessage{{1, 1}, FarRelease()});
+  step->request.type = PeerRequestType::kDistributed;
+  step->request.txn = std::make_shared<const TxnMessage>(TxnMessage{{1, 1}, TxnRelease()});
   return step;
 }
 
@@ -54,8 +54,8 @@ TEST_CASE("a former leader that lives has half of the retry timeout to answer") 
   bool is_lost = true;
   SUBCASE("it answers") { is_lost = false; }
   SUBCASE("it doesn't") { model.Advance(2 * Router::kRetryMs); }
-  SUBCASE("a step of a far transaction waits behind it") {
-    model.router.Submit(FarStep());
+  SUBCASE("a step of a distributed transaction waits behind it") {
+    model.router.Submit(TxnStep());
     model.Advance(1);
     CHECK(model.AnswerOf("w1") == kInDoubt);
     return;
@@ -72,7 +72,8 @@ TEST_CASE("a former leader that lives has half of the retry timeout to answer") 
   CHECK(model.executed == Names{"w1", "w2"});
 }
 
-TEST_CASE("steps of far transactions don't wait behind what a group that has ended still has") {
+TEST_CASE(
+    "steps of distributed transactions don't wait behind what a group that has ended still has") {
   Led led;
   RouterModel& model = led.model;
   model.Submit("w1");
@@ -81,7 +82,7 @@ TEST_CASE("steps of far transactions don't wait behind what a group that has end
   model.has_ended = true;
   model.Hint(raft::kNoNode);
   model.Submit("w2");
-  model.router.Submit(FarStep());
+  model.router.Submit(TxnStep());
   CHECK(model.passed_on == 1);
   CHECK(model.router.held(0) == 1);
   model.Settle();

@@ -37,18 +37,18 @@ TEST_CASE("visitors come in a break, unless there may be none") {
     }).join();
     came.push_back(has_come);
   };
-  const auto visit_in_break = [&] {
+  const auto lock_in_break = [&] {
     const EventLoop::Break others(&loop);
     visit();
   };
   timer.Start(0, 0, [&] {
     visit();
-    visit_in_break();
+    lock_in_break();
     visit();
     loop.BeginNoBreaks();
-    visit_in_break();
+    lock_in_break();
     loop.EndNoBreaks();
-    visit_in_break();
+    lock_in_break();
   });
   REQUIRE(RunUntil(&loop, [&] { return came.size() == 5; }));
   CHECK(came == std::vector<bool>{false, true, false, false, true});

@@ -267,7 +267,7 @@ TEST_CASE("of a transaction that never was, a recovery takes nothing") {
   CHECK(ValueOf(&fs, 1, "k") == "one");
 }
 
-TEST_CASE("nor of one that the shape knows to be lost in an ancestor") {
+TEST_CASE("nor of one that the shape knows to be lost in a parent") {
   storage::SimFileSystem fs;
   MakeNode(&fs, 2, [](storage::WalBatch* log) {
     Halves halves(log);
@@ -280,7 +280,7 @@ TEST_CASE("nor of one that the shape knows to be lost in an ancestor") {
   engine::Shape shape = engine::Shape::Founded(2);
   shape.version = 1;
   shape.Finish(shape.PlanSplit(0, 100).value());
-  shape.changes[0].fates.emplace_back(4, terms.Encode());
+  shape.changes[0].commit_statuses.emplace_back(4, terms.Encode());
   REQUIRE(storage::OpenDataDirectory(&fs, "/data", 0).value().SetShape(shape.Encode()).ok());
   REQUIRE(Recover(&fs, "/data", 100, ManualClock(kNowMs)).status().message() == "");
   CHECK(ValueOf(&fs, 0, "k") == "one");

@@ -72,9 +72,9 @@ TEST_CASE("a partition is kept free for a request that came too late, longer eac
     const int64_t kept_ns = held.line.kept_until_ns() - held.clock.MonotonicNs();
     if (round > 0) {
       CHECK(kept_ns >= 2 * last_ns);
-      CHECK(held.line.IsKeptFor({{0, 1, 0}, {}, /*is_spread=*/true}));
-      CHECK_FALSE(held.line.IsKeptFor({{0, 1, 0}, {}, /*is_spread=*/false}));
-      CHECK_FALSE(held.line.IsKeptFor({{0, 2, 0}, {}, /*is_spread=*/true}));
+      CHECK(held.line.IsKeptFor({{0, 1, 0}, {}, /*is_multi_partition=*/true}));
+      CHECK_FALSE(held.line.IsKeptFor({{0, 1, 0}, {}, /*is_multi_partition=*/false}));
+      CHECK_FALSE(held.line.IsKeptFor({{0, 2, 0}, {}, /*is_multi_partition=*/true}));
       last_ns = kept_ns;
     }
     held.line.EndTurn();
@@ -85,7 +85,7 @@ TEST_CASE("a partition is kept free for a request that came too late, longer eac
 
 TEST_CASE("a request gives up its own turn only, and one that came leaves nothing to the next") {
   Line held;
-  const Origin own{{0, 1, 0}, {}, /*is_spread=*/true};
+  const Origin own{{0, 1, 0}, {}, /*is_multi_partition=*/true};
   const auto call = [&held] {
     held.Add("wide", 1);
     held.Serve();
@@ -93,7 +93,7 @@ TEST_CASE("a request gives up its own turn only, and one that came leaves nothin
   };
   CHECK(call() == 0);
   const int64_t first_ns = call();
-  held.line.GiveWay({{0, 2, 0}, {}, /*is_spread=*/true});
+  held.line.GiveWay({{0, 2, 0}, {}, /*is_multi_partition=*/true});
   CHECK(held.line.kept_until_ns() != 0);
   held.line.GiveWay(own);
   CHECK(held.line.kept_until_ns() == 0);

@@ -28,7 +28,7 @@ TEST_CASE("for a session the partition is asked that has its slot now") {
   }
 }
 
-TEST_CASE("the session of an old key is over when no heir of its partition has it") {
+TEST_CASE("the session of an old key is over when no child of its partition has it") {
   const data::SessionId old{42};
   LeaseQuestions questions(AfterSplit(), {old}, /*with_slots=*/true);
   REQUIRE(questions.parts().size() == 2);

@@ -38,7 +38,7 @@ TEST_CASE("whatever is done to a shape, each slot has one partition and no id co
     const std::vector<data::Share> before = shape.AllGroups();
     const data::Share share = shape.partitions[rng.Below(shape.partitions.size())];
     const uint32_t change =
-        shape.changes.empty() ? 0 : shape.changes[rng.Below(shape.changes.size())].succession.id();
+        shape.changes.empty() ? 0 : shape.changes[rng.Below(shape.changes.size())].repartition.id();
     const uint64_t choice = rng.Below(9);
     if (choice == 0)
       (void)shape.PlanSplit(share.id, static_cast<uint16_t>((share.first + share.last) / 2));

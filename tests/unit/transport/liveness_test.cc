@@ -9,44 +9,44 @@
 namespace holdfast::transport {
 namespace {
 
-using Signs = std::vector<std::pair<raft::NodeId, GroupSign>>;
+using Signs = std::vector<std::pair<raft::NodeId, GroupLiveness>>;
 
-Signs TakeAll(SignsOfLife* life, uint32_t core) {
-  Signs signs;
-  life->Take(core, [&](raft::NodeId from, const GroupSign& sign) {
-    signs.push_back({from, sign});
+Signs TakeAll(Liveness* life, uint32_t core) {
+  Signs liveness;
+  life->Take(core, [&](raft::NodeId from, const GroupLiveness& sign) {
+    liveness.push_back({from, sign});
   });
-  return signs;
+  return liveness;
 }
 
-TEST_CASE("signs of life have one form, and nothing else is read") {
-  const std::vector<GroupSign> signs = {{0, 7}, {1, 0}, {300, UINT64_MAX}};
-  const std::string bytes = EncodeSigns(signs);
-  std::vector<GroupSign> read = {{9, 9}};
-  REQUIRE(DecodeSigns(bytes, &read).ok());
-  CHECK(read == signs);
-  REQUIRE(DecodeSigns(EncodeSigns({}), &read).ok());
+TEST_CASE("node heartbeats have one form, and nothing else is read") {
+  const std::vector<GroupLiveness> liveness = {{0, 7}, {1, 0}, {300, UINT64_MAX}};
+  const std::string bytes = EncodeLiveness(liveness);
+  std::vector<GroupLiveness> read = {{9, 9}};
+  REQUIRE(DecodeLiveness(bytes, &read).ok());
+  CHECK(read == liveness);
+  REQUIRE(DecodeLiveness(EncodeLiveness({}), &read).ok());
   CHECK(read.empty());
-  CHECK(DecodeSigns("", &read).code() == Code::kCorruption);
-  CHECK(DecodeSigns(bytes.substr(0, bytes.size() - 1), &read).code() == Code::kCorruption);
-  CHECK(DecodeSigns("\x02" + bytes.substr(1), &read).code() == Code::kUnsupported);
+  CHECK(DecodeLiveness("", &read).code() == Code::kCorruption);
+  CHECK(DecodeLiveness(bytes.substr(0, bytes.size() - 1), &read).code() == Code::kCorruption);
+  CHECK(DecodeLiveness("\x02" + bytes.substr(1), &read).code() == Code::kUnsupported);
 }
 
 TEST_CASE("P23 a core shows signs while it makes progress, to the nodes that it is linked to") {
-  SignsOfLife life(2, 1000);
+  Liveness life(2, 1000);
   CHECK(life.For(5, 0).empty());
   life.Tell(0, 100, {{0, 3}, {2, 0}}, {5, 6});
   life.Tell(1, 500, {{1, 4}}, {5});
-  CHECK(life.For(5, 600) == std::vector<GroupSign>{{0, 3}, {2, 0}, {1, 4}});
-  CHECK(life.For(6, 600) == std::vector<GroupSign>{{0, 3}, {2, 0}});
+  CHECK(life.For(5, 600) == std::vector<GroupLiveness>{{0, 3}, {2, 0}, {1, 4}});
+  CHECK(life.For(6, 600) == std::vector<GroupLiveness>{{0, 3}, {2, 0}});
   CHECK(life.For(7, 600).empty());
   // The loop of core 0 stands still.
   CHECK(life.For(5, 1100).size() == 3);
-  CHECK(life.For(5, 1101) == std::vector<GroupSign>{{1, 4}});
+  CHECK(life.For(5, 1101) == std::vector<GroupLiveness>{{1, 4}});
 }
 
 TEST_CASE("P23 each core takes each sign once, the newest of each node") {
-  SignsOfLife life(2, 1000);
+  Liveness life(2, 1000);
   life.Heard(5, 1, 100, {{0, 3}});
   life.Heard(6, 1, 150, {{0, 0}, {1, 4}});
   CHECK(TakeAll(&life, 0).size() == 3);

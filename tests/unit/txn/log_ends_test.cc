@@ -10,8 +10,8 @@ namespace holdfast::txn {
 namespace {
 
 std::string StandsOn(uint32_t partition, uint64_t index) {
-  const std::string name = data::FootingName(0, partition);
-  const std::string value = data::EncodeFooting(index);
+  const std::string name = data::DependencyName(0, partition);
+  const std::string value = data::EncodeDependency(index);
   data::Effect effect;
   effect.database = data::kOwnDatabase;
   effect.key = name;
@@ -23,7 +23,8 @@ std::string StandsOn(uint32_t partition, uint64_t index) {
   return payload;
 }
 
-TEST_CASE("a log ends before an entry whose footing is missing, and so do those that stand on it") {
+TEST_CASE(
+    "a log ends before an entry whose dependency is missing, and so do those that stand on it") {
   for (const bool is_prepared : {true, false}) {
     CommitBoard board({0, 1, 2});
     LogEnds ends(&board, {{0, 0}, {1, 0}, {2, 0}});

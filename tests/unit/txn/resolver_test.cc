@@ -44,14 +44,14 @@ struct TwoPartitions {
     REQUIRE(board.Restore(1, {}, 9, 1).ok());
   }
   CommitBoard board{{0, 1}};
-  Settling first{&board, 0};
+  Resolver first{&board, 0};
 };
 
 TEST_CASE("a store that has a record of terms gets the later ones, also without a part") {
   TwoPartitions two;
   CHECK_FALSE(two.first.MustStoreTerms());
   REQUIRE(two.board.Restore(0, two.board.TermsOf(0).Encode(), 4, 1).ok());
-  CHECK(Settling(&two.board, 0).MustStoreTerms());
+  CHECK(Resolver(&two.board, 0).MustStoreTerms());
 }
 
 TEST_CASE("an entry without parts is in force") {
@@ -59,7 +59,7 @@ TEST_CASE("an entry without parts is in force") {
   const auto verdict = two.first.Judge(5, 1, Payload({}));
   REQUIRE(verdict.ok());
   CHECK_FALSE(verdict.value().open);
-  CHECK_FALSE(verdict.value().is_void);
+  CHECK_FALSE(verdict.value().is_aborted);
 }
 
 TEST_CASE("a part waits until all that it needs is kept") {
@@ -71,7 +71,7 @@ TEST_CASE("a part waits until all that it needs is kept") {
   two.board.NoteCommit(1, 10);
   const auto verdict = two.first.Judge(5, 1, payload).value();
   CHECK_FALSE(verdict.open);
-  CHECK_FALSE(verdict.is_void);
+  CHECK_FALSE(verdict.is_aborted);
 }
 
 TEST_CASE("with a lost part goes what is behind it in its term") {
@@ -80,16 +80,16 @@ TEST_CASE("with a lost part goes what is behind it in its term") {
   two.board.NoteCommit(0, 5);
   two.board.AddTerm(1, 10, 2);  // another leader has put something else there
   const auto verdict = two.first.Judge(5, 1, payload).value();
-  CHECK(verdict.is_void);
-  CHECK(KeysOf(std::string_view(payload).substr(0, verdict.in_force)) == "a");
+  CHECK(verdict.is_aborted);
+  CHECK(KeysOf(std::string_view(payload).substr(0, verdict.final_bytes)) == "a");
   const auto next = two.first.Judge(6, 1, Payload({})).value();
-  CHECK(next.is_void);
-  CHECK(next.in_force == 0);
+  CHECK(next.is_aborted);
+  CHECK(next.final_bytes == 0);
   two.board.AddTerm(0, 7, 2);
-  CHECK_FALSE(two.first.Judge(7, 2, Payload({})).value().is_void);
+  CHECK_FALSE(two.first.Judge(7, 2, Payload({})).value().is_aborted);
   // Who begins anew knows it, too.
-  Settling again(&two.board, 0);
-  CHECK(again.Judge(6, 1, Payload({})).value().is_void);
+  Resolver again(&two.board, 0);
+  CHECK(again.Judge(6, 1, Payload({})).value().is_aborted);
 }
 
 TEST_CASE("a recovery finds a lost part behind one that nobody can tell of") {
@@ -102,7 +102,7 @@ TEST_CASE("a recovery finds a lost part behind one that nobody can tell of") {
   two.board.NoteCommit(0, 5);
   two.board.AddTerm(1, 10, 2);
   const auto verdict = two.first.Judge(5, 1, payload).value();
-  CHECK((verdict.is_void && verdict.in_force == end));
+  CHECK((verdict.is_aborted && verdict.final_bytes == end));
 }
 
 TEST_CASE("a part may be void behind one that is in force") {
@@ -114,22 +114,22 @@ TEST_CASE("a part may be void behind one that is in force") {
   two.board.NoteCommit(0, 5);
   two.board.AddTerm(1, 10, 2);
   const auto verdict = two.first.Judge(5, 1, payload).value();
-  CHECK(verdict.is_void);
-  CHECK(KeysOf(std::string_view(payload).substr(0, verdict.in_force)) == "ab");
+  CHECK(verdict.is_aborted);
+  CHECK(KeysOf(std::string_view(payload).substr(0, verdict.final_bytes)) == "ab");
 }
 
 TEST_CASE("a node that follows a partition asks others only for what lies before its terms") {
   TwoPartitions two;
-  CHECK(two.board.FateOf(Place{1, 1, 10}) == Fate::kOpen);
+  CHECK(two.board.StatusOf(Place{1, 1, 10}) == CommitStatus::kOpen);
   CHECK_FALSE(two.board.TakeWanted(1, /*follows=*/true));
-  CHECK(two.board.FateOf(Place{1, 1, 8}) == Fate::kOpen);
+  CHECK(two.board.StatusOf(Place{1, 1, 8}) == CommitStatus::kOpen);
   CHECK(two.board.TakeWanted(1, /*follows=*/true));
   CHECK_FALSE(two.board.TakeWanted(1, /*follows=*/true));
 }
 
 TEST_CASE("a node that stops following a partition asks for what it has waited for") {
   TwoPartitions two;
-  CHECK(two.board.FateOf(Place{1, 1, 10}) == Fate::kOpen);
+  CHECK(two.board.StatusOf(Place{1, 1, 10}) == CommitStatus::kOpen);
   CHECK_FALSE(two.board.TakeWanted(1, /*follows=*/true));
   CHECK(two.board.TakeWanted(1, /*follows=*/false));
 }
@@ -144,9 +144,9 @@ TEST_CASE("a node that lacks earlier terms doesn't hide what another one tells")
     CommitBoard board{{0, 1}};
     board.Hear(1, whole_is_first ? whole : further);
     board.Hear(1, whole_is_first ? further : whole);
-    CHECK(board.FateOf(Place{1, 1, 4}) == Fate::kKept);
-    CHECK(board.FateOf(Place{1, 1, 6}) == Fate::kLost);
-    CHECK(board.FateOf(Place{1, 2, 12}) == Fate::kKept);
+    CHECK(board.StatusOf(Place{1, 1, 4}) == CommitStatus::kKept);
+    CHECK(board.StatusOf(Place{1, 1, 6}) == CommitStatus::kLost);
+    CHECK(board.StatusOf(Place{1, 2, 12}) == CommitStatus::kKept);
   }
 }
 
@@ -154,8 +154,8 @@ TEST_CASE("a damaged part is refused") {
   TwoPartitions two;
   const std::string payload = Payload({{0, 1, 5}, {1, 1, 10}});
   for (size_t size = 1; size < payload.size(); ++size) {
-    Settling settling(&two.board, 0);
-    const auto verdict = settling.Judge(5, 1, std::string_view(payload).substr(0, size));
+    Resolver resolver(&two.board, 0);
+    const auto verdict = resolver.Judge(5, 1, std::string_view(payload).substr(0, size));
     // Cut behind an effect, or behind the part, it is a payload.
     if (verdict.ok()) CHECK(KeysOf(std::string_view(payload).substr(0, size)).size() < 2);
   }

@@ -22,29 +22,29 @@ TermHistory Known() {
 
 TEST_CASE("a committed entry is kept when it has the term") {
   const TermHistory history = Known();
-  CHECK(history.FateOf(1, 2, 9) == Fate::kKept);
-  CHECK(history.FateOf(2, 3, 9) == Fate::kKept);
-  CHECK(history.FateOf(2, 6, 9) == Fate::kKept);
-  CHECK(history.FateOf(1, 3, 9) == Fate::kLost);
-  CHECK(history.FateOf(2, 7, 9) == Fate::kLost);
-  CHECK(history.FateOf(5, 6, 9) == Fate::kLost);
+  CHECK(history.StatusOf(1, 2, 9) == CommitStatus::kKept);
+  CHECK(history.StatusOf(2, 3, 9) == CommitStatus::kKept);
+  CHECK(history.StatusOf(2, 6, 9) == CommitStatus::kKept);
+  CHECK(history.StatusOf(1, 3, 9) == CommitStatus::kLost);
+  CHECK(history.StatusOf(2, 7, 9) == CommitStatus::kLost);
+  CHECK(history.StatusOf(5, 6, 9) == CommitStatus::kLost);
 }
 
 TEST_CASE("behind what is committed an entry is open until a later term is there") {
   const TermHistory history = Known();
-  CHECK(history.FateOf(5, 10, 9) == Fate::kOpen);
-  CHECK(history.FateOf(6, 10, 9) == Fate::kOpen);
+  CHECK(history.StatusOf(5, 10, 9) == CommitStatus::kOpen);
+  CHECK(history.StatusOf(6, 10, 9) == CommitStatus::kOpen);
   // The log has an entry of term 5, and none of term 2 can come behind it.
-  CHECK(history.FateOf(2, 10, 9) == Fate::kLost);
-  CHECK(TermHistory().FateOf(1, 1, 0) == Fate::kOpen);
+  CHECK(history.StatusOf(2, 10, 9) == CommitStatus::kLost);
+  CHECK(TermHistory().StatusOf(1, 1, 0) == CommitStatus::kOpen);
 }
 
 TEST_CASE("after a restart the record may know more than has been committed again") {
   const TermHistory history = Known();
   // Applied up to 4, the record was written later.
-  CHECK(history.FateOf(2, 6, 4) == Fate::kKept);
-  CHECK(history.FateOf(5, 7, 4) == Fate::kKept);
-  CHECK(history.FateOf(5, 8, 4) == Fate::kOpen);
+  CHECK(history.StatusOf(2, 6, 4) == CommitStatus::kKept);
+  CHECK(history.StatusOf(5, 7, 4) == CommitStatus::kKept);
+  CHECK(history.StatusOf(5, 8, 4) == CommitStatus::kOpen);
 }
 
 TEST_CASE("the fates are those of a list of terms") {
@@ -59,11 +59,12 @@ TEST_CASE("the fates are those of a list of terms") {
       history.Add(index, term);
       for (uint64_t wanted = 1; wanted <= term + 1; ++wanted) {
         for (uint64_t place = 1; place <= index; ++place) {
-          const Fate fate = terms[place] == wanted ? Fate::kKept : Fate::kLost;
-          REQUIRE(history.FateOf(wanted, place, index) == fate);
+          const CommitStatus commit_status =
+              terms[place] == wanted ? CommitStatus::kKept : CommitStatus::kLost;
+          REQUIRE(history.StatusOf(wanted, place, index) == commit_status);
         }
-        const Fate later = wanted < term ? Fate::kLost : Fate::kOpen;
-        REQUIRE(history.FateOf(wanted, index + 3, index) == later);
+        const CommitStatus later = wanted < term ? CommitStatus::kLost : CommitStatus::kOpen;
+        REQUIRE(history.StatusOf(wanted, index + 3, index) == later);
       }
     }
   }
@@ -71,20 +72,20 @@ TEST_CASE("the fates are those of a list of terms") {
 
 TEST_CASE("what is behind a void entry of the same term is void") {
   TermHistory history = Known();
-  CHECK_FALSE(history.has_void());
-  history.MarkVoid(4, 2);
-  history.MarkVoid(5, 2);  // is void already
-  CHECK(history.has_void());
-  CHECK_FALSE(history.IsVoid(3, 2));
-  CHECK_FALSE(history.IsVoid(4, 2));
-  CHECK(history.IsVoid(5, 2));
-  CHECK(history.IsVoid(6, 2));
-  CHECK_FALSE(history.IsVoid(7, 5));
+  CHECK_FALSE(history.has_aborted());
+  history.MarkAborted(4, 2);
+  history.MarkAborted(5, 2);  // is void already
+  CHECK(history.has_aborted());
+  CHECK_FALSE(history.IsAborted(3, 2));
+  CHECK_FALSE(history.IsAborted(4, 2));
+  CHECK(history.IsAborted(5, 2));
+  CHECK(history.IsAborted(6, 2));
+  CHECK_FALSE(history.IsAborted(7, 5));
 }
 
 TEST_CASE("the record says all of it") {
   TermHistory history = Known();
-  history.MarkVoid(4, 2);
+  history.MarkAborted(4, 2);
   const std::string record = history.Encode();
   TermHistory read;
   REQUIRE(TermHistory::Decode(record, &read).ok());
@@ -99,8 +100,8 @@ TEST_CASE("the record says all of it") {
 TEST_CASE("of very many terms the oldest are forgotten, and stay open") {
   TermHistory history;
   for (uint64_t i = 1; i <= TermHistory::kMostTerms + 10; ++i) history.Add(i, i);
-  CHECK(history.FateOf(3, 3, 9000) == Fate::kOpen);
-  CHECK(history.FateOf(20, 20, 9000) == Fate::kKept);
+  CHECK(history.StatusOf(3, 3, 9000) == CommitStatus::kOpen);
+  CHECK(history.StatusOf(20, 20, 9000) == CommitStatus::kKept);
 }
 
 }  // namespace
