@@ -6,12 +6,14 @@
 #   ARGS=…                         handed to the program that a target runs
 #   BUILD=folder                   instead of build/, for several builds at a time
 #   DEBUG_FLAGS=-g                 variables for a debugger, not only lines for a backtrace
-#   BATCH=1                        sources that are compiled together (12)
+#   BATCH=12                       compile so many sources together, not a whole folder
+#   FOLDERS="types admin"          the folders that BATCH applies to (all)
 
 MODE ?= release
 ARGS ?=
 BUILD ?= build
-BATCH ?= 12
+BATCH ?= 1000
+FOLDERS ?= %
 PREFIX ?= /usr/local
 SYSCONFDIR ?= /etc/holdfast
 UNITDIR ?= $(PREFIX)/lib/systemd/system
@@ -30,9 +32,9 @@ $(error MODE=$(MODE) is unknown; use one of: $(MODES))
 endif
 
 MAKEFLAGS += --no-builtin-rules
-# All CPUs, unless -j says otherwise or another make is in charge.
+# As many jobs as processors and memory allow, unless -j says otherwise or another make is in charge.
 ifeq ($(MAKELEVEL)$(filter -j%,$(MAKEFLAGS)),0)
-  MAKEFLAGS += -j$(shell nproc)
+  MAKEFLAGS += -j$(shell utils/build-jobs)
 endif
 .DEFAULT_GOAL := build
 .DELETE_ON_ERROR:
@@ -69,6 +71,11 @@ OPTIMIZE := $(if $(filter release,$(MODE)),-O2 -fno-plt $(NO_REP),-O1)
 # sixth longer, so only the loops over elements and records get that.
 OPTIMIZE_DATA := $(if $(IS_GCC),--param=inline-unit-growth=200)
 OPTIMIZE_UNIT := $(if $(filter release,$(MODE)),-O0)
+# Folders in which requests spend next to no time get less optimization, which compiles quicker.
+COLD_FOLDERS := admin backup cluster config offline tools
+OPTIMIZE_COLD := $(if $(filter -O2,$(OPTIMIZE)),-O1)
+# g++ collects its garbage from a heap of 128 MB on, which takes a sixth of its time.
+COLLECT_LATE := $(if $(IS_GCC),--param=ggc-min-heapsize=1000000)
 WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wnon-virtual-dtor -Werror
 # g++ 12 warns of impossible overlaps inside `"text" + std::string` (gcc bug 105651).
 NOT_WARNED := $(if $(IS_GCC),-Wno-restrict)
@@ -89,7 +96,7 @@ FORTIFY := $(if $(filter _FORTIFY_SOURCE,$(PREDEFINED)),,$(if $(PREDEFINED),-D_F
 HARDEN_release := $(FORTIFY) -fstack-protector-strong -Wformat -Werror=format-security -Wdate-time
 HARDEN_LINK_release := -Wl,-z,relro,-z,now
 CXXFLAGS := -std=c++20 $(OPTIMIZE) $(HARDEN_$(MODE)) $(DEBUG_FLAGS) $(WARNINGS) $(NOT_WARNED) -pthread \
-            $(SANITIZE)$(PASS_$(TUNING_PASS))
+            $(COLLECT_LATE) $(SANITIZE)$(PASS_$(TUNING_PASS))
 LDFLAGS := $(LINKER) $(HARDEN_LINK_$(MODE)) -pthread $(SANITIZE)$(PASS_$(TUNING_PASS))
 # LevelDB is linked statically, too, for src/storage/store/level_checksum.h.
 LEVELDB_LIBS := -l:libleveldb.a -lsnappy -Xlinker --wrap=_ZN7leveldb6crc32c6ExtendEjPKcm
@@ -138,24 +145,28 @@ SHIM := build/release/shim.so
 IS_RELEASE := $(filter release,$(MODE))
 REPLAYS := $(FUZZERS:%=$(O)/replay-%)
 
-# Most of the time of a compilation goes into headers and templates, which the sources of a folder
-# share, so up to BATCH of them are compiled together: build/<mode>/batch/<folder>/<first of them>.cc
-# includes them one after the other. Names in anonymous namespaces are therefore unique in a folder.
-# In tests, headers come first, because doctest's CHECK replaces that of base/check.h.
+# Much of the time of a compilation goes into headers and templates, which the sources of a folder
+# share, so they are compiled together: build/<mode>/batch/<folder>/<first of them>.cc includes them
+# one after the other. Names in anonymous namespaces are therefore unique in a folder of src, with its
+# sub-folders. In tests, headers come first, because doctest's CHECK replaces that of base/check.h.
 define batch
 $(O)/batch/$(1)/$(notdir $(firstword $(2))): FORCE
-	@mkdir -p $$(@D); { $(if $(filter tests/%,$(1)),$(if $(word 2,$(2)),$(headers_first))) printf '#include "%s"\n' $(2:src/%=%); } > $$@.new; \
-	  cmp -s $$@.new $$@ && rm $$@.new || mv $$@.new $$@
+	+@{ $(if $(filter tests/%,$(1)),$(if $(word 2,$(2)),$(headers_first))) printf '#include "%s"\n' $(2:src/%=%); } | $$(write_if_changed)
 BATCHES_$(1) += $(O)/batch/$(1)/$(notdir $(basename $(firstword $(2)))).o
 endef
+# The end of a recipe that writes its target. These recipes begin with +, so that `make -n` runs them
+# and knows what is out of date.
+write_if_changed = { mkdir -p $(@D); cat > $@.$$$$; cmp -s $@.$$$$ $@ && rm $@.$$$$ || mv $@.$$$$ $@; }
 headers_first = cat $(1)/*.h $(1)/*.cc 2>/dev/null | sed -n '/^\#include "[a-z]*\//p' | sort -u; \
                 grep -sL doctest/doctest.h $(1)/*.h | sed 's/.*/\#include "&"/';
 # $(1): folder, $(2): its sources
-batch_rest = $(filter-out $(wordlist 1,$(BATCH),$(2)),$(2))
-make_batches = $(if $(2),$(eval $(call batch,$(1),$(wordlist 1,$(BATCH),$(2))))$(call make_batches,$(1),$(batch_rest)))
+batch_first = $(if $(filter $(FOLDERS),$(notdir $(1))),$(wordlist 1,$(BATCH),$(2)),$(2))
+make_batches = $(if $(2),$(eval $(call batch,$(1),$(batch_first)))$(call make_batches,$(1),$(filter-out $(batch_first),$(2))))
 $(foreach layer,$(LAYERS),$(call make_batches,src/$(layer),$(filter-out $(TWINS),$(filter src/$(layer)/%,$(SOURCES)))))
 BATCHES_src/etcd += $(O)/obj/etcd.pb.o
-SERVER_OBJECTS := $(foreach layer,$(LAYERS),$(BATCHES_src/$(layer)))
+# Of an inline function that several objects have, the linker takes the first copy: the best goes first.
+COLD_OBJECTS := $(foreach layer,$(COLD_FOLDERS),$(BATCHES_src/$(layer)))
+SERVER_OBJECTS := $(foreach layer,$(filter-out $(COLD_FOLDERS),$(LAYERS)),$(BATCHES_src/$(layer))) $(COLD_OBJECTS)
 UNIT_FOLDERS := $(patsubst %/,%,$(wildcard tests/unit/*/))
 $(foreach folder,$(UNIT_FOLDERS),$(call make_batches,$(folder),$(filter $(folder)/%,$(UNIT_SOURCES))))
 UNIT_OBJECTS := $(foreach folder,$(UNIT_FOLDERS),$(BATCHES_$(folder)))
@@ -198,8 +209,7 @@ endif
 $(LIBRARY): $(SERVER_OBJECTS) $(call objects,$(TWINS)) $(O)/sources.txt
 	@rm -f $@ && ar rcsT $@ $(filter %.o,$^)
 
-# The server's objects come first: of an inline function that tests have as well, the linker takes
-# the first copy, which is the optimized one.
+# The server's objects come first, since they are optimized.
 $(UNIT): $(SERVER_OBJECTS) $(UNIT_OBJECTS) $(call objects,tests/unit/main.cc $(TWINS))
 	$(link)
 
@@ -233,9 +243,14 @@ $(O)/replay-%: $(O)/obj/tests/fuzz/%_fuzz.o $(O)/obj/tests/fuzz/replay_main.o $(
 $(O)/fuzz-%: $(O)/obj/tests/fuzz/%_fuzz.o $(LIBRARY)
 	@echo "link $@"; $(COMPILER) $(LDFLAGS) -fsanitize=fuzzer -o $@ $(filter %.o %.a,$^) $(LIBS)
 
+# "12 of 40". A dry run counts the compilations when the first one begins.
+dry_run = $(MAKE) -n $(MAKEOVERRIDES) COUNTING=yes $(MAKECMDGOALS) 2>/dev/null | grep -c 'compiles $(O)/'
+count_one = $(if $(TO_COMPILE),,$(eval TO_COMPILE := $(shell $(dry_run))))$(eval COMPILED += x)
+progress = $(if $(COUNTING),compiles $@,$(count_one)$(words $(COMPILED)) of $(TO_COMPILE))
+
 define compile
 @mkdir -p $(@D)
-@echo "c++  $<"
+@echo "c++  $(progress): $(if $(filter $(O)/batch/%,$<),$(<D:$(O)/batch/%=%),$<)"
 @$(CCACHE) $(COMPILER) $(CPPFLAGS) $(CXXFLAGS) -MMD -MP -c -o $@ $<
 endef
 $(O)/obj/%.o: %.cc $(O)/flags.txt | $(O)/tools.txt
@@ -243,6 +258,7 @@ $(O)/obj/%.o: %.cc $(O)/flags.txt | $(O)/tools.txt
 $(O)/batch/%.o: $(O)/batch/%.cc $(O)/flags.txt | $(O)/tools.txt
 	$(compile)
 $(O)/batch/src/data/%.o: private CXXFLAGS += $(OPTIMIZE_DATA)
+$(COLD_OBJECTS): private CXXFLAGS += $(OPTIMIZE_COLD)
 $(O)/batch/tests/unit/%.o: private CXXFLAGS := $(filter-out $(FORTIFY),$(CXXFLAGS)) $(OPTIMIZE_UNIT)
 
 # The classes of etcd's messages.
@@ -253,7 +269,7 @@ $(MESSAGES): src/etcd/etcd.proto | $(O)/tools.txt
 	@protoc -Isrc --cpp_out=$(GENERATED) $<
 $(O)/obj/etcd.pb.o: $(O)/flags.txt
 	@mkdir -p $(@D)
-	@echo "c++  $(MESSAGES:.h=.cc)"
+	@echo "c++  $(progress): $(MESSAGES:.h=.cc)"
 	@$(CCACHE) $(COMPILER) $(CPPFLAGS) $(CXXFLAGS) -w -c -o $@ $(MESSAGES:.h=.cc)
 $(BATCHES_src/etcd) $(BATCHES_src/tools) $(BATCHES_tests/unit/etcd): $(MESSAGES)
 
@@ -264,9 +280,9 @@ $(BATCHES_src/http): $(wildcard src/http/console/*)
 .PHONY: FORCE
 FORCE:
 $(O)/flags.txt: FORCE
-	@mkdir -p $(@D); echo '$(COMPILER) $(CPPFLAGS) $(CXXFLAGS)' | cmp -s - $@ || echo '$(COMPILER) $(CPPFLAGS) $(CXXFLAGS)' > $@
+	+@echo '$(COMPILER) $(CPPFLAGS) $(CXXFLAGS)' | $(write_if_changed)
 $(O)/sources.txt: FORCE
-	@mkdir -p $(@D); echo '$(SOURCES)' | cmp -s - $@ || echo '$(SOURCES)' > $@
+	+@echo '$(SOURCES) $(SERVER_OBJECTS)' | $(write_if_changed)
 
 $(O)/tools.txt:
 	@mkdir -p $(@D)
@@ -318,10 +334,11 @@ test:
 	@deps/install.sh test
 	@utils/test-all
 
-# The rest, with new seeds, in several hours: before a change of threads, memory, formats or raft lands.
+# The rest, with new seeds: before a change of threads, memory, formats or raft lands. It goes on where
+# it stopped, unless the sources have changed or ARGS=--anew.
 test-long:
 	@deps/install.sh test
-	@utils/test-all --long
+	@utils/test-all --long $(ARGS)
 
 lint:
 	@deps/install.sh test
