@@ -13,7 +13,7 @@ from datetime import timedelta
 from pathlib import Path
 
 import redis
-from common import equal, fails, finish, flush_all, holds, options, port, redis_url, refusals, restart, user, wait_for
+from common import equal, fails, finish, flush_all, holds, options, port, redis_url, refusals, restart, wait_for
 from rq import Queue, Retry, Worker
 from rq.command import send_stop_job_command
 from rq.exceptions import InvalidJobOperation
