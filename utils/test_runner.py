@@ -1,14 +1,14 @@
 """Runs groups of steps, counts their tests and says what failed. What the steps are: utils/test-all.
 
-Every step's output goes to build/test-logs; that of a failing step is also printed. A step that may be
-disturbed by what else the machine does is run once more, without the rest of its group, when it fails:
-if it passes then, it counts as passed, and the sum calls it UNSTEADY. Groups run one after the other,
-except those that only compute: they get the processor time that the others leave while they wait.
+Every step's output goes to build/test-logs; that of a failing step is also printed. Steps begin in
+their order, each when its share of the machine is free. Groups that only compute run beside the others,
+and get the processor time that these leave while they wait. A step that may be disturbed by what else the
+machine does runs once more at the end, alone, when it fails: if it passes then, it counts as passed, and
+the sum calls it UNSTEADY.
 """
 
 import concurrent.futures
 import contextlib
-import functools
 import os
 import re
 import signal
@@ -18,7 +18,10 @@ import threading
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from fractions import Fraction
 from pathlib import Path
+
+from test_progress import Progress
 
 ROOT = Path(__file__).resolve().parent.parent
 LOGS = ROOT / "build/test-logs"
@@ -59,7 +62,7 @@ class Step:
 class Group:
     name: str
     steps: list[Step]
-    jobs: int = 1  # steps at a time
+    jobs: int = 1  # so many of its steps take the whole machine
     # Without it the steps of the group have nothing to run.
     prerequisite: Step | None = None
     # Nothing in it depends on time: it runs beside the later groups, at the lowest priority.
@@ -71,16 +74,37 @@ class Outcome:
     passed: int
     failed: int
     seconds: float
+    cpu_seconds: float = 0
+
+
+class Shares:
+    """What running steps take of the machine, which is 1."""
+
+    def __init__(self) -> None:
+        self.taken = Fraction(0)
+        self.changed = threading.Condition()
+
+    def take(self, share: Fraction) -> None:
+        with self.changed:
+            self.changed.wait_for(lambda: self.taken + share <= 1)
+            self.taken += share
+
+    def give(self, share: Fraction) -> None:
+        with self.changed:
+            self.taken -= share
+            self.changed.notify_all()
 
 
 class Runner:
-    def __init__(self, jobs: int = JOBS) -> None:
+    def __init__(self, jobs: int = JOBS, progress: Progress | None = None) -> None:
+        """Steps that `progress` knows to have passed don't run."""
         self.jobs = jobs
+        self.progress = progress
         self.outcomes: dict[str, Outcome] = {}
         self.unsteady: list[str] = []
         self.digest: list[str] = []  # what failed, in few lines
         self.lock = threading.Lock()
-        self.builds: dict[str, threading.Lock] = {}  # held while the prerequisite of this name runs
+        self.building = threading.Lock()  # two makes must not work on the same files
         self.stopped = False
         self.processes: set[subprocess.Popen] = set()
         self.began = time.monotonic()
@@ -94,19 +118,18 @@ class Runner:
         return sum(outcome.failed for outcome in self.outcomes.values())
 
     def run_groups(self, groups: list[Group]) -> None:
-        with self.pool(1) as background:
-            begun = []
-            for at, group in enumerate(groups):
-                if group.background:
-                    # Two makes must not work on the same files.
-                    for later in groups[at + 1 :]:
-                        if later.prerequisite not in (None, group.prerequisite):
-                            self.run_once(later.prerequisite)
-                    begun.append(background.submit(self.run_group, group))
-                else:
-                    self.run_group(group)
-            for each in begun:
-                each.result()
+        foreground = [group for group in groups if not group.background]
+        background = [group for group in groups if group.background]
+        # The first build has the machine to itself, since most steps wait for it.
+        if first := next((group.prerequisite for group in foreground if group.prerequisite), None):
+            self.build(first)
+        with self.pool(1) as beside:
+            computing = beside.submit(self.run_in_order, background)
+            self.run_in_order(foreground)
+            computing.result()
+        for step in [step for group in groups for step in group.steps if step.once_more]:
+            if step.name in self.outcomes and self.outcomes[step.name].failed:
+                self.run_again(step)
 
     @contextlib.contextmanager
     def pool(self, jobs: int) -> Iterator[concurrent.futures.Executor]:
@@ -118,32 +141,57 @@ class Runner:
                 self.stop()
                 raise
 
-    def run_group(self, group: Group) -> None:
+    def run_in_order(self, groups: list[Group]) -> None:
+        shares = Shares()
+
+        def run_with(step: Step, share: Fraction, background: bool) -> None:
+            try:
+                if self.run(step, background) and self.progress:
+                    self.progress.note(step.name, self.outcomes[step.name].passed)
+            finally:
+                shares.give(share)
+
+        with self.pool(self.jobs) as pool:
+            begun = []
+            for group in groups:
+                share = Fraction(1, min(group.jobs, self.jobs))
+                for step in self.steps_to_run(group):
+                    shares.take(share)
+                    begun.append(pool.submit(run_with, step, share, group.background))
+            for each in begun:
+                each.result()
+
+    def steps_to_run(self, group: Group) -> list[Step]:
+        """Builds what they need."""
         if not group.steps:
             # Tests that were lost must not look like tests that passed.
             self.outcomes[group.name] = Outcome(0, 1, 0)
             self.say(f"FAILED   {group.name}: there is nothing to run")
-            return
-        if group.prerequisite and not self.run_once(group.prerequisite, group.background):
-            self.outcomes[group.name] = Outcome(0, len(group.steps), 0)
-            self.say(f"FAILED   {group.name}: not built, so {len(group.steps)} steps can't run")
-            return
-        with self.pool(min(group.jobs, self.jobs)) as pool:
-            results = list(pool.map(functools.partial(self.run, background=group.background), group.steps))
-        again = [step for step, ok in zip(group.steps, results) if not ok and step.once_more]
-        for step in again:
-            self.run_again(step)
+            return []
+        before = self.progress.passed if self.progress else {}
+        self.outcomes.update({step.name: Outcome(before[step.name], 0, 0) for step in group.steps if step.name in before})
+        steps = [step for step in group.steps if step.name not in before]
+        if steps and group.prerequisite and not self.build(group.prerequisite, group.background):
+            self.outcomes[group.name] = Outcome(0, len(steps), 0)
+            self.say(f"FAILED   {group.name}: not built, so {len(steps)} steps can't run")
+            return []
+        return steps
 
-    def run_once(self, step: Step, background: bool = False) -> bool:
-        """Several groups may share a build."""
-        with self.builds.setdefault(step.name, threading.Lock()):
-            return self.outcomes[step.name].failed == 0 if step.name in self.outcomes else self.run(step, background)
+    def build(self, step: Step, background: bool = False) -> bool:
+        """Several groups may share a build, which runs once."""
+        if step.name not in self.outcomes:
+            with self.building:
+                if step.name not in self.outcomes:
+                    return self.run(step, background)
+        return self.outcomes[step.name].failed == 0
 
     def run_again(self, step: Step) -> None:
         first = LOGS / f"{step.name}.log"
         first.replace(first.with_suffix(".first.log"))
         if self.run(step):
             self.unsteady.append(step.name)
+            if self.progress:
+                self.progress.note(step.name, self.outcomes[step.name].passed)
 
     def say(self, text: str) -> None:
         minutes, seconds = divmod(int(time.monotonic() - self.began), 60)
@@ -155,15 +203,15 @@ class Runner:
         log = LOGS / f"{step.name}.log"
         started = time.monotonic()
         self.say(f"run      {step.name}")
-        code = self.execute(step, log, background)
+        code, cpu_seconds = self.execute(step, log, background)
         seconds = time.monotonic() - started
         lines = log.read_text(errors="replace").splitlines()
         passed, failed = count(lines, code)
         with self.lock:
-            self.outcomes[step.name] = Outcome(passed, failed, seconds)
+            self.outcomes[step.name] = Outcome(passed, failed, seconds, cpu_seconds)
             self.digest = [line for line in self.digest if not line.startswith(f"{step.name}: ")]
             if failed == 0:
-                self.say(f"ok       {step.name}: {passed} passed, {seconds:.0f} s")
+                self.say(f"ok       {step.name}: {passed} passed, {seconds:.0f} s, {cpu_seconds:.0f} s of CPU time")
                 return True
             self.say(f"FAILED   {step.name}: {passed} passed, {failed} failed, {seconds:.0f} s")
             self.print_failure(step, code, lines)
@@ -187,8 +235,8 @@ class Runner:
             print(f"        | {line}")
         sys.stdout.flush()
 
-    def execute(self, step: Step, log: Path, background: bool) -> int:
-        """Runs the step in a process group of its own, which ends with it."""
+    def execute(self, step: Step, log: Path, background: bool) -> tuple[int, float]:
+        """Runs the step in a process group of its own, which ends with it. Returns exit code and CPU time."""
         environment = {**os.environ, **SANITIZER_OPTIONS, **step.environment}
         # What this make was called with must not reach the builds.
         for name in ("MAKEFLAGS", "MAKELEVEL", "MFLAGS", "MODE", "ARGS"):
@@ -206,29 +254,31 @@ class Runner:
                 )
             except OSError as error:
                 print(f"can't be run: {error}", file=out)
-                return 127
+                return 127, 0
             self.processes.add(process)
             if self.stopped:
-                end_group(process)
+                kill_group(process)
             if background:
                 # Where Linux divides time among sessions first, `nice` counts only within one: see sched(7).
                 with contextlib.suppress(OSError):
                     Path(f"/proc/{process.pid}/autogroup").write_text(str(LOWEST_PRIORITY))
-            try:
-                code = process.wait(step.timeout_s)
-            except subprocess.TimeoutExpired:
-                end_group(process)
+            started = time.monotonic()
+            deadline = threading.Timer(step.timeout_s, kill_group, [process])
+            deadline.start()
+            _, status, usage = os.wait4(process.pid, 0)
+            deadline.cancel()
+            process.returncode = code = os.waitstatus_to_exitcode(status)
+            kill_group(process)
+            if time.monotonic() - started >= step.timeout_s:
                 print(f"\ntook longer than {step.timeout_s} s", file=out)
                 code = 124
-            else:
-                end_group(process)
             self.processes.discard(process)
-            return code
+            return code, usage.ru_utime + usage.ru_stime
 
     def stop(self) -> None:
         self.stopped = True
         for process in list(self.processes):
-            end_group(process)
+            kill_group(process)
 
     def print_sum(self) -> None:
         """The last line is `N passed, N failed`."""
@@ -238,19 +288,19 @@ class Runner:
             print("\n".join("    " + line for line in self.digest))
         longest = sorted(self.outcomes.items(), key=lambda item: -item[1].seconds)[:LONGEST_STEPS]
         print("longest: " + ", ".join(f"{name} {outcome.seconds:.0f} s" for name, outcome in longest))
-        print(f"{(time.monotonic() - self.began) / 60:.1f} minutes; logs are in build/test-logs")
+        cpu_minutes = sum(outcome.cpu_seconds for outcome in self.outcomes.values()) / 60
+        print(f"{(time.monotonic() - self.began) / 60:.1f} minutes, {cpu_minutes:.1f} of CPU time; logs are in build/test-logs")
         for name in self.unsteady:
             print(f"UNSTEADY {name}: failed, then passed alone; see build/test-logs/{name}.first.log")
         print(f"{self.passed} passed, {self.failed} failed", flush=True)
 
 
-def end_group(process: subprocess.Popen) -> None:
+def kill_group(process: subprocess.Popen) -> None:
     """Ends what is left of the step's own process group."""
     try:
         os.killpg(process.pid, signal.SIGKILL)
     except ProcessLookupError:
         pass
-    process.wait()
 
 
 def count(lines: list[str], code: int) -> tuple[int, int]:
