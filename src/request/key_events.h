@@ -89,7 +89,7 @@ struct KeyEvent {
 // The events of a transaction over several partitions.
 struct JointKeyEvents {
   std::vector<KeyEvent> events;      // in their order
-  std::vector<uint32_t> partitions;  // that have some; the core of the first one publishes them all
+  std::vector<uint32_t> partitions;  // that wait for them; the first one's core publishes them
   // Only that core knows:
   size_t missing = 0;     // partitions that haven't published what comes before
   bool is_final = false;  // one of them says so

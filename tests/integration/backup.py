@@ -513,14 +513,17 @@ def what_was_flushed_is_not_in_a_backup():
 
 @test
 def a_full_disk():
-    disk = SmallDisk(500 * MIB, disk_reserve_bytes="32mb")
+    disk = SmallDisk(700 * MIB, disk_reserve_bytes="64mb")
     disk.server.options["backup_dir"] = disk.server.directory / "backups"
     disk.restart()
     with disk.server.client() as c:
-        for i in range(60):
+        for i in range(90):
             c("SET", f"k{i}", random.randbytes(MIB))
         equal(c("SAVE"), "OK")  # the stores have their room
-        disk.others(disk.size - disk.server.disk_bytes() - 60 * MIB)
+    disk.restart()  # so that the server knows their size
+    with disk.server.client() as c:
+        # Writes need the reserve and room to compact the store, 154 MiB. The backup would leave 115.
+        disk.fill(but=205 * MIB)
         error = c.error("BACKUP", "TO", "one")
         assert "no room" in error and "disk-reserve-bytes" in error, error
         equal(c("SET", "k", "v"), "OK")

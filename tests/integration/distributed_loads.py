@@ -48,7 +48,7 @@ def random_command() -> tuple:
             ("MSET", s, number, t, word), ("MSETNX", s, 1, t, 2), ("MGET", s, t, l), ("APPEND", s, word), ("INCR", s),
             ("SETRANGE", s, number, word), ("BITOP", "XOR", key("s"), s, t), ("LCS", s, t), ("GETDEL", s),
             ("RPUSH", l, word, number), ("LMOVE", l, m, "LEFT", "RIGHT"), ("LMPOP", 2, l, m, "RIGHT"), ("LINSERT", l, "AFTER", word, 1),
-            ("BLMOVE", l, m, "RIGHT", "LEFT", 0.001), ("SORT", l, "ALPHA", "STORE", m), ("SORT", l, "BY", "nosort", "GET", f"{{{A}}}*"),
+            ("BLMOVE", l, m, "RIGHT", "LEFT", 0.001), ("SORT", l, "ALPHA", "STORE", m), ("SORT", l, "ALPHA", "GET", f"{{{A}}}*"),
             ("SADD", e, word, number), ("SMOVE", e, f, word), ("SUNIONSTORE", key("e"), e, f), ("SINTERCARD", 2, e, f),
             ("HSET", h, word, number), ("HDEL", h, word), ("HPEXPIREAT", h, 4_000_000_000_000, "FIELDS", 1, word),
             ("ZADD", z, number, word), ("ZUNIONSTORE", key("z"), 2, z, y), ("ZMPOP", 2, z, y, "MIN"), ("ZRANGESTORE", z, y, 0, 2),

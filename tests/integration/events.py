@@ -706,6 +706,19 @@ def what_happens_in_several_partitions_is_told_in_order():
 
 
 @test
+def a_script_is_answered_after_the_events_of_keys_that_it_has_not_declared():
+    if IS_REDIS:
+        return
+    server = Server(cores=2, partitions=8)
+    listener = Listener(server)
+    with server.client() as client:
+        for i in range(scaled(300)):
+            # Each script is new, so it begins on one partition and takes the others when it needs them.
+            client("EVAL", f"for i = 0, {i % 3} do redis.call('SET', 'n' .. ({i} + i), 1) end", 0)
+            equal(listener.events(), [f"set n{i + j}" for j in range(i % 3 + 1)])
+
+
+@test
 def a_lost_leader_holds_up_nobody():
     """What was to be told together with a partition that another node leads now is told without it."""
     if IS_REDIS:

@@ -27,10 +27,10 @@ class SmallDisk:
         new.write_text(str(self.size - taken))
         new.rename(self.file)
 
-    def fill(self) -> None:
-        """Others take whatever is free."""
+    def fill(self, but: int = 0) -> None:
+        """Others take whatever is free, but for so many bytes."""
         used = sum(path.stat().st_size for path in self.server.directory.rglob("*") if path.is_file())
-        self.others(self.size - used)
+        self.others(self.size - used - but)
 
     def start(self) -> None:
         self.server.launch(self.environment)

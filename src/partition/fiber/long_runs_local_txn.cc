@@ -130,7 +130,10 @@ void LongRuns::EndLocalTxn() {
   LocalTxn* const local_txn = ended->local_txn.get();
   // The reply of one that began on this partition waits here for all that it has used, also if it
   // has only read.
-  if (ended->done && local_txn->used_count() > 1) local_txn->Change();
+  if (ended->done && local_txn->used_count() > 1) {
+    local_txn->Change();
+    local_txn->WaitAtHome();
+  }
   LocalTxnResult result;
   local_txn->End(ended->caller.get(), ended->replies, &ended->outcome, &result);
   if (ended->local_txn_done) {

@@ -91,6 +91,10 @@ void LocalTxn::PassOnEvents() {
     Partition* const owner = Of(KeySlot(event.key));
     if (std::find(owners.begin(), owners.end(), owner) == owners.end()) owners.push_back(owner);
   }
+  // A reply that waits at the home partition alone has to wait there for the others' events, too.
+  if (waits_at_home_ && !owners.empty() && std::ranges::count(owners, home_) == 0) {
+    owners.push_back(home_);
+  }
   if (owners.size() < 2) {
     for (KeyEvent& event : events_) owners[0]->AddKeyEvent(std::move(event));
     events_.clear();

@@ -70,6 +70,9 @@ class LocalTxn {
   // From now on nothing of others is in front of them.
   void Separate();
 
+  // The reply waits only for the gate of the home partition.
+  void WaitAtHome() { waits_at_home_ = true; }
+
   // Runs one of the request's commands.
   void Run(const Request& request, const Caller& caller, std::string* reply, Outcome* outcome);
   // The request is over: keeps its replies if it is to run once, and finds what they wait for.
@@ -113,6 +116,7 @@ class LocalTxn {
   std::vector<Member> members_;  // in the same order
   bool changes_ = false;
   bool logs_ = false;
+  bool waits_at_home_ = false;
   std::vector<KeyEvent> events_;
   std::optional<Blocked> blocked_;
 };
