@@ -143,6 +143,7 @@ bool Group::ready() const { return core_->ready(); }
 Standing Group::standing() const { return core_->standing(); }
 const Membership& Group::membership() const { return core_->membership(); }
 bool Group::changing() const { return core_->changing(); }
+bool Group::transfer_waits() const { return core_->transfer_waits(); }
 uint64_t Group::membership_index() const { return core_->membership_index(); }
 std::optional<PeerStatus> Group::StatusOf(NodeId peer) const { return core_->StatusOf(peer); }
 uint64_t Group::first_index() const { return core_->log().first_index(); }

@@ -101,6 +101,8 @@ class Group {
   const Membership& membership() const;
   // Whether a change of membership is not complete: it is joint, or its entry is not committed.
   bool changing() const;
+  // Whether a transfer of the leadership waits for EndTransferWait.
+  bool transfer_waits() const;
   // The entry that has made the membership; 0: the log doesn't have it.
   uint64_t membership_index() const;
 

@@ -59,7 +59,8 @@ raft::Refusal Replica::Transfer(raft::NodeId to) {
 }
 
 void Replica::EndTransferWait() {
-  if (!frozen_) Step(raft::EndTransferWait{});
+  // Each step makes a partition that transfers its leadership ask again in the next turn.
+  if (!frozen_ && group_->transfer_waits()) Step(raft::EndTransferWait{});
 }
 
 void Replica::Compact(uint64_t index) {

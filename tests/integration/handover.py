@@ -11,8 +11,8 @@ import socket
 import threading
 import time
 
-from harness import Server, equal, long, main, scaled, test, wait_for
-from nodes import cluster, hand_over, leader_of, node_id, others, spread_leaders
+from harness import SLOWNESS, Server, equal, long, main, scaled, test, wait_for
+from nodes import cluster, hand_over, leader_of, node_id, others, paused, raft, spread_leaders
 from resp import Client, Closed
 from slots import key_of
 
@@ -215,6 +215,23 @@ def also_at_a_leader_that_has_just_been_restarted():
         equal(c("UNLOCK", "l", "holder"), 1)
         token = waiter.read()
         assert isinstance(token, int), token
+
+
+@test
+def a_leader_that_waits_for_its_successor_takes_no_processor_time():
+    nodes = cluster(partitions=1, cluster_election_timeout=1500)
+    leader = leader_of(nodes)
+    successor = others(nodes, leader)[0]
+    name = node_id(successor)
+    with leader.client() as c:
+        c("SET", "k", "v")
+        with paused(successor):
+            before = leader.cpu_seconds()
+            c.ask("CLUSTER", "TRANSFER", 0, name)
+            equal(c("SET", "k", "v"), "OK")  # when the transfer has timed out
+            taken = leader.cpu_seconds() - before
+    equal(raft(leader)["role"], "leader")
+    assert taken < 0.15 * SLOWNESS, taken
 
 
 main()
