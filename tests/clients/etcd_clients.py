@@ -22,6 +22,7 @@ sys.path.insert(0, str(HERE.parent / "integration"))
 from etcd_json import etcd_cluster, etcd_of, etcd_server  # noqa: E402
 from harness import ROOT, Server, equal, long, main, temp_dir, test, wait_for  # noqa: E402
 from nodes import leader_of, node_id, others  # noqa: E402
+from npm import install_node_modules  # noqa: E402
 
 DEBIANS_PYTHON = "/usr/bin/python3"  # which need not be the first in $PATH
 DEBIANS_GO = Path("/usr/share/gocode")
@@ -275,6 +276,7 @@ def etcdctl_with_tls_and_a_user():
 
 @test
 def etcd3_of_npm_and_of_python_and_patroni():
+    install_node_modules()
     passes(["node", HERE / "etcd-node.js"], [DEBIANS_PYTHON, HERE / "etcd_python.py"], [DEBIANS_PYTHON, HERE / "etcd_patroni.py"])
 
 

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from harness import ROOT, Closed, ReplyError, wait_for
 from nodes import leader_of
+from npm import install_node_modules
 
 HERE = Path(__file__).resolve().parent
 LIBRARIES = ROOT / "utils/clients"
@@ -21,6 +22,7 @@ class Examples:
     """Starts the programs; those of Python and of Node.js in turn."""
 
     def __init__(self, nodes):
+        install_node_modules()
         self.nodes = nodes
         addresses = ",".join(f"127.0.0.1:{node.port}" for node in nodes)
         paths = {"PYTHONPATH": str(LIBRARIES / "python"), "NODE_PATH": str(HERE / "node_modules")}

@@ -484,7 +484,7 @@ def a_damaged_end_is_told():
         for i in range(100):
             c("SET", f"k{i}", "x" * 100)
     archived(server)
-    segment = max(archive.rglob("*.wal"), key=lambda path: path.read_bytes().count(b"x" * 100))
+    segment = max(path for path in archive.rglob("*.wal") if b"x" * 100 in path.read_bytes())  # the last one
     whole = bytearray(segment.read_bytes())
     whole[whole.index(b"x" * 100)] ^= 1
     segment.write_bytes(whole)

@@ -340,18 +340,22 @@ def _on_alarm(*_):
 def _end_servers() -> list[str]:
     """Ends what runs; what was wrong with it."""
     faults = []
+    running = []
     for server in _servers:
         process = server.process
         if process is None:
             continue
-        if server.exit_expected and process.poll() is not None:
-            continue
         code = process.poll()
-        if code is not None:
+        if code is None:
+            running.append(server)
+        elif not server.exit_expected:
             faults.append(f"the server on port {server.port} had ended by itself with {code}")
-            continue
-        process.send_signal(signal.SIGCONT)
-        process.terminate()
+    # All at once: one after the other, each would wait to hand its partitions to a node that has ended.
+    for server in running:
+        server.process.send_signal(signal.SIGCONT)
+        server.process.terminate()
+    for server in running:
+        process = server.process
         try:
             code = process.wait(STOP_DEADLINE_S)
         except subprocess.TimeoutExpired:
