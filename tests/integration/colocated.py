@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Requests over several partitions in a cluster, by clients of any node: leaders come together for them."""
+"""Requests over several partitions in a cluster, by clients of any node: leaders are colocated for them."""
 
 # also under: tsan asan
 
@@ -161,7 +161,7 @@ def wait_blocked(client: Client, count: int) -> None:
 
 
 @test
-def who_waits_at_a_follower_holds_up_nobody_after_an_election():
+def a_wait_at_a_follower_holds_up_nobody_after_an_election():
     leader, other, follower = cluster(partitions=PARTITIONS, cores=1)
     lead_all(leader, PARTITIONS)
     with follower.client() as waits, follower.client(timeout=2 * PATIENCE) as c:

@@ -9,7 +9,7 @@ import signal
 import time
 
 from backups import ARCHIVE, archived, moment, recovered, restore, take
-from distributed_loads import KEYS, PARTITIONS, A, B, Bank, C, D, far, random_command, transaction, wait_blocked, whole, whole_partitions
+from distributed_loads import KEYS, PARTITIONS, A, B, Bank, C, D, count_distributed, random_command, transaction, wait_blocked, whole, whole_partitions
 from harness import PATIENCE, ReplyError, Server, equal, long, main, scaled, temp_dir, test, wait_for, working
 from nodes import cluster, paused, raft, spread_leaders
 
@@ -39,7 +39,7 @@ def compare_with_one_node(count: int, **options) -> None:
         commands = [random_command() for _ in range(random.choice([1, 1, 2, 6]))]
         requests = commands if len(commands) == 1 else [("MULTI",), *commands, ("EXEC",)]
         equal(repr(random.choice(clients).pipeline(requests)), repr(alone.pipeline(requests)), str(commands))
-    assert are_apart(nodes) and far(nodes) > scaled(count) // 4
+    assert are_apart(nodes) and count_distributed(nodes) > scaled(count) // 4
     expected = whole(alone)
     equal(whole(clients[0]), expected)
     for each in nodes:
@@ -64,7 +64,7 @@ def also_with_values_that_leave_memory():
 
 
 @test
-def leaders_come_together_as_a_habit_or_when_a_request_needs_that():
+def leaders_are_colocated_by_rebalance_or_when_a_request_needs_that():
     nodes = apart()
     with nodes[1].client() as c:
         equal(c("MSET", A, 1, B, 2), "OK")
@@ -81,7 +81,7 @@ def leaders_come_together_as_a_habit_or_when_a_request_needs_that():
             assert not are_apart(nodes), request[0]
             spread_leaders(nodes)
         equal(c("CONFIG", "SET", "rebalance", "yes"), "OK")
-        wait_for("they come together", lambda: c("MGET", A, B) == [b"1", b"2"] and not are_apart(nodes))
+        wait_for("they are colocated", lambda: c("MGET", A, B) == [b"1", b"2"] and not are_apart(nodes))
 
 
 @test
@@ -179,7 +179,7 @@ def keys_expire_and_memory_is_bounded():
 
 
 @test
-def once_keeps_its_reply_with_the_decision():
+def once_keeps_its_reply_with_the_commit():
     nodes = apart()
     for each in nodes:
         with each.client() as c:
@@ -209,7 +209,7 @@ def scripts_get_the_keys_that_they_come_to():
 
 
 @test
-def who_waits_is_served_in_his_turn():
+def waiting_clients_are_served_in_order():
     nodes = apart()
     with nodes[0].client() as c:
         waiting = [nodes[i % 3].client() for i in range(6)]
@@ -238,7 +238,7 @@ def who_waits_is_served_in_his_turn():
 
 
 @test
-def who_waits_is_not_refused_for_memory():
+def a_waiting_client_is_not_refused_for_memory():
     nodes = apart()
     with nodes[0].client() as c, nodes[0].client() as waits:
         waits.send("BLMOVE", B, C, "LEFT", "LEFT", 0.5 * PATIENCE)
@@ -249,7 +249,7 @@ def who_waits_is_not_refused_for_memory():
 
 
 @test
-def who_waits_is_not_refused_for_a_busy_script():
+def a_waiting_client_is_not_refused_for_a_busy_script():
     nodes = apart(busy_reply_threshold=50)
     with nodes[0].client() as c, nodes[0].client() as waits, nodes[2].client() as runs:
         waits.send("BLPOP", B, C, 0.5 * PATIENCE)
@@ -372,11 +372,11 @@ def nobody_sees_half_and_nobody_starves():
 
 
 @test
-def who_needs_one_node_only_gets_his_turn():
+def a_local_request_gets_its_turn():
     nodes = apart()
     clients = [nodes[i % 3].client() for i in range(6)]
     with working(*[lambda c=c: c("MSET", A, 2, B, 2) for c in clients]):
-        wait_for("they are at work", lambda: far(nodes) > 10)
+        wait_for("they are at work", lambda: count_distributed(nodes) > 10)
         for each in nodes[:2]:
             with each.client() as c:
                 c.send("MSET", A, 1, D, 1)
@@ -415,7 +415,7 @@ def all_or_nothing_when_many_nodes_fail():
 
 @long
 @test
-def backups_moments_and_a_recovery_have_whole_transactions():
+def backups_restores_to_a_time_and_a_recovery_have_whole_transactions():
     archive = temp_dir() / "archive"
     nodes = apart(log_archive_dir=archive, **ARCHIVE)
     bank = Bank(nodes, 12, lenient=True)
@@ -452,7 +452,7 @@ def a_watch_sees_a_swap_that_is_prepared():
             seen = int(c("GET", D))
             swaps.send("SWAPDB", 0, 1)
             time.sleep(0.0005)  # so that EXEC often comes while the swap is under way
-            result = transaction(c, ("INCRBY", A, 0))  # waits for the decision
+            result = transaction(c, ("INCRBY", A, 0))  # waits for the commit
             assert result in (None, [seen]), (seen, result)
             equal(swaps.read(), "OK")
 
@@ -468,21 +468,21 @@ def is_cached_by(read) -> None:
 
 
 @test
-def a_cache_hears_of_the_keys_of_a_script_that_is_handed_over():
+def a_cache_hears_of_the_keys_of_a_script_that_starts_over():
     is_cached_by(lambda c: c("EVAL", f"redis.call('incr', '{B}') return redis.call('get', KEYS[1])", 1, A))
 
 
 @test
-def a_cache_hears_of_keys_behind_such_a_script_in_a_transaction():
+def a_cache_hears_of_keys_after_such_a_script_in_a_transaction():
     is_cached_by(lambda c: transaction(c, ("EVAL", f"return redis.call('incr', '{B}')", 0), ("GET", A))[1])
 
 
 @test
-def locks_end_in_a_slot_that_is_always_held():
+def locks_end_in_a_slot_that_is_always_latched():
     nodes, lock = apart(), f"{{{B}}}lock"
     writers = [each.client() for each in nodes * 2]
     with nodes[0].client() as c, working(*(lambda each=each: each.ask("MSET", B, 1, C, 1) for each in writers)):
-        wait_for("they are at work", lambda: far(nodes) > 50)
+        wait_for("they are at work", lambda: count_distributed(nodes) > 50)
         c("LOCK", lock, "dead", 300)
         assert c("LOCK", lock, "next", HOUR, "WAIT", 4000 * PATIENCE) is not None
         c("SESSION", "OPEN", D, HOUR)
@@ -496,7 +496,7 @@ def once_keeps_that_a_key_had_changed():
     nodes = apart()
     for number, each in enumerate(nodes[:2]):
         with each.client() as c:
-            for other in (f"{{{A}}}n", D, B):  # one partition, near, far
+            for other in (f"{{{A}}}n", D, B):  # one partition, local, distributed
                 request = ("ONCE", number), ("IFREV", A, 0), ("INCR", other)
                 for change in (("SET", A, 1), ("DEL", A)):
                     c(*change)
@@ -505,20 +505,20 @@ def once_keeps_that_a_key_had_changed():
 
 
 @test
-def rights_are_asked_again_when_the_keys_are_held():
+def rights_are_asked_again_when_the_keys_are_latched():
     nodes = apart()
     with nodes[0].client() as admin, nodes[1].client() as busy, nodes[1].client() as other:
         admin("ACL", "SETUSER", "ann", "on", ">pw", "~*", "+@all", "-flushall")
-        near, distant = (nodes[0].client(user="ann", password="pw") for _ in range(2))
+        local, distributed = (nodes[0].client(user="ann", password="pw") for _ in range(2))
         busy.send("EVAL", "while true do end", 1, B)
         assert busy.is_silent(0.2)
-        near.send("SET", B, 1)
-        distant.send("MSET", B, 1, C, 1)
-        assert distant.is_silent(0.1)
+        local.send("SET", B, 1)
+        distributed.send("MSET", B, 1, C, 1)
+        assert distributed.is_silent(0.1)
         admin("ACL", "SETUSER", "ann", "resetkeys")
         wait_for("the leader knows", lambda: b"~*" not in other("ACL", "GETUSER", "ann"))
         other("SCRIPT", "KILL")
-        equal([str(each.read())[:6] for each in (near, distant)], ["NOPERM"] * 2)
+        equal([str(each.read())[:6] for each in (local, distributed)], ["NOPERM"] * 2)
 
 
 @test
@@ -549,9 +549,9 @@ def another_request_with_its_id_leaves_a_waiting_one_alone():
 
 
 @test
-def who_waits_keeps_his_place_while_no_slots_are_given():
+def a_waiting_client_keeps_its_place_while_no_latches_are_granted():
     nodes = apart()
-    first, second, holder, near, c = (nodes[0].client() for _ in range(5))
+    first, second, holder, local, c = (nodes[0].client() for _ in range(5))
     beside = next(key for key in map(str, range(100)) if c("CLUSTER", "KEYSLOT", key) < 16384 // PARTITIONS)
     for waiter, keys in ((first, (A, B)), (second, (A,))):
         waiter.send("BLPOP", *keys, 0)
@@ -559,7 +559,7 @@ def who_waits_keeps_his_place_while_no_slots_are_given():
     with paused(nodes[2]):
         holder.send("MSET", beside, 1, C, 1)
         time.sleep(0.05)
-        near.send("MSET", beside, 2, D, 2)  # waits for that one, and no other may go first
+        local.send("MSET", beside, 2, D, 2)  # waits for that one, and no other may go first
         time.sleep(0.01)
         c("RPUSH", A, "x")
         time.sleep(0.1)  # so that the first one is tried meanwhile

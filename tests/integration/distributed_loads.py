@@ -12,7 +12,7 @@ PARTITIONS = 4
 KEYS = A, B, C, D = [key_of(partition, PARTITIONS) for partition in range(PARTITIONS)]
 
 
-def far(nodes: list[Server]) -> int:
+def count_distributed(nodes: list[Server]) -> int:
     """How many distributed transactions have run."""
     counts = []
     for each in nodes:

@@ -293,10 +293,10 @@ def all_nodes_serve_the_leaders_keys_until_another_one_leads():
 def writes_wait_for_a_round_also_when_reads_are_local():
     leader, *rest = cluster(partitions=2, cores=1, reads="local")
     lead_all(leader, 2)
-    with make_cache(leader) as c, cache_of(leader) as spread, paused(rest[0]), paused(rest[1]):
+    with make_cache(leader) as c, cache_of(leader) as several, paused(rest[0]), paused(rest[1]):
         c.send("SET", "k", 1)
-        spread.send("MSET", key_of(0, 2), 1, key_of(1, 2), 1)
-        for reply in (c.read(), spread.read()):
+        several.send("MSET", key_of(0, 2), 1, key_of(1, 2), 1)
+        for reply in (c.read(), several.read()):
             assert isinstance(reply, ReplyError), reply
 
 

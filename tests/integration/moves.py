@@ -49,7 +49,7 @@ def moves_at_once_and_a_split_behind_them_all_count():
 
 
 @test
-def heirs_have_voters_from_their_first_moment():
+def children_have_voters_from_their_start():
     nodes = stay(ready(placed(size=3, factor=2, partitions=1, even=False)))
     voters = places(nodes[0])[0]["voters"]
     for asked in nodes:
@@ -93,7 +93,7 @@ def both_count_when_the_meta_leader_dies_between_two():
 
 @long
 @test(120)
-def heirs_stay_where_their_ancestor_was_put():
+def children_stay_where_their_parent_was_put():
     nodes = ready(placed(size=4, factor=2, partitions=2, cores=2))
     here, there = (row["voters"] for row in places(nodes[0]))
     with nodes[0].client() as c:

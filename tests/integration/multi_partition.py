@@ -372,7 +372,7 @@ def waiting_for_keys_of_several_partitions():
 
 
 @test
-def a_wait_in_vain_may_have_no_reply():
+def a_wait_that_times_out_may_have_no_reply():
     s = server()
     # A message to the other core is on its way when the request behind it begins.
     listeners = [s.client() for _ in range(4)]
@@ -415,7 +415,7 @@ def what_comes_as_a_wait_ends_is_for_the_next():
 
 
 @test
-def who_left_before_the_wait_began_takes_nothing():
+def a_client_that_left_before_the_wait_began_takes_nothing():
     """The client has sent much behind its BLPOP, so it isn't read, and a script keeps a partition busy meanwhile."""
     first, second = apart()
     s = server(busy_reply_threshold=60_000)
@@ -435,7 +435,7 @@ def who_left_before_the_wait_began_takes_nothing():
 
 
 @test
-def who_waits_for_another_type_holds_up_nobody():
+def a_wait_for_another_type_holds_up_nobody():
     s = server()
     a, b = apart()
     with s.client() as c, s.client() as lists, s.client() as also, s.client() as sets:
@@ -455,7 +455,7 @@ def who_waits_for_another_type_holds_up_nobody():
 
 
 @test
-def who_has_waited_longest_is_served_beside_another_type():
+def the_longest_wait_is_served_beside_another_type():
     """One that waits for another type, and is called for another key, lets nobody past those in front of it."""
     s = server()
     a, b, c, d = sorted(({partition_of(name): name for name in names(200)}).values(), key=partition_of)[:4]
@@ -763,7 +763,7 @@ def clients_of_all_cores():
 
 @long
 @test
-def who_moves_to_another_core_holds_up_nobody():
+def a_client_that_moves_to_another_core_holds_up_nobody():
     """What such a client has sent already runs there in between, while other cores want all partitions."""
     s = Server(partitions=3, cores=3)
     stop = threading.Event()

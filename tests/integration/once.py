@@ -584,7 +584,7 @@ def a_repetition_that_waits_at_the_next_leader_until_its_receipt_has_ended_is_in
 
 
 @test
-def no_far_transaction_is_repeated_whose_receipt_has_ended():
+def no_distributed_transaction_is_repeated_whose_receipt_has_ended():
     nodes = cluster(partitions=3, rebalance="no")
     keys = [[key for i in range(200) if partition_of(key := f"k{i}", 3) == p][:32] for p in (1, 2)]
     script = "redis.call('incr', KEYS[1]) return redis.call('incr', KEYS[2])"
@@ -614,7 +614,7 @@ def no_far_transaction_is_repeated_whose_receipt_has_ended():
 
 
 @test
-def no_far_request_that_may_wait_is_repeated_whose_receipt_has_ended():
+def no_distributed_request_that_may_wait_is_repeated_whose_receipt_has_ended():
     nodes = cluster(partitions=3, rebalance="no")
     keys = [[key for i in range(200) if partition_of(key := f"k{i}", 3) == p][:32] for p in (1, 2)]
     answers = []
@@ -647,7 +647,7 @@ def no_far_request_that_may_wait_is_repeated_whose_receipt_has_ended():
 
 @long
 @test
-def no_far_request_is_answered_unblocked_that_its_lost_leader_has_served():
+def no_distributed_request_is_answered_unblocked_that_its_lost_leader_has_served():
     nodes = cluster(partitions=3, rebalance="no")
     keys = [[key for i in range(200) if partition_of(key := f"k{i}", 3) == p][:32] for p in (1, 2)]
     moved = {}  # by client

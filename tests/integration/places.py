@@ -9,7 +9,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from backups import ARCHIVE, archived, restore, run, take
-from distributed_loads import KEYS, PARTITIONS, A, B, Bank, C, D, far, random_command, transaction, wait_blocked, whole, whole_partitions
+from distributed_loads import KEYS, PARTITIONS, A, B, Bank, C, D, count_distributed, random_command, transaction, wait_blocked, whole, whole_partitions
 from harness import ReplyError, Server, equal, long, main, ports, scaled, temp_dir, test, wait_for, working
 from nodes import cluster, lead_all, lead_meta, members, node, node_id, others, raft, spread_leaders, voters
 from placed import copies, hears_no_more, move, placed, places, plan, plan_value, rests, stay, without
@@ -58,7 +58,7 @@ def every_node_serves_every_command():
     equal(whole(clients[1]), whole(alone))
     whole_partitions(nodes[2])
     equal([c("CLUSTER", "READY") for c in clients], ["OK"] * 4)
-    assert far(nodes) > 0 and rests(nodes, 2, leaders=False), "nothing was copied for that"
+    assert count_distributed(nodes) > 0 and rests(nodes, 2, leaders=False), "nothing was copied for that"
 
 
 @test
@@ -215,7 +215,7 @@ def a_script_that_wants_a_partition_without_a_majority_stops_no_other():
         c.send("EVAL", f"redis.call('set', KEYS[1], 1) return redis.call('set', '{A}', 1)", 1, D)
         equal(answer(other, "SET", f"{{{D}}}other", 1), "OK")
         assert isinstance(c.read(timeout=20), ReplyError)
-        # Its own keys may be held until the other partition can say how it ended.
+        # Its own keys may be latched until the other partition can say how it ended.
         nodes[0].start()
         assert answer(other, "MGET", A, D) in ([None, None], [b"1", b"1"])
 
@@ -250,7 +250,7 @@ def nodes_that_have_left_elect_nobody():
 
 
 @test
-def a_node_learns_what_became_of_parts_that_it_never_had():
+def a_node_learns_the_commit_status_of_parts_that_it_never_had():
     options = {"replication_factor": 2, "cores": 1, "rebalance": "no", "flush_interval_ms": HOUR // 60}
     nodes = cluster(size=2, partitions=PARTITIONS, **options)
     with nodes[0].client() as c:
@@ -259,7 +259,7 @@ def a_node_learns_what_became_of_parts_that_it_never_had():
         nodes.append(node(nodes[0], **options))
         wait_for("it has arrived", lambda: members(nodes[2], 3))
         c("MSET", A, 49, B, 49)
-        equal((far(nodes), copies(nodes[2])), (0, set()), "the same voters: they are near")
+        equal((count_distributed(nodes), copies(nodes[2])), (0, set()), "the same voters: they are local")
         move(nodes, 0, nodes[1:])
         wait_for("it leads", lambda: c.ask("CLUSTER", "TRANSFER", 0, node_id(nodes[2])) and raft(nodes[2])["role"] == "leader")
         equal(answer(c, "MGET", A, B), [b"49", b"49"])
@@ -372,7 +372,7 @@ def partitions_stay_gathered_while_requests_need_that_and_no_longer():
 
 @long
 @test
-def a_gathering_needs_no_copy_of_an_ancestor():
+def a_gathering_needs_no_copy_of_a_parent():
     nodes = stay(placed(size=3, factor=2, partitions=2, borrow_max_bytes=0))
     request = ("EVAL", "return redis.call('dbsize')", 2, A, D)
     for partition in range(2):
@@ -418,7 +418,7 @@ def backups_and_snapshot_files_have_everything():
 
 
 @test
-def backups_are_of_one_moment_also_when_two_nodes_make_one():
+def backups_are_a_consistent_cut_also_when_two_nodes_make_one():
     nodes = placed(cores=2)
     bank = Bank(nodes, 12, lenient=True)
     with working(*bank.works()), ThreadPoolExecutor() as pool:
@@ -543,7 +543,7 @@ def a_busy_node_gives_leaders_away():
     equal(leaders(), 1)
     with working(lambda: client.ask("EVAL", "for i = 1, 3000000 do end", 1, A)):
         wait_for("each leads one", lambda: leaders() == 3)
-    wait_for("they come together for requests", lambda: client.ask("MGET", *KEYS) and leaders() == 1)
+    wait_for("they are colocated for requests", lambda: client.ask("MGET", *KEYS) and leaders() == 1)
 
 
 def moves_among_faults(rounds: int) -> None:

@@ -94,14 +94,14 @@ def lose_entries(leader: Server, rest: list[Server]) -> None:
 
 @long
 @test
-def what_one_node_knows_of_an_ancestor_holds_for_the_log_of_another():
+def what_one_node_knows_of_a_parent_holds_for_the_log_of_another():
     leader, late, *rest = three_partitions(5)
     late.kill()
     lose_a_transaction(leader, rest)
     with rest[0].client() as c:
-        outrun(c, key_of(0, 64))  # for the other heir
+        outrun(c, key_of(0, 64))  # for the other child
         c("CLUSTER", "SPLIT", 0)
-    time.sleep(1)  # the ancestor's log is gone
+    time.sleep(1)  # the parent's log is gone
     late.start()
     wait_for("it has heard of it", lambda: len(shape(late)) == 4)
     wait_for("it has its part", lambda: raft(late, "partition_1")["applied"] == raft(rest[0], "partition_1")["applied"])
@@ -115,7 +115,7 @@ def what_one_node_knows_of_an_ancestor_holds_for_the_log_of_another():
 
 @long
 @test
-def a_part_is_not_void_for_what_a_deposed_leader_has_in_the_place_of_another():
+def a_part_is_not_aborted_for_what_a_deposed_leader_has_in_the_place_of_another():
     leader, *rest = three_partitions(3)
     lose_entries(leader, rest)
     lead_all(rest[0], 3)
@@ -155,7 +155,7 @@ def a_node_takes_less_of_a_partition_than_it_has_given_away():
 
 @long
 @test
-def half_of_a_far_transaction_is_told_of_after_a_split():
+def half_of_a_distributed_transaction_is_told_of_after_a_split():
     nodes = ready(stay(placed(size=2, factor=1, partitions=2, flush_interval_ms=100)))
     survivor, donor = without(nodes, 1), without(nodes, 0)
     donor.terminate()
@@ -183,7 +183,7 @@ def half_of_a_transaction_behind_one_that_is_left_out_is_told_of():
     wait_for("it leads", lambda: raft(other, "partition_2")["role"] == "leader")
     with paused(other):
         survivor.start()  # nobody sends it partition 2
-        wait_for("the second one is in force", lambda: raft(survivor)["commit"] == raft(leader)["commit"])
+        wait_for("the second one is final", lambda: raft(survivor)["commit"] == raft(leader)["commit"])
         leader.kill()
         survivor.terminate()
     other.kill()
@@ -211,9 +211,9 @@ def one_half_of_a_split_is_made_of_two_that_were_merged_before():
         # So that the small child waits behind no other snapshot.
         wait_for("it leads", lambda: c.ask("CLUSTER", "TRANSFER", 0, node_id(third)) and raft(third)["role"] == "leader")
         c("SET", first, "new")
-    time.sleep(1)  # the ancestors' logs are gone
+    time.sleep(1)  # the parents' logs are gone
     survivor.start()
-    wait_for("it has one heir", lambda: shape(survivor) == shape(third) and raft(survivor)["applied"] == raft(third)["applied"])
+    wait_for("it has one child", lambda: shape(survivor) == shape(third) and raft(survivor)["applied"] == raft(third)["applied"])
     kill(nodes)
     recovered(survivor)
     with survivor.client() as c:
@@ -222,7 +222,7 @@ def one_half_of_a_split_is_made_of_two_that_were_merged_before():
 
 @long
 @test
-def later_writes_are_not_put_on_a_transaction_that_may_have_been_void():
+def later_writes_are_not_put_on_a_transaction_that_may_have_aborted():
     leader, *rest = three_partitions(3)
     lose_a_transaction(leader, rest)
     leader.start()
@@ -236,7 +236,7 @@ def later_writes_are_not_put_on_a_transaction_that_may_have_been_void():
 
 @long
 @test
-def a_transaction_that_an_ancestor_has_lost_stays_void():
+def a_transaction_that_a_parent_has_lost_stays_aborted():
     slow = {"flush_interval_ms": 3_600_000, "cluster_snapshot_rate": "1mb"}
     nodes = ready(cluster(size=5, replication_factor=5, partitions=2, cores=1, rebalance="no", **slow))
     leader, survivor, donor, *rest = nodes
@@ -253,7 +253,7 @@ def a_transaction_that_an_ancestor_has_lost_stays_void():
         outrun(c, a)
         equal(c("MGET", a, b), [b"old", b"old"])
         c("CLUSTER", "SPLIT", 0)
-    time.sleep(1)  # the ancestor's log is gone
+    time.sleep(1)  # the parent's log is gone
     survivor.start()
     wait_for("it has heard of it", lambda: len(shape(survivor)) == 3)
     wait_for("it has its part", lambda: raft(survivor, "partition_1")["applied"] == raft(donor, "partition_1")["applied"])
@@ -265,7 +265,7 @@ def a_transaction_that_an_ancestor_has_lost_stays_void():
 
 @long
 @test
-def a_log_goes_on_behind_a_part_that_is_void_whatever_is_missing():
+def a_log_goes_on_after_an_aborted_part_whatever_is_missing():
     leader, late, *rest = three_partitions(5)
     late.kill()
     with leader.client() as c, paused(rest[0]), paused(rest[1]), paused(rest[2]):  # their sockets take only the small parts
@@ -386,7 +386,7 @@ def what_an_interrupted_recovery_has_copied_makes_no_majority():
 
 @long
 @test
-def half_of_a_far_transaction_is_told_of_where_a_deposed_leader_has_other_entries():
+def half_of_a_distributed_transaction_is_told_of_where_a_deposed_leader_has_other_entries():
     leader, *rest = three_partitions(3)
     lose_entries(leader, rest)
     spread_leaders(rest)

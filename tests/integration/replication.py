@@ -106,7 +106,7 @@ def a_follower_leaves_expiry_and_leases_to_the_leader():
 
 @test
 def a_node_that_needs_a_snapshot_holds_up_nobody():
-    """Until it has that of one partition, it doesn't know what is in force in the other one either."""
+    """Until it has that of one partition, it doesn't know what is final in the other one either."""
     nodes = cluster(partitions=2, cluster_snapshot_rate="1mb")
     leader = leader_of(nodes)
     away = others(nodes, leader)[0]

@@ -33,7 +33,7 @@ def settled(*servers: Server) -> None:
         stores = len(list((server.directory / "partitions").iterdir()))
         return open_changes(server) == 0 and stores == len(shape(server)) and shape(server) == shape(servers[0])
 
-    wait_for("the ancestors are gone", lambda: all(map(is_so, servers)), 40)
+    wait_for("the parents are gone", lambda: all(map(is_so, servers)), 40)
 
 
 def reshape(c: Client, draw: random.Random):

@@ -91,7 +91,7 @@ def what_cant_be_done_changes_nothing():
 
 
 @test
-def those_who_wait_go_on_waiting():
+def waiting_clients_go_on_waiting():
     for server in both_kinds():
         with server.client() as c:
             token = c("LOCK", B, "me", HOUR)
@@ -140,7 +140,7 @@ def also_at_a_follower_with_once_and_when_the_leader_is_lost_then():
 
 
 @test
-def wait_is_answered_by_a_partition_that_has_just_ended():
+def wait_is_answered_by_a_partition_that_was_just_sealed():
     nodes = ready(cluster(partitions=2, cores=3))
 
     def writer(c: Client):
@@ -175,7 +175,7 @@ def a_history_takes_keys_in_while_partitions_change():
 
 @long
 @test(200)
-def one_may_wait_for_longer_than_anything_of_the_ancestor_stays():
+def a_wait_may_outlast_all_that_stays_of_the_parent():
     server = Server(partitions=4, cores=4)
     with server.client() as c:
         waiter = blocks(server, "BLMOVE", A, D, "LEFT", "LEFT", 0)
@@ -188,7 +188,7 @@ def one_may_wait_for_longer_than_anything_of_the_ancestor_stays():
 
 @long
 @test
-def many_who_wait_for_far_keys_outlast_one_change_after_another():
+def many_distributed_waits_outlast_one_change_after_another():
     nodes = ready(cluster(partitions=2, cores=2, rebalance="no"))
     spread_leaders(nodes)
     waiters = [blocks(server, "BLPOP", A, D, 0) for server in nodes for _ in range(scaled(200))]
@@ -390,7 +390,7 @@ def a_node_that_was_away_catches_up():
 
 @long
 @test(200)
-def a_node_catches_up_when_the_other_members_of_the_ancestor_are_gone():
+def a_node_catches_up_when_the_other_members_of_the_parent_are_gone():
     old = ready(cluster(partitions=2))
     away = others(old, leader_of(old))[0]
     gone = others(old, away)
@@ -537,7 +537,7 @@ def xread_from_the_ends_of_two_partitions_outlasts_a_split():
                 reads.send("XREAD", "BLOCK", 0, "STREAMS", A, D, "$", "$")
             wait_blocked([follower], len(readers))
             c("CLUSTER", change, 0)
-            wait_for("the follower has the heirs", lambda count=count: len(shape(follower)) == count)
+            wait_for("the follower has the children", lambda count=count: len(shape(follower)) == count)
             c("SCRIPT", "KILL")
             busy.read()
             for reads in readers:
@@ -547,7 +547,7 @@ def xread_from_the_ends_of_two_partitions_outlasts_a_split():
 
 
 @test
-def who_waits_is_not_judged_anew_after_a_split():
+def a_waiting_client_is_not_judged_anew_after_a_split():
     lock = f"{{{A}}}lock"
     for server in both_kinds():
         with server.client() as c:

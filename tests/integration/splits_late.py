@@ -35,7 +35,7 @@ def turns_in(c, seconds: float) -> int:
 
 @long
 @test
-def a_node_that_hasnt_opened_an_heir_waits_for_its_decisions():
+def a_node_that_hasnt_opened_a_child_waits_for_its_commits():
     # A store that is written without a descriptor would end its node.
     nodes = ready(cluster(partitions=2, cores=2, rebalance="no", flush_interval_ms=3_600_000))
     spread_leaders(nodes)
@@ -49,7 +49,7 @@ def a_node_that_hasnt_opened_an_heir_waits_for_its_decisions():
 
         for i in range(1, 31):
             c.send("MSET", first, i, last, i)
-            time.sleep(i / 10_000)  # some scripts come between the hold and the decision
+            time.sleep(i / 10_000)  # some scripts come between the latch and the commit
             busy("EVAL", SPIN, 1, beside, turns)
             equal((c.read(), c("GET", first), c("GET", last)), ("OK", b"%d" % i, b"%d" % i))
     resource.prlimit(nodes[1].pid, resource.RLIMIT_NOFILE, limits)
@@ -57,7 +57,7 @@ def a_node_that_hasnt_opened_an_heir_waits_for_its_decisions():
 
 
 @test
-def a_request_that_its_leader_still_holds_is_unblocked():
+def a_request_that_is_still_queued_at_its_leader_is_unblocked():
     nodes = cluster(partitions=2, cores=2, rebalance="no")
     leader = leader_of(nodes)
     follower = others(nodes, leader)[0]
@@ -74,7 +74,7 @@ def a_request_that_its_leader_still_holds_is_unblocked():
 
 @long
 @test
-def a_feed_waits_for_as_long_as_its_node_lacks_an_heir():
+def a_feed_waits_for_as_long_as_its_node_lacks_a_child():
     nodes = ready(cluster(partitions=1, cores=1, flush_interval_ms=100, cluster_retry_timeout=500, cluster_snapshot_rate="5mb"))
     leader = leader_of(nodes)
     late = others(nodes, leader)[0]
@@ -110,12 +110,12 @@ def nor_does_it_hold_up_the_other_feeds_of_its_client():
             for i in range(300):
                 c("SET", f"{{{KEYS[0]}}}{i}", random.randbytes(100_000))
             c("CLUSTER", "SPLIT", 0)
-            time.sleep(3)  # the ancestor's log is gone
+            time.sleep(3)  # the parent's log is gone
         wait_for("it has heard", lambda: len(shape(late)) == 3)
         for i in range(3):
             c("SET", prefixes["other"], i)
             wait_for("it is told", lambda: (push := reader.read())[1] == b"other" and push[3])
-        assert raft(late)["applied"] == "0", "not before the heir is there"
+        assert raft(late)["applied"] == "0", "not before the child is there"
 
 
 @long
@@ -133,7 +133,7 @@ def a_merge_takes_a_borrower_along():
 
 @long
 @test(200)
-def a_split_is_closed_although_a_member_never_hears_of_the_end():
+def a_split_is_closed_although_a_member_never_hears_of_the_seal():
     nodes = stay(ready(placed(size=6, factor=3, partitions=1, even=False)))
     by_id = {node_id(each): each for each in nodes}
     old = sorted(places(nodes[0])[0]["voters"])
@@ -155,7 +155,7 @@ def a_split_is_closed_although_a_member_never_hears_of_the_end():
 
 @long
 @test
-def a_removed_member_gives_up_the_entries_that_an_ancestor_never_committed():
+def a_removed_member_gives_up_the_entries_that_a_parent_never_committed():
     nodes = stay(ready(placed(size=4, factor=3, partitions=1, even=False, wal_segment_bytes="1mb", flush_interval_ms=200)))
     late, *rest = nodes
     late_id = node_id(late)
@@ -280,7 +280,7 @@ def an_archive_that_lacks_a_split_restores_nothing():
     write(leader, 20)
     with leader.client() as c:
         c("CLUSTER", "SPLIT", 0)
-    time.sleep(1)  # the ancestor's log is gone
+    time.sleep(1)  # the parent's log is gone
     away.start()
     settled(*nodes)
     set_all(leader, "new")
@@ -309,10 +309,10 @@ def nor_does_one_that_lacks_a_later_split_and_what_came_before_it():
     with leader.client() as c:
         c("CLUSTER", "SPLIT", 0)
         c("DEL", *(f"large:{i}" for i in range(200)))
-        for partition in (0, 2):  # so that the heirs' snapshots overtake the ancestor's
+        for partition in (0, 2):  # so that the children's snapshots overtake the parent's
             words, name = ("CLUSTER", "TRANSFER", partition, node_id(third)), f"partition_{partition}"
             wait_for("it leads", lambda words=words, name=name: c.ask(*words) and raft(third, name)["role"] == "leader")
-    time.sleep(1)  # the ancestor's log is gone
+    time.sleep(1)  # the parent's log is gone
     away.start()
     settled(*nodes)
     set_all(leader, "newer")
@@ -364,7 +364,7 @@ def long_replies_of_one_millisecond_are_kept_through_a_merge():
 
 @long
 @test
-def a_receipt_that_ends_in_an_heir_doesnt_date_its_birth():
+def a_receipt_that_ends_in_a_child_doesnt_date_its_start():
     archive = temp_dir()
     server = Server(partitions=2, log_archive_dir=archive, **ARCHIVE)
     set_all(server, "old")
@@ -384,12 +384,12 @@ def a_receipt_that_ends_in_an_heir_doesnt_date_its_birth():
 
 @long
 @test
-def a_node_that_has_given_its_heirs_away_is_not_recovered():
+def a_node_that_has_given_its_children_away_is_not_recovered():
     nodes = stay(ready(placed(size=4, factor=2, partitions=1, even=False)))
     move(nodes, 0, nodes[:2])
     giver_id, taker_id = node_id(nodes[0]), node_id(nodes[2])
     deleted = nodes[0].log_text().count("its copy here is deleted")
-    nodes[3].kill()  # so the ancestor stays
+    nodes[3].kill()  # so the parent stays
     with nodes[1].client() as c:
         wait_for("it is split", lambda: c.ask("CLUSTER", "SPLIT", 0) == 2)
         wait_for("it has both", lambda: [row["keys"] for row in places(nodes[0])] == [0, 0])
@@ -405,7 +405,7 @@ def a_node_that_has_given_its_heirs_away_is_not_recovered():
 
 @long
 @test
-def but_it_gives_their_ancestor_to_one_that_has_less():
+def but_it_gives_their_parent_to_one_that_has_less():
     nodes = stay(ready(placed(size=5, factor=3, partitions=1, even=False, flush_interval_ms=100)))
     move(nodes, 0, nodes[:3])
     giver, late = nodes[0], nodes[2]
@@ -414,7 +414,7 @@ def but_it_gives_their_ancestor_to_one_that_has_less():
     with giver.client() as c:
         equal(c.pipeline([("SET", "k", 1), ("WAIT", 2, 0)]), ["OK", 2])
     deleted = giver.log_text().count("its copy here is deleted")
-    late.kill()  # so the ancestor stays
+    late.kill()  # so the parent stays
     with nodes[1].client() as c:
         wait_for("it is written", lambda: c.ask("MSET", *(word for key in KEYS for word in (key, "new"))) == "OK")
         wait_for("it is split", lambda: c.ask("CLUSTER", "SPLIT", 0) == 2)
@@ -433,7 +433,7 @@ def but_it_gives_their_ancestor_to_one_that_has_less():
 
 @long
 @test
-def a_node_that_has_only_heard_of_heirs_is_recovered():
+def a_node_that_has_only_heard_of_children_is_recovered():
     nodes = ready(cluster(partitions=1, cores=1, flush_interval_ms=100, cluster_snapshot_rate="1mb"))
     leader = leader_of(nodes)
     survivor = others(nodes, leader)[0]
@@ -443,7 +443,7 @@ def a_node_that_has_only_heard_of_heirs_is_recovered():
         survivor.terminate()
         write(leader, 20)
         c("CLUSTER", "SPLIT", 0)
-    time.sleep(1)  # the ancestor's log is gone
+    time.sleep(1)  # the parent's log is gone
     survivor.start()
     wait_for("it has heard", lambda: len(shape(survivor)) == 2)
     for each in nodes:
@@ -471,9 +471,9 @@ def so_is_one_that_has_one_half_of_a_split():
         # So that the small child waits behind no other snapshot: here, or at a core of the survivor.
         wait_for("it leads", lambda: c.ask("CLUSTER", "TRANSFER", 0, node_id(third)) and raft(third)["role"] == "leader")
     set_all(leader, "new")
-    time.sleep(1)  # the ancestor's log is gone
+    time.sleep(1)  # the parent's log is gone
     survivor.start()
-    wait_for("it has one heir", lambda: len(shape(survivor)) == 2 and raft(survivor)["applied"] == raft(third)["applied"])
+    wait_for("it has one child", lambda: len(shape(survivor)) == 2 and raft(survivor)["applied"] == raft(third)["applied"])
     for each in nodes:
         each.kill()
     recovered(survivor)
@@ -485,7 +485,7 @@ def so_is_one_that_has_one_half_of_a_split():
 
 @long
 @test(200)
-def one_with_heirs_and_one_with_an_ancestor_are_recovered_together():
+def one_with_children_and_one_with_a_parent_are_recovered_together():
     nodes = stay(placed(size=6, factor=3, partitions=2, even=False, flush_interval_ms=100))
     move(nodes, 0, nodes[:3])
     move(nodes, 1, nodes[3:])
@@ -498,7 +498,7 @@ def one_with_heirs_and_one_with_an_ancestor_are_recovered_together():
         for partition in (0, 1):
             wait_for("it is split", lambda partition=partition: isinstance(c.ask("CLUSTER", "SPLIT", partition), int))
         c("SET", KEYS[0], "new")
-        time.sleep(1)  # the heirs have their stores
+        time.sleep(1)  # the children have their stores
         equal(open_changes(survivor), 2)
     for each in nodes[:5]:
         each.kill()
@@ -509,7 +509,7 @@ def one_with_heirs_and_one_with_an_ancestor_are_recovered_together():
 
 @long
 @test
-def a_busy_node_that_opens_heirs_late_learns_who_leads_them():
+def a_busy_node_that_opens_children_late_learns_their_leaders():
     nodes = ready(stay(placed(size=3, factor=1, partitions=3)))
     owner, late = (next(each for each in nodes if p in copies(each)) for p in (0, 2))
     own = key_of(2, 3)
@@ -522,7 +522,7 @@ def a_busy_node_that_opens_heirs_late_learns_who_leads_them():
         with working(lambda: one.pipeline(turn * 3), lambda: two.pipeline(turn * 3)):
             with paused(late):
                 admin("CLUSTER", "SPLIT", 0)
-            wait_for("it has the heirs", lambda: len(places(late)) == 4)
+            wait_for("it has the children", lambda: len(places(late)) == 4)
         equal(c.ask("SET", key_of(0, 6), 1), "OK")
     settled(*nodes)
 
@@ -566,13 +566,13 @@ def a_keep_that_has_opened_its_history_does_not_say_that_nothing_was_applied():
 
 @long
 @test
-def a_split_that_cant_be_made_stops_no_far_transaction():
+def a_split_that_cant_be_made_stops_no_distributed_transaction():
     nodes = stay(placed(3, 1, 3))
     first, third = (next(each for each in nodes if p in copies(each)) for p in (0, 2))
     lead_meta(first)
     a, b, lost = (key_of(p, 3) for p in range(3))
     with first.client() as c, first.client() as asker:
-        # The first partition decides these, and can't tell the third one.
+        # The first partition is the primary of these, and can't tell the third one.
         for _ in range(20):
             equal(c("MSET", a, 1, lost, 1), "OK")
         third.kill()
@@ -583,7 +583,7 @@ def a_split_that_cant_be_made_stops_no_far_transaction():
 
 
 @test
-def a_merge_beside_a_move_stops_no_far_transaction():
+def a_merge_beside_a_move_stops_no_distributed_transaction():
     nodes = stay(placed(4, 2, 4, cluster_snapshot_rate="1mb"))
     for p, voters_of in ((0, nodes[:2]), (1, nodes[:2]), (2, nodes[2:])):
         move(nodes, p, voters_of)

@@ -190,7 +190,7 @@ def a_cold_value_is_had_between_scripts():
 
 
 @test
-def who_waits_near_is_not_refused_for_memory():
+def a_wait_in_a_local_transaction_is_not_refused_for_memory():
     for partitions in (1, 2):
         server = Server(partitions=partitions)
         with server.client() as c, server.client() as waits:
@@ -203,7 +203,7 @@ def who_waits_near_is_not_refused_for_memory():
 
 
 @test
-def who_waits_near_is_not_refused_for_a_busy_script():
+def a_wait_in_a_local_transaction_is_not_refused_for_a_busy_script():
     server = Server(partitions=2, busy_reply_threshold=50)
     with server.client() as c, server.client() as waits, server.client() as runs:
         waits.send("BLPOP", A, B, 0)

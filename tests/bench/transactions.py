@@ -44,7 +44,7 @@ def transactions(port, pipeline, seconds):
     return done / took
 
 
-def spread(options):
+def multi_partition(options):
     servers = {
         "8 partitions": Server("holdfast", ("--partitions", "8", "--cores", "2")),
         "1 partition": Server("holdfast", ("--partitions", "1", "--cores", "2")),
