@@ -92,7 +92,7 @@ bool RemoteViews::Keep(engine::Partition* partition, uint64_t holder,
           Watch();
         });
       });
-  // The entry may never come: this node may lose its office, and then the partition.
+  // The entry may never come: this node may lose its leadership, and then the partition.
   there->AtOwner([holder](engine::Core& core) {
     core.RunAfter(kSilentViewMs, [&core, holder] { core.persister().EndHold(holder); });
   });

@@ -1,13 +1,14 @@
-// A backup gets the partitions that its node has no copy of from their leaders, block by block.
+// Remote views give a backup the partitions of which its node has no copy. It reads them from their
+// leaders, block by block.
 //
-//   the backup's node                          the leader at that moment
-//   CLUSTER MOMENT … HOLD … KEEP ────────────▶ keeps a view of its store there (cluster/cut.h)
-//   Source, on its thread ── block n? ───────▶ reads it, on a thread of its own
+//   the backup's node                          the leader at the cut
+//   CLUSTER MOMENT … HOLD … KEEP ────────────▶ keeps a view of its store at the cut (cluster/cut.h)
+//   Source, on its thread ── block n? ───────▶ reads the block, on a thread of its own
 //                        ◀── block n ────────
 //
-// The view stays at that node, whoever leads later, for as long as the backup shows node
-// heartbeats. A question is repeated until it is answered, so the last answer is kept. Item kBackup
-// has the fields of a Message (base/fields.h).
+// The view stays at that node, even if leadership moves, for as long as the backup's node keeps
+// sending messages about it. A request for a block is repeated until it is answered, so the last
+// answer is kept. An item kBackup has the fields of a Message (base/fields.h).
 //
 // Loop thread of core 0, unless a function says otherwise.
 #pragma once
@@ -33,21 +34,21 @@ class RemoteViews {
 
   // ---- At the leader.
   // Keeps a view of the partition's store as of entry `at`. False: the store is held for another
-  // purpose. The thread that has the partition in its hands.
+  // purpose. Called under the partition's core lock.
   bool Keep(engine::Partition* partition, uint64_t holder, const data::AppliedState& at);
-  // A snapshot of another node is to take the place of its store.
+  // Drops the views of a partition whose store a snapshot from another node is about to replace.
   void DropViewsOf(uint32_t partition);
 
   // ---- At the backup's node.
-  // What `node` keeps as of entry `index`. It blocks the thread that reads it, which must be no
-  // core's.
+  // The records of the view that `node` keeps as of entry `index`. Reading them blocks, so no
+  // core's thread may do it.
   std::unique_ptr<GroupRecords> Open(raft::NodeId node, uint64_t holder, uint32_t partition,
                                      uint64_t index);
 
   void OnItem(raft::NodeId from, std::string_view bytes);
-  // Whoever reads what other nodes keep gives up.
+  // Makes all reads of remote views fail.
   void Abort();
-  // The core is about to end.
+  // Called when the core is about to end.
   void Stop() { *stopped_ = true; }
 
  private:
@@ -56,9 +57,9 @@ class RemoteViews {
     Kind kind = Kind::kAsk;
     uint64_t holder = 0;
     uint32_t partition = 0;
-    uint64_t block = 0;      // from 1 on
-    std::string bytes = {};  // kBlock: records. kEnd: the membership. kFailed: why
-    // kEnd; see GroupRecords::About.
+    uint64_t block = 0;      // counts from 1
+    std::string bytes = {};  // kBlock: records. kEnd: the membership. kFailed: the reason
+    // Only for kEnd; see GroupRecords::About.
     uint64_t index = 0;
     uint64_t term = 0;
     uint64_t revision = 0;
@@ -69,12 +70,12 @@ class RemoteViews {
   };
   using Name = std::pair<uint64_t, uint32_t>;  // holder and partition
   struct Kept {
-    std::shared_ptr<data::SnapshotReader> reader;  // null: the store couldn't be seen there
+    std::shared_ptr<data::SnapshotReader> reader;  // null: the view is lost, or read to its end
     int64_t heard_ms = 0;
     bool is_reading = false;
     Message last = {};
   };
-  // What a reader and this core share.
+  // The state that a reading thread shares with this core.
   struct Asked;
   class Records;
 
@@ -87,7 +88,7 @@ class RemoteViews {
   std::map<Name, Kept> kept_;
   std::map<Name, std::shared_ptr<Asked>> asked_;
   bool is_watching_ = false;
-  std::unique_ptr<storage::IoThread> thread_;  // made for the first view; ends first
+  std::unique_ptr<storage::IoThread> thread_;  // made for the first view; destroyed first
 };
 
 }  // namespace holdfast::backup

@@ -1,9 +1,10 @@
-// Sees the stores of all partitions at one moment, while clients go on. On any node.
+// A consistent cut: views of all partitions' stores as of one moment, taken while clients go on.
+// Any node can take one.
 //
-//   stores are held on every core (engine/store/persister.h)
-//     ─▶ each leader tells its position; of several, none hears of a commit until all have told it
-//        (partition/partition_cut.cc)
-//     ─▶ each store is written up to its position, looked at there, and writing goes on
+//   every core pauses its writes to the stores (engine/store/persister.h)
+//     ─▶ each leader reports its log position; with several partitions, each hides its commits
+//        until all have reported (partition/partition_cut.cc)
+//     ─▶ each store is written up to its position and shown to the Viewer; then writes resume
 //
 // Loop thread of core 0.
 #pragma once
@@ -22,26 +23,26 @@
 
 namespace holdfast::cluster {
 
-// What one attempt is shown. `position`: in SlotMap::groups.
+// The callbacks of one attempt. `position`: the group's position in SlotMap::groups.
 struct Viewer {
-  // Looks at a partition's store, on a thread of the partition's core. What is opened there stays
-  // at that moment when the store goes on.
+  // Gets a partition's store as of the cut, on a thread of the partition's core. An iterator or
+  // snapshot that is opened here keeps that state when writes resume.
   std::function<Status(size_t position, std::shared_ptr<storage::Store> store)> see;
-  // Instead of that for a partition that this node has no copy of: `node` keeps a view of its store
-  // under this name, as of this entry (backup/remote_views.h). On core 0. Null: this node needs all
-  // partitions; see BorrowAll.
+  // Called instead of `see`, on core 0, for a partition of which this node has no copy: `node`
+  // keeps a view of its store as of entry `index`, under the name `holder` (backup/remote_views.h).
+  // Null: this node needs copies of all partitions; see BorrowAll.
   std::function<void(size_t position, raft::NodeId node, uint64_t holder, uint64_t index)>
       elsewhere;
-  // All stores were looked at, or why not. Only the last attempt's is called.
+  // Called when all stores were seen, or with the error. Only the last attempt's `done` is called.
   std::function<void(const Status&)> done;
 };
 using MakeViewer = std::function<Viewer(std::shared_ptr<const engine::SlotMap> map)>;
 
-// `done` runs when this node has a copy of each partition, or gets why not. Those that it has to
-// borrow stay for some seconds at least; see EngineHost::Borrow.
+// Calls `done` when this node has a copy of every partition, or with the error. Borrowed copies
+// stay for some seconds at least; see EngineHost::Borrow.
 void BorrowAll(engine::Core* core, absl::AnyInvocable<void(const Status&)> done);
 
-// `asker` asks the leaders.
+// Takes a cut, with a new Viewer for each attempt. `asker` sends the requests to the leaders.
 void TakeCut(engine::InternalClient* asker, MakeViewer make_viewer);
 
 }  // namespace holdfast::cluster

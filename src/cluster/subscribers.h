@@ -1,13 +1,12 @@
-// Who listens to which channels on all nodes, for PUBSUB, and who is connected, for CLIENT LIST and
-// KILL.
+// The subscribers of all nodes, for PUBSUB, and their clients, for CLIENT LIST and KILL.
 //
-//   this node's cores ──Gather──▶ Audience ──┐
-//   every other node  ──kListeners─────────▶ ┴─▶ the sum
+//   this node's cores ──Gather──────▶ ClusterSubscribers ──┬─▶ the sum
+//   every other node  ──kListeners──▶ ClusterSubscribers ──┘
 //
-// Clients for Redis Cluster ask each node and add the answers up; others take one node's answer for
-// the whole. A request doesn't tell which client it comes from. But programs of the first kind have
-// asked some node before where the slots are, so nodes remember them, and learn of them from each
-// other's answers.
+// Clients for Redis Cluster ask each node and add the answers up; other clients take one node's
+// answer for the whole cluster. A request doesn't show which kind of client sent it. But a program
+// of the first kind has asked some node for the slots before. So nodes remember such programs, and
+// learn of them from each other's answers.
 //
 // The items between nodes, all integers varints:
 //   kWhoListens: u8 version (1), id, u8 kind, u8 flags (1: a pattern follows, 2: it is about the
@@ -39,11 +38,12 @@ namespace holdfast::cluster {
 
 struct SubscriberQuery {
   engine::SubscriptionKind kind = engine::SubscriptionKind::kChannel;
-  std::vector<std::string> names;      // these; empty: all that have listeners
-  std::optional<std::string> pattern;  // only those that it matches
-  // Not who listens but who is connected: the names are words for Engine::ask_clients.
+  std::vector<std::string> names;      // the names to count; empty: all that have subscribers
+  std::optional<std::string> pattern;  // counts only the names that match
+  // Whether the query is about connected clients instead of subscribers. `names` are then the words
+  // for Engine::ask_clients.
   bool of_clients = false;
-  bool closes = false;  // and they are closed
+  bool closes = false;  // with `of_clients`: the matching clients are closed
 };
 
 // The client that asks.
@@ -52,12 +52,12 @@ struct Asker {
   int64_t connected_at = 0;  // on the monotonic clock, in ms
 };
 
-// By name: how many clients listen.
+// The number of subscribers, by name.
 using ClusterSubscribers = std::map<std::string, int64_t>;
 
 // Answers a query for the clients of one core, on that core.
 using AskCore = ClusterSubscribers (*)(engine::Core& core, const SubscriberQuery& query);
-// What they listen to. REQUIRES: !query.of_clients.
+// The subscribers on one core. REQUIRES: !query.of_clients.
 ClusterSubscribers ListenersOn(engine::Core& core, const SubscriberQuery& query);
 // Adds the parts up.
 ClusterSubscribers Sum(std::vector<ClusterSubscribers> parts);
@@ -65,45 +65,47 @@ ClusterSubscribers Sum(std::vector<ClusterSubscribers> parts);
 // Programs that use a client for Redis Cluster. Any thread.
 class ClusterPrograms {
  public:
-  // The client has asked where the slots are.
+  // Notes that the client has asked for the slots.
   void Note(const engine::Client& client);
-  // As above, for one that has been connected for `connected_ms`, and that another node knows.
+  // Notes a program that another node knows, and whose client has been connected for
+  // `connected_ms`.
   void Learn(const std::string& program, int64_t now_ms, int64_t connected_ms);
-  // A program that hasn't asked for a day before it connected uses another kind of client now.
+  // Whether the program uses a cluster client. If it last asked for the slots more than a day
+  // before it connected, it is taken to use another kind of client now.
   bool Has(const std::string& program, int64_t now_ms, int64_t connected_ms) const;
 
-  // What connections of one program have in common: the machine, the user and the library.
+  // The name of a client's program, which all its connections share: machine, user and library.
   static std::string ProgramOf(const engine::Client& client);
 
  private:
   static constexpr size_t kMaxPrograms = 10'000;
 
   mutable std::mutex mutex_;
-  absl::flat_hash_map<std::string, int64_t> asked_ms_;  // when it asked last; monotonic
+  absl::flat_hash_map<std::string, int64_t> asked_ms_;  // by program: when it last asked; monotonic
 };
 
-// Asks and answers other nodes. One for each core, on its loop thread.
+// Sends queries to other nodes, and answers theirs. One for each core, on its loop thread.
 class Audiences {
  public:
-  // Other nodes' answers are waited for so long.
+  // How long to wait for other nodes' answers.
   static constexpr int64_t kPatienceMs = 1000;
 
   Audiences(engine::Core* core, ClusterPrograms* programs, AskCore ask_core)
       : core_(core), programs_(programs), ask_core_(ask_core) {}
 
-  // Asks `nodes`, as far as they are linked. `done` gets the sum of those that answer, and whether
-  // the client adds nodes up by itself.
+  // Asks those of `nodes` that are linked. `done` gets the sum of the answers that come in time,
+  // and whether the client adds the nodes' answers up itself.
   void Ask(const std::vector<raft::NodeId>& nodes, const Asker& asker, const SubscriberQuery& query,
            absl::AnyInvocable<void(ClusterSubscribers, bool adds_up)> done);
-  // An item of kind kWhoListens or kListeners.
+  // Takes an item kWhoListens or kListeners.
   Status OnItem(const transport::PeerLink& link, transport::ItemKind kind, std::string_view bytes);
-  // Gives up what has waited for too long. To be called regularly.
+  // Ends the queries that have timed out. To be called regularly.
   void Tick();
 
  private:
   struct Question {
     int64_t ends_ms = 0;
-    size_t missing = 0;  // answers
+    size_t missing = 0;  // outstanding answers
     std::string program;
     int64_t connected_ms = 0;
     bool adds_up = false;

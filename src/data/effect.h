@@ -11,12 +11,12 @@
 //   elements   'C' length record-key length meta length head length changes
 //   (data/objects/collection.h) remove     'R' length record-key revision(varint)
 //   generation(varint)
-//              'r' the same: of a collection with elements that expire (not known to 13e851b)
+//              'r' the same: of a collection with elements that expire (not known to 0.1.0)
 //   copy       'X' length record-key length meta length head length record-key of the source
 //              generation of the source(varint) moves(byte)
 //   author     'A' node(varint) client(varint)
 //   change     'h' history(varint) flags(byte) ms(varint) previous(varint), then a put or a delete
-//              of a key in a history (not known to 6e30b37); flags: 1 = has_past, 2 = has_expired
+//              of a key in a history (not known to 0.2.0); flags: 1 = has_past, 2 = has_expired
 //   part       'T' count(varint), then as often: partition(varint) * 2 + joined(0 or 1),
 //              term(varint) index(varint)
 // A patch rewrites a part of a value (the rest is kept, zero bytes where it grows) and a meta
@@ -30,7 +30,7 @@
 //
 // A part isn't an effect, either: it begins what a transaction over several partitions does here,
 // and names the entries that have to be kept for that to be in force, and for all that is behind it
-// (txn/resolver.h). A payload with parts has format 2, which 13e851b can't read.
+// (txn/resolver.h). A payload with parts has format 2, which 0.1.0 can't read.
 #pragma once
 
 #include <cstdint>

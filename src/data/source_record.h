@@ -27,7 +27,7 @@ struct SourceRecord {
     kFollowing = 3,   // they are what the Redis was at `offset`
     kHandedOver = 4,  // the same, and the Redis gives up its office when it knows that it can
     // A Redis that follows this server is to take over (redis/give_back.h). The databases are what
-    // it has at `offset` of `history`; without that, it may lack something yet. 6e30b37 can't read
+    // it has at `offset` of `history`; without that, it may lack something yet. 0.2.0 can't read
     // this one.
     kGivingBack = 5,
   };

@@ -33,7 +33,7 @@ std::string TxnNameOf(uint16_t first_slot, std::string_view word, const TxnId& i
   return name;
 }
 
-// The bytes behind the word; null unless the name has that, and so many.
+// The bytes after the word; null unless the name has that word, and so many bytes.
 const char* BehindWord(std::string_view name, std::string_view word, size_t bytes) {
   const size_t front = sizeof(uint16_t) + word.size();
   if (name.size() != front + bytes || name.substr(sizeof(uint16_t), word.size()) != word) {
@@ -206,9 +206,9 @@ Result<std::vector<Dependency>> ReadDependencies(storage::Store* store) {
   return dependencies;
 }
 
-// Decisions stay, so that it can run again after an interruption.
+// Commit records stay, so that this can run again after an interruption.
 Status ResolveIntents(const std::map<uint32_t, storage::Store*>& stores) {
-  std::map<uint32_t, OwnRecords> all;  // a group that is gone had no decisions left
+  std::map<uint32_t, OwnRecords> all;  // a group that is gone had no commit records left
   for (const auto& [group, store] : stores) {
     Result<OwnRecords> records = ReadOwnRecords(store);
     RETURN_IF_ERROR(records.status());

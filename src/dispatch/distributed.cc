@@ -43,8 +43,8 @@ bool MayRunDistributed(const Core& core, const MultiPartitionRequest& request) {
       request.commands, [](const PeerCommand& one) { return MayRunDistributed(*one.command); });
 }
 
-// Gathered partitions stay so only for requests that turn out to need it, so others try them far.
-// But the node to which a request that waits is sent can't find that out.
+// Partitions stay gathered only for requests that turn out to need it, so other requests try a
+// distributed transaction. But the node to which a blocking request is sent can't find that out.
 bool MayRunLocal(const Core& core, const MultiPartitionRequest& request, bool needs_one_node) {
   const SlotMap& map = core.engine().map();
   const uint64_t family = map.Get(request.partitions.front()).standing->family();

@@ -62,9 +62,9 @@ void WaitForGates(Core* home, uint64_t client, const std::vector<LocalTxnResult:
   }
 }
 
-// A transaction that writes is in force everywhere when it is in one partition. A client that
-// listens to changes has to hear of all of them before the one that wrote does. One that
-// writes in memory only has rounds instead of entries, and a round tells of its own partition only.
+// A transaction that writes is final everywhere when it is in one partition. A client that listens
+// to changes has to hear of all of them before the one that wrote does. One that writes in memory
+// only has rounds instead of entries, and a round tells of its own partition only.
 std::vector<LocalTxnResult::Wait> WaitsOf(const Client& client, const LocalTxnResult& result) {
   const Engine& engine = client.core->engine();
   const auto has_round = [](const LocalTxnResult::Wait& wait) { return wait.gate.round != 0; };

@@ -1,7 +1,7 @@
-// Replies to requests over several partitions leave when what they stand on is in force
-// (txn/resolver.h): they wait for gates on the partitions' cores.
+// The reply of a local transaction leaves when all entries that it depends on are final
+// (txn/resolver.h). These functions wait for those gates, on the partitions' cores.
 //
-// For MultiPartitionRequest::answer, while the partitions are in this thread's hands.
+// They are called from MultiPartitionRequest::answer, under the partitions' core locks.
 #pragma once
 
 #include <absl/functional/any_invocable.h>
@@ -19,16 +19,16 @@ class CoreState;
 
 using AfterGates = absl::AnyInvocable<void(Client* client, std::string_view error)>;
 
-// Puts the reply behind those that the client has.
+// Appends the reply to the client's queue of replies.
 void AnswerMultiPartition(Client* client, const LocalTxnResult& result, std::string bytes);
-// The same in a place that is reserved for it.
+// Puts the reply into the place `slot`, which is reserved for it.
 void AnswerMultiPartitionAt(Client* client, uint64_t slot, const LocalTxnResult& result,
                             std::string bytes);
-// Calls `then` when a reply might leave, with an empty error, or with the one that takes the
-// reply's place. Until then the client's next request isn't taken.
+// Calls `then` when the reply may leave. Its `error` replaces the reply, unless it is empty. The
+// client's next request waits until then.
 void WhenFinal(Client* client, const LocalTxnResult& result, AfterGates then);
-// The same from the thread of core `here`, which has the partitions in its hands, for a client of
-// another one. Leaves it to the caller that the client takes no request meanwhile.
+// WhenFinal for a client of core `home`, called on the thread of core `here`, which holds the core
+// locks. The caller has to hold up the client's next request.
 void WhenFinalAt(CoreState* here, Core* home, uint64_t client, const LocalTxnResult& result,
                  AfterGates then);
 

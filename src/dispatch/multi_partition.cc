@@ -323,7 +323,8 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
                                            /*is_multi_partition=*/true});
   }
 
-  // That partition is kept for another request, which may need the others next. REQUIRES: a Visit.
+  // That partition is kept for another request, which may need the others next. REQUIRES: the cores
+  // are locked.
   void GiveWayTo(const Partition& kept, const Origin& origin) {
     for (Partition* const other : partitions_) {
       if (other != &kept) other->runs().line().GiveWay(origin);
@@ -418,7 +419,7 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
 
   // Whether the request still waits for keys: its time may be up, or another client may have
   // unblocked it. The client may have gone on to its next request, so its own state doesn't tell.
-  // Begins a Visit.
+  // Locks the cores.
   bool IsWaiting() const {
     home_->LockCores(cores_);
     return std::ranges::any_of(Living(), [this](Partition* partition) {
@@ -426,7 +427,7 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
     });
   }
 
-  // REQUIRES: a Visit.
+  // REQUIRES: the cores are locked.
   void EndAnswered(Client* client) {
     End();
     if (request_.of_peer.has_value()) {
@@ -448,7 +449,7 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
     if (!std::exchange(unwatched_, true)) Unwatch(home_, std::move(request_.watched));
   }
 
-  // The request is over. REQUIRES: a Visit.
+  // The request is over. REQUIRES: the cores are locked.
   void End() {
     has_run_ = true;
     // It may run once more, if a leader is lost meanwhile.
@@ -462,7 +463,7 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
     }
   }
 
-  // Nothing tells it of the end of a partition in which it waits for no key.
+  // Nothing tells it of the seal of a partition in which it waits for no key.
   absl::InlinedVector<Partition*, 8> Living() const {
     absl::InlinedVector<Partition*, 8> living;
     for (size_t i = 0; i < partitions_.size(); ++i) {
@@ -516,7 +517,7 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
   }
 
   // A backup has to see all of a transaction or nothing, and a busy script refuses no request that
-  // waits already. REQUIRES: a Visit.
+  // waits already. REQUIRES: the cores are locked.
   bool MayRunIn(Partition* partition) const {
     return partition->ready() && !partition->apply_queue().holds_commits() &&
            !(in_line_ && partition->runs().runs_alone());
@@ -528,9 +529,9 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
     for (const PeerCommand& one : request_.commands) {
       requests.push_back({one.command, borrowed_.empty() ? one.args.args() : borrowed_, one.db});
     }
-    // From here until the visit ends, the partitions are in this thread's hands: what they answer
+    // From here until the core lock ends, only this thread uses the partitions: what they answer
     // below holds until LocalTxn::Execute has run. What Try has found out may hold no longer, since
-    // other cores may have been let in here while this one waited for theirs.
+    // other cores may have locked this one while it waited for theirs.
     home_->LockCores(cores_);
     const std::vector<Partition*>& partitions = partitions_;
     // A partition may be kept free for an earlier request, with others of this client behind that.
@@ -573,7 +574,8 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
     LocalTxnResult result = LocalTxn::Execute(std::make_unique<LocalTxn>(partitions, first),
                                               requests, caller, request_.watched, &replies);
     kept_values_.clear();
-    // A far attempt with ONCE leaves no mark. Only if it waits now is there surely no receipt.
+    // A distributed attempt with ONCE leaves no mark. Only if the request waits now is there surely
+    // no receipt.
     if (result.blocked || (request_.may_block() && !request_.once)) request_.may_be_done = false;
     if (result.blocked.has_value()) {
       // When a key has another type than it takes, those behind it may be right for it.
@@ -636,8 +638,8 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
   uint64_t rights_ = 0;  // the revision of the rules by which it was let through
   MultiPartitionRequest request_;
   Args borrowed_;  // see Borrow
-  // Those of the request, of which one may have ended until Try has looked; their cores, in rising
-  // order.
+  // The request's partitions, of which one may be sealed until Try has looked; their cores, in
+  // rising order.
   std::vector<Partition*> partitions_;
   std::vector<uint32_t> cores_;
   int64_t deadline_ms_ = 0;  // when a partition has to have a leader again; 0: all have

@@ -83,7 +83,7 @@ void RefusePart(Core& core, std::unique_ptr<Routed> routed) {
     return Unwatch(&core, std::move(routed->request.watched));
   }
   if (routed->request.IsMultiPartition()) reply = PeerReply::NotColocated();
-  // A group ends only when nothing is prepared there, and all know what it has decided.
+  // A group is sealed only when it has no intents, and all participants know of its commits.
   if (routed->request.type == PeerRequestType::kDistributed) {
     reply = PeerReply::Bytes(EncodeTxnAnswer({.verdict = TxnAnswer::Verdict::kNo}));
   }

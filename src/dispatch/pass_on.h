@@ -1,11 +1,12 @@
-// Takes the requests that a router held for a group that has ended to its children.
+// Passes the requests that a router has queued for a sealed group on to the group's children.
 //
-//     of one child                  into that one's lane, as it is
-//     of several                   dispatched anew by a stand-in for its client, and with it all of
-//                                  that client's, so that they keep their order
-//     steps, parts and questions   refused: whoever has sent them looks at the map again
+//     a request for one child          goes into that child's lane unchanged
+//     a request for several children   is dispatched again by a stand-in for its client, with all
+//                                      of that client's requests, so that they keep their order
+//     an internal step or question     is refused; its sender looks at the map again
 //
-// The client's next request waits until these have run (dispatcher.cc). Loop thread of its core.
+// A client's next request waits until these have run (dispatcher.cc). Loop thread of the router's
+// core.
 #pragma once
 
 #include "engine/core.h"

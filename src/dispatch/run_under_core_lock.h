@@ -1,9 +1,9 @@
-// A request whose partition lives on another core of this node, and doesn't take long: this thread
-// goes there and runs it (engine/core_lock.h), which takes less than a message there and another
-// back.
+// The fast path for a short request whose partition lives on another core of this node. The
+// client's thread locks that core and runs the request itself (engine/core_lock.h), which is
+// quicker than a message there and another back.
 //
-//     core 0, with the partition    ─────┐          ┌──turn: proposes, opens the gate──▶ reply
-//     core 1, with the client    read ── visit, run ── reply, if nothing is to wait for
+//     core 0, with the partition  ────────┐            ┌── turn: proposes, opens the gate ──▶ reply
+//     core 1, with the client     read ── lock, run, unlock ──▶ reply, if its gate is open
 //
 // Loop thread of the client's core.
 #pragma once
@@ -18,10 +18,12 @@
 
 namespace holdfast::engine {
 
-// Goes to the partition's core, if the requests may run there at once. Null: they have to be sent.
+// Locks the partition's core, and returns the partition if the requests may run there at once.
+// Null: the requests have to be sent as a message.
 Partition* LockCoreOfPartition(Client* client, uint32_t number, std::span<const Request> requests,
                                bool passes_script);
-// Runs the request on the partition, and replies. False: nothing was done; it has to be sent there.
+// Runs the request on the partition, and replies. False: nothing was done, and the request has to
+// be sent as a message.
 [[nodiscard]] bool RunUnderCoreLock(Client* client, const Command& command, Args args,
                                     uint32_t number);
 

@@ -1,5 +1,6 @@
-// One core: a thread with its loop, its clients, timers and links, and with what it lends to other
-// cores' threads between two requests (engine/core_state.h). Cores also exchange messages (Post).
+// One core: a thread with its loop, its clients, timers and links, and with the state that other
+// cores' threads may lock between two requests (engine/core_state.h). Cores also exchange messages
+// (Post).
 //
 // The end of a turn, in order: partitions propose what the turn gathered and confirm its reads; the
 // log thread gets one batch; messages to other cores leave with at most one wake-up each; replies
@@ -42,7 +43,7 @@ namespace holdfast::engine {
 // Whether the request may write or publish, as far as can be told before it runs.
 [[nodiscard]] bool RequestMayWrite(Core* core, const Command& command, Args args);
 
-// A base of its own, so that the loop outlives what is lent, which has handles of it.
+// A base of its own, so that the loop outlives the CoreState, which has handles of it.
 struct CoreLoop {
   net::EventLoop loop_;
   net::Mailbox mailbox_{&loop_};
@@ -87,20 +88,21 @@ class Core final : private CoreLoop,
   // The listener hears of all partitions of the keyspace that live here, now or later.
   void ListenToAll(CommitListener* listener);
   void StopListeningToAll(CommitListener* listener);
-  // A group that takes no part in anything any more. Requests and answers on their way may still
+  // A closed group, which takes part in nothing any more. Requests and answers in flight may still
   // point to it.
   struct Closed {
     std::unique_ptr<replica::Replica> replica;
     std::unique_ptr<Partition> partition;
   };
-  // Deletes the store of a group that is gone. Nothing: it is in use; to be called again.
+  // Closes a group that has left the map, and deletes its store. Nullopt: the group is still in
+  // use; call again.
   std::optional<Closed> Close(Partition* partition);
-  // One that never was open.
+  // Makes a closed group that was never open.
   Closed MakeClosed(std::unique_ptr<Partition> partition, const raft::GroupConfig& config,
                     raft::Restored restored);
-  // A child gets the entries that have come before its birth.
+  // Gives a child the messages that have come before its start.
   void DeliverEarly(uint32_t partition);
-  // The node has another map. `has_switched`: with other partitions.
+  // Called when the node has a new map. `has_switched`: the map has other partitions.
   void TakeMap(bool has_switched);
 
   // ---- Messages.
@@ -190,21 +192,23 @@ class Core final : private CoreLoop,
   // Whether the other node can be sent anything at present.
   bool Reaches(raft::NodeId node) const;
 
-  // ---- Visits (engine/core_lock.h).
-  // Takes these cores, in rising order, for a request over several partitions. They may stay taken
+  // ---- Core locks (engine/core_lock.h).
+  // Locks these cores, given in rising order, for a multi-partition request. They may stay locked
   // until ReleaseCoreLock, which this core calls itself between two requests and at the turn's end.
   void LockCores(std::span<const uint32_t> cores);
-  // The same for one other core. Null: it isn't free at present, and won't be in a moment.
+  // Locks one other core, and returns its state. Null: the core is busy for more than a moment.
   CoreState* TryLockCore(uint32_t core);
   void ReleaseCoreLock() { core_lock_.reset(); }
-  // A client's requests have run. What others have to wait for is over, unless it was for a request
-  // over several partitions: where there are many, cores would take turns at each of them.
+  // Called when a client's requests have run. Releases a lock from TryLockCore. A lock from
+  // LockCores stays, since with many multi-partition requests the cores would otherwise take turns
+  // at each one.
   void RequestsDone() {
     if (core_lock_.has_value() && brief_core_lock_) ReleaseCoreLock();
   }
-  // A visit has left something to do there: the core's thread is woken when this turn ends.
+  // Wakes another core's thread at the end of this turn, since a core lock has left work there.
   void WakeLater(uint32_t core);
-  // Between two requests: lets in the cores that wait for this one, or for one that it visits.
+  // Called between two requests: yields to threads that wait for this core, or for a core that it
+  // has locked.
   void YieldToCoreLocks() {
     if (core_lock_.has_value() && ++requests_under_lock_ >= kRequestsPerCoreLock)
       ReleaseContendedCoreLock();
@@ -222,18 +226,18 @@ class Core final : private CoreLoop,
   };
   PeerEvents peer_events;
   void SetConfig(const Config& config);
-  // Clients that stand for those of other nodes, until their requests are over.
+  // A stand-in for another node's client, until its multi-partition request is over.
   struct PeerClient {
     std::unique_ptr<Client> client;
-    uint32_t partition = 0;  // for which its node has sent the request
-    // Called when this node stops leading that partition: the request has to go back, since others
-    // of its node wait for that (Router).
+    uint32_t partition = 0;  // the partition to which that node has sent the request
+    // Called when this node stops leading that partition. The request has to go back, since other
+    // requests of its node wait for that (Router).
     absl::AnyInvocable<void()> give_back;
   };
   void KeepPeerClient(const ReplyAddress& place, PeerClient client);
   PeerClient* FindPeerClient(const ReplyAddress& place);
   void EndPeerClient(const ReplyAddress& place);
-  // Those of a link that is gone; `caller`: the client of their places.
+  // Ends the stand-ins of a closed link. `caller`: the client id in their places.
   void EndPeerClientsOf(uint64_t caller);
   void GivePeersBack(uint32_t partition);
   const RateMeter& rates() const { return rates_; }
@@ -257,7 +261,7 @@ class Core final : private CoreLoop,
   Status DeliverMessage(raft::NodeId from, uint32_t partition, raft::Message message);
   Status OnSnapshotItem(raft::NodeId from, std::string_view bytes);
   Status OnSnapshotAck(raft::NodeId from, std::string_view bytes);
-  // Whether the message is kept for DeliverEarly.
+  // Keeps a message for a child that hasn't started, for DeliverEarly. Returns whether it did.
   bool KeepIfEarly(uint32_t partition, raft::Message* message);
   // Whether this thread may write the log after the turn: no client seems to need it meanwhile.
   bool MayWaitForDisk();
@@ -300,10 +304,11 @@ class Core final : private CoreLoop,
   int thread_id_ = 0;
   net::Timer tick_;
   int64_t tick_at_ms_ = 0;
-  std::optional<engine::CoreLock> core_lock_;  // this core's to others
-  bool brief_core_lock_ = false;               // it was begun by TryLockCore
-  std::vector<uint32_t> to_wake_;              // others, each once
-  // With less than that no core gets anything done where all requests are over several partitions.
+  std::optional<engine::CoreLock> core_lock_;  // the lock that this core holds on others
+  bool brief_core_lock_ = false;               // the lock is from TryLockCore
+  std::vector<uint32_t> to_wake_;              // other cores' numbers, without duplicates
+  // The requests that may run before a contended lock is released. With fewer, no core gets
+  // anything done when all requests are multi-partition.
   static constexpr uint32_t kRequestsPerCoreLock = 128;
   uint32_t requests_under_lock_ = 0;
   net::Timer pause_timer_;

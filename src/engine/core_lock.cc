@@ -18,7 +18,7 @@ CoreLock::CoreLock(Core* home, std::span<const uint32_t> cores) : home_(home) {
   while (taken < cores_.size() && engine.core(cores_[taken]).loop().turn_lock().TryLock()) ++taken;
   if (taken < cores_.size() && cores_[taken] < home->number()) {
     // Held: the home's turn lock, and those of the first `taken` cores. The next one has a lower
-    // number than the home, so its visitor may be waiting for the home: all locks are given up, and
+    // number than the home, so its holder may be waiting for the home: all locks are given up, and
     // taken in rising order. What lives at home may change until its lock is back.
     for (size_t i = 0; i < taken; ++i) engine.core(cores_[i]).loop().turn_lock().Unlock();
     home->loop().turn_lock().Unlock();

@@ -1,18 +1,16 @@
-// Several cores in the hands of one thread, so that it can run a request on the partitions of all
-// of them at one moment.
+// A core lock gives one thread the state of other cores (engine/core_state.h), so that it can run a
+// request on the partitions of all of them atomically.
 //
-//     core 0   ──turn── Visit{1,2} ───runs the request─── ~Visit ──turn goes on──
-//     core 1   ──turn──┐                                 ┌─turn: opens gates, see Propose
-//     core 2   (waits) ┘  nobody else touches these      └─turn
+//     core 0   ──turn── CoreLock{1,2} ──runs the request── ~CoreLock ──turn goes on──
+//     core 1   ──turn──┐                                            ┌─turn: opens gates, see
+//     Propose core 2   (waits) ┘        only core 0 uses their state        └─turn
 //
-// The cores' threads wait for as long as the request takes. What one core asks of the same others
-// in a turn is one visit, as long as these don't mind (Core::LockCores); a visit to a single core
-// ends with the client's requests (Core::TryLockCore). Cores are taken in the order of their
-// numbers, so that visitors can't wait for each other in a circle; for the same reason the visiting
-// core lets nobody in until the visit ends. A visitor has only what a core lends
-// (engine/core_state.h).
+// The threads of the locked cores wait for as long as the request takes. Requests of one turn that
+// need the same cores share one lock, unless it is contended (Core::LockCores). The lock on a
+// single core ends after the client's requests (Core::TryLockCore). To prevent deadlocks, cores are
+// locked in the order of their numbers, and a core that holds a lock can't be locked itself.
 //
-// Loop thread of the visiting core only.
+// Loop thread of the locking core only.
 #pragma once
 
 #include <absl/container/inlined_vector.h>
@@ -26,17 +24,19 @@ class Core;
 
 class CoreLock {
  public:
-  // `cores`: their numbers, in rising order, each once; `home` may be among them. REQUIRES: in a
-  // turn of `home`, where everything that lives there may change meanwhile.
+  // Locks `cores`: numbers in rising order, without duplicates; `home` may be among them. Another
+  // thread may lock `home` and change its state before this returns. REQUIRES: called in a turn of
+  // `home`.
   CoreLock(Core* home, std::span<const uint32_t> cores);
-  // Of another core, whose turn lock the caller has taken.
+  // Takes over one other core, whose turn lock the caller has acquired.
   CoreLock(Core* home, uint32_t core);
   ~CoreLock();
   bool Has(std::span<const uint32_t> cores) const;
-  // Whether one of the cores' threads waits for the end.
+  // Whether another thread waits for one of the locked cores.
   bool contended() const;
-  // The visitor's turn ends: what it has changed goes to the log now, and not only when the cores'
-  // threads have been woken. A visit that ended earlier leaves that to them.
+  // Proposes the changes on the locked cores now, at the end of the locking core's turn, so that
+  // they reach the log before those cores' threads wake up. If the lock ends earlier, those threads
+  // propose.
   void Propose();
   CoreLock(const CoreLock&) = delete;
   CoreLock& operator=(const CoreLock&) = delete;
@@ -45,7 +45,7 @@ class CoreLock {
   void Begin();
 
   Core* const home_;
-  absl::InlinedVector<uint32_t, 8> cores_;  // without the home
+  absl::InlinedVector<uint32_t, 8> cores_;  // without home_
 };
 
 }  // namespace holdfast::engine

@@ -8,7 +8,7 @@
 namespace holdfast::engine {
 namespace {
 
-// Of requests that partitions hold for a core's clients.
+// Of the requests that partitions queue for a core's clients.
 constexpr size_t kMaxHeldBytes = size_t{8} << 20;
 
 }  // namespace
@@ -79,7 +79,7 @@ void CoreState::PublishFigures() {
   all_disk_claims_ = engine_->DiskClaims();
 }
 
-// ---- Visits
+// ---- Core locks
 
 void CoreState::BeginCoreLock(Core* locker) {
   at_work_ = locker;

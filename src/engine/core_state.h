@@ -1,14 +1,16 @@
-// What a core lends to a visitor (engine/core_lock.h): its partitions with their log and stores,
-// its outboxes and its counters. A visitor, and so each command on keys, gets this and no Core.
+// The state of a core that is under its core lock (engine/core_lock.h): partitions with their log
+// and stores, outboxes and counters. A thread that locks another core gets only this, not the Core,
+// and so does every command on keys.
 //
-// Clients, timers, links and all else that libuv has stay with the core's own thread, which may be
-// in the middle of writing to them during a visit. From here they are reached in three ways:
+// Clients, timers, links and all other libuv handles belong to the core's own thread, which may be
+// writing to them while another thread holds the core lock. There are three ways to a Core from
+// here:
 //
-//     at_work()      the core whose thread runs this: its own, or the visitor
-//     AtOwner(task)  its own: at once, or by a message during a visit
-//     own()          its own, for what no visitor gets to: commits, elections, ticks
+//     at_work()      the core whose thread is running: the owner, or the holder of the core lock
+//     AtOwner(task)  runs the task on the owner: at once, or by message if another core has the
+//     lock own()          the owner, for code that only its thread runs: commits, elections, ticks
 //
-// The thread that holds the core's turn lock only, unless a function says otherwise.
+// Only the thread that holds the core's turn lock may call, unless a function says otherwise.
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
@@ -49,7 +51,7 @@ class CoreState : public PartitionHost {
   uint32_t number() const { return number_; }
   Engine& engine() const { return *engine_; }
 
-  // ---- The ways to what isn't lent.
+  // ---- The ways to the rest of the Core.
   bool locked_by_other() const final { return at_work_ != owner_; }
   Core& at_work() const { return *at_work_; }
   template <typename Task>
@@ -57,12 +59,12 @@ class CoreState : public PartitionHost {
     if (!locked_by_other()) return task(*owner_);
     Post(number_, [owner = owner_, task = std::move(task)]() mutable { task(*owner); });
   }
-  // REQUIRES: !visited().
+  // REQUIRES: !locked_by_other().
   Core& own() const {
     CHECK(!locked_by_other());
     return *owner_;
   }
-  // To look at, for scripts.
+  // Read-only parts of the Core, for scripts.
   const AccessControl& access() const;
   const PubSub& pubsub() const;
   bool paused() const;  // by CLIENT PAUSE
@@ -70,50 +72,51 @@ class CoreState : public PartitionHost {
   // Runs `task` on core `target`, in the order of the calls; in the next turn when that is this
   // core.
   void Post(uint32_t target, net::Task task) { outboxes_[target]->Post(std::move(task)); }
-  // Has the core's Tick called at this monotonic time at the latest.
+  // Schedules the core's Tick for this monotonic time at the latest.
   void WakeAt(int64_t at_ms);
 
-  // ---- Visits. The visitor's thread, which has the turn lock.
+  // ---- For CoreLock, on the thread that has acquired the turn lock.
   void BeginCoreLock(Core* locker);
   void ProposeUnderCoreLock();
-  // Whether the visitor has left something to do.
+  // Returns whether the holder has left work for the core's own thread.
   bool EndCoreLock();
 
   // ---- Partitions.
-  // Also groups that have no slots yet, or none any more (SlotMap::Serves).
+  // The core's partitions, including sealed parents and unstarted children (SlotMap::Serves).
   const std::vector<std::unique_ptr<Partition>>& partitions() const { return partitions_; }
-  // nullptr when it lives on another core. For a group that is gone, one that has ended.
+  // The partition with this id. A deleted group has a sealed placeholder. Null: the partition lives
+  // on another core.
   Partition* FindPartition(uint32_t id) const { return id < by_id_.size() ? by_id_[id] : nullptr; }
-  // REQUIRES: no other core runs meanwhile, since they all may look.
+  // REQUIRES: no other core runs meanwhile, since any of them may read the table.
   void MakeRoomForIds(uint32_t end) { by_id_.resize(std::max<size_t>(end, by_id_.size())); }
   void StandFor(uint32_t id, Partition* partition) { by_id_[id] = partition; }
   storage::Log& log() { return *log_; }
   bool AwaitsLog(const replica::Replica* replica) const { return replicas_->AwaitsLog(replica); }
   Persister& persister() { return *persister_; }
   Evictor& evictor() { return evictor_; }
-  // Of the partitions that live here.
+  // The clock for the revisions of this core's partitions.
   HybridLogicalClock* revisions() { return &revisions_; }
   // Frees a flushed database of a partition on the persister thread, and has its records removed
   // from the store.
   void Retire(uint32_t id, std::unique_ptr<data::Database> database);
-  // Whether clients have to wait with further requests: the log, the persister or another core is
-  // behind, or evicts for this one, or too many of their requests are held. They are resumed when
-  // it has caught up.
+  // Whether clients have to pause their requests: the log, the persister or another core lags,
+  // another core evicts for this one, or too many of their requests are queued. The clients are
+  // resumed when that is over.
   bool Overloaded() const;
   void set_active_expire(bool on) { active_expire_ = on; }
-  // The version that all members of the cluster read (base/protocol.h).
+  // Sets the protocol version that all members of the cluster read (base/protocol.h).
   void SetCommonVersion(uint16_t version) { common_version_ = version; }
-  // Who leads the partition, as other nodes tell; kNoNode: none does. It counts while this node has
-  // no copy. Again and again, on the core's own thread.
+  // Takes a leader hint from another node, which counts while this node has no copy of the
+  // partition. Called regularly, on the core's own thread. kNoNode: there is no leader.
   void HearLeader(Partition* partition, raft::NodeId leader);
-  // For nodes without a copy whose clients cache keys.
+  // The recently changed keys, for nodes that have caching clients but no copy.
   ChangedKeys& changed_keys() { return changed_keys_; }
-  // One of them can't read kProtocolWithNewRecords.
+  // Notes that some member can't read kProtocolWithNewRecords.
   void NoteOldNode() { old_nodes_ = true; }
 
-  // While a request with a large argument is dispatched: the buffer that it lies in, if nothing
-  // else is needed of that. A partition that stores the argument may keep the buffer, and write
-  // around the argument. Else null.
+  // The large argument of the request that is being dispatched, and its buffer. A partition that
+  // stores the argument may keep the buffer, and write around the argument. `buffer` is null if
+  // there is no such argument, or other bytes of the buffer are still needed.
   struct LargeArgument {
     std::string_view bytes;
     std::shared_ptr<std::string> buffer;
@@ -121,12 +124,12 @@ class CoreState : public PartitionHost {
   LargeArgument large_argument;
 
   // ---- Counters.
-  // What this core's commands have taken, and what it has run on others, in nanoseconds.
+  // The nanoseconds of commands that ran on this core, or that its thread ran on other cores.
   int64_t command_ns() const { return command_ns_; }
   void NoteRunElsewhere(int64_t ns) { command_ns_ += ns; }
   SlowLog& slowlog() { return slowlog_; }
   LatencyMonitor& latency() { return latency_; }
-  // What keys cost; null until a client asks for it.
+  // The costs by key; null until a client asks for them.
   std::unique_ptr<HotKeys>& hot_keys() { return hot_keys_; }
   uint64_t KeyspaceBytesNow() const;
   uint64_t EvictableKeysNow() const;
@@ -136,18 +139,18 @@ class CoreState : public PartitionHost {
   // ---- As of the last turn. Any thread.
   // Bytes of the keys of this core's partitions.
   uint64_t keyspace_bytes() const { return keyspace_bytes_.load(std::memory_order_relaxed); }
-  // How many of them maxmemory-policy may take, when there is a limit.
+  // The number of keys that maxmemory-policy may evict. Updated only while there is a limit.
   uint64_t evictable_keys() const { return evictable_keys_.load(std::memory_order_relaxed); }
-  // What the first of them to go is worth (partition/memory/key_use.h).
+  // The worth of the next key to be evicted (partition/memory/key_use.h).
   int64_t next_victim() const { return next_victim_.load(std::memory_order_relaxed); }
-  // Bytes of entries that are held for the log or the store.
+  // Bytes of entries that wait for the log or the store.
   uint64_t log_bytes() const { return log_bytes_.load(std::memory_order_relaxed); }
-  // What the disk has yet to take: those entries, and LevelDB's next compaction.
+  // Bytes that the disk has yet to take: log_bytes(), and LevelDB's next compaction.
   uint64_t disk_claim() const { return disk_claim_.load(std::memory_order_relaxed); }
-  // What is free beyond the reserve and all claims.
+  // Free bytes of the disk, beyond the reserve and all claims.
   uint64_t DiskRoom() const;
 
-  // ---- PartitionHost: what is lent as well.
+  // ---- PartitionHost: calls that need only this state.
   CoreState* core() final { return this; }
   const Config& config() const final { return config_; }
   const Clock& clock() const final { return *SystemClock(); }
@@ -190,7 +193,7 @@ class CoreState : public PartitionHost {
   void ContinueLater(Partition* partition) final;
   void NoteBusy(uint32_t partition, std::string_view why) final;
 
-  // ---- PartitionHost: what goes on to the core; see engine/core_state_calls.cc.
+  // ---- PartitionHost: calls that need the Core; see engine/core_state_calls.cc.
   void Deliver(const ReplyAddress& address, std::string bytes) final;
   void WakeClient(uint64_t client) final;
   void NoteRead(uint64_t reader, const Request& request, const ChangePosition& seen) final;
@@ -218,16 +221,16 @@ class CoreState : public PartitionHost {
   // ---- For the core's own thread.
   void Adopt(std::unique_ptr<Partition> partition);
   std::unique_ptr<Partition> GiveUp(Partition* partition);
-  // The partitions propose what the turn gathered, and the log gets it. Whether some have committed
-  // more, so that TellWaitingCores has to follow.
+  // Has the partitions propose the turn's batches, and hands those to the log. Returns whether a
+  // partition has committed more, in which case TellWaitingCores has to follow.
   bool EndPartitionTurns();
   void TellWaitingCores();
   void FlushOutboxes();
-  // Notes what other threads may ask for.
+  // Updates the figures that other threads read.
   void PublishFigures();
   // Whether partitions want another turn at once.
   bool WantsTurn() const { return !turn_end_.empty() || tells_waiting_; }
-  // When visitors have wanted a Tick; 0: none has.
+  // The earliest time for which other holders of the core lock have asked for a Tick; 0: none has.
   int64_t TakeDeferredTickMs() { return std::exchange(deferred_tick_ms_, 0); }
 
   Engine* const engine_;
@@ -250,10 +253,10 @@ class CoreState : public PartitionHost {
   HybridLogicalClock revisions_;
   std::vector<std::unique_ptr<Partition>> partitions_;
   std::vector<Partition*> by_id_;           // null: not here; see SlotMap::by_id_
-  std::vector<Partition*> turn_end_;        // those that have something to do at the turn's end
-  std::vector<Partition*> ending_;          // of this turn
-  std::vector<Partition*> resolving_;       // they wait for other partitions
-  std::atomic<bool> wants_commits_{false};  // settling_ isn't empty
+  std::vector<Partition*> turn_end_;        // partitions with work for the turn's end
+  std::vector<Partition*> ending_;          // turn_end_, while the turn ends
+  std::vector<Partition*> resolving_;       // partitions that wait for others' commits
+  std::atomic<bool> wants_commits_{false};  // resolving_ isn't empty
   bool tells_waiting_ = false;              // in this turn, partitions have committed more
   absl::flat_hash_map<uint32_t, raft::NodeId> heard_leaders_;  // by partition
   ChangedKeys changed_keys_;
@@ -272,7 +275,7 @@ class CoreState : public PartitionHost {
   std::atomic<uint64_t> keyspace_bytes_{0};
   std::atomic<uint64_t> evictable_keys_{0};
   std::atomic<int64_t> next_victim_{kNoVictim};
-  // Whatever the options say: another core may get new ones first.
+  // Updated whatever the options say, since another core may get new options first.
   std::atomic<VictimsInMemory> victims_in_memory_{VictimsInMemory::kNone};
   std::atomic<uint64_t> receipt_bytes_{0};
   std::atomic<uint64_t> log_bytes_{0};

@@ -1,4 +1,4 @@
-// What partitions want of clients, timers and links, which their core doesn't lend
+// What partitions want of clients, timers and links, which aren't under the core lock
 // (engine/core_state.h).
 #include <algorithm>
 #include <utility>
@@ -22,7 +22,7 @@ void CoreState::WakeAt(int64_t at_ms) {
   deferred_tick_ms_ = deferred_tick_ms_ == 0 ? at_ms : std::min(deferred_tick_ms_, at_ms);
 }
 
-// ---- Also during a visit
+// ---- Also while another thread holds the core lock
 
 void CoreState::Deliver(const ReplyAddress& address, std::string bytes) {
   auto deliver = [address, bytes = std::move(bytes)](Core& core) mutable {
@@ -67,7 +67,7 @@ void CoreState::ContinueSoon(Partition* partition) {
       [partition](Core& core) { core.RunAfter(1, [partition] { partition->runs().Continue(); }); });
 }
 
-// A visitor may propose, and raft may find then that a follower lacks too much.
+// Another core's thread may propose, and raft may find then that a follower lacks too much.
 void CoreState::SendSnapshot(Partition* partition, raft::NodeId peer) {
   AtOwner([partition, peer, term = partition->replica()->term()](Core& core) {
     if (partition->replica()->term() == term) core.snapshots().Send(partition, peer);
@@ -76,7 +76,7 @@ void CoreState::SendSnapshot(Partition* partition, raft::NodeId peer) {
 
 void CoreState::RepartitionGoesOn() { engine_->repartitions().Wake(); }
 
-// ---- At commits, elections and ticks, which no visitor causes
+// ---- At commits, elections and ticks, which only the core's own thread causes
 
 void CoreState::PublishKeyEvent(const KeyEvent& event) { own().pubsub().PublishKeyEvent(event); }
 

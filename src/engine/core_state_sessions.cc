@@ -26,7 +26,7 @@ void CoreState::AskSessions(Partition* asking, std::vector<data::SessionId> sess
     routed->reply = {number_, 0, 0};  // of no client
     routed->answer = [this, asking, id = asking->id(), questions, i,
                       asked_ms = clock().MonotonicMs()](PeerReply reply) {
-      if (engine_->map().Find(id) == nullptr) return;  // it has ended, and may be freed
+      if (engine_->map().Find(id) == nullptr) return;  // it was sealed, and may be freed
       const int64_t now_ms = clock().MonotonicMs();
       for (const auto& [session, left_ms] : questions->Take(i, reply.TakeBytes())) {
         asking->sessions().elsewhere().Learn(session, left_ms, asked_ms, now_ms);

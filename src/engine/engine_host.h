@@ -1,5 +1,5 @@
-// What the engine needs of the layers above it (admin/services.h). Each is called on the thread of
-// the core that it names.
+// What the engine needs of the layers above it (admin/services.h). Each function is called on the
+// thread of its `core`.
 #pragma once
 
 #include <absl/functional/any_invocable.h>
@@ -19,35 +19,35 @@ class Client;
 class Core;
 
 enum class Colocation : uint8_t {
-  kSoon,      // the request is to wait for it
-  kNo,        // it is to run distributed
-  kTooLarge,  // it can do neither; see kTooMuchToBorrow
+  kSoon,      // the leaders are moving; the request waits
+  kNo,        // the request runs as a distributed transaction
+  kTooLarge,  // neither is possible; see kTooMuchToBorrow
 };
 
 class EngineHost {
  public:
   virtual ~EngineHost() = default;
-  // Runs a request over several partitions that another node has sent to this core, where it is
-  // known as `place` (dispatch/peer_multi_partition.h).
+  // Runs a multi-partition request that another node has forwarded to this core, under the address
+  // `place` (dispatch/peer_multi_partition.h).
   virtual void RunMultiPartition(Core& core, const ReplyAddress& place, PeerRequest request,
                                  absl::AnyInvocable<void(PeerReply)> done) = 0;
   // See RouterHost (dispatch/pass_on.h).
   virtual void PassOn(Core& core, RoutedRequests requests) = 0;
-  // The map has other partitions now. On each core.
+  // Called on each core when the map's partitions have changed.
   virtual void OnReshaped(Core& core) = 0;
-  // Has these partitions come to one leader. Takes its time, and is to be called until they have.
-  // Unless a request `must` have that, it is a habit (the option `rebalance`).
+  // Starts to move the leaders of these partitions to one node; call again until done. Unless
+  // `required`, the option `rebalance` may forbid it.
   virtual Colocation ColocateLeaders(Core& core, const std::vector<uint32_t>& partitions,
                                      bool must) = 0;
-  // Has this node get copies of these partitions, or keep them. Takes its time, and is to be called
-  // every half second while they are needed. False: see kTooMuchToBorrow.
+  // Starts to get copies of these partitions for this node, or keeps them. Call every half second
+  // while they are needed. False: there is no room; see kTooMuchToBorrow.
   virtual bool Borrow(Core& core, const std::vector<uint32_t>& partitions) = 0;
-  // A snapshot of another node waits until no store is held (Persister::HoldStore). Called again
-  // and again.
+  // Called repeatedly while a snapshot from another node waits for the release of a held store
+  // (Persister::HoldStore).
   virtual void OnStoresWanted(Core& core, uint32_t partition) = 0;
-  // An item kBackup has come. Core 0.
+  // Takes an item kBackup from another node. Core 0.
   virtual void OnBackupItem(uint64_t from, std::string_view bytes) = 0;
-  // A client as CLIENT LIST shows it, without the newline.
+  // The client's line in CLIENT LIST, without the newline.
   virtual std::string Describe(const Client& client) = 0;
 };
 

@@ -340,7 +340,7 @@ class ExecContext {
   // replies.
   [[nodiscard]] bool ReplyTooLong(uint64_t most = kMaxRepeatedBytes);
   // False, with an error replied, while a member can't read what this version has, by default what
-  // 13e851b can't (transport/hello.h).
+  // 0.1.0 can't (transport/hello.h).
   [[nodiscard]] bool MayWriteNewRecords(uint16_t version = 0);
   // The same, without an error: for what can do with the older form.
   bool MembersReadNewRecords() const;

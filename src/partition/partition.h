@@ -1,25 +1,26 @@
 // A partition: a range of slots with its keys in memory, its log and its store. Its leader executes
 // commands on the current state, gathers their effects into the open batch, proposes one entry a
-// turn, and opens the gates of replies when that is in force.
+// turn, and opens the gates of replies when that entry is final.
 //
-//     Admit ──▶ Execute ──effects──▶ keyspace (at once) and open batch         partition.cc
-//               TurnEnd ──payload──▶ replica::Replica ──▶ log thread, peers    partition_effects.cc
-//      OnCommit ◀── committed ── replica; gates open, the store gets it        partition_commit.cc
-//    OnStanding ◀── another leader; what isn't committed is forgotten partition_leadership.cc
+//        Admit ──▶ Execute ──effects──▶ keyspace (at once) and open batch    partition.cc
+//                  TurnEnd ──payload──▶ replica::Replica ──▶ log, peers      partition_effects.cc
+//     OnCommit ◀── committed ── replica; gates open, the store gets it       partition_commit.cc
+//   OnStanding ◀── another leader; what isn't committed is forgotten partition_leadership.cc
 //
 // Memory runs ahead of the commit index, and replies wait until what they tell is committed
 // (docs/design.md#replies-wait-for-gates). That is all that this class keeps. Each other subject is
 // a part with fields of its own:
 //
-//     Leadership       whether it leads          LongRuns         requests that are suspended
-//     ApplyQueue       what is in force          WaitingRequests  BLPOP, LOCK … WAIT, WAIT
-//     ReadRounds       proof for reads           Receipts         ONCE
-//     Expirer          keys and leases that end  Sessions         keys that end with a session
-//     Eviction         maxmemory                 ColdValues       values in the store only
-//     Histories        keys with a past          Holds, Participant  distributed transactions
+//     Leadership    whether it leads               LongRuns         requests that are suspended
+//     ApplyQueue    which entries are final        WaitingRequests  BLPOP, LOCK … WAIT, WAIT
+//     ReadRounds    proof for reads                Receipts         ONCE
+//     Expirer       keys and leases that end       Sessions         keys that end with a session
+//     Eviction      maxmemory                      ColdValues       values in the store only
+//     Histories     keys with a past               Latches          slots that others wait for
+//     Participant   distributed transactions
 //
-// One thread at a time: that of the owning core, or of a visitor (engine/core_lock.h). A simulation
-// drives it without one.
+// One thread at a time: that of the owning core, or the holder of its core lock
+// (engine/core_lock.h). A simulation drives it without one.
 #pragma once
 
 #include <algorithm>
@@ -98,15 +99,15 @@ class Partition : public replica::StateMachine {
   // Its memory contains exactly the entries up to applied_index(), which are all committed.
   bool follows() const { return !leadership_.leads() && memory_ == Memory::kWhole; }
 
-  // This node is a member of its group. Else it is empty, or about to be emptied, and its log
-  // doesn't go on.
+  // Whether this node is a member of the group. If not, the partition is empty or about to be
+  // emptied, and gets no more entries.
   bool has_copy() const;
-  // As of this entry it was none, which its own log doesn't say: nobody sends it that. 0: it is
-  // one.
+  // Sets the index of the entry that removed this node from the group. The meta group reports it,
+  // since a removed member never gets that entry. 0: still a member.
   void NoteRemoved(uint64_t index) { removed_at_ = index; }
   // data::DatabaseMap::in_memory, as of the last commit. Any thread.
   uint32_t databases_in_memory() const { return databases_in_memory_.load(); }
-  // Without a copy: what its leader says.
+  // Sets databases_in_memory() to what the leader reports, on a node without a copy.
   void HearDatabasesInMemory(uint32_t in_memory) { databases_in_memory_.store(in_memory); }
 
   // ---- Its parts.
@@ -126,15 +127,15 @@ class Partition : public replica::StateMachine {
   KeySample& sample() { return sample_; }
   Latches& latches() { return latches_; }
   Participant& participant() { return participant_; }
-  // Distributed transactions have some of its slots.
+  // Whether distributed transactions have latches or intents on some of its slots.
   bool has_latches() const {
     return !latches_.empty() || !keyspace_->txn_records().intents().empty();
   }
-  // The key has to stay as it is for one of them.
+  // Whether a latch or an intent forbids changing the key.
   bool Keeps(const data::Database& database, std::string_view name) const {
     return has_latches() && latches_.Keeps(database, name);
   }
-  // Not null: it is no real partition, but that one's.
+  // The workspace that owns this scratch partition; null for a real partition.
   Workspace* workspace() const { return workspace_; }
 
   // ---- Whether requests may run now.
@@ -190,14 +191,14 @@ class Partition : public replica::StateMachine {
   void Announce(std::unique_ptr<GateWaiter> waiter);
   // Clients and others that wait for gates.
   size_t waiting() const { return gates_.size(); }
-  // They are published; see PartitionHost::JoinKeyEvents.
+  // Notes that the joint events are published; see PartitionHost::JoinKeyEvents.
   void EndJointEvents(const JointKeyEvents& joint);
 
   // ---- Time.
   // Proposes what the turn gathered and begins the round that confirms its reads. Called at the end
   // of a turn in which the partition called PartitionHost::NeedsTurnEnd.
   void TurnEnd();
-  // Only proposes. True: there is nothing else for TurnEnd to do.
+  // The part of TurnEnd that proposes, for CoreLock::Propose. True: TurnEnd has nothing else to do.
   bool ProposeEarly();
   // Expires keys and leases, ends waiting requests whose time is up; bounded work. Returns the
   // monotonic ms at which it wants to be called again at the latest, 0 = no wish.
@@ -224,45 +225,50 @@ class Partition : public replica::StateMachine {
   // An empty keyspace for this partition. Any thread.
   std::unique_ptr<data::Keyspace> NewKeyspace() const { return new_keyspace_(); }
 
-  // ---- Its end, and its birth as a child (data/split/repartition.h); partition_repartition.cc.
-  // It executes nothing any more, unless the entry that says so is lost.
+  // ---- Its seal, and its start as a child (data/split/repartition.h); partition_repartition.cc.
+  // Whether memory has a seal. The partition executes nothing more, unless the seal's entry is
+  // lost.
   bool has_ended() const { return keyspace_->has_ended(); }
-  // That entry is in force, and memory has it.
+  // Whether the seal's entry is final and applied.
   bool has_ended_for_good() const {
     return has_ended() && memory_ == Memory::kWhole && memory_end() <= applied_index_;
   }
-  // Why these, which are all of its parents, can't end for a repartition now.
-  // REQUIRES: they are ready, and nothing is suspended or held there.
+  // The reason why `parents`, which are all parents of the repartition, can't be sealed now.
+  // REQUIRES: they are ready, and have no suspended or queued requests.
   struct EndObstacle {
     enum class Kind : uint8_t {
       kNone,
-      kDistributed,  // distributed transactions, and nothing else
-      kMembers,      // they differ, and don't change while an end is planned
+      kDistributed,  // only distributed transactions are in the way
+      kMembers,      // the parents' members differ, and can't change while a seal is planned
       kOther,
     };
     Kind kind = Kind::kNone;
     std::string why = {};
   };
   static EndObstacle WhyNotEnd(const std::vector<Partition*>& parents, uint32_t repartition);
-  // Gives each its last effect. AfterEnd has to follow when the request is over.
+  // Writes the seal as each parent's last effect. AfterSeal has to follow when the request is over.
   static void Seal(const std::vector<Partition*>& parents, const data::Repartition& repartition);
   void AfterEnd();
-  // It will never end for that repartition. REQUIRES: ready().
+  // Records that the partition will never be sealed for this repartition. REQUIRES: ready().
   void Decline(uint32_t repartition);
-  // What it has in memory. Only a leader's has watches, leases that run and databases in memory.
+  // The memory that a split or merge hands to the children. Only the leader has watches, running
+  // leases and databases in memory.
   struct ParentState {
     std::unique_ptr<data::Keyspace> keyspace;
     ServedRequests served;
     txn::WatchTable watches = {};
     bool is_leaders = false;
   };
-  // It is empty afterwards, and has ended. REQUIRES: has_ended_for_good() or follows().
+  // Takes the state out, and leaves the partition empty and sealed. REQUIRES: is_sealed_for_good()
+  // or follows().
   ParentState HandOff();
-  // It has never had any state, and may take one.
+  // Whether the partition has never had any state, and so may inherit one.
   bool is_unstarted() const;
-  // REQUIRES: is_unstarted(); the store is going to have the same.
+  // Starts a child with its parents' state. REQUIRES: is_unstarted(); the store will get the same
+  // state.
   void Inherit(ParentState parent_state, raft::Membership members);
-  // What clients watch here stays watched, although it doesn't serve.
+  // Whether clients' watches stay valid although the partition doesn't serve: they pass from parent
+  // to child.
   bool passes_watches_on() const { return has_ended() || has_leader_state_; }
 
   // ---- For INFO, DEBUG, SCAN and tests.
@@ -275,7 +281,7 @@ class Partition : public replica::StateMachine {
   replica::Replica* replica() { return replica_; }
   const txn::WatchTable& watches() const { return watches_; }
   const PartitionLoad& load() const { return load_; }
-  // How far the log is in force, or void.
+  // The index up to which all entries are final or aborted.
   uint64_t commit_index() const { return commit_index_; }
   // The last entry that was handed out by raft and is in memory.
   uint64_t applied_index() const { return applied_index_; }
@@ -312,10 +318,11 @@ class Partition : public replica::StateMachine {
   // ---- partition/wait/admission.cc
   // What may be suspended while a request runs.
   enum class Company : uint8_t { kNone, kLongCommand, kScript };
-  // Admit, without regard to holds.
+  // Admit, without regard to latches and intents.
   Admission AdmitInOrder(const Origin& origin, std::span<const Request> requests,
                          Company company) const;
-  // A distributed transaction has a slot that they need. Then they are refused: it is stuck.
+  // Whether a distributed transaction has a slot that these admitted requests need. They are then
+  // refused, since that transaction is stuck.
   bool IsHeld(std::span<const Request> requests, bool has_all = false) const {
     return has_latches() && latches_.Blocks(requests, has_all);
   }
@@ -365,8 +372,8 @@ class Partition : public replica::StateMachine {
   // are left to the caller, which gets its id.
   void Emit(data::Effect* effect, Key* key, int64_t now_ms, const data::Author& author = {},
             data::SessionId* session = nullptr) noexcept;
-  // The same for an effect that a workspace has made, with its revision. Returns the session that
-  // it deletes, if any.
+  // Emit, for an effect from a workspace, which has its revision already. Returns the session that
+  // the effect deletes, if any.
   data::SessionId Adopt(data::Effect effect, int64_t now_ms) noexcept;
   void EmitDelete(uint32_t logical, data::Database* database, data::Object* object, int64_t now_ms,
                   bool has_expired = false, data::SessionId* session = nullptr);
@@ -413,7 +420,7 @@ class Partition : public replica::StateMachine {
   void TakeCommitted();
   // See CommitListener::HearsFirst.
   void TellFirst(uint64_t index, const SharedBytes& payload);
-  // An entry comes into force. Whether it concerns histories.
+  // Tells the histories of an entry that has become final. Returns whether it concerns any.
   bool TellHistories(uint64_t index, const SharedBytes& payload);
   void OpenGates();
 
@@ -460,12 +467,12 @@ class Partition : public replica::StateMachine {
   std::unique_ptr<data::Keyspace> keyspace_;
   enum class Memory : uint8_t {
     kWhole,
-    kKept,       // it has effects that may be void, which a request needs until it has ended
+    kKept,       // it has effects that may be aborted, which a request needs until it has ended
     kReadAgain,  // PartitionHost::Rebuild is under way
   };
   Memory memory_ = Memory::kWhole;
   txn::WatchTable watches_;
-  bool has_leader_state_ = false;  // and waits for its first office
+  bool has_leader_state_ = false;  // a child has its parents' leader state, and waits to be elected
   UnloggedKeys unlogged_;
   std::atomic<uint32_t> databases_in_memory_{keyspace_->map().in_memory};
 

@@ -1,15 +1,15 @@
-// How several partitions are seen at one moment, while their clients go on (cluster/cut.h).
+// A leader's part in a consistent cut of several partitions, whose clients go on (cluster/cut.h).
 //
 //   each leader:  HoldCommits ─▶ its position     all have told it     ReleaseCommits
 //                     └────────── no client hears of a commit ──────────────┘
 //
-// A write that lies behind its partition's position is acknowledged only when all positions are
-// known. So a client that waits for it before it writes elsewhere does that behind that partition's
-// position, too: the positions together hold nothing without what came before it. A transaction
-// over several partitions doesn't begin meanwhile (dispatch/multi_partition.cc), so it lies in
-// front of all positions or behind them. A script that comes to an undeclared key of another
-// partition can't wait: it ends the holding, and the positions are asked for again. (A client that
-// reads at a follower may learn of such a write some milliseconds earlier.)
+// A write after its partition's position is acknowledged only when all positions are known. So if a
+// client waits for it and then writes elsewhere, that write is after its partition's position, too:
+// the cut has no write without its causes. A transaction over several partitions doesn't begin
+// meanwhile (dispatch/multi_partition.cc), so it lies before all positions or after them. A script
+// that comes to an undeclared key of another partition can't wait: it ends HoldCommits, and the
+// positions are asked for again. (A client that reads at a follower may learn of such a write some
+// milliseconds earlier.)
 #include "base/bytes.h"
 #include "partition/partition.h"
 
@@ -48,7 +48,7 @@ void Partition::MarkTime() {
 
 // The deletion of a key that nobody has.
 void Partition::AddTimeMark(uint64_t revision) {
-  // 13e851b doesn't know the database: the entry would end its nodes.
+  // 0.1.0 doesn't know the database: the entry would end its nodes.
   if (!host_->WhyNoNewRecords().empty()) return;
   std::string name;
   AppendFixed16BE(&name, slots_.first);

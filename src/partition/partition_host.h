@@ -52,7 +52,8 @@ struct LoadedValues {
   std::vector<data::StoredRecord> records;  // in the order of the request
 };
 
-// Called by the thread that has the partition in its hands: the core's own, or a visitor's.
+// Called by the thread that holds the partition's core lock: the core's own thread, or another
+// core's.
 class PartitionHost {
  public:
   virtual ~PartitionHost() = default;
@@ -91,17 +92,17 @@ class PartitionHost {
   // Bytes of memory that receipts take on this node, all cores together
   // (partition/reply/receipts.h).
   virtual uint64_t ReceiptBytes() const { return 0; }
-  // Empty when all members can read what 13e851b can't (kProtocolWithNewRecords);
-  // otherwise the error for requests that need it.
+  // Empty once every member speaks protocol 4 (release 0.2.0, kProtocolWithNewRecords); until then
+  // the error for requests that need it.
   virtual std::string_view WhyNoNewRecords() const { return {}; }
-  // All members read what this version has (base/protocol.h).
+  // Whether every member speaks this protocol version (base/protocol.h).
   virtual bool AllRead(uint16_t) const { return true; }
   // Hands a finished reply to its client, on whatever core.
   virtual void Deliver(const ReplyAddress& address, std::string bytes) = 0;
   // An event of a key is committed: publishes it to subscribers.
   virtual void PublishKeyEvent(const KeyEvent&) {}
-  // This partition has published what comes before them, or, not `in_force`, never will.
-  // Partition::EndJointEvents follows.
+  // Reports that this partition has published all events before these joint ones or, unless
+  // `is_final`, that their transaction has aborted here. Partition::EndJointEvents follows.
   virtual void JoinKeyEvents(const std::shared_ptr<JointKeyEvents>&, bool /*is_final*/) {}
 
   // The client `reader` of this core has read the request's keys, and seen all changes up to
@@ -117,7 +118,7 @@ class PartitionHost {
   virtual void Requeue(class Partition* partition, BlockedRequest request) = 0;
   // The partition leads from now on, or follows another node.
   virtual void StandingChanged(class Partition* partition) = 0;
-  // A parent has come nearer to its end (data/split/repartition.h).
+  // A parent has made progress towards its final seal (data/split/repartition.h).
   virtual void RepartitionGoesOn() {}
   // A partition follows, and lacks changes that were acknowledged a while ago.
   virtual void FellBehind() {}
@@ -131,43 +132,45 @@ class PartitionHost {
   // The buffer with the bytes of an argument, if they are in one that nobody else needs any more
   // and that holds little else.
   virtual std::shared_ptr<std::string> BufferOf(std::string_view /*argument*/) { return nullptr; }
-  // Calls ApplyQueue::Settle when another partition has committed more. Asked anew each time.
+  // Has ApplyQueue::Resolve called once, when another partition has committed more.
   virtual void WaitsForOthers(class Partition*) {}
-  // Another thread uses the partition at present (engine/core_lock.h).
+  // Whether another core's thread holds the core lock (engine/core_lock.h).
   virtual bool locked_by_other() const { return false; }
-  // A partition has committed more: for those that wait for others.
+  // Wakes the partitions that wait in WaitsForOthers, since a partition has committed more.
   virtual void TellWaiting() {}
   // The partition has something to do at the end of this turn.
   virtual void NeedsTurnEnd(class Partition* partition) = 0;
-  // Calls `work` with all of the partitions in this thread's hands. Not inside of anything that
-  // uses partitions.
+  // Calls `work` under the core locks of all these partitions. Must not be called from code that is
+  // using a partition.
   virtual void WithCoresLocked(const std::vector<class Partition*>&,
                                absl::FunctionRef<void()> work) {
     work();
   }
-  // The same with all partitions of the keyspace. Empty: a request can't have more than one.
+  // All partitions of the keyspace, for a local transaction; empty if none can have them all now.
   virtual std::vector<class Partition*> AllPartitions() { return {}; }
-  // Whether that can come to be: other nodes may lead some of them.
+  // Whether the cluster supports local transactions, although other nodes may lead some partitions
+  // now.
   virtual bool MayRunLocalTxn() const { return false; }
-  // See EngineHost::ColocateLeaders.
+  // EngineHost::ColocateLeaders, for all partitions. Returns whether the leaders are moving.
   virtual bool ColocateLeaders(bool /*must*/) { return true; }
-  // Runs a request of this partition as one over all of them, near or far. `done` gets the reply on
-  // this loop, later. If the partition has ended by then, the watches are ended at its children.
+  // Runs a request of this partition over all partitions, as a local or distributed transaction.
+  // `done` gets the reply later, on this loop. If the partition is sealed by then, the request's
+  // watches are ended at its children.
   virtual void RunMultiPartition(PeerRequest /*request*/,
                                  absl::AnyInvocable<void(PeerReply)> /*done*/) {}
   // The command that these arguments are a request of; null without one.
   virtual const Command* FindCommand(Args) const { return nullptr; }
-  // Takes a step of a distributed transaction to the partition's leader, behind earlier ones.
-  // `done` gets the reply on this loop, later, and not inside of anything that uses a partition.
+  // Sends a step of a distributed transaction to the partition's leader, after all earlier steps.
+  // `done` gets the reply later, on this loop, and never from code that is using a partition.
   virtual void SendTxnMessage(uint32_t /*partition*/, TxnMessage /*message*/,
                               absl::AnyInvocable<void(PeerReply)> /*done*/) {}
-  // A session of this partition is gone, unless the deletion is lost: for those that have keys of
-  // it.
+  // Tells the partitions that have keys of a session that it has ended here. The deletion may yet
+  // be lost.
   virtual void SessionEnded(const data::SessionId& /*session*/) {}
-  // Asks other partitions what is left of sessions, and has the asking one learn the answers
-  // (partition/expiry/sessions_elsewhere.h), later.
+  // Asks other partitions for the time that these sessions have left. The asking partition gets the
+  // answers later (partition/expiry/sessions_elsewhere.h).
   virtual void AskSessions(class Partition* /*asking*/, std::vector<data::SessionId>) {}
-  // The request runs a script that has used keys of partitions which it didn't declare.
+  // Notes that the request's script has used keys in partitions that it didn't declare.
   virtual void NoteWideScript(const Request&) {}
   // Partition::Tick is called without the usual pause.
   virtual void TickSoon() {}

@@ -1,7 +1,7 @@
-// How a partition's group ends, and how a child begins
-// (docs/design.md#sealed-groups-have-children). One that has ended is like a leader that hands over
-// for ever: it keeps its office and its gates, and refuses requests, which their routers take to
-// the children.
+// How a partition's group is sealed, and how a child starts
+// (docs/design.md#sealed-groups-have-children). A sealed partition is like a leader whose transfer
+// never ends: it keeps its leadership and its gates, and refuses requests, which their routers take
+// to the children.
 #include <algorithm>
 #include <utility>
 

@@ -13,7 +13,7 @@
 //            [varint milliseconds until the limit, varint the limit as a time of day], varint
 //            milliseconds waited, address, name, varint count, then for each command: varint db,
 //            varint argc, its arguments, varint count, then for each watched key: varint db, key,
-//            varint revision; [kTxn: the message (txn_message.h)]
+//            varint revision; [kDistributed: the message (txn_message.h)]
 //   reply:   u8 version (1), varint id, u8 outcome, u8 flags (1: executed, 2: refused,
 //            4: the script has read nothing, when that was asked), error, varint count, replies,
 //            varint count, varint revisions
@@ -47,8 +47,8 @@ enum class PeerRequestType : uint8_t {
   kTransaction = 2,  // the commands of EXEC as a unit, unless a watched key was modified
   kWatch = 3,        // the keys' revisions
   kUnwatch = 4,      // the keys are watched no more
-  // The same as the first two, on partitions that the node leads all. Only for nodes that can read
-  // what comes of it (PartitionHost::WhyNoNewRecords).
+  // kCommand and kTransaction over several partitions, all led by the receiver. Only for nodes that
+  // can read the resulting records (PartitionHost::WhyNoNewRecords).
   kMultiPartitionCommand = 5,
   kMultiPartitionExec = 6,
   kDistributed = 7,  // a step of a distributed transaction. Its one reply is a TxnAnswer
@@ -97,7 +97,7 @@ struct PeerRequest {
   uint32_t client_core = 0;
   std::vector<PeerCommand> commands;      // kCommand: exactly one
   std::vector<WatchedKey> watched;        // of one partition: that of the request
-  std::shared_ptr<const TxnMessage> txn;  // kTxn
+  std::shared_ptr<const TxnMessage> txn;  // for kDistributed
 
   bool IsMultiPartition() const {
     return type == PeerRequestType::kMultiPartitionCommand ||
@@ -111,7 +111,7 @@ struct PeerRequest {
   size_t MemoryBytes() const;
   // The client as a command sees it; valid as long as the request.
   Caller MakeCaller() const;
-  // The opposite: one without commands.
+  // The inverse of MakeCaller: a request without commands.
   static PeerRequest Of(const Caller& caller);
 };
 
@@ -139,7 +139,7 @@ struct PeerReply {
   static PeerReply Error(std::string_view text);
   // A reply to one command, from its RESP bytes.
   static PeerReply Bytes(std::string bytes);
-  // To a request over several partitions: nothing has run, since not all of them are led here.
+  // The reply to a multi-partition request whose partitions aren't all led here. Nothing has run.
   static PeerReply NotColocated();
   bool IsNotColocated() const;
   // The reply of a command, as RESP.

@@ -1,10 +1,11 @@
-// Which groups there are, and which slots they have. The meta group keeps it as one record, and
-// each node has a copy in its identity file (docs/design.md#sealed-groups-have-children).
+// The shape: the cluster's groups and their slots. The meta group keeps it as one record, and each
+// node has a copy in its identity file (docs/design.md#sealed-groups-have-children). A repartition
+// passes through these states:
 //
 //     Plan ──▶ planned ──Finish──▶ done ──Close──▶ the parents are gone
 //                 └──Drop──▶ the children are gone
 //
-// Its bytes are format(1) and the fields, as base/fields.h has them. A value: any thread.
+// The encoding is format(1), then the fields (base/fields.h). A plain value, for any thread.
 #pragma once
 
 #include <cstddef>
@@ -20,21 +21,22 @@
 
 namespace holdfast::engine {
 
-// Of the meta group's record.
+// The key of the shape's record in the meta group.
 inline constexpr std::string_view kShapeKey = "shape";
 
 struct Shape {
-  // Each node has a store and a replica of every group, if only empty ones.
-  static constexpr size_t kMostPartitions = 512;  // by splits
+  // The limits are low since each node has a store and a replica of every group, if only empty
+  // ones.
+  static constexpr size_t kMostPartitions = 512;  // the most that splits may make
   static constexpr size_t kMostChanges = 64;
   static constexpr uint32_t kMostIds = 1 << 22;
 
   struct Change {
     data::Repartition repartition;
-    bool is_done = false;              // the parents have ended
-    std::vector<uint64_t> nodes = {};  // that need them no more
-    // By parent: its last committed entry, and its terms (txn/term_history.h). A node that is
-    // behind has to know what became of its entries, also when all its members are gone.
+    bool is_done = false;              // the parents are sealed
+    std::vector<uint64_t> nodes = {};  // the nodes that need the parents no more
+    // For each parent, its last committed entry and its terms (txn/term_history.h). A lagging node
+    // needs the commit status of the parent's entries, even when all the parent's members are gone.
     std::vector<std::pair<uint64_t, std::string>> commit_statuses = {};
     static auto Fields(auto& self) {
       return std::tie(self.repartition, self.is_done, self.nodes, self.commit_statuses);
@@ -42,12 +44,12 @@ struct Shape {
     bool operator==(const Change&) const = default;
   };
 
-  uint64_t version = 0;  // 0: as founded. Whoever changes the record raises it by one
-  uint32_t founded = 1;  // how many equal ranges it began with; also the id of the meta group
-  uint32_t next_id = 2;  // above all that were ever given
+  uint64_t version = 0;  // raised by one with each change of the record; 0: as founded
+  uint32_t founded = 1;  // the number of equal ranges at founding; also the meta group's id
+  uint32_t next_id = 2;  // above all group ids that were ever given
   std::vector<data::Share> partitions;  // in the order of their slots
   std::vector<Change> changes;          // in the order of their ids
-  // The last one that was dropped, and why.
+  // The id of the last dropped change, and the reason.
   uint32_t dropped = 0;
   std::string why_dropped;
   static auto Fields(auto& self) {
@@ -58,37 +60,40 @@ struct Shape {
 
   // Equal ranges with the ids from 0 on. REQUIRES: 0 < count <= kSlots.
   static Shape Founded(uint32_t count);
-  // Without bytes, that of `founded`. Corruption for what Encode doesn't write.
+  // The inverse of Encode; empty bytes give Founded(founded). Corruption for bytes that Encode
+  // doesn't write.
   static Result<Shape> Decode(std::string_view bytes, uint32_t founded);
-  // Empty while it is as founded.
+  // The record's bytes; empty while the shape is as founded.
   std::string Encode() const;
 
-  // Null: there is none (any more).
+  // The change with this id; null if there is none (any more).
   Change* FindChange(uint32_t id);
   const Change* FindChange(uint32_t id) const { return const_cast<Shape*>(this)->FindChange(id); }
-  // The planned one that is to end this group.
+  // The planned change that will seal this group; null if there is none.
   const Change* PlannedFor(uint32_t group) const;
-  // Those of `partitions`, and behind them the groups that have no slots yet, or none any more.
+  // The groups of `partitions`, followed by the planned children and the sealed parents.
   std::vector<data::Share> AllGroups() const;
   bool HasGroup(uint32_t id) const;
 
-  // Each returns the id of the change. The errors are for users. `id`: of a partition's group.
-  // The new partition begins at `slot`.
+  // Each Plan function takes the id of a partition's group, and returns the id of the change. The
+  // errors are worded for users.
+  //
+  // Plans a split. The new partition begins at `slot`.
   Result<uint32_t> PlanSplit(uint32_t id, uint16_t slot);
-  // With the one behind it.
+  // Plans a merge with the partition that has the following slots.
   Result<uint32_t> PlanMerge(uint32_t id);
-  // It gets a new group, which each node puts on its least busy core.
+  // Plans a new group for the same slots, which each node puts on its least busy core.
   Result<uint32_t> PlanRenewal(uint32_t id);
-  // Each does nothing unless the change is there, and in the state that it needs.
+  // Finish, Unfinish, Drop and Close do nothing unless the change exists and is in the right state.
   void Finish(uint32_t change);
-  // The other way, if its children are partitions.
+  // Reverts Finish, if the change's children are still partitions.
   void Unfinish(uint32_t change);
   void Drop(uint32_t change, std::string_view why);
   void Close(uint32_t change);
 
  private:
   Result<size_t> PositionOf(uint32_t id) const;
-  // The children get their ids.
+  // Gives the children their ids, and adds the change.
   Result<uint32_t> Plan(data::Repartition repartition);
   bool IsSound() const;
 };

@@ -1,14 +1,17 @@
-// What the node that runs a distributed transaction asks of the partitions' leaders, and their
-// answers (docs/design.md#a-distributed-transaction-latches-its-slots).
+// The steps of two-phase commit, which a coordinator sends to the participants' leaders, and their
+// answers (docs/design.md#a-distributed-transaction-latches-its-slots). The *primary* is the
+// participant whose log gets the commit record.
 //
-//     TxnLatch ──▶ it runs ─┬─ writes ──▶ TxnPrepare, but for one ──▶ TxnCommit ──▶ TxnResolve
-//        ▲                 ├─ only reads ──▶ TxnCommit, to each
-//        │                 ├─ gives up ──▶ TxnRelease
-//        └── is called ◀───┴─ waits for keys ──▶ TxnWait; at last TxnLeave
+//     TxnLatch ──▶ run ─┬─ writes ──▶ TxnPrepare ──▶ TxnCommit, to the primary ──▶ TxnResolve
+//        ▲              ├─ only reads ──▶ TxnCommit, to each participant
+//        │              ├─ gives up ──▶ TxnRelease
+//        └── woken ◀────┴─ waits for keys ──▶ TxnWait; at the end TxnLeave
 //
-// A partition that is prepared and hears nothing sends TxnCheck. All but a TxnCommit that writes
-// may come twice. They travel in a PeerRequest and its reply, encoded by base/fields.h: the lists
-// of fields, and the order of the steps, belong to kProtocolWithDistributedTxns.
+// TxnPrepare and TxnResolve go to all participants but the primary. A participant whose intent
+// stays unresolved sends TxnCheck to the primary. Any step may be sent twice, except a TxnCommit
+// that writes. Steps travel in a PeerRequest and answers in its reply, encoded by base/fields.h:
+// the lists of fields, and the order of the steps in TxnMessage, belong to
+// kProtocolWithDistributedTxns.
 #pragma once
 
 #include <cstdint>
@@ -28,37 +31,40 @@ namespace holdfast::engine {
 
 using data::TxnId;
 
-// Names a hold: the leader's term, and a revision above all that the partition had then.
+// The name of a latch: the leader's term, and a revision above all that the partition had at the
+// grant.
 using TxnTicket = std::pair<uint64_t, uint64_t>;
 
 struct TxnKey {
   uint32_t db = 0;
   std::string name;
-  bool needs_value = false;  // else its meta may do
+  bool needs_value = false;  // false: the key's meta may be enough
   static auto Fields(auto& self) { return std::tie(self.db, self.name, self.needs_value); }
 };
 
-// A command that concerns the databases of each partition (Command::runs_in_each). The leader holds
-// all slots and runs it on trial: what it would change is the partition's part.
+// A command that concerns the databases of every partition (Command::runs_in_each). Each
+// participant latches all its slots and runs the command on trial. The changes of that run are its
+// write set.
 struct TxnWhole {
   uint32_t db = 0;
   std::vector<std::string> args;
   uint8_t protocol = 2;
-  uint64_t token = 0;  // ExecContext::NewToken, the same in each
+  uint64_t token = 0;  // ExecContext::NewToken, the same in all participants
   static auto Fields(auto& self) { return std::tie(self.db, self.args, self.protocol, self.token); }
 };
 
-// Holds the slots of the keys, in place of what the transaction has held there before.
+// Latches the slots of the keys and reads the keys. Replaces the transaction's earlier latch there.
 struct TxnLatch {
   std::vector<TxnKey> keys;
   std::vector<WatchedKey> watched;
-  bool writes = false;      // else others that only read may hold the slots as well
-  bool may_wait = false;    // else it is answered kTaken
-  bool needs_room = false;  // keys may be evicted for it
+  bool writes = false;      // false: other readers may latch the same slots
+  bool may_wait = false;    // false: a taken slot is answered with kTaken at once
+  bool needs_room = false;  // keys may be evicted to make room
   bool no_touch = false;    // see Caller
-  std::string once;         // the name of its receipt, if that is here
-  uint64_t digest = 0;      // with that: see Once
-  // A leader that vanished may have served it, under this mark (MarkOf), within so many ms.
+  std::string once;         // the name of the request's receipt, if this partition keeps it
+  uint64_t digest = 0;      // goes with `once`; see Once
+  // The mark (MarkOf) under which a lost leader may have served the request, within the last
+  // `waited_ms`.
   std::optional<std::pair<uint64_t, uint64_t>> mark;
   int64_t waited_ms = 0;
   std::optional<TxnWhole> whole;  // instead of keys
@@ -68,15 +74,15 @@ struct TxnLatch {
   }
 };
 
-// Ends the hold. What is prepared stays.
+// Releases the latch. An intent stays.
 struct TxnRelease {
   static auto Fields(auto&) { return std::tie(); }
 };
 
-// Turns the hold into a record of the log, which only TxnResolve ends.
+// Turns the latch into an intent: a record in the log, which only TxnResolve removes.
 struct TxnPrepare {
   TxnTicket ticket;
-  uint64_t revision = 0;  // the largest of the transaction
+  uint64_t revision = 0;  // the transaction's largest revision
   data::WriteSet part;
   uint32_t primary = 0;
   static auto Fields(auto& self) {
@@ -84,7 +90,7 @@ struct TxnPrepare {
   }
 };
 
-// Of ONCE.
+// The receipt of a request with ONCE.
 struct TxnReceipt {
   std::string name;
   int64_t keep_ms = 0;
@@ -92,13 +98,14 @@ struct TxnReceipt {
   static auto Fields(auto& self) { return std::tie(self.name, self.keep_ms, self.value); }
 };
 
-// Carries the part out and ends the hold, unless that has ended already.
+// Applies the write set and releases the latch. If writes(), the same entry gets the commit record.
+// Answered with kNo if the latch has ended already.
 struct TxnCommit {
   TxnTicket ticket;
   uint64_t revision = 0;
   data::WriteSet part;
   std::optional<TxnReceipt> receipt;
-  std::vector<data::Dependency> prepared;  // the entries of all other partitions
+  std::vector<data::Dependency> prepared;  // the entries with the other participants' intents
   static auto Fields(auto& self) {
     return std::tie(self.ticket, self.revision, self.part, self.receipt, self.prepared);
   }
@@ -106,27 +113,29 @@ struct TxnCommit {
   bool writes() const { return part.changes() || receipt.has_value() || !prepared.empty(); }
 };
 
-// Carries out what these have prepared, or drops it.
+// Applies or drops the intents of these transactions.
 struct TxnResolve {
   std::vector<TxnId> ids;
-  std::optional<data::Dependency> committed;  // none: no
+  // The primary's entry with the commit records; nullopt: abort.
+  std::optional<data::Dependency> committed;
   static auto Fields(auto& self) { return std::tie(self.ids, self.committed); }
 };
 
-// Answered kYes, kNo for ever, or kTaken while it may yet be decided.
+// Checks a transaction's status at its primary. kYes: committed. kNo: aborted, for good. kTaken:
+// still latched, so it may yet commit.
 struct TxnCheck {
   static auto Fields(auto&) { return std::tie(); }
 };
 
-// Ends the hold, and has the request stand in the lines of these keys. It is answered when it is to
-// be tried again, and keeps its place meanwhile.
+// Releases the latch, and puts the request into the queues of these keys. The answer comes when the
+// request should be tried again. The request keeps its places until TxnLeave.
 struct TxnWait {
   TxnTicket ticket;
   uint32_t db = 0;
   std::vector<std::string> keys;
   std::vector<std::pair<std::string, int64_t>> due;  // see Wait
-  uint8_t in_line = 0;                               // InLine, as it began to wait
-  uint8_t goes_on = 0;                               // and as of this attempt
+  uint8_t in_line = 0;                               // InLine, when the request began to wait
+  uint8_t goes_on = 0;                               // InLine, as of this attempt
   bool needs_keys = false;
   int64_t waited_ms = 0;
   static auto Fields(auto& self) {
@@ -139,11 +148,11 @@ struct TxnLeave {
   static auto Fields(auto&) { return std::tie(); }
 };
 
-// Asks for the names of a session's keys. While the session is held it gets no further ones.
+// Asks for the names of a session's keys. A latched session gets no further keys.
 struct TxnSessionKeys {
   uint64_t number = 0;  // see data::SessionId
   uint16_t slot = 0;
-  uint64_t since = 0;  // a revision behind that hold
+  uint64_t since = 0;  // a revision from the grant of that latch
   static auto Fields(auto& self) { return std::tie(self.number, self.slot, self.since); }
 };
 
@@ -154,19 +163,20 @@ struct TxnMessage {
   Step step;
   static auto Fields(auto& self) { return std::tie(self.id, self.step); }
 
-  // Roughly.
+  // An estimate.
   size_t MemoryBytes() const;
 };
 
-// A key as the partition has it while it is held.
+// A latched key, as its participant has it.
 struct TxnValue {
-  std::string record;    // that of the store, with its whole value or head; empty: there is none
+  std::string record;    // the store's record, with the whole value or its head; empty: no such key
   bool is_cold = false;  // the record has only the meta
   std::string elements;  // data::ElementChanges that make the collection
   uint64_t waiters = 0;  // ExecContext::Waiters
   uint64_t in_turn = 0;  // ExecContext::WaitersInTurn
   bool is_due = false;   // ExecContext::IsDueToOthers
-  // By token, as in data::WriteSet::Renewal; negative: it is over. Of its session, if it has one.
+  // The time left of each lease, by token as in data::WriteSet::Renewal. A key that ends with a
+  // session has the session's time. Negative: the lease is over.
   std::vector<std::pair<uint64_t, int64_t>> left_ms;
   static auto Fields(auto& self) {
     return std::tie(self.record, self.is_cold, self.elements, self.waiters, self.in_turn,
@@ -188,25 +198,27 @@ struct TxnHistory {
 struct TxnAnswer {
   enum class Verdict : uint8_t {
     kYes,
-    kNotNow,  // no hold is given or prepared at present: as kNo, but who waits keeps his places
-    kNo,      // the hold or the partition has ended: the request begins again
-    kTaken,   // another one holds a slot
+    // The partition grants no latches or intents now. Retry as after kNo; a blocked request stays
+    // in its queues..
+    kNotNow,
+    kNo,            // the latch has ended, or the partition is sealed: the request starts over
+    kTaken,         // another transaction has one of the slots
     kNeedsOneNode,  // the request can't run distributed
     kLast = kNeedsOneNode,
   };
 
   Verdict verdict = Verdict::kYes;
-  uint64_t index = 0;  // an entry that is in force, and has what was done
-  // The rest answers a TxnLatch.
+  uint64_t index = 0;  // a final entry that contains the step's changes
+  // The fields from here to `changes` answer a TxnLatch.
   TxnTicket ticket = {};
   std::vector<TxnValue> values = {};  // one for each key
   std::vector<TxnHistory> histories = {};
-  std::string receipt = {};  // its value; empty: there is none
-  bool is_modified = false;  // a watched key
+  std::string receipt = {};  // the receipt's value; empty: there is none
+  bool is_modified = false;  // a watched key was modified
   bool lacks_memory = false;
   bool lacks_disk = false;
-  bool lacks_receipts = false;  // once-max-memory
-  // Of a TxnWhole: the command's reply, and whether it would change something.
+  bool lacks_receipts = false;  // once-max-memory is reached
+  // For a TxnWhole: the command's reply, and whether the command would change something.
   std::string reply = {};
   bool changes = false;
   std::vector<TxnKey> keys = {};  // answers TxnSessionKeys
@@ -217,12 +229,12 @@ struct TxnAnswer {
   }
 };
 
-// How much of one partition's keys is sent to a distributed transaction at most, as they are in
-// memory, and how much it may change there. More has leaders come together.
+// The most bytes of values that one participant sends, measured in memory, and the most bytes of
+// effects that it takes. A larger request needs colocated leaders.
 inline constexpr size_t kMostTxnValueBytes = size_t{4} << 20;
 inline constexpr size_t kMostTxnChangeBytes = size_t{8} << 20;
 
-// False for what AppendFields doesn't write, and for numbers of databases that there aren't.
+// False for bytes that AppendTxnMessage doesn't write, and for database numbers out of range.
 [[nodiscard]] bool ReadTxnMessage(ByteReader* in, TxnMessage* message);
 void AppendTxnMessage(std::string* out, const TxnMessage& message);
 std::string EncodeTxnAnswer(const TxnAnswer& answer);

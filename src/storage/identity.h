@@ -5,7 +5,7 @@
 //     u64 magic "HFIDENT\0" | u32 format version | u32 partitions | u64 node id | u64 cluster id
 //     | u64 hash seed | u64 boot | [shape] | u64 XXH3 of everything before
 //
-// With a shape it has format 2, so that 6e30b37 refuses the directory.
+// With a shape it has format 2, so that 0.2.0 refuses the directory.
 //
 // `<dir>/lock` is locked while a process uses the directory. While a server does, it says which
 // file it is: a copy says that of another one, and its neighbours are of different moments. The

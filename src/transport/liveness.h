@@ -1,14 +1,14 @@
-// Node heartbeats between nodes, which need neither a core's loop nor a link that carries data
-// (docs/pitfalls.md P23). A long command, or a large value on a slow link, then costs no leader its
-// place, and a busy follower isn't taken for dead.
+// The liveness of groups, as node heartbeats carry it. These need neither a core's loop nor a link
+// that carries data (docs/pitfalls.md P23). So a long command, or a large value on a slow link,
+// causes no election, and a busy follower isn't taken for dead.
 //
-//   core's loop ──Tell──▶ Liveness ──For──▶ NodeHeartbeat ~~~~▶ NodeHeartbeat ──Heard──▶ Liveness
-//   ──Take──▶
-//                                                              core's loop, raft::PeerAlive
+//   this node    core's loop ──Tell──▶ Liveness ──For──▶ NodeHeartbeat ──┐
+//   other node   core's loop ◀──Take── Liveness ◀─Heard─ NodeHeartbeat ◀─┘
+//                └─▶ raft::PeerAlive
 //
-// What a core told stands for as long as its loop makes progress, and for the stall limit
-// afterwards. Between two nodes a group shows signs only while the core that has it reaches
-// the other node: without that nobody could reach the leader, and another one has to be elected.
+// A core's report stays valid while its loop makes progress, and for the stall limit afterwards. A
+// heartbeat to a node lists a group only while the group's core is linked to that node. Otherwise
+// the leader would be unreachable, and another one has to be elected.
 //
 // Any thread, unless a function says otherwise.
 #pragma once
@@ -28,10 +28,10 @@
 
 namespace holdfast::transport {
 
-// That a node takes part in a group.
+// The sender's role in one group.
 struct GroupLiveness {
   uint32_t group = 0;
-  uint64_t leads = 0;  // the term in which it leads; 0: it doesn't
+  uint64_t leads = 0;  // the term in which the sender leads; 0: it doesn't lead
 
   bool operator==(const GroupLiveness&) const = default;
 };
@@ -46,21 +46,21 @@ class Liveness {
   // All times are of one monotonic clock.
   Liveness(uint32_t cores, int64_t stall_limit_ms);
 
-  // ---- The cores.
-  // The groups of this core, and the nodes that it reaches. To be called again and again: that
-  // is the loop's progress.
+  // ---- For the cores.
+  // Reports the core's groups, and the nodes that it is linked to. To be called regularly: the
+  // calls show that the loop makes progress.
   void Tell(uint32_t core, int64_t now_ms, std::vector<GroupLiveness> groups,
             std::vector<raft::NodeId> linked);
-  // Shows what has come since this core's last call.
+  // Shows each node's latest heartbeat, if it has come since this core's last call.
   void Take(uint32_t core,
             absl::FunctionRef<void(raft::NodeId from, const GroupLiveness& sign)> show);
-  // As that core has told last.
+  // Whether the core was linked to the node at its last Tell.
   bool IsLinked(uint32_t core, raft::NodeId node) const;
 
-  // ---- The pulse.
-  // What `node` is to hear now.
+  // ---- For NodeHeartbeat.
+  // The contents of the next heartbeat to `node`.
   std::vector<GroupLiveness> For(raft::NodeId node, int64_t now_ms) const;
-  // `run`: the process that they came from (Hello::run).
+  // Takes a heartbeat. `run`: the process that sent it (Hello::run).
   void Heard(raft::NodeId from, uint64_t run, int64_t now_ms, std::vector<GroupLiveness> liveness);
 
   // Whether this process of `node` was heard in the last `ms` milliseconds.
@@ -80,7 +80,7 @@ class Liveness {
   };
 
   const int64_t stall_limit_ms_;
-  mutable std::mutex mutex_;  // of everything below
+  mutable std::mutex mutex_;  // guards everything below
   std::vector<Core> cores_;
   absl::flat_hash_map<raft::NodeId, Node> nodes_;
 };

@@ -11,7 +11,7 @@
 namespace holdfast::transport {
 namespace {
 
-// Signs of a few thousand groups.
+// Enough for a few thousand groups.
 constexpr size_t kMaxHeartbeatBytes = 64 * 1024;
 
 Credentials AsHeartbeat(Credentials credentials) {

@@ -1,6 +1,6 @@
-// A thread of its own that shows the other nodes that this one lives, and hears the same of them,
-// in one small message to each of them at every heartbeat, on connections that carry nothing else.
-// What it says is in liveness.h. With each message it measures how long one takes there and back.
+// The thread that sends and receives node heartbeats: one small message to each other node at every
+// interval, on connections that carry nothing else. liveness.h has their contents. Each heartbeat
+// also measures the round-trip time.
 #pragma once
 
 #include <cstdint>
@@ -24,18 +24,18 @@ namespace holdfast::transport {
 
 class NodeHeartbeat final : private PeerHandler {
  public:
-  // `signs` outlives it.
+  // `liveness` outlives this object.
   NodeHeartbeat(Liveness* liveness, Credentials credentials, uint64_t interval_ms);
   ~NodeHeartbeat() override;
   NodeHeartbeat(const NodeHeartbeat&) = delete;
   NodeHeartbeat& operator=(const NodeHeartbeat&) = delete;
 
   // ---- Any thread.
-  // The nodes to show signs to, by id. All of them speak kProtocolWithNodeHeartbeat.
+  // Sets the nodes that get heartbeats. All of them speak kProtocolWithNodeHeartbeat.
   void SetPeers(std::vector<Peer> peers);
-  // A connection of another node's pulse (Hello::core_index is kHeartbeatCore).
+  // Takes a connection from another node's heartbeat thread (Hello::core_index is kHeartbeatCore).
   void Adopt(AcceptedPeer accepted);
-  // How long messages took to each node and back.
+  // The round-trip times to each node.
   std::vector<std::pair<raft::NodeId, Durations::Counts>> RoundTrips() const;
 
  private:

@@ -53,7 +53,7 @@ CommitStatus CommitBoard::StatusOf(const data::Place& place) const {
     commit_status = line.heard.terms.StatusOf(place.term, place.index, line.heard.committed);
   line.is_wanted |= commit_status == CommitStatus::kOpen;
   line.is_forgotten |= commit_status == CommitStatus::kOpen && place.index <= line.committed;
-  // Who knows all has nobody to ask. An open part would hide a lost one behind it in its entry.
+  // After KnowAll there is no node to ask. An open part would hide a later, lost part of its entry.
   return commit_status == CommitStatus::kOpen ? unknown_ : commit_status;
 }
 

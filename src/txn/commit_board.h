@@ -1,9 +1,9 @@
-// How far the logs of all partitions are committed on this node, for those that wait for each
-// other's entries: each partition's core tells here what it hears from its group, and any thread
+// The commit index and the terms of every partition's log on this node, for partitions that wait
+// for each other's entries. Each partition's core reports what its group commits, and any thread
 // may ask.
 //
-// What it says is a fact of Raft's: a committed entry stays, and where a later term has begun, no
-// entry of an earlier one will come.
+// The answers rest on two facts of Raft: a committed entry stays, and once a later term has begun
+// in a log, no entry of an earlier term follows.
 #pragma once
 
 #include <absl/container/node_hash_map.h>
@@ -22,38 +22,40 @@ namespace holdfast::txn {
 
 class CommitBoard {
  public:
-  // `partitions`: the ids of all that it is told of or asked about.
+  // `partitions`: the ids of all partitions that will report or be asked about.
   explicit CommitBoard(const std::vector<uint32_t>& partitions) {
     for (const uint32_t id : partitions) lines_[id];
   }
 
-  // REQUIRES: no other thread uses the board meanwhile. Places in a group that it doesn't have are
-  // open, since that may be one that this node is about to learn of.
+  // Adds or removes a partition. A place in an unknown partition is kOpen, since this node may be
+  // about to learn of that group. REQUIRES: no other thread uses the board meanwhile.
   void Add(uint32_t partition) { lines_[partition]; }
   void Remove(uint32_t partition) { lines_.erase(partition); }
-  // They are kept instead: for those who know all groups, so that it can only be one that ended
-  // long ago. So are places whose terms no store knows. Entries that are missing: see LogEnds.
+  // Makes places in unknown partitions kKept instead. For callers that know all groups, so that an
+  // unknown group was sealed long ago. Places whose terms no store knows become kKept, too. LogEnds
+  // deals with missing entries.
   void KnowAll() { unknown_ = CommitStatus::kKept; }
 
-  // What the partition's store says, or a snapshot that takes its place: `terms` is its record of
-  // them (TermHistory::Encode), and may be empty. Corruption when it can't be read. All entries up
-  // to `committed` are committed, and the last of them has the term `term`.
+  // Loads a partition's state from its store, or from a snapshot that replaces the store. All
+  // entries up to `committed` are committed, and the last of them has the term `term`. `terms` is
+  // the stored record (TermHistory::Encode), and may be empty. Corruption when the record can't be
+  // read.
   Status Restore(uint32_t partition, std::string_view terms, uint64_t committed, uint64_t term);
-  // What the store knows of later entries is forgotten: the log is there, and tells it anew.
+  // Forgets what the store knew of entries after `index`: replaying the log reports them again.
   void CutBehind(uint32_t partition, uint64_t index);
-  // Entries of a partition have been committed: up to this one, the first one of its term.
+  // Notes that the entries up to `index` are committed, and that `index` is the first of its term.
   void AddTerm(uint32_t partition, uint64_t index, uint64_t term);
   void NoteCommit(uint32_t partition, uint64_t committed);
   void MarkAborted(uint32_t partition, uint64_t index, uint64_t term);
 
   CommitStatus StatusOf(const data::Place& place) const;
-  // kLost if one of them is; else kOpen if one of them is.
+  // kLost if any place is lost; else kOpen if any is open; else kKept.
   CommitStatus StatusOf(const std::vector<data::Place>& places) const;
   TermHistory TermsOf(uint32_t partition) const;
-  // Whether Restore was given a record of them.
+  // Whether Restore was given a record of the partition's terms.
   bool HasRecord(uint32_t partition) const;
 
-  // ---- Of partitions that this node has no copy of, other nodes tell
+  // ---- Partitions of which this node has no copy. Other nodes report their commits
   // (cluster/placement/remote_groups.h).
   struct Told {
     TermHistory terms;
@@ -61,8 +63,9 @@ class CommitBoard {
   };
   Told Tell(uint32_t partition) const;
   void Hear(uint32_t partition, Told told);
-  // Whether StatusOf has found a place of the partition open since the last call. `follows`: only
-  // one counts that its log won't tell of any more, since it lies before the terms that are known.
+  // Whether StatusOf has found an open place in the partition since the last call. `follows`: this
+  // node gets the partition's log, so only places before the known terms count, which the log won't
+  // report any more.
   bool TakeWanted(uint32_t partition, bool follows);
 
  private:

@@ -1,17 +1,18 @@
-// Where logs end for somebody who knows that nothing follows: a backup that is brought to a later
-// moment, the only node that is left of a cluster.
+// The last usable entry of each log, when nothing more will be committed: for a backup that is
+// rolled forward, and for the last node of a cluster.
 //
-// At the end of one log may stand a part of a transaction whose other part another log doesn't have
-// yet (txn/resolver.h). Nobody can tell any more what became of it: the cluster may have had it in
-// force, and what follows may stand on it. So the log ends before that part, which may let others
-// end earlier, too:
+// A log may end with one part of a local transaction whose other part is missing from another log
+// (txn/resolver.h). The commit status can't be learned any more: the transaction may have been
+// final in the old cluster, and later entries may depend on it. So the log ends before that part,
+// which may shorten other logs, too:
 //
 //     partition 0   … 6 | T{0@7,1@4} a=1 | x=2      ──▶   ends with 6
 //     partition 1   … 3                             ──▶   ends with 3
 //
-// A part that needs an entry which is known to be lost stays: it is void. A log that is older than
-// the entry knows no such thing. The entries of a distributed transaction name those that they
-// stand on (data/txn_records.h), and end a log in the same way.
+// A part stays in its log, as aborted, if it needs an entry that is known to be lost. A log whose
+// last term is older than the needed entry's doesn't prove such a loss. The entries of a
+// distributed transaction name their dependencies (data/txn_records.h), and a missing dependency
+// ends a log in the same way.
 #pragma once
 
 #include <cstdint>
@@ -31,32 +32,34 @@ class LogEnds {
  public:
   using Indexes = std::map<uint32_t, uint64_t>;  // by partition
 
-  // `board` outlives this, and has of each partition what its store says; `applied`: the last entry
-  // of each that the store contains. Tells the board of all entries, also of those behind the ends.
-  // What names another one names a group that has ended, or one with a higher id, which is to come.
+  // `board` outlives this object, and has each partition's state from its store. It is told of all
+  // added entries, also of those after the ends. `applied`: the last entry in each partition's
+  // store. A group that isn't in `applied` counts as sealed, or as a future group if its id is
+  // higher than all of those.
   LogEnds(CommitBoard* board, Indexes applied)
       : board_(board),
         stored_(applied),
         ends_(std::move(applied)),
         highest_(ends_.rbegin()->first) {}
 
-  // A child, whose log goes on behind `applied` only if this entry of a parent is taken.
+  // Adds a child, whose log continues after `applied` only if the entry `parent` is taken.
   void AddChild(const data::Dependency& applied, const data::Dependency& parent);
 
-  // A later leader may have replaced the entries of this log's last term. A part that needs one of
-  // them stays, but later terms behind it don't: their leaders may have found it void. REQUIRES:
-  // none of its entries is added yet.
+  // Notes that a later leader may have replaced the entries of this log's last term. A part that
+  // needs such an entry stays, but its log ends before the next term, whose leader may have found
+  // the part aborted. REQUIRES: no entry of the partition is added yet.
   void Doubt(uint32_t partition) { certain_[partition] = ends_.at(partition); }
 
-  // The next entry of a partition's log; `payload`: what it does, or empty. Corruption when that
-  // can't be read.
+  // Adds the next entry of a partition's log. `payload`: its effects; may be empty. Corruption when
+  // the payload can't be read.
   Status Add(uint32_t partition, uint64_t index, uint64_t term, std::string_view payload);
-  // All logs are there: the last entry to take of each.
+  // The last entry to take of each log. REQUIRES: all entries are added.
   const Indexes& Find();
-  // The partitions whose logs end before a part although a store has another one of its
-  // transaction: a store doesn't wait for what holds up the other logs. REQUIRES: Find.
+  // The partitions whose logs end before a part although another partition's store has applied the
+  // same transaction. That happens since a store doesn't wait for what holds up other logs.
+  // REQUIRES: Find was called.
   std::set<uint32_t> Torn() const;
-  // Whether any entry is a part of a transaction.
+  // Whether any entry has a part of a local transaction.
   bool has_parts() const { return !parts_.empty(); }
 
  private:
@@ -67,7 +70,8 @@ class LogEnds {
   };
 
   bool Lacks(const data::Dependency& entry) const;
-  // The log reaches that far, but is older than the entry: a deposed leader's, which can't tell.
+  // Whether the log reaches the entry's index, but ends in an older term. Such a log is a deposed
+  // leader's, and says nothing about the entry.
   bool IsOlderThan(const data::Place& need) const;
   void EndBehindDoubtedParts();
 
@@ -75,12 +79,12 @@ class LogEnds {
   const Indexes stored_;
   Indexes ends_;
   const uint32_t highest_;
-  std::map<uint32_t, data::Place> last_;  // that was added, by partition
+  std::map<uint32_t, data::Place> last_;  // the last added entry, by partition
   std::set<data::Dependency> term_begins_;
-  Indexes certain_;  // up to where the doubted logs are committed
+  Indexes certain_;  // the index up to which each doubted log is committed
   std::vector<Part> parts_;
   std::vector<std::pair<data::Dependency, data::Dependency>>
-      dependencies_;  // the first stands on the second
+      dependencies_;  // the first entry depends on the second
 };
 
 }  // namespace holdfast::txn

@@ -1,14 +1,14 @@
-// What all partitions do as one sequence, for somebody who wants to do the same elsewhere: what a
-// transaction did in several partitions stands together.
+// The logs of all partitions as one sequence, for replaying them elsewhere. The parts of a local
+// transaction form one step.
 //
 //     partition 0   x=1 | T a=1 | y=2        ──▶   x=1 | T a=1, b=1 | y=2 | z=3
 //     partition 1   T b=1 | z=3
 //
-// Each part names the partitions that have one of the same transaction (data::Place::joined), and
-// all partitions have the transactions that they share in the same order. So the parts that are
-// first in all of those belong together. Apart from that, what was added first comes first.
+// Each part names the other parts of its transaction (data::Place::joined), and all partitions have
+// their common transactions in the same order. So a transaction is complete when its parts are at
+// the front of all their queues. Otherwise steps come in the order of Add.
 //
-// Only entries that are in force belong here. One thread at a time.
+// Only final entries may be added. One thread at a time.
 #pragma once
 
 #include <cstddef>
@@ -26,19 +26,20 @@ namespace holdfast::txn {
 
 class MergedLog {
  public:
-  // What one partition does in a step; a payload by itself (data/effect.h).
+  // One partition's effects in a step, as a complete payload (data/effect.h).
   struct Piece {
     uint32_t partition = 0;
     SharedBytes payload;
   };
-  using Step = std::vector<Piece>;  // of different partitions, at one moment
+  using Step = std::vector<Piece>;  // simultaneous pieces of different partitions
 
-  // Takes an entry; those of a partition come in the order of its log. Corruption when it can't be
+  // Adds an entry. A partition's entries come in log order. Corruption when the payload can't be
   // read.
   Status Add(uint32_t partition, uint64_t index, const SharedBytes& payload);
-  // The partition's entries up to this one are known already, and don't come.
+  // Notes that the reader has the partition's entries up to `index` already, so no step waits for
+  // them.
   void Skip(uint32_t partition, uint64_t index);
-  // Takes out the next step. False: there is none, or it waits for an entry of another partition.
+  // Takes out the next step. False: there is none, or it lacks an entry of another partition.
   [[nodiscard]] bool Next(Step* step);
 
   size_t bytes() const { return bytes_; }
@@ -46,7 +47,7 @@ class MergedLog {
  private:
   struct Waiting {
     uint64_t index = 0;
-    std::vector<data::Place> joined;  // the parts that belong together; empty: it is none
+    std::vector<data::Place> joined;  // all parts of its transaction; empty: not a part
     SharedBytes payload;
     uint64_t number = 0;  // in the order of Add
   };

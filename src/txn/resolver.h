@@ -1,19 +1,21 @@
-// Goes through the committed entries of one partition and tells what of them is in force.
+// The resolver goes through one partition's committed entries, and says how much of each is final.
 //
-// A transaction over several partitions is a *part* in the log of each. All parts are proposed at
-// the same time, and each names the entries that it needs: those of all parts, and those that
-// earlier parts need on which it may stand. It is in force when all of them are kept. Nobody
-// decides that. It follows from what the groups have committed, so every node comes to the same
-// result by itself, whoever has died:
+// A local transaction over several partitions has a *part* in the log of each. All parts are
+// proposed at the same time. Each part names the entries that it needs: those of all its
+// transaction's parts, and those needed by earlier parts that it may depend on. The transaction is
+// final when all these entries are committed. There is no coordinator and no commit record: the
+// status follows from what the groups have committed, so every node reaches the same result by
+// itself, whichever nodes have died:
 //
 //     partition 0   … | x=1 | T{0@7,1@4} a=1 | …      7 is committed
-//     partition 1   … | T{0@7,1@4} b=1 | y=2 | …      4 is committed: a, b and y are in force
-//                                                     4 is lost: a never was, nor what follows
+//     partition 1   … | T{0@7,1@4} b=1 | y=2 | …      4 is committed: a, b and y are final
+//                                                     4 is lost: a aborts, with what follows
 //
-// The leader's memory runs ahead of that, as it runs ahead of the commit, and only replies wait. So
-// what is behind a part may have seen what it did. When the part is lost, everything behind it is
-// void that has the same term. None of it was acknowledged. What has a later term is by a leader
-// that has seen nothing of it (docs/design.md#a-local-transaction-is-final-everywhere-or-nowhere).
+// The leader's memory runs ahead of the resolver, as it runs ahead of the commit; only replies
+// wait. So effects after a part may have seen the part's writes. When a part aborts, all later
+// effects of the same term abort with it. None of them was acknowledged. Entries of later terms
+// come from leaders that never saw the part
+// (docs/design.md#a-local-transaction-is-final-everywhere-or-nowhere).
 #pragma once
 
 #include <cstddef>
@@ -31,40 +33,41 @@ namespace holdfast::txn {
 
 class Resolver {
  public:
-  // `board` outlives this, and has the partition's terms already.
+  // `board` outlives this object, and has the partition's terms already.
   Resolver(CommitBoard* board, uint32_t partition);
 
   struct Verdict {
-    bool open = false;        // it isn't known yet: ask again when others have committed more
-    bool is_aborted = false;  // only the payload's first `in_force` bytes are in force
-    size_t final_bytes = 0;   // 0: nothing of it
+    bool open = false;        // not known yet: ask again when other partitions have committed more
+    bool is_aborted = false;  // only the payload's first `final_bytes` bytes are final
+    size_t final_bytes = 0;   // 0: the whole entry is aborted
   };
-  // What the last part of this entry needs, from the leader that has proposed it: it needn't be
-  // read.
+  // Notes the needs of an entry's last part. The leader that proposed the entry calls this, so that
+  // Judge needn't parse the payload.
   void Know(uint64_t index, uint64_t term, std::shared_ptr<const data::Needs> needs) {
     known_.push_back({index, term, std::move(needs)});
   }
-  // Judges an entry with effects; they come in the order of the log. Corruption when the payload
-  // can't be read.
+  // Judges an entry with effects. Entries come in log order. Corruption when the payload can't be
+  // read.
   Result<Verdict> Judge(uint64_t index, uint64_t term, std::string_view payload);
-  // Whether the store needs the terms: there was a part, or it has a record of them already, by
-  // which the entries of a term that it misses would count for the term before.
+  // Whether the store has to keep the partition's terms: the log has had a part, or the store has a
+  // record of terms already. In an outdated record, the entries of a missing term would count for
+  // the term before.
   bool MustStoreTerms() const { return last_.needs != nullptr || board_->HasRecord(partition_); }
 
  private:
-  // Finds out what the last part of the entry needs.
+  // Parses the needs of the entry's last part.
   Status Read(uint64_t index, uint64_t term, std::string_view payload);
 
   CommitBoard* const board_;
   const uint32_t partition_;
-  bool has_aborted_;  // some of the partition's terms have void entries
+  bool has_aborted_;  // some term of the partition has aborted entries
   struct LastPart {
     uint64_t index = 0;
     uint64_t term = 0;
     std::shared_ptr<const data::Needs> needs;
   };
   std::deque<LastPart> known_;
-  LastPart last_;  // of the entry that was judged last, which may be open
+  LastPart last_;  // of the last judged entry, which may be open
 };
 
 }  // namespace holdfast::txn

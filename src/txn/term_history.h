@@ -1,9 +1,7 @@
-// Which term each entry of a partition's committed log has, for as long as somebody may ask: also
-// of entries that the log has dropped. And from where on the entries of a term are void
-// (txn/resolver.h).
+// The term of each entry in a partition's committed log, also of entries that the log has dropped,
+// and the index from which a term's entries are aborted (txn/resolver.h).
 //
-// Committed entries stay, and their terms never fall. So it is enough to keep the first index of
-// each term.
+// Committed entries stay, and their terms never fall. So the first index of each term is enough.
 #pragma once
 
 #include <cstddef>
@@ -16,35 +14,37 @@
 
 namespace holdfast::txn {
 
-// What became of an entry. Never changes, once it isn't open.
+// The status of a proposed entry: not known yet, committed, or never to be committed. Only kOpen
+// can change.
 enum class CommitStatus : uint8_t { kOpen, kKept, kLost };
 
 class TermHistory {
  public:
-  // With more terms the oldest are forgotten.
+  // The most terms that are kept. Beyond that the oldest are forgotten.
   static constexpr size_t kMostTerms = 4096;
 
-  // Entry `index` is committed, as is everything before it, and has this term. The first of each
-  // term has to be told, in order. Returns whether that was news.
+  // Notes that the entries up to `index` are committed, and that entry `index` has this term. The
+  // first entry of each term has to be added, in order. Returns whether the term is new.
   bool Add(uint64_t index, uint64_t term);
-  // What is behind entry `index` and has its term is void.
+  // Notes that the entries of `term` after `index` are aborted.
   void MarkAborted(uint64_t index, uint64_t term);
   bool IsAborted(uint64_t index, uint64_t term) const;
-  // Forgets what is behind entry `index`.
+  // Forgets all about entries after `index`.
   void CutBehind(uint64_t index);
-  // Takes the earlier terms that `other` knows, if it reaches to these: up to `committed`.
+  // Copies the earlier terms that `other` knows, unless a gap would remain. `committed`: the commit
+  // index of `other`.
   void TakeEarlier(const TermHistory& other, uint64_t committed);
-  // Whether there is anything void.
+  // Whether any term has aborted entries.
   bool has_aborted() const;
 
-  // The fate of the entry with this term and index, when everything up to `committed` is committed.
-  // kOpen as well when its time is forgotten.
+  // The status of the entry with this term and index, given the commit index `committed`. Also
+  // kOpen when the term at that index is forgotten.
   CommitStatus StatusOf(uint64_t term, uint64_t index, uint64_t committed) const;
   uint64_t last_term() const { return terms_.empty() ? 0 : terms_.back().term; }
   bool empty() const { return terms_.empty(); }
 
-  // format(1) count(varint), then for each term: first index, term, void from (0: nowhere), as
-  // varints; the first two as differences.
+  // format(1) count(varint), then three varints for each term: first index, term, aborted_after.
+  // The first two are differences to the term before.
   std::string Encode() const;
   static Status Decode(std::string_view bytes, TermHistory* history);
 
@@ -54,7 +54,7 @@ class TermHistory {
   struct Term {
     uint64_t first = 0;
     uint64_t term = 0;
-    uint64_t aborted_after = 0;  // 0: nothing of it is void
+    uint64_t aborted_after = 0;  // an index; 0: no entry of the term is aborted
     bool operator==(const Term&) const = default;
   };
 

@@ -107,7 +107,7 @@ bool AllHaveEverything(const View& view, const engine::SlotMap& map,
 }
 
 // A busy node gives leaders away, unless that would make many of its requests distributed
-// transactions. They come together again when one node could do it all.
+// transactions. The leaders are colocated again when one node could do it all.
 bool AreLeadersApart(const View& view, const std::vector<PlacementNode>& nodes) {
   uint32_t all = 0;
   bool is_busy = false;

@@ -1,8 +1,9 @@
-// What the meta group's leader plans next, given the cluster's records and which nodes it reaches.
-// A pure function, as cluster/members/reconcile.h: it does no harm when another node takes over.
+// The planner computes the next plans of the meta group's leader, from the cluster's records and
+// the nodes that it reaches. It is a pure function, like cluster/members/reconcile.h, so another
+// node can take over at any time.
 //
-// While there are no more nodes than replication-factor, each has every partition, and plans name
-// no voters. In this order:
+// While there are no more nodes than replication-factor, each node has every partition, and plans
+// name no voters. The planner changes, in this order:
 //
 //   voters    where a node is gone or leaves, or the factor has changed
 //   moves     out of zones that have too many of a partition's voters
@@ -22,14 +23,17 @@
 
 namespace holdfast::cluster {
 
-// Voters of the meta group at most. The other nodes are its learners.
+// The most voters of the meta group. All other nodes are its learners.
 inline constexpr size_t kMostMetaVoters = 7;
 
-// How many voters a partition is to have, given the option; SIZE_MAX: every node.
+// The number of voters for each partition, given the option replication-factor; SIZE_MAX: every
+// node.
 size_t FactorOf(const View& view, int64_t option);
-// The value for a cluster that remembers none: the option, unless it would delete copies.
+// The replication-factor for a cluster that has none recorded: the option, unless that would delete
+// copies.
 int64_t FirstFactor(const View& view, const engine::SlotMap& map, int64_t option);
-// Whether that leaves nodes out. One that has come back without its data counts once.
+// Whether the cluster has more than `factor` nodes. A node that has come back without its data
+// counts once.
 bool HasMoreNodesThan(const View& view, size_t factor);
 
 struct Circumstances {
@@ -40,7 +44,7 @@ struct Circumstances {
   bool operator==(const Circumstances&) const = default;
 };
 
-// The records of cluster/placement/plans.h that are to change, with their values.
+// Records of cluster/placement/plans.h to write: names and values.
 using PlaceRecords = std::vector<std::pair<std::string, std::string>>;
 PlaceRecords NextPlans(const View& view, const engine::SlotMap& map, const Circumstances& now);
 

@@ -1,22 +1,22 @@
-// What the meta group knows of where partitions are to live. Its leader plans
-// (cluster/placement/planner.h), and each partition's leader brings that about
+// The meta group's records about placement. The meta group's leader writes the plans
+// (cluster/placement/planner.h), and each partition's leader carries its plan out
 // (cluster/members/reconcile.h).
 //
 //   name                value        written by
 //   place/plan/<n>      Plan         the meta group's leader, CLUSTER MOVE, MERGE
-//   place/pin/<n>       a number     CLUSTER MOVE, MERGE: it isn't moved for balance; it expires
-//   place/apart         -            the same: leaders are spread even among the same voters
-//   place/new           -            the founder: replication-factor counts without being set
+//   place/pin/<n>       a number     CLUSTER MOVE, MERGE: no moves for balance; expires
+//   place/apart         -            the meta group's leader: equal voters may have other leaders
+//   place/new           -            the founder: replication-factor applies without being set
 //   place/node/<id>     NodeReport   that node
 //   place/hangs/<id>    1            that node, while its log can't be written
 //   place/bytes/<n>     a number     the partition's leader
-//   place/borrow/<id>   partitions   that node, which needs copies of them; it expires
-//   place/gather        Gathering    a node with a request that needs one leader; it expires
+//   place/borrow/<id>   partitions   that node, which needs copies of them; expires
+//   place/gather        Gathering    a node with a request that needs one leader; expires
 //
-// Values are format(1) and the fields, as base/fields.h has them. CLUSTER SETPLACE writes them,
-// from kProtocolWithPlans on. It writes nothing unless each record named behind
-// kIfPrefix has the value given there: nobody may undo a CLUSTER MOVE that it hasn't seen. Children
-// get their parent's plan, and the pin of a move, in the entry that makes them partitions.
+// A value is format(1), then the fields (base/fields.h). CLUSTER SETPLACE writes the records, from
+// kProtocolWithPlans on. A name with kIfPrefix is a condition: nothing is written unless that
+// record has the given value, so no writer undoes a CLUSTER MOVE that it hasn't seen. Children get
+// their parent's plan, and the pin of a move, in the entry that makes them partitions.
 #pragma once
 
 #include <cstdint>
@@ -34,8 +34,8 @@
 namespace holdfast::cluster {
 
 struct Plan {
-  std::vector<raft::NodeId> voters;     // in rising order; none: every node
-  raft::NodeId leader = raft::kNoNode;  // none: any
+  std::vector<raft::NodeId> voters;     // in rising order; empty: every node
+  raft::NodeId leader = raft::kNoNode;  // kNoNode: any voter
   static auto Fields(auto& self) { return std::tie(self.voters, self.leader); }
   bool operator==(const Plan&) const = default;
 };
@@ -43,17 +43,17 @@ struct Plan {
 struct NodeReport {
   uint32_t weight = 1;
   std::string zone;
-  uint32_t busy = 0;           // percent of the time, of its busiest core, over some minutes
-  uint32_t spread = 0;         // percent of its requests that have keys of several partitions
-  uint64_t room = UINT64_MAX;  // CoreState::DiskRoom, give or take a tenth
+  uint32_t busy = 0;           // the busiest core's load over some minutes, in percent
+  uint32_t spread = 0;         // the percentage of multi-partition requests
+  uint64_t room = UINT64_MAX;  // CoreState::DiskRoom, to within a tenth
   static auto Fields(auto& self) {
     return std::tie(self.weight, self.zone, self.busy, self.spread, self.room);
   }
   bool operator==(const NodeReport&) const = default;
 };
 
-// The node is a voter of these partitions, besides those that are planned or in place of one
-// of its zone, and leads them.
+// The partitions that are gathered at `node`. That node leads them. It is an additional voter, or
+// takes the place of a voter in its zone.
 struct Gathering {
   raft::NodeId node = raft::kNoNode;
   std::vector<uint32_t> partitions;  // in rising order
@@ -61,7 +61,7 @@ struct Gathering {
 };
 
 struct Plans {
-  std::map<uint32_t, Plan> of_partitions;  // the meta group's among them
+  std::map<uint32_t, Plan> of_partitions;  // including the meta group
   bool apart = false;
   bool is_new = false;
   std::map<raft::NodeId, NodeReport> reports;
@@ -71,29 +71,31 @@ struct Plans {
   std::map<raft::NodeId, std::vector<uint32_t>> borrowed;  // in rising order
   Gathering gathering;
 
-  // Takes in a record; an empty value deletes it. Corruption for what PlaceValue doesn't write.
+  // Applies a record; an empty value deletes it. Corruption for bytes that PlaceValue doesn't
+  // write.
   Status Take(std::string_view name, std::string_view value);
 
-  // Partitions live on the nodes that their plans name, and not on all.
+  // Whether partitions live only on the nodes that their plans name.
   bool has_places() const {
     return !of_partitions.empty() && !of_partitions.begin()->second.voters.empty();
   }
   Plan Lasting(uint32_t partition) const;
-  // With what is gathered.
+  // The partition's plan, adjusted for a gathering. Lasting is the plan without that.
   Plan Of(uint32_t partition) const;
   bool IsGathered(uint32_t partition) const;
-  // It is a learner while the partition is gathered at another node of its zone.
+  // Whether the node is only a learner while the partition is gathered at another node of its zone.
   bool StandsBack(raft::NodeId node, uint32_t partition) const;
   bool Borrows(raft::NodeId node, uint32_t partition) const;
   uint64_t BytesOf(uint32_t partition) const;
-  // When CLUSTER MOVE moved it. 0: not so lately that the pin holds.
+  // The time of the partition's last CLUSTER MOVE; 0 if there was none, or its pin has expired.
   uint64_t MovedMs(uint32_t partition) const;
-  // For CLUSTER SETPLACE, name and value: the partition's plan is still this one.
+  // A condition for CLUSTER SETPLACE, as name and value: the partition's plan is still the one
+  // here.
   std::pair<std::string, std::string> IfUnchanged(uint32_t partition) const;
 };
 
 inline constexpr uint32_t kMostWeight = 100;
-// That of a move is its time.
+// The value of a merge's pin. A move's pin has the time of the move.
 inline constexpr uint64_t kPinOfMerge = 1;
 
 inline constexpr std::string_view kIfPrefix = "if:";

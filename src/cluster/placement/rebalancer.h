@@ -1,13 +1,13 @@
-// A node's part in where partitions live (cluster/placement/plans.h). It reports how large and how
-// busy they are, and asks for copies that it needs. While it leads the meta group, it plans
-// (cluster/placement/planner.h).
+// The rebalancer is a node's part in placement (cluster/placement/plans.h). It reports the node's
+// load and the partitions' sizes, and asks for copies that the node needs. While the node leads the
+// meta group, it also writes the plans (cluster/placement/planner.h).
 //
-// Some things need a copy of a partition at the client's node, as a snapshot file does, and some
-// requests need one node that leads all their partitions. Where no node has them, it *borrows* them
-// as a learner, or they are *gathered* at a node as one more voter. Both end a minute after they
-// were needed last.
+// Some tasks, such as a snapshot file, need a copy of a partition at the client's node. That node
+// *borrows* the partition as a learner. Some requests need one node to lead all their partitions.
+// If no node has them all, they are *gathered* at one node, which becomes a further voter. Both end
+// a minute after they were last needed.
 //
-// Each function runs on the thread of the core whose Side it gets.
+// Each function runs on the thread of the core that it gets, directly or as a Side.
 #pragma once
 
 #include <atomic>
@@ -27,19 +27,19 @@ namespace holdfast::cluster {
 
 class Rebalancer {
  public:
-  // What it has on one core.
+  // The rebalancer's state on one core. All times in this class are monotonic.
   struct Side {
     engine::Core* core = nullptr;
     std::unique_ptr<engine::InternalClient> self;
     std::shared_ptr<const View> view;
-    bool disk_hangs = false;  // then the view stays as it is
-    int64_t gathered_ms = 0;  // when it asked for that last; monotonic, as all times here
-    // As of the beginning of the period.
+    bool disk_hangs = false;  // while set, `view` doesn't advance
+    int64_t gathered_ms = 0;  // when this core last asked for a gathering
+    // The time and the counters at the beginning of the period.
     int64_t period_ms = 0;
     uint64_t turn_ns = 0;
     uint64_t commands = 0;
     uint64_t spread_commands = 0;
-    // Mean percentages; see NodeReport. Any thread.
+    // Moving averages, in percent; see NodeReport. Any thread.
     std::atomic<double> busy{0};
     std::atomic<double> spread{0};
   };
@@ -49,12 +49,13 @@ class Rebalancer {
 
   void TakeView(const engine::Core& core, std::shared_ptr<const View> view);
   void Tick(const engine::Core& core, bool disk_hangs);
-  // See EngineHost::Borrow and ColocateLeaders. False: beyond borrow-max-bytes or maxmemory.
+  // See EngineHost::Borrow and ColocateLeaders. False: the copies would exceed borrow-max-bytes or
+  // maxmemory.
   bool Borrow(const engine::Core& core, const std::vector<uint32_t>& partitions);
   bool Gather(const engine::Core& core, const std::vector<uint32_t>& partitions);
 
  private:
-  // `lasts`: else they expire.
+  // Writes records to the meta group. Unless `lasts`, they expire.
   static void Write(Side* side, const PlaceRecords& records, bool lasts);
   bool Reaches(const Side& side, raft::NodeId node) const;
   void Measure(Side* side, int64_t now_ms);
@@ -65,7 +66,8 @@ class Rebalancer {
   void NeedBothOfMerges(const Side& side);
   void ReportBorrowed(Side* side, int64_t now_ms);
   void MakePlans(Side* side, int64_t now_ms);
-  // replication-factor as the meta group has it. Nothing: it has none yet, and is given one.
+  // The replication-factor that the meta group has recorded. If there is none yet, proposes one and
+  // returns nullopt.
   std::optional<int64_t> RecordedFactor(Side* side);
 
   engine::Engine* const engine_;
@@ -76,7 +78,7 @@ class Rebalancer {
   int64_t disk_reported_ms_ = 0;
   int64_t borrowed_ms_ = 0;
   std::map<raft::NodeId, int64_t> absent_since_ms_;
-  // From which it had nothing to plan.
+  // The last inputs for which the planner had nothing to change.
   std::shared_ptr<const View> settled_view_;
   Circumstances settled_;
 };

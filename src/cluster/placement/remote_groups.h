@@ -1,17 +1,18 @@
-// What a node needs to know of partitions that it has no copy of, and hears from those that have.
+// What a node has to know of partitions that it has no copy of. It learns that from their members:
 //
-//   who leads          node heartbeats say that (transport/liveness.h). A new leader sends one at
-//   once what is committed  a part of a transaction needs entries of other partitions
-//   (txn/resolver.h).
-//                      Any of their voters tells, also without a leader: what it says stays true
+//   leader hints      Node heartbeats name the leaders (transport/liveness.h), and a new leader
+//                     sends one at once. Hints are not passed on.
+//   commit statuses   A part of a local transaction needs entries of other partitions
+//                     (txn/resolver.h). Any of their voters answers, even without a leader, since a
+//                     commit stays true.
 //
-// A node with a copy asks as well, when its store lacks the terms of such entries. 0.2.0 could
-// leave it so.
+// A node with a copy also asks if its store lacks the terms of such entries, as a store of release
+// 0.2.0 may.
 //
-// Item kAskCommitStatuses: varint partition. kCommitStatuses: the same, varint committed,
-// TermHistory::Encode.
+//   item kAskCommitStatuses   varint partition
+//   item kCommitStatuses      varint partition, varint committed, TermHistory::Encode
 //
-// Loop thread of its core.
+// One for each core, on its loop thread.
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
@@ -30,11 +31,11 @@ class RemoteGroups {
  public:
   explicit RemoteGroups(engine::Core* core) : core_(core) {}
 
-  // Of a partition of this core.
+  // Takes what a node heartbeat says about a partition of this core.
   void Hear(raft::NodeId from, const transport::GroupLiveness& sign);
-  // Tells all nodes, if the partition is led here now.
+  // Sends a leader hint to all nodes, if this node leads the partition.
   void Announce(engine::Partition& partition);
-  // kAskCommitStatuses or kCommitStatuses. Not ok: it is malformed.
+  // Takes an item kAskCommitStatuses or kCommitStatuses. Not ok: the item is malformed.
   Status OnCommitStatuses(transport::PeerLink& link, transport::ItemKind kind,
                           std::string_view bytes);
   void Tick(const View& view);

@@ -1,13 +1,14 @@
-// Splits, merges and moves partitions, for CLUSTER SPLIT, MERGE and MOVE and by itself
-// (cluster/split/shape_policy.h). Also on a node that is alone. Each step of a change is the next
-// version of the meta group's shape (request/shape.h), which every node follows
+// The reshaper splits, merges and moves partitions, for CLUSTER SPLIT, MERGE and MOVE and
+// automatically (cluster/split/shape_policy.h). It runs on a single node, too. A change advances by
+// new versions of the meta group's shape (request/shape.h), which every node follows
 // (engine/split/repartitions.h):
 //
-//     plan       the node that was asked
-//     end        the parents' leader, in their logs; or it declines there, and drops the plan
-//     finish     any node that has seen that end
-//     let go     each node, when nothing that it has or could hand on names the parents
-//     close      any node, when all have
+//     step     taken by
+//     plan     the node that was asked
+//     seal     the parents' leader, in their logs; or it declines there, and drops the plan
+//     finish   any node that has seen the seal
+//     let go   each node, once no entry that it has or could send names the parents
+//     close    any node, once all nodes have let go
 //
 // Loop thread of core 0; made and destroyed while the cores don't run.
 #pragma once
@@ -31,55 +32,57 @@
 
 namespace holdfast::cluster {
 
-// The error for a client.
+// The error for a client that names an unknown partition.
 std::string NoPartition(uint32_t number);
 
 class Reshaper final : private engine::CommitListener {
  public:
-  // `cluster`: null when the node is alone.
+  // `cluster`: null on a single node.
   Reshaper(engine::Engine* engine, Cluster* cluster);
   ~Reshaper() override;
-  // Nothing is begun any more, and those who wait are answered.
+  // Refuses further requests, and answers the waiting ones.
   void Stop();
 
-  // `error`: for a client, or empty. `number`: of the partition that is new, or else that stays.
+  // `error`: the reply for a client; empty on success. `number`: that of the new partition after a
+  // split, else of the partition that remains.
   using Done = absl::AnyInvocable<void(const std::string& error, uint32_t number)>;
-  // Without a slot, in the middle.
+  // Splits a partition at `slot`, or without one in the middle.
   void Split(uint32_t number, std::optional<uint16_t> slot, Done done);
-  // With the one behind it. Only a client may undo a CLUSTER MOVE of that one: `is_asked`.
+  // Merges a partition with the next one. `is_asked`: a client wants that, which alone may undo a
+  // CLUSTER MOVE of the next partition.
   void Merge(uint32_t number, bool is_asked, Done done);
   void MoveToOtherCore(uint32_t number, Done done);
-  // Done when it is planned.
+  // Moves a replica to another node. `done` is called as soon as the move is planned.
   void Move(uint32_t number, raft::NodeId from, raft::NodeId to, Done done);
 
  private:
   using Shape = engine::Shape;
 
   struct Job {
-    std::string_view verb;  // "split"
+    std::string_view verb;  // for error texts, such as "split"
     uint32_t number = 0;
-    // Plans it for the partition's group. NotFound: not yet, and why.
+    // Adds the change for the partition's group to `shape`. NotFound, with the reason: try later.
     std::function<Result<uint32_t>(const data::Share& share, Shape* shape)> plan;
     Done done;
-    int64_t until_ms = 0;  // monotonic, as all times here
-    // What was written last as that version.
+    int64_t until_ms = 0;  // the deadline; monotonic, as all times in this class
+    // The repartition that was last written, and the shape's version that it was written as.
     std::optional<data::Repartition> tried = {};
     uint64_t version = 0;
-    Shape planned = {};  // the version before it, with `tried`
+    Shape planned = {};  // the preceding version, plus `tried`
     std::string obstacle = "this node doesn't hear from the cluster's leader";
   };
-  // Of a planned change whose first parent is led here.
+  // The progress in sealing the parents of a planned change whose first parent is led here.
   struct Ending {
     int64_t since_ms = 0;
     int64_t opened_ms = 0;
-    int64_t asked_ms = 0;           // for the other parent's leadership
-    std::weak_ptr<char> busy = {};  // lives while it waits in a partition's line, or for an answer
+    int64_t asked_ms = 0;           // when the other parent's leadership was last requested
+    std::weak_ptr<char> busy = {};  // alive while a request is queued or unanswered
     std::string obstacle = "its leader hasn't opened the new groups";
-    int64_t calm_ms = 0;  // when it last began to keep distributed transactions out
+    int64_t calm_ms = 0;  // when it last began to refuse new latches
     bool is_hopeless = false;
     bool has_declined = false;
   };
-  // In which this node lets go of parents.
+  // A round of checks, after which this node lets go of parents.
   struct Round;
 
   // ---- engine::CommitListener, of the meta partition
@@ -92,15 +95,15 @@ class Reshaper final : private engine::CommitListener {
   void TickSoon();
   void Tick();
   void Write(Shape next);
-  // The error for one more beside so many that wait; empty: it is taken.
+  // The error for a new request while `waiting` others wait; empty if the request is accepted.
   std::string_view WhyRefuse(size_t waiting) const;
   void Add(Job job);
-  // False: it is over, and answered.
+  // Takes the job's next step. False: the job is over, and answered.
   bool Advance(Job* job, Shape* next);
   Status ColocateLeaders(const data::Share& first, const data::Share& second);
   bool WasMoved(uint32_t id) const;
   std::string PinnedMs() const;
-  // The first member that can't be reached, or whose disk hangs; kNoNode: there is none.
+  // The first member that can't be reached, or whose disk hangs; kNoNode if there is none.
   raft::NodeId FindAbsent() const;
   void EndPeriod();
   void Decide(NodeFigures figures);
@@ -108,8 +111,8 @@ class Reshaper final : private engine::CommitListener {
   // ---- reshaper_steps.cc
   void MindChanges(Shape* next);
   void Drive(const data::Repartition& repartition, Shape* next);
-  // Why they haven't ended; empty: they have, or wait for their turn.
-  // Partition::WhyNotEnd, and what follows from it.
+  // The reason from Partition::WhyNotSeal; empty if the parents can be sealed now. Refuses new
+  // latches for a while if only distributed transactions are in the way.
   std::string LookAtParents(uint32_t change, const std::vector<engine::Partition*>& parents,
                             Ending* ending);
   std::string TryToEnd(const data::Repartition& repartition);
@@ -127,14 +130,14 @@ class Reshaper final : private engine::CommitListener {
   const engine::Command* const set_shape_;
   const engine::Command* const set_move_;
   const engine::Command* const end_;
-  // One for each thing that may have to wait.
+  // One client for each kind of request, so that none waits for another kind.
   engine::InternalClient writer_;
   engine::InternalClient asker_;
   engine::InternalClient mover_;
-  Shape shape_;           // the meta group's
-  uint64_t written_ = 0;  // its version, as far as this node has written it
+  Shape shape_;           // as the meta group has committed it
+  uint64_t written_ = 0;  // the last version that this node has written
   std::list<Job> jobs_;
-  // By change.
+  // The next three are by the change's id.
   std::map<uint32_t, Ending> endings_;
   std::map<uint32_t, int64_t> done_ms_;
   std::set<uint32_t> let_go_;

@@ -1,5 +1,6 @@
-// When a partition is split, merged or moved to another core (docs/scaling.md#by-itself). Each node
-// decides for those that it leads, by what it has measured in the last period. A value.
+// The policy for automatic splits, merges and moves to another core (docs/scaling.md#by-itself).
+// Each node decides for the partitions that it leads, by its measurements of the last period. A
+// plain value, without threads or I/O.
 #pragma once
 
 #include <cstddef>
@@ -14,38 +15,39 @@
 namespace holdfast::cluster {
 
 struct PartitionFigures {
-  uint32_t id = 0;  // of its group
+  uint32_t id = 0;  // the group's id
   uint32_t number = 0;
   SlotRange slots = {};
   uint32_t core = 0;
   bool leads = false;
   uint64_t bytes = 0;
-  uint64_t ns = 0;  // that its commands have taken here, ever
+  uint64_t ns = 0;  // the total time of its commands on this node
   engine::Heat heat = {};
-  // With this slot and those behind it, a new partition would get a good part of the bytes. 0:
-  // there is none, since a few keys or slots have nearly all; or it wasn't looked for.
+  // The slot at which a split would give both children a good share of the bytes. 0: none was
+  // looked for, or there is none, since a few keys or slots have nearly all bytes.
   uint16_t halving_slot = 0;
   bool was_moved = false;  // see Plans::MovedMs
 };
 
-// Ever.
+// Totals since the start of a core's thread.
 struct CoreTimes {
-  uint64_t turn_ns = 0;      // at work, or waiting for its visitors
+  uint64_t turn_ns = 0;      // at work, or waiting for another holder of its core lock
   uint64_t runnable_ns = 0;  // running, or waiting for a processor
 };
 
 struct NodeFigures {
   int64_t at_ms = 0;                         // monotonic
-  std::vector<CoreTimes> cores;              // those that may get partitions
+  std::vector<CoreTimes> cores;              // the cores that may get partitions
   std::vector<PartitionFigures> partitions;  // all, in the order of their slots
-  size_t least_partitions = 1;               // merges end there
+  size_t least_partitions = 1;               // no merge goes below this number
   size_t nodes = 1;
   uint64_t max_bytes = 0;  // the option partition-max-bytes
 };
 
-// In memory, or on the disk where values are only there. On its core.
+// The partition's size in memory, or its store's size if that is larger and some values are cold.
+// On the partition's core.
 uint64_t BytesOf(engine::Partition& partition);
-// Ends its sample's period. On its core.
+// Measures the partition, and ends the period of its key sample. On the partition's core.
 PartitionFigures MeasurePartition(engine::Partition& partition, uint64_t max_bytes);
 
 class ShapePolicy {
@@ -53,9 +55,9 @@ class ShapePolicy {
   struct Wish {
     enum class Kind : uint8_t {
       kSplit,
-      kMerge,  // with the one behind it
+      kMerge,  // with the next partition
       kOtherCore,
-      kTell,  // nothing helps: users should know
+      kTell,  // no change would help: warn the users
     };
     Kind kind = Kind::kTell;
     uint32_t number = 0;
@@ -69,12 +71,12 @@ class ShapePolicy {
   static constexpr uint64_t kIdlePeriods = 360;
 
   std::optional<Wish> EndPeriod(const NodeFigures& now);
-  // Of a core's time, in the last period; in millionths.
+  // The partition's share of a core's time in the last period, in millionths.
   uint32_t LoadOf(uint32_t id) const;
 
  private:
   struct Known {
-    uint64_t rests_until = 0;  // a period
+    uint64_t rests_until = 0;  // the first period in which it may change again
     uint64_t idle_since = 0;
     uint64_t ns = 0;
     uint32_t load = 0;
@@ -83,7 +85,7 @@ class ShapePolicy {
   struct Core {
     CoreTimes times;
     uint64_t busy_periods = 0;
-    uint64_t load = 0;  // of its partitions
+    uint64_t load = 0;  // the sum of its partitions' loads
   };
 
   void Note(const NodeFigures& now);

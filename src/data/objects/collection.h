@@ -110,7 +110,7 @@ Status CheckHead(ObjectType type, std::string_view head);
 //   '-' length element                  delete
 //   't' length element time(varint)     when it expires, in ms since 1970 UTC; 0: it doesn't
 // A put leaves the time as it is, and what is deleted has none any more: a 't' goes before the '-'
-// when it had one. Releases up to 13e851b don't know 't'.
+// when it had one. Releases up to 0.1.0 don't know 't'.
 class ElementChanges {
  public:
   void Put(std::string_view element, std::string_view value);

@@ -19,7 +19,7 @@
 // SWAPDB are one small record, and the dead database's records are collected later.
 // flags: 1 = expire-at follows, 2 = fence follows, 4 = raw, 8 = a session stands in the place of
 // expire-at, 16 = blessed, 32 = the session's slot (varint) follows the session
-// (data/session_keys.h), 64 = Meta::in_history. 6e30b37 can't read the last three.
+// (data/session_keys.h), 64 = Meta::in_history. 0.2.0 can't read the last three.
 //
 // The value-bytes of a collection are its head (Collection::Head). Its elements have records of
 // their own, found by its generation: its created revision, which no other key of the same slot
@@ -163,7 +163,7 @@ struct DatabaseMap {
   bool operator==(const DatabaseMap&) const = default;
 };
 // format(1), physical numbers and `next` (varints). With databases in memory it has format 2, which
-// 6e30b37 can't read, and `in_memory` (varint) follows. With histories it has format 3, and their
+// 0.2.0 can't read, and `in_memory` (varint) follows. With histories it has format 3, and their
 // table follows that.
 void AppendDatabaseMap(std::string* out, const DatabaseMap& map);
 // Corruption also when two numbers mean the same database.

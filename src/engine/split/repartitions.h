@@ -1,15 +1,15 @@
-// A node's groups follow the shape that the meta group has (request/shape.h,
-// docs/design.md#sealed-groups-have-children). cluster/split/reshaper.h makes the plans, and ends
-// groups.
+// Keeps this node's groups in step with the meta group's shape (request/shape.h,
+// docs/design.md#sealed-groups-have-children). cluster/split/reshaper.h makes the plans, and seals
+// the parents. A repartition has these stages on each node:
 //
-//   planned            the children are opened: empty, and no members of anything
-//   parents end      their keys are dealt out by pointers, their stores get the last entries
-//     ─▶ birth         the children take the keys, and serve; their stores are copied meanwhile
-//     ─▶ switch        the map has the children, and routers pass on what they hold
-//   closed             the parents' stores are deleted; what is left of them a minute later
+//   planned       the children are opened, empty and without members
+//   sealed        the parents' keys are dealt out by pointer, and their stores get the last entries
+//     ─▶ start    the children take the keys and serve, while their stores are copied
+//     ─▶ switch   the map gets the children, and routers pass their queued requests on
+//   closed        the parents' stores are deleted; their objects are freed a minute later
 //
-// A node without the parents only switches, and gets a child that it is a member of as a
-// snapshot. Maps change while all other cores stand still. Loop thread of core 0.
+// A node without copies of the parents only switches. If it is a member of a child, it gets that
+// child as a snapshot. The map changes while all other cores are locked. Loop thread of core 0.
 #pragma once
 
 #include <atomic>
@@ -27,7 +27,7 @@
 
 namespace holdfast::engine {
 
-// The children's estates, for which those of the parents are emptied. `empty`: a new keyspace of
+// Deals the parents' state out, and returns the state of each child. `empty`: a new keyspace for
 // each child. Any thread.
 std::vector<Partition::ParentState> DealOut(const data::SealRecord& end,
                                             std::vector<Partition::ParentState> parent_states,
@@ -35,38 +35,42 @@ std::vector<Partition::ParentState> DealOut(const data::SealRecord& end,
 
 class Repartitions {
  public:
-  // Both before the cores run: before the partitions are loaded, and after.
+  // Both are called before the cores run: the constructor before the partitions are loaded, and
+  // Begin afterwards.
   Repartitions(Engine* engine, const StoredShape& stored);
   void Begin(storage::AppliedIndexes gone);
   // REQUIRES: the cores have ended.
   ~Repartitions();
 
-  // An earlier one than it has is ignored.
+  // Takes a new shape to follow. An older version than the last is ignored.
   void Follow(const Shape& shape);
-  // Something has become of a parent or a child. Any thread.
+  // Has the repartitions looked at again, because a parent or a child has changed its state. Any
+  // thread.
   void Wake();
 
-  // The last one of which this node has all groups.
+  // The latest shape whose groups this node has all opened.
   const Shape& shape() const { return shape_; }
-  // Whether the children have the slots in this node's map.
+  // Whether the change's children have their slots in this node's map.
   bool HasSwitched(uint32_t change) const;
-  // Gives a change its fates, if it has none and this node has seen the parents end.
+  // Fills in the change's commit_statuses, if they are missing and this node has seen the parents'
+  // seals.
   void TellCommitStatuses(Shape::Change* change) const;
-  // Whether no child in the map waits for something that this node's parents have.
+  // Whether no child still waits for state from this node's parents.
   bool IsSettled() const;
-  // The room on the disk that copies under way may yet take. Any thread.
+  // The bytes of disk that running copies may yet take. Any thread.
   uint64_t disk_claim() const { return disk_claim_.load(std::memory_order_relaxed); }
-  // What those are going to take that are planned, up to this change.
+  // The bytes of disk that the planned changes up to this one will take for their copies.
   uint64_t PlannedBytes(uint32_t change) const;
-  // Takes the cores of these groups into this thread's hands, until Core::ReleaseCoreLock.
+  // Locks the cores of these groups until Core::ReleaseCoreLock, and returns the groups'
+  // partitions.
   std::vector<Partition*> LockCoresOf(const std::vector<data::Share>& groups);
 
-  // Since the node has started. Any thread.
+  // Counters since the node's start. Any thread.
   struct Counts {
     std::atomic<uint64_t> splits{0};
     std::atomic<uint64_t> merges{0};
     std::atomic<uint64_t> renewals{0};
-    std::atomic<uint64_t> open{0};  // changes that there are now
+    std::atomic<uint64_t> open{0};  // changes that aren't closed yet
   };
   const Counts& counts() const { return counts_; }
 
@@ -74,20 +78,20 @@ class Repartitions {
   using Stores = std::vector<std::shared_ptr<storage::Store>>;
   using Rows = std::map<uint32_t, SlotMap::Row>;  // by id
 
-  // Of one change.
+  // This node's progress with one change.
   struct ChildStart {
     enum class Stage : uint8_t { kAwaited, kDealing, kDealt, kCopying, kOver };
     Stage stage = Stage::kAwaited;
     bool has_switched = false;
     bool has_commit_statuses = false;
-    int64_t ended_ms = 0;  // when this node learned that the parents have; monotonic
-    uint64_t bytes = 0;    // of the parents' stores
+    int64_t ended_ms = 0;  // when this node learned of the seals; monotonic
+    uint64_t bytes = 0;    // the size of the parents' stores
     data::SealRecord end = {};
-    std::vector<Partition::ParentState> parent_states = {};  // of the children
-    size_t copies = 0;                                       // that are under way
+    std::vector<Partition::ParentState> parent_states = {};  // dealt out: one for each child
+    size_t copies = 0;                                       // copies of stores that are running
     bool is_at_work() const { return stage != Stage::kAwaited && stage != Stage::kOver; }
   };
-  // What requests on their way may still point to.
+  // An old map or a closed group, which requests in flight may still point to.
   struct Relic {
     int64_t since_ms = 0;
     std::shared_ptr<const SlotMap> map = nullptr;
@@ -120,16 +124,16 @@ class Repartitions {
   Shape shape_;
   Shape wanted_;
   bool is_opening_ = false;
-  int64_t open_at_ms_ = 0;                 // behind an attempt that has failed
+  int64_t open_at_ms_ = 0;                 // the next attempt after a failure; monotonic
   std::map<uint32_t, ChildStart> births_;  // for each change of shape_
   std::deque<Relic> relics_;
-  Core::Closed tombstone_;  // stands for all groups that are gone
+  Core::Closed tombstone_;  // the placeholder for all deleted groups
   Counts counts_;
   std::atomic<uint64_t> disk_claim_{0};
   std::atomic<bool> is_woken_{false};
   std::atomic<bool> ends_{false};
   net::Timer timer_;
-  // Made when they are needed: for what clients wait for, and for copies.
+  // Threads that are made on demand: for work that clients wait for, and for copying stores.
   std::unique_ptr<storage::IoThread> quick_;
   std::unique_ptr<storage::IoThread> copier_;
 };

@@ -14,8 +14,8 @@ namespace {
 
 // For so long the map waits for the children's leaders, so that nobody is told that they have none.
 constexpr int64_t kElectionMs = 100;
-// For so long behind the switch this node hopes for its parents' ends. Those who could send them
-// may be gone, and no leader of a child speaks to a node that isn't its member.
+// For so long after the switch this node hopes for its parents' seals. The nodes that could send
+// them may be gone, and no leader of a child speaks to a node that isn't its member.
 constexpr int64_t kHopeMs = 5000;
 
 }  // namespace
@@ -47,7 +47,7 @@ void Repartitions::Advance(const data::Repartition& repartition, ChildStart* sta
   if (start->stage == kAwaited && wanted_.FindChange(repartition.id()) == nullptr) return;
   const std::vector<Partition*> parents = LockCoresOf(repartition.parents);
   if (start->stage == kAwaited) {
-    // So little is left to do in store and memory when the end comes.
+    // So little is left to do in store and memory when the seal comes.
     start->bytes = 0;
     for (Partition* const one : parents) {
       Persister& persister = one->host()->core()->persister();
@@ -163,7 +163,7 @@ void Repartitions::Copied(uint32_t change) {
   Wake();
 }
 
-// A child has a leader only when its parents have ended.
+// A child has a leader only when its parents are sealed.
 bool Repartitions::MaySwitch(const data::Repartition& repartition, ChildStart* start) const {
   const auto is_led = [this](const data::Share& child) {
     const raft::NodeId leader = engine_->LeaderOf(child.id);

@@ -8,15 +8,15 @@
 //
 // A script or transaction has the partition for itself meanwhile (runs_alone): its effects are in
 // memory and in the open batch, which is not proposed, and no client sees them. Other requests are
-// held, or answered BUSY when a script has taken longer than busy-reply-threshold; no key
-// expires or is evicted between its slices. Beside a command that gives way others run: see
+// queued, or answered BUSY when a script has taken longer than busy-reply-threshold; no key expires
+// or is evicted between its slices. Beside a command that gives way others run: see
 // partition/fiber/long_runs_commands.cc.
 //
-// What has several partitions runs at one of them, to which the others are lent
-// (partition/fiber/long_runs_local_txn.cc). What fails is taken back
+// A local transaction runs at its home partition, and reserves its other partitions until it is
+// over (partition/fiber/long_runs_local_txn.cc). A request that fails is taken back
 // (partition/fiber/long_runs_undo.cc).
 //
-// Loop thread of the partition's core only, or a visitor of it (engine/core_lock.h).
+// Only the thread that holds the partition's core lock (engine/core_lock.h).
 #pragma once
 
 #include <absl/functional/any_invocable.h>
@@ -55,7 +55,7 @@ class LongRuns {
   ~LongRuns();
 
   // ---- What others may do meanwhile.
-  // The answer to a script that goes on with all partitions is going to come here.
+  // Whether a script has started over on all partitions, and its answer has yet to come back here.
   bool awaits_answers() const { return handed_over_.use_count() > 1; }
   // A request is suspended, and doesn't run at this moment.
   bool suspended() const { return run_ != nullptr && IsSuspended(); }
@@ -71,7 +71,7 @@ class LongRuns {
   }
   // No request has to wait for a run: then neither of the next two has anything to say.
   bool idle() const { return run_ == nullptr && line_.empty() && line_.kept_until_ns() == 0; }
-  // Whether a request of this client has to wait in line, and under which name; that may be empty.
+  // Whether a request of this client has to be queued, and under which name; that may be empty.
   std::optional<std::string> WaitsInLine(const Origin& origin) const;
   // The same for what could run beside a command that gives way, if it were about other keys.
   bool MayRunBeside(const Origin& origin, std::span<const Request> requests) const;
@@ -104,7 +104,7 @@ class LongRuns {
   ExecResult UndoFailed(const Request& request, const Caller& caller, Outcome outcome);
   // Memory and batch are without its effects.
   void Undone();
-  // The same on several partitions, of which this one is the span's home.
+  // Start, for a local transaction whose home is this partition.
   LocalTxnResult StartLocalTxn(std::unique_ptr<LocalTxn> local_txn, Task task,
                                std::vector<std::string>* replies);
   // The keys with the revisions that they have in this partition; 0: there is no such key.
@@ -119,15 +119,15 @@ class LongRuns {
   void WhenOver(OnOver done, const Origin* origin = nullptr);
   using OnLocalTxnOver =
       absl::AnyInvocable<void(const LocalTxnResult& result, std::vector<std::string> replies)>;
-  // The same for a request on a span. `done` is called with all of its partitions in this thread's
-  // hands.
+  // WhenOver, for a local transaction. `done` is called under the core locks of all its partitions.
   void WhenLocalTxnOver(OnLocalTxnOver done);
   // Called once after PartitionHost::ContinueLater.
   void Continue();
   // Ends a suspended request and forgets its effects. With `answer` it and what waits behind it are
   // told. REQUIRES: the partition doesn't lead any more, has nothing of it, or the core ends.
   void Abandon(bool answer);
-  // It ends only when all of its partitions are in one hand, and needs its memory until then.
+  // Whether the run is a local transaction's. Such a run can end only under the core locks of all
+  // its partitions, and needs this partition's memory until then.
   bool EndsOnLocalTxn() const;
 
   // ---- For what runs on the other stack. Where they return an error, it has to end with that.
@@ -138,7 +138,8 @@ class LongRuns {
   // Returns when the request's values are in memory.
   std::string_view AwaitValues(const Request& request);
   std::string_view AwaitValues(Partition* owner, const std::vector<ColdValue>& values);
-  // For a script that comes to a key of another partition: returns when it has all of them.
+  // For a script that comes to a key of another partition: returns when the script has all
+  // partitions.
   std::string_view ReachAll();
   LocalTxn* local_txn() const;
   // For a command that gives way: lets others in when it has run for long enough, and adds to
@@ -225,7 +226,8 @@ class LongRuns {
   const int64_t long_slice_ns_;
   HeldLine line_;                  // behind run_
   std::unique_ptr<FiberRun> run_;  // null: nothing runs on another stack, or is suspended
-  const std::shared_ptr<char> handed_over_ = std::make_shared<char>();  // each such script holds it
+  // Shared with each script that has started over on all partitions.
+  const std::shared_ptr<char> handed_over_ = std::make_shared<char>();
   std::unique_ptr<FiberRun> aside_;  // lets others in, and run_ is one of them
   std::unique_ptr<Fiber> spare_;     // a stack for the next run
   Postponed* unanswered_ = nullptr;  // was postponed, and WhenOver comes next

@@ -1,20 +1,18 @@
-// What takes long and has several partitions runs at one of them, the home of its span. The others
-// are lent to it:
+// A local transaction that takes long runs at its home partition, and reserves the others:
 //
 //     LocalTxn::Execute ──▶ over
-//         └──▶ suspended: LendTo ──▶ ContinueLocalTxn visits them all for each slice ──▶
-//         EndLocalTxn
+//         └──▶ suspended: ReserveFor ──▶ ContinueLocalTxn, for each slice ──▶ EndLocalTxn
 //
-// Between the slices the cores are free for everything else. A script or transaction has all of the
-// partitions for itself; beside a command that gives way others run there
-// (partition/fiber/long_runs_commands.cc).
+// Each slice runs under the core locks of all partitions. Between the slices the cores are free for
+// everything else. A script or transaction has all of the partitions for itself; beside a command
+// that gives way others run there (partition/fiber/long_runs_commands.cc).
 //
 // A script that comes to a key of another partition keeps its own and waits until all others are
 // free (ReachAll). If two wait for each other, one starts over: the one that has changed nothing,
 // or else the later one. What it has changed is undone, and it runs again, with all partitions from
 // its start. So does one that has changed a history without a hash tag. Where other nodes go on
 // leading some, or distributed transactions have slots, it starts over as a request over all
-// partitions (HandOver).
+// partitions (RestartOnAll).
 #include <algorithm>
 #include <memory>
 #include <utility>
@@ -77,7 +75,7 @@ void LongRuns::WhenLocalTxnOver(OnLocalTxnOver done) {
   run_->local_txn_done = std::move(done);
 }
 
-// REQUIRES: all partitions of the span are in this thread's hands.
+// REQUIRES: this thread holds the core locks of all the transaction's partitions.
 void LongRuns::ContinueLocalTxn() {
   FiberRun& run = *run_;
   const std::vector<Partition*>& all = run.local_txn->partitions();
@@ -139,7 +137,7 @@ void LongRuns::EndLocalTxn() {
   if (ended->local_txn_done) {
     ended->local_txn_done(result, std::move(ended->replies));
   } else if (ended->done) {
-    // It began on this partition, whose part is in force when all are.
+    // It began on this partition, whose part is final when all are.
     ExecResult own = ended->not_begun.value_or(result.announced);
     own.is_write = result.is_write;
     for (const LocalTxnResult::Wait& wait : result.waits) {
@@ -149,7 +147,7 @@ void LongRuns::EndLocalTxn() {
   }
 }
 
-// The span's run has failed in its last slice, beside others: now only its effects are held.
+// The transaction's run has failed in its last slice, beside others: now only its effects are held.
 void LongRuns::FailOn(const LocalTxn& local_txn) {
   if (!run_->shares) return;
   run_->begin = local_txn.BeginIn(partition_);
@@ -238,9 +236,9 @@ bool LongRuns::GoesBefore(const LongRuns& other) const {
 
 void LongRuns::TakeAll() {
   FiberRun& run = *run_;
-  // What it does may lie behind positions that partitions have told already
-  // (partition/partition_cut.cc), and in front of others. So that moment is given up. To wait until
-  // it is over would take long, since this partition has to answer for it, too.
+  // What it does may lie after positions that partitions have told already
+  // (partition/partition_cut.cc), and before others. So that cut is given up. To wait until the cut
+  // is over would take long, since this partition has to answer for it, too.
   partition_->apply_queue().EndHold();
   const std::vector<Partition*> all = host_->AllPartitions();
   Reach reach = Reach::kWaits;
@@ -251,7 +249,7 @@ void LongRuns::TakeAll() {
     reach = Reach::kGivesWay;
   } else if (!all.empty()) {
     host_->WithCoresLocked(all, [this, &run, &all, &reach] {
-      // Before all were in one hand, another visitor may have set it aside.
+      // Before all cores were locked, another core's thread may have set it aside.
       if (run_.get() != &run) return;
       reach = LookAt(all);
       if (reach == Reach::kAll) Take(all);
@@ -260,7 +258,7 @@ void LongRuns::TakeAll() {
              !host_->ColocateLeaders(/*must=*/!host_->AllRead(kProtocolWithDistributedTxns))) {
     reach = Reach::kHandsOver;
   } else if (host_->clock().MonotonicNs() >= run.wants_all_until_ns) {
-    // It has waited in vain. If this partition goes to another node, that one runs the script.
+    // It has timed out. If this partition goes to another node, that one runs the script.
     run.outcome.failure = host_->MayRunLocalTxn() ? kTryAgain : kVersionsUnknown;
     reach = Reach::kGivesWay;
   }

@@ -10,8 +10,8 @@
 namespace holdfast::engine {
 namespace {
 
-// What isn't settled may name a term of another partition, and the board forgets old ones. So no
-// partition is noted further ahead of what is settled than by this many.
+// An unresolved entry may name a term of another partition, and the board forgets old terms. So the
+// board gets at most this many terms beyond a partition's resolved entries.
 constexpr size_t kMostTermsAhead = txn::TermHistory::kMostTerms / 2;
 
 }  // namespace
@@ -65,7 +65,7 @@ void ApplyQueue::NoteCommitted(uint64_t commit_index) {
 }
 
 void ApplyQueue::Resolve() {
-  // What comes into force opens gates and wakes clients, which only the core's own thread may do.
+  // A final entry opens gates and wakes clients, which only the core's own thread may do.
   if (host_->locked_by_other()) return host_->WaitsForOthers(partition_);
   const Leadership& leadership = partition_->leadership();
   bool waits = false;

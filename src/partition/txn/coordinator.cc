@@ -13,10 +13,10 @@ namespace {
 
 // A script that comes to keys which it hasn't declared runs again with them, so often at most.
 constexpr size_t kMostRuns = 32;
-// What runs for longer would lose its holds, and nobody could kill it.
+// A longer run would lose its latches, and nobody could kill it.
 constexpr int64_t kLongestRunMs = Participant::kLatchMs / 4;
-// Between two attempts of a request that waits for keys, while a script is busy, and while no holds
-// are given.
+// The pause between two attempts of a blocked request, while a script is busy, and while no latches
+// are granted.
 constexpr uint64_t kBusyRetryMs = 100;
 constexpr uint64_t kClosedRetryMs = 5;
 
@@ -118,7 +118,7 @@ void Coordinator::TakeAnswer(uint32_t partition, const PeerReply& reply) {
     return;
   }
   if (is_committing_ && !SaysUndone(reply.error)) {
-    // The others ask the deciding partition.
+    // The other participants check the status at the primary.
     for (auto& [id, site] : sites_) site.state = Site::State::kFree;
     error_ = caller_.get().once != nullptr ? PeerReply::NotColocated() : PeerReply::Error(kInDoubt);
     error_->may_be_done = true;
@@ -223,7 +223,7 @@ void Coordinator::FindKeysOfSessions() {
     }
     const data::SessionId id =
         data::SessionId::Of(name, value, meta.created, setting_.map->founded());
-    // A hold that was given back may have let the session get more keys.
+    // While the latch was released, the session may have got more keys.
     if (!asked_sessions_.emplace(id.number, site.lent.ticket).second) continue;
     return AskForKeys({id.number, id.slot, site.lent.ticket.second});
   }
@@ -284,7 +284,7 @@ void Coordinator::Drive(std::unique_ptr<Workspace> workspace, int64_t until_ms) 
     return EndUndone(/*needs_one_node=*/true);
   }
   if (workspace->is_over()) return Conclude(workspace.get());
-  // The workspace goes before the run, whose keys it has.
+  // The workspace is destroyed before the coordinator, whose keys it points to.
   struct Later {
     std::shared_ptr<Coordinator> run;
     std::unique_ptr<Workspace> workspace;
@@ -328,7 +328,7 @@ void Coordinator::Conclude(Workspace* workspace) {
   blocked_.has_value() ? Wait() : Confirm();
 }
 
-// Each partition confirms that what it has lent was, and stayed, what it had.
+// Each participant confirms that the values it sent were current, and have stayed so.
 void Coordinator::Confirm() {
   Steps steps;
   for (auto& [partition, site] : sites_) {
@@ -339,9 +339,10 @@ void Coordinator::Confirm() {
   Ask(std::move(steps), &Coordinator::Succeed);
 }
 
-// ---- The decision
+// ---- The commit
 
-// The receipt is in the entry that decides. Else one that is led here spares an exchange.
+// The receipt has to be in the commit record's entry. Without one, a primary that is led here saves
+// an exchange.
 uint32_t Coordinator::Primary() const {
   const SlotMap& map = *setting_.map;
   if (const Once* const once = caller_.get().once) return map.OfSlot(SlotOf(*once)).id;
@@ -386,7 +387,7 @@ void Coordinator::Commit() {
 void Coordinator::Committed() {
   is_committing_ = false;
   const TxnResolve outcome{{id_}, data::Dependency(primary_, sites_.at(primary_).answer.index)};
-  // Who reads a history asks no leader for what is prepared.
+  // Readers of a history ask no leader for intents.
   const bool awaits = task_.awaits_outcome || changes_.has_histories;
   missing_ = 1;
   for (auto& [partition, site] : sites_) {
@@ -492,7 +493,7 @@ bool Coordinator::EndsWithoutRun() {
   return true;
 }
 
-// It keeps its places in the lines.
+// The request keeps its places in the queues.
 void Coordinator::AttemptAfter(uint64_t ms) {
   if (EndsWithoutRun()) return;
   Release();

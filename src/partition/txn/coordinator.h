@@ -1,12 +1,13 @@
-// A request whose partitions are led by several nodes, at the node that runs it
-// (docs/design.md#a-distributed-transaction-latches-its-slots). It leads the transaction through
-// its steps (request/txn_message.h). Nothing depends on it: when its node dies, the partitions end
-// what it has begun (partition/txn/participant.h).
+// The coordinator of a distributed transaction: a request whose partitions are led by several nodes
+// (docs/design.md#a-distributed-transaction-latches-its-slots). It takes the transaction through
+// two-phase commit (request/txn_message.h), and keeps nothing durable. When its node dies, the
+// participants finish or abort the transaction (partition/txn/participant.h).
 //
-// Slots are first asked for everywhere at once, and nobody waits. Where some are taken, it gives
-// back what it has in partitions with higher ids, and waits. So no two wait for each other.
+// The coordinator first asks all participants for their latches at once, without waiting. If a slot
+// is taken, it releases its latches in the partitions with higher ids, and then waits. That order
+// prevents deadlocks.
 //
-// One thread: that of the core.
+// The thread of the coordinator's core only.
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
@@ -32,24 +33,27 @@ namespace holdfast::engine {
 class Coordinator : public std::enable_shared_from_this<Coordinator> {
  public:
   struct Task {
-    uint64_t name = 0;  // that no other run of the cluster has
+    uint64_t name = 0;  // unique in the cluster
     std::vector<PeerCommand> commands;
     std::vector<WatchedKey> watched = {};
     bool in_transaction = false;
-    // Set: a leader that vanished may have served it, under this mark.
+    // The mark under which a lost leader may have served the request; unset if none may have.
     std::optional<data::Author> mark = {};
-    // The reply waits until all partitions have carried it out, since the client hears of that.
+    // Whether the reply waits until all participants have applied their write sets, since the
+    // client is notified of the changes.
     bool awaits_outcome = false;
-    // Not empty: its user has lost a right while it waited for its slots. May be null.
+    // Returns the error if the user has lost a right while the request waited for its latches, else
+    // an empty string. May be null.
     std::function<std::string(const std::vector<PeerCommand>&)> why_revoked = nullptr;
   };
   struct Result {
-    // PeerReply::NotColocated: nothing was done, unless `may_be_done` says so. It may run again.
+    // The reply. After PeerReply::NotColocated the request may run again: nothing was done, unless
+    // `may_be_done` is set.
     PeerReply reply;
-    bool needs_one_node = false;  // but not far
-    Task task;  // as it is to run again: a command that waits may have other arguments
-    std::vector<uint32_t> changed = {};  // partitions
-    int64_t commit_ms = 0;               // monotonic: when it last asked for a decision
+    bool needs_one_node = false;  // the request can't run distributed
+    Task task;  // the task for the next run: a blocking command may have changed its arguments
+    std::vector<uint32_t> changed = {};  // the ids of the changed partitions
+    int64_t commit_ms = 0;               // when the last TxnCommit was sent to a primary; monotonic
   };
   using Done = absl::AnyInvocable<void(Result)>;
 
@@ -57,25 +61,25 @@ class Coordinator : public std::enable_shared_from_this<Coordinator> {
   Coordinator(TxnSetting setting, Task task, const Caller& caller, Done done);
   ~Coordinator();
 
-  // `done` is called once, and not inside of this.
+  // Starts the transaction. `done` is called once, and never from inside Start.
   void Start();
-  // A request that waits for keys, or is going to, is answered as CLIENT UNBLOCK has it.
+  // CLIENT UNBLOCK, for a request that waits for keys or is about to.
   void Unblock(bool with_error);
 
  private:
-  // One of its partitions.
+  // The coordinator's state for one participant.
   struct Site {
     std::vector<TxnKey> keys;
     std::vector<WatchedKey> watched;
     enum class State : uint8_t {
       kFree,
-      kShort,     // it may be held, but not with all keys, or not as it has to be
-      kHeld,      // `lent` is what it has
-      kPrepared,  // perhaps
+      kShort,     // perhaps latched, but not for all keys, or not for writing
+      kHeld,      // `granted` has the participant's answer
+      kPrepared,  // TxnPrepare was sent, so there may be an intent
     };
     State state = State::kFree;
     TxnAnswer lent;
-    TxnAnswer answer;  // to the last step
+    TxnAnswer answer;  // the answer to the last step
     bool is_in_line = false;
   };
   using Steps = std::vector<std::pair<uint32_t, TxnMessage::Step>>;
@@ -85,12 +89,13 @@ class Coordinator : public std::enable_shared_from_this<Coordinator> {
   void AddKeysOf(const Request& request);
   int64_t NowMs() const { return setting_.node->clock().MonotonicMs(); }
   int64_t WaitedMs() const { return NowMs() - began_ms_; }
-  // Sends the steps, and goes on when all are answered. Ends the run when one has failed.
+  // Sends the steps, and calls `then` when all are answered. A failed step ends the attempt
+  // instead.
   void Ask(Steps steps, Then then);
   void Tell(uint32_t partition, TxnMessage::Step step);
   void TakeAnswer(uint32_t partition, const PeerReply& reply);
 
-  // ---- In their order.
+  // ---- The steps of an attempt, in order.
   void Attempt();
   TxnLatch LatchOf(uint32_t partition, bool may_wait) const;
   void Latch();
@@ -110,11 +115,11 @@ class Coordinator : public std::enable_shared_from_this<Coordinator> {
   void Wait();
   void Called(uint64_t attempt, PeerReply reply);
   bool IsTimeUp() const;
-  // Whether its wait is over, for all that it can't run now. Then it has ended.
+  // Ends a request that is unblocked or timed out, without another run. Returns whether it did.
   bool EndsWithoutRun();
   void AttemptAfter(uint64_t ms);
 
-  // Gives back what it holds, and drops what is prepared.
+  // Releases all latches, and aborts all intents.
   void Release();
   void End(PeerReply reply, bool needs_one_node = false);
   void EndUndone(bool needs_one_node);
@@ -122,35 +127,37 @@ class Coordinator : public std::enable_shared_from_this<Coordinator> {
   const TxnSetting setting_;
   Task task_;
   const OwnedCaller caller_;
-  Done done_;  // null: it is over
+  Done done_;  // null: the transaction is over
   const int64_t began_ms_;
   std::map<uint32_t, Site> sites_;
-  absl::flat_hash_map<std::pair<uint32_t, std::string>, size_t> places_;  // in Site::keys
+  absl::flat_hash_map<std::pair<uint32_t, std::string>, size_t> places_;  // positions in Site::keys
   bool writes_ = caller_.get().once != nullptr;
   bool needs_room_ = false;
   std::optional<TxnWhole> whole_;
-  std::set<std::pair<uint64_t, TxnTicket>> asked_sessions_;  // and the holds under which
+  // The sessions whose keys were asked for, each with the ticket of its latch at that time..
+  std::set<std::pair<uint64_t, TxnTicket>> asked_sessions_;
 
-  // Of the attempt.
+  // The state of the present attempt.
   TxnId id_;
   size_t runs_ = 0;
   std::vector<Request> requests_;
-  Caller inside_;       // as the commands see it
-  size_t missing_ = 0;  // answers
+  Caller inside_;       // the caller as the commands see it
+  size_t missing_ = 0;  // the number of outstanding answers
   std::optional<PeerReply> error_;
-  TxnAnswer::Verdict verdict_ = TxnAnswer::Verdict::kYes;  // the worst so far, but for kTaken
+  // The worst verdict so far, ignoring kTaken.
+  TxnAnswer::Verdict verdict_ = TxnAnswer::Verdict::kYes;
   Workspace::Changes changes_;
   PeerReply reply_;
   uint32_t primary_ = 0;
   int64_t commit_ms_ = 0;  // see Result
   bool is_committing_ = false;
 
-  // Of a request that waits for keys.
+  // The state of a request that waits for keys.
   std::optional<Workspace::Blocked> first_blocked_;
   std::optional<Workspace::Blocked> blocked_;  // as of this attempt
-  bool waits_ = false;                         // nothing is under way but TxnWait
+  bool waits_ = false;                         // only TxnWait is outstanding
   bool has_timer_ = false;
-  std::optional<bool> unblocked_;  // whether with an error
+  std::optional<bool> unblocked_;  // set by Unblock: whether with an error
 };
 
 }  // namespace holdfast::engine

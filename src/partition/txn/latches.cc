@@ -9,7 +9,7 @@
 namespace holdfast::engine {
 namespace {
 
-// For so long at most no new hold is given while a request waits for those that there are.
+// For so long at most no new latch is granted while a request waits for the existing ones.
 constexpr int64_t kMostClosedMs = 50;
 
 bool IsInClockHistory(const data::Database& database, std::string_view name) {
@@ -95,7 +95,7 @@ std::optional<Obstacle> Latches::ObstacleOf(const Request& request, bool has_all
       if (const auto id = InTheWay(other, key.key, /*writes=*/true)) return Obstacle{*id};
     }
     if (!Keeps(database, key.key)) continue;
-    // Who finds a key expired deletes it.
+    // A read that finds a key expired deletes it.
     const data::Object* const object = heeds_time ? database.table.Find(key) : nullptr;
     const bool writes =
         command.may_write() ||

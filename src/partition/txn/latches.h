@@ -1,16 +1,16 @@
-// The slots of a partition that distributed transactions have, and what waits for them
-// (docs/design.md#a-distributed-transaction-latches-its-slots).
+// The latches that distributed transactions have on a partition's slots, and the requests that wait
+// for them (docs/design.md#a-distributed-transaction-latches-its-slots).
 //
-//                          lets others   ends
-//     held, to read        read          in memory: with the leader's office, or after a second
-//     held, to write       read
-//     prepared             do nothing    a record of the log (data/txn_records.h): by its outcome
+//                   others may   kept in                        ends
+//     read latch    read         memory                         with leadership, or after a second
+//     write latch   read         memory                         the same
+//     intent        do nothing   the log (data/txn_records.h)   when it is resolved
 //
-// A request that has to wait does so among those that wait for values
-// (partition/wait/value_loads.h), so that its client's later ones stay behind it. Keys in these
-// slots neither expire nor are evicted.
+// A request waits for a latch in the same queue as for a value (partition/wait/value_loads.h), so
+// its client's later requests don't overtake it. Keys in these slots neither expire nor are
+// evicted.
 //
-// A part of its partition, on that one's thread.
+// A member of its partition; used on the partition's thread.
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
@@ -40,70 +40,73 @@ class PartitionHost;
 class Latches {
  public:
   struct Latch {
-    std::vector<uint16_t> slots;  // each once
+    std::vector<uint16_t> slots;  // without duplicates
     bool writes = false;
     TxnTicket ticket = {};
-    uint64_t seen = 0;     // the last entry that has touched its keys
+    uint64_t seen = 0;     // the last entry that has touched the latched keys
     int64_t since_ms = 0;  // monotonic
-    // Its keys, and how many requests waited for them.
+    // How many requests waited for the latched keys at the grant, and those keys if any did.
     std::vector<TxnKey> keys = {};
     uint64_t waiters = 0;
-    data::WriteSet part = {};  // of a TxnWhole
+    data::WriteSet part = {};  // the result of a TxnWhole's trial run
 
     bool is_whole() const { return !slots.empty() && slots.back() == data::kEverySlot; }
   };
 
   Latches(Partition* partition, PartitionHost* host) : partition_(partition), host_(host) {}
 
-  // Nothing is held; something may be prepared. See Partition::has_latches.
+  // Whether there is no latch. There may still be intents; see Partition::has_latches.
   bool empty() const { return latched_.empty(); }
 
-  // ---- What others may do. REQUIRES: Partition::has_latches.
-  // Whether the key has to stay as it is.
+  // ---- What other requests may do. REQUIRES: Partition::has_latches.
+  // Whether a latch or an intent forbids changing the key.
   bool Keeps(const data::Database& database, std::string_view name) const;
   bool KeepsHistories() const { return InTheWay(data::kHistoriesSlot, true).has_value(); }
-  // Whether a transaction that may be decided already changes the key.
+  // Whether an intent changes the key. The intent's transaction may have committed already.
   bool MayHaveChanged(const data::Database& database, std::string_view name) const;
-  // What the requests have to wait for. `has_all`: see Origin.
+  // The transaction that the requests have to wait for, if any. `has_all`: see Origin.
   std::optional<Obstacle> ObstacleOf(std::span<const Request> requests, bool has_all = false) const;
-  // The same for one that is about to run: a key that it only reads may have expired by now.
+  // Whether there is an obstacle for requests that are about to run. Unlike ObstacleOf, this
+  // doesn't count the read of a key that has expired since admission as a write.
   bool Blocks(std::span<const Request> requests, bool has_all = false) const;
-  // The same for a hold.
+  // The transaction that keeps `id` from getting this latch, if any.
   std::optional<Obstacle> ObstacleOf(const TxnId& id, const Latch& latch) const;
-  // It has been prepared for so long that requests are refused instead of waiting for it.
+  // Whether the transaction's intent is so old that requests are refused instead of queued.
   bool IsStuck(const TxnId& id) const { return stuck_.contains(id); }
-  // No new holds are given: for a request that waits for all of them, for a local transaction, or
-  // for a backup.
+  // Whether new latches are refused, in favor of a request that needs the whole partition, a local
+  // transaction, a backup or a seal.
   bool IsClosed() const;
-  // Nothing is prepared, either.
+  // Whether new intents are refused, too.
   bool IsCalm() const;
 
-  // ---- Waiting for one.
+  // ---- Waiting for a transaction.
   void Wait(const Obstacle& obstacle, std::string origin, HeldRequest request);
-  // A local transaction that has waited runs a moment after it is called, on another core perhaps.
-  // Until it says so here, the next distributed one doesn't get ahead of it.
+  // Notes that a queued local transaction runs now. It runs a moment after it is woken, perhaps on
+  // another core, and until this call no new latch overtakes it.
   void NoteLocalRuns() { local_until_ms_ = 0; }
-  // Requests that wait for the key are tried when the transaction has ended.
+  // Has the requests that are blocked on the key tried again when the transaction ends.
   void WakeBehind(const TxnId& id, uint32_t db, std::string_view key);
-  // The key's time has come. True: it has to stay, and ends before its slot is given again.
+  // Postpones the expiry of a latched key until just before its slot is latched again. False: the
+  // key isn't latched, and may expire now.
   bool PutsOffEnd(const data::Database& database, std::string_view name);
-  // Runs what waits for it, in the order of arrival. What still has to wait does so anew.
+  // Runs the requests that wait for the transaction, in the order of arrival. A request that meets
+  // another obstacle is queued again.
   void Wake(const TxnId& id);
 
   // ---- For Participant.
-  // The slots that a transaction needs for the key are added to the hold.
+  // Adds the slots that a transaction needs for the key to `latch`.
   static void AddSlots(const data::Database& database, std::string_view name, Latch* latch);
   const Latch* Find(const TxnId& id) const;
   void Add(const TxnId& id, Latch latch);
-  // Wake has to follow, unless it is prepared now.
+  // Removes the latch. Wake has to follow, unless an intent has taken the latch's place.
   void Remove(const TxnId& id);
-  // Those that were given at this time or before.
+  // The transactions whose latches were granted at or before this monotonic time.
   std::vector<TxnId> GivenUntil(int64_t ms) const;
   void NoteStuck(const TxnId& id) { stuck_.insert(id); }
   void NoteEnded(const TxnId& id) { stuck_.erase(id); }
-  // IsCalm for so long; 0 ends that.
+  // Makes IsCalm true for `ms`; 0 ends that.
   void Calm(int64_t ms);
-  // The partition leads no more.
+  // Called when the partition loses its leadership.
   void Clear();
 
  private:
@@ -125,7 +128,9 @@ class Latches {
   absl::flat_hash_map<uint16_t, absl::InlinedVector<TxnId, 1>> by_slot_;
   std::map<TxnId, Line> lines_;
   std::set<TxnId> stuck_;
-  TxnId closed_for_;  // until this one has ended, or the time below; monotonic
+  // No latch is granted until this transaction ends, or until closed_until_ms_. All three times are
+  // monotonic..
+  TxnId closed_for_;
   int64_t closed_until_ms_ = 0;
   int64_t local_until_ms_ = 0;
   int64_t calm_until_ms_ = 0;

@@ -1,12 +1,11 @@
-// The partitions of a request whose keys are in several of them. All are led by this node, and all
-// are in this thread's hands until the request is over (engine/core_lock.h), so it runs as on one:
+// A local transaction: a request with keys in several partitions, all led by this node. The thread
+// holds the core locks of all of them (engine/core_lock.h), so the request runs as on one
+// partition:
 //
-//     LocalTxn::Execute          ──▶ ExecContext::Find(key) ──▶ LocalTxn::Of(slot): that one's
-//     keyspace the request is over    ──▶ LocalTxn::End: the logs of all partitions that it has
-//     used name each
-//                                other's entries
+//     LocalTxn::Execute ──▶ ExecContext::Find(key) ──▶ LocalTxn::Of(slot): the key's partition
+//     LocalTxn::End     ──▶ each used partition's log gets a part, which names the other parts
 //
-// What it has changed is in force in all partitions or in none (txn/resolver.h).
+// The changes become final in all partitions or in none (txn/resolver.h).
 #pragma once
 
 #include <cstdint>
@@ -30,28 +29,29 @@ struct LocalTxnResult;
 
 class LocalTxn {
  public:
-  // Runs the requests as one unit, as Partition::ExecuteTransaction does; also a single command.
-  // When they are suspended, the reply comes to LongRuns::WhenLocalTxnOver of the span's home.
-  // REQUIRES: all partitions are in this thread's hands (engine/core_lock.h).
+  // Runs the requests, or a single command, as one unit, as Partition::ExecuteTransaction does. If
+  // they are suspended, the reply goes to LongRuns::WhenLocalTxnOver of the home partition.
+  // REQUIRES: this thread holds the core locks of all the partitions (engine/core_lock.h).
   static LocalTxnResult Execute(std::unique_ptr<LocalTxn> local_txn,
                                 const std::vector<Request>& requests, const Caller& caller,
                                 const std::vector<WatchedKey>& watched,
                                 std::vector<std::string>* replies);
 
-  // `home`: one of them, which runs the commands; it lives on this thread's core. REQUIRES: each
-  // has ready(), and is there once.
+  // `home`: the partition among `partitions` that runs the commands; it lives on this thread's
+  // core. REQUIRES: each partition is ready(), and is listed once.
   LocalTxn(std::vector<Partition*> partitions, Partition* home);
 
   const std::vector<Partition*>& partitions() const { return partitions_; }
   Partition* home() const { return home_; }
-  // The partition of the slot; the first one when the request doesn't have it.
+  // The slot's partition. For a slot outside the transaction the result is some other of its
+  // partitions, so check Partition::Owns.
   Partition* Of(uint16_t slot) const;
-  // Whether there are no other partitions: the request may use any key.
+  // Whether the transaction has all partitions, and so may use any key.
   bool HasAll() const;
 
-  // The request has looked at the partition or changed it, or is about to.
+  // Notes that the request reads or changes the partition, or is about to.
   void Use(const Partition* partition) { Find(partition)->used = true; }
-  // `logs`: false for a change of a database in memory.
+  // Notes a change. `logs`: false for a change of a database in memory.
   void Change(bool logs = true) {
     changes_ = true;
     logs_ |= logs;
@@ -62,12 +62,14 @@ class LocalTxn {
   // The last entry that the request has seen or changed in this partition; 0: none.
   uint64_t SeenIn(const Partition* partition) const { return Find(partition)->seen; }
   void NoteSeen(const Partition* partition, uint64_t index);
-  // Where the request's effects and events begin in what the partition has gathered.
+  // The position at which the request's effects and events begin in the partition's open batch and
+  // event queue.
   const RequestBegin& BeginIn(const Partition* partition) const { return Find(partition)->begin; }
   void AddEvent(KeyEvent event) { events_.push_back(std::move(event)); }
-  // The request begins to change something only now, behind what others have done meanwhile.
+  // Moves the request's begin to the present end, after the effects that other requests have added
+  // meanwhile.
   void BeginAnew();
-  // From now on nothing of others is in front of them.
+  // Notes that no effects of other requests precede this request's any more.
   void Separate();
 
   // The reply waits only for the gate of the home partition.
@@ -75,13 +77,13 @@ class LocalTxn {
 
   // Runs one of the request's commands.
   void Run(const Request& request, const Caller& caller, std::string* reply, Outcome* outcome);
-  // The request is over: keeps its replies if it is to run once, and finds what they wait for.
+  // Ends the request: stores its replies if it has ONCE, and finds the gates that they wait for.
   void End(const Caller& caller, std::span<std::string> replies, Outcome* outcome,
            LocalTxnResult* result);
 
-  // It has found nothing, and is to wait for keys.
+  // The wait of a blocking command that has found nothing.
   struct Blocked {
-    std::vector<std::string> keys;  // none when it waits already
+    std::vector<std::string> keys;  // empty if the request is waiting already
     Wait wait;
   };
   void Block(Blocked blocked) { blocked_ = std::move(blocked); }
@@ -102,7 +104,7 @@ class LocalTxn {
 
   bool AllUnmodified(const std::vector<WatchedKey>& watched);
   std::string_view WhyRefused(uint32_t flags) const;
-  // For a request with ONCE. False: it has to run.
+  // Answers a request with ONCE from its receipt. False: there is no receipt, and it has to run.
   bool AnswerByReceipt(const std::vector<Request>& requests, const Caller& caller,
                        std::span<std::string> replies, LocalTxnResult* result);
   std::string Scan(const Request& request, const Caller& caller, Outcome* outcome);
@@ -113,7 +115,7 @@ class LocalTxn {
 
   std::vector<Partition*> partitions_;
   Partition* const home_;
-  std::vector<Member> members_;  // in the same order
+  std::vector<Member> members_;  // in the order of partitions_
   bool changes_ = false;
   bool logs_ = false;
   bool waits_at_home_ = false;
@@ -121,22 +123,23 @@ class LocalTxn {
   std::optional<Blocked> blocked_;
 };
 
-// What came of requests that ran on a span.
+// The result of LocalTxn::Execute.
 struct LocalTxnResult {
   struct Wait {
     Partition* partition = nullptr;
     Gate gate;
   };
 
-  std::optional<LocalTxn::Blocked> blocked;  // it is to wait for keys, and there is no reply
-  bool suspended = false;                    // see LongRuns::WhenLocalTxnOver
-  bool executed = true;                      // false: a watched key was modified, and nothing ran
-  std::string_view refusal;                  // not empty: why nothing ran
-  bool may_repeat = false;                   // with a refusal: see ExecResult
-  std::string guard_error;  // not empty: what a guard answered, so that nothing ran
+  // Set: the request has to wait for keys, and has no reply yet.
+  std::optional<LocalTxn::Blocked> blocked;
+  bool suspended = false;    // see LongRuns::WhenLocalTxnOver
+  bool executed = true;      // false: a watched key was modified, and nothing ran
+  std::string_view refusal;  // why nothing ran; empty: not refused
+  bool may_repeat = false;   // with a refusal: see ExecResult
+  std::string guard_error;   // the error of a guard, which kept all from running; empty: none
   bool is_write = false;
-  ExecResult announced;     // of the home partition, when something is published
-  std::vector<Wait> waits;  // the replies leave when all of them are open
+  ExecResult announced;     // the home partition's result, if something is published
+  std::vector<Wait> waits;  // the replies leave when all these gates are open
 };
 
 }  // namespace holdfast::engine

@@ -61,7 +61,7 @@ Admission Participant::Admit(const Origin& origin, const TxnMessage& message) co
       admission.missing.push_back(ColdValues::ColdValueOf(database, *object));
     }
   } else if (std::holds_alternative<TxnSessionKeys>(message.step)) {
-    // What is prepared may give the session a key, and may be acknowledged. It waits for no hold.
+    // An intent may give the session a key, and may be acknowledged. The step waits for no latch.
     const auto& prepared = keyspace.txn_records().intents();
     const auto first = std::ranges::find_if(prepared, [this, &message](const auto& one) {
       return one.second.floor < std::get<TxnSessionKeys>(message.step).since &&
@@ -142,7 +142,7 @@ void Participant::Do(const TxnId& id, const TxnLatch& latch, Result* result) {
   Latches& latches = partition_->latches();
   data::Keyspace& keyspace = partition_->keyspace();
   TxnAnswer& answer = result->answer;
-  // Its node lives, however many attempts it takes.
+  // The coordinator is alive, however many attempts it takes.
   if (const auto it = waiters_.find(id.first); it != waiters_.end()) {
     it->second->since_ms = host_->clock().MonotonicMs();
   }
@@ -205,7 +205,7 @@ void Participant::Do(const TxnId& id, const TxnLatch& latch, Result* result) {
   if (given.waiters > 0) given.keys = latch.keys;
   if (const auto it = waiters_.find(id.first); it != waiters_.end()) it->second->is_called = false;
   latches.Add(id, std::move(given));
-  result->ended.clear();  // who waited for its earlier hold goes on waiting
+  result->ended.clear();  // requests that waited for its earlier latch go on waiting
 }
 
 void Participant::Do(const TxnId& id, const TxnRelease&, Result* result) {
@@ -279,8 +279,8 @@ void Participant::Do(const TxnId&, const TxnResolve& outcome, Result* result) {
   NoteWritten(result);
 }
 
-// Without the hold nothing will be decided, by this leader or a later one. What an earlier one has
-// decided is in memory.
+// Without the latch the transaction can't commit, under this leader or a later one. The commit
+// records of earlier leaders are in memory.
 void Participant::Do(const TxnId& id, const TxnCheck&, Result* result) {
   if (partition_->latches().Find(id) != nullptr) {
     result->answer.verdict = TxnAnswer::Verdict::kTaken;
@@ -294,7 +294,7 @@ void Participant::Do(const TxnId& id, const TxnCheck&, Result* result) {
 void Participant::Do(const TxnId& id, const TxnWait& wait, Result* result) {
   const Latches::Latch* const latch = LatchOf(id, wait.ticket, result);
   if (latch == nullptr) return;
-  // One that has left a line meanwhile may be all that this one would have waited for.
+  // A request that has left a queue meanwhile may be all that this one would have waited for.
   const bool others_have_left = WaitersOf(latch->keys) < latch->waiters;
   partition_->latches().Remove(id);
   result->ended.push_back(id);

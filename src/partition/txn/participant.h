@@ -1,11 +1,11 @@
-// What a partition's leader does for distributed transactions: it takes their steps
-// (request/txn_message.h), and sees to those whose node isn't heard of any more.
+// A partition's leader as a participant of distributed transactions. It executes their steps
+// (request/txn_message.h), and finishes transactions whose coordinator has gone silent:
 //
-//     held for a second            the hold ends, and the transaction can't be prepared or decided
-//     prepared, and no outcome     it asks the deciding partition
-//     decided                      it tells those that are prepared, and forgets it when all know
+//     a latch, after a second   is released; the transaction can't prepare or commit any more
+//     an unresolved intent      the participant checks the status at the primary
+//     a commit record           the primary resolves all intents, and then deletes the record
 //
-// A part of its partition, on that one's thread; no visitor's.
+// A member of its partition. Only the core's own thread may use it; the core lock isn't enough.
 #pragma once
 
 #include <absl/functional/any_invocable.h>
@@ -30,59 +30,59 @@ namespace holdfast::engine {
 class Partition;
 class PartitionHost;
 
-// What a reply to a step says; nothing when it is an error.
+// The answer in the reply to a step; nullopt if the reply is an error.
 std::optional<TxnAnswer> TxnAnswerIn(const PeerReply& reply);
 
 class Participant {
  public:
   using Done = absl::AnyInvocable<void(PeerReply)>;
 
-  // A hold that isn't prepared or decided by then ends.
+  // The lifetime of a latch. The transaction has to prepare or commit within it.
   static constexpr int64_t kLatchMs = 1000;
-  // A TxnWait is answered after so long at the latest.
+  // The longest time for which a TxnWait stays unanswered.
   static constexpr int64_t kLongestWaitMs = 5000;
 
   Participant(Partition* partition, PartitionHost* host);
   ~Participant();
 
-  // As Partition::Admit.
+  // Partition::Admit, for a step.
   Admission Admit(const Origin& origin, const TxnMessage& message) const;
-  // `done` gets the reply when it may leave. REQUIRES: the step is admitted.
+  // Executes a step. `done` gets the reply when its gate is open. REQUIRES: the step is admitted.
   void Take(const TxnMessage& message, Done done);
   // REQUIRES: the partition is ready, and nothing is suspended.
   void Tick();
-  // The partition leads no more.
+  // Called when the partition loses its leadership.
   void Forget();
 
-  // REQUIRES: it is prepared.
+  // The write set in the transaction's intent. REQUIRES: the intent exists.
   data::WriteSet IntentWriteSet(const TxnId& id) const;
 
-  // The command of a TxnWhole runs, and changes nothing yet.
+  // The trial run of a TxnWhole's command, which records its changes instead of applying them.
   struct Trial {
     uint64_t token = 0;
     data::WriteSet* part = nullptr;
     void SetDatabases(const data::DatabaseMap& map, uint32_t affected, uint64_t revision) const;
   };
-  // Null: none does.
+  // The trial that is running; null if none is.
   const Trial* trial() const { return trial_; }
 
  private:
-  // Of one step.
+  // The result of one step.
   struct Result {
     TxnAnswer answer = {};
     std::string_view error = {};
     Outcome outcome = {};
-    bool is_confirmed = false;  // the answer waits for proof that this node leads
+    bool is_confirmed = false;  // the answer waits for proof that this node still leads
     std::vector<TxnId> ended = {};
   };
-  // A request that stands in the lines of keys.
+  // A blocked transaction in the queues of keys.
   class Waiter;
-  // Decisions on their way to the partitions that are prepared.
+  // A batch of commits that the primary is resolving at the other participants.
   struct Telling;
-  // A transaction that is prepared.
+  // The timers of an unresolved intent; monotonic.
   struct Open {
     int64_t since_ms = 0;
-    int64_t ask_ms = 0;  // 0: the question is under way
+    int64_t ask_ms = 0;  // when the next TxnCheck is due; 0: one is outstanding
   };
 
   // ---- participant.cc
@@ -95,7 +95,7 @@ class Participant {
   void Do(const TxnId& id, const TxnWait& wait, Result* result);
   void Do(const TxnId& id, const TxnLeave& leave, Result* result);
   void Do(const TxnId& id, const TxnSessionKeys& session, Result* result);
-  // Null, with the verdict kNo: it has ended.
+  // The transaction's latch with this ticket. Null, with the verdict kNo, if the latch has ended.
   const Latches::Latch* LatchOf(const TxnId& id, const TxnTicket& ticket, Result* result) const;
   void StandOn(const data::Dependency& dependency);
   void NoteWritten(Result* result) const;
@@ -112,18 +112,20 @@ class Participant {
   Latches::Latch LatchFor(const TxnLatch& latch) const;
   // Whether the transaction gets the key's value, or only its meta.
   bool SendsValue(const TxnKey& key, const data::Object& object) const;
-  // False: they are too large. REQUIRES: they are in memory.
+  // Adds the keys' values to the answer. False: they are too large. REQUIRES: they are in memory.
   bool AddValues(const TxnLatch& latch, TxnAnswer* answer);
-  // False: it can't run distributed.
+  // Runs the command on trial. False: it can't run distributed.
   bool RunOnTrial(const TxnWhole& whole, TxnAnswer* answer, data::WriteSet* part);
   void AddHistory(const TxnKey& key, TxnAnswer* answer) const;
   void AddLeases(const data::Database& database, const data::Object* object, TxnValue* value) const;
-  // The part as this partition's log is to have it. Nothing: it isn't one for this hold.
+  // The write set with this partition's numbers of databases and histories; nullopt if the latch
+  // doesn't cover it.
   std::optional<data::WriteSet> Translate(const data::WriteSet& part,
                                           const Latches::Latch& latch) const;
   void AddMissing(const data::WriteSet& part, bool is_translated,
                   std::vector<ColdValue>* missing) const;
-  // REQUIRES: it is translated, and its slots are neither held nor prepared any more.
+  // Applies a write set. REQUIRES: it is translated, and its slots have no latch or intent any
+  // more.
   void CarryOut(const data::WriteSet& part);
   void Renew(const data::WriteSet::Renewal& renewal);
 
@@ -132,8 +134,8 @@ class Participant {
   const Trial* trial_ = nullptr;
   std::map<uint64_t, std::shared_ptr<Waiter>> waiters_;  // by TxnId::first
   std::map<TxnId, Open> open_;
-  std::shared_ptr<Telling> telling_;  // null: none is under way
-  // When decisions are told next, and waiters looked at; monotonic.
+  std::shared_ptr<Telling> telling_;  // null: no batch is under way
+  // When the next batch of commits is resolved, and when waiters are checked next; monotonic.
   int64_t tell_ms_ = 0;
   int64_t mind_ms_ = 0;
 };

@@ -1,5 +1,5 @@
-// What goes between a partition and the workspace of a distributed transaction
-// (partition/txn/workspace.h): keys there, and the transaction's part back.
+// What goes between a participant and the workspace of a distributed transaction
+// (partition/txn/workspace.h): keys there, and the write set back.
 #include <absl/container/node_hash_set.h>
 
 #include <algorithm>
@@ -153,9 +153,9 @@ void Participant::Trial::SetDatabases(const data::DatabaseMap& map, uint32_t aff
   part->databases |= affected;
 }
 
-// ---- Parts
+// ---- Write sets
 
-// No database is flushed or swapped, and no history comes or goes, while a slot is held.
+// No database is flushed or swapped, and no history comes or goes, while a slot is latched.
 std::optional<data::WriteSet> Participant::Translate(const data::WriteSet& part,
                                                      const Latches::Latch& latch) const {
   if (latch.is_whole()) return latch.part;

@@ -1,5 +1,4 @@
-// What a leader does by itself for distributed transactions, so that none depends on the node that
-// runs it.
+// What a participant does by itself, so that no distributed transaction depends on its coordinator.
 #include <algorithm>
 #include <map>
 #include <utility>
@@ -12,10 +11,10 @@
 namespace holdfast::engine {
 namespace {
 
-// A transaction is prepared for a millisecond or so. After this time its outcome is asked for, and
-// again.
+// An intent lasts a millisecond or so. After this time its status is checked, and again at this
+// interval.
 constexpr int64_t kAskMs = 100;
-// Between two times that decisions are told, and how many at once.
+// The time between two batches of commits that the primary resolves, and the size of a batch.
 constexpr int64_t kTellMs = 500;
 constexpr size_t kMostTold = 4000;
 
@@ -23,7 +22,7 @@ constexpr size_t kMostTold = 4000;
 
 struct Participant::Telling {
   std::vector<TxnId> ids;
-  uint64_t index = 0;  // they are in force with this entry
+  uint64_t index = 0;  // their commit records are final with this entry
   bool is_sent = false;
   size_t missing = 0;                 // answers
   std::map<uint32_t, uint64_t> told;  // partitions that have them all, up to which entry
@@ -81,7 +80,7 @@ void Participant::AskForOutcomes(int64_t now_ms) {
   }
 }
 
-// As a rule the node that ran them has told everybody. This makes sure of it, for many at once.
+// As a rule the coordinators have resolved all intents. This makes sure of it, for many at once.
 void Participant::TellOutcomes(int64_t now_ms) {
   const auto& committed = partition_->keyspace().txn_records().commit_records();
   if (telling_ == nullptr) {
@@ -113,7 +112,7 @@ void Participant::TellOutcomes(int64_t now_ms) {
   }
 }
 
-// Nobody will ask for these: a partition that did would be told no.
+// No participant will check these: one that did would be told that they aborted.
 void Participant::ForgetTold() {
   const std::shared_ptr<Telling> telling = std::exchange(telling_, nullptr);
   const auto is_told = [&telling](uint32_t other) { return telling->told.contains(other); };

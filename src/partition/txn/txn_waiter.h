@@ -1,5 +1,5 @@
-// A distributed transaction that stands in the lines of a partition's keys (TxnWait). The thread
-// that has the partition in its hands.
+// A blocked distributed transaction, as it stands in the queues of a participant's keys (TxnWait).
+// Used by the thread that holds the partition's core lock.
 #pragma once
 
 #include <cstdint>
@@ -16,23 +16,25 @@ class Participant::Waiter final : public KeyWaiter {
  public:
   explicit Waiter(Partition* partition) : partition_(partition) {}
 
-  // Its name in the lines. No client has this id.
+  // The waiter's address in the queues. No client has this id.
   static ReplyAddress PlaceOf(uint64_t request) { return {0, UINT64_MAX, request}; }
 
   void Look() override {
     is_called = true;
     Answer();
   }
-  // Has its node try it again. That may be a visitor's call, so the reply leaves with the turn.
+  // Answers the TxnWait, so that the coordinator tries again. Another core's thread may be the
+  // caller, so the reply leaves at the end of the turn.
   void Answer() {
     if (reply == nullptr) return;
     partition_->Announce(std::move(reply));
     since_ms = partition_->host()->clock().MonotonicMs();
   }
 
-  bool is_called = false;             // since it has last looked at the keys
-  std::unique_ptr<GateWaiter> reply;  // to its TxnWait; null: its node is at work
-  int64_t since_ms = 0;               // either of these; monotonic
+  bool is_called = false;  // woken since the transaction last read the keys
+  // The pending reply to TxnWait; null: the coordinator is making an attempt.
+  std::unique_ptr<GateWaiter> reply;
+  int64_t since_ms = 0;  // when the wait or the attempt began; monotonic
 
  private:
   Partition* const partition_;

@@ -9,7 +9,7 @@
 namespace holdfast::engine {
 namespace {
 
-// Keys that one run may find missing. A script that wants more has leaders come together.
+// The most keys that one run may miss. A script that wants more needs colocated leaders.
 constexpr size_t kMostMisses = 100'000;
 
 }  // namespace
@@ -111,7 +111,7 @@ bool Workspace::Add(const TxnKey& key, const TxnValue& value) {
   return true;
 }
 
-// ---- For the transaction
+// ---- For the coordinator
 
 void Workspace::Start(const std::vector<Request>& requests, const Caller& caller,
                       bool in_transaction) {
@@ -197,7 +197,7 @@ void Workspace::AddRenewals(Changes* changes) const {
   }
 }
 
-// ---- For its partition
+// ---- For the scratch partition
 
 void Workspace::NoteLookup(uint32_t db, std::string_view name, bool needs_value) {
   if (misses_.size() >= kMostMisses) {

@@ -1,11 +1,12 @@
-// Where a distributed transaction runs: a partition with all slots and without a log, which has
-// copies of the keys that are held. It runs commands as any other does, so no handler knows of it.
-// What they change is taken out as parts for the real partitions, and the workspace is thrown away.
+// The workspace in which a distributed transaction runs: a scratch partition with all slots and no
+// log, filled with copies of the latched keys. Commands run in it as in any partition, so no
+// handler knows of it. Their changes are taken out as write sets for the real partitions, and the
+// workspace is thrown away.
 //
-// A key that it hasn't got is missing to the handler, and noted: then nothing of the run counts,
-// and the transaction runs again with that key, too.
+// A key that wasn't copied looks absent to the handler, and is noted as a *miss*. A run with a miss
+// is discarded, and the transaction runs again with that key, too.
 //
-// The thread of the core that runs the transaction.
+// The coordinator's thread only.
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
@@ -30,74 +31,76 @@
 
 namespace holdfast::engine {
 
-// Whether the command needs nothing but keys that it looks up by their names, or those of a session
-// that it names.
+// Whether the command needs only keys that it looks up by name, or the keys of a session that it
+// names.
 bool MayRunDistributed(const Command& command);
 
-// Of the core that runs distributed transactions. All of it outlives them.
+// What a coordinator needs of its core. All of it outlives the transactions.
 struct TxnSetting {
   PartitionHost* node = nullptr;
   const SlotMap* map = nullptr;
   HybridLogicalClock* revisions = nullptr;
   data::CollectionOptions collections;
   std::function<void(uint64_t ms, absl::AnyInvocable<void()>)> run_after;
-  // Keeps `map`. Where that is out of date, a partition that has ended refuses the transaction.
+  // Keeps `map` alive. An outdated map is safe, since a sealed partition refuses the transaction.
   std::shared_ptr<const void> map_owner = nullptr;
 };
 
 class Workspace final : public PartitionHost {
  public:
-  // What one partition has answered.
+  // The keys that one participant has latched, and its answer with their values.
   struct Lent {
     const std::vector<TxnKey>* keys = nullptr;
     const TxnAnswer* answer = nullptr;
   };
-  // A command has found nothing, and is to wait.
+  // The wait of a blocking command that has found nothing.
   struct Blocked {
     uint32_t db = 0;
-    std::vector<std::string> keys;  // none when it waits already
+    std::vector<std::string> keys;  // empty if the request is waiting already
     Wait wait;                      // without `due`
     std::vector<std::pair<std::string, int64_t>> due;
   };
 
-  // `lent` outlives it. `once`: the name of the request's receipt; may be empty.
+  // `grants` outlives the workspace. `once`: the name of the request's receipt; empty without ONCE.
   Workspace(const TxnSetting& setting, std::span<const Lent> lent, std::string_view once);
   ~Workspace() override;
 
-  // ---- For the transaction.
-  // One command, or those of EXEC. They, and the caller, outlive the workspace.
+  // ---- For the coordinator.
+  // Runs one command, or those of EXEC. `requests` and `caller` outlive the workspace.
   void Start(const std::vector<Request>& requests, const Caller& caller, bool in_transaction);
-  // The next slice of what is suspended.
+  // Runs the next slice of a suspended request.
   void Continue();
   bool is_over() const { return result_.has_value(); }
-  // Keys that it has wanted and not got, or only the metas of.
+  // The keys that the run has missed, or whose values it needed but had only as metas.
   const std::vector<TxnKey>& misses() const { return misses_; }
   bool needs_one_node() const { return needs_one_node_; }
-  // REQUIRES, from here on: is_over().
+  // The functions from here to TakeChanges require is_over().
   const std::optional<Blocked>& blocked() const { return blocked_; }
-  // The request that would wait is answered as at its timeout. REQUIRES: blocked().
+  // Answers the blocked request as at its timeout. REQUIRES: blocked().
   void AnswerInVain(const Caller& caller);
   const ExecResult& result() const { return *result_; }
   std::vector<std::string> TakeReplies() { return std::move(replies_); }
   struct Changes {
     std::map<uint32_t, data::WriteSet> parts;  // by partition
-    std::string receipt;                       // its value; empty: there is none to keep
+    std::string receipt;                       // the receipt's value; empty: there is none to keep
     bool has_histories = false;
     std::vector<std::unique_ptr<GateWaiter>> announcements;  // of ExecContext::WhenCommitted
   };
   Changes TakeChanges();
 
-  // ---- For its partition.
-  // A handler looks the key up.
+  // ---- For the scratch partition.
+  // Notes that a handler looks up the key.
   void NoteLookup(uint32_t db, std::string_view name, bool needs_value);
-  // What the key's partition has said of requests that wait for it; nothing of a miss.
+  // What the key's participant has reported, such as the requests that wait for the key. Empty for
+  // a miss.
   const TxnValue& Facts(uint32_t db, std::string_view name) const;
-  // A script calls it. Not empty: it can't here, and has to end with this error.
+  // The error that ends a script which calls this command; empty if the command can run here.
   std::string_view WhyNot(const Command& command);
-  // The run doesn't count, and leaders have to come together.
+  // Discards the run: the request needs colocated leaders.
   void NeedOneNode() { needs_one_node_ = true; }
   bool lacks_memory() const { return lacks_memory_; }
-  // Leases that their leaders haven't found over last while it runs. Monotonic.
+  // The monotonic time at which the run began. Leases are judged by it, so a lease that its leader
+  // found valid lasts for the whole run.
   int64_t began_ms() const { return began_ms_; }
   void Keep(SharedBytes payload) { payloads_.push_back(std::move(payload)); }
   void Keep(KeyEvent event) { events_.push_back(std::move(event)); }
@@ -118,7 +121,7 @@ class Workspace final : public PartitionHost {
   bool DiskIsFull() const override { return lacks_disk_; }
   uint64_t ReceiptBytes() const override { return lacks_receipts_ ? UINT64_MAX : 0; }
   void LoadValues(Partition* partition, ValueRequest request) override;
-  // None of these happens to it.
+  // None of the following happens to a scratch partition.
   bool EvictElsewhere(Partition*, size_t) override { return false; }
   bool ActiveExpireEnabled() const override { return false; }
   void Deliver(const ReplyAddress&, std::string) override {}
@@ -135,14 +138,14 @@ class Workspace final : public PartitionHost {
   using Name = std::pair<uint32_t, std::string>;
 
   static void AddHistories(std::span<const Lent> lent, data::Keyspace* keyspace);
-  // False: the value is damaged.
+  // Copies a key into the scratch partition. False: the value is damaged.
   bool Add(const TxnKey& key, const TxnValue& value);
   void AddRenewals(Changes* changes) const;
 
   PartitionHost* const node_;
   const SlotMap* const map_;
   const int64_t began_ms_;
-  bool is_modified_ = false;  // a watched key
+  bool is_modified_ = false;  // a watched key was modified
   bool lacks_memory_ = false;
   bool lacks_disk_ = false;
   bool lacks_receipts_ = false;
@@ -156,7 +159,7 @@ class Workspace final : public PartitionHost {
   std::vector<SharedBytes> payloads_;
   std::vector<KeyEvent> events_;
   std::vector<data::WriteSet::Renewal> renewals_;
-  std::unique_ptr<Partition> partition_;  // last: what is suspended there uses the rest
+  std::unique_ptr<Partition> partition_;  // last member, since a suspended request uses the others
 };
 
 }  // namespace holdfast::engine

@@ -69,7 +69,7 @@ TEST_CASE("sessions of one revision in different slots are different ones") {
   const auto one = data::SessionId::Of(1, 42, 1);
   CHECK_FALSE(one.Matches(data::SessionId::Of(2, 42, 1)));
   CHECK(one.Matches({42}));
-  // As 6e30b37 names a session of the last of four partitions.
+  // As 0.2.0 names a session of the last of four partitions.
   CHECK(data::SessionId::Of(16000, 42, 4).number == (uint64_t{3} << 53 | 42));
 }
 

@@ -263,7 +263,7 @@ TEST_CASE("streams of later versions: a consumer that never read, and entries th
     CHECK(group.consumers.size() == 1);
     CHECK(group.pending.size() == 2);
     CHECK(group.pending.at({2, 0}).consumer->name == "c");
-    // Releases up to 13e851b read the record.
+    // Releases up to 0.1.0 read the record.
     CHECK_FALSE(group.pending.at({2, 0}).consumer->times.active_ms.has_value());
   }
   const std::unique_ptr<StreamObject> stream =

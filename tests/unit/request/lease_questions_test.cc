@@ -46,7 +46,7 @@ TEST_CASE("a partition without a leader keeps back no answer of another one") {
   const auto here = data::SessionId::Of(1, 7, 2);
   const auto there = data::SessionId::Of(9000, 7, 2);
   LeaseQuestions questions(SlotMap::Founded(2), {here, there}, /*with_slots=*/false);
-  CHECK(questions.parts()[1].words == Asked{"SESSION", "LEASES", "1", "7"});  // as 6e30b37 takes it
+  CHECK(questions.parts()[1].words == Asked{"SESSION", "LEASES", "1", "7"});  // as 0.2.0 takes it
   CHECK(questions.Take(1, "*1\r\n:5\r\n") == Answers{{there, 5}});
 }
 

@@ -17,7 +17,7 @@ TEST_CASE("a new keyspace has the ranges, ids and cores of every directory so fa
     size_t wrong = 0;
     for (uint16_t slot = 0; slot < kSlots; ++slot) {
       const SlotMap::Row& row = map.OfSlot(slot);
-      // As 13e851b and 6e30b37 calculate it.
+      // As 0.1.0 and 0.2.0 calculate it.
       const uint64_t number = uint64_t{slot} * count / 16384;
       wrong += row.id == number && row.core == number % 3 && row.slots.Has(slot) ? 0 : 1;
     }
