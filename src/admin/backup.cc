@@ -157,7 +157,7 @@ void ClusterMoment(ExecContext& ctx) {
     return ctx.reply.Integer(ctx.partition().apply_queue().ReleaseCommits(holder) ? 1 : 0);
   }
   // Other partitions may have carried it out.
-  if (prepared > 0) return ctx.Error(engine::kHeldTooLong);
+  if (prepared > 0) return ctx.Error(engine::kLatchedTooLong);
   const raft::LogPosition end = ctx.partition().apply_queue().HoldCommits(holder, ms);
   const engine::Engine& engine = ctx.partition().host()->core()->engine();
   if (keeps && !ServicesOf(engine).backups->remote_views().Keep(&ctx.partition(), holder,

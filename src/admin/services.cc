@@ -28,9 +28,10 @@ void Services::OnReshaped(engine::Core& core) {
 }
 
 engine::Colocation Services::ColocateLeaders(engine::Core& core,
-                                             const std::vector<uint32_t>& partitions, bool must) {
+                                             const std::vector<uint32_t>& partitions,
+                                             bool required) {
   return cluster == nullptr ? engine::Colocation::kSoon
-                            : cluster->ColocateLeaders(core, partitions, must);
+                            : cluster->ColocateLeaders(core, partitions, required);
 }
 
 bool Services::Borrow(engine::Core& core, const std::vector<uint32_t>& partitions) {

@@ -94,7 +94,7 @@ class Services final : public engine::EngineHost {
   void PassOn(engine::Core& core, engine::RoutedRequests requests) override;
   void OnReshaped(engine::Core& core) override;
   engine::Colocation ColocateLeaders(engine::Core& core, const std::vector<uint32_t>& partitions,
-                                     bool must) override;
+                                     bool required) override;
   bool Borrow(engine::Core& core, const std::vector<uint32_t>& partitions) override;
   void OnStoresWanted(engine::Core& core, uint32_t partition) override;
   void OnBackupItem(uint64_t from, std::string_view bytes) override;

@@ -367,7 +367,8 @@ void Cluster::OnItem(Side* side, transport::PeerLink& link, transport::ItemKind 
   using enum transport::ItemKind;
   Status status;
   if (kind == kJoin) OnJoin(side, link, bytes);
-  if (kind == kWhoListens || kind == kListeners) status = side->audiences.OnItem(link, kind, bytes);
+  if (kind == kWhoListens || kind == kListeners)
+    status = side->subscriber_queries.OnItem(link, kind, bytes);
   if (kind == kAskCommitStatuses || kind == kCommitStatuses)
     status = side->remote_groups.OnCommitStatuses(link, kind, bytes);
   if (kind == kNodeHeartbeat) status = OnLiveness(side, link.peer(), bytes);
@@ -385,10 +386,10 @@ Status Cluster::OnLiveness(Side* side, const transport::Hello& peer, std::string
                        [there = each.get(), from, run = peer.run()] { there->ending[from] = run; });
     }
   }
-  for (const transport::GroupLiveness& sign : liveness) {
-    if (engine_->map().Find(sign.group) == nullptr) continue;
-    side->core->AtPartition(sign.group, [this, from, sign](engine::Core& there) {
-      sides_[there.number()]->remote_groups.Hear(from, sign);
+  for (const transport::GroupLiveness& role : liveness) {
+    if (engine_->map().Find(role.group) == nullptr) continue;
+    side->core->AtPartition(role.group, [this, from, role](engine::Core& there) {
+      sides_[there.number()]->remote_groups.Hear(from, role);
     });
   }
   return Status::Ok();
@@ -415,16 +416,17 @@ void Cluster::TellSubscribers(const engine::Core& core, const Asker& asker,
               done(Sum(std::move(parts)));
             });
       };
-  if (!query.closes) return side->audiences.Ask(others, asker, query, std::move(add_own));
+  if (!query.closes) return side->subscriber_queries.Ask(others, asker, query, std::move(add_own));
   // What is closed can't be left out of the answer: so first whether the program adds nodes up,
   // which another node may know.
   const SubscriberQuery nobody{query.kind, {std::string()}, {}, false, false};
-  side->audiences.Ask(others, asker, nobody,
-                      [side, others, asker, query, add_own = std::move(add_own)](
-                          const ClusterSubscribers&, bool adds_up) mutable {
-                        if (adds_up) others.clear();
-                        side->audiences.Ask(others, asker, query, std::move(add_own));
-                      });
+  side->subscriber_queries.Ask(others, asker, nobody,
+                               [side, others, asker, query, add_own = std::move(add_own)](
+                                   const ClusterSubscribers&, bool adds_up) mutable {
+                                 if (adds_up) others.clear();
+                                 side->subscriber_queries.Ask(others, asker, query,
+                                                              std::move(add_own));
+                               });
 }
 
 void Cluster::OnJoin(Side* side, transport::PeerLink& link, std::string_view bytes) {

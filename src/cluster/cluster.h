@@ -64,7 +64,7 @@ class Cluster final : private engine::CommitListener {
   // Has the partitions come to the node that leads the first one of all. So requests that want
   // different partitions don't pull them to and fro. See EngineHost::ColocateLeaders.
   engine::Colocation ColocateLeaders(const engine::Core& core,
-                                     const std::vector<uint32_t>& partitions, bool must);
+                                     const std::vector<uint32_t>& partitions, bool required);
   // See EngineHost.
   void OnReshaped(engine::Core& core);
   Rebalancer& rebalancer() { return rebalancer_; }
@@ -95,7 +95,7 @@ class Cluster final : private engine::CommitListener {
   struct Side {
     Side(engine::Core* the_core, ClusterPrograms* programs, AskCore ask_core)
         : core(the_core),
-          audiences(the_core, programs, ask_core),
+          subscriber_queries(the_core, programs, ask_core),
           remote_groups(the_core),
           timer(&the_core->loop()) {}
     engine::Core* const core;
@@ -111,14 +111,14 @@ class Cluster final : private engine::CommitListener {
     std::map<uint32_t, uint64_t> handed_over;   // partitions, and the terms in which they were led
     std::map<uint32_t, uint64_t> unready_ms;    // partitions that are led here and can't serve
     std::map<uint32_t, int64_t> planned_at_ms;  // when a planned leader is asked again
-    int64_t together_at_ms = 0;                 // when leaders are asked again to come together
+    int64_t colocate_at_ms = 0;                 // when leaders are asked again to come together
     // Since when requests have found them apart, and when one did last.
     int64_t apart_since_ms = 0;
     int64_t apart_at_ms = 0;
     uint64_t durable = 0;       // the last ticket that the log's disk had,
     int64_t durable_at_ms = 0;  // and when it had nothing to do, or a new one
     SwitchTeller switches;
-    Audiences audiences;
+    SubscriberQueries subscriber_queries;
     RemoteGroups remote_groups;
     net::Timer timer;
     std::unique_ptr<engine::InternalClient> self;

@@ -12,7 +12,7 @@ namespace holdfast::cluster {
 namespace {
 
 // Between two attempts to bring leaders together.
-constexpr int64_t kTogetherMs = 100;
+constexpr int64_t kColocateMs = 100;
 // That takes a few milliseconds as a rule. Requests that needn't wait for it do so until leaders
 // have been apart for so long, with no longer a pause between two requests than the other time.
 constexpr int64_t kMostApartMs = 250;
@@ -46,11 +46,11 @@ void Cluster::TellLiveness(const Side& side) {
 void Cluster::ExchangeLiveness(Side* side) {
   TellLiveness(*side);
   liveness_.Take(side->core->number(),
-                 [side](raft::NodeId from, const transport::GroupLiveness& sign) {
-                   engine::Partition* const partition = side->core->FindPartition(sign.group);
+                 [side](raft::NodeId from, const transport::GroupLiveness& role) {
+                   engine::Partition* const partition = side->core->FindPartition(role.group);
                    if (partition == nullptr) return;
-                   partition->replica()->NoteAlive(from, sign.leads);
-                   side->remote_groups.Hear(from, sign);
+                   partition->replica()->NoteAlive(from, role.leads);
+                   side->remote_groups.Hear(from, role);
                  });
 }
 
@@ -62,9 +62,9 @@ void Cluster::Tick(Side* side) {
   rebalancer_.Tick(*side->core, disk_hangs);
   if (!seeds_.empty()) SeekPeers(side);
   side->switches.Tick(*side->core, *side->view);
-  side->audiences.Tick();
+  side->subscriber_queries.Tick();
   for (const auto& partition : side->core->partitions()) {
-    if (partition->has_ended_for_good() || !engine_->map().Serves(partition->id())) continue;
+    if (partition->is_sealed_for_good() || !engine_->map().Serves(partition->id())) continue;
     if (!partition->ready()) {
       HandOn(side, partition.get(), disk_hangs);
       const uint64_t removed_at = RemovedAt(node_, partition->id(), *side->view);
@@ -85,9 +85,9 @@ void Cluster::Tick(Side* side) {
 
 void Cluster::OnReshaped(engine::Core& core) {
   Side* const side = sides_[core.number()].get();
-  const auto has_ended = [this](const auto& one) { return engine_->map().HasEnded(one.first); };
-  std::erase_if(side->unready_ms, has_ended);
-  std::erase_if(side->planned_at_ms, has_ended);
+  const auto is_sealed = [this](const auto& one) { return engine_->map().IsSealed(one.first); };
+  std::erase_if(side->unready_ms, is_sealed);
+  std::erase_if(side->planned_at_ms, is_sealed);
   side->remote_groups.ForgetGone();
   rebalancer_.TakeView(core, side->view);
 }
@@ -127,7 +127,7 @@ ReconcileStep Cluster::StepOf(Side* side, engine::Partition* partition) {
   const raft::Group& group = partition->replica()->group();
   const engine::Config& config = side->core->config();
   ReconcileStep step;
-  if (engine_->map().Get(id).is_to_end) return step;
+  if (engine_->map().Get(id).is_to_be_sealed) return step;
   // A node whose disk hangs answers, but confirms nothing, so no majority may count on it.
   const PeerStatusOf status_of = [&](raft::NodeId peer) {
     std::optional<raft::PeerStatus> status = group.StatusOf(peer);
@@ -155,7 +155,7 @@ ReconcileStep Cluster::StepOf(Side* side, engine::Partition* partition) {
   // Each attempt holds up the partition's writes, and that node may hand it on again.
   const int64_t now_ms = side->core->clock().MonotonicMs();
   if (now_ms < side->planned_at_ms[id]) return {};
-  side->planned_at_ms[id] = now_ms + (view.plans.IsGathered(id) ? kTogetherMs : kPlannedLeaderMs);
+  side->planned_at_ms[id] = now_ms + (view.plans.IsGathered(id) ? kColocateMs : kPlannedLeaderMs);
   return step;
 }
 
@@ -180,23 +180,24 @@ void Cluster::Transfer(engine::Partition* partition, raft::NodeId to) {
 }
 
 engine::Colocation Cluster::ColocateLeaders(const engine::Core& core,
-                                            const std::vector<uint32_t>& partitions, bool must) {
+                                            const std::vector<uint32_t>& partitions,
+                                            bool required) {
   using enum engine::Colocation;
   Side* const side = sides_[core.number()].get();
   const int64_t now_ms = side->core->clock().MonotonicMs();
   if (!side->view->plans.of_partitions.empty()) {
-    return !must ? kNo : rebalancer_.Gather(core, partitions) ? kSoon : kTooLarge;
+    return !required ? kNo : rebalancer_.Gather(core, partitions) ? kSoon : kTooLarge;
   }
   const bool lacks_leader = std::ranges::any_of(
       partitions, [this](uint32_t id) { return engine_->LeaderOf(id) == raft::kNoNode; });
-  if (!must && !core.config().rebalance) return lacks_leader ? kSoon : kNo;
+  if (!required && !core.config().rebalance) return lacks_leader ? kSoon : kNo;
   if (lacks_leader || now_ms - side->apart_at_ms > kApartPauseMs) side->apart_since_ms = now_ms;
   side->apart_at_ms = now_ms;
   const engine::Colocation waits =
-      must || now_ms - side->apart_since_ms < kMostApartMs ? kSoon : kNo;
+      required || now_ms - side->apart_since_ms < kMostApartMs ? kSoon : kNo;
   const raft::NodeId to = engine_->map().first().standing->leader();
-  if (now_ms < side->together_at_ms || to == raft::kNoNode) return waits;
-  side->together_at_ms = now_ms + kTogetherMs;
+  if (now_ms < side->colocate_at_ms || to == raft::kNoNode) return waits;
+  side->colocate_at_ms = now_ms + kColocateMs;
   for (const uint32_t partition : partitions) {
     const raft::NodeId leader = engine_->LeaderOf(partition);
     if (leader == to || leader == raft::kNoNode || side->self->pending() >= kMaxCalls) continue;

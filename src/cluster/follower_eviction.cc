@@ -32,13 +32,13 @@ void FollowerEviction::Tick(engine::Core& core, const View& view) {
                      view.version >= kProtocolWithFollowerQuestions;
   const int64_t now_ms = core.clock().MonotonicMs();
   std::erase_if(side.asked, [&core](const auto& one) {
-    return core.engine().map().HasEnded(one.first) && one.second.client->pending() == 0;
+    return core.engine().map().IsSealed(one.first) && one.second.client->pending() == 0;
   });
   std::vector<const engine::Partition*> copies;
   uint64_t bytes = 0;
   uint64_t slots = 0;
   for (const auto& one : core.partitions()) {
-    if (!is_on || !one->follows() || !one->has_copy() || one->has_ended()) continue;
+    if (!is_on || !one->follows() || !one->has_copy() || one->is_sealed()) continue;
     const auto it = side.asked.find(one->id());
     const bool rests = it != side.asked.end() && now_ms < it->second.rests_until_ms;
     const bool has_leader = core.engine().LeaderOf(one->id()) != raft::kNoNode;

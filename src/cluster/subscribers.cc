@@ -103,11 +103,11 @@ bool ClusterPrograms::Has(const std::string& program, int64_t now_ms, int64_t co
   return it != asked_ms_.end() && it->second >= now_ms - connected_ms - kDayMs;
 }
 
-// ---- Audiences
+// ---- SubscriberQueries
 
-void Audiences::Ask(const std::vector<raft::NodeId>& nodes, const Asker& asker,
-                    const SubscriberQuery& query,
-                    absl::AnyInvocable<void(ClusterSubscribers, bool)> done) {
+void SubscriberQueries::Ask(const std::vector<raft::NodeId>& nodes, const Asker& asker,
+                            const SubscriberQuery& query,
+                            absl::AnyInvocable<void(ClusterSubscribers, bool)> done) {
   const int64_t now_ms = core_->clock().MonotonicMs();
   Question question;
   question.ends_ms = now_ms + kPatienceMs;
@@ -135,23 +135,24 @@ void Audiences::Ask(const std::vector<raft::NodeId>& nodes, const Asker& asker,
   if (none) Finish(last_id_);
 }
 
-void Audiences::Finish(uint64_t id) {
+void SubscriberQueries::Finish(uint64_t id) {
   Question question = std::move(questions_.extract(id).mapped());
   question.done(Sum(std::move(question.answers)), question.adds_up);
 }
 
-void Audiences::Tick() {
+void SubscriberQueries::Tick() {
   const int64_t now_ms = core_->clock().MonotonicMs();
   while (!questions_.empty() && questions_.begin()->second.ends_ms <= now_ms) {
     Finish(questions_.begin()->first);
   }
 }
 
-Status Audiences::OnItem(const transport::PeerLink& link, ItemKind kind, std::string_view bytes) {
+Status SubscriberQueries::OnItem(const transport::PeerLink& link, ItemKind kind,
+                                 std::string_view bytes) {
   return kind == ItemKind::kWhoListens ? Answer(link, bytes) : Take(bytes);
 }
 
-Status Audiences::Answer(const transport::PeerLink& link, std::string_view bytes) {
+Status SubscriberQueries::Answer(const transport::PeerLink& link, std::string_view bytes) {
   ByteReader in(bytes);
   uint8_t version;
   uint64_t id;
@@ -183,7 +184,7 @@ Status Audiences::Answer(const transport::PeerLink& link, std::string_view bytes
   return Status::Ok();
 }
 
-Status Audiences::Take(std::string_view bytes) {
+Status SubscriberQueries::Take(std::string_view bytes) {
   ByteReader in(bytes);
   uint8_t version;
   uint8_t flags;

@@ -85,12 +85,12 @@ class ClusterPrograms {
 };
 
 // Sends queries to other nodes, and answers theirs. One for each core, on its loop thread.
-class Audiences {
+class SubscriberQueries {
  public:
   // How long to wait for other nodes' answers.
   static constexpr int64_t kPatienceMs = 1000;
 
-  Audiences(engine::Core* core, ClusterPrograms* programs, AskCore ask_core)
+  SubscriberQueries(engine::Core* core, ClusterPrograms* programs, AskCore ask_core)
       : core_(core), programs_(programs), ask_core_(ask_core) {}
 
   // Asks those of `nodes` that are linked. `done` gets the sum of the answers that come in time,

@@ -89,7 +89,7 @@ void Keyspace::NoteOwn(const Effect& effect) {
   } else if (effect.key == SourceName(options_.first_slot)) {
     has_source_ = is_put;
   } else if (IsSealName(effect.key)) {
-    has_ended_ = is_put;
+    is_sealed_ = is_put;
   } else {
     txn_records_.Note(effect);
   }

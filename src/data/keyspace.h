@@ -71,8 +71,8 @@ class Keyspace {
   std::string_view source() const;
   // Its group has ended (data/split/repartition.h). The record may have gone to the children with
   // the keys.
-  bool has_ended() const { return has_ended_; }
-  void NoteEnded() { has_ended_ = true; }
+  bool is_sealed() const { return is_sealed_; }
+  void NoteSealed() { is_sealed_ = true; }
   // The value of one of own()'s keys; empty without it.
   std::string_view OwnValue(std::string_view name) const;
   TxnRecords& txn_records() { return txn_records_; }
@@ -271,7 +271,7 @@ class Keyspace {
   const std::unique_ptr<Database> own_;
   // What own_ has.
   bool has_source_ = false;
-  bool has_ended_ = false;
+  bool is_sealed_ = false;
   std::optional<HistoryMarks> marks_;
   TxnRecords txn_records_;
   uint64_t released_revision_ = 0;

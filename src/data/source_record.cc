@@ -25,7 +25,8 @@ std::string SourceRecord::Encode() const {
                                 copy_bytes, static_cast<uint64_t>(heard_ms)}) {
     AppendVarint(&out, number);
   }
-  for (const std::string& text : {host, history, fault, child}) AppendLengthPrefixed(&out, text);
+  for (const std::string& text : {host, history, fault, successor})
+    AppendLengthPrefixed(&out, text);
   return out;
 }
 
@@ -54,7 +55,7 @@ bool SourceRecord::Decode(std::string_view bytes) {
   db = static_cast<uint32_t>(wide_db);
   heard_ms = static_cast<int64_t>(heard);
   return ReadText(&in, &host) && ReadText(&in, &history) && ReadText(&in, &fault) &&
-         ReadText(&in, &child) && in.empty();
+         ReadText(&in, &successor) && in.empty();
 }
 
 std::string SourceName(uint16_t first_slot) {

@@ -11,7 +11,7 @@
 //
 //   record: format(1) state(1) connected(1), then varints: port, link, offset, database, copied
 //           bytes, bytes of the snapshot, milliseconds since 1970; then strings with a varint
-//           length in front: host, history, fault, child
+//           length in front: host, history, fault, successor
 #pragma once
 
 #include <cstdint>
@@ -46,7 +46,7 @@ struct SourceRecord {
   int64_t heard_ms = 0;     // when the Redis was heard last
   std::string fault;        // why it isn't connected, or can't be followed
   // Addresses by which a Redis that has handed over may know this server, with blanks in between.
-  std::string child;
+  std::string successor;
 
   std::string Encode() const;
   // False for anything that Encode doesn't write.

@@ -34,7 +34,7 @@ std::string TxnNameOf(uint16_t first_slot, std::string_view word, const TxnId& i
 }
 
 // The bytes after the word; null unless the name has that word, and so many bytes.
-const char* BehindWord(std::string_view name, std::string_view word, size_t bytes) {
+const char* AfterWord(std::string_view name, std::string_view word, size_t bytes) {
   const size_t front = sizeof(uint16_t) + word.size();
   if (name.size() != front + bytes || name.substr(sizeof(uint16_t), word.size()) != word) {
     return nullptr;
@@ -43,7 +43,7 @@ const char* BehindWord(std::string_view name, std::string_view word, size_t byte
 }
 
 std::optional<TxnId> TxnIdIn(std::string_view name, std::string_view word) {
-  const char* const id = BehindWord(name, word, 2 * sizeof(uint64_t));
+  const char* const id = AfterWord(name, word, 2 * sizeof(uint64_t));
   if (id == nullptr) return std::nullopt;
   return TxnId(LoadFixed64BE(id), LoadFixed64BE(id + sizeof(uint64_t)));
 }
@@ -77,20 +77,21 @@ std::string DependencyName(uint16_t first_slot, uint32_t partition) {
   return name;
 }
 
-std::string EncodeIntent(const Intent& intent, const WriteSet& part) {
-  return EncodeTxnRecord(intent, part);
+std::string EncodeIntent(const Intent& intent, const WriteSet& write_set) {
+  return EncodeTxnRecord(intent, write_set);
 }
 
-std::string EncodeCommitRecord(const CommitRecord& committed) { return EncodeTxnRecord(committed); }
+std::string EncodeCommitRecord(const CommitRecord& record) { return EncodeTxnRecord(record); }
 
 std::string EncodeDependency(uint64_t index) { return EncodeTxnRecord(index); }
 
-bool DecodeIntent(std::string_view value, Intent* intent, WriteSet* part) {
-  return part == nullptr ? DecodeTxnRecord(value, intent) : DecodeTxnRecord(value, intent, part);
+bool DecodeIntent(std::string_view value, Intent* intent, WriteSet* write_set) {
+  return write_set == nullptr ? DecodeTxnRecord(value, intent)
+                              : DecodeTxnRecord(value, intent, write_set);
 }
 
 std::optional<Dependency> DependencyOf(std::string_view name, std::string_view value) {
-  const char* const partition = BehindWord(name, kDependencyWord, sizeof(uint32_t));
+  const char* const partition = AfterWord(name, kDependencyWord, sizeof(uint32_t));
   uint64_t index;
   if (partition == nullptr || !DecodeTxnRecord(value, &index)) return std::nullopt;
   return Dependency(LoadFixed32BE(partition), index);
@@ -99,11 +100,11 @@ std::optional<Dependency> DependencyOf(std::string_view name, std::string_view v
 bool IsSoundTxnRecord(std::string_view name, std::string_view value) {
   if (TxnIdIn(name, kIntentWord).has_value()) {
     Intent intent;
-    WriteSet part;
-    return DecodeIntent(value, &intent, &part);
+    WriteSet write_set;
+    return DecodeIntent(value, &intent, &write_set);
   }
-  CommitRecord committed;
-  return !TxnIdIn(name, kCommitRecordWord).has_value() || DecodeTxnRecord(value, &committed);
+  CommitRecord record;
+  return !TxnIdIn(name, kCommitRecordWord).has_value() || DecodeTxnRecord(value, &record);
 }
 
 // ---- In memory
@@ -113,9 +114,9 @@ void TxnRecords::Note(const Effect& effect) {
   if (const std::optional<TxnId> id = TxnIdIn(effect.key, kCommitRecordWord)) {
     commit_records_.erase(*id);
     if (!is_put) return;
-    CommitRecord& committed = commit_records_[*id];
-    CHECK(DecodeTxnRecord(effect.value, &committed));
-    return NoteLate(committed.floor, effect.meta.revision);
+    CommitRecord& record = commit_records_[*id];
+    CHECK(DecodeTxnRecord(effect.value, &record));
+    return NoteLate(record.floor, effect.meta.revision);
   }
   const std::optional<TxnId> id = TxnIdIn(effect.key, kIntentWord);
   if (!id.has_value()) return;
@@ -179,7 +180,7 @@ Result<OwnRecords> ReadOwnRecords(storage::Store* store) {
   return records;
 }
 
-bool HasDecided(const OwnRecords& records, const TxnId& id) {
+bool HasCommitRecord(const OwnRecords& records, const TxnId& id) {
   if (records.empty()) return false;
   return records.contains(CommitRecordName(LoadFixed16BE(records.begin()->first.data()), id));
 }
@@ -220,11 +221,11 @@ Status ResolveIntents(const std::map<uint32_t, storage::Store*>& stores) {
       std::string payload;
       if (const std::optional<TxnId> id = TxnIdIn(name, kIntentWord)) {
         Intent intent;
-        WriteSet part;
-        if (!DecodeIntent(value, &intent, &part)) {
+        WriteSet write_set;
+        if (!DecodeIntent(value, &intent, &write_set)) {
           return Status::Corruption("the record of a far transaction is damaged");
         }
-        if (HasDecided(all[intent.primary], *id)) payload = std::move(part.effects);
+        if (HasCommitRecord(all[intent.primary], *id)) payload = std::move(write_set.effects);
       } else if (!DependencyOf(name, value).has_value()) {
         continue;
       }

@@ -94,11 +94,11 @@ struct CommitRecord {
 std::string IntentName(uint16_t first_slot, const TxnId& id);
 std::string CommitRecordName(uint16_t first_slot, const TxnId& id);
 std::string DependencyName(uint16_t first_slot, uint32_t partition);
-std::string EncodeIntent(const Intent& intent, const WriteSet& part);
-std::string EncodeCommitRecord(const CommitRecord& committed);
+std::string EncodeIntent(const Intent& intent, const WriteSet& write_set);
+std::string EncodeCommitRecord(const CommitRecord& record);
 std::string EncodeDependency(uint64_t index);
 // `write_set` may be null.
-[[nodiscard]] bool DecodeIntent(std::string_view value, Intent* intent, WriteSet* part);
+[[nodiscard]] bool DecodeIntent(std::string_view value, Intent* intent, WriteSet* write_set);
 // The dependency that this key of kOwnDatabase records; nullopt for any other key.
 std::optional<Dependency> DependencyOf(std::string_view name, std::string_view value);
 // False when the key is one of these records, and damaged.

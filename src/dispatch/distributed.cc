@@ -87,7 +87,7 @@ void RunDistributed(Client* client, MultiPartitionRequest* request, const ReplyA
                          .commands = std::move(request->commands),
                          .watched = request->watched,
                          .in_transaction = request->in_transaction,
-                         .awaits_outcome = tells_caches || core->config().notify_key_events != 0};
+                         .awaits_resolve = tells_caches || core->config().notify_key_events != 0};
   task.why_revoked = [core, user = std::string(caller.acl_user),
                       rights = caller.acl_revision](const std::vector<PeerCommand>& commands) {
     return core->access().WhyRevoked(user, rights, commands);
@@ -102,10 +102,10 @@ void RunDistributed(Client* client, MultiPartitionRequest* request, const ReplyA
     if (!request->may_be_done) request->commit_ms.reset();
     if (result.reply.may_be_done) request->commit_ms = result.commit_ms;
     if (!tells_caches) result.changed.clear();
-    BehindCaches(core, std::move(result.changed),
-                 [done = std::move(done), needs = result.needs_one_node](PeerReply reply) mutable {
-                   done(std::move(reply), needs);
-                 })(std::move(result.reply));
+    AfterCaches(core, std::move(result.changed),
+                [done = std::move(done), needs = result.needs_one_node](PeerReply reply) mutable {
+                  done(std::move(reply), needs);
+                })(std::move(result.reply));
   };
   const auto run =
       std::make_shared<Coordinator>(TxnSettingOf(core), std::move(task), caller, std::move(take));

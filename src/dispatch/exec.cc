@@ -411,33 +411,33 @@ void AnswerMultiPartitionExec(Client* client,
 // What is queued, or watched, is in several partitions.
 void RunMultiPartitionExec(Client* client, const Command& exec,
                            const std::shared_ptr<TransactionRequest>& transaction) {
-  MultiPartitionRequest multi;
+  MultiPartitionRequest txn;
   if (!client->core->WhyNoNewRecords().empty()) {
     Unwatch(client->core, std::move(transaction->watched));
     Reject(client, &exec, kCrossSlot);
     return;
   }
   Once once;
-  if (NameTransaction(*client, *transaction, transaction->DataRequests(), &once)) multi.once = once;
+  if (NameTransaction(*client, *transaction, transaction->DataRequests(), &once)) txn.once = once;
   for (size_t i = 0; i < transaction->queued.size(); ++i) {
     const QueuedCommand& queued = transaction->queued[i];
     if (!TransactionRequest::RunsOnPartition(queued)) continue;
     if (Tracking::Remembers(*client)) {
       client->core->tracking().Remember(client, *queued.command, queued.args.args());
     }
-    multi.commands.push_back({queued.command, transaction->dbs[i], OwnedArgs(queued.args.args())});
+    txn.commands.push_back({queued.command, transaction->dbs[i], OwnedArgs(queued.args.args())});
   }
-  multi.watched = std::move(transaction->watched);
-  multi.partitions = PartitionsOf(*client->core, multi.commands, multi.watched);
-  multi.in_transaction = true;
-  multi.answer = [transaction](Client* owner, const LocalTxnResult& result,
-                               std::vector<std::string> replies) {
+  txn.watched = std::move(transaction->watched);
+  txn.partitions = PartitionsOf(*client->core, txn.commands, txn.watched);
+  txn.in_transaction = true;
+  txn.answer = [transaction](Client* owner, const LocalTxnResult& result,
+                             std::vector<std::string> replies) {
     AnswerMultiPartitionExec(owner, transaction, result, std::move(replies));
   };
-  multi.answer_late = [transaction, count = multi.commands.size()](Client* owner, PeerReply reply) {
+  txn.answer_late = [transaction, count = txn.commands.size()](Client* owner, PeerReply reply) {
     ReplyOutcome(owner, *transaction, count, std::move(reply));
   };
-  RunMultiPartition(client, std::move(multi));
+  RunMultiPartition(client, std::move(txn));
 }
 
 }  // namespace

@@ -72,7 +72,7 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
     if (FamilyOf(request_.partitions.front()) == PartitionStanding::kGathered &&
         (NeedsOneNode() || WaitsInMemory(*home_, request_))) {
       home_->engine().host().ColocateLeaders(*home_, request_.partitions,
-                                             /*must=*/true);  // and stay
+                                             /*required=*/true);  // and stay
     }
     if (!LeadsAll(*home_, request_.partitions) || !IsLocal()) return GoElsewhere(client);
     const Router& router = home_->router();
@@ -146,9 +146,10 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
     const std::vector<uint32_t>& all = request_.partitions;
     const raft::NodeId leader = engine.LeaderOf(all.front());
     const auto is_led_there = [&](uint32_t id) { return engine.LeaderOf(id) == leader; };
-    const bool together = std::ranges::all_of(all, is_led_there) && IsLocal();
-    const Colocation coming =
-        together ? Colocation::kSoon : engine.host().ColocateLeaders(*home_, all, NeedsOneNode());
+    const bool is_colocated = std::ranges::all_of(all, is_led_there) && IsLocal();
+    const Colocation coming = is_colocated
+                                  ? Colocation::kSoon
+                                  : engine.host().ColocateLeaders(*home_, all, NeedsOneNode());
     if (coming == Colocation::kTooLarge) {
       Wait(client);
       EndEarly();
@@ -156,7 +157,8 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
     }
     const bool is_distributed =
         coming == Colocation::kNo && (AllHaveLeaders() || !NamesKeyWithoutLeader(*home_, request_));
-    const bool is_away = together && leader != raft::kNoNode && leader != engine.identity().node_id;
+    const bool is_away =
+        is_colocated && leader != raft::kNoNode && leader != engine.identity().node_id;
     if (!(is_away || is_distributed) || !engine.in_cluster()) return WaitForLeaders(client);
     // A request that waits is ended at its client's node.
     if (request_.of_peer.has_value() && (is_away || request_.may_block())) return Redirect();
@@ -166,13 +168,13 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
     is_away_ = true;
     if (!request_.may_block()) {
       Wait(client);
-      return is_distributed ? SendTxnMessage(client) : Send(client);
+      return is_distributed ? Coordinate(client) : Send(client);
     }
     if (std::exchange(in_line_, false)) LeaveLines();
     if (slot_ == 0) Reserve(client, request_.partitions.front());
     client->blocked_partition = request_.partitions.front();
     GoOn(client);  // it waits for its reply
-    if (is_distributed) return SendTxnMessage(client);
+    if (is_distributed) return Coordinate(client);
     NameStreamEnds(client, ReplyPlace(), &request_.commands[0],
                    [self = shared_from_this()](Client* owner) { self->Send(owner); });
   }
@@ -209,7 +211,7 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
         [self = shared_from_this()](PeerReply reply) { self->Return(std::move(reply)); });
   }
 
-  void SendTxnMessage(Client* client) {
+  void Coordinate(Client* client) {
     RunDistributed(client, &request_, ReplyPlace(), began_ms_,
                    [self = shared_from_this()](PeerReply reply, bool needs_one_node) {
                      self->needs_one_node_ |= needs_one_node;
@@ -406,7 +408,8 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
       request.has_due = !due.empty();
       request.in_vain = blocked.wait.in_vain;
       request.began_ms = now_ms;
-      request.multi = std::make_shared<TriesAgain>(partition->host()->core(), shared_from_this());
+      request.key_waiter =
+          std::make_shared<TriesAgain>(partition->host()->core(), shared_from_this());
       partition->waits().WaitHere(std::move(request), due);
     }
   }

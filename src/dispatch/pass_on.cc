@@ -46,17 +46,17 @@ Client* BlockedClientOf(const Core& core, const Routed& routed) {
 }
 
 MultiPartitionRequest MultiPartitionOf(const Core& core, const Routed& routed) {
-  MultiPartitionRequest multi;
+  MultiPartitionRequest txn;
   for (const PeerCommand& one : routed.request.commands) {
-    multi.commands.push_back({one.command, one.db, OwnedArgs(one.args.args())});
+    txn.commands.push_back({one.command, one.db, OwnedArgs(one.args.args())});
   }
-  multi.watched = routed.request.watched;
-  multi.partitions = PartitionsOf(core, multi.commands, multi.watched);
-  multi.in_transaction = routed.request.type == PeerRequestType::kTransaction;
-  multi.once = routed.request.once;
-  multi.has_waited = routed.request.has_waited;
-  multi.may_be_done = routed.is_write && Router::MayBeDone(routed);
-  return multi;
+  txn.watched = routed.request.watched;
+  txn.partitions = PartitionsOf(core, txn.commands, txn.watched);
+  txn.in_transaction = routed.request.type == PeerRequestType::kTransaction;
+  txn.once = routed.request.once;
+  txn.has_waited = routed.request.has_waited;
+  txn.may_be_done = routed.is_write && Router::MayBeDone(routed);
+  return txn;
 }
 
 // REQUIRES: it has only one child, or may wait for keys.
@@ -71,10 +71,10 @@ void SubmitToChildren(Core& core, std::unique_ptr<Routed> routed) {
     if (blocked != nullptr) blocked->blocked_partition = *child;
     return core.router().Submit(std::move(routed));
   }
-  MultiPartitionRequest multi = MultiPartitionOf(core, *routed);
-  multi.slot = routed->reply.slot;
-  multi.began_ms = routed->began_ms;
-  RunMultiPartition(blocked, std::move(multi));
+  MultiPartitionRequest txn = MultiPartitionOf(core, *routed);
+  txn.slot = routed->reply.slot;
+  txn.began_ms = routed->began_ms;
+  RunMultiPartition(blocked, std::move(txn));
 }
 
 void RefusePart(Core& core, std::unique_ptr<Routed> routed) {
@@ -176,15 +176,15 @@ class StandIn final : public Client {
 
   void BeginTransaction(const Routed& routed, const std::string& refusal) {
     if (!refusal.empty()) return AnswerFirst(PeerReply::Error(refusal));
-    MultiPartitionRequest multi = MultiPartitionOf(*core, routed);
-    AnswerAsToPeer(&multi, [this](PeerReply reply) {
+    MultiPartitionRequest txn = MultiPartitionOf(*core, routed);
+    AnswerAsToPeer(&txn, [this](PeerReply reply) {
       // Not while partitions are in this thread's hands.
       core->Post(core->number(), [this, reply = std::move(reply)]() mutable {
         AnswerFirst(std::move(reply));
         Resume();
       });
     });
-    RunMultiPartition(this, std::move(multi));
+    RunMultiPartition(this, std::move(txn));
   }
 
   void AnswerFirst(PeerReply reply) {

@@ -41,14 +41,14 @@ using Done = absl::AnyInvocable<void(PeerReply)>;
 
 }  // namespace
 
-Done BehindCaches(Core* core, std::vector<uint32_t> partitions, Done done) {
+Done AfterCaches(Core* core, std::vector<uint32_t> partitions, Done done) {
   return
       [core, partitions = std::move(partitions), done = std::move(done)](PeerReply reply) mutable {
         if (partitions.empty()) return done(std::move(reply));
         const uint32_t partition = partitions.back();
         partitions.pop_back();
         core->forwarding().CatchUp(
-            partition, [next = BehindCaches(core, std::move(partitions), std::move(done)),
+            partition, [next = AfterCaches(core, std::move(partitions), std::move(done)),
                         reply = std::move(reply)]() mutable { next(std::move(reply)); });
       };
 }
@@ -94,7 +94,7 @@ void ForwardMultiPartition(Client* client, const MultiPartitionRequest& request,
   // See Forwarding::Answer, which knows of the first partition only.
   const bool tells_caches =
       routed->is_write && core->engine().counters().tracking_clients.load() > 0;
-  if (tells_caches) done = BehindCaches(core, request.partitions, std::move(done));
+  if (tells_caches) done = AfterCaches(core, request.partitions, std::move(done));
   routed->answer = std::move(done);
   core->router().Submit(std::move(routed));
 }
@@ -125,16 +125,16 @@ void RunMultiPartitionForPeer(Core& core, const ReplyAddress& place, PeerRequest
   auto owned = std::make_unique<PeerClient>(&core, std::move(request));
   PeerClient* const client = owned.get();
   const PeerRequest& asked = client->request();
-  MultiPartitionRequest multi;
+  MultiPartitionRequest txn;
   for (const PeerCommand& one : asked.commands) {
-    multi.commands.push_back({one.command, one.db, OwnedArgs(one.args.args())});
+    txn.commands.push_back({one.command, one.db, OwnedArgs(one.args.args())});
   }
-  multi.watched = asked.watched;
-  multi.partitions = PartitionsOf(core, multi.commands, multi.watched);
-  multi.in_transaction = asked.type == PeerRequestType::kMultiPartitionExec;
-  multi.once = asked.once;
-  multi.of_peer = MultiPartitionRequest::OfPeer{asked.MakeCaller(), place};
-  multi.may_be_done = asked.in_doubt;
+  txn.watched = asked.watched;
+  txn.partitions = PartitionsOf(core, txn.commands, txn.watched);
+  txn.in_transaction = asked.type == PeerRequestType::kMultiPartitionExec;
+  txn.once = asked.once;
+  txn.of_peer = MultiPartitionRequest::OfPeer{asked.MakeCaller(), place};
+  txn.may_be_done = asked.in_doubt;
   auto end = [&core, place, doubts = asked.in_doubt,
               done = std::move(done)](PeerReply reply) mutable {
     // A doubt that has come up here doesn't travel with the reply.
@@ -142,9 +142,9 @@ void RunMultiPartitionForPeer(Core& core, const ReplyAddress& place, PeerRequest
     done(std::move(reply));
     core.Post(core.number(), [&core, place] { core.EndPeerClient(place); });
   };
-  AnswerAsToPeer(&multi, std::move(end));
+  AnswerAsToPeer(&txn, std::move(end));
   core.KeepPeerClient(place, {std::move(owned), asked.partition, nullptr});
-  RunMultiPartition(client, std::move(multi));
+  RunMultiPartition(client, std::move(txn));
 }
 
 bool LimitProofOfReceipt(const Core& core, MultiPartitionRequest* request, int64_t began_ms) {

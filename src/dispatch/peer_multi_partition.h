@@ -34,8 +34,8 @@ void RunMultiPartitionForPeer(Core& core, const ReplyAddress& place, PeerRequest
 
 // Wraps `done`, so that it is called only after this node's caching clients have been told of the
 // changes in all these partitions.
-absl::AnyInvocable<void(PeerReply)> BehindCaches(Core* core, std::vector<uint32_t> partitions,
-                                                 absl::AnyInvocable<void(PeerReply)> done);
+absl::AnyInvocable<void(PeerReply)> AfterCaches(Core* core, std::vector<uint32_t> partitions,
+                                                absl::AnyInvocable<void(PeerReply)> done);
 
 // Sets the request's callbacks, so that `done` gets its whole outcome once that is final, wherever
 // the request runs.

@@ -205,7 +205,7 @@ class CoreState : public PartitionHost {
   void FellBehind() final;
   void WithCoresLocked(const std::vector<Partition*>& partitions,
                        absl::FunctionRef<void()> work) final;
-  bool ColocateLeaders(bool must) final;
+  bool ColocateLeaders(bool required) final;
   void RunMultiPartition(PeerRequest request, absl::AnyInvocable<void(PeerReply)> done) final;
   void SendTxnMessage(uint32_t partition, TxnMessage message,
                       absl::AnyInvocable<void(PeerReply)> done) final;

@@ -139,8 +139,8 @@ void CoreState::WithCoresLocked(const std::vector<Partition*>& partitions,
   own().ReleaseCoreLock();  // it may have taken long
 }
 
-bool CoreState::ColocateLeaders(bool must) {
-  return engine_->host().ColocateLeaders(own(), engine_->map().partition_ids(), must) ==
+bool CoreState::ColocateLeaders(bool required) {
+  return engine_->host().ColocateLeaders(own(), engine_->map().partition_ids(), required) ==
          Colocation::kSoon;
 }
 
@@ -149,7 +149,7 @@ void CoreState::RunMultiPartition(PeerRequest request, absl::AnyInvocable<void(P
     const ReplyAddress place{number_, engine_->NextClientId(), 0};
     auto end = [this, id = request.partition, watched = request.watched,
                 done = std::move(done)](PeerReply reply) mutable {
-      const bool is_inherited = !watched.empty() && FindPartition(id)->has_ended();
+      const bool is_inherited = !watched.empty() && FindPartition(id)->is_sealed();
       done(std::move(reply));
       if (is_inherited) own().forwarding().SendUnwatch(id, std::move(watched));
     };

@@ -38,7 +38,7 @@ class EngineHost {
   // Starts to move the leaders of these partitions to one node; call again until done. Unless
   // `required`, the option `rebalance` may forbid it.
   virtual Colocation ColocateLeaders(Core& core, const std::vector<uint32_t>& partitions,
-                                     bool must) = 0;
+                                     bool required) = 0;
   // Starts to get copies of these partitions for this node, or keeps them. Call every half second
   // while they are needed. False: there is no room; see kTooMuchToBorrow.
   virtual bool Borrow(Core& core, const std::vector<uint32_t>& partitions) = 0;

@@ -93,10 +93,10 @@ Status Engine::Load(const EnterCluster& enter) {
 
 Status Engine::LoadGroups(const std::optional<ClusterEntry>& entry) {
   storage::FileSystem* fs = disk_room_->files();
-  const Result<StoredShape> shape = SettleShape(fs, *directory_, identity_.partitions);
+  const Result<StoredShape> shape = RecoverShape(fs, *directory_, identity_.partitions);
   RETURN_IF_ERROR(shape.status());
   const auto core_count = static_cast<uint32_t>(config_.CoreCount());
-  SetMap(SlotMap::Of(shape.value().in_force, core_count));
+  SetMap(SlotMap::Of(shape.value().effective, core_count));
   constexpr uint32_t kFew = 2;
   const auto partitions = static_cast<uint32_t>(map().partitions().size());
   client_cores_ = core_count > kFew ? core_count : std::min(core_count, partitions);
@@ -154,7 +154,7 @@ Status Engine::Enter(const ClusterEntry& entry,
   }
   for (size_t i = 0; i < stores.size(); ++i) {
     raft::Membership& own = (*restored)[i].membership;
-    if (own == MembersOfUnborn()) continue;
+    if (own == MembersOfUnstarted()) continue;
     own = members;
     storage::StoreBatch batch;
     batch.Put(data::kMembershipRecord, raft::EncodeMembership(members));
@@ -241,7 +241,7 @@ Status Engine::LoadPartition(const SlotMap::Row& row, std::unique_ptr<storage::S
   }
   options.applied_index = restored.applied.index;
   if (records == nullptr) {
-    options.keyspace->NoteEnded();
+    options.keyspace->NoteSealed();
   } else {
     data::LoadStats stats;
     RETURN_IF_ERROR(data::LoadKeyspace(store.get(), options.keyspace.get(), &stats));
@@ -263,7 +263,7 @@ Status Engine::LoadPartitions(std::vector<std::unique_ptr<storage::Store>> store
       const SlotMap::Row& row = map().all()[i];
       if (row.core != core) continue;
       RETURN_IF_ERROR(LoadPartition(row, std::move(stores[i]), std::move(restored[i]),
-                                    shape.bequeathed.contains(row.id) ? nullptr : &records[core]));
+                                    shape.handed_off.contains(row.id) ? nullptr : &records[core]));
     }
     return Status::Ok();
   };

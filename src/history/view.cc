@@ -103,7 +103,7 @@ void View::TakeReply(uint32_t partition, const resp::Reply& reply) {
 }
 
 void View::AwaitEntry(uint32_t partition, uint64_t index) {
-  if (core_->engine().map().HasEnded(partition)) return EndPart(/*has_failed=*/true);
+  if (core_->engine().map().IsSealed(partition)) return EndPart(/*has_failed=*/true);
   if (!core_->engine().HasCopy(partition)) {
     const bool inherits = core_->engine().map().Get(partition).standing->awaits_start;
     if (!inherits && !core_->engine().host().Borrow(*core_, partitions_))

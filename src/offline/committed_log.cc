@@ -199,12 +199,12 @@ Status CommittedLog::Note(const storage::WalRecord& record, Reading* reading,
 }
 
 void CommittedLog::NoteEnd(const storage::WalRecord& record) {
-  const auto end = record.payload.empty() ? std::nullopt : data::SealIn(record.payload);
-  if (!end.has_value()) return;
-  ended_.insert(record.partition);
-  const auto has_ended = [this](const data::Share& one) { return ended_.contains(one.id); };
-  if (!std::ranges::all_of(end->repartition.parents, has_ended)) return;
-  for (const data::Share& child : end->repartition.children) born_.insert(child.id);
+  const auto seal = record.payload.empty() ? std::nullopt : data::SealIn(record.payload);
+  if (!seal.has_value()) return;
+  sealed_.insert(record.partition);
+  const auto is_sealed = [this](const data::Share& one) { return sealed_.contains(one.id); };
+  if (!std::ranges::all_of(seal->repartition.parents, is_sealed)) return;
+  for (const data::Share& child : seal->repartition.children) started_.insert(child.id);
 }
 
 void CommittedLog::DropOverruledTerms() {
@@ -227,22 +227,22 @@ bool CommittedLog::IsAborted(const storage::WalRecord& record) const {
                      [&record](const auto& term) { return term.second.index <= record.index; });
 }
 
-std::optional<data::SealRecord> CommittedLog::FollowEnd(const storage::WalRecord& entry,
-                                                        std::string_view payload, Places* places) {
-  std::optional<data::SealRecord> end;
-  if (entry.kind == storage::WalKind::kData && !payload.empty()) end = data::SealIn(payload);
-  if (!end.has_value()) return end;
-  const data::Repartition& repartition = end->repartition;
+std::optional<data::SealRecord> CommittedLog::FollowSeal(const storage::WalRecord& entry,
+                                                         std::string_view payload, Places* places) {
+  std::optional<data::SealRecord> seal;
+  if (entry.kind == storage::WalKind::kData && !payload.empty()) seal = data::SealIn(payload);
+  if (!seal.has_value()) return seal;
+  const data::Repartition& repartition = seal->repartition;
   places->at(entry.partition).repartition = repartition.id();
-  places->at(entry.partition).ended_at = entry.index;
-  const auto has_ended = [&](const data::Share& one) {
+  places->at(entry.partition).sealed_at = entry.index;
+  const auto is_sealed = [&](const data::Share& one) {
     return places->contains(one.id) && places->at(one.id).repartition == repartition.id();
   };
-  if (!std::ranges::all_of(repartition.parents, has_ended)) return std::nullopt;
+  if (!std::ranges::all_of(repartition.parents, is_sealed)) return std::nullopt;
   for (const data::Share& child : repartition.children) {
     places->try_emplace(child.id, Progress{{data::kInheritedIndex, data::kInheritedTerm}});
   }
-  return end;
+  return seal;
 }
 
 Status CommittedLog::Walk(

@@ -42,13 +42,13 @@ class CommittedLog {
     bool has_gap = false;  // the log goes on, but lacks the next entry
     // Its end has been taken, with this entry (data/split/repartition.h).
     uint32_t repartition = 0;
-    uint64_t ended_at = 0;
+    uint64_t sealed_at = 0;
   };
   using Places = std::map<uint32_t, Progress>;  // by id
   // For `take`: if this, which is in force of the entry, is the last end of some parents, their
   // children get places.
-  static std::optional<data::SealRecord> FollowEnd(const storage::WalRecord& entry,
-                                                   std::string_view payload, Places* places);
+  static std::optional<data::SealRecord> FollowSeal(const storage::WalRecord& entry,
+                                                    std::string_view payload, Places* places);
   // Calls `take` for the entry behind each group's place, in order, as long as there are any; then
   // the group is there. `take` may say instead that the group had arrived before it. `idle`: gets
   // the segments that had nothing for it; may be null.
@@ -68,7 +68,7 @@ class CommittedLog {
   using Reach = std::map<std::pair<uint64_t, uint32_t>, Revisions>;  // by node and group
   const Reach& reach() const { return reach_; }
   // Whether it has the ends of all of this group's parents.
-  bool HasChildStartOf(uint32_t id) const { return born_.contains(id); }
+  bool HasChildStartOf(uint32_t id) const { return started_.contains(id); }
 
   bool empty() const { return segments_.empty(); }
   // A node was made a new cluster (offline/recovery.h). What it has written since is left out.
@@ -105,8 +105,8 @@ class CommittedLog {
   std::map<uint32_t, std::map<uint64_t, Begin>> terms_;  // by group and term
   std::map<uint32_t, data::AppliedState> backup_at_;     // by group
   Reach reach_;
-  std::set<uint32_t> ended_;  // groups
-  std::set<uint32_t> born_;
+  std::set<uint32_t> sealed_;  // groups
+  std::set<uint32_t> started_;
   std::vector<Torn> torn_;
   std::string recovery_mark_;             // empty: any, since the backup is from before the cluster
   std::map<uint64_t, uint64_t> left_at_;  // by node: the boot in which it was recovered

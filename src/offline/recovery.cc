@@ -205,7 +205,7 @@ Status FindAhead(StoppedNode* node, const std::vector<raft::LogPosition>& kept,
                  const std::vector<uint64_t>& certain, std::set<uint32_t>* ahead) {
   const engine::SlotMap& map = node->map();
   const auto is_missing = [&](const data::Dependency& dependency) {
-    if (!map.Serves(dependency.first)) return !map.HasEnded(dependency.first);
+    if (!map.Serves(dependency.first)) return !map.IsSealed(dependency.first);
     const size_t position = map.PositionOf(dependency.first);
     return dependency.second > std::min(kept[position].index, certain[position]);
   };
@@ -233,10 +233,10 @@ Result<bool> EndChanges(StoppedNode* node) {
   engine::Shape shape = node->shape();
   shape.changes.clear();
   for (size_t p = 0; p < shape.partitions.size(); ++p) {
-    const auto end = data::ReadSeal(node->stored().stores[p].get(), shape.partitions[p].first);
-    RETURN_IF_ERROR(end.status());
-    if (!end.value().has_value()) continue;
-    const data::Repartition& repartition = end.value()->repartition;
+    const auto seal = data::ReadSeal(node->stored().stores[p].get(), shape.partitions[p].first);
+    RETURN_IF_ERROR(seal.status());
+    if (!seal.value().has_value()) continue;
+    const data::Repartition& repartition = seal.value()->repartition;
     const auto other =
         data::ReadSeal(node->stored().stores[p + repartition.parents.size() - 1].get(),
                        repartition.parents.back().first);

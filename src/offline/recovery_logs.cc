@@ -30,9 +30,9 @@ class AllLogs {
       board_.Add(id);
       // The store may know of terms that a recovery which was interrupted has replaced.
       RETURN_IF_ERROR(board_.Restore(id, terms.value(), 0, 0));
-      board_.CutBehind(id, applied.index);
+      board_.CutAfter(id, applied.index);
       if (applied.index > 0) board_.AddTerm(id, applied.index, applied.term);
-      if (node_->map().HasEnded(id)) board_.NoteCommit(id, applied.index);
+      if (node_->map().IsSealed(id)) board_.NoteCommit(id, applied.index);
       if (node_->commit_statuses().contains(id)) board_.Hear(id, node_->commit_statuses().at(id));
     }
     for (size_t p = 0; p < stored.groups.size(); ++p) {
@@ -56,7 +56,7 @@ class AllLogs {
     txn::LogEnds::Indexes applied;
     for (size_t p = 0; p < node_->map().all().size(); ++p) {
       const engine::SlotMap::Row& row = node_->map().all()[p];
-      if (!row.has_ended || row.id == revived_)
+      if (!row.is_sealed || row.id == revived_)
         applied[row.id] = node_->stored().groups[p].applied.index;
     }
     return applied;

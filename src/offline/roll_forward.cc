@@ -150,7 +150,7 @@ Status RolledForward::LookAhead(const CommittedLog& log, const Goal& goal) {
         RETURN_IF_ERROR(board_->Restore(child.id, {}, data::kInheritedIndex, data::kInheritedTerm));
       }
       for (const data::Share& one : repartition.parents) {
-        ends.AddChild({child.id, data::kInheritedIndex}, {one.id, places.at(one.id).ended_at});
+        ends.AddChild({child.id, data::kInheritedIndex}, {one.id, places.at(one.id).sealed_at});
       }
     }
     return Status::Ok();
@@ -162,9 +162,9 @@ Status RolledForward::LookAhead(const CommittedLog& log, const Goal& goal) {
     const bool has_effects = entry.kind == storage::WalKind::kData;
     RETURN_IF_ERROR(ends.Add(entry.partition, entry.index, entry.term,
                              has_effects ? entry.payload : std::string_view()));
-    const std::optional<data::SealRecord> end =
-        CommittedLog::FollowEnd(entry, entry.payload, &places);
-    return end.has_value() ? add_children(end->repartition) : Status::Ok();
+    const std::optional<data::SealRecord> seal =
+        CommittedLog::FollowSeal(entry, entry.payload, &places);
+    return seal.has_value() ? add_children(seal->repartition) : Status::Ok();
   });
   RETURN_IF_ERROR(walked);
   for (const auto& [id, place] : places) parts_.at(id).goes_on = place.arrived;
@@ -298,7 +298,7 @@ Status RolledForward::Take(const storage::WalRecord& entry, const Goal& goal, Pl
   Progress* const place = &places->at(entry.partition);
   Part& part = parts_.at(entry.partition);
   if (part.store == nullptr) return Status::Ok();  // it has ended
-  std::optional<data::SealRecord> end;
+  std::optional<data::SealRecord> seal;
   int64_t changed_ms = 0;
   RETURN_IF_ERROR(Judge(entry, goal, place, &changed_ms));
   place->arrived |= entry.index > part.end;
@@ -316,19 +316,19 @@ Status RolledForward::Take(const storage::WalRecord& entry, const Goal& goal, Pl
           std::make_shared<const std::string>(entry.payload.substr(0, bytes)));
       part.pending.positions.push_back({entry.index, entry.term});
       part.pending.bytes += bytes;
-      end = CommittedLog::FollowEnd(entry, entry.payload.substr(0, bytes), places);
+      seal = CommittedLog::FollowSeal(entry, entry.payload.substr(0, bytes), places);
     }
   } else if (entry.kind == storage::WalKind::kConfiguration) {
     part.pending.membership = std::make_shared<const std::string>(entry.payload);
   }
   part.pending.applied_index = entry.index;
   part.pending.applied_term = entry.term;
-  if (end.has_value()) return Inherit(*end);
+  if (seal.has_value()) return Inherit(*seal);
   return part.pending.bytes < kJobBytes ? Status::Ok() : Write(&part);
 }
 
-Status RolledForward::Inherit(const data::SealRecord& end) {
-  const data::Repartition& repartition = end.repartition;
+Status RolledForward::Inherit(const data::SealRecord& seal) {
+  const data::Repartition& repartition = seal.repartition;
   std::vector<storage::Store*> parents;
   for (const data::Share& one : repartition.parents) {
     RETURN_IF_ERROR(Write(&parts_.at(one.id)));
@@ -337,7 +337,8 @@ Status RolledForward::Inherit(const data::SealRecord& end) {
   for (const data::Share& child : repartition.children) {
     RETURN_IF_ERROR(OpenStore(child.id));
     Part& part = parts_.at(child.id);
-    RETURN_IF_ERROR(data::InheritStore(end, parents, child, part.store.get(), [] { return true; }));
+    RETURN_IF_ERROR(
+        data::InheritStore(seal, parents, child, part.store.get(), [] { return true; }));
     part.changed_ms = parts_.at(repartition.parents[0].id).changed_ms;
     shape_.next_id = std::max(shape_.next_id, child.id + 1);
   }

@@ -71,7 +71,7 @@ class RolledForward final : public backup::Contents {
                int64_t* changed_ms) const;
   Status Take(const storage::WalRecord& entry, const Goal& goal, CommittedLog::Places* places);
   Status OpenStore(uint32_t id);
-  Status Inherit(const data::SealRecord& end);
+  Status Inherit(const data::SealRecord& seal);
   // Up to when the log has all that the group did.
   struct Known {
     int64_t surely_ms = INT64_MAX;

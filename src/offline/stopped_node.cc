@@ -92,19 +92,19 @@ Result<StoppedNode> StoppedNode::Open(storage::FileSystem* fs, const std::string
   Result<storage::DataDirectory> opened = storage::OpenDataDirectory(fs, directory, 0);
   RETURN_IF_ERROR(opened.status());
   const Result<engine::StoredShape> shape =
-      engine::SettleShape(fs, opened.value(), opened.value().identity().partitions);
+      engine::RecoverShape(fs, opened.value(), opened.value().identity().partitions);
   RETURN_IF_ERROR(shape.status());
-  engine::Shape in_force = shape.value().in_force;
+  engine::Shape effective = shape.value().effective;
   const auto is_held = [held](const data::Share& child) {
     return held == nullptr || held->groups.contains(child.id);
   };
-  for (size_t i = in_force.changes.size(); i-- > 0;) {
-    const data::Repartition& repartition = in_force.changes[i].repartition;
+  for (size_t i = effective.changes.size(); i-- > 0;) {
+    const data::Repartition& repartition = effective.changes[i].repartition;
     // A store that has ended is no partition again, also if its children were given away.
-    if (!gives && shape.value().bequeathed.contains(repartition.parents.front().id)) continue;
-    if (std::ranges::none_of(repartition.children, is_held)) in_force.Unfinish(repartition.id());
+    if (!gives && shape.value().handed_off.contains(repartition.parents.front().id)) continue;
+    if (std::ranges::none_of(repartition.children, is_held)) effective.Unfinish(repartition.id());
   }
-  StoppedNode node(fs, std::move(opened).value(), std::move(in_force));
+  StoppedNode node(fs, std::move(opened).value(), std::move(effective));
   node.factory_ = storage::NewLevelStoreFactory(fs, storage::LevelStoreOptions());
   Result<engine::StoredGroups> stored = engine::OpenStoredGroups(
       fs, node.directory_, node.map_,
@@ -165,8 +165,8 @@ Status StoppedNode::InheritGroup(uint32_t id, const Parents& parents) {
     return data::Share{row.id, row.number, row.slots.first, row.slots.last};
   };
   const size_t here = map_.PositionOf(id);
-  data::SealRecord end;
-  end.repartition.children.push_back(share_of(map_.Get(id)));
+  data::SealRecord seal;
+  seal.repartition.children.push_back(share_of(map_.Get(id)));
   std::vector<storage::Store*> from;
   std::vector<data::DatabaseMap> maps;
   for (const auto& [owner, parent] : parents) {
@@ -182,20 +182,20 @@ Status StoppedNode::InheritGroup(uint32_t id, const Parents& parents) {
     }
     const Result<uint64_t> revision = data::ReadRevision(from.back());
     RETURN_IF_ERROR(revision.status());
-    end.repartition.parents.push_back(share_of(owner->map_.Get(parent)));
-    end.revision = std::max(end.revision, revision.value());
+    seal.repartition.parents.push_back(share_of(owner->map_.Get(parent)));
+    seal.revision = std::max(seal.revision, revision.value());
     const Result<int64_t> receipts_ms = data::ReadReceiptsMs(from.back());
     RETURN_IF_ERROR(receipts_ms.status());
-    end.receipts_ms.push_back(receipts_ms.value());
+    seal.receipts_ms.push_back(receipts_ms.value());
   }
   // One whose time isn't known may have receipts nevertheless, which keep their ends.
-  const int64_t latest_ms = std::max<int64_t>(1, std::ranges::max(end.receipts_ms));
-  std::ranges::replace(end.receipts_ms, 0, latest_ms);
+  const int64_t latest_ms = std::max<int64_t>(1, std::ranges::max(seal.receipts_ms));
+  std::ranges::replace(seal.receipts_ms, 0, latest_ms);
   const auto& [holder, first] = parents.front();
   const Result<raft::Membership> members =
       replica::LastMembership(holder->stored_.groups[holder->map_.PositionOf(first)]);
   RETURN_IF_ERROR(members.status());
-  end.membership = raft::EncodeMembership(members.value());
+  seal.membership = raft::EncodeMembership(members.value());
   // Whatever an earlier run had copied goes.
   const std::string path = engine::StorePath(directory_, map_, id);
   stored_.stores[here] = nullptr;
@@ -207,7 +207,7 @@ Status StoppedNode::InheritGroup(uint32_t id, const Parents& parents) {
   group.applied = {data::kInheritedIndex, data::kInheritedTerm};
   group.membership = members.value();
   group.installed = true;
-  return data::InheritStore(end, from, end.repartition.children[0], stored_.stores[here].get(),
+  return data::InheritStore(seal, from, seal.repartition.children[0], stored_.stores[here].get(),
                             [] { return true; });
 }
 

@@ -148,7 +148,7 @@ bool ExecContext::HasAllKeys() const {
   return partition_->slots().size() == kSlots || partition_->participant_.trial() != nullptr;
 }
 
-bool ExecContext::IsHeld(const Request& inner) const {
+bool ExecContext::IsLatched(const Request& inner) const {
   return local_txn_ == nullptr && home_->has_latches() &&
          home_->latches().ObstacleOf({&inner, 1}).has_value();
 }

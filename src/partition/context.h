@@ -142,7 +142,7 @@ class ExecContext {
   // Whether the command may use any key.
   bool HasAllKeys() const;
   // Whether a command that a script calls would have to wait for a distributed transaction.
-  bool IsHeld(const Request& inner) const;
+  bool IsLatched(const Request& inner) const;
   // For a script that wants other keys, or those: returns when it may have all. Not empty: why it
   // can't.
   std::string_view ReachAllKeys();
@@ -261,7 +261,7 @@ class ExecContext {
 
   // ---- Repartitions; see partition/partition_repartition.cc.
   // Ends the groups of all partitions that the request has.
-  void EndPartitions(const data::Repartition& repartition);
+  void SealPartitions(const data::Repartition& repartition);
   void DeclineRepartition(uint32_t id);
 
   // ---- Histories; see partition/histories.h.

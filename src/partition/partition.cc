@@ -254,7 +254,7 @@ ExecResult Partition::ExecuteNow(const Request& request, const Caller& caller,
   uint32_t flags = request.command->flags;
   if (caller.waits_already()) flags &= ~uint32_t{kDenyOom};
   std::string_view refusal = WhyRefused(flags, needs_disk);
-  if (refusal.empty() && IsHeld({&request, 1})) refusal = kHeldTooLong;
+  if (refusal.empty() && IsLatched({&request, 1})) refusal = kLatchedTooLong;
   if (!refusal.empty()) {
     resp::Writer(out, caller.protocol).Error(refusal);
     if (request.command->route != Route::kSession) {
@@ -357,7 +357,7 @@ ExecResult Partition::ExecuteTransaction(const std::vector<Request>& requests, c
   }
   if (!allow_busy) flags &= ~uint32_t{kAllowBusy};
   std::string_view refusal = WhyRefused(flags);
-  if (refusal.empty() && IsHeld(requests)) refusal = kHeldTooLong;
+  if (refusal.empty() && IsLatched(requests)) refusal = kLatchedTooLong;
   if (!refusal.empty()) {
     ExecResult refused;
     refused.executed = false;
@@ -459,7 +459,7 @@ void Partition::NoteUse(uint32_t db, data::Object* object, bool is_new, int64_t 
 }
 
 bool Partition::AnswerNow(BlockedRequest* request) {
-  if (const Request asked = request->request(); IsHeld({&asked, 1})) return false;
+  if (const Request asked = request->request(); IsLatched({&asked, 1})) return false;
   const int64_t begin_ns = host_->clock().MonotonicNs();
   std::string reply;
   resp::Writer writer(&reply, request->caller.protocol);
@@ -475,7 +475,7 @@ bool Partition::AnswerNow(BlockedRequest* request) {
 }
 
 std::optional<data::StreamId> Partition::StreamEndHere(uint32_t db, std::string_view key) const {
-  if (memory_ != Memory::kWhole || !has_copy() || has_ended() || keyspace_->map().IsInMemory(db)) {
+  if (memory_ != Memory::kWhole || !has_copy() || is_sealed() || keyspace_->map().IsInMemory(db)) {
     return std::nullopt;
   }
   const data::HashedKey hashed = keyspace_->Hash(key);

@@ -93,9 +93,9 @@ class Partition : public replica::StateMachine {
   bool is_meta() const { return is_meta_; }
   // Leads, its memory contains every entry, and leadership isn't on its way to another node:
   // commands may be executed.
-  bool ready() const { return leadership_.serves() && !has_ended(); }
+  bool ready() const { return leadership_.serves() && !is_sealed(); }
   // Leadership::period while it is ready, else 0.
-  uint64_t ready_period() const { return has_ended() ? 0 : leadership_.period(); }
+  uint64_t ready_period() const { return is_sealed() ? 0 : leadership_.period(); }
   // Its memory contains exactly the entries up to applied_index(), which are all committed.
   bool follows() const { return !leadership_.leads() && memory_ == Memory::kWhole; }
 
@@ -228,14 +228,14 @@ class Partition : public replica::StateMachine {
   // ---- Its seal, and its start as a child (data/split/repartition.h); partition_repartition.cc.
   // Whether memory has a seal. The partition executes nothing more, unless the seal's entry is
   // lost.
-  bool has_ended() const { return keyspace_->has_ended(); }
+  bool is_sealed() const { return keyspace_->is_sealed(); }
   // Whether the seal's entry is final and applied.
-  bool has_ended_for_good() const {
-    return has_ended() && memory_ == Memory::kWhole && memory_end() <= applied_index_;
+  bool is_sealed_for_good() const {
+    return is_sealed() && memory_ == Memory::kWhole && memory_end() <= applied_index_;
   }
   // The reason why `parents`, which are all parents of the repartition, can't be sealed now.
   // REQUIRES: they are ready, and have no suspended or queued requests.
-  struct EndObstacle {
+  struct SealObstacle {
     enum class Kind : uint8_t {
       kNone,
       kDistributed,  // only distributed transactions are in the way
@@ -245,10 +245,10 @@ class Partition : public replica::StateMachine {
     Kind kind = Kind::kNone;
     std::string why = {};
   };
-  static EndObstacle WhyNotEnd(const std::vector<Partition*>& parents, uint32_t repartition);
+  static SealObstacle WhyNotSeal(const std::vector<Partition*>& parents, uint32_t repartition);
   // Writes the seal as each parent's last effect. AfterSeal has to follow when the request is over.
   static void Seal(const std::vector<Partition*>& parents, const data::Repartition& repartition);
-  void AfterEnd();
+  void AfterSeal();
   // Records that the partition will never be sealed for this repartition. REQUIRES: ready().
   void Decline(uint32_t repartition);
   // The memory that a split or merge hands to the children. Only the leader has watches, running
@@ -269,7 +269,7 @@ class Partition : public replica::StateMachine {
   void Inherit(ParentState parent_state, raft::Membership members);
   // Whether clients' watches stay valid although the partition doesn't serve: they pass from parent
   // to child.
-  bool passes_watches_on() const { return has_ended() || has_leader_state_; }
+  bool passes_watches_on() const { return is_sealed() || has_leader_state_; }
 
   // ---- For INFO, DEBUG, SCAN and tests.
   data::Keyspace& keyspace() { return *keyspace_; }
@@ -323,7 +323,7 @@ class Partition : public replica::StateMachine {
                          Company company) const;
   // Whether a distributed transaction has a slot that these admitted requests need. They are then
   // refused, since that transaction is stuck.
-  bool IsHeld(std::span<const Request> requests, bool has_all = false) const {
+  bool IsLatched(std::span<const Request> requests, bool has_all = false) const {
     return has_latches() && latches_.Blocks(requests, has_all);
   }
 

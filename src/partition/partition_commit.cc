@@ -202,7 +202,7 @@ void Partition::TakeCommitted() {
   job.terms = apply_queue_.TakeChangedTerms();
   host_->Persist(this, std::move(job));
   values_.NoteApplied();
-  if (!has_ended()) return;
+  if (!is_sealed()) return;
   // The children wait for their other members, which a round tells now what is committed.
   if (leadership_.leads() && replica_->group().membership().voters.size() > 1) reads_.UseRound();
   host_->RepartitionGoesOn();

@@ -152,7 +152,7 @@ class PartitionHost {
   // now.
   virtual bool MayRunLocalTxn() const { return false; }
   // EngineHost::ColocateLeaders, for all partitions. Returns whether the leaders are moving.
-  virtual bool ColocateLeaders(bool /*must*/) { return true; }
+  virtual bool ColocateLeaders(bool /*required*/) { return true; }
   // Runs a request of this partition over all partitions, as a local or distributed transaction.
   // `done` gets the reply later, on this loop. If the partition is sealed by then, the request's
   // watches are ended at its children.

@@ -72,7 +72,7 @@ bool Partition::LeadIfReady() {
   revisions_->Observe(std::max(keyspace_->max_revision(), keyspace_->marks().until));
   revisions_->Publish();
   if (!std::exchange(has_leader_state_, false)) keyspace_->RestartLeases();
-  if (has_ended()) return true;
+  if (is_sealed()) return true;
   sessions_.FindSessionsElsewhere();
   // A session and its keys may be in two entries, when a long command has found it over.
   Partition* const self = this;

@@ -30,15 +30,15 @@ bool HaveSameNodes(const raft::Membership& a, const raft::Membership& b) {
 
 }  // namespace
 
-Partition::EndObstacle Partition::WhyNotEnd(const std::vector<Partition*>& parents,
-                                            uint32_t repartition) {
-  using enum EndObstacle::Kind;
+Partition::SealObstacle Partition::WhyNotSeal(const std::vector<Partition*>& parents,
+                                              uint32_t repartition) {
+  using enum SealObstacle::Kind;
   const Partition& first = *parents.front();
-  EndObstacle far;
+  SealObstacle distributed;
   for (const Partition* const one : parents) {
     const raft::Group& group = one->replica_->group();
-    const auto because = [one](std::string_view why, EndObstacle::Kind kind = kOther) {
-      return EndObstacle{kind, fmt::format("partition {} {}", one->number(), why)};
+    const auto because = [one](std::string_view why, SealObstacle::Kind kind = kOther) {
+      return SealObstacle{kind, fmt::format("partition {} {}", one->number(), why)};
     };
     if (DeclinedBy(*one) >= repartition) return because("wasn't at rest in time");
     if (one->keyspace().has_source()) return because("follows a Redis: REPLICAOF NO ONE first");
@@ -53,30 +53,30 @@ Partition::EndObstacle Partition::WhyNotEnd(const std::vector<Partition*>& paren
       return because("has other histories than its neighbour");
     }
     if (one->has_latches() || !one->keyspace().txn_records().commit_records().empty()) {
-      far = because("has far transactions that wait for other partitions", kDistributed);
+      distributed = because("has far transactions that wait for other partitions", kDistributed);
     }
   }
-  return far;
+  return distributed;
 }
 
 void Partition::Seal(const std::vector<Partition*>& parents, const data::Repartition& repartition) {
   Partition& first = *parents.front();
   const int64_t now_ms = first.host_->NowMs();
-  data::SealRecord end{
+  data::SealRecord seal{
       repartition, raft::EncodeMembership(first.replica_->group().membership()), 0, {}};
   for (const Partition* const one : parents) {
     const data::Keyspace& keyspace = one->keyspace();
-    end.revision = std::max(end.revision, one->revisions_->NextAt(now_ms));
-    end.receipts_ms.push_back(keyspace.receipts()->table.size() == 0 ? 0
-                                                                     : keyspace.ReceiptsMs(now_ms));
+    seal.revision = std::max(seal.revision, one->revisions_->NextAt(now_ms));
+    seal.receipts_ms.push_back(
+        keyspace.receipts()->table.size() == 0 ? 0 : keyspace.ReceiptsMs(now_ms));
   }
-  const std::string value = data::EncodeSeal(end);
+  const std::string value = data::EncodeSeal(seal);
   for (Partition* const one : parents) {
     one->PutOwn(data::SealName(one->slots_.first), value, now_ms);
   }
 }
 
-void Partition::AfterEnd() {
+void Partition::AfterSeal() {
   participant_.Forget();
   values_.EndLoads();
   waits_.GiveBlockedBack();
@@ -92,7 +92,7 @@ Partition::ParentState Partition::HandOff() {
   ParentState parent_state{std::exchange(keyspace_, NewKeyspace()), waits_.ForgetServed(),
                            std::exchange(watches_, {}), leadership_.leads()};
   parent_state.keyspace->loaded_ends = histories_.recent().Ends();
-  keyspace_->NoteEnded();
+  keyspace_->NoteSealed();
   values_.StoreReplaced(parent_state.keyspace->max_revision());
   return parent_state;
 }
@@ -122,7 +122,7 @@ void Partition::Inherit(ParentState parent_state, raft::Membership members) {
 
 // ---- For the handlers
 
-void ExecContext::EndPartitions(const data::Repartition& repartition) {
+void ExecContext::SealPartitions(const data::Repartition& repartition) {
   for (Partition* const partition : partitions()) local_txn_->Use(partition);
   local_txn_->Change();
   Partition::Seal(partitions(), repartition);

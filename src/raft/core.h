@@ -91,7 +91,7 @@ class Group::Core {
   void On(const EndTransferWait&);
   void On(const SnapshotStatus& status);
   void On(const InstallSnapshot& snapshot);
-  void On(const PeerAlive& sign);
+  void On(const PeerAlive& alive);
   void On(const Leave& leave);
   void On(const LeadFirst& first);
   void FinishUpdate(const Standing& before);

@@ -55,11 +55,11 @@ void Group::Core::SendHeartbeat(Peer* peer, bool urgent) {
 
 // Says no more than that nobody has to be elected, or to resign. It confirms no read, and it isn't
 // the moment to send again what may have been lost: the other node is busy.
-void Group::Core::On(const PeerAlive& sign) {
+void Group::Core::On(const PeerAlive& alive) {
   if (role_ == Role::kLeader) {
-    if (Peer* const peer = FindPeer(sign.from)) peer->active = true;
-  } else if (sign.leads == hard_state_.term && sign.from == leader_ && leader_ != kNoNode) {
-    HearLeader(sign.from);
+    if (Peer* const peer = FindPeer(alive.from)) peer->active = true;
+  } else if (alive.leads == hard_state_.term && alive.from == leader_ && leader_ != kNoNode) {
+    HearLeader(alive.from);
   }
 }
 

@@ -374,7 +374,7 @@ class Change {
                  record_.offset);
     }
     record_.state = State::kHandedOver;
-    record_.child = ctx_.args[5];
+    record_.successor = ctx_.args[5];
     StoreAndReply();
   }
 

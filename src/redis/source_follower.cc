@@ -467,9 +467,9 @@ void SourceFollower::AskWhoLeads() {
                                     });
 }
 
-bool SourceFollower::IsChild(std::string_view info) const {
+bool SourceFollower::IsSuccessor(std::string_view info) const {
   const std::string master = MasterOf(info);
-  return (" " + record_.child + " ").find(" " + master + " ") != std::string::npos;
+  return (" " + record_.successor + " ").find(" " + master + " ") != std::string::npos;
 }
 
 void SourceFollower::TakeRole(const Result<std::vector<resp::Reply>>& replies) {
@@ -481,7 +481,7 @@ void SourceFollower::TakeRole(const Result<std::vector<resp::Reply>>& replies) {
   if (!replies.ok()) {
     why = "can't be asked whether it knows: " + replies.status().message() +
           ". If it will never come back, REPLICAOF NO ONE takes over";
-  } else if (is_over && given_up && !IsChild(info)) {
+  } else if (is_over && given_up && !IsSuccessor(info)) {
     // It died before it had the answer, and somebody has made another one the master.
     why =
         "follows " + MasterOf(info) +

@@ -92,7 +92,7 @@ class SourceFollower final : public SourceLink::Handler {
   // The Redis has handed over: finds out whether it knows.
   void AskWhoLeads();
   // Whether INFO's answer names this server as the master.
-  bool IsChild(std::string_view info) const;
+  bool IsSuccessor(std::string_view info) const;
   void TakeRole(const Result<std::vector<resp::Reply>>& replies);
 
   ServerLogin Login() const;

@@ -60,7 +60,7 @@ inline constexpr std::string_view kTooMuchToBorrow =
 inline constexpr std::string_view kGathering =
     "TRYAGAIN this needs one node that leads all its partitions, and they are still being copied "
     "there; nothing was applied";
-inline constexpr std::string_view kHeldTooLong =
+inline constexpr std::string_view kLatchedTooLong =
     "TRYAGAIN a key is held by a transaction over several nodes, whose deciding partition doesn't "
     "answer; nothing was applied";
 inline constexpr std::string_view kTooLargeToForward =

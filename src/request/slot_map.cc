@@ -42,13 +42,13 @@ SlotMap SlotMap::Of(const Shape& shape, uint32_t cores) {
 
 SlotMap SlotMap::Of(const Shape& shape, absl::FunctionRef<Row(const data::Share&)> row_of,
                     const SlotMap& before) {
-  const auto make = [row_of](const data::Share& share, bool has_ended) {
+  const auto make = [row_of](const data::Share& share, bool is_sealed) {
     Row row = row_of(share);
-    return Row{share.id, share.slots(), row.core, share.number, has_ended, std::move(row.standing)};
+    return Row{share.id, share.slots(), row.core, share.number, is_sealed, std::move(row.standing)};
   };
   std::vector<Row> groups;
   for (const data::Share& share : shape.partitions) {
-    groups.emplace_back(make(share, false)).is_to_end = shape.PlannedFor(share.id) != nullptr;
+    groups.emplace_back(make(share, false)).is_to_be_sealed = shape.PlannedFor(share.id) != nullptr;
   }
   groups.push_back(before.rows_.empty() ? Row{.id = shape.founded} : before.meta());
   std::vector<Row> idle;

@@ -93,9 +93,9 @@ class SlotMap {
     uint32_t number = id;
     // For a group outside groups(): true for a sealed parent, false for a child that has yet to
     // start.
-    bool has_ended = false;
+    bool is_sealed = false;
     std::shared_ptr<PartitionStanding> standing = std::make_shared<PartitionStanding>();
-    bool is_to_end = false;  // a repartition of the group is planned
+    bool is_to_be_sealed = false;  // a repartition of the group is planned
   };
 
   // The map of a new data directory: equal ranges with the ids from 0 on, dealt out to the cores,
@@ -149,7 +149,7 @@ class SlotMap {
   bool Serves(uint32_t id) const { return Has(id) && by_id_[id] <= meta_at_; }
   // Whether the group's slots have gone to children. False for a child that this node has yet to
   // hear of.
-  bool HasEnded(uint32_t id) const { return id < by_id_.size() && Get(id).has_ended; }
+  bool IsSealed(uint32_t id) const { return id < by_id_.size() && Get(id).is_sealed; }
   // The group's position in all().
   size_t PositionOf(uint32_t id) const {
     CHECK(Has(id));
@@ -166,7 +166,7 @@ class SlotMap {
 
   std::vector<Row> rows_;
   size_t meta_at_ = 0;
-  Row gone_{.id = UINT32_MAX, .has_ended = true};
+  Row gone_{.id = UINT32_MAX, .is_sealed = true};
   uint32_t epoch_ = 0;
   std::vector<uint16_t> by_slot_;  // positions in rows_
   // Positions in rows_, for each id that was ever given. No hash map, since every request looks

@@ -8,10 +8,10 @@
 namespace holdfast::engine {
 namespace {
 
-const data::WriteSet* PartIn(const TxnMessage& message) {
-  if (const auto* prepare = std::get_if<TxnPrepare>(&message.step)) return &prepare->part;
+const data::WriteSet* WriteSetIn(const TxnMessage& message) {
+  if (const auto* prepare = std::get_if<TxnPrepare>(&message.step)) return &prepare->write_set;
   const auto* commit = std::get_if<TxnCommit>(&message.step);
-  return commit == nullptr ? nullptr : &commit->part;
+  return commit == nullptr ? nullptr : &commit->write_set;
 }
 
 bool HaveDatabases(const auto& all) {
@@ -22,7 +22,7 @@ bool HaveDatabases(const auto& all) {
 
 size_t TxnMessage::MemoryBytes() const {
   size_t bytes = sizeof(TxnMessage);
-  if (const data::WriteSet* const part = PartIn(*this)) bytes += part->effects.size();
+  if (const data::WriteSet* const write_set = WriteSetIn(*this)) bytes += write_set->effects.size();
   if (const auto* latch = std::get_if<TxnLatch>(&step)) {
     for (const TxnKey& key : latch->keys) bytes += sizeof key + key.name.size();
   }
@@ -33,8 +33,8 @@ void AppendTxnMessage(std::string* out, const TxnMessage& message) { AppendField
 
 bool ReadTxnMessage(ByteReader* in, TxnMessage* message) {
   if (!ReadFields(in, message)) return false;
-  if (const data::WriteSet* const part = PartIn(*message)) {
-    return HaveDatabases(part->renewals) && HaveDatabases(part->events);
+  if (const data::WriteSet* const write_set = WriteSetIn(*message)) {
+    return HaveDatabases(write_set->renewals) && HaveDatabases(write_set->events);
   }
   if (const auto* latch = std::get_if<TxnLatch>(&message->step)) {
     const auto& whole = latch->whole;

@@ -83,10 +83,10 @@ struct TxnRelease {
 struct TxnPrepare {
   TxnTicket ticket;
   uint64_t revision = 0;  // the transaction's largest revision
-  data::WriteSet part;
+  data::WriteSet write_set;
   uint32_t primary = 0;
   static auto Fields(auto& self) {
-    return std::tie(self.ticket, self.revision, self.part, self.primary);
+    return std::tie(self.ticket, self.revision, self.write_set, self.primary);
   }
 };
 
@@ -103,14 +103,14 @@ struct TxnReceipt {
 struct TxnCommit {
   TxnTicket ticket;
   uint64_t revision = 0;
-  data::WriteSet part;
+  data::WriteSet write_set;
   std::optional<TxnReceipt> receipt;
   std::vector<data::Dependency> prepared;  // the entries with the other participants' intents
   static auto Fields(auto& self) {
-    return std::tie(self.ticket, self.revision, self.part, self.receipt, self.prepared);
+    return std::tie(self.ticket, self.revision, self.write_set, self.receipt, self.prepared);
   }
 
-  bool writes() const { return part.changes() || receipt.has_value() || !prepared.empty(); }
+  bool writes() const { return write_set.changes() || receipt.has_value() || !prepared.empty(); }
 };
 
 // Applies or drops the intents of these transactions.
@@ -200,7 +200,7 @@ struct TxnAnswer {
     kYes,
     // The partition grants no latches or intents now. Retry as after kNo; a blocked request stays
     // in its queues..
-    kNotNow,
+    kBusy,
     kNo,            // the latch has ended, or the partition is sealed: the request starts over
     kTaken,         // another transaction has one of the slots
     kNeedsOneNode,  // the request can't run distributed

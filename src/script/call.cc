@@ -125,8 +125,9 @@ std::string_view ScriptCalls::Judge(const Command& command, Args args) {
   }
   if (engine::Workspace* const workspace = context_.partition().workspace())
     return workspace->WhyNot(command);
-  const bool is_held = command.route != Route::kSession && context_.IsHeld({&command, args, db_});
-  return IsHere(command, args) && !is_held ? std::string_view() : context_.ReachAllKeys();
+  const bool is_latched =
+      command.route != Route::kSession && context_.IsLatched({&command, args, db_});
+  return IsHere(command, args) && !is_latched ? std::string_view() : context_.ReachAllKeys();
 }
 
 std::string_view ScriptCalls::Refuse(const Command* command, std::string_view why) {

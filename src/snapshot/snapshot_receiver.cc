@@ -214,7 +214,7 @@ void SnapshotReceiver::Tick() {
       continue;
     }
     // While items are missing it is the sender's turn to send something.
-    if (!waits && now_ms - incoming->answered_ms >= kNodeHeartbeatMs) Answer(incoming);
+    if (!waits && now_ms - incoming->answered_ms >= kKeepAliveMs) Answer(incoming);
     if (incoming->state == State::kComplete) TrySwitch(incoming);
   }
 }

@@ -77,7 +77,7 @@ class SnapshotReceiver {
   // Items that wait to be written; a sender that keeps to its window has no more.
   static constexpr uint64_t kMaxQueued = 64;
   // How often the sender is told that the receiver is still at work.
-  static constexpr int64_t kNodeHeartbeatMs = 300;
+  static constexpr int64_t kKeepAliveMs = 300;
   // A transfer is given up after so long without an item, while items are missing.
   static constexpr int64_t kSilenceMs = 15'000;
 

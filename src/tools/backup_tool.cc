@@ -189,7 +189,7 @@ Status CheckGoesOn(const backup::Manifest& base, const backup::Writer& writer) {
   }
   std::vector<std::string> idle;
   const auto follow = [&places](const storage::WalRecord& entry, offline::CommittedLog::Progress*) {
-    (void)offline::CommittedLog::FollowEnd(entry, entry.payload, &places);
+    (void)offline::CommittedLog::FollowSeal(entry, entry.payload, &places);
     return Status::Ok();
   };
   RETURN_IF_ERROR(log.value().Walk(&places, follow, &idle));

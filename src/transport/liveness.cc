@@ -14,9 +14,9 @@ constexpr uint8_t kLivenessVersion = 1;
 
 std::string EncodeLiveness(const std::vector<GroupLiveness>& liveness) {
   std::string bytes(1, static_cast<char>(kLivenessVersion));
-  for (const GroupLiveness& sign : liveness) {
-    AppendVarint(&bytes, sign.group);
-    AppendVarint(&bytes, sign.leads);
+  for (const GroupLiveness& role : liveness) {
+    AppendVarint(&bytes, role.group);
+    AppendVarint(&bytes, role.leads);
   }
   return bytes;
 }
@@ -31,12 +31,12 @@ Status DecodeLiveness(std::string_view bytes, std::vector<GroupLiveness>* livene
   liveness->clear();
   while (!reader.empty()) {
     uint64_t group;
-    GroupLiveness sign;
-    if (!reader.ReadVarint(&group) || group > UINT32_MAX || !reader.ReadVarint(&sign.leads)) {
+    GroupLiveness role;
+    if (!reader.ReadVarint(&group) || group > UINT32_MAX || !reader.ReadVarint(&role.leads)) {
       return Status::Corruption("signs of life: malformed");
     }
-    sign.group = static_cast<uint32_t>(group);
-    liveness->push_back(sign);
+    role.group = static_cast<uint32_t>(group);
+    liveness->push_back(role);
   }
   return Status::Ok();
 }
@@ -51,7 +51,7 @@ void Liveness::Tell(uint32_t core, int64_t now_ms, std::vector<GroupLiveness> gr
 }
 
 void Liveness::Take(uint32_t core,
-                    absl::FunctionRef<void(raft::NodeId from, const GroupLiveness& sign)> show) {
+                    absl::FunctionRef<void(raft::NodeId from, const GroupLiveness& role)> show) {
   std::vector<std::pair<raft::NodeId, std::shared_ptr<const std::vector<GroupLiveness>>>> fresh;
   {
     const std::lock_guard<std::mutex> lock(mutex_);
@@ -62,7 +62,7 @@ void Liveness::Take(uint32_t core,
     }
   }
   for (const auto& [id, liveness] : fresh) {
-    for (const GroupLiveness& sign : *liveness) show(id, sign);
+    for (const GroupLiveness& role : *liveness) show(id, role);
   }
 }
 

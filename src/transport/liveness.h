@@ -53,7 +53,7 @@ class Liveness {
             std::vector<raft::NodeId> linked);
   // Shows each node's latest heartbeat, if it has come since this core's last call.
   void Take(uint32_t core,
-            absl::FunctionRef<void(raft::NodeId from, const GroupLiveness& sign)> show);
+            absl::FunctionRef<void(raft::NodeId from, const GroupLiveness& role)> show);
   // Whether the core was linked to the node at its last Tell.
   bool IsLinked(uint32_t core, raft::NodeId node) const;
 

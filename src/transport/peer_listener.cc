@@ -22,9 +22,9 @@ constexpr int64_t kAnyRefusalNs = 1'000'000'000;
 
 }  // namespace
 
-class PeerListener::Workspace : public net::ConnectionHandler {
+class PeerListener::Guest : public net::ConnectionHandler {
  public:
-  Workspace(PeerListener* listener, net::Socket socket)
+  Guest(PeerListener* listener, net::Socket socket)
       : listener_(listener),
         handshake_(&listener->credentials_),
         deadline_(listener->loop_),
@@ -140,21 +140,21 @@ std::unique_ptr<net::TlsStream> PeerListener::NewStream() const {
 }
 
 void PeerListener::OnAccept(net::Socket socket) {
-  workspaces_.push_back(std::make_unique<Workspace>(this, std::move(socket)));
-  if (workspaces_.size() <= options_.max_unauthenticated) return;
+  guests_.push_back(std::make_unique<Guest>(this, std::move(socket)));
+  if (guests_.size() <= options_.max_unauthenticated) return;
   // The connection that has waited longest is hardly a node's: nodes take milliseconds.
-  Workspace* const oldest = workspaces_.front().get();
+  Guest* const oldest = guests_.front().get();
   oldest->Refuse(Status::NoSpace("too many connections that are not authenticated"));
   Leave(oldest, Status::Ok());
 }
 
-void PeerListener::Leave(Workspace* workspace, const Status& why) {
-  const auto found = std::find_if(workspaces_.begin(), workspaces_.end(),
-                                  [&](const auto& g) { return g.get() == workspace; });
-  if (found == workspaces_.end()) return;
-  if (!why.ok()) LogRefusal(workspace->address(), why);
+void PeerListener::Leave(Guest* guest, const Status& why) {
+  const auto found =
+      std::find_if(guests_.begin(), guests_.end(), [&](const auto& g) { return g.get() == guest; });
+  if (found == guests_.end()) return;
+  if (!why.ok()) LogRefusal(guest->address(), why);
   // Not destroyed yet: the workspace may be the caller.
-  left_.splice(left_.end(), workspaces_, found);
+  left_.splice(left_.end(), guests_, found);
   cleanup_.Schedule();
 }
 

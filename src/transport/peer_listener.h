@@ -50,27 +50,27 @@ class PeerListener {
   // What this node says about itself from now on.
   void SetSelf(const Hello& self) { credentials_.self = self; }
 
-  size_t unauthenticated() const { return workspaces_.size(); }
+  size_t unauthenticated() const { return guests_.size(); }
   // Handshakes that failed, and those that succeeded.
   uint64_t refused() const { return refused_; }
   uint64_t accepted() const { return accepted_; }
 
  private:
-  class Workspace;  // a connection that isn't authenticated
+  class Guest;  // a connection that isn't authenticated
 
   void OnAccept(net::Socket socket);
   // The TLS stream for an accepted connection; null without TLS.
   std::unique_ptr<net::TlsStream> NewStream() const;
   // Removes a workspace, which is destroyed in the next turn; an error is counted and logged.
-  void Leave(Workspace* workspace, const Status& why);
+  void Leave(Guest* guest, const Status& why);
   void LogRefusal(const std::string& address, const Status& why);
 
   net::EventLoop* const loop_;
   Credentials credentials_;
   const PeerListenerOptions options_;
   AcceptCallback callback_;
-  std::list<std::unique_ptr<Workspace>> workspaces_;  // in the order of their arrival
-  std::list<std::unique_ptr<Workspace>> left_;
+  std::list<std::unique_ptr<Guest>> guests_;  // in the order of their arrival
+  std::list<std::unique_ptr<Guest>> left_;
   net::NextTurn cleanup_;
   uint64_t refused_ = 0;
   uint64_t accepted_ = 0;

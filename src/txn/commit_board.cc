@@ -18,10 +18,10 @@ Status CommitBoard::Restore(uint32_t partition, std::string_view terms, uint64_t
   return Status::Ok();
 }
 
-void CommitBoard::CutBehind(uint32_t partition, uint64_t index) {
+void CommitBoard::CutAfter(uint32_t partition, uint64_t index) {
   Line& line = lines_.at(partition);
   const std::lock_guard lock(line.mutex);
-  line.terms.CutBehind(index);
+  line.terms.CutAfter(index);
 }
 
 void CommitBoard::AddTerm(uint32_t partition, uint64_t index, uint64_t term) {

@@ -42,7 +42,7 @@ class CommitBoard {
   // read.
   Status Restore(uint32_t partition, std::string_view terms, uint64_t committed, uint64_t term);
   // Forgets what the store knew of entries after `index`: replaying the log reports them again.
-  void CutBehind(uint32_t partition, uint64_t index);
+  void CutAfter(uint32_t partition, uint64_t index);
   // Notes that the entries up to `index` are committed, and that `index` is the first of its term.
   void AddTerm(uint32_t partition, uint64_t index, uint64_t term);
   void NoteCommit(uint32_t partition, uint64_t committed);

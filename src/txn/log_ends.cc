@@ -39,7 +39,7 @@ bool LogEnds::IsOlderThan(const data::Place& need) const {
   return last != last_.end() && need.index <= last->second.index && need.term > last->second.term;
 }
 
-void LogEnds::EndBehindDoubtedParts() {
+void LogEnds::EndAfterDoubtedParts() {
   const auto is_doubted = [this](const data::Place& need) {
     const auto certain = certain_.find(need.partition);
     const auto last = last_.find(need.partition);
@@ -56,7 +56,7 @@ void LogEnds::EndBehindDoubtedParts() {
 }
 
 const LogEnds::Indexes& LogEnds::Find() {
-  EndBehindDoubtedParts();
+  EndAfterDoubtedParts();
   const auto is_missing = [this](const data::Place& need) {
     if (IsOlderThan(need)) return true;
     return Lacks({need.partition, need.index}) && board_->StatusOf(need) != CommitStatus::kLost;

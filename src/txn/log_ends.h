@@ -73,7 +73,7 @@ class LogEnds {
   // Whether the log reaches the entry's index, but ends in an older term. Such a log is a deposed
   // leader's, and says nothing about the entry.
   bool IsOlderThan(const data::Place& need) const;
-  void EndBehindDoubtedParts();
+  void EndAfterDoubtedParts();
 
   CommitBoard* const board_;
   const Indexes stored_;

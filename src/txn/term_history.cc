@@ -27,7 +27,7 @@ void TermHistory::MarkAborted(uint64_t index, uint64_t term) {
   if (it->aborted_after == 0) it->aborted_after = index;
 }
 
-void TermHistory::CutBehind(uint64_t index) {
+void TermHistory::CutAfter(uint64_t index) {
   std::erase_if(terms_, [index](const Term& term) { return term.first > index; });
   if (!terms_.empty() && terms_.back().aborted_after > index) terms_.back().aborted_after = 0;
 }

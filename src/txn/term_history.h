@@ -30,7 +30,7 @@ class TermHistory {
   void MarkAborted(uint64_t index, uint64_t term);
   bool IsAborted(uint64_t index, uint64_t term) const;
   // Forgets all about entries after `index`.
-  void CutBehind(uint64_t index);
+  void CutAfter(uint64_t index);
   // Copies the earlier terms that `other` knows, unless a gap would remain. `committed`: the commit
   // index of `other`.
   void TakeEarlier(const TermHistory& other, uint64_t committed);

@@ -39,7 +39,7 @@ Set PartitionsOf(Set keys) {
 }
 
 bool IsFinal(const Partition& partition, Place place) {
-  return place.index < partition.settled && IsAt(partition.log, place) &&
+  return place.index < partition.resolved && IsAt(partition.log, place) &&
          !Has(partition.skipped, place.index);
 }
 
@@ -59,7 +59,7 @@ State Protocol::Start() const {
   for (Partition& partition : state.partitions) {
     partition.log.term = 1;
     Append(kNobody, &partition.log);
-    partition.committed = partition.settled = 1;
+    partition.committed = partition.resolved = 1;
   }
   state.leader_changes = scenario_.leader_changes;
   return state;
@@ -119,11 +119,11 @@ Set Protocol::NeedsOfOpenParts(const State& state, const Partition& partition,
   return needs;
 }
 
-void Protocol::Settle(const State& state, Partition* partition) const {
-  const bool has_more = partition->settled < partition->committed;
+void Protocol::Resolve(const State& state, Partition* partition) const {
+  const bool has_more = partition->resolved < partition->committed;
   if (Is(Mutant::kForgetsAbortedTerm) && has_more) partition->aborted_term = 0;
-  for (; partition->settled < partition->committed; ++partition->settled) {
-    const Entry& entry = partition->log.entries[partition->settled];
+  for (; partition->resolved < partition->committed; ++partition->resolved) {
+    const Entry& entry = partition->log.entries[partition->resolved];
     const bool is_part = entry.operation != kNobody && state.operations[entry.operation].needs != 0;
     bool is_aborted = entry.term == partition->aborted_term && !Is(Mutant::kSkipsOnlyThePart);
     if (is_part && !is_aborted) {
@@ -133,14 +133,14 @@ void Protocol::Settle(const State& state, Partition* partition) const {
     }
     if (!is_aborted) continue;
     partition->aborted_term = entry.term;
-    partition->skipped |= static_cast<uint16_t>(1 << partition->settled);
+    partition->skipped |= static_cast<uint16_t>(1 << partition->resolved);
   }
 }
 
 bool Protocol::Serves(const Partition& partition) const {
   if (Is(Mutant::kServesUnresolved)) return partition.committed > partition.log.first;
-  if (Is(Mutant::kServesUncommitted)) return partition.settled >= partition.log.first;
-  return partition.settled > partition.log.first;
+  if (Is(Mutant::kServesUncommitted)) return partition.resolved >= partition.log.first;
+  return partition.resolved > partition.log.first;
 }
 
 bool Protocol::MayAnswer(const State& state, int number) const {
@@ -165,7 +165,7 @@ bool Protocol::MayAnswer(const State& state, int number) const {
 
 // What follows by itself: logs are settled, replies leave.
 void Protocol::Progress(State* state) const {
-  for (Partition& partition : state->partitions) Settle(*state, &partition);
+  for (Partition& partition : state->partitions) Resolve(*state, &partition);
   for (int i = 0; i < operations(); ++i) {
     if (MayAnswer(*state, i)) state->operations[i].answered = true;
   }
@@ -250,7 +250,7 @@ void Protocol::AddFollowerReads(const State& state, int number, std::vector<Move
     return;
   }
   const int applied =
-      Is(Mutant::kFollowerAppliesCommitted) ? partition.committed : partition.settled;
+      Is(Mutant::kFollowerAppliesCommitted) ? partition.committed : partition.resolved;
   for (int length = operation.places[p].index + 1; length <= applied; ++length) {
     moves->push_back({Move::Type::kReadAtFollower, number, where, 0, length});
   }

@@ -132,7 +132,7 @@ struct Partition {
   Log log;
   Log former;  // of a former leader that goes on; empty: there is none
   uint8_t committed;
-  uint8_t settled;
+  uint8_t resolved;
   uint8_t linked;        // index of the last entry that something in other partitions may depend on
   uint8_t aborted_term;  // the last one that has a void part
   uint16_t skipped;      // a bit for each settled entry that is void
@@ -196,7 +196,7 @@ class Protocol {
   CommitStatus StatusOfParts(const State& state, int number) const;
   CommitStatus StatusOfNeeds(const State& state, int number) const;
   Set NeedsOfOpenParts(const State& state, const Partition& partition, const Log& log) const;
-  void Settle(const State& state, Partition* partition) const;
+  void Resolve(const State& state, Partition* partition) const;
   bool Serves(const Partition& partition) const;
   bool MayAnswer(const State& state, int number) const;
   void Progress(State* state) const;

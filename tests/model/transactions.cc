@@ -77,19 +77,19 @@ struct MutantRow {
 constexpr MutantRow kMutants[] = {
     {Mutant::kNeedsOnlyItself, "a transaction needs only its own parts"},
     {Mutant::kNeedsNotClosed, "it needs the open parts before it, but not what they need"},
-    {Mutant::kSkipsOnlyThePart, "only the void part is skipped, not what is behind it"},
+    {Mutant::kSkipsOnlyThePart, "only the aborted part is skipped, not what follows it"},
     {Mutant::kForgetsAbortedTerm, "a replica that stops there goes on with what is behind it"},
     {Mutant::kAnswersCommitted, "a reply leaves when its own entries are committed"},
     {Mutant::kNoPartWhereOnlyRead, "there is no part where a transaction has only read"},
-    {Mutant::kServesUnresolved, "a new leader serves before what it found is settled"},
+    {Mutant::kServesUnresolved, "a new leader serves before what it found is resolved"},
     {Mutant::kServesUncommitted, "a new leader serves before its first entry is committed"},
-    {Mutant::kStaysAfterAbort, "a leader stays in office after a void part"},
+    {Mutant::kStaysAfterAbort, "a leader goes on leading after an aborted part"},
     {Mutant::kKeptByIndex, "whatever is committed at its index, a place is kept"},
     {Mutant::kLostTooEarly, "a place is lost as soon as the next leader lacks it"},
     {Mutant::kReadDoesNotWait, "a read doesn't wait for what it has seen"},
     {Mutant::kConfirmedOnce, "a read is confirmed by one of its partitions"},
     {Mutant::kSeveralMoments, "a transaction runs in one partition after the other"},
-    {Mutant::kFollowerAppliesCommitted, "a follower applies what isn't settled"},
+    {Mutant::kFollowerAppliesCommitted, "a follower applies what isn't resolved"},
     {Mutant::kFollowerAsksFormerLeader, "a follower asks a leader that isn't confirmed"},
     {Mutant::kFollowerAsksCommitted, "a follower asks how far its leader has committed"},
     {Mutant::kLinkedOnlyByReads, "it also asks what readers of several partitions saw, no more"},
@@ -126,7 +126,7 @@ std::string Describe(const Scenario& scenario, const Move& move) {
     case Move::Type::kAskLeader:
       return subject + " asks the leader of" + where + formers;
     case Move::Type::kReadAtFollower:
-      return subject + " reads at a follower that has settled " + entries;
+      return subject + " reads at a follower that has resolved " + entries;
     case Move::Type::kCommit:
       return subject + " has committed " + entries;
     case Move::Type::kElect:

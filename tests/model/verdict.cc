@@ -55,7 +55,7 @@ std::string Protocol::FindFault(const State& end) const {
 // is gone.
 std::string Protocol::FindUnfinished(const State& end) const {
   for (const Partition& partition : end.partitions) {
-    if (partition.settled < partition.log.length) return "a log is never settled";
+    if (partition.resolved < partition.log.length) return "a log is never resolved";
   }
   for (int i = 0; i < operations(); ++i) {
     const Operation& operation = end.operations[i];
@@ -76,20 +76,20 @@ std::string Protocol::FindUnfinished(const State& end) const {
 std::string Protocol::FindDifference(const State& end) const {
   State late = end;
   for (Partition& partition : late.partitions) {
-    partition.settled = 1;
+    partition.resolved = 1;
     partition.aborted_term = 0;
     partition.skipped = 0;
   }
   Progress(&late);
   for (int p = 0; p < kPartitions; ++p) {
     if (end.partitions[p].skipped != late.partitions[p].skipped) {
-      return "replicas don't agree about what is void";
+      return "replicas don't agree about what is aborted";
     }
   }
   for (int key = 0; key < kKeys; ++key) {
     const Partition& partition = end.partitions[kPartitionOf[key]];
     if (Memory(partition, partition.log, key) != FinalValue(end, key)) {
-      return "a leader remembers what isn't in force";
+      return "a leader remembers what isn't final";
     }
   }
   return "";
@@ -99,10 +99,10 @@ std::string Protocol::FindBrokenPromise(const State& end) const {
   for (int i = 0; i < operations(); ++i) {
     int entries = 0;
     for (int p = 0; p < kPartitions; ++p) entries += HasEntry(i, p);
-    const int in_force = CountFinal(end, i);
+    const int final_entries = CountFinal(end, i);
     const std::string name = request(i).name;
-    if (in_force != 0 && in_force != entries) return name + " is half done";
-    if (end.operations[i].answered && in_force != entries)
+    if (final_entries != 0 && final_entries != entries) return name + " is half done";
+    if (end.operations[i].answered && final_entries != entries)
       return name + " was answered and is lost";
   }
   return "";

@@ -23,24 +23,24 @@ constexpr raft::LogPosition kFirst{data::kInheritedIndex, data::kInheritedTerm};
 }  // namespace
 
 Children::Children(Node* node) : node_(node), maps_{node->lineage().FirstMap()} {
-  for (const data::Repartition& one : node->lineage().repartitions()) births_[one.id()];
+  for (const data::Repartition& one : node->lineage().repartitions()) starts_[one.id()];
 }
 
-Status Children::Settle() {
-  if (node_->options().mutant == Mutant::kStartNotResolved) return Status::Ok();
+Status Children::Recover() {
+  if (node_->options().mutant == Mutant::kStartNotRecovered) return Status::Ok();
   for (const data::Repartition& repartition : node_->lineage().repartitions()) {
     const Result<engine::StoredChange> stored =
-        engine::SettleChange(repartition, &node_->disks()->directories, node_->options().id,
-                             [](uint32_t id) { return std::to_string(id); });
+        engine::RecoverChange(repartition, &node_->disks()->directories, node_->options().id,
+                              [](uint32_t id) { return std::to_string(id); });
     RETURN_IF_ERROR(stored.status());
-    births_.at(repartition.id()) = {stored.value().has_ended, stored.value().is_done};
+    starts_.at(repartition.id()) = {stored.value().is_sealed, stored.value().is_done};
   }
   return Status::Ok();
 }
 
-bool Children::IsBequeathed(uint32_t group) const {
-  const data::Repartition* const end = node_->lineage().EndOf(group);
-  return end != nullptr && births_.at(end->id()).is_dealt;
+bool Children::IsHandedOff(uint32_t group) const {
+  const data::Repartition* const sealed_by = node_->lineage().RepartitionOf(group);
+  return sealed_by != nullptr && starts_.at(sealed_by->id()).is_dealt;
 }
 
 void Children::Switch() {
@@ -49,13 +49,13 @@ void Children::Switch() {
   };
   bool is_old = false;
   for (const data::Repartition& repartition : node_->lineage().repartitions()) {
-    ChildStart& start = births_.at(repartition.id());
+    ChildStart& start = starts_.at(repartition.id());
     start.has_switched |= start.is_dealt || std::ranges::any_of(repartition.children, is_led);
-    is_old |= start.has_switched && !map().HasEnded(repartition.parents.front().id);
+    is_old |= start.has_switched && !map().IsSealed(repartition.parents.front().id);
   }
   if (!is_old) return;
   maps_.push_back(node_->lineage().Map(
-      [this](const data::Repartition& one) { return births_.at(one.id()).has_switched; }));
+      [this](const data::Repartition& one) { return starts_.at(one.id()).has_switched; }));
 }
 
 std::vector<engine::Partition*> Children::ParentsOf(const data::Repartition& repartition) const {
@@ -66,7 +66,7 @@ std::vector<engine::Partition*> Children::ParentsOf(const data::Repartition& rep
 
 // ---- The end
 
-void Children::TryToEnd(const data::Repartition& repartition) {
+void Children::TryToSeal(const data::Repartition& repartition) {
   const std::vector<engine::Partition*> parents = ParentsOf(repartition);
   std::string bytes;
   AppendFields(&bytes, repartition);
@@ -79,8 +79,8 @@ void Children::TryToEnd(const data::Repartition& repartition) {
     if (!one->Admit({{}, {}, /*is_multi_partition=*/true}, requests, false).runs()) return;
   }
   for (engine::Partition* const one : parents) one->latches().Calm(kCalmMs);
-  using Kind = engine::Partition::EndObstacle::Kind;
-  const Kind obstacle = engine::Partition::WhyNotEnd(parents, repartition.id()).kind;
+  using Kind = engine::Partition::SealObstacle::Kind;
+  const Kind obstacle = engine::Partition::WhyNotSeal(parents, repartition.id()).kind;
   const Mutant mutant = node_->options().mutant;
   const bool is_ignored = (mutant == Mutant::kSealsWithIntents && obstacle == Kind::kDistributed) ||
                           (mutant == Mutant::kMergesApart && obstacle == Kind::kMembers);
@@ -89,7 +89,7 @@ void Children::TryToEnd(const data::Repartition& repartition) {
   (void)engine::LocalTxn::Execute(std::make_unique<engine::LocalTxn>(parents, parents[0]), requests,
                                   engine::Caller(), {}, &replies);
   for (engine::Partition* const one : parents) {
-    if (one->has_ended()) one->AfterEnd();
+    if (one->is_sealed()) one->AfterSeal();
   }
 }
 
@@ -97,23 +97,23 @@ void Children::TryToEnd(const data::Repartition& repartition) {
 
 bool Children::HasWork() const {
   return std::ranges::any_of(node_->lineage().repartitions(), [this](const auto& repartition) {
-    const ChildStart& start = births_.at(repartition.id());
-    data::SealRecord end;
-    return start.is_dealt ? start.is_at_work() : MayDeal(repartition, &end);
+    const ChildStart& start = starts_.at(repartition.id());
+    data::SealRecord seal;
+    return start.is_dealt ? start.is_at_work() : MayDeal(repartition, &seal);
   });
 }
 
 bool Children::NeedStoreOf(uint32_t group) const {
-  const data::Repartition* const end = node_->lineage().EndOf(group);
-  return end != nullptr && births_.at(end->id()).is_at_work();
+  const data::Repartition* const sealed_by = node_->lineage().RepartitionOf(group);
+  return sealed_by != nullptr && starts_.at(sealed_by->id()).is_at_work();
 }
 
 void Children::Step(Rng* rng) {
   const std::vector<data::Repartition>& all = node_->lineage().repartitions();
   const data::Repartition& repartition = all[rng->Below(all.size())];
-  ChildStart& start = births_.at(repartition.id());
+  ChildStart& start = starts_.at(repartition.id());
   if (!start.is_dealt) {
-    if (MayDeal(repartition, &start.end)) Deal(repartition, &start);
+    if (MayDeal(repartition, &start.seal)) Deal(repartition, &start);
     return;
   }
   if (!start.copies.empty() && (start.parent_states.empty() || rng->Chance(1, 2)))
@@ -123,16 +123,16 @@ void Children::Step(Rng* rng) {
            (node_->IsStored(one.id) || node_->options().mutant == Mutant::kCopiedEarly);
   };
   if (start.parent_states.empty() || !std::ranges::all_of(repartition.parents, has_all)) return;
-  Bear(&start, rng->Chance(1, 2) ? start.parent_states.begin()->first
-                                 : start.parent_states.rbegin()->first);
+  StartChildren(&start, rng->Chance(1, 2) ? start.parent_states.begin()->first
+                                          : start.parent_states.rbegin()->first);
 }
 
-bool Children::MayDeal(const data::Repartition& repartition, data::SealRecord* end) const {
+bool Children::MayDeal(const data::Repartition& repartition, data::SealRecord* seal) const {
   return std::ranges::all_of(ParentsOf(repartition), [&](engine::Partition* one) {
-    const bool is_early = node_->options().mutant == Mutant::kStartsEarly && one->has_ended();
-    if (!one->has_ended_for_good() && !is_early) return false;
+    const bool is_early = node_->options().mutant == Mutant::kStartsEarly && one->is_sealed();
+    if (!one->is_sealed_for_good() && !is_early) return false;
     const auto own = data::DecodeSeal(one->keyspace().OwnValue(data::SealName(one->slots().first)));
-    if (own.has_value()) *end = *own;
+    if (own.has_value()) *seal = *own;
     return own.has_value() && own->repartition == repartition;
   });
 }
@@ -146,14 +146,14 @@ void Children::Deal(const data::Repartition& repartition, ChildStart* start) {
     empty.push_back(node_->partition(child.id)->NewKeyspace());
   }
   for (auto& parent_state :
-       engine::DealOut(start->end, std::move(parent_states), std::move(empty))) {
+       engine::DealOut(start->seal, std::move(parent_states), std::move(empty))) {
     start->parent_states.emplace(start->parent_states.size(), std::move(parent_state));
   }
   start->is_dealt = true;
 }
 
-void Children::Bear(ChildStart* start, size_t which) {
-  const data::Repartition& repartition = start->end.repartition;
+void Children::StartChildren(ChildStart* start, size_t which) {
+  const data::Repartition& repartition = start->seal.repartition;
   engine::Partition::ParentState parent_state =
       std::move(start->parent_states.extract(which).mapped());
   engine::Partition* const child = node_->partition(repartition.children[which].id);
@@ -165,20 +165,20 @@ void Children::Bear(ChildStart* start, size_t which) {
   const bool forgets = node_->options().mutant == Mutant::kChildrenOfFounders;
   child->Inherit(
       std::move(parent_state),
-      forgets ? node_->options().founding : raft::DecodeMembership(start->end.membership).value());
+      forgets ? node_->options().founding : raft::DecodeMembership(start->seal.membership).value());
   node_->TellWaiting();
   start->copies.push_back(which);
 }
 
 void Children::Copy(ChildStart* start) {
-  const data::Share& child = start->end.repartition.children[start->copies.front()];
+  const data::Share& child = start->seal.repartition.children[start->copies.front()];
   start->copies.pop_front();
   std::vector<storage::Store*> from;
-  for (const data::Share& one : start->end.repartition.parents) {
+  for (const data::Share& one : start->seal.repartition.parents) {
     from.push_back(node_->StoreOf(one.id).get());
   }
   storage::Store* const store = node_->EndInheriting(child.id);
-  if (!data::InheritStore(start->end, from, child, store, [] { return true; }).ok()) node_->Die();
+  if (!data::InheritStore(start->seal, from, child, store, [] { return true; }).ok()) node_->Die();
 }
 
 }  // namespace holdfast::sim

@@ -23,16 +23,16 @@ class Children {
   explicit Children(Node* node);
 
   // At a start, before any store is open.
-  Status Settle();
+  Status Recover();
   // Whether its keys are dealt out. They aren't loaded at a start then.
-  bool IsBequeathed(uint32_t group) const;
+  bool IsHandedOff(uint32_t group) const;
 
   // By which the node passes requests on. Earlier ones stay.
   const engine::SlotMap& map() const { return maps_.back(); }
   // Takes the children into the map where this node knows that their parents have ended.
   void Switch();
   // Ends the parents, if this node leads them and nothing is in the way.
-  void TryToEnd(const data::Repartition& repartition);
+  void TryToSeal(const data::Repartition& repartition);
 
   bool HasWork() const;
   // One birth goes on, if it can.
@@ -44,7 +44,7 @@ class Children {
   struct ChildStart {
     bool is_dealt = false;
     bool has_switched = false;
-    data::SealRecord end = {};
+    data::SealRecord seal = {};
     // By child, until it is born; then it is among `copies` until its store is there.
     std::map<size_t, engine::Partition::ParentState> parent_states = {};
     std::deque<size_t> copies = {};
@@ -52,13 +52,13 @@ class Children {
   };
 
   std::vector<engine::Partition*> ParentsOf(const data::Repartition& repartition) const;
-  bool MayDeal(const data::Repartition& repartition, data::SealRecord* end) const;
+  bool MayDeal(const data::Repartition& repartition, data::SealRecord* seal) const;
   void Deal(const data::Repartition& repartition, ChildStart* start);
-  void Bear(ChildStart* start, size_t child);
+  void StartChildren(ChildStart* start, size_t child);
   void Copy(ChildStart* start);
 
   Node* const node_;
-  std::map<uint32_t, ChildStart> births_;  // by the id of the repartition
+  std::map<uint32_t, ChildStart> starts_;  // by the id of the repartition
   std::deque<engine::SlotMap> maps_;
 };
 

@@ -559,10 +559,10 @@ void Clients::AddStep(Request* request, linear::ListStep step) {
 }
 
 void Clients::Check() {
-  const linear::TransactionReport spread = linear::CheckTransactions(transactions_);
-  if (!spread.passed()) {
-    report_->Violation("transactions aren't strictly serializable: " + spread.faults[0].what +
-                       "\n" + spread.faults[0].explanation);
+  const linear::TransactionReport verdict = linear::CheckTransactions(transactions_);
+  if (!verdict.passed()) {
+    report_->Violation("transactions aren't strictly serializable: " + verdict.faults[0].what +
+                       "\n" + verdict.faults[0].explanation);
     return;
   }
   linear::Options options;

@@ -21,7 +21,7 @@ constexpr uint64_t kTxnAnswerUs = 150'000;  // then a step, or its answer, count
 constexpr uint64_t kTxnRetryUs = 20'000;
 constexpr int64_t kTxnPatienceMs = 1000;
 
-bool Decides(const TxnMessage& message) {
+bool Commits(const TxnMessage& message) {
   const auto* const commit = std::get_if<engine::TxnCommit>(&message.step);
   return commit != nullptr && commit->writes();
 }
@@ -83,7 +83,7 @@ void Distributed::Attempt(uint64_t id) {
   if (it == sent_.end()) return;
   Sent& sent = it->second;
   // As dispatch/pass_on.cc.
-  if (node_->map().HasEnded(sent.request.partition)) {
+  if (node_->map().IsSealed(sent.request.partition)) {
     return End(id, PeerReply::Bytes(engine::EncodeTxnAnswer({.verdict = TxnAnswer::Verdict::kNo})));
   }
   const raft::NodeId leader = node_->LeaderOf(sent.request.partition);
@@ -92,7 +92,7 @@ void Distributed::Attempt(uint64_t id) {
   const auto take = [from = node_->options().id, bytes = engine::EncodePeerRequest(sent.request)](
                         Node* at) { at->distributed()->Take(from, bytes); };
   world->Call(leader, take);
-  if (!Decides(*sent.request.txn) && rng_.Chance(1, 200)) world->Call(leader, take);
+  if (!Commits(*sent.request.txn) && rng_.Chance(1, 200)) world->Call(leader, take);
   world->After(kTxnAnswerUs, [id, attempt = ++sent.attempt](Node* node) {
     node->distributed()->Overdue(id, attempt);
   });
@@ -101,7 +101,7 @@ void Distributed::Attempt(uint64_t id) {
 void Distributed::Overdue(uint64_t id, uint64_t attempt) {
   const auto it = sent_.find(id);
   if (it == sent_.end() || it->second.attempt != attempt) return;
-  if (!Decides(*it->second.request.txn)) return Again(id);
+  if (!Commits(*it->second.request.txn)) return Again(id);
   const bool says_no = node_->options().mutant == Mutant::kLostCommitIsAbort;
   End(id, PeerReply::Error(says_no ? engine::kTryAgain : engine::kInDoubt));
 }
@@ -160,7 +160,7 @@ void Distributed::Take(raft::NodeId from, const std::string& bytes) {
   if (IsSkipped(*request.txn)) return yes();
   const bool is_early = (mutant == Mutant::kPreparedEarly &&
                          std::holds_alternative<engine::TxnPrepare>(request.txn->step)) ||
-                        (mutant == Mutant::kCommitsEarly && Decides(*request.txn));
+                        (mutant == Mutant::kCommitsEarly && Commits(*request.txn));
   if (is_early && partition->latches().Find(request.txn->id) != nullptr) yes();
   engine::RunRequest(partition, request, origin, answer);
 }
@@ -178,12 +178,12 @@ void Distributed::Distort(const TxnMessage& message, PeerReply* reply) const {
   const Mutant mutant = node_->options().mutant;
   const bool is_no = answer->verdict == TxnAnswer::Verdict::kNo;
   const bool only_reads =
-      std::holds_alternative<engine::TxnCommit>(message.step) && !Decides(message);
-  if ((mutant == Mutant::kReadsNotHeld && is_no && only_reads) ||
+      std::holds_alternative<engine::TxnCommit>(message.step) && !Commits(message);
+  if ((mutant == Mutant::kReadsNotLatched && is_no && only_reads) ||
       (mutant == Mutant::kPreparedUnlatched && is_no &&
        std::holds_alternative<engine::TxnPrepare>(message.step))) {
     answer->verdict = TxnAnswer::Verdict::kYes;
-  } else if (mutant == Mutant::kUndecidedIsNo && answer->verdict == TxnAnswer::Verdict::kTaken &&
+  } else if (mutant == Mutant::kPendingIsAbort && answer->verdict == TxnAnswer::Verdict::kTaken &&
              std::holds_alternative<engine::TxnCheck>(message.step)) {
     answer->verdict = TxnAnswer::Verdict::kNo;
   }

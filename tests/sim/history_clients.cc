@@ -13,7 +13,7 @@ constexpr uint64_t kKeepAgainUs = 50'000;
 constexpr size_t kBallastBytes = 50'000;
 
 // Of a request that has all partitions which it needs, and so goes to the leader of the first.
-Request Spread(std::vector<Command> commands) {
+Request MultiPartition(std::vector<Command> commands) {
   Request request;
   request.commands = std::move(commands);
   request.is_multi_partition = true;
@@ -102,7 +102,7 @@ void HistoryClients::Next() {
 void HistoryClients::Keep(size_t h, size_t step, int64_t opened, const std::string& cursor) {
   const Kept& kept = kept_[h];
   const bool fills = step > 0 && step <= kept.partitions.size();
-  Request request = Spread(
+  Request request = MultiPartition(
       {step == 0 ? kept.open : Command{"history", "ready", kept.prefix, std::to_string(opened)}});
   if (fills) {
     request = {};
@@ -165,7 +165,7 @@ void HistoryClients::WriteSome() {
     commands.push_back({"set", beside, std::string(kBallastBytes, 'b')});
     commands.push_back({"del", beside});
   }
-  Request request = Spread(std::move(commands));
+  Request request = MultiPartition(std::move(commands));
   std::set<uint32_t> partitions;
   for (const Command& command : request.commands) {
     partitions.insert(
@@ -198,7 +198,7 @@ void HistoryClients::Trim() {
   if (kept.asked.empty()) return;
   const uint64_t revision = kept.asked[rng_.Below(kept.asked.size())];
   Ask(LeaderAt(AnyMember(), 0),
-      Spread({{"history", "trim", kept.prefix, std::to_string(revision)}}),
+      MultiPartition({{"history", "trim", kept.prefix, std::to_string(revision)}}),
       [](const resp::Reply&) {});
 }
 
@@ -265,8 +265,8 @@ void HistoryClients::CheckReading(const Reading& reading, const Past& past) {
                                            : "keys as of " + std::to_string(reading.revision);
   report_->Violation(
       "node " + std::to_string(reading.node) + " has given other " + what +
-      " than are in force\n  given: " + (seen == reading.lines.end() ? "no more" : *seen) +
-      "\n  in force: " + (truth == right.end() ? "no more" : *truth));
+      " than are final\n  given: " + (seen == reading.lines.end() ? "no more" : *seen) +
+      "\n  final: " + (truth == right.end() ? "no more" : *truth));
 }
 
 }  // namespace holdfast::sim

@@ -53,7 +53,7 @@ void Lineage::Plan(std::vector<data::Share> parents, const std::vector<uint32_t>
   repartitions_.push_back({std::move(parents), std::move(children)});
 }
 
-const data::Repartition* Lineage::EndOf(uint32_t group) const {
+const data::Repartition* Lineage::RepartitionOf(uint32_t group) const {
   const auto it = std::ranges::find_if(
       repartitions_, [group](const data::Repartition& one) { return one.HasParent(group); });
   return it == repartitions_.end() ? nullptr : &*it;
@@ -66,21 +66,23 @@ std::vector<uint32_t> Lineage::ids() const {
 }
 
 engine::SlotMap Lineage::Map(absl::FunctionRef<bool(const data::Repartition&)> is_done) const {
-  std::set<uint32_t> ended;
-  std::set<uint32_t> unborn;
+  std::set<uint32_t> sealed;
+  std::set<uint32_t> unstarted;
   for (auto it = repartitions_.rbegin(); it != repartitions_.rend(); ++it) {
-    const auto has_ended = [&ended](const data::Share& child) { return ended.contains(child.id); };
-    const bool done = std::ranges::any_of(it->children, has_ended) || is_done(*it);
+    const auto is_sealed = [&sealed](const data::Share& child) {
+      return sealed.contains(child.id);
+    };
+    const bool done = std::ranges::any_of(it->children, is_sealed) || is_done(*it);
     for (const data::Share& one : done ? it->parents : it->children) {
-      (done ? ended : unborn).insert(one.id);
+      (done ? sealed : unstarted).insert(one.id);
     }
   }
   std::vector<engine::SlotMap::Row> rows;
   std::vector<engine::SlotMap::Row> idle;
   for (const data::Share& group : groups_) {
-    const bool has_ended = ended.contains(group.id);
-    (has_ended || unborn.contains(group.id) ? idle : rows)
-        .push_back({.id = group.id, .slots = group.slots(), .has_ended = has_ended});
+    const bool is_sealed = sealed.contains(group.id);
+    (is_sealed || unstarted.contains(group.id) ? idle : rows)
+        .push_back({.id = group.id, .slots = group.slots(), .is_sealed = is_sealed});
   }
   std::ranges::sort(rows, {}, [](const auto& row) { return row.slots.first; });
   const auto meta = static_cast<uint32_t>(groups_.size());

@@ -23,11 +23,11 @@ class Lineage {
   // Clients ask for keys of so many equal ranges of slots. No group has a part of one.
   uint32_t ranges() const { return ranges_; }
   uint32_t founded() const { return founded_; }
-  bool IsChild(uint32_t group) const { return group >= founded_; }
+  bool IsSuccessor(uint32_t group) const { return group >= founded_; }
   const std::vector<data::Share>& groups() const { return groups_; }
   const std::vector<data::Repartition>& repartitions() const { return repartitions_; }
   // The one that is to end this group; null: it stays.
-  const data::Repartition* EndOf(uint32_t group) const;
+  const data::Repartition* RepartitionOf(uint32_t group) const;
   std::vector<uint32_t> ids() const;
   // Who has the slots behind the repartitions that are done. One is, too, when a later one of its
   // children is.

@@ -25,8 +25,8 @@ void World::Machine::ExchangeLiveness() {
   std::vector<raft::NodeId> linked;
   for (const auto& machine : world_->machines_) linked.push_back(machine->id());
   liveness_->Tell(0, clock_.MonotonicMs(), std::move(groups), std::move(linked));
-  liveness_->Take(0, [this](raft::NodeId from, const transport::GroupLiveness& sign) {
-    node_->partition(sign.group)->replica()->NoteAlive(from, sign.leads);
+  liveness_->Take(0, [this](raft::NodeId from, const transport::GroupLiveness& role) {
+    node_->partition(role.group)->replica()->NoteAlive(from, role.leads);
   });
 }
 

@@ -51,7 +51,7 @@ void World::Move(uint32_t partition) {
 }
 
 // As cluster::Reshaper::ColocateLeaders.
-void World::PlaceTogether(uint32_t first, uint32_t second) {
+void World::ColocateCopies(uint32_t first, uint32_t second) {
   const cluster::Plans& plans = views_.back().plans;
   const std::vector<raft::NodeId> voters = plans.Of(first).voters;
   if (voters.empty() || (voters == plans.Of(second).voters && plans.IsGathered(first))) return;
@@ -175,7 +175,7 @@ void World::Machine::AskForCommitStatuses(uint32_t partition,
   };
   for (const raft::NodeId voter : record.voters) Call(voter, answer);
   // A child may end before it has reported its members. Real nodes have its fates from the shape.
-  if (record.voters.empty() && world_->truth_->map().HasEnded(partition)) {
+  if (record.voters.empty() && world_->truth_->map().IsSealed(partition)) {
     for (const auto& machine : world_->machines_) Call(machine->id(), answer);
   }
   node_->TellWaiting();  // what still waits then wants it again

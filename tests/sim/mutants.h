@@ -72,14 +72,14 @@ enum class Mutant : uint8_t {
   kPreparedUnlatched,  // or although the hold has ended
   kCommitsEarly,       // the others hear of a decision before it is committed
   kLostCommitIsAbort,  // a decision that isn't answered is taken for no
-  kUndecidedIsNo,      // a partition that asks takes "not yet" for no
+  kPendingIsAbort,     // a partition that asks takes "not yet" for no
   kForgottenEarly,     // a decision is forgotten before all know it
-  kReadsNotHeld,       // what only reads is answered although a hold has ended
+  kReadsNotLatched,    // what only reads is answered although a hold has ended
 
   // ---- Splits and merges.
   kStartsEarly,         // children take the keys before the end is committed
   kCopiedEarly,         // their stores are copied before those of the parents have the end
-  kStartNotResolved,    // a copy that a crash has interrupted isn't made again
+  kStartNotRecovered,   // a copy that a crash has interrupted isn't made again
   kSealsWithIntents,    // a group ends although distributed transactions wait there
   kChildrenOfFounders,  // children begin with the founding members
   kMergesApart,         // groups with different members are merged
@@ -104,7 +104,7 @@ inline bool IsOfMoves(Mutant mutant) {
          mutant == Mutant::kChildrenOfFounders || mutant == Mutant::kMergesApart;
 }
 inline bool IsOfDistributed(Mutant mutant) {
-  return (mutant >= Mutant::kPreparedEarly && mutant <= Mutant::kReadsNotHeld) ||
+  return (mutant >= Mutant::kPreparedEarly && mutant <= Mutant::kReadsNotLatched) ||
          mutant == Mutant::kSealsWithIntents;
 }
 inline bool IsOfSplits(Mutant mutant) {

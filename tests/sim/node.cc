@@ -97,7 +97,7 @@ Node::~Node() = default;
 
 Status Node::Boot() {
   ++disks_->boot;
-  RETURN_IF_ERROR(children_->Settle());
+  RETURN_IF_ERROR(children_->Recover());
   RETURN_IF_ERROR(OpenStores());
   storage::WalRecovery recovery;
   Result<std::vector<raft::Restored>> groups = Replay(&recovery);
@@ -140,7 +140,7 @@ Status Node::OpenStores() {
     const Result<uint64_t> left_at = data::ReadLeft(slot.store.get());
     RETURN_IF_ERROR(left_at.status());
     if (mutant_ != Mutant::kLeftForgotten) slot.left_at = left_at.value();
-    RETURN_IF_ERROR(FoundGroup(&slot, lineage().IsChild(p)));
+    RETURN_IF_ERROR(FoundGroup(&slot, lineage().IsSuccessor(p)));
   }
   return Status::Ok();
 }
@@ -152,7 +152,7 @@ Status Node::FoundGroup(Slot* slot, bool is_child) {
   Result<std::string> record = data::ReadMembership(slot->store.get());
   if (!record.ok()) return record.status();
   if (record.value().empty() && is_child) {
-    slot->membership = engine::MembersOfUnborn();
+    slot->membership = engine::MembersOfUnstarted();
     return Status::Ok();
   }
   if (record.value().empty()) {
@@ -255,8 +255,8 @@ Status Node::MakePartitions(std::vector<raft::Restored> groups) {
       partition.board = board_.get();
     }
     partition.keyspace = partition.new_keyspace();
-    if (children_->IsBequeathed(p)) {
-      partition.keyspace->NoteEnded();
+    if (children_->IsHandedOff(p)) {
+      partition.keyspace->NoteSealed();
     } else {
       RETURN_IF_ERROR(data::LoadKeyspace(slot.store.get(), partition.keyspace.get(), nullptr));
     }
@@ -341,7 +341,7 @@ void Node::Tick() {
   for (const Slot& slot : slots_) slot.partition->Tick();
   for (uint32_t p = 0; p < partitions(); ++p) {
     // Its store may never be written again; a real node frees the log when it deletes that.
-    if (children_->IsBequeathed(p)) log_->RemoveObsolete({{p, slots_[p].stored}});
+    if (children_->IsHandedOff(p)) log_->RemoveObsolete({{p, slots_[p].stored}});
   }
   // Leaders with clocks of their own close revisions, too.
   const int64_t third = clock().MonotonicMs() / 1500 % 3;

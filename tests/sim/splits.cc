@@ -23,10 +23,10 @@ void World::End(size_t number) {
   if (repaired_) return;
   const data::Repartition& repartition = lineage_.repartitions()[number];
   const uint32_t first = repartition.parents.front().id;
-  if (truth_->map().HasEnded(first)) return NextRepartition(number + 1);
-  if (has_moves() && repartition.merges()) PlaceTogether(first, repartition.parents.back().id);
+  if (truth_->map().IsSealed(first)) return NextRepartition(number + 1);
+  if (has_moves() && repartition.merges()) ColocateCopies(first, repartition.parents.back().id);
   if (Machine* const leader = Leader(first)) {
-    leader->Later(0, [&repartition](Node* node) { node->children()->TryToEnd(repartition); });
+    leader->Later(0, [&repartition](Node* node) { node->children()->TryToSeal(repartition); });
   }
   After(1 + rng_.Below(kTryUs), [this, number] { End(number); });
 }

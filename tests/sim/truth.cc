@@ -65,7 +65,7 @@ Truth::Truth(const Lineage* lineage, raft::Membership founding, Report* report)
   for (uint32_t p = 0; p < groups_.size(); ++p) {
     groups_[p].keyspace = EmptyKeyspace(lineage->groups()[p].slots(), &clock_);
     groups_[p].states.push_back(Hash64(Dump(*groups_[p].keyspace)));
-    groups_[p].memberships[0] = lineage->IsChild(p) ? engine::MembersOfUnborn() : founding;
+    groups_[p].memberships[0] = lineage->IsSuccessor(p) ? engine::MembersOfUnstarted() : founding;
     groups_[p].resolver = std::make_unique<txn::Resolver>(&board_, p);
   }
 }
@@ -151,8 +151,8 @@ void Truth::Watch(const Node& node) {
                       std::to_string(it->second));
       }
     }
-    if (raft.last_index() > 0 && lineage_->IsChild(p) && groups_[p].entries.empty()) {
-      return Violation(p, id, "is born, but its ancestors haven't ended");
+    if (raft.last_index() > 0 && lineage_->IsSuccessor(p) && groups_[p].entries.empty()) {
+      return Violation(p, id, "has started, but its parents aren't sealed");
     }
     known.durable = raft.durable_index();
     known.stored = node.stored_index(p);
@@ -238,7 +238,7 @@ bool Truth::Advance(uint32_t partition) {
     if (!verdict.ok() || verdict.value().open) return false;
     if (verdict.value().is_aborted) payload = payload.substr(0, verdict.value().final_bytes);
     if (!payload.empty()) {
-      if (group.has_ended) Violation(partition, raft::kNoNode, "goes on behind its end");
+      if (group.is_sealed) Violation(partition, raft::kNoNode, "goes on after its seal");
       const bool is_distributed = AppliesIntent(payload);
       (*report_)[Count::kDistributed] += is_distributed ? 1 : 0;
       const uint64_t before = is_distributed ? 0 : group.revision;
@@ -254,55 +254,55 @@ bool Truth::Advance(uint32_t partition) {
     }
   }
   group.states.push_back(state);
-  if (!group.has_ended && group.keyspace->has_ended()) MindEnd(partition);
+  if (!group.is_sealed && group.keyspace->is_sealed()) MindEnd(partition);
   return true;
 }
 
 void Truth::MindEnd(uint32_t partition) {
   Group& group = groups_[partition];
-  group.has_ended = true;
+  group.is_sealed = true;
   const std::string name = data::SealName(lineage_->groups()[partition].first);
-  const data::SealRecord end = data::DecodeSeal(group.keyspace->OwnValue(name)).value();
-  const auto has_ended = [this](const data::Repartition& repartition) {
+  const data::SealRecord seal = data::DecodeSeal(group.keyspace->OwnValue(name)).value();
+  const auto is_sealed = [this](const data::Repartition& repartition) {
     return std::ranges::all_of(repartition.parents,
-                               [this](const auto& one) { return groups_[one.id].has_ended; });
+                               [this](const auto& one) { return groups_[one.id].is_sealed; });
   };
   // A merge with others would lose the majorities that have the parents' entries.
-  if (raft::DecodeMembership(end.membership).value() !=
+  if (raft::DecodeMembership(seal.membership).value() !=
       std::prev(group.memberships.upper_bound(group.states.size() - 1))->second) {
-    Violation(partition, raft::kNoNode, "its heirs have other members than it had");
+    Violation(partition, raft::kNoNode, "its children have other members than it had");
   }
-  if (!has_ended(end.repartition)) return;
-  Bear(end);
-  map_ = lineage_->Map(has_ended);
-  const data::Repartition& done = end.repartition;
+  if (!is_sealed(seal.repartition)) return;
+  StartChildren(seal);
+  map_ = lineage_->Map(is_sealed);
+  const data::Repartition& done = seal.repartition;
   ++(*report_)[done.splits() ? Count::kSplits : done.merges() ? Count::kMerges : Count::kRenewals];
 }
 
-void Truth::Bear(const data::SealRecord& end) {
+void Truth::StartChildren(const data::SealRecord& seal) {
   std::vector<std::unique_ptr<data::Keyspace>> parents;
   std::vector<std::unique_ptr<data::Keyspace>> children;
   std::multiset<std::string> keys;
   uint64_t revision = 0;
-  for (const data::Share& one : end.repartition.parents) {
+  for (const data::Share& one : seal.repartition.parents) {
     Group& group = groups_[one.id];
     keys.merge(KeysOf(*group.keyspace));
     revision = std::max(revision, group.revision);
     parents.push_back(std::exchange(group.keyspace, EmptyKeyspace(one.slots(), &clock_)));
   }
-  for (const data::Share& one : end.repartition.children) {
+  for (const data::Share& one : seal.repartition.children) {
     children.push_back(std::move(groups_[one.id].keyspace));
   }
-  data::InheritKeyspaces(end, parents, children);
+  data::InheritKeyspaces(seal, parents, children);
   std::multiset<std::string> inherited;
   for (size_t i = 0; i < children.size(); ++i) {
-    const uint32_t id = end.repartition.children[i].id;
+    const uint32_t id = seal.repartition.children[i].id;
     Group& group = groups_[id];
     group.keyspace = std::move(children[i]);
     inherited.merge(KeysOf(*group.keyspace));
     group.revision = revision;
     group.revisions = RevisionsOf(*group.keyspace);
-    for (const data::Share& one : end.repartition.parents) {
+    for (const data::Share& one : seal.repartition.parents) {
       const std::map<uint16_t, uint64_t>& of_slots = groups_[one.id].slot_revisions;
       group.slot_revisions.insert(of_slots.begin(), of_slots.end());
     }
@@ -310,12 +310,12 @@ void Truth::Bear(const data::SealRecord& end) {
     first.index = data::kInheritedIndex;
     first.term = data::kInheritedTerm;
     group.states.push_back(Hash64(Dump(*group.keyspace)));
-    group.memberships[first.index] = raft::DecodeMembership(end.membership).value();
+    group.memberships[first.index] = raft::DecodeMembership(seal.membership).value();
     board_.AddTerm(id, first.index, first.term);
   }
   if (inherited != keys) {
-    Violation(end.repartition.id(), raft::kNoNode,
-              "heirs have other keys than their ancestors had");
+    Violation(seal.repartition.id(), raft::kNoNode,
+              "children have other keys than their parents had");
   }
 }
 
@@ -373,7 +373,7 @@ void Truth::CompareState(const Node& node) {
     const uint64_t applied = partition->applied_index();
     const bool idle_leader = partition->ready() && partition->memory_end() == applied;
     if (!partition->follows() && !idle_leader) continue;
-    if (partition->has_ended()) continue;               // its children may have taken the keys
+    if (partition->is_sealed()) continue;               // its children may have taken the keys
     if (applied >= groups_[p].states.size()) continue;  // a violation already
     const std::optional<std::string> state = node.DumpOf(p);
     if (!state.has_value()) continue;

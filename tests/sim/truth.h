@@ -48,7 +48,7 @@ class Truth {
     std::map<uint64_t, raft::NodeId> leaders;          // by term
     std::unique_ptr<data::Keyspace> keyspace;          // the state behind the last of `states`
     std::unique_ptr<txn::Resolver> resolver;           // what of the entries is in force
-    bool has_ended = false;
+    bool is_sealed = false;
     uint64_t revision = 0;                        // the last one given out
     std::map<std::string, uint64_t> revisions;    // by record key
     std::map<uint16_t, uint64_t> slot_revisions;  // the last one of clients' keys, by slot
@@ -72,7 +72,7 @@ class Truth {
   bool Advance(uint32_t partition);
   // Bears its children when all parents have ended.
   void MindEnd(uint32_t partition);
-  void Bear(const data::SealRecord& end);
+  void StartChildren(const data::SealRecord& seal);
   void CheckRevisions(uint32_t partition, const raft::Entry& entry, std::string_view payload,
                       bool is_distributed);
   void Violation(uint32_t partition, raft::NodeId node, const std::string& what);

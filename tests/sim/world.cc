@@ -589,8 +589,8 @@ void World::CheckBounds() {
     // go with the parent, which is never deleted here.
     const bool keeps_parent = std::ranges::any_of(lineage_.ids(), [&](uint32_t p) {
       const raft::Group& group = machine->node()->group(p);
-      return has_moves() && truth_->map().HasEnded(p) &&
-             !machine->node()->partition(p)->has_ended() &&
+      return has_moves() && truth_->map().IsSealed(p) &&
+             !machine->node()->partition(p)->is_sealed() &&
              group.last_index() > group.applied_index();
     });
     if (keeps_parent) continue;
@@ -626,7 +626,7 @@ std::string World::Describe() {
               std::to_string(partition->applied_index()) + ", stored " +
               std::to_string(machine->node()->stored_index(p)) +
               (partition->ready() ? ", ready" : "") + (partition->follows() ? ", follows" : "") +
-              (partition->has_ended() ? ", has ended" : "") +
+              (partition->is_sealed() ? ", has ended" : "") +
               (group.has_left() ? ", has left" : "") + (group.changing() ? ", changing;" : ";");
       list("voters", group.membership().voters);
       list("outgoing", group.membership().outgoing);

@@ -50,7 +50,7 @@ cluster::PartitionRecord MembersOf(const engine::Core& core, const engine::SlotM
   if (!record.voters.empty()) return record;
   const engine::SlotMap::Row* parent = nullptr;
   for (const engine::SlotMap::Row& other : core.engine().map().all()) {
-    const bool is_one = other.has_ended && other.id < row.id && other.slots.Has(row.slots.first);
+    const bool is_one = other.is_sealed && other.id < row.id && other.slots.Has(row.slots.first);
     if (is_one && (parent == nullptr || other.id > parent->id)) parent = &other;
   }
   return parent == nullptr ? record : MembersOf(core, *parent);

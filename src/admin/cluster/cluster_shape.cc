@@ -208,7 +208,7 @@ void ClusterEnd(engine::ExecContext& ctx) {
   if (ctx.args[3] == "DECLINE" && ParseUint64(ctx.args[4], &id) && id <= UINT32_MAX) {
     ctx.DeclineRepartition(static_cast<uint32_t>(id));
   } else if (ctx.args[3] == "FOR" && ReadFields(&in, &repartition)) {
-    ctx.EndPartitions(repartition);
+    ctx.SealPartitions(repartition);
   } else {
     return ctx.Error(engine::kSyntaxError);
   }

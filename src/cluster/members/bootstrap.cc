@@ -27,7 +27,7 @@ constexpr uint64_t kJoinMs = 10'000;
 // Nodes that dial this address are remembered for so long; they try at least every two seconds.
 constexpr uint64_t kCallerMs = 5000;
 constexpr size_t kMaxCallers = 16;
-constexpr size_t kMaxWorkspaces = 256;
+constexpr size_t kMaxAccepted = 256;
 // What this node waits for is logged when it changes, and else so often.
 constexpr uint64_t kRemindMs = 60'000;
 
@@ -115,7 +115,7 @@ class Bootstrap final : public transport::PeerHandler {
   void OnDown(transport::PeerLink& link, const Status& why) override {
     Seed* const seed = SeedOf(link);
     if (seed == nullptr) {
-      workspaces_.remove_if([&link](const auto& workspace) { return workspace.get() == &link; });
+      accepted_.remove_if([&link](const auto& caller) { return caller.get() == &link; });
       return;
     }
     const transport::Hello& self = credentials_.self;
@@ -172,9 +172,9 @@ class Bootstrap final : public transport::PeerHandler {
   }
 
   void Welcome(transport::AcceptedPeer accepted) {
-    if (workspaces_.size() == kMaxWorkspaces) return;  // it dials again
-    workspaces_.push_back(std::make_unique<transport::PeerLink>(
-        &loop_, ++links_, std::move(accepted), &link_options_, this));
+    if (accepted_.size() == kMaxAccepted) return;  // it dials again
+    accepted_.push_back(std::make_unique<transport::PeerLink>(&loop_, ++links_, std::move(accepted),
+                                                              &link_options_, this));
   }
 
   void SendState(transport::PeerLink& link) {
@@ -196,8 +196,8 @@ class Bootstrap final : public transport::PeerHandler {
     const raft::NodeId choice = complete ? ChooseFounder(nodes) : raft::kNoNode;
     if (choice != choice_) {
       choice_ = choice;
-      for (const auto& workspace : workspaces_) {
-        if (workspace->up()) SendState(*workspace);
+      for (const auto& caller : accepted_) {
+        if (caller->up()) SendState(*caller);
       }
     }
     nodes.front().choice = choice;
@@ -215,7 +215,7 @@ class Bootstrap final : public transport::PeerHandler {
   void Tick() {
     waited_ms_ += kBootstrapTickMs;
     reminded_ms_ += kBootstrapTickMs;
-    for (const auto& workspace : workspaces_) workspace->Tick(kBootstrapTickMs);
+    for (const auto& caller : accepted_) caller->Tick(kBootstrapTickMs);
     for (const auto& seed : seeds_) {
       seed->called_ms += kBootstrapTickMs;
       if (seed->link == nullptr) continue;
@@ -275,7 +275,7 @@ class Bootstrap final : public transport::PeerHandler {
   net::EventLoop loop_;
   uint64_t links_ = 0;
   std::vector<std::unique_ptr<Seed>> seeds_;
-  std::list<std::unique_ptr<transport::PeerLink>> workspaces_;  // nodes that have dialed this one
+  std::list<std::unique_ptr<transport::PeerLink>> accepted_;  // nodes that have dialed this one
   std::unique_ptr<transport::PeerListener> listener_;
   net::Timer ticker_;
   uint64_t waited_ms_ = 0;

@@ -151,19 +151,19 @@ std::optional<PossibleMove> RankMove(const Placing& placing, double share,
 }
 
 // Partitions that one node is to lead.
-struct LedTogether {
+struct Colocated {
   std::vector<PlacedPartition*> partitions;
   std::vector<const PlacementNode*> choices;
   const PlacementNode* leader = nullptr;
 };
 
-std::vector<LedTogether> LeadTogether(const std::vector<PlacementNode>& nodes, bool apart,
-                                      std::vector<PlacedPartition>* partitions) {
+std::vector<Colocated> GroupByLeader(const std::vector<PlacementNode>& nodes, bool apart,
+                                     std::vector<PlacedPartition>* partitions) {
   absl::flat_hash_map<raft::NodeId, const PlacementNode*> up;
   for (const PlacementNode& node : nodes) {
     if (node.state == PlaceState::kUp) up[node.id] = &node;
   }
-  std::vector<LedTogether> all;
+  std::vector<Colocated> all;
   std::map<std::vector<raft::NodeId>, size_t> by_voters;
   for (PlacedPartition& partition : *partitions) {
     const size_t at =
@@ -174,7 +174,7 @@ std::vector<LedTogether> LeadTogether(const std::vector<PlacementNode>& nodes, b
         if (up.contains(id)) all.back().choices.push_back(up[id]);
       }
     }
-    LedTogether& some = all[at];
+    Colocated& some = all[at];
     some.partitions.push_back(&partition);
     for (const PlacementNode* node : some.choices) {
       if (some.leader == nullptr && node->id == partition.leader) some.leader = node;
@@ -250,14 +250,14 @@ size_t EvenOut(const std::vector<PlacementNode>& nodes, std::vector<PlacedPartit
 void ChooseLeaders(const std::vector<PlacementNode>& nodes, bool apart,
                    std::vector<PlacedPartition>* partitions) {
   const bool moves = std::ranges::any_of(*partitions, &PlacedPartition::is_moving);
-  std::vector<LedTogether> all = LeadTogether(nodes, apart || moves, partitions);
+  std::vector<Colocated> all = GroupByLeader(nodes, apart || moves, partitions);
   absl::flat_hash_map<const PlacementNode*, size_t> led;
-  for (const LedTogether& some : all) led[some.leader] += some.partitions.size();
+  for (const Colocated& some : all) led[some.leader] += some.partitions.size();
   // Each change leaves two nodes more alike, so few passes are enough.
   constexpr int kMostPasses = 32;
   bool has_changed = true;
   for (int pass = 0; pass < kMostPasses && std::exchange(has_changed, false); ++pass) {
-    for (LedTogether& some : all) {
+    for (Colocated& some : all) {
       if (some.choices.empty() || (moves && some.leader != nullptr)) continue;
       led[some.leader] -= some.partitions.size();
       const PlacementNode* const best = std::ranges::min(some.choices, {}, [&](const auto* node) {
@@ -268,7 +268,7 @@ void ChooseLeaders(const std::vector<PlacementNode>& nodes, bool apart,
       led[best] += some.partitions.size();
     }
   }
-  for (const LedTogether& some : all) {
+  for (const Colocated& some : all) {
     for (PlacedPartition* partition : some.partitions) {
       partition->leader = some.leader == nullptr ? raft::kNoNode : some.leader->id;
     }

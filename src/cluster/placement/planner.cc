@@ -19,7 +19,7 @@ constexpr uint64_t kRoomOfFullDisk = uint64_t{1} << 20;
 // In percent; see NodeReport.
 constexpr uint32_t kBusyNode = 70;
 constexpr uint32_t kCalmNode = 50;
-constexpr uint32_t kMostSpread = 10;
+constexpr uint32_t kMostMultiPartition = 10;
 
 bool StaysInCluster(const PlacementNode& node) { return node.state < PlacementNode::State::kGone; }
 
@@ -114,7 +114,7 @@ bool AreLeadersApart(const View& view, const std::vector<PlacementNode>& nodes) 
   for (const PlacementNode& node : nodes) {
     if (node.state != PlacementNode::State::kUp) continue;
     const NodeReport& report = view.plans.reports.at(node.id);
-    if (report.spread > kMostSpread && report.busy >= kCalmNode / 2) return false;
+    if (report.multi_partition > kMostMultiPartition && report.busy >= kCalmNode / 2) return false;
     all += report.busy;
     is_busy |= report.busy >= kBusyNode;
   }

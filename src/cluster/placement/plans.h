@@ -43,11 +43,11 @@ struct Plan {
 struct NodeReport {
   uint32_t weight = 1;
   std::string zone;
-  uint32_t busy = 0;           // the busiest core's load over some minutes, in percent
-  uint32_t spread = 0;         // the percentage of multi-partition requests
-  uint64_t room = UINT64_MAX;  // CoreState::DiskRoom, to within a tenth
+  uint32_t busy = 0;             // the busiest core's load over some minutes, in percent
+  uint32_t multi_partition = 0;  // the percentage of multi-partition requests
+  uint64_t room = UINT64_MAX;    // CoreState::DiskRoom, to within a tenth
   static auto Fields(auto& self) {
-    return std::tie(self.weight, self.zone, self.busy, self.spread, self.room);
+    return std::tie(self.weight, self.zone, self.busy, self.multi_partition, self.room);
   }
   bool operator==(const NodeReport&) const = default;
 };

@@ -154,15 +154,18 @@ void Rebalancer::Tick(const engine::Core& core, bool disk_hangs) {
 
 void Rebalancer::Measure(Side* side, int64_t now_ms) {
   const engine::CoreStats& stats = *side->core->stats();
-  uint64_t spread_commands = stats.far_transactions;
+  uint64_t multi_partition_commands = stats.far_transactions;
   for (const auto& one : side->core->partitions())
-    spread_commands += one->load().transactions_spread;
+    multi_partition_commands += one->load().transactions_spread;
   const auto ms = static_cast<double>(now_ms - std::exchange(side->period_ms, now_ms));
   const double busy = GrowthOf(&side->turn_ns, stats.turn_ns) / 1e6 / ms;
-  const double spread = GrowthOf(&side->spread_commands, spread_commands) /
-                        std::max(1.0, GrowthOf(&side->commands, stats.commands_processed));
+  const double multi_partition =
+      GrowthOf(&side->multi_partition_commands, multi_partition_commands) /
+      std::max(1.0, GrowthOf(&side->commands, stats.commands_processed));
   side->busy = side->busy + (100 * std::min(1.0, busy) - side->busy) / kPeriodsOfMean;
-  side->spread = side->spread + (100 * std::min(1.0, spread) - side->spread) / kPeriodsOfMean;
+  side->multi_partition =
+      side->multi_partition +
+      (100 * std::min(1.0, multi_partition) - side->multi_partition) / kPeriodsOfMean;
 }
 
 void Rebalancer::ReportBytes(Side* side) {
@@ -185,13 +188,14 @@ void Rebalancer::ReportNode(Side* side) {
   const engine::Config& config = side->core->config();
   const NodeReport report{static_cast<uint32_t>(config.weight), config.zone,
                           static_cast<uint32_t>(busiest.busy),
-                          static_cast<uint32_t>(busiest.spread), side->core->DiskRoom()};
+                          static_cast<uint32_t>(busiest.multi_partition), side->core->DiskRoom()};
   const auto it = side->view->plans.reports.find(node_);
   if (it != side->view->plans.reports.end()) {
     const NodeReport& known = it->second;
-    const auto is_local = [](double a, double b) { return std::abs(a - b) < kLeastLoadChange; };
+    const auto is_close = [](double a, double b) { return std::abs(a - b) < kLeastLoadChange; };
     if (known.weight == report.weight && known.zone == report.zone &&
-        is_local(known.busy, report.busy) && is_local(known.spread, report.spread) &&
+        is_close(known.busy, report.busy) &&
+        is_close(known.multi_partition, report.multi_partition) &&
         IsAbout(known.room, report.room)) {
       return;
     }
@@ -283,7 +287,7 @@ bool Rebalancer::Gather(const engine::Core& core, const std::vector<uint32_t>& p
     if (wanted.node == raft::kNoNode) return true;
   }
   // Parents would count as copies that the node lacks.
-  std::erase_if(wanted.partitions, [this](uint32_t id) { return engine_->map().HasEnded(id); });
+  std::erase_if(wanted.partitions, [this](uint32_t id) { return engine_->map().IsSealed(id); });
   const size_t before = wanted.partitions.size();
   engine::AddPartitions(partitions, &wanted.partitions);
   const bool is_more = wanted.partitions.size() > before;

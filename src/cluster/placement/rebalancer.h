@@ -38,10 +38,10 @@ class Rebalancer {
     int64_t period_ms = 0;
     uint64_t turn_ns = 0;
     uint64_t commands = 0;
-    uint64_t spread_commands = 0;
+    uint64_t multi_partition_commands = 0;
     // Moving averages, in percent; see NodeReport. Any thread.
     std::atomic<double> busy{0};
-    std::atomic<double> spread{0};
+    std::atomic<double> multi_partition{0};
   };
 
   // Before the cores run.

@@ -7,21 +7,21 @@
 
 namespace holdfast::cluster {
 
-void RemoteGroups::Hear(raft::NodeId from, const transport::GroupLiveness& sign) {
-  Leader& leader = leaders_[sign.group];
-  if (sign.leads == 0 || sign.leads < leader.term) return;
-  leader = {from, sign.leads, core_->clock().MonotonicMs()};
-  core_->HearLeader(core_->FindPartition(sign.group), from);
+void RemoteGroups::Hear(raft::NodeId from, const transport::GroupLiveness& role) {
+  Leader& leader = leaders_[role.group];
+  if (role.leads == 0 || role.leads < leader.term) return;
+  leader = {from, role.leads, core_->clock().MonotonicMs()};
+  core_->HearLeader(core_->FindPartition(role.group), from);
 }
 
 void RemoteGroups::Announce(engine::Partition& partition) {
   constexpr size_t kMostPendingBytes = size_t{8} << 20;
   if (!partition.ready()) return;
-  const transport::GroupLiveness sign{partition.id(), partition.replica()->term()};
+  const transport::GroupLiveness role{partition.id(), partition.replica()->term()};
   // Only core 0 has links to all nodes.
-  const auto tell = [first = &core_->engine().core(0), sign] {
+  const auto tell = [first = &core_->engine().core(0), role] {
     first->transport()->Broadcast(transport::ItemKind::kNodeHeartbeat, kMostPendingBytes,
-                                  transport::EncodeLiveness({sign}), {});
+                                  transport::EncodeLiveness({role}), {});
   };
   core_->number() == 0 ? tell() : core_->Post(0, tell);
 }

@@ -32,7 +32,7 @@ class RemoteGroups {
   explicit RemoteGroups(engine::Core* core) : core_(core) {}
 
   // Takes what a node heartbeat says about a partition of this core.
-  void Hear(raft::NodeId from, const transport::GroupLiveness& sign);
+  void Hear(raft::NodeId from, const transport::GroupLiveness& role);
   // Sends a leader hint to all nodes, if this node leads the partition.
   void Announce(engine::Partition& partition);
   // Takes an item kAskCommitStatuses or kCommitStatuses. Not ok: the item is malformed.

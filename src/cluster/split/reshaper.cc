@@ -254,14 +254,14 @@ void Reshaper::Merge(uint32_t number, bool is_asked, Done done) {
       if (!is_asked && WasMoved(second->id)) {
         return Status::InvalidArgument("the next one has been moved meanwhile");
       }
-      RETURN_IF_ERROR(ColocateLeaders(share, *second));
+      RETURN_IF_ERROR(ColocateCopies(share, *second));
     }
     return shape->PlanMerge(share.id);
   };
   Add({"merged", number, plan, std::move(done)});
 }
 
-Status Reshaper::ColocateLeaders(const data::Share& first, const data::Share& second) {
+Status Reshaper::ColocateCopies(const data::Share& first, const data::Share& second) {
   if (cluster_ == nullptr) return Status::Ok();
   const View& view = cluster_->view(*core_);
   for (const auto& [id, node] : view.nodes) {

@@ -72,7 +72,7 @@ class Reshaper final : private engine::CommitListener {
     std::string obstacle = "this node doesn't hear from the cluster's leader";
   };
   // The progress in sealing the parents of a planned change whose first parent is led here.
-  struct Ending {
+  struct Sealing {
     int64_t since_ms = 0;
     int64_t opened_ms = 0;
     int64_t asked_ms = 0;           // when the other parent's leadership was last requested
@@ -100,7 +100,7 @@ class Reshaper final : private engine::CommitListener {
   void Add(Job job);
   // Takes the job's next step. False: the job is over, and answered.
   bool Advance(Job* job, Shape* next);
-  Status ColocateLeaders(const data::Share& first, const data::Share& second);
+  Status ColocateCopies(const data::Share& first, const data::Share& second);
   bool WasMoved(uint32_t id) const;
   std::string PinnedMs() const;
   // The first member that can't be reached, or whose disk hangs; kNoNode if there is none.
@@ -114,10 +114,10 @@ class Reshaper final : private engine::CommitListener {
   // The reason from Partition::WhyNotSeal; empty if the parents can be sealed now. Refuses new
   // latches for a while if only distributed transactions are in the way.
   std::string LookAtParents(uint32_t change, const std::vector<engine::Partition*>& parents,
-                            Ending* ending);
-  std::string TryToEnd(const data::Repartition& repartition);
+                            Sealing* sealing);
+  std::string TryToSeal(const data::Repartition& repartition);
   std::string WhyNotYet(uint32_t change, const std::vector<engine::Partition*>& parents,
-                        Ending* ending);
+                        Sealing* sealing);
   bool AllHaveLetGo(const Shape::Change& change) const;
   void BeginRound();
   void AwaitStores(const std::shared_ptr<Round>& round);
@@ -138,7 +138,7 @@ class Reshaper final : private engine::CommitListener {
   uint64_t written_ = 0;  // the last version that this node has written
   std::list<Job> jobs_;
   // The next three are by the change's id.
-  std::map<uint32_t, Ending> endings_;
+  std::map<uint32_t, Sealing> sealings_;
   std::map<uint32_t, int64_t> done_ms_;
   std::set<uint32_t> let_go_;
   std::weak_ptr<Round> round_;

@@ -17,11 +17,11 @@ constexpr int64_t kDividingMs = 20'000;
 // For so long the end waits for stores that have much to write.
 constexpr int64_t kFlushingMs = 1000;
 // After so long it is given up.
-constexpr int64_t kEndingMs = 5000;
+constexpr int64_t kSealingMs = 5000;
 constexpr int64_t kTransferMs = 200;
 // For so long no distributed transaction gets new slots, so that those which have some come to
 // their ends.
-constexpr int64_t kCalmForEndMs = 50;
+constexpr int64_t kCalmForSealMs = 50;
 // They may never end, so that is renewed only at the beginning of each second.
 constexpr int64_t kCalmPeriodMs = 1000;
 constexpr int64_t kCalmOfPeriodMs = 250;
@@ -54,7 +54,7 @@ struct Reshaper::Round {
 
 void Reshaper::MindChanges(Shape* next) {
   const auto is_gone = [this](const auto& one) { return shape_.FindChange(one.first) == nullptr; };
-  std::erase_if(endings_, is_gone);
+  std::erase_if(sealings_, is_gone);
   std::erase_if(done_ms_, is_gone);
   std::erase_if(let_go_, [this](uint32_t id) { return shape_.FindChange(id) == nullptr; });
   for (const Shape::Change& change : shape_.changes) {
@@ -77,48 +77,48 @@ void Reshaper::MindChanges(Shape* next) {
 void Reshaper::Drive(const data::Repartition& repartition, Shape* next) {
   const uint32_t first = repartition.parents.front().id;
   const uint32_t last = repartition.parents.back().id;
-  if (const auto it = endings_.find(repartition.id()); it != endings_.end()) {
+  if (const auto it = sealings_.find(repartition.id()); it != sealings_.end()) {
     if (it->second.has_declined) return next->Drop(repartition.id(), it->second.obstacle);
   }
   if (!engine_->Leads(first)) return;
   const int64_t now_ms = NowMs();
-  Ending& ending = endings_.try_emplace(repartition.id(), Ending{now_ms}).first->second;
-  if (!ending.busy.expired()) return;
-  if (ending.is_hopeless || now_ms - ending.since_ms >= kEndingMs) {
+  Sealing& sealing = sealings_.try_emplace(repartition.id(), Sealing{now_ms}).first->second;
+  if (!sealing.busy.expired()) return;
+  if (sealing.is_hopeless || now_ms - sealing.since_ms >= kSealingMs) {
     const auto busy = std::make_shared<char>();
-    ending.busy = busy;
+    sealing.busy = busy;
     const std::string id = std::to_string(repartition.id());
     return asker_.CallOn(first, *end_, {"CLUSTER", "END", std::to_string(first), "DECLINE", id},
                          [this, busy, id = repartition.id()](const resp::Reply& reply) {
-                           const auto it = endings_.find(id);
-                           if (it != endings_.end()) it->second.has_declined = !reply.is_error();
+                           const auto it = sealings_.find(id);
+                           if (it != sealings_.end()) it->second.has_declined = !reply.is_error();
                          });
   }
   if (repartitions_->shape().FindChange(repartition.id()) == nullptr) return;
-  if (ending.opened_ms == 0) ending.opened_ms = now_ms;
+  if (sealing.opened_ms == 0) sealing.opened_ms = now_ms;
   if (!engine_->Leads(last)) {
-    ending.obstacle = "the next one's leader doesn't come to the same node";
-    if (now_ms - ending.asked_ms < kTransferMs || cluster_ == nullptr) return;
-    ending.asked_ms = now_ms;
+    sealing.obstacle = "the next one's leader doesn't come to the same node";
+    if (now_ms - sealing.asked_ms < kTransferMs || cluster_ == nullptr) return;
+    sealing.asked_ms = now_ms;
     return asker_.Call({"CLUSTER", "TRANSFER", std::to_string(last), FormatId(node_)},
                        [](const resp::Reply&) {});
   }
-  if (cluster_ != nullptr && now_ms - ending.opened_ms < kOpeningMs) return;
-  ending.obstacle = TryToEnd(repartition);
+  if (cluster_ != nullptr && now_ms - sealing.opened_ms < kOpeningMs) return;
+  sealing.obstacle = TryToSeal(repartition);
 }
 
 std::string Reshaper::WhyNotYet(uint32_t change, const std::vector<engine::Partition*>& parents,
-                                Ending* ending) {
+                                Sealing* sealing) {
   for (engine::Partition* const one : parents) {
     const engine::Persister& persister = one->host()->core()->persister();
     if (!one->ready()) return "its leader has changed";
     if (persister.inherits(one)) return "its store is still being copied since the last time";
-    if (!one->keyspace().is_divided() && NowMs() - ending->opened_ms < kDividingMs) {
-      ending->since_ms = NowMs();
+    if (!one->keyspace().is_divided() && NowMs() - sealing->opened_ms < kDividingMs) {
+      sealing->since_ms = NowMs();
       return "its keys are still being divided";
     }
     if (!persister.IsAtRest(one) &&
-        NowMs() - std::max(ending->opened_ms, ending->since_ms) < kFlushingMs) {
+        NowMs() - std::max(sealing->opened_ms, sealing->since_ms) < kFlushingMs) {
       return "its store is behind";
     }
   }
@@ -145,20 +145,20 @@ std::string Reshaper::WhyNotYet(uint32_t change, const std::vector<engine::Parti
 }
 
 std::string Reshaper::LookAtParents(uint32_t change, const std::vector<engine::Partition*>& parents,
-                                    Ending* ending) {
-  using Kind = engine::Partition::EndObstacle::Kind;
-  auto [kind, why] = engine::Partition::WhyNotEnd(parents, change);
-  ending->is_hopeless = kind == Kind::kMembers;
+                                    Sealing* sealing) {
+  using Kind = engine::Partition::SealObstacle::Kind;
+  auto [kind, why] = engine::Partition::WhyNotSeal(parents, change);
+  sealing->is_hopeless = kind == Kind::kMembers;
   if (kind != Kind::kDistributed) return std::move(why);
-  if (NowMs() - ending->calm_ms >= kCalmPeriodMs) ending->calm_ms = NowMs();
-  if (NowMs() - ending->calm_ms + kCalmForEndMs <= kCalmOfPeriodMs) {
-    for (engine::Partition* const one : parents) one->latches().Calm(kCalmForEndMs);
+  if (NowMs() - sealing->calm_ms >= kCalmPeriodMs) sealing->calm_ms = NowMs();
+  if (NowMs() - sealing->calm_ms + kCalmForSealMs <= kCalmOfPeriodMs) {
+    for (engine::Partition* const one : parents) one->latches().Calm(kCalmForSealMs);
   }
   return std::move(why);
 }
 
-std::string Reshaper::TryToEnd(const data::Repartition& repartition) {
-  Ending& ending = endings_.at(repartition.id());
+std::string Reshaper::TryToSeal(const data::Repartition& repartition) {
+  Sealing& sealing = sealings_.at(repartition.id());
   const std::vector<engine::Partition*> parents = repartitions_->LockCoresOf(repartition.parents);
   std::string bytes;
   AppendFields(&bytes, repartition);
@@ -166,7 +166,7 @@ std::string Reshaper::TryToEnd(const data::Repartition& repartition) {
   const std::vector<std::string_view> args = {"CLUSTER", "END", id, "FOR", bytes};
   const std::vector<engine::Request> requests = {{end_, args, 0}};
   const engine::Origin origin{{0, asker_.id, 0}, {}, /*is_multi_partition=*/true};
-  std::string why = WhyNotYet(repartition.id(), parents, &ending);
+  std::string why = WhyNotYet(repartition.id(), parents, &sealing);
   for (size_t i = 0; i < parents.size() && why.empty(); ++i) {
     engine::Admission admission = parents[i]->Admit(origin, requests, /*passes_script=*/false);
     if (admission.runs()) continue;
@@ -174,7 +174,7 @@ std::string Reshaper::TryToEnd(const data::Repartition& repartition) {
     if (!admission.waits()) break;
     // The partition is kept free for a moment when it is this one's turn.
     auto busy = std::make_shared<char>();
-    ending.busy = busy;
+    sealing.busy = busy;
     auto again = [this, there = parents[i]->host()->core(), busy = std::move(busy)]() mutable {
       busy.reset();
       there->Post(0, [this] { Tick(); });
@@ -183,16 +183,16 @@ std::string Reshaper::TryToEnd(const data::Repartition& repartition) {
   }
   if (why.empty()) {
     for (engine::Partition* const one : parents) one->runs().line().NoteCame(origin);
-    why = LookAtParents(repartition.id(), parents, &ending);
+    why = LookAtParents(repartition.id(), parents, &sealing);
   }
   if (why.empty()) {
     std::vector<std::string> replies;
     (void)engine::LocalTxn::Execute(std::make_unique<engine::LocalTxn>(parents, parents[0]),
                                     requests, engine::Caller(), {}, &replies);
-    why = parents[0]->has_ended() ? "its leader has changed" : "it is busy";
+    why = parents[0]->is_sealed() ? "its leader has changed" : "it is busy";
     for (engine::Partition* const one : parents) {
       one->host()->core()->AtOwner([one](engine::Core&) {
-        if (one->has_ended()) one->AfterEnd();
+        if (one->is_sealed()) one->AfterSeal();
       });
     }
   }
@@ -222,7 +222,8 @@ void Reshaper::BeginRound() {
     if (is_due && !let_go_.contains(id)) round->changes.push_back(id);
   }
   // A node that is away would need snapshots of all partitions, and has to let go as well.
-  if (round->changes.empty() || FindAbsent() != raft::kNoNode || !repartitions_->IsSettled())
+  if (round->changes.empty() || FindAbsent() != raft::kNoNode ||
+      !repartitions_->HaveChildrenStarted())
     return;
   round_ = round;
   round_at_ms_ = now_ms + kLetGoMs / 4;

@@ -14,11 +14,11 @@ std::map<uint32_t, Stamp> EndsOf(const Inheritance& inheritance,
   std::map<uint32_t, Stamp> ends;
   const std::vector<History>& all = inheritance.map().histories.all;
   for (size_t position = 0; position < all.size(); ++position) {
-    Stamp& seal = ends[all[position].id];
+    Stamp& end = ends[all[position].id];
     for (size_t i = 0; i < parents.size(); ++i) {
       const auto it = parents[i]->loaded_ends.find(inheritance.HistoryIn(i, position));
       if (it == parents[i]->loaded_ends.end()) continue;
-      seal = {std::max(seal.revision, it->second.revision), std::max(seal.ms, it->second.ms), 0};
+      end = {std::max(end.revision, it->second.revision), std::max(end.ms, it->second.ms), 0};
     }
   }
   return ends;

@@ -109,11 +109,11 @@ class ChildWriter {
     return batch_.bytes() + receipt_bytes_ < kBatchBytes ? Status::Ok() : Write();
   }
 
-  Status ForEach(size_t parent, std::string_view begin, std::string_view seal,
+  Status ForEach(size_t parent, std::string_view begin, std::string_view end,
                  absl::FunctionRef<Status(std::string_view, std::string_view)> take) {
     Status status;
     RETURN_IF_ERROR(
-        parents_[parent]->Scan(begin, seal, [&](std::string_view key, std::string_view value) {
+        parents_[parent]->Scan(begin, end, [&](std::string_view key, std::string_view value) {
           status = take(key, value);
           if (status.ok()) status = WriteIfFull();
           return status.ok();
@@ -124,11 +124,11 @@ class ChildWriter {
   // Records that begin with kind, slot and database.
   Status CopyKeys(size_t parent, char kind) {
     std::string begin(1, kind);
-    std::string seal(1, kind);
+    std::string end(1, kind);
     AppendFixed16BE(&begin, child_.first);
-    AppendFixed16BE(&seal, static_cast<uint16_t>(child_.last + 1));
+    AppendFixed16BE(&end, static_cast<uint16_t>(child_.last + 1));
     std::string moved;
-    return ForEach(parent, begin, seal, [&](std::string_view key, std::string_view value) {
+    return ForEach(parent, begin, end, [&](std::string_view key, std::string_view value) {
       if (key.size() < kMetaKeyPrefix) return Status::Corruption("a record's key is damaged");
       const auto database = inheritance_.DatabaseOf(parent, LoadFixed32BE(key.data() + 3));
       if (!database.has_value()) return Status::Ok();

@@ -9,7 +9,7 @@
 namespace holdfast::data {
 namespace {
 
-constexpr std::string_view kEndWord = "ends";
+constexpr std::string_view kSealWord = "ends";
 
 std::string NameInSlot(uint16_t slot, std::string_view word) {
   std::string name;
@@ -37,10 +37,10 @@ bool Repartition::IsSound() const {
          parents.back().last == children.back().last;
 }
 
-std::string SealName(uint16_t first_slot) { return NameInSlot(first_slot, kEndWord); }
+std::string SealName(uint16_t first_slot) { return NameInSlot(first_slot, kSealWord); }
 
 bool IsSealName(std::string_view name) {
-  return name.size() == sizeof(uint16_t) + kEndWord.size() && name.ends_with(kEndWord);
+  return name.size() == sizeof(uint16_t) + kSealWord.size() && name.ends_with(kSealWord);
 }
 
 std::string DeclinedName(uint16_t first_slot) { return NameInSlot(first_slot, "declines"); }
@@ -64,7 +64,7 @@ std::optional<SealRecord> DecodeSeal(std::string_view value) {
 
 std::optional<SealRecord> SealIn(std::string_view payload) {
   std::optional<SealRecord> seal;
-  if (payload.find(kEndWord) == std::string_view::npos) return seal;
+  if (payload.find(kSealWord) == std::string_view::npos) return seal;
   // Whoever applies the entry finds what is damaged.
   (void)ForEachEffect(payload, [&seal](const Effect& effect) {
     if (effect.database == kOwnDatabase && IsSealName(effect.key)) seal = DecodeSeal(effect.value);

@@ -32,7 +32,7 @@ void ChangePolls::Tick(int64_t now_ms) {
       core_->engine().counters().tracking_clients.load() > 0 && core_->AllRead(kProtocolWithPlans);
   if (!is_wanted && polls_.empty()) return;
   for (auto it = polls_.begin(); it != polls_.end();) {
-    const bool is_over = !it->second.is_asked && core_->engine().map().HasEnded(it->first);
+    const bool is_over = !it->second.is_asked && core_->engine().map().IsSealed(it->first);
     is_over ? (void)polls_.erase(it++) : (void)++it;
   }
   const SlotMap& map = core_->engine().map();

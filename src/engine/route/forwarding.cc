@@ -304,8 +304,8 @@ raft::NodeId Forwarding::LeaderOf(uint32_t partition) const {
   return leader == core_->engine().identity().node_id ? raft::kNoNode : leader;
 }
 
-bool Forwarding::HasEnded(uint32_t partition) const {
-  return core_->engine().map().HasEnded(partition);
+bool Forwarding::IsSealed(uint32_t partition) const {
+  return core_->engine().map().IsSealed(partition);
 }
 
 void Forwarding::PassOn(RoutedRequests requests) {
@@ -363,7 +363,7 @@ void Forwarding::CatchUp(uint32_t partition, absl::AnyInvocable<void()> then) {
     auto tell = [&there, home, then = std::move(then)]() mutable {
       there.Post(home, std::move(then));
     };
-    if (engine->map().Find(partition) == nullptr || engine->map().HasEnded(partition)) {
+    if (engine->map().Find(partition) == nullptr || engine->map().IsSealed(partition)) {
       there.tracking().EverythingChanged();
       tell();
     } else if (own->has_copy() || !there.AllRead(kProtocolWithPlans)) {

@@ -82,7 +82,7 @@ class Forwarding final : public RouterHost {
   int64_t RetryTimeoutMs() const override;
   bool Leads(uint32_t partition) const override;
   raft::NodeId LeaderOf(uint32_t partition) const override;
-  bool HasEnded(uint32_t partition) const override;
+  bool IsSealed(uint32_t partition) const override;
   void PassOn(RoutedRequests requests) override;
   uint64_t LinkTo(raft::NodeId node) const override;
   bool Send(uint64_t link, transport::ItemKind kind, std::string_view bytes,

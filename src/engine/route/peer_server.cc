@@ -99,7 +99,7 @@ Status PeerServer::OnRequest(uint64_t link, std::string_view bytes) {
   Caller* caller = CallerOf(link);
   const uint64_t id = caller->id;
   if (engine->map().Find(request.partition) == nullptr ||
-      engine->map().HasEnded(request.partition)) {
+      engine->map().IsSealed(request.partition)) {
     PeerReply reply;
     reply.outcome = PeerOutcome::kNotLeader;
     reply.id = request.id;

@@ -234,10 +234,10 @@ void Router::Pump(uint32_t partition) {
   while (true) {
     const bool here = host_->Leads(partition);
     const raft::NodeId leader = here ? raft::kNoNode : host_->LeaderOf(partition);
-    const bool has_ended = !here && host_->HasEnded(partition);
-    if (!here && leader == raft::kNoNode && !has_ended) break;
+    const bool is_sealed = !here && host_->IsSealed(partition);
+    if (!here && leader == raft::kNoNode && !is_sealed) break;
     WatchFormerLeader(&lane, leader);
-    if (has_ended && lane.sent > 0) {
+    if (is_sealed && lane.sent > 0) {
       // They will be refused, and what is outstanding may wait for their transactions' other slots.
       Requests steps;
       TakeTxnSteps(&lane.back, &steps);
@@ -268,7 +268,7 @@ void Router::Pump(uint32_t partition) {
       BeginFence(partition);
       break;
     }
-    if (has_ended) {
+    if (is_sealed) {
       if (lane.sent == lane.sent_blocking) PassOn(partition);
       break;
     }
@@ -556,7 +556,7 @@ void Router::LeaderChanged(uint32_t partition) {
 void Router::MapChanged() {
   for (const auto& [p, lane] : lanes_) LeaderChanged(p);
   std::erase_if(lanes_, [this](const auto& one) {
-    return !one.second.busy && host_->HasEnded(one.first) && !host_->Leads(one.first);
+    return !one.second.busy && host_->IsSealed(one.first) && !host_->Leads(one.first);
   });
 }
 

@@ -96,9 +96,9 @@ class RouterHost {
   virtual bool Leads(uint32_t partition) const = 0;
   // The node that leads the partition, as far as is known; 0: unknown.
   virtual raft::NodeId LeaderOf(uint32_t partition) const = 0;
-  // Others have the partition's slots now (SlotMap::HasEnded), and get these requests. None of
+  // Others have the partition's slots now (SlotMap::IsSealed), and get these requests. None of
   // them has been executed since it was submitted or came back.
-  virtual bool HasEnded(uint32_t /*partition*/) const { return false; }
+  virtual bool IsSealed(uint32_t /*partition*/) const { return false; }
   virtual void PassOn(RoutedRequests /*requests*/) {}
   // The link to send to a node by; 0: none is up.
   virtual uint64_t LinkTo(raft::NodeId node) const = 0;
@@ -207,7 +207,7 @@ class Router {
   void LinkDown(uint64_t link);
   // Leads(partition) or LeaderOf(partition) has changed.
   void LeaderChanged(uint32_t partition);
-  // HasEnded has changed. Not inside another call.
+  // IsSealed has changed. Not inside another call.
   void MapChanged();
   // Deadlines and retries; at least every second. Returns when it wants to be called again at the
   // latest; 0: no wish.

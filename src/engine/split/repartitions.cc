@@ -36,10 +36,10 @@ Repartitions::Repartitions(Engine* engine, const StoredShape& stored)
       shape_(stored.known),
       wanted_(stored.known),
       timer_(&core_->loop()) {
-  for (const Shape::Change& change : stored.in_force.changes) {
-    ChildStart& start = births_[change.repartition.id()];
+  for (const Shape::Change& change : stored.effective.changes) {
+    ChildStart& start = starts_[change.repartition.id()];
     start.has_switched = change.is_done;
-    if (stored.bequeathed.contains(change.repartition.parents.front().id)) {
+    if (stored.handed_off.contains(change.repartition.parents.front().id)) {
       start.stage = ChildStart::Stage::kOver;
     }
   }
@@ -49,7 +49,7 @@ Repartitions::Repartitions(Engine* engine, const StoredShape& stored)
 void Repartitions::Begin(storage::AppliedIndexes gone) {
   if (!gone.empty()) core_->log().RemoveObsolete(std::move(gone));
   raft::Restored nothing;
-  nothing.membership = MembersOfUnborn();
+  nothing.membership = MembersOfUnstarted();
   const SlotMap::Row& row = engine_->map().Get(UINT32_MAX);
   tombstone_ = core_->MakeClosed(std::make_unique<Partition>(engine_->OptionsOf(row)),
                                  engine_->GroupConfigOf(row.id), std::move(nothing));
@@ -60,10 +60,10 @@ void Repartitions::Begin(storage::AppliedIndexes gone) {
     for (const data::Share& child : change.repartition.children) {
       PartitionStanding& standing = *engine_->map().Get(child.id).standing;
       standing.awaits_start = !standing.has_copy() &&
-                              births_.at(change.repartition.id()).stage != ChildStart::Stage::kOver;
+                              starts_.at(change.repartition.id()).stage != ChildStart::Stage::kOver;
     }
   }
-  if (!births_.empty()) Wake();
+  if (!starts_.empty()) Wake();
 }
 
 Repartitions::~Repartitions() {
@@ -83,13 +83,13 @@ void Repartitions::Wake() {
 }
 
 bool Repartitions::HasSwitched(uint32_t change) const {
-  const auto it = births_.find(change);
-  return it != births_.end() && it->second.has_switched;
+  const auto it = starts_.find(change);
+  return it != starts_.end() && it->second.has_switched;
 }
 
 void Repartitions::TellCommitStatuses(Shape::Change* change) const {
-  const auto it = births_.find(change->repartition.id());
-  const bool has_seen = it != births_.end() && it->second.has_switched &&
+  const auto it = starts_.find(change->repartition.id());
+  const bool has_seen = it != starts_.end() && it->second.has_switched &&
                         it->second.stage != ChildStart::Stage::kAwaited;
   if (!has_seen || !change->commit_statuses.empty()) return;
   for (const data::Share& parent : change->repartition.parents) {
@@ -106,12 +106,12 @@ void Repartitions::HearCommitStatuses(const Shape::Change& change) {
   core_->TellWaiting();
 }
 
-bool Repartitions::IsSettled() const {
+bool Repartitions::HaveChildrenStarted() const {
   const auto awaits = [this](const data::Share& child) {
     return engine_->map().Get(child.id).standing->awaits_start.load();
   };
   return std::ranges::none_of(shape_.changes, [&](const Shape::Change& change) {
-    const ChildStart& start = births_.at(change.repartition.id());
+    const ChildStart& start = starts_.at(change.repartition.id());
     return start.is_at_work() ||
            (start.has_switched && std::ranges::any_of(change.repartition.children, awaits));
   });
@@ -119,7 +119,7 @@ bool Repartitions::IsSettled() const {
 
 uint64_t Repartitions::PlannedBytes(uint32_t change) const {
   uint64_t bytes = 0;
-  for (const auto& [id, start] : births_) {
+  for (const auto& [id, start] : starts_) {
     if (id <= change && start.stage == ChildStart::Stage::kAwaited && !start.has_switched)
       bytes += start.bytes;
   }
@@ -155,7 +155,7 @@ void Repartitions::Look() {
   bool switches = false;
   bool is_busy = wanted_.version > shape_.version;
   for (const Shape::Change& change : shape_.changes) {
-    ChildStart& start = births_.at(change.repartition.id());
+    ChildStart& start = starts_.at(change.repartition.id());
     if (!change.commit_statuses.empty() && !std::exchange(start.has_commit_statuses, true))
       HearCommitStatuses(change);
     Advance(change.repartition, &start);
@@ -168,7 +168,7 @@ void Repartitions::Look() {
   counts_.open = shape_.changes.size();
   if (MayOpen()) Open();
   FreeRelics();
-  if (is_busy || !births_.empty() || !relics_.empty()) {
+  if (is_busy || !starts_.empty() || !relics_.empty()) {
     timer_.Start(is_busy ? kBusyLookMs : kIdleLookMs, 0, [this] { Wake(); });
   }
 }
@@ -181,7 +181,7 @@ bool Repartitions::MayOpen() const {
     return start.second.is_at_work() && wanted_.FindChange(start.first) == nullptr;
   };
   return wanted_.version > shape_.version && !is_opening_ && !core_->draining() &&
-         core_->clock().MonotonicMs() >= open_at_ms_ && std::ranges::none_of(births_, holds_back);
+         core_->clock().MonotonicMs() >= open_at_ms_ && std::ranges::none_of(starts_, holds_back);
 }
 
 uint32_t Repartitions::ChooseCore(const Shape& shape, const data::Share& share,
@@ -252,7 +252,7 @@ void Repartitions::Adopt(
     for (const auto& [id, row] : fresh) {
       if (row.core != there.number()) continue;
       raft::Restored nothing;
-      nothing.membership = MembersOfUnborn();
+      nothing.membership = MembersOfUnstarted();
       uint64_t records = 0;
       const Status status =
           engine_->LoadPartition(row, std::move(stores->at(id)), std::move(nothing), &records);
@@ -264,9 +264,9 @@ void Repartitions::Adopt(
   engine_->Gather<bool>(*core_, load, [this, shape, fresh](const std::vector<bool>&) {
     is_opening_ = false;
     shape_ = shape;
-    std::erase_if(births_, [this](auto& one) { return shape_.FindChange(one.first) == nullptr; });
+    std::erase_if(starts_, [this](auto& one) { return shape_.FindChange(one.first) == nullptr; });
     for (const Shape::Change& change : shape_.changes) {
-      births_[change.repartition.id()].has_switched |= change.is_done;
+      starts_[change.repartition.id()].has_switched |= change.is_done;
       const SlotMap::Row& old = engine_->map().Get(change.repartition.parents.front().id);
       for (const data::Share& child : change.repartition.children) {
         if (!fresh.contains(child.id)) continue;
@@ -284,7 +284,7 @@ void Repartitions::Adopt(
 void Repartitions::Publish(const Rows& fresh) {
   const SlotMap& before = engine_->map();
   Shape shape = shape_;
-  for (const auto& [id, start] : births_) {
+  for (const auto& [id, start] : starts_) {
     if (!start.has_switched) continue;
     const data::Repartition repartition = shape.FindChange(id)->repartition;
     shape.Finish(id);

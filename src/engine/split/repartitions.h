@@ -29,7 +29,7 @@ namespace holdfast::engine {
 
 // Deals the parents' state out, and returns the state of each child. `empty`: a new keyspace for
 // each child. Any thread.
-std::vector<Partition::ParentState> DealOut(const data::SealRecord& end,
+std::vector<Partition::ParentState> DealOut(const data::SealRecord& seal,
                                             std::vector<Partition::ParentState> parent_states,
                                             std::vector<std::unique_ptr<data::Keyspace>> empty);
 
@@ -56,7 +56,7 @@ class Repartitions {
   // seals.
   void TellCommitStatuses(Shape::Change* change) const;
   // Whether no child still waits for state from this node's parents.
-  bool IsSettled() const;
+  bool HaveChildrenStarted() const;
   // The bytes of disk that running copies may yet take. Any thread.
   uint64_t disk_claim() const { return disk_claim_.load(std::memory_order_relaxed); }
   // The bytes of disk that the planned changes up to this one will take for their copies.
@@ -84,9 +84,9 @@ class Repartitions {
     Stage stage = Stage::kAwaited;
     bool has_switched = false;
     bool has_commit_statuses = false;
-    int64_t ended_ms = 0;  // when this node learned of the seals; monotonic
-    uint64_t bytes = 0;    // the size of the parents' stores
-    data::SealRecord end = {};
+    int64_t sealed_ms = 0;  // when this node learned of the seals; monotonic
+    uint64_t bytes = 0;     // the size of the parents' stores
+    data::SealRecord seal = {};
     std::vector<Partition::ParentState> parent_states = {};  // dealt out: one for each child
     size_t copies = 0;                                       // copies of stores that are running
     bool is_at_work() const { return stage != Stage::kAwaited && stage != Stage::kOver; }
@@ -102,8 +102,8 @@ class Repartitions {
   // ---- repartitions_start.cc
   void Advance(const data::Repartition& repartition, ChildStart* start);
   void Deal(const std::vector<Partition*>& parents, ChildStart* start);
-  void Bear(Core& there, const data::SealRecord& end, const data::Share& share,
-            Partition::ParentState parent_state, Stores parents);
+  void StartChild(Core& there, const data::SealRecord& seal, const data::Share& share,
+                  Partition::ParentState parent_state, Stores parents);
   void Copied(uint32_t change);
   bool MaySwitch(const data::Repartition& repartition, ChildStart* start) const;
   // ---- repartitions.cc
@@ -125,7 +125,7 @@ class Repartitions {
   Shape wanted_;
   bool is_opening_ = false;
   int64_t open_at_ms_ = 0;                 // the next attempt after a failure; monotonic
-  std::map<uint32_t, ChildStart> births_;  // for each change of shape_
+  std::map<uint32_t, ChildStart> starts_;  // for each change of shape_
   std::deque<Relic> relics_;
   Core::Closed tombstone_;  // the placeholder for all deleted groups
   Counts counts_;

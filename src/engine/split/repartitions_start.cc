@@ -20,13 +20,13 @@ constexpr int64_t kHopeMs = 5000;
 
 }  // namespace
 
-std::vector<Partition::ParentState> DealOut(const data::SealRecord& end,
+std::vector<Partition::ParentState> DealOut(const data::SealRecord& seal,
                                             std::vector<Partition::ParentState> parent_states,
                                             std::vector<std::unique_ptr<data::Keyspace>> empty) {
   std::vector<std::unique_ptr<data::Keyspace>> keyspaces;
   for (Partition::ParentState& parent_state : parent_states)
     keyspaces.push_back(std::move(parent_state.keyspace));
-  data::InheritKeyspaces(end, keyspaces, empty);
+  data::InheritKeyspaces(seal, keyspaces, empty);
   if (parent_states.size() > 1) parent_states[0].served.Merge(parent_states[1].served);
   std::vector<Partition::ParentState> dealt;
   for (size_t i = 0; i < empty.size(); ++i) {
@@ -34,7 +34,7 @@ std::vector<Partition::ParentState> DealOut(const data::SealRecord& end,
         dealt.emplace_back(Partition::ParentState{std::move(empty[i]), parent_states[0].served});
     own.is_leaders = std::ranges::all_of(parent_states, &Partition::ParentState::is_leaders);
     for (Partition::ParentState& parent_state : parent_states) {
-      own.watches.TakeFrom(&parent_state.watches, end.repartition.children[i].slots());
+      own.watches.TakeFrom(&parent_state.watches, seal.repartition.children[i].slots());
     }
   }
   return dealt;
@@ -56,28 +56,28 @@ void Repartitions::Advance(const data::Repartition& repartition, ChildStart* sta
       data::PrepareKeyspace(repartition, &one->keyspace());
       if (!one->keyspace().is_divided()) one->host()->core()->WakeAt(1);
     }
-    const auto has_ended = [&](Partition* one) {
-      if (!one->has_ended_for_good()) return false;
-      const auto end =
+    const auto is_sealed = [&](Partition* one) {
+      if (!one->is_sealed_for_good()) return false;
+      const auto seal =
           data::DecodeSeal(one->keyspace().OwnValue(data::SealName(one->slots().first)));
-      if (end.has_value()) start->end = *end;
-      return end.has_value() && end->repartition == repartition;
+      if (seal.has_value()) start->seal = *seal;
+      return seal.has_value() && seal->repartition == repartition;
     };
-    if (std::ranges::all_of(parents, has_ended)) Deal(parents, start);
+    if (std::ranges::all_of(parents, is_sealed)) Deal(parents, start);
     const int64_t now_ms = core_->clock().MonotonicMs();
-    if (start->has_switched && start->ended_ms == 0) start->ended_ms = now_ms;
+    if (start->has_switched && start->sealed_ms == 0) start->sealed_ms = now_ms;
     const bool is_late =
-        start->stage == kAwaited && start->has_switched && now_ms - start->ended_ms >= kHopeMs;
-    const bool may_bear = !is_late && std::ranges::all_of(parents, &Partition::has_copy);
+        start->stage == kAwaited && start->has_switched && now_ms - start->sealed_ms >= kHopeMs;
+    const bool may_start = !is_late && std::ranges::all_of(parents, &Partition::has_copy);
     for (const data::Share& child : repartition.children) {
       PartitionStanding& standing = *engine_->map().Get(child.id).standing;
-      if (standing.has_copy() || !may_bear) standing.awaits_start = false;
+      if (standing.has_copy() || !may_start) standing.awaits_start = false;
     }
   }
   Stores stores;
   for (Partition* const one : parents) {
     if (start->stage == kAwaited) break;
-    stores.push_back(one->host()->core()->persister().HoldEndedStore(one));
+    stores.push_back(one->host()->core()->persister().HoldSealedStore(one));
   }
   core_->ReleaseCoreLock();
   if (start->stage != kDealt || std::ranges::count(stores, nullptr) > 0) return;
@@ -85,9 +85,10 @@ void Repartitions::Advance(const data::Repartition& repartition, ChildStart* sta
   start->copies = repartition.children.size();
   for (size_t i = 0; i < repartition.children.size(); ++i) {
     Core* const there = &engine_->CoreOf(repartition.children[i].id);
-    core_->Post(there->number(), [this, there, end = start->end, i, stores,
+    core_->Post(there->number(), [this, there, seal = start->seal, i, stores,
                                   parent_state = std::move(start->parent_states[i])]() mutable {
-      Bear(*there, end, end.repartition.children[i], std::move(parent_state), std::move(stores));
+      StartChild(*there, seal, seal.repartition.children[i], std::move(parent_state),
+                 std::move(stores));
     });
   }
 }
@@ -98,12 +99,12 @@ void Repartitions::Deal(const std::vector<Partition*>& parents, ChildStart* star
   std::vector<Partition::ParentState> parent_states;
   for (Partition* const one : parents) parent_states.push_back(one->HandOff());
   std::vector<std::unique_ptr<data::Keyspace>> empty;
-  for (const data::Share& child : start->end.repartition.children) {
+  for (const data::Share& child : start->seal.repartition.children) {
     empty.push_back(engine_->CoreOf(child.id).FindPartition(child.id)->NewKeyspace());
   }
-  Run(&quick_, [this, start, end = start->end, parent_states = std::move(parent_states),
+  Run(&quick_, [this, start, seal = start->seal, parent_states = std::move(parent_states),
                 empty = std::move(empty)]() mutable {
-    auto dealt = DealOut(end, std::move(parent_states), std::move(empty));
+    auto dealt = DealOut(seal, std::move(parent_states), std::move(empty));
     core_->PostFromAnyThread([this, start, dealt = std::move(dealt)]() mutable {
       start->parent_states = std::move(dealt);
       start->stage = ChildStart::Stage::kDealt;
@@ -113,39 +114,39 @@ void Repartitions::Deal(const std::vector<Partition*>& parents, ChildStart* star
 }
 
 // On the child's core.
-void Repartitions::Bear(Core& there, const data::SealRecord& end, const data::Share& share,
-                        Partition::ParentState parent_state, Stores parents) {
+void Repartitions::StartChild(Core& there, const data::SealRecord& seal, const data::Share& share,
+                              Partition::ParentState parent_state, Stores parents) {
   Partition* const child = there.FindPartition(share.id);
   const raft::LogPosition first{data::kInheritedIndex, data::kInheritedTerm};
   if (!child->is_unstarted() || !child->replica()->group().WantsSnapshot(first)) {
     // Its leader has been quicker.
     there.persister().FreeLater(std::move(parent_state.keyspace));
     there.DeliverEarly(share.id);
-    return there.Post(0, [this, id = end.repartition.id()] { Copied(id); });
+    return there.Post(0, [this, id = seal.repartition.id()] { Copied(id); });
   }
   CHECK(engine_->board()->Restore(share.id, {}, first.index, first.term).ok());
   // In a merge the second one's databases get other numbers.
   std::shared_ptr<storage::Store> store =
-      there.persister().BeginInheriting(child, end.repartition.merges() ? nullptr : parents[0]);
-  child->Inherit(std::move(parent_state), raft::DecodeMembership(end.membership).value());
+      there.persister().BeginInheriting(child, seal.repartition.merges() ? nullptr : parents[0]);
+  child->Inherit(std::move(parent_state), raft::DecodeMembership(seal.membership).value());
   std::vector<const data::RecentChanges*> recents;
-  for (const data::Share& one : end.repartition.parents) {
+  for (const data::Share& one : seal.repartition.parents) {
     recents.push_back(&engine_->CoreOf(one.id).FindPartition(one.id)->histories().recent());
   }
   child->histories().recent().Inherit(recents, share.slots());
   there.DeliverEarly(share.id);
   there.TellWaiting();
   there.WakeAt(1);
-  auto copy = [this, &there, child, end, share, parents = std::move(parents),
+  auto copy = [this, &there, child, seal, share, parents = std::move(parents),
                store = std::move(store)]() mutable {
     std::vector<storage::Store*> from;
     for (const auto& one : parents) from.push_back(one.get());
     const Status status =
-        data::InheritStore(end, from, share, store.get(), [this] { return !ends_.load(); });
+        data::InheritStore(seal, from, share, store.get(), [this] { return !ends_.load(); });
     if (ends_) return;
     if (!status.ok()) Fatal("a store can't be inherited, ending: " + status.message());
     there.PostFromAnyThread(
-        [this, &there, child, id = end.repartition.id(), store = std::move(store)]() mutable {
+        [this, &there, child, id = seal.repartition.id(), store = std::move(store)]() mutable {
           there.persister().EndInheriting(child, std::move(store));
           there.snapshots().SendPutOff(child);
           there.Post(0, [this, id] { Copied(id); });
@@ -155,7 +156,7 @@ void Repartitions::Bear(Core& there, const data::SealRecord& end, const data::Sh
 }
 
 void Repartitions::Copied(uint32_t change) {
-  ChildStart& start = births_.at(change);
+  ChildStart& start = starts_.at(change);
   if (--start.copies == 0) {
     start.stage = ChildStart::Stage::kOver;
     disk_claim_ -= start.bytes;
@@ -171,13 +172,13 @@ bool Repartitions::MaySwitch(const data::Repartition& repartition, ChildStart* s
            (leader != raft::kNoNode && leader != engine_->identity().node_id);
   };
   const int64_t now_ms = core_->clock().MonotonicMs();
-  if (start->ended_ms == 0) {
+  if (start->sealed_ms == 0) {
     const bool knows = start->stage != ChildStart::Stage::kAwaited;
     if (!knows && std::ranges::none_of(repartition.children, is_led)) return false;
-    start->ended_ms = now_ms;
+    start->sealed_ms = now_ms;
   }
   return std::ranges::all_of(repartition.children, is_led) ||
-         now_ms - start->ended_ms >= kElectionMs;
+         now_ms - start->sealed_ms >= kElectionMs;
 }
 
 }  // namespace holdfast::engine

@@ -182,7 +182,7 @@ void Persister::Written(Slot* slot, const data::PersistJob& job, uint64_t store_
   if (slot->pending.bytes >= core_->config().flush_max_bytes || !waiters_.empty()) Write(slot);
   slot->gauge.Written(stats.bytes_written, slot->partition->keyspace().MemoryBytes());
   Tidy(slot);
-  if (slot->partition->has_ended()) core_->RepartitionGoesOn();
+  if (slot->partition->is_sealed()) core_->RepartitionGoesOn();
   TellCaughtUp();
 }
 
@@ -190,7 +190,7 @@ void Persister::Tidy(Slot* slot) {
   if (slot->hold.has_value()) return ShowIfThere(slot);
   ContinueRebuild(slot);
   // Its children copy it as it is.
-  if (slot->partition->has_ended()) return;
+  if (slot->partition->is_sealed()) return;
   if (RemovalIsDue(*slot)) {
     RemovePast(slot);
   } else if (CollectIsDue(*slot)) {
@@ -372,7 +372,7 @@ void Persister::CollectGarbage(Slot* slot) {
 }
 
 bool Persister::RemovalIsDue(const Slot& slot) const {
-  return !slot.writing && !slot.partition->has_ended() &&
+  return !slot.writing && !slot.partition->is_sealed() &&
          slot.partition->keyspace().map().next != slot.no_past_below &&
          core_->clock().MonotonicMs() >= slot.past_at_ms && !core_->draining();
 }

@@ -127,7 +127,7 @@ class Persister {
   // Whether the store could have all that is committed in a moment.
   bool IsAtRest(const Partition* partition) const;
   // As HoldStore, of a group that has ended for good. Null: it hasn't got all yet.
-  std::shared_ptr<storage::Store> HoldEndedStore(const Partition* partition);
+  std::shared_ptr<storage::Store> HoldSealedStore(const Partition* partition);
   // Hands a child's empty store out. Nothing is written until it comes back with all that is
   // inherited. Values are read from `parents` meanwhile; null: they wait.
   std::shared_ptr<storage::Store> BeginInheriting(const Partition* partition,

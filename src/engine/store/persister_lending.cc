@@ -34,7 +34,7 @@ bool Persister::HoldStores(uint64_t holder, const Partition* only) {
   for (const auto& slot : slots_) {
     // A rebuild waits for a write, and its partition answers nobody until then.
     const bool is_taken = slot->hold.has_value() || slot->rebuild.has_value();
-    if (is_meant(*slot) && (!slot->has_store() || slot->partition->has_ended() || is_taken))
+    if (is_meant(*slot) && (!slot->has_store() || slot->partition->is_sealed() || is_taken))
       return false;
   }
   for (auto& slot : slots_) {
@@ -157,7 +157,7 @@ bool Persister::IsAtRest(const Partition* partition) const {
   return !slot->writing && !slot->hold.has_value() && slot->pending.bytes <= kFewBytes;
 }
 
-std::shared_ptr<storage::Store> Persister::HoldEndedStore(const Partition* partition) {
+std::shared_ptr<storage::Store> Persister::HoldSealedStore(const Partition* partition) {
   Slot* const slot = Find(partition);
   DropHold(slot);
   Write(slot);

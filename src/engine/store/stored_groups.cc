@@ -22,7 +22,7 @@ Result<replica::LogReplay::Stored> ReadStored(storage::Store* store, uint64_t no
   const Result<std::string> record = data::ReadMembership(store);
   RETURN_IF_ERROR(record.status());
   raft::Membership members{{node_id}, {}, {}};
-  if (is_child && applied.value().index == 0) members = MembersOfUnborn();
+  if (is_child && applied.value().index == 0) members = MembersOfUnstarted();
   if (!record.value().empty()) {
     Result<raft::Membership> decoded = raft::DecodeMembership(record.value());
     RETURN_IF_ERROR(decoded.status());
@@ -101,7 +101,7 @@ Status RemoveStoresOfGone(storage::FileSystem* fs, const storage::DataDirectory&
 
 }  // namespace
 
-raft::Membership MembersOfUnborn() { return {{raft::kForgotten - 1}, {}, {}}; }
+raft::Membership MembersOfUnstarted() { return {{raft::kForgotten - 1}, {}, {}}; }
 
 Result<std::unique_ptr<storage::Store>> OpenStore(storage::StoreFactory* factory,
                                                   const std::string& path, uint64_t node_id,
@@ -122,46 +122,46 @@ Status AddCommitStatuses(const Shape::Change& change, CommitStatuses* commit_sta
   return Status::Ok();
 }
 
-Result<StoredChange> SettleChange(const data::Repartition& repartition,
-                                  storage::StoreFactory* factory, uint64_t node_id,
-                                  absl::FunctionRef<std::string(uint32_t id)> path_of) {
+Result<StoredChange> RecoverChange(const data::Repartition& repartition,
+                                   storage::StoreFactory* factory, uint64_t node_id,
+                                   absl::FunctionRef<std::string(uint32_t id)> path_of) {
   const auto open = [&](const data::Share& group) {
     return OpenStore(factory, path_of(group.id), node_id, group.id);
   };
-  data::SealRecord end;
+  data::SealRecord seal;
   std::vector<std::unique_ptr<storage::Store>> owned;
-  std::vector<storage::Store*> ended;
+  std::vector<storage::Store*> sealed;
   for (const data::Share& parent : repartition.parents) {
     Result<std::unique_ptr<storage::Store>> store = open(parent);
     RETURN_IF_ERROR(store.status());
     const auto own = data::ReadSeal(store.value().get(), parent.first);
     RETURN_IF_ERROR(own.status());
     if (!own.value().has_value() || own.value()->repartition != repartition) continue;
-    end = *own.value();
-    ended.push_back(owned.emplace_back(std::move(store).value()).get());
+    seal = *own.value();
+    sealed.push_back(owned.emplace_back(std::move(store).value()).get());
   }
-  const bool has_ended = ended.size() == repartition.parents.size();
-  StoredChange change{has_ended, has_ended};
+  const bool is_sealed = sealed.size() == repartition.parents.size();
+  StoredChange change{is_sealed, is_sealed};
   for (const data::Share& child : repartition.children) {
     Result<std::unique_ptr<storage::Store>> store = open(child);
     RETURN_IF_ERROR(store.status());
     const auto stored = ReadStored(store.value().get(), 0, child.id, /*is_child=*/true);
     RETURN_IF_ERROR(stored.status());
     change.is_done |= stored.value().applied.index > 0;
-    if (!has_ended || stored.value().applied.index > 0 || stored.value().left_at != 0) continue;
+    if (!is_sealed || stored.value().applied.index > 0 || stored.value().left_at != 0) continue;
     // Whatever an earlier run had copied goes.
     store.value().reset();
     RETURN_IF_ERROR(factory->Destroy(path_of(child.id)));
     const Result<std::unique_ptr<storage::Store>> fresh = open(child);
     RETURN_IF_ERROR(fresh.status());
     RETURN_IF_ERROR(
-        data::InheritStore(end, ended, child, fresh.value().get(), [] { return true; }));
+        data::InheritStore(seal, sealed, child, fresh.value().get(), [] { return true; }));
   }
   return change;
 }
 
-Result<StoredShape> SettleShape(storage::FileSystem* fs, const storage::DataDirectory& directory,
-                                uint32_t founded) {
+Result<StoredShape> RecoverShape(storage::FileSystem* fs, const storage::DataDirectory& directory,
+                                 uint32_t founded) {
   const Result<Shape> known = Shape::Decode(directory.identity().shape, founded);
   RETURN_IF_ERROR(known.status());
   StoredShape shape{known.value(), known.value(), {}};
@@ -170,12 +170,12 @@ Result<StoredShape> SettleShape(storage::FileSystem* fs, const storage::DataDire
   const auto factory = storage::NewLevelStoreFactory(fs, storage::LevelStoreOptions());
   for (const Shape::Change& change : shape.known.changes) {
     const Result<StoredChange> stored =
-        SettleChange(change.repartition, factory.get(), directory.identity().node_id,
-                     [&directory](uint32_t id) { return directory.partition_path(id); });
+        RecoverChange(change.repartition, factory.get(), directory.identity().node_id,
+                      [&directory](uint32_t id) { return directory.partition_path(id); });
     RETURN_IF_ERROR(stored.status());
-    if (stored.value().is_done) shape.in_force.Finish(change.repartition.id());
+    if (stored.value().is_done) shape.effective.Finish(change.repartition.id());
     for (const data::Share& parent : change.repartition.parents) {
-      if (stored.value().has_ended) shape.bequeathed.insert(parent.id);
+      if (stored.value().is_sealed) shape.handed_off.insert(parent.id);
     }
   }
   return shape;

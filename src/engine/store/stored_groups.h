@@ -24,8 +24,8 @@ namespace holdfast::engine {
 struct StoredShape {
   Shape known;  // as the meta group had it
   // The same with the changes done of which the stores tell.
-  Shape in_force;
-  std::set<uint32_t> bequeathed;  // parents of which all children have what they get
+  Shape effective;
+  std::set<uint32_t> handed_off;  // parents of which all children have what they get
 };
 
 // What became of the entries of parents, by id.
@@ -35,18 +35,18 @@ Status AddCommitStatuses(const Shape::Change& change, CommitStatuses* commit_sta
 
 // A change, as far as the stores have it.
 struct StoredChange {
-  bool has_ended = false;  // in the stores of all parents; then the children have theirs
+  bool is_sealed = false;  // in the stores of all parents; then the children have theirs
   bool is_done = false;    // that, or a child's store has come from another node
 };
 // Makes the stores of children whose parents' stores have ended. REQUIRES: none of them is open.
-Result<StoredChange> SettleChange(const data::Repartition& repartition,
-                                  storage::StoreFactory* factory, uint64_t node_id,
-                                  absl::FunctionRef<std::string(uint32_t id)> path_of);
+Result<StoredChange> RecoverChange(const data::Repartition& repartition,
+                                   storage::StoreFactory* factory, uint64_t node_id,
+                                   absl::FunctionRef<std::string(uint32_t id)> path_of);
 
 // The same for each change that the node knows of, and deletes the stores of groups that
 // are gone. `founded`: see Shape. REQUIRES: no store is open.
-Result<StoredShape> SettleShape(storage::FileSystem* fs, const storage::DataDirectory& directory,
-                                uint32_t founded);
+Result<StoredShape> RecoverShape(storage::FileSystem* fs, const storage::DataDirectory& directory,
+                                 uint32_t founded);
 
 // In the order of SlotMap::all.
 struct StoredGroups {
@@ -57,7 +57,7 @@ struct StoredGroups {
 };
 
 // Whom a child takes for its members until it is born: not this node, so that it never campaigns.
-raft::Membership MembersOfUnborn();
+raft::Membership MembersOfUnstarted();
 
 // Opens a group's store, which is created when it is missing.
 Result<std::unique_ptr<storage::Store>> OpenStore(storage::StoreFactory* factory,

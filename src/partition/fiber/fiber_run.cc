@@ -11,12 +11,12 @@ namespace holdfast::engine {
 bool RunPhase::MayFollow(Name now, Name next) {
   constexpr auto kBit = [](Name name) { return 1u << name; };
   constexpr std::array<uint32_t, 6> kNext = {
-      kBit(kGoesOn) | kBit(kFailed) | kBit(kLent),  // kBegins
-      kBit(kFailed),                                // kGoesOn
-      kBit(kAnew),                                  // kFailed
-      kBit(kGoesOn) | kBit(kFailed),                // kAnew
-      kBit(kReturns),                               // kLent
-      0,                                            // kReturns
+      kBit(kGoesOn) | kBit(kFailed) | kBit(kReserved),  // kBegins
+      kBit(kFailed),                                    // kGoesOn
+      kBit(kAnew),                                      // kFailed
+      kBit(kGoesOn) | kBit(kFailed),                    // kAnew
+      kBit(kReturns),                                   // kReserved
+      0,                                                // kReturns
   };
   return (kNext[now] & kBit(next)) != 0;
 }
@@ -45,8 +45,8 @@ FiberRun::FiberRun(std::unique_ptr<Fiber> stack, LongRuns::Task task)
 }
 
 FiberRun::FiberRun(const FiberRun& run, const Partition* partition)
-    : lent_to(&run),
-      requests({run.request()}),  // its arguments are that run's: only for kLent
+    : reserved_for(&run),
+      requests({run.request()}),  // its arguments are that run's: only for kReserved
       caller(Caller()),
       begin(run.local_txn->BeginIn(partition)),
       shares(run.shares) {}

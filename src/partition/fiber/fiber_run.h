@@ -56,16 +56,16 @@ class OwnedCaller {
 //
 //     kBegins ──▶ kGoesOn ──▶ kFailed ──▶ kAnew ──▶ kGoesOn
 //        │ └─────────────────────▲ ▲────────┘
-//        └─▶ kLent ──▶ kReturns
+//        └─▶ kReserved ──▶ kReturns
 class RunPhase {
  public:
   enum Name : uint8_t {
-    kBegins,   // its first slice runs
-    kGoesOn,   // it is suspended between two slices
-    kFailed,   // nothing that it still does matters, and what it has changed is taken back
-    kAnew,     // that is done, and it runs again when it has all partitions
-    kLent,     // the partition has no run of its own, but belongs to one of another partition
-    kReturns,  // which has failed: what it has changed here is taken back
+    kBegins,    // its first slice runs
+    kGoesOn,    // it is suspended between two slices
+    kFailed,    // nothing that it still does matters, and what it has changed is taken back
+    kAnew,      // that is done, and it runs again when it has all partitions
+    kReserved,  // the partition has no run of its own, but belongs to one of another partition
+    kReturns,   // which has failed: what it has changed here is taken back
   };
   static bool MayFollow(Name now, Name next);
 
@@ -84,18 +84,18 @@ struct FiberRun {
   FiberRun(const FiberRun& run, const Partition* partition);
 
   // It stands for a run of another partition, which may be over by now.
-  bool is_lent() const { return fiber == nullptr; }
+  bool is_reserved() const { return fiber == nullptr; }
   bool failed() const { return phase.now() == RunPhase::kFailed; }
   // Whether the partition's run runs at this moment, and not something beside it.
   bool is_inside() const {
-    const Fiber* const stack = lent_to == nullptr ? fiber.get() : lent_to->fiber.get();
+    const Fiber* const stack = reserved_for == nullptr ? fiber.get() : reserved_for->fiber.get();
     return stack != nullptr && stack->inside();
   }
   const Request& request() const { return requests[current]; }
 
   RunPhase phase;
   std::unique_ptr<Fiber> fiber;
-  const FiberRun* lent_to = nullptr;  // in kLent
+  const FiberRun* reserved_for = nullptr;  // in kReserved
 
   std::vector<OwnedArgs> args;
   std::vector<Request> requests;

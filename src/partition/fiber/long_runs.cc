@@ -44,7 +44,7 @@ bool LongRuns::IsAlone() const { return IsSuspended() && !run_->shares; }
 
 bool LongRuns::HoldsBatch() const { return run_->holds_batch; }
 
-bool LongRuns::IsInside() const { return !run_->is_lent() && run_->fiber->inside(); }
+bool LongRuns::IsInside() const { return !run_->is_reserved() && run_->fiber->inside(); }
 
 std::string_view LongRuns::WhyBusyWith(uint32_t flags) const {
   if (!IsAlone() || (flags & kAllowBusy) != 0) return {};
@@ -78,7 +78,7 @@ void LongRuns::SetBusy(bool busy) {
 }
 
 std::optional<LongRuns::Script> LongRuns::FindScript() const {
-  if (!runs_alone() || run_->is_lent() || !RunsScript()) return std::nullopt;
+  if (!runs_alone() || run_->is_reserved() || !RunsScript()) return std::nullopt;
   Script script;
   script.function = RunsFunction();
   for (const std::string_view arg : run_->request().args) script.request.emplace_back(arg);
@@ -88,7 +88,7 @@ std::optional<LongRuns::Script> LongRuns::FindScript() const {
 
 LongRuns::Killed LongRuns::KillScript(bool function) {
   // A suspended transaction may be waiting for values, without a script.
-  if (!runs_alone() || run_->is_lent() || !RunsScript()) return Killed::kNoScript;
+  if (!runs_alone() || run_->is_reserved() || !RunsScript()) return Killed::kNoScript;
   if (HasWritten()) return Killed::kHasWritten;
   if (RunsFunction() != function) return Killed::kOtherKind;
   run_->end_reason = kKilled;
@@ -293,7 +293,7 @@ void LongRuns::Continue() {
   if (run_ == nullptr) return;
   FiberRun& run = *run_;
   const RunPhase::Name phase = run.phase.now();
-  if (phase == RunPhase::kLent) return;
+  if (phase == RunPhase::kReserved) return;
   if (run.local_txn != nullptr) {
     return host_->WithCoresLocked(run.local_txn->partitions(), [this, &run] {
       // Before all were in one hand, another visitor may have set it aside.
@@ -352,7 +352,7 @@ void LongRuns::Abandon(bool answer) {
   if (!answer) {
     line_.Clear();
     for (; run_ != nullptr; (void)End()) {
-      if (!run_->is_lent()) EndFiber();
+      if (!run_->is_reserved()) EndFiber();
     }
     return;
   }
@@ -363,7 +363,7 @@ void LongRuns::Abandon(bool answer) {
     EndFiber();
     return host_->ContinueLater(partition_);
   }
-  if (run.is_lent()) {
+  if (run.is_reserved()) {
     (void)End();
     if (run_ != nullptr) return Abandon(answer);
     if (!line_.empty()) ServeHeld();
@@ -398,7 +398,7 @@ void LongRuns::Abandon(bool answer) {
 
 bool LongRuns::EndsOnLocalTxn() const {
   if (run_ == nullptr) return false;
-  return run_->phase.now() == RunPhase::kLent || run_->local_txn != nullptr;
+  return run_->phase.now() == RunPhase::kReserved || run_->local_txn != nullptr;
 }
 
 }  // namespace holdfast::engine

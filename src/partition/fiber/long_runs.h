@@ -201,13 +201,13 @@ class LongRuns {
   void ReleaseEffects();
 
   // See partition/fiber/long_runs_local_txn.cc.
-  void LendTo(const FiberRun& run);
-  bool IsLentTo(const FiberRun& run) const;
+  void ReserveFor(const FiberRun& run);
+  bool IsReservedFor(const FiberRun& run) const;
   void ContinueLocalTxn();
   void EndLocalTxn();
   void FailOn(const LocalTxn& local_txn);
   void TakeAll();
-  enum class Reach : uint8_t { kWaits, kGivesWay, kHandsOver, kAll };
+  enum class Reach : uint8_t { kWaits, kGivesWay, kRestartsOnAll, kAll };
   Reach LookAt(const std::vector<Partition*>& all);
   void Take(const std::vector<Partition*>& all);
   bool GoesBefore(const LongRuns& other) const;

@@ -116,8 +116,8 @@ void LongRuns::RunPostponed(std::unique_ptr<Postponed> postponed) {
   const Request request{postponed->command, postponed->args.args(), postponed->db};
   // A distributed transaction that was in front of it in the line has a key. It comes again by its
   // router.
-  const bool is_held = refusal.empty() && partition_->IsHeld({&request, 1});
-  if (is_held) refusal = kHeldTooLong;
+  const bool is_latched = refusal.empty() && partition_->IsLatched({&request, 1});
+  if (is_latched) refusal = kLatchedTooLong;
   ExecResult result;
   std::vector<std::string> replies;
   if (refusal.empty()) {
@@ -131,7 +131,7 @@ void LongRuns::RunPostponed(std::unique_ptr<Postponed> postponed) {
   } else {
     result.executed = false;
     result.refusal = refusal;
-    result.may_repeat = is_held || !partition_->ready();
+    result.may_repeat = is_latched || !partition_->ready();
   }
   if (result.suspended) {
     run_->done = std::move(postponed->done);

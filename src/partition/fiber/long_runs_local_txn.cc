@@ -43,7 +43,7 @@ LocalTxnResult LongRuns::StartLocalTxn(std::unique_ptr<LocalTxn> local_txn, Task
   }
   run.shares &= !has_failed;
   for (Partition* const partition : run.local_txn->partitions()) {
-    if (partition != partition_) partition->runs().LendTo(run);
+    if (partition != partition_) partition->runs().ReserveFor(run);
   }
   if (run.shares) {
     PinKeys();
@@ -57,17 +57,17 @@ LocalTxnResult LongRuns::StartLocalTxn(std::unique_ptr<LocalTxn> local_txn, Task
   return result;
 }
 
-void LongRuns::LendTo(const FiberRun& run) {
+void LongRuns::ReserveFor(const FiberRun& run) {
   SetAside();
   run_ = std::make_unique<FiberRun>(run, partition_);
   run_->closed = !line_.empty();
   line_.EndScriptTurn();
   run_->shares ? PinKeys() : HoldEffects();
-  run_->phase.Become(RunPhase::kLent);
+  run_->phase.Become(RunPhase::kReserved);
 }
 
-bool LongRuns::IsLentTo(const FiberRun& run) const {
-  return run_ != nullptr && run_->lent_to == &run;
+bool LongRuns::IsReservedFor(const FiberRun& run) const {
+  return run_ != nullptr && run_->reserved_for == &run;
 }
 
 void LongRuns::WhenLocalTxnOver(OnLocalTxnOver done) {
@@ -82,12 +82,12 @@ void LongRuns::ContinueLocalTxn() {
   // A request that has failed beside this one is taken back first.
   const auto is_aside = [&run](Partition* partition) {
     const FiberRun* const aside = partition->runs().aside_.get();
-    return aside != nullptr && aside->lent_to == &run;
+    return aside != nullptr && aside->reserved_for == &run;
   };
   if (std::any_of(all.begin(), all.end(), is_aside)) return host_->ContinueSoon(partition_);
   const auto is_lost = [this, &run](Partition* partition) {
     return !partition->leadership().leads() ||
-           (partition != partition_ && !partition->runs().IsLentTo(run));
+           (partition != partition_ && !partition->runs().IsReservedFor(run));
   };
   if (run.failed() || std::any_of(all.begin(), all.end(), is_lost)) return AbortLocalTxn();
   if (!std::all_of(all.begin(), all.end(), [](const Partition* p) { return p->ready(); })) {
@@ -162,11 +162,11 @@ void LongRuns::AbortLocalTxn() {
   for (Partition* const partition : local_txn->partitions()) {
     LongRuns& runs = partition->runs();
     // It has lost its leadership beside a request that had failed there, and is free already.
-    if (partition != partition_ && !runs.IsLentTo(*run_)) continue;
+    if (partition != partition_ && !runs.IsReservedFor(*run_)) continue;
     runs.SetBusy(false);
     if (partition != partition_) {
       runs.run_->phase.Become(RunPhase::kReturns);
-      runs.run_->lent_to = nullptr;
+      runs.run_->reserved_for = nullptr;
     }
     partition->host()->ContinueLater(partition);
   }
@@ -243,7 +243,7 @@ void LongRuns::TakeAll() {
   const std::vector<Partition*> all = host_->AllPartitions();
   Reach reach = Reach::kWaits;
   if (partition_->has_latches()) {
-    reach = Reach::kHandsOver;
+    reach = Reach::kRestartsOnAll;
   } else if (run.phase.now() != RunPhase::kAnew && partition_->histories().transaction.is_used) {
     // The revision of its changes in histories may be closed in the others by now.
     reach = Reach::kGivesWay;
@@ -255,16 +255,16 @@ void LongRuns::TakeAll() {
       if (reach == Reach::kAll) Take(all);
     });
   } else if (host_->MayRunLocalTxn() &&
-             !host_->ColocateLeaders(/*must=*/!host_->AllRead(kProtocolWithDistributedTxns))) {
-    reach = Reach::kHandsOver;
+             !host_->ColocateLeaders(/*required=*/!host_->AllRead(kProtocolWithDistributedTxns))) {
+    reach = Reach::kRestartsOnAll;
   } else if (host_->clock().MonotonicNs() >= run.wants_all_until_ns) {
     // It has timed out. If this partition goes to another node, that one runs the script.
     run.outcome.failure = host_->MayRunLocalTxn() ? kTryAgain : kVersionsUnknown;
     reach = Reach::kGivesWay;
   }
   if (reach == Reach::kWaits) host_->ContinueSoon(partition_);
-  if (reach != Reach::kHandsOver && reach != Reach::kGivesWay) return;
-  run.restarts_on_all = reach == Reach::kHandsOver;
+  if (reach != Reach::kRestartsOnAll && reach != Reach::kGivesWay) return;
+  run.restarts_on_all = reach == Reach::kRestartsOnAll;
   // Another run would find them missing. The next attempt takes all partitions from its start.
   if (!partition_->unlogged_.empty() && run.holds_batch) {
     run.outcome.failure = kLostKeysInMemory;
@@ -279,7 +279,7 @@ LongRuns::Reach LongRuns::LookAt(const std::vector<Partition*>& all) {
   for (Partition* const partition : all) {
     if (partition == partition_) continue;
     // That one may be waiting for this partition.
-    if (partition->has_latches()) return Reach::kHandsOver;
+    if (partition->has_latches()) return Reach::kRestartsOnAll;
     LongRuns& other = partition->runs();
     const FiberRun* const run = other.run_.get();
     const bool is_free = run == nullptr || run->phase.now() == RunPhase::kAnew;
@@ -316,7 +316,7 @@ void LongRuns::Take(const std::vector<Partition*>& all) {
   for (Partition* const partition : all) {
     if (partition == partition_) continue;
     partition->apply_queue().EndHold();
-    partition->runs().LendTo(run);
+    partition->runs().ReserveFor(run);
   }
   run.local_txn->Separate();
   // What it has changed before it came to the others is a part of it.

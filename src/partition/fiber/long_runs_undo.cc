@@ -59,7 +59,8 @@ void LongRuns::Undo() {
   if (!holds_batch() || partition.batch_.empty()) return EndUndo();
   if (!partition.proposed_.empty()) return host_->ContinueSoon(partition_);
   const std::string_view failure = run_->outcome.failure;
-  if (run_->is_lent() || failure.empty() || failure == kTryAgain) ++partition.load_.scripts_undone;
+  if (run_->is_reserved() || failure.empty() || failure == kTryAgain)
+    ++partition.load_.scripts_undone;
   partition.ReadAgain(partition.UncommittedKeys());
 }
 
@@ -109,7 +110,7 @@ void LongRuns::RestartOnAll() {
   auto answer = [partition = partition_, stays = handed_over_, done = std::move(ended->done),
                  watched = request.watched,
                  is_one = !caller.in_transaction](PeerReply reply) mutable {
-    if (partition->has_ended()) watched.clear();  // see PartitionHost::RunMultiPartition
+    if (partition->is_sealed()) watched.clear();  // see PartitionHost::RunMultiPartition
     for (const WatchedKey& one : watched) partition->Unwatch(one.db, one.key);
     if (!done) return;
     ExecResult result;

@@ -56,7 +56,7 @@ void ReadRounds::ServeFollowerReads() {
 void ReadRounds::ServeAsFollower(BlockedRequest request) {
   // Whether the copy of a Redis is whole is asked where all requests are admitted.
   const data::Keyspace& keyspace = partition_->keyspace();
-  if (partition_->has_copy() && !partition_->has_ended() && !keyspace.has_source() &&
+  if (partition_->has_copy() && !partition_->is_sealed() && !keyspace.has_source() &&
       !keyspace.map().IsInMemory(request.db) && partition_->AnswerNow(&request)) {
     ++host_->stats()->follower_reads;
     return;

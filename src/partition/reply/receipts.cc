@@ -187,7 +187,7 @@ const data::Object* Receipts::Find(std::string_view name) const {
   return lasts ? receipt : nullptr;
 }
 
-bool Receipts::Lend(std::string_view name, uint64_t digest, std::string* value) {
+bool Receipts::CopyReceipt(std::string_view name, uint64_t digest, std::string* value) {
   if (const data::Object* const receipt = Find(name)) {
     value->assign(receipt->value());
     return true;

@@ -52,7 +52,7 @@ class Receipts {
                       std::span<const Request> requests, Outcome* outcome);
   // For a distributed transaction: the value of the receipt with this name, or empty. A request
   // that waits here under the name ends. False: that is another request, which goes on waiting.
-  [[nodiscard]] bool Lend(std::string_view name, uint64_t digest, std::string* value);
+  [[nodiscard]] bool CopyReceipt(std::string_view name, uint64_t digest, std::string* value);
   // Keeps a receipt in the open batch.
   void Put(std::string_view name, int64_t keep_ms, std::string_view value,
            const data::Author& author);

@@ -55,7 +55,7 @@ void Coordinator::AddKey(const TxnKey& key) {
   } else {
     site.keys[place->second].needs_value |= key.needs_value;
   }
-  if (site.state == Site::State::kHeld) site.state = Site::State::kShort;
+  if (site.state == Site::State::kLatched) site.state = Site::State::kShort;
 }
 
 void Coordinator::AddKeysOf(const Request& request) {
@@ -100,7 +100,7 @@ void Coordinator::Ask(Steps steps, Then then) {
         return waits_on ? self->AttemptAfter(kBusyRetryMs) : self->End(*error);
       }
       if (self->verdict_ == TxnAnswer::Verdict::kYes) return (self.get()->*then)();
-      if (self->verdict_ == TxnAnswer::Verdict::kNotNow && self->first_blocked_.has_value()) {
+      if (self->verdict_ == TxnAnswer::Verdict::kBusy && self->first_blocked_.has_value()) {
         return self->AttemptAfter(kClosedRetryMs);
       }
       self->EndUndone(self->verdict_ == TxnAnswer::Verdict::kNeedsOneNode);
@@ -159,26 +159,27 @@ TxnLatch Coordinator::LatchOf(uint32_t partition, bool may_wait) const {
 void Coordinator::Latch() {
   Steps steps;
   for (auto& [partition, site] : sites_) {
-    if (site.state == Site::State::kHeld) continue;
+    if (site.state == Site::State::kLatched) continue;
     site.state = Site::State::kShort;
     steps.emplace_back(partition, LatchOf(partition, /*may_wait=*/false));
   }
-  if (!steps.empty()) return Ask(std::move(steps), &Coordinator::Held);
+  if (!steps.empty()) return Ask(std::move(steps), &Coordinator::Latched);
   const std::string why = task_.why_revoked ? task_.why_revoked(task_.commands) : "";
   if (!why.empty()) return End(PeerReply::Error(why));
   whole_.has_value() ? ConcludeWhole() : FindKeysOfSessions();
 }
 
-void Coordinator::Held() {
+void Coordinator::Latched() {
   std::optional<uint32_t> taken;  // the first
   for (auto& [partition, site] : sites_) {
     if (site.state == Site::State::kShort) {
       const bool is_given = site.answer.verdict == TxnAnswer::Verdict::kYes;
-      site.state = is_given ? Site::State::kHeld : Site::State::kFree;
-      site.lent = std::move(site.answer);
+      site.state = is_given ? Site::State::kLatched : Site::State::kFree;
+      site.granted = std::move(site.answer);
       if (!is_given && !taken.has_value()) taken = partition;
     }
-    if (taken.has_value() && std::exchange(site.state, Site::State::kFree) == Site::State::kHeld) {
+    if (taken.has_value() &&
+        std::exchange(site.state, Site::State::kFree) == Site::State::kLatched) {
       Tell(partition, TxnRelease());
     }
   }
@@ -186,21 +187,21 @@ void Coordinator::Held() {
   sites_.at(*taken).state = Site::State::kShort;
   Steps steps;
   steps.emplace_back(*taken, LatchOf(*taken, /*may_wait=*/true));
-  Ask(std::move(steps), &Coordinator::Held);
+  Ask(std::move(steps), &Coordinator::Latched);
 }
 
 void Coordinator::ConcludeWhole() {
   std::vector<std::string> replies;
   bool changes = false;
   for (auto& [partition, site] : sites_) {
-    setting_.revisions->Observe(site.lent.ticket.second);
-    changes |= site.lent.changes;
-    replies.push_back(std::move(site.lent.reply));
+    setting_.revisions->Observe(site.granted.ticket.second);
+    changes |= site.granted.changes;
+    replies.push_back(std::move(site.granted.reply));
   }
   const std::string reply = MergeReplies(*task_.commands[0].command, whole_->protocol, 0, replies);
   reply_ = PeerReply::Bytes(reply);
   if (!changes || reply[0] == '-') return Confirm();
-  for (const auto& [partition, site] : sites_) changes_.parts[partition];
+  for (const auto& [partition, site] : sites_) changes_.write_sets[partition];
   // Each partition is asked for its histories by itself.
   changes_.has_histories = true;
   Prepare();
@@ -216,16 +217,16 @@ void Coordinator::FindKeysOfSessions() {
     const size_t at = places_.at({one.db, name});
     data::Meta meta;
     std::string_view value;
-    if (at >= site.lent.values.size() ||
-        !data::ParseMeta(site.lent.values[at].record, &meta, &value).ok() ||
+    if (at >= site.granted.values.size() ||
+        !data::ParseMeta(site.granted.values[at].record, &meta, &value).ok() ||
         meta.type != data::ObjectType::kSession) {
       continue;
     }
     const data::SessionId id =
         data::SessionId::Of(name, value, meta.created, setting_.map->founded());
     // While the latch was released, the session may have got more keys.
-    if (!asked_sessions_.emplace(id.number, site.lent.ticket).second) continue;
-    return AskForKeys({id.number, id.slot, site.lent.ticket.second});
+    if (!asked_sessions_.emplace(id.number, site.granted.ticket).second) continue;
+    return AskForKeys({id.number, id.slot, site.granted.ticket.second});
   }
   Run();
 }
@@ -257,8 +258,8 @@ void Coordinator::Run() {
   if (++runs_ > kMostRuns) return EndUndone(/*needs_one_node=*/true);
   if (caller_.get().once == nullptr) task_.mark.reset();
   if (unblocked_ == true && EndsWithoutRun()) return;
-  std::vector<Workspace::Lent> lent;
-  for (const auto& [partition, site] : sites_) lent.push_back({&site.keys, &site.lent});
+  std::vector<Workspace::Grant> grants;
+  for (const auto& [partition, site] : sites_) grants.push_back({&site.keys, &site.granted});
   requests_.clear();
   for (const PeerCommand& one : task_.commands) {
     requests_.push_back({one.command, one.args.args(), one.db});
@@ -266,7 +267,7 @@ void Coordinator::Run() {
   inside_ = caller_.get();
   inside_.reader = 0;
   inside_.retry = first_blocked_.has_value();
-  auto workspace = std::make_unique<Workspace>(setting_, lent,
+  auto workspace = std::make_unique<Workspace>(setting_, grants,
                                                inside_.once != nullptr ? inside_.once->Name() : "");
   workspace->Start(requests_, inside_, task_.in_transaction);
   Drive(std::move(workspace), NowMs() + kLongestRunMs);
@@ -301,7 +302,7 @@ void Coordinator::Conclude(Workspace* workspace) {
     task_.mark.reset();  // there is no receipt
     if (!first_blocked_.has_value()) first_blocked_ = blocked;
     if (IsTimeUp()) {
-      workspace->AnswerInVain(inside_);
+      workspace->AnswerTimedOut(inside_);
       setting_.node->CommandDone(requests_[0], inside_, 0, {});
     }
   }
@@ -311,9 +312,9 @@ void Coordinator::Conclude(Workspace* workspace) {
   if (reply_.refused) return End(std::move(reply_));
   changes_ = workspace->TakeChanges();
   bool writes = !changes_.receipt.empty();
-  for (const auto& [partition, part] : changes_.parts) {
-    if (part.effects.size() > kMostTxnChangeBytes) return EndUndone(/*needs_one_node=*/true);
-    writes |= part.changes();
+  for (const auto& [partition, write_set] : changes_.write_sets) {
+    if (write_set.effects.size() > kMostTxnChangeBytes) return EndUndone(/*needs_one_node=*/true);
+    writes |= write_set.changes();
   }
   if (writes && !std::exchange(writes_, true)) {
     // It has found a key expired.
@@ -333,9 +334,10 @@ void Coordinator::Confirm() {
   Steps steps;
   for (auto& [partition, site] : sites_) {
     steps.emplace_back(
-        partition, TxnCommit{site.lent.ticket, 0, std::move(changes_.parts[partition]), {}, {}});
+        partition,
+        TxnCommit{site.granted.ticket, 0, std::move(changes_.write_sets[partition]), {}, {}});
   }
-  changes_.parts.clear();
+  changes_.write_sets.clear();
   Ask(std::move(steps), &Coordinator::Succeed);
 }
 
@@ -349,7 +351,7 @@ uint32_t Coordinator::Primary() const {
   for (const auto& [partition, site] : sites_) {
     if (map.Get(partition).standing->leads()) return partition;
   }
-  return changes_.parts.begin()->first;
+  return changes_.write_sets.begin()->first;
 }
 
 void Coordinator::Prepare() {
@@ -358,16 +360,16 @@ void Coordinator::Prepare() {
   for (auto& [partition, site] : sites_) {
     if (partition == primary_) continue;
     site.state = Site::State::kPrepared;
-    steps.emplace_back(partition, TxnPrepare{site.lent.ticket, setting_.revisions->last(),
-                                             std::move(changes_.parts[partition]), primary_});
+    steps.emplace_back(partition, TxnPrepare{site.granted.ticket, setting_.revisions->last(),
+                                             std::move(changes_.write_sets[partition]), primary_});
   }
   Ask(std::move(steps), &Coordinator::Commit);
 }
 
 void Coordinator::Commit() {
-  TxnCommit commit{sites_.at(primary_).lent.ticket,
+  TxnCommit commit{sites_.at(primary_).granted.ticket,
                    setting_.revisions->last(),
-                   std::move(changes_.parts[primary_]),
+                   std::move(changes_.write_sets[primary_]),
                    {},
                    {}};
   if (!changes_.receipt.empty()) {
@@ -386,19 +388,19 @@ void Coordinator::Commit() {
 
 void Coordinator::Committed() {
   is_committing_ = false;
-  const TxnResolve outcome{{id_}, data::Dependency(primary_, sites_.at(primary_).answer.index)};
+  const TxnResolve resolve{{id_}, data::Dependency(primary_, sites_.at(primary_).answer.index)};
   // Readers of a history ask no leader for intents.
-  const bool awaits = task_.awaits_outcome || changes_.has_histories;
+  const bool awaits = task_.awaits_resolve || changes_.has_histories;
   missing_ = 1;
   for (auto& [partition, site] : sites_) {
     if (std::exchange(site.state, Site::State::kFree) != Site::State::kPrepared) continue;
     if (!awaits) {
-      Tell(partition, outcome);
+      Tell(partition, resolve);
       continue;
     }
     ++missing_;
     // It is done, whatever the answer is.
-    setting_.node->SendTxnMessage(partition, {id_, outcome},
+    setting_.node->SendTxnMessage(partition, {id_, resolve},
                                   [self = shared_from_this()](const PeerReply&) {
                                     if (--self->missing_ == 0) self->Succeed();
                                   });
@@ -424,7 +426,7 @@ void Coordinator::Wait() {
   const SlotMap& map = *setting_.map;
   waits_ = true;
   for (auto& [partition, site] : sites_) {
-    TxnWait wait{.ticket = site.lent.ticket,
+    TxnWait wait{.ticket = site.granted.ticket,
                  .db = first_blocked_->db,
                  .keys = {},
                  .due = {},
@@ -488,7 +490,7 @@ bool Coordinator::EndsWithoutRun() {
   std::string bytes;
   resp::Writer writer(&bytes, caller_.get().reply_protocol());
   WriteInVain(first_blocked_->wait.in_vain, &writer);
-  changes_.parts.clear();
+  changes_.write_sets.clear();
   End(PeerReply::Bytes(std::move(bytes)));
   return true;
 }
@@ -531,7 +533,7 @@ void Coordinator::End(PeerReply reply, bool needs_one_node) {
   Release();
   for (const auto& [partition, site] : sites_) {
     if (site.is_in_line) Tell(partition, TxnLeave());
-    if (result.reply.error.empty() && changes_.parts.contains(partition)) {
+    if (result.reply.error.empty() && changes_.write_sets.contains(partition)) {
       result.changed.push_back(partition);
     }
   }

@@ -41,7 +41,7 @@ class Coordinator : public std::enable_shared_from_this<Coordinator> {
     std::optional<data::Author> mark = {};
     // Whether the reply waits until all participants have applied their write sets, since the
     // client is notified of the changes.
-    bool awaits_outcome = false;
+    bool awaits_resolve = false;
     // Returns the error if the user has lost a right while the request waited for its latches, else
     // an empty string. May be null.
     std::function<std::string(const std::vector<PeerCommand>&)> why_revoked = nullptr;
@@ -74,11 +74,11 @@ class Coordinator : public std::enable_shared_from_this<Coordinator> {
     enum class State : uint8_t {
       kFree,
       kShort,     // perhaps latched, but not for all keys, or not for writing
-      kHeld,      // `granted` has the participant's answer
+      kLatched,   // `granted` has the participant's answer
       kPrepared,  // TxnPrepare was sent, so there may be an intent
     };
     State state = State::kFree;
-    TxnAnswer lent;
+    TxnAnswer granted;
     TxnAnswer answer;  // the answer to the last step
     bool is_in_line = false;
   };
@@ -99,7 +99,7 @@ class Coordinator : public std::enable_shared_from_this<Coordinator> {
   void Attempt();
   TxnLatch LatchOf(uint32_t partition, bool may_wait) const;
   void Latch();
-  void Held();
+  void Latched();
   void ConcludeWhole();
   void FindKeysOfSessions();
   void AskForKeys(const TxnSessionKeys& session);

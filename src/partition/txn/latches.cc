@@ -24,8 +24,7 @@ std::string NameOfWait(const std::string& origin) { return "held for " + origin;
 // ---- What others may do
 
 std::optional<TxnId> Latches::InTheWay(uint16_t slot, bool writes) const {
-  if (const TxnId* const prepared = partition_->keyspace().txn_records().IntentIn(slot))
-    return *prepared;
+  if (const TxnId* const owner = partition_->keyspace().txn_records().IntentIn(slot)) return *owner;
   if (!writes) return std::nullopt;
   auto it = by_slot_.find(slot);
   if (it == by_slot_.end()) it = by_slot_.find(data::kEverySlot);
@@ -40,9 +39,9 @@ std::optional<TxnId> Latches::InTheWay(const data::Database& database, std::stri
 }
 
 std::optional<Obstacle> Latches::InTheWayOfAll(bool writes) const {
-  const auto& prepared = partition_->keyspace().txn_records().intents();
+  const auto& intents = partition_->keyspace().txn_records().intents();
   if (!stuck_.empty()) return Obstacle{*stuck_.begin(), /*wants_all=*/true};
-  if (!prepared.empty()) return Obstacle{prepared.begin()->first, /*wants_all=*/true};
+  if (!intents.empty()) return Obstacle{intents.begin()->first, /*wants_all=*/true};
   if (!writes || latched_.empty()) return std::nullopt;
   return Obstacle{latched_.begin()->first, /*wants_all=*/true};
 }
@@ -54,14 +53,15 @@ bool Latches::Keeps(const data::Database& database, std::string_view name) const
 bool Latches::MayHaveChanged(const data::Database& database, std::string_view name) const {
   const TxnId* const id = partition_->keyspace().txn_records().IntentIn(KeySlot(name));
   if (id == nullptr) return false;
-  const data::WriteSet part = partition_->participant().IntentWriteSet(*id);
+  const data::WriteSet write_set = partition_->participant().IntentWriteSet(*id);
   // Its database may be flushed or swapped.
-  bool changes = (part.databases >> partition_->keyspace().LogicalOf(database.physical) & 1) != 0;
+  bool changes =
+      (write_set.databases >> partition_->keyspace().LogicalOf(database.physical) & 1) != 0;
   const auto look = [&](const data::Effect& effect) {
     changes |= effect.database == database.physical && effect.key == name;
     return Status::Ok();
   };
-  if (!part.effects.empty()) CHECK(data::ForEachEffect(part.effects, look).ok());
+  if (!write_set.effects.empty()) CHECK(data::ForEachEffect(write_set.effects, look).ok());
   return changes;
 }
 
@@ -125,8 +125,8 @@ std::optional<Obstacle> Latches::ObstacleOf(const TxnId& id, const Latch& latch)
     return Obstacle{whole->second.front()};
   }
   for (const uint16_t slot : latch.slots) {
-    if (const TxnId* const prepared = partition_->keyspace().txn_records().IntentIn(slot)) {
-      return Obstacle{*prepared};
+    if (const TxnId* const owner = partition_->keyspace().txn_records().IntentIn(slot)) {
+      return Obstacle{*owner};
     }
     const auto it = by_slot_.find(slot);
     if (it == by_slot_.end()) continue;
@@ -161,7 +161,7 @@ void Latches::Wait(const Obstacle& obstacle, std::string origin, HeldRequest req
   partition_->values().loads().Hold(std::move(origin), std::move(request), {wait}, &fresh);
 }
 
-void Latches::WakeBehind(const TxnId& id, uint32_t db, std::string_view key) {
+void Latches::WakeAfter(const TxnId& id, uint32_t db, std::string_view key) {
   std::vector<ValueLoads::WaitedKey>& keys = lines_[id].keys;
   const ValueLoads::WaitedKey waited(db, key);
   if (std::ranges::find(keys, waited) == keys.end()) keys.push_back(waited);

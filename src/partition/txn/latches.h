@@ -48,7 +48,7 @@ class Latches {
     // How many requests waited for the latched keys at the grant, and those keys if any did.
     std::vector<TxnKey> keys = {};
     uint64_t waiters = 0;
-    data::WriteSet part = {};  // the result of a TxnWhole's trial run
+    data::WriteSet write_set = {};  // the result of a TxnWhole's trial run
 
     bool is_whole() const { return !slots.empty() && slots.back() == data::kEverySlot; }
   };
@@ -85,7 +85,7 @@ class Latches {
   // another core, and until this call no new latch overtakes it.
   void NoteLocalRuns() { local_until_ms_ = 0; }
   // Has the requests that are blocked on the key tried again when the transaction ends.
-  void WakeBehind(const TxnId& id, uint32_t db, std::string_view key);
+  void WakeAfter(const TxnId& id, uint32_t db, std::string_view key);
   // Postpones the expiry of a latched key until just before its slot is latched again. False: the
   // key isn't latched, and may expire now.
   bool PutsOffEnd(const data::Database& database, std::string_view name);

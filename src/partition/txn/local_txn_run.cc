@@ -155,8 +155,8 @@ LocalTxnResult LocalTxn::Execute(std::unique_ptr<LocalTxn> owned,
     if (local_txn.AnswerByReceipt(requests, caller, *replies, &result)) return result;
     if (is_refused(local_txn.WhyRefused(flags))) return result;
   }
-  const auto is_held = [&](Partition* p) { return p->IsHeld(requests, local_txn.HasAll()); };
-  if (std::ranges::any_of(all, is_held) && is_refused(kHeldTooLong)) return result;
+  const auto is_latched = [&](Partition* p) { return p->IsLatched(requests, local_txn.HasAll()); };
+  if (std::ranges::any_of(all, is_latched) && is_refused(kLatchedTooLong)) return result;
   // Not before: a script that keeps a partition busy has a revision there, which has to stay.
   Histories::BeginTogether(all);
   Outcome outcome;

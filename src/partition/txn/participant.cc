@@ -33,10 +33,10 @@ data::WriteSet Participant::IntentWriteSet(const TxnId& id) const {
   const data::Keyspace& keyspace = partition_->keyspace();
   const std::string name = data::IntentName(partition_->slots().first, id);
   const data::Object* const record = keyspace.own()->table.Find(keyspace.HashReceipt(name));
-  data::Intent prepared;
-  data::WriteSet part;
-  CHECK(record != nullptr && data::DecodeIntent(record->value(), &prepared, &part));
-  return part;
+  data::Intent intent;
+  data::WriteSet write_set;
+  CHECK(record != nullptr && data::DecodeIntent(record->value(), &intent, &write_set));
+  return write_set;
 }
 
 Admission Participant::Admit(const Origin& origin, const TxnMessage& message) const {
@@ -62,19 +62,19 @@ Admission Participant::Admit(const Origin& origin, const TxnMessage& message) co
     }
   } else if (std::holds_alternative<TxnSessionKeys>(message.step)) {
     // An intent may give the session a key, and may be acknowledged. The step waits for no latch.
-    const auto& prepared = keyspace.txn_records().intents();
-    const auto first = std::ranges::find_if(prepared, [this, &message](const auto& one) {
+    const auto& intents = keyspace.txn_records().intents();
+    const auto first = std::ranges::find_if(intents, [this, &message](const auto& one) {
       return one.second.floor < std::get<TxnSessionKeys>(message.step).since &&
              !partition_->latches().IsStuck(one.first);
     });
-    if (first != prepared.end()) admission.behind = Obstacle{first->first};
+    if (first != intents.end()) admission.behind = Obstacle{first->first};
   } else if (!keyspace.has_cold()) {
     return admission;
   } else if (const auto* commit = std::get_if<TxnCommit>(&message.step)) {
-    AddMissing(commit->part, /*is_translated=*/false, &admission.missing);
-  } else if (const auto* outcome = std::get_if<TxnResolve>(&message.step)) {
-    for (const TxnId& id : outcome->ids) {
-      if (!outcome->committed.has_value() || !keyspace.txn_records().intents().contains(id))
+    AddMissing(commit->write_set, /*is_translated=*/false, &admission.missing);
+  } else if (const auto* resolve = std::get_if<TxnResolve>(&message.step)) {
+    for (const TxnId& id : resolve->ids) {
+      if (!resolve->committed.has_value() || !keyspace.txn_records().intents().contains(id))
         continue;
       AddMissing(IntentWriteSet(id), /*is_translated=*/true, &admission.missing);
     }
@@ -93,11 +93,11 @@ void Participant::Take(const TxnMessage& message, Done done) {
   Result result;
   std::visit([&](const auto& step) { Do(message.id, step, &result); }, message.step);
   const auto* const commit = std::get_if<TxnCommit>(&message.step);
-  const bool decides = commit != nullptr && commit->writes();
+  const bool commits = commit != nullptr && commit->writes();
   auto reply = std::make_unique<ReplyWaiter>(
       result.error.empty() ? PeerReply::Bytes(EncodeTxnAnswer(result.answer))
                            : PeerReply::Error(result.error),
-      /*is_write=*/decides && result.outcome.wrote, /*may_write=*/decides, /*repeatable=*/false,
+      /*is_write=*/commits && result.outcome.wrote, /*may_write=*/commits, /*repeatable=*/false,
       std::move(done));
   const auto waiter = std::holds_alternative<TxnWait>(message.step)
                           ? waiters_.find(message.id.first)
@@ -119,7 +119,7 @@ const Latches::Latch* Participant::LatchOf(const TxnId& id, const TxnTicket& tic
   return nullptr;
 }
 
-void Participant::StandOn(const data::Dependency& dependency) {
+void Participant::AddDependency(const data::Dependency& dependency) {
   partition_->PutOwn(data::DependencyName(partition_->slots().first, dependency.first),
                      data::EncodeDependency(dependency.second), host_->NowMs());
 }
@@ -158,12 +158,12 @@ void Participant::Do(const TxnId& id, const TxnLatch& latch, Result* result) {
   }
   Latches::Latch given = LatchFor(latch);
   if (const std::optional<Obstacle> obstacle = latches.ObstacleOf(id, given)) {
-    if (latches.IsStuck(obstacle->id)) result->error = kHeldTooLong;
+    if (latches.IsStuck(obstacle->id)) result->error = kLatchedTooLong;
     answer.verdict = TxnAnswer::Verdict::kTaken;
     return;
   }
   if (!had_one && latches.IsClosed()) {
-    answer.verdict = TxnAnswer::Verdict::kNotNow;
+    answer.verdict = TxnAnswer::Verdict::kBusy;
     return;
   }
   WaitingRequests& waits = partition_->waits();
@@ -179,14 +179,14 @@ void Participant::Do(const TxnId& id, const TxnLatch& latch, Result* result) {
     answer.is_modified |= !partition_->Unmodified(watch, &seen);
   }
   if (!latch.once.empty()) {
-    if (!partition_->receipts().Lend(latch.once, latch.digest, &answer.receipt)) {
+    if (!partition_->receipts().CopyReceipt(latch.once, latch.digest, &answer.receipt)) {
       result->error = kOnceMismatch;
       return;
     }
     answer.lacks_receipts = host_->ReceiptBytes() >= host_->config().once_max_memory_bytes;
     if (!answer.receipt.empty()) seen.index = partition_->newest_index();
   }
-  if (latch.whole.has_value() ? !RunOnTrial(*latch.whole, &answer, &given.part)
+  if (latch.whole.has_value() ? !RunOnTrial(*latch.whole, &answer, &given.write_set)
                               : !AddValues(latch, &answer)) {
     answer = {.verdict = TxnAnswer::Verdict::kNeedsOneNode};
     return;
@@ -217,16 +217,16 @@ void Participant::Do(const TxnId& id, const TxnPrepare& prepare, Result* result)
   if (partition_->keyspace().txn_records().intents().contains(id)) return NoteWritten(result);
   const Latches::Latch* const latch = LatchOf(id, prepare.ticket, result);
   if (latch == nullptr) return;
-  const std::optional<data::WriteSet> part = Translate(prepare.part, *latch);
-  if (!part.has_value() || partition_->latches().IsCalm()) {
+  const std::optional<data::WriteSet> write_set = Translate(prepare.write_set, *latch);
+  if (!write_set.has_value() || partition_->latches().IsCalm()) {
     result->answer.verdict =
-        part.has_value() ? TxnAnswer::Verdict::kNotNow : TxnAnswer::Verdict::kNeedsOneNode;
+        write_set.has_value() ? TxnAnswer::Verdict::kBusy : TxnAnswer::Verdict::kNeedsOneNode;
     return;
   }
   partition_->revisions_->Observe(prepare.revision);
-  const data::Intent prepared{prepare.primary, latch->ticket.second, latch->slots};
+  const data::Intent intent{prepare.primary, latch->ticket.second, latch->slots};
   partition_->PutOwn(data::IntentName(partition_->slots().first, id),
-                     data::EncodeIntent(prepared, *part), host_->NowMs());
+                     data::EncodeIntent(intent, *write_set), host_->NowMs());
   partition_->latches().Remove(id);
   NoteWritten(result);
 }
@@ -234,47 +234,47 @@ void Participant::Do(const TxnId& id, const TxnPrepare& prepare, Result* result)
 void Participant::Do(const TxnId& id, const TxnCommit& commit, Result* result) {
   const Latches::Latch* const latch = LatchOf(id, commit.ticket, result);
   if (latch == nullptr) return;
-  std::optional<data::WriteSet> part = Translate(commit.part, *latch);
+  std::optional<data::WriteSet> write_set = Translate(commit.write_set, *latch);
   // Another partition may have refused the command.
-  if (latch->is_whole() && !commit.writes()) part.emplace();
+  if (latch->is_whole() && !commit.writes()) write_set.emplace();
   result->outcome.index = latch->seen;
   result->is_confirmed = true;
   result->ended.push_back(id);
   partition_->latches().Remove(id);
-  if (!part.has_value()) {
+  if (!write_set.has_value()) {
     result->answer.verdict = TxnAnswer::Verdict::kNeedsOneNode;
     return;
   }
   partition_->revisions_->Observe(commit.revision);
-  CarryOut(*part);
+  ApplyWriteSet(*write_set);
   if (!commit.writes()) return;
   if (const auto& receipt = commit.receipt) {
     partition_->receipts().Put(receipt->name, receipt->keep_ms, receipt->value, {});
   }
-  data::CommitRecord committed{commit.ticket.second, {}};
+  data::CommitRecord record{commit.ticket.second, {}};
   for (const data::Dependency& dependency : commit.prepared) {
-    committed.partitions.push_back(dependency.first);
-    StandOn(dependency);
+    record.partitions.push_back(dependency.first);
+    AddDependency(dependency);
   }
   partition_->PutOwn(data::CommitRecordName(partition_->slots().first, id),
-                     data::EncodeCommitRecord(committed), host_->NowMs());
+                     data::EncodeCommitRecord(record), host_->NowMs());
   NoteWritten(result);
 }
 
-void Participant::Do(const TxnId&, const TxnResolve& outcome, Result* result) {
-  for (const TxnId& id : outcome.ids) {
-    const bool is_prepared = partition_->keyspace().txn_records().intents().contains(id);
-    if (!is_prepared && partition_->latches().Find(id) == nullptr) continue;
+void Participant::Do(const TxnId&, const TxnResolve& resolve, Result* result) {
+  for (const TxnId& id : resolve.ids) {
+    const bool has_intent = partition_->keyspace().txn_records().intents().contains(id);
+    if (!has_intent && partition_->latches().Find(id) == nullptr) continue;
     partition_->latches().Remove(id);
     result->ended.push_back(id);
-    if (!is_prepared) continue;
-    const data::WriteSet part =
-        outcome.committed.has_value() ? IntentWriteSet(id) : data::WriteSet();
+    if (!has_intent) continue;
+    const data::WriteSet write_set =
+        resolve.committed.has_value() ? IntentWriteSet(id) : data::WriteSet();
     partition_->PutOwn(data::IntentName(partition_->slots().first, id), {}, host_->NowMs());
     partition_->latches().NoteEnded(id);
     open_.erase(id);
-    CarryOut(part);
-    if (outcome.committed.has_value()) StandOn(*outcome.committed);
+    ApplyWriteSet(write_set);
+    if (resolve.committed.has_value()) AddDependency(*resolve.committed);
   }
   NoteWritten(result);
 }
@@ -322,7 +322,7 @@ void Participant::Do(const TxnId& id, const TxnWait& wait, Result* result) {
     request.has_due = !due.empty();
     request.began_ms = host_->clock().MonotonicMs();
     request.caller.waited_ms = wait.waited_ms;
-    request.multi = waiters_[id.first] = std::make_shared<Waiter>(partition_);
+    request.key_waiter = waiters_[id.first] = std::make_shared<Waiter>(partition_);
     waits.WaitHere(std::move(request), due);
   }
   Waiter& waiter = *waiters_.at(id.first);

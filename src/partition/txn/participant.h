@@ -60,7 +60,7 @@ class Participant {
   // The trial run of a TxnWhole's command, which records its changes instead of applying them.
   struct Trial {
     uint64_t token = 0;
-    data::WriteSet* part = nullptr;
+    data::WriteSet* write_set = nullptr;
     void SetDatabases(const data::DatabaseMap& map, uint32_t affected, uint64_t revision) const;
   };
   // The trial that is running; null if none is.
@@ -82,7 +82,7 @@ class Participant {
   // The timers of an unresolved intent; monotonic.
   struct Open {
     int64_t since_ms = 0;
-    int64_t ask_ms = 0;  // when the next TxnCheck is due; 0: one is outstanding
+    int64_t check_ms = 0;  // when the next TxnCheck is due; 0: one is outstanding
   };
 
   // ---- participant.cc
@@ -90,21 +90,21 @@ class Participant {
   void Do(const TxnId& id, const TxnRelease& release, Result* result);
   void Do(const TxnId& id, const TxnPrepare& prepare, Result* result);
   void Do(const TxnId& id, const TxnCommit& commit, Result* result);
-  void Do(const TxnId& id, const TxnResolve& outcome, Result* result);
-  void Do(const TxnId& id, const TxnCheck& ask, Result* result);
+  void Do(const TxnId& id, const TxnResolve& resolve, Result* result);
+  void Do(const TxnId& id, const TxnCheck& check, Result* result);
   void Do(const TxnId& id, const TxnWait& wait, Result* result);
   void Do(const TxnId& id, const TxnLeave& leave, Result* result);
   void Do(const TxnId& id, const TxnSessionKeys& session, Result* result);
   // The transaction's latch with this ticket. Null, with the verdict kNo, if the latch has ended.
   const Latches::Latch* LatchOf(const TxnId& id, const TxnTicket& ticket, Result* result) const;
-  void StandOn(const data::Dependency& dependency);
+  void AddDependency(const data::Dependency& dependency);
   void NoteWritten(Result* result) const;
   uint64_t WaitersOf(const std::vector<TxnKey>& keys) const;
   void EndWaiter(uint64_t request);
 
   // ---- participant_ticks.cc
-  void AskForOutcomes(int64_t now_ms);
-  void TellOutcomes(int64_t now_ms);
+  void CheckStatuses(int64_t now_ms);
+  void ResolveCommits(int64_t now_ms);
   void ForgetTold();
   void MindWaiters(int64_t now_ms);
 
@@ -115,18 +115,18 @@ class Participant {
   // Adds the keys' values to the answer. False: they are too large. REQUIRES: they are in memory.
   bool AddValues(const TxnLatch& latch, TxnAnswer* answer);
   // Runs the command on trial. False: it can't run distributed.
-  bool RunOnTrial(const TxnWhole& whole, TxnAnswer* answer, data::WriteSet* part);
+  bool RunOnTrial(const TxnWhole& whole, TxnAnswer* answer, data::WriteSet* write_set);
   void AddHistory(const TxnKey& key, TxnAnswer* answer) const;
   void AddLeases(const data::Database& database, const data::Object* object, TxnValue* value) const;
   // The write set with this partition's numbers of databases and histories; nullopt if the latch
   // doesn't cover it.
-  std::optional<data::WriteSet> Translate(const data::WriteSet& part,
+  std::optional<data::WriteSet> Translate(const data::WriteSet& write_set,
                                           const Latches::Latch& latch) const;
-  void AddMissing(const data::WriteSet& part, bool is_translated,
+  void AddMissing(const data::WriteSet& write_set, bool is_translated,
                   std::vector<ColdValue>* missing) const;
   // Applies a write set. REQUIRES: it is translated, and its slots have no latch or intent any
   // more.
-  void CarryOut(const data::WriteSet& part);
+  void ApplyWriteSet(const data::WriteSet& write_set);
   void Renew(const data::WriteSet::Renewal& renewal);
 
   Partition* const partition_;

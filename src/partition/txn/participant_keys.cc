@@ -123,11 +123,11 @@ void Participant::AddLeases(const data::Database& database, const data::Object* 
 
 // ---- The whole partition
 
-bool Participant::RunOnTrial(const TxnWhole& whole, TxnAnswer* answer, data::WriteSet* part) {
+bool Participant::RunOnTrial(const TxnWhole& whole, TxnAnswer* answer, data::WriteSet* write_set) {
   const std::vector<std::string_view> args(whole.args.begin(), whole.args.end());
   const Command* const command = host_->FindCommand(args);
   if (command == nullptr || !command->runs_in_each) return false;
-  Trial trial{whole.token, part};
+  Trial trial{whole.token, write_set};
   Caller caller;
   caller.protocol = whole.protocol == 3 ? 3 : 2;
   Outcome outcome;
@@ -136,7 +136,7 @@ bool Participant::RunOnTrial(const TxnWhole& whole, TxnAnswer* answer, data::Wri
     partition_->Run({command, args, whole.db}, caller, {}, &answer->reply, &outcome);
   });
   trial_ = nullptr;
-  answer->changes = part->changes();
+  answer->changes = write_set->changes();
   return outcome.failure.empty() && !answer->reply.empty();
 }
 
@@ -148,26 +148,26 @@ void Participant::Trial::SetDatabases(const data::DatabaseMap& map, uint32_t aff
   effect.kind = data::EffectKind::kDatabases;
   effect.value = encoded;
   effect.meta.revision = revision;
-  if (part->effects.empty()) data::AppendPayloadHeader(&part->effects);
-  data::AppendEffect(&part->effects, effect);
-  part->databases |= affected;
+  if (write_set->effects.empty()) data::AppendPayloadHeader(&write_set->effects);
+  data::AppendEffect(&write_set->effects, effect);
+  write_set->databases |= affected;
 }
 
 // ---- Write sets
 
 // No database is flushed or swapped, and no history comes or goes, while a slot is latched.
-std::optional<data::WriteSet> Participant::Translate(const data::WriteSet& part,
+std::optional<data::WriteSet> Participant::Translate(const data::WriteSet& write_set,
                                                      const Latches::Latch& latch) const {
-  if (latch.is_whole()) return latch.part;
-  data::WriteSet own{{}, part.renewals, part.events};
-  if (part.changes() && !latch.writes) return std::nullopt;
-  if (part.effects.empty()) return own;
+  if (latch.is_whole()) return latch.write_set;
+  data::WriteSet own{{}, write_set.renewals, write_set.events};
+  if (write_set.changes() && !latch.writes) return std::nullopt;
+  if (write_set.effects.empty()) return own;
   const data::Keyspace& keyspace = partition_->keyspace();
   data::AppendPayloadHeader(&own.effects);
   data::Author author;
-  const Status status = data::ForEachEffect(part.effects, [&](data::Effect effect) {
-    const bool is_held = std::ranges::binary_search(latch.slots, effect.slot);
-    if (!is_held || effect.database >= data::kLogicalDatabases ||
+  const Status status = data::ForEachEffect(write_set.effects, [&](data::Effect effect) {
+    const bool is_latched = std::ranges::binary_search(latch.slots, effect.slot);
+    if (!is_latched || effect.database >= data::kLogicalDatabases ||
         effect.kind == data::EffectKind::kDatabases || effect.kind == data::EffectKind::kCopy) {
       return Status::InvalidArgument("not of this hold");
     }
@@ -201,12 +201,12 @@ std::optional<data::WriteSet> Participant::Translate(const data::WriteSet& part,
 
 // A leader changes no part of a value that isn't in memory: it might be read before the store has
 // the change.
-void Participant::AddMissing(const data::WriteSet& part, bool is_translated,
+void Participant::AddMissing(const data::WriteSet& write_set, bool is_translated,
                              std::vector<ColdValue>* missing) const {
-  if (part.effects.empty()) return;
+  if (write_set.effects.empty()) return;
   const data::Keyspace& keyspace = partition_->keyspace();
   // What can't be read is refused later.
-  (void)data::ForEachEffect(part.effects, [&](const data::Effect& effect) {
+  (void)data::ForEachEffect(write_set.effects, [&](const data::Effect& effect) {
     const bool is_partial =
         effect.kind == data::EffectKind::kPatch || effect.kind == data::EffectKind::kElements;
     if (!is_partial || !partition_->Owns(KeySlot(effect.key))) return Status::Ok();
@@ -221,7 +221,7 @@ void Participant::AddMissing(const data::WriteSet& part, bool is_translated,
   });
 }
 
-void Participant::CarryOut(const data::WriteSet& part) {
+void Participant::ApplyWriteSet(const data::WriteSet& write_set) {
   const int64_t now_ms = host_->NowMs();
   std::vector<data::SessionId> ended;
   std::vector<data::SessionId> joined;
@@ -230,7 +230,7 @@ void Participant::CarryOut(const data::WriteSet& part) {
     if (effect.kind == data::EffectKind::kDatabases) {
       data::DatabaseMap map;
       RETURN_IF_ERROR(data::ParseDatabaseMap(effect.value, &map));
-      partition_->EmitDatabases(map, part.databases, now_ms);
+      partition_->EmitDatabases(map, write_set.databases, now_ms);
       return Status::Ok();
     }
     const data::SessionId session = partition_->Adopt(effect, now_ms);
@@ -238,10 +238,10 @@ void Participant::CarryOut(const data::WriteSet& part) {
     if (effect.meta.expire_at_ms < 0) joined.push_back(data::SessionId::Of(effect.meta));
     return Status::Ok();
   };
-  if (!part.effects.empty()) CHECK(data::ForEachEffect(part.effects, adopt).ok());
+  if (!write_set.effects.empty()) CHECK(data::ForEachEffect(write_set.effects, adopt).ok());
   partition_->histories().EndTransaction();
-  for (const data::WriteSet::Renewal& renewal : part.renewals) Renew(renewal);
-  for (const data::WriteSet::Event& event : part.events) {
+  for (const data::WriteSet::Renewal& renewal : write_set.renewals) Renew(renewal);
+  for (const data::WriteSet::Event& event : write_set.events) {
     partition_->AddKeyEvent({0, event.db, LastingName(event.name), event.key, event.elements});
   }
   for (const data::SessionId& session : ended) partition_->sessions().EndSession(session, now_ms);

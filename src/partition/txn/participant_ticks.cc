@@ -13,7 +13,7 @@ namespace {
 
 // An intent lasts a millisecond or so. After this time its status is checked, and again at this
 // interval.
-constexpr int64_t kAskMs = 100;
+constexpr int64_t kCheckMs = 100;
 // The time between two batches of commits that the primary resolves, and the size of a batch.
 constexpr int64_t kTellMs = 500;
 constexpr size_t kMostTold = 4000;
@@ -30,8 +30,8 @@ struct Participant::Telling {
 
 void Participant::Tick() {
   const int64_t now_ms = host_->clock().MonotonicMs();
-  AskForOutcomes(now_ms);
-  TellOutcomes(now_ms);
+  CheckStatuses(now_ms);
+  ResolveCommits(now_ms);
   // The rest may run requests, and one of them may be suspended.
   const auto may_go_on = [this] { return !partition_->runs().suspended(); };
   Latches& latches = partition_->latches();
@@ -60,50 +60,49 @@ void Participant::Tick() {
   if (may_go_on()) MindWaiters(now_ms);
 }
 
-void Participant::AskForOutcomes(int64_t now_ms) {
-  for (const auto& [id, prepared] : partition_->keyspace().txn_records().intents()) {
-    Open& open = open_.try_emplace(id, Open{now_ms, now_ms + kAskMs}).first->second;
-    if (open.ask_ms == 0 || open.ask_ms > now_ms) continue;
-    open.ask_ms = 0;
-    auto take = [this, id = id, primary = prepared.primary](const PeerReply& reply) {
+void Participant::CheckStatuses(int64_t now_ms) {
+  for (const auto& [id, intent] : partition_->keyspace().txn_records().intents()) {
+    Open& open = open_.try_emplace(id, Open{now_ms, now_ms + kCheckMs}).first->second;
+    if (open.check_ms == 0 || open.check_ms > now_ms) continue;
+    open.check_ms = 0;
+    auto take = [this, id = id, primary = intent.primary](const PeerReply& reply) {
       const auto it = open_.find(id);
       if (it == open_.end()) return;
-      it->second.ask_ms = host_->clock().MonotonicMs() + kAskMs;
+      it->second.check_ms = host_->clock().MonotonicMs() + kCheckMs;
       const std::optional<TxnAnswer> answer = TxnAnswerIn(reply);
       if (!answer.has_value() || answer->verdict == TxnAnswer::Verdict::kTaken) return;
-      TxnResolve outcome{{id}, {}};
-      if (answer->verdict == TxnAnswer::Verdict::kYes) outcome.committed = {primary, answer->index};
+      TxnResolve resolve{{id}, {}};
+      if (answer->verdict == TxnAnswer::Verdict::kYes) resolve.committed = {primary, answer->index};
       // As any other step: it may have to wait for values, or for a script.
-      host_->SendTxnMessage(partition_->id(), {id, std::move(outcome)}, [](const PeerReply&) {});
+      host_->SendTxnMessage(partition_->id(), {id, std::move(resolve)}, [](const PeerReply&) {});
     };
-    host_->SendTxnMessage(prepared.primary, {id, TxnCheck()}, std::move(take));
+    host_->SendTxnMessage(intent.primary, {id, TxnCheck()}, std::move(take));
   }
 }
 
 // As a rule the coordinators have resolved all intents. This makes sure of it, for many at once.
-void Participant::TellOutcomes(int64_t now_ms) {
-  const auto& committed = partition_->keyspace().txn_records().commit_records();
+void Participant::ResolveCommits(int64_t now_ms) {
+  const auto& records = partition_->keyspace().txn_records().commit_records();
   if (telling_ == nullptr) {
-    if (committed.empty() || (now_ms < tell_ms_ && !partition_->latches().IsCalm())) return;
+    if (records.empty() || (now_ms < tell_ms_ && !partition_->latches().IsCalm())) return;
     telling_ = std::make_shared<Telling>();
     telling_->index = partition_->newest_index();
-    for (auto it = committed.begin(); it != committed.end() && telling_->ids.size() < kMostTold;
-         ++it) {
+    for (auto it = records.begin(); it != records.end() && telling_->ids.size() < kMostTold; ++it) {
       telling_->ids.push_back(it->first);
     }
-    tell_ms_ = committed.size() > kMostTold ? 0 : now_ms + kTellMs;
+    tell_ms_ = records.size() > kMostTold ? 0 : now_ms + kTellMs;
   }
   if (telling_->is_sent) return telling_->missing == 0 ? ForgetTold() : void();
   if (partition_->commit_index() < telling_->index) return;
-  std::map<uint32_t, TxnResolve> outcomes;
+  std::map<uint32_t, TxnResolve> resolves;
   for (const TxnId& id : telling_->ids) {
-    for (const uint32_t other : committed.at(id).partitions) outcomes[other].ids.push_back(id);
+    for (const uint32_t other : records.at(id).partitions) resolves[other].ids.push_back(id);
   }
   telling_->is_sent = true;
-  telling_->missing = outcomes.size();
-  for (auto& [other, outcome] : outcomes) {
-    outcome.committed = {partition_->id(), telling_->index};
-    host_->SendTxnMessage(other, {{partition_->id(), 0}, std::move(outcome)},
+  telling_->missing = resolves.size();
+  for (auto& [other, resolve] : resolves) {
+    resolve.committed = {partition_->id(), telling_->index};
+    host_->SendTxnMessage(other, {{partition_->id(), 0}, std::move(resolve)},
                           [telling = telling_, other = other](const PeerReply& reply) {
                             --telling->missing;
                             const std::optional<TxnAnswer> answer = TxnAnswerIn(reply);
@@ -124,13 +123,13 @@ void Participant::ForgetTold() {
       tell_ms_ = host_->clock().MonotonicMs() + kTellMs;
     }
   }
-  for (const auto& [other, index] : telling->told) StandOn({other, index});
+  for (const auto& [other, index] : telling->told) AddDependency({other, index});
 }
 
 // A waiter is answered now and then, so that one whose node has gone is noticed.
 void Participant::MindWaiters(int64_t now_ms) {
   if (now_ms < mind_ms_) return;
-  mind_ms_ = now_ms + kAskMs;
+  mind_ms_ = now_ms + kCheckMs;
   std::vector<uint64_t> gone;
   for (const auto& [request, waiter] : waiters_) {
     if (waiter->reply == nullptr) {

@@ -23,7 +23,8 @@ bool MayRunDistributed(const Command& command) {
          (!command.needs_every_partition || command.parent == "session");
 }
 
-Workspace::Workspace(const TxnSetting& setting, std::span<const Lent> lent, std::string_view once)
+Workspace::Workspace(const TxnSetting& setting, std::span<const Grant> grants,
+                     std::string_view once)
     : node_(setting.node), map_(setting.map), began_ms_(node_->clock().MonotonicMs()) {
   PartitionOptions options;
   options.founded = map_->founded();
@@ -39,11 +40,11 @@ Workspace::Workspace(const TxnSetting& setting, std::span<const Lent> lent, std:
     options.keyspace->Logical(db)->table.IgnoreSlots();
   }
   options.keyspace->receipts()->table.IgnoreSlots();
-  AddHistories(lent, options.keyspace.get());
+  AddHistories(grants, options.keyspace.get());
   partition_ = std::make_unique<Partition>(std::move(options));
   partition_->leadership_.Elect(1);
   partition_->leadership_.Lead(began_ms_);
-  for (const auto& [names, answer] : lent) {
+  for (const auto& [names, answer] : grants) {
     setting.revisions->Observe(answer->ticket.second);
     is_modified_ |= answer->is_modified;
     lacks_memory_ |= answer->lacks_memory;
@@ -61,9 +62,9 @@ Workspace::Workspace(const TxnSetting& setting, std::span<const Lent> lent, std:
 
 Workspace::~Workspace() = default;
 
-void Workspace::AddHistories(std::span<const Lent> lent, data::Keyspace* keyspace) {
+void Workspace::AddHistories(std::span<const Grant> grants, data::Keyspace* keyspace) {
   data::DatabaseMap map = keyspace->map();
-  for (const Lent& one : lent) {
+  for (const Grant& one : grants) {
     for (const TxnHistory& known : one.answer->histories) {
       if (map.histories.Of(known.db, known.prefix) != nullptr) continue;
       map.histories.all.push_back({.id = map.next++,
@@ -137,7 +138,7 @@ void Workspace::Start(const std::vector<Request>& requests, const Caller& caller
 
 void Workspace::Continue() { partition_->runs().Continue(); }
 
-void Workspace::AnswerInVain(const Caller& caller) {
+void Workspace::AnswerTimedOut(const Caller& caller) {
   resp::Writer writer(&replies_[0], caller.reply_protocol());
   WriteInVain(blocked_->wait.in_vain, &writer);
   blocked_.reset();
@@ -156,7 +157,7 @@ Workspace::Changes Workspace::TakeChanges() {
       return Status::Ok();
     }
     const uint32_t id = map_->OfSlot(effect.slot).id;
-    std::string& payload = changes.parts[id].effects;
+    std::string& payload = changes.write_sets[id].effects;
     if (payload.empty()) data::AppendPayloadHeader(&payload);
     if (effect.author != std::exchange(authors[id], effect.author)) {
       data::AppendAuthor(&payload, effect.author);
@@ -168,7 +169,7 @@ Workspace::Changes Workspace::TakeChanges() {
   for (const SharedBytes& payload : payloads_) CHECK(data::ForEachEffect(*payload, take).ok());
   AddRenewals(&changes);
   for (KeyEvent& event : events_) {
-    std::vector<data::WriteSet::Event>& all = changes.parts[map_->OfKey(event.key).id].events;
+    std::vector<data::WriteSet::Event>& all = changes.write_sets[map_->OfKey(event.key).id].events;
     all.push_back(
         {event.db, std::string(event.name), std::move(event.key), std::move(event.elements)});
   }
@@ -193,7 +194,7 @@ void Workspace::AddRenewals(Changes* changes) const {
         holders != nullptr ? holders->EndOf(renewal.token) : keyspace.leases()->DeadlineOf(object);
     renewal.left_ms = end_ms - began_ms_;
     const uint32_t id = map_->OfKey(renewal.key).id;
-    changes->parts[id].renewals.push_back(std::move(renewal));
+    changes->write_sets[id].renewals.push_back(std::move(renewal));
   }
 }
 

@@ -49,7 +49,7 @@ struct TxnSetting {
 class Workspace final : public PartitionHost {
  public:
   // The keys that one participant has latched, and its answer with their values.
-  struct Lent {
+  struct Grant {
     const std::vector<TxnKey>* keys = nullptr;
     const TxnAnswer* answer = nullptr;
   };
@@ -62,7 +62,7 @@ class Workspace final : public PartitionHost {
   };
 
   // `grants` outlives the workspace. `once`: the name of the request's receipt; empty without ONCE.
-  Workspace(const TxnSetting& setting, std::span<const Lent> lent, std::string_view once);
+  Workspace(const TxnSetting& setting, std::span<const Grant> grants, std::string_view once);
   ~Workspace() override;
 
   // ---- For the coordinator.
@@ -77,12 +77,12 @@ class Workspace final : public PartitionHost {
   // The functions from here to TakeChanges require is_over().
   const std::optional<Blocked>& blocked() const { return blocked_; }
   // Answers the blocked request as at its timeout. REQUIRES: blocked().
-  void AnswerInVain(const Caller& caller);
+  void AnswerTimedOut(const Caller& caller);
   const ExecResult& result() const { return *result_; }
   std::vector<std::string> TakeReplies() { return std::move(replies_); }
   struct Changes {
-    std::map<uint32_t, data::WriteSet> parts;  // by partition
-    std::string receipt;                       // the receipt's value; empty: there is none to keep
+    std::map<uint32_t, data::WriteSet> write_sets;  // by partition
+    std::string receipt;  // the receipt's value; empty: there is none to keep
     bool has_histories = false;
     std::vector<std::unique_ptr<GateWaiter>> announcements;  // of ExecContext::WhenCommitted
   };
@@ -137,7 +137,7 @@ class Workspace final : public PartitionHost {
  private:
   using Name = std::pair<uint32_t, std::string>;
 
-  static void AddHistories(std::span<const Lent> lent, data::Keyspace* keyspace);
+  static void AddHistories(std::span<const Grant> grants, data::Keyspace* keyspace);
   // Copies a key into the scratch partition. False: the value is damaged.
   bool Add(const TxnKey& key, const TxnValue& value);
   void AddRenewals(Changes* changes) const;

@@ -52,9 +52,9 @@ struct BlockedRequest {
   bool needs_keys = false;  // see Wait
   bool has_due = false;     // it runs again at times that SetDue is told
   InVain in_vain = InVain::kNull;
-  int64_t began_ms = 0;              // when it began to wait here; monotonic. See caller.waited_ms
-  int64_t deadline_ms = 0;           // monotonic; 0 = none
-  std::shared_ptr<KeyWaiter> multi;  // null: all of its keys are in this partition
+  int64_t began_ms = 0;     // when it began to wait here; monotonic. See caller.waited_ms
+  int64_t deadline_ms = 0;  // monotonic; 0 = none
+  std::shared_ptr<KeyWaiter> key_waiter;  // null: all of its keys are in this partition
 
   Request request() const { return {command, args.args(), db}; }
 };

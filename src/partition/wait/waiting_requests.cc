@@ -119,7 +119,7 @@ void WaitingRequests::UnblockAll(std::span<Partition* const> partitions) {
   std::set<std::tuple<uint32_t, uint64_t, uint64_t>> answered;
   for (Partition* const partition : partitions) {
     for (const BlockedRequest& request : partition->waits().blocked_.TakeAll()) {
-      if (request.multi != nullptr) request.multi->Look();
+      if (request.key_waiter != nullptr) request.key_waiter->Look();
       if (request.command == nullptr) continue;  // its own node answers it
       const ReplyAddress& to = request.address;
       if (!answered.emplace(to.core, to.client, to.slot).second) continue;
@@ -130,7 +130,7 @@ void WaitingRequests::UnblockAll(std::span<Partition* const> partitions) {
 
 // A request that waited in turn has held up those behind it, which may get what it couldn't.
 void WaitingRequests::LeftLine(const BlockedRequest& request) {
-  if (request.multi != nullptr) request.multi->Look();
+  if (request.key_waiter != nullptr) request.key_waiter->Look();
   if (request.in_line != InLine::kInTurn || (request.command->acl & kAclLock) == 0) return;
   for (const std::string& key : request.keys) Wake(request.db, key);
 }
@@ -190,10 +190,10 @@ void WaitingRequests::GiveBlockedBack() {
   for (CopyWait& wait : copy_waits_) requests.push_back(std::move(wait.request));
   copy_waits_.clear();
   for (BlockedRequest& request : requests) {
-    if (request.multi != nullptr) {
+    if (request.key_waiter != nullptr) {
       // It belongs to several partitions, and is tried again when this one leads.
       for (const std::string& key : request.keys) ready_keys_.emplace_back(request.db, key);
-      request.multi->Look();
+      request.key_waiter->Look();
       blocked_.Add(std::move(request));
       continue;
     }

@@ -90,7 +90,7 @@ void WaitingRequests::ServeBehind(const ReplyAddress& address, InLine in_line) {
   if (tried == nullptr) return;
   const uint32_t db = tried->db;
   // In the lines of its other keys it may be the turn of one in front of it.
-  const std::set<std::string> keys = std::exchange(tried->multi->stopped, {});
+  const std::set<std::string> keys = std::exchange(tried->key_waiter->stopped, {});
   if (keys.empty() || in_line != InLine::kTogether) return;
   CHECK(!serving_);
   if (partition_->runs().suspended() || !partition_->ready()) {
@@ -126,14 +126,14 @@ void WaitingRequests::ServeReadyKey(uint32_t db, const std::string& key, const R
       host_->NeedsTurnEnd(partition_);
       return Served::kWhenDue;
     }
-    if (request.multi != nullptr) {
-      if (request.in_line == InLine::kInTurn) request.multi->stopped.insert(key);
-      request.multi->Look();
+    if (request.key_waiter != nullptr) {
+      if (request.in_line == InLine::kInTurn) request.key_waiter->stopped.insert(key);
+      request.key_waiter->Look();
       return BlockedRequests::StaysAs(request.in_line);
     }
     if (const Request asked = request.request(); partition_->has_latches()) {
       if (const std::optional<Obstacle> held = partition_->latches().ObstacleOf({&asked, 1})) {
-        partition_->latches().WakeBehind(held->id, db, key);
+        partition_->latches().WakeAfter(held->id, db, key);
         return BlockedRequests::StaysAs(request.in_line);
       }
     }

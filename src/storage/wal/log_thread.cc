@@ -100,14 +100,14 @@ bool LogThread::Start(bool may_write) {
   return false;
 }
 
-void LogThread::WriteAsWorkspace(SharedLog* workspace) {
+void LogThread::WriteOnCore(SharedLog* log) {
   Lock lock(mutex_);
   if (queue_.batches.empty()) return;
   if (writing_ || !watches_) return Call(&lock);
-  workspace_ = workspace;
+  writing_core_ = log;
   frames_of_cores_.fetch_add(1, std::memory_order_relaxed);
   WriteQueued(&lock);
-  workspace_ = nullptr;
+  writing_core_ = nullptr;
 }
 
 void LogThread::RemoveObsolete(const AppliedIndexes& applied) {
@@ -140,7 +140,7 @@ void LogThread::Run() {
     is_called_ = false;
     const bool is_quiet = !is_called && begun_ == seen;
     if (writing_) {
-      SharedLog* const late = is_quiet ? workspace_ : nullptr;
+      SharedLog* const late = is_quiet ? writing_core_ : nullptr;
       lock.unlock();
       SampleFreeBytes(false);
       if (late != nullptr) late->stand_in_();

@@ -105,7 +105,7 @@ class LogThread {
 
   uint64_t Submit(SharedLog* sender, WalBatch* batch);
   bool Start(bool may_write);
-  void WriteAsWorkspace(SharedLog* workspace);
+  void WriteOnCore(SharedLog* log);
   void RemoveObsolete(const AppliedIndexes& applied);
   // Has the thread look for work, unless one that writes will. Releases the lock.
   void Call(Lock* lock);
@@ -143,11 +143,11 @@ class LogThread {
   std::vector<WalBatch> spare_;  // cleared batches, for reuse
   AppliedIndexes obsolete_;
   uint64_t next_ticket_ = 1;
-  uint64_t begun_ = 0;              // frames
-  bool writing_ = false;            // a thread has the writer
-  SharedLog* workspace_ = nullptr;  // it is that of this core, between two turns
-  bool is_quick_ = true;            // the last frame was
-  bool watches_ = false;            // the log thread will look soon
+  uint64_t begun_ = 0;                 // frames
+  bool writing_ = false;               // a thread has the writer
+  SharedLog* writing_core_ = nullptr;  // it is that of this core, between two turns
+  bool is_quick_ = true;               // the last frame was
+  bool watches_ = false;               // the log thread will look soon
   bool is_called_ = false;
   bool stopping_ = false;
   // Set by the thread that has the writer, which may read it without the mutex.
@@ -174,7 +174,7 @@ class SharedLog final : public Log {
     return thread_->has_queued_.load(std::memory_order_relaxed) && thread_->Start(may_write);
   }
   // Writes the frame, unless another thread has begun to.
-  void Write() { thread_->WriteAsWorkspace(this); }
+  void Write() { thread_->WriteOnCore(this); }
 
   uint64_t durable_ticket() const override {
     return thread_->durable_.load(std::memory_order_acquire);

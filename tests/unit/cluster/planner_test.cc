@@ -150,12 +150,12 @@ TEST_CASE("a node that hasn't told its zone costs the meta group no voters") {
   CHECK(planned.view.RecordOf(2).voters.size() == 6);
 }
 
-TEST_CASE("a busy node gives leaders away, unless its requests would become far") {
+TEST_CASE("a busy node gives leaders away, unless its requests would be distributed") {
   Planned planned;
   NodeReport& report = planned.view.plans.reports[1];
-  report = {.weight = 1, .zone = {}, .busy = 90, .spread = 30};
+  report = {.weight = 1, .zone = {}, .busy = 90, .multi_partition = 30};
   CHECK(!planned.Settle());
-  report.spread = 2;
+  report.multi_partition = 2;
   CHECK((planned.Settle() && planned.view.plans.Of(0).leader != planned.view.plans.Of(1).leader));
   report.busy = 55;
   CHECK(!planned.Settle());

@@ -137,7 +137,7 @@ TEST_CASE("a wait ends with nil when its time is up") {
 
 // Found by the simulation of groups: a leader of the past told the lock's owner that another held
 // it.
-TEST_CASE("P03 that a wait was in vain is told behind a confirmed round") {
+TEST_CASE("P03 that a wait has timed out is told after a confirmed round") {
   Bench bench;
   CHECK(bench.Do("LOCK l a 10000") != "nil");
   CHECK(bench.Do("LOCK l b 1000 WAIT 500") == "(blocked)");

@@ -40,10 +40,10 @@ WriteSet PartThatSets(std::string_view key) {
   effect.key = key;
   effect.meta = {.version = 1, .revision = 50, .created = 50};
   effect.value = "value";
-  WriteSet part;
-  AppendPayloadHeader(&part.effects);
-  AppendEffect(&part.effects, effect);
-  return part;
+  WriteSet write_set;
+  AppendPayloadHeader(&write_set.effects);
+  AppendEffect(&write_set.effects, effect);
+  return write_set;
 }
 
 bool StoreHas(storage::Store* store, uint16_t slot, uint32_t database, std::string_view name) {
@@ -89,7 +89,7 @@ TEST_CASE("late effects count as stored when the record behind them is") {
   CHECK(records.StoredUpTo(20'050) == 20'050);
 }
 
-TEST_CASE("at the end of a cluster what is decided is carried out, and the rest is dropped") {
+TEST_CASE("at the end of a cluster committed intents are applied, and the others are dropped") {
   storage::MemStoreDisk disk;
   const std::unique_ptr<storage::Store> primary = disk.Open("0").value();
   const std::unique_ptr<storage::Store> other = disk.Open("1").value();

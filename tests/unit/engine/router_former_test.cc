@@ -79,7 +79,7 @@ TEST_CASE(
   model.Submit("w1");
   model.DeliverOut(led.link);
   model.Commit(2);
-  model.has_ended = true;
+  model.is_sealed = true;
   model.Hint(raft::kNoNode);
   model.Submit("w2");
   model.router.Submit(TxnStep());

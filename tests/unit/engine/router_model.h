@@ -255,7 +255,7 @@ class RouterModel final : public RouterHost {
   int64_t RetryTimeoutMs() const override { return retry_timeout_ms; }
   bool Leads(uint32_t) const override { return nodes.at(kSelf).term != 0; }
   raft::NodeId LeaderOf(uint32_t) const override { return hint; }
-  bool HasEnded(uint32_t) const override { return has_ended; }
+  bool IsSealed(uint32_t) const override { return is_sealed; }
   void PassOn(RoutedRequests requests) override { passed_on += requests.size(); }
   uint64_t LinkTo(raft::NodeId node) const override {
     // The newest, while requests may be outstanding at an older one.
@@ -309,7 +309,7 @@ class RouterModel final : public RouterHost {
   bool last_in_doubt = false;
   uint16_t protocol = kProtocolMax;
   bool peers_live = false;
-  bool has_ended = false;
+  bool is_sealed = false;
   size_t passed_on = 0;
   std::vector<std::string> executed;           // with effect, in this order
   std::map<std::string, std::string> answers;  // by name

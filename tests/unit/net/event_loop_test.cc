@@ -25,7 +25,7 @@ void SpinMs(int64_t ms) {
   }
 }
 
-TEST_CASE("visitors come in a break, unless there may be none") {
+TEST_CASE("other threads get the lock in a break, unless there may be none") {
   EventLoop loop;
   Timer timer(&loop);
   std::vector<bool> came;

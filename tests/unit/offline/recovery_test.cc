@@ -301,7 +301,7 @@ TEST_CASE("of a whole transaction a recovery takes everything") {
 }
 
 // The other part may have been there on the lost nodes, and a later leader has gone on from that.
-TEST_CASE("a log ends before a part whose fate nobody knows, also when a recovery is interrupted") {
+TEST_CASE("a log ends before a part of unknown status, also when a recovery is interrupted") {
   const auto fill = [](storage::WalBatch* log) {
     Halves halves(log);
     halves.PutPart();

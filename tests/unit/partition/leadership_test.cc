@@ -50,19 +50,20 @@ TEST_CASE("each time that a leader serves again is another period") {
   CHECK(leadership.period() > second);
 }
 
-TEST_CASE("a leader that has seen what is void doesn't serve again in its term") {
+TEST_CASE("a leader that has seen an aborted part doesn't serve again in its term") {
   using enum Leadership::State;
   for (const auto next : {kElected, kLeads, kGivesUp})
     CHECK_FALSE(Leadership::MayFollow(kGivesUp, next));
   CHECK_FALSE(Leadership::MayFollow(kFollows, kLeads));
 }
 
-TEST_CASE("a run that has failed goes on only from its start, and a lent partition runs nothing") {
+TEST_CASE(
+    "a run that has failed restarts from its beginning, and a reserved partition runs nothing") {
   CHECK_FALSE(RunPhase::MayFollow(RunPhase::kFailed, RunPhase::kGoesOn));
   CHECK(RunPhase::MayFollow(RunPhase::kFailed, RunPhase::kAnew));
   for (const auto next :
        {RunPhase::kBegins, RunPhase::kGoesOn, RunPhase::kFailed, RunPhase::kAnew}) {
-    CHECK_FALSE(RunPhase::MayFollow(RunPhase::kLent, next));
+    CHECK_FALSE(RunPhase::MayFollow(RunPhase::kReserved, next));
     CHECK_FALSE(RunPhase::MayFollow(RunPhase::kReturns, next));
   }
 }

@@ -12,22 +12,22 @@ namespace {
 
 TEST_CASE("a split gives the new partition the next number, and both halves new groups") {
   Shape shape = Shape::Founded(4);
-  CHECK_FALSE(SlotMap::Of(shape).HasEnded(5));  // as a node has it that is late
+  CHECK_FALSE(SlotMap::Of(shape).IsSealed(5));  // as a node has it that is late
   const uint32_t change = shape.PlanSplit(1, 6000).value();
   const SlotMap planned = SlotMap::Of(shape);
   CHECK(planned.OfSlot(6000).id == 1);
-  CHECK(planned.Get(1).is_to_end);
-  CHECK_FALSE((planned.Serves(5) || planned.HasEnded(5)));
+  CHECK(planned.Get(1).is_to_be_sealed);
+  CHECK_FALSE((planned.Serves(5) || planned.IsSealed(5)));
   CHECK_FALSE(shape.PlanMerge(0).ok());
   shape.Finish(change);
   const SlotMap done = SlotMap::Of(shape);
   CHECK((done.OfSlot(5999).number == 1 && done.OfSlot(5999).id == 6));
   CHECK((done.OfSlot(6000).number == 5 && done.OfSlot(6000).id == 5));
-  CHECK((done.HasEnded(1) && done.Find(1) != nullptr));
+  CHECK((done.IsSealed(1) && done.Find(1) != nullptr));
   shape.Drop(change, "too late");
   CHECK(shape.HasGroup(5));
   shape.Close(change);
-  CHECK((SlotMap::Of(shape).HasEnded(1) && !shape.HasGroup(1)));
+  CHECK((SlotMap::Of(shape).IsSealed(1) && !shape.HasGroup(1)));
 }
 
 TEST_CASE("whatever is done to a shape, each slot has one partition and no id comes back") {

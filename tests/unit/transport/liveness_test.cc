@@ -9,12 +9,12 @@
 namespace holdfast::transport {
 namespace {
 
-using Signs = std::vector<std::pair<raft::NodeId, GroupLiveness>>;
+using Roles = std::vector<std::pair<raft::NodeId, GroupLiveness>>;
 
-Signs TakeAll(Liveness* life, uint32_t core) {
-  Signs liveness;
-  life->Take(core, [&](raft::NodeId from, const GroupLiveness& sign) {
-    liveness.push_back({from, sign});
+Roles TakeAll(Liveness* life, uint32_t core) {
+  Roles liveness;
+  life->Take(core, [&](raft::NodeId from, const GroupLiveness& role) {
+    liveness.push_back({from, role});
   });
   return liveness;
 }
@@ -32,7 +32,8 @@ TEST_CASE("node heartbeats have one form, and nothing else is read") {
   CHECK(DecodeLiveness("\x02" + bytes.substr(1), &read).code() == Code::kUnsupported);
 }
 
-TEST_CASE("P23 a core shows signs while it makes progress, to the nodes that it is linked to") {
+TEST_CASE(
+    "P23 a core is reported live while it makes progress, to the nodes that it is linked to") {
   Liveness life(2, 1000);
   CHECK(life.For(5, 0).empty());
   life.Tell(0, 100, {{0, 3}, {2, 0}}, {5, 6});
@@ -45,14 +46,14 @@ TEST_CASE("P23 a core shows signs while it makes progress, to the nodes that it 
   CHECK(life.For(5, 1101) == std::vector<GroupLiveness>{{1, 4}});
 }
 
-TEST_CASE("P23 each core takes each sign once, the newest of each node") {
+TEST_CASE("P23 each core takes each heartbeat once, the newest of each node") {
   Liveness life(2, 1000);
   life.Heard(5, 1, 100, {{0, 3}});
   life.Heard(6, 1, 150, {{0, 0}, {1, 4}});
   CHECK(TakeAll(&life, 0).size() == 3);
   CHECK(TakeAll(&life, 0).empty());
   life.Heard(5, 1, 200, {{0, 4}});
-  CHECK(TakeAll(&life, 0) == Signs{{5, {0, 4}}});
+  CHECK(TakeAll(&life, 0) == Roles{{5, {0, 4}}});
   CHECK(TakeAll(&life, 1).size() == 3);
   CHECK(life.Lives(5, 1, 300, 100));
   CHECK_FALSE(life.Lives(5, 1, 301, 100));

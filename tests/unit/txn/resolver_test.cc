@@ -54,7 +54,7 @@ TEST_CASE("a store that has a record of terms gets the later ones, also without 
   CHECK(Resolver(&two.board, 0).MustStoreTerms());
 }
 
-TEST_CASE("an entry without parts is in force") {
+TEST_CASE("an entry without parts is final") {
   TwoPartitions two;
   const auto verdict = two.first.Judge(5, 1, Payload({}));
   REQUIRE(verdict.ok());
@@ -105,7 +105,7 @@ TEST_CASE("a recovery finds a lost part behind one that nobody can tell of") {
   CHECK((verdict.is_aborted && verdict.final_bytes == end));
 }
 
-TEST_CASE("a part may be void behind one that is in force") {
+TEST_CASE("a part may be aborted after one that is final") {
   TwoPartitions two;
   std::string payload = Payload({{0, 1, 5}, {1, 1, 9}});
   const size_t end = payload.size();

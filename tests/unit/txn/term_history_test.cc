@@ -47,7 +47,7 @@ TEST_CASE("after a restart the record may know more than has been committed agai
   CHECK(history.StatusOf(5, 8, 4) == CommitStatus::kOpen);
 }
 
-TEST_CASE("the fates are those of a list of terms") {
+TEST_CASE("the commit statuses are those of a list of terms") {
   Rng rng(7);
   for (int round = 0; round < 200; ++round) {
     std::vector<uint64_t> terms{0};
@@ -70,7 +70,7 @@ TEST_CASE("the fates are those of a list of terms") {
   }
 }
 
-TEST_CASE("what is behind a void entry of the same term is void") {
+TEST_CASE("what follows an aborted entry in the same term is aborted") {
   TermHistory history = Known();
   CHECK_FALSE(history.has_aborted());
   history.MarkAborted(4, 2);
