@@ -2,7 +2,7 @@
 // `holdfast --backup` (BACKUP OPEN, READ and CLOSE). One at a time.
 //
 //   TakeCut ─▶ Source ─▶ blocks on the I/O thread ─┬▶ Writer
-//                                                       └▶ replies to BACKUP READ
+//                                                  └▶ replies to BACKUP READ
 //
 // Loop thread of core 0, unless a function says otherwise.
 #pragma once

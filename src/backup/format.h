@@ -4,8 +4,7 @@
 //   manifest                 text, in lines; see EncodeManifest
 //   partition-0000 …, meta   blocks, one behind the other
 //   log/<node id>/           instead of these, in a backup that goes on from another one: segments
-//   of
-//                            the log (storage/wal/wal.h)
+//                            of the log (storage/wal/wal.h)
 //
 //   block: u32 group | u32 number in its file, from 0 on | u64 length | records | u64 XXH3 of all
 //          before

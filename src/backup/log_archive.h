@@ -1,8 +1,8 @@
 // The archive of the log (log-archive-dir): segments go there when the stores have what is in them,
 // instead of being deleted. With it a backup can be brought to any later moment.
 //
-//   wal/ ──removed by the log thread (storage/wal/wal.h)──▶ wal/outbox/ ──this──▶ <archive>/<node
-//   id>/
+//   wal/ ──removed by the log thread──▶ wal/outbox/ ──this──▶ <archive>/<node id>/
+//          (storage/wal/wal.h)
 //
 // The first step is a rename, and holds nobody up. When the archive can't be written, segments stay
 // in the outbox, until clients need the room.

@@ -111,7 +111,7 @@ class Cluster final : private engine::CommitListener {
     std::map<uint32_t, uint64_t> handed_over;   // partitions, and the terms in which they were led
     std::map<uint32_t, uint64_t> unready_ms;    // partitions that are led here and can't serve
     std::map<uint32_t, int64_t> planned_at_ms;  // when a planned leader is asked again
-    int64_t colocate_at_ms = 0;                 // when leaders are asked again to come together
+    int64_t colocate_at_ms = 0;                 // when leaders are asked again to colocate
     // Since when requests have found them apart, and when one did last.
     int64_t apart_since_ms = 0;
     int64_t apart_at_ms = 0;
@@ -146,17 +146,17 @@ class Cluster final : private engine::CommitListener {
   void OnJoin(Side* side, transport::PeerLink& link, std::string_view bytes);
 
   void Tick(Side* side);
-  // Tells the pulse of this core's groups.
+  // Tells the node heartbeat of this core's groups.
   void TellLiveness(const Side& side);
-  // The same, and tells the groups what the pulse has heard.
+  // The same, and tells the groups what the node heartbeat has heard.
   void ExchangeLiveness(Side* side);
   // For so long that another node has to lead. Once in each tick.
   static bool DiskHangs(Side* side);
   void Reconcile(Side* side, engine::Partition* partition, bool disk_hangs);
   ReconcileStep StepOf(Side* side, engine::Partition* partition);
   // Hands on what this node leads and can't serve, since it lacks the log of another partition and
-  // doesn't learn what is in force. It may need a snapshot of that one, which takes long. Or its
-  // disk has hung since its election.
+  // doesn't learn what is final. It may need a snapshot of that one, which takes long. Or its disk
+  // has hung since its election.
   void HandOn(Side* side, engine::Partition* partition, bool disk_hangs);
   // A refused transfer is tried again by a later Tick, if it is still needed.
   void Transfer(engine::Partition* partition, raft::NodeId to);

@@ -11,7 +11,7 @@
 namespace holdfast::cluster {
 namespace {
 
-// Between two attempts to bring leaders together.
+// Between two attempts to colocate leaders.
 constexpr int64_t kColocateMs = 100;
 // That takes a few milliseconds as a rule. Requests that needn't wait for it do so until leaders
 // have been apart for so long, with no longer a pause between two requests than the other time.

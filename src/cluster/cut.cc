@@ -38,7 +38,7 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
         map_(engine_->shared_map()),
         number_(number),
         holder_(RandomSeed()),
-        // One partition alone is at one moment anyway, whatever becomes of the meta group.
+        // One partition alone is a consistent cut anyway, whatever becomes of the meta group.
         hold_ms_(map_->is_divided() ? kHoldMs : 0),
         make_viewer_(std::move(make_viewer)),
         viewer_(make_viewer_(map_)) {}

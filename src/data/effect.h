@@ -8,9 +8,8 @@
 //   patch      'W' length record-key length meta offset(varint) new-size(varint) length bytes
 //   meta       'M' length record-key length meta
 //   databases  'B' length map revision(varint)
-//   elements   'C' length record-key length meta length head length changes
-//   (data/objects/collection.h) remove     'R' length record-key revision(varint)
-//   generation(varint)
+//   elements   'C' length record-key length meta length head length changes (objects/collection.h)
+//   remove     'R' length record-key revision(varint) generation(varint)
 //              'r' the same: of a collection with elements that expire (not known to 0.1.0)
 //   copy       'X' length record-key length meta length head length record-key of the source
 //              generation of the source(varint) moves(byte)
@@ -29,7 +28,7 @@
 // client that made the effects behind it, up to the next author.
 //
 // A part isn't an effect, either: it begins what a transaction over several partitions does here,
-// and names the entries that have to be kept for that to be in force, and for all that is behind it
+// and names the entries that have to be kept for that to be final, and for all that follows it
 // (txn/resolver.h). A payload with parts has format 2, which 0.1.0 can't read.
 #pragma once
 
@@ -133,7 +132,7 @@ struct Place {
   bool operator==(const Place&) const = default;
 };
 
-// What a transaction needs to be in force: the same for all its parts.
+// What a transaction needs to be final: the same for all its parts.
 struct Needs {
   explicit Needs(std::vector<Place> all);
   const std::vector<Place> places;

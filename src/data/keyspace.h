@@ -69,8 +69,8 @@ class Keyspace {
   // The partition follows a Redis: see data/source_record.h, which has the record.
   bool has_source() const { return has_source_; }
   std::string_view source() const;
-  // Its group has ended (data/split/repartition.h). The record may have gone to the children with
-  // the keys.
+  // Whether its group is sealed (data/split/repartition.h). The record may have gone to the
+  // children with the keys.
   bool is_sealed() const { return is_sealed_; }
   void NoteSealed() { is_sealed_ = true; }
   // The value of one of own()'s keys; empty without it.

@@ -43,7 +43,7 @@ void AddPartitions(const std::vector<uint32_t>& more, std::vector<uint32_t>* par
 std::vector<uint32_t> PartitionsOf(const Core& core, const std::vector<PeerCommand>& commands,
                                    const std::vector<WatchedKey>& watched);
 // One of the core's own partitions runs the commands, if need be without having a key of them. It
-// is added unless it would make the request far.
+// is added unless it would make the request a distributed transaction.
 void AddOwnPartition(const Core& core, std::vector<uint32_t>* partitions);
 // Whether this node leads them all, and may run requests on all of them at once.
 bool LeadsAll(const Core& core, const std::vector<uint32_t>& partitions);

@@ -71,8 +71,8 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
     }
     if (FamilyOf(request_.partitions.front()) == PartitionStanding::kGathered &&
         (NeedsOneNode() || WaitsInMemory(*home_, request_))) {
-      home_->engine().host().ColocateLeaders(*home_, request_.partitions,
-                                             /*required=*/true);  // and stay
+      // They have to stay gathered.
+      home_->engine().host().ColocateLeaders(*home_, request_.partitions, /*required=*/true);
     }
     if (!LeadsAll(*home_, request_.partitions) || !IsLocal()) return GoElsewhere(client);
     const Router& router = home_->router();
@@ -273,7 +273,7 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
                                                       : kClusterDown);
   }
 
-  // Later, since the partitions may be in this thread's hands.
+  // Later, since this thread may hold the core locks.
   void RefuseLater(std::string_view why) {
     home_->Post(home_->number(), [self = shared_from_this(), why] { self->Refuse(why); });
   }
@@ -494,7 +494,7 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
     if (result.announced.announces) WaitForAnnouncement(client, partition, result.announced);
   }
 
-  // Later, since the partitions are in this thread's hands.
+  // Later, since this thread holds the core locks.
   void EndWithError(Client* client, std::string error) {
     End();
     if (slot_ == 0) Wait(client);

@@ -178,7 +178,7 @@ class StandIn final : public Client {
     if (!refusal.empty()) return AnswerFirst(PeerReply::Error(refusal));
     MultiPartitionRequest txn = MultiPartitionOf(*core, routed);
     AnswerAsToPeer(&txn, [this](PeerReply reply) {
-      // Not while partitions are in this thread's hands.
+      // Not while this thread holds core locks.
       core->Post(core->number(), [this, reply = std::move(reply)]() mutable {
         AnswerFirst(std::move(reply));
         Resume();

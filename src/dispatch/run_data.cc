@@ -234,8 +234,8 @@ Partition* FindFreePartition(const Client& client, uint32_t number,
   return partition->Admit(origin, requests, passes_script).runs() ? partition : nullptr;
 }
 
-// An XREAD that waits from `$` asks for ids first (stream_ends.h). There are four ways. At once,
-// if the partition is led on this core and no earlier request has to run first. In a visit to
+// An XREAD that waits from `$` asks for ids first (stream_ends.h). There are four ways. At once, if
+// the partition is led on this core and no earlier request has to run first. Under the core lock of
 // another core of this node. As a follower's read, if the client allows that. Otherwise through the
 // router, which keeps the order of requests while leaders change.
 void RunOn(Client* client, const Command& command, Args args, uint32_t number) {

@@ -163,7 +163,7 @@ void Core::CheckReady() {
   engine_->CoreReady();
 }
 
-// ---- Visits
+// ---- Core locks
 
 void Core::LockCores(std::span<const uint32_t> cores) {
   brief_core_lock_ = false;

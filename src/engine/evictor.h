@@ -8,7 +8,7 @@
 // Another core needs a turn to answer. The write doesn't wait for it: it is let through, and this
 // core takes nothing more from its clients until the answers are there (CoreState::Overloaded).
 //
-// Of what a core lends (engine/core_state.h).
+// A part of the core's state, under its core lock (engine/core_state.h).
 #pragma once
 
 #include <cstddef>

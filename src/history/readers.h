@@ -1,7 +1,7 @@
 // The readers of one core: requests for a history's past, and feeds. They are answered from what
 // this node has, whoever leads, so a failover needs nothing of them.
 //
-//     a partition's entry is in force ──▶ cores with readers ──▶ Serve: views look, readers advance
+//     a partition's entry is final ─────▶ cores with readers ──▶ Serve: views look, readers advance
 //                                                                          │        ▲
 //                                          what memory hasn't got          ▼        │
 //                                                              the thread that reads the stores

@@ -25,7 +25,7 @@ namespace holdfast::history {
 
 class View {
  public:
-  // As of what is in force on this node.
+  // As of what is final on this node.
   struct Known {
     data::History history;                  // with the highest `begin` of the partitions' tables
     std::vector<data::PastSource> sources;  // without stores; in the order of partitions()
@@ -77,7 +77,7 @@ class View {
   void FindPartitions();
   void Look();
   void TakeReply(uint32_t partition, const resp::Reply& reply);
-  // Calls EndPart when this node has the partition's entries up to `index` in force, or can't soon.
+  // Calls EndPart when this node has the partition's entries up to `index` final, or can't soon.
   void AwaitEntry(uint32_t partition, uint64_t index);
   void EndPart(bool has_failed);
 

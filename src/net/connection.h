@@ -143,8 +143,9 @@ class Connection {
   // Null for plain text.
   const TlsStream* tls() const { return tls_ == nullptr ? nullptr : tls_->stream.get(); }
 
-  // From now on visitors may come while the kernel reads and writes (EventLoop::Break). REQUIRES:
-  // at each Write, and at the calls to the handler, what lives on the loop may have changed.
+  // From now on other threads may lock the core while the kernel reads and writes
+  // (EventLoop::Break). REQUIRES: at each Write, and at the calls to the handler, what lives on the
+  // loop may have changed.
   void YieldToCoreLocks() { shared_loop_ = loop_; }
 
   void set_handler(ConnectionHandler* handler) { handler_ = handler; }

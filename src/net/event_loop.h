@@ -56,8 +56,8 @@ class EventLoop {
   void RequestTurn() { turn_requested_ = true; }
 
   // ---- Errands: work that may block, which the loop's thread does between two turns. It saves the
-  // way to another thread and back. An errand may not touch what lives on the loop, so visitors can
-  // come meanwhile, and another thread can turn the loop if it takes long.
+  // way to another thread and back. An errand may not touch what lives on the loop, so other
+  // threads can lock the core meanwhile, and another thread can turn the loop if it takes long.
   // Sets the errand. Before Run().
   void OnErrand(absl::AnyInvocable<void()> errand) { errand_ = std::move(errand); }
   // The errand runs after this turn, and a turn without I/O follows it. If that one asks again, a
@@ -66,11 +66,13 @@ class EventLoop {
   // Turns the loop until the errand is over; returns at once when there is none. Any other thread.
   void StandIn();
 
-  // ---- Visits. What lives on a loop belongs to its thread during a turn, and to nobody while the
-  // loop waits. Another thread may take it then, or between two requests (YieldToCoreLocks), and
-  // use it as if it were that thread, but for what libuv has: timers, sockets, the loop itself.
+  // ---- Core locks. What lives on a loop belongs to its thread during a turn, and to nobody while
+  // the loop waits. Another thread may take it then, or between two requests (YieldToCoreLocks),
+  // and use it as if it were that thread, but for what libuv has: timers, sockets, the loop
+  // itself.
   TurnLock& turn_lock() { return turn_lock_; }
-  // Lets visitors in who wait. REQUIRES: in a turn, where what lives here may change.
+  // Yields to the threads that wait for the lock. REQUIRES: in a turn, where what lives here may
+  // change.
   void YieldToCoreLocks() {
     if (!turn_lock_.wanted()) return;
     turn_lock_.Unlock();
@@ -97,7 +99,7 @@ class EventLoop {
   // loops needs that: another thread may have this one during the break, and wait for one of those.
   void BeginNoBreaks() { ++no_breaks_; }
   void EndNoBreaks() { --no_breaks_; }
-  // After a visit: has the loop run a turn. Any thread.
+  // After a core lock: has the loop run a turn. Any thread.
   void WakeAfterCoreLock() { Wake(); }
 
   // Before it waits for I/O this time, the loop lets events gather for `ns` nanoseconds, so that

@@ -28,8 +28,8 @@ class SendRing {
   SendRing(const SendRing&) = delete;
   SendRing& operator=(const SendRing&) = delete;
 
-  // Sends what connections have added (Connection::WriteWithOthers). Visitors of `loop`, unless it
-  // is null, may come meanwhile (EventLoop::Break).
+  // Sends what connections have added (Connection::WriteWithOthers). Other threads may lock `loop`
+  // meanwhile, unless it is null (EventLoop::Break).
   void Send(EventLoop* loop);
   // System calls so far.
   uint64_t calls() const { return calls_; }

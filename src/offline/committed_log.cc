@@ -254,7 +254,7 @@ Status CommittedLog::Walk(
   bool skipped = false;
   bool moved = false;
   const auto next = [&](const storage::WalRecord& record) {
-    // A child whose parents are yet to end, or a group that had ended before the backup.
+    // A child whose parents are yet to be sealed, or a group that was sealed before the backup.
     if (!places->contains(record.partition)) return Status::Ok();
     Progress& place = places->at(record.partition);
     if (place.arrived || record.index <= place.at.index || record.term < place.at.term ||

@@ -45,8 +45,8 @@ class CommittedLog {
     uint64_t sealed_at = 0;
   };
   using Places = std::map<uint32_t, Progress>;  // by id
-  // For `take`: if this, which is in force of the entry, is the last end of some parents, their
-  // children get places.
+  // For `take`: if the entry's final bytes have the last seal of some parents, their children get
+  // places.
   static std::optional<data::SealRecord> FollowSeal(const storage::WalRecord& entry,
                                                     std::string_view payload, Places* places);
   // Calls `take` for the entry behind each group's place, in order, as long as there are any; then

@@ -227,7 +227,7 @@ Status EndDistributed(StoppedNode* node) {
   return data::ResolveIntents(stores);
 }
 
-// Leaves only the partitions in the node's shape, and changes for those whose stores have ended.
+// Leaves only the partitions in the node's shape, and changes for those whose stores are sealed.
 // True: there are such, and the next look at the directory finds their children.
 Result<bool> EndChanges(StoppedNode* node) {
   engine::Shape shape = node->shape();

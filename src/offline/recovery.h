@@ -11,9 +11,9 @@
 //      are refused from here on, so a group may change its members by itself. Groups that other
 //      directories have more of are copied, and count as left until their logs are written
 //   2. each log ends with an entry of a new term, all in one write. So it is known of every
-//      transaction over several partitions whether it is in force
+//      transaction over several partitions whether it is final
 //      (docs/design.md#a-local-transaction-is-final-everywhere-or-nowhere)
-//   3. each store gets what is in force of its log, committed or not
+//   3. each store gets what is final of its log, committed or not
 //   4. each store gets the new members, numbers and records, as the entry behind the log: to raft
 //      that is a snapshot which was installed, and the old log is void
 //   5. the mark goes

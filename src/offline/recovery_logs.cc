@@ -12,8 +12,8 @@
 namespace holdfast::offline {
 namespace {
 
-// What the stores and the logs say of all groups together. Parents tell only which of their
-// entries were void: their children have all the others. Not so the one that is `revived`.
+// What the stores and the logs say of all groups together. Parents tell only which of their entries
+// were aborted: their children have all the others. Not so the one that is `revived`.
 class AllLogs {
  public:
   explicit AllLogs(StoppedNode* node, uint32_t revived = UINT32_MAX)
@@ -68,7 +68,7 @@ class AllLogs {
   txn::LogEnds ends_;
 };
 
-// The store gets every entry up to `end` that it lacks, as far as it is in force.
+// The store gets every entry up to `end` that it lacks, as far as it is final.
 Status TakeLog(StoppedNode* node, uint32_t id, uint64_t end, AllLogs* logs) {
   engine::StoredGroups& stored = node->stored();
   const size_t p = node->map().PositionOf(id);

@@ -243,8 +243,8 @@ Result<RolledForward::Known> RolledForward::KnownOf(const CommittedLog& log, con
   return Known{std::max(own_ms, ReachedInEachMajority(members.value().voters, ends_ms)), likely_ms};
 }
 
-// No later entry of a parent shows that its end is missing, but those of its children do. They have
-// higher ids than all that had ended before the backup.
+// No later entry of a parent shows that its seal is missing, but those of its children do. They
+// have higher ids than all that were sealed before the backup.
 Status RolledForward::CheckChildren(const CommittedLog& log, const Goal& goal,
                                     int64_t whole_ms) const {
   const uint32_t last_id = manifest_.ById().rbegin()->first;

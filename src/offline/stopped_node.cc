@@ -100,7 +100,7 @@ Result<StoppedNode> StoppedNode::Open(storage::FileSystem* fs, const std::string
   };
   for (size_t i = effective.changes.size(); i-- > 0;) {
     const data::Repartition& repartition = effective.changes[i].repartition;
-    // A store that has ended is no partition again, also if its children were given away.
+    // A sealed store is no partition again, also if its children were given away.
     if (!gives && shape.value().handed_off.contains(repartition.parents.front().id)) continue;
     if (std::ranges::none_of(repartition.children, is_held)) effective.Unfinish(repartition.id());
   }
@@ -117,7 +117,8 @@ Result<StoppedNode> StoppedNode::Open(storage::FileSystem* fs, const std::string
 }
 
 Status StoppedNode::ReadCommitStatuses() {
-  // The directory's own shape is written only when its groups change, and fates may come later.
+  // The directory's own shape is written only when its groups change, and commit statuses may come
+  // later.
   const size_t meta = map_.PositionOf(map_.meta().id);
   const Result<std::string> record =
       LastShapeRecord(stored_.stores[meta].get(), stored_.groups[meta].entries);

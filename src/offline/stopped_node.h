@@ -57,7 +57,7 @@ class StoppedNode {
   //  - kUnsupported: of a newer Holdfast. kCorruption: damaged.
   // Opening changes the directory as a start does: a look goes through an OverlayFileSystem.
   // With `held`, a split or merge counts as not done unless one of its children is among those
-  // groups. One whose parents have ended here stays done, unless the node only `gives` to another
+  // groups. One whose parents are sealed here stays done, unless the node only `gives` to another
   // one.
   static Result<StoppedNode> Open(storage::FileSystem* fs, const std::string& directory,
                                   const Holdings* held = nullptr, bool gives = false);
@@ -75,8 +75,8 @@ class StoppedNode {
   Status TakeGroup(uint32_t id, StoppedNode* other);
   // Each with the node that has it, which may be this one; in the order of their slots.
   using Parents = std::vector<std::pair<StoppedNode*, uint32_t>>;
-  // A group of which this node has nothing gets its slots' part of the parents' stores, as if
-  // these had ended there.
+  // A group of which this node has nothing gets its slots' part of the parents' stores, as if these
+  // were sealed there.
   Status InheritGroup(uint32_t id, const Parents& parents);
   storage::DataDirectory& directory() { return directory_; }
   engine::StoredGroups& stored() { return stored_; }

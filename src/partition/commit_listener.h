@@ -9,7 +9,7 @@
 
 namespace holdfast::engine {
 
-// What is in force of an entry.
+// What is final of an entry.
 struct Committed {
   uint32_t partition = 0;
   ChangePosition position = {};  // of its first change

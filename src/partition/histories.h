@@ -1,7 +1,7 @@
 // A partition's part of all histories (data/history/history.h): which revisions their changes get,
 // how far these are closed, and where the past begins.
 //
-//     Partition::Emit ──RevisionIn──▶ effect ──in force──▶ recent() ──▶ readers, on any core
+//     Partition::Emit ──RevisionIn──▶ effect ──once final──▶ recent() ──▶ readers, on any core
 //
 // All changes that a request makes in a history have one revision. A numbered history counts its
 // transactions. The others take one from the clock, the same in all partitions of the request
@@ -31,7 +31,7 @@ class Histories {
  public:
   Histories(Partition* partition, PartitionHost* host) : partition_(partition), host_(host) {}
 
-  // What is in force. Its readers may be on any thread.
+  // What is final. Its readers may be on any thread.
   data::RecentChanges& recent() { return recent_; }
   const data::RecentChanges& recent() const { return recent_; }
 
@@ -68,8 +68,8 @@ class Histories {
 
   // The revision of the last change in memory, or where the history begins.
   uint64_t NewestOf(const data::History& history) const;
-  // No change will have this revision or a lower one, whoever leads, once all entries so far are in
-  // force (docs/design.md#a-revision-is-closed-for-good). REQUIRES: the partition leads.
+  // No change will have this revision or a lower one, whoever leads, once all entries so far are
+  // final (docs/design.md#a-revision-is-closed-for-good). REQUIRES: the partition leads.
   void Close(uint64_t revision, int64_t now_ms);
 
   // ---- The past.

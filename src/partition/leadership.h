@@ -1,4 +1,4 @@
-// Whether a partition leads, and how far it is on its way into office or out of it.
+// Whether a partition leads, and how far it is on its way into leadership or out of it.
 //
 //                Elect             Lead            GiveUp
 //     kFollows ────────▶ kElected ──────▶ kLeads ────────▶ kGivesUp
@@ -20,7 +20,7 @@ class Leadership {
     kFollows,
     kElected,  // raft leads, but memory lacks entries, or has effects that never were
     kLeads,    // memory has every entry, and may run ahead of the log
-    kGivesUp,  // memory has seen a transaction that is void: another term has to begin
+    kGivesUp,  // memory has seen an aborted transaction: another term has to begin
   };
   static bool MayFollow(State now, State next);
 

@@ -49,7 +49,7 @@ class OpenBatch {
   }
   // A part that may have to stand by itself begins now, and names its author again.
   Extent BeginPart();
-  // What was added since then, or will be, is in force only when these entries are kept.
+  // What was added since then, or will be, is final only when these entries are kept.
   void NameNeeds(const Extent& begin, std::shared_ptr<const data::Needs> needs);
   // What the last part needs; null without one. Before Take.
   std::shared_ptr<const data::Needs> TakeNeeds() { return std::move(needs_); }

@@ -1,5 +1,5 @@
-// What a partition does between requests: at the end of a turn, at a tick, and when entries come
-// into force, which opens the gates of replies.
+// What a partition does between requests: at the end of a turn, at a tick, and when entries become
+// final, which opens the gates of replies.
 #include <algorithm>
 #include <utility>
 
@@ -92,7 +92,7 @@ int64_t Partition::Tick() {
   return next;
 }
 
-// ---- What is in force
+// ---- What is final
 
 void Partition::OnCommit(uint64_t commit_index, uint64_t first, uint64_t last) {
   CHECK(commit_index >= commit_index_);

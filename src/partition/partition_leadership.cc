@@ -83,8 +83,8 @@ bool Partition::LeadIfReady() {
   return true;
 }
 
-// A part of a transaction is void, and memory has seen what it did. So another node has to lead, or
-// this one anew; what has gathered since is void as well, and nobody was told of it.
+// A part of a transaction is aborted, and memory has seen what it did. So another node has to lead,
+// or this one anew; what has gathered since is aborted as well, and nobody was told of it.
 void Partition::GiveUpLeadership() {
   if (leadership_.gives_up()) return;
   leadership_.GiveUp();
@@ -98,7 +98,7 @@ void Partition::GiveUpLeadership() {
 
 void Partition::TransferLeadership() {
   if (leadership_.transferring()) {
-    // What is void will never be in force. And a leader that doesn't serve yet owes no reply.
+    // What is aborted will never be final. And a leader that doesn't serve yet owes no reply.
     if (leadership_.state() != Leadership::State::kLeads ||
         apply_queue_.IsResolvedUpTo(replica_->last_index())) {
       replica_->EndTransferWait();
@@ -130,7 +130,7 @@ void Partition::StepDown() {
   values_.EndLoads();
   // EXEC takes keys that were watched here for modified: they may be changed under another leader.
   watches_ = txn::WatchTable();
-  // What is in force is answered, though others may not be told of it any more.
+  // What is final is answered, though others may not be told of it any more.
   told_index_ = commit_index_;
   OpenGates();
   std::vector<GateQueue::Item> lost;
@@ -230,7 +230,7 @@ void Partition::EndRebuild() {
 }
 
 // Nothing waits for the old state: gates, watches and blocked requests ended with leadership, and
-// what was proposed was forgotten then. Requests over several partitions may still be in the lines
+// what was proposed was forgotten then. Requests over several partitions may still be in the queues
 // of their keys, but know only the names.
 std::unique_ptr<data::Keyspace> Partition::Replace(std::unique_ptr<data::Keyspace> keyspace,
                                                    uint64_t index) {

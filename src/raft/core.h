@@ -66,8 +66,8 @@ class Group::Core {
     // Until this time (our clock, minus lease_drift_ms) the peer has promised not to vote for
     // another node.
     uint64_t promised_until_ms = 0;
-    // The follower lags and got no further for a heartbeat interval: an append or its answer may
-    // be lost, and its next node heartbeat is the moment to ask.
+    // The follower lags and got no further for a heartbeat interval: an append or its answer may be
+    // lost, and its node's next heartbeat is the moment to ask.
     bool stuck = false;
     uint64_t match_at_heartbeat = 0;
     // A read on the follower waits until the follower knows that this index is committed.

@@ -38,8 +38,8 @@ class EffectRequests {
 
   // Appends the requests for a step; none when it changes no client's data. Corruption when a
   // payload can't be read. Unsupported, and the stream can't go on, when databases are emptied or
-  // exchanged in some partitions only: the others did it before the stream began, or do it in
-  // steps of their own (partition/txn/coordinator.h).
+  // exchanged in some partitions only: the others did it before the stream began, or do it in steps
+  // of their own (partition/txn/coordinator.h).
   Status Append(const txn::MergedLog::Step& step, int64_t now_ms, std::string* out);
 
  private:

@@ -1,7 +1,7 @@
 // The snapshot file that SAVE and BGSAVE write, as Redis's do: all keys at one moment, and the
 // functions.
 //
-//   SAVE ─▶ stores written (admin/save.h) ─▶ one moment of them (cluster/cut.h)
+//   SAVE ─▶ stores written (admin/save.h) ─▶ a consistent cut of them (cluster/cut.h)
 //        ─▶ dump.rdb.tmp, piece by piece ─▶ renamed to dump.rdb
 //
 // A file that wasn't written by Holdfast isn't replaced: it may be data that is yet to be brought

@@ -67,7 +67,7 @@ struct Caller {
   bool in_script = false;       // inside a script, which is inside a transaction as well
   bool from_source = false;     // done before by the Redis that the partition follows
   bool retry = false;           // a blocked request that is tried again
-  bool has_waited = false;      // for keys, at another leader or in a partition that has ended
+  bool has_waited = false;      // for keys, at another leader or in a partition that is sealed
   bool guards_asked = false;    // inside EXEC, which has asked all its guards (kGuard) already
   bool unconfirmed = false;     // reads don't wait for a read round (`reads: local`, one node)
   uint64_t waits_index = 0;     // WAIT that is run again: the entry whose copies it waited for

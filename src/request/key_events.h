@@ -8,7 +8,7 @@
 //
 // The partition's leader publishes an event to subscribers of all nodes when the entry that made it
 // is committed, before the request that caused it is answered. Like every message it arrives at
-// most once: a leader that loses its office doesn't publish what it still has.
+// most once: a leader that loses its leadership doesn't publish what it still has.
 //
 // What a transaction does in several partitions is told in one go, so that RENAME tells of the old
 // name first. Each of them waits for that in its queue (engine/notify/pubsub.h).

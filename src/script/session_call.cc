@@ -48,7 +48,8 @@ class ScriptClient final : public engine::Client {
 
 std::string_view RunForScript(engine::ExecContext& context, const engine::Command& command,
                               engine::Args args, uint32_t db, int protocol, std::string* reply) {
-  // Clients aren't lent. A script that was suspended goes on in the core's own thread.
+  // Clients aren't under the core lock. A script that was suspended goes on in the core's own
+  // thread.
   engine::CoreState& core = *context.partition().host()->core();
   while (core.locked_by_other()) {
     const std::string_view end = context.partition().runs().Await();

@@ -76,7 +76,7 @@ Session::Session(engine::Core* the_core, uint64_t the_id, net::Socket socket,
   encrypted = connection_.tls() != nullptr;
   fd = connection_.fd();
   created_ms = last_interaction_ms = core->clock().MonotonicMs();
-  // Nobody visits a core without partitions.
+  // No other thread locks a core without partitions.
   if (core->engine().client_cores() > 1 && !core->partitions().empty())
     connection_.YieldToCoreLocks();
   core->access().Admit(this);

@@ -34,7 +34,7 @@ enum class ItemKind : uint8_t {
   kEmpty = 11,          // between nodes that belong to no cluster yet (cluster/members/bootstrap.h)
   kNodeHeartbeat = 12,  // node heartbeats (liveness.h)
   kPiece = 13,          // a part of a large item (pieces.h)
-  kEcho = 14,  // on a pulse's connection: u64 the asker's clock, to be sent back as kEchoed
+  kEcho = 14,           // with node heartbeats: u64 the asker's clock, to be sent back as kEchoed
   kEchoed = 15,
   kWhoListens = 16,         // who listens to what (cluster/subscribers.h)
   kListeners = 17,          // the answer

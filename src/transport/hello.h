@@ -58,7 +58,7 @@ inline constexpr std::string_view kCopiedError = "COPIED ";
 inline constexpr size_t kNonceBytes = 32;
 inline constexpr size_t kMaxAddressBytes = 256;
 inline constexpr uint32_t kMaxCores = 4096;
-// Hello::core_index of a node's pulse, which is no core (node_heartbeat.h).
+// Hello::core_index of a node's heartbeat thread, which is no core (node_heartbeat.h).
 inline constexpr uint32_t kHeartbeatCore = kMaxCores - 1;
 
 // What a node says about itself.

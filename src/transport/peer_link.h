@@ -70,9 +70,9 @@ struct PeerLinkOptions {
   // A link that has received nothing for so long goes down. As counted by calls to Tick, so a
   // process that was stopped for a while doesn't blame its peers (P19).
   uint64_t silence_ms = 2000;
-  // Whether a process has shown node heartbeats by other means (liveness.h) in the last `ms`. Then
-  // it may be busy, and the link stays up for `busy_ms`, as long as the other system acknowledges
-  // what it gets. Empty: no.
+  // Whether a process has sent node heartbeats on other connections (liveness.h) in the last `ms`.
+  // Then it may be busy, and the link stays up for `busy_ms`, as long as the other system
+  // acknowledges what it gets. Empty: no.
   std::function<bool(const Hello& peer, int64_t ms)> lives;
   uint64_t busy_ms = 0;
   // Gives the clock that frames carry (HybridLogicalClock::last); empty: 0.

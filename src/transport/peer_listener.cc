@@ -153,7 +153,7 @@ void PeerListener::Leave(Guest* guest, const Status& why) {
       std::find_if(guests_.begin(), guests_.end(), [&](const auto& g) { return g.get() == guest; });
   if (found == guests_.end()) return;
   if (!why.ok()) LogRefusal(guest->address(), why);
-  // Not destroyed yet: the workspace may be the caller.
+  // Not destroyed yet: the guest may be the caller.
   left_.splice(left_.end(), guests_, found);
   cleanup_.Schedule();
 }

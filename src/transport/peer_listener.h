@@ -61,7 +61,7 @@ class PeerListener {
   void OnAccept(net::Socket socket);
   // The TLS stream for an accepted connection; null without TLS.
   std::unique_ptr<net::TlsStream> NewStream() const;
-  // Removes a workspace, which is destroyed in the next turn; an error is counted and logged.
+  // Removes a guest, which is destroyed in the next turn; an error is counted and logged.
   void Leave(Guest* guest, const Status& why);
   void LogRefusal(const std::string& address, const Status& why);
 

@@ -16,9 +16,9 @@ bool IsAt(const Log& log, Place place) {
   return place.index < log.length && log.entries[place.index].term == place.term;
 }
 
-// Raft's order. Who has settled an entry that isn't before `place` is past it, or past the proof
-// that it is lost.
-// What is void, and not in this leader's memory: it began with what was in force.
+// Raft's order. A replica that has resolved an entry that isn't before `place` is past it, or past
+// the proof that it is lost. What is aborted, and not in this leader's memory: it began with what
+// was final.
 unsigned Forgotten(const Partition& partition, const Log& log) {
   return partition.skipped & ((1u << log.first) - 1);
 }
@@ -45,7 +45,7 @@ bool IsFinal(const Partition& partition, Place place) {
 
 Protocol::Protocol(const Scenario& scenario, Mutant mutant) : scenario_(scenario), mutant_(mutant) {
   CHECK(operations() <= kMostOperations);
-  // Whoever gives up has a void part in its term.
+  // Whoever gives up has an aborted part in its term.
   CHECK(1 + scenario.leader_changes + 2 * operations() <= kMostEntries);
   for (int i = 0; i < operations(); ++i) {
     partitions_of_[i] = PartitionsOf(request(i).reads | request(i).writes);
@@ -106,7 +106,7 @@ Protocol::CommitStatus Protocol::StatusOfNeeds(const State& state, int number) c
   return all;
 }
 
-// Only of parts of the leader's own term: it began when all before was settled.
+// Only of parts of the leader's own term: it began when all before was resolved.
 Set Protocol::NeedsOfOpenParts(const State& state, const Partition& partition,
                                const Log& log) const {
   Set needs = 0;
@@ -163,7 +163,7 @@ bool Protocol::MayAnswer(const State& state, int number) const {
   return is_done;
 }
 
-// What follows by itself: logs are settled, replies leave.
+// What follows by itself: logs are resolved, replies leave.
 void Protocol::Progress(State* state) const {
   for (Partition& partition : state->partitions) Resolve(*state, &partition);
   for (int i = 0; i < operations(); ++i) {

@@ -5,21 +5,20 @@
 //   1. A transaction runs at one moment, at leaders of all its partitions. If it writes anything,
 //      each of their logs gets a *part* of it, also where it has only read.
 //   2. Its *needs* are the places (partition, term, index) of its parts, and the needs of all
-//      parts in these logs that aren't settled.
+//      parts in these logs that aren't resolved.
 //   3. A place is *kept* when it is committed, and *lost* when an entry of a later term is
 //      committed at its index or before it.
 //   4. Replicas go through what is committed in order. At a part they wait until its needs are
-//      all kept, or one is lost. Then it is *void*, with all that is behind it in its term. A log
-//      is *settled* as far as they have come; what is settled and not void is *in force*. Who
-//      stores how far that is also stores the last term that has a void part.
+//      all kept, or one is lost. Then it is *aborted*, with all that follows it in its term. A log
+//      is *resolved* as far as they have come; what is resolved and not aborted is *final*. A
+//      replica that stores how far that is also stores the last term that has an aborted part.
 //   5. Leaders run ahead of that. A reply leaves when what the request wrote, or the last entry
-//      that wrote what it has read, is in force. One part is as good as all. If it writes nothing,
+//      that wrote what it has read, is final. One part is as good as all. If it writes nothing,
 //      all its leaders must also have been confirmed after it ran.
-//   6. A leader that finds a void part in its own term gives up its office. The next one serves
-//      when its first entry is committed and all before it is settled. It remembers what is in
-//      force.
+//   6. A leader that finds an aborted part in its own term steps down. The next one serves
+//      when its first entry is committed and all before it is resolved. It remembers what is final.
 //   7. A follower asks the leader, which must be confirmed and have committed an entry of its own
-//      term, how far its log is committed, and reads when it has settled as much. The leader
+//      term, how far its log is committed, and reads when it has resolved as much. The leader
 //      answers when what is *linked* by then is committed, too: the last part, and the last entry
 //      that was seen by a read of several partitions.
 //
@@ -32,7 +31,7 @@
 //   - An entry has one operation. Real ones have several, which are committed or lost together.
 //     That can happen here as well, and more.
 //   - What is known of a place never changes, so whoever learns it late only waits longer. Logs
-//     are settled as soon as they can be, but a leader may take its time to notice that it has to
+//     are resolved as soon as they can be, but a leader may take its time to notice that it has to
 //     give up. Replies leave as soon as they may: who is left in doubt was promised less.
 //   - Which node leads what doesn't matter: a transaction takes any mixture of leaders.
 //   - A read at a present leader counts as confirmed, since that could follow at once.
@@ -134,8 +133,8 @@ struct Partition {
   uint8_t committed;
   uint8_t resolved;
   uint8_t linked;        // index of the last entry that something in other partitions may depend on
-  uint8_t aborted_term;  // the last one that has a void part
-  uint16_t skipped;      // a bit for each settled entry that is void
+  uint8_t aborted_term;  // the last one that has an aborted part
+  uint16_t skipped;      // a bit for each resolved entry that is aborted
 };
 
 struct Operation {
@@ -229,7 +228,7 @@ class Protocol {
   std::array<Set, kMostOperations> partitions_of_ = {};
 };
 
-// Settled, and not void.
+// Resolved, and not aborted.
 bool IsFinal(const Partition& partition, Place place);
 
 }  // namespace holdfast::model

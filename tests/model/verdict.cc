@@ -51,8 +51,8 @@ std::string Protocol::FindFault(const State& end) const {
   return "";
 }
 
-// Every partition has a majority, so all logs end settled, and only those wait in vain whose leader
-// is gone.
+// Every partition has a majority, so all logs end resolved, and only those wait in vain whose
+// leader is gone.
 std::string Protocol::FindUnfinished(const State& end) const {
   for (const Partition& partition : end.partitions) {
     if (partition.resolved < partition.log.length) return "a log is never resolved";

@@ -22,7 +22,7 @@
 //   read ID ROUND [at=MS] [forward]       at: the caller knows the time
 //   change ID voters=1,2 [learners=3]
 //   transfer ID (TO [waits] | goes-on)
-//   alive ID FROM [leads=TERM]            FROM shows a node heartbeat, and that it leads
+//   alive ID FROM [leads=TERM]            FROM sends a node heartbeat, and says that it leads
 //   snapshot A>B [crash]                  B gets the flushed state machine of A and switches it in;
 //                                       crash: power loss right after the switch
 //   leave ID INDEX [crash]              ID was no member as of that entry, and empties its state

@@ -64,7 +64,7 @@ std::vector<engine::Partition*> Children::ParentsOf(const data::Repartition& rep
   return parents;
 }
 
-// ---- The end
+// ---- The seal
 
 void Children::TryToSeal(const data::Repartition& repartition) {
   const std::vector<engine::Partition*> parents = ParentsOf(repartition);
@@ -93,7 +93,7 @@ void Children::TryToSeal(const data::Repartition& repartition) {
   }
 }
 
-// ---- Birth
+// ---- The children's start
 
 bool Children::HasWork() const {
   return std::ranges::any_of(node_->lineage().repartitions(), [this](const auto& repartition) {

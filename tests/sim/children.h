@@ -1,6 +1,6 @@
-// Splits, merges and renewals at one simulated node: as cluster::Reshaper ends groups and
-// engine::Repartitions bears their children, with steps in place of threads. What is ended, dealt
-// out, copied and settled at a start is so by the real code. No parent is deleted.
+// Splits, merges and renewals at one simulated node: as cluster::Reshaper seals groups and
+// engine::Repartitions starts their children, with steps in place of threads. The real code seals,
+// deals out, copies, and recovers after a restart. No parent is deleted.
 #pragma once
 
 #include <cstdint>
@@ -29,13 +29,13 @@ class Children {
 
   // By which the node passes requests on. Earlier ones stay.
   const engine::SlotMap& map() const { return maps_.back(); }
-  // Takes the children into the map where this node knows that their parents have ended.
+  // Takes the children into the map where this node knows that their parents are sealed.
   void Switch();
   // Ends the parents, if this node leads them and nothing is in the way.
   void TryToSeal(const data::Repartition& repartition);
 
   bool HasWork() const;
-  // One birth goes on, if it can.
+  // One child's start goes on, if it can.
   void Step(Rng* rng);
   // Whether children are going to read this group's store.
   bool NeedStoreOf(uint32_t group) const;
@@ -45,7 +45,7 @@ class Children {
     bool is_dealt = false;
     bool has_switched = false;
     data::SealRecord seal = {};
-    // By child, until it is born; then it is among `copies` until its store is there.
+    // By child, until it has started; then it is among `copies` until its store is there.
     std::map<size_t, engine::Partition::ParentState> parent_states = {};
     std::deque<size_t> copies = {};
     bool is_at_work() const { return !parent_states.empty() || !copies.empty(); }

@@ -559,10 +559,10 @@ void Clients::AddStep(Request* request, linear::ListStep step) {
 }
 
 void Clients::Check() {
-  const linear::TransactionReport verdict = linear::CheckTransactions(transactions_);
-  if (!verdict.passed()) {
-    report_->Violation("transactions aren't strictly serializable: " + verdict.faults[0].what +
-                       "\n" + verdict.faults[0].explanation);
+  const linear::TransactionReport checked = linear::CheckTransactions(transactions_);
+  if (!checked.passed()) {
+    report_->Violation("transactions aren't strictly serializable: " + checked.faults[0].what +
+                       "\n" + checked.faults[0].explanation);
     return;
   }
   linear::Options options;

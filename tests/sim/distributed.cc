@@ -168,7 +168,7 @@ void Distributed::Take(raft::NodeId from, const std::string& bytes) {
 // ---- Mutants
 
 bool Distributed::IsSkipped(const TxnMessage& message) const {
-  // What the deciding partition tells is of no attempt.
+  // What the primary tells is of no attempt.
   return node_->options().mutant == Mutant::kForgottenEarly && message.id.second == 0;
 }
 

@@ -7,8 +7,8 @@
 //   messages: items in frames, through the real codecs; lost, repeated, late, replayed, cut off.
 //   at the end: everything is repaired, and the group has to elect, commit and converge.
 //
-// What must hold is in truth.h; what clients see has to be linearizable (clients.h), and
-// what they read of histories is what is in force at the end (history_clients.h).
+// What must hold is in truth.h; what clients see has to be linearizable (clients.h), and what they
+// read of histories is what is final at the end (history_clients.h).
 #pragma once
 
 #include <cstdint>

@@ -1,11 +1,11 @@
 // Simulated clients of two histories: a numbered one, and one over all partitions. They begin the
 // histories as history/keeping.cc does, write and trim there, and read as history/view.cc does:
 //
-//     Look at a node ──▶ HISTORY CLOSE to each leader ──▶ the node has those entries in force
+//     Look at a node ──▶ HISTORY CLOSE to each leader ──▶ those entries are final at the node
 //                    ──▶ Look again ──▶ a little later, data::ReadKeys or data::ReadChanges
 //
-// All that they have read is compared with what is in force at the end of the run (past.h). No
-// request waits for another one, and one that gets no answer is left at that.
+// All that they have read is compared with what is final at the end of the run (past.h). No request
+// waits for another one, and one that gets no answer is left at that.
 #pragma once
 
 #include <cstdint>

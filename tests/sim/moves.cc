@@ -129,7 +129,7 @@ void World::Machine::ReportMembers(uint32_t partition, const cluster::PartitionR
     if (record.epoch <= world->views_.back().RecordOf(partition).epoch) return;
     cluster::View& view = world->NewView();
     view.partitions[partition] = record;
-    // A child is to stay at nodes where it is born. Voters are added before others go.
+    // A child is to stay at nodes where it starts. Voters are added before others go.
     std::vector<raft::NodeId>& planned = view.plans.of_partitions[partition].voters;
     if (!planned.empty()) return;
     planned = record.voters;
@@ -174,7 +174,8 @@ void World::Machine::AskForCommitStatuses(uint32_t partition,
     });
   };
   for (const raft::NodeId voter : record.voters) Call(voter, answer);
-  // A child may end before it has reported its members. Real nodes have its fates from the shape.
+  // A child may be sealed before it has reported its members. Real nodes have its commit statuses
+  // from the shape.
   if (record.voters.empty() && world_->truth_->map().IsSealed(partition)) {
     for (const auto& machine : world_->machines_) Call(machine->id(), answer);
   }

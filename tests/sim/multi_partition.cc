@@ -50,7 +50,7 @@ void AnswerAll(engine::PartitionHost* host, const engine::ReplyAddress& address,
   waiting->reply = JoinReplies(whole, replies);
   waiting->is_write = result.is_write;
   std::vector<engine::LocalTxnResult::Wait> waits = result.waits;
-  // In force in one partition is in force in all.
+  // Final in one partition is final in all.
   if (result.is_write && waits.size() > 1) waits.resize(1);
   if (waits.empty()) return host->Deliver(address, std::move(waiting->reply));
   waiting->missing = waits.size();

@@ -26,7 +26,7 @@ enum class Mutant : uint8_t {
 
   // ---- What a node does.
   kGatesAtPropose,       // a write is answered when it was executed
-  kReadsNotConfirmed,    // reads wait for no round
+  kReadsNotConfirmed,    // reads wait for an abort round
   kRoundReused,          // reads wait for a round that may have begun before them
   kReadsUncommitted,     // reads wait for their round only, not for the entries they saw
   kFollowersRead,        // a node that doesn't lead answers reads from its memory
@@ -69,18 +69,18 @@ enum class Mutant : uint8_t {
 
   // ---- Distributed transactions.
   kPreparedEarly,      // a partition says that it is prepared before that is committed
-  kPreparedUnlatched,  // or although the hold has ended
-  kCommitsEarly,       // the others hear of a decision before it is committed
-  kLostCommitIsAbort,  // a decision that isn't answered is taken for no
-  kPendingIsAbort,     // a partition that asks takes "not yet" for no
-  kForgottenEarly,     // a decision is forgotten before all know it
-  kReadsNotLatched,    // what only reads is answered although a hold has ended
+  kPreparedUnlatched,  // or although the latch has ended
+  kCommitsEarly,       // the others hear of a commit before it is committed
+  kLostCommitIsAbort,  // a commit that isn't answered is taken for an abort
+  kPendingIsAbort,     // a partition that asks takes "not yet" for an abort
+  kForgottenEarly,     // a commit is forgotten before all know it
+  kReadsNotLatched,    // what only reads is answered although a latch has ended
 
   // ---- Splits and merges.
-  kStartsEarly,         // children take the keys before the end is committed
-  kCopiedEarly,         // their stores are copied before those of the parents have the end
+  kStartsEarly,         // children take the keys before the seal is committed
+  kCopiedEarly,         // their stores are copied before those of the parents have the seal
   kStartNotRecovered,   // a copy that a crash has interrupted isn't made again
-  kSealsWithIntents,    // a group ends although distributed transactions wait there
+  kSealsWithIntents,    // a group is sealed although distributed transactions wait there
   kChildrenOfFounders,  // children begin with the founding members
   kMergesApart,         // groups with different members are merged
 

@@ -171,7 +171,7 @@ class Node final : public engine::PartitionHost {
     return slots_[number].partition.get();
   }
   const raft::Group& group(uint32_t number) const { return host_->replicas()[number]->group(); }
-  // All groups, also those that have ended or aren't born.
+  // All groups, also those that are sealed or haven't started.
   uint32_t partitions() const { return static_cast<uint32_t>(slots_.size()); }
   const Lineage& lineage() const { return options_.lineage; }
   const engine::SlotMap& map() const;

@@ -1,5 +1,5 @@
-// What the entries in force have changed in histories, as plain lists, and what a reader has to see
-// of that. It shares no code with the server's readers.
+// What the final entries have changed in histories, as plain lists, and what a reader has to see of
+// that. It shares no code with the server's readers.
 #pragma once
 
 #include <cstdint>
@@ -27,7 +27,7 @@ class Past {
  public:
   explicit Past(Report* report) : report_(report) {}
 
-  // What is in force of the partition's next entry. `before`: the largest revision in front of it.
+  // What is final of the partition's next entry. `before`: the largest revision in front of it.
   // `keyspace` has it applied.
   void Take(uint32_t partition, std::string_view payload, uint64_t before,
             const data::Keyspace& keyspace);

@@ -32,10 +32,10 @@ class Truth {
   // The memory of a node that follows, or of an idle leader, is what the entries make.
   void CompareState(const Node& node);
 
-  // What is in force in histories, which is compared with their keys first.
+  // What is final in histories, which is compared with their keys first.
   const Past& CheckedPast() const;
 
-  // Who has the slots by the entries that are in force.
+  // Who has the slots by the entries that are final.
   const engine::SlotMap& map() const { return map_; }
   uint64_t committed(uint32_t partition) const { return groups_[partition].entries.size(); }
   uint64_t terms() const;
@@ -47,7 +47,7 @@ class Truth {
     std::map<uint64_t, raft::Membership> memberships;  // by the index of their entry; 0: founding
     std::map<uint64_t, raft::NodeId> leaders;          // by term
     std::unique_ptr<data::Keyspace> keyspace;          // the state behind the last of `states`
-    std::unique_ptr<txn::Resolver> resolver;           // what of the entries is in force
+    std::unique_ptr<txn::Resolver> resolver;           // what of the entries is final
     bool is_sealed = false;
     uint64_t revision = 0;                        // the last one given out
     std::map<std::string, uint64_t> revisions;    // by record key
@@ -70,7 +70,7 @@ class Truth {
   void Append(uint32_t partition, const raft::Entry& entry);
   // Goes on to the state behind the next entry. False: it isn't known yet what that does.
   bool Advance(uint32_t partition);
-  // Bears its children when all parents have ended.
+  // Starts its children when all parents are sealed.
   void MindEnd(uint32_t partition);
   void StartChildren(const data::SealRecord& seal);
   void CheckRevisions(uint32_t partition, const raft::Entry& entry, std::string_view payload,

@@ -305,8 +305,8 @@ World::World(uint64_t seed, Mutant mutant)
   if (spreads) {
     lineage_ = splits ? Lineage::Random(&rng_) : Lineage(2 + static_cast<uint32_t>(seed % 2));
     // A node votes nowhere before it has the data of all partitions (cluster/members/reconcile.h),
-    // and so it can tell what is in force. Here each group would have members of its own, which
-    // takes plans.
+    // and so it can tell what is final. Here each group would have members of its own, which takes
+    // plans.
     weather_.membership = moves ? 5 + rng_.Below(20) : 0;
   }
   partitions_ = static_cast<uint32_t>(lineage_.groups().size());
@@ -585,8 +585,8 @@ void World::CheckBounds() {
                           std::to_string(group.log_bytes()) + " bytes of log in memory");
       }
     }
-    // A node that is removed may never hear what became of a parent's last entries. Their files
-    // go with the parent, which is never deleted here.
+    // A node that is removed may never hear what became of a parent's last entries. Their files go
+    // with the parent, which is never deleted here.
     const bool keeps_parent = std::ranges::any_of(lineage_.ids(), [&](uint32_t p) {
       const raft::Group& group = machine->node()->group(p);
       return has_moves() && truth_->map().IsSealed(p) &&

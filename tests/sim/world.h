@@ -161,7 +161,7 @@ class World final : public HistoryClients::Host {
   // Another node is to have the partition in the place of one of its voters.
   void Move(uint32_t partition);
   void ColocateCopies(uint32_t first, uint32_t second);
-  // The node is to vote in all partitions and to lead them, so that transactions are near.
+  // The node is to vote in all partitions and to lead them, so that transactions are local.
   void Gather(raft::NodeId node);
   // REQUIRES: all nodes run, and one leads it.
   bool IsPlaced(uint32_t partition);

@@ -42,7 +42,7 @@ raft::NodeId NextInTurn(raft::NodeId self, const raft::Membership& members, cons
 //   - A leaving node keeps its vote as long as the others have no majority that is up.
 //   - A node votes in a group only while it has the data of all groups. One that is lost
 //     while it copies costs no group its majority. And a leader has to know the logs of all
-//     partitions, or it never learns what is in force of a request over several, and can't even
+//     partitions, or it never learns what is final of a request over several, and can't even
 //     hand over. So a leaving node becomes a learner first, and goes when it has no vote elsewhere.
 //   - The meta group removes a leaving node last, when no other group has it any more. A node
 //     learns through the meta group that it has to leave. If it led another group and didn't know,

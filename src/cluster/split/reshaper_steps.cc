@@ -211,8 +211,8 @@ bool Reshaper::AllHaveLetGo(const Shape::Change& change) const {
          });
 }
 
-// Entries of other partitions may be parts of transactions with the parents, and can be judged
-// only while these are known. And each child has to be alive, which its leader's answer shows.
+// Entries of other partitions may be parts of transactions with the parents, and can be judged only
+// while these are known. And each child has to be alive, which its leader's answer shows.
 void Reshaper::BeginRound() {
   const int64_t now_ms = NowMs();
   if (!round_.expired() || now_ms < round_at_ms_) return;

@@ -1,4 +1,4 @@
-// What is in force of a partition's histories on this node: their table, and the changes that the
+// What is final of a partition's histories on this node: their table, and the changes that the
 // store may not have yet, with the last ones that it has. So whoever keeps up reads from memory.
 //
 // The partition's thread tells it what happens. Any thread may read: a client's core needs all
@@ -62,7 +62,7 @@ class RecentChanges {
   // For a child, behind Reset: the parents' last changes in these slots. So readers that keep up
   // needn't wait for its store. REQUIRES: the parents' stores have all of theirs.
   void Inherit(const std::vector<const RecentChanges*>& parents, const SlotRange& slots);
-  // An entry comes into force. Whether it concerns histories.
+  // An entry becomes final. Whether it concerns histories.
   bool Take(uint64_t index, const SharedBytes& payload);
   // The store has all entries up to this one. Returns what isn't needed any more.
   Chunks Stored(uint64_t index);

@@ -89,8 +89,8 @@ inline constexpr std::string_view kRevisionRecord = "srevision";
 inline constexpr std::string_view kAheadRecord = "sahead";
 // The members of the partition's Raft group, as of the applied entry; in raft's own encoding.
 inline constexpr std::string_view kMembershipRecord = "smembership";
-// The terms of the log's entries, and which of them are void: txn/term_history.h. Only where there
-// are several partitions.
+// The terms of the log's entries, and which of them are aborted: txn/term_history.h. Only where
+// there are several partitions.
 inline constexpr std::string_view kTermsRecord = "sterms";
 // The node has left the group, and the store has no keys: format(1) raft::Leave::removed_at(u64).
 inline constexpr std::string_view kLeftRecord = "sleft";

@@ -17,12 +17,12 @@
 // An element begins with the byte of its kind, so that a group is loaded before its consumers, and
 // they before what they own. `reads` is how many entries the group has read, plus one; 0 when that
 // isn't known. `seen` and `delivered` are milliseconds since 1970 UTC, and so is `active`, plus
-// one: when the consumer was last given an entry, 0 for never. 0.1.0 can't read it. A pending
-// entry was delivered to a consumer that hasn't acknowledged it; the entry itself may be gone. One
-// that XNACK has given back belongs to nobody: it has no consumer's name, and 0 as `delivered`.
-// Then there is a record of the consumer with the empty name, whose `seen` is 0 if nobody is called
-// that. A request is what XADD … IDMP names, with the entry that it has added; 0.2.0 can't read
-// it, nor the settings that go with it.
+// one: when the consumer was last given an entry, 0 for never. 0.1.0 can't read it. A pending entry
+// was delivered to a consumer that hasn't acknowledged it; the entry itself may be gone. One that
+// XNACK has given back belongs to nobody: it has no consumer's name, and 0 as `delivered`. Then
+// there is a record of the consumer with the empty name, whose `seen` is 0 if nobody is called
+// that. A request is what XADD … IDMP names, with the entry that it has added; 0.2.0 can't read it,
+// nor the settings that go with it.
 //
 //   head: entries(varint) last id(varint varint) largest deleted id(varint varint)
 //         entries ever added(varint) groups(varint) consumers(varint) pending(varint)

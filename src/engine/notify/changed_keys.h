@@ -50,7 +50,7 @@ struct ChangedSince {
 
 class ChangedKeys final : public CommitListener {
  public:
-  // What has come into force behind the entry `index`. REQUIRES: the partition leads.
+  // What has become final after the entry `index`. REQUIRES: the partition leads.
   ChangedSince Since(const Partition& partition, uint64_t index, int64_t now_ms);
   void Tick(int64_t now_ms);
 

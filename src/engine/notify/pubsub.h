@@ -80,7 +80,7 @@ class PubSub {
   static void PublishWhenCommitted(ExecContext* context, const Publication& publication);
   // An event of a key that is committed, as messages on the channels that the configuration names.
   void PublishKeyEvent(const KeyEvent& event);
-  // A partition of this core has published what comes before these events, or, not `in_force`,
+  // A partition of this core has published what comes before these events, or, unless `is_final`,
   // never will. When all have said so, the events are published one after the other, and the
   // partitions go on:
   //

@@ -24,7 +24,7 @@ class PeerLinks {
   virtual void Close(uint64_t link, Status why) = 0;
   // What the peer at the other end speaks; 0: the link is down.
   virtual uint16_t ProtocolOf(uint64_t link) const = 0;
-  // Whether the link is up, and its peer has shown node heartbeats in the last `ms`.
+  // Whether the link is up, and its peer has sent node heartbeats in the last `ms`.
   virtual bool PeerLives(uint64_t link, int64_t ms) const = 0;
   // Larger items can't be sent.
   virtual size_t max_item_bytes() const = 0;

@@ -175,7 +175,7 @@ void PeerServer::LinkDown(uint64_t link) {
   if (it == by_link_.end()) return;
   Engine* engine = &core_->engine();
   const uint64_t id = it->second.id;
-  // Else a request over several partitions that is held now would begin to wait for keys later.
+  // Else a request over several partitions that is queued now would begin to wait for keys later.
   core_->EndPeerClientsOf(id);
   for (uint32_t i = 0; i < engine->cores(); ++i) {
     std::vector<WatchedKey> watched;

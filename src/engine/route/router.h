@@ -27,7 +27,7 @@
 // what ended the leader, and would end one after the other. A request that only waited there is
 // sent again as often as need be.
 //
-// What a lane holds when its partition's group has ended is passed on, in its order.
+// What a lane holds when its partition's group is sealed is passed on, in its order.
 //
 // Loop thread of the owning core only; no sockets and no clients in here, so that it can be tested.
 #pragma once
@@ -51,7 +51,8 @@
 
 namespace holdfast::engine {
 
-// A request that waits for its answer. Belongs to its client's core; may visit the partition's.
+// A request that waits for its answer. Belongs to its client's core; may be sent to the
+// partition's.
 struct Routed {
   PeerRequest request;
   bool is_write = false;  // once executed it may have modified something
@@ -96,8 +97,8 @@ class RouterHost {
   virtual bool Leads(uint32_t partition) const = 0;
   // The node that leads the partition, as far as is known; 0: unknown.
   virtual raft::NodeId LeaderOf(uint32_t partition) const = 0;
-  // Others have the partition's slots now (SlotMap::IsSealed), and get these requests. None of
-  // them has been executed since it was submitted or came back.
+  // Others have the partition's slots now (SlotMap::IsSealed), and get these requests. None of them
+  // has been executed since it was submitted or came back.
   virtual bool IsSealed(uint32_t /*partition*/) const { return false; }
   virtual void PassOn(RoutedRequests /*requests*/) {}
   // The link to send to a node by; 0: none is up.
@@ -108,7 +109,7 @@ class RouterHost {
                     uint64_t client) = 0;
   // The version that both ends of the link speak (base/protocol.h).
   virtual uint16_t ProtocolOf(uint64_t link) const = 0;
-  // Whether the node at the other end still shows node heartbeats.
+  // Whether the node at the other end still sends node heartbeats.
   virtual bool PeerLives(uint64_t link) const = 0;
   // This node as author of changes; see MarkOf.
   virtual uint64_t AuthorNode() const = 0;

@@ -65,8 +65,8 @@ class Persister {
   // however large.
   bool saturated() const;
   // Whether the partition may follow on. A leader is confirmed no more entries while the stores are
-  // behind, or when the partition has committed much that other partitions have to come into force
-  // with (txn/resolver.h).
+  // behind, or when the partition has committed much that isn't final until other partitions have
+  // committed more (txn/resolver.h).
   bool TakesMore(Partition* partition) const;
   // The room that LevelDB may need for its next compaction, which writes new files before the old
   // ones go. All stores of a core share one thread for it.
@@ -126,7 +126,7 @@ class Persister {
   // ---- Repartitions (engine/split/repartitions.h).
   // Whether the store could have all that is committed in a moment.
   bool IsAtRest(const Partition* partition) const;
-  // As HoldStore, of a group that has ended for good. Null: it hasn't got all yet.
+  // As HoldStore, of a group whose seal is final. Null: it hasn't got all yet.
   std::shared_ptr<storage::Store> HoldSealedStore(const Partition* partition);
   // Hands a child's empty store out. Nothing is written until it comes back with all that is
   // inherited. Values are read from `parents` meanwhile; null: they wait.

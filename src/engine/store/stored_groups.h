@@ -38,7 +38,7 @@ struct StoredChange {
   bool is_sealed = false;  // in the stores of all parents; then the children have theirs
   bool is_done = false;    // that, or a child's store has come from another node
 };
-// Makes the stores of children whose parents' stores have ended. REQUIRES: none of them is open.
+// Makes the stores of children whose parents' stores are sealed. REQUIRES: none of them is open.
 Result<StoredChange> RecoverChange(const data::Repartition& repartition,
                                    storage::StoreFactory* factory, uint64_t node_id,
                                    absl::FunctionRef<std::string(uint32_t id)> path_of);
@@ -56,7 +56,7 @@ struct StoredGroups {
   storage::AppliedIndexes gone;  // groups of which only the log has something
 };
 
-// Whom a child takes for its members until it is born: not this node, so that it never campaigns.
+// The members that a child assumes until its start: not this node, so that it never campaigns.
 raft::Membership MembersOfUnstarted();
 
 // Opens a group's store, which is created when it is missing.

@@ -80,7 +80,7 @@ class RunPhase {
 struct FiberRun {
   // Copies the requests: what they came from doesn't outlive a suspension.
   FiberRun(std::unique_ptr<Fiber> stack, LongRuns::Task task);
-  // For a partition that is lent to `run`, whose span has it.
+  // For a partition that is reserved for `run`, whose local transaction has it.
   FiberRun(const FiberRun& run, const Partition* partition);
 
   // It stands for a run of another partition, which may be over by now.

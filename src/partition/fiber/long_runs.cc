@@ -296,7 +296,7 @@ void LongRuns::Continue() {
   if (phase == RunPhase::kReserved) return;
   if (run.local_txn != nullptr) {
     return host_->WithCoresLocked(run.local_txn->partitions(), [this, &run] {
-      // Before all were in one hand, another visitor may have set it aside.
+      // Before all cores were locked, another core's thread may have set it aside.
       if (run_.get() == &run) ContinueLocalTxn();
     });
   }

@@ -38,7 +38,8 @@ bool IsSessionKeep(const Command& command) {
 
 // ---- For the handler
 
-// What looks at all keys runs on each partition by itself, on the stack of the span's home.
+// What looks at all keys runs on each partition by itself, on the stack of the local transaction's
+// home.
 LongRuns& ExecContext::runs() const {
   return (local_txn_ == nullptr ? home_ : local_txn_->home())->runs();
 }

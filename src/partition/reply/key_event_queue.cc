@@ -62,7 +62,7 @@ void KeyEventQueue::Publish(uint64_t commit_index,
 }
 
 void KeyEventQueue::EndJoint(const JointKeyEvents& joint) {
-  // A leader that has lost its office since has forgotten them.
+  // A leader that has lost its leadership since has forgotten them.
   if (closed_.empty() || closed_.front().joint.get() != &joint) return;
   joined_ = false;
   bytes_ -= BytesOf(closed_.front());

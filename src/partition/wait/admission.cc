@@ -21,7 +21,7 @@ Admission Partition::Admit(const Origin& origin, std::span<const Request> reques
       AdmitInOrder(origin, requests, passes_script ? Company::kScript : Company::kLongCommand);
   if (!has_latches() || !admission.runs()) return admission;
   admission.behind = latches_.ObstacleOf(requests, origin.has_all);
-  // Else it is refused when it runs.
+  // Don't queue behind a stuck transaction: Execute answers TRYAGAIN instead.
   if (admission.behind.has_value() && !latches_.IsStuck(admission.behind->id)) {
     admission.verdict = Admission::Verdict::kWithValues;
     admission.origin = origin.Name();

@@ -32,8 +32,8 @@ namespace holdfast::engine {
 class KeyWaiter {
  public:
   virtual ~KeyWaiter() = default;
-  // A key of this partition may have what it waits for, or it waits here no longer. Called with the
-  // partition in this thread's hands.
+  // A key of this partition may have what it waits for, or it waits here no longer. Called under
+  // the partition's core lock.
   virtual void Look() = 0;
 
   // Keys of this partition whose lines go no further until the request has been tried.

@@ -1,11 +1,10 @@
 // The requests that wait in a partition, for keys (BLPOP, LOCK … WAIT) or for copies of an entry on
 // other nodes (WAIT), and what ends their wait:
 //
-//     KeepBlocked ──▶ in the lines of its keys ─┬─ Wake, or something is due ──▶ it runs again
-//                     (partition/wait/blocking.h)    ├─ its time is up, Unblock ──▶ answered in
-//                     vain
-//                                               ├─ its client is gone ──▶ CancelBlocked
-//                                               └─ leadership is lost ──▶ GiveBlockedBack
+//     KeepBlocked ──▶ in the queues of its keys ─┬─ Wake, or something is due ──▶ it runs again
+//                     (blocking.h)               ├─ its time is up, Unblock ──▶ the timeout's reply
+//                                                ├─ its client is gone ──▶ CancelBlocked
+//                                                └─ leadership is lost ──▶ GiveBlockedBack
 //
 // A part of its partition, on that one's thread.
 #pragma once
@@ -44,9 +43,8 @@ class WaitingRequests {
   // Requests that wait for these keys are tried again at these times.
   void NoteDue(uint32_t db, const std::vector<Wait::Due>& due);
 
-  // ---- They run again; see partition/wait/waiting_requests_keys.cc and
-  // waiting_requests_copies.cc. The key has changed, or all keys of the databases in this bit set:
-  // for ServeReadyKeys.
+  // ---- They run again; see waiting_requests_keys.cc and waiting_requests_copies.cc.
+  // The key has changed, or all keys of the databases in this bit set: for ServeReadyKeys.
   void Wake(uint32_t db, std::string_view key) {
     if (!blocked_.empty() && blocked_.Waiting(db, key) > 0) ready_keys_.emplace_back(db, key);
   }

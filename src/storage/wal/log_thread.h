@@ -145,7 +145,7 @@ class LogThread {
   uint64_t next_ticket_ = 1;
   uint64_t begun_ = 0;                 // frames
   bool writing_ = false;               // a thread has the writer
-  SharedLog* writing_core_ = nullptr;  // it is that of this core, between two turns
+  SharedLog* writing_core_ = nullptr;  // the core that writes, between two turns
   bool is_quick_ = true;               // the last frame was
   bool watches_ = false;               // the log thread will look soon
   bool is_called_ = false;

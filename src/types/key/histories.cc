@@ -279,7 +279,7 @@ void HistoryAbandon(ExecContext& ctx) {
 }
 
 // HISTORY CLOSE partition prefix revision. Answers the history's newest revision in the partition,
-// and the entry up to which a node has to have its log in force to know all up to both.
+// and the entry up to which a node has to have its log final to know all up to both.
 void HistoryClose(ExecContext& ctx) {
   uint64_t revision;
   if (!ParseUint64(ctx.args[4], &revision)) return ctx.Error(kBadRevision);

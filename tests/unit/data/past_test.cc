@@ -26,7 +26,7 @@ constexpr uint32_t kPastId = kLogicalDatabases;
 using PastWrite = std::tuple<uint64_t, std::string, std::string>;
 using PastKeys = std::map<std::string, std::pair<uint64_t, std::string>>;
 
-// One partition with one history, whose entries are in force at once and stored later.
+// One partition with one history, whose entries are final at once and stored later.
 class PastRig {
  public:
   explicit PastRig(uint64_t seed) : rng(seed), store(disk_.Open("s").value()) {

@@ -28,7 +28,7 @@ TEST_CASE(
   for (const bool is_prepared : {true, false}) {
     CommitBoard board({0, 1, 2});
     LogEnds ends(&board, {{0, 0}, {1, 0}, {2, 0}});
-    // Partition 0 decides what 1 and 2 have prepared, and 1 has carried it out.
+    // Partition 0 commits what 1 and 2 have prepared, and 1 has applied it.
     REQUIRE(ends.Add(0, 1, 1, {}).ok());
     REQUIRE(ends.Add(0, 2, 1, StandsOn(2, 1)).ok());
     REQUIRE(ends.Add(1, 1, 1, {}).ok());

@@ -74,7 +74,7 @@ TEST_CASE("what follows an aborted entry in the same term is aborted") {
   TermHistory history = Known();
   CHECK_FALSE(history.has_aborted());
   history.MarkAborted(4, 2);
-  history.MarkAborted(5, 2);  // is void already
+  history.MarkAborted(5, 2);  // is aborted already
   CHECK(history.has_aborted());
   CHECK_FALSE(history.IsAborted(3, 2));
   CHECK_FALSE(history.IsAborted(4, 2));
