@@ -25,8 +25,9 @@ std::string SourceRecord::Encode() const {
                                 copy_bytes, static_cast<uint64_t>(heard_ms)}) {
     AppendVarint(&out, number);
   }
-  for (const std::string& text : {host, history, fault, successor})
+  for (const std::string& text : {host, history, fault, successor}) {
     AppendLengthPrefixed(&out, text);
+  }
   return out;
 }
 

@@ -201,8 +201,9 @@ Result<std::vector<Dependency>> ReadDependencies(storage::Store* store) {
   RETURN_IF_ERROR(records.status());
   std::vector<Dependency> dependencies;
   for (const auto& [name, value] : records.value()) {
-    if (const std::optional<Dependency> one = DependencyOf(name, value))
+    if (const std::optional<Dependency> one = DependencyOf(name, value)) {
       dependencies.push_back(*one);
+    }
   }
   return dependencies;
 }

@@ -493,8 +493,9 @@ void RunTransaction(Client* client, const Command& exec) {
   const ExecResult result =
       partition->ExecuteTransaction(requests, CallerOf(*client), transaction->watched, &replies);
   client->once = nullptr;
-  if (locks_core)
+  if (locks_core) {
     client->core->NoteRunElsewhere(partition->host()->core()->command_ns() - before_ns);
+  }
   for (const WatchedKey& watch : transaction->watched) partition->Unwatch(watch.db, watch.key);
   if (result.suspended) {
     // It goes on without this thread, and nothing was committed yet.

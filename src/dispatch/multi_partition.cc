@@ -325,8 +325,7 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
                                            /*is_multi_partition=*/true});
   }
 
-  // That partition is kept for another request, which may need the others next. REQUIRES: the cores
-  // are locked.
+  // That partition is kept for another request, which may need the others next. Under core locks.
   void GiveWayTo(const Partition& kept, const Origin& origin) {
     for (Partition* const other : partitions_) {
       if (other != &kept) other->runs().line().GiveWay(origin);
@@ -577,8 +576,7 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
     LocalTxnResult result = LocalTxn::Execute(std::make_unique<LocalTxn>(partitions, first),
                                               requests, caller, request_.watched, &replies);
     kept_values_.clear();
-    // A distributed attempt with ONCE leaves no mark. Only if the request waits now is there surely
-    // no receipt.
+    // A distributed attempt with ONCE leaves no mark. Only a wait proves that there is no receipt.
     if (result.blocked || (request_.may_block() && !request_.once)) request_.may_be_done = false;
     if (result.blocked.has_value()) {
       // When a key has another type than it takes, those behind it may be right for it.
@@ -641,8 +639,7 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
   uint64_t rights_ = 0;  // the revision of the rules by which it was let through
   MultiPartitionRequest request_;
   Args borrowed_;  // see Borrow
-  // The request's partitions, of which one may be sealed until Try has looked; their cores, in
-  // rising order.
+  // Its partitions, of which one may be sealed until Try has looked; their cores, in rising order.
   std::vector<Partition*> partitions_;
   std::vector<uint32_t> cores_;
   int64_t deadline_ms_ = 0;  // when a partition has to have a leader again; 0: all have

@@ -112,8 +112,9 @@ void AnswerAsToPeer(MultiPartitionRequest* request, Done done) {
     WhenFinal(owner, result,
               [answer, is_write = result.is_write, reply = std::move(reply)](
                   Client*, std::string_view error) mutable {
-                if (!error.empty())
+                if (!error.empty()) {
                   reply = is_write ? PeerReply::Error(error) : PeerReply::NotColocated();
+                }
                 (*answer)(std::move(reply));
               });
   };

@@ -210,8 +210,9 @@ class Core final : private CoreLoop,
   // Called between two requests: yields to threads that wait for this core, or for a core that it
   // has locked.
   void YieldToCoreLocks() {
-    if (core_lock_.has_value() && ++requests_under_lock_ >= kRequestsPerCoreLock)
+    if (core_lock_.has_value() && ++requests_under_lock_ >= kRequestsPerCoreLock) {
       ReleaseContendedCoreLock();
+    }
     if (!core_lock_.has_value()) loop_.YieldToCoreLocks();
   }
 

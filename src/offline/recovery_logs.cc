@@ -56,8 +56,9 @@ class AllLogs {
     txn::LogEnds::Indexes applied;
     for (size_t p = 0; p < node_->map().all().size(); ++p) {
       const engine::SlotMap::Row& row = node_->map().all()[p];
-      if (!row.is_sealed || row.id == revived_)
+      if (!row.is_sealed || row.id == revived_) {
         applied[row.id] = node_->stored().groups[p].applied.index;
+      }
     }
     return applied;
   }

@@ -126,8 +126,9 @@ Status StoppedNode::ReadCommitStatuses() {
   const Result<engine::Shape> latest = engine::Shape::Decode(record.value(), shape_.founded);
   RETURN_IF_ERROR(latest.status());
   for (const engine::Shape* const one : {&shape(), &latest.value()}) {
-    for (const auto& change : one->changes)
+    for (const auto& change : one->changes) {
       RETURN_IF_ERROR(engine::AddCommitStatuses(change, &commit_statuses_));
+    }
   }
   for (const engine::SlotMap::Row& row : map_.all()) {
     if (!commit_statuses_.contains(row.id)) continue;

@@ -99,10 +99,7 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   resp::Writer writer(out, caller.reply_protocol());
   if (runs_.inside() && (keyspace_->has_cold() || runs_.local_txn() != nullptr)) {
     const std::string_view end = runs_.AwaitValues(request);
-    if (!end.empty()) {
-      writer.Error("ERR " + std::string(end));
-      return;
-    }
+    if (!end.empty()) return writer.Error("ERR " + std::string(end));
   }
   ExecContext context(this, request, caller, &writer, begin_ns);
   context.may_postpone_ = outcome->may_postpone;
@@ -130,23 +127,21 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   BoundReplies(begin, &writer, outcome);
   outcome->leaves_value = context.leaves_value_;
   context.PassOnKeyEvents();
-  if (outcome->local_txn != nullptr)
-    outcome->local_txn->NoteSeen(context.partition_, context.gate_index());
+  LocalTxn* const txn = outcome->local_txn;  // a script may have begun one just now
+  if (txn != nullptr) txn->NoteSeen(context.partition_, context.gate_index());
   // A script that reads at all may have read whatever it has declared.
   outcome->read_nothing = (request.command->acl & kAclScripting) != 0 && !context.read_inside_;
   if (caller.reader != 0 && !outcome->read_nothing) {
     // A position in this log says nothing about keys of other partitions.
     const ChangePosition here{leadership_.period(), open_index_, batch_.effects()};
-    host_->NoteRead(caller.reader, request,
-                    outcome->local_txn == nullptr ? here : ChangePosition());
+    host_->NoteRead(caller.reader, request, txn == nullptr ? here : ChangePosition());
   }
-  if (outcome->local_txn == nullptr)
-    outcome->index = std::max(outcome->index, context.gate_index());
+  if (txn == nullptr) outcome->index = std::max(outcome->index, context.gate_index());
   outcome->wrote |= context.emitted();
   if (!context.failure().empty()) {
     // Earlier commands of the request count, too. Later ones mustn't run without their lock.
     const bool here = batch_.effects() != begin_.effects.effects || !unlogged_.empty();
-    const bool has_changed = outcome->local_txn != nullptr ? outcome->local_txn->changes() : here;
+    const bool has_changed = txn != nullptr ? txn->changes() : here;
     if (has_changed || context.failure() == kSessionUnknown) outcome->failure = context.failure();
   }
   outcome->saw_keys |= context.saw_keys_;
@@ -157,8 +152,8 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
   if (context.blocked()) {
     CHECK(out->size() == begin);
     outcome->blocked = true;
-    if (outcome->local_txn != nullptr) {
-      outcome->local_txn->Block({std::move(context.blocked_keys_), std::move(context.wait_)});
+    if (txn != nullptr) {
+      txn->Block({std::move(context.blocked_keys_), std::move(context.wait_)});
     } else if (workspace_ != nullptr) {
       workspace_->Block(request.db, std::move(context.blocked_keys_), std::move(context.wait_));
     } else {

@@ -123,8 +123,9 @@ std::string_view ScriptCalls::Judge(const Command& command, Args args) {
       return "-OOM command not allowed when used memory > 'maxmemory'.";
     }
   }
-  if (engine::Workspace* const workspace = context_.partition().workspace())
+  if (engine::Workspace* const workspace = context_.partition().workspace()) {
     return workspace->WhyNot(command);
+  }
   const bool is_latched =
       command.route != Route::kSession && context_.IsLatched({&command, args, db_});
   return IsHere(command, args) && !is_latched ? std::string_view() : context_.ReachAllKeys();

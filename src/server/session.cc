@@ -77,8 +77,9 @@ Session::Session(engine::Core* the_core, uint64_t the_id, net::Socket socket,
   fd = connection_.fd();
   created_ms = last_interaction_ms = core->clock().MonotonicMs();
   // No other thread locks a core without partitions.
-  if (core->engine().client_cores() > 1 && !core->partitions().empty())
+  if (core->engine().client_cores() > 1 && !core->partitions().empty()) {
     connection_.YieldToCoreLocks();
+  }
   core->access().Admit(this);
   const Status status = connection_.SetKeepAlive(static_cast<int>(core->config().tcp_keepalive_s));
   if (!status.ok()) LogVerbose("client {}: keepalive: {}", address, status.message());

@@ -49,8 +49,9 @@ CommitStatus CommitBoard::StatusOf(const data::Place& place) const {
   const Line& line = it->second;
   const std::lock_guard lock(line.mutex);
   CommitStatus commit_status = line.terms.StatusOf(place.term, place.index, line.committed);
-  if (commit_status == CommitStatus::kOpen)
+  if (commit_status == CommitStatus::kOpen) {
     commit_status = line.heard.terms.StatusOf(place.term, place.index, line.heard.committed);
+  }
   line.is_wanted |= commit_status == CommitStatus::kOpen;
   line.is_forgotten |= commit_status == CommitStatus::kOpen && place.index <= line.committed;
   // After KnowAll there is no node to ask. An open part would hide a later, lost part of its entry.

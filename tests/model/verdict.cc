@@ -102,8 +102,9 @@ std::string Protocol::FindBrokenPromise(const State& end) const {
     const int final_entries = CountFinal(end, i);
     const std::string name = request(i).name;
     if (final_entries != 0 && final_entries != entries) return name + " is half done";
-    if (end.operations[i].answered && final_entries != entries)
+    if (end.operations[i].answered && final_entries != entries) {
       return name + " was answered and is lost";
+    }
   }
   return "";
 }

@@ -116,8 +116,9 @@ void Children::Step(Rng* rng) {
     if (MayDeal(repartition, &start.seal)) Deal(repartition, &start);
     return;
   }
-  if (!start.copies.empty() && (start.parent_states.empty() || rng->Chance(1, 2)))
+  if (!start.copies.empty() && (start.parent_states.empty() || rng->Chance(1, 2))) {
     return Copy(&start);
+  }
   const auto has_all = [this](const data::Share& one) {
     return node_->StoreOf(one.id) != nullptr &&
            (node_->IsStored(one.id) || node_->options().mutant == Mutant::kCopiedEarly);
@@ -139,8 +140,9 @@ bool Children::MayDeal(const data::Repartition& repartition, data::SealRecord* s
 
 void Children::Deal(const data::Repartition& repartition, ChildStart* start) {
   std::vector<engine::Partition::ParentState> parent_states;
-  for (engine::Partition* const one : ParentsOf(repartition))
+  for (engine::Partition* const one : ParentsOf(repartition)) {
     parent_states.push_back(one->HandOff());
+  }
   std::vector<std::unique_ptr<data::Keyspace>> empty;
   for (const data::Share& child : repartition.children) {
     empty.push_back(node_->partition(child.id)->NewKeyspace());

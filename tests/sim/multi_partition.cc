@@ -83,8 +83,9 @@ void Node::ResolveMore() {
     }
   }
   if (!std::exchange(tells_waiting_, false)) return;
-  for (engine::Partition* const partition : std::exchange(resolving_, {}))
+  for (engine::Partition* const partition : std::exchange(resolving_, {})) {
     partition->apply_queue().Resolve();
+  }
 }
 
 bool Node::ColocateLeaders(bool) {
@@ -120,8 +121,9 @@ void Node::ServeMultiPartition(uint32_t db, const std::vector<std::vector<std::s
     }
   }
   const bool is_local = std::ranges::all_of(involved, &engine::Partition::ready);
-  if (distributed_ != nullptr && distributed_->Run(db, commands, {}, address, /*must=*/!is_local))
+  if (distributed_ != nullptr && distributed_->Run(db, commands, {}, address, /*must=*/!is_local)) {
     return;
+  }
   for (engine::Partition* const partition : involved) {
     const engine::Admission admission = partition->Admit({address, {}}, requests, false);
     if (admission.runs() && partition->ready()) continue;

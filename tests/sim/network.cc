@@ -263,8 +263,9 @@ void World::SendRequest(raft::NodeId node, const Request& request,
       machine.Later(
           0,
           [request, address](Node* at) {
-            if (request.is_multi_partition)
+            if (request.is_multi_partition) {
               return at->ServeMultiPartition(request.db, request.commands, address);
+            }
             // One partition is enough for a distributed transaction.
             if (at->distributed() != nullptr &&
                 at->distributed()->Run(request.db, request.commands, request.once, address,

@@ -5,7 +5,7 @@
 //   name                value        written by
 //   place/plan/<n>      Plan         the meta group's leader, CLUSTER MOVE, MERGE
 //   place/pin/<n>       a number     CLUSTER MOVE, MERGE: no moves for balance; expires
-//   place/apart         -            the meta group's leader: equal voters may have other leaders
+//   place/apart         -            the meta group's leader: leaders aren't colocated
 //   place/new           -            the founder: replication-factor applies without being set
 //   place/node/<id>     NodeReport   that node
 //   place/hangs/<id>    1            that node, while its log can't be written

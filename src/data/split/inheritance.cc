@@ -123,8 +123,9 @@ void InheritKeyspaces(const SealRecord& seal, std::span<const std::unique_ptr<Ke
     children[1]->TakeSlots(parents[0].get(), repartition.children[1].slots());
   }
   children[0]->TakeRest(parents[0].get());
-  if (repartition.merges())
+  if (repartition.merges()) {
     children[0]->TakeSlots(parents[1].get(), repartition.parents[1].slots());
+  }
   for (size_t i = 0; i < children.size(); ++i) {
     CHECK(children[i]->ApplyPayload(inheritance.FirstPayload(repartition.children[i])).ok());
     children[i]->loaded_ends = ends;

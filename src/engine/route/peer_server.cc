@@ -60,8 +60,9 @@ std::string PeerServer::Resolve(PeerRequest* request) const {
     }
   }
   for (const WatchedKey& key : request->watched) {
-    if (!request->IsMultiPartition() && !slots.Has(KeySlot(key.key)))
+    if (!request->IsMultiPartition() && !slots.Has(KeySlot(key.key))) {
       return std::string(kCrossSlot);
+    }
   }
   return {};
 }

@@ -120,8 +120,9 @@ bool Repartitions::HaveChildrenStarted() const {
 uint64_t Repartitions::PlannedBytes(uint32_t change) const {
   uint64_t bytes = 0;
   for (const auto& [id, start] : starts_) {
-    if (id <= change && start.stage == ChildStart::Stage::kAwaited && !start.has_switched)
+    if (id <= change && start.stage == ChildStart::Stage::kAwaited && !start.has_switched) {
       bytes += start.bytes;
+    }
   }
   return bytes;
 }
@@ -156,8 +157,9 @@ void Repartitions::Look() {
   bool is_busy = wanted_.version > shape_.version;
   for (const Shape::Change& change : shape_.changes) {
     ChildStart& start = starts_.at(change.repartition.id());
-    if (!change.commit_statuses.empty() && !std::exchange(start.has_commit_statuses, true))
+    if (!change.commit_statuses.empty() && !std::exchange(start.has_commit_statuses, true)) {
       HearCommitStatuses(change);
+    }
     Advance(change.repartition, &start);
     if (!start.has_switched && MaySwitch(change.repartition, &start)) {
       switches = start.has_switched = true;

@@ -24,8 +24,9 @@ std::vector<Partition::ParentState> DealOut(const data::SealRecord& seal,
                                             std::vector<Partition::ParentState> parent_states,
                                             std::vector<std::unique_ptr<data::Keyspace>> empty) {
   std::vector<std::unique_ptr<data::Keyspace>> keyspaces;
-  for (Partition::ParentState& parent_state : parent_states)
+  for (Partition::ParentState& parent_state : parent_states) {
     keyspaces.push_back(std::move(parent_state.keyspace));
+  }
   data::InheritKeyspaces(seal, keyspaces, empty);
   if (parent_states.size() > 1) parent_states[0].served.Merge(parent_states[1].served);
   std::vector<Partition::ParentState> dealt;

@@ -34,8 +34,9 @@ bool Persister::HoldStores(uint64_t holder, const Partition* only) {
   for (const auto& slot : slots_) {
     // A rebuild waits for a write, and its partition answers nobody until then.
     const bool is_taken = slot->hold.has_value() || slot->rebuild.has_value();
-    if (is_meant(*slot) && (!slot->has_store() || slot->partition->is_sealed() || is_taken))
+    if (is_meant(*slot) && (!slot->has_store() || slot->partition->is_sealed() || is_taken)) {
       return false;
+    }
   }
   for (auto& slot : slots_) {
     if (is_meant(*slot)) slot->hold.emplace(Slot::Hold{holder, {}, nullptr});

@@ -59,8 +59,9 @@ void LongRuns::Undo() {
   if (!holds_batch() || partition.batch_.empty()) return EndUndo();
   if (!partition.proposed_.empty()) return host_->ContinueSoon(partition_);
   const std::string_view failure = run_->outcome.failure;
-  if (run_->is_reserved() || failure.empty() || failure == kTryAgain)
+  if (run_->is_reserved() || failure.empty() || failure == kTryAgain) {
     ++partition.load_.scripts_undone;
+  }
   partition.ReadAgain(partition.UncommittedKeys());
 }
 

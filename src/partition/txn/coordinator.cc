@@ -112,8 +112,9 @@ void Coordinator::Ask(Steps steps, Then then) {
 void Coordinator::TakeAnswer(uint32_t partition, const PeerReply& reply) {
   std::optional<TxnAnswer> answer = TxnAnswerIn(reply);
   if (answer.has_value()) {
-    if (answer->verdict != TxnAnswer::Verdict::kTaken)
+    if (answer->verdict != TxnAnswer::Verdict::kTaken) {
       verdict_ = std::max(verdict_, answer->verdict);
+    }
     sites_.at(partition).answer = std::move(*answer);
     return;
   }
@@ -149,8 +150,9 @@ TxnLatch Coordinator::LatchOf(uint32_t partition, bool may_wait) const {
     latch.digest = once->digest;
   }
   // With ONCE its receipt tells.
-  if (task_.mark.has_value() && once == nullptr)
+  if (task_.mark.has_value() && once == nullptr) {
     latch.mark = {task_.mark->node, task_.mark->client};
+  }
   latch.waited_ms = WaitedMs();
   latch.whole = whole_;
   return latch;

@@ -119,8 +119,9 @@ bool Latches::Blocks(std::span<const Request> requests, bool has_all) const {
 }
 
 std::optional<Obstacle> Latches::ObstacleOf(const TxnId& id, const Latch& latch) const {
-  if (latch.is_whole())
+  if (latch.is_whole()) {
     return latched_.contains(id) ? std::nullopt : InTheWayOfAll(/*writes=*/true);
+  }
   if (const auto whole = by_slot_.find(data::kEverySlot); whole != by_slot_.end()) {
     return Obstacle{whole->second.front()};
   }
@@ -193,8 +194,9 @@ void Latches::Wake(const TxnId& id) {
 
 void Latches::AddSlots(const data::Database& database, std::string_view name, Latch* latch) {
   latch->slots.push_back(KeySlot(name));
-  if (latch->writes && IsInClockHistory(database, name))
+  if (latch->writes && IsInClockHistory(database, name)) {
     latch->slots.push_back(data::kHistoriesSlot);
+  }
 }
 
 const Latches::Latch* Latches::Find(const TxnId& id) const {

@@ -182,9 +182,8 @@ LocalTxnResult LocalTxn::Execute(std::unique_ptr<LocalTxn> owned,
   // What runs beside a long command is never suspended itself.
   const bool may_postpone = std::ranges::none_of(all, [](auto* p) { return p->runs_.suspended(); });
   // Values were loaded before, but a SWAPDB in the transaction may put other keys under the names.
-  const bool may_miss =
-      may_postpone && requests.size() > 1 &&
-      std::any_of(all.begin(), all.end(), [](Partition* p) { return p->keyspace_->has_cold(); });
+  const auto has_cold = [](Partition* p) { return p->keyspace_->has_cold(); };
+  const bool may_miss = may_postpone && requests.size() > 1 && std::ranges::any_of(all, has_cold);
   size_t next = 0;
   if (!may_miss && std::none_of(requests.begin(), requests.end(), is_long)) {
     outcome.may_postpone = may_postpone;

@@ -74,8 +74,9 @@ Admission Participant::Admit(const Origin& origin, const TxnMessage& message) co
     AddMissing(commit->write_set, /*is_translated=*/false, &admission.missing);
   } else if (const auto* resolve = std::get_if<TxnResolve>(&message.step)) {
     for (const TxnId& id : resolve->ids) {
-      if (!resolve->committed.has_value() || !keyspace.txn_records().intents().contains(id))
+      if (!resolve->committed.has_value() || !keyspace.txn_records().intents().contains(id)) {
         continue;
+      }
       AddMissing(IntentWriteSet(id), /*is_translated=*/true, &admission.missing);
     }
   }
@@ -286,8 +287,9 @@ void Participant::Do(const TxnId& id, const TxnCheck&, Result* result) {
     result->answer.verdict = TxnAnswer::Verdict::kTaken;
     return;
   }
-  if (!partition_->keyspace().txn_records().commit_records().contains(id))
+  if (!partition_->keyspace().txn_records().commit_records().contains(id)) {
     result->answer.verdict = TxnAnswer::Verdict::kNo;
+  }
   NoteWritten(result);
 }
 
