@@ -559,10 +559,10 @@ void Clients::AddStep(Request* request, linear::ListStep step) {
 }
 
 void Clients::Check() {
-  const linear::TransactionReport checked = linear::CheckTransactions(transactions_);
-  if (!checked.passed()) {
-    report_->Violation("transactions aren't strictly serializable: " + checked.faults[0].what +
-                       "\n" + checked.faults[0].explanation);
+  const linear::TransactionReport serial = linear::CheckTransactions(transactions_);
+  if (!serial.passed()) {
+    report_->Violation("transactions aren't strictly serializable: " + serial.faults[0].what +
+                       "\n" + serial.faults[0].explanation);
     return;
   }
   linear::Options options;

@@ -131,8 +131,8 @@ Keyspaces Inherit(const Repartition& repartition, const Keyspaces& parents, cons
     options.last_slot = child.last;
     children.push_back(std::make_unique<Keyspace>(options));
   }
-  const End end{repartition, {}, 1, std::vector<int64_t>(parents.size())};
-  InheritKeyspaces(end, parents, children);
+  const SealRecord seal{repartition, {}, 1, std::vector<int64_t>(parents.size())};
+  InheritKeyspaces(seal, parents, children);
   return children;
 }
 
