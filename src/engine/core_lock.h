@@ -1,9 +1,9 @@
 // A core lock gives one thread the state of other cores (engine/core_state.h), so that it can run a
 // request on the partitions of all of them atomically.
 //
-//     core 0   ──turn── CoreLock{1,2} ──runs the request── ~CoreLock ──turn goes on──
-//     core 1   ──turn──┐                                            ┌─turn: opens gates, see
-//     Propose core 2   (waits) ┘        only core 0 uses their state        └─turn
+//     core 0   ──turn── CoreLock{1,2} ──the request── ~CoreLock ──turn goes on──
+//     core 1   ──turn──┐                                       ┌─turn: opens gates, see Propose
+//     core 2   (waits) ┘     only core 0 uses their state      └─turn
 //
 // The threads of the locked cores wait for as long as the request takes. Requests of one turn that
 // need the same cores share one lock, unless it is contended (Core::LockCores). The lock on a

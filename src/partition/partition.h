@@ -2,10 +2,10 @@
 // commands on the current state, gathers their effects into the open batch, proposes one entry a
 // turn, and opens the gates of replies when that entry is final.
 //
-//        Admit ──▶ Execute ──effects──▶ keyspace (at once) and open batch    partition.cc
-//                  TurnEnd ──payload──▶ replica::Replica ──▶ log, peers      partition_effects.cc
-//     OnCommit ◀── committed ── replica; gates open, the store gets it       partition_commit.cc
-//   OnStanding ◀── another leader; what isn't committed is forgotten partition_leadership.cc
+//        Admit ──▶ Execute ──effects──▶ keyspace (at once), open batch   partition.cc
+//                  TurnEnd ──payload──▶ replica::Replica ──▶ log, peers  partition_effects.cc
+//     OnCommit ◀── committed ── replica; gates open, the store gets it   partition_commit.cc
+//   OnStanding ◀── another leader; what isn't committed is forgotten     partition_leadership.cc
 //
 // Memory runs ahead of the commit index, and replies wait until what they tell is committed
 // (docs/design.md#replies-wait-for-gates). That is all that this class keeps. Each other subject is
