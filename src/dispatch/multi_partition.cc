@@ -420,8 +420,7 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
   }
 
   // Whether the request still waits for keys: its time may be up, or another client may have
-  // unblocked it. The client may have gone on to its next request, so its own state doesn't tell.
-  // Locks the cores.
+  // unblocked it. The client's state doesn't tell, as it may be at its next request. Locks cores.
   bool IsWaiting() const {
     home_->LockCores(cores_);
     return std::ranges::any_of(Living(), [this](Partition* partition) {
