@@ -73,7 +73,8 @@ OPTIMIZE_DATA := $(if $(IS_GCC),--param=inline-unit-growth=200)
 OPTIMIZE_UNIT := $(if $(filter release,$(MODE)),-O0)
 # Folders in which requests spend next to no time get less optimization, which compiles quicker.
 COLD_FOLDERS := admin backup cluster config offline tools
-OPTIMIZE_COLD := $(if $(filter -O2,$(OPTIMIZE)),-O1)
+INLINE_LITTLE := --param=max-inline-insns-single=10 -fno-inline-functions-called-once
+OPTIMIZE_COLD := $(if $(filter -O2,$(OPTIMIZE)),-O1 $(if $(IS_GCC),$(INLINE_LITTLE)))
 # g++ collects its garbage from a heap of 128 MB on, which takes a sixth of its time.
 COLLECT_LATE := $(if $(IS_GCC),--param=ggc-min-heapsize=1000000)
 WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wnon-virtual-dtor -Werror
