@@ -38,7 +38,7 @@ class Group::Core {
   bool needs_ticks() const {
     return !(role_ == Role::kLeader && alone_is_quorum_ && peers_.empty());
   }
-  CommitStatus StatusOf(uint64_t term, uint64_t index) const;
+  CommitStatus CommitStatusOf(uint64_t term, uint64_t index) const;
   bool changing() const;
   bool transfer_waits() const { return transfer_waits_; }
   uint64_t membership_index() const { return configurations_.back().index; }

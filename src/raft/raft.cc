@@ -153,8 +153,8 @@ uint64_t Group::durable_index() const { return core_->durable_index(); }
 uint64_t Group::applied_index() const { return core_->applied_index(); }
 const Entry& Group::EntryAt(uint64_t index) const { return core_->log().EntryAt(index); }
 uint64_t Group::TermAt(uint64_t index) const { return core_->log().TermAt(index); }
-CommitStatus Group::StatusOf(uint64_t term, uint64_t index) const {
-  return core_->StatusOf(term, index);
+CommitStatus Group::CommitStatusOf(uint64_t term, uint64_t index) const {
+  return core_->CommitStatusOf(term, index);
 }
 uint64_t Group::uncommitted_bytes() const { return core_->log().BytesAfter(core_->commit_index()); }
 uint64_t Group::committed_bytes_after(uint64_t index) const {
@@ -296,7 +296,7 @@ Standing Group::Core::standing() const {
           .forgotten = HasForgotten() || DiskHasForgotten()};
 }
 
-CommitStatus Group::Core::StatusOf(uint64_t term, uint64_t index) const {
+CommitStatus Group::Core::CommitStatusOf(uint64_t term, uint64_t index) const {
   CHECK(index >= log_.first_index());
   if (!log_.Contains({index, term})) return CommitStatus::kLost;
   return index <= commit_index_ ? CommitStatus::kCommitted : CommitStatus::kPending;

@@ -123,7 +123,7 @@ class Group {
   // REQUIRES: first_index() - 1 <= index <= last_index().
   uint64_t TermAt(uint64_t index) const;
   // REQUIRES: index >= first_index(), that is, the place was not compacted since.
-  CommitStatus StatusOf(uint64_t term, uint64_t index) const;
+  CommitStatus CommitStatusOf(uint64_t term, uint64_t index) const;
 
   // Entry::charged_bytes of the entries that are in the log and not committed.
   uint64_t uncommitted_bytes() const;

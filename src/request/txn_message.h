@@ -200,7 +200,7 @@ struct TxnAnswer {
     kYes,
     // The partition grants no latches or intents now. Retry as after kNo; a blocked request stays
     // in its queues..
-    kBusy,
+    kClosed,
     kNo,            // the latch has ended, or the partition is sealed: the request starts over
     kTaken,         // another transaction has one of the slots
     kNeedsOneNode,  // the request can't run distributed

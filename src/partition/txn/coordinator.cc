@@ -100,7 +100,7 @@ void Coordinator::Ask(Steps steps, Then then) {
         return waits_on ? self->AttemptAfter(kBusyRetryMs) : self->End(*error);
       }
       if (self->verdict_ == TxnAnswer::Verdict::kYes) return (self.get()->*then)();
-      if (self->verdict_ == TxnAnswer::Verdict::kBusy && self->first_blocked_.has_value()) {
+      if (self->verdict_ == TxnAnswer::Verdict::kClosed && self->first_blocked_.has_value()) {
         return self->AttemptAfter(kClosedRetryMs);
       }
       self->EndUndone(self->verdict_ == TxnAnswer::Verdict::kNeedsOneNode);

@@ -164,7 +164,7 @@ void Participant::Do(const TxnId& id, const TxnLatch& latch, Result* result) {
     return;
   }
   if (!had_one && latches.IsClosed()) {
-    answer.verdict = TxnAnswer::Verdict::kBusy;
+    answer.verdict = TxnAnswer::Verdict::kClosed;
     return;
   }
   WaitingRequests& waits = partition_->waits();
@@ -221,7 +221,7 @@ void Participant::Do(const TxnId& id, const TxnPrepare& prepare, Result* result)
   const std::optional<data::WriteSet> write_set = Translate(prepare.write_set, *latch);
   if (!write_set.has_value() || partition_->latches().IsCalm()) {
     result->answer.verdict =
-        write_set.has_value() ? TxnAnswer::Verdict::kBusy : TxnAnswer::Verdict::kNeedsOneNode;
+        write_set.has_value() ? TxnAnswer::Verdict::kClosed : TxnAnswer::Verdict::kNeedsOneNode;
     return;
   }
   partition_->revisions_->Observe(prepare.revision);

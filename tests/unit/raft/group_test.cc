@@ -330,12 +330,12 @@ TEST_CASE("P22 raft group: a proposal is known by term and index, not by index")
   const Proposal proposal = *update.proposal;
   CHECK(proposal.term == 1);
   CHECK(proposal.index == 2);
-  CHECK(group->StatusOf(proposal.term, proposal.index) == CommitStatus::kPending);
-  CHECK(group->StatusOf(proposal.term + 1, proposal.index) == CommitStatus::kLost);
+  CHECK(group->CommitStatusOf(proposal.term, proposal.index) == CommitStatus::kPending);
+  CHECK(group->CommitStatusOf(proposal.term + 1, proposal.index) == CommitStatus::kLost);
   group->Step(Persisted{*update.ticket}, &update);
-  CHECK(group->StatusOf(proposal.term, proposal.index) == CommitStatus::kCommitted);
-  CHECK(group->StatusOf(proposal.term + 1, proposal.index) == CommitStatus::kLost);
-  CHECK(group->StatusOf(proposal.term, proposal.index + 1) == CommitStatus::kLost);
+  CHECK(group->CommitStatusOf(proposal.term, proposal.index) == CommitStatus::kCommitted);
+  CHECK(group->CommitStatusOf(proposal.term + 1, proposal.index) == CommitStatus::kLost);
+  CHECK(group->CommitStatusOf(proposal.term, proposal.index + 1) == CommitStatus::kLost);
 }
 
 // Hundreds of groups start together with their node.
