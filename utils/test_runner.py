@@ -1,8 +1,8 @@
 """Runs groups of steps, counts their tests and says what failed. What the steps are: utils/test-all.
 
 Every step's output goes to build/test-logs; that of a failing step is also printed. Steps begin in
-their order, each when its share of the machine is free. Groups that only compute run beside the others,
-and get the processor time that these leave while they wait. A step that may be disturbed by what else the
+their order, each when its share of the machine is free. Later builds, and groups that only compute, run
+beside them and get the processor time that they leave while they wait. A step that may be disturbed by what else the
 machine does runs once more at the end, alone, when it fails: if it passes then, it counts as passed, and
 the sum calls it UNSTEADY.
 """
@@ -120,11 +120,18 @@ class Runner:
     def run_groups(self, groups: list[Group]) -> None:
         foreground = [group for group in groups if not group.background]
         background = [group for group in groups if group.background]
+        builds = [group.prerequisite for group in foreground if group.prerequisite and self.steps_left(group)]
         # The first build has the machine to itself, since most steps wait for it.
-        if first := next((group.prerequisite for group in foreground if group.prerequisite), None):
-            self.build(first)
+        if builds:
+            self.build(builds[0])
+
+        def compute() -> None:
+            for step in builds[1:]:
+                self.build(step, background=True)
+            self.run_in_order(background)
+
         with self.pool(1) as beside:
-            computing = beside.submit(self.run_in_order, background)
+            computing = beside.submit(compute)
             self.run_in_order(foreground)
             computing.result()
         for step in [step for group in groups for step in group.steps if step.once_more]:
@@ -161,6 +168,9 @@ class Runner:
             for each in begun:
                 each.result()
 
+    def steps_left(self, group: Group) -> list[Step]:
+        return [step for step in group.steps if not (self.progress and step.name in self.progress.passed)]
+
     def steps_to_run(self, group: Group) -> list[Step]:
         """Builds what they need."""
         if not group.steps:
@@ -170,7 +180,7 @@ class Runner:
             return []
         before = self.progress.passed if self.progress else {}
         self.outcomes.update({step.name: Outcome(before[step.name], 0, 0) for step in group.steps if step.name in before})
-        steps = [step for step in group.steps if step.name not in before]
+        steps = self.steps_left(group)
         if steps and group.prerequisite and not self.build(group.prerequisite, group.background):
             self.outcomes[group.name] = Outcome(0, len(steps), 0)
             self.say(f"FAILED   {group.name}: not built, so {len(steps)} steps can't run")

@@ -199,7 +199,7 @@ struct TxnAnswer {
   enum class Verdict : uint8_t {
     kYes,
     // The partition grants no latches or intents now. Retry as after kNo; a blocked request stays
-    // in its queues..
+    // in its queues.
     kClosed,
     kNo,            // the latch has ended, or the partition is sealed: the request starts over
     kTaken,         // another transaction has one of the slots

@@ -13,6 +13,7 @@ Nodes are numbered from 1. Clients are never cut off.
 """
 
 import atexit
+import contextlib
 import itertools
 import os
 import re
@@ -218,7 +219,7 @@ class Namespaces(Direct):
     def __init__(self, count: int):
         super().__init__(count)
         self.tag = f"hf{os.getpid()}"
-        subnet = 1 + os.getpid() % 250
+        subnet = self._claim_subnet()
         self.hosts = [f"10.213.{subnet}.{i}" for i in range(1, count + 1)]
         self.guest_host = f"10.213.{subnet}.254"  # the bridge
         self._applied: set[tuple[int, int]] = set()
@@ -236,6 +237,15 @@ class Namespaces(Direct):
             _ip("-n", name, "addr", "add", f"{self.hosts[i - 1]}/24", "dev", inside)
             _ip("-n", name, "link", "set", inside, "up")
             _ip("-n", name, "link", "set", "lo", "up")
+
+    def _claim_subnet(self) -> int:
+        """One that no other run has: the name of an abstract socket is taken until its process ends."""
+        self._claim = socket.socket(socket.AF_UNIX)
+        for subnet in ((os.getpid() + step) % 250 + 1 for step in range(250)):
+            with contextlib.suppress(OSError):
+                self._claim.bind(f"\0holdfast-torture-subnet-{subnet}")
+                return subnet
+        raise RuntimeError("all subnets are taken by other runs")
 
     @staticmethod
     def works() -> bool:
