@@ -14,7 +14,7 @@
 #include "access/rest_token.h"
 #include "admin/command/command_lookup.h"
 #include "admin/deferred.h"
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "admin/services.h"
 #include "base/log.h"
 #include "base/numbers.h"
@@ -170,8 +170,6 @@ void OnFile(SessionContext& ctx, std::function<void(Core&, FileWork*)> prepare,
         }
       });
 }
-
-}  // namespace
 
 void AclWhoami(SessionContext& ctx) {
   if (ctx.client.user == nullptr) {
@@ -391,5 +389,85 @@ void AclLoad(SessionContext& ctx) {
                                         });
       });
 }
+
+constexpr std::string_view kAclHelp[] = {
+    "CAT [<category>]",
+    "    List all commands that belong to <category>, or all command categories",
+    "    when no category is specified.",
+    "DELUSER <username> [<username> ...]",
+    "    Delete a list of users.",
+    "DRYRUN <username> <command> [<arg> ...]",
+    "    Returns whether the user can execute the given command without executing the command.",
+    "GETUSER <username>",
+    "    Get the user's details.",
+    "GENPASS [<bits>]",
+    "    Generate a secure 256-bit user password. The optional `bits` argument can",
+    "    be used to specify a different size.",
+    "LIST",
+    "    Show users details in config file format.",
+    "LOAD",
+    "    Reload users from the ACL file.",
+    "LOG [<count> | RESET]",
+    "    Show the ACL log entries.",
+    "RESTTOKEN <username> <password>",
+    "    Return the token by which programs use the HTTP port as this user.",
+    "SAVE",
+    "    Save the current config to the ACL file.",
+    "SETUSER <username> <attribute> [<attribute> ...]",
+    "    Create or modify a user with the specified attributes.",
+    "USERS",
+    "    List all the registered usernames.",
+    "WHOAMI",
+    "    Return the current connection username.",
+};
+
+constexpr Row kAclRows[] = {
+    Container("acl", "6.0.0", "A container for Access List Control commands ", kAclHelp),
+    HelpRow("acl|help", "6.0.0"),
+    Row("acl|whoami", AclWhoami, 2, kNoscript | kLoading | kStale, "6.0.0", "",
+        "Return the name of the user associated to the current connection", "O(1)"),
+    Row("acl|resttoken", AclResttoken, 4, kNoscript | kLoading | kStale, "0.2.0",
+        "username password", "Returns the token by which programs use the HTTP port as this user.",
+        "O(1)")
+        .ListedAfter("users"),
+    Row("acl|users", AclUsers, 2, kAdmin | kNoscript | kLoading | kStale, "6.0.0", "",
+        "List the username of all the configured ACL rules",
+        "O(N). Where N is the number of configured users."),
+    Row("acl|list", AclList, 2, kAdmin | kNoscript | kLoading | kStale, "6.0.0", "",
+        "List the current ACL rules in ACL config file format",
+        "O(N). Where N is the number of configured users."),
+    Row("acl|getuser", AclGetuser, 3, kAdmin | kNoscript | kLoading | kStale, "6.0.0", "username",
+        "Get the rules for a specific ACL user",
+        "O(N). Where N is the number of password, command and pattern rules that the user has."),
+    Row("acl|cat", AclCat, -2, kNoscript | kLoading | kStale, "6.0.0", "[categoryname]",
+        "List the ACL categories or the commands inside a category",
+        "O(1) since the categories and commands are a fixed set."),
+    Row("acl|genpass", AclGenpass, -2, kNoscript | kLoading | kStale, "6.0.0", "[bits]",
+        "Generate a pseudorandom secure password to use for ACL users", "O(1)"),
+    Row("acl|dryrun", AclDryrun, -4, kAdmin | kNoscript | kLoading | kStale, "7.0.0",
+        "username command [arg [arg ...]]",
+        "Returns whether the user can execute the given command without executing the command.",
+        "O(1)."),
+    Row("acl|log", AclLogShow, -2, kAdmin | kNoscript | kLoading | kStale, "6.0.0",
+        "[count | RESET]", "List latest events denied because of ACLs in place",
+        "O(N) with N being the number of entries shown."),
+    Row("acl|setuser", AclSetuser, -3, kAdmin | kNoscript | kLoading | kStale | kAsksLeaders,
+        "6.0.0", "username [rule [rule ...]]", "Modify or create the rules for a specific ACL user",
+        "O(N). Where N is the number of rules provided."),
+    Row("acl|deluser", AclDeluser, -3, kAdmin | kNoscript | kLoading | kStale | kAsksLeaders,
+        "6.0.0", "username [username ...]",
+        "Remove the specified ACL users and the associated rules",
+        "O(1) amortized time considering the typical user."),
+    Row("acl|save", AclSave, 2, kAdmin | kNoscript | kLoading | kStale, "6.0.0", "",
+        "Save the current ACL rules in the configured ACL file",
+        "O(N). Where N is the number of configured users."),
+    Row("acl|load", AclLoad, 2, kAdmin | kNoscript | kLoading | kStale | kAsksLeaders, "6.0.0", "",
+        "Reload the ACLs from the configured ACL file",
+        "O(N). Where N is the number of configured users."),
+};
+
+}  // namespace
+
+Rows AclRows() { return kAclRows; }
 
 }  // namespace holdfast::commands

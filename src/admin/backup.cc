@@ -6,8 +6,7 @@
 #include <string>
 
 #include "admin/deferred.h"
-#include "admin/meta_handlers.h"
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "admin/services.h"
 #include "base/numbers.h"
 #include "cluster/meta/view.h"
@@ -37,8 +36,6 @@ void AskBackups(SessionContext& ctx, std::function<void(Backups&, Answer)> ask) 
 std::function<void(resp::Writer&)> ErrorOf(const Status& status) {
   return [text = "ERR " + status.message()](resp::Writer& reply) { reply.Error(text); };
 }
-
-}  // namespace
 
 // BACKUP TO name
 void BackupTo(SessionContext& ctx) {
@@ -170,5 +167,54 @@ void ClusterMoment(ExecContext& ctx) {
   ctx.reply.Integer(static_cast<int64_t>(end.term));
   if (keeps) ctx.reply.Bulk(cluster::FormatId(engine.identity().node_id));
 }
+
+constexpr std::string_view kBackupHelp[] = {
+    "ABORT",
+    "    End the backup that is being made.",
+    "CLOSE <number>",
+    "    End a backup that BACKUP OPEN has begun.",
+    "OPEN [SINCE <unix-time-milliseconds>]",
+    "    Begin a backup that is read piece by piece, as `holdfast --backup` does. With",
+    "    SINCE it has the log that was written since then.",
+    "READ <number>",
+    "    Return the next piece of such a backup.",
+    "STATUS",
+    "    Tell how far the backup is that is being made, and how the last one ended.",
+    "TO <name>",
+    "    Write a backup into a new directory of backup-dir.",
+};
+
+constexpr uint32_t kBackupFlags = kAdmin | kNoscript | kNoMulti;
+
+constexpr Row kBackupRows[] = {
+    Container("backup", "0.2.0", "A container for backup commands", kBackupHelp)
+        .Flags(kAsksLeaders),
+    HelpRow("backup|help", "0.2.0"),
+    Row("backup|to", BackupTo, 3, kBackupFlags, "0.2.0", "name",
+        "Write a backup of all data into a new directory of the server",
+        "O(N) where N is the size of all data"),
+    Row("backup|abort", BackupAbort, 2, kBackupFlags, "0.2.0", "",
+        "End the backup that is being made", "O(1)"),
+    Row("backup|status", BackupStatus, 2, kBackupFlags, "0.2.0", "",
+        "Get how far the present backup is, and how the last one ended", "O(1)")
+        .Tips("nondeterministic_output"),
+    Row("backup|open", BackupOpen, -2, kBackupFlags, "0.2.0", "[SINCE unix-time-milliseconds]",
+        "Begin a backup that is read piece by piece; holdfast --backup does this by itself", "O(1)")
+        .Tips("nondeterministic_output"),
+    Row("backup|read", BackupRead, 3, kBackupFlags, "0.2.0", "number",
+        "Get the next piece of a backup that BACKUP OPEN has begun",
+        "O(N) where N is the size of the piece")
+        .Tips("nondeterministic_output"),
+    Row("backup|close", BackupClose, 3, kBackupFlags, "0.2.0", "number",
+        "End a backup that BACKUP OPEN has begun", "O(1)"),
+    Row("cluster|moment", ClusterMoment, -5, kAdmin | kNoscript | kNoMulti | kInternal, "0.2.0",
+        "partition <CALM milliseconds | HOLD holder milliseconds [KEEP] | RELEASE holder>",
+        "See several partitions at one moment; BACKUP does this by itself", "O(1)")
+        .RunsOn(Route::kPartition),
+};
+
+}  // namespace
+
+Rows BackupRows() { return kBackupRows; }
 
 }  // namespace holdfast::commands

@@ -9,7 +9,7 @@
 
 #include "access/acl_rules.h"
 #include "admin/deferred.h"
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "admin/services.h"
 #include "base/log.h"
 #include "base/numbers.h"
@@ -260,8 +260,6 @@ std::string WhyNotForget(Core& first, engine::Args names) {
   return "ERR a node of an earlier release wouldn't learn of it: upgrade all nodes first";
 }
 
-}  // namespace
-
 void ConfigForget(SessionContext& ctx) {
   Deferred::InTurn(ctx, [](Core& first, const std::shared_ptr<Deferred>& deferred) {
     const engine::Args names = deferred->args().args().subspan(2);
@@ -320,5 +318,41 @@ void ConfigRewrite(SessionContext& ctx) {
     Refuse(first, deferred, "ERR Rewriting config file: " + status.message());
   });
 }
+
+constexpr std::string_view kConfigHelp[] = {
+    "GET <pattern>",
+    "    Return parameters matching the glob-like <pattern> and their values.",
+    "SET <directive> <value>",
+    "    Set the configuration <directive> to <value>.",
+    "RESETSTAT",
+    "    Reset statistics reported by the INFO command.",
+    "REWRITE",
+    "    Rewrite the configuration file.",
+};
+
+constexpr Row kConfigRows[] = {
+    Container("config", "2.0.0", "A container for server configuration commands", kConfigHelp),
+    HelpRow("config|help", "5.0.0"),
+    Row("config|forget", ConfigForget, -3, kAdmin | kNoscript | kLoading | kStale | kAsksLeaders,
+        "0.3.0", "parameter [parameter ...]",
+        "Let the configuration files count again for options that CONFIG SET has changed in the "
+        "whole cluster",
+        "O(N) where N is the number of options"),
+    Row("config|get", ConfigGet, -3, kAdmin | kNoscript | kLoading | kStale, "2.0.0",
+        "parameter [parameter ...]", "Get the values of configuration parameters",
+        "O(N) when N is the number of configuration parameters provided"),
+    Row("config|set", ConfigSet, -4, kAdmin | kNoscript | kLoading | kStale, "2.0.0",
+        "parameter value [parameter value ...]", "Set configuration parameters to the given values",
+        "O(N) when N is the number of configuration parameters provided")
+        .Tips("request_policy:all_nodes response_policy:all_succeeded"),
+    Row("config|resetstat", ConfigResetstat, 2, kAdmin | kNoscript | kLoading | kStale, "2.0.0", "",
+        "Reset the stats returned by INFO", "O(1)"),
+    Row("config|rewrite", ConfigRewrite, 2, kAdmin | kNoscript | kLoading | kStale, "2.8.0", "",
+        "Rewrite the configuration file with the in memory configuration", "O(1)"),
+};
+
+}  // namespace
+
+Rows ConfigRows() { return kConfigRows; }
 
 }  // namespace holdfast::commands

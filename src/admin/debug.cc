@@ -4,14 +4,14 @@
 #include <string>
 
 #include "admin/deferred.h"
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "admin/services.h"
 #include "base/log.h"
 #include "base/numbers.h"
 #include "dispatch/gather.h"
 #include "engine/engine.h"
 #include "script/scripting.h"
-#include "types/handlers.h"
+#include "types/rows.h"
 
 namespace holdfast::commands {
 namespace {
@@ -181,8 +181,6 @@ constexpr Subcommand kSubcommands[] = {
     {"set-disable-deny-scripts", 3, SetDisableDenyScripts},
 };
 
-}  // namespace
-
 void Debug(SessionContext& ctx) {
   for (const Subcommand& subcommand : kSubcommands) {
     if (EqualsIgnoreCase(subcommand.name, ctx.args[1]) && subcommand.arguments == ctx.args.size()) {
@@ -192,5 +190,14 @@ void Debug(SessionContext& ctx) {
   }
   ctx.ErrorUnknownSubcommand();
 }
+
+constexpr Row kDebugRows[] = {
+    Row("debug", Debug, -2, kAdmin | kNoscript | kLoading | kStale, "1.0.0", "",
+        "A container for debugging commands", "Depends on subcommand."),
+};
+
+}  // namespace
+
+Rows DebugRows() { return kDebugRows; }
 
 }  // namespace holdfast::commands

@@ -15,8 +15,7 @@
 #include <vector>
 
 #include "admin/deferred.h"
-#include "admin/meta_handlers.h"
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "admin/services.h"
 #include "base/check.h"
 #include "base/glob.h"
@@ -206,8 +205,6 @@ std::string CheckAdded(ExecContext& ctx, const LibraryMap& added, Policy policy)
   return CheckFunctions(ctx, added);
 }
 
-}  // namespace
-
 // ---- On the meta partition
 
 // FUNCTION LOAD [REPLACE] code
@@ -326,8 +323,6 @@ void FunctionDump(ExecContext& ctx) {
 
 // ---- On any node
 
-namespace {
-
 // Finds errors that need no other node. False, with the error replied, when there is one.
 bool CheckChange(SessionContext& ctx) {
   const std::string_view name = ctx.command.name;
@@ -343,8 +338,6 @@ bool CheckChange(SessionContext& ctx) {
   }
   return true;
 }
-
-}  // namespace
 
 // FUNCTION LOAD, DELETE, FLUSH and RESTORE.
 void FunctionChange(SessionContext& ctx) {
@@ -364,8 +357,6 @@ void FunctionChange(SessionContext& ctx) {
                                            });
                                          });
 }
-
-namespace {
 
 using Running = std::optional<engine::LongRuns::Script>;
 
@@ -410,8 +401,6 @@ void WriteRunning(const script::Libraries& libraries, const Running& running, re
   reply.Integer(static_cast<int64_t>(libraries.functions()));
 }
 
-}  // namespace
-
 // The script that this node runs, and the libraries that it knows.
 void FunctionStats(SessionContext& ctx) {
   const script::Libraries* libraries = &ServicesOf(ctx.core).scripting->libraries();
@@ -429,5 +418,97 @@ void FunctionStats(SessionContext& ctx) {
     }
   });
 }
+
+constexpr std::string_view kFunctionHelp[] = {
+    "LOAD [REPLACE] <FUNCTION CODE>",
+    "    Create a new library with the given library name and code.",
+    "DELETE <LIBRARY NAME>",
+    "    Delete the given library.",
+    "LIST [LIBRARYNAME PATTERN] [WITHCODE]",
+    "    Return general information on all the libraries:",
+    "    * Library name",
+    "    * The engine used to run the Library",
+    "    * Library description",
+    "    * Functions list",
+    "    * Library code (if WITHCODE is given)",
+    "    It also possible to get only function that matches a pattern using LIBRARYNAME argument.",
+    "STATS",
+    "    Return information about the current function running:",
+    "    * Function name",
+    "    * Command used to run the function",
+    "    * Duration in MS that the function is running",
+    "    If no function is running, return nil",
+    "    In addition, returns a list of available engines.",
+    "KILL",
+    "    Kill the current running function.",
+    "FLUSH [ASYNC|SYNC]",
+    "    Delete all the libraries.",
+    "    When called without the optional mode argument, the behavior is determined by the",
+    "    lazyfree-lazy-user-flush configuration directive. Valid modes are:",
+    "    * ASYNC: Asynchronously flush the libraries.",
+    "    * SYNC: Synchronously flush the libraries.",
+    "DUMP",
+    "    Return a serialized payload representing the current libraries, can be restored using "
+    "FUNCTION RESTORE command",
+    "RESTORE <PAYLOAD> [FLUSH|APPEND|REPLACE]",
+    "    Restore the libraries represented by the given payload, it is possible to give a restore "
+    "policy to",
+    "    control how to handle existing libraries (default APPEND):",
+    "    * FLUSH: delete all existing libraries.",
+    "    * APPEND: appends the restored libraries to the existing libraries. On collision, abort.",
+    "    * REPLACE: appends the restored libraries to the existing libraries, On collision, "
+    "replace "
+    "the old",
+    "      libraries with the new libraries (notice that even on this option there is a chance of "
+    "failure",
+    "      in case of functions name collision with another library).",
+};
+
+constexpr std::string_view kChangeTips = "request_policy:all_shards response_policy:all_succeeded";
+
+// Unlike in Redis, MULTI can't queue what reads or changes libraries: a transaction doesn't include
+// the meta partition, which has them.
+constexpr Row kFunctionRows[] = {
+    Container("function", "7.0.0", "A container for function commands", kFunctionHelp),
+    HelpRow("function|help", "7.0.0"),
+    Row("function|load", FunctionChange, -3, kNoscript | kWrite | kDenyOom | kNoMulti, "7.0.0",
+        "[REPLACE] function-code",
+        "Create a function with the given arguments (name, code, description)",
+        "O(1) (considering compilation time is redundant)")
+        .OnMeta(ApplyFunctionLoad)
+        .Tips(kChangeTips),
+    Row("function|delete", FunctionChange, 3, kNoscript | kWrite | kNoMulti, "7.0.0",
+        "library-name", "Delete a function by name", "O(1)")
+        .OnMeta(ApplyFunctionDelete)
+        .Tips(kChangeTips),
+    Row("function|flush", FunctionChange, -2, kNoscript | kWrite | kNoMulti, "7.0.0",
+        "[ASYNC | SYNC]", "Deleting all functions",
+        "O(N) where N is the number of functions deleted")
+        .OnMeta(ApplyFunctionFlush)
+        .Tips(kChangeTips),
+    Row("function|restore", FunctionChange, -3, kNoscript | kWrite | kDenyOom | kNoMulti, "7.0.0",
+        "serialized-value [FLUSH | APPEND | REPLACE]",
+        "Restore all the functions on the given payload",
+        "O(N) where N is the number of functions on the payload")
+        .OnMeta(ApplyFunctionRestore)
+        .Tips(kChangeTips),
+    Row("function|list", FunctionList, -2, kNoscript | kNoMulti, "7.0.0",
+        "[LIBRARYNAME library-name-pattern] [WITHCODE]", "List information about all the functions",
+        "O(N) where N is the number of functions")
+        .RunsOn(Route::kMeta)
+        .Tips("nondeterministic_output_order"),
+    Row("function|dump", FunctionDump, 2, kNoscript | kNoMulti, "7.0.0", "",
+        "Dump all functions into a serialized binary payload",
+        "O(N) where N is the number of functions")
+        .RunsOn(Route::kMeta),
+    Row("function|stats", FunctionStats, 2, kNoscript | kAllowBusy, "7.0.0", "",
+        "Return information about the function currently running (name, description, duration)",
+        "O(1)")
+        .Tips("nondeterministic_output request_policy:all_shards response_policy:special"),
+};
+
+}  // namespace
+
+Rows FunctionRows() { return kFunctionRows; }
 
 }  // namespace holdfast::commands

@@ -1,9 +1,10 @@
 // The session handlers of commands on histories, which find their core's readers.
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "admin/services.h"
 #include "history/readers.h"
 #include "history/requests.h"
 #include "request/history_request.h"
+#include "types/rows.h"
 
 namespace holdfast::commands {
 namespace {
@@ -11,8 +12,6 @@ namespace {
 history::Readers* ReadersOf(const engine::SessionContext& ctx) {
   return (*ServicesOf(ctx.core).history_readers)[ctx.core.number()].get();
 }
-
-}  // namespace
 
 void HistoryKeep(engine::SessionContext& ctx) { ReadersOf(ctx)->keepings().Keep(ctx); }
 void Changes(engine::SessionContext& ctx) { history::Changes(ReadersOf(ctx), ctx); }
@@ -24,6 +23,7 @@ void RevisionBehindFeeds(engine::SessionContext& ctx) {
   history::RevisionBehindFeeds(ReadersOf(ctx), ctx);
 }
 
+// See engine::ReadsPastHandler.
 bool AlwaysReadsPast(const engine::Client&, engine::Args) { return true; }
 bool GetrevReadsPast(const engine::Client&, engine::Args args) { return args.size() > 2; }
 bool RangeReadsPast(const engine::Client&, engine::Args args) {
@@ -32,5 +32,81 @@ bool RangeReadsPast(const engine::Client&, engine::Args args) {
          request.moment.has_value();
 }
 bool RevisionReadsPast(const engine::Client& client, engine::Args) { return client.has_feeds(); }
+
+constexpr std::string_view kHistoryHelp[] = {
+    "DROP <prefix>",
+    "    Forget the order and the past of these keys. The keys stay.",
+    "KEEP <prefix> <milliseconds> [BYTES <bytes>]",
+    "    Keep the order of the keys with this prefix, and their past for so long.",
+    "LIST",
+    "    Return the histories of this database: prefix, milliseconds, bytes, first revision,",
+    "    keys, and bytes that the past takes.",
+    "TRIM <prefix> <revision>",
+    "    Forget what was before this revision.",
+};
+
+constexpr uint32_t kByItself = kNoscript | kNoMulti;
+constexpr engine::KeySpec PrefixAt(int at) { return KeyAt(at, kKeyRo | kKeyAccess | kKeyPrefix); }
+constexpr std::string_view kFeedHelp[] = {
+    "START <id> <prefix> (AFTER (<revision>|NOW|BEGINNING)|SINCE <unix-time-milliseconds>)",
+    "      [FROM <name>] [TO <name>] [PREV] [NOVALUES] [WITHSESSION] [WITHTIME]",
+    "    Push each change from there on to the connection, which has to speak RESP3.",
+    "STOP <id>",
+    "    End a feed of this connection.",
+};
+
+constexpr Row kHistoryReaderRows[] = {
+    Container("history", "0.3.0", "A container for commands that manage histories", kHistoryHelp)
+        .Flags(kAsksLeaders),
+    HelpRow("history|help", "0.3.0"),
+    Row("history|keep", HistoryKeep, -4, kAdmin | kByItself, "0.3.0",
+        "prefix milliseconds [BYTES bytes]",
+        "Keep the order and the past of the keys with a prefix",
+        "O(N) where N is the number of keys in the database, for a new history."),
+    Row("changes", Changes, -4, kReadonly | kBlocking | kByItself | kAsksLeaders, PrefixAt(1),
+        "0.3.0",
+        "prefix <AFTER <revision | NOW | BEGINNING> | SINCE unix-time-milliseconds> [FROM name] "
+        "[TO name] [LIMIT count] [BLOCK milliseconds] [PREV] [NOVALUES] [WITHSESSION] [WITHTIME]",
+        "Get the changes of a history behind a revision, or wait for the next one",
+        "O(N) where N is the number of changes.")
+        .ReadsPast(AlwaysReadsPast)
+        .Acl(kAclRead | kAclString),
+    Container("feed", "0.3.0", "A container for commands on feeds of changes", kFeedHelp)
+        .Flags(kAsksLeaders),
+    HelpRow("feed|help", "0.3.0"),
+    Row("feed|start", FeedStart, -6, kReadonly | kByItself, PrefixAt(3), "0.3.0",
+        "id prefix <AFTER <revision | NOW | BEGINNING> | SINCE unix-time-milliseconds> [FROM name] "
+        "[TO name] [PREV] [NOVALUES] [WITHSESSION] [WITHTIME]",
+        "Have the changes of a history pushed", "O(1)")
+        .ReadsPast(AlwaysReadsPast)
+        .Acl(kAclRead | kAclString),
+    Row("feed|stop", FeedStop, 3, kByItself | kFast, "0.3.0", "id", "End a feed", "O(1)")
+        .Acl(kAclRead | kAclString),
+    Row("range", Range, -2, kReadonly | kAsksLeaders, PrefixAt(1), "0.3.0",
+        "prefix [FROM name] [TO name] [REVERSE] [LIMIT count] [NOVALUES | COUNT] [WITHSESSION] "
+        "[REV revision | ASOF unix-time-milliseconds]",
+        "Get the keys of a history in the order of their names, as they are or were",
+        "O(log(N)+M) where N is the number of its keys and M the number of those returned.")
+        .ReadsPast(RangeReadsPast, PastRange)
+        .Values(ValueUse::kNever)
+        .Acl(kAclString),
+    Row("revision", Revision, -1, kReadonly | kFast | kAsksLeaders, PrefixAt(1), "0.3.0",
+        "[prefix]", "Get the newest revision of a history", "O(1)")
+        .ReadsPast(RevisionReadsPast, RevisionBehindFeeds)
+        .Values(ValueUse::kNever)
+        .Acl(kAclString),
+};
+
+constexpr Row kGetrevRows[] = {
+    Row("getrev", Getrev, -2, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "0.1.0",
+        "key [REV revision | ASOF unix-time-milliseconds]",
+        "Get the value of a key with its revision and version", "O(1)")
+        .ReadsPast(GetrevReadsPast, PastGetrev),
+};
+
+}  // namespace
+
+Rows HistoryReaderRows() { return kHistoryReaderRows; }
+Rows GetrevRows() { return kGetrevRows; }
 
 }  // namespace holdfast::commands

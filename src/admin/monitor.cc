@@ -1,9 +1,10 @@
 // MONITOR. dispatch/monitor.cc writes the lines that its clients get.
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "dispatch/session_context.h"
 #include "engine/engine.h"
 
 namespace holdfast::commands {
+namespace {
 
 void Monitor(engine::SessionContext& ctx) {
   if (!ctx.client.monitor) {
@@ -12,5 +13,14 @@ void Monitor(engine::SessionContext& ctx) {
   }
   ctx.reply.Ok();
 }
+
+constexpr Row kMonitorRows[] = {
+    Row("monitor", Monitor, 1, kAdmin | kNoscript | kLoading | kStale, "1.0.0", "",
+        "Listen for all requests received by the server in real time", ""),
+};
+
+}  // namespace
+
+Rows MonitorRows() { return kMonitorRows; }
 
 }  // namespace holdfast::commands

@@ -4,12 +4,13 @@
 #include <string>
 #include <vector>
 
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "base/numbers.h"
 #include "data/objects/hyperloglog.h"
 #include "dispatch/session_context.h"
 
 namespace holdfast::commands {
+namespace {
 
 // Adds numbers to a sparse and to a dense HyperLogLog: both have to hold the same registers, and
 // estimates have to be within four times the standard error.
@@ -48,5 +49,14 @@ void Pfselftest(engine::SessionContext& ctx) {
   }
   ctx.reply.Ok();
 }
+
+constexpr Row kPfselftestRows[] = {
+    Row("pfselftest", Pfselftest, 1, kAdmin, "2.8.9", "",
+        "An internal command for testing HyperLogLog values", "N/A"),
+};
+
+}  // namespace
+
+Rows PfselftestRows() { return kPfselftestRows; }
 
 }  // namespace holdfast::commands

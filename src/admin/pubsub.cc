@@ -8,7 +8,7 @@
 
 #include "admin/all_nodes.h"
 #include "admin/deferred.h"
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "base/hash.h"
 #include "dispatch/session_context.h"
 
@@ -167,8 +167,6 @@ void ReplySubscribers(SessionContext& ctx, SubscriptionKind kind) {
       });
 }
 
-}  // namespace
-
 void Subscribe(SessionContext& ctx) { SubscribeTo(ctx, SubscriptionKind::kChannel); }
 void Psubscribe(SessionContext& ctx) { SubscribeTo(ctx, SubscriptionKind::kPattern); }
 
@@ -201,5 +199,74 @@ void PubsubNumpat(SessionContext& ctx) {
                       reply.Integer(static_cast<int64_t>(subscribers.size()));
                     });
 }
+
+constexpr std::string_view kPubsubHelp[] = {
+    "CHANNELS [<pattern>]",
+    "    Return the currently active channels matching a <pattern> (default: '*').",
+    "NUMPAT",
+    "    Return number of subscriptions to patterns.",
+    "NUMSUB [<channel> ...]",
+    "    Return the number of subscribers for the specified channels, excluding",
+    "    pattern subscriptions(default: no channels).",
+    "SHARDCHANNELS [<pattern>]",
+    "    Return the currently active shard level channels matching a <pattern> (default: '*').",
+    "SHARDNUMSUB [<shardchannel> ...]",
+    "    Return the number of subscribers for the specified shard level channel(s)",
+};
+
+constexpr Row kPubsubRows[] = {
+    Row("subscribe", Subscribe, -2, kPubsub | kNoscript | kLoading | kStale, "2.0.0",
+        "channel [channel ...]", "Listen for messages published to the given channels",
+        "O(N) where N is the number of channels to subscribe to."),
+    Row("psubscribe", Psubscribe, -2, kPubsub | kNoscript | kLoading | kStale, "2.0.0",
+        "pattern [pattern ...]",
+        "Listen for messages published to channels matching the given patterns",
+        "O(N) where N is the number of patterns the client is already subscribed to."),
+    Row("ssubscribe", Ssubscribe, -2, kPubsub | kNoscript | kLoading | kStale,
+        KeysFrom(1, -1, 1, kKeyNotKey), "7.0.0", "shardchannel [shardchannel ...]",
+        "Listen for messages published to the given shard channels",
+        "O(N) where N is the number of shard channels to subscribe to."),
+    Row("unsubscribe", Unsubscribe, -1, kPubsub | kNoscript | kLoading | kStale, "2.0.0",
+        "[channel [channel ...]]", "Stop listening for messages posted to the given channels",
+        "O(N) where N is the number of clients already subscribed to a channel."),
+    Row("punsubscribe", Punsubscribe, -1, kPubsub | kNoscript | kLoading | kStale, "2.0.0",
+        "[pattern [pattern ...]]",
+        "Stop listening for messages posted to channels matching the given patterns",
+        "O(N+M) where N is the number of patterns the client is already subscribed and M is the "
+        "number of total patterns subscribed in the system (by any client)."),
+    Row("sunsubscribe", Sunsubscribe, -1, kPubsub | kNoscript | kLoading | kStale,
+        KeysFrom(1, -1, 1, kKeyNotKey), "7.0.0", "[shardchannel [shardchannel ...]]",
+        "Stop listening for messages posted to the given shard channels",
+        "O(N) where N is the number of clients already subscribed to a shard channel."),
+    Row("publish", Publish, 3, kPubsub | kLoading | kStale | kFast | kMayReplicate, "2.0.0",
+        "channel message", "Post a message to a channel",
+        "O(N+M) where N is the number of clients subscribed to the receiving channel and M is the "
+        "total number of subscribed patterns (by any client)."),
+    Row("spublish", Spublish, 3, kPubsub | kLoading | kStale | kFast | kMayReplicate,
+        KeyAt(1, kKeyNotKey), "7.0.0", "shardchannel message", "Post a message to a shard channel",
+        "O(N) where N is the number of clients subscribed to the receiving shard channel."),
+    Container("pubsub", "2.8.0", "A container for Pub/Sub commands", kPubsubHelp),
+    HelpRow("pubsub|help", "6.2.0").Acl(0),
+    Row("pubsub|channels", PubsubChannels, -2, kPubsub | kLoading | kStale, "2.8.0", "[pattern]",
+        "List active channels",
+        "O(N) where N is the number of active channels, and assuming constant time pattern "
+        "matching (relatively short channels and patterns)"),
+    Row("pubsub|shardchannels", PubsubShardchannels, -2, kPubsub | kLoading | kStale, "7.0.0",
+        "[pattern]", "List active shard channels",
+        "O(N) where N is the number of active shard channels, and assuming constant time pattern "
+        "matching (relatively short shard channels)."),
+    Row("pubsub|numsub", PubsubNumsub, -2, kPubsub | kLoading | kStale, "2.8.0",
+        "[channel [channel ...]]", "Get the count of subscribers for channels",
+        "O(N) for the NUMSUB subcommand, where N is the number of requested channels"),
+    Row("pubsub|shardnumsub", PubsubShardnumsub, -2, kPubsub | kLoading | kStale, "7.0.0",
+        "[shardchannel [shardchannel ...]]", "Get the count of subscribers for shard channels",
+        "O(N) for the SHARDNUMSUB subcommand, where N is the number of requested shard channels"),
+    Row("pubsub|numpat", PubsubNumpat, 2, kPubsub | kLoading | kStale, "2.8.0", "",
+        "Get the count of unique patterns pattern subscriptions", "O(1)"),
+};
+
+}  // namespace
+
+Rows PubsubRows() { return kPubsubRows; }
 
 }  // namespace holdfast::commands

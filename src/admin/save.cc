@@ -9,7 +9,7 @@
 
 #include "admin/deferred.h"
 #include "admin/info/info_sections.h"
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "admin/services.h"
 #include "base/log.h"
 #include "base/numbers.h"
@@ -146,6 +146,8 @@ void WatchSavePoints(Core* first) {
   });
 }
 
+namespace {
+
 void Lastsave(SessionContext& ctx) { ctx.reply.Integer(LastSaveSeconds(ctx.core)); }
 
 void Save(SessionContext& ctx) {
@@ -163,5 +165,21 @@ void Bgsave(SessionContext& ctx) {
                        ? "Background saving started, without a snapshot file: dbfilename isn't set"
                        : "Background saving started");
 }
+
+constexpr Row kSaveRows[] = {
+    Row("lastsave", Lastsave, 1, kLoading | kStale | kFast, "1.0.0", "",
+        "Get the UNIX time stamp of the last successful save to disk", "O(1)")
+        .Acl(kAclAdmin | kAclDangerous)
+        .Tips("nondeterministic_output"),
+    Row("save", Save, 1, kAdmin | kNoscript | kNoAsyncLoading | kNoMulti | kAsksLeaders, "1.0.0",
+        "", "Synchronously save the dataset to disk",
+        "O(N) where N is the total number of keys in all databases"),
+    Row("bgsave", Bgsave, -1, kAdmin | kNoscript | kNoAsyncLoading | kAsksLeaders, "1.0.0",
+        "[SCHEDULE]", "Asynchronously save the dataset to disk", "O(1)"),
+};
+
+}  // namespace
+
+Rows SaveRows() { return kSaveRows; }
 
 }  // namespace holdfast::commands

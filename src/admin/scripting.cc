@@ -1,9 +1,7 @@
 // EVAL, EVALSHA, their read-only forms and SCRIPT; the work is done in src/script.
 #include <string_view>
 
-#include "admin/meta_handlers.h"
-#include "admin/scripting.h"
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "admin/services.h"
 #include "base/numbers.h"
 #include "dispatch/session_context.h"
@@ -12,11 +10,10 @@
 #include "script/scripting.h"
 
 namespace holdfast::commands {
+namespace {
 
 using engine::ExecContext;
 using engine::SessionContext;
-
-namespace {
 
 script::Scripting& ScriptingOf(const engine::CoreState& core) {
   return *ServicesOf(core).scripting;
@@ -26,8 +23,6 @@ void RunScript(ExecContext& ctx, bool by_sha, bool read_only) {
   ScriptingOf(*ctx.partition().host()->core()).Run(ctx, by_sha, read_only);
 }
 
-}  // namespace
-
 void Eval(ExecContext& ctx) { RunScript(ctx, false, false); }
 
 void EvalRo(ExecContext& ctx) { RunScript(ctx, false, true); }
@@ -36,6 +31,7 @@ void Evalsha(ExecContext& ctx) { RunScript(ctx, true, false); }
 
 void EvalshaRo(ExecContext& ctx) { RunScript(ctx, true, true); }
 
+// See engine::ForwardHandler and script/scripting.h.
 std::string_view ForwardEval(engine::Core& core, const engine::Command**, engine::OwnedArgs* args) {
   return ScriptingOf(core).ForwardBody(core, args->args()[1]);
 }
@@ -46,6 +42,7 @@ std::string_view ForwardEvalsha(engine::Core& core, const engine::Command** comm
   return ScriptingOf(core).ForwardSha(core, name, command, args);
 }
 
+// See engine::WritesHandler. A script that isn't known here counts as one that writes.
 bool EvalWrites(engine::Core&, engine::Args args) { return script::MayWrite(args[1]); }
 
 bool EvalshaWrites(engine::Core& core, engine::Args args) {
@@ -67,8 +64,6 @@ void FcallRo(ExecContext& ctx) {
   ScriptingOf(*ctx.partition().host()->core()).RunFunction(ctx, /*read_only=*/true);
 }
 
-namespace {
-
 void Kill(ExecContext& ctx, bool function) {
   using Killed = engine::LongRuns::Killed;
   switch (ctx.partition().runs().KillScript(function)) {
@@ -89,8 +84,6 @@ void Kill(ExecContext& ctx, bool function) {
       return;
   }
 }
-
-}  // namespace
 
 void ScriptKill(ExecContext& ctx) { Kill(ctx, /*function=*/false); }
 
@@ -134,5 +127,94 @@ void ScriptLoad(SessionContext& ctx) {
     ctx.Error(sha.status().message());
   }
 }
+
+constexpr uint32_t kEvalFlags =
+    kNoscript | kSkipMonitor | kMayReplicate | kNoMandatoryKeys | kStale | kMovableKeys;
+constexpr uint32_t kAnyUse = kKeyRw | kKeyAccess | kKeyUpdate;
+constexpr uint32_t kEvalRoFlags =
+    kNoscript | kSkipMonitor | kNoMandatoryKeys | kStale | kReadonly | kMovableKeys;
+constexpr uint32_t kAnyRead = kKeyRo | kKeyAccess;
+constexpr std::string_view kScriptHelp[] = {
+    "DEBUG (YES|SYNC|NO)",
+    "    Set the debug mode for subsequent scripts executed.",
+    "EXISTS <sha1> [<sha1> ...]",
+    "    Return information about the existence of the scripts in the script cache.",
+    "FLUSH [ASYNC|SYNC]",
+    "    Flush the Lua scripts cache. Very dangerous on replicas.",
+    "    When called without the optional mode argument, the behavior is determined by the",
+    "    lazyfree-lazy-user-flush configuration directive. Valid modes are:",
+    "    * ASYNC: Asynchronously flush the scripts cache.",
+    "    * SYNC: Synchronously flush the scripts cache.",
+    "KILL",
+    "    Kill the currently executing Lua script.",
+    "LOAD <script>",
+    "    Load a script into the scripts cache without executing it.",
+};
+
+constexpr Row kScriptingRows[] = {
+    Row("eval", Eval, -3, kEvalFlags, CountedKeys(2, 1, kAnyUse), "2.6.0",
+        "script numkeys [key [key ...]] [arg [arg ...]]", "Execute a Lua script server side",
+        "Depends on the script that is executed.")
+        .Forward(ForwardEval)
+        .Writes(EvalWrites),
+    Row("eval_ro", EvalRo, -3, kEvalRoFlags, CountedKeys(2, 1, kAnyRead), "7.0.0",
+        "script numkeys [key [key ...]] [arg [arg ...]]",
+        "Execute a read-only Lua script server side", "Depends on the script that is executed.")
+        .Forward(ForwardEval),
+    Row("evalsha", Evalsha, -3, kEvalFlags, CountedKeys(2, 1, kAnyUse), "2.6.0",
+        "sha1 numkeys [key [key ...]] [arg [arg ...]]", "Execute a Lua script server side",
+        "Depends on the script that is executed.")
+        .Forward(ForwardEvalsha)
+        .Writes(EvalshaWrites),
+    Row("evalsha_ro", EvalshaRo, -3, kEvalRoFlags, CountedKeys(2, 1, kAnyRead), "7.0.0",
+        "sha1 numkeys [key [key ...]] [arg [arg ...]]",
+        "Execute a read-only Lua script server side", "Depends on the script that is executed.")
+        .Forward(ForwardEvalsha),
+    Container("script", "2.6.0", "A container for Lua scripts management commands", kScriptHelp),
+    HelpRow("script|help", "5.0.0"),
+    Row("script|kill", ScriptKill, 2, kNoscript | kAllowBusy, "2.6.0", "",
+        "Kill the script currently in execution.", "O(1)")
+        .RunsOn(Route::kEveryPartition, Merge::kAnyOk)
+        .Tips("request_policy:all_shards response_policy:one_succeeded"),
+    Row("script|debug", ScriptDebug, 3, kNoscript, "3.2.0", "<YES | SYNC | NO>",
+        "Set the debug mode for executed scripts.", "O(1)"),
+    Row("script|exists", ScriptExists, -3, kNoscript, "2.6.0", "sha1 [sha1 ...]",
+        "Check existence of scripts in the script cache.",
+        "O(N) with N being the number of scripts to check (so checking a single script is an O(1) "
+        "operation).")
+        .Tips("request_policy:all_shards response_policy:agg_logical_and"),
+    Row("script|flush", ScriptFlush, -2, kNoscript, "2.6.0", "[ASYNC | SYNC]",
+        "Remove all the scripts from the script cache.",
+        "O(N) with N being the number of scripts in cache")
+        .Tips("request_policy:all_nodes response_policy:all_succeeded"),
+    Row("script|load", ScriptLoad, 3, kNoscript | kStale | kRunsAhead, "2.6.0", "script",
+        "Load the specified Lua script into the script cache.",
+        "O(N) with N being the length in bytes of the script body.")
+        .Tips("request_policy:all_nodes response_policy:all_succeeded"),
+};
+
+constexpr uint32_t kFcallFlags =
+    kNoscript | kSkipMonitor | kMayReplicate | kNoMandatoryKeys | kStale | kMovableKeys;
+constexpr uint32_t kFcallRoFlags =
+    kNoscript | kSkipMonitor | kNoMandatoryKeys | kStale | kReadonly | kMovableKeys;
+
+constexpr Row kFcallRows[] = {
+    Row("fcall", Fcall, -3, kFcallFlags, CountedKeys(2, 1, kKeyRw | kKeyAccess | kKeyUpdate),
+        "7.0.0", "function numkeys [key [key ...]] [arg [arg ...]]", "Invoke a function",
+        "Depends on the function that is executed.")
+        .Writes(FcallWrites),
+    Row("fcall_ro", FcallRo, -3, kFcallRoFlags, CountedKeys(2, 1, kKeyRo | kKeyAccess), "7.0.0",
+        "function numkeys [key [key ...]] [arg [arg ...]]", "Invoke a read-only function",
+        "Depends on the function that is executed."),
+    Row("function|kill", FunctionKill, 2, kNoscript | kAllowBusy, "7.0.0", "",
+        "Kill the function currently in execution.", "O(1)")
+        .RunsOn(Route::kEveryPartition, Merge::kAnyOk)
+        .Tips("request_policy:all_shards response_policy:one_succeeded"),
+};
+
+}  // namespace
+
+Rows ScriptingRows() { return kScriptingRows; }
+Rows FcallRows() { return kFcallRows; }
 
 }  // namespace holdfast::commands

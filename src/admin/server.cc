@@ -2,8 +2,8 @@
 #include <string>
 
 #include "admin/lolwut.h"
+#include "admin/rows.h"
 #include "admin/save.h"
-#include "admin/server_handlers.h"
 #include "admin/services.h"
 #include "base/numbers.h"
 
@@ -11,8 +11,6 @@ namespace holdfast::commands {
 namespace {
 
 using engine::SessionContext;
-
-}  // namespace
 
 void Time(SessionContext& ctx) {
   const int64_t now_us = ctx.core.clock().WallUs();
@@ -71,5 +69,33 @@ void Lolwut(SessionContext& ctx) {
   }
   ctx.reply.Verbatim("txt", DrawLolwut(static_cast<uint64_t>(ctx.core.clock().WallUs())));
 }
+
+constexpr std::string_view kModuleHelp[] = {
+    "LIST",
+    "    Return a list of loaded modules. There are none.",
+};
+
+constexpr Row kServerRows[] = {
+    Row("time", Time, 1, kLoading | kStale | kFast, "2.6.0", "", "Return the current server time",
+        "O(1)")
+        .Tips("nondeterministic_output"),
+    Container("module", "4.0.0", "A container for module commands", kModuleHelp),
+    HelpRow("module|help", "5.0.0"),
+    Row("module|list", ModuleList, 2, kAdmin | kNoscript, "4.0.0", "",
+        "List all modules loaded by the server", "O(N) where N is the number of loaded modules.")
+        .Tips("nondeterministic_output_order"),
+    Row("shutdown", Shutdown, -1, kAdmin | kNoscript | kLoading | kStale | kNoMulti | kAllowBusy,
+        "1.0.0", "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]",
+        "Synchronously save the dataset to disk and then shut down the server",
+        "O(N) when saving, where N is the total number of keys in all databases when saving data, "
+        "otherwise O(1)"),
+    Row("lolwut", Lolwut, -1, kReadonly | kFast, "5.0.0", "[VERSION version]",
+        "Display some computer art and the Redis version", "")
+        .Acl(kAclRead),
+};
+
+}  // namespace
+
+Rows ServerRows() { return kServerRows; }
 
 }  // namespace holdfast::commands

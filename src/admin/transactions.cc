@@ -1,14 +1,13 @@
 // MULTI, EXEC, DISCARD, WATCH and UNWATCH: the checks; the rest is in dispatch/dispatcher.
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "dispatch/dispatcher.h"
 #include "dispatch/session_context.h"
 #include "engine/engine.h"
 
 namespace holdfast::commands {
+namespace {
 
 using engine::SessionContext;
-
-namespace {
 
 // Monitors see the commands of a transaction when they run, and EXEC behind them.
 void ShowTransaction(SessionContext& ctx) {
@@ -21,8 +20,6 @@ void ShowTransaction(SessionContext& ctx) {
   }
   engine::FeedMonitors(&ctx.core, client.db, client.address, ctx.command, ctx.args);
 }
-
-}  // namespace
 
 void Multi(SessionContext& ctx) {
   if (ctx.client.in_multi) {
@@ -75,5 +72,29 @@ void Unwatch(SessionContext& ctx) {
   engine::UnwatchAll(&ctx.client);
   ctx.reply.Ok();
 }
+
+constexpr Row kTransactionRows[] = {
+    Row("multi", Multi, 1, kNoscript | kLoading | kStale | kFast | kAllowBusy, "1.2.0", "",
+        "Mark the start of a transaction block", "O(1)"),
+    Row("discard", Discard, 1, kNoscript | kLoading | kStale | kFast | kAllowBusy, "2.0.0", "",
+        "Discard all commands issued after MULTI", "O(N), when N is the number of queued commands"),
+    Row("exec", Exec, 1, kNoscript | kLoading | kStale | kSkipSlowlog, "1.2.0", "",
+        "Execute all commands issued after MULTI", "Depends on commands in the transaction"),
+    Row("once", Once, -2, kNoscript | kMovableKeys | kPrefix, "0.2.0",
+        "id [PX milliseconds] [command [arg [arg ...]]]",
+        "Run a command, or a transaction, once: when the same id comes again, answer the same and "
+        "change nothing",
+        "That of the command, and O(N) for the size of the request"),
+    Row("watch", Watch, -2, kNoscript | kLoading | kStale | kFast | kAllowBusy,
+        KeysFrom(1, -1, 1, kKeyRo), "2.2.0", "key [key ...]",
+        "Watch the given keys to determine execution of the MULTI/EXEC block",
+        "O(1) for every key."),
+    Row("unwatch", Unwatch, 1, kNoscript | kLoading | kStale | kFast | kAllowBusy, "2.2.0", "",
+        "Forget about all watched keys", "O(1)"),
+};
+
+}  // namespace
+
+Rows TransactionRows() { return kTransactionRows; }
 
 }  // namespace holdfast::commands

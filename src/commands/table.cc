@@ -1,14 +1,19 @@
 #include "commands/table.h"
 
-#include <absl/container/flat_hash_map.h>
-
+#include <algorithm>
 #include <array>
-#include <string>
+#include <deque>
+#include <map>
+#include <string_view>
+#include <utility>
 #include <vector>
 
+#include "admin/rows.h"
 #include "base/check.h"
 #include "base/numbers.h"
-#include "commands/rows.h"
+#include "etcd/handlers.h"
+#include "redis/source_changes.h"
+#include "types/rows.h"
 
 namespace holdfast::commands {
 namespace {
@@ -16,6 +21,65 @@ namespace {
 using engine::Command;
 
 constexpr size_t kMaxName = 64;
+
+// Commands that share a group of COMMAND DOCS and ACL categories, unless their rows say otherwise.
+// A subcommand belongs to the family of its container, in whichever file its row stands.
+struct Family {
+  std::string_view group;
+  uint32_t acl;
+  std::vector<Rows> files;
+};
+
+// The table has the families in this order, and the commands of each by name. Clients see that
+// order in COMMAND, ACL CAT and INFO commandstats.
+std::vector<Family> Families() {
+  return {
+      {"string", kAclString, {StringRows(), IncrexRows(), LcsRows()}},
+      {"bitmap", kAclBitmap, {BitopRows(), BitfieldRows()}},
+      {"hash", kAclHash, {HashRows(), HashFieldRows(), HimportRows()}},
+      {"list", kAclList, {ListRows(), ListMoveRows()}},
+      {"set", kAclSet, {SetRows(), SetMemberRows()}},
+      {"sorted-set",
+       kAclSortedSet,
+       {SortedSetMoveRows(), SortedSetPopRows(), SortedSetRows(), SortedSetRangeRows(),
+        SortedSetAlgebraRows()}},
+      {"geo", kAclGeo, {GeoRows()}},
+      {"stream",
+       kAclStream,
+       {StreamGroupRows(), StreamReferenceRows(), StreamRows(), StreamRequestRows(),
+        StreamInfoRows(), StreamNackRows(), StreamReadRows()}},
+      {"hyperloglog", kAclHyperloglog, {HyperloglogRows(), PfselftestRows()}},
+      {"generic",
+       kAclKeyspace,
+       {BlessRows(), KeyRows(), DumpRestoreRows(), ExpiryRows(), ObjectRows()}},
+      {"generic", kAclKeyspace, {DatabaseRows(), SortRows()}},
+      {"string", kAclString, {CasRows(), GetrevRows()}},
+      {"lock", kAclLock, {LockRows()}},
+      {"lock", kAclLock, {SessionRows()}},
+      {"sequence", kAclSequence, {SequenceRows()}},
+      {"connection",
+       kAclConnection,
+       {ConnectionRows(), ClientRows(), ClientTrackingRows(), ClientAdminRows()}},
+      {"server",
+       0,
+       {SaveRows(), CommandRows(), ConfigRows(), DebugRows(), HotKeyRows(), InfoCommandRows(),
+        LatencyRows(), ServerRows(), MemoryRows(), MonitorRows(), SlowlogRows(), CommandDocRows()}},
+      {"server", 0, {ReplicaofRows(), ReplicationRows()}},
+      {"transactions", kAclTransaction, {TransactionRows()}},
+      {"pubsub", kAclPubsub, {PubsubRows()}},
+      {"scripting", kAclScripting, {ScriptingRows()}},
+      {"scripting", kAclScripting, {FcallRows(), FunctionRows()}},
+      {"cluster",
+       0,
+       {ClusterSlotRows(), ClusterRows(), ReadonlyRows(), ClusterPlaceRows(), ClusterShapeRows(),
+        redis::SourceChangeRows(), ReadyRows(), ClusterUserRows()}},
+      {"sentinel", 0, {SentinelRows()}},
+      {"server", 0, {AclRows()}},
+      {"server", 0, {BackupRows()}},
+      {"history", 0, {HistoryReaderRows(), HistoryRows()}},
+      {"history", 0, {etcd::KeyRows(), etcd::LeaseRows(), etcd::ImportRows()}},
+  };
+}
 
 // Categories that follow from the flags, as Redis derives them.
 uint32_t ImpliedCategories(const Command& command) {
@@ -31,47 +95,57 @@ uint32_t ImpliedCategories(const Command& command) {
   return acl;
 }
 
+// The row's name in its container, or its whole name.
+std::string_view OwnName(const Row& row) {
+  const std::string_view name = row.command().name;
+  return name.substr(name.find('|') + 1);
+}
+
+// The name of the row's container; empty: it is no subcommand.
+std::string_view ParentName(const Row& row) {
+  const std::string_view name = row.command().name;
+  const size_t bar = name.find('|');
+  return bar == std::string_view::npos ? "" : name.substr(0, bar);
+}
+
+Command MakeCommand(const Row& row, const Family& family) {
+  Command command = row.command();
+  command.name = OwnName(row);
+  command.parent = ParentName(row);
+  if (command.group.empty()) command.group = family.group;
+  if (!row.has_own_acl()) command.acl = family.acl;
+  command.acl |= ImpliedCategories(command);
+  if (command.name == "help") command.session = ContainerHelp;
+  CHECK_MSG(command.data != nullptr || command.session != nullptr || !command.help.empty(),
+            "a row has no handler");
+  CHECK_MSG(
+      command.session != nullptr || command.data == nullptr || command.route != Route::kSession,
+      "a row without keys lacks RunsOn");
+  return command;
+}
+
+std::vector<Command> MakeSorted(std::vector<const Row*> rows, const Family& family) {
+  std::ranges::sort(rows, {}, [](const Row* row) {
+    const bool follows = !row->listed_after().empty();
+    return std::pair(follows ? row->listed_after() : OwnName(*row), follows);
+  });
+  std::vector<Command> commands;
+  for (const Row* row : rows) commands.push_back(MakeCommand(*row, family));
+  return commands;
+}
+
 class JoinedTable final : public engine::CommandTable {
  public:
   JoinedTable() {
-    for (const std::span<const Command> rows :
-         {StringRows(),     HashRows(),     ListRows(),        SetRows(),         SortedSetRows(),
-          GeoRows(),        StreamRows(),   HyperloglogRows(), KeyRows(),         HoldfastRows(),
-          ConnectionRows(), ServerRows(),   ReplicationRows(), TransactionRows(), PubsubRows(),
-          ScriptingRows(),  FunctionRows(), ClusterRows(),     SentinelRows(),    AclRows(),
-          BackupRows(),     HistoryRows(),  EtcdRows()}) {
-      for (const Command& row : rows) {
-        // A row without any handler is a mistake.
-        CHECK(row.data != nullptr || row.session != nullptr || !row.subcommands.empty());
-        commands_.push_back(row);
-      }
-    }
+    Join(Families());
     for (Command& command : commands_) {
-      Number(&command);
       const Command*& place = by_name_[PlaceOf(command.name)];
       CHECK(place == nullptr && commands_.size() < kPlaces / 2);
       place = &command;
+      Number(&command);
     }
-    // Subcommands get rows of their own; the container points at the copies.
-    for (Command& command : commands_) {
-      if (command.subcommands.empty()) continue;
-      auto& copies = subcommands_[command.name];
-      copies.assign(command.subcommands.begin(), command.subcommands.end());
-      for (Command& subcommand : copies) {
-        subcommand.parent = command.name;
-        Number(&subcommand);
-      }
-      command.subcommands = copies;
-    }
-    for (const Command& command : commands_) {
-      by_id_.push_back(&command);
-    }
-    for (const Command& command : commands_) {
-      for (const Command& subcommand : command.subcommands) by_id_.push_back(&subcommand);
-    }
-    for (uint32_t id = 0; id < by_id_.size(); ++id) {
-      CHECK(by_id_[id] != nullptr);
-      const_cast<Command*>(by_id_[id])->id = id;
+    for (std::vector<Command>& siblings : subcommands_) {
+      for (Command& subcommand : siblings) Number(&subcommand);
     }
   }
 
@@ -104,11 +178,40 @@ class JoinedTable final : public engine::CommandTable {
     return place;
   }
 
-  static void Number(Command* command) { command->acl |= ImpliedCategories(*command); }
+  void Join(const std::vector<Family>& families) {
+    std::vector<std::vector<const Row*>> top_rows(families.size());
+    std::map<std::string_view, std::vector<const Row*>> by_container;
+    for (size_t i = 0; i < families.size(); ++i) {
+      for (const Rows rows : families[i].files) {
+        for (const Row& row : rows) {
+          const std::string_view parent = ParentName(row);
+          (parent.empty() ? top_rows[i] : by_container[parent]).push_back(&row);
+        }
+      }
+    }
+    for (size_t i = 0; i < families.size(); ++i) {
+      for (Command& command : MakeSorted(top_rows[i], families[i])) {
+        if (auto rows = by_container.extract(command.name)) {
+          subcommands_.push_back(MakeSorted(std::move(rows.mapped()), families[i]));
+          for (Command& subcommand : subcommands_.back()) {
+            subcommand.flags |= command.flags & kAsksLeaders;
+          }
+          command.subcommands = subcommands_.back();
+        }
+        commands_.push_back(command);
+      }
+    }
+    CHECK_MSG(by_container.empty(), "a subcommand's row names no container");
+  }
+
+  void Number(Command* command) {
+    command->id = static_cast<uint32_t>(by_id_.size());
+    by_id_.push_back(command);
+  }
 
   std::vector<Command> commands_;
   std::array<const Command*, kPlaces> by_name_{};
-  absl::flat_hash_map<std::string_view, std::vector<Command>> subcommands_;
+  std::deque<std::vector<Command>> subcommands_;  // of each container, which points at them
   std::vector<const Command*> by_id_;
 };
 

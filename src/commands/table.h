@@ -1,4 +1,4 @@
-// The command table: every command is one row, in the table_*.cc file of its family.
+// The command table: joins the rows that stand under the handlers (request/row.h).
 #pragma once
 
 #include "request/command.h"

@@ -1,7 +1,6 @@
 #include "dispatch/old_users.h"
 
 #include <algorithm>
-#include <string>
 #include <string_view>
 #include <vector>
 
@@ -15,14 +14,6 @@
 namespace holdfast::engine {
 namespace {
 
-// Session commands without kWrite that ask leaders. A name stands for all its subcommands.
-constexpr std::string_view kAskLeaders[] = {
-    "acl|deluser", "acl|load",      "acl|setuser",  "backup",        "bgsave",
-    "changes",     "cluster|merge", "cluster|move", "cluster|split", "config|forget",
-    "failover",    "feed",          "history",      "psync",         "range",
-    "replicaof",   "revision",      "save",         "slaveof",       "sync",
-};
-
 bool SetsOptionOfCluster(Args args) {
   for (size_t i = 2; i < args.size(); i += 2) {
     const Option* const option = FindOption(args[i]);
@@ -33,11 +24,8 @@ bool SetsOptionOfCluster(Args args) {
 }
 
 bool AsksLeaders(const Command& command, Args args) {
-  const std::string name = FullName(command);
-  if (name == "config|set") return SetsOptionOfCluster(args);
-  return command.has(kWrite) || std::ranges::any_of(kAskLeaders, [&](std::string_view one) {
-           return one == name || one == command.parent;
-         });
+  if (command.parent == "config" && command.name == "set") return SetsOptionOfCluster(args);
+  return command.has(kWrite) || command.has(kAsksLeaders);
 }
 
 // Where partitions are placed, a node may lead some while the meta group has no majority. They go

@@ -81,8 +81,7 @@ std::string ImportMarkOf(const Store& store) {
   return std::to_string(Hash64(store.ctx.args[3], static_cast<uint64_t>(store.revision())));
 }
 
-}  // namespace
-
+// Also what gives a keyspace its first revision: an empty etcd is at 1.
 void ApplyImport(engine::ExecContext& ctx) {
   Store store(ctx);
   pb::ImportRequest request;
@@ -124,5 +123,14 @@ void ApplyImport(engine::ExecContext& ctx) {
   }
   store.Reply(pb::Done());
 }
+
+constexpr commands::Row kImportRows[] = {
+    EtcdRow("etcd|import", engine::kWrite | engine::kDenyOom, ApplyImport,
+            "Take over changes of an etcd"),
+};
+
+}  // namespace
+
+commands::Rows ImportRows() { return kImportRows; }
 
 }  // namespace holdfast::etcd

@@ -235,8 +235,6 @@ class KeyRun {
   bool lacks_past_ = false;
 };
 
-}  // namespace
-
 void ApplyRange(ExecContext& ctx) { KeyRun(ctx).Run<pb::RangeRequest, pb::RangeResponse>(); }
 void ApplyPut(ExecContext& ctx) { KeyRun(ctx).Run<pb::PutRequest, pb::PutResponse>(); }
 void ApplyDelete(ExecContext& ctx) { KeyRun(ctx).Run<pb::DeleteRequest, pb::DeleteResponse>(); }
@@ -252,5 +250,29 @@ void ApplyCompact(ExecContext& ctx) {
   store.Compact(request.revision());
   store.Reply(pb::Done());
 }
+
+constexpr std::string_view kEtcdHelp[] = {
+    "(none for clients)",
+    "    Nodes run these for their etcd-port. Use a client of etcd there.",
+};
+
+constexpr commands::Row kKeyRows[] = {
+    commands::Container("etcd", "0.3.0", "A container for what nodes run for clients of etcd",
+                        kEtcdHelp),
+    commands::HelpRow("etcd|help", "0.3.0"),
+    EtcdRow("etcd|range", engine::kReadonly, ApplyRange, "Run etcd's Range"),
+    EtcdRow("etcd|put", engine::kWrite | engine::kDenyOom, ApplyPut, "Run etcd's Put"),
+    EtcdRow("etcd|delete", engine::kWrite, ApplyDelete, "Run etcd's DeleteRange"),
+    EtcdRow("etcd|txn", engine::kWrite | engine::kDenyOom, ApplyTxn,
+            "Run a Txn of etcd that may put keys"),
+    EtcdRow("etcd|txndelete", engine::kWrite, ApplyTxn,
+            "Run a Txn of etcd that may only delete keys"),
+    EtcdRow("etcd|txnread", engine::kReadonly, ApplyTxn, "Run a Txn of etcd that only reads"),
+    EtcdRow("etcd|compact", engine::kWrite, ApplyCompact, "Run etcd's Compact"),
+};
+
+}  // namespace
+
+commands::Rows KeyRows() { return kKeyRows; }
 
 }  // namespace holdfast::etcd

@@ -18,8 +18,6 @@ int64_t GrantedMs(const engine::Key& lease) {
   return static_cast<int64_t>(value.lease_ms);
 }
 
-}  // namespace
-
 void ApplyGrant(engine::ExecContext& ctx) {
   Store store(ctx);
   pb::GrantRequest request;
@@ -90,5 +88,17 @@ void ApplyLeases(engine::ExecContext& ctx) {
   }
   store.Reply(response);
 }
+
+constexpr commands::Row kLeaseRows[] = {
+    EtcdRow("etcd|grant", engine::kWrite | engine::kDenyOom, ApplyGrant, "Run etcd's LeaseGrant"),
+    EtcdRow("etcd|revoke", engine::kWrite, ApplyRevoke, "Run etcd's LeaseRevoke"),
+    EtcdRow("etcd|keepalive", engine::kWrite, ApplyKeepAlive, "Run etcd's LeaseKeepAlive"),
+    EtcdRow("etcd|timetolive", engine::kReadonly, ApplyTimeToLive, "Run etcd's LeaseTimeToLive"),
+    EtcdRow("etcd|leases", engine::kReadonly, ApplyLeases, "Run etcd's LeaseLeases"),
+};
+
+}  // namespace
+
+commands::Rows LeaseRows() { return kLeaseRows; }
 
 }  // namespace holdfast::etcd

@@ -10,9 +10,7 @@
 #include <cstdint>
 #include <string_view>
 
-namespace holdfast::engine {
-class ExecContext;
-}
+#include "request/row.h"
 
 namespace holdfast::etcd {
 
@@ -20,18 +18,21 @@ inline constexpr int64_t kInThePast = -1;
 // The keyspace lacks its history, or its first revision.
 inline constexpr std::string_view kNotMade = "ERR this keyspace of etcd isn't made yet";
 
-void ApplyRange(engine::ExecContext& ctx);
-void ApplyPut(engine::ExecContext& ctx);
-void ApplyDelete(engine::ExecContext& ctx);
-void ApplyTxn(engine::ExecContext& ctx);
-void ApplyCompact(engine::ExecContext& ctx);
-// Also what gives a keyspace its first revision: an empty etcd is at 1.
-void ApplyImport(engine::ExecContext& ctx);
+// The row of a subcommand.
+constexpr commands::Row EtcdRow(std::string_view name, uint32_t flags, engine::DataHandler handler,
+                                std::string_view summary) {
+  using enum engine::CommandFlag;
+  using enum engine::KeyFlag;
+  const uint32_t use = (flags & kWrite) != 0 ? kKeyRw | kKeyUpdate : kKeyRo;
+  return commands::Row(name, handler, 4,
+                       flags | kNoscript | kNoMulti | kAdmin | kInternal | kSkipMonitor,
+                       commands::KeyAt(2, use | kKeyAccess | kKeyPrefix), "0.3.0", "prefix message",
+                       summary, "Depends on the message.")
+      .Values(engine::ValueUse::kNever);
+}
 
-void ApplyGrant(engine::ExecContext& ctx);
-void ApplyRevoke(engine::ExecContext& ctx);
-void ApplyKeepAlive(engine::ExecContext& ctx);
-void ApplyTimeToLive(engine::ExecContext& ctx);
-void ApplyLeases(engine::ExecContext& ctx);
+commands::Rows ImportRows();  // apply_import.cc
+commands::Rows KeyRows();     // apply_keys.cc
+commands::Rows LeaseRows();   // apply_leases.cc
 
 }  // namespace holdfast::etcd

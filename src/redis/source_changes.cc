@@ -393,13 +393,34 @@ class Change {
   bool there_ = false;
 };
 
-}  // namespace
-
 void ClusterSource(ExecContext& ctx) { Change(&ctx).Run(ctx.args[2]); }
 
+// CLUSTER FOLLOWING: OK or kNoSource, by one partition alone.
 void ClusterFollowing(ExecContext& ctx) {
   ctx.DependsOnAll();
   ctx.partition().keyspace().has_source() ? ctx.reply.Ok() : ctx.Error(kNoSource);
 }
+
+using commands::Row;
+using engine::Route;
+using enum engine::CommandFlag;
+
+constexpr Row kSourceChangeRows[] = {
+    // What it replays may need any values.
+    Row("cluster|source", ClusterSource, -3, kWrite | kAdmin | kNoscript | kNoMulti | kInternal,
+        "0.2.0", "verb [argument [argument ...]]", "Follow a Redis; REPLICAOF does this by itself",
+        "O(N) where N is the number of bytes")
+        .RunsOn(Route::kPartition)
+        .ReadsOtherKeys()
+        .NeedsEveryPartition(),
+    Row("cluster|following", ClusterFollowing, 2, kAdmin | kNoscript | kNoMulti | kInternal,
+        "0.3.0", "", "Tell whether a Redis is followed; REPLICAOF asks this by itself", "O(1)")
+        .RunsOn(Route::kPartition)
+        .ListedAfter("end"),
+};
+
+}  // namespace
+
+commands::Rows SourceChangeRows() { return kSourceChangeRows; }
 
 }  // namespace holdfast::redis

@@ -26,9 +26,7 @@
 
 #include <string_view>
 
-namespace holdfast::engine {
-class ExecContext;
-}  // namespace holdfast::engine
+#include "request/row.h"
 
 namespace holdfast::redis {
 
@@ -37,8 +35,7 @@ namespace holdfast::redis {
 inline constexpr std::string_view kFault = "CANTFOLLOW ";
 inline constexpr std::string_view kNoSource = "ERR this server follows no other";
 
-void ClusterSource(engine::ExecContext& ctx);
-// CLUSTER FOLLOWING: OK or kNoSource, by one partition alone.
-void ClusterFollowing(engine::ExecContext& ctx);
+// The rows of CLUSTER SOURCE and CLUSTER FOLLOWING.
+commands::Rows SourceChangeRows();
 
 }  // namespace holdfast::redis

@@ -1,4 +1,5 @@
-// What a command is: one row of the command table. The table itself is in commands/.
+// What a command is: one row of the command table. row.h says how rows are written; the table
+// itself is in commands/.
 #pragma once
 
 #include <cstdint>
@@ -71,6 +72,10 @@ enum CommandFlag : uint32_t {
   // A session command that those on keys behind it in a transaction may need (SCRIPT LOAD): EXEC
   // runs it before them, and again for its reply. COMMAND doesn't report it.
   kRunsAhead = 1u << 23,
+  // A session command without kWrite that asks leaders, so that it needs the cluster's present
+  // users (dispatch/old_users.h). A container passes it on to all its subcommands. COMMAND doesn't
+  // report it.
+  kAsksLeaders = 1u << 24,
 };
 
 // ACL categories, under Redis's names; a command's read/write/fast/slow/admin/… categories that
@@ -139,7 +144,7 @@ struct KeySpec {
 // Where a request runs.
 enum class Route : uint8_t {
   kSession,         // no keys; on the connection's core
-  kKeys,            // on the one partition of all its keys; else -CROSSSLOT
+  kKeys,            // on the partitions of its keys; as one transaction if there are several
   kMultiPartition,  // keys may span partitions: split by key, replies merged as `merge` says
   kEveryPartition,  // the whole keyspace: on every partition, replies merged
   kByCursor,        // SCAN: on the partition that its cursor points into

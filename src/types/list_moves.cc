@@ -5,9 +5,9 @@
 #include "base/numbers.h"
 #include "partition/partition.h"
 #include "types/blocking.h"
-#include "types/handlers.h"
 #include "types/list_change.h"
 #include "types/options.h"
+#include "types/rows.h"
 
 namespace holdfast::commands {
 namespace {
@@ -169,8 +169,6 @@ void PopMany(ExecContext& ctx, FirstKey* first, const PopFromKeys& options) {
   ReplyItems(ctx, items);
 }
 
-}  // namespace
-
 void Lmove(ExecContext& ctx) {
   End from;
   End to;
@@ -250,5 +248,65 @@ void Blmpop(ExecContext& ctx) {
     WaitForKeys(ctx, options.first, options.end_at, timeout_ms, first);
   }
 }
+
+constexpr Row kListMoveRows[] = {
+    Row("lmove", Lmove, 5, kWrite | kDenyOom, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "6.2.0",
+        "source destination <LEFT | RIGHT> <LEFT | RIGHT>",
+        "Pop an element from a list, push it to another list and return it", "O(1)")
+        .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert)),
+    Row("lmovem", Lmovem, -5, kWrite | kDenyOom, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete),
+        "8.10.0",
+        "source destination <LEFT | RIGHT> <LEFT | RIGHT> [<COUNT count | EXACTLY exactly> <OBO | "
+        "BULK>]",
+        "Moves up to, or exactly, a number of elements from one list to another and returns them",
+        "O(N) where N is the number of elements moved.")
+        .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert)),
+    Row("rpoplpush", Rpoplpush, 3, kWrite | kDenyOom, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete),
+        "1.2.0", "source destination",
+        "Remove the last element in a list, prepend it to another list and return it", "O(1)")
+        .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert)),
+    Row("lmpop", Lmpop, -4, kWrite | kMovableKeys,
+        CountedKeys(1, 1, kKeyRw | kKeyAccess | kKeyDelete), "7.0.0",
+        "numkeys key [key ...] <LEFT | RIGHT> [COUNT count]", "Pop elements from a list",
+        "O(N+M) where N is the number of provided keys and M is the number of elements returned."),
+    Row("blpop", Blpop, -3, kWrite | kBlocking,
+        KeysFrom(1, -2, 1, kKeyRw | kKeyAccess | kKeyDelete), "2.0.0", "key [key ...] timeout",
+        "Remove and get the first element in a list, or block until one is available",
+        "O(N) where N is the number of provided keys."),
+    Row("brpop", Brpop, -3, kWrite | kBlocking,
+        KeysFrom(1, -2, 1, kKeyRw | kKeyAccess | kKeyDelete), "2.0.0", "key [key ...] timeout",
+        "Remove and get the last element in a list, or block until one is available",
+        "O(N) where N is the number of provided keys."),
+    Row("blmove", Blmove, 6, kWrite | kDenyOom | kBlocking,
+        KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "6.2.0",
+        "source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout",
+        "Pop an element from a list, push it to another list and return it; or block until one is "
+        "available",
+        "O(1)")
+        .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert)),
+    Row("blmovem", Blmovem, -6, kWrite | kDenyOom | kBlocking,
+        KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "8.10.0",
+        "source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout [<COUNT count | EXACTLY exactly> "
+        "<OBO | BULK>]",
+        "Moves elements from one list to another and returns them; or blocks until there are "
+        "enough",
+        "O(N) where N is the number of elements moved.")
+        .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert)),
+    Row("brpoplpush", Brpoplpush, 4, kWrite | kDenyOom | kBlocking,
+        KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "2.2.0", "source destination timeout",
+        "Pop an element from a list, push it to another list and return it; or block until one is "
+        "available",
+        "O(1)")
+        .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert)),
+    Row("blmpop", Blmpop, -5, kWrite | kBlocking | kMovableKeys,
+        CountedKeys(2, 1, kKeyRw | kKeyAccess | kKeyDelete), "7.0.0",
+        "timeout numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
+        "Pop elements from a list, or block until one is available",
+        "O(N+M) where N is the number of provided keys and M is the number of elements returned."),
+};
+
+}  // namespace
+
+Rows ListMoveRows() { return kListMoveRows; }
 
 }  // namespace holdfast::commands

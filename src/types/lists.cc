@@ -8,10 +8,10 @@
 #include "base/numbers.h"
 #include "data/objects/list_object.h"
 #include "partition/partition.h"
-#include "types/handlers.h"
 #include "types/list_change.h"
 #include "types/lists.h"
 #include "types/options.h"
+#include "types/rows.h"
 
 namespace holdfast::commands {
 namespace {
@@ -160,6 +160,8 @@ void StoreList(ExecContext& ctx, Key* key, std::span<const std::string_view> ite
   for (const std::string_view item : items) change.Push(End::kBack, item);
   change.Emit(event);
 }
+
+namespace {
 
 void Lpush(ExecContext& ctx) { PushCommand(ctx, End::kFront, false); }
 void Rpush(ExecContext& ctx) { PushCommand(ctx, End::kBack, false); }
@@ -345,5 +347,62 @@ void Lpos(ExecContext& ctx) {
   }
   for (const uint64_t index : found) ctx.reply.Integer(static_cast<int64_t>(index));
 }
+
+constexpr Row kListRows[] = {
+    Row("lpush", Lpush, -3, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyInsert), "1.0.0",
+        "key element [element ...]", "Prepend one or multiple elements to a list",
+        "O(1) for each element added, so O(N) to add N elements when the command is called with "
+        "multiple arguments."),
+    Row("rpush", Rpush, -3, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyInsert), "1.0.0",
+        "key element [element ...]", "Append one or multiple elements to a list",
+        "O(1) for each element added, so O(N) to add N elements when the command is called with "
+        "multiple arguments."),
+    Row("lpushx", Lpushx, -3, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyInsert), "2.2.0",
+        "key element [element ...]", "Prepend an element to a list, only if the list exists",
+        "O(1) for each element added, so O(N) to add N elements when the command is called with "
+        "multiple arguments."),
+    Row("rpushx", Rpushx, -3, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyInsert), "2.2.0",
+        "key element [element ...]", "Append an element to a list, only if the list exists",
+        "O(1) for each element added, so O(N) to add N elements when the command is called with "
+        "multiple arguments."),
+    Row("lpop", Lpop, -2, kWrite | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "1.0.0",
+        "key [count]", "Remove and get the first elements in a list",
+        "O(N) where N is the number of elements returned"),
+    Row("rpop", Rpop, -2, kWrite | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "1.0.0",
+        "key [count]", "Remove and get the last elements in a list",
+        "O(N) where N is the number of elements returned"),
+    Row("llen", Llen, 2, kReadonly | kFast, KeyAt(1, kKeyRo), "1.0.0", "key",
+        "Get the length of a list", "O(1)"),
+    Row("lindex", Lindex, 3, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "1.0.0", "key index",
+        "Get an element from a list by its index",
+        "O(N) where N is the number of elements to traverse to get to the element at index. This "
+        "makes asking for the first or the last element of the list O(1)."),
+    Row("lset", Lset, 4, kWrite | kDenyOom, KeyAt(1, kKeyRw | kKeyUpdate), "1.0.0",
+        "key index element", "Set the value of an element in a list by its index",
+        "O(N) where N is the length of the list. Setting either the first or the last element of "
+        "the list is O(1)."),
+    Row("lrange", Lrange, 4, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "1.0.0", "key start stop",
+        "Get a range of elements from a list",
+        "O(S+N) where S is the distance of the start offset from the nearer end of the list and N "
+        "is the number of elements in the specified range."),
+    Row("ltrim", Ltrim, 4, kWrite, KeyAt(1, kKeyRw | kKeyDelete), "1.0.0", "key start stop",
+        "Trim a list to the specified range",
+        "O(N) where N is the number of elements to be removed by the operation."),
+    Row("lrem", Lrem, 4, kWrite, KeyAt(1, kKeyRw | kKeyDelete), "1.0.0", "key count element",
+        "Remove elements from a list",
+        "O(N+M) where N is the length of the list and M is the number of elements removed."),
+    Row("linsert", Linsert, 5, kWrite | kDenyOom, KeyAt(1, kKeyRw | kKeyInsert), "2.2.0",
+        "key <BEFORE | AFTER> pivot element",
+        "Insert an element before or after another element in a list",
+        "O(N) where N is the number of elements to traverse before seeing the value pivot."),
+    Row("lpos", Lpos, -3, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "6.0.6",
+        "key element [RANK rank] [COUNT num-matches] [MAXLEN len]",
+        "Return the index of matching elements on a list",
+        "O(N) where N is the number of elements in the list, for the average case."),
+};
+
+}  // namespace
+
+Rows ListRows() { return kListRows; }
 
 }  // namespace holdfast::commands

@@ -3,7 +3,7 @@
 
 #include "types/counted_change.h"
 #include "types/element_times.h"
-#include "types/handlers.h"
+#include "types/rows.h"
 
 namespace holdfast::commands {
 namespace {
@@ -92,8 +92,6 @@ bool DeleteMembers(ExecContext& ctx, Key* key, engine::Args members) {
   return deletes;
 }
 
-}  // namespace
-
 void Sexpire(ExecContext& ctx) { ExpireMembers(ctx, true, true); }
 void Spexpire(ExecContext& ctx) { ExpireMembers(ctx, true, false); }
 void Sexpireat(ExecContext& ctx) { ExpireMembers(ctx, false, true); }
@@ -123,5 +121,54 @@ void Saddex(ExecContext& ctx) {
   }
   ctx.reply.Integer(changes ? 1 : 0);
 }
+
+constexpr Row kSetMemberRows[] = {
+    Row("sexpire", Sexpire, -6, kWrite | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "8.12.0",
+        "key seconds [NX | XX | GT | LT] MEMBERS nummembers member [member ...]",
+        "Set expiry for set member using relative time to expire (seconds)",
+        "O(N) where N is the number of specified members"),
+    Row("spexpire", Spexpire, -6, kWrite | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "8.12.0",
+        "key milliseconds [NX | XX | GT | LT] MEMBERS nummembers member [member ...]",
+        "Set expiry for set member using relative time to expire (milliseconds)",
+        "O(N) where N is the number of specified members"),
+    Row("sexpireat", Sexpireat, -6, kWrite | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "8.12.0",
+        "key unix-time-seconds [NX | XX | GT | LT] MEMBERS nummembers member [member ...]",
+        "Set expiry for set member using an absolute Unix timestamp (seconds)",
+        "O(N) where N is the number of specified members"),
+    Row("spexpireat", Spexpireat, -6, kWrite | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "8.12.0",
+        "key unix-time-milliseconds [NX | XX | GT | LT] MEMBERS nummembers member [member ...]",
+        "Set expiry for set member using an absolute Unix timestamp (milliseconds)",
+        "O(N) where N is the number of specified members"),
+    Row("sttl", Sttl, -5, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "8.12.0",
+        "key MEMBERS nummembers member [member ...]", "Returns the TTL in seconds of a set member.",
+        "O(N) where N is the number of specified members")
+        .Tips("nondeterministic_output"),
+    Row("spttl", Spttl, -5, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "8.12.0",
+        "key MEMBERS nummembers member [member ...]",
+        "Returns the TTL in milliseconds of a set member.",
+        "O(N) where N is the number of specified members")
+        .Tips("nondeterministic_output"),
+    Row("sexpiretime", Sexpiretime, -5, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "8.12.0",
+        "key MEMBERS nummembers member [member ...]",
+        "Returns the expiration time of a set member as a Unix timestamp, in seconds.",
+        "O(N) where N is the number of specified members"),
+    Row("spexpiretime", Spexpiretime, -5, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess),
+        "8.12.0", "key MEMBERS nummembers member [member ...]",
+        "Returns the expiration time of a set member as a Unix timestamp, in msec.",
+        "O(N) where N is the number of specified members"),
+    Row("spersist", Spersist, -5, kWrite | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "8.12.0",
+        "key MEMBERS nummembers member [member ...]",
+        "Removes the expiration time for each specified member",
+        "O(N) where N is the number of specified members"),
+    Row("saddex", Saddex, -5, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "8.12.0",
+        "key [MNX | MXX] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT "
+        "unix-time-milliseconds | KEEPTTL] MEMBERS nummembers member [member ...]",
+        "Adds members to a set, and says when they expire",
+        "O(N) where N is the number of members being added."),
+};
+
+}  // namespace
+
+Rows SetMemberRows() { return kSetMemberRows; }
 
 }  // namespace holdfast::commands

@@ -12,9 +12,9 @@
 #include "data/objects/set_object.h"
 #include "partition/partition.h"
 #include "types/counted_change.h"
-#include "types/handlers.h"
 #include "types/options.h"
 #include "types/random_picks.h"
+#include "types/rows.h"
 #include "types/whole_collection.h"
 
 namespace holdfast::commands {
@@ -249,8 +249,6 @@ void GiveMember(ExecContext& ctx, Key* key, std::string_view member, int64_t exp
   }
 }
 
-}  // namespace
-
 void Sadd(ExecContext& ctx) {
   Key key = ctx.FindForWrite(ctx.args[1]);
   if (!ctx.IsOrMissing(key, ObjectType::kSet)) return;
@@ -415,8 +413,6 @@ void Sinterstore(ExecContext& ctx) { StoreCombined(ctx, SetOperation::kIntersect
 void Sunionstore(ExecContext& ctx) { StoreCombined(ctx, SetOperation::kUnion); }
 void Sdiffstore(ExecContext& ctx) { StoreCombined(ctx, SetOperation::kDifference); }
 
-namespace {
-
 // What SUNIONCARD … APPROX replies: wrong by 0.81 % as a rule.
 int64_t EstimateUnion(ExecContext& ctx, const std::vector<const SetObject*>& sets) {
   data::HllRegisters registers{};
@@ -481,10 +477,84 @@ void ReplyCount(ExecContext& ctx, SetOperation operation) {
   ctx.reply.Integer(limit == 0 ? estimate : std::min(estimate, limit));
 }
 
-}  // namespace
-
 void Sintercard(ExecContext& ctx) { ReplyCount(ctx, SetOperation::kIntersection); }
 void Sunioncard(ExecContext& ctx) { ReplyCount(ctx, SetOperation::kUnion); }
 void Sdiffcard(ExecContext& ctx) { ReplyCount(ctx, SetOperation::kDifference); }
+
+constexpr Row kSetRows[] = {
+    Row("sadd", Sadd, -3, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyInsert), "1.0.0",
+        "key member [member ...]", "Add one or more members to a set",
+        "O(1) for each element added, so O(N) to add N elements when the command is called with "
+        "multiple arguments."),
+    Row("srem", Srem, -3, kWrite | kFast, KeyAt(1, kKeyRw | kKeyDelete), "1.0.0",
+        "key member [member ...]", "Remove one or more members from a set",
+        "O(N) where N is the number of members to be removed."),
+    Row("smove", Smove, 4, kWrite | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "1.0.0",
+        "source destination member", "Move a member from one set to another", "O(1)")
+        .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert)),
+    Row("scard", Scard, 2, kReadonly | kFast, KeyAt(1, kKeyRo), "1.0.0", "key",
+        "Get the number of members in a set", "O(1)"),
+    Row("sismember", Sismember, 3, kReadonly | kFast, KeyAt(1, kKeyRo), "1.0.0", "key member",
+        "Determine if a given value is a member of a set", "O(1)"),
+    Row("smismember", Smismember, -3, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "6.2.0",
+        "key member [member ...]",
+        "Returns the membership associated with the given elements for a set",
+        "O(N) where N is the number of elements being checked for membership"),
+    Row("smembers", Smembers, 2, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "1.0.0", "key",
+        "Get all the members in a set", "O(N) where N is the set cardinality."),
+    Row("sscan", Sscan, -3, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "2.8.0",
+        "key cursor [MATCH pattern] [COUNT count]", "Incrementally iterate Set elements",
+        "O(1) for every call. O(N) for a complete iteration, including enough command calls for "
+        "the cursor to return back to 0. N is the number of elements inside the collection."),
+    Row("spop", Spop, -2, kWrite | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "1.0.0",
+        "key [count]", "Remove and return one or multiple random members from a set",
+        "Without the count argument O(1), otherwise O(N) where N is the value of the passed "
+        "count."),
+    Row("srandmember", Srandmember, -2, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "1.0.0",
+        "key [count]", "Get one or multiple random members from a set",
+        "Without the count argument O(1), otherwise O(N) where N is the absolute value of the "
+        "passed count."),
+    Row("sinter", Sinter, -2, kReadonly, KeysFrom(1, -1, 1, kKeyRo | kKeyAccess), "1.0.0",
+        "key [key ...]", "Intersect multiple sets",
+        "O(N*M) worst case where N is the cardinality of the smallest set and M is the number of "
+        "sets."),
+    Row("sunion", Sunion, -2, kReadonly, KeysFrom(1, -1, 1, kKeyRo | kKeyAccess), "1.0.0",
+        "key [key ...]", "Add multiple sets",
+        "O(N) where N is the total number of elements in all given sets."),
+    Row("sdiff", Sdiff, -2, kReadonly, KeysFrom(1, -1, 1, kKeyRo | kKeyAccess), "1.0.0",
+        "key [key ...]", "Subtract multiple sets",
+        "O(N) where N is the total number of elements in all given sets."),
+    Row("sinterstore", Sinterstore, -3, kWrite | kDenyOom, KeyAt(1, kKeyOw | kKeyUpdate), "1.0.0",
+        "destination key [key ...]", "Intersect multiple sets and store the resulting set in a key",
+        "O(N*M) worst case where N is the cardinality of the smallest set and M is the number of "
+        "sets.")
+        .MoreKeys(KeysFrom(2, -1, 1, kKeyRo | kKeyAccess)),
+    Row("sunionstore", Sunionstore, -3, kWrite | kDenyOom, KeyAt(1, kKeyOw | kKeyUpdate), "1.0.0",
+        "destination key [key ...]", "Add multiple sets and store the resulting set in a key",
+        "O(N) where N is the total number of elements in all given sets.")
+        .MoreKeys(KeysFrom(2, -1, 1, kKeyRo | kKeyAccess)),
+    Row("sdiffstore", Sdiffstore, -3, kWrite | kDenyOom, KeyAt(1, kKeyOw | kKeyUpdate), "1.0.0",
+        "destination key [key ...]", "Subtract multiple sets and store the resulting set in a key",
+        "O(N) where N is the total number of elements in all given sets.")
+        .MoreKeys(KeysFrom(2, -1, 1, kKeyRo | kKeyAccess)),
+    Row("sintercard", Sintercard, -3, kReadonly | kMovableKeys,
+        CountedKeys(1, 1, kKeyRo | kKeyAccess), "7.0.0", "numkeys key [key ...] [LIMIT limit]",
+        "Intersect multiple sets and return the cardinality of the result",
+        "O(N*M) worst case where N is the cardinality of the smallest set and M is the number of "
+        "sets."),
+    Row("sunioncard", Sunioncard, -3, kReadonly | kMovableKeys,
+        CountedKeys(1, 1, kKeyRo | kKeyAccess), "8.10.0",
+        "numkeys key [key ...] [APPROX] [LIMIT limit]",
+        "Returns the number of members of the union of multiple sets",
+        "O(N) where N is the total number of elements in all given sets."),
+    Row("sdiffcard", Sdiffcard, -3, kReadonly | kMovableKeys,
+        CountedKeys(1, 1, kKeyRo | kKeyAccess), "8.10.0", "numkeys key [key ...] [LIMIT limit]",
+        "Returns the number of members that only the first set has",
+        "O(N) where N is the total number of elements in all given sets."),
+};
+
+}  // namespace
+
+Rows SetRows() { return kSetRows; }
 
 }  // namespace holdfast::commands

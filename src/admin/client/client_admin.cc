@@ -9,7 +9,7 @@
 #include "admin/all_nodes.h"
 #include "admin/client/client_list.h"
 #include "admin/deferred.h"
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "base/numbers.h"
 #include "dispatch/dispatcher.h"
 
@@ -127,8 +127,6 @@ class FilterParser {
   ClientFilter& filter_;
 };
 
-}  // namespace
-
 void ClientList(SessionContext& ctx) {
   ClientQuery query;
   std::vector<uint64_t> ids;
@@ -216,8 +214,6 @@ void ClientUnpause(SessionContext& ctx) {
   OnAllCores(ctx, [](Core& core) { core.SetPause({}); });
 }
 
-namespace {
-
 // Where a blocked request waits.
 struct BlockedAt {
   engine::ReplyAddress address;
@@ -259,8 +255,6 @@ void SeeThatItEnds(Core& from, const engine::ReplyAddress& place, bool with_erro
     }
   });
 }
-
-}  // namespace
 
 void ClientUnblock(SessionContext& ctx) {
   bool with_error = false;
@@ -304,5 +298,30 @@ void ClientUnblock(SessionContext& ctx) {
         });
       });
 }
+
+constexpr Row kClientAdminRows[] = {
+    Row("client|list", ClientList, -2, kAdmin | kNoscript | kLoading | kStale, "2.4.0",
+        "[TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [ID client-id [client-id ...]] [USER "
+        "username] [ADDR ip:port] [LADDR ip:port] [SKIPME yes/no] [MAXAGE maxage]",
+        "Get the list of client connections", "O(N) where N is the number of client connections")
+        .Tips("nondeterministic_output"),
+    Row("client|kill", ClientKill, -3, kAdmin | kNoscript | kLoading | kStale, "2.4.0",
+        "<ip:port | [ID client-id [client-id ...]] [TYPE <NORMAL | MASTER | SLAVE | REPLICA | "
+        "PUBSUB>] [USER username] [ADDR ip:port] [LADDR ip:port] [SKIPME yes/no] [MAXAGE maxage]>",
+        "Kill the connection of a client", "O(N) where N is the number of client connections"),
+    Row("client|pause", ClientPause, -3, kAdmin | kNoscript | kLoading | kStale, "2.9.50",
+        "timeout [WRITE | ALL]", "Stop processing commands from clients for some time", "O(1)"),
+    Row("client|unpause", ClientUnpause, 2, kAdmin | kNoscript | kLoading | kStale, "6.2.0", "",
+        "Resume processing of clients that were paused",
+        "O(N) Where N is the number of paused clients"),
+    Row("client|unblock", ClientUnblock, -3, kAdmin | kNoscript | kLoading | kStale, "5.0.0",
+        "client-id [TIMEOUT | ERROR]",
+        "Unblock a client blocked in a blocking command from a different connection",
+        "O(log N) where N is the number of client connections"),
+};
+
+}  // namespace
+
+Rows ClientAdminRows() { return kClientAdminRows; }
 
 }  // namespace holdfast::commands

@@ -10,7 +10,7 @@
 
 #include "admin/client/client_list.h"
 #include "admin/deferred.h"
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "base/numbers.h"
 #include "engine/notify/tracking.h"
 
@@ -170,8 +170,6 @@ void EnableRedirected(const std::shared_ptr<Deferred>& deferred, TrackingOptions
       });
 }
 
-}  // namespace
-
 void ClientTracking(SessionContext& ctx) {
   TrackingOptions options;
   if (!ParseTracking(ctx, &options)) return;
@@ -247,5 +245,24 @@ void ClientTrackinginfo(SessionContext& ctx) {
   ctx.reply.Array(prefixes.size());
   for (const std::string& prefix : prefixes) ctx.reply.Bulk(prefix);
 }
+
+constexpr Row kClientTrackingRows[] = {
+    Row("client|tracking", ClientTracking, -3, kNoscript | kLoading | kStale | kNoMulti, "6.0.0",
+        "<ON | OFF> [REDIRECT client-id] [PREFIX prefix [PREFIX prefix ...]] [BCAST] [OPTIN] "
+        "[OPTOUT] [NOLOOP]",
+        "Enable or disable server assisted client side caching support",
+        "O(1). Some options may introduce additional complexity."),
+    Row("client|caching", ClientCaching, 3, kNoscript | kLoading | kStale | kNoMulti, "6.0.0",
+        "<YES | NO>", "Instruct the server about tracking or not keys in the next request", "O(1)"),
+    Row("client|getredir", ClientGetredir, 2, kNoscript | kLoading | kStale, "6.0.0", "",
+        "Get tracking notifications redirection client ID if any", "O(1)"),
+    Row("client|trackinginfo", ClientTrackinginfo, 2, kNoscript | kLoading | kStale, "6.2.0", "",
+        "Return information about server assisted client side caching for the current connection",
+        "O(1)"),
+};
+
+}  // namespace
+
+Rows ClientTrackingRows() { return kClientTrackingRows; }
 
 }  // namespace holdfast::commands

@@ -2,7 +2,7 @@
 #include <string>
 
 #include "admin/client/client_name.h"
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "base/numbers.h"
 #include "data/store/record.h"
 #include "dispatch/dispatcher.h"
@@ -60,8 +60,6 @@ bool ParseHello(SessionContext& ctx, HelloOptions* options) {
   }
   return true;
 }
-
-}  // namespace
 
 void Ping(SessionContext& ctx) {
   if (ctx.args.size() > 2) {
@@ -184,5 +182,27 @@ void Reset(SessionContext& ctx) {
   ctx.core.access().Admit(&client);
   ctx.reply.Simple("RESET");
 }
+
+constexpr Row kConnectionRows[] = {
+    Row("ping", Ping, -1, kFast, "1.0.0", "[message]", "Ping the server", "O(1)")
+        .Tips("request_policy:all_shards response_policy:all_succeeded"),
+    Row("echo", Echo, 2, kLoading | kStale | kFast, "1.0.0", "message", "Echo the given string",
+        "O(1)"),
+    Row("hello", Hello, -1, kNoscript | kLoading | kStale | kFast | kNoAuth | kAllowBusy, "6.0.0",
+        "[protover [AUTH username password] [SETNAME clientname]]", "Handshake with Redis", "O(1)"),
+    Row("auth", Auth, -2, kNoscript | kLoading | kStale | kFast | kNoAuth | kAllowBusy, "1.0.0",
+        "[username] password", "Authenticate to the server",
+        "O(N) where N is the number of passwords defined for the user"),
+    Row("select", Select, 2, kLoading | kStale | kFast, "1.0.0", "index",
+        "Change the selected database for the current connection", "O(1)"),
+    Row("quit", Quit, -1, kNoscript | kLoading | kStale | kFast | kNoAuth | kAllowBusy, "1.0.0", "",
+        "Close the connection", "O(1)"),
+    Row("reset", Reset, 1, kNoscript | kLoading | kStale | kFast | kNoAuth | kAllowBusy, "6.2.0",
+        "", "Reset the connection", "O(1)"),
+};
+
+}  // namespace
+
+Rows ConnectionRows() { return kConnectionRows; }
 
 }  // namespace holdfast::commands

@@ -3,10 +3,11 @@
 
 #include <memory>
 
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "dispatch/session_context.h"
 
 namespace holdfast::commands {
+namespace {
 
 using engine::FieldSets;
 using engine::SessionContext;
@@ -36,5 +37,39 @@ void HimportDiscardall(SessionContext& ctx) {
   const std::unique_ptr<FieldSets> sets = std::move(ctx.client.field_sets);
   ctx.reply.Integer(sets == nullptr ? 0 : static_cast<int64_t>(sets->size()));
 }
+
+constexpr std::string_view kHimportHelp[] = {
+    "DISCARD <fieldset-name>",
+    "    Forget a fieldset of this connection.",
+    "DISCARDALL",
+    "    Forget all fieldsets of this connection.",
+    "PREPARE <fieldset-name> <field> [<field> ...]",
+    "    Name fields for the HIMPORT SETs of this connection.",
+    "SET <key> <fieldset-name> <value> [<value> ...]",
+    "    Make the key a hash of these fields and values.",
+};
+
+constexpr Row kHimportRows[] = {
+    Container("himport", "8.10.0",
+              "A container for commands that make many hashes with the same fields", kHimportHelp),
+    HelpRow("himport|help", "8.10.0").Acl(0),
+    Row("himport|prepare", HimportPrepare, -4, kDenyOom | kNoscript, "8.10.0",
+        "fieldset-name field [field ...]",
+        "Gives a list of field names a name that HIMPORT SET of the same connection takes",
+        "O(N) where N is the number of fields.")
+        .Tips("request_policy:all_shards"),
+    Row("himport|discard", HimportDiscard, 3, kNoscript, "8.10.0", "fieldset-name",
+        "Forgets a fieldset of the connection",
+        "O(log(N)) where N is the number of fieldsets of the connection.")
+        .Tips("request_policy:all_shards"),
+    Row("himport|discardall", HimportDiscardall, 2, kNoscript, "8.10.0", "",
+        "Forgets all fieldsets of the connection",
+        "O(N) where N is the number of fieldsets of the connection.")
+        .Tips("request_policy:all_shards"),
+};
+
+}  // namespace
+
+Rows HimportRows() { return kHimportRows; }
 
 }  // namespace holdfast::commands

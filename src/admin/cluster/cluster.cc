@@ -8,8 +8,8 @@
 
 #include "access/acl_rules.h"
 #include "admin/client/library_habits.h"
-#include "admin/meta_handlers.h"
-#include "admin/server_handlers.h"
+#include "admin/cluster/cluster_users.h"
+#include "admin/rows.h"
 #include "admin/services.h"
 #include "base/check.h"
 #include "base/hash.h"
@@ -94,8 +94,6 @@ std::string NodeLine(const ToldNode& node, raft::NodeId leader) {
   }
   return line;
 }
-
-}  // namespace
 
 // ---- On the meta partition
 
@@ -229,6 +227,8 @@ void ClusterSetversion(ExecContext& ctx) {
   ctx.reply.Simple("OK");
 }
 
+}  // namespace
+
 // Whether requirepass can stand in for the record of the default user. If not, the error is
 // replied.
 [[nodiscard]] bool MayForgetPassword(ExecContext& ctx, const engine::CommandTable& commands) {
@@ -287,6 +287,8 @@ void ForgetOptions(ExecContext& ctx) {
   }
   ctx.reply.Integer(static_cast<int64_t>(revision));
 }
+
+namespace {
 
 // CLUSTER SETOPTION name value […]. The reply is the revision of the change, or of the last one
 // when nothing changes.
@@ -390,7 +392,7 @@ void ClusterReplicas(SessionContext& ctx) {
   for (const std::string& line : lines) ctx.reply.Bulk(line);
 }
 
-void ClusterInfo(SessionContext& ctx) {
+void ClusterInfoCommand(SessionContext& ctx) {
   const engine::Engine& engine = ctx.core.engine();
   const std::vector<ToldNode> nodes = cluster::TellNodes(ServicesOf(ctx.core).cluster, ctx.client);
   size_t led = 0;
@@ -423,5 +425,110 @@ void ClusterInfo(SessionContext& ctx) {
   line("cluster_partitions", std::to_string(engine.map().partitions().size()));
   ctx.reply.Verbatim("txt", text);
 }
+
+constexpr std::string_view kClusterHelp[] = {
+    "ADDNODE <node-id> <cluster-address> [<client-address> [<tls-port>]]",
+    "    Let a node take part in every partition.",
+    "COUNTKEYSINSLOT <slot>",
+    "    Return the number of keys in <slot>.",
+    "GETKEYSINSLOT <slot> <count>",
+    "    Return names of keys in <slot>.",
+    "INFO",
+    "    Return information about the cluster.",
+    "KEYSLOT <key>",
+    "    Return the hash slot for <key>.",
+    "LINKS",
+    "    Return the connections between this node and the others.",
+    "MERGE <partition>",
+    "    Give the partition the slots and keys of the next one.",
+    "MOVE <partition> [<from-node-id> <to-node-id>]",
+    "    Move a copy of the partition to another node; without nodes, the partition to another "
+    "core.",
+    "MYID",
+    "    Return the node id.",
+    "MYSHARDID",
+    "    Return the id of the shard, which is the same for all nodes.",
+    "NODES",
+    "    Return the nodes of the cluster as seen by this node. Output format:",
+    "    <id> <ip:port@cport> <flags> <leader> <pings> <pongs> <epoch> <link> <slot> ...",
+    "PARTITIONS",
+    "    Return the partitions: slots, nodes, size, load and hottest key.",
+    "READY [ALL]",
+    "    Return OK when this node has caught up, and reaches the leader of each partition",
+    "    that has one. With ALL, each has to have one. Needs no login.",
+    "REMOVENODE <node-id>",
+    "    Move leaderships and places of the node to the others, then remove it for good.",
+    "REPLICAS <node-id>",
+    "    Return the nodes that follow where <node-id> leads.",
+    "SHARDS",
+    "    Return the nodes that lead, each with its slots and followers.",
+    "SLOTS",
+    "    Return the ranges of slots: start, end, the leader and its followers, each with address,",
+    "    port and id.",
+    "SPLIT <partition> [<slot>]",
+    "    Make a new partition of <slot> (default: the middle one) and those behind it.",
+    "TRANSFER <partition> <node-id>",
+    "    Have <node-id> lead the partition.",
+    "WAIT <partition> <copies> <timeout> [<index>]",
+    "    Wait until <copies> other nodes hold the partition's log up to <index> (default: what it",
+    "    holds now) on disk, at most <timeout> milliseconds (0: forever). Return how many do, and",
+    "    the index.",
+};
+
+constexpr Row kClusterRows[] = {
+    Container("cluster", "3.0.0", "A container for cluster commands", kClusterHelp),
+    HelpRow("cluster|help", "5.0.0"),
+    Row("cluster|addnode", ClusterAddnode, -4, kWrite | kAdmin | kNoscript | kNoMulti, "0.1.0",
+        "node-id cluster-address [client-address [tls-port [etcd-url]]]",
+        "Let a node take part in the cluster; a node that joins does this by itself", "O(1)")
+        .RunsOn(Route::kMeta),
+    Row("cluster|removenode", ClusterRemovenode, 3, kWrite | kAdmin | kNoscript | kNoMulti, "0.1.0",
+        "node-id", "Move leaderships and places of a node to the others, then remove it for good",
+        "O(N) where N is the number of nodes")
+        .RunsOn(Route::kMeta),
+    Row("cluster|setnode", ClusterSetnode, 4, kWrite | kAdmin | kNoscript | kNoMulti, "0.1.0",
+        "node-id <MEMBER | REMOVED>",
+        "Note that a node has arrived or is gone; the nodes do this by themselves", "O(1)")
+        .RunsOn(Route::kMeta),
+    Row("cluster|setpartition", ClusterSetpartition, -6, kWrite | kAdmin | kNoscript | kNoMulti,
+        "0.1.0", "partition epoch voters learners [ready]",
+        "Note who takes part in a partition; its leader does this by itself",
+        "O(N) where N is the number of members")
+        .RunsOn(Route::kMeta),
+    Row("cluster|setversion", ClusterSetversion, 3,
+        kWrite | kAdmin | kNoscript | kNoMulti | kInternal, "0.2.0", "version",
+        "Note what all nodes can read; the nodes do this by themselves", "O(1)")
+        .RunsOn(Route::kMeta),
+    Row("cluster|setoption", ClusterSetoption, -4,
+        kWrite | kAdmin | kNoscript | kNoMulti | kInternal, "0.1.0",
+        "parameter value [parameter value ...]",
+        "Set options of the whole cluster; CONFIG SET does this by itself",
+        "O(N) where N is the number of options")
+        .RunsOn(Route::kMeta),
+    Row("cluster|transfer", ClusterTransfer, 4, kAdmin | kNoscript | kNoMulti | kAllowBusy, "0.1.0",
+        "partition node-id", "Have another node lead a partition", "O(1)")
+        .RunsOn(Route::kPartition),
+    Row("cluster|myid", ClusterMyid, 2, kLoading | kStale, "3.0.0", "", "Get the id of this node",
+        "O(1)"),
+    Row("sentinel|myid", ClusterMyid, 2, kAdmin, "6.2.0", "", "Get the id of this node", "O(1)"),
+    Row("cluster|keyslot", ClusterKeyslot, 3, kLoading | kStale, "3.0.0", "key",
+        "Get the hash slot of a key", "O(N) where N is the number of bytes in the key"),
+    Row("cluster|nodes", ClusterNodes, 2, kLoading | kStale, "3.0.0", "",
+        "Get the nodes of the cluster, as this one sees them",
+        "O(N) where N is the number of nodes")
+        .Tips("nondeterministic_output"),
+    Row("cluster|replicas", ClusterReplicas, 3, kAdmin | kStale, "5.0.0", "node-id",
+        "Get the nodes that follow where the given one leads",
+        "O(N) where N is the number of nodes")
+        .Tips("nondeterministic_output"),
+    Row("cluster|info", ClusterInfoCommand, 2, kLoading | kStale, "3.0.0", "",
+        "Get information about the state of the cluster",
+        "O(N) where N is the number of partitions")
+        .Tips("nondeterministic_output"),
+};
+
+}  // namespace
+
+Rows ClusterRows() { return kClusterRows; }
 
 }  // namespace holdfast::commands

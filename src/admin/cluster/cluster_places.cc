@@ -4,8 +4,7 @@
 #include <string>
 
 #include "admin/deferred.h"
-#include "admin/meta_handlers.h"
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "admin/services.h"
 #include "base/fields.h"
 #include "base/numbers.h"
@@ -101,8 +100,6 @@ void ReplyPartition(resp::Writer& reply, const engine::Core& core, const engine:
   number("hot-key-percent", has_key, here.heat.of_hot_key);
 }
 
-}  // namespace
-
 // CLUSTER SETPLACE milliseconds name value […]
 // Answers the entry that has the deletions; 0: nothing was evicted.
 void ClusterEvict(engine::ExecContext& ctx) {
@@ -182,5 +179,30 @@ void ClusterPartitions(engine::SessionContext& ctx) {
         }
       });
 }
+
+constexpr Row kClusterPlaceRows[] = {
+    Row("cluster|evict", ClusterEvict, 5, kWrite | kAdmin | kNoscript | kNoMulti | kInternal,
+        "0.4.0", "partition bytes maxmemory",
+        "Evict keys for a follower that is above maxmemory; nodes do this by themselves",
+        "O(N) where N is the number of keys evicted")
+        .RunsOn(Route::kPartition),
+    Row("cluster|setplace", ClusterSetplace, -5, kWrite | kAdmin | kNoscript | kNoMulti, "0.3.0",
+        "milliseconds name value [name value ...]",
+        "Note where partitions are to live; nodes do this by themselves",
+        "O(N) where N is the number of records")
+        .RunsOn(Route::kMeta),
+    Row("cluster|changed", ClusterChanged, 4,
+        kAdmin | kNoscript | kNoMulti | kInternal | kAllowBusy, "0.3.0", "partition index",
+        "Get the keys that a partition has changed; a node without a copy does this by itself",
+        "O(N) where N is the number of keys that have changed")
+        .RunsOn(Route::kPartition),
+    Row("cluster|partitions", ClusterPartitions, 2, kLoading | kStale, "0.3.0", "",
+        "List the partitions, with the nodes that have them",
+        "O(N) where N is the number of partitions"),
+};
+
+}  // namespace
+
+Rows ClusterPlaceRows() { return kClusterPlaceRows; }
 
 }  // namespace holdfast::commands

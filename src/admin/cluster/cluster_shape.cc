@@ -4,8 +4,7 @@
 #include <utility>
 
 #include "admin/deferred.h"
-#include "admin/meta_handlers.h"
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "admin/services.h"
 #include "base/fields.h"
 #include "base/numbers.h"
@@ -88,8 +87,6 @@ void ForgetGoneGroups(engine::ExecContext& ctx, const cluster::View& view,
   forget(view.plans.bytes, cluster::BytesKey);
   forget(view.plans.pins, cluster::PinKey);
 }
-
-}  // namespace
 
 // CLUSTER SPLIT partition [slot]
 void ClusterSplit(engine::SessionContext& ctx) {
@@ -214,5 +211,35 @@ void ClusterEnd(engine::ExecContext& ctx) {
   }
   ctx.reply.Ok();
 }
+
+constexpr Row kClusterShapeRows[] = {
+    Row("cluster|split", ClusterSplit, -3, kAdmin | kNoscript | kNoMulti | kAsksLeaders, "0.3.0",
+        "partition [slot]", "Make a new partition of the upper slots of one, and get its number",
+        "O(N) where N is the number of keys"),
+    Row("cluster|merge", ClusterMerge, 3, kAdmin | kNoscript | kNoMulti | kAsksLeaders, "0.3.0",
+        "partition", "Give a partition the slots and keys of the next one",
+        "O(N) where N is the number of keys"),
+    Row("cluster|move", ClusterMove, -3, kAdmin | kNoscript | kNoMulti | kAsksLeaders, "0.3.0",
+        "partition [from-node-id to-node-id]",
+        "Move a partition's copy from one node to another, or the partition to another core",
+        "O(N) where N is the number of keys"),
+    Row("cluster|setmove", ClusterSetmove, 6, kWrite | kAdmin | kNoscript | kNoMulti | kInternal,
+        "0.3.0", "partition from-node-id to-node-id milliseconds",
+        "Plan that a copy moves; CLUSTER MOVE does this by itself",
+        "O(N) where N is the number of partitions")
+        .RunsOn(Route::kMeta),
+    Row("cluster|setshape", ClusterSetshape, 3, kWrite | kAdmin | kNoscript | kNoMulti | kInternal,
+        "0.3.0", "shape", "Note which partitions there are; nodes do this by themselves",
+        "O(N) where N is the number of partitions")
+        .RunsOn(Route::kMeta),
+    Row("cluster|end", ClusterEnd, 5, kWrite | kAdmin | kNoscript | kNoMulti | kInternal, "0.3.0",
+        "partition <FOR succession | DECLINE id>",
+        "End a partition's group for a split or a merge; its leader does this by itself", "O(1)")
+        .RunsOn(Route::kPartition),
+};
+
+}  // namespace
+
+Rows ClusterShapeRows() { return kClusterShapeRows; }
 
 }  // namespace holdfast::commands

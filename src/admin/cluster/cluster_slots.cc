@@ -9,7 +9,7 @@
 #include "admin/client/library_habits.h"
 #include "admin/deferred.h"
 #include "admin/info/info_report.h"
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "admin/services.h"
 #include "cluster/cluster.h"
 #include "cluster/topology.h"
@@ -154,8 +154,6 @@ void ReplyShards(resp::Writer& reply, const ShardsReply& told, const CoreReport&
   }
 }
 
-}  // namespace
-
 void ClusterSlots(SessionContext& ctx) {
   if (HidesCluster(ctx)) return;
   if (cluster::Cluster* cluster = ServicesOf(ctx.core).cluster) cluster->NoteProgram(ctx.client);
@@ -213,5 +211,30 @@ void ClusterLinks(SessionContext& ctx) {
 
 // Nothing is ever moved from node to node while clients wait, so there is nothing to ask for.
 void Asking(SessionContext& ctx) { ctx.reply.Ok(); }
+
+constexpr Row kClusterSlotRows[] = {
+    Row("cluster|slots", ClusterSlots, 2, kLoading | kStale, "3.0.0", "",
+        "Get the ranges of slots, each with the node that leads it and its followers",
+        "O(N) where N is the number of nodes")
+        .Tips("nondeterministic_output"),
+    Row("cluster|shards", ClusterShards, 2, kLoading | kStale, "7.0.0", "",
+        "Get the nodes that lead, each with its slots and followers",
+        "O(N) where N is the number of nodes")
+        .Tips("nondeterministic_output"),
+    Row("cluster|myshardid", ClusterMyshardid, 2, kLoading | kStale, "7.2.0", "",
+        "Get the id of the shard, which is the same for all nodes", "O(1)")
+        .Tips("nondeterministic_output"),
+    Row("cluster|links", ClusterLinks, 2, kStale, "7.0.0", "",
+        "Get the connections between this node and the others",
+        "O(N) where N is the number of nodes")
+        .Tips("nondeterministic_output"),
+    Row("asking", Asking, 1, kFast, "3.0.0", "",
+        "Sent by cluster clients after an -ASK redirect, which never comes here", "O(1)")
+        .Acl(kAclConnection),
+};
+
+}  // namespace
+
+Rows ClusterSlotRows() { return kClusterSlotRows; }
 
 }  // namespace holdfast::commands

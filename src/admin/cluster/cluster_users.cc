@@ -9,7 +9,8 @@
 #include <vector>
 
 #include "access/acl_rules.h"
-#include "admin/meta_handlers.h"
+#include "admin/cluster/cluster_users.h"
+#include "admin/rows.h"
 #include "admin/services.h"
 #include "base/check.h"
 #include "base/numbers.h"
@@ -210,6 +211,8 @@ uint64_t DeleteUser(ExecContext& ctx, std::string_view name) {
   return ctx.Put(&mark, data::ObjectType::kString, cluster::kUsersMarkValue, Expiry::Clear());
 }
 
+namespace {
+
 void ClusterSetusers(ExecContext& ctx) {
   const std::string_view what = ctx.args[2];
   if (EqualsIgnoreCase(what, "SET") && ctx.args.size() >= 4) return SetOne(ctx);
@@ -218,5 +221,19 @@ void ClusterSetusers(ExecContext& ctx) {
   if (EqualsIgnoreCase(what, "ASK")) return AskIndex(ctx);
   ctx.Error(engine::kSyntaxError);
 }
+
+constexpr Row kClusterUserRows[] = {
+    Row("cluster|setusers", ClusterSetusers, -3, kWrite | kAdmin | kNoscript | kNoMulti | kInternal,
+        "0.1.0",
+        "<SET username rule [rule ...] | DEL username [username ...] | LOAD [username rules "
+        "[username rules ...]] | ASK>",
+        "Change users of the whole cluster; ACL does this by itself",
+        "O(N) where N is the number of rules")
+        .RunsOn(Route::kMeta),
+};
+
+}  // namespace
+
+Rows ClusterUserRows() { return kClusterUserRows; }
 
 }  // namespace holdfast::commands

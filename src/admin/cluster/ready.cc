@@ -15,8 +15,7 @@
 #include <vector>
 
 #include "admin/deferred.h"
-#include "admin/meta_handlers.h"
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "admin/services.h"
 #include "base/numbers.h"
 #include "base/protocol.h"
@@ -144,8 +143,6 @@ class ReadyQuestion final : public std::enable_shared_from_this<ReadyQuestion> {
   std::string fault_;                  // the first error
 };
 
-}  // namespace
-
 void ClusterReady(SessionContext& ctx) {
   const bool needs_all = ctx.args.size() == 3 && EqualsIgnoreCase(ctx.args[2], "ALL");
   if (ctx.args.size() > 2 && !needs_all) return ctx.Error(engine::kSyntaxError);
@@ -179,5 +176,22 @@ void ClusterHasleader(engine::ExecContext& ctx) {
   }
   ctx.reply.Integer(led);
 }
+
+constexpr Row kReadyRows[] = {
+    Row("cluster|ready", ClusterReady, -2,
+        kNoscript | kLoading | kStale | kNoAuth | kNoMulti | kAllowBusy, "0.2.0", "[ALL]",
+        "Find out whether this node should get clients; needs no login",
+        "O(N) where N is the number of partitions")
+        .Tips("nondeterministic_output"),
+    Row("cluster|hasleader", ClusterHasleader, -3, kAdmin | kNoscript | kNoMulti | kInternal,
+        "0.4.0", "partition [partition ...]",
+        "Count the partitions whose leaders the meta group's leader knows; CLUSTER READY asks this",
+        "O(N) where N is the number of partitions")
+        .RunsOn(Route::kMeta),
+};
+
+}  // namespace
+
+Rows ReadyRows() { return kReadyRows; }
 
 }  // namespace holdfast::commands

@@ -7,7 +7,7 @@
 
 #include "admin/client/client_name.h"
 #include "admin/deferred.h"
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "admin/services.h"
 #include "base/numbers.h"
 #include "dispatch/internal_client.h"
@@ -74,8 +74,6 @@ void PassOn(const resp::Reply& result, resp::Writer& reply) {
   result.is_error() ? reply.Error(result.string) : reply.Simple(result.string);
 }
 
-}  // namespace
-
 // REPLICAOF host port | NO ONE
 void Replicaof(SessionContext& ctx) {
   const std::string host(ctx.args[1]);
@@ -99,8 +97,6 @@ void Replicaof(SessionContext& ctx) {
     std::make_shared<SourceQuestion>(deferred, PassOn)->Ask({"FOLLOW", host, port});
   });
 }
-
-namespace {
 
 struct FailoverCall {
   std::string host;  // empty: not named
@@ -144,8 +140,6 @@ bool ParseFailover(SessionContext& ctx, FailoverCall* call) {
   ctx.Error("ERR FORCE would lose what the replica lacks: leave it out, and take a longer TIMEOUT");
   return false;
 }
-
-}  // namespace
 
 // FAILOVER [TO host port] [TIMEOUT ms] | ABORT
 void Failover(SessionContext& ctx) {
@@ -201,8 +195,6 @@ void Replconf(SessionContext& ctx) {
   ctx.reply.Ok();
 }
 
-namespace {
-
 // False, with an error replied, when the client hasn't moved to core 0 (kAtFirstCore), and so can't
 // become a replica.
 bool IsAtFirstCore(SessionContext& ctx) {
@@ -212,8 +204,6 @@ bool IsAtFirstCore(SessionContext& ctx) {
       "replica's: send this on a new one");
   return false;
 }
-
-}  // namespace
 
 // PSYNC history offset [FAILOVER]
 void Psync(SessionContext& ctx) {
@@ -252,5 +242,31 @@ void Sync(SessionContext& ctx) {
   if (const std::string_view why = feeds.WhyNot(); !why.empty()) return ctx.Error(why);
   feeds.Start(&ctx.client);
 }
+
+constexpr Row kReplicaofRows[] = {
+    Row("replicaof", Replicaof, 3, kAdmin | kNoscript | kStale | kNoAsyncLoading | kAsksLeaders,
+        "5.0.0", "host port",
+        "Make the server a replica of another instance, or promote it as master", "O(1)"),
+    Row("slaveof", Replicaof, 3, kAdmin | kNoscript | kStale | kNoAsyncLoading | kAsksLeaders,
+        "1.0.0", "host port",
+        "Make the server a replica of another instance, or promote it as master", "O(1)"),
+    Row("failover", Failover, -1, kAdmin | kNoscript | kStale | kAsksLeaders, "6.2.0",
+        "[TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]",
+        "Start a coordinated failover between this server and one of its replicas", "O(1)")
+        .ListedAfter("replconf"),
+    Row("replconf", Replconf, -1,
+        kAdmin | kNoscript | kLoading | kStale | kAllowBusy | kAtFirstCore, "3.0.0", "",
+        "An internal command for configuring the replication stream", "O(1)"),
+    Row("psync", Psync, -3,
+        kAdmin | kNoscript | kNoAsyncLoading | kNoMulti | kAtFirstCore | kAsksLeaders, "2.8.0", "",
+        "Internal command used for replication", ""),
+    Row("sync", Sync, 1,
+        kAdmin | kNoscript | kNoAsyncLoading | kNoMulti | kAtFirstCore | kAsksLeaders, "1.0.0", "",
+        "Internal command used for replication", ""),
+};
+
+}  // namespace
+
+Rows ReplicaofRows() { return kReplicaofRows; }
 
 }  // namespace holdfast::commands

@@ -7,8 +7,7 @@
 
 #include "admin/deferred.h"
 #include "admin/info/info_report.h"
-#include "admin/meta_handlers.h"
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "base/numbers.h"
 #include "dispatch/internal_client.h"
 #include "partition/partition.h"
@@ -145,8 +144,6 @@ void AskForCopies(SessionContext& ctx, int64_t wanted, int64_t timeout_ms,
   question->Ask();
 }
 
-}  // namespace
-
 // WAIT numreplicas timeout. Its reply comes behind those of all writes before it.
 void Wait(SessionContext& ctx) {
   int64_t replicas;
@@ -203,8 +200,6 @@ void ClusterWait(ExecContext& ctx) {
   ctx.reply.Integer(static_cast<int64_t>(wanted));
 }
 
-namespace {
-
 void ReplyFollows(const data::SourceRecord& source, resp::Writer& reply) {
   const bool copies = source.state == data::SourceRecord::State::kCopying;
   reply.Array(5);
@@ -214,8 +209,6 @@ void ReplyFollows(const data::SourceRecord& source, resp::Writer& reply) {
   reply.Bulk(!source.connected ? "connect" : copies ? "sync" : "connected");
   reply.Integer(static_cast<int64_t>(source.offset));
 }
-
-}  // namespace
 
 // The same as INFO replication shows.
 void Role(SessionContext& ctx) {
@@ -254,5 +247,43 @@ void Readwrite(SessionContext& ctx) {
   ctx.client.readonly = false;
   ctx.reply.Ok();
 }
+
+constexpr Row kReplicationRows[] = {
+    Row("wait", Wait, 3, kBlocking, "3.0.0", "numreplicas timeout",
+        "Wait for the synchronous replication of all the write commands sent in the context of the "
+        "current connection",
+        "O(1)")
+        .Group("generic")
+        .Acl(kAclConnection)
+        .Tips("request_policy:all_shards response_policy:agg_min"),
+    Row("waitaof", Waitaof, 4, kBlocking, "7.2.0", "numlocal numreplicas timeout",
+        "Blocks until all of the preceding write commands sent by the connection are written to "
+        "the append-only file of the master and/or replicas.",
+        "O(1)")
+        .Group("generic")
+        .Acl(kAclConnection)
+        .Tips("request_policy:all_shards response_policy:agg_min"),
+    Row("role", Role, 1, kNoscript | kLoading | kStale | kFast, "2.8.12", "",
+        "Return the role of the instance in the context of replication", "O(1)")
+        .Acl(kAclAdmin | kAclDangerous),
+};
+
+constexpr Row kReadonlyRows[] = {
+    Row("cluster|wait", ClusterWait, -5, kAdmin | kNoscript | kNoMulti | kBlocking, "0.1.0",
+        "partition copies timeout [index]",
+        "Wait until other nodes hold what a partition's log holds", "O(1)")
+        .RunsOn(Route::kPartition),
+    Row("readonly", Readonly, 1, kLoading | kStale | kFast, "3.0.0", "",
+        "Let the node of this connection answer reads of keys that another node leads", "O(1)")
+        .Acl(kAclConnection),
+    Row("readwrite", Readwrite, 1, kLoading | kStale | kFast, "3.0.0", "", "Take READONLY back",
+        "O(1)")
+        .Acl(kAclConnection),
+};
+
+}  // namespace
+
+Rows ReplicationRows() { return kReplicationRows; }
+Rows ReadonlyRows() { return kReadonlyRows; }
 
 }  // namespace holdfast::commands

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "admin/services.h"
 #include "base/check.h"
 #include "cluster/topology.h"
@@ -123,8 +123,6 @@ void ReplySentinel(SessionContext& ctx, const ToldNode& node) {
   fields.Add("voted-leader-epoch", 0);
 }
 
-}  // namespace
-
 void SentinelGetMasterAddrByName(SessionContext& ctx) {
   const Watched watched(ctx);
   if (!IsMasterName(ctx, ctx.args[2]) || watched.master == nullptr) return ctx.reply.NullArray();
@@ -179,5 +177,51 @@ void SentinelCkquorum(SessionContext& ctx) {
             "Not enough available Sentinels to reach the specified quorum for this master. Not "
             "enough available Sentinels to reach the majority and authorize a failover");
 }
+
+constexpr std::string_view kSentinelHelp[] = {
+    "CKQUORUM <master-name>",
+    "    Check whether enough nodes are there to elect a leader.",
+    "GET-MASTER-ADDR-BY-NAME <master-name>",
+    "    Return the ip and port number of the master with that name.",
+    "MASTER <master-name>",
+    "    Show the state and info of the specified master.",
+    "MASTERS",
+    "    Show a list of monitored masters and their state.",
+    "MYID",
+    "    Return the id of this node.",
+    "REPLICAS <master-name>",
+    "    Show a list of replicas for this master and their state.",
+    "SENTINELS <master-name>",
+    "    Show a list of the other nodes and their state.",
+};
+
+constexpr Row kSentinelRows[] = {
+    Container("sentinel", "2.8.4", "A container for Sentinel commands", kSentinelHelp)
+        .Flags(kAdmin),
+    HelpRow("sentinel|help", "6.2.0"),
+    Row("sentinel|get-master-addr-by-name", SentinelGetMasterAddrByName, 3, kAdmin, "2.8.4",
+        "master-name", "Get port and address of the master with the specified name",
+        "O(N) where N is the number of nodes"),
+    Row("sentinel|master", SentinelMaster, 3, kAdmin, "2.8.4", "master-name",
+        "Show the state of the master with the specified name",
+        "O(N) where N is the number of nodes"),
+    Row("sentinel|masters", SentinelMasters, 2, kAdmin, "2.8.4", "",
+        "List the masters, of which there is one", "O(N) where N is the number of nodes"),
+    Row("sentinel|replicas", SentinelReplicas, 3, kAdmin, "5.0.0", "master-name",
+        "List the nodes that follow the master", "O(N) where N is the number of nodes"),
+    Row("sentinel|slaves", SentinelReplicas, 3, kAdmin, "2.8.0", "master-name",
+        "List the nodes that follow the master; the older name of REPLICAS",
+        "O(N) where N is the number of nodes"),
+    Row("sentinel|sentinels", SentinelSentinels, 3, kAdmin, "2.8.4", "master-name",
+        "List the other nodes, each of which answers as a Sentinel",
+        "O(N) where N is the number of nodes"),
+    Row("sentinel|ckquorum", SentinelCkquorum, 3, kAdmin, "2.8.4", "master-name",
+        "Check whether enough nodes are there to elect a leader",
+        "O(N) where N is the number of nodes"),
+};
+
+}  // namespace
+
+Rows SentinelRows() { return kSentinelRows; }
 
 }  // namespace holdfast::commands

@@ -5,7 +5,7 @@
 
 #include "admin/command/command_flags.h"
 #include "admin/command/command_lookup.h"
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "base/check.h"
 #include "base/glob.h"
 #include "base/numbers.h"
@@ -246,6 +246,8 @@ const Command* LookUp(const engine::CommandTable& table, engine::Args* request) 
   return table.FindSubcommand(*command, (*request)[1]);
 }
 
+namespace {
+
 void CommandAll(SessionContext& ctx) {
   const auto commands = ctx.core.engine().commands().commands();
   ctx.reply.Array(commands.size());
@@ -292,5 +294,61 @@ void CommandList(SessionContext& ctx) {
 void CommandGetkeys(SessionContext& ctx) { WriteKeys(ctx, false); }
 
 void CommandGetkeysandflags(SessionContext& ctx) { WriteKeys(ctx, true); }
+
+constexpr std::string_view kCommandHelp[] = {
+    "(no subcommand)",
+    "    Return details about all Redis commands.",
+    "COUNT",
+    "    Return the total number of commands in this Redis server.",
+    "LIST",
+    "    Return a list of all commands in this Redis server.",
+    "INFO [<command-name> ...]",
+    "    Return details about multiple Redis commands.",
+    "    If no command names are given, documentation details for all",
+    "    commands are returned.",
+    "DOCS [<command-name> ...]",
+    "    Return documentation details about multiple Redis commands.",
+    "    If no command names are given, documentation details for all",
+    "    commands are returned.",
+    "GETKEYS <full-command>",
+    "    Return the keys from a full Redis command.",
+    "GETKEYSANDFLAGS <full-command>",
+    "    Return the keys and the access flags from a full Redis command.",
+};
+
+constexpr Row kCommandRows[] = {
+    Row("command", CommandAll, -1, kLoading | kStale, "2.8.13", "",
+        "Get array of Redis command details", "O(N) where N is the total number of Redis commands")
+        .Help(kCommandHelp)
+        .Acl(kAclConnection)
+        .Tips("nondeterministic_output_order"),
+    HelpRow("command|help", "5.0.0").Acl(kAclConnection),
+    Row("command|count", CommandCount, 2, kLoading | kStale, "2.8.13", "",
+        "Get total number of Redis commands", "O(1)")
+        .Acl(kAclConnection),
+    Row("command|info", CommandInfo, -2, kLoading | kStale, "2.8.13",
+        "[command-name [command-name ...]]",
+        "Get array of specific Redis command details, or all when no argument is given.",
+        "O(N) where N is the number of commands to look up")
+        .Acl(kAclConnection)
+        .Tips("nondeterministic_output_order"),
+    Row("command|list", CommandList, -2, kLoading | kStale, "7.0.0",
+        "[FILTERBY <MODULE module-name | ACLCAT category | PATTERN pattern>]",
+        "Get an array of Redis command names", "O(N) where N is the total number of Redis commands")
+        .Acl(kAclConnection)
+        .Tips("nondeterministic_output_order"),
+    Row("command|getkeys", CommandGetkeys, -4, kLoading | kStale, "2.8.13", "",
+        "Extract keys given a full Redis command",
+        "O(N) where N is the number of arguments to the command")
+        .Acl(kAclConnection),
+    Row("command|getkeysandflags", CommandGetkeysandflags, -4, kLoading | kStale, "7.0.0", "",
+        "Extract keys and access flags given a full Redis command",
+        "O(N) where N is the number of arguments to the command")
+        .Acl(kAclConnection),
+};
+
+}  // namespace
+
+Rows CommandRows() { return kCommandRows; }
 
 }  // namespace holdfast::commands

@@ -4,7 +4,7 @@
 
 #include "admin/command/command_lookup.h"
 #include "admin/command/syntax.h"
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "dispatch/session_context.h"
 #include "engine/engine.h"
 
@@ -86,8 +86,6 @@ void WriteDocs(const Command& command, Writer& reply) {
   reply.MapAt(mark, fields);
 }
 
-}  // namespace
-
 void CommandDocs(SessionContext& ctx) {
   const engine::CommandTable& table = ctx.core.engine().commands();
   std::vector<const Command*> wanted;
@@ -106,5 +104,17 @@ void CommandDocs(SessionContext& ctx) {
     if (ctx.ReplyTooLong(begin)) return;
   }
 }
+
+constexpr Row kCommandDocRows[] = {
+    Row("command|docs", CommandDocs, -2, kLoading | kStale, "7.0.0",
+        "[command-name [command-name ...]]", "Get array of specific Redis command documentation",
+        "O(N) where N is the number of commands to look up")
+        .Acl(kAclConnection)
+        .Tips("nondeterministic_output_order"),
+};
+
+}  // namespace
+
+Rows CommandDocRows() { return kCommandDocRows; }
 
 }  // namespace holdfast::commands

@@ -1,4 +1,4 @@
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "base/numbers.h"
 #include "dispatch/session_context.h"
 #include "engine/engine.h"

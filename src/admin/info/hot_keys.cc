@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "admin/deferred.h"
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "base/numbers.h"
 #include "base/rng.h"
 
@@ -199,8 +199,6 @@ std::bitset<kSlots> ServedSlots(const engine::Engine& engine) {
 
 bool IsActive(Core& core) { return core.hot_keys() != nullptr && core.hot_keys()->active(); }
 
-}  // namespace
-
 void HotkeysStart(SessionContext& ctx) {
   HotKeys::Options options;
   int64_t duration_s = 0;
@@ -257,5 +255,39 @@ void HotkeysGet(SessionContext& ctx) {
         WriteReport(all, all.options.slots.value_or(ServedSlots(*engine)), reply);
       });
 }
+
+constexpr std::string_view kHotkeysHelp[] = {
+    "GET",
+    "    Return the keys that took most, of those that this node leads.",
+    "RESET",
+    "    Forget them.",
+    "START METRICS <count> [CPU] [NET] [COUNT <k>] [DURATION <seconds>] [SAMPLE <ratio>]",
+    "      [SLOTS <count> <slot> ...]",
+    "    Begin to look for them.",
+    "STOP",
+    "    End it.",
+};
+
+constexpr Row kHotKeyRows[] = {
+    Container("hotkeys", "8.6.0",
+              "A container for commands that find the keys which take most time and bytes",
+              kHotkeysHelp),
+    HelpRow("hotkeys|help", "8.6.0"),
+    Row("hotkeys|start", HotkeysStart, -2, kAdmin | kNoscript, "8.6.0",
+        "METRICS count [CPU] [NET] [COUNT k] [DURATION seconds] [SAMPLE ratio] [SLOTS count slot "
+        "[slot ...]]",
+        "Begins to look for the keys that take most time and bytes", "O(1)"),
+    Row("hotkeys|stop", HotkeysStop, 2, kAdmin | kNoscript, "8.6.0", "",
+        "Ends it; what was found stays", "O(1)"),
+    Row("hotkeys|reset", HotkeysReset, 2, kAdmin | kNoscript, "8.6.0", "", "Forgets what was found",
+        "O(1)"),
+    Row("hotkeys|get", HotkeysGet, 2, kAdmin | kNoscript, "8.6.0", "",
+        "Returns which keys have taken most time and bytes since HOTKEYS START",
+        "O(K) where K is the number of hotkeys returned."),
+};
+
+}  // namespace
+
+Rows HotKeyRows() { return kHotKeyRows; }
 
 }  // namespace holdfast::commands

@@ -9,7 +9,7 @@
 #include "admin/deferred.h"
 #include "admin/info/info_rows.h"
 #include "admin/info/info_sections.h"
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "base/check.h"
 #include "base/numbers.h"
 
@@ -83,6 +83,8 @@ std::vector<std::string_view> SectionsFor(const std::vector<std::string>& wanted
   return sections;
 }
 
+namespace {
+
 void Info(engine::SessionContext& ctx) {
   const std::vector<std::string> wanted(ctx.args.begin() + 1, ctx.args.end());
   const std::vector<std::string_view> sections = SectionsFor(wanted);
@@ -107,5 +109,16 @@ void Info(engine::SessionContext& ctx) {
         reply.Verbatim("txt", text);
       });
 }
+
+constexpr Row kInfoCommandRows[] = {
+    Row("info", Info, -1, kLoading | kStale, "1.0.0", "[section [section ...]]",
+        "Get information and statistics about the server", "O(1)")
+        .Acl(kAclDangerous)
+        .Tips("nondeterministic_output request_policy:all_shards response_policy:special"),
+};
+
+}  // namespace
+
+Rows InfoCommandRows() { return kInfoCommandRows; }
 
 }  // namespace holdfast::commands

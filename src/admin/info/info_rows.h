@@ -67,15 +67,15 @@ enum class MetricType : uint8_t { kNone, kGauge, kCounter };
 
 // `Of`: what the figure is one of: the node, or a partition.
 template <typename Of>
-struct Row {
+struct FigureRow {
   std::string_view field;  // in INFO; empty: it has none, or several lines
   InfoValue (*get)(const Of&);
   MetricType type = MetricType::kNone;  // kNone: /metrics hasn't got it
   std::string_view metric = {};
   std::string_view meaning = {};
 };
-using InfoRow = Row<InfoContext>;
-using PartitionRow = Row<PartitionReport>;
+using InfoRow = FigureRow<InfoContext>;
+using PartitionRow = FigureRow<PartitionReport>;
 
 // ---- Where most rows get theirs from.
 inline InfoValue Zero(const InfoContext&) { return uint64_t{0}; }

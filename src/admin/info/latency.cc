@@ -9,7 +9,7 @@
 #include "admin/deferred.h"
 #include "admin/info/info_report.h"
 #include "admin/info/latency_report.h"
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "base/log.h"
 
 namespace holdfast::commands {
@@ -68,8 +68,6 @@ std::vector<uint32_t> WantedRows(const engine::CommandTable& table, engine::Args
   }
   return {ids.begin(), ids.end()};
 }
-
-}  // namespace
 
 void LatencyLatest(SessionContext& ctx) {
   GatherEvents(ctx, [](const LatencyEvents& events, resp::Writer& reply) {
@@ -162,5 +160,53 @@ void LatencyHistogram(SessionContext& ctx) {
         reply.MapAt(mark, shown);
       });
 }
+
+constexpr std::string_view kLatencyHelp[] = {
+    "DOCTOR",
+    "    Return a human readable latency analysis report.",
+    "GRAPH <event>",
+    "    Return an ASCII latency graph for the <event> class.",
+    "HISTORY <event>",
+    "    Return time-latency samples for the <event> class.",
+    "LATEST",
+    "    Return the latest latency samples for all events.",
+    "RESET [<event> ...]",
+    "    Reset latency data of one or more <event> classes.",
+    "    (default: reset all data for all event classes)",
+    "HISTOGRAM [COMMAND ...]",
+    "    Return a cumulative distribution of latencies in the format of a histogram for the "
+    "specified command names.",
+    "    If no commands are specified then all histograms are replied.",
+};
+
+constexpr Row kLatencyRows[] = {
+    Container("latency", "2.8.13", "A container for latency diagnostics commands", kLatencyHelp),
+    Row("latency|help", ContainerHelp, 2, kLoading | kStale, "2.8.13", "",
+        "Show helpful text about the different subcommands.", "O(1)"),
+    Row("latency|latest", LatencyLatest, 2, kAdmin | kNoscript | kLoading | kStale, "2.8.13", "",
+        "Return the latest latency samples for all events.", "O(1)")
+        .Tips("nondeterministic_output request_policy:all_nodes response_policy:special"),
+    Row("latency|history", LatencyHistory, 3, kAdmin | kNoscript | kLoading | kStale, "2.8.13",
+        "event", "Return timestamp-latency samples for the event.", "O(1)")
+        .Tips("nondeterministic_output request_policy:all_nodes response_policy:special"),
+    Row("latency|reset", LatencyReset, -2, kAdmin | kNoscript | kLoading | kStale, "2.8.13",
+        "[event [event ...]]", "Reset latency data for one or more events.", "O(1)")
+        .Tips("request_policy:all_nodes response_policy:all_succeeded"),
+    Row("latency|graph", LatencyGraph, 3, kAdmin | kNoscript | kLoading | kStale, "2.8.13", "event",
+        "Return a latency graph for the event.", "O(1)")
+        .Tips("nondeterministic_output request_policy:all_nodes response_policy:special"),
+    Row("latency|doctor", LatencyDoctor, 2, kAdmin | kNoscript | kLoading | kStale, "2.8.13", "",
+        "Return a human readable latency analysis report.", "O(1)")
+        .Tips("nondeterministic_output request_policy:all_nodes response_policy:special"),
+    Row("latency|histogram", LatencyHistogram, -2, kAdmin | kNoscript | kLoading | kStale, "7.0.0",
+        "[command [command ...]]",
+        "Return the cumulative distribution of latencies of a subset of commands or all.",
+        "O(N) where N is the number of commands with latency information being retrieved.")
+        .Tips("nondeterministic_output request_policy:all_nodes response_policy:special"),
+};
+
+}  // namespace
+
+Rows LatencyRows() { return kLatencyRows; }
 
 }  // namespace holdfast::commands

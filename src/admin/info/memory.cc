@@ -5,7 +5,7 @@
 
 #include "admin/deferred.h"
 #include "admin/info/info_report.h"
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/numbers.h"
@@ -156,8 +156,6 @@ std::string Diagnose(const engine::Engine& engine, const engine::Config& config,
                           : "What looks unusual about this node's memory:\n\n" + findings;
 }
 
-}  // namespace
-
 void MemoryStats(SessionContext& ctx) {
   engine::Engine* engine = &ctx.core.engine();
   GatherReply<CoreReport>(
@@ -189,5 +187,38 @@ void MemoryPurge(SessionContext& ctx) {
     ctx.Error("ERR Error purging dirty pages");
   }
 }
+
+constexpr std::string_view kMemoryHelp[] = {
+    "DOCTOR",
+    "    Return memory problems reports.",
+    "MALLOC-STATS",
+    "    Return internal statistics report from the memory allocator.",
+    "PURGE",
+    "    Attempt to purge dirty pages for reclamation by the allocator.",
+    "STATS",
+    "    Return information about the memory usage of the server.",
+    "USAGE <key> [SAMPLES <count>]",
+    "    Return memory in bytes used by <key> and its value. Nested values are",
+    "    sampled up to <count> times (default: 5, 0 means sample all).",
+};
+
+constexpr Row kMemoryRows[] = {
+    Container("memory", "4.0.0", "A container for memory diagnostics commands", kMemoryHelp),
+    HelpRow("memory|help", "4.0.0"),
+    Row("memory|stats", MemoryStats, 2, 0, "4.0.0", "", "Show memory usage details", "O(1)")
+        .Tips("nondeterministic_output request_policy:all_shards response_policy:special"),
+    Row("memory|doctor", MemoryDoctor, 2, 0, "4.0.0", "", "Outputs memory problems report", "O(1)")
+        .Tips("nondeterministic_output request_policy:all_shards response_policy:special"),
+    Row("memory|malloc-stats", MemoryMallocStats, 2, 0, "4.0.0", "",
+        "Show allocator internal stats", "Depends on how much memory is allocated, could be slow")
+        .Tips("nondeterministic_output request_policy:all_shards response_policy:special"),
+    Row("memory|purge", MemoryPurge, 2, 0, "4.0.0", "", "Ask the allocator to release memory",
+        "Depends on how much memory is allocated, could be slow")
+        .Tips("request_policy:all_shards response_policy:all_succeeded"),
+};
+
+}  // namespace
+
+Rows MemoryRows() { return kMemoryRows; }
 
 }  // namespace holdfast::commands

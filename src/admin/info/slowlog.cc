@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "admin/deferred.h"
-#include "admin/server_handlers.h"
+#include "admin/rows.h"
 
 namespace holdfast::commands {
 namespace {
@@ -30,8 +30,6 @@ void WriteEntry(const SlowEntry& entry, resp::Writer& reply) {
   reply.Bulk(entry.client_address);
   reply.Bulk(entry.client_name);
 }
-
-}  // namespace
 
 void SlowlogGet(SessionContext& ctx) {
   int64_t wanted = 10;
@@ -79,5 +77,36 @@ void SlowlogLen(SessionContext& ctx) {
 void SlowlogReset(SessionContext& ctx) {
   OnAllCores(ctx, [](Core& core) { core.slowlog().Reset(); });
 }
+
+constexpr std::string_view kSlowlogHelp[] = {
+    "GET [<count>]",
+    "    Return top <count> entries from the slowlog (default: 10, -1 mean all).",
+    "    Entries are made of:",
+    "    id, timestamp, time in microseconds, arguments array, client IP and port,",
+    "    client name",
+    "LEN",
+    "    Return the length of the slowlog.",
+    "RESET",
+    "    Reset the slowlog.",
+};
+
+constexpr Row kSlowlogRows[] = {
+    Container("slowlog", "2.2.12", "A container for slow log commands", kSlowlogHelp),
+    HelpRow("slowlog|help", "6.2.0"),
+    Row("slowlog|get", SlowlogGet, -2, kAdmin | kLoading | kStale, "2.2.12", "[count]",
+        "Get the slow log's entries", "O(N) where N is the number of entries returned")
+        .Tips("request_policy:all_nodes nondeterministic_output"),
+    Row("slowlog|len", SlowlogLen, 2, kAdmin | kLoading | kStale, "2.2.12", "",
+        "Get the slow log's length", "O(1)")
+        .Tips("request_policy:all_nodes response_policy:agg_sum nondeterministic_output"),
+    Row("slowlog|reset", SlowlogReset, 2, kAdmin | kLoading | kStale, "2.2.12", "",
+        "Clear all entries from the slow log",
+        "O(N) where N is the number of entries in the slowlog")
+        .Tips("request_policy:all_nodes response_policy:all_succeeded"),
+};
+
+}  // namespace
+
+Rows SlowlogRows() { return kSlowlogRows; }
 
 }  // namespace holdfast::commands

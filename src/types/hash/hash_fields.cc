@@ -4,9 +4,9 @@
 
 #include "base/numbers.h"
 #include "types/element_times.h"
-#include "types/handlers.h"
 #include "types/hash/hash_change.h"
 #include "types/options.h"
+#include "types/rows.h"
 
 namespace holdfast::commands {
 namespace {
@@ -137,8 +137,6 @@ void SetAndExpire(ExecContext& ctx, Key* key, engine::Args pairs) {
   if (!*key) ctx.Notify(*key, engine::kGenericEvents, "del");
 }
 
-}  // namespace
-
 void Hexpire(ExecContext& ctx) { ExpireFields(ctx, true, true); }
 void Hpexpire(ExecContext& ctx) { ExpireFields(ctx, true, false); }
 void Hexpireat(ExecContext& ctx) { ExpireFields(ctx, false, true); }
@@ -213,5 +211,65 @@ void Hgetdel(ExecContext& ctx) {
   }
   change.Emit("hdel");
 }
+
+constexpr Row kHashFieldRows[] = {
+    Row("hexpire", Hexpire, -6, kWrite | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "7.4.0",
+        "key seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
+        "Set expiry for hash field using relative time to expire (seconds)",
+        "O(N) where N is the number of specified fields"),
+    Row("hpexpire", Hpexpire, -6, kWrite | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "7.4.0",
+        "key milliseconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
+        "Set expiry for hash field using relative time to expire (milliseconds)",
+        "O(N) where N is the number of specified fields"),
+    Row("hexpireat", Hexpireat, -6, kWrite | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "7.4.0",
+        "key unix-time-seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
+        "Set expiry for hash field using an absolute Unix timestamp (seconds)",
+        "O(N) where N is the number of specified fields"),
+    Row("hpexpireat", Hpexpireat, -6, kWrite | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "7.4.0",
+        "key unix-time-milliseconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
+        "Set expiry for hash field using an absolute Unix timestamp (milliseconds)",
+        "O(N) where N is the number of specified fields"),
+    Row("httl", Httl, -5, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "7.4.0",
+        "key FIELDS numfields field [field ...]", "Returns the TTL in seconds of a hash field.",
+        "O(N) where N is the number of specified fields")
+        .Tips("nondeterministic_output"),
+    Row("hpttl", Hpttl, -5, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "7.4.0",
+        "key FIELDS numfields field [field ...]",
+        "Returns the TTL in milliseconds of a hash field.",
+        "O(N) where N is the number of specified fields")
+        .Tips("nondeterministic_output"),
+    Row("hexpiretime", Hexpiretime, -5, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "7.4.0",
+        "key FIELDS numfields field [field ...]",
+        "Returns the expiration time of a hash field as a Unix timestamp, in seconds.",
+        "O(N) where N is the number of specified fields"),
+    Row("hpexpiretime", Hpexpiretime, -5, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "7.4.0",
+        "key FIELDS numfields field [field ...]",
+        "Returns the expiration time of a hash field as a Unix timestamp, in msec.",
+        "O(N) where N is the number of specified fields"),
+    Row("hpersist", Hpersist, -5, kWrite | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "7.4.0",
+        "key FIELDS numfields field [field ...]",
+        "Removes the expiration time for each specified field",
+        "O(N) where N is the number of specified fields"),
+    Row("hgetex", Hgetex, -5, kWrite | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate), "8.0.0",
+        "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds "
+        "| PERSIST] FIELDS numfields field [field ...]",
+        "Get the value of one or more fields of a given hash key, and optionally set their "
+        "expiration.",
+        "O(N) where N is the number of specified fields"),
+    Row("hsetex", Hsetex, -6, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "8.0.0",
+        "key [FNX | FXX] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT "
+        "unix-time-milliseconds | KEEPTTL] FIELDS numfields field value [field value ...]",
+        "Set the value of one or more fields of a given hash key, and optionally set their "
+        "expiration.",
+        "O(N) where N is the number of fields being set."),
+    Row("hgetdel", Hgetdel, -5, kWrite | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "8.0.0",
+        "key FIELDS numfields field [field ...]",
+        "Returns the value of a field and deletes it from the hash.",
+        "O(N) where N is the number of specified fields"),
+};
+
+}  // namespace
+
+Rows HashFieldRows() { return kHashFieldRows; }
 
 }  // namespace holdfast::commands

@@ -7,10 +7,10 @@
 #include "base/numbers.h"
 #include "data/objects/hash_object.h"
 #include "partition/partition.h"
-#include "types/handlers.h"
 #include "types/hash/hash_change.h"
 #include "types/options.h"
 #include "types/random_picks.h"
+#include "types/rows.h"
 
 namespace holdfast::commands {
 namespace {
@@ -69,8 +69,6 @@ void ReplyAll(ExecContext& ctx, Part part) {
 }
 
 using Field = std::pair<std::string_view, std::string_view>;
-
-}  // namespace
 
 void Hset(ExecContext& ctx) {
   int64_t added;
@@ -288,5 +286,60 @@ void Hrandfield(ExecContext& ctx) {
         if (with_values) ctx.reply.Bulk(field.second);
       });
 }
+
+constexpr Row kHashRows[] = {
+    Row("hset", Hset, -4, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "2.0.0",
+        "key field value [field value ...]", "Set the string value of a hash field",
+        "O(1) for each field/value pair added, so O(N) to add N field/value pairs when the command "
+        "is called with multiple field/value pairs."),
+    Row("hmset", Hmset, -4, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "2.0.0",
+        "key field value [field value ...]", "Set multiple hash fields to multiple values",
+        "O(N) where N is the number of fields being set."),
+    Row("hsetnx", Hsetnx, 4, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyInsert), "2.0.0",
+        "key field value", "Set the value of a hash field, only if the field does not exist",
+        "O(1)"),
+    Row("hget", Hget, 3, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "2.0.0", "key field",
+        "Get the value of a hash field", "O(1)"),
+    Row("hmget", Hmget, -3, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "2.0.0",
+        "key field [field ...]", "Get the values of all the given hash fields",
+        "O(N) where N is the number of fields being requested."),
+    Row("hgetall", Hgetall, 2, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "2.0.0", "key",
+        "Get all the fields and values in a hash", "O(N) where N is the size of the hash."),
+    Row("hkeys", Hkeys, 2, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "2.0.0", "key",
+        "Get all the fields in a hash", "O(N) where N is the size of the hash."),
+    Row("hvals", Hvals, 2, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "2.0.0", "key",
+        "Get all the values in a hash", "O(N) where N is the size of the hash."),
+    Row("hlen", Hlen, 2, kReadonly | kFast, KeyAt(1, kKeyRo), "2.0.0", "key",
+        "Get the number of fields in a hash", "O(1)"),
+    Row("hexists", Hexists, 3, kReadonly | kFast, KeyAt(1, kKeyRo), "2.0.0", "key field",
+        "Determine if a hash field exists", "O(1)"),
+    Row("hstrlen", Hstrlen, 3, kReadonly | kFast, KeyAt(1, kKeyRo), "3.2.0", "key field",
+        "Get the length of the value of a hash field", "O(1)"),
+    Row("himport|set", HimportSet, -5, kWrite | kDenyOom | kNoscript, KeyAt(2, kKeyOw | kKeyUpdate),
+        "8.10.0", "key fieldset-name value [value ...]",
+        "Makes a hash of the fields of a fieldset and of these values",
+        "O(N) where N is the number of fields in the fieldset."),
+    Row("hdel", Hdel, -3, kWrite | kFast, KeyAt(1, kKeyRw | kKeyDelete), "2.0.0",
+        "key field [field ...]", "Delete one or more hash fields",
+        "O(N) where N is the number of fields to be removed."),
+    Row("hincrby", Hincrby, 4, kWrite | kDenyOom | kFast,
+        KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate), "2.0.0", "key field increment",
+        "Increment the integer value of a hash field by the given number", "O(1)"),
+    Row("hincrbyfloat", Hincrbyfloat, 4, kWrite | kDenyOom | kFast,
+        KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate), "2.6.0", "key field increment",
+        "Increment the float value of a hash field by the given amount", "O(1)"),
+    Row("hscan", Hscan, -3, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "2.8.0",
+        "key cursor [MATCH pattern] [COUNT count] [NOVALUES]",
+        "Incrementally iterate hash fields and associated values",
+        "O(1) for every call. O(N) for a complete iteration, including enough command calls for "
+        "the cursor to return back to 0. N is the number of elements inside the collection."),
+    Row("hrandfield", Hrandfield, -2, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "6.2.0",
+        "key [count [WITHVALUES]]", "Get one or multiple random fields from a hash",
+        "O(N) where N is the number of fields returned"),
+};
+
+}  // namespace
+
+Rows HashRows() { return kHashRows; }
 
 }  // namespace holdfast::commands

@@ -2,7 +2,7 @@
 #include "base/numbers.h"
 #include "base/protocol.h"
 #include "partition/context.h"
-#include "types/handlers.h"
+#include "types/rows.h"
 
 namespace holdfast::commands {
 namespace {
@@ -25,8 +25,6 @@ void SetBlessing(ExecContext& ctx, bool blessed) {
   ctx.reply.Integer(changes ? 1 : 0);
 }
 
-}  // namespace
-
 void BlessSet(ExecContext& ctx) { SetBlessing(ctx, true); }
 void BlessClear(ExecContext& ctx) { SetBlessing(ctx, false); }
 
@@ -37,5 +35,37 @@ void BlessGet(ExecContext& ctx) {
   ctx.reply.Array(blessed ? 1 : 0);
   if (blessed) ctx.reply.Bulk("NO-EVICT");
 }
+
+constexpr std::string_view kBlessHelp[] = {
+    "CLEAR <key> NO-EVICT",
+    "    Let the key be evicted again.",
+    "GET <key>",
+    "    Return what protects the key.",
+    "SCAN <cursor> NO-EVICT [COUNT <count>]",
+    "    Iterate the keys that are protected.",
+    "SET <key> NO-EVICT",
+    "    Protect the key from eviction.",
+};
+
+constexpr Row kBlessRows[] = {
+    Container("bless", "8.12.0", "A container for commands that protect keys from eviction",
+              kBlessHelp),
+    HelpRow("bless|help", "8.12.0").Acl(0),
+    Row("bless|set", BlessSet, 4, kWrite | kDenyOom | kFast, KeyAt(2, kKeyRw | kKeyUpdate),
+        "8.12.0", "key NO-EVICT", "Protects a key from eviction", "O(1)")
+        .Values(ValueUse::kNever)
+        .Acl(kAclDangerous),
+    Row("bless|clear", BlessClear, 4, kWrite | kFast, KeyAt(2, kKeyRw | kKeyUpdate), "8.12.0",
+        "key NO-EVICT", "Lets a key be evicted again", "O(1)")
+        .Values(ValueUse::kNever)
+        .Acl(kAclDangerous),
+    Row("bless|get", BlessGet, 3, kReadonly | kFast, KeyAt(2, kKeyRo), "8.12.0", "key",
+        "Returns what protects a key", "O(1)")
+        .Values(ValueUse::kNever),
+};
+
+}  // namespace
+
+Rows BlessRows() { return kBlessRows; }
 
 }  // namespace holdfast::commands

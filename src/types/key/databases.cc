@@ -11,10 +11,10 @@
 #include "base/text_arena.h"
 #include "partition/context.h"
 #include "partition/partition.h"
-#include "types/handlers.h"
 #include "types/key/histories.h"
 #include "types/key/keys.h"
 #include "types/options.h"
+#include "types/rows.h"
 
 namespace holdfast::commands {
 namespace {
@@ -177,8 +177,6 @@ void ScanKeys(ExecContext& ctx, uint64_t cursor, int64_t count,
   ReplyNames(ctx, names);
   walk.DeleteExpired();
 }
-
-}  // namespace
 
 void Scan(ExecContext& ctx) {
   uint64_t cursor;
@@ -349,5 +347,69 @@ void Swapdb(ExecContext& ctx) {
   }
   ctx.reply.Ok();
 }
+
+constexpr Row kDatabaseRows[] = {
+    Row("scan", Scan, -2, kReadonly, "2.8.0", "cursor [MATCH pattern] [COUNT count] [TYPE type]",
+        "Incrementally iterate the keys space",
+        "O(1) for every call. O(N) for a complete iteration, including enough command calls for "
+        "the cursor to return back to 0. N is the number of elements inside the collection.")
+        .RunsOn(Route::kByCursor)
+        .Tips("nondeterministic_output request_policy:special"),
+    Row("bless|scan", BlessScan, -4, kReadonly, "8.12.0", "cursor NO-EVICT [COUNT count]",
+        "Incrementally iterates the keys that are protected",
+        "O(1) for every call. O(N) for a complete iteration, where N is the number of keys.")
+        .RunsOn(Route::kByCursor)
+        .Tips("nondeterministic_output request_policy:special response_policy:special"),
+    Row("keys", Keys, 2, kReadonly, "1.0.0", "pattern", "Find all keys matching the given pattern",
+        "O(N) with N being the number of keys in the database, under the assumption that the key "
+        "names in the database and the given pattern have limited length.")
+        .RunsOn(Route::kEveryPartition, Merge::kConcatArrays)
+        .Acl(kAclKeyspace | kAclDangerous)
+        .Tips("request_policy:all_shards nondeterministic_output_order"),
+    Row("randomkey", Randomkey, 1, kReadonly, "1.0.0", "", "Return a random key from the keyspace",
+        "O(1)")
+        .RunsOn(Route::kEveryPartition, Merge::kFirstNonNil)
+        .Values(ValueUse::kNever)
+        .Tips("request_policy:all_shards nondeterministic_output"),
+    Row("dbsize", Dbsize, 1, kReadonly | kFast, "1.0.0", "",
+        "Return the number of keys in the selected database", "O(1)")
+        .RunsOn(Route::kEveryPartition, Merge::kSumIntegers)
+        .Group("server")
+        .Tips("request_policy:all_shards response_policy:agg_sum"),
+    Row("cluster|countkeysinslot", ClusterCountkeysinslot, 3, kStale, "3.0.0", "slot",
+        "Return the number of keys in the specified hash slot, in the selected database", "O(1)")
+        .RunsOn(Route::kSlot),
+    Row("cluster|getkeysinslot", ClusterGetkeysinslot, 4, kStale, "3.0.0", "slot count",
+        "Return key names in the specified hash slot, in the selected database",
+        "O(N) where N is the number of requested keys")
+        .RunsOn(Route::kSlot)
+        .Tips("nondeterministic_output"),
+    Row("flushdb", Flushdb, -1, kWrite, "1.0.0", "[ASYNC | SYNC | MEMORY [IFEMPTY] | DISK]",
+        "Remove all keys from the current database",
+        "O(N) where N is the number of keys in the selected database")
+        .RunsOn(Route::kEveryPartition, Merge::kFirstOk)
+        .RunsInEach()
+        .Group("server")
+        .Acl(kAclKeyspace | kAclDangerous)
+        .Tips("request_policy:all_shards response_policy:all_succeeded"),
+    Row("flushall", Flushall, -1, kWrite, "1.0.0", "[ASYNC | SYNC]",
+        "Remove all keys from all databases",
+        "O(N) where N is the total number of keys in all databases")
+        .RunsOn(Route::kEveryPartition, Merge::kFirstOk)
+        .RunsInEach()
+        .Group("server")
+        .Acl(kAclKeyspace | kAclDangerous)
+        .Tips("request_policy:all_shards response_policy:all_succeeded"),
+    Row("swapdb", Swapdb, 3, kWrite | kFast, "4.0.0", "index1 index2", "Swaps two Redis databases",
+        "O(N) where N is the count of clients watching or blocking on keys from both databases.")
+        .RunsOn(Route::kEveryPartition, Merge::kFirstOk)
+        .RunsInEach()
+        .Group("server")
+        .Acl(kAclKeyspace | kAclDangerous),
+};
+
+}  // namespace
+
+Rows DatabaseRows() { return kDatabaseRows; }
 
 }  // namespace holdfast::commands

@@ -2,8 +2,8 @@
 #include "base/log.h"
 #include "partition/partition.h"
 #include "rdb/dump.h"
-#include "types/handlers.h"
 #include "types/key/object.h"
+#include "types/rows.h"
 
 namespace holdfast::commands {
 

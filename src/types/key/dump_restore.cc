@@ -9,9 +9,9 @@
 #include "partition/context.h"
 #include "rdb/dump.h"
 #include "types/element_times.h"
-#include "types/handlers.h"
 #include "types/key/object.h"
 #include "types/options.h"
+#include "types/rows.h"
 #include "types/whole_collection.h"
 
 namespace holdfast::commands {
@@ -95,8 +95,6 @@ bool ReadPayload(ExecContext& ctx, data::DumpedValue* dumped) {
   return false;
 }
 
-}  // namespace
-
 void Dump(ExecContext& ctx) {
   const Key key = ctx.FindForRead(ctx.args[1]);
   if (!IsNotLock(ctx, key)) return;
@@ -154,5 +152,27 @@ void Restore(ExecContext& ctx) {
   if (options.idle_s >= 0) SetIdleSeconds(ctx, key, options.idle_s);
   if (options.frequency >= 0) SetFrequency(ctx, key, static_cast<uint8_t>(options.frequency));
 }
+
+constexpr Row kDumpRestoreRows[] = {
+    Row("dump", Dump, 2, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "2.6.0", "key",
+        "Return a serialized version of the value stored at the specified key.",
+        "O(1) to access the key and additional O(N*M) to serialize it, where N is the number of "
+        "Redis objects composing the value and M their average size. For small string values the "
+        "time complexity is thus O(1)+O(1*M) where M is small, so simply O(1).")
+        .Tips("nondeterministic_output"),
+    Row("restore", Restore, -4, kWrite | kDenyOom, KeyAt(1, kKeyOw | kKeyUpdate), "2.6.0",
+        "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]",
+        "Create a key using the provided serialized value, previously obtained using DUMP.",
+        "O(1) to create the new key and additional O(N*M) to reconstruct the serialized value, "
+        "where N is the number of Redis objects composing the value and M their average size. For "
+        "small string values the time complexity is thus O(1)+O(1*M) where M is small, so simply "
+        "O(1). However for sorted set values the complexity is O(N*M*log(N)) because inserting "
+        "values into sorted sets is O(log(N)).")
+        .Acl(kAclKeyspace | kAclDangerous),
+};
+
+}  // namespace
+
+Rows DumpRestoreRows() { return kDumpRestoreRows; }
 
 }  // namespace holdfast::commands

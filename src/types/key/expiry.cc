@@ -5,8 +5,8 @@
 
 #include "base/numbers.h"
 #include "partition/context.h"
-#include "types/handlers.h"
 #include "types/options.h"
+#include "types/rows.h"
 
 namespace holdfast::commands {
 namespace {
@@ -109,8 +109,6 @@ void ReplyTime(ExecContext& ctx, bool absolute, bool seconds) {
   ctx.reply.Integer(seconds ? ms / 1000 + (ms % 1000 >= 500 ? 1 : 0) : ms);
 }
 
-}  // namespace
-
 void Expire(ExecContext& ctx) { ExpireKey(ctx, ctx.now_ms(), true); }
 void Pexpire(ExecContext& ctx) { ExpireKey(ctx, ctx.now_ms(), false); }
 void Expireat(ExecContext& ctx) { ExpireKey(ctx, 0, true); }
@@ -131,5 +129,43 @@ void Persist(ExecContext& ctx) {
   }
   ctx.reply.Integer(had_time ? 1 : 0);
 }
+
+constexpr Row kExpiryRows[] = {
+    Row("expire", Expire, -3, kWrite | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "1.0.0",
+        "key seconds [NX | XX | GT | LT]", "Set a key's time to live in seconds", "O(1)")
+        .Values(ValueUse::kNever),
+    Row("pexpire", Pexpire, -3, kWrite | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "2.6.0",
+        "key milliseconds [NX | XX | GT | LT]", "Set a key's time to live in milliseconds", "O(1)")
+        .Values(ValueUse::kNever),
+    Row("expireat", Expireat, -3, kWrite | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "1.2.0",
+        "key unix-time-seconds [NX | XX | GT | LT]",
+        "Set the expiration for a key as a UNIX timestamp", "O(1)")
+        .Values(ValueUse::kNever),
+    Row("pexpireat", Pexpireat, -3, kWrite | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "2.6.0",
+        "key unix-time-milliseconds [NX | XX | GT | LT]",
+        "Set the expiration for a key as a UNIX timestamp specified in milliseconds", "O(1)")
+        .Values(ValueUse::kNever),
+    Row("ttl", Ttl, 2, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "1.0.0", "key",
+        "Get the time to live for a key in seconds", "O(1)")
+        .Values(ValueUse::kNever)
+        .Tips("nondeterministic_output"),
+    Row("pttl", Pttl, 2, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "2.6.0", "key",
+        "Get the time to live for a key in milliseconds", "O(1)")
+        .Values(ValueUse::kNever)
+        .Tips("nondeterministic_output"),
+    Row("expiretime", Expiretime, 2, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "7.0.0",
+        "key", "Get the expiration Unix timestamp for a key", "O(1)")
+        .Values(ValueUse::kNever),
+    Row("pexpiretime", Pexpiretime, 2, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "7.0.0",
+        "key", "Get the expiration Unix timestamp for a key in milliseconds", "O(1)")
+        .Values(ValueUse::kNever),
+    Row("persist", Persist, 2, kWrite | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "2.2.0", "key",
+        "Remove the expiration from a key", "O(1)")
+        .Values(ValueUse::kNever),
+};
+
+}  // namespace
+
+Rows ExpiryRows() { return kExpiryRows; }
 
 }  // namespace holdfast::commands

@@ -12,8 +12,8 @@
 #include "data/history/past_renewal.h"
 #include "partition/partition.h"
 #include "request/history_request.h"
-#include "types/handlers.h"
 #include "types/limits.h"
+#include "types/rows.h"
 
 namespace holdfast::commands {
 namespace {
@@ -171,6 +171,8 @@ uint64_t NewestOf(const HistoryParts& parts) {
   return newest;
 }
 
+namespace {
+
 // HISTORY OPEN prefix milliseconds bytes. Answers History::opened.
 void HistoryOpen(ExecContext& ctx) {
   History wanted;
@@ -266,6 +268,16 @@ void HistoryReady(ExecContext& ctx) {
   ctx.reply.Ok();
 }
 
+void HistoryDrop(ExecContext& ctx) {
+  const std::string_view prefix = ctx.args[2];
+  if (!UseAllPartitions(ctx)) return;
+  if (Named(ctx, HistoriesOf(ctx.partition()), prefix) == nullptr) return ctx.reply.Integer(0);
+  ChangeTables(ctx, [&](Partition& partition, data::DatabaseMap* map) {
+    DropFrom(partition, *Named(ctx, &map->histories, prefix), &map->histories);
+  });
+  ctx.reply.Integer(1);
+}
+
 // HISTORY ABANDON prefix opened. Drops the history, unless another KEEP has got it ready or made it
 // anew. Answers whether there is none now.
 void HistoryAbandon(ExecContext& ctx) {
@@ -292,16 +304,6 @@ void HistoryClose(ExecContext& ctx) {
   ctx.reply.Array(2);
   ctx.reply.Integer(static_cast<int64_t>(newest));
   ctx.reply.Integer(static_cast<int64_t>(ctx.gate_index()));
-}
-
-void HistoryDrop(ExecContext& ctx) {
-  const std::string_view prefix = ctx.args[2];
-  if (!UseAllPartitions(ctx)) return;
-  if (Named(ctx, HistoriesOf(ctx.partition()), prefix) == nullptr) return ctx.reply.Integer(0);
-  ChangeTables(ctx, [&](Partition& partition, data::DatabaseMap* map) {
-    DropFrom(partition, *Named(ctx, &map->histories, prefix), &map->histories);
-  });
-  ctx.reply.Integer(1);
 }
 
 void HistoryTrim(ExecContext& ctx) {
@@ -353,5 +355,56 @@ void HistoryList(ExecContext& ctx) {
     ctx.reply.Integer(static_cast<int64_t>(bytes));
   }
 }
+
+constexpr uint32_t kByItself = kNoscript | kNoMulti;
+// Of what nodes ask each other for a client's request.
+constexpr uint32_t kHistoryStep = kByItself | kAdmin | kInternal | kSkipMonitor;
+
+constexpr Row kHistoryRows[] = {
+    Row("history|open", HistoryOpen, 5, kWrite | kHistoryStep, "0.3.0", "prefix milliseconds bytes",
+        "Begin to record changes; KEEP does this by itself", "O(1)")
+        .RunsOn(Route::kKeys)
+        .NeedsEveryPartition()
+        .RunsInEach(),
+    Row("history|fill", HistoryFill, 6, kWrite | kHistoryStep, "0.3.0",
+        "partition prefix cursor <CHECK | TAKE>",
+        "Take some keys into a history; KEEP does this by itself", "O(1)")
+        .RunsOn(Route::kPartition)
+        .ReadsOtherKeys(),
+    Row("history|ready", HistoryReady, 4, kWrite | kHistoryStep, "0.3.0", "prefix opened",
+        "Let a history be read; KEEP does this by itself", "O(1)")
+        .RunsOn(Route::kKeys)
+        .NeedsEveryPartition()
+        .RunsInEach(),
+    Row("history|abandon", HistoryAbandon, 4, kWrite | kHistoryStep, "0.4.0", "prefix opened",
+        "Drop a history that can't take in its keys; KEEP does this by itself",
+        "O(N) where N is the number of its keys.")
+        .RunsOn(Route::kKeys)
+        .NeedsEveryPartition()
+        .RunsInEach(),
+    Row("history|close", HistoryClose, 5, kReadonly | kHistoryStep, "0.3.0",
+        "partition prefix revision", "Close a revision in a partition; nodes do this by themselves",
+        "O(1)")
+        .RunsOn(Route::kPartition),
+    Row("history|drop", HistoryDrop, 3, kWrite | kAdmin | kByItself, "0.3.0", "prefix",
+        "Forget the order and the past of the keys with a prefix",
+        "O(N) where N is the number of its keys.")
+        .RunsOn(Route::kKeys)
+        .NeedsEveryPartition()
+        .RunsInEach(),
+    Row("history|trim", HistoryTrim, 4, kWrite | kAdmin | kByItself, "0.3.0", "prefix revision",
+        "Forget what a history was before a revision", "O(1)")
+        .RunsOn(Route::kKeys)
+        .NeedsEveryPartition(),
+    Row("history|list", HistoryList, 2, kAdmin, "0.3.0", "", "List the histories of the database",
+        "O(N) where N is the number of histories.")
+        .RunsOn(Route::kKeys, Merge::kHistories)
+        .NeedsEveryPartition()
+        .RunsInEach(),
+};
+
+}  // namespace
+
+Rows HistoryRows() { return kHistoryRows; }
 
 }  // namespace holdfast::commands

@@ -7,7 +7,7 @@
 #include "base/numbers.h"
 #include "partition/memory/key_use.h"
 #include "partition/partition.h"
-#include "types/handlers.h"
+#include "types/rows.h"
 
 namespace holdfast::commands {
 namespace {
@@ -70,6 +70,8 @@ void SetFrequency(ExecContext& ctx, const Key& key, uint8_t frequency) {
   if (TracksFrequency(ctx)) key.object->accessed = engine::LfuAccess(frequency, NowNs(ctx));
 }
 
+namespace {
+
 void ObjectEncoding(ExecContext& ctx) {
   if (const Key key = FindOrNull(ctx)) ctx.reply.Bulk(EncodingOf(*key.object));
 }
@@ -125,5 +127,48 @@ void MemoryUsage(ExecContext& ctx) {
     ctx.reply.Integer(static_cast<int64_t>(key.object->MemoryBytes() + kTableBytesPerKey));
   }
 }
+
+constexpr std::string_view kObjectHelp[] = {
+    "ENCODING <key>",
+    "    Return the kind of internal representation used in order to store the value",
+    "    associated with a <key>.",
+    "FREQ <key>",
+    "    Return the access frequency index of the <key>. The returned integer is",
+    "    proportional to the logarithm of the recent access frequency of the key.",
+    "IDLETIME <key>",
+    "    Return the idle time of the <key>, that is the approximated number of",
+    "    seconds elapsed since the last access to the key.",
+    "REFCOUNT <key>",
+    "    Return the number of references of the value associated with the specified",
+    "    <key>.",
+    "REVISION <key>",
+    "    Return the revision of the last change of <key>, whatever its type.",
+};
+
+constexpr Row kObjectRows[] = {
+    Container("object", "2.2.3", "A container for object introspection commands", kObjectHelp),
+    HelpRow("object|help", "6.2.0").ListedAfter("revision"),
+    Row("object|encoding", ObjectEncoding, 3, kReadonly, KeyAt(2, kKeyRo), "2.2.3", "key",
+        "Inspect the internal encoding of a Redis object", "O(1)")
+        .Tips("nondeterministic_output"),
+    Row("object|freq", ObjectFreq, 3, kReadonly, KeyAt(2, kKeyRo), "4.0.0", "key",
+        "Get the logarithmic access frequency counter of a Redis object", "O(1)")
+        .Tips("nondeterministic_output"),
+    Row("object|revision", ObjectRevision, 3, kReadonly, KeyAt(2, kKeyRo), "0.2.0", "key",
+        "Returns the revision of the last change of a key of any type.", "O(1)"),
+    Row("object|idletime", ObjectIdletime, 3, kReadonly, KeyAt(2, kKeyRo), "2.2.3", "key",
+        "Get the time since a Redis object was last accessed", "O(1)")
+        .Tips("nondeterministic_output"),
+    Row("object|refcount", ObjectRefcount, 3, kReadonly, KeyAt(2, kKeyRo), "2.2.3", "key",
+        "Get the number of references to the value of the key", "O(1)")
+        .Tips("nondeterministic_output"),
+    Row("memory|usage", MemoryUsage, -3, kReadonly, KeyAt(2, kKeyRo), "4.0.0",
+        "key [SAMPLES count]", "Estimate the memory usage of a key",
+        "O(N) where N is the number of samples."),
+};
+
+}  // namespace
+
+Rows ObjectRows() { return kObjectRows; }
 
 }  // namespace holdfast::commands

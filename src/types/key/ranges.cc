@@ -6,8 +6,8 @@
 
 #include "partition/partition.h"
 #include "request/history_request.h"
-#include "types/handlers.h"
 #include "types/key/histories.h"
+#include "types/rows.h"
 
 namespace holdfast::commands {
 namespace {

@@ -14,9 +14,9 @@
 #include "data/objects/hash_object.h"
 #include "data/objects/sorted_set_object.h"
 #include "partition/partition.h"
-#include "types/handlers.h"
 #include "types/lists.h"
 #include "types/options.h"
+#include "types/rows.h"
 
 namespace holdfast::commands {
 namespace {
@@ -279,9 +279,32 @@ void SortKey(ExecContext& ctx, bool may_store) {
   }
 }
 
-}  // namespace
-
 void Sort(ExecContext& ctx) { SortKey(ctx, true); }
 void SortRo(ExecContext& ctx) { SortKey(ctx, false); }
+
+constexpr std::string_view kSortComplexity =
+    "O(N+M*log(M)) where N is the number of elements in the list or set to sort, and M the number "
+    "of returned elements. When the elements are not sorted, complexity is O(N).";
+
+constexpr Row kSortRows[] = {
+    Row("sort", Sort, -2, kWrite | kDenyOom | kMovableKeys, KeyAt(1, kKeyRo | kKeyAccess), "1.0.0",
+        "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] "
+        "[ALPHA] [STORE destination]",
+        "Sort the elements in a list, set or sorted set", kSortComplexity)
+        .MoreKeys(SortStoreKey(2, kKeyOw | kKeyUpdate))
+        .ReadsOtherKeys()
+        .Acl(kAclSet | kAclSortedSet | kAclList | kAclDangerous),
+    Row("sort_ro", SortRo, -2, kReadonly | kMovableKeys, KeyAt(1, kKeyRo | kKeyAccess), "7.0.0",
+        "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] "
+        "[ALPHA]",
+        "Sort the elements in a list, set or sorted set. Read-only variant of SORT.",
+        kSortComplexity)
+        .ReadsOtherKeys()
+        .Acl(kAclSet | kAclSortedSet | kAclList | kAclDangerous),
+};
+
+}  // namespace
+
+Rows SortRows() { return kSortRows; }
 
 }  // namespace holdfast::commands

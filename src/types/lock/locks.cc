@@ -6,10 +6,10 @@
 
 #include "base/numbers.h"
 #include "config/config.h"
-#include "types/handlers.h"
 #include "types/limits.h"
 #include "types/lock/lock_grants.h"
 #include "types/lock/sessions.h"
+#include "types/rows.h"
 
 namespace holdfast::commands {
 namespace {
@@ -150,8 +150,6 @@ bool MayJoin(ExecContext& ctx, const Key& key, uint64_t limit) {
   return HasPlace(key, limit) && (ctx.caller.retry || ctx.WaitersInTurn(key) == 0);
 }
 
-}  // namespace
-
 void Lock(ExecContext& ctx) {
   LockRequest request;
   if (!ParseLock(ctx, 2, LockForm::kOne, &request)) return;
@@ -257,8 +255,6 @@ void Lockinfo(ExecContext& ctx) {
 
 // ---- Several locks at once
 
-namespace {
-
 struct LockNames {
   engine::Args args;
   std::vector<Key> keys;
@@ -294,8 +290,6 @@ void TakeForReply(ExecContext& ctx, const LockNames& names, size_t i, const Lock
   ctx.reply.Bulk(names.args[i]);
   ctx.reply.Integer(static_cast<int64_t>(token));
 }
-
-}  // namespace
 
 void Lockm(ExecContext& ctx) {
   LockNames names;
@@ -340,5 +334,29 @@ void Lockm(ExecContext& ctx) {
     ctx.reply.NullArray();
   }
 }
+
+constexpr Row kLockRows[] = {
+    Row("lock", Lock, -4, kWrite | kDenyOom | kBlocking | kFast,
+        KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate), "0.1.0",
+        "name owner <milliseconds [SHARED | LIMIT holders] | SESSION id> [XX | WAIT milliseconds]",
+        "Take a lock for a time, or prolong it, and get its fencing token", "O(1)")
+        .MoreKeys(KeyAfter("SESSION", 3, kKeyRo | kKeyAccess)),
+    Row("unlock", Unlock, -3, kWrite | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "0.1.0",
+        "name owner [TOKEN token]", "Release a lock, only if the owner holds it", "O(1)"),
+    Row("held", Held, 3, kReadonly | kFast | kGuard, KeyAt(1, kKeyRo | kKeyAccess), "0.2.0",
+        "name token", "Make a transaction do nothing unless a lock is held with this token",
+        "O(1)"),
+    Row("lockinfo", Lockinfo, 2, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "0.1.0", "name",
+        "Get the owner, fencing token, remaining time and number of waiters of a lock", "O(1)"),
+    Row("lockm", Lockm, -5, kWrite | kDenyOom | kBlocking | kMovableKeys,
+        CountedKeys(1, 1, kKeyRw | kKeyAccess | kKeyUpdate), "0.2.0",
+        "numkeys name [name ...] owner milliseconds [ANY] [WAIT milliseconds]",
+        "Take several locks at once, or the first of them that is free",
+        "O(N) where N is the number of locks."),
+};
+
+}  // namespace
+
+Rows LockRows() { return kLockRows; }
 
 }  // namespace holdfast::commands

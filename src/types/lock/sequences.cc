@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "base/numbers.h"
 #include "partition/context.h"
-#include "types/handlers.h"
+#include "types/rows.h"
 
 namespace holdfast::commands {
 namespace {
@@ -67,8 +67,6 @@ bool Take(SequenceValue* sequence, int64_t count, int64_t* last) {
   sequence->next = next;
   return true;
 }
-
-}  // namespace
 
 void Seqcreate(ExecContext& ctx) {
   SequenceValue sequence;
@@ -135,5 +133,20 @@ void Seqinfo(ExecContext& ctx) {
   ctx.reply.Bulk("max");
   ctx.reply.Integer(sequence.max);
 }
+
+constexpr Row kSequenceRows[] = {
+    Row("seqcreate", Seqcreate, -2, kWrite | kDenyOom | kFast, KeyAt(1, kKeyOw | kKeyInsert),
+        "0.1.0", "name [START number] [INCREMENT number] [MAX number]", "Create a sequence",
+        "O(1)"),
+    Row("seqnext", Seqnext, -2, kWrite | kDenyOom | kFast,
+        KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate), "0.1.0", "name [COUNT count]",
+        "Get the next number of a sequence, or reserve several that follow each other", "O(1)"),
+    Row("seqinfo", Seqinfo, 2, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "0.1.0", "name",
+        "Get the next number, increment and maximum of a sequence", "O(1)"),
+};
+
+}  // namespace
+
+Rows SequenceRows() { return kSequenceRows; }
 
 }  // namespace holdfast::commands

@@ -8,9 +8,9 @@
 #include "base/check.h"
 #include "partition/partition.h"
 #include "request/lease_questions.h"
-#include "types/handlers.h"
 #include "types/limits.h"
 #include "types/options.h"
+#include "types/rows.h"
 
 namespace holdfast::commands {
 namespace {
@@ -45,6 +45,8 @@ bool FindSession(ExecContext& ctx, std::string_view id, std::string_view name,
   }
   return true;
 }
+
+namespace {
 
 void SessionOpen(ExecContext& ctx) {
   int64_t ms;
@@ -123,5 +125,44 @@ void SessionLeases(ExecContext& ctx) {
   ctx.reply.Array(left.size());
   for (const int64_t ms : left) ctx.reply.Integer(ms);
 }
+
+constexpr std::string_view kSessionHelp[] = {
+    "CLOSE <id>",
+    "    End a session, with all locks and keys that were given to it.",
+    "INFO <id>",
+    "    Return the session's lease, the time that is left of it, and its locks and keys.",
+    "KEEP <id>",
+    "    Begin the lease of a session anew.",
+    "OPEN <id> <milliseconds>",
+    "    Open a session that ends unless it is kept.",
+};
+
+constexpr Row kSessionRows[] = {
+    Container("session", "0.2.0", "A container for the commands of sessions", kSessionHelp),
+    HelpRow("session|help", "0.2.0"),
+    Row("session|open", SessionOpen, 4, kWrite | kDenyOom | kFast,
+        KeyAt(2, kKeyRw | kKeyAccess | kKeyUpdate), "0.2.0", "id milliseconds",
+        "Open a session: a lease for many locks and keys", "O(1)"),
+    Row("session|keep", SessionKeep, 3, kWrite | kFast, KeyAt(2, kKeyRw | kKeyAccess | kKeyUpdate),
+        "0.2.0", "id", "Begin the lease of a session anew", "O(1)"),
+    Row("session|close", SessionClose, 3, kWrite | kFast,
+        KeyAt(2, kKeyRw | kKeyAccess | kKeyDelete), "0.2.0", "id",
+        "End a session, with its locks and keys",
+        "O(N) where N is the number of its locks and keys.")
+        .NeedsEveryPartition(),
+    Row("session|info", SessionInfo, 3, kReadonly, KeyAt(2, kKeyRo | kKeyAccess), "0.2.0", "id",
+        "Get the lease, remaining time, locks and keys of a session",
+        "O(N) where N is the number of its locks and keys.")
+        .NeedsEveryPartition(),
+    Row("session|leases", SessionLeases, -4, kReadonly | kNoscript | kNoMulti | kInternal, "0.2.0",
+        "partition session [session ...]",
+        "See what is left of sessions; other partitions do this by themselves",
+        "O(N) where N is the number of sessions.")
+        .RunsOn(Route::kPartition),
+};
+
+}  // namespace
+
+Rows SessionRows() { return kSessionRows; }
 
 }  // namespace holdfast::commands

@@ -3,7 +3,7 @@
 #include <string>
 
 #include "base/numbers.h"
-#include "types/handlers.h"
+#include "types/rows.h"
 #include "types/stream/stream_args.h"
 
 namespace holdfast::commands {
@@ -158,8 +158,6 @@ bool ParseInfoOptions(ExecContext& ctx, bool* full, size_t* count) {
   return true;
 }
 
-}  // namespace
-
 void XinfoStream(ExecContext& ctx) {
   const StreamObject* stream = FindStreamOrReply(ctx);
   bool full;
@@ -233,5 +231,30 @@ void XinfoConsumers(ExecContext& ctx) {
     ReplyNumber(ctx, "inactive", never ? -1 : std::max<int64_t>(ctx.now_ms() - active_ms, 0));
   }
 }
+
+constexpr std::string_view kXinfoHelp[] = {
+    "CONSUMERS <key> <groupname>",
+    "    Show consumers of <groupname>.",
+    "GROUPS <key>",
+    "    Show the stream consumer groups.",
+    "STREAM <key> [FULL [COUNT <count>]",
+    "    Show information about the stream.",
+};
+
+constexpr Row kStreamInfoRows[] = {
+    Container("xinfo", "5.0.0", "A container for stream introspection commands", kXinfoHelp),
+    HelpRow("xinfo|help", "5.0.0"),
+    Row("xinfo|stream", XinfoStream, -3, kReadonly, KeyAt(2, kKeyRo | kKeyAccess), "5.0.0",
+        "key [FULL [COUNT count]]", "Get information about a stream", "O(1)"),
+    Row("xinfo|groups", XinfoGroups, 3, kReadonly, KeyAt(2, kKeyRo | kKeyAccess), "5.0.0", "key",
+        "List the consumer groups of a stream", "O(1)"),
+    Row("xinfo|consumers", XinfoConsumers, 4, kReadonly, KeyAt(2, kKeyRo | kKeyAccess), "5.0.0",
+        "key groupname", "List the consumers in a consumer group", "O(1)")
+        .Tips("nondeterministic_output"),
+};
+
+}  // namespace
+
+Rows StreamInfoRows() { return kStreamInfoRows; }
 
 }  // namespace holdfast::commands

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "base/numbers.h"
-#include "types/handlers.h"
+#include "types/rows.h"
 #include "types/stream/stream_args.h"
 #include "types/stream/stream_change.h"
 
@@ -62,8 +62,6 @@ int64_t DeliveriesAfter(const NackOptions& options, int64_t before) {
   return options.mode == NackOptions::Mode::kFail ? before : std::max<int64_t>(before - 1, 0);
 }
 
-}  // namespace
-
 void Xnack(ExecContext& ctx) {
   NackOptions options;
   if (!ParseNack(ctx, &options)) return;
@@ -81,5 +79,16 @@ void Xnack(ExecContext& ctx) {
   change.Emit({});
   ctx.reply.Integer(released);
 }
+
+constexpr Row kStreamNackRows[] = {
+    Row("xnack", Xnack, -7, kWrite | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "8.8.0",
+        "key group <SILENT | FAIL | FATAL> IDS numids id [id ...] [RETRYCOUNT count] [FORCE]",
+        "Give pending entries back to the group, for any consumer to claim at once",
+        "O(1) for each message ID processed."),
+};
+
+}  // namespace
+
+Rows StreamNackRows() { return kStreamNackRows; }
 
 }  // namespace holdfast::commands

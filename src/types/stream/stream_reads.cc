@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/numbers.h"
-#include "types/handlers.h"
+#include "types/rows.h"
 #include "types/stream/stream_args.h"
 #include "types/stream/stream_change.h"
 
@@ -459,9 +459,34 @@ void ReadCommand(ExecContext& ctx, bool of_group) {
   }
 }
 
-}  // namespace
-
 void Xread(ExecContext& ctx) { ReadCommand(ctx, /*of_group=*/false); }
 void Xreadgroup(ExecContext& ctx) { ReadCommand(ctx, /*of_group=*/true); }
+
+constexpr Row kStreamReadRows[] = {
+    Row("xread", Xread, -4, kReadonly | kBlocking | kMovableKeys,
+        StreamKeys(1, kKeyRo | kKeyAccess), "5.0.0",
+        "[COUNT count] [MAXCOUNT count] [MAXSIZE bytes] [BLOCK milliseconds] STREAMS key [key ...] "
+        "id [id ...]",
+        "Return never seen elements in multiple streams, with IDs greater than the ones reported "
+        "by the caller for each stream. Can block.",
+        "For each stream mentioned: O(N) with N being the number of elements being returned, it "
+        "means that XREAD-ing with a fixed COUNT is O(1). Note that when the BLOCK option is used, "
+        "XADD will pay O(M) time in order to serve the M clients blocked on the stream getting new "
+        "data."),
+    Row("xreadgroup", Xreadgroup, -7, kWrite | kBlocking | kMovableKeys,
+        StreamKeys(4, kKeyRo | kKeyAccess), "5.0.0",
+        "GROUP group consumer [COUNT count] [MAXCOUNT count] [MAXSIZE bytes] [BLOCK milliseconds] "
+        "[CLAIM min-idle-time] [NOACK] STREAMS key [key ...] id [id ...]",
+        "Return new entries from a stream using a consumer group, or access the history of the "
+        "pending entries for a given consumer. Can block.",
+        "For each stream mentioned: O(M) with M being the number of elements returned. If M is "
+        "constant (e.g. always asking for the first 10 elements with COUNT), you can consider it "
+        "O(1). On the other side when XREADGROUP blocks, XADD will pay the O(N) time in order to "
+        "serve the N clients blocked on the stream getting new data."),
+};
+
+}  // namespace
+
+Rows StreamReadRows() { return kStreamReadRows; }
 
 }  // namespace holdfast::commands

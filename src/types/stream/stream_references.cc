@@ -3,7 +3,7 @@
 #include <vector>
 
 #include "base/numbers.h"
-#include "types/handlers.h"
+#include "types/rows.h"
 #include "types/stream/stream_args.h"
 #include "types/stream/stream_change.h"
 
@@ -70,9 +70,22 @@ void DeleteEntries(ExecContext& ctx, size_t acked_by) {
   change.Emit(has_deleted ? "xdel" : "");
 }
 
-}  // namespace
-
 void Xdelex(ExecContext& ctx) { DeleteEntries(ctx, 0); }
 void Xackdel(ExecContext& ctx) { DeleteEntries(ctx, 2); }
+
+constexpr Row kStreamReferenceRows[] = {
+    Row("xdelex", Xdelex, -5, kWrite | kFast, KeyAt(1, kKeyRw | kKeyDelete), "8.2.0",
+        "key [KEEPREF | DELREF | ACKED] IDS numids id [id ...]",
+        "Deletes entries, and says what becomes of consumer groups' references to them",
+        "O(1) for each single item to delete in the stream, regardless of the stream size."),
+    Row("xackdel", Xackdel, -6, kWrite | kFast, KeyAt(1, kKeyRw | kKeyDelete | kKeyUpdate), "8.2.0",
+        "key group [KEEPREF | DELREF | ACKED] IDS numids id [id ...]",
+        "Acknowledges entries for a consumer group, and deletes them when they may go",
+        "O(1) for each entry ID processed."),
+};
+
+}  // namespace
+
+Rows StreamReferenceRows() { return kStreamReferenceRows; }
 
 }  // namespace holdfast::commands

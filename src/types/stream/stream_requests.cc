@@ -6,7 +6,7 @@
 #include "base/hash.h"
 #include "base/numbers.h"
 #include "base/protocol.h"
-#include "types/handlers.h"
+#include "types/rows.h"
 #include "types/stream/stream_args.h"
 
 namespace holdfast::commands {
@@ -117,6 +117,8 @@ void NoteAdded(ExecContext& ctx, const StreamObject* stream, const std::string& 
   });
 }
 
+namespace {
+
 void Xcfgset(ExecContext& ctx) {
   if (ctx.args.size() == 2) return ctx.Error("ERR At least one parameter must be specified");
   Key key = ctx.FindForWrite(ctx.args[1]);
@@ -162,5 +164,18 @@ void Xidmprecord(ExecContext& ctx) {
   change.Emit({});
   ctx.reply.Ok();
 }
+
+constexpr Row kStreamRequestRows[] = {
+    Row("xcfgset", Xcfgset, -2, kWrite | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "8.6.0",
+        "key [IDMP-DURATION seconds] [IDMP-MAXSIZE count]",
+        "Sets for how long, and how many, requests of XADD are remembered", "O(1)"),
+    Row("xidmprecord", Xidmprecord, 5, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyUpdate),
+        "8.6.2", "key producer id entry",
+        "Tells which entry a request of XADD has added, as append-only files do", "O(1)"),
+};
+
+}  // namespace
+
+Rows StreamRequestRows() { return kStreamRequestRows; }
 
 }  // namespace holdfast::commands

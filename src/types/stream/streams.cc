@@ -6,7 +6,7 @@
 #include "base/numbers.h"
 #include "base/protocol.h"
 #include "config/config.h"
-#include "types/handlers.h"
+#include "types/rows.h"
 #include "types/stream/stream_args.h"
 #include "types/stream/stream_change.h"
 #include "types/stream/stream_requests.h"
@@ -272,8 +272,6 @@ void RangeCommand(ExecContext& ctx, bool backwards) {
   ctx.reply.ArrayAt(mark, visited);
 }
 
-}  // namespace
-
 void Xadd(ExecContext& ctx) {
   XaddOptions options;
   if (!ParseAddOrTrim(ctx, /*is_xtrim=*/false, &options)) return;
@@ -426,5 +424,47 @@ void Xsetid(ExecContext& ctx) {
   change.Emit("xsetid");
   ctx.reply.Ok();
 }
+
+constexpr Row kStreamRows[] = {
+    Row("xadd", Xadd, -5, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "5.0.0",
+        "key [NOMKSTREAM] [KEEPREF | DELREF | ACKED] [IDMPAUTO producer | IDMP producer id] "
+        "[<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] <* | id> field value [field value ...]",
+        "Appends a new entry to a stream",
+        "O(1) when adding a new entry, O(N) when trimming where N being the number of entries "
+        "evicted.")
+        .Tips("nondeterministic_output"),
+    Row("xtrim", Xtrim, -4, kWrite, KeyAt(1, kKeyRw | kKeyDelete), "5.0.0",
+        "key <MAXLEN | MINID> [= | ~] threshold [LIMIT count] [KEEPREF | DELREF | ACKED]",
+        "Trims the stream to (approximately if '~' is passed) a certain size",
+        "O(N), with N being the number of evicted entries. Constant times are very small however, "
+        "since entries are organized in macro nodes containing multiple entries that can be "
+        "released with a single deallocation.")
+        .Tips("nondeterministic_output"),
+    Row("xlen", Xlen, 2, kReadonly | kFast, KeyAt(1, kKeyRo), "5.0.0", "key",
+        "Return the number of entries in a stream", "O(1)"),
+    Row("xrange", Xrange, -4, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "5.0.0",
+        "key start end [COUNT count]",
+        "Return a range of elements in a stream, with IDs matching the specified IDs interval",
+        "O(N) with N being the number of elements being returned. If N is constant (e.g. always "
+        "asking for the first 10 elements with COUNT), you can consider it O(1)."),
+    Row("xrevrange", Xrevrange, -4, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "5.0.0",
+        "key end start [COUNT count]",
+        "Return a range of elements in a stream, with IDs matching the specified IDs interval, in "
+        "reverse order (from greater to smaller IDs) compared to XRANGE",
+        "O(N) with N being the number of elements returned. If N is constant (e.g. always asking "
+        "for the first 10 elements with COUNT), you can consider it O(1)."),
+    Row("xdel", Xdel, -3, kWrite | kFast, KeyAt(1, kKeyRw | kKeyDelete), "5.0.0", "key id [id ...]",
+        "Removes the specified entries from the stream. Returns the number of items actually "
+        "deleted, that may be different from the number of IDs passed in case certain IDs do not "
+        "exist.",
+        "O(1) for each single item to delete in the stream, regardless of the stream size."),
+    Row("xsetid", Xsetid, -3, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "5.0.0",
+        "key last-id [ENTRIESADDED entries-added] [MAXDELETEDID max-deleted-entry-id]",
+        "An internal command for replicating stream values", "O(1)"),
+};
+
+}  // namespace
+
+Rows StreamRows() { return kStreamRows; }
 
 }  // namespace holdfast::commands

@@ -7,8 +7,8 @@
 #include "base/numbers.h"
 #include "config/config.h"
 #include "partition/context.h"
-#include "types/handlers.h"
 #include "types/options.h"
+#include "types/rows.h"
 #include "types/string/bits.h"
 
 namespace holdfast::commands {
@@ -205,9 +205,25 @@ void RunBitfield(ExecContext& ctx, bool read_only) {
   if (has_written) ctx.Notify(key, engine::kStringEvents, "setbit");
 }
 
-}  // namespace
-
 void Bitfield(ExecContext& ctx) { RunBitfield(ctx, false); }
 void BitfieldRo(ExecContext& ctx) { RunBitfield(ctx, true); }
+
+constexpr Row kBitfieldRows[] = {
+    Row("bitfield", Bitfield, -2, kWrite | kDenyOom,
+        KeyAt(1, kKeyRw | kKeyUpdate | kKeyAccess | kKeyVariable), "3.2.0",
+        "key [GET encoding offset | [OVERFLOW <WRAP | SAT | FAIL>] <SET encoding offset value | "
+        "INCRBY encoding offset increment> [GET encoding offset | [OVERFLOW <WRAP | SAT | FAIL>] "
+        "<SET encoding offset value | INCRBY encoding offset increment> ...]]",
+        "Perform arbitrary bitfield integer operations on strings",
+        "O(1) for each subcommand specified"),
+    Row("bitfield_ro", BitfieldRo, -2, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "6.0.0",
+        "key [GET encoding offset [GET encoding offset ...]]",
+        "Perform arbitrary bitfield integer operations on strings. Read-only variant of BITFIELD",
+        "O(1) for each subcommand specified"),
+};
+
+}  // namespace
+
+Rows BitfieldRows() { return kBitfieldRows; }
 
 }  // namespace holdfast::commands

@@ -7,8 +7,8 @@
 #include "base/numbers.h"
 #include "config/config.h"
 #include "partition/context.h"
-#include "types/handlers.h"
 #include "types/options.h"
+#include "types/rows.h"
 #include "types/string/bits.h"
 
 namespace holdfast::commands {
@@ -154,8 +154,6 @@ class BitCombiner {
   std::string others_;
 };
 
-}  // namespace
-
 void Setbit(ExecContext& ctx) {
   static constexpr std::string_view kBitError = "ERR bit is not an integer or out of range";
   uint64_t offset;
@@ -287,5 +285,24 @@ void Bitop(ExecContext& ctx) {
   }
   ctx.reply.Integer(static_cast<int64_t>(result.size()));
 }
+
+constexpr Row kBitopRows[] = {
+    Row("setbit", Setbit, 4, kWrite | kDenyOom, KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate), "2.2.0",
+        "key offset value", "Sets or clears the bit at offset in the string value stored at key",
+        "O(1)"),
+    Row("getbit", Getbit, 3, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "2.2.0",
+        "key offset", "Returns the bit value at offset in the string value stored at key", "O(1)"),
+    Row("bitcount", Bitcount, -2, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "2.6.0",
+        "key [start end [BYTE | BIT]]", "Count set bits in a string", "O(N)"),
+    Row("bitpos", Bitpos, -3, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "2.8.7",
+        "key bit [start [end [BYTE | BIT]]]", "Find first bit set or clear in a string", "O(N)"),
+    Row("bitop", Bitop, -4, kWrite | kDenyOom, KeyAt(2, kKeyOw | kKeyUpdate), "2.6.0",
+        "operation destkey key [key ...]", "Perform bitwise operations between strings", "O(N)")
+        .MoreKeys(KeysFrom(3, -1, 1, kKeyRo | kKeyAccess)),
+};
+
+}  // namespace
+
+Rows BitopRows() { return kBitopRows; }
 
 }  // namespace holdfast::commands

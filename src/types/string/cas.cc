@@ -8,10 +8,10 @@
 #include "partition/context.h"
 #include "partition/partition.h"
 #include "request/history_request.h"
-#include "types/handlers.h"
 #include "types/limits.h"
 #include "types/lock/lock_grants.h"
 #include "types/options.h"
+#include "types/rows.h"
 
 namespace holdfast::commands {
 namespace {
@@ -92,8 +92,6 @@ bool ParseMsetexOptions(ExecContext& ctx, size_t first, MsetexOptions* options) 
   return true;
 }
 
-}  // namespace
-
 void Cas(ExecContext& ctx) {
   Condition condition;
   condition.kind = Condition::Kind::kIfeq;
@@ -110,6 +108,8 @@ void Casrev(ExecContext& ctx) {
   }
   CompareAndSet(ctx, condition);
 }
+
+}  // namespace
 
 void Getrev(ExecContext& ctx) {
   std::optional<engine::PastMoment> moment;
@@ -131,6 +131,8 @@ void Getrev(ExecContext& ctx) {
   ctx.reply.Integer(static_cast<int64_t>(key.object->revision()));
   ctx.reply.Integer(key.object->version());
 }
+
+namespace {
 
 void Ifrev(ExecContext& ctx) {
   if (ctx.args.size() % 2 == 0) return ctx.ErrorArity();
@@ -239,5 +241,54 @@ void Msetex(ExecContext& ctx) {
   }
   ctx.reply.Integer(holds ? 1 : 0);
 }
+
+constexpr Row kCasRows[] = {
+    Row("cas", Cas, -4, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate),
+        "0.1.0",
+        "key expected value [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT "
+        "unix-time-milliseconds | KEEPTTL]",
+        "Set the string value of a key, only if it has the expected value", "O(1)"),
+    Row("casrev", Casrev, -4, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate),
+        "0.1.0",
+        "key revision value [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT "
+        "unix-time-milliseconds | KEEPTTL]",
+        "Set the string value of a key, only if it has the given revision; 0 means that it does "
+        "not exist",
+        "O(1)"),
+    Row("ifrev", Ifrev, -3, kReadonly | kFast | kGuard, KeysFrom(1, -1, 2, kKeyRo | kKeyAccess),
+        "0.3.0", "key revision [key revision ...]",
+        "Make a transaction do nothing unless keys have these revisions",
+        "O(N) where N is the number of keys.")
+        .Values(ValueUse::kNever)
+        .Group("transactions")
+        .Acl(kAclTransaction),
+    Row("extend", Extend, -3, kWrite | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "0.1.0",
+        "key milliseconds [OWNER owner]",
+        "Set the time to live of a key or the lease of a lock from now on, without changing its "
+        "revision",
+        "O(1)")
+        .Group("generic")
+        .Acl(kAclKeyspace | kAclLock),
+    Row("delex", Delex, -2, kWrite | kFast, KeyAt(1, kKeyRm | kKeyAccess | kKeyDelete), "0.1.0",
+        "key [IFEQ value | IFNE value | IFDEQ digest | IFDNE digest | IFREV revision]",
+        "Delete a key, only if its value or revision meets a condition",
+        "O(1) for IFEQ, IFNE and IFREV, O(N) for IFDEQ and IFDNE, where N is the length of the "
+        "value."),
+    Row("delifeq", Delifeq, 3, kWrite | kFast, KeyAt(1, kKeyRm | kKeyAccess | kKeyDelete), "0.1.0",
+        "key value", "Delete a key, only if it has the given value", "O(1)"),
+    Row("digest", Digest, 2, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "0.1.0", "key",
+        "Get the XXH3 hash of a value, as 16 hexadecimal digits",
+        "O(N) where N is the length of the value."),
+    Row("msetex", Msetex, -4, kWrite | kDenyOom | kMovableKeys,
+        CountedKeys(1, 2, kKeyOw | kKeyUpdate), "0.1.0",
+        "numkeys key value [key value ...] [NX | XX] [EX seconds | PX milliseconds | EXAT "
+        "unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
+        "Set multiple keys to multiple values with a common expiration, all of them or none",
+        "O(N) where N is the number of keys to set."),
+};
+
+}  // namespace
+
+Rows CasRows() { return kCasRows; }
 
 }  // namespace holdfast::commands

@@ -11,7 +11,7 @@
 #include "base/numbers.h"
 #include "config/config.h"
 #include "partition/partition.h"
-#include "types/handlers.h"
+#include "types/rows.h"
 
 namespace holdfast::commands {
 namespace {
@@ -119,8 +119,6 @@ void CountOne(ExecContext& ctx, Key key) {
   ctx.reply.Integer(static_cast<int64_t>(*count));
 }
 
-}  // namespace
-
 void Pfadd(ExecContext& ctx) {
   Key key = ctx.FindForWrite(ctx.args[1]);
   if (!IsHllOrMissing(ctx, key)) return;
@@ -206,5 +204,28 @@ void Pfdebug(ExecContext& ctx) {
     ctx.Error("ERR Unknown PFDEBUG subcommand '" + std::string(what) + "'");
   }
 }
+
+constexpr Row kHyperloglogRows[] = {
+    Row("pfadd", Pfadd, -2, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyInsert), "2.8.9",
+        "key [element [element ...]]", "Adds the specified elements to the specified HyperLogLog.",
+        "O(1) to add every element."),
+    Row("pfcount", Pfcount, -2, kReadonly | kMayReplicate, KeysFrom(1, -1, 1, kKeyRw | kKeyAccess),
+        "2.8.9", "key [key ...]",
+        "Return the approximated cardinality of the set(s) observed by the HyperLogLog at key(s).",
+        "O(1) with a very small average constant time when called with a single key. O(N) with N "
+        "being the number of keys, and much bigger constant times, when called with multiple "
+        "keys."),
+    Row("pfmerge", Pfmerge, -2, kWrite | kDenyOom, KeyAt(1, kKeyRw | kKeyAccess | kKeyInsert),
+        "2.8.9", "destkey sourcekey [sourcekey ...]",
+        "Merge N different HyperLogLogs into a single one.",
+        "O(N) to merge N HyperLogLogs, but with high constant times.")
+        .MoreKeys(KeysFrom(2, -1, 1, kKeyRo | kKeyAccess)),
+    Row("pfdebug", Pfdebug, 3, kWrite | kDenyOom | kAdmin, KeyAt(2, kKeyRw | kKeyAccess), "2.8.9",
+        "subcommand key", "Internal commands for debugging HyperLogLog values", "N/A"),
+};
+
+}  // namespace
+
+Rows HyperloglogRows() { return kHyperloglogRows; }
 
 }  // namespace holdfast::commands

@@ -5,8 +5,8 @@
 #include <string>
 
 #include "base/numbers.h"
-#include "types/handlers.h"
 #include "types/options.h"
+#include "types/rows.h"
 
 namespace holdfast::commands {
 namespace {
@@ -160,8 +160,6 @@ void Increase(ExecContext& ctx, const IncrexOptions& options, Expiry expiry) {
   StoreString(ctx, &key, Mode::Format(sum), expiry);
 }
 
-}  // namespace
-
 void Increx(ExecContext& ctx) {
   IncrexOptions options;
   if (!ParseIncrex(ctx, &options)) return;
@@ -174,5 +172,20 @@ void Increx(ExecContext& ctx) {
     Increase<Integers>(ctx, options, expiry);
   }
 }
+
+constexpr Row kIncrexRows[] = {
+    Row("increx", Increx, -2, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate),
+        "8.8.0",
+        "key [BYFLOAT increment | BYINT increment] [LBOUND lowerbound] [UBOUND upperbound] "
+        "[SATURATE] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT "
+        "unix-time-milliseconds | PERSIST] [ENX]",
+        "Increments the numeric value of a key by a number and sets its expiration time. Uses 0 as "
+        "initial value if the key doesn't exist.",
+        "O(1)"),
+};
+
+}  // namespace
+
+Rows IncrexRows() { return kIncrexRows; }
 
 }  // namespace holdfast::commands

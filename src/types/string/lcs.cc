@@ -8,7 +8,7 @@
 #include "base/numbers.h"
 #include "config/config.h"
 #include "partition/context.h"
-#include "types/handlers.h"
+#include "types/rows.h"
 
 namespace holdfast::commands {
 namespace {
@@ -149,8 +149,6 @@ void ReplyIndexes(ExecContext& ctx, const LcsOptions& options, const LcsTable& t
   ctx.reply.Integer(table.length());
 }
 
-}  // namespace
-
 void Lcs(ExecContext& ctx) {
   const Key key_a = ctx.FindForRead(ctx.args[1]);
   const Key key_b = ctx.FindForRead(ctx.args[2]);
@@ -182,5 +180,15 @@ void Lcs(ExecContext& ctx) {
     ctx.reply.Bulk(subsequence);
   }
 }
+
+constexpr Row kLcsRows[] = {
+    Row("lcs", Lcs, -3, kReadonly, KeysFrom(1, 2, 1, kKeyRo | kKeyAccess), "7.0.0",
+        "key1 key2 [LEN] [IDX] [MINMATCHLEN len] [WITHMATCHLEN]", "Find longest common substring",
+        "O(N*M) where N and M are the lengths of s1 and s2, respectively"),
+};
+
+}  // namespace
+
+Rows LcsRows() { return kLcsRows; }
 
 }  // namespace holdfast::commands

@@ -6,9 +6,9 @@
 
 #include "base/numbers.h"
 #include "partition/context.h"
-#include "types/handlers.h"
 #include "types/lock/sessions.h"
 #include "types/options.h"
+#include "types/rows.h"
 
 namespace holdfast::commands {
 namespace {
@@ -125,8 +125,6 @@ void IncrementBy(ExecContext& ctx, int64_t by) {
   ctx.Notify(key, engine::kStringEvents, "incrby");
   ctx.reply.Integer(value);
 }
-
-}  // namespace
 
 void Get(ExecContext& ctx) {
   const Key key = ctx.FindForRead(ctx.args[1]);
@@ -354,5 +352,89 @@ void Incrbyfloat(ExecContext& ctx) {
   ctx.Notify(key, engine::kStringEvents, "incrbyfloat");
   ctx.reply.Bulk(text);
 }
+
+constexpr Row kStringRows[] = {
+    Row("get", Get, 2, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "1.0.0", "key",
+        "Get the value of a key", "O(1)"),
+    Row("set", Set, -3, kWrite | kDenyOom,
+        KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate | kKeyVariable), "1.0.0",
+        "key value [NX | XX | IFEQ value | IFNE value | IFDEQ digest | IFDNE digest | IFREV "
+        "revision] [GET] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT "
+        "unix-time-milliseconds | KEEPTTL | SESSION id] [FENCE token]",
+        "Set the string value of a key", "O(1)")
+        .MoreKeys(KeyAfter("SESSION", 3, kKeyRo | kKeyAccess))
+        .Values(ValueUse::kWithOptions),
+    Row("setnx", Setnx, 3, kWrite | kDenyOom | kFast, KeyAt(1, kKeyOw | kKeyInsert), "1.0.0",
+        "key value", "Set the value of a key, only if the key does not exist", "O(1)"),
+    Row("setex", Setex, 4, kWrite | kDenyOom, KeyAt(1, kKeyOw | kKeyUpdate), "2.0.0",
+        "key seconds value", "Set the value and expiration of a key", "O(1)")
+        .Values(ValueUse::kNever),
+    Row("psetex", Psetex, 4, kWrite | kDenyOom, KeyAt(1, kKeyOw | kKeyUpdate), "2.6.0",
+        "key milliseconds value", "Set the value and expiration in milliseconds of a key", "O(1)")
+        .Values(ValueUse::kNever),
+    Row("getset", Getset, 3, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate),
+        "1.0.0", "key value", "Set the string value of a key and return its old value", "O(1)"),
+    Row("getdel", Getdel, 2, kWrite | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "6.2.0",
+        "key", "Get the value of a key and delete the key", "O(1)"),
+    Row("getex", Getex, -2, kWrite | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate), "6.2.0",
+        "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds "
+        "| PERSIST]",
+        "Get the value of a key and optionally set its expiration", "O(1)"),
+    Row("mget", Mget, -2, kReadonly | kFast, KeysFrom(1, -1, 1, kKeyRo | kKeyAccess), "1.0.0",
+        "key [key ...]", "Get the values of all the given keys",
+        "O(N) where N is the number of keys to retrieve.")
+        .RunsOn(Route::kMultiPartition, Merge::kArrayInKeyOrder)
+        .Tips("request_policy:multi_shard"),
+    Row("mset", Mset, -3, kWrite | kDenyOom, KeysFrom(1, -1, 2, kKeyOw | kKeyUpdate), "1.0.1",
+        "key value [key value ...]", "Set multiple keys to multiple values",
+        "O(N) where N is the number of keys to set.")
+        .RunsOn(Route::kMultiPartition, Merge::kFirstOk)
+        .Values(ValueUse::kNever)
+        .Tips("request_policy:multi_shard response_policy:all_succeeded"),
+    Row("msetnx", Msetnx, -3, kWrite | kDenyOom, KeysFrom(1, -1, 2, kKeyOw | kKeyInsert), "1.0.1",
+        "key value [key value ...]",
+        "Set multiple keys to multiple values, only if none of the keys exist",
+        "O(N) where N is the number of keys to set.")
+        .Tips("request_policy:multi_shard response_policy:agg_min"),
+    Row("append", Append, 3, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyInsert), "2.0.0",
+        "key value", "Append a value to a key",
+        "O(1). The amortized time complexity is O(1) assuming the appended value is small and the "
+        "already present value is of any size, since the dynamic string library used by Redis will "
+        "double the free space available on every reallocation."),
+    Row("strlen", Strlen, 2, kReadonly | kFast, KeyAt(1, kKeyRo), "2.2.0", "key",
+        "Get the length of the value stored in a key", "O(1)"),
+    Row("getrange", Getrange, 4, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "2.4.0", "key start end",
+        "Get a substring of the string stored at a key",
+        "O(N) where N is the length of the returned string. The complexity is ultimately "
+        "determined by the returned length, but because creating a substring from an existing "
+        "string is very cheap, it can be considered O(1) for small strings."),
+    Row("substr", Getrange, 4, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "1.0.0", "key start end",
+        "Get a substring of the string stored at a key",
+        "O(N) where N is the length of the returned string. The complexity is ultimately "
+        "determined by the returned length, but because creating a substring from an existing "
+        "string is very cheap, it can be considered O(1) for small strings."),
+    Row("setrange", Setrange, 4, kWrite | kDenyOom, KeyAt(1, kKeyRw | kKeyUpdate), "2.2.0",
+        "key offset value", "Overwrite part of a string at key starting at the specified offset",
+        "O(1), not counting the time taken to copy the new string in place. Usually, this string "
+        "is very small so the amortized complexity is O(1). Otherwise, complexity is O(M) with M "
+        "being the length of the value argument."),
+    Row("incr", Incr, 2, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate),
+        "1.0.0", "key", "Increment the integer value of a key by one", "O(1)"),
+    Row("decr", Decr, 2, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate),
+        "1.0.0", "key", "Decrement the integer value of a key by one", "O(1)"),
+    Row("incrby", Incrby, 3, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate),
+        "1.0.0", "key increment", "Increment the integer value of a key by the given amount",
+        "O(1)"),
+    Row("decrby", Decrby, 3, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate),
+        "1.0.0", "key decrement", "Decrement the integer value of a key by the given number",
+        "O(1)"),
+    Row("incrbyfloat", Incrbyfloat, 3, kWrite | kDenyOom | kFast,
+        KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate), "2.6.0", "key increment",
+        "Increment the float value of a key by the given amount", "O(1)"),
+};
+
+}  // namespace
+
+Rows StringRows() { return kStringRows; }
 
 }  // namespace holdfast::commands

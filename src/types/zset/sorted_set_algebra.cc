@@ -8,7 +8,7 @@
 #include "base/numbers.h"
 #include "base/text_arena.h"
 #include "data/objects/set_object.h"
-#include "types/handlers.h"
+#include "types/rows.h"
 #include "types/zset/sorted_sets.h"
 
 namespace holdfast::commands {
@@ -299,8 +299,6 @@ void CombineAndStore(ExecContext& ctx, ZOperation operation, std::string_view ev
   ctx.reply.Integer(static_cast<int64_t>(found.members.size()));
 }
 
-}  // namespace
-
 void Zunion(ExecContext& ctx) { CombineAndReply(ctx, ZOperation::kUnion); }
 void Zinter(ExecContext& ctx) { CombineAndReply(ctx, ZOperation::kIntersection); }
 void Zdiff(ExecContext& ctx) { CombineAndReply(ctx, ZOperation::kDifference); }
@@ -322,5 +320,59 @@ void Zintercard(ExecContext& ctx) {
   });
   ctx.reply.Integer(count);
 }
+
+constexpr Row kSortedSetAlgebraRows[] = {
+    Row("zunion", Zunion, -3, kReadonly | kMovableKeys, CountedKeys(1, 1, kKeyRo | kKeyAccess),
+        "6.2.0",
+        "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX | COUNT] "
+        "[WITHSCORES]",
+        "Add multiple sorted sets",
+        "O(N)+O(M*log(M)) with N being the sum of the sizes of the input sorted sets, and M being "
+        "the number of elements in the resulting sorted set."),
+    Row("zinter", Zinter, -3, kReadonly | kMovableKeys, CountedKeys(1, 1, kKeyRo | kKeyAccess),
+        "6.2.0",
+        "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX | COUNT] "
+        "[WITHSCORES]",
+        "Intersect multiple sorted sets",
+        "O(N*K)+O(M*log(M)) worst case with N being the smallest input sorted set, K being the "
+        "number of input sorted sets and M being the number of elements in the resulting sorted "
+        "set."),
+    Row("zdiff", Zdiff, -3, kReadonly | kMovableKeys, CountedKeys(1, 1, kKeyRo | kKeyAccess),
+        "6.2.0", "numkeys key [key ...] [WITHSCORES]", "Subtract multiple sorted sets",
+        "O(L + (N-K)log(N)) worst case where L is the total number of elements in all the sets, N "
+        "is the size of the first set, and K is the size of the result set."),
+    Row("zunionstore", Zunionstore, -4, kWrite | kDenyOom | kMovableKeys,
+        KeyAt(1, kKeyOw | kKeyUpdate), "2.0.0",
+        "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | "
+        "MAX | COUNT]",
+        "Add multiple sorted sets and store the resulting sorted set in a new key",
+        "O(N)+O(M log(M)) with N being the sum of the sizes of the input sorted sets, and M being "
+        "the number of elements in the resulting sorted set.")
+        .MoreKeys(CountedKeys(2, 1, kKeyRo | kKeyAccess)),
+    Row("zinterstore", Zinterstore, -4, kWrite | kDenyOom | kMovableKeys,
+        KeyAt(1, kKeyOw | kKeyUpdate), "2.0.0",
+        "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | "
+        "MAX | COUNT]",
+        "Intersect multiple sorted sets and store the resulting sorted set in a new key",
+        "O(N*K)+O(M*log(M)) worst case with N being the smallest input sorted set, K being the "
+        "number of input sorted sets and M being the number of elements in the resulting sorted "
+        "set.")
+        .MoreKeys(CountedKeys(2, 1, kKeyRo | kKeyAccess)),
+    Row("zdiffstore", Zdiffstore, -4, kWrite | kDenyOom | kMovableKeys,
+        KeyAt(1, kKeyOw | kKeyUpdate), "6.2.0", "destination numkeys key [key ...]",
+        "Subtract multiple sorted sets and store the resulting sorted set in a new key",
+        "O(L + (N-K)log(N)) worst case where L is the total number of elements in all the sets, N "
+        "is the size of the first set, and K is the size of the result set.")
+        .MoreKeys(CountedKeys(2, 1, kKeyRo | kKeyAccess)),
+    Row("zintercard", Zintercard, -3, kReadonly | kMovableKeys,
+        CountedKeys(1, 1, kKeyRo | kKeyAccess), "7.0.0", "numkeys key [key ...] [LIMIT limit]",
+        "Intersect multiple sorted sets and return the cardinality of the result",
+        "O(N*K) worst case with N being the smallest input sorted set, K being the number of input "
+        "sorted sets."),
+};
+
+}  // namespace
+
+Rows SortedSetAlgebraRows() { return kSortedSetAlgebraRows; }
 
 }  // namespace holdfast::commands

@@ -5,8 +5,8 @@
 
 #include "base/numbers.h"
 #include "types/blocking.h"
-#include "types/handlers.h"
 #include "types/options.h"
+#include "types/rows.h"
 #include "types/zset/sorted_sets.h"
 
 namespace holdfast::commands {
@@ -187,8 +187,6 @@ bool ParseNamedMembers(ExecContext& ctx, NamedMembers* named) {
   return false;
 }
 
-}  // namespace
-
 void Zmove(ExecContext& ctx) {
   MoveSelection selection;
   if (ParseMoveSelection(ctx, &selection)) MoveSelected(ctx, selection);
@@ -226,5 +224,35 @@ void Zmovemember(ExecContext& ctx) {
   }
   MoveScored(ctx, &source, &target, members, "zrem");
 }
+
+constexpr Row kSortedSetMoveRows[] = {
+    Row("zmove", Zmove, -4, kWrite | kDenyOom, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "8.12.0",
+        "source destination <MIN | MAX | BYSCORE score-min score-max> [COUNT count]",
+        "Moves the members with the lowest or highest scores, or those of a score range, from one "
+        "sorted set to another",
+        "O(log(N) + K*(log(N)+log(M))) where N and M are the source and destination sizes and K is "
+        "the number of moved members.")
+        .MoreKeys(KeyAt(2, kKeyRw | kKeyUpdate)),
+    Row("bzmove", Bzmove, -5, kWrite | kDenyOom | kBlocking,
+        KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "8.12.0",
+        "source destination <MIN | MAX> timeout [COUNT count]",
+        "Moves the members with the lowest or highest scores from one sorted set to another, or "
+        "blocks until one is available",
+        "O(K*(log(N)+log(M))) where K is the number of moved members and N and M are the source "
+        "and destination sizes.")
+        .MoreKeys(KeyAt(2, kKeyRw | kKeyUpdate)),
+    Row("zmovemember", Zmovemember, -6, kWrite | kDenyOom,
+        KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "8.12.0",
+        "source destination [NX | XX] MEMBERS num-members member [member ...]",
+        "Moves the given members from one sorted set to another, also only those that the "
+        "destination has or lacks",
+        "O(K*(log(N)+log(M))) where K is the number of given members and N and M are the source "
+        "and destination sizes.")
+        .MoreKeys(KeyAt(2, kKeyRw | kKeyUpdate)),
+};
+
+}  // namespace
+
+Rows SortedSetMoveRows() { return kSortedSetMoveRows; }
 
 }  // namespace holdfast::commands

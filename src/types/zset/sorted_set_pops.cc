@@ -5,8 +5,8 @@
 
 #include "base/numbers.h"
 #include "types/blocking.h"
-#include "types/handlers.h"
 #include "types/options.h"
+#include "types/rows.h"
 #include "types/zset/sorted_sets.h"
 
 namespace holdfast::commands {
@@ -144,8 +144,6 @@ void PopMemberOrWait(ExecContext& ctx, ZEnd end) {
   ctx.reply.Double(members[0].second);
 }
 
-}  // namespace
-
 void Zpopmin(ExecContext& ctx) { PopMembers(ctx, ZEnd::kMin); }
 void Zpopmax(ExecContext& ctx) { PopMembers(ctx, ZEnd::kMax); }
 
@@ -175,5 +173,42 @@ void Bzmpop(ExecContext& ctx) {
     WaitForKeys(ctx, options.first, options.end_at, timeout_ms, first, std::move(wait));
   }
 }
+
+constexpr Row kSortedSetPopRows[] = {
+    Row("zpopmin", Zpopmin, -2, kWrite | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "5.0.0",
+        "key [count]", "Remove and return members with the lowest scores in a sorted set",
+        "O(log(N)*M) with N being the number of elements in the sorted set, and M being the number "
+        "of elements popped."),
+    Row("zpopmax", Zpopmax, -2, kWrite | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "5.0.0",
+        "key [count]", "Remove and return members with the highest scores in a sorted set",
+        "O(log(N)*M) with N being the number of elements in the sorted set, and M being the number "
+        "of elements popped."),
+    Row("bzpopmin", Bzpopmin, -3, kWrite | kFast | kBlocking,
+        KeysFrom(1, -2, 1, kKeyRw | kKeyAccess | kKeyDelete), "5.0.0", "key [key ...] timeout",
+        "Remove and return the member with the lowest score from one or more sorted sets, or block "
+        "until one is available",
+        "O(log(N)) with N being the number of elements in the sorted set."),
+    Row("bzpopmax", Bzpopmax, -3, kWrite | kFast | kBlocking,
+        KeysFrom(1, -2, 1, kKeyRw | kKeyAccess | kKeyDelete), "5.0.0", "key [key ...] timeout",
+        "Remove and return the member with the highest score from one or more sorted sets, or "
+        "block until one is available",
+        "O(log(N)) with N being the number of elements in the sorted set."),
+    Row("zmpop", Zmpop, -4, kWrite | kMovableKeys,
+        CountedKeys(1, 1, kKeyRw | kKeyAccess | kKeyDelete), "7.0.0",
+        "numkeys key [key ...] <MIN | MAX> [COUNT count] [DUE]",
+        "Remove and return members with scores in a sorted set",
+        "O(K) + O(M*log(N)) where K is the number of provided keys, N being the number of elements "
+        "in the sorted set, and M being the number of elements popped."),
+    Row("bzmpop", Bzmpop, -5, kWrite | kBlocking | kMovableKeys,
+        CountedKeys(2, 1, kKeyRw | kKeyAccess | kKeyDelete), "7.0.0",
+        "timeout numkeys key [key ...] <MIN | MAX> [COUNT count] [DUE]",
+        "Remove and return members with scores in a sorted set or block until one is available",
+        "O(K) + O(M*log(N)) where K is the number of provided keys, N being the number of elements "
+        "in the sorted set, and M being the number of elements popped."),
+};
+
+}  // namespace
+
+Rows SortedSetPopRows() { return kSortedSetPopRows; }
 
 }  // namespace holdfast::commands

@@ -4,8 +4,8 @@
 #include <cstdlib>
 
 #include "base/numbers.h"
-#include "types/handlers.h"
 #include "types/options.h"
+#include "types/rows.h"
 #include "types/zset/sorted_sets.h"
 
 namespace holdfast::commands {
@@ -285,6 +285,8 @@ void WalkRanks(const SortedSetObject& set, const Ranks& ranks, bool reverse,
            });
 }
 
+namespace {
+
 void Zrange(ExecContext& ctx) { RangeCommand(ctx, 1, 0, {}); }
 void Zrangestore(ExecContext& ctx) { RangeCommand(ctx, 2, 1, {}); }
 void Zrevrange(ExecContext& ctx) {
@@ -309,5 +311,72 @@ void Zlexcount(ExecContext& ctx) { CountCommand(ctx, RangeBy::kLex); }
 void Zremrangebyrank(ExecContext& ctx) { RemoveRange(ctx, RangeBy::kRank, "zremrangebyrank"); }
 void Zremrangebyscore(ExecContext& ctx) { RemoveRange(ctx, RangeBy::kScore, "zremrangebyscore"); }
 void Zremrangebylex(ExecContext& ctx) { RemoveRange(ctx, RangeBy::kLex, "zremrangebylex"); }
+
+constexpr Row kSortedSetRangeRows[] = {
+    Row("zrange", Zrange, -4, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "1.2.0",
+        "key start stop [BYSCORE | BYLEX] [REV] [LIMIT offset count] [WITHSCORES]",
+        "Return a range of members in a sorted set",
+        "O(log(N)+M) with N being the number of elements in the sorted set and M the number of "
+        "elements returned."),
+    Row("zrangestore", Zrangestore, -5, kWrite | kDenyOom, KeyAt(1, kKeyOw | kKeyUpdate), "6.2.0",
+        "dst src min max [BYSCORE | BYLEX] [REV] [LIMIT offset count]",
+        "Store a range of members from sorted set into another key",
+        "O(log(N)+M) with N being the number of elements in the sorted set and M the number of "
+        "elements stored into the destination key.")
+        .MoreKeys(KeyAt(2, kKeyRo | kKeyAccess)),
+    Row("zrevrange", Zrevrange, -4, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "1.2.0",
+        "key start stop [WITHSCORES]",
+        "Return a range of members in a sorted set, by index, with scores ordered from high to low",
+        "O(log(N)+M) with N being the number of elements in the sorted set and M the number of "
+        "elements returned."),
+    Row("zrangebyscore", Zrangebyscore, -4, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "1.0.5",
+        "key min max [WITHSCORES] [LIMIT offset count]",
+        "Return a range of members in a sorted set, by score",
+        "O(log(N)+M) with N being the number of elements in the sorted set and M the number of "
+        "elements being returned. If M is constant (e.g. always asking for the first 10 elements "
+        "with LIMIT), you can consider it O(log(N))."),
+    Row("zrevrangebyscore", Zrevrangebyscore, -4, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "2.2.0",
+        "key max min [WITHSCORES] [LIMIT offset count]",
+        "Return a range of members in a sorted set, by score, with scores ordered from high to low",
+        "O(log(N)+M) with N being the number of elements in the sorted set and M the number of "
+        "elements being returned. If M is constant (e.g. always asking for the first 10 elements "
+        "with LIMIT), you can consider it O(log(N))."),
+    Row("zrangebylex", Zrangebylex, -4, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "2.8.9",
+        "key min max [LIMIT offset count]",
+        "Return a range of members in a sorted set, by lexicographical range",
+        "O(log(N)+M) with N being the number of elements in the sorted set and M the number of "
+        "elements being returned. If M is constant (e.g. always asking for the first 10 elements "
+        "with LIMIT), you can consider it O(log(N))."),
+    Row("zrevrangebylex", Zrevrangebylex, -4, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "2.8.9",
+        "key max min [LIMIT offset count]",
+        "Return a range of members in a sorted set, by lexicographical range, ordered from higher "
+        "to lower strings.",
+        "O(log(N)+M) with N being the number of elements in the sorted set and M the number of "
+        "elements being returned. If M is constant (e.g. always asking for the first 10 elements "
+        "with LIMIT), you can consider it O(log(N))."),
+    Row("zcount", Zcount, 4, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "2.0.0",
+        "key min max", "Count the members in a sorted set with scores within the given values",
+        "O(log(N)) with N being the number of elements in the sorted set."),
+    Row("zlexcount", Zlexcount, 4, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "2.8.9",
+        "key min max",
+        "Count the number of members in a sorted set between a given lexicographical range",
+        "O(log(N)) with N being the number of elements in the sorted set."),
+    Row("zremrangebyrank", Zremrangebyrank, 4, kWrite, KeyAt(1, kKeyRw | kKeyDelete), "2.0.0",
+        "key start stop", "Remove all members in a sorted set within the given indexes",
+        "O(log(N)+M) with N being the number of elements in the sorted set and M the number of "
+        "elements removed by the operation."),
+    Row("zremrangebyscore", Zremrangebyscore, 4, kWrite, KeyAt(1, kKeyRw | kKeyDelete), "1.2.0",
+        "key min max", "Remove all members in a sorted set within the given scores",
+        "O(log(N)+M) with N being the number of elements in the sorted set and M the number of "
+        "elements removed by the operation."),
+    Row("zremrangebylex", Zremrangebylex, 4, kWrite, KeyAt(1, kKeyRw | kKeyDelete), "2.8.9",
+        "key min max", "Remove all members in a sorted set between the given lexicographical range",
+        "O(log(N)+M) with N being the number of elements in the sorted set and M the number of "
+        "elements removed by the operation."),
+};
+
+}  // namespace
+
+Rows SortedSetRangeRows() { return kSortedSetRangeRows; }
 
 }  // namespace holdfast::commands

@@ -8,95 +8,22 @@
 
 #include "base/numbers.h"
 #include "partition/partition.h"
-#include "types/handlers.h"
 #include "types/options.h"
 #include "types/random_picks.h"
+#include "types/rows.h"
 
 namespace holdfast::commands {
+namespace {
 
 using data::ObjectType;
 using data::SortedSetObject;
 using engine::ExecContext;
 using engine::Key;
 
-namespace {
-
 // As it is stored: without minus zero, as Redis's small sets have it.
 std::string StoredScore(double score) {
   return SortedSetObject::EncodeScore(score == 0 ? 0 : score);
 }
-
-}  // namespace
-
-bool FindSortedSet(ExecContext& ctx, std::string_view name, const SortedSetObject** set) {
-  const Key key = ctx.FindForRead(name);
-  if (!ctx.IsOrMissing(key, ObjectType::kSortedSet)) return false;
-  *set = SortedSetAt(key);
-  return true;
-}
-
-SortedSetChange::SortedSetChange(ExecContext& ctx, Key* key)
-    : ctx_(ctx), key_(key), size_(*key ? SortedSetAt(*key)->size() : 0) {}
-
-std::optional<double> SortedSetChange::Score(std::string_view member) const {
-  if (const std::optional<double>* const score = changed_.Find(member)) return *score;
-  return *key_ ? SortedSetAt(*key_)->Score(member) : std::nullopt;
-}
-
-void SortedSetChange::Put(std::string_view member, double score, bool is_new) {
-  size_ += is_new ? 1 : 0;
-  changed_.Note(member, score);
-  changes_.Put(member, StoredScore(score));
-}
-
-void SortedSetChange::Delete(std::string_view member) {
-  --size_;
-  changed_.Note(member, std::nullopt);
-  changes_.Delete(member);
-}
-
-void SortedSetChange::Emit(std::string_view event) {
-  if (changes_.empty() || (size_ == 0 && !*key_)) return;
-  if (size_ > 0) {
-    ctx_.Change(key_, ObjectType::kSortedSet, changes_, data::EncodeCount(size_));
-    ctx_.Notify(*key_, engine::kSortedSetEvents, event);
-  } else {
-    ctx_.Notify(*key_, engine::kSortedSetEvents, event);
-    DeleteKey(ctx_, key_);
-  }
-}
-
-bool StoreSortedSet(ExecContext& ctx, std::string_view name,
-                    const std::vector<ScoredMember>& members, std::string_view event) {
-  size_t bytes = 0;
-  for (const auto& [member, score] : members) bytes += member.size() + sizeof(score);
-  WholeCollection set(ctx, ObjectType::kSortedSet, members.size(), bytes);
-  for (const auto& [member, score] : members) set.Put(member, StoredScore(score));
-  Key target = ctx.FindForWrite(name);
-  if (!MayBeReplaced(ctx, target)) return false;
-  if (members.empty()) {
-    if (target) DeleteKey(ctx, &target);
-    return true;
-  }
-  const std::optional<ObjectType> before = TypeOf(target);
-  if (target) ctx.Delete(&target);
-  set.Store(&target);
-  NotifyOverwritten(ctx, target, before, ObjectType::kSortedSet);
-  ctx.Notify(target, engine::kSortedSetEvents, event);
-  return true;
-}
-
-void ReplyScoredHeader(ExecContext& ctx, uint64_t n, bool with_scores) {
-  with_scores ? ctx.reply.Pairs(n) : ctx.reply.Array(n);
-}
-
-void ReplyScored(ExecContext& ctx, std::string_view member, double score, bool with_scores) {
-  if (with_scores) ctx.reply.Pair();
-  ctx.reply.Bulk(member);
-  if (with_scores) ctx.reply.Double(score);
-}
-
-namespace {
 
 // Reads ZADD's options; `*first` becomes the argument that is the first score. False, with the
 // error replied, when options clash or no pairs of score and member follow.
@@ -222,30 +149,6 @@ void ReplyRandomMembers(ExecContext& ctx, const SortedSetObject& set, int64_t co
       });
 }
 
-}  // namespace
-
-void AddMembers(ExecContext& ctx, const AddOptions& options,
-                const std::vector<std::pair<std::string_view, double>>& members) {
-  Key key = ctx.FindForWrite(ctx.args[1]);
-  if (!ctx.IsOrMissing(key, ObjectType::kSortedSet)) return;
-  SortedSetChange change(ctx, &key);
-  AddOutcome outcome;
-  for (const auto& [member, score] : members) {
-    if (!AddMember(options, score, member, &change, &outcome)) {
-      ctx.Error("ERR resulting score is not a number (NaN)");
-      return;
-    }
-  }
-  change.Emit(options.incr ? "zincr" : "zadd");
-  if (!options.incr) {
-    ctx.reply.Integer(outcome.added + (options.ch ? outcome.updated : 0));
-  } else if (outcome.held_back) {
-    ctx.reply.Null();
-  } else {
-    ctx.reply.Double(outcome.score);
-  }
-}
-
 void Zadd(ExecContext& ctx) { ZaddCommand(ctx, {}); }
 void Zincrby(ExecContext& ctx) { ZaddCommand(ctx, {.incr = true}); }
 
@@ -351,5 +254,138 @@ void Zrandmember(ExecContext& ctx) {
     ReplyRandomMembers(ctx, *set, count, with_scores);
   }
 }
+
+constexpr Row kSortedSetRows[] = {
+    Row("zadd", Zadd, -4, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "1.2.0",
+        "key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]",
+        "Add one or more members to a sorted set, or update its score if it already exists",
+        "O(log(N)) for each item added, where N is the number of elements in the sorted set."),
+    Row("zincrby", Zincrby, 4, kWrite | kDenyOom | kFast,
+        KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate), "1.2.0", "key increment member",
+        "Increment the score of a member in a sorted set",
+        "O(log(N)) where N is the number of elements in the sorted set."),
+    Row("zrem", Zrem, -3, kWrite | kFast, KeyAt(1, kKeyRw | kKeyDelete), "1.2.0",
+        "key member [member ...]", "Remove one or more members from a sorted set",
+        "O(M*log(N)) with N being the number of elements in the sorted set and M the number of "
+        "elements to be removed."),
+    Row("zcard", Zcard, 2, kReadonly | kFast, KeyAt(1, kKeyRo), "1.2.0", "key",
+        "Get the number of members in a sorted set", "O(1)"),
+    Row("zscore", Zscore, 3, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "1.2.0",
+        "key member", "Get the score associated with the given member in a sorted set", "O(1)"),
+    Row("zmscore", Zmscore, -3, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "6.2.0",
+        "key member [member ...]",
+        "Get the score associated with the given members in a sorted set",
+        "O(N) where N is the number of members being requested."),
+    Row("zrank", Zrank, -3, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "2.0.0",
+        "key member [WITHSCORE]", "Determine the index of a member in a sorted set", "O(log(N))"),
+    Row("zrevrank", Zrevrank, -3, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "2.0.0",
+        "key member [WITHSCORE]",
+        "Determine the index of a member in a sorted set, with scores ordered from high to low",
+        "O(log(N))"),
+    Row("zscan", Zscan, -3, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "2.8.0",
+        "key cursor [MATCH pattern] [COUNT count] [NOSCORES]",
+        "Incrementally iterate sorted sets elements and associated scores",
+        "O(1) for every call. O(N) for a complete iteration, including enough command calls for "
+        "the cursor to return back to 0. N is the number of elements inside the collection..")
+        .Tips("nondeterministic_output"),
+    Row("zrandmember", Zrandmember, -2, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "6.2.0",
+        "key [count [WITHSCORES]]", "Get one or multiple random elements from a sorted set",
+        "O(N) where N is the number of elements returned")
+        .Tips("nondeterministic_output"),
+};
+
+}  // namespace
+
+bool FindSortedSet(ExecContext& ctx, std::string_view name, const SortedSetObject** set) {
+  const Key key = ctx.FindForRead(name);
+  if (!ctx.IsOrMissing(key, ObjectType::kSortedSet)) return false;
+  *set = SortedSetAt(key);
+  return true;
+}
+
+SortedSetChange::SortedSetChange(ExecContext& ctx, Key* key)
+    : ctx_(ctx), key_(key), size_(*key ? SortedSetAt(*key)->size() : 0) {}
+
+std::optional<double> SortedSetChange::Score(std::string_view member) const {
+  if (const std::optional<double>* const score = changed_.Find(member)) return *score;
+  return *key_ ? SortedSetAt(*key_)->Score(member) : std::nullopt;
+}
+
+void SortedSetChange::Put(std::string_view member, double score, bool is_new) {
+  size_ += is_new ? 1 : 0;
+  changed_.Note(member, score);
+  changes_.Put(member, StoredScore(score));
+}
+
+void SortedSetChange::Delete(std::string_view member) {
+  --size_;
+  changed_.Note(member, std::nullopt);
+  changes_.Delete(member);
+}
+
+void SortedSetChange::Emit(std::string_view event) {
+  if (changes_.empty() || (size_ == 0 && !*key_)) return;
+  if (size_ > 0) {
+    ctx_.Change(key_, ObjectType::kSortedSet, changes_, data::EncodeCount(size_));
+    ctx_.Notify(*key_, engine::kSortedSetEvents, event);
+  } else {
+    ctx_.Notify(*key_, engine::kSortedSetEvents, event);
+    DeleteKey(ctx_, key_);
+  }
+}
+
+bool StoreSortedSet(ExecContext& ctx, std::string_view name,
+                    const std::vector<ScoredMember>& members, std::string_view event) {
+  size_t bytes = 0;
+  for (const auto& [member, score] : members) bytes += member.size() + sizeof(score);
+  WholeCollection set(ctx, ObjectType::kSortedSet, members.size(), bytes);
+  for (const auto& [member, score] : members) set.Put(member, StoredScore(score));
+  Key target = ctx.FindForWrite(name);
+  if (!MayBeReplaced(ctx, target)) return false;
+  if (members.empty()) {
+    if (target) DeleteKey(ctx, &target);
+    return true;
+  }
+  const std::optional<ObjectType> before = TypeOf(target);
+  if (target) ctx.Delete(&target);
+  set.Store(&target);
+  NotifyOverwritten(ctx, target, before, ObjectType::kSortedSet);
+  ctx.Notify(target, engine::kSortedSetEvents, event);
+  return true;
+}
+
+void ReplyScoredHeader(ExecContext& ctx, uint64_t n, bool with_scores) {
+  with_scores ? ctx.reply.Pairs(n) : ctx.reply.Array(n);
+}
+
+void ReplyScored(ExecContext& ctx, std::string_view member, double score, bool with_scores) {
+  if (with_scores) ctx.reply.Pair();
+  ctx.reply.Bulk(member);
+  if (with_scores) ctx.reply.Double(score);
+}
+
+void AddMembers(ExecContext& ctx, const AddOptions& options,
+                const std::vector<std::pair<std::string_view, double>>& members) {
+  Key key = ctx.FindForWrite(ctx.args[1]);
+  if (!ctx.IsOrMissing(key, ObjectType::kSortedSet)) return;
+  SortedSetChange change(ctx, &key);
+  AddOutcome outcome;
+  for (const auto& [member, score] : members) {
+    if (!AddMember(options, score, member, &change, &outcome)) {
+      ctx.Error("ERR resulting score is not a number (NaN)");
+      return;
+    }
+  }
+  change.Emit(options.incr ? "zincr" : "zadd");
+  if (!options.incr) {
+    ctx.reply.Integer(outcome.added + (options.ch ? outcome.updated : 0));
+  } else if (outcome.held_back) {
+    ctx.reply.Null();
+  } else {
+    ctx.reply.Double(outcome.score);
+  }
+}
+
+Rows SortedSetRows() { return kSortedSetRows; }
 
 }  // namespace holdfast::commands

@@ -1,6 +1,6 @@
 // Partition::StreamEndHere: from where a reader may go on when the leader is lost.
 #include "bench.h"
-#include "commands/rows.h"
+#include "commands/table.h"
 
 #include <doctest/doctest.h>
 
@@ -11,14 +11,9 @@ using data::StreamId;
 
 // Runs XADD without the end of a turn, so that its entry isn't committed yet.
 void AddUncommitted(Bench* bench, std::string_view id) {
-  static const engine::Command xadd = [] {
-    const auto rows = StreamRows();
-    return *std::find_if(rows.begin(), rows.end(),
-                         [](const auto& row) { return row.name == "xadd"; });
-  }();
   const std::vector<std::string_view> args = {"XADD", "s", id, "f", "v"};
   std::string reply;
-  bench->partition().Execute({&xadd, args, 0}, {}, {}, &reply);
+  bench->partition().Execute({Table().Find("xadd"), args, 0}, {}, {}, &reply);
   CHECK(reply[0] == '$');
 }
 

@@ -34,6 +34,16 @@ TEST_CASE("every row of the whole table is complete") {
   }
 }
 
+TEST_CASE("a subcommand has its container's family, wherever its row stands") {
+  const engine::CommandTable& table = Table();
+  const Command& usage = *table.FindSubcommand(*table.Find("memory"), "usage");
+  CHECK(usage.parent == "memory");
+  CHECK(usage.group == "server");
+  CHECK((usage.acl & engine::kAclKeyspace) == 0);
+  CHECK(table.FindSubcommand(*table.Find("backup"), "to")->has(engine::kAsksLeaders));
+  CHECK_FALSE(table.FindSubcommand(*table.Find("cluster"), "info")->has(engine::kAsksLeaders));
+}
+
 TEST_CASE("rows are found by name in any case, subcommands behind a bar") {
   const engine::CommandTable& table = Table();
   REQUIRE(LookUpName(table, "PiNg") != nullptr);
