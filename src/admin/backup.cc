@@ -170,16 +170,16 @@ void ClusterMoment(ExecContext& ctx) {
 
 constexpr std::string_view kBackupHelp[] = {
     "ABORT",
-    "    End the backup that is being made.",
+    "    Give up the backup that is being made.",
     "CLOSE <number>",
     "    End a backup that BACKUP OPEN has begun.",
     "OPEN [SINCE <unix-time-milliseconds>]",
     "    Begin a backup that is read piece by piece, as `holdfast --backup` does. With",
     "    SINCE it has the log that was written since then.",
     "READ <number>",
-    "    Return the next piece of such a backup.",
+    "    Read the next piece of such a backup.",
     "STATUS",
-    "    Tell how far the backup is that is being made, and how the last one ended.",
+    "    Say how far the present backup is, and how the last one ended.",
     "TO <name>",
     "    Write a backup into a new directory of backup-dir.",
 };
@@ -187,29 +187,27 @@ constexpr std::string_view kBackupHelp[] = {
 constexpr uint32_t kBackupFlags = kAdmin | kNoscript | kNoMulti;
 
 constexpr Row kBackupRows[] = {
-    Container("backup", "0.2.0", "A container for backup commands", kBackupHelp)
+    Container("backup", "0.2.0", "Makes backups of the running cluster", kBackupHelp)
         .Flags(kAsksLeaders),
     HelpRow("backup|help", "0.2.0"),
     Row("backup|to", BackupTo, 3, kBackupFlags, "0.2.0", "name",
-        "Write a backup of all data into a new directory of the server",
-        "O(N) where N is the size of all data"),
+        "Writes a backup of all data into a new directory of this node", "O(N) for N bytes"),
     Row("backup|abort", BackupAbort, 2, kBackupFlags, "0.2.0", "",
-        "End the backup that is being made", "O(1)"),
+        "Gives up the backup that is being made", "O(1)"),
     Row("backup|status", BackupStatus, 2, kBackupFlags, "0.2.0", "",
-        "Get how far the present backup is, and how the last one ended", "O(1)")
+        "Says how far the present backup is, and how the last one ended", "O(1)")
         .Tips("nondeterministic_output"),
     Row("backup|open", BackupOpen, -2, kBackupFlags, "0.2.0", "[SINCE unix-time-milliseconds]",
-        "Begin a backup that is read piece by piece; holdfast --backup does this by itself", "O(1)")
+        "Begins a backup that is read piece by piece, as holdfast --backup does", "O(1)")
         .Tips("nondeterministic_output"),
     Row("backup|read", BackupRead, 3, kBackupFlags, "0.2.0", "number",
-        "Get the next piece of a backup that BACKUP OPEN has begun",
-        "O(N) where N is the size of the piece")
+        "Reads the next piece of a backup that BACKUP OPEN has begun", "O(N) for N bytes")
         .Tips("nondeterministic_output"),
     Row("backup|close", BackupClose, 3, kBackupFlags, "0.2.0", "number",
-        "End a backup that BACKUP OPEN has begun", "O(1)"),
+        "Ends a backup that BACKUP OPEN has begun", "O(1)"),
     Row("cluster|moment", ClusterMoment, -5, kAdmin | kNoscript | kNoMulti | kInternal, "0.2.0",
         "partition <CALM milliseconds | HOLD holder milliseconds [KEEP] | RELEASE holder>",
-        "See several partitions at one moment; BACKUP does this by itself", "O(1)")
+        "Takes part in a consistent cut of several partitions; BACKUP sends this", "O(1)")
         .RunsOn(Route::kPartition),
 };
 

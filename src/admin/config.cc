@@ -321,34 +321,35 @@ void ConfigRewrite(SessionContext& ctx) {
 
 constexpr std::string_view kConfigHelp[] = {
     "GET <pattern>",
-    "    Return parameters matching the glob-like <pattern> and their values.",
+    "    Read the options whose names fit the pattern.",
     "SET <directive> <value>",
-    "    Set the configuration <directive> to <value>.",
+    "    Change an option. One that concerns the data changes at all nodes.",
+    "FORGET <directive> [<directive> ...]",
+    "    Drop the cluster's values of such options, so that each node's file counts again.",
     "RESETSTAT",
-    "    Reset statistics reported by the INFO command.",
+    "    Set this node's counters back to zero.",
     "REWRITE",
-    "    Rewrite the configuration file.",
+    "    Save the options in effect to this node's configuration file.",
 };
 
 constexpr Row kConfigRows[] = {
-    Container("config", "2.0.0", "A container for server configuration commands", kConfigHelp),
+    Container("config", "2.0.0", "Reads and changes options", kConfigHelp),
     HelpRow("config|help", "5.0.0"),
     Row("config|forget", ConfigForget, -3, kAdmin | kNoscript | kLoading | kStale | kAsksLeaders,
         "0.3.0", "parameter [parameter ...]",
-        "Let the configuration files count again for options that CONFIG SET has changed in the "
-        "whole cluster",
-        "O(N) where N is the number of options"),
+        "Drops the cluster's values of options, so that each node's file counts again",
+        "O(N) for N options"),
     Row("config|get", ConfigGet, -3, kAdmin | kNoscript | kLoading | kStale, "2.0.0",
-        "parameter [parameter ...]", "Get the values of configuration parameters",
-        "O(N) when N is the number of configuration parameters provided"),
+        "parameter [parameter ...]", "Reads the options whose names fit patterns",
+        "O(N*M) for N patterns and M options"),
     Row("config|set", ConfigSet, -4, kAdmin | kNoscript | kLoading | kStale, "2.0.0",
-        "parameter value [parameter value ...]", "Set configuration parameters to the given values",
-        "O(N) when N is the number of configuration parameters provided")
+        "parameter value [parameter value ...]",
+        "Changes options; those that concern the data, at all nodes", "O(N) for N options")
         .Tips("request_policy:all_nodes response_policy:all_succeeded"),
     Row("config|resetstat", ConfigResetstat, 2, kAdmin | kNoscript | kLoading | kStale, "2.0.0", "",
-        "Reset the stats returned by INFO", "O(1)"),
+        "Sets this node's counters back to zero", "O(1)"),
     Row("config|rewrite", ConfigRewrite, 2, kAdmin | kNoscript | kLoading | kStale, "2.8.0", "",
-        "Rewrite the configuration file with the in memory configuration", "O(1)"),
+        "Saves the options in effect to this node's configuration file", "O(N) for N options"),
 };
 
 }  // namespace

@@ -24,28 +24,26 @@ using engine::SessionContext;
 constexpr double kMaxSleepSeconds = 86400;
 
 constexpr std::string_view kHelp[] = {
-    "DEBUG <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+    "DEBUG takes one of these subcommands:",
     "ERROR <string>",
-    "    Return an error with <string> as message.",
+    "    Fail with this text.",
     "LOG <message>",
-    "    Write <message> to the server log.",
+    "    Put a line into this node's log.",
     "OBJECT <key>",
-    "    Show low level info about `key` and associated value.",
+    "    Tell how a key is kept. Only the node that leads it answers.",
     "PROTOCOL <type>",
-    "    Reply with a test value of the specified type. <type> can be: string,",
-    "    integer, double, bignum, null, array, set, map, attrib, push, verbatim,",
-    "    true, false.",
+    "    Send a sample of a kind of reply, for tests of clients. The kinds are array, attrib,",
+    "    bignum, double, false, integer, map, null, push, set, string, true and verbatim.",
     "RELOAD",
     "    Write everything committed to LevelDB, durably.",
     "SET-ACTIVE-EXPIRE <0|1>",
-    "    Setting it to 0 disables expiring keys in background when they are not",
-    "    accessed. Setting it to 1 reenables it.",
+    "    With 0, this node deletes an expired key only when a command comes across it.",
     "SET-DISABLE-DENY-SCRIPTS <0|1>",
-    "    Setting it to 1 lets scripts call DEBUG PROTOCOL and DEBUG SLEEP.",
+    "    With 1, scripts may call DEBUG PROTOCOL and DEBUG SLEEP.",
     "SLEEP <seconds>",
-    "    Answer after <seconds>. Decimals allowed. Other clients are served meanwhile.",
+    "    Answer after this time, which may be a fraction. Other clients are served meanwhile.",
     "HELP",
-    "    Prints this help.",
+    "    Show this list.",
 };
 
 void Help(SessionContext& ctx) {
@@ -193,7 +191,7 @@ void Debug(SessionContext& ctx) {
 
 constexpr Row kDebugRows[] = {
     Row("debug", Debug, -2, kAdmin | kNoscript | kLoading | kStale, "1.0.0", "",
-        "A container for debugging commands", "Depends on subcommand."),
+        "Offers aids for tests; DEBUG HELP lists them", "That of the subcommand"),
 };
 
 }  // namespace

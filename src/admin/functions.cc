@@ -421,47 +421,26 @@ void FunctionStats(SessionContext& ctx) {
 
 constexpr std::string_view kFunctionHelp[] = {
     "LOAD [REPLACE] <FUNCTION CODE>",
-    "    Create a new library with the given library name and code.",
+    "    Install a library at all nodes. REPLACE lets it take the place of one of the same name.",
     "DELETE <LIBRARY NAME>",
-    "    Delete the given library.",
+    "    Drop a library at all nodes.",
     "LIST [LIBRARYNAME PATTERN] [WITHCODE]",
-    "    Return general information on all the libraries:",
-    "    * Library name",
-    "    * The engine used to run the Library",
-    "    * Library description",
-    "    * Functions list",
-    "    * Library code (if WITHCODE is given)",
-    "    It also possible to get only function that matches a pattern using LIBRARYNAME argument.",
+    "    Describe the libraries, or those whose names fit the pattern, with their functions.",
+    "    WITHCODE adds their source.",
     "STATS",
-    "    Return information about the current function running:",
-    "    * Function name",
-    "    * Command used to run the function",
-    "    * Duration in MS that the function is running",
-    "    If no function is running, return nil",
-    "    In addition, returns a list of available engines.",
+    "    Tell which function runs at this node, for which request and for how long, and count the",
+    "    libraries and functions.",
     "KILL",
-    "    Kill the current running function.",
+    "    Stop a running function that hasn't written yet.",
     "FLUSH [ASYNC|SYNC]",
-    "    Delete all the libraries.",
-    "    When called without the optional mode argument, the behavior is determined by the",
-    "    lazyfree-lazy-user-flush configuration directive. Valid modes are:",
-    "    * ASYNC: Asynchronously flush the libraries.",
-    "    * SYNC: Synchronously flush the libraries.",
+    "    Drop every library at all nodes. ASYNC and SYNC make no difference.",
     "DUMP",
-    "    Return a serialized payload representing the current libraries, can be restored using "
-    "FUNCTION RESTORE command",
+    "    Encode all libraries for RESTORE.",
     "RESTORE <PAYLOAD> [FLUSH|APPEND|REPLACE]",
-    "    Restore the libraries represented by the given payload, it is possible to give a restore "
-    "policy to",
-    "    control how to handle existing libraries (default APPEND):",
-    "    * FLUSH: delete all existing libraries.",
-    "    * APPEND: appends the restored libraries to the existing libraries. On collision, abort.",
-    "    * REPLACE: appends the restored libraries to the existing libraries, On collision, "
-    "replace "
-    "the old",
-    "      libraries with the new libraries (notice that even on this option there is a chance of "
-    "failure",
-    "      in case of functions name collision with another library).",
+    "    Install the libraries that DUMP has encoded. If a library's name is taken, APPEND "
+    "(default)",
+    "    fails, and REPLACE overwrites that library. FLUSH drops all present libraries first.",
+    "    Two libraries can never have a function of the same name.",
 };
 
 constexpr std::string_view kChangeTips = "request_policy:all_shards response_policy:all_succeeded";
@@ -469,41 +448,36 @@ constexpr std::string_view kChangeTips = "request_policy:all_shards response_pol
 // Unlike in Redis, MULTI can't queue what reads or changes libraries: a transaction doesn't include
 // the meta partition, which has them.
 constexpr Row kFunctionRows[] = {
-    Container("function", "7.0.0", "A container for function commands", kFunctionHelp),
+    Container("function", "7.0.0", "Manages the cluster's libraries of Lua functions",
+              kFunctionHelp),
     HelpRow("function|help", "7.0.0"),
     Row("function|load", FunctionChange, -3, kNoscript | kWrite | kDenyOom | kNoMulti, "7.0.0",
-        "[REPLACE] function-code",
-        "Create a function with the given arguments (name, code, description)",
-        "O(1) (considering compilation time is redundant)")
+        "[REPLACE] function-code", "Installs a library at all nodes", "O(N) for N bytes of code")
         .OnMeta(ApplyFunctionLoad)
         .Tips(kChangeTips),
     Row("function|delete", FunctionChange, 3, kNoscript | kWrite | kNoMulti, "7.0.0",
-        "library-name", "Delete a function by name", "O(1)")
+        "library-name", "Drops a library at all nodes", "O(N) for N functions")
         .OnMeta(ApplyFunctionDelete)
         .Tips(kChangeTips),
     Row("function|flush", FunctionChange, -2, kNoscript | kWrite | kNoMulti, "7.0.0",
-        "[ASYNC | SYNC]", "Deleting all functions",
-        "O(N) where N is the number of functions deleted")
+        "[ASYNC | SYNC]", "Drops every library at all nodes", "O(N) for N libraries")
         .OnMeta(ApplyFunctionFlush)
         .Tips(kChangeTips),
     Row("function|restore", FunctionChange, -3, kNoscript | kWrite | kDenyOom | kNoMulti, "7.0.0",
         "serialized-value [FLUSH | APPEND | REPLACE]",
-        "Restore all the functions on the given payload",
-        "O(N) where N is the number of functions on the payload")
+        "Installs the libraries that FUNCTION DUMP has encoded", "O(N) for N bytes of code")
         .OnMeta(ApplyFunctionRestore)
         .Tips(kChangeTips),
     Row("function|list", FunctionList, -2, kNoscript | kNoMulti, "7.0.0",
-        "[LIBRARYNAME library-name-pattern] [WITHCODE]", "List information about all the functions",
-        "O(N) where N is the number of functions")
+        "[LIBRARYNAME library-name-pattern] [WITHCODE]",
+        "Describes the libraries and their functions", "O(N) for N functions")
         .RunsOn(Route::kMeta)
         .Tips("nondeterministic_output_order"),
     Row("function|dump", FunctionDump, 2, kNoscript | kNoMulti, "7.0.0", "",
-        "Dump all functions into a serialized binary payload",
-        "O(N) where N is the number of functions")
+        "Encodes all libraries for FUNCTION RESTORE", "O(N) for N bytes of code")
         .RunsOn(Route::kMeta),
     Row("function|stats", FunctionStats, 2, kNoscript | kAllowBusy, "7.0.0", "",
-        "Return information about the function currently running (name, description, duration)",
-        "O(1)")
+        "Tells which function runs at this node, and counts the libraries", "O(N) for N partitions")
         .Tips("nondeterministic_output request_policy:all_shards response_policy:special"),
 };
 

@@ -39,7 +39,7 @@ constexpr std::string_view kHistoryHelp[] = {
     "KEEP <prefix> <milliseconds> [BYTES <bytes>]",
     "    Keep the order of the keys with this prefix, and their past for so long.",
     "LIST",
-    "    Return the histories of this database: prefix, milliseconds, bytes, first revision,",
+    "    Describe the histories of this database: prefix, milliseconds, bytes, first revision,",
     "    keys, and bytes that the past takes.",
     "TRIM <prefix> <revision>",
     "    Forget what was before this revision.",
@@ -56,42 +56,43 @@ constexpr std::string_view kFeedHelp[] = {
 };
 
 constexpr Row kHistoryReaderRows[] = {
-    Container("history", "0.3.0", "A container for commands that manage histories", kHistoryHelp)
+    Container("history", "0.3.0",
+              "Manages histories: the order and the past of the keys with a prefix", kHistoryHelp)
         .Flags(kAsksLeaders),
     HelpRow("history|help", "0.3.0"),
     Row("history|keep", HistoryKeep, -4, kAdmin | kByItself, "0.3.0",
         "prefix milliseconds [BYTES bytes]",
-        "Keep the order and the past of the keys with a prefix",
-        "O(N) where N is the number of keys in the database, for a new history."),
+        "Keeps the order and the past of the keys with a prefix",
+        "O(N) for N keys in the database, if the history is new"),
     Row("changes", Changes, -4, kReadonly | kBlocking | kByItself | kAsksLeaders, PrefixAt(1),
         "0.3.0",
         "prefix <AFTER <revision | NOW | BEGINNING> | SINCE unix-time-milliseconds> [FROM name] "
         "[TO name] [LIMIT count] [BLOCK milliseconds] [PREV] [NOVALUES] [WITHSESSION] [WITHTIME]",
-        "Get the changes of a history behind a revision, or wait for the next one",
-        "O(N) where N is the number of changes.")
+        "Reads a history's changes after a revision, and can wait for the next",
+        "O(N) for N changes")
         .ReadsPast(AlwaysReadsPast)
         .Acl(kAclRead | kAclString),
-    Container("feed", "0.3.0", "A container for commands on feeds of changes", kFeedHelp)
+    Container("feed", "0.3.0", "Pushes the changes of histories to this connection", kFeedHelp)
         .Flags(kAsksLeaders),
     HelpRow("feed|help", "0.3.0"),
     Row("feed|start", FeedStart, -6, kReadonly | kByItself, PrefixAt(3), "0.3.0",
         "id prefix <AFTER <revision | NOW | BEGINNING> | SINCE unix-time-milliseconds> [FROM name] "
         "[TO name] [PREV] [NOVALUES] [WITHSESSION] [WITHTIME]",
-        "Have the changes of a history pushed", "O(1)")
+        "Has the changes of a history pushed to this connection", "O(1)")
         .ReadsPast(AlwaysReadsPast)
         .Acl(kAclRead | kAclString),
-    Row("feed|stop", FeedStop, 3, kByItself | kFast, "0.3.0", "id", "End a feed", "O(1)")
+    Row("feed|stop", FeedStop, 3, kByItself | kFast, "0.3.0", "id", "Ends a feed", "O(1)")
         .Acl(kAclRead | kAclString),
     Row("range", Range, -2, kReadonly | kAsksLeaders, PrefixAt(1), "0.3.0",
         "prefix [FROM name] [TO name] [REVERSE] [LIMIT count] [NOVALUES | COUNT] [WITHSESSION] "
         "[REV revision | ASOF unix-time-milliseconds]",
-        "Get the keys of a history in the order of their names, as they are or were",
-        "O(log(N)+M) where N is the number of its keys and M the number of those returned.")
+        "Reads a history's keys in the order of their names, as they are or were",
+        "O(log N + M) for M of N keys")
         .ReadsPast(RangeReadsPast, PastRange)
         .Values(ValueUse::kNever)
         .Acl(kAclString),
     Row("revision", Revision, -1, kReadonly | kFast | kAsksLeaders, PrefixAt(1), "0.3.0",
-        "[prefix]", "Get the newest revision of a history", "O(1)")
+        "[prefix]", "Tells the newest revision of a history", "O(1)")
         .ReadsPast(RevisionReadsPast, RevisionBehindFeeds)
         .Values(ValueUse::kNever)
         .Acl(kAclString),
@@ -100,7 +101,7 @@ constexpr Row kHistoryReaderRows[] = {
 constexpr Row kGetrevRows[] = {
     Row("getrev", Getrev, -2, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "0.1.0",
         "key [REV revision | ASOF unix-time-milliseconds]",
-        "Get the value of a key with its revision and version", "O(1)")
+        "Reads a string with its revision and version, as it is or was", "O(1)")
         .ReadsPast(GetrevReadsPast, PastGetrev),
 };
 

@@ -16,7 +16,7 @@ void Monitor(engine::SessionContext& ctx) {
 
 constexpr Row kMonitorRows[] = {
     Row("monitor", Monitor, 1, kAdmin | kNoscript | kLoading | kStale, "1.0.0", "",
-        "Listen for all requests received by the server in real time", ""),
+        "Shows this connection each command that runs at this node", ""),
 };
 
 }  // namespace

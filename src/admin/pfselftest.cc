@@ -52,7 +52,7 @@ void Pfselftest(engine::SessionContext& ctx) {
 
 constexpr Row kPfselftestRows[] = {
     Row("pfselftest", Pfselftest, 1, kAdmin, "2.8.9", "",
-        "An internal command for testing HyperLogLog values", "N/A"),
+        "Checks this server's HyperLogLog code against known counts", "O(1), but slow"),
 };
 
 }  // namespace

@@ -168,14 +168,14 @@ void Bgsave(SessionContext& ctx) {
 
 constexpr Row kSaveRows[] = {
     Row("lastsave", Lastsave, 1, kLoading | kStale | kFast, "1.0.0", "",
-        "Get the UNIX time stamp of the last successful save to disk", "O(1)")
+        "Says when this node last saved, in Unix seconds", "O(1)")
         .Acl(kAclAdmin | kAclDangerous)
         .Tips("nondeterministic_output"),
     Row("save", Save, 1, kAdmin | kNoscript | kNoAsyncLoading | kNoMulti | kAsksLeaders, "1.0.0",
-        "", "Synchronously save the dataset to disk",
-        "O(N) where N is the total number of keys in all databases"),
+        "", "Brings the store up to date, and writes a snapshot file if one is configured",
+        "O(N) for N keys"),
     Row("bgsave", Bgsave, -1, kAdmin | kNoscript | kNoAsyncLoading | kAsksLeaders, "1.0.0",
-        "[SCHEDULE]", "Asynchronously save the dataset to disk", "O(1)"),
+        "[SCHEDULE]", "Starts a SAVE, and answers at once", "O(1)"),
 };
 
 }  // namespace

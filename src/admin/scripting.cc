@@ -136,60 +136,52 @@ constexpr uint32_t kEvalRoFlags =
 constexpr uint32_t kAnyRead = kKeyRo | kKeyAccess;
 constexpr std::string_view kScriptHelp[] = {
     "DEBUG (YES|SYNC|NO)",
-    "    Set the debug mode for subsequent scripts executed.",
+    "    Only NO is accepted, since Holdfast has no debugger.",
     "EXISTS <sha1> [<sha1> ...]",
-    "    Return information about the existence of the scripts in the script cache.",
+    "    Say for each SHA-1 whether this node has its script.",
     "FLUSH [ASYNC|SYNC]",
-    "    Flush the Lua scripts cache. Very dangerous on replicas.",
-    "    When called without the optional mode argument, the behavior is determined by the",
-    "    lazyfree-lazy-user-flush configuration directive. Valid modes are:",
-    "    * ASYNC: Asynchronously flush the scripts cache.",
-    "    * SYNC: Synchronously flush the scripts cache.",
+    "    Empty this node's cache of scripts. ASYNC and SYNC make no difference.",
     "KILL",
-    "    Kill the currently executing Lua script.",
+    "    Stop a running script that hasn't written yet.",
     "LOAD <script>",
-    "    Load a script into the scripts cache without executing it.",
+    "    Compile and cache a script for EVALSHA, and return its SHA-1.",
 };
 
 constexpr Row kScriptingRows[] = {
     Row("eval", Eval, -3, kEvalFlags, CountedKeys(2, 1, kAnyUse), "2.6.0",
-        "script numkeys [key [key ...]] [arg [arg ...]]", "Execute a Lua script server side",
-        "Depends on the script that is executed.")
+        "script numkeys [key [key ...]] [arg [arg ...]]", "Runs Lua code as one transaction",
+        "That of the script")
         .Forward(ForwardEval)
         .Writes(EvalWrites),
     Row("eval_ro", EvalRo, -3, kEvalRoFlags, CountedKeys(2, 1, kAnyRead), "7.0.0",
-        "script numkeys [key [key ...]] [arg [arg ...]]",
-        "Execute a read-only Lua script server side", "Depends on the script that is executed.")
+        "script numkeys [key [key ...]] [arg [arg ...]]", "Runs Lua code that may not write",
+        "That of the script")
         .Forward(ForwardEval),
     Row("evalsha", Evalsha, -3, kEvalFlags, CountedKeys(2, 1, kAnyUse), "2.6.0",
-        "sha1 numkeys [key [key ...]] [arg [arg ...]]", "Execute a Lua script server side",
-        "Depends on the script that is executed.")
+        "sha1 numkeys [key [key ...]] [arg [arg ...]]",
+        "Does EVAL with a cached script, named by its SHA-1", "That of the script")
         .Forward(ForwardEvalsha)
         .Writes(EvalshaWrites),
     Row("evalsha_ro", EvalshaRo, -3, kEvalRoFlags, CountedKeys(2, 1, kAnyRead), "7.0.0",
         "sha1 numkeys [key [key ...]] [arg [arg ...]]",
-        "Execute a read-only Lua script server side", "Depends on the script that is executed.")
+        "Does EVAL_RO with a cached script, named by its SHA-1", "That of the script")
         .Forward(ForwardEvalsha),
-    Container("script", "2.6.0", "A container for Lua scripts management commands", kScriptHelp),
+    Container("script", "2.6.0", "Manages cached and running scripts", kScriptHelp),
     HelpRow("script|help", "5.0.0"),
     Row("script|kill", ScriptKill, 2, kNoscript | kAllowBusy, "2.6.0", "",
-        "Kill the script currently in execution.", "O(1)")
+        "Stops a running script that hasn't written yet", "O(N) for N partitions")
         .RunsOn(Route::kEveryPartition, Merge::kAnyOk)
         .Tips("request_policy:all_shards response_policy:one_succeeded"),
     Row("script|debug", ScriptDebug, 3, kNoscript, "3.2.0", "<YES | SYNC | NO>",
-        "Set the debug mode for executed scripts.", "O(1)"),
+        "Accepts only NO, since Holdfast has no debugger", "O(1)"),
     Row("script|exists", ScriptExists, -3, kNoscript, "2.6.0", "sha1 [sha1 ...]",
-        "Check existence of scripts in the script cache.",
-        "O(N) with N being the number of scripts to check (so checking a single script is an O(1) "
-        "operation).")
+        "Says for each SHA-1 whether this node has its script", "O(N) for N scripts")
         .Tips("request_policy:all_shards response_policy:agg_logical_and"),
     Row("script|flush", ScriptFlush, -2, kNoscript, "2.6.0", "[ASYNC | SYNC]",
-        "Remove all the scripts from the script cache.",
-        "O(N) with N being the number of scripts in cache")
+        "Empties this node's cache of scripts", "O(N) for N scripts")
         .Tips("request_policy:all_nodes response_policy:all_succeeded"),
     Row("script|load", ScriptLoad, 3, kNoscript | kStale | kRunsAhead, "2.6.0", "script",
-        "Load the specified Lua script into the script cache.",
-        "O(N) with N being the length in bytes of the script body.")
+        "Compiles and caches a script, and returns its SHA-1", "O(N) for N bytes")
         .Tips("request_policy:all_nodes response_policy:all_succeeded"),
 };
 
@@ -200,14 +192,14 @@ constexpr uint32_t kFcallRoFlags =
 
 constexpr Row kFcallRows[] = {
     Row("fcall", Fcall, -3, kFcallFlags, CountedKeys(2, 1, kKeyRw | kKeyAccess | kKeyUpdate),
-        "7.0.0", "function numkeys [key [key ...]] [arg [arg ...]]", "Invoke a function",
-        "Depends on the function that is executed.")
+        "7.0.0", "function numkeys [key [key ...]] [arg [arg ...]]",
+        "Runs a function of a library as one transaction", "That of the function")
         .Writes(FcallWrites),
     Row("fcall_ro", FcallRo, -3, kFcallRoFlags, CountedKeys(2, 1, kKeyRo | kKeyAccess), "7.0.0",
-        "function numkeys [key [key ...]] [arg [arg ...]]", "Invoke a read-only function",
-        "Depends on the function that is executed."),
+        "function numkeys [key [key ...]] [arg [arg ...]]",
+        "Runs a function that has the flag no-writes", "That of the function"),
     Row("function|kill", FunctionKill, 2, kNoscript | kAllowBusy, "7.0.0", "",
-        "Kill the function currently in execution.", "O(1)")
+        "Stops a running function that hasn't written yet", "O(N) for N partitions")
         .RunsOn(Route::kEveryPartition, Merge::kAnyOk)
         .Tips("request_policy:all_shards response_policy:one_succeeded"),
 };

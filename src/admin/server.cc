@@ -72,25 +72,24 @@ void Lolwut(SessionContext& ctx) {
 
 constexpr std::string_view kModuleHelp[] = {
     "LIST",
-    "    Return a list of loaded modules. There are none.",
+    "    Answer an empty list, since Holdfast has no modules.",
 };
 
 constexpr Row kServerRows[] = {
-    Row("time", Time, 1, kLoading | kStale | kFast, "2.6.0", "", "Return the current server time",
-        "O(1)")
+    Row("time", Time, 1, kLoading | kStale | kFast, "2.6.0", "",
+        "Reads this node's clock, in Unix seconds and microseconds", "O(1)")
         .Tips("nondeterministic_output"),
-    Container("module", "4.0.0", "A container for module commands", kModuleHelp),
+    Container("module", "4.0.0", "Answers clients that ask for modules; Holdfast has none",
+              kModuleHelp),
     HelpRow("module|help", "5.0.0"),
-    Row("module|list", ModuleList, 2, kAdmin | kNoscript, "4.0.0", "",
-        "List all modules loaded by the server", "O(N) where N is the number of loaded modules.")
+    Row("module|list", ModuleList, 2, kAdmin | kNoscript, "4.0.0", "", "Answers an empty list",
+        "O(1)")
         .Tips("nondeterministic_output_order"),
     Row("shutdown", Shutdown, -1, kAdmin | kNoscript | kLoading | kStale | kNoMulti | kAllowBusy,
         "1.0.0", "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]",
-        "Synchronously save the dataset to disk and then shut down the server",
-        "O(N) when saving, where N is the total number of keys in all databases when saving data, "
-        "otherwise O(1)"),
+        "Stops this node; no acknowledged write is lost", "O(1); with SAVE, O(N) for N keys"),
     Row("lolwut", Lolwut, -1, kReadonly | kFast, "5.0.0", "[VERSION version]",
-        "Display some computer art and the Redis version", "")
+        "Draws a picture, with Holdfast's version", "")
         .Acl(kAclRead),
 };
 

@@ -75,22 +75,20 @@ void Unwatch(SessionContext& ctx) {
 
 constexpr Row kTransactionRows[] = {
     Row("multi", Multi, 1, kNoscript | kLoading | kStale | kFast | kAllowBusy, "1.2.0", "",
-        "Mark the start of a transaction block", "O(1)"),
+        "Begins to queue commands for EXEC", "O(1)"),
     Row("discard", Discard, 1, kNoscript | kLoading | kStale | kFast | kAllowBusy, "2.0.0", "",
-        "Discard all commands issued after MULTI", "O(N), when N is the number of queued commands"),
+        "Drops the queued commands, and leaves MULTI", "O(N) for N commands"),
     Row("exec", Exec, 1, kNoscript | kLoading | kStale | kSkipSlowlog, "1.2.0", "",
-        "Execute all commands issued after MULTI", "Depends on commands in the transaction"),
+        "Runs the queued commands as one transaction", "That of the commands"),
     Row("once", Once, -2, kNoscript | kMovableKeys | kPrefix, "0.2.0",
         "id [PX milliseconds] [command [arg [arg ...]]]",
-        "Run a command, or a transaction, once: when the same id comes again, answer the same and "
-        "change nothing",
-        "That of the command, and O(N) for the size of the request"),
+        "Runs a command or transaction once: the same id gets the same reply, and changes nothing",
+        "That of the command, and O(N) for a request of N bytes"),
     Row("watch", Watch, -2, kNoscript | kLoading | kStale | kFast | kAllowBusy,
         KeysFrom(1, -1, 1, kKeyRo), "2.2.0", "key [key ...]",
-        "Watch the given keys to determine execution of the MULTI/EXEC block",
-        "O(1) for every key."),
+        "Makes the next EXEC do nothing if one of these keys changes", "O(N) for N keys"),
     Row("unwatch", Unwatch, 1, kNoscript | kLoading | kStale | kFast | kAllowBusy, "2.2.0", "",
-        "Forget about all watched keys", "O(1)"),
+        "Cancels every WATCH of this connection", "O(N) for N keys"),
 };
 
 }  // namespace

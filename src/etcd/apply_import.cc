@@ -126,7 +126,7 @@ void ApplyImport(engine::ExecContext& ctx) {
 
 constexpr commands::Row kImportRows[] = {
     EtcdRow("etcd|import", engine::kWrite | engine::kDenyOom, ApplyImport,
-            "Take over changes of an etcd"),
+            "Takes over changes of an etcd"),
 };
 
 }  // namespace

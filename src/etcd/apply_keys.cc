@@ -257,18 +257,18 @@ constexpr std::string_view kEtcdHelp[] = {
 };
 
 constexpr commands::Row kKeyRows[] = {
-    commands::Container("etcd", "0.3.0", "A container for what nodes run for clients of etcd",
+    commands::Container("etcd", "0.3.0", "What nodes run for the clients of their etcd port",
                         kEtcdHelp),
     commands::HelpRow("etcd|help", "0.3.0"),
-    EtcdRow("etcd|range", engine::kReadonly, ApplyRange, "Run etcd's Range"),
-    EtcdRow("etcd|put", engine::kWrite | engine::kDenyOom, ApplyPut, "Run etcd's Put"),
-    EtcdRow("etcd|delete", engine::kWrite, ApplyDelete, "Run etcd's DeleteRange"),
+    EtcdRow("etcd|range", engine::kReadonly, ApplyRange, "Runs etcd's Range"),
+    EtcdRow("etcd|put", engine::kWrite | engine::kDenyOom, ApplyPut, "Runs etcd's Put"),
+    EtcdRow("etcd|delete", engine::kWrite, ApplyDelete, "Runs etcd's DeleteRange"),
     EtcdRow("etcd|txn", engine::kWrite | engine::kDenyOom, ApplyTxn,
-            "Run a Txn of etcd that may put keys"),
+            "Runs a Txn of etcd that may put keys"),
     EtcdRow("etcd|txndelete", engine::kWrite, ApplyTxn,
-            "Run a Txn of etcd that may only delete keys"),
-    EtcdRow("etcd|txnread", engine::kReadonly, ApplyTxn, "Run a Txn of etcd that only reads"),
-    EtcdRow("etcd|compact", engine::kWrite, ApplyCompact, "Run etcd's Compact"),
+            "Runs a Txn of etcd that may only delete keys"),
+    EtcdRow("etcd|txnread", engine::kReadonly, ApplyTxn, "Runs a Txn of etcd that only reads"),
+    EtcdRow("etcd|compact", engine::kWrite, ApplyCompact, "Runs etcd's Compact"),
 };
 
 }  // namespace

@@ -90,11 +90,11 @@ void ApplyLeases(engine::ExecContext& ctx) {
 }
 
 constexpr commands::Row kLeaseRows[] = {
-    EtcdRow("etcd|grant", engine::kWrite | engine::kDenyOom, ApplyGrant, "Run etcd's LeaseGrant"),
-    EtcdRow("etcd|revoke", engine::kWrite, ApplyRevoke, "Run etcd's LeaseRevoke"),
-    EtcdRow("etcd|keepalive", engine::kWrite, ApplyKeepAlive, "Run etcd's LeaseKeepAlive"),
-    EtcdRow("etcd|timetolive", engine::kReadonly, ApplyTimeToLive, "Run etcd's LeaseTimeToLive"),
-    EtcdRow("etcd|leases", engine::kReadonly, ApplyLeases, "Run etcd's LeaseLeases"),
+    EtcdRow("etcd|grant", engine::kWrite | engine::kDenyOom, ApplyGrant, "Runs etcd's LeaseGrant"),
+    EtcdRow("etcd|revoke", engine::kWrite, ApplyRevoke, "Runs etcd's LeaseRevoke"),
+    EtcdRow("etcd|keepalive", engine::kWrite, ApplyKeepAlive, "Runs etcd's LeaseKeepAlive"),
+    EtcdRow("etcd|timetolive", engine::kReadonly, ApplyTimeToLive, "Runs etcd's LeaseTimeToLive"),
+    EtcdRow("etcd|leases", engine::kReadonly, ApplyLeases, "Runs etcd's LeaseLeases"),
 };
 
 }  // namespace

@@ -27,7 +27,7 @@ constexpr commands::Row EtcdRow(std::string_view name, uint32_t flags, engine::D
   return commands::Row(name, handler, 4,
                        flags | kNoscript | kNoMulti | kAdmin | kInternal | kSkipMonitor,
                        commands::KeyAt(2, use | kKeyAccess | kKeyPrefix), "0.3.0", "prefix message",
-                       summary, "Depends on the message.")
+                       summary, "That of the message")
       .Values(engine::ValueUse::kNever);
 }
 

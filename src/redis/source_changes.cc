@@ -408,13 +408,13 @@ using enum engine::CommandFlag;
 constexpr Row kSourceChangeRows[] = {
     // What it replays may need any values.
     Row("cluster|source", ClusterSource, -3, kWrite | kAdmin | kNoscript | kNoMulti | kInternal,
-        "0.2.0", "verb [argument [argument ...]]", "Follow a Redis; REPLICAOF does this by itself",
-        "O(N) where N is the number of bytes")
+        "0.2.0", "verb [argument [argument ...]]",
+        "Applies what a followed Redis sends; REPLICAOF sends this", "O(N) for N bytes")
         .RunsOn(Route::kPartition)
         .ReadsOtherKeys()
         .NeedsEveryPartition(),
     Row("cluster|following", ClusterFollowing, 2, kAdmin | kNoscript | kNoMulti | kInternal,
-        "0.3.0", "", "Tell whether a Redis is followed; REPLICAOF asks this by itself", "O(1)")
+        "0.3.0", "", "Says whether a Redis is followed; REPLICAOF asks this", "O(1)")
         .RunsOn(Route::kPartition)
         .ListedAfter("end"),
 };

@@ -5,6 +5,9 @@
 //
 // commands/table.cc makes an engine::Command of each row, and adds what follows from its family.
 // engine::Command documents the fields. The order of the rows in a file doesn't matter.
+//
+// Summary and complexity are Holdfast's own words, never those of Redis. The complexity is that of
+// a value in memory, in its large form, and counts bytes only where they are what grows.
 #pragma once
 
 #include <cstdint>
@@ -155,13 +158,12 @@ using Rows = std::span<const Row>;
 // A command that only has subcommands. `help`: the lines that its subcommand HELP answers.
 constexpr Row Container(std::string_view name, std::string_view since, std::string_view summary,
                         std::span<const std::string_view> help) {
-  return Row(name, -2, 0, since, "", summary, "Depends on subcommand.").Help(help).Acl(0);
+  return Row(name, -2, 0, since, "", summary, "That of the subcommand").Help(help).Acl(0);
 }
 
 // The subcommand HELP of a container. The table gives it its handler.
 constexpr Row HelpRow(std::string_view name, std::string_view since) {
-  return Row(name, 2, kLoading | kStale, since, "",
-             "Show helpful text about the different subcommands", "O(1)");
+  return Row(name, 2, kLoading | kStale, since, "", "Explains each subcommand", "O(1)");
 }
 
 }  // namespace holdfast::commands

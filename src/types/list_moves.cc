@@ -252,57 +252,49 @@ void Blmpop(ExecContext& ctx) {
 constexpr Row kListMoveRows[] = {
     Row("lmove", Lmove, 5, kWrite | kDenyOom, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "6.2.0",
         "source destination <LEFT | RIGHT> <LEFT | RIGHT>",
-        "Pop an element from a list, push it to another list and return it", "O(1)")
+        "Moves an element from an end of one list to an end of another", "O(1)")
         .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert)),
     Row("lmovem", Lmovem, -5, kWrite | kDenyOom, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete),
         "8.10.0",
         "source destination <LEFT | RIGHT> <LEFT | RIGHT> [<COUNT count | EXACTLY exactly> <OBO | "
         "BULK>]",
-        "Moves up to, or exactly, a number of elements from one list to another and returns them",
-        "O(N) where N is the number of elements moved.")
+        "Moves several elements from an end of one list to an end of another",
+        "O(N) for N elements moved")
         .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert)),
     Row("rpoplpush", Rpoplpush, 3, kWrite | kDenyOom, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete),
-        "1.2.0", "source destination",
-        "Remove the last element in a list, prepend it to another list and return it", "O(1)")
+        "1.2.0", "source destination", "Moves the tail of one list to the head of another", "O(1)")
         .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert)),
     Row("lmpop", Lmpop, -4, kWrite | kMovableKeys,
         CountedKeys(1, 1, kKeyRw | kKeyAccess | kKeyDelete), "7.0.0",
-        "numkeys key [key ...] <LEFT | RIGHT> [COUNT count]", "Pop elements from a list",
-        "O(N+M) where N is the number of provided keys and M is the number of elements returned."),
+        "numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
+        "Takes elements from an end of the first list that has any",
+        "O(K + N) for K keys and N elements taken"),
     Row("blpop", Blpop, -3, kWrite | kBlocking,
         KeysFrom(1, -2, 1, kKeyRw | kKeyAccess | kKeyDelete), "2.0.0", "key [key ...] timeout",
-        "Remove and get the first element in a list, or block until one is available",
-        "O(N) where N is the number of provided keys."),
+        "Takes the head of the first list that has one, or waits", "O(N) for N keys"),
     Row("brpop", Brpop, -3, kWrite | kBlocking,
         KeysFrom(1, -2, 1, kKeyRw | kKeyAccess | kKeyDelete), "2.0.0", "key [key ...] timeout",
-        "Remove and get the last element in a list, or block until one is available",
-        "O(N) where N is the number of provided keys."),
+        "Takes the tail of the first list that has one, or waits", "O(N) for N keys"),
     Row("blmove", Blmove, 6, kWrite | kDenyOom | kBlocking,
         KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "6.2.0",
         "source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout",
-        "Pop an element from a list, push it to another list and return it; or block until one is "
-        "available",
-        "O(1)")
+        "Does LMOVE, and waits while the source is empty", "O(1)")
         .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert)),
     Row("blmovem", Blmovem, -6, kWrite | kDenyOom | kBlocking,
         KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "8.10.0",
         "source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout [<COUNT count | EXACTLY exactly> "
         "<OBO | BULK>]",
-        "Moves elements from one list to another and returns them; or blocks until there are "
-        "enough",
-        "O(N) where N is the number of elements moved.")
+        "Does LMOVEM, and waits until the source has enough", "O(N) for N elements moved")
         .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert)),
     Row("brpoplpush", Brpoplpush, 4, kWrite | kDenyOom | kBlocking,
         KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "2.2.0", "source destination timeout",
-        "Pop an element from a list, push it to another list and return it; or block until one is "
-        "available",
-        "O(1)")
+        "Does RPOPLPUSH, and waits while the source is empty", "O(1)")
         .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert)),
     Row("blmpop", Blmpop, -5, kWrite | kBlocking | kMovableKeys,
         CountedKeys(2, 1, kKeyRw | kKeyAccess | kKeyDelete), "7.0.0",
         "timeout numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
-        "Pop elements from a list, or block until one is available",
-        "O(N+M) where N is the number of provided keys and M is the number of elements returned."),
+        "Does LMPOP, and waits while all the lists are empty",
+        "O(K + N) for K keys and N elements taken"),
 };
 
 }  // namespace

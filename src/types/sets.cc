@@ -483,74 +483,64 @@ void Sdiffcard(ExecContext& ctx) { ReplyCount(ctx, SetOperation::kDifference); }
 
 constexpr Row kSetRows[] = {
     Row("sadd", Sadd, -3, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyInsert), "1.0.0",
-        "key member [member ...]", "Add one or more members to a set",
-        "O(1) for each element added, so O(N) to add N elements when the command is called with "
-        "multiple arguments."),
+        "key member [member ...]", "Puts members into a set, and counts the new ones",
+        "O(N) for N members given"),
     Row("srem", Srem, -3, kWrite | kFast, KeyAt(1, kKeyRw | kKeyDelete), "1.0.0",
-        "key member [member ...]", "Remove one or more members from a set",
-        "O(N) where N is the number of members to be removed."),
+        "key member [member ...]", "Takes the named members out of a set",
+        "O(N) for N members given"),
     Row("smove", Smove, 4, kWrite | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "1.0.0",
-        "source destination member", "Move a member from one set to another", "O(1)")
+        "source destination member", "Takes a member out of one set and puts it into another",
+        "O(1)")
         .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert)),
     Row("scard", Scard, 2, kReadonly | kFast, KeyAt(1, kKeyRo), "1.0.0", "key",
-        "Get the number of members in a set", "O(1)"),
+        "Counts the members of a set", "O(1)"),
     Row("sismember", Sismember, 3, kReadonly | kFast, KeyAt(1, kKeyRo), "1.0.0", "key member",
-        "Determine if a given value is a member of a set", "O(1)"),
+        "Says whether a set has a member", "O(1)"),
     Row("smismember", Smismember, -3, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "6.2.0",
-        "key member [member ...]",
-        "Returns the membership associated with the given elements for a set",
-        "O(N) where N is the number of elements being checked for membership"),
+        "key member [member ...]", "Says for each of several members whether a set has it",
+        "O(N) for N members given"),
     Row("smembers", Smembers, 2, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "1.0.0", "key",
-        "Get all the members in a set", "O(N) where N is the set cardinality."),
+        "Reads a whole set", "O(N) for N members"),
     Row("sscan", Sscan, -3, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "2.8.0",
-        "key cursor [MATCH pattern] [COUNT count]", "Incrementally iterate Set elements",
-        "O(1) for every call. O(N) for a complete iteration, including enough command calls for "
-        "the cursor to return back to 0. N is the number of elements inside the collection."),
+        "key cursor [MATCH pattern] [COUNT count]", "Reads a set page by page",
+        "O(count) for each call"),
     Row("spop", Spop, -2, kWrite | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "1.0.0",
-        "key [count]", "Remove and return one or multiple random members from a set",
-        "Without the count argument O(1), otherwise O(N) where N is the value of the passed "
-        "count."),
+        "key [count]", "Takes members out of a set at random", "O(count)"),
     Row("srandmember", Srandmember, -2, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "1.0.0",
-        "key [count]", "Get one or multiple random members from a set",
-        "Without the count argument O(1), otherwise O(N) where N is the absolute value of the "
-        "passed count."),
+        "key [count]", "Picks members of a set at random, and leaves them there", "O(count)"),
     Row("sinter", Sinter, -2, kReadonly, KeysFrom(1, -1, 1, kKeyRo | kKeyAccess), "1.0.0",
-        "key [key ...]", "Intersect multiple sets",
-        "O(N*M) worst case where N is the cardinality of the smallest set and M is the number of "
-        "sets."),
+        "key [key ...]", "Lists the members that all the sets share",
+        "O(N*K) for K sets, the smallest of N members"),
     Row("sunion", Sunion, -2, kReadonly, KeysFrom(1, -1, 1, kKeyRo | kKeyAccess), "1.0.0",
-        "key [key ...]", "Add multiple sets",
-        "O(N) where N is the total number of elements in all given sets."),
+        "key [key ...]", "Lists the members that any of the sets has",
+        "O(N) for N members of all sets"),
     Row("sdiff", Sdiff, -2, kReadonly, KeysFrom(1, -1, 1, kKeyRo | kKeyAccess), "1.0.0",
-        "key [key ...]", "Subtract multiple sets",
-        "O(N) where N is the total number of elements in all given sets."),
+        "key [key ...]", "Lists the members that only the first set has",
+        "O(N*K) for K sets, the first of N members"),
     Row("sinterstore", Sinterstore, -3, kWrite | kDenyOom, KeyAt(1, kKeyOw | kKeyUpdate), "1.0.0",
-        "destination key [key ...]", "Intersect multiple sets and store the resulting set in a key",
-        "O(N*M) worst case where N is the cardinality of the smallest set and M is the number of "
-        "sets.")
+        "destination key [key ...]", "Stores the members that all the sets share",
+        "O(N*K) for K sets, the smallest of N members")
         .MoreKeys(KeysFrom(2, -1, 1, kKeyRo | kKeyAccess)),
     Row("sunionstore", Sunionstore, -3, kWrite | kDenyOom, KeyAt(1, kKeyOw | kKeyUpdate), "1.0.0",
-        "destination key [key ...]", "Add multiple sets and store the resulting set in a key",
-        "O(N) where N is the total number of elements in all given sets.")
+        "destination key [key ...]", "Stores the members that any of the sets has",
+        "O(N) for N members of all sets")
         .MoreKeys(KeysFrom(2, -1, 1, kKeyRo | kKeyAccess)),
     Row("sdiffstore", Sdiffstore, -3, kWrite | kDenyOom, KeyAt(1, kKeyOw | kKeyUpdate), "1.0.0",
-        "destination key [key ...]", "Subtract multiple sets and store the resulting set in a key",
-        "O(N) where N is the total number of elements in all given sets.")
+        "destination key [key ...]", "Stores the members that only the first set has",
+        "O(N*K) for K sets, the first of N members")
         .MoreKeys(KeysFrom(2, -1, 1, kKeyRo | kKeyAccess)),
     Row("sintercard", Sintercard, -3, kReadonly | kMovableKeys,
         CountedKeys(1, 1, kKeyRo | kKeyAccess), "7.0.0", "numkeys key [key ...] [LIMIT limit]",
-        "Intersect multiple sets and return the cardinality of the result",
-        "O(N*M) worst case where N is the cardinality of the smallest set and M is the number of "
-        "sets."),
+        "Counts the members that all the sets share",
+        "O(N*K) for K sets, the smallest of N members"),
     Row("sunioncard", Sunioncard, -3, kReadonly | kMovableKeys,
         CountedKeys(1, 1, kKeyRo | kKeyAccess), "8.10.0",
         "numkeys key [key ...] [APPROX] [LIMIT limit]",
-        "Returns the number of members of the union of multiple sets",
-        "O(N) where N is the total number of elements in all given sets."),
+        "Counts the members that any of the sets has", "O(N) for N members of all sets"),
     Row("sdiffcard", Sdiffcard, -3, kReadonly | kMovableKeys,
         CountedKeys(1, 1, kKeyRo | kKeyAccess), "8.10.0", "numkeys key [key ...] [LIMIT limit]",
-        "Returns the number of members that only the first set has",
-        "O(N) where N is the total number of elements in all given sets."),
+        "Counts the members that only the first set has",
+        "O(N*K) for K sets, the first of N members"),
 };
 
 }  // namespace

@@ -594,7 +594,7 @@ def protected_mode_keeps_others_out():
 
     protected = True
     text = from_outside()
-    assert text.startswith(b"-DENIED Redis is running in protected mode because protected mode is enabled"), text
+    assert text.startswith(b"-DENIED Redis is running in protected mode: this Holdfast serves"), text
     with server.client() as c:
         equal(c("PING"), "PONG")
         protected = False

@@ -467,7 +467,7 @@ def the_command_table_tells():
     equal(c.error("SUBSCRIBE"), "ERR wrong number of arguments for 'subscribe' command")
     assert c.error("PUBSUB", "NOSUCH").startswith("ERR unknown subcommand 'NOSUCH'")
     assert c.error("PUBSUB", "CHANNELS", "a", "b").startswith("ERR ")
-    equal(len(c("PUBSUB", "HELP")), 14)
+    equal(len(c("PUBSUB", "HELP")), 13)
 
 
 # --- Three nodes --------------------------------------------------------------------------------

@@ -303,21 +303,20 @@ constexpr Row kClientAdminRows[] = {
     Row("client|list", ClientList, -2, kAdmin | kNoscript | kLoading | kStale, "2.4.0",
         "[TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [ID client-id [client-id ...]] [USER "
         "username] [ADDR ip:port] [LADDR ip:port] [SKIPME yes/no] [MAXAGE maxage]",
-        "Get the list of client connections", "O(N) where N is the number of client connections")
+        "Describes the connections that fit all filters, at all nodes", "O(N) for N connections")
         .Tips("nondeterministic_output"),
     Row("client|kill", ClientKill, -3, kAdmin | kNoscript | kLoading | kStale, "2.4.0",
         "<ip:port | [ID client-id [client-id ...]] [TYPE <NORMAL | MASTER | SLAVE | REPLICA | "
         "PUBSUB>] [USER username] [ADDR ip:port] [LADDR ip:port] [SKIPME yes/no] [MAXAGE maxage]>",
-        "Kill the connection of a client", "O(N) where N is the number of client connections"),
+        "Closes the connections that fit all filters, at all nodes", "O(N) for N connections"),
     Row("client|pause", ClientPause, -3, kAdmin | kNoscript | kLoading | kStale, "2.9.50",
-        "timeout [WRITE | ALL]", "Stop processing commands from clients for some time", "O(1)"),
+        "timeout [WRITE | ALL]", "Holds back this node's requests, or only its writes, for a while",
+        "O(1)"),
     Row("client|unpause", ClientUnpause, 2, kAdmin | kNoscript | kLoading | kStale, "6.2.0", "",
-        "Resume processing of clients that were paused",
-        "O(N) Where N is the number of paused clients"),
+        "Ends a CLIENT PAUSE early", "O(N) for N connections"),
     Row("client|unblock", ClientUnblock, -3, kAdmin | kNoscript | kLoading | kStale, "5.0.0",
-        "client-id [TIMEOUT | ERROR]",
-        "Unblock a client blocked in a blocking command from a different connection",
-        "O(log N) where N is the number of client connections"),
+        "client-id [TIMEOUT | ERROR]", "Ends another connection's wait, as a timeout or an error",
+        "O(N) for N cores"),
 };
 
 }  // namespace

@@ -250,15 +250,13 @@ constexpr Row kClientTrackingRows[] = {
     Row("client|tracking", ClientTracking, -3, kNoscript | kLoading | kStale | kNoMulti, "6.0.0",
         "<ON | OFF> [REDIRECT client-id] [PREFIX prefix [PREFIX prefix ...]] [BCAST] [OPTIN] "
         "[OPTOUT] [NOLOOP]",
-        "Enable or disable server assisted client side caching support",
-        "O(1). Some options may introduce additional complexity."),
+        "Turns invalidations for a client's own cache on or off", "O(1); O(N*N) with N prefixes"),
     Row("client|caching", ClientCaching, 3, kNoscript | kLoading | kStale | kNoMulti, "6.0.0",
-        "<YES | NO>", "Instruct the server about tracking or not keys in the next request", "O(1)"),
+        "<YES | NO>", "Opts the keys of the next command in or out of tracking", "O(1)"),
     Row("client|getredir", ClientGetredir, 2, kNoscript | kLoading | kStale, "6.0.0", "",
-        "Get tracking notifications redirection client ID if any", "O(1)"),
+        "Tells which connection gets this one's invalidations", "O(1)"),
     Row("client|trackinginfo", ClientTrackinginfo, 2, kNoscript | kLoading | kStale, "6.2.0", "",
-        "Return information about server assisted client side caching for the current connection",
-        "O(1)"),
+        "Tells how tracking is set up for this connection", "O(N) for N prefixes"),
 };
 
 }  // namespace

@@ -184,21 +184,21 @@ void Reset(SessionContext& ctx) {
 }
 
 constexpr Row kConnectionRows[] = {
-    Row("ping", Ping, -1, kFast, "1.0.0", "[message]", "Ping the server", "O(1)")
+    Row("ping", Ping, -1, kFast, "1.0.0", "[message]", "Answers PONG, or with its argument", "O(1)")
         .Tips("request_policy:all_shards response_policy:all_succeeded"),
-    Row("echo", Echo, 2, kLoading | kStale | kFast, "1.0.0", "message", "Echo the given string",
+    Row("echo", Echo, 2, kLoading | kStale | kFast, "1.0.0", "message", "Answers with its argument",
         "O(1)"),
     Row("hello", Hello, -1, kNoscript | kLoading | kStale | kFast | kNoAuth | kAllowBusy, "6.0.0",
-        "[protover [AUTH username password] [SETNAME clientname]]", "Handshake with Redis", "O(1)"),
+        "[protover [AUTH username password] [SETNAME clientname]]",
+        "Chooses RESP2 or RESP3, can log in, and describes the server", "O(1)"),
     Row("auth", Auth, -2, kNoscript | kLoading | kStale | kFast | kNoAuth | kAllowBusy, "1.0.0",
-        "[username] password", "Authenticate to the server",
-        "O(N) where N is the number of passwords defined for the user"),
+        "[username] password", "Logs this connection in", "O(N) for N passwords of the user"),
     Row("select", Select, 2, kLoading | kStale | kFast, "1.0.0", "index",
-        "Change the selected database for the current connection", "O(1)"),
+        "Chooses the database that this connection works in", "O(1)"),
     Row("quit", Quit, -1, kNoscript | kLoading | kStale | kFast | kNoAuth | kAllowBusy, "1.0.0", "",
-        "Close the connection", "O(1)"),
+        "Answers OK and hangs up", "O(1)"),
     Row("reset", Reset, 1, kNoscript | kLoading | kStale | kFast | kNoAuth | kAllowBusy, "6.2.0",
-        "", "Reset the connection", "O(1)"),
+        "", "Puts this connection back into the state of a new one", "O(1)"),
 };
 
 }  // namespace

@@ -44,27 +44,23 @@ constexpr std::string_view kHimportHelp[] = {
     "DISCARDALL",
     "    Forget all fieldsets of this connection.",
     "PREPARE <fieldset-name> <field> [<field> ...]",
-    "    Name fields for the HIMPORT SETs of this connection.",
+    "    Name a list of fields for HIMPORT SET on this connection.",
     "SET <key> <fieldset-name> <value> [<value> ...]",
     "    Make the key a hash of these fields and values.",
 };
 
 constexpr Row kHimportRows[] = {
-    Container("himport", "8.10.0",
-              "A container for commands that make many hashes with the same fields", kHimportHelp),
+    Container("himport", "8.10.0", "Makes many hashes that have the same fields", kHimportHelp),
     HelpRow("himport|help", "8.10.0").Acl(0),
     Row("himport|prepare", HimportPrepare, -4, kDenyOom | kNoscript, "8.10.0",
         "fieldset-name field [field ...]",
-        "Gives a list of field names a name that HIMPORT SET of the same connection takes",
-        "O(N) where N is the number of fields.")
+        "Names a list of fields for HIMPORT SET on this connection", "O(N) for N fields")
         .Tips("request_policy:all_shards"),
     Row("himport|discard", HimportDiscard, 3, kNoscript, "8.10.0", "fieldset-name",
-        "Forgets a fieldset of the connection",
-        "O(log(N)) where N is the number of fieldsets of the connection.")
+        "Forgets a fieldset of this connection", "O(log N) for N fieldsets")
         .Tips("request_policy:all_shards"),
     Row("himport|discardall", HimportDiscardall, 2, kNoscript, "8.10.0", "",
-        "Forgets all fieldsets of the connection",
-        "O(N) where N is the number of fieldsets of the connection.")
+        "Forgets all fieldsets of this connection", "O(N) for N fieldsets")
         .Tips("request_policy:all_shards"),
 };
 

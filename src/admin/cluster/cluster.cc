@@ -428,45 +428,45 @@ void ClusterInfoCommand(SessionContext& ctx) {
 
 constexpr std::string_view kClusterHelp[] = {
     "ADDNODE <node-id> <cluster-address> [<client-address> [<tls-port>]]",
-    "    Let a node take part in every partition.",
+    "    Admit a node to the cluster.",
     "COUNTKEYSINSLOT <slot>",
-    "    Return the number of keys in <slot>.",
+    "    Count this database's keys in the slot.",
     "GETKEYSINSLOT <slot> <count>",
-    "    Return names of keys in <slot>.",
+    "    List at most <count> of this database's keys in the slot.",
     "INFO",
-    "    Return information about the cluster.",
+    "    Sum up the cluster's health and size.",
     "KEYSLOT <key>",
-    "    Return the hash slot for <key>.",
+    "    Compute which slot the key belongs to.",
     "LINKS",
-    "    Return the connections between this node and the others.",
+    "    Describe the connections between this node and the others.",
     "MERGE <partition>",
     "    Give the partition the slots and keys of the next one.",
     "MOVE <partition> [<from-node-id> <to-node-id>]",
     "    Move a copy of the partition to another node; without nodes, the partition to another "
     "core.",
     "MYID",
-    "    Return the node id.",
+    "    Tell this node's id.",
     "MYSHARDID",
-    "    Return the id of the shard, which is the same for all nodes.",
+    "    Tell the shard's id, which is the same at all nodes.",
     "NODES",
-    "    Return the nodes of the cluster as seen by this node. Output format:",
-    "    <id> <ip:port@cport> <flags> <leader> <pings> <pongs> <epoch> <link> <slot> ...",
+    "    Describe each node as this one sees it, in a line with these columns:",
+    "    id, ip:port@cluster-port, flags, leader, ping, pong, epoch, link, slots.",
     "PARTITIONS",
-    "    Return the partitions: slots, nodes, size, load and hottest key.",
+    "    Describe each partition: slots, nodes, size, load and hottest key.",
     "READY [ALL]",
-    "    Return OK when this node has caught up, and reaches the leader of each partition",
+    "    Answer OK when this node has caught up, and reaches the leader of each partition",
     "    that has one. With ALL, each has to have one. Needs no login.",
     "REMOVENODE <node-id>",
-    "    Move leaderships and places of the node to the others, then remove it for good.",
+    "    Move the node's leaderships and copies to the others, then remove it for good.",
     "REPLICAS <node-id>",
-    "    Return the nodes that follow where <node-id> leads.",
+    "    Describe the nodes that follow where this one leads.",
     "SHARDS",
-    "    Return the nodes that lead, each with its slots and followers.",
+    "    List the nodes that lead, each with its slots and followers.",
     "SLOTS",
-    "    Return the ranges of slots: start, end, the leader and its followers, each with address,",
+    "    List the ranges of slots: start, end, the leader and its followers, each with address,",
     "    port and id.",
     "SPLIT <partition> [<slot>]",
-    "    Make a new partition of <slot> (default: the middle one) and those behind it.",
+    "    Make a new partition of <slot> (default: the middle one) and those after it.",
     "TRANSFER <partition> <node-id>",
     "    Have <node-id> lead the partition.",
     "WAIT <partition> <copies> <timeout> [<index>]",
@@ -476,54 +476,49 @@ constexpr std::string_view kClusterHelp[] = {
 };
 
 constexpr Row kClusterRows[] = {
-    Container("cluster", "3.0.0", "A container for cluster commands", kClusterHelp),
+    Container("cluster", "3.0.0", "Shows and changes nodes and partitions", kClusterHelp),
     HelpRow("cluster|help", "5.0.0"),
     Row("cluster|addnode", ClusterAddnode, -4, kWrite | kAdmin | kNoscript | kNoMulti, "0.1.0",
         "node-id cluster-address [client-address [tls-port [etcd-url]]]",
-        "Let a node take part in the cluster; a node that joins does this by itself", "O(1)")
+        "Admits a node to the cluster; a node that joins sends this", "O(1)")
         .RunsOn(Route::kMeta),
     Row("cluster|removenode", ClusterRemovenode, 3, kWrite | kAdmin | kNoscript | kNoMulti, "0.1.0",
-        "node-id", "Move leaderships and places of a node to the others, then remove it for good",
-        "O(N) where N is the number of nodes")
+        "node-id", "Moves a node's leaderships and copies to the others, then removes it for good",
+        "O(N) for N nodes")
         .RunsOn(Route::kMeta),
     Row("cluster|setnode", ClusterSetnode, 4, kWrite | kAdmin | kNoscript | kNoMulti, "0.1.0",
-        "node-id <MEMBER | REMOVED>",
-        "Note that a node has arrived or is gone; the nodes do this by themselves", "O(1)")
+        "node-id <MEMBER | REMOVED>", "Notes that a node has arrived or is gone; nodes send this",
+        "O(1)")
         .RunsOn(Route::kMeta),
     Row("cluster|setpartition", ClusterSetpartition, -6, kWrite | kAdmin | kNoscript | kNoMulti,
         "0.1.0", "partition epoch voters learners [ready]",
-        "Note who takes part in a partition; its leader does this by itself",
-        "O(N) where N is the number of members")
+        "Notes the members of a partition's group; its leader sends this", "O(N) for N members")
         .RunsOn(Route::kMeta),
     Row("cluster|setversion", ClusterSetversion, 3,
         kWrite | kAdmin | kNoscript | kNoMulti | kInternal, "0.2.0", "version",
-        "Note what all nodes can read; the nodes do this by themselves", "O(1)")
+        "Notes which protocol all nodes can read; nodes send this", "O(1)")
         .RunsOn(Route::kMeta),
     Row("cluster|setoption", ClusterSetoption, -4,
         kWrite | kAdmin | kNoscript | kNoMulti | kInternal, "0.1.0",
         "parameter value [parameter value ...]",
-        "Set options of the whole cluster; CONFIG SET does this by itself",
-        "O(N) where N is the number of options")
+        "Sets options of the whole cluster; CONFIG SET sends this", "O(N) for N options")
         .RunsOn(Route::kMeta),
     Row("cluster|transfer", ClusterTransfer, 4, kAdmin | kNoscript | kNoMulti | kAllowBusy, "0.1.0",
-        "partition node-id", "Have another node lead a partition", "O(1)")
+        "partition node-id", "Has another node lead a partition", "O(1)")
         .RunsOn(Route::kPartition),
-    Row("cluster|myid", ClusterMyid, 2, kLoading | kStale, "3.0.0", "", "Get the id of this node",
+    Row("cluster|myid", ClusterMyid, 2, kLoading | kStale, "3.0.0", "", "Tells this node's id",
         "O(1)"),
-    Row("sentinel|myid", ClusterMyid, 2, kAdmin, "6.2.0", "", "Get the id of this node", "O(1)"),
+    Row("sentinel|myid", ClusterMyid, 2, kAdmin, "6.2.0", "", "Tells this node's id", "O(1)"),
     Row("cluster|keyslot", ClusterKeyslot, 3, kLoading | kStale, "3.0.0", "key",
-        "Get the hash slot of a key", "O(N) where N is the number of bytes in the key"),
+        "Computes which slot a key belongs to", "O(N) for N bytes"),
     Row("cluster|nodes", ClusterNodes, 2, kLoading | kStale, "3.0.0", "",
-        "Get the nodes of the cluster, as this one sees them",
-        "O(N) where N is the number of nodes")
+        "Describes each node, as this one sees it", "O(N) for N nodes")
         .Tips("nondeterministic_output"),
     Row("cluster|replicas", ClusterReplicas, 3, kAdmin | kStale, "5.0.0", "node-id",
-        "Get the nodes that follow where the given one leads",
-        "O(N) where N is the number of nodes")
+        "Describes the nodes that follow where the named one leads", "O(N) for N nodes")
         .Tips("nondeterministic_output"),
     Row("cluster|info", ClusterInfoCommand, 2, kLoading | kStale, "3.0.0", "",
-        "Get information about the state of the cluster",
-        "O(N) where N is the number of partitions")
+        "Sums up the cluster's health and size", "O(N) for N partitions")
         .Tips("nondeterministic_output"),
 };
 

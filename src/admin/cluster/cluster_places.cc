@@ -183,22 +183,19 @@ void ClusterPartitions(engine::SessionContext& ctx) {
 constexpr Row kClusterPlaceRows[] = {
     Row("cluster|evict", ClusterEvict, 5, kWrite | kAdmin | kNoscript | kNoMulti | kInternal,
         "0.4.0", "partition bytes maxmemory",
-        "Evict keys for a follower that is above maxmemory; nodes do this by themselves",
-        "O(N) where N is the number of keys evicted")
+        "Evicts keys for a follower that is above maxmemory; nodes send this", "O(N) for N keys")
         .RunsOn(Route::kPartition),
     Row("cluster|setplace", ClusterSetplace, -5, kWrite | kAdmin | kNoscript | kNoMulti, "0.3.0",
         "milliseconds name value [name value ...]",
-        "Note where partitions are to live; nodes do this by themselves",
-        "O(N) where N is the number of records")
+        "Notes where partitions are to live; nodes send this", "O(N) for N records")
         .RunsOn(Route::kMeta),
     Row("cluster|changed", ClusterChanged, 4,
         kAdmin | kNoscript | kNoMulti | kInternal | kAllowBusy, "0.3.0", "partition index",
-        "Get the keys that a partition has changed; a node without a copy does this by itself",
-        "O(N) where N is the number of keys that have changed")
+        "Lists the keys that a partition has changed; nodes without a copy ask this",
+        "O(N) for N keys")
         .RunsOn(Route::kPartition),
     Row("cluster|partitions", ClusterPartitions, 2, kLoading | kStale, "0.3.0", "",
-        "List the partitions, with the nodes that have them",
-        "O(N) where N is the number of partitions"),
+        "Describes each partition, with the nodes that have it", "O(N) for N partitions"),
 };
 
 }  // namespace

@@ -214,27 +214,26 @@ void ClusterEnd(engine::ExecContext& ctx) {
 
 constexpr Row kClusterShapeRows[] = {
     Row("cluster|split", ClusterSplit, -3, kAdmin | kNoscript | kNoMulti | kAsksLeaders, "0.3.0",
-        "partition [slot]", "Make a new partition of the upper slots of one, and get its number",
-        "O(N) where N is the number of keys"),
+        "partition [slot]",
+        "Makes a new partition of the upper slots of one, and returns its number",
+        "O(N) for N keys"),
     Row("cluster|merge", ClusterMerge, 3, kAdmin | kNoscript | kNoMulti | kAsksLeaders, "0.3.0",
-        "partition", "Give a partition the slots and keys of the next one",
-        "O(N) where N is the number of keys"),
+        "partition", "Gives a partition the slots and keys of the next one", "O(N) for N keys"),
     Row("cluster|move", ClusterMove, -3, kAdmin | kNoscript | kNoMulti | kAsksLeaders, "0.3.0",
         "partition [from-node-id to-node-id]",
-        "Move a partition's copy from one node to another, or the partition to another core",
-        "O(N) where N is the number of keys"),
+        "Moves a partition's copy to another node, or the partition to another core",
+        "O(N) for N keys"),
     Row("cluster|setmove", ClusterSetmove, 6, kWrite | kAdmin | kNoscript | kNoMulti | kInternal,
         "0.3.0", "partition from-node-id to-node-id milliseconds",
-        "Plan that a copy moves; CLUSTER MOVE does this by itself",
-        "O(N) where N is the number of partitions")
+        "Plans the move of a copy; CLUSTER MOVE sends this", "O(N) for N partitions")
         .RunsOn(Route::kMeta),
     Row("cluster|setshape", ClusterSetshape, 3, kWrite | kAdmin | kNoscript | kNoMulti | kInternal,
-        "0.3.0", "shape", "Note which partitions there are; nodes do this by themselves",
-        "O(N) where N is the number of partitions")
+        "0.3.0", "shape", "Notes which partitions there are; nodes send this",
+        "O(N) for N partitions")
         .RunsOn(Route::kMeta),
     Row("cluster|end", ClusterEnd, 5, kWrite | kAdmin | kNoscript | kNoMulti | kInternal, "0.3.0",
         "partition <FOR succession | DECLINE id>",
-        "End a partition's group for a split or a merge; its leader does this by itself", "O(1)")
+        "Seals a partition's group for a split or merge; its leader sends this", "O(1)")
         .RunsOn(Route::kPartition),
 };
 

@@ -214,22 +214,19 @@ void Asking(SessionContext& ctx) { ctx.reply.Ok(); }
 
 constexpr Row kClusterSlotRows[] = {
     Row("cluster|slots", ClusterSlots, 2, kLoading | kStale, "3.0.0", "",
-        "Get the ranges of slots, each with the node that leads it and its followers",
-        "O(N) where N is the number of nodes")
+        "Lists the ranges of slots, each with its leader and followers", "O(N) for N nodes")
         .Tips("nondeterministic_output"),
     Row("cluster|shards", ClusterShards, 2, kLoading | kStale, "7.0.0", "",
-        "Get the nodes that lead, each with its slots and followers",
-        "O(N) where N is the number of nodes")
+        "Lists the nodes that lead, each with its slots and followers", "O(N) for N nodes")
         .Tips("nondeterministic_output"),
     Row("cluster|myshardid", ClusterMyshardid, 2, kLoading | kStale, "7.2.0", "",
-        "Get the id of the shard, which is the same for all nodes", "O(1)")
+        "Tells the shard's id, which is the same at all nodes", "O(1)")
         .Tips("nondeterministic_output"),
     Row("cluster|links", ClusterLinks, 2, kStale, "7.0.0", "",
-        "Get the connections between this node and the others",
-        "O(N) where N is the number of nodes")
+        "Describes the connections between this node and the others", "O(N) for N nodes")
         .Tips("nondeterministic_output"),
     Row("asking", Asking, 1, kFast, "3.0.0", "",
-        "Sent by cluster clients after an -ASK redirect, which never comes here", "O(1)")
+        "Does nothing, since Holdfast never redirects with ASK", "O(1)")
         .Acl(kAclConnection),
 };
 

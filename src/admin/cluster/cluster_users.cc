@@ -227,8 +227,7 @@ constexpr Row kClusterUserRows[] = {
         "0.1.0",
         "<SET username rule [rule ...] | DEL username [username ...] | LOAD [username rules "
         "[username rules ...]] | ASK>",
-        "Change users of the whole cluster; ACL does this by itself",
-        "O(N) where N is the number of rules")
+        "Changes users of the whole cluster; ACL sends this", "O(N) for N rules")
         .RunsOn(Route::kMeta),
 };
 

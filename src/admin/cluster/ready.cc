@@ -180,13 +180,12 @@ void ClusterHasleader(engine::ExecContext& ctx) {
 constexpr Row kReadyRows[] = {
     Row("cluster|ready", ClusterReady, -2,
         kNoscript | kLoading | kStale | kNoAuth | kNoMulti | kAllowBusy, "0.2.0", "[ALL]",
-        "Find out whether this node should get clients; needs no login",
-        "O(N) where N is the number of partitions")
+        "Says whether this node should get clients; needs no login", "O(N) for N partitions")
         .Tips("nondeterministic_output"),
     Row("cluster|hasleader", ClusterHasleader, -3, kAdmin | kNoscript | kNoMulti | kInternal,
         "0.4.0", "partition [partition ...]",
-        "Count the partitions whose leaders the meta group's leader knows; CLUSTER READY asks this",
-        "O(N) where N is the number of partitions")
+        "Counts the partitions whose leaders are known; CLUSTER READY asks this",
+        "O(N) for N partitions")
         .RunsOn(Route::kMeta),
 };
 

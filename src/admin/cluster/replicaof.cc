@@ -245,24 +245,23 @@ void Sync(SessionContext& ctx) {
 
 constexpr Row kReplicaofRows[] = {
     Row("replicaof", Replicaof, 3, kAdmin | kNoscript | kStale | kNoAsyncLoading | kAsksLeaders,
-        "5.0.0", "host port",
-        "Make the server a replica of another instance, or promote it as master", "O(1)"),
+        "5.0.0", "host port", "Makes the cluster follow a Redis, or stop following with NO ONE",
+        "O(1)"),
     Row("slaveof", Replicaof, 3, kAdmin | kNoscript | kStale | kNoAsyncLoading | kAsksLeaders,
-        "1.0.0", "host port",
-        "Make the server a replica of another instance, or promote it as master", "O(1)"),
+        "1.0.0", "host port", "The older name of REPLICAOF", "O(1)"),
     Row("failover", Failover, -1, kAdmin | kNoscript | kStale | kAsksLeaders, "6.2.0",
         "[TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]",
-        "Start a coordinated failover between this server and one of its replicas", "O(1)")
+        "Hands the writes over to a Redis that follows this server", "O(1)")
         .ListedAfter("replconf"),
     Row("replconf", Replconf, -1,
         kAdmin | kNoscript | kLoading | kStale | kAllowBusy | kAtFirstCore, "3.0.0", "",
-        "An internal command for configuring the replication stream", "O(1)"),
+        "Takes the settings and acknowledgements of a Redis replica", "O(1)"),
     Row("psync", Psync, -3,
         kAdmin | kNoscript | kNoAsyncLoading | kNoMulti | kAtFirstCore | kAsksLeaders, "2.8.0", "",
-        "Internal command used for replication", ""),
+        "Feeds a Redis replica, from where it stopped if possible", ""),
     Row("sync", Sync, 1,
         kAdmin | kNoscript | kNoAsyncLoading | kNoMulti | kAtFirstCore | kAsksLeaders, "1.0.0", "",
-        "Internal command used for replication", ""),
+        "Feeds a Redis replica, beginning with all data", ""),
 };
 
 }  // namespace

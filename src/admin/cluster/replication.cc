@@ -250,33 +250,30 @@ void Readwrite(SessionContext& ctx) {
 
 constexpr Row kReplicationRows[] = {
     Row("wait", Wait, 3, kBlocking, "3.0.0", "numreplicas timeout",
-        "Wait for the synchronous replication of all the write commands sent in the context of the "
-        "current connection",
-        "O(1)")
+        "Waits until so many other nodes have this connection's writes", "O(N) for N partitions")
         .Group("generic")
         .Acl(kAclConnection)
         .Tips("request_policy:all_shards response_policy:agg_min"),
     Row("waitaof", Waitaof, 4, kBlocking, "7.2.0", "numlocal numreplicas timeout",
-        "Blocks until all of the preceding write commands sent by the connection are written to "
-        "the append-only file of the master and/or replicas.",
-        "O(1)")
+        "Does WAIT, but counts only copies that are synced to disk", "O(N) for N partitions")
         .Group("generic")
         .Acl(kAclConnection)
         .Tips("request_policy:all_shards response_policy:agg_min"),
     Row("role", Role, 1, kNoscript | kLoading | kStale | kFast, "2.8.12", "",
-        "Return the role of the instance in the context of replication", "O(1)")
+        "Says whether a Redis is followed, and lists the other nodes and replicas",
+        "O(N) for N nodes")
         .Acl(kAclAdmin | kAclDangerous),
 };
 
 constexpr Row kReadonlyRows[] = {
     Row("cluster|wait", ClusterWait, -5, kAdmin | kNoscript | kNoMulti | kBlocking, "0.1.0",
         "partition copies timeout [index]",
-        "Wait until other nodes hold what a partition's log holds", "O(1)")
+        "Waits until other nodes have a partition's log on disk", "O(1)")
         .RunsOn(Route::kPartition),
     Row("readonly", Readonly, 1, kLoading | kStale | kFast, "3.0.0", "",
-        "Let the node of this connection answer reads of keys that another node leads", "O(1)")
+        "Lets this node answer the connection's reads of keys that another node leads", "O(1)")
         .Acl(kAclConnection),
-    Row("readwrite", Readwrite, 1, kLoading | kStale | kFast, "3.0.0", "", "Take READONLY back",
+    Row("readwrite", Readwrite, 1, kLoading | kStale | kFast, "3.0.0", "", "Cancels READONLY",
         "O(1)")
         .Acl(kAclConnection),
 };

@@ -297,53 +297,46 @@ void CommandGetkeysandflags(SessionContext& ctx) { WriteKeys(ctx, true); }
 
 constexpr std::string_view kCommandHelp[] = {
     "(no subcommand)",
-    "    Return details about all Redis commands.",
+    "    As INFO without names.",
     "COUNT",
-    "    Return the total number of commands in this Redis server.",
+    "    Count the commands, without subcommands.",
     "LIST",
-    "    Return a list of all commands in this Redis server.",
+    "    Name the commands and subcommands.",
     "INFO [<command-name> ...]",
-    "    Return details about multiple Redis commands.",
-    "    If no command names are given, documentation details for all",
-    "    commands are returned.",
+    "    Describe the named commands, or all: arity, flags and keys.",
     "DOCS [<command-name> ...]",
-    "    Return documentation details about multiple Redis commands.",
-    "    If no command names are given, documentation details for all",
-    "    commands are returned.",
+    "    Tell the purpose and arguments of the named commands, or of all.",
     "GETKEYS <full-command>",
-    "    Return the keys from a full Redis command.",
+    "    Say which arguments of a request are keys.",
     "GETKEYSANDFLAGS <full-command>",
-    "    Return the keys and the access flags from a full Redis command.",
+    "    As GETKEYS, and say how the request uses each key.",
 };
 
 constexpr Row kCommandRows[] = {
     Row("command", CommandAll, -1, kLoading | kStale, "2.8.13", "",
-        "Get array of Redis command details", "O(N) where N is the total number of Redis commands")
+        "Describes every command: arity, flags and keys", "O(N) for N commands")
         .Help(kCommandHelp)
         .Acl(kAclConnection)
         .Tips("nondeterministic_output_order"),
     HelpRow("command|help", "5.0.0").Acl(kAclConnection),
     Row("command|count", CommandCount, 2, kLoading | kStale, "2.8.13", "",
-        "Get total number of Redis commands", "O(1)")
+        "Counts the commands, without subcommands", "O(1)")
         .Acl(kAclConnection),
     Row("command|info", CommandInfo, -2, kLoading | kStale, "2.8.13",
         "[command-name [command-name ...]]",
-        "Get array of specific Redis command details, or all when no argument is given.",
-        "O(N) where N is the number of commands to look up")
+        "Describes the named commands, or all: arity, flags and keys", "O(N) for N commands")
         .Acl(kAclConnection)
         .Tips("nondeterministic_output_order"),
     Row("command|list", CommandList, -2, kLoading | kStale, "7.0.0",
         "[FILTERBY <MODULE module-name | ACLCAT category | PATTERN pattern>]",
-        "Get an array of Redis command names", "O(N) where N is the total number of Redis commands")
+        "Names the commands and subcommands that fit a filter", "O(N) for N commands")
         .Acl(kAclConnection)
         .Tips("nondeterministic_output_order"),
     Row("command|getkeys", CommandGetkeys, -4, kLoading | kStale, "2.8.13", "",
-        "Extract keys given a full Redis command",
-        "O(N) where N is the number of arguments to the command")
+        "Says which arguments of a request are keys", "O(N) for N arguments")
         .Acl(kAclConnection),
     Row("command|getkeysandflags", CommandGetkeysandflags, -4, kLoading | kStale, "7.0.0", "",
-        "Extract keys and access flags given a full Redis command",
-        "O(N) where N is the number of arguments to the command")
+        "Says which arguments of a request are keys, and how it uses each", "O(N) for N arguments")
         .Acl(kAclConnection),
 };
 

@@ -107,8 +107,8 @@ void CommandDocs(SessionContext& ctx) {
 
 constexpr Row kCommandDocRows[] = {
     Row("command|docs", CommandDocs, -2, kLoading | kStale, "7.0.0",
-        "[command-name [command-name ...]]", "Get array of specific Redis command documentation",
-        "O(N) where N is the number of commands to look up")
+        "[command-name [command-name ...]]", "Tells the purpose and arguments of commands",
+        "O(N) for N commands")
         .Acl(kAclConnection)
         .Tips("nondeterministic_output_order"),
 };

@@ -12,11 +12,10 @@ void ContainerHelp(engine::SessionContext& ctx) {
   }
   const std::span<const std::string_view> lines = container->help;
   ctx.reply.Array(lines.size() + 3);
-  ctx.reply.Simple(ToUpper(container->name) +
-                   " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:");
+  ctx.reply.Simple(ToUpper(container->name) + " takes one of these subcommands:");
   for (const std::string_view line : lines) ctx.reply.Simple(line);
   ctx.reply.Simple("HELP");
-  ctx.reply.Simple("    Prints this help.");
+  ctx.reply.Simple("    Show this list.");
 }
 
 }  // namespace holdfast::commands

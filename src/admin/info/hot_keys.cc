@@ -258,32 +258,29 @@ void HotkeysGet(SessionContext& ctx) {
 
 constexpr std::string_view kHotkeysHelp[] = {
     "GET",
-    "    Return the keys that took most, of those that this node leads.",
+    "    List the keys that have taken the most, of those that this node leads.",
     "RESET",
-    "    Forget them.",
+    "    Forget what was measured.",
     "START METRICS <count> [CPU] [NET] [COUNT <k>] [DURATION <seconds>] [SAMPLE <ratio>]",
     "      [SLOTS <count> <slot> ...]",
-    "    Begin to look for them.",
+    "    Start to measure the time and bytes that keys take.",
     "STOP",
-    "    End it.",
+    "    Stop measuring, and keep the results.",
 };
 
 constexpr Row kHotKeyRows[] = {
-    Container("hotkeys", "8.6.0",
-              "A container for commands that find the keys which take most time and bytes",
-              kHotkeysHelp),
+    Container("hotkeys", "8.6.0", "Finds the keys that take the most time and bytes", kHotkeysHelp),
     HelpRow("hotkeys|help", "8.6.0"),
     Row("hotkeys|start", HotkeysStart, -2, kAdmin | kNoscript, "8.6.0",
         "METRICS count [CPU] [NET] [COUNT k] [DURATION seconds] [SAMPLE ratio] [SLOTS count slot "
         "[slot ...]]",
-        "Begins to look for the keys that take most time and bytes", "O(1)"),
+        "Starts to measure the time and bytes that keys take", "O(1)"),
     Row("hotkeys|stop", HotkeysStop, 2, kAdmin | kNoscript, "8.6.0", "",
-        "Ends it; what was found stays", "O(1)"),
-    Row("hotkeys|reset", HotkeysReset, 2, kAdmin | kNoscript, "8.6.0", "", "Forgets what was found",
-        "O(1)"),
+        "Stops measuring, and keeps the results", "O(1)"),
+    Row("hotkeys|reset", HotkeysReset, 2, kAdmin | kNoscript, "8.6.0", "",
+        "Forgets what was measured", "O(1)"),
     Row("hotkeys|get", HotkeysGet, 2, kAdmin | kNoscript, "8.6.0", "",
-        "Returns which keys have taken most time and bytes since HOTKEYS START",
-        "O(K) where K is the number of hotkeys returned."),
+        "Lists the keys that have taken the most since HOTKEYS START", "O(N) for N keys listed"),
 };
 
 }  // namespace

@@ -112,7 +112,7 @@ void Info(engine::SessionContext& ctx) {
 
 constexpr Row kInfoCommandRows[] = {
     Row("info", Info, -1, kLoading | kStale, "1.0.0", "[section [section ...]]",
-        "Get information and statistics about the server", "O(1)")
+        "Reports this node's state and counters, by section", "O(N) for N partitions")
         .Acl(kAclDangerous)
         .Tips("nondeterministic_output request_policy:all_shards response_policy:special"),
 };

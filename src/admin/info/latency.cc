@@ -163,45 +163,41 @@ void LatencyHistogram(SessionContext& ctx) {
 
 constexpr std::string_view kLatencyHelp[] = {
     "DOCTOR",
-    "    Return a human readable latency analysis report.",
+    "    Sum up the recorded delays in words, with advice.",
     "GRAPH <event>",
-    "    Return an ASCII latency graph for the <event> class.",
+    "    Draw the recorded delays of an event as text.",
     "HISTORY <event>",
-    "    Return time-latency samples for the <event> class.",
+    "    List the recorded delays of an event, each with its Unix time.",
     "LATEST",
-    "    Return the latest latency samples for all events.",
+    "    Tell the last and the longest delay of each event.",
     "RESET [<event> ...]",
-    "    Reset latency data of one or more <event> classes.",
-    "    (default: reset all data for all event classes)",
+    "    Forget the delays of the named events, or of all.",
     "HISTOGRAM [COMMAND ...]",
-    "    Return a cumulative distribution of latencies in the format of a histogram for the "
-    "specified command names.",
-    "    If no commands are specified then all histograms are replied.",
+    "    Show how the running times of the named commands, or of all, are spread.",
 };
 
 constexpr Row kLatencyRows[] = {
-    Container("latency", "2.8.13", "A container for latency diagnostics commands", kLatencyHelp),
-    Row("latency|help", ContainerHelp, 2, kLoading | kStale, "2.8.13", "",
-        "Show helpful text about the different subcommands.", "O(1)"),
+    Container("latency", "2.8.13", "Shows what has been slow at this node", kLatencyHelp),
+    HelpRow("latency|help", "2.8.13"),
     Row("latency|latest", LatencyLatest, 2, kAdmin | kNoscript | kLoading | kStale, "2.8.13", "",
-        "Return the latest latency samples for all events.", "O(1)")
+        "Tells the last and the longest delay of each event", "O(N) for N events")
         .Tips("nondeterministic_output request_policy:all_nodes response_policy:special"),
     Row("latency|history", LatencyHistory, 3, kAdmin | kNoscript | kLoading | kStale, "2.8.13",
-        "event", "Return timestamp-latency samples for the event.", "O(1)")
+        "event", "Lists the recorded delays of an event", "O(1)")
         .Tips("nondeterministic_output request_policy:all_nodes response_policy:special"),
     Row("latency|reset", LatencyReset, -2, kAdmin | kNoscript | kLoading | kStale, "2.8.13",
-        "[event [event ...]]", "Reset latency data for one or more events.", "O(1)")
+        "[event [event ...]]", "Forgets the delays of the named events, or of all",
+        "O(N) for N events")
         .Tips("request_policy:all_nodes response_policy:all_succeeded"),
     Row("latency|graph", LatencyGraph, 3, kAdmin | kNoscript | kLoading | kStale, "2.8.13", "event",
-        "Return a latency graph for the event.", "O(1)")
+        "Draws the recorded delays of an event as text", "O(1)")
         .Tips("nondeterministic_output request_policy:all_nodes response_policy:special"),
     Row("latency|doctor", LatencyDoctor, 2, kAdmin | kNoscript | kLoading | kStale, "2.8.13", "",
-        "Return a human readable latency analysis report.", "O(1)")
+        "Sums up the recorded delays in words, with advice", "O(N) for N samples")
         .Tips("nondeterministic_output request_policy:all_nodes response_policy:special"),
     Row("latency|histogram", LatencyHistogram, -2, kAdmin | kNoscript | kLoading | kStale, "7.0.0",
-        "[command [command ...]]",
-        "Return the cumulative distribution of latencies of a subset of commands or all.",
-        "O(N) where N is the number of commands with latency information being retrieved.")
+        "[command [command ...]]", "Shows how the running times of commands are spread",
+        "O(N) for N commands")
         .Tips("nondeterministic_output request_policy:all_nodes response_policy:special"),
 };
 

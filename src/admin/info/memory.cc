@@ -176,8 +176,7 @@ void MemoryDoctor(SessionContext& ctx) {
 
 void MemoryMallocStats(SessionContext& ctx) {
   const std::string report = AllocatorReport();
-  ctx.reply.Verbatim("txt",
-                     report.empty() ? "Stats not supported for the current allocator" : report);
+  ctx.reply.Verbatim("txt", report.empty() ? "This build's allocator makes no report" : report);
 }
 
 void MemoryPurge(SessionContext& ctx) {
@@ -190,30 +189,31 @@ void MemoryPurge(SessionContext& ctx) {
 
 constexpr std::string_view kMemoryHelp[] = {
     "DOCTOR",
-    "    Return memory problems reports.",
+    "    Say in words what looks unusual about this node's memory.",
     "MALLOC-STATS",
-    "    Return internal statistics report from the memory allocator.",
+    "    Pass on the allocator's own report.",
     "PURGE",
-    "    Attempt to purge dirty pages for reclamation by the allocator.",
+    "    Have the allocator give unused pages back to the system.",
     "STATS",
-    "    Return information about the memory usage of the server.",
+    "    Break this node's memory down by use.",
     "USAGE <key> [SAMPLES <count>]",
-    "    Return memory in bytes used by <key> and its value. Nested values are",
-    "    sampled up to <count> times (default: 5, 0 means sample all).",
+    "    Say how many bytes of memory the key takes. SAMPLES changes nothing: the size is known.",
 };
 
 constexpr Row kMemoryRows[] = {
-    Container("memory", "4.0.0", "A container for memory diagnostics commands", kMemoryHelp),
+    Container("memory", "4.0.0", "Shows what takes this node's memory", kMemoryHelp),
     HelpRow("memory|help", "4.0.0"),
-    Row("memory|stats", MemoryStats, 2, 0, "4.0.0", "", "Show memory usage details", "O(1)")
+    Row("memory|stats", MemoryStats, 2, 0, "4.0.0", "", "Breaks this node's memory down by use",
+        "O(N) for N partitions")
         .Tips("nondeterministic_output request_policy:all_shards response_policy:special"),
-    Row("memory|doctor", MemoryDoctor, 2, 0, "4.0.0", "", "Outputs memory problems report", "O(1)")
+    Row("memory|doctor", MemoryDoctor, 2, 0, "4.0.0", "",
+        "Says in words what looks unusual about this node's memory", "O(N) for N partitions")
         .Tips("nondeterministic_output request_policy:all_shards response_policy:special"),
     Row("memory|malloc-stats", MemoryMallocStats, 2, 0, "4.0.0", "",
-        "Show allocator internal stats", "Depends on how much memory is allocated, could be slow")
+        "Passes on the allocator's own report", "That of the allocator")
         .Tips("nondeterministic_output request_policy:all_shards response_policy:special"),
-    Row("memory|purge", MemoryPurge, 2, 0, "4.0.0", "", "Ask the allocator to release memory",
-        "Depends on how much memory is allocated, could be slow")
+    Row("memory|purge", MemoryPurge, 2, 0, "4.0.0", "",
+        "Has the allocator give unused pages back to the system", "That of the allocator")
         .Tips("request_policy:all_shards response_policy:all_succeeded"),
 };
 

@@ -80,28 +80,26 @@ void SlowlogReset(SessionContext& ctx) {
 
 constexpr std::string_view kSlowlogHelp[] = {
     "GET [<count>]",
-    "    Return top <count> entries from the slowlog (default: 10, -1 mean all).",
-    "    Entries are made of:",
-    "    id, timestamp, time in microseconds, arguments array, client IP and port,",
-    "    client name",
+    "    List this node's newest slow commands: 10 by default, all with -1. Each has an id, when "
+    "it",
+    "    ran, the microseconds it took, its arguments, and its client's address and name.",
     "LEN",
-    "    Return the length of the slowlog.",
+    "    Count the slow commands on record.",
     "RESET",
-    "    Reset the slowlog.",
+    "    Forget them.",
 };
 
 constexpr Row kSlowlogRows[] = {
-    Container("slowlog", "2.2.12", "A container for slow log commands", kSlowlogHelp),
+    Container("slowlog", "2.2.12", "Shows the commands that took long at this node", kSlowlogHelp),
     HelpRow("slowlog|help", "6.2.0"),
     Row("slowlog|get", SlowlogGet, -2, kAdmin | kLoading | kStale, "2.2.12", "[count]",
-        "Get the slow log's entries", "O(N) where N is the number of entries returned")
+        "Lists the slow commands, newest first", "O(N log N) for N entries")
         .Tips("request_policy:all_nodes nondeterministic_output"),
     Row("slowlog|len", SlowlogLen, 2, kAdmin | kLoading | kStale, "2.2.12", "",
-        "Get the slow log's length", "O(1)")
+        "Counts the slow commands on record", "O(1)")
         .Tips("request_policy:all_nodes response_policy:agg_sum nondeterministic_output"),
     Row("slowlog|reset", SlowlogReset, 2, kAdmin | kLoading | kStale, "2.2.12", "",
-        "Clear all entries from the slow log",
-        "O(N) where N is the number of entries in the slowlog")
+        "Forgets the slow commands", "O(N) for N entries")
         .Tips("request_policy:all_nodes response_policy:all_succeeded"),
 };
 

@@ -44,20 +44,13 @@ std::string LineOf(const Client& client) { return client.core->engine().host().D
 
 }  // namespace
 
+// Programs recognize this refusal by the words before the colon.
 const std::string_view kDeniedByProtectedMode =
-    "-DENIED Redis is running in protected mode because protected mode is enabled and no "
-    "password is set for the default user. In this mode connections are only accepted from "
-    "the loopback interface. If you want to connect from external computers to Redis you may "
-    "adopt one of the following solutions: 1) Just disable protected mode sending the "
-    "command 'CONFIG SET protected-mode no' from the loopback interface by connecting to "
-    "Redis from the same host the server is running, however MAKE SURE Redis is not publicly "
-    "accessible from internet if you do so. Use CONFIG REWRITE to make this change "
-    "permanent. 2) Alternatively you can just disable the protected mode by editing the "
-    "Redis configuration file, and setting the protected mode option to 'no', and then "
-    "restarting the server. 3) If you started the server manually just for testing, restart "
-    "it with the '--protected-mode no' option. 4) Setup a an authentication password for the "
-    "default user. NOTE: You only need to do one of the above things in order for the server "
-    "to start accepting connections from the outside.\r\n";
+    "-DENIED Redis is running in protected mode: this Holdfast serves only loopback addresses "
+    "while its default user needs no password. To let other machines in, set the option "
+    "requirepass. Where the network keeps strangers out, you can set protected-mode to no instead. "
+    "Both work in the configuration file, as flags, and by CONFIG SET from the server's own "
+    "machine.\r\n";
 
 bool IsLoopback(std::string_view address) {
   if (address.starts_with("[::ffff:")) address.remove_prefix(8);

@@ -40,19 +40,18 @@ constexpr std::string_view kBlessHelp[] = {
     "CLEAR <key> NO-EVICT",
     "    Let the key be evicted again.",
     "GET <key>",
-    "    Return what protects the key.",
+    "    Say what protects the key.",
     "SCAN <cursor> NO-EVICT [COUNT <count>]",
-    "    Iterate the keys that are protected.",
+    "    List the protected keys page by page.",
     "SET <key> NO-EVICT",
-    "    Protect the key from eviction.",
+    "    Exempt the key from eviction.",
 };
 
 constexpr Row kBlessRows[] = {
-    Container("bless", "8.12.0", "A container for commands that protect keys from eviction",
-              kBlessHelp),
+    Container("bless", "8.12.0", "Protects keys from eviction", kBlessHelp),
     HelpRow("bless|help", "8.12.0").Acl(0),
     Row("bless|set", BlessSet, 4, kWrite | kDenyOom | kFast, KeyAt(2, kKeyRw | kKeyUpdate),
-        "8.12.0", "key NO-EVICT", "Protects a key from eviction", "O(1)")
+        "8.12.0", "key NO-EVICT", "Exempts a key from eviction", "O(1)")
         .Values(ValueUse::kNever)
         .Acl(kAclDangerous),
     Row("bless|clear", BlessClear, 4, kWrite | kFast, KeyAt(2, kKeyRw | kKeyUpdate), "8.12.0",
@@ -60,7 +59,7 @@ constexpr Row kBlessRows[] = {
         .Values(ValueUse::kNever)
         .Acl(kAclDangerous),
     Row("bless|get", BlessGet, 3, kReadonly | kFast, KeyAt(2, kKeyRo), "8.12.0", "key",
-        "Returns what protects a key", "O(1)")
+        "Says what protects a key", "O(1)")
         .Values(ValueUse::kNever),
 };
 

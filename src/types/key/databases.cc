@@ -350,58 +350,52 @@ void Swapdb(ExecContext& ctx) {
 
 constexpr Row kDatabaseRows[] = {
     Row("scan", Scan, -2, kReadonly, "2.8.0", "cursor [MATCH pattern] [COUNT count] [TYPE type]",
-        "Incrementally iterate the keys space",
-        "O(1) for every call. O(N) for a complete iteration, including enough command calls for "
-        "the cursor to return back to 0. N is the number of elements inside the collection.")
+        "Lists the keys of this database page by page", "O(count) for each call")
         .RunsOn(Route::kByCursor)
         .Tips("nondeterministic_output request_policy:special"),
     Row("bless|scan", BlessScan, -4, kReadonly, "8.12.0", "cursor NO-EVICT [COUNT count]",
-        "Incrementally iterates the keys that are protected",
-        "O(1) for every call. O(N) for a complete iteration, where N is the number of keys.")
+        "Lists the protected keys page by page", "O(count) for each call")
         .RunsOn(Route::kByCursor)
         .Tips("nondeterministic_output request_policy:special response_policy:special"),
-    Row("keys", Keys, 2, kReadonly, "1.0.0", "pattern", "Find all keys matching the given pattern",
-        "O(N) with N being the number of keys in the database, under the assumption that the key "
-        "names in the database and the given pattern have limited length.")
+    Row("keys", Keys, 2, kReadonly, "1.0.0", "pattern",
+        "Lists every key of this database that fits a pattern", "O(N) for N keys in the database")
         .RunsOn(Route::kEveryPartition, Merge::kConcatArrays)
         .Acl(kAclKeyspace | kAclDangerous)
         .Tips("request_policy:all_shards nondeterministic_output_order"),
-    Row("randomkey", Randomkey, 1, kReadonly, "1.0.0", "", "Return a random key from the keyspace",
-        "O(1)")
+    Row("randomkey", Randomkey, 1, kReadonly, "1.0.0", "", "Picks a key of this database at random",
+        "O(N) for N partitions")
         .RunsOn(Route::kEveryPartition, Merge::kFirstNonNil)
         .Values(ValueUse::kNever)
         .Tips("request_policy:all_shards nondeterministic_output"),
-    Row("dbsize", Dbsize, 1, kReadonly | kFast, "1.0.0", "",
-        "Return the number of keys in the selected database", "O(1)")
+    Row("dbsize", Dbsize, 1, kReadonly | kFast, "1.0.0", "", "Counts the keys of this database",
+        "O(N) for N partitions")
         .RunsOn(Route::kEveryPartition, Merge::kSumIntegers)
         .Group("server")
         .Tips("request_policy:all_shards response_policy:agg_sum"),
     Row("cluster|countkeysinslot", ClusterCountkeysinslot, 3, kStale, "3.0.0", "slot",
-        "Return the number of keys in the specified hash slot, in the selected database", "O(1)")
+        "Counts this database's keys in a slot", "O(1)")
         .RunsOn(Route::kSlot),
     Row("cluster|getkeysinslot", ClusterGetkeysinslot, 4, kStale, "3.0.0", "slot count",
-        "Return key names in the specified hash slot, in the selected database",
-        "O(N) where N is the number of requested keys")
+        "Lists some of this database's keys in a slot", "O(count)")
         .RunsOn(Route::kSlot)
         .Tips("nondeterministic_output"),
     Row("flushdb", Flushdb, -1, kWrite, "1.0.0", "[ASYNC | SYNC | MEMORY [IFEMPTY] | DISK]",
-        "Remove all keys from the current database",
-        "O(N) where N is the number of keys in the selected database")
+        "Empties this database, and can move it between disk and memory", "O(N) for N partitions")
         .RunsOn(Route::kEveryPartition, Merge::kFirstOk)
         .RunsInEach()
         .Group("server")
         .Acl(kAclKeyspace | kAclDangerous)
         .Tips("request_policy:all_shards response_policy:all_succeeded"),
     Row("flushall", Flushall, -1, kWrite, "1.0.0", "[ASYNC | SYNC]",
-        "Remove all keys from all databases",
-        "O(N) where N is the total number of keys in all databases")
+        "Empties every database, and frees the memory in the background", "O(N) for N partitions")
         .RunsOn(Route::kEveryPartition, Merge::kFirstOk)
         .RunsInEach()
         .Group("server")
         .Acl(kAclKeyspace | kAclDangerous)
         .Tips("request_policy:all_shards response_policy:all_succeeded"),
-    Row("swapdb", Swapdb, 3, kWrite | kFast, "4.0.0", "index1 index2", "Swaps two Redis databases",
-        "O(N) where N is the count of clients watching or blocking on keys from both databases.")
+    Row("swapdb", Swapdb, 3, kWrite | kFast, "4.0.0", "index1 index2",
+        "Exchanges the contents of two databases",
+        "O(N) for N partitions and keys that clients wait for or watch")
         .RunsOn(Route::kEveryPartition, Merge::kFirstOk)
         .RunsInEach()
         .Group("server")

@@ -155,19 +155,11 @@ void Restore(ExecContext& ctx) {
 
 constexpr Row kDumpRestoreRows[] = {
     Row("dump", Dump, 2, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "2.6.0", "key",
-        "Return a serialized version of the value stored at the specified key.",
-        "O(1) to access the key and additional O(N*M) to serialize it, where N is the number of "
-        "Redis objects composing the value and M their average size. For small string values the "
-        "time complexity is thus O(1)+O(1*M) where M is small, so simply O(1).")
+        "Encodes a value for RESTORE, in the format of Redis", "O(N) for N bytes")
         .Tips("nondeterministic_output"),
     Row("restore", Restore, -4, kWrite | kDenyOom, KeyAt(1, kKeyOw | kKeyUpdate), "2.6.0",
         "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]",
-        "Create a key using the provided serialized value, previously obtained using DUMP.",
-        "O(1) to create the new key and additional O(N*M) to reconstruct the serialized value, "
-        "where N is the number of Redis objects composing the value and M their average size. For "
-        "small string values the time complexity is thus O(1)+O(1*M) where M is small, so simply "
-        "O(1). However for sorted set values the complexity is O(N*M*log(N)) because inserting "
-        "values into sorted sets is O(log(N)).")
+        "Writes a key from what DUMP has encoded", "O(N) for N bytes; O(N log N) for a sorted set")
         .Acl(kAclKeyspace | kAclDangerous),
 };
 

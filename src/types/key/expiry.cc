@@ -132,35 +132,37 @@ void Persist(ExecContext& ctx) {
 
 constexpr Row kExpiryRows[] = {
     Row("expire", Expire, -3, kWrite | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "1.0.0",
-        "key seconds [NX | XX | GT | LT]", "Set a key's time to live in seconds", "O(1)")
+        "key seconds [NX | XX | GT | LT]", "Makes a key expire after so many seconds",
+        "O(log N) for N keys that expire")
         .Values(ValueUse::kNever),
     Row("pexpire", Pexpire, -3, kWrite | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "2.6.0",
-        "key milliseconds [NX | XX | GT | LT]", "Set a key's time to live in milliseconds", "O(1)")
+        "key milliseconds [NX | XX | GT | LT]", "Makes a key expire after so many milliseconds",
+        "O(log N) for N keys that expire")
         .Values(ValueUse::kNever),
     Row("expireat", Expireat, -3, kWrite | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "1.2.0",
-        "key unix-time-seconds [NX | XX | GT | LT]",
-        "Set the expiration for a key as a UNIX timestamp", "O(1)")
+        "key unix-time-seconds [NX | XX | GT | LT]", "Makes a key expire at a Unix time in seconds",
+        "O(log N) for N keys that expire")
         .Values(ValueUse::kNever),
     Row("pexpireat", Pexpireat, -3, kWrite | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "2.6.0",
         "key unix-time-milliseconds [NX | XX | GT | LT]",
-        "Set the expiration for a key as a UNIX timestamp specified in milliseconds", "O(1)")
+        "Makes a key expire at a Unix time in milliseconds", "O(log N) for N keys that expire")
         .Values(ValueUse::kNever),
     Row("ttl", Ttl, 2, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "1.0.0", "key",
-        "Get the time to live for a key in seconds", "O(1)")
+        "Says how many seconds a key has left", "O(1)")
         .Values(ValueUse::kNever)
         .Tips("nondeterministic_output"),
     Row("pttl", Pttl, 2, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "2.6.0", "key",
-        "Get the time to live for a key in milliseconds", "O(1)")
+        "Says how many milliseconds a key has left", "O(1)")
         .Values(ValueUse::kNever)
         .Tips("nondeterministic_output"),
     Row("expiretime", Expiretime, 2, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "7.0.0",
-        "key", "Get the expiration Unix timestamp for a key", "O(1)")
+        "key", "Says when a key expires, in Unix seconds", "O(1)")
         .Values(ValueUse::kNever),
     Row("pexpiretime", Pexpiretime, 2, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "7.0.0",
-        "key", "Get the expiration Unix timestamp for a key in milliseconds", "O(1)")
+        "key", "Says when a key expires, in Unix milliseconds", "O(1)")
         .Values(ValueUse::kNever),
     Row("persist", Persist, 2, kWrite | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "2.2.0", "key",
-        "Remove the expiration from a key", "O(1)")
+        "Keeps a key from expiring", "O(log N) for N keys that expire")
         .Values(ValueUse::kNever),
 };
 

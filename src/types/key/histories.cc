@@ -362,42 +362,39 @@ constexpr uint32_t kHistoryStep = kByItself | kAdmin | kInternal | kSkipMonitor;
 
 constexpr Row kHistoryRows[] = {
     Row("history|open", HistoryOpen, 5, kWrite | kHistoryStep, "0.3.0", "prefix milliseconds bytes",
-        "Begin to record changes; KEEP does this by itself", "O(1)")
+        "Begins to record changes; HISTORY KEEP sends this", "O(1)")
         .RunsOn(Route::kKeys)
         .NeedsEveryPartition()
         .RunsInEach(),
     Row("history|fill", HistoryFill, 6, kWrite | kHistoryStep, "0.3.0",
         "partition prefix cursor <CHECK | TAKE>",
-        "Take some keys into a history; KEEP does this by itself", "O(1)")
+        "Takes some keys into a history; HISTORY KEEP sends this", "O(1)")
         .RunsOn(Route::kPartition)
         .ReadsOtherKeys(),
     Row("history|ready", HistoryReady, 4, kWrite | kHistoryStep, "0.3.0", "prefix opened",
-        "Let a history be read; KEEP does this by itself", "O(1)")
+        "Lets a history be read; HISTORY KEEP sends this", "O(1)")
         .RunsOn(Route::kKeys)
         .NeedsEveryPartition()
         .RunsInEach(),
     Row("history|abandon", HistoryAbandon, 4, kWrite | kHistoryStep, "0.4.0", "prefix opened",
-        "Drop a history that can't take in its keys; KEEP does this by itself",
-        "O(N) where N is the number of its keys.")
+        "Drops a history that can't take in its keys; HISTORY KEEP sends this", "O(N) for N keys")
         .RunsOn(Route::kKeys)
         .NeedsEveryPartition()
         .RunsInEach(),
     Row("history|close", HistoryClose, 5, kReadonly | kHistoryStep, "0.3.0",
-        "partition prefix revision", "Close a revision in a partition; nodes do this by themselves",
-        "O(1)")
+        "partition prefix revision", "Closes a revision in a partition; nodes send this", "O(1)")
         .RunsOn(Route::kPartition),
     Row("history|drop", HistoryDrop, 3, kWrite | kAdmin | kByItself, "0.3.0", "prefix",
-        "Forget the order and the past of the keys with a prefix",
-        "O(N) where N is the number of its keys.")
+        "Forgets the order and the past of the keys with a prefix", "O(N) for N keys")
         .RunsOn(Route::kKeys)
         .NeedsEveryPartition()
         .RunsInEach(),
     Row("history|trim", HistoryTrim, 4, kWrite | kAdmin | kByItself, "0.3.0", "prefix revision",
-        "Forget what a history was before a revision", "O(1)")
+        "Forgets what a history was before a revision", "O(1)")
         .RunsOn(Route::kKeys)
         .NeedsEveryPartition(),
-    Row("history|list", HistoryList, 2, kAdmin, "0.3.0", "", "List the histories of the database",
-        "O(N) where N is the number of histories.")
+    Row("history|list", HistoryList, 2, kAdmin, "0.3.0", "",
+        "Describes the histories of this database", "O(N) for N histories")
         .RunsOn(Route::kKeys, Merge::kHistories)
         .NeedsEveryPartition()
         .RunsInEach(),

@@ -246,55 +246,46 @@ void Move(ExecContext& ctx) {
 
 constexpr Row kKeyRows[] = {
     Row("del", Del, -2, kWrite, KeysFrom(1, -1, 1, kKeyRm | kKeyDelete), "1.0.0", "key [key ...]",
-        "Delete a key",
-        "O(N) where N is the number of keys that will be removed. When a key to remove holds a "
-        "value other than a string, the individual complexity for this key is O(M) where M is the "
-        "number of elements in the list, set, sorted set or hash. Removing a single key that holds "
-        "a string value is O(1).")
+        "Deletes keys, and counts those that existed", "O(N) for N keys")
         .RunsOn(Route::kMultiPartition, Merge::kSumIntegers)
         .Values(ValueUse::kNever)
         .Tips("request_policy:multi_shard response_policy:agg_sum"),
     Row("unlink", Del, -2, kWrite | kFast, KeysFrom(1, -1, 1, kKeyRm | kKeyDelete), "4.0.0",
-        "key [key ...]",
-        "Delete a key asynchronously in another thread. Otherwise it is just as DEL, but non "
-        "blocking.",
-        "O(1) for each key removed regardless of its size. Then the command does O(N) work in a "
-        "different thread in order to reclaim memory, where N is the number of allocations the "
-        "deleted objects where composed of.")
+        "key [key ...]", "The same as DEL: both free large values in the background",
+        "O(N) for N keys")
         .RunsOn(Route::kMultiPartition, Merge::kSumIntegers)
         .Values(ValueUse::kNever)
         .Tips("request_policy:multi_shard response_policy:agg_sum"),
     Row("exists", Exists, -2, kReadonly | kFast, KeysFrom(1, -1, 1, kKeyRo), "1.0.0",
-        "key [key ...]", "Determine if a key exists",
-        "O(N) where N is the number of keys to check.")
+        "key [key ...]", "Counts how many of the named keys are there", "O(N) for N keys")
         .RunsOn(Route::kMultiPartition, Merge::kSumIntegers)
         .Values(ValueUse::kNever)
         .Tips("request_policy:multi_shard response_policy:agg_sum"),
     Row("touch", Touch, -2, kReadonly | kFast, KeysFrom(1, -1, 1, kKeyRo), "3.2.1", "key [key ...]",
-        "Alters the last access time of a key(s). Returns the number of existing keys specified.",
-        "O(N) where N is the number of keys that will be touched.")
+        "Marks keys as just used, and counts those that exist", "O(N) for N keys")
         .RunsOn(Route::kMultiPartition, Merge::kSumIntegers)
         .Values(ValueUse::kNever)
         .Tips("request_policy:multi_shard response_policy:agg_sum"),
     Row("type", Type, 2, kReadonly | kFast, KeyAt(1, kKeyRo), "1.0.0", "key",
-        "Determine the type stored at key", "O(1)")
+        "Names the kind of value that a key holds", "O(1)")
         .Values(ValueUse::kNever),
     Row("rename", Rename, 3, kWrite, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "1.0.0",
-        "key newkey", "Rename a key", "O(1)")
+        "key newkey", "Gives a key another name, and replaces what had that name",
+        "O(N) for N elements, at most")
         .MoreKeys(KeyAt(2, kKeyOw | kKeyUpdate))
         .Values(ValueUse::kOfFirstKey),
     Row("renamenx", Renamenx, 3, kWrite | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete),
-        "1.0.0", "key newkey", "Rename a key, only if the new key does not exist", "O(1)")
+        "1.0.0", "key newkey", "Gives a key another name, unless that name is taken",
+        "O(N) for N elements, at most")
         .MoreKeys(KeyAt(2, kKeyOw | kKeyInsert))
         .Values(ValueUse::kOfFirstKey),
     Row("copy", Copy, -3, kWrite | kDenyOom, KeyAt(1, kKeyRo | kKeyAccess), "6.2.0",
-        "source destination [DB destination-db] [REPLACE]", "Copy a key",
-        "O(N) worst case for collections, where N is the number of nested items. O(1) for string "
-        "values.")
+        "source destination [DB destination-db] [REPLACE]",
+        "Duplicates a key, with its time to live", "O(N) for N elements")
         .MoreKeys(KeyAt(2, kKeyOw | kKeyUpdate))
         .Values(ValueUse::kOfFirstKey),
     Row("move", Move, 3, kWrite | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate), "1.0.0",
-        "key db", "Move a key to another database", "O(1)")
+        "key db", "Transfers a key to a database that lacks it", "O(N) for N elements, at most")
         .Values(ValueUse::kOfFirstKey),
 };
 

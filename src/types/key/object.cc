@@ -130,41 +130,36 @@ void MemoryUsage(ExecContext& ctx) {
 
 constexpr std::string_view kObjectHelp[] = {
     "ENCODING <key>",
-    "    Return the kind of internal representation used in order to store the value",
-    "    associated with a <key>.",
+    "    Name the form in which Redis would keep the value. Holdfast's own may differ.",
     "FREQ <key>",
-    "    Return the access frequency index of the <key>. The returned integer is",
-    "    proportional to the logarithm of the recent access frequency of the key.",
+    "    Say how often the key is used, on a logarithmic scale. Needs an LFU maxmemory-policy.",
     "IDLETIME <key>",
-    "    Return the idle time of the <key>, that is the approximated number of",
-    "    seconds elapsed since the last access to the key.",
+    "    Say for how many seconds the key has been unused. Fails under an LFU maxmemory-policy.",
     "REFCOUNT <key>",
-    "    Return the number of references of the value associated with the specified",
-    "    <key>.",
+    "    Answer 1 for any key, since keys share no values.",
     "REVISION <key>",
-    "    Return the revision of the last change of <key>, whatever its type.",
+    "    Read the revision of the key's last change, whatever its type.",
 };
 
 constexpr Row kObjectRows[] = {
-    Container("object", "2.2.3", "A container for object introspection commands", kObjectHelp),
+    Container("object", "2.2.3", "Tells what is known of a key besides its value", kObjectHelp),
     HelpRow("object|help", "6.2.0").ListedAfter("revision"),
     Row("object|encoding", ObjectEncoding, 3, kReadonly, KeyAt(2, kKeyRo), "2.2.3", "key",
-        "Inspect the internal encoding of a Redis object", "O(1)")
+        "Names the form in which Redis would keep a value", "O(1)")
         .Tips("nondeterministic_output"),
     Row("object|freq", ObjectFreq, 3, kReadonly, KeyAt(2, kKeyRo), "4.0.0", "key",
-        "Get the logarithmic access frequency counter of a Redis object", "O(1)")
+        "Says how often a key is used, as LFU eviction counts it", "O(1)")
         .Tips("nondeterministic_output"),
     Row("object|revision", ObjectRevision, 3, kReadonly, KeyAt(2, kKeyRo), "0.2.0", "key",
-        "Returns the revision of the last change of a key of any type.", "O(1)"),
+        "Reads the revision of the last change of a key of any type", "O(1)"),
     Row("object|idletime", ObjectIdletime, 3, kReadonly, KeyAt(2, kKeyRo), "2.2.3", "key",
-        "Get the time since a Redis object was last accessed", "O(1)")
+        "Says for how many seconds a key has been unused", "O(1)")
         .Tips("nondeterministic_output"),
     Row("object|refcount", ObjectRefcount, 3, kReadonly, KeyAt(2, kKeyRo), "2.2.3", "key",
-        "Get the number of references to the value of the key", "O(1)")
+        "Answers 1 for any key, since keys share no values", "O(1)")
         .Tips("nondeterministic_output"),
     Row("memory|usage", MemoryUsage, -3, kReadonly, KeyAt(2, kKeyRo), "4.0.0",
-        "key [SAMPLES count]", "Estimate the memory usage of a key",
-        "O(N) where N is the number of samples."),
+        "key [SAMPLES count]", "Says how many bytes of memory a key takes", "O(1)"),
 };
 
 }  // namespace

@@ -282,23 +282,19 @@ void SortKey(ExecContext& ctx, bool may_store) {
 void Sort(ExecContext& ctx) { SortKey(ctx, true); }
 void SortRo(ExecContext& ctx) { SortKey(ctx, false); }
 
-constexpr std::string_view kSortComplexity =
-    "O(N+M*log(M)) where N is the number of elements in the list or set to sort, and M the number "
-    "of returned elements. When the elements are not sorted, complexity is O(N).";
-
 constexpr Row kSortRows[] = {
     Row("sort", Sort, -2, kWrite | kDenyOom | kMovableKeys, KeyAt(1, kKeyRo | kKeyAccess), "1.0.0",
         "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] "
         "[ALPHA] [STORE destination]",
-        "Sort the elements in a list, set or sorted set", kSortComplexity)
+        "Orders a collection by its elements or by other keys, and can store that",
+        "O(N log N) for N elements")
         .MoreKeys(SortStoreKey(2, kKeyOw | kKeyUpdate))
         .ReadsOtherKeys()
         .Acl(kAclSet | kAclSortedSet | kAclList | kAclDangerous),
     Row("sort_ro", SortRo, -2, kReadonly | kMovableKeys, KeyAt(1, kKeyRo | kKeyAccess), "7.0.0",
         "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] "
         "[ALPHA]",
-        "Sort the elements in a list, set or sorted set. Read-only variant of SORT.",
-        kSortComplexity)
+        "Orders a collection by its elements or by other keys", "O(N log N) for N elements")
         .ReadsOtherKeys()
         .Acl(kAclSet | kAclSortedSet | kAclList | kAclDangerous),
 };

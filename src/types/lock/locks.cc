@@ -339,20 +339,21 @@ constexpr Row kLockRows[] = {
     Row("lock", Lock, -4, kWrite | kDenyOom | kBlocking | kFast,
         KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate), "0.1.0",
         "name owner <milliseconds [SHARED | LIMIT holders] | SESSION id> [XX | WAIT milliseconds]",
-        "Take a lock for a time, or prolong it, and get its fencing token", "O(1)")
+        "Takes or prolongs a lock, and returns its fencing token", "O(log N) for N leases")
         .MoreKeys(KeyAfter("SESSION", 3, kKeyRo | kKeyAccess)),
     Row("unlock", Unlock, -3, kWrite | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "0.1.0",
-        "name owner [TOKEN token]", "Release a lock, only if the owner holds it", "O(1)"),
+        "name owner [TOKEN token]", "Releases a lock, if this owner holds it",
+        "O(log N) for N leases"),
     Row("held", Held, 3, kReadonly | kFast | kGuard, KeyAt(1, kKeyRo | kKeyAccess), "0.2.0",
-        "name token", "Make a transaction do nothing unless a lock is held with this token",
+        "name token", "Makes a transaction do nothing unless a lock is held with this token",
         "O(1)"),
     Row("lockinfo", Lockinfo, 2, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "0.1.0", "name",
-        "Get the owner, fencing token, remaining time and number of waiters of a lock", "O(1)"),
+        "Tells a lock's owner, fencing token, remaining time and number of waiters", "O(1)"),
     Row("lockm", Lockm, -5, kWrite | kDenyOom | kBlocking | kMovableKeys,
         CountedKeys(1, 1, kKeyRw | kKeyAccess | kKeyUpdate), "0.2.0",
         "numkeys name [name ...] owner milliseconds [ANY] [WAIT milliseconds]",
-        "Take several locks at once, or the first of them that is free",
-        "O(N) where N is the number of locks."),
+        "Takes several locks at once, or the first that is free",
+        "O(M log N) for M locks among N leases"),
 };
 
 }  // namespace

@@ -136,13 +136,13 @@ void Seqinfo(ExecContext& ctx) {
 
 constexpr Row kSequenceRows[] = {
     Row("seqcreate", Seqcreate, -2, kWrite | kDenyOom | kFast, KeyAt(1, kKeyOw | kKeyInsert),
-        "0.1.0", "name [START number] [INCREMENT number] [MAX number]", "Create a sequence",
+        "0.1.0", "name [START number] [INCREMENT number] [MAX number]", "Creates a sequence",
         "O(1)"),
     Row("seqnext", Seqnext, -2, kWrite | kDenyOom | kFast,
         KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate), "0.1.0", "name [COUNT count]",
-        "Get the next number of a sequence, or reserve several that follow each other", "O(1)"),
+        "Draws the next number of a sequence, or several in a row", "O(1)"),
     Row("seqinfo", Seqinfo, 2, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "0.1.0", "name",
-        "Get the next number, increment and maximum of a sequence", "O(1)"),
+        "Tells a sequence's next number, increment and maximum", "O(1)"),
 };
 
 }  // namespace

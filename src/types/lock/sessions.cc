@@ -130,34 +130,32 @@ constexpr std::string_view kSessionHelp[] = {
     "CLOSE <id>",
     "    End a session, with all locks and keys that were given to it.",
     "INFO <id>",
-    "    Return the session's lease, the time that is left of it, and its locks and keys.",
+    "    Tell the session's lease, the time that is left of it, and its locks and keys.",
     "KEEP <id>",
-    "    Begin the lease of a session anew.",
+    "    Restart the session's lease.",
     "OPEN <id> <milliseconds>",
     "    Open a session that ends unless it is kept.",
 };
 
 constexpr Row kSessionRows[] = {
-    Container("session", "0.2.0", "A container for the commands of sessions", kSessionHelp),
+    Container("session", "0.2.0", "Manages sessions: one lease for many locks and keys",
+              kSessionHelp),
     HelpRow("session|help", "0.2.0"),
     Row("session|open", SessionOpen, 4, kWrite | kDenyOom | kFast,
         KeyAt(2, kKeyRw | kKeyAccess | kKeyUpdate), "0.2.0", "id milliseconds",
-        "Open a session: a lease for many locks and keys", "O(1)"),
+        "Opens a session, which ends unless it is kept", "O(log N) for N leases"),
     Row("session|keep", SessionKeep, 3, kWrite | kFast, KeyAt(2, kKeyRw | kKeyAccess | kKeyUpdate),
-        "0.2.0", "id", "Begin the lease of a session anew", "O(1)"),
+        "0.2.0", "id", "Restarts a session's lease", "O(log N) for N leases"),
     Row("session|close", SessionClose, 3, kWrite | kFast,
         KeyAt(2, kKeyRw | kKeyAccess | kKeyDelete), "0.2.0", "id",
-        "End a session, with its locks and keys",
-        "O(N) where N is the number of its locks and keys.")
+        "Ends a session, with its locks and keys", "O(N) for N locks and keys")
         .NeedsEveryPartition(),
     Row("session|info", SessionInfo, 3, kReadonly, KeyAt(2, kKeyRo | kKeyAccess), "0.2.0", "id",
-        "Get the lease, remaining time, locks and keys of a session",
-        "O(N) where N is the number of its locks and keys.")
+        "Tells a session's lease, remaining time, locks and keys", "O(N) for N locks and keys")
         .NeedsEveryPartition(),
     Row("session|leases", SessionLeases, -4, kReadonly | kNoscript | kNoMulti | kInternal, "0.2.0",
         "partition session [session ...]",
-        "See what is left of sessions; other partitions do this by themselves",
-        "O(N) where N is the number of sessions.")
+        "Tells what is left of sessions; other partitions ask this", "O(N) for N sessions")
         .RunsOn(Route::kPartition),
 };
 

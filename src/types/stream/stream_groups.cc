@@ -497,66 +497,58 @@ void Xautoclaim(ExecContext& ctx) {
 
 constexpr std::string_view kXgroupHelp[] = {
     "CREATE <key> <groupname> <id|$> [option]",
-    "    Create a new consumer group. Options are:",
+    "    Give the stream a new group, which reads after <id>; $ stands for the last one.",
     "    * MKSTREAM",
-    "      Create the empty stream if it does not exist.",
+    "      A missing key becomes an empty stream.",
     "    * ENTRIESREAD entries_read",
-    "      Set the group's entries_read counter (internal use).",
+    "      How many entries count as read already, for the group's lag.",
     "CREATECONSUMER <key> <groupname> <consumer>",
-    "    Create a new consumer in the specified group.",
+    "    Give the group a new consumer.",
     "DELCONSUMER <key> <groupname> <consumer>",
-    "    Remove the specified consumer.",
+    "    Drop a consumer with its pending entries.",
     "DESTROY <key> <groupname>",
-    "    Remove the specified group.",
+    "    Drop the group with all that it holds.",
     "SETID <key> <groupname> <id|$> [ENTRIESREAD entries_read]",
-    "    Set the current group ID and entries_read counter.",
+    "    Change after which id the group reads on.",
 };
 
 constexpr Row kStreamGroupRows[] = {
-    Container("xgroup", "5.0.0", "A container for consumer groups commands", kXgroupHelp),
+    Container("xgroup", "5.0.0", "Manages the groups and consumers of a stream", kXgroupHelp),
     HelpRow("xgroup|help", "5.0.0"),
     Row("xgroup|create", XgroupCreate, -5, kWrite | kDenyOom, KeyAt(2, kKeyRw | kKeyInsert),
         "5.0.0", "key groupname <id | $> [MKSTREAM] [ENTRIESREAD entries-read]",
-        "Create a consumer group.", "O(1)"),
+        "Gives a stream a new group, which reads after an id", "O(log N) for N groups"),
     Row("xgroup|setid", XgroupSetid, -5, kWrite, KeyAt(2, kKeyRw | kKeyUpdate), "5.0.0",
         "key groupname <id | $> [ENTRIESREAD entries-read]",
-        "Set a consumer group to an arbitrary last delivered ID value.", "O(1)"),
+        "Changes after which id a group reads on", "O(log N) for N groups"),
     Row("xgroup|destroy", XgroupDestroy, 4, kWrite, KeyAt(2, kKeyRw | kKeyDelete), "5.0.0",
-        "key groupname", "Destroy a consumer group.",
-        "O(N) where N is the number of entries in the group's pending entries list (PEL)."),
+        "key groupname", "Drops a group with all that it holds",
+        "O(N) for N consumers and pending entries"),
     Row("xgroup|createconsumer", XgroupCreateconsumer, 5, kWrite | kDenyOom,
         KeyAt(2, kKeyRw | kKeyInsert), "6.2.0", "key groupname consumername",
-        "Create a consumer in a consumer group.", "O(1)"),
+        "Gives a group a new consumer", "O(log N) for N consumers"),
     Row("xgroup|delconsumer", XgroupDelconsumer, 5, kWrite, KeyAt(2, kKeyRw | kKeyDelete), "5.0.0",
-        "key groupname consumername", "Delete a consumer from a consumer group.", "O(1)"),
+        "key groupname consumername", "Drops a consumer with its pending entries",
+        "O(M log N) for M of N pending entries"),
     Row("xack", Xack, -4, kWrite | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "5.0.0",
         "key group id [id ...]",
-        "Marks a pending message as correctly processed, effectively removing it from the pending "
-        "entries list of the consumer group. Return value of the command is the number of messages "
-        "successfully acknowledged, that is, the IDs we were actually able to resolve in the PEL.",
-        "O(1) for each message ID processed."),
+        "Tells a group that entries are done, so that they are no longer pending",
+        "O(M log N) for M of N entries"),
     Row("xpending", Xpending, -3, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "5.0.0",
         "key group [[IDLE min-idle-time] start end count [consumer]]",
-        "Return information and entries from a stream consumer group pending entries list, that "
-        "are messages fetched but never acknowledged.",
-        "O(N) with N being the number of elements returned, so asking for a small fixed number of "
-        "entries per call is O(1). O(M), where M is the total number of entries scanned when used "
-        "with the IDLE filter. When the command returns just the summary and the list of consumers "
-        "is small, it runs in O(1) time; otherwise, an additional O(N) time for iterating every "
-        "consumer.")
+        "Counts or lists the entries that a group has read but not acknowledged",
+        "O(log N + M) for M of N pending entries")
         .Tips("nondeterministic_output"),
     Row("xclaim", Xclaim, -6, kWrite | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "5.0.0",
         "key group consumer min-idle-time id [id ...] [IDLE ms] [TIME unix-time-milliseconds] "
         "[RETRYCOUNT count] [FORCE] [JUSTID] [LASTID id]",
-        "Changes (or acquires) ownership of a message in a consumer group, as if the message was "
-        "delivered to the specified consumer.",
-        "O(log N) with N being the number of messages in the PEL of the consumer group.")
+        "Gives the named pending entries to a consumer, if they are idle",
+        "O(M log N) for M of N entries")
         .Tips("nondeterministic_output"),
     Row("xautoclaim", Xautoclaim, -6, kWrite | kFast, KeyAt(1, kKeyRw | kKeyDelete), "6.2.0",
         "key group consumer min-idle-time start [COUNT count] [JUSTID]",
-        "Changes (or acquires) ownership of messages in a consumer group, as if the messages were "
-        "delivered to the specified consumer.",
-        "O(1) if COUNT is small.")
+        "Finds pending entries that are idle, and gives them to a consumer",
+        "O(count * log N) for N pending entries")
         .Tips("nondeterministic_output"),
 };
 

@@ -234,22 +234,23 @@ void XinfoConsumers(ExecContext& ctx) {
 
 constexpr std::string_view kXinfoHelp[] = {
     "CONSUMERS <key> <groupname>",
-    "    Show consumers of <groupname>.",
+    "    Describe each consumer of the group.",
     "GROUPS <key>",
-    "    Show the stream consumer groups.",
-    "STREAM <key> [FULL [COUNT <count>]",
-    "    Show information about the stream.",
+    "    Describe each group of the stream.",
+    "STREAM <key> [FULL [COUNT <count>]]",
+    "    Describe the stream; with FULL, also its entries, groups and consumers.",
 };
 
 constexpr Row kStreamInfoRows[] = {
-    Container("xinfo", "5.0.0", "A container for stream introspection commands", kXinfoHelp),
+    Container("xinfo", "5.0.0", "Describes a stream, its groups or its consumers", kXinfoHelp),
     HelpRow("xinfo|help", "5.0.0"),
     Row("xinfo|stream", XinfoStream, -3, kReadonly, KeyAt(2, kKeyRo | kKeyAccess), "5.0.0",
-        "key [FULL [COUNT count]]", "Get information about a stream", "O(1)"),
+        "key [FULL [COUNT count]]", "Describes a stream; with FULL, also its contents",
+        "O(1); with FULL, O(N) for N items shown"),
     Row("xinfo|groups", XinfoGroups, 3, kReadonly, KeyAt(2, kKeyRo | kKeyAccess), "5.0.0", "key",
-        "List the consumer groups of a stream", "O(1)"),
+        "Describes each group of a stream", "O(N) for N groups"),
     Row("xinfo|consumers", XinfoConsumers, 4, kReadonly, KeyAt(2, kKeyRo | kKeyAccess), "5.0.0",
-        "key groupname", "List the consumers in a consumer group", "O(1)")
+        "key groupname", "Describes each consumer of a group", "O(N) for N consumers")
         .Tips("nondeterministic_output"),
 };
 

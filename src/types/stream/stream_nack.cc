@@ -83,8 +83,8 @@ void Xnack(ExecContext& ctx) {
 constexpr Row kStreamNackRows[] = {
     Row("xnack", Xnack, -7, kWrite | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "8.8.0",
         "key group <SILENT | FAIL | FATAL> IDS numids id [id ...] [RETRYCOUNT count] [FORCE]",
-        "Give pending entries back to the group, for any consumer to claim at once",
-        "O(1) for each message ID processed."),
+        "Gives pending entries back to the group, for any consumer to claim at once",
+        "O(M log N) for M of N entries"),
 };
 
 }  // namespace

@@ -467,22 +467,14 @@ constexpr Row kStreamReadRows[] = {
         StreamKeys(1, kKeyRo | kKeyAccess), "5.0.0",
         "[COUNT count] [MAXCOUNT count] [MAXSIZE bytes] [BLOCK milliseconds] STREAMS key [key ...] "
         "id [id ...]",
-        "Return never seen elements in multiple streams, with IDs greater than the ones reported "
-        "by the caller for each stream. Can block.",
-        "For each stream mentioned: O(N) with N being the number of elements being returned, it "
-        "means that XREAD-ing with a fixed COUNT is O(1). Note that when the BLOCK option is used, "
-        "XADD will pay O(M) time in order to serve the M clients blocked on the stream getting new "
-        "data."),
+        "Reads the entries after an id from each stream, and can wait for some",
+        "O(log N + M) for M of N entries, in each stream"),
     Row("xreadgroup", Xreadgroup, -7, kWrite | kBlocking | kMovableKeys,
         StreamKeys(4, kKeyRo | kKeyAccess), "5.0.0",
         "GROUP group consumer [COUNT count] [MAXCOUNT count] [MAXSIZE bytes] [BLOCK milliseconds] "
         "[CLAIM min-idle-time] [NOACK] STREAMS key [key ...] id [id ...]",
-        "Return new entries from a stream using a consumer group, or access the history of the "
-        "pending entries for a given consumer. Can block.",
-        "For each stream mentioned: O(M) with M being the number of elements returned. If M is "
-        "constant (e.g. always asking for the first 10 elements with COUNT), you can consider it "
-        "O(1). On the other side when XREADGROUP blocks, XADD will pay the O(N) time in order to "
-        "serve the N clients blocked on the stream getting new data."),
+        "Reads new or pending entries as a consumer of a group, and can wait for some",
+        "O(M log N) for M of N entries, in each stream"),
 };
 
 }  // namespace

@@ -76,12 +76,11 @@ void Xackdel(ExecContext& ctx) { DeleteEntries(ctx, 2); }
 constexpr Row kStreamReferenceRows[] = {
     Row("xdelex", Xdelex, -5, kWrite | kFast, KeyAt(1, kKeyRw | kKeyDelete), "8.2.0",
         "key [KEEPREF | DELREF | ACKED] IDS numids id [id ...]",
-        "Deletes entries, and says what becomes of consumer groups' references to them",
-        "O(1) for each single item to delete in the stream, regardless of the stream size."),
+        "Deletes entries, with a rule for those that groups still refer to",
+        "O(M*G log N) for M of N entries and G groups"),
     Row("xackdel", Xackdel, -6, kWrite | kFast, KeyAt(1, kKeyRw | kKeyDelete | kKeyUpdate), "8.2.0",
         "key group [KEEPREF | DELREF | ACKED] IDS numids id [id ...]",
-        "Acknowledges entries for a consumer group, and deletes them when they may go",
-        "O(1) for each entry ID processed."),
+        "Does XACK and XDELEX in one step", "O(M*G log N) for M of N entries and G groups"),
 };
 
 }  // namespace

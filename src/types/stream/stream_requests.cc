@@ -168,10 +168,10 @@ void Xidmprecord(ExecContext& ctx) {
 constexpr Row kStreamRequestRows[] = {
     Row("xcfgset", Xcfgset, -2, kWrite | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "8.6.0",
         "key [IDMP-DURATION seconds] [IDMP-MAXSIZE count]",
-        "Sets for how long, and how many, requests of XADD are remembered", "O(1)"),
+        "Sets how many XADD requests a stream remembers, and for how long", "O(1)"),
     Row("xidmprecord", Xidmprecord, 5, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyUpdate),
         "8.6.2", "key producer id entry",
-        "Tells which entry a request of XADD has added, as append-only files do", "O(1)"),
+        "Notes which entry an XADD request has added, as append-only files do", "O(1)"),
 };
 
 }  // namespace

@@ -429,38 +429,26 @@ constexpr Row kStreamRows[] = {
     Row("xadd", Xadd, -5, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "5.0.0",
         "key [NOMKSTREAM] [KEEPREF | DELREF | ACKED] [IDMPAUTO producer | IDMP producer id] "
         "[<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] <* | id> field value [field value ...]",
-        "Appends a new entry to a stream",
-        "O(1) when adding a new entry, O(N) when trimming where N being the number of entries "
-        "evicted.")
+        "Puts an entry at the end of a stream, and can trim its start",
+        "O(1), and O(N) for N entries trimmed")
         .Tips("nondeterministic_output"),
     Row("xtrim", Xtrim, -4, kWrite, KeyAt(1, kKeyRw | kKeyDelete), "5.0.0",
         "key <MAXLEN | MINID> [= | ~] threshold [LIMIT count] [KEEPREF | DELREF | ACKED]",
-        "Trims the stream to (approximately if '~' is passed) a certain size",
-        "O(N), with N being the number of evicted entries. Constant times are very small however, "
-        "since entries are organized in macro nodes containing multiple entries that can be "
-        "released with a single deallocation.")
+        "Deletes a stream's oldest entries, by length or by id", "O(N) for N entries deleted")
         .Tips("nondeterministic_output"),
     Row("xlen", Xlen, 2, kReadonly | kFast, KeyAt(1, kKeyRo), "5.0.0", "key",
-        "Return the number of entries in a stream", "O(1)"),
+        "Counts the entries of a stream", "O(1)"),
     Row("xrange", Xrange, -4, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "5.0.0",
-        "key start end [COUNT count]",
-        "Return a range of elements in a stream, with IDs matching the specified IDs interval",
-        "O(N) with N being the number of elements being returned. If N is constant (e.g. always "
-        "asking for the first 10 elements with COUNT), you can consider it O(1)."),
+        "key start end [COUNT count]", "Reads the entries between two ids, oldest first",
+        "O(log N + M) for M of N entries"),
     Row("xrevrange", Xrevrange, -4, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "5.0.0",
-        "key end start [COUNT count]",
-        "Return a range of elements in a stream, with IDs matching the specified IDs interval, in "
-        "reverse order (from greater to smaller IDs) compared to XRANGE",
-        "O(N) with N being the number of elements returned. If N is constant (e.g. always asking "
-        "for the first 10 elements with COUNT), you can consider it O(1)."),
+        "key end start [COUNT count]", "Reads the entries between two ids, newest first",
+        "O(log N + M) for M of N entries"),
     Row("xdel", Xdel, -3, kWrite | kFast, KeyAt(1, kKeyRw | kKeyDelete), "5.0.0", "key id [id ...]",
-        "Removes the specified entries from the stream. Returns the number of items actually "
-        "deleted, that may be different from the number of IDs passed in case certain IDs do not "
-        "exist.",
-        "O(1) for each single item to delete in the stream, regardless of the stream size."),
+        "Deletes entries of a stream by their ids", "O(M log N) for M of N entries"),
     Row("xsetid", Xsetid, -3, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "5.0.0",
         "key last-id [ENTRIESADDED entries-added] [MAXDELETEDID max-deleted-entry-id]",
-        "An internal command for replicating stream values", "O(1)"),
+        "Overwrites the last id and the counters of a stream", "O(1)"),
 };
 
 }  // namespace

@@ -214,12 +214,10 @@ constexpr Row kBitfieldRows[] = {
         "key [GET encoding offset | [OVERFLOW <WRAP | SAT | FAIL>] <SET encoding offset value | "
         "INCRBY encoding offset increment> [GET encoding offset | [OVERFLOW <WRAP | SAT | FAIL>] "
         "<SET encoding offset value | INCRBY encoding offset increment> ...]]",
-        "Perform arbitrary bitfield integer operations on strings",
-        "O(1) for each subcommand specified"),
+        "Reads and changes integers that are packed into a string", "O(N) for N operations"),
     Row("bitfield_ro", BitfieldRo, -2, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "6.0.0",
         "key [GET encoding offset [GET encoding offset ...]]",
-        "Perform arbitrary bitfield integer operations on strings. Read-only variant of BITFIELD",
-        "O(1) for each subcommand specified"),
+        "Reads integers that are packed into a string", "O(N) for N operations"),
 };
 
 }  // namespace

@@ -288,16 +288,19 @@ void Bitop(ExecContext& ctx) {
 
 constexpr Row kBitopRows[] = {
     Row("setbit", Setbit, 4, kWrite | kDenyOom, KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate), "2.2.0",
-        "key offset value", "Sets or clears the bit at offset in the string value stored at key",
-        "O(1)"),
+        "key offset value", "Writes one bit of a string, and returns the old one",
+        "O(1), unless the string grows"),
     Row("getbit", Getbit, 3, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "2.2.0",
-        "key offset", "Returns the bit value at offset in the string value stored at key", "O(1)"),
+        "key offset", "Reads one bit of a string", "O(1)"),
     Row("bitcount", Bitcount, -2, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "2.6.0",
-        "key [start end [BYTE | BIT]]", "Count set bits in a string", "O(N)"),
+        "key [start end [BYTE | BIT]]", "Counts the 1 bits of a string, or of a part of it",
+        "O(N) for N bytes"),
     Row("bitpos", Bitpos, -3, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "2.8.7",
-        "key bit [start [end [BYTE | BIT]]]", "Find first bit set or clear in a string", "O(N)"),
+        "key bit [start [end [BYTE | BIT]]]", "Finds where a string has its first 0 or 1 bit",
+        "O(N) for N bytes"),
     Row("bitop", Bitop, -4, kWrite | kDenyOom, KeyAt(2, kKeyOw | kKeyUpdate), "2.6.0",
-        "operation destkey key [key ...]", "Perform bitwise operations between strings", "O(N)")
+        "operation destkey key [key ...]", "Combines strings bit by bit, and stores the result",
+        "O(N*K) for K strings of up to N bytes")
         .MoreKeys(KeysFrom(3, -1, 1, kKeyRo | kKeyAccess)),
 };
 

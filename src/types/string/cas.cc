@@ -247,44 +247,38 @@ constexpr Row kCasRows[] = {
         "0.1.0",
         "key expected value [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT "
         "unix-time-milliseconds | KEEPTTL]",
-        "Set the string value of a key, only if it has the expected value", "O(1)"),
+        "Writes a string, if it has the expected value", "O(1); O(log N) among N keys that expire"),
     Row("casrev", Casrev, -4, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate),
         "0.1.0",
         "key revision value [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT "
         "unix-time-milliseconds | KEEPTTL]",
-        "Set the string value of a key, only if it has the given revision; 0 means that it does "
-        "not exist",
-        "O(1)"),
+        "Writes a string, if it has this revision; 0 stands for a missing key",
+        "O(1); O(log N) among N keys that expire"),
     Row("ifrev", Ifrev, -3, kReadonly | kFast | kGuard, KeysFrom(1, -1, 2, kKeyRo | kKeyAccess),
         "0.3.0", "key revision [key revision ...]",
-        "Make a transaction do nothing unless keys have these revisions",
-        "O(N) where N is the number of keys.")
+        "Makes a transaction do nothing unless keys have these revisions", "O(N) for N keys")
         .Values(ValueUse::kNever)
         .Group("transactions")
         .Acl(kAclTransaction),
     Row("extend", Extend, -3, kWrite | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "0.1.0",
         "key milliseconds [OWNER owner]",
-        "Set the time to live of a key or the lease of a lock from now on, without changing its "
-        "revision",
-        "O(1)")
+        "Restarts a key's time to live or a lock's lease, and keeps its revision",
+        "O(log N) for N keys that expire")
         .Group("generic")
         .Acl(kAclKeyspace | kAclLock),
     Row("delex", Delex, -2, kWrite | kFast, KeyAt(1, kKeyRm | kKeyAccess | kKeyDelete), "0.1.0",
         "key [IFEQ value | IFNE value | IFDEQ digest | IFDNE digest | IFREV revision]",
-        "Delete a key, only if its value or revision meets a condition",
-        "O(1) for IFEQ, IFNE and IFREV, O(N) for IFDEQ and IFDNE, where N is the length of the "
-        "value."),
+        "Deletes a key, if its value, digest or revision meets a condition", "O(N) for N bytes"),
     Row("delifeq", Delifeq, 3, kWrite | kFast, KeyAt(1, kKeyRm | kKeyAccess | kKeyDelete), "0.1.0",
-        "key value", "Delete a key, only if it has the given value", "O(1)"),
+        "key value", "Deletes a key, if it has this value", "O(1)"),
     Row("digest", Digest, 2, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "0.1.0", "key",
-        "Get the XXH3 hash of a value, as 16 hexadecimal digits",
-        "O(N) where N is the length of the value."),
+        "Hashes a string with XXH3, to 16 hexadecimal digits", "O(N) for N bytes"),
     Row("msetex", Msetex, -4, kWrite | kDenyOom | kMovableKeys,
         CountedKeys(1, 2, kKeyOw | kKeyUpdate), "0.1.0",
         "numkeys key value [key value ...] [NX | XX] [EX seconds | PX milliseconds | EXAT "
         "unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
-        "Set multiple keys to multiple values with a common expiration, all of them or none",
-        "O(N) where N is the number of keys to set."),
+        "Writes several strings with one condition and time to live, all or none",
+        "O(N) for N keys"),
 };
 
 }  // namespace

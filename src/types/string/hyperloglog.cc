@@ -207,21 +207,17 @@ void Pfdebug(ExecContext& ctx) {
 
 constexpr Row kHyperloglogRows[] = {
     Row("pfadd", Pfadd, -2, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyInsert), "2.8.9",
-        "key [element [element ...]]", "Adds the specified elements to the specified HyperLogLog.",
-        "O(1) to add every element."),
+        "key [element [element ...]]", "Has a HyperLogLog count elements",
+        "O(N) for N elements given"),
     Row("pfcount", Pfcount, -2, kReadonly | kMayReplicate, KeysFrom(1, -1, 1, kKeyRw | kKeyAccess),
-        "2.8.9", "key [key ...]",
-        "Return the approximated cardinality of the set(s) observed by the HyperLogLog at key(s).",
-        "O(1) with a very small average constant time when called with a single key. O(N) with N "
-        "being the number of keys, and much bigger constant times, when called with multiple "
-        "keys."),
+        "2.8.9", "key [key ...]", "Estimates how many different elements HyperLogLogs have seen",
+        "O(N) for N keys"),
     Row("pfmerge", Pfmerge, -2, kWrite | kDenyOom, KeyAt(1, kKeyRw | kKeyAccess | kKeyInsert),
-        "2.8.9", "destkey sourcekey [sourcekey ...]",
-        "Merge N different HyperLogLogs into a single one.",
-        "O(N) to merge N HyperLogLogs, but with high constant times.")
+        "2.8.9", "destkey sourcekey [sourcekey ...]", "Stores the union of HyperLogLogs",
+        "O(N) for N keys")
         .MoreKeys(KeysFrom(2, -1, 1, kKeyRo | kKeyAccess)),
     Row("pfdebug", Pfdebug, 3, kWrite | kDenyOom | kAdmin, KeyAt(2, kKeyRw | kKeyAccess), "2.8.9",
-        "subcommand key", "Internal commands for debugging HyperLogLog values", "N/A"),
+        "subcommand key", "Shows or converts the registers of a HyperLogLog, for tests", "O(1)"),
 };
 
 }  // namespace

@@ -179,9 +179,8 @@ constexpr Row kIncrexRows[] = {
         "key [BYFLOAT increment | BYINT increment] [LBOUND lowerbound] [UBOUND upperbound] "
         "[SATURATE] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT "
         "unix-time-milliseconds | PERSIST] [ENX]",
-        "Increments the numeric value of a key by a number and sets its expiration time. Uses 0 as "
-        "initial value if the key doesn't exist.",
-        "O(1)"),
+        "Adds to a counter within bounds, and can change when it expires",
+        "O(1); O(log N) among N keys that expire"),
 };
 
 }  // namespace

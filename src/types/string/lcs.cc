@@ -183,8 +183,9 @@ void Lcs(ExecContext& ctx) {
 
 constexpr Row kLcsRows[] = {
     Row("lcs", Lcs, -3, kReadonly, KeysFrom(1, 2, 1, kKeyRo | kKeyAccess), "7.0.0",
-        "key1 key2 [LEN] [IDX] [MINMATCHLEN len] [WITHMATCHLEN]", "Find longest common substring",
-        "O(N*M) where N and M are the lengths of s1 and s2, respectively"),
+        "key1 key2 [LEN] [IDX] [MINMATCHLEN len] [WITHMATCHLEN]",
+        "Finds the longest subsequence that two strings share",
+        "O(N*M) for strings of N and M bytes"),
 };
 
 }  // namespace

@@ -355,82 +355,70 @@ void Incrbyfloat(ExecContext& ctx) {
 
 constexpr Row kStringRows[] = {
     Row("get", Get, 2, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "1.0.0", "key",
-        "Get the value of a key", "O(1)"),
+        "Reads a string", "O(1)"),
     Row("set", Set, -3, kWrite | kDenyOom,
         KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate | kKeyVariable), "1.0.0",
         "key value [NX | XX | IFEQ value | IFNE value | IFDEQ digest | IFDNE digest | IFREV "
         "revision] [GET] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT "
         "unix-time-milliseconds | KEEPTTL | SESSION id] [FENCE token]",
-        "Set the string value of a key", "O(1)")
+        "Writes a string, with an optional condition and time to live",
+        "O(1); O(log N) among N keys that expire")
         .MoreKeys(KeyAfter("SESSION", 3, kKeyRo | kKeyAccess))
         .Values(ValueUse::kWithOptions),
     Row("setnx", Setnx, 3, kWrite | kDenyOom | kFast, KeyAt(1, kKeyOw | kKeyInsert), "1.0.0",
-        "key value", "Set the value of a key, only if the key does not exist", "O(1)"),
+        "key value", "Writes a string, unless the key exists", "O(1)"),
     Row("setex", Setex, 4, kWrite | kDenyOom, KeyAt(1, kKeyOw | kKeyUpdate), "2.0.0",
-        "key seconds value", "Set the value and expiration of a key", "O(1)")
+        "key seconds value", "Writes a string that expires after so many seconds",
+        "O(log N) for N keys that expire")
         .Values(ValueUse::kNever),
     Row("psetex", Psetex, 4, kWrite | kDenyOom, KeyAt(1, kKeyOw | kKeyUpdate), "2.6.0",
-        "key milliseconds value", "Set the value and expiration in milliseconds of a key", "O(1)")
+        "key milliseconds value", "Writes a string that expires after so many milliseconds",
+        "O(log N) for N keys that expire")
         .Values(ValueUse::kNever),
     Row("getset", Getset, 3, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate),
-        "1.0.0", "key value", "Set the string value of a key and return its old value", "O(1)"),
+        "1.0.0", "key value", "Swaps a string for a new one, and returns the old one", "O(1)"),
     Row("getdel", Getdel, 2, kWrite | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "6.2.0",
-        "key", "Get the value of a key and delete the key", "O(1)"),
+        "key", "Reads a string and deletes its key", "O(1)"),
     Row("getex", Getex, -2, kWrite | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate), "6.2.0",
         "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds "
         "| PERSIST]",
-        "Get the value of a key and optionally set its expiration", "O(1)"),
+        "Reads a string, and can change when it expires",
+        "O(1); O(log N) among N keys that expire"),
     Row("mget", Mget, -2, kReadonly | kFast, KeysFrom(1, -1, 1, kKeyRo | kKeyAccess), "1.0.0",
-        "key [key ...]", "Get the values of all the given keys",
-        "O(N) where N is the number of keys to retrieve.")
+        "key [key ...]", "Reads several strings", "O(N) for N keys")
         .RunsOn(Route::kMultiPartition, Merge::kArrayInKeyOrder)
         .Tips("request_policy:multi_shard"),
     Row("mset", Mset, -3, kWrite | kDenyOom, KeysFrom(1, -1, 2, kKeyOw | kKeyUpdate), "1.0.1",
-        "key value [key value ...]", "Set multiple keys to multiple values",
-        "O(N) where N is the number of keys to set.")
+        "key value [key value ...]", "Writes several strings at once", "O(N) for N keys")
         .RunsOn(Route::kMultiPartition, Merge::kFirstOk)
         .Values(ValueUse::kNever)
         .Tips("request_policy:multi_shard response_policy:all_succeeded"),
     Row("msetnx", Msetnx, -3, kWrite | kDenyOom, KeysFrom(1, -1, 2, kKeyOw | kKeyInsert), "1.0.1",
-        "key value [key value ...]",
-        "Set multiple keys to multiple values, only if none of the keys exist",
-        "O(N) where N is the number of keys to set.")
+        "key value [key value ...]", "Writes several strings, unless one of the keys exists",
+        "O(N) for N keys")
         .Tips("request_policy:multi_shard response_policy:agg_min"),
     Row("append", Append, 3, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyInsert), "2.0.0",
-        "key value", "Append a value to a key",
-        "O(1). The amortized time complexity is O(1) assuming the appended value is small and the "
-        "already present value is of any size, since the dynamic string library used by Redis will "
-        "double the free space available on every reallocation."),
+        "key value", "Adds bytes to the end of a string", "O(N) for N bytes added, amortized"),
     Row("strlen", Strlen, 2, kReadonly | kFast, KeyAt(1, kKeyRo), "2.2.0", "key",
-        "Get the length of the value stored in a key", "O(1)"),
+        "Counts the bytes of a string", "O(1)"),
     Row("getrange", Getrange, 4, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "2.4.0", "key start end",
-        "Get a substring of the string stored at a key",
-        "O(N) where N is the length of the returned string. The complexity is ultimately "
-        "determined by the returned length, but because creating a substring from an existing "
-        "string is very cheap, it can be considered O(1) for small strings."),
+        "Reads the bytes of a string between two offsets", "O(N) for N bytes read"),
     Row("substr", Getrange, 4, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "1.0.0", "key start end",
-        "Get a substring of the string stored at a key",
-        "O(N) where N is the length of the returned string. The complexity is ultimately "
-        "determined by the returned length, but because creating a substring from an existing "
-        "string is very cheap, it can be considered O(1) for small strings."),
+        "The older name of GETRANGE", "O(N) for N bytes read"),
     Row("setrange", Setrange, 4, kWrite | kDenyOom, KeyAt(1, kKeyRw | kKeyUpdate), "2.2.0",
-        "key offset value", "Overwrite part of a string at key starting at the specified offset",
-        "O(1), not counting the time taken to copy the new string in place. Usually, this string "
-        "is very small so the amortized complexity is O(1). Otherwise, complexity is O(M) with M "
-        "being the length of the value argument."),
+        "key offset value", "Writes bytes into a string at an offset",
+        "O(N) for N bytes written or padded"),
     Row("incr", Incr, 2, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate),
-        "1.0.0", "key", "Increment the integer value of a key by one", "O(1)"),
+        "1.0.0", "key", "Adds 1 to a counter", "O(1)"),
     Row("decr", Decr, 2, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate),
-        "1.0.0", "key", "Decrement the integer value of a key by one", "O(1)"),
+        "1.0.0", "key", "Subtracts 1 from a counter", "O(1)"),
     Row("incrby", Incrby, 3, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate),
-        "1.0.0", "key increment", "Increment the integer value of a key by the given amount",
-        "O(1)"),
+        "1.0.0", "key increment", "Adds an integer to a counter", "O(1)"),
     Row("decrby", Decrby, 3, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate),
-        "1.0.0", "key decrement", "Decrement the integer value of a key by the given number",
-        "O(1)"),
+        "1.0.0", "key decrement", "Subtracts an integer from a counter", "O(1)"),
     Row("incrbyfloat", Incrbyfloat, 3, kWrite | kDenyOom | kFast,
         KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate), "2.6.0", "key increment",
-        "Increment the float value of a key by the given amount", "O(1)"),
+        "Adds a floating-point number to a counter", "O(1)"),
 };
 
 }  // namespace

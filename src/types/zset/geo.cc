@@ -454,70 +454,55 @@ void Geosearchstore(ExecContext& ctx) {
 constexpr Row kGeoRows[] = {
     Row("geoadd", Geoadd, -5, kWrite | kDenyOom, KeyAt(1, kKeyRw | kKeyUpdate), "3.2.0",
         "key [NX | XX] [CH] longitude latitude member [longitude latitude member ...]",
-        "Add one or more geospatial items in the geospatial index represented using a sorted set",
-        "O(log(N)) for each item added, where N is the number of elements in the sorted set."),
+        "Puts places into a sorted set, with their coordinates as scores",
+        "O(M log N) for M of N members"),
     Row("geopos", Geopos, -2, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "3.2.0",
-        "key member [member ...]",
-        "Returns longitude and latitude of members of a geospatial index",
-        "O(N) where N is the number of members requested."),
+        "key member [member ...]", "Reads the coordinates of places", "O(N) for N places given"),
     Row("geohash", Geohash, -2, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "3.2.0",
-        "key member [member ...]",
-        "Returns members of a geospatial index as standard geohash strings",
-        "O(log(N)) for each member requested, where N is the number of elements in the sorted "
-        "set."),
+        "key member [member ...]", "Spells the coordinates of places as geohashes",
+        "O(N) for N places given"),
     Row("geodist", Geodist, -4, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "3.2.0",
-        "key member1 member2 [M | KM | FT | MI]",
-        "Returns the distance between two members of a geospatial index", "O(log(N))"),
+        "key member1 member2 [M | KM | FT | MI]", "Measures how far apart two places are", "O(1)"),
     Row("georadius", Georadius, -6, kWrite | kDenyOom | kMovableKeys, KeyAt(1, kKeyRo | kKeyAccess),
         "3.2.0",
         "key longitude latitude radius <M | KM | FT | MI> [WITHCOORD] [WITHDIST] [WITHHASH] [COUNT "
         "count [ANY]] [ASC | DESC] [STORE key] [STOREDIST key]",
-        "Query a sorted set representing a geospatial index to fetch members matching a given "
-        "maximum distance from a point",
-        "O(N+log(M)) where N is the number of elements inside the bounding box of the circular "
-        "area delimited by center and radius and M is the number of items inside the index.")
+        "Finds the places in a circle around a point, and can store them",
+        "O(log N + M) for M of N members near the area")
         .MoreKeys(KeyAfter("STORE", 6, kKeyOw | kKeyUpdate),
                   KeyAfter("STOREDIST", 6, kKeyOw | kKeyUpdate)),
     Row("georadius_ro", GeoradiusRo, -6, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "3.2.10",
         "key longitude latitude radius <M | KM | FT | MI> [WITHCOORD] [WITHDIST] [WITHHASH] [COUNT "
         "count [ANY]] [ASC | DESC]",
-        "A read-only variant for GEORADIUS",
-        "O(N+log(M)) where N is the number of elements inside the bounding box of the circular "
-        "area delimited by center and radius and M is the number of items inside the index."),
+        "Finds the places in a circle around a point",
+        "O(log N + M) for M of N members near the area"),
     Row("georadiusbymember", Georadiusbymember, -5, kWrite | kDenyOom | kMovableKeys,
         KeyAt(1, kKeyRo | kKeyAccess), "3.2.0",
         "key member radius <M | KM | FT | MI> [WITHCOORD] [WITHDIST] [WITHHASH] [COUNT count "
         "[ANY]] [ASC | DESC] [STORE key] [STOREDIST key]",
-        "Query a sorted set representing a geospatial index to fetch members matching a given "
-        "maximum distance from a member",
-        "O(N+log(M)) where N is the number of elements inside the bounding box of the circular "
-        "area delimited by center and radius and M is the number of items inside the index.")
+        "Finds the places in a circle around another, and can store them",
+        "O(log N + M) for M of N members near the area")
         .MoreKeys(KeyAfter("STORE", 5, kKeyOw | kKeyUpdate),
                   KeyAfter("STOREDIST", 5, kKeyOw | kKeyUpdate)),
     Row("georadiusbymember_ro", GeoradiusbymemberRo, -5, kReadonly, KeyAt(1, kKeyRo | kKeyAccess),
         "3.2.10",
         "key member radius <M | KM | FT | MI> [WITHCOORD] [WITHDIST] [WITHHASH] [COUNT count "
         "[ANY]] [ASC | DESC]",
-        "A read-only variant for GEORADIUSBYMEMBER",
-        "O(N+log(M)) where N is the number of elements inside the bounding box of the circular "
-        "area delimited by center and radius and M is the number of items inside the index."),
+        "Finds the places in a circle around another",
+        "O(log N + M) for M of N members near the area"),
     Row("geosearch", Geosearch, -7, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "6.2.0",
         "key <FROMMEMBER member | FROMLONLAT longitude latitude> <BYRADIUS radius <M | KM | FT | "
         "MI> | BYBOX width height <M | KM | FT | MI>> [ASC | DESC] [COUNT count [ANY]] [WITHCOORD] "
         "[WITHDIST] [WITHHASH]",
-        "Query a sorted set representing a geospatial index to fetch members inside an area of a "
-        "box or a circle.",
-        "O(N+log(M)) where N is the number of elements in the grid-aligned bounding box area "
-        "around the shape provided as the filter and M is the number of items inside the shape"),
+        "Finds the places in a circle or rectangle",
+        "O(log N + M) for M of N members near the area"),
     Row("geosearchstore", Geosearchstore, -8, kWrite | kDenyOom, KeyAt(1, kKeyOw | kKeyUpdate),
         "6.2.0",
         "destination source <FROMMEMBER member | FROMLONLAT longitude latitude> <BYRADIUS radius "
         "<M | KM | FT | MI> | BYBOX width height <M | KM | FT | MI>> [ASC | DESC] [COUNT count "
         "[ANY]] [STOREDIST]",
-        "Query a sorted set representing a geospatial index to fetch members inside an area of a "
-        "box or a circle, and store the result in another key.",
-        "O(N+log(M)) where N is the number of elements in the grid-aligned bounding box area "
-        "around the shape provided as the filter and M is the number of items inside the shape")
+        "Stores what GEOSEARCH would find as a sorted set",
+        "O(log N + M) for M of N members near the area")
         .MoreKeys(KeyAt(2, kKeyRo | kKeyAccess)),
 };
 

@@ -326,49 +326,41 @@ constexpr Row kSortedSetAlgebraRows[] = {
         "6.2.0",
         "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX | COUNT] "
         "[WITHSCORES]",
-        "Add multiple sorted sets",
-        "O(N)+O(M*log(M)) with N being the sum of the sizes of the input sorted sets, and M being "
-        "the number of elements in the resulting sorted set."),
+        "Lists the members that any of the sorted sets has",
+        "O(N log N) for N members of all sets"),
     Row("zinter", Zinter, -3, kReadonly | kMovableKeys, CountedKeys(1, 1, kKeyRo | kKeyAccess),
         "6.2.0",
         "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX | COUNT] "
         "[WITHSCORES]",
-        "Intersect multiple sorted sets",
-        "O(N*K)+O(M*log(M)) worst case with N being the smallest input sorted set, K being the "
-        "number of input sorted sets and M being the number of elements in the resulting sorted "
-        "set."),
+        "Lists the members that all the sorted sets share",
+        "O(N*K + N log N) for K sets, the smallest of N members"),
     Row("zdiff", Zdiff, -3, kReadonly | kMovableKeys, CountedKeys(1, 1, kKeyRo | kKeyAccess),
-        "6.2.0", "numkeys key [key ...] [WITHSCORES]", "Subtract multiple sorted sets",
-        "O(L + (N-K)log(N)) worst case where L is the total number of elements in all the sets, N "
-        "is the size of the first set, and K is the size of the result set."),
+        "6.2.0", "numkeys key [key ...] [WITHSCORES]",
+        "Lists the members that only the first sorted set has",
+        "O(N*K + N log N) for K sets, the first of N members"),
     Row("zunionstore", Zunionstore, -4, kWrite | kDenyOom | kMovableKeys,
         KeyAt(1, kKeyOw | kKeyUpdate), "2.0.0",
         "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | "
         "MAX | COUNT]",
-        "Add multiple sorted sets and store the resulting sorted set in a new key",
-        "O(N)+O(M log(M)) with N being the sum of the sizes of the input sorted sets, and M being "
-        "the number of elements in the resulting sorted set.")
+        "Stores the members that any of the sorted sets has",
+        "O(N log N) for N members of all sets")
         .MoreKeys(CountedKeys(2, 1, kKeyRo | kKeyAccess)),
     Row("zinterstore", Zinterstore, -4, kWrite | kDenyOom | kMovableKeys,
         KeyAt(1, kKeyOw | kKeyUpdate), "2.0.0",
         "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | "
         "MAX | COUNT]",
-        "Intersect multiple sorted sets and store the resulting sorted set in a new key",
-        "O(N*K)+O(M*log(M)) worst case with N being the smallest input sorted set, K being the "
-        "number of input sorted sets and M being the number of elements in the resulting sorted "
-        "set.")
+        "Stores the members that all the sorted sets share",
+        "O(N*K + N log N) for K sets, the smallest of N members")
         .MoreKeys(CountedKeys(2, 1, kKeyRo | kKeyAccess)),
     Row("zdiffstore", Zdiffstore, -4, kWrite | kDenyOom | kMovableKeys,
         KeyAt(1, kKeyOw | kKeyUpdate), "6.2.0", "destination numkeys key [key ...]",
-        "Subtract multiple sorted sets and store the resulting sorted set in a new key",
-        "O(L + (N-K)log(N)) worst case where L is the total number of elements in all the sets, N "
-        "is the size of the first set, and K is the size of the result set.")
+        "Stores the members that only the first sorted set has",
+        "O(N*K + N log N) for K sets, the first of N members")
         .MoreKeys(CountedKeys(2, 1, kKeyRo | kKeyAccess)),
     Row("zintercard", Zintercard, -3, kReadonly | kMovableKeys,
         CountedKeys(1, 1, kKeyRo | kKeyAccess), "7.0.0", "numkeys key [key ...] [LIMIT limit]",
-        "Intersect multiple sorted sets and return the cardinality of the result",
-        "O(N*K) worst case with N being the smallest input sorted set, K being the number of input "
-        "sorted sets."),
+        "Counts the members that all the sorted sets share",
+        "O(N*K) for K sets, the smallest of N members"),
 };
 
 }  // namespace

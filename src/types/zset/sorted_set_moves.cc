@@ -228,26 +228,18 @@ void Zmovemember(ExecContext& ctx) {
 constexpr Row kSortedSetMoveRows[] = {
     Row("zmove", Zmove, -4, kWrite | kDenyOom, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "8.12.0",
         "source destination <MIN | MAX | BYSCORE score-min score-max> [COUNT count]",
-        "Moves the members with the lowest or highest scores, or those of a score range, from one "
-        "sorted set to another",
-        "O(log(N) + K*(log(N)+log(M))) where N and M are the source and destination sizes and K is "
-        "the number of moved members.")
+        "Moves the bottom or top members, or those between two scores, to another sorted set",
+        "O(M log N) for M of N members")
         .MoreKeys(KeyAt(2, kKeyRw | kKeyUpdate)),
     Row("bzmove", Bzmove, -5, kWrite | kDenyOom | kBlocking,
         KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "8.12.0",
         "source destination <MIN | MAX> timeout [COUNT count]",
-        "Moves the members with the lowest or highest scores from one sorted set to another, or "
-        "blocks until one is available",
-        "O(K*(log(N)+log(M))) where K is the number of moved members and N and M are the source "
-        "and destination sizes.")
+        "Does ZMOVE, and waits while the source is empty", "O(count * log N) for sets of N members")
         .MoreKeys(KeyAt(2, kKeyRw | kKeyUpdate)),
     Row("zmovemember", Zmovemember, -6, kWrite | kDenyOom,
         KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "8.12.0",
         "source destination [NX | XX] MEMBERS num-members member [member ...]",
-        "Moves the given members from one sorted set to another, also only those that the "
-        "destination has or lacks",
-        "O(K*(log(N)+log(M))) where K is the number of given members and N and M are the source "
-        "and destination sizes.")
+        "Moves the named members to another sorted set", "O(M log N) for M of N members")
         .MoreKeys(KeyAt(2, kKeyRw | kKeyUpdate)),
 };
 

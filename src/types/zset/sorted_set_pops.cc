@@ -176,35 +176,29 @@ void Bzmpop(ExecContext& ctx) {
 
 constexpr Row kSortedSetPopRows[] = {
     Row("zpopmin", Zpopmin, -2, kWrite | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "5.0.0",
-        "key [count]", "Remove and return members with the lowest scores in a sorted set",
-        "O(log(N)*M) with N being the number of elements in the sorted set, and M being the number "
-        "of elements popped."),
+        "key [count]", "Takes members from the bottom of a sorted set",
+        "O(M log N) for M of N members"),
     Row("zpopmax", Zpopmax, -2, kWrite | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "5.0.0",
-        "key [count]", "Remove and return members with the highest scores in a sorted set",
-        "O(log(N)*M) with N being the number of elements in the sorted set, and M being the number "
-        "of elements popped."),
+        "key [count]", "Takes members from the top of a sorted set",
+        "O(M log N) for M of N members"),
     Row("bzpopmin", Bzpopmin, -3, kWrite | kFast | kBlocking,
         KeysFrom(1, -2, 1, kKeyRw | kKeyAccess | kKeyDelete), "5.0.0", "key [key ...] timeout",
-        "Remove and return the member with the lowest score from one or more sorted sets, or block "
-        "until one is available",
-        "O(log(N)) with N being the number of elements in the sorted set."),
+        "Takes the bottom member of the first sorted set that has one, or waits",
+        "O(K + log N) for K sets of N members"),
     Row("bzpopmax", Bzpopmax, -3, kWrite | kFast | kBlocking,
         KeysFrom(1, -2, 1, kKeyRw | kKeyAccess | kKeyDelete), "5.0.0", "key [key ...] timeout",
-        "Remove and return the member with the highest score from one or more sorted sets, or "
-        "block until one is available",
-        "O(log(N)) with N being the number of elements in the sorted set."),
+        "Takes the top member of the first sorted set that has one, or waits",
+        "O(K + log N) for K sets of N members"),
     Row("zmpop", Zmpop, -4, kWrite | kMovableKeys,
         CountedKeys(1, 1, kKeyRw | kKeyAccess | kKeyDelete), "7.0.0",
         "numkeys key [key ...] <MIN | MAX> [COUNT count] [DUE]",
-        "Remove and return members with scores in a sorted set",
-        "O(K) + O(M*log(N)) where K is the number of provided keys, N being the number of elements "
-        "in the sorted set, and M being the number of elements popped."),
+        "Takes bottom, top or due members from the first sorted set that has any",
+        "O(K + count * log N) for K sets of N members"),
     Row("bzmpop", Bzmpop, -5, kWrite | kBlocking | kMovableKeys,
         CountedKeys(2, 1, kKeyRw | kKeyAccess | kKeyDelete), "7.0.0",
         "timeout numkeys key [key ...] <MIN | MAX> [COUNT count] [DUE]",
-        "Remove and return members with scores in a sorted set or block until one is available",
-        "O(K) + O(M*log(N)) where K is the number of provided keys, N being the number of elements "
-        "in the sorted set, and M being the number of elements popped."),
+        "Does ZMPOP, and waits until there is a member to take",
+        "O(K + count * log N) for K sets of N members"),
 };
 
 }  // namespace

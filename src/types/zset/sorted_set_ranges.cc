@@ -315,64 +315,39 @@ void Zremrangebylex(ExecContext& ctx) { RemoveRange(ctx, RangeBy::kLex, "zremran
 constexpr Row kSortedSetRangeRows[] = {
     Row("zrange", Zrange, -4, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "1.2.0",
         "key start stop [BYSCORE | BYLEX] [REV] [LIMIT offset count] [WITHSCORES]",
-        "Return a range of members in a sorted set",
-        "O(log(N)+M) with N being the number of elements in the sorted set and M the number of "
-        "elements returned."),
+        "Lists the members between two ranks, scores or names", "O(log N + M) for M of N members"),
     Row("zrangestore", Zrangestore, -5, kWrite | kDenyOom, KeyAt(1, kKeyOw | kKeyUpdate), "6.2.0",
         "dst src min max [BYSCORE | BYLEX] [REV] [LIMIT offset count]",
-        "Store a range of members from sorted set into another key",
-        "O(log(N)+M) with N being the number of elements in the sorted set and M the number of "
-        "elements stored into the destination key.")
+        "Stores what ZRANGE would list as a sorted set", "O(M log N) for M of N members")
         .MoreKeys(KeyAt(2, kKeyRo | kKeyAccess)),
     Row("zrevrange", Zrevrange, -4, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "1.2.0",
-        "key start stop [WITHSCORES]",
-        "Return a range of members in a sorted set, by index, with scores ordered from high to low",
-        "O(log(N)+M) with N being the number of elements in the sorted set and M the number of "
-        "elements returned."),
+        "key start stop [WITHSCORES]", "Lists the members between two ranks, counted from the top",
+        "O(log N + M) for M of N members"),
     Row("zrangebyscore", Zrangebyscore, -4, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "1.0.5",
-        "key min max [WITHSCORES] [LIMIT offset count]",
-        "Return a range of members in a sorted set, by score",
-        "O(log(N)+M) with N being the number of elements in the sorted set and M the number of "
-        "elements being returned. If M is constant (e.g. always asking for the first 10 elements "
-        "with LIMIT), you can consider it O(log(N))."),
+        "key min max [WITHSCORES] [LIMIT offset count]", "Lists the members between two scores",
+        "O(log N + M) for M of N members"),
     Row("zrevrangebyscore", Zrevrangebyscore, -4, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "2.2.0",
-        "key max min [WITHSCORES] [LIMIT offset count]",
-        "Return a range of members in a sorted set, by score, with scores ordered from high to low",
-        "O(log(N)+M) with N being the number of elements in the sorted set and M the number of "
-        "elements being returned. If M is constant (e.g. always asking for the first 10 elements "
-        "with LIMIT), you can consider it O(log(N))."),
+        "key max min [WITHSCORES] [LIMIT offset count]", "Does ZRANGEBYSCORE from the top down",
+        "O(log N + M) for M of N members"),
     Row("zrangebylex", Zrangebylex, -4, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "2.8.9",
         "key min max [LIMIT offset count]",
-        "Return a range of members in a sorted set, by lexicographical range",
-        "O(log(N)+M) with N being the number of elements in the sorted set and M the number of "
-        "elements being returned. If M is constant (e.g. always asking for the first 10 elements "
-        "with LIMIT), you can consider it O(log(N))."),
+        "Lists the members between two names, where all scores are equal",
+        "O(log N + M) for M of N members"),
     Row("zrevrangebylex", Zrevrangebylex, -4, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "2.8.9",
-        "key max min [LIMIT offset count]",
-        "Return a range of members in a sorted set, by lexicographical range, ordered from higher "
-        "to lower strings.",
-        "O(log(N)+M) with N being the number of elements in the sorted set and M the number of "
-        "elements being returned. If M is constant (e.g. always asking for the first 10 elements "
-        "with LIMIT), you can consider it O(log(N))."),
+        "key max min [LIMIT offset count]", "Does ZRANGEBYLEX from the top down",
+        "O(log N + M) for M of N members"),
     Row("zcount", Zcount, 4, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "2.0.0",
-        "key min max", "Count the members in a sorted set with scores within the given values",
-        "O(log(N)) with N being the number of elements in the sorted set."),
+        "key min max", "Counts the members between two scores", "O(log N) for N members"),
     Row("zlexcount", Zlexcount, 4, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "2.8.9",
-        "key min max",
-        "Count the number of members in a sorted set between a given lexicographical range",
-        "O(log(N)) with N being the number of elements in the sorted set."),
+        "key min max", "Counts the members between two names, where all scores are equal",
+        "O(log N) for N members"),
     Row("zremrangebyrank", Zremrangebyrank, 4, kWrite, KeyAt(1, kKeyRw | kKeyDelete), "2.0.0",
-        "key start stop", "Remove all members in a sorted set within the given indexes",
-        "O(log(N)+M) with N being the number of elements in the sorted set and M the number of "
-        "elements removed by the operation."),
+        "key start stop", "Deletes the members between two ranks", "O(M log N) for M of N members"),
     Row("zremrangebyscore", Zremrangebyscore, 4, kWrite, KeyAt(1, kKeyRw | kKeyDelete), "1.2.0",
-        "key min max", "Remove all members in a sorted set within the given scores",
-        "O(log(N)+M) with N being the number of elements in the sorted set and M the number of "
-        "elements removed by the operation."),
+        "key min max", "Deletes the members between two scores", "O(M log N) for M of N members"),
     Row("zremrangebylex", Zremrangebylex, 4, kWrite, KeyAt(1, kKeyRw | kKeyDelete), "2.8.9",
-        "key min max", "Remove all members in a sorted set between the given lexicographical range",
-        "O(log(N)+M) with N being the number of elements in the sorted set and M the number of "
-        "elements removed by the operation."),
+        "key min max", "Deletes the members between two names, where all scores are equal",
+        "O(M log N) for M of N members"),
 };
 
 }  // namespace

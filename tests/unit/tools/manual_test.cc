@@ -36,7 +36,7 @@ TEST_CASE("the manual has every option, command and form") {
     const std::string name = Dashes(ToUpper(command.name));
     if (runs) CHECK(Has(page, "\\fB" + name + "\\fR") == !command.has(engine::kInternal));
   }
-  CHECK(Has(page, "\\fBACL SETUSER\\fR username [rule [rule ...]]\nModify or create"));
+  CHECK(Has(page, "\\fBACL SETUSER\\fR username [rule [rule ...]]\nApplies rules to a user"));
   CHECK_FALSE(Has(page, " HELP\\fR"));
   const std::string program = ManualPage("holdfast.1", commands);
   for (const Form& form : Forms()) CHECK(Has(program, Dashes(std::string(form.syntax))));
