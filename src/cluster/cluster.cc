@@ -110,13 +110,8 @@ Cluster::Cluster(engine::Engine* engine, const engine::Config& config, const net
     };
     raw->timer.Start(kTickMs, kTickMs, [this, raw] { Tick(raw); });
   }
-  engine::Partition& meta = engine->meta();
-  LearnFromLog(meta);
-  meta.Listen(this);
-  if (const Status read = builder_.Reset(meta.keyspace()); !read.ok()) Fatal(read.message());
-  // No core runs yet.
-  const auto view = std::make_shared<const View>(builder_.view());
-  for (auto& side : sides_) TakeView(side.get(), view);
+  LearnFromLog(engine->meta());
+  Follow(engine->meta());
   settings_ = std::make_unique<Settings>(engine, this);
 }
 
@@ -193,22 +188,18 @@ void Cluster::Stop(engine::Core& core) {
 
 // ---- What the meta group knows
 
-void Cluster::OnCommitted(const engine::Committed& entry) {
-  const Status status = builder_.Apply(*entry.payload);
-  if (!status.ok()) Fatal(status.message());
-  Publish();
+void Cluster::OnChange(const MetaChange& change) {
+  if (const Status status = builder_.Take(change); !status.ok()) Fatal(status.message());
 }
 
-void Cluster::OnReplaced(const data::Keyspace& keyspace) {
-  const Status status = builder_.Reset(keyspace);
-  if (!status.ok()) Fatal(status.message());
-  Publish();
-}
-
-void Cluster::Publish() {
+void Cluster::OnRead(const Batch&) {
   const auto view = std::make_shared<const View>(builder_.view());
   for (auto& side : sides_) {
     Side* raw = side.get();
+    if (is_starting()) {
+      TakeView(raw, view);
+      continue;
+    }
     sides_[0]->core->Post(raw->core->number(), [this, raw, view] {
       // After a restart the node goes by the stored version until the meta group has a leader, and
       // may lead partitions before that.

@@ -17,6 +17,7 @@
 
 #include "base/status.h"
 #include "cluster/members/reconcile.h"
+#include "cluster/meta/meta_table.h"
 #include "cluster/meta/settings.h"
 #include "cluster/meta/view.h"
 #include "cluster/placement/rebalancer.h"
@@ -33,7 +34,7 @@
 
 namespace holdfast::cluster {
 
-class Cluster final : private engine::CommitListener {
+class Cluster final : private MetaTable {
  public:
   // REQUIRES: engine->in_cluster(), and its cores don't run yet.
   Cluster(engine::Engine* engine, const engine::Config& config, const net::TlsSlot* tls,
@@ -124,10 +125,12 @@ class Cluster final : private engine::CommitListener {
     std::unique_ptr<engine::InternalClient> self;
   };
 
-  // ---- engine::CommitListener, of the meta partition
-  void OnCommitted(const engine::Committed& entry) override;
-  void OnReplaced(const data::Keyspace& keyspace) override;
-  void Publish();
+  // ---- MetaTable
+  bool Covers(std::string_view) const override { return true; }
+  void OnReset(const data::Keyspace&) override { builder_ = ViewBuilder(); }
+  void OnChange(const MetaChange& change) override;
+  // Gives the view to all cores.
+  void OnRead(const Batch& batch) override;
 
   void TakeView(Side* side, std::shared_ptr<const View> view);
   void LearnFromLog(engine::Partition& meta);

@@ -80,7 +80,6 @@ void Cluster::Tick(Side* side) {
   if (side->core->number() != 0) return;
   LookForOriginal(side);
   KeepRecords(side);
-  settings_->Tick();
 }
 
 void Cluster::OnReshaped(engine::Core& core) {

@@ -1,11 +1,9 @@
 #include "script/libraries.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "base/log.h"
 #include "base/numbers.h"
-#include "data/effect.h"
 
 namespace holdfast::script {
 namespace {
@@ -33,47 +31,30 @@ std::shared_ptr<const LibrarySet> Libraries::Present() const {
   return present_;
 }
 
-void Libraries::OnCommitted(const engine::Committed& entry) {
-  bool touched = false;
-  uint64_t revision = 0;
-  const Status status = data::ForEachEffect(*entry.payload, [&](const data::Effect& effect) {
-    revision = std::max(revision, effect.meta.revision);
-    if (!effect.key.starts_with(kLibraryPrefix)) return Status::Ok();
-    touched = true;
-    if (effect.kind == data::EffectKind::kPut) {
-      Take(effect.key, effect.value);
-    } else if (effect.kind == data::EffectKind::kDelete) {
-      Remove(std::string(effect.key.substr(kLibraryPrefix.size())));
-    }
-    return Status::Ok();
-  });
-  if (!status.ok()) Fatal(status.message());
-  // What is older and wasn't committed never will be: another node has led since.
-  absl::erase_if(uncommitted_,
-                 [revision](const auto& known) { return known.second.revision <= revision; });
-  if (touched) Publish();
-  RaiseRevision(revision);
-}
-
-void Libraries::OnReplaced(const data::Keyspace& keyspace) {
+void Libraries::OnReset(const data::Keyspace&) {
   by_name_.Clear();
   by_function_.Clear();
   uncommitted_.clear();
   known_bytes_ = 0;
-  uint64_t cursor = 0;
-  do {
-    cursor = keyspace.Logical(0)->table.Scan(cursor, 1000, [this](data::Object* object) {
-      if (object->key().starts_with(kLibraryPrefix)) Take(object->key(), object->value());
-    });
-  } while (cursor != 0);
-  Publish();
-  RaiseRevision(keyspace.max_revision());
+}
+
+void Libraries::OnRead(const Batch& batch) {
+  // What is older and wasn't committed never will be: another node has led since.
+  absl::erase_if(uncommitted_,
+                 [&batch](const auto& known) { return known.second.revision <= batch.revision; });
+  if (batch.has_changes) Publish();
+  // Only one thread writes it.
+  if (batch.revision > revision_->load(std::memory_order_relaxed)) {
+    revision_->store(batch.revision, std::memory_order_release);
+  }
+  changed_();
 }
 
 // Ends the process when the record can't be read: the library would be missing on this node only.
-void Libraries::Take(std::string_view key, std::string_view value) {
+void Libraries::OnChange(const cluster::MetaChange& change) {
+  if (change.is_deleted) return Remove(std::string(change.key.substr(kLibraryPrefix.size())));
   auto library = std::make_shared<Library>();
-  const Status status = DecodeLibrary(key, value, library.get());
+  const Status status = DecodeLibrary(change.key, change.value, library.get());
   if (!status.ok()) Fatal(status.message());
   Remove(library->name);
   known_bytes_ += BytesOf(*library);
@@ -129,14 +110,6 @@ void Libraries::Publish() {
     present_.swap(former);
   }
   generation_.fetch_add(1, std::memory_order_release);
-}
-
-void Libraries::RaiseRevision(uint64_t revision) {
-  // Only one thread writes it.
-  if (revision > revision_->load(std::memory_order_relaxed)) {
-    revision_->store(revision, std::memory_order_release);
-  }
-  changed_();
 }
 
 }  // namespace holdfast::script

@@ -23,7 +23,7 @@
 #include <vector>
 
 #include "base/snapshot_map.h"
-#include "partition/partition.h"
+#include "cluster/meta/meta_table.h"
 #include "script/library.h"
 
 namespace holdfast::script {
@@ -45,16 +45,12 @@ struct LibrarySet {
   bool Has(const Library& library) const;
 };
 
-class Libraries final : public engine::CommitListener {
+class Libraries final : public cluster::MetaTable {
  public:
   // `revision` is the revision of the meta partition up to which the present set goes; it is raised
   // once the set is there, and then `changed` is called. Both happen on the meta partition's core,
   // also before that runs.
   Libraries(std::atomic<uint64_t>* revision, std::function<void()> changed);
-
-  // ---- engine::CommitListener
-  void OnCommitted(const engine::Committed& entry) override;
-  void OnReplaced(const data::Keyspace& keyspace) override;
 
   // ---- For changes, on the meta partition's core.
 
@@ -79,10 +75,15 @@ class Libraries final : public engine::CommitListener {
     std::string library;
     uint64_t revision = 0;
   };
-  void Take(std::string_view key, std::string_view value);
+
+  // ---- cluster::MetaTable
+  bool Covers(std::string_view key) const override { return key.starts_with(kLibraryPrefix); }
+  void OnReset(const data::Keyspace& keyspace) override;
+  void OnChange(const cluster::MetaChange& change) override;
+  void OnRead(const Batch& batch) override;
+
   void Remove(const std::string& name);
   void Publish();
-  void RaiseRevision(uint64_t revision);
 
   // Only the meta partition's core.
   SnapshotMap<LibrarySet::LibraryRef> by_name_;

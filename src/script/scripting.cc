@@ -65,8 +65,7 @@ Scripting::Scripting(engine::Engine* engine)
   for (uint32_t i = 0; i < engine->cores(); ++i) {
     sides_[i].self = std::make_unique<engine::InternalClient>(&engine->core(i));
   }
-  engine->meta().Listen(&libraries_);
-  libraries_.OnReplaced(engine->meta().keyspace());
+  libraries_.Follow(engine->meta());
   running_ = true;
 }
 

@@ -9,7 +9,6 @@
 #include "cluster/meta/users.h"
 #include "config/config.h"
 #include "config/redact.h"
-#include "data/effect.h"
 #include "transport/hello.h"
 #include "transport/transport.h"
 
@@ -20,7 +19,6 @@ constexpr std::string_view kSettingFormat = "1 ";
 constexpr uint8_t kItemVersion = 1;
 // How long a client waits for slow nodes.
 constexpr int64_t kMaxWaitMs = 1000;
-constexpr size_t kMaxSettingChanges = 1024;
 // A node that has more to read isn't told. Clients that wait for it do so for the whole time.
 constexpr size_t kMaxPendingBytes = size_t{8} << 20;
 
@@ -56,23 +54,14 @@ Status DecodeSetting(std::string_view record, std::string_view* value) {
 }
 
 Settings::Settings(engine::Engine* engine, const Cluster* cluster)
-    : engine_(engine),
-      cluster_(cluster),
-      core_(&engine->core(0)),
-      own_(core_->config()),
-      self_(std::make_unique<engine::InternalClient>(core_)),
-      change_(engine->commands().FindSubcommand(*engine->commands().Find("cluster"), "setoption")) {
-  engine->meta().Listen(this);
-  OnReplaced(engine->meta().keyspace());
-  running_ = true;
+    : WritableMetaTable(engine, "SETOPTION", kMaxWaitMs), cluster_(cluster), own_(core_->config()) {
+  Follow(engine->meta());
 }
 
 // ---- What the meta group knows
 
 // A node that doesn't know an option, since it is older, goes on without it.
-void Settings::Take(std::string_view key, std::string_view record, engine::Config* config) const {
-  if (!key.starts_with(kSettingPrefix)) return;
-  const std::string_view name = key.substr(kSettingPrefix.size());
+void Settings::Take(std::string_view name, std::string_view record, engine::Config* config) const {
   std::string_view value;
   Status status = DecodeSetting(record, &value);
   const engine::Option* option = engine::FindOption(name);
@@ -96,80 +85,44 @@ void Settings::Forget(std::string_view name, engine::Config* config) const {
   LogNotice("{} is '{}' again, as this node's configuration says", name, Shown(*option, own));
 }
 
-void Settings::OnCommitted(const engine::Committed& entry) {
-  Learn(entry.position.entry, *entry.payload);
+bool Settings::Covers(std::string_view key) const {
+  return key.starts_with(kSettingPrefix) || key == kDefaultUserKey;
 }
 
-void Settings::Learn(uint64_t index, std::string_view payload) {
-  if (index <= learned_) return;
-  learned_ = index;
-  engine::Config config = core_->config();
-  uint64_t revision = 0;
-  bool forgets_password = false;
-  const Status status = data::ForEachEffect(payload, [&](const data::Effect& effect) {
-    const bool is_deleted = effect.kind == data::EffectKind::kDelete;
-    if (is_deleted && effect.key == kDefaultUserKey) {
-      // Users says when all cores have this change.
-      Forget("requirepass", &config);
-      forgets_password = true;
-    }
-    if (!effect.key.starts_with(kSettingPrefix)) return Status::Ok();
-    if (is_deleted) {
-      Forget(effect.key.substr(kSettingPrefix.size()), &config);
-    } else if (effect.kind == data::EffectKind::kPut) {
-      Take(effect.key, effect.value, &config);
-      // Its first record may come after this node's start.
-      if (effect.key == SettingKey(kFactorOption) && effect.meta.created == effect.meta.revision) {
-        WarnOfOwn(*engine::FindOption(kFactorOption), config);
-      }
-    }
-    revision = std::max(revision, effect.meta.revision);
-    return Status::Ok();
-  });
-  if (!status.ok()) Fatal(status.message());
-  if (revision != 0 || forgets_password) Apply(config, std::max(revision, applied_));
-}
-
-void Settings::OnReplaced(const data::Keyspace& keyspace) {
-  learned_ = 0;
-  engine::Config config = core_->config();
+void Settings::OnReset(const data::Keyspace& keyspace) {
+  engine::Config* const config = &next_.emplace(core_->config());
   for (const engine::Option& option : engine::Options()) {
-    if ((option.flags & engine::kShared) != 0) Forget(option.name, &config);
+    if ((option.flags & engine::kShared) != 0) Forget(option.name, config);
   }
-  if (keyspace.Logical(0)->table.Find(keyspace.Hash(kDefaultUserKey)) == nullptr) {
-    Forget("requirepass", &config);
-  }
-  uint64_t cursor = 0;
-  do {
-    cursor = keyspace.Logical(0)->table.Scan(cursor, 1000, [this, &config](data::Object* object) {
-      Take(object->key(), object->value(), &config);
-    });
-  } while (cursor != 0);
-  Apply(config, keyspace.max_revision());
+  if (!HasMetaRecord(keyspace, kDefaultUserKey)) Forget("requirepass", config);
 }
 
-void Settings::Apply(const engine::Config& config, uint64_t revision) {
-  if (!running_) {
-    for (uint32_t i = 0; i < engine_->cores(); ++i) engine_->core(i).SetConfig(config);
-    applied_ = revision;
-    return;
-  }
-  core_->SetConfig(config);
-  engine_->Gather<char>(
-      *core_,
-      [config](engine::Core& core) {
-        // Core 0 has it, or a newer one, already.
-        if (core.number() != 0) core.SetConfig(config);
-        return '\0';
-      },
-      [this, revision](const std::vector<char>&) { Applied(revision); });
+void Settings::OnChange(const MetaChange& change) {
+  const bool is_user = change.key == kDefaultUserKey;
+  if (is_user && !change.is_deleted) return;
+  engine::Config* const config = next_.has_value() ? &*next_ : &next_.emplace(core_->config());
+  // Users reports this revision, when all cores have its part of the change, too.
+  if (is_user) return Forget("requirepass", config);
+  changed_ = std::max(changed_, change.revision);
+  const std::string_view name = change.key.substr(kSettingPrefix.size());
+  if (change.is_deleted) return Forget(name, config);
+  Take(name, change.value, config);
+  // Its first record may come after this node's start.
+  if (name == kFactorOption && change.is_created) WarnOfOwn(*engine::FindOption(name), *config);
 }
 
-void Settings::Applied(uint64_t revision) {
-  applied_ = std::max(applied_, revision);
+void Settings::OnRead(const Batch& batch) {
+  if (!next_.has_value()) return;
+  const uint64_t changed = std::exchange(changed_, 0);
+  Distribute(batch.is_keyspace ? batch.revision : std::max(changed, applied()),
+             [config = *std::exchange(next_, std::nullopt)](engine::Core& core) {
+               core.SetConfig(config);
+             });
+}
+
+void Settings::OnApplied(uint64_t) {
   core_->transport()->Broadcast(transport::ItemKind::kSettings, kMaxPendingBytes,
-                                EncodeRevision(applied_), {});
-  Answer();
+                                EncodeRevision(applied()), {});
 }
 
 void Settings::WarnOfOwn() const {
@@ -194,7 +147,7 @@ void Settings::WarnOfOwn(const engine::Option& option, const engine::Config& in_
 // ---- Other nodes
 
 void Settings::OnUp(transport::PeerLink& link) {
-  link.Send(transport::ItemKind::kSettings, EncodeRevision(applied_), {});
+  link.Send(transport::ItemKind::kSettings, EncodeRevision(applied()), {});
 }
 
 void Settings::OnItem(transport::PeerLink& link, std::string_view bytes) {
@@ -208,11 +161,11 @@ void Settings::OnItem(transport::PeerLink& link, std::string_view bytes) {
   }
   uint64_t& known = others_[link.node()];
   known = std::max(known, revision);
-  Answer();
+  EndWaits();
 }
 
-bool Settings::IsEverywhere(uint64_t revision) const {
-  if (applied_ < revision) return false;
+bool Settings::HasArrived(uint64_t revision) const {
+  if (applied() < revision) return false;
   for (const transport::PeerStats& peer : core_->transport()->Stats()) {
     if (cluster_->view(*core_).Find(peer.id) == nullptr) continue;  // it is about to join
     const transport::PeerLink* link = core_->transport()->Link(peer.id);
@@ -226,53 +179,13 @@ bool Settings::IsEverywhere(uint64_t revision) const {
 // ---- Changing
 
 void Settings::Change(const std::vector<std::string>& words, Done done) {
-  if (waiting_.size() + self_->pending() >= kMaxSettingChanges) {
-    done("ERR too many changes of options are under way");
-    return;
-  }
-  std::vector<std::string> args = {"CLUSTER", "SETOPTION"};
-  args.insert(args.end(), words.begin(), words.end());
-  // By an internal call, since CLIENT PAUSE would hold up a client's request.
-  self_->CallOn(engine_->map().meta().id, *change_, args,
-                [this, done = std::move(done)](const resp::Reply& reply) mutable {
-                  if (reply.is_error()) {
-                    done(reply.string);
-                    return;
-                  }
-                  waiting_.push_back({static_cast<uint64_t>(reply.integer),
-                                      core_->clock().MonotonicMs() + kMaxWaitMs, std::move(done)});
-                  Answer();
-                });
-}
-
-void Settings::Await(uint64_t revision, Done done) {
-  waiting_.push_back({revision, core_->clock().MonotonicMs() + kMaxWaitMs, std::move(done)});
-  Answer();
-}
-
-void Settings::Answer() {
-  if (waiting_.empty()) return;
-  const int64_t now_ms = core_->clock().MonotonicMs();
-  std::vector<Waiting> over;
-  for (size_t i = 0; i < waiting_.size();) {
-    if (!stopped_ && !IsEverywhere(waiting_[i].revision) && waiting_[i].until_ms > now_ms) {
-      ++i;
-      continue;
-    }
-    over.push_back(std::move(waiting_[i]));
-    waiting_.erase(waiting_.begin() + static_cast<std::ptrdiff_t>(i));
-  }
-  for (Waiting& change : over) {
-    const bool here = applied_ >= change.revision;
-    change.done(here ? std::string()
-                     : "INDOUBT options of the whole cluster were changed, but this node has not "
-                       "learned of it yet; its own were not changed");
-  }
-}
-
-void Settings::Stop() {
-  stopped_ = true;
-  Answer();
+  if (is_full()) return done("ERR too many changes of options are under way");
+  ChangeAndWait(words, [done = std::move(done)](const resp::Reply& reply, bool is_applied) mutable {
+    if (reply.is_error()) return done(reply.string);
+    done(is_applied ? std::string()
+                    : "INDOUBT options of the whole cluster were changed, but this node has not "
+                      "learned of it yet; its own were not changed");
+  });
 }
 
 }  // namespace holdfast::cluster

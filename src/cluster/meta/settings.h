@@ -24,13 +24,13 @@
 
 #include <cstdint>
 #include <map>
-#include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "base/status.h"
-#include "dispatch/internal_client.h"
+#include "cluster/meta/meta_table.h"
 #include "engine/engine.h"
 #include "raft/types.h"
 #include "transport/peer_link.h"
@@ -50,7 +50,7 @@ std::string EncodeSetting(std::string_view value);
 // Corruption for anything that EncodeSetting doesn't write, Unsupported for another version.
 Status DecodeSetting(std::string_view record, std::string_view* value);
 
-class Settings final : public engine::CommitListener {
+class Settings final : public WritableMetaTable {
  public:
   // Gets the whole error reply, empty when the change is made.
   using Done = absl::AnyInvocable<void(const std::string& error)>;
@@ -65,58 +65,33 @@ class Settings final : public engine::CommitListener {
   // kForget and names.
   void Change(const std::vector<std::string>& words, Done done);
 
-  // For Users, which follows the meta partition as well: all cores have its changes up to this
-  // revision.
-  void Applied(uint64_t revision);
-  // Takes a committed entry, unless it has done so before. Users reads ahead of this node's disk.
-  void Learn(uint64_t index, std::string_view payload);
-  // Calls `done` when every node that can be reached has come so far, or after a second.
-  void Await(uint64_t revision, Done done);
-
   // An item of kind kSettings. Closes links that send nonsense.
   void OnItem(transport::PeerLink& link, std::string_view bytes);
   // Tells a node whose link has just come up how far this one is.
   void OnUp(transport::PeerLink& link);
   // Tells who has edited the configuration what of it doesn't count.
   void WarnOfOwn() const;
-  // To be called regularly: answers clients that have waited long enough.
-  void Tick() { Answer(); }
-  // Answers all that wait, since the core is about to end.
-  void Stop();
-
-  // ---- engine::CommitListener, of the meta partition
-  void OnCommitted(const engine::Committed& entry) override;
-  void OnReplaced(const data::Keyspace& keyspace) override;
 
  private:
-  struct Waiting {
-    uint64_t revision = 0;
-    int64_t until_ms = 0;
-    Done done;
-  };
+  // ---- WritableMetaTable
+  bool Covers(std::string_view key) const override;
+  void OnReset(const data::Keyspace& keyspace) override;
+  void OnChange(const MetaChange& change) override;
+  void OnRead(const Batch& batch) override;
+  // Whether every node that can be reached has applied the revision.
+  bool HasArrived(uint64_t revision) const override;
+  void OnApplied(uint64_t revision) override;
 
-  void Take(std::string_view key, std::string_view record, engine::Config* config) const;
+  void Take(std::string_view name, std::string_view record, engine::Config* config) const;
   void WarnOfOwn(const engine::Option& option, const engine::Config& in_force) const;
   // The option has this node's own value again.
   void Forget(std::string_view name, engine::Config* config) const;
-  // Gives the options to all cores.
-  void Apply(const engine::Config& config, uint64_t revision);
-  bool IsEverywhere(uint64_t revision) const;
-  // Answers the callers whose change is on all nodes, or that have waited long enough.
-  void Answer();
 
-  engine::Engine* const engine_;
   const Cluster* const cluster_;
-  engine::Core* const core_;
-  const engine::Config own_;  // without what the cluster remembers
-  std::unique_ptr<engine::InternalClient> self_;
-  const engine::Command* const change_;  // CLUSTER SETOPTION
-  bool running_ = false;
-  bool stopped_ = false;
-  uint64_t learned_ = 0;                     // index of the last entry that was taken
-  uint64_t applied_ = 0;                     // the revision that this node has applied
-  std::map<raft::NodeId, uint64_t> others_;  // and those that the others have reported
-  std::vector<Waiting> waiting_;
+  const engine::Config own_;                 // without what the cluster remembers
+  std::optional<engine::Config> next_;       // from the first change of a batch until OnRead
+  uint64_t changed_ = 0;                     // the revision of the batch's last change of a setting
+  std::map<raft::NodeId, uint64_t> others_;  // the revisions that other nodes have applied
 };
 
 }  // namespace holdfast::cluster

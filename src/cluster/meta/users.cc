@@ -12,7 +12,6 @@
 #include "cluster/meta/settings.h"
 #include "cluster/meta/view.h"
 #include "config/config.h"
-#include "data/effect.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -22,7 +21,6 @@ constexpr std::string_view kUserFormat = "1 ";
 constexpr int64_t kMaxAccessWaitMs = 5000;
 constexpr uint64_t kAccessCheckMs = 100;
 constexpr uint64_t kCatchUpTickMs = 5;
-constexpr size_t kMaxAccessChanges = 1024;
 
 resp::Reply ErrorReply(std::string_view text) {
   resp::Reply reply;
@@ -54,13 +52,10 @@ Status ReadConfiguredUsers(const engine::CommandTable& table, const engine::Conf
   return Status::Ok();
 }
 
-bool IsOfUsers(std::string_view key) { return key == kUsersMark || key.starts_with(kUserPrefix); }
-
 // Else its store and log end before the node came, and may lack passwords that were set long ago.
 bool KnowsOfItsJoin(engine::Engine* engine) {
-  const data::Keyspace& keyspace = engine->meta().keyspace();
   const std::string key = NodeKey(engine->identity().node_id);
-  return keyspace.Logical(0)->table.Find(keyspace.Hash(key)) != nullptr ||
+  return HasMetaRecord(engine->meta().keyspace(), key) ||
          UnappliedRevision(engine->meta(), key) != 0;
 }
 
@@ -121,18 +116,12 @@ Status ReadOwnUsers(const engine::CommandTable& table, const engine::Config& con
 }
 
 Users::Users(engine::Engine* engine, UserMap own, Settings* settings)
-    : engine_(engine),
+    : WritableMetaTable(engine, "SETUSERS", kMaxAccessWaitMs),
       settings_(settings),
-      core_(&engine->core(0)),
       own_(std::move(own)),
-      self_(std::make_unique<engine::InternalClient>(core_)),
-      change_(engine->commands().FindSubcommand(*engine->commands().Find("cluster"), "setusers")),
       began_with_last_((settings == nullptr || KnowsOfItsJoin(engine)) &&
                        !LogChangesUsers(engine->meta())) {
-  CHECK(change_ != nullptr);
-  engine->meta().Listen(this);
-  OnReplaced(engine->meta().keyspace());
-  running_ = true;
+  Follow(engine->meta());
 }
 
 Users::~Users() {
@@ -141,10 +130,28 @@ Users::~Users() {
 
 // ---- What the meta group knows
 
-void Users::Take(std::string_view key, std::string_view record) {
-  if (key == kUsersMark) marked_ = true;
-  if (!key.starts_with(kUserPrefix)) return;
-  Result<engine::AclUser> user = DecodeUser(engine_->commands(), key, record);
+bool Users::Covers(std::string_view key) const {
+  return key == kUsersMark || key.starts_with(kUserPrefix);
+}
+
+void Users::OnReset(const data::Keyspace&) {
+  records_.clear();
+  marked_ = false;
+  changed_ = 0;
+}
+
+void Users::OnChange(const MetaChange& change) {
+  const std::string_view key = change.key;
+  changed_ = std::max(changed_, change.revision);
+  if (key == kUsersMark) {
+    marked_ |= !change.is_deleted;
+    return;
+  }
+  if (change.is_deleted) {
+    records_.erase(std::string(key.substr(kUserPrefix.size())));
+    return;
+  }
+  Result<engine::AclUser> user = DecodeUser(engine_->commands(), key, change.value);
   // Without the record the user would keep its old rights, or every client the default user's.
   if (!user.ok()) Fatal("user " + std::string(key) + ": " + user.status().message());
   std::string name = user.value().name();
@@ -153,94 +160,35 @@ void Users::Take(std::string_view key, std::string_view record) {
                             std::make_shared<const engine::AclUser>(std::move(user).value()));
 }
 
-void Users::OnCommitted(const engine::Committed& entry) {
-  Learn(entry.position.entry, *entry.payload);
+void Users::OnRead(const Batch& batch) {
+  if (!batch.has_changes) return;
+  const auto table = std::make_shared<engine::AclTable>();
+  table->revision = batch.is_keyspace ? batch.revision : changed_;
+  table->changed = changed_;
+  table->users = marked_ ? records_ : own_;
+  Distribute(table->revision, [table](engine::Core& core) { core.access().SetUsers(table); });
+}
+
+void Users::OnApplied(uint64_t revision) {
+  if (settings_ != nullptr) settings_->NoteApplied(revision);
 }
 
 // A node applies only what its own disk has. When that is full or hangs, it still passes its
 // clients' requests on, so it has to know what is committed all the same.
 void Users::ReadAheadOfDisk() {
-  if (stopped_) return;
+  if (stopped()) return;
   engine::Partition& meta = engine_->meta();
   const raft::Group& group = meta.replica()->group();
   // Otherwise entries are on their way to OnCommitted, or a snapshot to OnReplaced.
   if (meta.applied_index() == group.applied_index()) {
-    for (uint64_t i = std::max(learned_, group.applied_index()) + 1; i <= group.commit_index();
+    for (uint64_t i = std::max(read_index(), group.applied_index()) + 1; i <= group.commit_index();
          ++i) {
-      const raft::Entry& entry = group.EntryAt(i);
-      if (entry.kind == raft::EntryKind::kData) {
-        // The revision that this node reports stands for its options, too.
-        settings_->Learn(i, *entry.payload);
-        Learn(i, *entry.payload);
-      }
-      learned_ = i;
+      // The revision that this node reports stands for its options, too.
+      settings_->ReadAhead(group.EntryAt(i));
+      ReadAhead(group.EntryAt(i));
     }
   }
   core_->RunAfter(kAccessCheckMs, [this] { ReadAheadOfDisk(); });
-}
-
-void Users::Learn(uint64_t index, std::string_view payload) {
-  if (index <= learned_) return;
-  learned_ = index;
-  uint64_t revision = 0;
-  const Status status = data::ForEachEffect(payload, [&](const data::Effect& effect) {
-    if (!IsOfUsers(effect.key)) return Status::Ok();
-    if (effect.kind == data::EffectKind::kPut) {
-      Take(effect.key, effect.value);
-    } else if (effect.kind == data::EffectKind::kDelete) {
-      records_.erase(std::string(effect.key.substr(kUserPrefix.size())));
-    }
-    revision = std::max(revision, effect.meta.revision);
-    return Status::Ok();
-  });
-  if (!status.ok()) Fatal(status.message());
-  changed_ = std::max(changed_, revision);
-  if (revision != 0) Publish(revision);
-}
-
-void Users::OnReplaced(const data::Keyspace& keyspace) {
-  records_.clear();
-  marked_ = false;
-  changed_ = 0;
-  learned_ = 0;
-  uint64_t cursor = 0;
-  do {
-    cursor = keyspace.Logical(0)->table.Scan(cursor, 1000, [this](data::Object* object) {
-      if (IsOfUsers(object->key())) {
-        Take(object->key(), object->value());
-        changed_ = std::max(changed_, object->revision());
-      }
-    });
-  } while (cursor != 0);
-  Publish(keyspace.max_revision());
-}
-
-void Users::Publish(uint64_t revision) {
-  auto table = std::make_shared<engine::AclTable>();
-  table->revision = revision;
-  table->changed = changed_;
-  table->users = marked_ ? records_ : own_;
-  const std::shared_ptr<const engine::AclTable> shared = std::move(table);
-  if (!running_) {
-    for (uint32_t i = 0; i < engine_->cores(); ++i) engine_->core(i).access().SetUsers(shared);
-    applied_ = revision;
-    return;
-  }
-  core_->access().SetUsers(shared);
-  engine_->Gather<char>(
-      *core_,
-      [shared](engine::Core& core) {
-        // Core 0 has it, or a newer one, already.
-        if (core.number() != 0) core.access().SetUsers(shared);
-        return '\0';
-      },
-      [this, revision](const std::vector<char>&) { Applied(revision); });
-}
-
-void Users::Applied(uint64_t revision) {
-  applied_ = std::max(applied_, revision);
-  if (settings_ != nullptr) settings_->Applied(revision);
-  Answer();
 }
 
 bool Users::OwnAreInForce() const {
@@ -290,54 +238,20 @@ void Users::WarnOfOwn() const {
 // ---- Changing
 
 void Users::Change(std::vector<std::string> args, Done done) {
-  if (waiting_.size() + self_->pending() >= kMaxAccessChanges) {
-    done(ErrorReply("ERR too many changes of users are under way"));
-    return;
-  }
-  args.insert(args.begin(), {"CLUSTER", "SETUSERS"});
-  self_->CallOn(engine_->map().meta().id, *change_, args,
-                [this, done = std::move(done)](const resp::Reply& reply) mutable {
-                  if (reply.is_error()) {
-                    done(reply);
-                  } else if (reply.elements.size() != 2) {
-                    done(ErrorReply("ERR the leading node sent no reply"));
-                  } else {
-                    waiting_.push_back({static_cast<uint64_t>(reply.elements[0].integer),
-                                        core_->clock().MonotonicMs() + kMaxAccessWaitMs,
-                                        reply.elements[1], std::move(done)});
-                    Answer();
-                  }
-                });
-}
-
-void Users::Answer() {
-  const int64_t now_ms = core_->clock().MonotonicMs();
-  std::vector<Waiting> over;
-  for (size_t i = 0; i < waiting_.size();) {
-    if (!stopped_ && applied_ < waiting_[i].revision && waiting_[i].until_ms > now_ms) {
-      ++i;
-      continue;
-    }
-    over.push_back(std::move(waiting_[i]));
-    waiting_.erase(waiting_.begin() + static_cast<std::ptrdiff_t>(i));
-  }
-  for (Waiting& change : over) {
-    if (applied_ < change.revision) {
-      change.done(
+  if (is_full()) return done(ErrorReply("ERR too many changes of users are under way"));
+  ChangeAndWait(std::move(args), [this, done = std::move(done)](const resp::Reply& reply,
+                                                                bool is_applied) mutable {
+    if (reply.is_error()) return done(reply);
+    if (reply.elements.size() != 2) return done(ErrorReply("ERR the leading node sent no reply"));
+    if (!is_applied) {
+      return done(
           ErrorReply("INDOUBT users were changed, but this node has not learned of it yet"));
-    } else if (settings_ == nullptr) {
-      change.done(change.reply);
-    } else {
-      // The change is in force here. Now wait for the other nodes.
-      settings_->Await(change.revision,
-                       [reply = std::move(change.reply), done = std::move(change.done)](
-                           const std::string&) mutable { done(reply); });
     }
-  }
-  if (waiting_.empty() || std::exchange(checking_, true)) return;
-  core_->RunAfter(kAccessCheckMs, [this] {
-    checking_ = false;
-    Answer();
+    if (settings_ == nullptr) return done(reply.elements[1]);
+    // The change is in force here. Now wait for the other nodes.
+    settings_->Await(
+        static_cast<uint64_t>(reply.elements[0].integer),
+        [answer = reply.elements[1], done = std::move(done)]() mutable { done(answer); });
   });
 }
 
@@ -347,22 +261,20 @@ void Users::CatchUp(std::function<void(bool changed)> done) {
 }
 
 void Users::AskLeader(std::function<void()> done) {
-  if (stopped_) return;
-  self_->CallOn(engine_->map().meta().id, *change_, {"CLUSTER", "SETUSERS", "ASK"},
-                [this, done = std::move(done)](const resp::Reply& reply) mutable {
-                  if (reply.type == resp::ReplyType::kInteger) {
-                    has_heard_leader_ = true;
-                    AwaitIndex(static_cast<uint64_t>(reply.integer), std::move(done));
-                  } else {
-                    core_->RunAfter(kCatchUpTickMs,
-                                    [this, done = std::move(done)] { AskLeader(done); });
-                  }
-                });
+  if (stopped()) return;
+  CallLeader({"ASK"}, [this, done = std::move(done)](const resp::Reply& reply) mutable {
+    if (reply.type == resp::ReplyType::kInteger) {
+      has_heard_leader_ = true;
+      AwaitIndex(static_cast<uint64_t>(reply.integer), std::move(done));
+    } else {
+      core_->RunAfter(kCatchUpTickMs, [this, done = std::move(done)] { AskLeader(done); });
+    }
+  });
 }
 
 void Users::AwaitIndex(uint64_t index, std::function<void()> done) {
-  if (stopped_) return;
-  if (std::max(learned_, engine_->meta().applied_index()) < index) {
+  if (stopped()) return;
+  if (std::max(read_index(), engine_->meta().applied_index()) < index) {
     core_->RunAfter(kCatchUpTickMs,
                     [this, index, done = std::move(done)] { AwaitIndex(index, done); });
     return;
@@ -378,7 +290,7 @@ void Users::AwaitIndex(uint64_t index, std::function<void()> done) {
 }
 
 bool Users::InBackground(absl::AnyInvocable<void()> work, absl::AnyInvocable<void()> done) {
-  if (worker_.joinable() || stopped_) return false;
+  if (worker_.joinable() || stopped()) return false;
   worker_ = std::thread([this, work = std::move(work), done = std::move(done)]() mutable {
     work();
     core_->PostFromAnyThread([this, done = std::move(done)]() mutable {
@@ -387,11 +299,6 @@ bool Users::InBackground(absl::AnyInvocable<void()> work, absl::AnyInvocable<voi
     });
   });
   return true;
-}
-
-void Users::Stop() {
-  stopped_ = true;
-  Answer();
 }
 
 }  // namespace holdfast::cluster

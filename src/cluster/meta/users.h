@@ -42,7 +42,7 @@
 
 #include "access/acl_table.h"
 #include "base/status.h"
-#include "dispatch/internal_client.h"
+#include "cluster/meta/meta_table.h"
 #include "engine/engine.h"
 #include "resp/reply_parser.h"
 
@@ -72,13 +72,13 @@ Result<engine::AclUser> DecodeUser(const engine::CommandTable& table, std::strin
 Status ReadOwnUsers(const engine::CommandTable& table, const engine::Config& config,
                     UserMap* users);
 
-class Users final : public engine::CommitListener {
+class Users final : public WritableMetaTable {
  public:
   using Done = absl::AnyInvocable<void(const resp::Reply& reply)>;
 
   // `own`: the users of this node's files. `settings`: of the cluster; null when the node is alone.
   Users(engine::Engine* engine, UserMap own, Settings* settings);
-  ~Users();
+  ~Users() override;
 
   // The users of this node's files, which count while there are no records.
   const UserMap& own() const { return own_; }
@@ -96,29 +96,16 @@ class Users final : public engine::CommitListener {
   bool began_with_last() const { return began_with_last_; }
   // Runs `work` on a thread of its own, then `done` on core 0. False: other work runs there.
   [[nodiscard]] bool InBackground(absl::AnyInvocable<void()> work, absl::AnyInvocable<void()> done);
-  // Answers all that wait, since the core is about to end.
-  void Stop();
-
-  // ---- engine::CommitListener, of the meta partition
-  void OnCommitted(const engine::Committed& entry) override;
-  void OnReplaced(const data::Keyspace& keyspace) override;
 
  private:
-  struct Waiting {
-    uint64_t revision = 0;
-    int64_t until_ms = 0;
-    resp::Reply reply;
-    Done done;
-  };
+  // ---- WritableMetaTable
+  bool Covers(std::string_view key) const override;
+  void OnReset(const data::Keyspace& keyspace) override;
+  void OnChange(const MetaChange& change) override;
+  void OnRead(const Batch& batch) override;
+  void OnApplied(uint64_t revision) override;
 
   void ReadAheadOfDisk();
-  // A committed entry of the meta partition, which may come twice.
-  void Learn(uint64_t index, std::string_view payload);
-  void Take(std::string_view key, std::string_view record);
-  // Gives the users to all cores.
-  void Publish(uint64_t revision);
-  void Applied(uint64_t revision);
-  void Answer();
   void AskLeader(std::function<void()> done);
   void AwaitIndex(uint64_t index, std::function<void()> done);
   // Whether the users of this node's files are those that count.
@@ -127,23 +114,13 @@ class Users final : public engine::CommitListener {
   void WarnOfOwn() const;
   void WarnOfPassword() const;
 
-  engine::Engine* const engine_;
   Settings* const settings_;
-  engine::Core* const core_;
   const UserMap own_;
-  std::unique_ptr<engine::InternalClient> self_;
-  const engine::Command* const change_;  // CLUSTER SETUSERS
   const bool began_with_last_;
   std::atomic<bool> has_heard_leader_ = false;
-  bool running_ = false;
-  bool stopped_ = false;
-  bool checking_ = false;  // a check of waiting_ is on its way
-  bool marked_ = false;    // only the records count
-  uint64_t changed_ = 0;   // AclTable::changed
+  bool marked_ = false;   // only the records count
+  uint64_t changed_ = 0;  // AclTable::changed
   UserMap records_;
-  uint64_t learned_ = 0;  // index of the last entry that records_ has
-  uint64_t applied_ = 0;  // revision of what all cores have
-  std::vector<Waiting> waiting_;
   std::thread worker_;
 };
 

@@ -226,8 +226,8 @@ uint64_t UnappliedRevision(engine::Partition& meta, std::string_view prefix) {
   for (uint64_t i = group.applied_index() + 1; i <= group.last_index(); ++i) {
     const raft::Entry& entry = group.EntryAt(i);
     if (entry.kind != raft::EntryKind::kData) continue;
-    const Status status = data::ForEachEffect(*entry.payload, [&](const data::Effect& effect) {
-      if (effect.key.starts_with(prefix)) revision = std::max(revision, effect.meta.revision);
+    const Status status = ForEachMetaChange(*entry.payload, [&](const MetaChange& change) {
+      if (change.key.starts_with(prefix)) revision = std::max(revision, change.revision);
       return Status::Ok();
     });
     if (!status.ok()) Fatal(status.message());
@@ -261,24 +261,19 @@ void ViewBuilder::Erase(std::string_view key) {
   if (IsPlaceKey(key)) (void)view_.plans.Take(key, {});
 }
 
+Status ViewBuilder::Take(const MetaChange& change) {
+  if (!change.is_deleted) return Put(change.key, change.value);
+  Erase(change.key);
+  return Status::Ok();
+}
+
 Status ViewBuilder::Reset(const data::Keyspace& keyspace) {
   view_ = View();
-  Status status;
-  uint64_t cursor = 0;
-  do {
-    cursor = keyspace.Logical(0)->table.Scan(cursor, 1000, [this, &status](data::Object* object) {
-      if (status.ok()) status = Put(object->key(), object->value());
-    });
-  } while (cursor != 0 && status.ok());
-  return status;
+  return ForEachMetaRecord(keyspace, [this](const MetaChange& record) { return Take(record); });
 }
 
 Status ViewBuilder::Apply(std::string_view payload) {
-  return data::ForEachEffect(payload, [this](const data::Effect& effect) {
-    if (effect.kind == data::EffectKind::kPut) return Put(effect.key, effect.value);
-    if (effect.kind == data::EffectKind::kDelete) Erase(effect.key);
-    return Status::Ok();
-  });
+  return ForEachMetaChange(payload, [this](const MetaChange& change) { return Take(change); });
 }
 
 }  // namespace holdfast::cluster

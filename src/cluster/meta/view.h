@@ -27,6 +27,7 @@
 #include <string_view>
 #include <vector>
 
+#include "cluster/meta/meta_table.h"
 #include "cluster/placement/plans.h"
 #include "data/keyspace.h"
 #include "partition/partition.h"
@@ -128,6 +129,8 @@ class ViewBuilder {
   Status Reset(const data::Keyspace& keyspace);
   // Takes in the effects of a committed entry. Corruption for records that can't be read.
   Status Apply(std::string_view payload);
+  // The same for one record.
+  Status Take(const MetaChange& change);
   const View& view() const { return view_; }
 
  private:

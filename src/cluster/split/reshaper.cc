@@ -58,8 +58,7 @@ Reshaper::Reshaper(engine::Engine* engine, Cluster* cluster)
       asker_(core_),
       mover_(core_),
       timer_(&core_->loop()) {
-  engine->meta().Listen(this);
-  OnReplaced(engine->meta().keyspace());
+  Follow(engine->meta());
 }
 
 Reshaper::~Reshaper() = default;
@@ -76,22 +75,18 @@ void Reshaper::Stop() {
 
 // ---- The shape
 
-void Reshaper::OnCommitted(const engine::Committed& entry) {
-  (void)data::ForEachEffect(*entry.payload, [this](const data::Effect& effect) {
-    if (effect.kind != data::EffectKind::kPut || effect.key != engine::kShapeKey) {
-      return Status::Ok();
-    }
-    Take(effect.value);
-    // A round tells the other nodes now what is committed.
-    if (cluster_ != nullptr && engine_->meta().ready()) engine_->meta().reads().UseRound();
-    return Status::Ok();
-  });
+void Reshaper::OnReset(const data::Keyspace& keyspace) {
+  if (!HasMetaRecord(keyspace, engine::kShapeKey)) Take({});
 }
 
-void Reshaper::OnReplaced(const data::Keyspace& keyspace) {
-  const data::Object* const record =
-      keyspace.Logical(0)->table.Find(keyspace.Hash(engine::kShapeKey));
-  Take(record == nullptr ? std::string_view() : record->value());
+void Reshaper::OnChange(const MetaChange& change) {
+  if (!change.is_deleted) Take(change.value);
+}
+
+void Reshaper::OnRead(const Batch& batch) {
+  if (!batch.has_changes || batch.is_keyspace) return;
+  // A round tells the other nodes now what is committed.
+  if (cluster_ != nullptr && engine_->meta().ready()) engine_->meta().reads().UseRound();
 }
 
 void Reshaper::Take(std::string_view record) {

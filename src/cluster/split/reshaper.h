@@ -26,6 +26,7 @@
 #include <vector>
 
 #include "cluster/cluster.h"
+#include "cluster/meta/meta_table.h"
 #include "cluster/split/shape_policy.h"
 #include "dispatch/internal_client.h"
 #include "engine/split/repartitions.h"
@@ -35,7 +36,7 @@ namespace holdfast::cluster {
 // The error for a client that names an unknown partition.
 std::string NoPartition(uint32_t number);
 
-class Reshaper final : private engine::CommitListener {
+class Reshaper final : private MetaTable {
  public:
   // `cluster`: null on a single node.
   Reshaper(engine::Engine* engine, Cluster* cluster);
@@ -85,9 +86,11 @@ class Reshaper final : private engine::CommitListener {
   // A round of checks, after which this node lets go of parents.
   struct Round;
 
-  // ---- engine::CommitListener, of the meta partition
-  void OnCommitted(const engine::Committed& entry) override;
-  void OnReplaced(const data::Keyspace& keyspace) override;
+  // ---- MetaTable
+  bool Covers(std::string_view key) const override { return key == engine::kShapeKey; }
+  void OnReset(const data::Keyspace& keyspace) override;
+  void OnChange(const MetaChange& change) override;
+  void OnRead(const Batch& batch) override;
   void Take(std::string_view record);
 
   // ---- reshaper.cc

@@ -82,6 +82,12 @@ struct KnownLibraries {
   std::atomic<uint64_t> revision{0};
   int told = 0;
   Libraries libraries{&revision, [this] { ++told; }};
+  uint64_t index = 0;
+
+  void Commit(const std::vector<LibraryChange>& changes) {
+    libraries.OnCommitted({.position = {0, ++index, 0},
+                           .payload = std::make_shared<const std::string>(PayloadOf(changes))});
+  }
 
   void RequireEqual(const FunctionsByLibrary& committed,
                     const std::vector<std::string>& functions) {
@@ -121,8 +127,7 @@ TEST_CASE("what is committed is known, and whoever has a function is found") {
     uint64_t revision = 0;
     for (int step = 0; step < 400; ++step) {
       if (!entries.empty() && rng.Chance(1, 2)) {
-        known.libraries.OnCommitted(
-            {.payload = std::make_shared<const std::string>(PayloadOf(entries.front()))});
+        known.Commit(entries.front());
         for (const LibraryChange& change : entries.front()) Make(change, &committed);
         REQUIRE(known.revision == entries.front().back().revision);
         entries.pop_front();
@@ -168,8 +173,7 @@ TEST_CASE("a state that replaces all others") {
   const std::vector<LibraryChange> changes = {{"a", {"f0", "f1"}, 5}, {"b", {"f2"}, 6}};
   REQUIRE(keyspace.ApplyPayload(PayloadOf(changes)).ok());
   KnownLibraries known;
-  known.libraries.OnCommitted({.payload = std::make_shared<const std::string>(
-                                   PayloadOf({{"a", {"f2"}, 1}, {"c", {"f3"}, 2}}))});
+  known.Commit({{"a", {"f2"}, 1}, {"c", {"f3"}, 2}});
   const auto before = known.libraries.Present();
   const uint64_t generation = known.libraries.generation();
   known.libraries.OnReplaced(keyspace);
