@@ -116,9 +116,9 @@ void GiveBack::SaySign() {
 
 void GiveBack::TryLogin(uint64_t patience_ms) {
   may_take_over_ = false;
-  query_ = std::make_unique<ServerQuery>(
+  query_ = ServerClient::Query(
       &core_->loop(), LoginAt(*core_, host_, port_), EncryptionFor(*core_, *tls_),
-      std::vector<std::vector<std::string>>{{"INFO", "replication"}},
+      {std::vector<std::string>{"INFO", "replication"}},
       [this, link = link_](const Result<std::vector<resp::Reply>>& replies) {
         // Not here, since it is what calls.
         core_->RunAfter(0, [this, link] {

@@ -26,7 +26,7 @@
 #include "engine/engine.h"
 #include "net/event_loop.h"
 #include "redis/replica_feed.h"
-#include "redis/server_query.h"
+#include "redis/server_client.h"
 
 namespace holdfast::redis {
 
@@ -71,7 +71,7 @@ class GiveBack {
   int64_t sign_at_ms_ = 0;  // when GIVING is said next
   // Tells this failover from others, also on nodes that haven't heard yet how those have ended.
   uint64_t link_ = 0;
-  std::unique_ptr<ServerQuery> query_;
+  std::unique_ptr<ServerClient> query_;
   bool may_take_over_ = false;  // the Redis has answered as it should
 };
 

@@ -211,9 +211,8 @@ void SourceFollower::OnRefused(const std::string& why, bool is_master) {
 
 void SourceFollower::AskWhetherItHasAll() {
   if (query_ != nullptr) return;
-  query_ = std::make_unique<ServerQuery>(
-      &core_->loop(), Login(), Encryption(),
-      std::vector<std::vector<std::string>>{{"INFO", "replication"}},
+  query_ = ServerClient::Query(
+      &core_->loop(), Login(), Encryption(), {std::vector<std::string>{"INFO", "replication"}},
       [this](Result<std::vector<resp::Reply>> replies) {
         // Not here, since it is what calls.
         core_->RunAfter(0, [this] { query_.reset(); });
@@ -457,14 +456,13 @@ void SourceFollower::Acknowledge() {
 void SourceFollower::AskWhoLeads() {
   const int64_t now_ms = core_->clock().MonotonicMs();
   if (query_ != nullptr || now_ms < next_query_ms_) return;
-  query_ =
-      std::make_unique<ServerQuery>(&core_->loop(), Login(), Encryption(),
-                                    std::vector<std::vector<std::string>>{{"INFO", "replication"}},
-                                    [this](Result<std::vector<resp::Reply>> replies) {
-                                      TakeRole(replies);
-                                      // Not here, since it is what calls.
-                                      core_->RunAfter(0, [this] { query_.reset(); });
-                                    });
+  query_ = ServerClient::Query(&core_->loop(), Login(), Encryption(),
+                               {std::vector<std::string>{"INFO", "replication"}},
+                               [this](Result<std::vector<resp::Reply>> replies) {
+                                 TakeRole(replies);
+                                 // Not here, since it is what calls.
+                                 core_->RunAfter(0, [this] { query_.reset(); });
+                               });
 }
 
 bool SourceFollower::IsSuccessor(std::string_view info) const {

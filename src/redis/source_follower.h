@@ -26,7 +26,7 @@
 #include "net/event_loop.h"
 #include "net/tls.h"
 #include "rdb/rdb_file.h"
-#include "redis/server_query.h"
+#include "redis/server_client.h"
 #include "redis/source_link.h"
 #include "resp/request_parser.h"
 
@@ -143,7 +143,7 @@ class SourceFollower final : public SourceLink::Handler {
   uint64_t told_ = 0;       // as the Redis knows
   int64_t told_ms_ = 0;
 
-  std::unique_ptr<ServerQuery> query_;
+  std::unique_ptr<ServerClient> query_;
   int64_t next_query_ms_ = 0;
   std::string handover_fault_;  // as logged
 };

@@ -19,7 +19,7 @@
 #include "net/connector.h"
 #include "net/event_loop.h"
 #include "net/tls.h"
-#include "redis/server_query.h"
+#include "redis/server_client.h"
 
 namespace holdfast::redis {
 

@@ -19,10 +19,10 @@
 #include "offline/new_node.h"
 #include "offline/restore.h"
 #include "offline/roll_forward.h"
+#include "redis/server_client.h"
 #include "server/config_loader.h"
 #include "tools/import/import_report.h"
 #include "tools/recover_text.h"
-#include "tools/tool_client.h"
 #include "tools/tool_flags.h"
 
 namespace holdfast::server {
@@ -126,10 +126,10 @@ Status TakeBlocks(std::string* input, backup::Writer* writer) {
 Status Fetch(const BackupCall& call, const engine::Config& config,
              const std::vector<std::string>& open, backup::Writer* writer) {
   net::EventLoop loop;
-  Result<std::unique_ptr<ToolClient>> connected =
-      ToolClient::Connect(&loop, call.login, call.tls, config);
+  Result<std::unique_ptr<redis::ServerClient>> connected =
+      ConnectTool(&loop, call.login, call.tls, config);
   RETURN_IF_ERROR(connected.status());
-  ToolClient& server = *connected.value();
+  redis::ServerClient& server = *connected.value();
   const Result<resp::Reply> opened = Checked(call, server.Ask(open));
   RETURN_IF_ERROR(opened.status());
   if (opened.value().elements.size() != 2) {

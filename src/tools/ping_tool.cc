@@ -13,7 +13,7 @@
 #include "base/log.h"
 #include "base/numbers.h"
 #include "net/event_loop.h"
-#include "redis/server_query.h"
+#include "redis/server_client.h"
 #include "server/certificates.h"
 #include "server/config_loader.h"
 #include "tools/tool_flags.h"
@@ -36,7 +36,7 @@ Status Ping(const engine::Config& config, bool ready) {
   Result<std::vector<resp::Reply>> outcome = Status::IoError("no answer");
   const std::vector<std::string> request =
       ready ? std::vector<std::string>{"CLUSTER", "READY"} : std::vector<std::string>{"PING"};
-  const redis::ServerQuery query(
+  const auto query = redis::ServerClient::Query(
       &loop, {AddressOf(config), {}, {}}, std::move(tls), {request},
       [&](Result<std::vector<resp::Reply>> replies) {
         outcome = std::move(replies);

@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "base/status.h"
-#include "redis/server_query.h"
+#include "redis/server_client.h"
 
 namespace holdfast::server {
 

@@ -52,7 +52,8 @@ std::string AddressOf(const engine::Config& config) {
   return (host.find(':') == std::string::npos ? host : '[' + host + ']') + ':' + port;
 }
 
-Result<std::unique_ptr<net::TlsStream>> DialWithTls(const engine::Config& config) {
+Result<std::unique_ptr<net::TlsStream>> DialWithTls(bool tls, const engine::Config& config) {
+  if (!tls) return std::unique_ptr<net::TlsStream>();
   if (config.tls_cert_file.empty() || config.tls_key_file.empty() ||
       (config.tls_ca_cert_file.empty() && config.tls_ca_cert_dir.empty())) {
     return Status::InvalidArgument(
@@ -64,6 +65,14 @@ Result<std::unique_ptr<net::TlsStream>> DialWithTls(const engine::Config& config
   const Result<std::shared_ptr<const net::TlsContext>> certificates = ReadCertificates(as_node);
   RETURN_IF_ERROR(certificates.status());
   return certificates.value()->DialPeer();
+}
+
+Result<std::unique_ptr<redis::ServerClient>> ConnectTool(net::EventLoop* loop,
+                                                         const redis::ServerLogin& login, bool tls,
+                                                         const engine::Config& config) {
+  Result<std::unique_ptr<net::TlsStream>> dialed = DialWithTls(tls, config);
+  RETURN_IF_ERROR(dialed.status());
+  return redis::ServerClient::Connect(loop, login, std::move(dialed).value());
 }
 
 }  // namespace holdfast::server

@@ -10,6 +10,7 @@
 #include "base/status.h"
 #include "config/config.h"
 #include "net/tls.h"
+#include "redis/server_client.h"
 
 namespace holdfast::server {
 
@@ -24,7 +25,12 @@ Status ParseSequenceLeap(std::string_view text, uint64_t* leap);
 // there is any, since protected-mode refuses others.
 std::string AddressOf(const engine::Config& config);
 
-// For a server that has to show a certificate of the same CA, as nodes dial each other.
-Result<std::unique_ptr<net::TlsStream>> DialWithTls(const engine::Config& config);
+// For a server that has to show a certificate of the same CA, as nodes dial each other. Null
+// unless `tls`.
+Result<std::unique_ptr<net::TlsStream>> DialWithTls(bool tls, const engine::Config& config);
+// ServerClient::Connect with DialWithTls.
+Result<std::unique_ptr<redis::ServerClient>> ConnectTool(net::EventLoop* loop,
+                                                         const redis::ServerLogin& login, bool tls,
+                                                         const engine::Config& config);
 
 }  // namespace holdfast::server

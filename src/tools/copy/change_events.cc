@@ -22,7 +22,7 @@ bool ReadChannel(std::string_view channel, KeyPlace* place) {
 }
 
 // The option's value; nullopt when it isn't told.
-Result<std::optional<std::string>> AskForSetting(ToolClient* asks) {
+Result<std::optional<std::string>> AskForSetting(redis::ServerClient* asks) {
   const Result<resp::Reply> reply = asks->Ask({"CONFIG", "GET", kEventsOption});
   RETURN_IF_ERROR(reply.status());
   if (reply.value().elements.size() != 2) return std::optional<std::string>();
@@ -35,7 +35,7 @@ bool TellsAll(const std::string& setting) {
 }
 
 // "calls=2"; empty when there was none, or when it isn't told.
-Result<std::string> AskForSwaps(ToolClient* asks) {
+Result<std::string> AskForSwaps(redis::ServerClient* asks) {
   const Result<resp::Reply> reply = asks->Ask({"INFO", "commandstats"});
   RETURN_IF_ERROR(reply.status());
   const std::string numbers = At(ReadInfo(reply.value().string), "cmdstat_swapdb");
@@ -44,8 +44,8 @@ Result<std::string> AskForSwaps(ToolClient* asks) {
 
 }  // namespace
 
-Result<bool> ChangeEvents::Begin(std::unique_ptr<ToolClient> client, ToolClient* asks,
-                                 bool is_set) {
+Result<bool> ChangeEvents::Begin(std::unique_ptr<redis::ServerClient> client,
+                                 redis::ServerClient* asks, bool is_set) {
   Result<std::optional<std::string>> setting = AskForSetting(asks);
   RETURN_IF_ERROR(setting.status());
   if (!setting.value().has_value() && !is_set) return false;
@@ -69,7 +69,7 @@ Result<bool> ChangeEvents::Begin(std::unique_ptr<ToolClient> client, ToolClient*
   return true;
 }
 
-Status ChangeEvents::Check(ToolClient* asks) {
+Status ChangeEvents::Check(redis::ServerClient* asks) {
   if (client_ == nullptr) return Status::Ok();
   const Result<std::optional<std::string>> setting = AskForSetting(asks);
   RETURN_IF_ERROR(setting.status());

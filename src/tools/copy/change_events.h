@@ -4,8 +4,8 @@
 #include <memory>
 #include <string>
 
+#include "redis/server_client.h"
 #include "tools/copy/key_copier.h"
-#include "tools/tool_client.h"
 
 namespace holdfast::server {
 
@@ -14,12 +14,13 @@ class ChangeEvents {
   // `client` is the events' own from now on. `asks` may be used otherwise, too; it sets the option
   // notify-keyspace-events if that is needed. `is_set`: it is known to be, even if the server
   // doesn't tell. False: there are no events.
-  Result<bool> Begin(std::unique_ptr<ToolClient> client, ToolClient* asks, bool is_set);
+  Result<bool> Begin(std::unique_ptr<redis::ServerClient> client, redis::ServerClient* asks,
+                     bool is_set);
   // They don't tell everything.
   void End() { client_.reset(); }
   // Ends them if the option was changed since Begin, as another copy does at its end, or if
   // databases were swapped, of which no event tells. `asks` as for Begin.
-  Status Check(ToolClient* asks);
+  Status Check(redis::ServerClient* asks);
 
   // False also when the server has closed the connection, as it does when too many events wait.
   bool complete() const { return client_ != nullptr; }
@@ -35,7 +36,7 @@ class ChangeEvents {
   // False: the message is no event.
   static bool Note(const resp::Reply& message, KeyCopier* copier);
 
-  std::unique_ptr<ToolClient> client_;
+  std::unique_ptr<redis::ServerClient> client_;
   std::string before_;
   bool was_set_ = false;
   std::string swaps_;  // how often there was SWAPDB when it began, as INFO tells

@@ -14,7 +14,7 @@
 #include "base/numbers.h"
 #include "data/store/record.h"
 #include "net/event_loop.h"
-#include "redis/server_query.h"
+#include "redis/server_client.h"
 #include "server/config_loader.h"
 #include "server/server_info.h"
 #include "tools/tool_flags.h"
@@ -149,25 +149,21 @@ Status Check(const CheckCall& call, const char* const* environment, Findings* fi
   const Result<LoadedConfig> loaded =
       LoadConfig(static_cast<int>(call.options.size()), call.options.data(), environment);
   RETURN_IF_ERROR(loaded.status());
-  std::unique_ptr<net::TlsStream> tls;
-  if (call.tls) {
-    Result<std::unique_ptr<net::TlsStream>> dialed = DialWithTls(loaded.value().config);
-    RETURN_IF_ERROR(dialed.status());
-    tls = std::move(dialed).value();
-  }
+  Result<std::unique_ptr<net::TlsStream>> tls = DialWithTls(call.tls, loaded.value().config);
+  RETURN_IF_ERROR(tls.status());
   net::EventLoop loop;
   Result<std::vector<Reply>> outcome = Status::IoError("no answer");
-  const redis::ServerQuery query(&loop, call.login, std::move(tls),
-                                 {{"INFO", "everything"},
-                                  {"COMMAND", "INFO", "psync", "failover"},
-                                  {"MODULE", "LIST"},
-                                  {"FUNCTION", "LIST"},
-                                  {"ACL", "LIST"},
-                                  {"PUBSUB", "NUMSUB", "__sentinel__:hello"}},
-                                 [&](Result<std::vector<Reply>> replies) {
-                                   outcome = std::move(replies);
-                                   loop.Stop();
-                                 });
+  const auto query = redis::ServerClient::Query(&loop, call.login, std::move(tls).value(),
+                                                {{"INFO", "everything"},
+                                                 {"COMMAND", "INFO", "psync", "failover"},
+                                                 {"MODULE", "LIST"},
+                                                 {"FUNCTION", "LIST"},
+                                                 {"ACL", "LIST"},
+                                                 {"PUBSUB", "NUMSUB", "__sentinel__:hello"}},
+                                                [&](Result<std::vector<Reply>> replies) {
+                                                  outcome = std::move(replies);
+                                                  loop.Stop();
+                                                });
   loop.Run();
   RETURN_IF_ERROR(outcome.status());
   const std::vector<Reply>& replies = outcome.value();

@@ -16,6 +16,7 @@
 #include "data/store/record.h"
 #include "server/certificates.h"
 #include "server/server_info.h"
+#include "tools/tool_flags.h"
 
 namespace holdfast::server {
 namespace {
@@ -92,13 +93,13 @@ Result<bool> CopyRun::Run() {
 void CopyRun::Interrupt() {
   if (interrupted_) _exit(1);  // the second time: it hangs
   interrupted_ = true;
-  for (ToolClient* client : {source_.get(), source_values_.get(), target_.get(),
-                             target_values_.get(), target_writes_.get()}) {
+  for (redis::ServerClient* client : {source_.get(), source_values_.get(), target_.get(),
+                                      target_values_.get(), target_writes_.get()}) {
     if (client != nullptr) client->End(Status::IoError("interrupted"));
   }
 }
 
-Result<std::unique_ptr<ToolClient>> CopyRun::ConnectSource() {
+Result<std::unique_ptr<redis::ServerClient>> CopyRun::ConnectSource() {
   std::unique_ptr<net::TlsStream> tls;
   if (call_.source.tls) {
     Result<std::unique_ptr<net::TlsStream>> dialed =
@@ -106,18 +107,19 @@ Result<std::unique_ptr<ToolClient>> CopyRun::ConnectSource() {
     RETURN_IF_ERROR(dialed.status());
     tls = std::move(dialed).value();
   }
-  return ToolClient::Connect(&loop_, call_.source.login, std::move(tls));
+  return redis::ServerClient::Connect(&loop_, call_.source.login, std::move(tls));
 }
 
 Status CopyRun::Connect() {
-  for (std::unique_ptr<ToolClient>* client : {&source_, &source_values_}) {
-    Result<std::unique_ptr<ToolClient>> connected = ConnectSource();
+  for (std::unique_ptr<redis::ServerClient>* client : {&source_, &source_values_}) {
+    Result<std::unique_ptr<redis::ServerClient>> connected = ConnectSource();
     RETURN_IF_ERROR(connected.status());
     *client = std::move(connected).value();
   }
-  for (std::unique_ptr<ToolClient>* client : {&target_, &target_values_, &target_writes_}) {
-    Result<std::unique_ptr<ToolClient>> connected =
-        ToolClient::Connect(&loop_, call_.target, call_.tls, config_);
+  for (std::unique_ptr<redis::ServerClient>* client :
+       {&target_, &target_values_, &target_writes_}) {
+    Result<std::unique_ptr<redis::ServerClient>> connected =
+        ConnectTool(&loop_, call_.target, call_.tls, config_);
     RETURN_IF_ERROR(connected.status());
     *client = std::move(connected).value();
   }
@@ -150,7 +152,7 @@ Result<bool> CopyRun::CopyAll() {
   const bool may_tell =
       !is_from_holdfast_ || At(there, "cluster_id").find_first_not_of('0') == std::string::npos;
   if (may_tell) {
-    Result<std::unique_ptr<ToolClient>> listener = ConnectSource();
+    Result<std::unique_ptr<redis::ServerClient>> listener = ConnectSource();
     RETURN_IF_ERROR(listener.status());
     RETURN_IF_ERROR(
         events_.Begin(std::move(listener).value(), source_.get(), call_.events_are_set).status());
@@ -448,8 +450,8 @@ Status CopyRun::Follow() {
 }
 
 Status CopyRun::KeepAlive() {
-  for (ToolClient* client : {source_.get(), source_values_.get(), target_.get(),
-                             target_values_.get(), target_writes_.get()}) {
+  for (redis::ServerClient* client : {source_.get(), source_values_.get(), target_.get(),
+                                      target_values_.get(), target_writes_.get()}) {
     RETURN_IF_ERROR(CheckAnswer(*client, client->Ask({"PING"})));
   }
   return Status::Ok();
@@ -507,7 +509,7 @@ Result<bool> CopyRun::HaveSameNumbers() {
   return is_same;
 }
 
-Result<int64_t> CopyRun::Count(ToolClient* client) {
+Result<int64_t> CopyRun::Count(redis::ServerClient* client) {
   const Result<resp::Reply> size = client->Ask({"DBSIZE"});
   RETURN_IF_ERROR(CheckAnswer(*client, size));
   return size.value().integer;
@@ -572,7 +574,7 @@ Status CopyRun::RemoveMarks() {
 void CopyRun::RestoreSetting() {
   const std::string* setting = events_.setting_before();
   if (setting == nullptr) return;
-  const Result<std::unique_ptr<ToolClient>> client = ConnectSource();
+  const Result<std::unique_ptr<redis::ServerClient>> client = ConnectSource();
   if (client.ok()) {
     const Result<resp::Reply> reply =
         client.value()->Ask({"CONFIG", "SET", kEventsOption, *setting});

@@ -17,12 +17,11 @@
 #include "base/status.h"
 #include "config/config.h"
 #include "net/event_loop.h"
-#include "redis/server_query.h"
+#include "redis/server_client.h"
 #include "tools/copy/change_events.h"
 #include "tools/copy/key_copier.h"
 #include "tools/import/import_report.h"
 #include "tools/redis_url.h"
-#include "tools/tool_client.h"
 
 namespace holdfast::server {
 
@@ -48,7 +47,7 @@ class CopyRun {
   using Databases = std::map<uint64_t, uint64_t>;  // with their numbers of keys
 
   Status Connect();
-  Result<std::unique_ptr<ToolClient>> ConnectSource();
+  Result<std::unique_ptr<redis::ServerClient>> ConnectSource();
   Result<bool> CopyAll();
   // While the source tells what changes. Finds out whether it tells everything.
   Status CompareAll();
@@ -81,7 +80,7 @@ class CopyRun {
   Result<bool> HaveSameNumbers();
   Result<bool> HasSameNumber(uint64_t database);
   // The keys of the database that is selected.
-  static Result<int64_t> Count(ToolClient* client);
+  static Result<int64_t> Count(redis::ServerClient* client);
   // Has the source come across all of its keys.
   Status VisitAll(uint64_t database);
   Status RemoveMarks();
@@ -92,11 +91,11 @@ class CopyRun {
   const engine::Config& config_;
   net::EventLoop loop_;
   // Of each side one client for names and questions, and others for values.
-  std::unique_ptr<ToolClient> source_;
-  std::unique_ptr<ToolClient> source_values_;
-  std::unique_ptr<ToolClient> target_;
-  std::unique_ptr<ToolClient> target_values_;
-  std::unique_ptr<ToolClient> target_writes_;
+  std::unique_ptr<redis::ServerClient> source_;
+  std::unique_ptr<redis::ServerClient> source_values_;
+  std::unique_ptr<redis::ServerClient> target_;
+  std::unique_ptr<redis::ServerClient> target_values_;
+  std::unique_ptr<redis::ServerClient> target_writes_;
   std::unique_ptr<KeyCopier> copier_;
   ChangeEvents events_;
   std::set<uint64_t> prepared_;

@@ -50,7 +50,7 @@ Status KeyCopier::Begin(uint64_t database, bool compares) {
   RETURN_IF_ERROR(Finish());
   compares_ = compares;
   if (database == database_) return Status::Ok();
-  for (ToolClient* client : {&source_, &target_, &target_reads_}) {
+  for (redis::ServerClient* client : {&source_, &target_, &target_reads_}) {
     RETURN_IF_ERROR(CheckAnswer(*client, client->Ask({"SELECT", std::to_string(database)})));
   }
   database_ = database;
@@ -85,7 +85,7 @@ Status KeyCopier::Finish() {
   return Confirm(writing_.size());
 }
 
-void KeyCopier::AskFor(const Batch& keys, ToolClient* client) const {
+void KeyCopier::AskFor(const Batch& keys, redis::ServerClient* client) const {
   for (const std::string& key : keys) {
     client->Send({"DUMP", key});
     client->Send({knows_expiry_ ? "PEXPIRETIME" : "PTTL", key});
@@ -93,7 +93,7 @@ void KeyCopier::AskFor(const Batch& keys, ToolClient* client) const {
   client->Flush();
 }
 
-Result<KeyCopier::Reading> KeyCopier::Read(ToolClient* client) const {
+Result<KeyCopier::Reading> KeyCopier::Read(redis::ServerClient* client) const {
   Result<resp::Reply> payload = client->Receive();
   RETURN_IF_ERROR(payload.status());
   const Result<resp::Reply> expiry = client->Receive();

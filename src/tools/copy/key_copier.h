@@ -16,8 +16,8 @@
 #include <utility>
 #include <vector>
 
+#include "redis/server_client.h"
 #include "tools/copy/key_lister.h"
-#include "tools/tool_client.h"
 
 namespace holdfast::server {
 
@@ -32,7 +32,8 @@ class KeyCopier {
  public:
   // The clients ask for nothing else between Add and Finish. `target_reads` is one of the target,
   // too. `replaces`: keys that were at the target before.
-  KeyCopier(ToolClient* source, ToolClient* target, ToolClient* target_reads, bool replaces)
+  KeyCopier(redis::ServerClient* source, redis::ServerClient* target,
+            redis::ServerClient* target_reads, bool replaces)
       : source_(*source), target_(*target), target_reads_(*target_reads), replaces_(replaces) {}
 
   // Whether the source tells when a key expires (PEXPIRETIME), and not only how long it lives.
@@ -72,8 +73,8 @@ class KeyCopier {
 
   // Asks for what was added.
   Status AskForBatch();
-  void AskFor(const Batch& keys, ToolClient* client) const;
-  Result<Reading> Read(ToolClient* client) const;
+  void AskFor(const Batch& keys, redis::ServerClient* client) const;
+  Result<Reading> Read(redis::ServerClient* client) const;
   // Takes what was read of the oldest batch, and writes it.
   Status TakeBatch();
   void Write(const std::string& key, const Reading& source, const std::optional<Reading>& target);
@@ -84,9 +85,9 @@ class KeyCopier {
   // Takes the answers for so many of the keys that were written.
   Status Confirm(size_t count);
 
-  ToolClient& source_;
-  ToolClient& target_;
-  ToolClient& target_reads_;
+  redis::ServerClient& source_;
+  redis::ServerClient& target_;
+  redis::ServerClient& target_reads_;
   const bool replaces_;
   bool knows_expiry_ = true;
   uint64_t database_ = 0;

@@ -4,7 +4,7 @@
 
 namespace holdfast::server {
 
-Status CheckAnswer(const ToolClient& client, const Result<resp::Reply>& reply) {
+Status CheckAnswer(const redis::ServerClient& client, const Result<resp::Reply>& reply) {
   RETURN_IF_ERROR(reply.status());
   if (!reply.value().is_error()) return Status::Ok();
   const std::string& error = reply.value().string;
@@ -19,11 +19,11 @@ Status CheckAnswer(const ToolClient& client, const Result<resp::Reply>& reply) {
   return Status::IoError(text);
 }
 
-void AskForSizes(ToolClient* client, const std::vector<ListedKey>& keys) {
+void AskForSizes(redis::ServerClient* client, const std::vector<ListedKey>& keys) {
   for (const ListedKey& key : keys) client->Send({"MEMORY", "USAGE", key.name});
 }
 
-Status TakeSizes(ToolClient* client, std::vector<ListedKey>* keys) {
+Status TakeSizes(redis::ServerClient* client, std::vector<ListedKey>* keys) {
   for (ListedKey& key : *keys) {
     const Result<resp::Reply> size = client->Receive();
     RETURN_IF_ERROR(size.status());

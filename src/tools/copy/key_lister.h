@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "tools/tool_client.h"
+#include "redis/server_client.h"
 
 namespace holdfast::server {
 
@@ -24,7 +24,7 @@ inline constexpr size_t kNamesOfPage = 5000;
 class KeyLister {
  public:
   // `measures`: keys come with their sizes. The client asks for nothing else meanwhile.
-  KeyLister(ToolClient* client, bool measures) : client_(*client), measures_(measures) {}
+  KeyLister(redis::ServerClient* client, bool measures) : client_(*client), measures_(measures) {}
 
   // Selects the database and begins at its front.
   Status Begin(uint64_t database);
@@ -38,7 +38,7 @@ class KeyLister {
 
   void AskForPage(std::string_view cursor);
 
-  ToolClient& client_;
+  redis::ServerClient& client_;
   const bool measures_;
   std::vector<ListedKey> next_;
   bool is_asked_ = false;  // for a page
@@ -46,10 +46,10 @@ class KeyLister {
 
 // Asks for the sizes of these keys, and takes the answers. Redis before 4.0 and some services don't
 // tell.
-void AskForSizes(ToolClient* client, const std::vector<ListedKey>& keys);
-Status TakeSizes(ToolClient* client, std::vector<ListedKey>* keys);
+void AskForSizes(redis::ServerClient* client, const std::vector<ListedKey>& keys);
+Status TakeSizes(redis::ServerClient* client, std::vector<ListedKey>* keys);
 
 // An error of the server as a status, with what to do about it.
-Status CheckAnswer(const ToolClient& client, const Result<resp::Reply>& reply);
+Status CheckAnswer(const redis::ServerClient& client, const Result<resp::Reply>& reply);
 
 }  // namespace holdfast::server

@@ -13,12 +13,10 @@
 #include "base/clock.h"
 #include "base/numbers.h"
 #include "data/store/record.h"
-#include "net/connection.h"
-#include "net/connector.h"
 #include "net/event_loop.h"
 #include "rdb/dump_read.h"
 #include "rdb/passed_on.h"
-#include "resp/reply_parser.h"
+#include "redis/server_client.h"
 #include "resp/request_writer.h"
 #include "tools/import/import_source.h"
 #include "tools/import/import_times.h"
@@ -29,7 +27,6 @@ namespace {
 
 using Part = ImportSource::Part;
 
-constexpr uint64_t kConnectMs = 5000;
 // Requests without an answer yet, and bytes that the server hasn't read. Enough to keep it busy.
 constexpr size_t kMostUnderWay = 4096;
 constexpr size_t kMostUnsent = size_t{4} << 20;
@@ -50,39 +47,31 @@ struct ElementCommands {
 constexpr ElementCommands kOfHashes{"HKEYS", "HPEXPIRETIME", "HPEXPIREAT", "FIELDS"};
 constexpr ElementCommands kOfSets{"SMEMBERS", "SPEXPIRETIME", "SPEXPIREAT", "MEMBERS"};
 
-class Feed final : public net::ConnectionHandler {
+class Feed {
  public:
   Feed(net::EventLoop* loop, ImportSource source, const ImportTarget& target,
        std::unique_ptr<net::TlsStream> tls, ImportReport* report)
       : loop_(loop),
         source_(std::move(source)),
         target_(target),
-        tls_(std::move(tls)),
         report_(report),
         started_ms_(SystemClock()->WallMs()),
-        connector_(loop, target.address, kConnectMs,
-                   [this](Result<net::Socket> socket) { Begin(std::move(socket)); }) {}
+        client_(loop, {target.address, {}, {}}, std::move(tls)) {
+    client_.on_reply = [this](const resp::Reply& reply) { OnReply(reply); };
+    client_.on_progress = [this] { OnProgress(); };
+    // Unlike other tools, an import names its user also without a password.
+    if (!target_.password.empty() || !target_.user.empty()) {
+      const std::string user = target_.user.empty() ? "default" : target_.user;
+      Ask({"AUTH", user, target_.password}, {Asked::kLogin, "AUTH"});
+    }
+    // Whether the server takes anything from us is known before it gets more.
+    Ask({"SELECT", "0"}, {Asked::kLogin, "SELECT"});
+    if (target_.empty) AskForKeys();
+    client_.SendEncoded(std::exchange(output_, {}));
+  }
 
   // REQUIRES: the loop was run.
   const Status& outcome() const { return outcome_; }
-
-  void OnData(std::string_view bytes) override {
-    input_.append(bytes);
-    size_t taken = 0;
-    while (!over_) {
-      const resp::ParseOutcome parsed = parser_.Next(std::string_view(input_).substr(taken));
-      if (parsed == resp::ParseOutcome::kError) return End(Failed(parser_.error()));
-      if (parsed != resp::ParseOutcome::kRequest) break;
-      taken += parser_.consumed();
-      if (under_way_.empty()) return End(Failed("it answers more than it was asked"));
-      TakeReply(parser_.reply(), under_way_.front());
-      under_way_.pop_front();
-    }
-    input_.erase(0, taken);
-    Fill();
-  }
-  void OnDrained() override { Fill(); }
-  void OnClosed(net::CloseReason) override { End(Failed(connection_->CloseText())); }
 
  private:
   struct Asked {
@@ -106,18 +95,17 @@ class Feed final : public net::ConnectionHandler {
     std::vector<std::string> elements = {};  // kElementTimes
   };
 
-  void Begin(Result<net::Socket> socket) {
-    if (!socket.ok()) return End(socket.status());
-    connection_ =
-        std::make_unique<net::Connection>(loop_, std::move(socket).value(), this, std::move(tls_));
-    if (!target_.password.empty() || !target_.user.empty()) {
-      const std::string user = target_.user.empty() ? "default" : target_.user;
-      Ask({"AUTH", user, target_.password}, {Asked::kLogin, "AUTH"});
-    }
-    // Whether the server takes anything from us is known before it gets more.
-    Ask({"SELECT", "0"}, {Asked::kLogin, "SELECT"});
-    if (target_.empty) AskForKeys();
-    connection_->WriteOwned(std::exchange(output_, {}));
+  void OnReply(const resp::Reply& reply) {
+    if (over_) return;
+    if (under_way_.empty()) return End(Failed("it answers more than it was asked"));
+    TakeReply(reply, under_way_.front());
+    under_way_.pop_front();
+  }
+
+  void OnProgress() {
+    const Status& status = client_.status();
+    if (status.ok()) return Fill();
+    End(client_.has_connected() ? WithAdvice(status.message()) : status);
   }
 
   // INFO counts only the partitions of which that node has a copy, and DBSIZE only where the user
@@ -145,7 +133,7 @@ class Feed final : public net::ConnectionHandler {
     if (!welcome_ && !under_way_.empty()) return;
     welcome_ = true;
     const auto has_room = [this] {
-      return under_way_.size() < kMostUnderWay && connection_->pending_bytes() < kMostUnsent;
+      return under_way_.size() < kMostUnderWay && client_.pending_bytes() < kMostUnsent;
     };
     while (!over_ && !read_all_ && (transaction_.has_value() || has_room())) {
       const Result<Part> part = source_.Next();
@@ -156,12 +144,12 @@ class Feed final : public net::ConnectionHandler {
       if (part.value() == Part::kCommand) PassOn();
       if (read_all_ && transaction_.has_value()) DropTransaction();
       if (output_.size() >= kWriteAtOnce && !transaction_.has_value()) {
-        connection_->WriteOwned(std::exchange(output_, {}));
+        client_.SendEncoded(std::exchange(output_, {}));
       }
     }
     if (over_) return;
     if (read_all_ && under_way_.empty() && !AskForTimes()) return End(Status::Ok());
-    if (!output_.empty()) connection_->WriteOwned(std::exchange(output_, {}));
+    if (!output_.empty()) client_.SendEncoded(std::exchange(output_, {}));
   }
 
   void AskForKey() {
@@ -358,10 +346,10 @@ class Feed final : public net::ConnectionHandler {
     }
   }
 
-  Status Failed(const std::string& why) const {
+  Status Failed(const std::string& why) const { return WithAdvice(target_.address + ": " + why); }
+  Status WithAdvice(const std::string& error) const {
     return Status::IoError(
-        target_.address + ": " + why + ". " + std::to_string(report_->taken()) +
-        " keys are there by now; " +
+        error + ". " + std::to_string(report_->taken()) + " keys are there by now; " +
         (target_.empty ? "begin again after FLUSHALL" : "with --replace you can begin again"));
   }
 
@@ -376,13 +364,9 @@ class Feed final : public net::ConnectionHandler {
   net::EventLoop* const loop_;
   ImportSource source_;
   const ImportTarget& target_;
-  std::unique_ptr<net::TlsStream> tls_;  // until it is connected; null: plain text
   ImportReport* const report_;
   const int64_t started_ms_;
-  net::Connector connector_;
-  std::unique_ptr<net::Connection> connection_;
-  resp::ReplyParser parser_;
-  std::string input_;
+  redis::ServerClient client_;
   std::string output_;
   std::deque<Asked> under_way_;
   uint32_t database_ = 0;      // of the snapshot's keys
@@ -411,14 +395,10 @@ Status ImportIntoServer(const std::string& file, const ImportTarget& target,
                         const engine::Config& config, ImportReport* report) {
   Result<ImportSource> source = ImportSource::Open(storage::PosixFileSystem(), file);
   RETURN_IF_ERROR(source.status());
-  std::unique_ptr<net::TlsStream> tls;
-  if (target.tls) {
-    Result<std::unique_ptr<net::TlsStream>> dialed = DialWithTls(config);
-    RETURN_IF_ERROR(dialed.status());
-    tls = std::move(dialed).value();
-  }
+  Result<std::unique_ptr<net::TlsStream>> tls = DialWithTls(target.tls, config);
+  RETURN_IF_ERROR(tls.status());
   net::EventLoop loop;
-  const Feed feed(&loop, std::move(source).value(), target, std::move(tls), report);
+  Feed feed(&loop, std::move(source).value(), target, std::move(tls).value(), report);
   loop.Run();
   return feed.outcome();
 }
