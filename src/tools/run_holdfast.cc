@@ -1,0 +1,64 @@
+#include "tools/run_holdfast.h"
+
+#include <unistd.h>
+
+#include <csignal>
+#include <cstdio>
+#include <sstream>
+#include <string>
+
+#include "base/memory.h"
+#include "server/command_line.h"
+#include "server/config_loader.h"
+#include "server/server.h"
+#include "tools/backup_tool.h"
+#include "tools/copy/check_source_tool.h"
+#include "tools/copy/copy_tool.h"
+#include "tools/import/etcd_import_tool.h"
+#include "tools/import/import_tool.h"
+#include "tools/manual_tool.h"
+#include "tools/ping_tool.h"
+#include "tools/recover_tool.h"
+
+namespace holdfast::server {
+namespace {
+
+void Complain(const std::string& line) { std::fprintf(stderr, "holdfast: %s\n", line.c_str()); }
+
+}  // namespace
+
+int RunHoldfast(int argc, char** argv) {
+  // A peer that is gone is an error of write(), not a signal.
+  std::signal(SIGPIPE, SIG_IGN);
+  if (const std::optional<int> code = RunManualTool(argc, argv)) return *code;
+  if (const std::optional<int> code = RunRecoverTool(argc, argv)) return *code;
+  if (const std::optional<int> code = RunPingTool(argc, argv, environ)) return *code;
+  if (const std::optional<int> code = RunEtcdImportTool(argc, argv)) return *code;
+  if (const std::optional<int> code = RunImportTool(argc, argv, environ)) return *code;
+  if (const std::optional<int> code = RunCopyTool(argc, argv, environ)) return *code;
+  if (const std::optional<int> code = RunBackupTool(argc, argv, environ)) return *code;
+  if (const std::optional<int> code = RunCheckSourceTool(argc, argv, environ)) return *code;
+  Result<LoadedConfig> loaded = LoadConfig(argc, argv, environ);
+  if (!loaded.ok()) {
+    // One line for each fault.
+    std::istringstream faults(loaded.status().message());
+    for (std::string fault; std::getline(faults, fault);) Complain(fault);
+    return 1;
+  }
+  if (loaded.value().exit) {
+    for (const std::string& remark : loaded.value().remarks) Complain(remark);
+    std::fputs(loaded.value().text.c_str(), stdout);
+    return 0;
+  }
+  HideSecrets(argc, argv);
+  ReturnMemoryInBackground();
+  Server server(std::move(loaded).value());
+  const Status status = server.Start();
+  if (!status.ok()) {
+    Complain(status.message());
+    return 1;
+  }
+  return server.Run();
+}
+
+}  // namespace holdfast::server
