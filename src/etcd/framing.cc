@@ -5,13 +5,13 @@
 #include <google/protobuf/util/json_util.h>
 #include <google/protobuf/util/type_resolver.h>
 #include <google/protobuf/util/type_resolver_util.h>
-#include <http_parser.h>
 
 #include <algorithm>
 #include <memory>
 #include <utility>
 
 #include "etcd/json_values.h"
+#include "net/http_reader.h"
 
 namespace holdfast::etcd {
 namespace {
@@ -136,7 +136,7 @@ std::string ErrorAsJson(const Error& error, bool in_stream) {
   return fmt::format(
       R"({{"error":{{"grpc_code":{},"http_code":{},"message":{},"http_status":"{}"}}}})"
       "\n",
-      code, status, text, http_status_str(static_cast<http_status>(status)));
+      code, status, text, net::HttpStatusText(status));
 }
 
 }  // namespace holdfast::etcd

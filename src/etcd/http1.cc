@@ -1,13 +1,14 @@
-// HTTP/1, by http-parser: one call after the other. A call's request may go on while it answers.
+// HTTP/1: one call after the other. A call's request may go on while it answers.
 #include <absl/strings/ascii.h>
 #include <fmt/format.h>
-#include <http_parser.h>
 
+#include <optional>
 #include <utility>
 
 #include "etcd/call.h"
 #include "etcd/connection.h"
 #include "etcd/wire.h"
+#include "net/http_reader.h"
 
 namespace holdfast::etcd {
 namespace {
@@ -17,10 +18,7 @@ constexpr size_t kMostPipelinedBytes = size_t{1} << 20;
 
 class Http1 final : public Wire {
  public:
-  explicit Http1(Connection* connection) : connection_(connection) {
-    http_parser_init(&parser_, HTTP_REQUEST);
-    parser_.data = this;
-  }
+  explicit Http1(Connection* connection) : connection_(connection) {}
 
   void Take(std::string_view bytes) override {
     if (ends_) return;
@@ -34,7 +32,7 @@ class Http1 final : public Wire {
   bool Write(std::string* out, size_t most) override {
     out->append(std::exchange(aside_, {}));
     if (!ends_ && has_news_) WriteResponse(out, most);
-    if (!keeps_alive_ && (is_answered_ || call_ == nullptr)) ends_ = true;
+    if (!keeps_alive_ && (is_answered_ || !reader_->has_begun())) ends_ = true;
     // The rest of a request that was refused is read and dropped first.
     if (!ends_ && is_answered_ && is_read_) Next();
     return !ends_;
@@ -43,80 +41,46 @@ class Http1 final : public Wire {
   void SayGoodbye() override { keeps_alive_ = false; }
 
  private:
-  template <int (Http1::*step)()>
-  static int On(http_parser* parser) {
-    return (static_cast<Http1*>(parser->data)->*step)();
-  }
-  template <void (Http1::*step)(std::string_view)>
-  static int OnText(http_parser* parser, const char* text, size_t size) {
-    (static_cast<Http1*>(parser->data)->*step)({text, size});
-    return 0;
-  }
-
   // Up to the end of a request. Returns how many bytes that were.
   size_t Parse(std::string_view bytes) {
-    static constexpr http_parser_settings kSteps = {On<&Http1::Begin>,
-                                                    OnText<&Http1::TakeValue>,
-                                                    nullptr,
-                                                    OnText<&Http1::TakeName>,
-                                                    OnText<&Http1::TakeValue>,
-                                                    On<&Http1::EndHeaders>,
-                                                    OnText<&Http1::TakeBody>,
-                                                    On<&Http1::EndRequest>,
-                                                    nullptr,
-                                                    nullptr};
-    if (bytes.empty()) return 0;
-    const size_t used = http_parser_execute(&parser_, &kSteps, bytes.data(), bytes.size());
-    if (parser_.http_errno == HPE_OK || parser_.http_errno == HPE_PAUSED) return used;
+    size_t used = reader_->ReadHead(bytes);
+    if (reader_->has_head()) {
+      if (call_ == nullptr) Begin(reader_->head());
+      used += reader_->ReadBody(bytes.substr(used), [this](std::string_view piece) {
+        call_->TakeBody(piece);
+        return true;
+      });
+    }
+    is_read_ = reader_->is_complete();
+    if (is_read_) call_->EndBody();
+    if (!reader_->is_refused()) return used;
     if (call_ != nullptr && call_->HasOnlyRequest()) {
       is_read_ = true;
       keeps_alive_ = false;
       return bytes.size();
     }
-    if (!has_begun_)
-      aside_ = "HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
+    if (!has_begun_) {
+      const int status = reader_->refusal().status;
+      aside_ = fmt::format("HTTP/1.1 {} {}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n",
+                           status, net::HttpStatusText(status));
+    }
     ends_ = true;
     return bytes.size();
   }
 
-  int Begin() {
+  void Begin(const net::HttpHead& head) {
     call_ = std::make_shared<Call>(connection_, 0);
-    name_ = ":path";
-    return 0;
-  }
-  // Names and values may come in pieces.
-  void TakeName(std::string_view piece) {
-    if (has_value_) EndHeader();
-    name_.append(piece);
-  }
-  void TakeValue(std::string_view piece) {
-    has_value_ = true;
-    value_.append(piece);
-  }
-  void EndHeader() {
-    absl::AsciiStrToLower(&name_);
-    if (name_ == "expect" && !has_headers_) aside_ = "HTTP/1.1 100 Continue\r\n\r\n";
-    if (!has_headers_) call_->TakeHeader(name_, value_);
-    name_.clear();
-    value_.clear();
-    has_value_ = false;
-  }
-  int EndHeaders() {
-    EndHeader();
-    has_headers_ = true;
-    parser_.upgrade = 0;  // to HTTP/2, which it may go without
-    keeps_alive_ &= http_should_keep_alive(&parser_) != 0 && parser_.method != HTTP_HEAD;
-    is_chunked_ = parser_.http_minor > 0;
-    call_->TakeHeader(":method", http_method_str(static_cast<http_method>(parser_.method)));
+    call_->TakeHeader(":method", head.method);
+    call_->TakeHeader(":path", head.target);
+    for (const auto& [as_sent, value] : head.headers) {
+      std::string name(as_sent);
+      absl::AsciiStrToLower(&name);
+      if (name == "expect") aside_ = "HTTP/1.1 100 Continue\r\n\r\n";
+      call_->TakeHeader(name, value);
+    }
+    keeps_alive_ &= head.keeps_alive && head.method != "HEAD";
+    is_chunked_ = !head.is_old;
     call_->Begin();
-    return 0;
-  }
-  void TakeBody(std::string_view bytes) { call_->TakeBody(bytes); }
-  int EndRequest() {
-    is_read_ = true;
-    http_parser_pause(&parser_, 1);
-    call_->EndBody();
-    return 0;
   }
 
   void WriteResponse(std::string* out, size_t most) {
@@ -126,12 +90,11 @@ class Http1 final : public Wire {
       keeps_alive_ &= is_chunked_ || is_whole;
       const int status = call_->http_status();
       out->append(fmt::format("HTTP/1.1 {} {}\r\nContent-Type: {}\r\n", status,
-                              http_status_str(static_cast<http_status>(status)),
-                              call_->content_type()));
+                              net::HttpStatusText(status), call_->content_type()));
       if (is_whole) out->append(fmt::format("Content-Length: {}\r\n", call_->unsent_bytes()));
       if (is_chunked_) out->append("Transfer-Encoding: chunked\r\n");
       if (!keeps_alive_) out->append("Connection: close\r\n");
-      if (keeps_alive_ && parser_.http_minor == 0) out->append("Connection: keep-alive\r\n");
+      if (keeps_alive_ && reader_->head().is_old) out->append("Connection: keep-alive\r\n");
       out->append("\r\n");
     }
     // Some clients take each chunk for a message.
@@ -147,28 +110,22 @@ class Http1 final : public Wire {
 
   void Next() {
     call_.reset();
-    name_.clear();
-    value_.clear();
-    has_value_ = has_headers_ = is_read_ = has_news_ = has_begun_ = is_answered_ = false;
-    http_parser_pause(&parser_, 0);
+    reader_.emplace();
+    is_read_ = has_news_ = has_begun_ = is_answered_ = false;
     if (pipelined_.empty()) return;
     pipelined_.erase(0, Parse(pipelined_));
     connection_->MarkDirty();
   }
 
   Connection* const connection_;
-  http_parser parser_{};
   std::string pipelined_;
   std::string aside_;  // a response that isn't the call's
   bool keeps_alive_ = true;
   bool ends_ = false;
 
-  std::shared_ptr<Call> call_;
-  std::string name_;
-  std::string value_;
-  bool has_value_ = false;
-  bool has_headers_ = false;
-  bool is_read_ = false;  // the whole request
+  std::optional<net::HttpReader> reader_{std::in_place};
+  std::shared_ptr<Call> call_;  // null until the head is read
+  bool is_read_ = false;        // the whole request
   bool has_news_ = false;
   bool has_begun_ = false;  // the response
   bool is_chunked_ = false;

@@ -1,7 +1,6 @@
 #include "http/response.h"
 
 #include <absl/strings/str_cat.h>
-#include <http_parser.h>
 #include <zlib.h>
 
 #include <utility>
@@ -68,7 +67,7 @@ bool Send(const Request& request, Response response, bool keeps, Stream* stream)
     response.AddHeader("Content-Encoding", "gzip");
   }
   stream->Write(absl::StrCat("HTTP/1.1 ", response.status, " ",
-                             http_status_str(static_cast<http_status>(response.status)),
+                             std::string(net::HttpStatusText(response.status)),
                              "\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n",
                              response.headers, "Content-Type: "));
   if (has_events) {

@@ -221,5 +221,33 @@ def probes_of_liveness_pass_without_a_leader():
             equal(get(port, path)[0], 200, path)
 
 
+@test
+def http_that_a_proxy_may_read_in_another_way_is_refused():
+    etcd = etcd_of(etcd_server())
+    line, body = b"POST /v3/kv/put HTTP/1.1\r\n", b'{"key":"YQ=="}'
+    sized, chunked = b"Content-Length: 14\r\n\r\n" + body, b"Transfer-Encoding: chunked\r\n\r\n"
+
+    def status(request: bytes) -> int:
+        with socket.create_connection(("127.0.0.1", etcd.port), timeout=30 * SLOWNESS) as connection:
+            connection.sendall(request)
+            return int(connection.makefile("rb").readline().split()[1])
+
+    requests = {
+        "a line without CR": (line + b"A: b\n" + sized, 400),
+        "a folded header": (line + b"A: b\r\n c\r\n" + sized, 400),
+        "a long header": (line + b"A: " + b"b" * 9000 + b"\r\n" + sized, 400),
+        "a long address": (line.replace(b"put", b"put?" + b"b" * 9000) + sized, 414),
+        "another version": (line.replace(b"1.1", b"3.0") + sized, 400),
+        "another encoding": (line + chunked.replace(b"chunked", b"gzip, chunked") + b"e\r\n" + body + b"\r\n0\r\n\r\n", 400),
+        "a blank in a size": (line + chunked + b"e 0\r\n" + body + b"\r\n0\r\n\r\n", 400),
+        "a size without LF": (line + chunked + b"e\rx" + body + b"\r\n0\r\n\r\n", 400),
+        "a chunk without an end": (line + chunked + b"1\r\n{xxd\r\n" + body[1:] + b"\r\n0\r\n\r\n", 400),
+        "an empty origin": (line + b"Origin:\r\n" + sized, 403),
+    }
+    equal({name: status(request) for name, (request, _) in requests.items()}, {name: wanted for name, (_, wanted) in requests.items()})
+    assert "kvs" not in etcd("kv/range", key="a")
+    equal([status(line + sized), status(line + chunked + b"e;x=y\r\n" + body + b"\r\n0\r\nT: u\r\n\r\n")], [200, 200])
+
+
 if __name__ == "__main__":
     main()
