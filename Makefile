@@ -51,7 +51,7 @@ endif
 CCACHE := $(shell command -v ccache 2>/dev/null)
 LINKER := $(if $(shell command -v ld.lld 2>/dev/null),-fuse-ld=lld,$(if $(shell command -v ld.gold 2>/dev/null),-fuse-ld=gold))
 
-PACKAGES := libuv liburing hiredis libssl libcrypto zlib lua5.1 libxxhash yaml-cpp spdlog fmt cpp-httplib libnghttp2 protobuf absl_flat_hash_map absl_flat_hash_set \
+PACKAGES := libuv liburing hiredis libssl libcrypto zlib lua5.1 libxxhash yaml-cpp spdlog fmt libnghttp2 protobuf absl_flat_hash_map absl_flat_hash_set \
             absl_node_hash_map absl_inlined_vector absl_strings libbrotlidec
 # Lua is linked statically, so that src/script/string_hash.cc and sandbox.cc can take the place of these.
 LUA_WRAPS := $(patsubst %,-Xlinker --wrap=%,luaS_newlstr luaL_checknumber luaL_checkinteger)
@@ -80,10 +80,8 @@ COLLECT_LATE := $(if $(IS_GCC),--param=ggc-min-heapsize=1000000)
 WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wnon-virtual-dtor -Werror
 # g++ 12 warns of impossible overlaps inside `"text" + std::string` (gcc bug 105651).
 NOT_WARNED := $(if $(IS_GCC),-Wno-restrict)
-# cpp-httplib's classes have other members without its own flags.
 GENERATED := $(BUILD)/generated
-CPPFLAGS := -Isrc -iquote . -isystem $(GENERATED) -DSPDLOG_COMPILED_LIB -DSPDLOG_FMT_EXTERNAL \
-            $(shell pkg-config --cflags-only-other cpp-httplib 2>/dev/null)
+CPPFLAGS := -Isrc -iquote . -isystem $(GENERATED) -DSPDLOG_COMPILED_LIB -DSPDLOG_FMT_EXTERNAL
 # Line tables: enough for a backtrace and a profile, and a fifth less time to build.
 DEBUG_FLAGS ?= -g1
 # Of the two builds that make a tuned server. Counters of several threads don't quite add up, and

@@ -223,9 +223,11 @@ class TlsContext {
   std::unique_ptr<TlsStream> DialItself() const;
   // For a server that isn't one of ours, such as a hosted Redis. It has to show a certificate for
   // `host`, a name or an address, that the options' CA or one that this machine trusts has signed.
-  // It is shown the options' certificate, if there is one. Reads the files; blocks on the disk.
+  // Only the former counts unless `trusts_machine`. It is shown the options' certificate, if there
+  // is one. Reads the files; blocks on the disk.
   static Result<std::unique_ptr<TlsStream>> DialServer(const TlsOptions& options,
-                                                       const std::string& host);
+                                                       const std::string& host,
+                                                       bool trusts_machine = true);
 
  private:
   TlsContext() = default;

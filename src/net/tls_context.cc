@@ -255,11 +255,12 @@ std::unique_ptr<TlsStream> TlsContext::DialItself() const {
 }
 
 Result<std::unique_ptr<TlsStream>> TlsContext::DialServer(const TlsOptions& options,
-                                                          const std::string& host) {
+                                                          const std::string& host,
+                                                          bool trusts_machine) {
   const Result<ContextPtr> made = NewContext(options);
   RETURN_IF_ERROR(made.status());
   SSL_CTX* const context = made.value().get();
-  SSL_CTX_set_default_verify_paths(context);
+  if (trusts_machine) SSL_CTX_set_default_verify_paths(context);
   SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
   if (!options.client_cert_file.empty()) {
     RETURN_IF_ERROR(UseCertificate(context, "tls-client-", options.client_cert_file,

@@ -231,5 +231,27 @@ def an_address_with_an_unknown_scheme_is_an_error():
         assert "is no address" in running.ends(1)
 
 
+@test
+def a_certificate_has_to_name_the_host_and_come_from_the_named_ca():
+    folder, other = certificates(), str(certificates() / "ca.crt")
+    ca = str(folder / "ca.crt")
+
+    def error(port: int, *more: str, **environment) -> str:
+        """The target is asked first, and the source has no valid address."""
+        with Import(0, port, *more, **environment) as running:
+            return running.ends(1)
+
+    port = etcd_server(bind="127.0.0.1 127.0.0.2", etcd_tls="yes", **flags(folder, tls_auth_clients="no")).options["etcd_port"]
+    accepted = "127.0.0.1:0 is no address"
+    assert accepted in error(port, "--cacert", ca)
+    assert accepted in error(port, "--cacert", ca, "--to", f"localhost:{port}")
+    assert accepted in error(port, "--to", f"https://127.0.0.1:{port}", SSL_CERT_FILE=ca)
+    assert "certificate verify failed" in error(port, "--to", f"https://127.0.0.1:{port}")
+    assert "certificate verify failed" in error(port, "--cacert", other, SSL_CERT_FILE=ca)
+    assert f"as an etcd does: {folder}/none" in error(port, "--cacert", f"{folder}/none")
+    assert "key can't be read" in error(port, "--cacert", ca, "--cert", ca, "--key", f"{folder}/none")
+    assert "certificate verify failed" in error(port, "--cacert", ca, "--to", f"127.0.0.2:{port}")
+
+
 if __name__ == "__main__":
     main()

@@ -1,9 +1,6 @@
 #include "tools/import/etcd_client.h"
 
-#include <httplib.h>
-
 #include <chrono>
-#include <stdexcept>
 #include <utility>
 
 #include "etcd/framing.h"
@@ -16,16 +13,20 @@ constexpr int kEtcdTries = 20;
 constexpr std::chrono::milliseconds kEtcdPause(500);
 constexpr std::chrono::seconds kEtcdPatience(60);
 constexpr size_t kLongestEtcdError = 300;
+// Protobuf reads no larger message.
+constexpr size_t kLongestEtcdResponse = size_t{2} << 30;
 
-httplib::Request EtcdRequestOf(const std::string& path, const EtcdClient::Message& message,
-                               const std::string& token) {
-  httplib::Request request;
-  request.method = "POST";
-  request.path = "/v3/" + path;
-  request.body = etcd::ToJson(message.GetDescriptor(), message.SerializeAsString());
-  request.set_header("Content-Type", "application/json");
-  if (!token.empty()) request.set_header("Authorization", token);
-  return request;
+std::string EtcdUrlOf(const EtcdLogin& login) {
+  if (login.url.find("://") != std::string::npos) return login.url;
+  return (login.ca.empty() ? "http://" : "https://") + login.url;
+}
+
+net::TlsOptions EtcdTlsOf(const EtcdLogin& login) {
+  net::TlsOptions options;
+  options.ca_cert_file = login.ca;
+  if (!login.key.empty()) options.cert_file = login.certificate;
+  options.key_file = login.key;
+  return options;
 }
 
 bool ReadEtcdJson(const std::string& json, EtcdClient::Message* message) {
@@ -46,22 +47,8 @@ std::string EtcdErrorIn(const std::string& body) {
 
 }  // namespace
 
-EtcdClient::EtcdClient(EtcdLogin login) : login_(std::move(login)) {
-  const char* const scheme = login_.url.find("://") != std::string::npos ? ""
-                             : login_.ca.empty()                         ? "http://"
-                                                                         : "https://";
-  try {
-    http_ = std::make_unique<httplib::Client>(scheme + login_.url, login_.certificate, login_.key);
-  } catch (const std::logic_error&) {
-    return;  // an unknown scheme, or a port beyond any number: Call says so
-  }
-  if (!login_.ca.empty()) http_->set_ca_cert_path(login_.ca);
-  http_->set_connection_timeout(kEtcdPause * 10);
-  http_->set_keep_alive(true);
-  http_->set_tcp_nodelay(true);
-}
-
-EtcdClient::~EtcdClient() = default;
+EtcdClient::EtcdClient(EtcdLogin login)
+    : login_(std::move(login)), http_(EtcdUrlOf(login_), EtcdTlsOf(login_)) {}
 
 void EtcdClient::Pause(std::chrono::milliseconds time) {
   net::EventLoop loop;
@@ -70,25 +57,27 @@ void EtcdClient::Pause(std::chrono::milliseconds time) {
   loop.Run();
 }
 
+Status EtcdClient::Post(const std::string& path, const Message& request,
+                        std::chrono::milliseconds patience, int* status,
+                        net::HttpReader::Take take) {
+  std::string headers = "Content-Type: application/json\r\n";
+  // A token comes from the server, and must not add lines to the request.
+  if (!token_.empty() && token_.find_first_of("\r\n") == std::string::npos) {
+    headers += "Authorization: " + token_ + "\r\n";
+  }
+  const std::string body = etcd::ToJson(request.GetDescriptor(), request.SerializeAsString());
+  return http_.Post("/v3/" + path, headers, body, patience, status, take);
+}
+
 Status EtcdClient::CallOnce(const std::string& path, const Message& request, Message* response,
                             int* status) {
-  http_->set_read_timeout(kEtcdPatience);
-  httplib::Request sent = EtcdRequestOf(path, request, token_);
-  // Taken as they come: etcd's errors have trailers, at which httplib gives up.
   std::string body;
-  sent.response_handler = [status](const httplib::Response& head) {
-    *status = head.status;
-    return true;
-  };
-  sent.content_receiver = [&body](const char* bytes, size_t size, uint64_t, uint64_t) {
-    body.append(bytes, size);
-    return true;
-  };
-  const httplib::Result answer = http_->send(sent);
-  if (!answer && (*status == 0 || *status == 200)) {
+  const Status answer = Post(path, request, kEtcdPatience, status, [&body](std::string_view piece) {
+    return body.append(piece).size() <= kLongestEtcdResponse;
+  });
+  if (!answer.ok() && (*status == 0 || *status == 200)) {
     *status = 0;
-    return Status::IoError(
-        url() + " doesn't answer as an etcd does: " + httplib::to_string(answer.error()));
+    return Status::IoError(url() + " doesn't answer as an etcd does: " + answer.message());
   }
   if (*status == 404)
     return Status::NotFound(url() + " doesn't know /v3/" + path + ": " + EtcdErrorIn(body));
@@ -109,7 +98,7 @@ Status EtcdClient::LogIn() {
 }
 
 Status EtcdClient::Call(const std::string& path, const Message& request, Message* response) {
-  if (http_ == nullptr || !http_->is_valid())
+  if (!http_.is_valid())
     return Status::InvalidArgument(url() +
                                    " is no address, or its certificate or key can't be read");
   if (token_.empty() && !login_.user.empty()) RETURN_IF_ERROR(LogIn());
@@ -129,20 +118,18 @@ Status EtcdClient::Call(const std::string& path, const Message& request, Message
 void EtcdClient::Watch(const etcd::pb::WatchRequest& request, std::chrono::milliseconds quiet,
                        absl::FunctionRef<bool(etcd::pb::WatchResponse&)> take) {
   std::string rest;
-  httplib::Request sent = EtcdRequestOf("watch", request, token_);
-  sent.content_receiver = [&](const char* bytes, size_t size, uint64_t, uint64_t) {
+  int status = 0;
+  (void)Post("watch", request, quiet, &status, [&](std::string_view piece) {
     size_t from = rest.size();
-    rest.append(bytes, size);
+    rest.append(piece);
     for (size_t end; (end = rest.find('\n', from)) != std::string::npos; from = 0) {
       etcd::pb::WatchLine line;
       const bool is_result = ReadEtcdJson(rest.substr(0, end), &line) && line.has_result();
       if (!is_result || !take(*line.mutable_result())) return false;
       rest.erase(0, end + 1);
     }
-    return true;
-  };
-  http_->set_read_timeout(quiet);
-  (void)http_->send(sent);
+    return rest.size() <= kLongestEtcdResponse;
+  });
 }
 
 }  // namespace holdfast::server

@@ -5,14 +5,10 @@
 #include <etcd/etcd.pb.h>
 
 #include <chrono>
-#include <memory>
 #include <string>
 
 #include "base/status.h"
-
-namespace httplib {
-class Client;
-}
+#include "tools/import/http_client.h"
 
 namespace holdfast::server {
 
@@ -31,7 +27,6 @@ class EtcdClient {
   using Message = google::protobuf::Message;
 
   explicit EtcdClient(EtcdLogin login);
-  ~EtcdClient();
 
   // `path`: behind /v3/. What fails for the moment is repeated for a while, so it has to bear that.
   Status Call(const std::string& path, const Message& request, Message* response);
@@ -46,11 +41,13 @@ class EtcdClient {
 
  private:
   // `status`: of HTTP; 0 without an answer.
+  Status Post(const std::string& path, const Message& request, std::chrono::milliseconds patience,
+              int* status, net::HttpReader::Take take);
   Status CallOnce(const std::string& path, const Message& request, Message* response, int* status);
   Status LogIn();
 
   const EtcdLogin login_;
-  std::unique_ptr<httplib::Client> http_;
+  HttpClient http_;
   std::string token_;
   bool has_answered_ = false;
 };
