@@ -20,6 +20,7 @@
 #include "base/check.h"
 #include "base/glob.h"
 #include "base/numbers.h"
+#include "cluster/meta/meta_table.h"
 #include "dispatch/session_context.h"
 #include "engine/engine.h"
 #include "partition/partition.h"
@@ -46,26 +47,23 @@ script::Scripting& ScriptingOf(ExecContext& ctx) {
 
 template <typename Visit>
 void ForEachRecord(ExecContext& ctx, const Visit& visit) {
-  uint64_t cursor = 0;
-  do {
-    const data::Keyspace& keyspace = ctx.partition().keyspace();
-    cursor = keyspace.Logical(0)->table.Scan(cursor, 1000, [&visit](data::Object* object) {
-      if (object->key().starts_with(script::kLibraryPrefix)) visit(*object);
-    });
-  } while (cursor != 0);
+  (void)cluster::ForEachMetaRecord(ctx.partition().keyspace(), [&visit](const auto& record) {
+    if (record.key.starts_with(script::kLibraryPrefix)) visit(record);
+    return Status::Ok();
+  });
 }
 
-Library Decode(const data::Object& record) {
+Library Decode(std::string_view key, std::string_view value) {
   Library library;
-  CHECK(script::DecodeLibrary(record.key(), record.value(), &library).ok());
+  CHECK(script::DecodeLibrary(key, value, &library).ok());
   return library;
 }
 
 LibraryMap AllLibraries(ExecContext& ctx) {
   ctx.DependsOnAll();
   LibraryMap libraries;
-  ForEachRecord(ctx, [&libraries](const data::Object& record) {
-    Library library = Decode(record);
+  ForEachRecord(ctx, [&libraries](const cluster::MetaChange& record) {
+    Library library = Decode(record.key, record.value);
     std::string name = library.name;
     libraries.insert_or_assign(std::move(name), std::move(library));
   });
@@ -96,8 +94,8 @@ uint64_t PutLibrary(ExecContext& ctx, const Library& library) {
 // Deletes all libraries but those that have a name in `kept`.
 uint64_t DeleteOthers(ExecContext& ctx, const LibraryMap& kept) {
   std::vector<std::string> names;
-  ForEachRecord(ctx, [&names, &kept](const data::Object& record) {
-    const std::string_view name = record.key().substr(script::kLibraryPrefix.size());
+  ForEachRecord(ctx, [&names, &kept](const cluster::MetaChange& record) {
+    const std::string_view name = record.key.substr(script::kLibraryPrefix.size());
     if (!kept.contains(name)) names.emplace_back(name);
   });
   uint64_t revision = 0;
@@ -122,7 +120,7 @@ bool IsTaken(ExecContext& ctx, const Function& function, const LibraryMap& added
     const std::string key_name = script::LibraryKey(name);
     const Key key = ctx.FindForWriteIn(0, key_name);
     if (!key) continue;
-    const Library holder = Decode(*key.object);
+    const Library holder = Decode(key.object->key(), key.object->value());
     if (std::any_of(holder.functions.begin(), holder.functions.end(), same)) return true;
   }
   return false;

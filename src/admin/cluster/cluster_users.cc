@@ -14,6 +14,7 @@
 #include "admin/services.h"
 #include "base/check.h"
 #include "base/numbers.h"
+#include "cluster/meta/meta_table.h"
 #include "cluster/meta/users.h"
 #include "engine/core.h"
 #include "engine/engine.h"
@@ -89,14 +90,12 @@ std::optional<AclUser> FindUser(ExecContext& ctx, std::string_view name) {
 
 std::vector<std::string> NamesOfRecords(ExecContext& ctx) {
   std::vector<std::string> names;
-  uint64_t cursor = 0;
-  do {
-    const data::Keyspace& keyspace = ctx.partition().keyspace();
-    cursor = keyspace.Logical(0)->table.Scan(cursor, 1000, [&names](data::Object* object) {
-      if (!object->key().starts_with(cluster::kUserPrefix)) return;
-      names.emplace_back(object->key().substr(cluster::kUserPrefix.size()));
-    });
-  } while (cursor != 0);
+  (void)cluster::ForEachMetaRecord(ctx.partition().keyspace(), [&names](const auto& record) {
+    if (record.key.starts_with(cluster::kUserPrefix)) {
+      names.emplace_back(record.key.substr(cluster::kUserPrefix.size()));
+    }
+    return Status::Ok();
+  });
   return names;
 }
 
