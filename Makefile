@@ -243,7 +243,7 @@ $(O)/fuzz-%: $(O)/obj/tests/fuzz/%_fuzz.o $(LIBRARY)
 	@echo "link $@"; $(COMPILER) $(LDFLAGS) -fsanitize=fuzzer -o $@ $(filter %.o %.a,$^) $(LIBS)
 
 # "12 of 40". A dry run counts the compilations when the first one begins.
-dry_run = $(MAKE) -n $(MAKEOVERRIDES) COUNTING=yes $(MAKECMDGOALS) 2>/dev/null | grep -c 'compiles $(O)/'
+dry_run = $(MAKE) -n $(if $(findstring B,$(firstword -$(MAKEFLAGS))),-B) $(MAKEOVERRIDES) COUNTING=yes $(MAKECMDGOALS) 2>/dev/null | grep -c 'compiles $(O)/'
 count_one = $(if $(TO_COMPILE),,$(eval TO_COMPILE := $(shell $(dry_run))))$(eval COMPILED += x)
 progress = $(if $(COUNTING),compiles $@,$(count_one)$(words $(COMPILED)) of $(TO_COMPILE))
 
@@ -279,7 +279,7 @@ $(BATCHES_src/http): $(wildcard src/http/console/*)
 .PHONY: FORCE
 FORCE:
 $(O)/flags.txt: FORCE
-	+@echo '$(COMPILER) $(CPPFLAGS) $(CXXFLAGS)' | $(write_if_changed)
+	+@echo '$(COMPILER) $(CPPFLAGS) $(CXXFLAGS) $(OPTIMIZE_DATA) $(OPTIMIZE_COLD) $(COLD_FOLDERS)' | $(write_if_changed)
 $(O)/sources.txt: FORCE
 	+@echo '$(SOURCES) $(SERVER_OBJECTS)' | $(write_if_changed)
 

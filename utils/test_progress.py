@@ -1,10 +1,11 @@
-"""The steps of `make test-long` that have passed, so that a run that was stopped goes on from there."""
+"""The results of the steps of `make test-long`, so that a run that was stopped goes on from there."""
 
 import hashlib
 import json
 import subprocess
 import threading
 from pathlib import Path
+from typing import NamedTuple
 
 
 def sources_of(root: Path) -> str | None:
@@ -22,28 +23,34 @@ def sources_of(root: Path) -> str | None:
     return digest.hexdigest()
 
 
+class Result(NamedTuple):
+    passed: int
+    failed: int
+    unsteady: bool
+
+
 class Progress:
     """Kept in a file, which counts only for the sources that it was written for. Any thread."""
 
     def __init__(self, file: Path, sources: str | None) -> None:
         self.file = file
         self.sources = sources
-        self.passed: dict[str, int] = {}  # the number of tests, by step
+        self.steps: dict[str, Result] = {}
         self.lock = threading.Lock()
         try:
             record = json.loads(file.read_text())
         except (OSError, ValueError):
             return
         if sources is not None and record["sources"] == sources:
-            self.passed = record["passed"]
+            self.steps = {name: Result(*fields) for name, fields in record["steps"].items()}
 
-    def note(self, step: str, tests: int) -> None:
+    def note(self, step: str, result: Result) -> None:
         with self.lock:
-            self.passed = {**self.passed, step: tests}
+            self.steps[step] = result
             draft = self.file.with_suffix(".new")
-            draft.write_text(json.dumps({"sources": self.sources, "passed": self.passed}, indent=1))
+            draft.write_text(json.dumps({"sources": self.sources, "steps": self.steps}))
             draft.replace(self.file)
 
     def forget(self) -> None:
-        self.passed = {}
+        self.steps = {}
         self.file.unlink(missing_ok=True)

@@ -2,9 +2,9 @@
 
 Every step's output goes to build/test-logs; that of a failing step is also printed. Steps begin in
 their order, each when its share of the machine is free. Later builds, and groups that only compute, run
-beside them and get the processor time that they leave while they wait. A step that may be disturbed by what else the
-machine does runs once more at the end, alone, when it fails: if it passes then, it counts as passed, and
-the sum calls it UNSTEADY.
+beside them and get the processor time that they leave while they wait. A step that may be disturbed by
+what else the machine does runs once more at the end, alone, when it fails: if it passes then, it counts as
+passed, and the sum calls it UNSTEADY.
 """
 
 import concurrent.futures
@@ -21,7 +21,7 @@ from dataclasses import dataclass, field
 from fractions import Fraction
 from pathlib import Path
 
-from test_progress import Progress
+from test_progress import Progress, Result
 
 ROOT = Path(__file__).resolve().parent.parent
 LOGS = ROOT / "build/test-logs"
@@ -97,9 +97,10 @@ class Shares:
 
 class Runner:
     def __init__(self, jobs: int = JOBS, progress: Progress | None = None) -> None:
-        """Steps that `progress` knows to have passed don't run."""
+        """The steps that `progress` knows don't run again, but for the second try that some have."""
         self.jobs = jobs
         self.progress = progress
+        self.earlier = dict(progress.steps) if progress else {}
         self.outcomes: dict[str, Outcome] = {}
         self.unsteady: list[str] = []
         self.digest: list[str] = []  # what failed, in few lines
@@ -134,9 +135,11 @@ class Runner:
             computing = beside.submit(compute)
             self.run_in_order(foreground)
             computing.result()
-        for step in [step for group in groups for step in group.steps if step.once_more]:
-            if step.name in self.outcomes and self.outcomes[step.name].failed:
-                self.run_again(step)
+        for group in groups:
+            for step in group.steps:
+                failed = step.name in self.outcomes and self.outcomes[step.name].failed
+                if failed and step.once_more and (not group.prerequisite or self.build(group.prerequisite)):
+                    self.run_again(step)
 
     @contextlib.contextmanager
     def pool(self, jobs: int) -> Iterator[concurrent.futures.Executor]:
@@ -153,8 +156,8 @@ class Runner:
 
         def run_with(step: Step, share: Fraction, background: bool) -> None:
             try:
-                if self.run(step, background) and self.progress:
-                    self.progress.note(step.name, self.outcomes[step.name].passed)
+                self.run(step, background)
+                self.note(step)
             finally:
                 shares.give(share)
 
@@ -169,7 +172,21 @@ class Runner:
                 each.result()
 
     def steps_left(self, group: Group) -> list[Step]:
-        return [step for step in group.steps if not (self.progress and step.name in self.progress.passed)]
+        return [step for step in group.steps if step.name not in self.earlier]
+
+    def note(self, step: Step) -> None:
+        """A step that an interrupt has ended has no result."""
+        if self.progress and not self.stopped:
+            outcome = self.outcomes[step.name]
+            self.progress.note(step.name, Result(outcome.passed, outcome.failed, step.name in self.unsteady))
+
+    def take_over(self, step: Step, result: Result) -> None:
+        """The result of an earlier run."""
+        self.outcomes[step.name] = Outcome(result.passed, result.failed, 0)
+        if result.unsteady:
+            self.unsteady.append(step.name)
+        if result.failed:
+            self.digest.append(f"{step.name}: failed in an earlier run; see build/test-logs/{step.name}.log")
 
     def steps_to_run(self, group: Group) -> list[Step]:
         """Builds what they need."""
@@ -178,11 +195,12 @@ class Runner:
             self.outcomes[group.name] = Outcome(0, 1, 0)
             self.say(f"FAILED   {group.name}: there is nothing to run")
             return []
-        before = self.progress.passed if self.progress else {}
-        self.outcomes.update({step.name: Outcome(before[step.name], 0, 0) for step in group.steps if step.name in before})
+        for step in group.steps:
+            if step.name in self.earlier:
+                self.take_over(step, self.earlier[step.name])
         steps = self.steps_left(group)
         if steps and group.prerequisite and not self.build(group.prerequisite, group.background):
-            self.outcomes[group.name] = Outcome(0, len(steps), 0)
+            self.outcomes[f"{group.name} (not built)"] = Outcome(0, len(steps), 0)
             self.say(f"FAILED   {group.name}: not built, so {len(steps)} steps can't run")
             return []
         return steps
@@ -200,8 +218,7 @@ class Runner:
         first.replace(first.with_suffix(".first.log"))
         if self.run(step):
             self.unsteady.append(step.name)
-            if self.progress:
-                self.progress.note(step.name, self.outcomes[step.name].passed)
+            self.note(step)
 
     def say(self, text: str) -> None:
         minutes, seconds = divmod(int(time.monotonic() - self.began), 60)
@@ -275,10 +292,12 @@ class Runner:
             started = time.monotonic()
             deadline = threading.Timer(step.timeout_s, kill_group, [process])
             deadline.start()
-            _, status, usage = os.wait4(process.pid, 0)
-            deadline.cancel()
+            try:
+                _, status, usage = os.wait4(process.pid, 0)
+            finally:
+                deadline.cancel()
+                kill_group(process)
             process.returncode = code = os.waitstatus_to_exitcode(status)
-            kill_group(process)
             if time.monotonic() - started >= step.timeout_s:
                 print(f"\ntook longer than {step.timeout_s} s", file=out)
                 code = 124
