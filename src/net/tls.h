@@ -200,6 +200,13 @@ class TlsStream {
   std::string error_;
 };
 
+// Departures from the usual checks of TlsContext::DialServer.
+struct ServerTrust {
+  bool own_ca_only = false;  // not the CAs that this machine trusts
+  // The certificate's common name may name the host, whatever its alternative names are.
+  bool common_name = false;
+};
+
 // Certificates and rules, for any number of connections. Any thread; never changes.
 class TlsContext {
  public:
@@ -223,11 +230,10 @@ class TlsContext {
   std::unique_ptr<TlsStream> DialItself() const;
   // For a server that isn't one of ours, such as a hosted Redis. It has to show a certificate for
   // `host`, a name or an address, that the options' CA or one that this machine trusts has signed.
-  // Only the former counts unless `trusts_machine`. It is shown the options' certificate, if there
-  // is one. Reads the files; blocks on the disk.
+  // It is shown the options' certificate, if there is one. Reads the files; blocks on the disk.
   static Result<std::unique_ptr<TlsStream>> DialServer(const TlsOptions& options,
                                                        const std::string& host,
-                                                       bool trusts_machine = true);
+                                                       ServerTrust trust = {});
 
  private:
   TlsContext() = default;

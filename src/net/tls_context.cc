@@ -4,6 +4,7 @@
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <openssl/x509_vfy.h>
+#include <openssl/x509v3.h>
 #include <sys/stat.h>
 
 #include <cstring>
@@ -167,6 +168,22 @@ Result<ContextPtr> NewContext(const TlsOptions& options) {
   return context;
 }
 
+// A callback of the verification. OpenSSL looks for an address only among the alternative names.
+int AcceptAddressAsCommonName(int is_sound, X509_STORE_CTX* store) {
+  if (is_sound != 0 || X509_STORE_CTX_get_error(store) != X509_V_ERR_IP_ADDRESS_MISMATCH) {
+    return is_sound;
+  }
+  char* const address = X509_VERIFY_PARAM_get1_ip_asc(X509_STORE_CTX_get0_param(store));
+  const bool is_named =
+      address != nullptr &&
+      X509_check_host(X509_STORE_CTX_get0_cert(store), address, 0,
+                      X509_CHECK_FLAG_ALWAYS_CHECK_SUBJECT | X509_CHECK_FLAG_NO_WILDCARDS,
+                      nullptr) == 1;
+  OPENSSL_free(address);
+  if (is_named) X509_STORE_CTX_set_error(store, X509_V_OK);
+  return is_named ? 1 : 0;
+}
+
 }  // namespace
 
 Result<std::shared_ptr<const TlsContext>> TlsContext::Build(const TlsOptions& options) {
@@ -256,11 +273,11 @@ std::unique_ptr<TlsStream> TlsContext::DialItself() const {
 
 Result<std::unique_ptr<TlsStream>> TlsContext::DialServer(const TlsOptions& options,
                                                           const std::string& host,
-                                                          bool trusts_machine) {
+                                                          ServerTrust trust) {
   const Result<ContextPtr> made = NewContext(options);
   RETURN_IF_ERROR(made.status());
   SSL_CTX* const context = made.value().get();
-  if (trusts_machine) SSL_CTX_set_default_verify_paths(context);
+  if (!trust.own_ca_only) SSL_CTX_set_default_verify_paths(context);
   SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
   if (!options.client_cert_file.empty()) {
     RETURN_IF_ERROR(UseCertificate(context, "tls-client-", options.client_cert_file,
@@ -270,6 +287,10 @@ Result<std::unique_ptr<TlsStream>> TlsContext::DialServer(const TlsOptions& opti
                                    options.key_file_pass));
   }
   std::unique_ptr<TlsStream> stream = Stream(context, false, SSL_VERIFY_PEER);  // holds the context
+  if (trust.common_name) {
+    SSL_set_hostflags(stream->ssl_, X509_CHECK_FLAG_ALWAYS_CHECK_SUBJECT);
+    SSL_set_verify(stream->ssl_, SSL_VERIFY_PEER, AcceptAddressAsCommonName);
+  }
   if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(stream->ssl_), host.c_str()) == 1) return stream;
   // One address may serve many names.
   if (SSL_set1_host(stream->ssl_, host.c_str()) != 1 ||

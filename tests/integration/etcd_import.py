@@ -251,6 +251,16 @@ def a_certificate_has_to_name_the_host_and_come_from_the_named_ca():
     assert f"as an etcd does: {folder}/none" in error(port, "--cacert", f"{folder}/none")
     assert "key can't be read" in error(port, "--cacert", ca, "--cert", ca, "--key", f"{folder}/none")
     assert "certificate verify failed" in error(port, "--cacert", ca, "--to", f"127.0.0.2:{port}")
+    # The common name may name the host, too.
+    for name in ("127.0.0.1", "localhost"):
+        files = {"tls_cert_file": folder / f"{name}.crt", "tls_key_file": folder / f"{name}.key"}
+        own = str(files["tls_cert_file"])
+        made = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", files["tls_key_file"], "-out", own]
+        subprocess.run(["openssl", "req", "-x509", *made, "-subj", f"/CN={name}", "-addext", "subjectAltName=DNS:etcd"], check=True, capture_output=True)
+        port = etcd_server(bind="127.0.0.1 127.0.0.2", etcd_tls="yes", **flags(folder, tls_auth_clients="no", **files)).options["etcd_port"]
+        assert accepted in error(port, "--cacert", own, "--to", f"{name}:{port}")
+        assert "certificate verify failed" in error(port, "--cacert", own, "--to", f"127.0.0.2:{port}")
+        assert "certificate verify failed" in error(port, "--cacert", ca, "--to", f"{name}:{port}")
 
 
 if __name__ == "__main__":

@@ -36,8 +36,8 @@ Status HttpClient::Connect() {
   input_.clear();
   std::unique_ptr<net::TlsStream> stream;
   if (tls_.has_value()) {
-    auto dialed =
-        net::TlsContext::DialServer(*tls_, host_, /*trusts_machine=*/tls_->ca_cert_file.empty());
+    const net::ServerTrust trust{.own_ca_only = !tls_->ca_cert_file.empty(), .common_name = true};
+    auto dialed = net::TlsContext::DialServer(*tls_, host_, trust);
     // Without the name of the server's option, which the file doesn't come from.
     const std::string error = dialed.status().message();
     if (!dialed.ok()) return Status::IoError(error.substr(error.find(": ") + 2));
