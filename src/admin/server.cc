@@ -87,7 +87,7 @@ constexpr Row kServerRows[] = {
         .Tips("nondeterministic_output_order"),
     Row("shutdown", Shutdown, -1, kAdmin | kNoscript | kLoading | kStale | kNoMulti | kAllowBusy,
         "1.0.0", "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]",
-        "Stops this node; no acknowledged write is lost", "O(1); with SAVE, O(N) for N keys"),
+        "Stops this node; only databases in memory lose keys", "O(1); with SAVE, O(N) for N keys"),
     Row("lolwut", Lolwut, -1, kReadonly | kFast, "5.0.0", "[VERSION version]",
         "Draws a picture, with Holdfast's version", "")
         .Acl(kAclRead),

@@ -20,8 +20,8 @@
 //     duplicated and reordered after that.
 //  5. Apply [apply_first, apply_last] in order. What is stored as applied must be able to say the
 //     applied index and its term when the group starts again (Restored::applied).
-//  6. Acknowledge a proposal when its (term, index) is committed: StatusOf says kCommitted. When
-//     leadership ended before, it is in doubt.
+//  6. Acknowledge a proposal when its (term, index) is committed: CommitStatusOf says kCommitted.
+//     When leadership ended before, it is in doubt.
 //  7. A leader executes only while Standing::ready, on a state that contains every entry up to
 //     last_index().
 //  8. A read's reply waits for a round that was started after the read arrived.
@@ -46,7 +46,7 @@
 
 namespace holdfast::raft {
 
-// What became of a proposal, see StatusOf.
+// What became of a proposal, see CommitStatusOf.
 enum class CommitStatus : uint8_t {
   kPending,    // in the log, not committed
   kCommitted,  // will be kept forever
