@@ -381,7 +381,7 @@ bench-cluster: build $(O)/load
 
 # --- Running and installing --------------------------------------------------------------------
 
-.PHONY: run cluster install deb conf clean help print-flags batches
+.PHONY: run cluster install deb conf clean help print-flags
 # A make of its own builds, because only then the libraries are there to be found.
 run:
 	@deps/install.sh run
@@ -434,14 +434,13 @@ clean:
 print-flags:
 	@$(MAKE) -s $(MESSAGES) >&2
 	@echo '$(CPPFLAGS) -std=c++20 $(WARNINGS) -pthread'
-batches: $(filter $(O)/batch/%,$(BATCHES:.o=.cc))
 
 help:
 	@echo 'make              build/holdfast'
 	@echo 'make TUNED=yes    build/tuned/holdfast, optimized by a profile; also with run, install, deb, bench'
 	@echo 'make run          install what is missing, build, serve on 127.0.0.1:6379 from ./data'
-	@echo 'make test         install what is missing, build, run what CI runs: twenty minutes'
-	@echo 'make test-long    the rest with new seeds: sanitizers, fuzzers, long torture, other clients'
+	@echo 'make test         install what is missing, build, run what CI runs'
+	@echo 'make test-long    the rest with new seeds: sanitizers, fuzzers, long torture; goes on where it stopped'
 	@echo 'make cluster      the same, three nodes on ports 7001 to 7003 with data in ./cluster'
 	@echo 'make unit         unit tests; unit-<folder> only those of a folder of src'
 	@echo 'make raft         scripted raft scenarios'
@@ -449,7 +448,7 @@ help:
 	@echo 'make linear       build/<mode>/linear, which checks histories, and its tests'
 	@echo 'make sim          simulation of nodes and of groups; SEED=n replays one, SEEDS=n, SECONDS=n'
 	@echo 'make sim-soak     groups only, new seeds, for SECONDS=n'
-	@echo 'make lint         formatting, include direction, banned calls, a compilation by clang++'
+	@echo 'make lint         formatting, include direction, banned calls, linters on new files, clang++'
 	@echo 'make asan ubsan tsan fuzz    the tests under that sanitizer; FUZZ_SECONDS=n, FUZZ_SEED=n'
 	@echo 'make integration clients     tests with real processes; with real client libraries'
 	@echo 'make torture      nodes under load with faults; their histories must be linearizable'
