@@ -41,7 +41,7 @@ struct MultiPartitionRequest {
   std::optional<OfPeer> of_peer;
   // Whether a lost leader may have run the request.
   bool may_be_done = false;
-  // When that attempt sent its commit, if it was distributed; monotonic..
+  // When that attempt sent its commit, if it was distributed; monotonic.
   std::optional<int64_t> commit_ms;
   bool has_waited = false;  // see Caller
   // For a request that was blocked in a partition which is now sealed: the place of its reply,

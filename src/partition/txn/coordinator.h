@@ -134,7 +134,7 @@ class Coordinator : public std::enable_shared_from_this<Coordinator> {
   bool writes_ = caller_.get().once != nullptr;
   bool needs_room_ = false;
   std::optional<TxnWhole> whole_;
-  // The sessions whose keys were asked for, each with the ticket of its latch at that time..
+  // The sessions whose keys were asked for, each with the ticket of its latch at that time.
   std::set<std::pair<uint64_t, TxnTicket>> asked_sessions_;
 
   // The state of the present attempt.

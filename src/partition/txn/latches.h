@@ -129,7 +129,7 @@ class Latches {
   std::map<TxnId, Line> lines_;
   std::set<TxnId> stuck_;
   // No latch is granted until this transaction ends, or until closed_until_ms_. All three times are
-  // monotonic..
+  // monotonic.
   TxnId closed_for_;
   int64_t closed_until_ms_ = 0;
   int64_t local_until_ms_ = 0;
