@@ -275,11 +275,12 @@ $(BATCHES_src/etcd) $(BATCHES_src/tools) $(BATCHES_tests/unit/etcd): $(MESSAGES)
 # src/http/console.cc has them in it.
 $(BATCHES_src/http): $(wildcard src/http/console/*)
 
-# Other flags or another set of sources rebuild what depends on them.
+# Other flags or another set of sources rebuild what depends on them. The first line of flags.txt is the
+# compiler's command, the second what some folders add to it.
 .PHONY: FORCE
 FORCE:
 $(O)/flags.txt: FORCE
-	+@echo '$(COMPILER) $(CPPFLAGS) $(CXXFLAGS) $(OPTIMIZE_DATA) $(OPTIMIZE_COLD) $(COLD_FOLDERS)' | $(write_if_changed)
+	+@printf '%s\n' '$(COMPILER) $(CPPFLAGS) $(CXXFLAGS)' '$(OPTIMIZE_DATA) $(OPTIMIZE_COLD) $(COLD_FOLDERS)' | $(write_if_changed)
 $(O)/sources.txt: FORCE
 	+@echo '$(SOURCES) $(SERVER_OBJECTS)' | $(write_if_changed)
 

@@ -54,7 +54,7 @@ def the_release_is_hardened():
     def flags(*words: str) -> list[str]:
         build = temp_dir()
         output("make", "-s", "-C", ROOT, f"BUILD={build}", *words, build / "release/flags.txt")
-        return (build / "release/flags.txt").read_text().split()
+        return (build / "release/flags.txt").read_text().splitlines()[0].split()
 
     release = flags()
     assert {"-fstack-protector-strong", "-Werror=format-security"} <= set(release), release
