@@ -11,7 +11,7 @@ from backups import recovered, run
 from harness import BINARY, Server, clean_environment, equal, long, main, temp_dir, test, wait_for
 from nodes import cluster, lead_all, node_id, paused, raft, spread_leaders
 from placed import move, placed, stay, without
-from shapes import ready, shape
+from shapes import children_are_stored, ready, shape
 from slots import key_of
 
 A, B, C = (key_of(i, 3) for i in range(3))
@@ -100,8 +100,7 @@ def what_one_node_knows_of_a_parent_holds_for_the_log_of_another():
     lose_a_transaction(leader, rest)
     with rest[0].client() as c:
         outrun(c, key_of(0, 64))  # for the other child
-        c("CLUSTER", "SPLIT", 0)
-    time.sleep(1)  # the parent's log is gone
+        children_are_stored(rest, 0, c("CLUSTER", "SPLIT", 0))
     late.start()
     wait_for("it has heard of it", lambda: len(shape(late)) == 4)
     wait_for("it has its part", lambda: raft(late, "partition_1")["applied"] == raft(rest[0], "partition_1")["applied"])
@@ -211,7 +210,7 @@ def one_half_of_a_split_is_made_of_two_that_were_merged_before():
         # So that the small child waits behind no other snapshot.
         wait_for("it leads", lambda: c.ask("CLUSTER", "TRANSFER", 0, node_id(third)) and raft(third)["role"] == "leader")
         c("SET", first, "new")
-    time.sleep(1)  # the parents' logs are gone
+    children_are_stored([leader, third], 0, 1)
     survivor.start()
     wait_for("it has one child", lambda: shape(survivor) == shape(third) and raft(survivor)["applied"] == raft(third)["applied"])
     kill(nodes)
@@ -252,8 +251,7 @@ def a_transaction_that_a_parent_has_lost_stays_aborted():
     with donor.client() as c:
         outrun(c, a)
         equal(c("MGET", a, b), [b"old", b"old"])
-        c("CLUSTER", "SPLIT", 0)
-    time.sleep(1)  # the parent's log is gone
+        children_are_stored([donor, *rest], 0, c("CLUSTER", "SPLIT", 0))
     survivor.start()
     wait_for("it has heard of it", lambda: len(shape(survivor)) == 3)
     wait_for("it has its part", lambda: raft(survivor, "partition_1")["applied"] == raft(donor, "partition_1")["applied"])

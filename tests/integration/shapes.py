@@ -1,6 +1,7 @@
 """Partitions that are split, merged and moved."""
 
 import random
+import re
 
 from harness import Server, wait_for
 from resp import Client
@@ -34,6 +35,17 @@ def settled(*servers: Server) -> None:
         return open_changes(server) == 0 and stores == len(shape(server)) and shape(server) == shape(servers[0])
 
     wait_for("the parents are gone", lambda: all(map(is_so, servers)), 40)
+
+
+def children_are_stored(servers: list[Server], *numbers: int) -> None:
+    """Until these children of a split have their stores. By then their parent's log is gone."""
+
+    def is_so(server: Server) -> bool:
+        with server.client() as c:
+            info = c.info("raft")
+        return all(re.search(r"\bstored=[1-9]", info.get(f"partition_{number}", "")) for number in numbers)
+
+    wait_for("the children have their stores", lambda: all(map(is_so, servers)))
 
 
 def reshape(c: Client, draw: random.Random):

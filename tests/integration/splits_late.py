@@ -12,7 +12,7 @@ from backups import ARCHIVE, archived, moment, recovered, restore, run, take
 from harness import ReplyError, Server, equal, long, main, ports, temp_dir, test, wait_for, working
 from nodes import cluster, lead_all, lead_meta, leader_of, members, node, node_id, others, paused, raft, spread_leaders, voters
 from placed import copies, move, placed, places, stay, without
-from shapes import open_changes, ready, settled, shape
+from shapes import children_are_stored, open_changes, ready, settled, shape
 from slots import key_of
 from small_disk import MIB, SmallDisk
 
@@ -109,8 +109,7 @@ def nor_does_it_hold_up_the_other_feeds_of_its_client():
         with paused(late):
             for i in range(300):
                 c("SET", f"{{{KEYS[0]}}}{i}", random.randbytes(100_000))
-            c("CLUSTER", "SPLIT", 0)
-            time.sleep(3)  # the parent's log is gone
+            children_are_stored(others(nodes, late), 0, c("CLUSTER", "SPLIT", 0))
         wait_for("it has heard", lambda: len(shape(late)) == 3)
         for i in range(3):
             c("SET", prefixes["other"], i)
@@ -279,8 +278,7 @@ def an_archive_that_lacks_a_split_restores_nothing():
     away.terminate()
     write(leader, 20)
     with leader.client() as c:
-        c("CLUSTER", "SPLIT", 0)
-    time.sleep(1)  # the parent's log is gone
+        children_are_stored(others(nodes, away), 0, c("CLUSTER", "SPLIT", 0))
     away.start()
     settled(*nodes)
     set_all(leader, "new")
@@ -312,7 +310,7 @@ def nor_does_one_that_lacks_a_later_split_and_what_came_before_it():
         for partition in (0, 2):  # so that the children's snapshots overtake the parent's
             words, name = ("CLUSTER", "TRANSFER", partition, node_id(third)), f"partition_{partition}"
             wait_for("it leads", lambda words=words, name=name: c.ask(*words) and raft(third, name)["role"] == "leader")
-    time.sleep(1)  # the parent's log is gone
+    children_are_stored([leader, third], 0, 2)
     away.start()
     settled(*nodes)
     set_all(leader, "newer")
@@ -442,8 +440,7 @@ def a_node_that_has_only_heard_of_children_is_recovered():
         c.pipeline([("SET", "k", 1), ("WAIT", 2, 0)])
         survivor.terminate()
         write(leader, 20)
-        c("CLUSTER", "SPLIT", 0)
-    time.sleep(1)  # the parent's log is gone
+        children_are_stored(others(nodes, survivor), 0, c("CLUSTER", "SPLIT", 0))
     survivor.start()
     wait_for("it has heard", lambda: len(shape(survivor)) == 2)
     for each in nodes:
@@ -471,7 +468,7 @@ def so_is_one_that_has_one_half_of_a_split():
         # So that the small child waits behind no other snapshot: here, or at a core of the survivor.
         wait_for("it leads", lambda: c.ask("CLUSTER", "TRANSFER", 0, node_id(third)) and raft(third)["role"] == "leader")
     set_all(leader, "new")
-    time.sleep(1)  # the parent's log is gone
+    children_are_stored([leader, third], 0, 2)
     survivor.start()
     wait_for("it has one child", lambda: len(shape(survivor)) == 2 and raft(survivor)["applied"] == raft(third)["applied"])
     for each in nodes:
@@ -498,7 +495,7 @@ def one_with_children_and_one_with_a_parent_are_recovered_together():
         for partition in (0, 1):
             wait_for("it is split", lambda partition=partition: isinstance(c.ask("CLUSTER", "SPLIT", partition), int))
         c("SET", KEYS[0], "new")
-        time.sleep(1)  # the children have their stores
+        children_are_stored([survivor], *(number for number, _, _ in shape(survivor)[:2]))
         equal(open_changes(survivor), 2)
     for each in nodes[:5]:
         each.kill()
