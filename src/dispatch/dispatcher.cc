@@ -127,6 +127,8 @@ void Refuse(Client* client, const Command& command, std::string_view error) {
   }
   ResetTransaction(client);
   UnwatchAll(client);
+  // Clients retry by the first word, and a transaction that finds no leader later gets it bare too.
+  if (error == kClusterDown) return Reject(client, &command, error);
   Reject(client, &command, "EXECABORT Transaction discarded because of: " + std::string(error));
 }
 

@@ -92,6 +92,33 @@ async function withoutAnswer(client) {
   await throws(closed.plain('GET', 'n'), NotDone);
 }
 
+// A proxy to the server. change(reply) is passed on; null ends the connection.
+async function startProxy(change) {
+  const proxy = net.createServer((socket) => {
+    const server = net.connect(port, '127.0.0.1').on('error', () => {});
+    socket.on('error', () => {}).on('close', () => server.destroy()).pipe(server);
+    server.on('data', (data) => {
+      const changed = change(String(data));
+      return changed === null ? socket.destroy() : socket.write(changed);
+    });
+  });
+  await new Promise((resolve) => proxy.listen(0, '127.0.0.1', resolve));
+  return proxy;
+}
+
+// The cause that follows EXECABORT decides whether a transaction is sent again.
+async function refusedTransactions() {
+  if (tls || username) return;
+  const aborted = '-EXECABORT Transaction discarded because of:';
+  const errors = [`${aborted} TRYAGAIN x`, `${aborted} BUSY x`, '-INDOUBT x', `${aborted} MISCONF x`];
+  const proxy = await startProxy((data) => data.replace('*2\r\n+OK\r\n:1', (done) => errors.shift() ?? done));
+  const client = connect({}, `127.0.0.1:${proxy.address().port}`);
+  equal([await client.transaction([['INCR', 'retried']]), errors], [[1], []]);
+  errors.push(`${aborted} MISCONF x`);
+  await fails(client.transaction([['INCR', 'refused']]), /MISCONF/);
+  for (const each of [client, proxy]) each.close();
+}
+
 async function inMemory(client) {
   if (tls || username) return;
   const cache = connect({ db: 1 });
@@ -106,13 +133,8 @@ async function inMemory(client) {
   await fails(client.transaction([['EVAL', script('pcall'), 1, 'scripted']]), /in memory only/);
   equal(await client.plain('GET', 'scripted'), '2');
 
-  // It ends the connection instead of a reply with a number.
-  const proxy = net.createServer((socket) => {
-    const server = net.connect(port, '127.0.0.1').on('error', () => {});
-    socket.on('error', () => {}).on('close', () => server.destroy()).pipe(server);
-    server.on('data', (data) => (/(^|\n):/.test(data) ? socket.destroy() : socket.write(data)));
-  });
-  await new Promise((resolve) => proxy.listen(0, '127.0.0.1', resolve));
+  // The connection ends instead of a reply with a number.
+  const proxy = await startProxy((data) => (/(^|\n):/.test(data) ? null : data));
   const unlucky = connect({ db: 1 }, `127.0.0.1:${proxy.address().port}`);
   equal((await throws(unlucky.call('INCR', 'n'), Unknown)).once, undefined);
   await throws(unlucky.transaction([['INCR', 'n']]), Unknown);
@@ -347,6 +369,7 @@ async function main() {
   await refusals(client);
   await requests(client);
   await withoutAnswer(client);
+  await refusedTransactions();
   await inMemory(client);
   await locks(client, other);
   await changes(client);

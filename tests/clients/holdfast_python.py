@@ -1,6 +1,7 @@
 """The Python client of utils/clients and its examples, while leaders are killed: python3
 holdfast_python.py <port> [words]. See common.js for the agreement with tests/clients/run."""
 
+import contextlib
 import os
 import re
 import select
@@ -54,17 +55,54 @@ def without_multi() -> None:
     equal(client.plain("EXISTS", "alone"), 0)
 
 
-class LosesReplies(socketserver.BaseRequestHandler):
-    """Passes requests on to the server, and ends the connection instead of a reply with a number."""
+@contextlib.contextmanager
+def proxy(change):
+    """The address of a proxy to the server. change(reply) is passed on; None ends the connection."""
 
-    def handle(self) -> None:
-        with socket.create_connection(("127.0.0.1", port)) as server:
-            while True:
-                for source in select.select([self.request, server], [], [])[0]:
-                    data = source.recv(65536)
-                    if not data or (source is server and re.search(rb"(^|\n):", data)):
-                        return
-                    (self.request if source is server else server).sendall(data)
+    class Handler(socketserver.BaseRequestHandler):
+        def handle(self) -> None:
+            with socket.create_connection(("127.0.0.1", port)) as server:
+                while True:
+                    for source in select.select([self.request, server], [], [])[0]:
+                        data = source.recv(65536)
+                        if not data or (source is server and not (data := change(data))):
+                            return
+                        (self.request if source is server else server).sendall(data)
+
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Handler) as listener:
+        listener.daemon_threads = True
+        threading.Thread(target=listener.serve_forever, args=(0.01,), daemon=True).start()
+        yield f"127.0.0.1:{listener.server_address[1]}"
+        listener.shutdown()
+
+
+def refused_transactions() -> None:
+    """The cause that follows EXECABORT decides whether a transaction is sent again."""
+    if options:
+        return
+    aborted = b"-EXECABORT Transaction discarded because of: "
+    errors = [aborted + b"TRYAGAIN x", aborted + b"BUSY x", b"-INDOUBT x", aborted + b"MISCONF x"]
+    done = b"*2\r\n+OK\r\n:1"
+    with proxy(lambda data: data.replace(done, errors.pop(0)) if errors and done in data else data) as address:
+        equal((Client(address).transaction(("INCR", "retried")), errors), ([1], []))
+        errors.append(aborted + b"MISCONF x")
+        fails(redis.ResponseError, "MISCONF", Client(address).transaction, ("INCR", "refused"))
+    client.plain("CONFIG", "SET", "busy-reply-threshold", 10)
+    busy, waiting = redis.Connection(port=port), Client(f"127.0.0.1:{port}", timeout_s=0.1)
+    waiting.transaction(("INCR", "refused"))
+    busy.send_command("EVAL", "while true do end", 1, "refused")
+    wait_for("it is busy", lambda: is_busy(redis.Redis(port=port)))
+    fails(NotDone, "BUSY", waiting.transaction, ("INCR", "refused"))
+    client.plain("SCRIPT", "KILL")
+    client.plain("CONFIG", "SET", "busy-reply-threshold", 5000)
+
+
+def is_busy(node: redis.Redis) -> bool:
+    try:
+        node.get("refused")
+    except redis.ResponseError as error:
+        return str(error).startswith("BUSY")
+    return False
 
 
 def in_memory() -> None:
@@ -82,15 +120,13 @@ def in_memory() -> None:
     returned = script.replace("redis.call('SEQNEXT'", "return redis.pcall('SEQNEXT'")
     fails(redis.ResponseError, "in memory only", client, "EVAL", returned, 1, "scripted")
     equal(client.plain("GET", "scripted"), b"2")
-    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), LosesReplies) as proxy:
-        proxy.daemon_threads = True
-        threading.Thread(target=proxy.serve_forever, args=(0.01,), daemon=True).start()
+    # The connection ends instead of a reply with a number.
+    with proxy(lambda data: None if re.search(rb"(^|\n):", data) else data) as address:
         # Its settings would have redis-py repeat the write.
         repeating = {"retry": Retry(NoBackoff(), 3), "retry_on_error": [redis.ConnectionError]}
-        unlucky = Client(f"127.0.0.1:{proxy.server_address[1]}", db=1, **repeating)
+        unlucky = Client(address, db=1, **repeating)
         fails(Unknown, "isn't sent again", unlucky, "INCR", "n")
         fails(Unknown, "isn't sent again", unlucky.transaction, ("INCR", "n"))
-        proxy.shutdown()
     equal(cache("GET", "n"), b"5")
     cache.plain("FLUSHDB", "DISK")
 
@@ -204,6 +240,7 @@ def examples() -> None:
 
 basics()
 without_multi()
+refused_transactions()
 in_memory()
 changes()
 locks()

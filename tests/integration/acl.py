@@ -895,6 +895,7 @@ def requests_wait_for_the_users_as_they_do_for_a_leader():
     with paused(first), paused(second):
         c = away.start(cluster_retry_timeout=300).client()
         equal({str(reply).split()[0] for reply in c.pipeline([("SET", "a", 1)] * 200)}, {"CLUSTERDOWN"})
+        equal(str(c.pipeline([("MULTI",), ("SET", "a", 1), ("EXEC",)])[2]).split()[0], "CLUSTERDOWN")
         c("CONFIG", "SET", "cluster-retry-timeout", 60_000)
         c = away.client()
         c.send("INCR", "a")

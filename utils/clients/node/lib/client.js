@@ -17,6 +17,8 @@ const CUT_OFF = /^(TRYAGAIN|CLUSTERDOWN)\b/;
 const REFUSED = /^(OOM|MISCONF|ONCEFULL|NOPERM|NOAUTH|WRONGPASS)\b/;
 // What a database in memory answers to ONCE.
 const IN_MEMORY = /^(EXECABORT Transaction discarded because of: )?ERR this database is in memory only, and has no log for ONCE/;
+// What stands before the cause of a refused transaction.
+const ABORTED = /^EXECABORT Transaction discarded because of: /;
 const FIRST_PAUSE_MS = 10;
 const LONGEST_PAUSE_MS = 500;
 const CONNECT_MS = 1000;
@@ -110,13 +112,14 @@ class Client {
       } catch (error) {
         last = error;
       }
+      const why = last.message.replace(ABORTED, '');
       if (last.name === 'ReplyError') {
-        if (/^INDOUBT\b/.test(last.message)) inDoubt = true;
-        else if (!NOT_DONE.test(last.message) && !(inDoubt && REFUSED.test(last.message))) throw last;
+        if (/^INDOUBT\b/.test(why)) inDoubt = true;
+        else if (!NOT_DONE.test(why) && !(inDoubt && REFUSED.test(why))) throw last;
       } else {
         inDoubt ||= state.isSent;
       }
-      const leaves = last.name !== 'ReplyError' || CUT_OFF.test(last.message);
+      const leaves = last.name !== 'ReplyError' || CUT_OFF.test(why);
       if (leaves && this.#at === at) this.#at = (at + 1) % this.#nodes.length;
       const details = { cause: last, once };
       if (inDoubt && !repeats) {

@@ -24,6 +24,8 @@ CUT_OFF = ("TRYAGAIN", "CLUSTERDOWN")
 REFUSED = ("OOM", "MISCONF", "ONCEFULL", "NOPERM", "NOAUTH", "WRONGPASS")
 # What a database in memory answers to ONCE.
 IN_MEMORY = re.compile(r"(Transaction discarded because of: ERR )?this database is in memory only, and has no log for ONCE")
+# What the server, or redis-py for a queued command, puts before the cause of a refused transaction.
+ABORTED = re.compile(r"^(Transaction discarded because of|Command # \d+ \(.*\) of pipeline caused error): ", re.S)
 CONNECT_S = 1.0
 # So that who waits for long notices that the node's machine is gone.
 KEEP_ALIVE = {getattr(socket, name): s for name, s in (("TCP_KEEPIDLE", 10), ("TCP_KEEPINTVL", 5)) if hasattr(socket, name)}
@@ -55,7 +57,9 @@ class Changed(HoldfastError):
 
 
 def first_word(error: Exception) -> str:
-    return str(error).split(" ", 1)[0]
+    """Of a transaction that was refused as a whole, that of the cause."""
+    is_aborted = any(isinstance(each, redis.exceptions.ExecAbortError) for each in (error, error.__context__))
+    return (ABORTED.sub("", str(error)) if is_aborted else str(error)).split(" ", 1)[0]
 
 
 def refused(error: Exception) -> bool:
