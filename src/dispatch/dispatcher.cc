@@ -127,9 +127,12 @@ void Refuse(Client* client, const Command& command, std::string_view error) {
   }
   ResetTransaction(client);
   UnwatchAll(client);
-  // Clients retry by the first word, and a transaction that finds no leader later gets it bare too.
-  if (error == kClusterDown) return Reject(client, &command, error);
-  Reject(client, &command, "EXECABORT Transaction discarded because of: " + std::string(error));
+  Reject(client, &command, ErrorOfExec(error));
+}
+
+std::string ErrorOfExec(std::string_view why) {
+  const bool keeps_code = why.starts_with("ONCE") || why == kInDoubt || why == kClusterDown;
+  return (keeps_code ? "" : "EXECABORT Transaction discarded because of: ") + std::string(why);
 }
 
 void NoteReserved(Client* client, uint64_t slot) {

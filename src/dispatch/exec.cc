@@ -139,10 +139,7 @@ void ReplyTransaction(Client* client, const TransactionRequest& transaction, Par
 
 // The transaction was refused as a whole: this attempt has executed nothing.
 void ReplyRefused(Client* client, std::string_view refusal) {
-  const bool has_code = refusal.starts_with("ONCE") || refusal == kInDoubt;
-  resp::Writer(client->replies.Begin(nullptr), client->protocol)
-      .Error(has_code ? std::string(refusal)
-                      : "EXECABORT Transaction discarded because of: " + std::string(refusal));
+  resp::Writer(client->replies.Begin(nullptr), client->protocol).Error(ErrorOfExec(refusal));
   FinishReply(client);
 }
 

@@ -45,6 +45,8 @@ void Reject(Client* client, const Command* command, std::string_view error);
 // The same for a request that may be EXEC: as in Redis, an EXEC that can't run ends its
 // transaction.
 void Refuse(Client* client, const Command& command, std::string_view error);
+// The reply to an EXEC that is refused as a whole.
+std::string ErrorOfExec(std::string_view why);
 // The partition, if the client's requests may run on it at once: it is led on this core, and no
 // earlier request has to run first. Null: they go through the router. `passes_script`: see
 // Partition::Admit.
