@@ -185,6 +185,7 @@ def full_follower_learns_of_users(changes: int) -> None:
         assert c.error("AUTH", "bob", changes - 2).startswith("WRONGPASS")
         equal(c("AUTH", "bob", changes - 1), "OK")
     disk.others(0)
+    wait_for("it catches up", lambda: raft(disk.server)["applied"] == raft(first)["applied"])
 
 
 @test
