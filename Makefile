@@ -70,11 +70,11 @@ OPTIMIZE := $(if $(filter release,$(MODE)),-O2 -fno-plt $(NO_REP),-O1)
 # In a batch g++ stops inlining before it has come to the smallest functions. To go on takes it a
 # sixth longer, so only the loops over elements and records get that.
 OPTIMIZE_DATA := $(if $(IS_GCC),--param=inline-unit-growth=200)
-OPTIMIZE_UNIT := $(if $(filter release,$(MODE)),-O0)
-# Folders in which requests spend next to no time get less optimization, which compiles quicker.
+# Folders in which requests spend next to no time get less optimization, which compiles quicker. With a
+# sanitizer they get none, which takes a third of the time.
 COLD_FOLDERS := admin backup cluster config offline tools
 INLINE_LITTLE := --param=max-inline-insns-single=10 -fno-inline-functions-called-once
-OPTIMIZE_COLD := $(if $(filter -O2,$(OPTIMIZE)),-O1 $(if $(IS_GCC),$(INLINE_LITTLE)))
+OPTIMIZE_COLD := $(if $(filter -O2,$(OPTIMIZE)),-O1 $(if $(IS_GCC),$(INLINE_LITTLE)),$(if $(SANITIZE_$(MODE)),-O0))
 # g++ collects its garbage from a heap of 128 MB on, which takes a sixth of its time.
 COLLECT_LATE := $(if $(IS_GCC),--param=ggc-min-heapsize=1000000)
 WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wnon-virtual-dtor -Werror
@@ -184,7 +184,7 @@ at_or_below = $(shell awk '/^\#/ { next } { for (i = 1; i <= NF; i++) if ($$i ==
 .PHONY: build all-tests
 build: $(if $(MAIN_SOURCE),$(BIN),$(LIBRARY))
 # Everything that the tests of this mode run.
-all-tests: build $(UNIT) $(RAFT) $(SIM) $(LINEAR) $(if $(IS_RELEASE),$(MODEL) $(O)/load) $(SHIM) $(REPLAYS) $(if $(filter asan,$(MODE)),$(FUZZERS:%=$(O)/fuzz-%))
+all-tests: build $(UNIT) $(RAFT) $(SIM) $(if $(IS_RELEASE),$(LINEAR) $(MODEL) $(O)/load) $(SHIM) $(REPLAYS) $(if $(filter asan,$(MODE)),$(FUZZERS:%=$(O)/fuzz-%))
 
 link = @echo "link $@"; $(COMPILER) $(LDFLAGS) -o $@ $(filter %.o %.a,$^) $(LIBS)
 
@@ -258,7 +258,7 @@ $(O)/batch/%.o: $(O)/batch/%.cc $(O)/flags.txt | $(O)/tools.txt
 	$(compile)
 $(O)/batch/src/data/%.o: private CXXFLAGS += $(OPTIMIZE_DATA)
 $(COLD_OBJECTS): private CXXFLAGS += $(OPTIMIZE_COLD)
-$(O)/batch/tests/unit/%.o: private CXXFLAGS := $(filter-out $(FORTIFY),$(CXXFLAGS)) $(OPTIMIZE_UNIT)
+$(O)/batch/tests/unit/%.o: private CXXFLAGS := $(filter-out $(FORTIFY),$(CXXFLAGS)) -O0
 
 # The classes of etcd's messages.
 MESSAGES := $(GENERATED)/etcd/etcd.pb.h
