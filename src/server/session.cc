@@ -488,7 +488,8 @@ bool Session::CheckOutputLimit(size_t more) {
     Close("output buffer limit reached");
     return false;
   }
-  if (limit.soft_bytes == 0 || bytes <= limit.soft_bytes) {
+  // The time doesn't run while CLIENT LIST shows an `omem` within the limit.
+  if (limit.soft_bytes == 0 || std::min(bytes, all_bytes) <= limit.soft_bytes) {
     soft_limit_since_ms_ = 0;
     return true;
   }

@@ -386,6 +386,18 @@ def the_soft_limit_gives_time():
 
 
 @test
+def the_soft_limit_counts_no_more_than_client_list_shows():
+    s = server(1)
+    with s.client() as publisher, s.client() as slow:
+        publisher("CONFIG", "SET", "client-output-buffer-limit", "pubsub 0 100000 0")
+        subscribed(slow, "c")
+        waiting = 0
+        while waiting < 99_500:
+            equal(publisher("PUBLISH", "c", b"x" * (10_000 if waiting < 80_000 else 50)), 1)
+            waiting = int(publisher("CLIENT", "LIST", "TYPE", "pubsub").split(b" omem=")[1].split()[0])
+
+
+@test
 def the_soft_limit_may_give_any_time():
     s = server(1)
     with s.client() as publisher, s.client() as slow:
