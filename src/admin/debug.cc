@@ -24,7 +24,7 @@ using engine::SessionContext;
 constexpr double kMaxSleepSeconds = 86400;
 
 constexpr std::string_view kHelp[] = {
-    "DEBUG takes one of these subcommands:",
+    "DEBUG <subcommand> is one of these:",
     "ERROR <string>",
     "    Fail with this text.",
     "LOG <message>",

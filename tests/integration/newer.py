@@ -372,6 +372,7 @@ def there_are_no_modules():
     with server.client() as client:
         equal(client("MODULE", "LIST"), [])
         assert "LIST" in client("MODULE", "HELP")
+        assert client("MODULE", "HELP")[0].startswith("MODULE <subcommand> "), "Redis's suite looks for these words"
         assert client.error("MODULE", "LOAD", "x").startswith("ERR unknown subcommand")
 
 

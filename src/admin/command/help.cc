@@ -12,7 +12,7 @@ void ContainerHelp(engine::SessionContext& ctx) {
   }
   const std::span<const std::string_view> lines = container->help;
   ctx.reply.Array(lines.size() + 3);
-  ctx.reply.Simple(ToUpper(container->name) + " takes one of these subcommands:");
+  ctx.reply.Simple(ToUpper(container->name) + " <subcommand> is one of these:");
   for (const std::string_view line : lines) ctx.reply.Simple(line);
   ctx.reply.Simple("HELP");
   ctx.reply.Simple("    Show this list.");
