@@ -105,7 +105,8 @@ class Runner:
         self.unsteady: list[str] = []
         self.digest: list[str] = []  # what failed, in few lines
         self.lock = threading.Lock()
-        self.building = threading.Lock()  # two makes must not work on the same files
+        self.is_building = False  # two makes must not work on the same files
+        self.build_ended = threading.Condition()
         self.stopped = False
         self.processes: set[subprocess.Popen] = set()
         self.began = time.monotonic()
@@ -207,11 +208,17 @@ class Runner:
 
     def build(self, step: Step, background: bool = False) -> bool:
         """Several groups may share a build, which runs once."""
-        if step.name not in self.outcomes:
-            with self.building:
-                if step.name not in self.outcomes:
-                    return self.run(step, background)
-        return self.outcomes[step.name].failed == 0
+        with self.build_ended:
+            self.build_ended.wait_for(lambda: step.name in self.outcomes or not self.is_building)
+            if step.name in self.outcomes:
+                return self.outcomes[step.name].failed == 0
+            self.is_building = True
+        try:
+            return self.run(step, background)
+        finally:
+            with self.build_ended:
+                self.is_building = False
+                self.build_ended.notify_all()
 
     def run_again(self, step: Step) -> None:
         first = LOGS / f"{step.name}.log"
