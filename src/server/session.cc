@@ -475,7 +475,7 @@ bool Session::CheckOutputLimit(size_t more) {
                                    : engine::ClientClass::kNormal;
   const engine::OutputLimit& limit = core->config().output_limits[static_cast<size_t>(kind)];
   const size_t all_bytes = output_bytes() + more;
-  // As Redis counts it: in the chunks that it allocates.
+  // As Redis counts it: in chunks. The soft limit's time also waits until `omem` is above it.
   constexpr size_t kChunk = 20 << 10;
   const size_t over = all_bytes - std::min<size_t>(all_bytes, engine::kFreeOutputBytes);
   const size_t bytes = (over + kChunk - 1) / kChunk * kChunk;
@@ -488,7 +488,6 @@ bool Session::CheckOutputLimit(size_t more) {
     Close("output buffer limit reached");
     return false;
   }
-  // The time doesn't run while CLIENT LIST shows an `omem` within the limit.
   if (limit.soft_bytes == 0 || std::min(bytes, all_bytes) <= limit.soft_bytes) {
     soft_limit_since_ms_ = 0;
     return true;
