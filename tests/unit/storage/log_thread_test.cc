@@ -123,7 +123,7 @@ struct LogRig {
   GatedFileSystem fs;
   Bell durable;
   Bell failures;
-  Status failure;
+  std::atomic<Code> failure{Code::kOk};
   Bell stand_ins;
   std::function<void()> stand_in = [] {};
   std::unique_ptr<LogThread> thread;
@@ -141,7 +141,7 @@ struct LogRig {
     options.max_pending_bytes = max_pending;
     options.quick_frame_ns = quick_frame_ns;
     options.on_failure = [this](const Status& status) {
-      failure = status;
+      failure = status.code();
       failures.Ring();
     };
     thread = std::make_unique<LogThread>("log", &fs, kTestWal, std::move(writer).value(), options);
@@ -278,7 +278,7 @@ TEST_CASE("P40 a failure is reported once, and nothing becomes durable after it"
     rig.Await(1);
     rig.fs.files.FailNth(call, 1, Fault::kIoError);
     rig.Submit(2);
-    rig.failures.Await([&] { return rig.failure.code() == Code::kIoError; });
+    rig.failures.Await([&] { return rig.failure == Code::kIoError; });
     for (uint64_t i = 3; i < 30; ++i) rig.Submit(i);  // does not block either
     rig.log->RemoveObsolete({{1, 3}});
     rig.thread->Stop();
