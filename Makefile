@@ -71,7 +71,7 @@ OPTIMIZE := $(if $(filter release,$(MODE)),-O2 -fno-plt $(NO_REP),-O1)
 # sixth longer, so only the loops over elements and records get that.
 OPTIMIZE_DATA := $(if $(IS_GCC),--param=inline-unit-growth=200)
 # Folders in which requests spend next to no time get less optimization, which compiles quicker. With a
-# sanitizer they get none, which takes a third of the time.
+# sanitizer they get none, which takes under half the time.
 COLD_FOLDERS := admin backup cluster config offline tools
 INLINE_LITTLE := --param=max-inline-insns-single=10 -fno-inline-functions-called-once
 OPTIMIZE_COLD := $(if $(filter -O2,$(OPTIMIZE)),-O1 $(if $(IS_GCC),$(INLINE_LITTLE)),$(if $(SANITIZE_$(MODE)),-O0))
