@@ -196,6 +196,7 @@ def probes_of_liveness_pass_without_room():
     server = etcd_server(requirepass="secret", login={"password": "secret"})
     port = server.options["etcd_port"]
     with server.client() as c:
+        c("SET", "k", "v")  # under a sanitizer an empty server counts no memory
         c("CONFIG", "SET", "maxmemory", 1)
     for path in ("/health", "/health?serializable=true", "/health?exclude=CORRUPT", "/health?exclude=NOSPACES"):
         equal(get(port, path)[0], 503, path)
