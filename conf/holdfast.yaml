@@ -274,6 +274,11 @@ client-announce: ""
 # there. (CONFIG SET)
 sentinel-master-name: mymaster
 
+# Whether clients for Redis Cluster are told of one master for all slots, even if several nodes
+# lead. Those that ask every master then get each key and each key event once, but their requests
+# take one more hop. (CONFIG SET, for the whole cluster)
+cluster-one-master: no
+
 # Cluster addresses (10.0.0.1:16379) of all nodes, separated by blanks or commas, the same on each
 # of them. They found a cluster when all of them have answered and none belongs to one. A node
 # without data joins the cluster of the others.

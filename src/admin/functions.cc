@@ -19,7 +19,10 @@
 #include "admin/services.h"
 #include "base/check.h"
 #include "base/glob.h"
+#include "base/hash.h"
 #include "base/numbers.h"
+#include "base/protocol.h"
+#include "cluster/cluster.h"
 #include "cluster/meta/meta_table.h"
 #include "dispatch/session_context.h"
 #include "engine/engine.h"
@@ -103,10 +106,26 @@ uint64_t DeleteOthers(ExecContext& ctx, const LibraryMap& kept) {
   return revision;
 }
 
-// The first half of the reply; the second one follows.
-void BeginChanged(ExecContext& ctx, uint64_t revision) {
-  ctx.reply.Array(2);
-  ctx.reply.Integer(static_cast<int64_t>(revision));
+// The name by which FunctionChanges knows a request.
+uint64_t HashOfRequest(engine::Args args) {
+  uint64_t hash = Hash64(ToLower(args[1]));
+  for (const std::string_view arg : args.subspan(2)) hash = Hash64(arg, hash);
+  return hash;
+}
+
+void WriteChange(const FunctionChanges::Change& change, resp::Writer& reply) {
+  reply.Array(2);
+  reply.Integer(static_cast<int64_t>(change.revision));
+  change.library.empty() ? reply.Ok() : reply.Bulk(change.library);
+}
+
+// Answers a change that was made. `library`: the reply of LOAD.
+void ReplyChanged(ExecContext& ctx, uint64_t revision, std::string library = {}) {
+  const engine::CoreState& core = *ctx.partition().host()->core();
+  FunctionChanges::Change change{HashOfRequest(ctx.args), revision, std::move(library),
+                                 core.clock().MonotonicMs()};
+  WriteChange(change, ctx.reply);
+  ServicesOf(core).function_changes.Note(std::move(change));
 }
 
 // Whether a library that isn't one of `added` has the function. Names are compared without their
@@ -225,22 +244,19 @@ void ApplyFunctionLoad(ExecContext& ctx) {
   const LibraryMap added = {{name, std::move(library)}};
   wrong = CheckFunctions(ctx, added);
   if (!wrong.empty()) return ctx.Error("ERR " + wrong);
-  BeginChanged(ctx, PutLibrary(ctx, added.begin()->second));
-  ctx.reply.Bulk(name);
+  ReplyChanged(ctx, PutLibrary(ctx, added.begin()->second), name);
 }
 
 // FUNCTION DELETE name
 void ApplyFunctionDelete(ExecContext& ctx) {
   if (!HasLibrary(ctx, ctx.args[2])) return ctx.Error("ERR Library not found");
-  BeginChanged(ctx, DeleteLibrary(ctx, ctx.args[2]));
-  ctx.reply.Ok();
+  ReplyChanged(ctx, DeleteLibrary(ctx, ctx.args[2]));
 }
 
 // FUNCTION FLUSH [ASYNC | SYNC]
 void ApplyFunctionFlush(ExecContext& ctx) {
   ctx.DependsOnAll();
-  BeginChanged(ctx, DeleteOthers(ctx, {}));
-  ctx.reply.Ok();
+  ReplyChanged(ctx, DeleteOthers(ctx, {}));
 }
 
 // FUNCTION RESTORE payload [FLUSH | APPEND | REPLACE]
@@ -254,8 +270,22 @@ void ApplyFunctionRestore(ExecContext& ctx) {
   if (!wrong.empty()) return ctx.Error("ERR " + wrong);
   uint64_t revision = policy == Policy::kFlush ? DeleteOthers(ctx, added) : 0;
   for (const auto& [name, library] : added) revision = PutLibrary(ctx, library);
-  BeginChanged(ctx, revision);
-  ctx.reply.Ok();
+  ReplyChanged(ctx, revision);
+}
+
+// FUNCTION CLAIM request node
+void FunctionClaim(ExecContext& ctx) {
+  uint64_t request;
+  raft::NodeId node;
+  if (!ParseUint64(ctx.args[2], &request) || !ParseUint64(ctx.args[3], &node)) {
+    return ctx.Error(engine::kSyntaxError);
+  }
+  ctx.DependsOnAll();
+  const engine::CoreState& core = *ctx.partition().host()->core();
+  const FunctionChanges::Change* change =
+      ServicesOf(core).function_changes.Claim(request, node, core.clock().MonotonicMs());
+  if (change == nullptr) return ctx.Error("ERR no such change is left to claim");
+  WriteChange(*change, ctx.reply);
 }
 
 // FUNCTION LIST [LIBRARYNAME pattern] [WITHCODE]
@@ -337,23 +367,51 @@ bool CheckChange(SessionContext& ctx) {
   return true;
 }
 
+void FinishChange(Deferred* deferred, const resp::Reply& reply) {
+  deferred->Finish([&reply](resp::Writer& writer) {
+    if (reply.is_error()) {
+      writer.Error(reply.string);
+    } else if (reply.type == resp::ReplyType::kBulk) {
+      writer.Bulk(reply.string);
+    } else {
+      writer.Ok();
+    }
+  });
+}
+
+// Whether the error is the one that a change gets when it has been made already.
+bool IsErrorOfRepeat(const resp::Reply& reply) {
+  return reply.string.starts_with("ERR Library ") &&
+         (reply.string.ends_with(" already exists") || reply.string.ends_with(" not found"));
+}
+
+// Claims the change for this node, also if this node has made it, and answers the client. `reply`:
+// what the request itself has got.
+void ClaimChange(const std::shared_ptr<Deferred>& deferred, const resp::Reply& reply) {
+  engine::Core& core = deferred->home();
+  const engine::CommandTable& table = core.engine().commands();
+  ServicesOf(core).scripting->Change(
+      core, *table.FindSubcommand(*table.Find("function"), "claim"),
+      {"function", "claim", std::to_string(HashOfRequest(deferred->args().args())),
+       std::to_string(core.engine().identity().node_id)},
+      [deferred, reply](const resp::Reply& claimed) {
+        FinishChange(deferred.get(), reply.is_error() && !claimed.is_error() ? claimed : reply);
+      });
+}
+
 // FUNCTION LOAD, DELETE, FLUSH and RESTORE.
 void FunctionChange(SessionContext& ctx) {
   if (!CheckChange(ctx)) return;
+  const cluster::Cluster* const cluster = ServicesOf(ctx.core).cluster;
+  const bool asks_all_masters = cluster != nullptr && cluster->RoutesBySlots(ctx.client) &&
+                                ctx.core.AllRead(kProtocolWithSlotPrograms);
   const std::vector<std::string> args(ctx.args.begin(), ctx.args.end());
-  std::shared_ptr<Deferred> deferred = Deferred::Make(ctx);
-  ServicesOf(ctx.core).scripting->Change(ctx.core, ctx.command, args,
-                                         [deferred](const resp::Reply& reply) {
-                                           deferred->Finish([&reply](resp::Writer& writer) {
-                                             if (reply.is_error()) {
-                                               writer.Error(reply.string);
-                                             } else if (reply.type == resp::ReplyType::kBulk) {
-                                               writer.Bulk(reply.string);
-                                             } else {
-                                               writer.Ok();
-                                             }
-                                           });
-                                         });
+  ServicesOf(ctx.core).scripting->Change(
+      ctx.core, ctx.command, args,
+      [deferred = Deferred::Make(ctx), asks_all_masters](const resp::Reply& reply) {
+        const bool claims = asks_all_masters && (!reply.is_error() || IsErrorOfRepeat(reply));
+        claims ? ClaimChange(deferred, reply) : FinishChange(deferred.get(), reply);
+      });
 }
 
 using Running = std::optional<engine::LongRuns::Script>;
@@ -466,6 +524,10 @@ constexpr Row kFunctionRows[] = {
         "Installs the libraries that FUNCTION DUMP has encoded", "O(N) for N bytes of code")
         .OnMeta(ApplyFunctionRestore)
         .Tips(kChangeTips),
+    Row("function|claim", FunctionClaim, 4, kAdmin | kNoscript | kNoMulti | kInternal, "0.4.0",
+        "request node", "Takes a recent change of libraries as a node's own; nodes send this",
+        "O(N) for N recent changes")
+        .RunsOn(Route::kMeta),
     Row("function|list", FunctionList, -2, kNoscript | kNoMulti, "7.0.0",
         "[LIBRARYNAME library-name-pattern] [WITHCODE]",
         "Describes the libraries and their functions", "O(N) for N functions")

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "admin/function_changes.h"
 #include "admin/info/load_history.h"
 #include "base/status.h"
 #include "config/config.h"
@@ -85,6 +86,7 @@ class Services final : public engine::EngineHost {
   backup::Backups* backups = nullptr;
   backup::LogArchive* log_archive = nullptr;
   SaveState save;
+  FunctionChanges function_changes;
   LoadHistory load_history;  // filled by admin/history.h
 
   // ---- engine::EngineHost

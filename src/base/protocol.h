@@ -67,5 +67,7 @@ inline constexpr uint16_t kProtocolWithFollowerQuestions = 6;
 inline constexpr uint16_t kProtocolWithSteadyTerm = 6;
 // Leaders take HISTORY ABANDON.
 inline constexpr uint16_t kProtocolWithAbandon = 6;
+// Nodes tell each other which programs ask for slots, and the meta leader takes FUNCTION CLAIM.
+inline constexpr uint16_t kProtocolWithSlotPrograms = 6;
 
 }  // namespace holdfast

@@ -18,6 +18,8 @@ constexpr uint64_t kSeekAfterMs = 1000;
 constexpr size_t kMaxLearned = 64;
 // An entry travels whole, with what others have written beside the largest transaction.
 constexpr size_t kMaxFrameBytes = engine::kMostRequestChanges + (size_t{64} << 20);
+// A peer with more bytes than this still to read isn't told of programs.
+constexpr size_t kMostPendingForPrograms = size_t{16} << 20;
 // Hello::data_format.
 constexpr uint32_t kDataFormat = 1;
 
@@ -293,11 +295,14 @@ void Cluster::SeekPeers(Side* side) {
   if (missing ? side->missing_ms % kSeekAfterMs == 0 : sought) UpdatePeers(side);
 }
 
+std::string Cluster::RemovalOf(raft::NodeId node) {
+  return "node " + FormatId(node) + " was removed from this cluster";
+}
+
 Status Cluster::Authorize(const Side& side, const transport::Hello& peer) const {
   const NodeRecord* record = side.view->Find(peer.node_id);
   if (record != nullptr && record->state == NodeState::kRemoved) {
-    return Status::Unsupported("node " + FormatId(peer.node_id) +
-                               " was removed from this cluster; an id is used only once");
+    return Status::Unsupported(RemovalOf(peer.node_id) + "; an id is used only once");
   }
   if (peer.protocol_max < side.view->version) return transport::TooOld(peer, side.view->version);
   const transport::PeerLink* present = side.core->transport()->Link(peer.node_id);
@@ -363,6 +368,9 @@ void Cluster::OnItem(Side* side, transport::PeerLink& link, transport::ItemKind 
   if (kind == kAskCommitStatuses || kind == kCommitStatuses)
     status = side->remote_groups.OnCommitStatuses(link, kind, bytes);
   if (kind == kNodeHeartbeat) status = OnLiveness(side, link.peer(), bytes);
+  if (kind == kSlotProgram) {
+    slot_programs_.Learn(std::string(bytes), side->core->clock().MonotonicMs(), 0);
+  }
   if (kind == kSettings && side->core->number() == 0) settings_->OnItem(link, bytes);
   if (!status.ok()) link.Close(status);
 }
@@ -384,6 +392,23 @@ Status Cluster::OnLiveness(Side* side, const transport::Hello& peer, std::string
     });
   }
   return Status::Ok();
+}
+
+void Cluster::NoteRoutesBySlots(const engine::Client& client) {
+  const std::string program = ClusterPrograms::ProgramOf(client);
+  slot_programs_.Note(client);
+  // By core 0, which has a link to each node.
+  client.core->Post(0, [core = sides_[0]->core, program] {
+    if (!core->AllRead(kProtocolWithSlotPrograms)) return;
+    core->transport()->Broadcast(transport::ItemKind::kSlotProgram, kMostPendingForPrograms,
+                                 program, {});
+  });
+}
+
+bool Cluster::RoutesBySlots(const engine::Client& client) const {
+  const int64_t now_ms = client.core->clock().MonotonicMs();
+  return client.asked_slots ||
+         slot_programs_.Has(ClusterPrograms::ProgramOf(client), now_ms, now_ms - client.created_ms);
 }
 
 void Cluster::TellSubscribers(const engine::Core& core, const Asker& asker,

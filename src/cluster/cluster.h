@@ -23,6 +23,7 @@
 #include "cluster/placement/rebalancer.h"
 #include "cluster/placement/remote_groups.h"
 #include "cluster/sentinel.h"
+#include "cluster/shard_channels.h"
 #include "cluster/subscribers.h"
 #include "dispatch/internal_client.h"
 #include "engine/engine.h"
@@ -69,8 +70,12 @@ class Cluster final : private MetaTable {
   // See EngineHost.
   void OnReshaped(engine::Core& core);
   Rebalancer& rebalancer() { return rebalancer_; }
-  // The client has asked where the slots are.
-  void NoteProgram(const engine::Client& client) { programs_.Note(client); }
+  // Notes that the client's program asks every node, and adds the answers up (subscribers.h).
+  void NoteAddsUp(const engine::Client& client) { programs_.Note(client); }
+  // Notes, at all nodes, that the client's program has asked for the slots.
+  void NoteRoutesBySlots(const engine::Client& client);
+  // Whether it has. That is a guess, as programs may share a name: no answer is shortened by it.
+  bool RoutesBySlots(const engine::Client& client) const;
   // Options that all nodes share. Core 0.
   Settings& settings() { return *settings_; }
   // Where other nodes and clients reach this one.
@@ -118,7 +123,9 @@ class Cluster final : private MetaTable {
     int64_t apart_at_ms = 0;
     uint64_t durable = 0;       // the last ticket that the log's disk had,
     int64_t durable_at_ms = 0;  // and when it had nothing to do, or a new one
+    size_t redirects = 0;       // sent since this node was removed
     SwitchTeller switches;
+    ShardChannels shard_channels;
     SubscriberQueries subscriber_queries;
     RemoteGroups remote_groups;
     net::Timer timer;
@@ -174,6 +181,12 @@ class Cluster final : private MetaTable {
   // Core 0: ends the process when this node's data directory is a copy, and its node runs
   // elsewhere.
   void LookForOriginal(Side* side);
+  // Core 0: has all cores send their clients away once this node is known to be removed.
+  void LookForRemoval(Side* side);
+  // See Core::redirect_after_removal.
+  std::string RedirectOf(const engine::Client& client) const;
+  // The start of the refusal by which a removed node learns of that.
+  static std::string RemovalOf(raft::NodeId node);
   // The highest version that all nodes of the cluster can read; 0 when one can't be asked now.
   uint16_t CommonVersion(const Side& side) const;
   // It has what it needs, and clients lose nothing that it could have kept.
@@ -187,7 +200,8 @@ class Cluster final : private MetaTable {
   std::vector<std::string> seeds_;           // where nodes of the cluster may be
   ViewBuilder builder_;                      // core 0
   raft::NodeId forerunner_ = raft::kNoNode;  // that was named last; core 0
-  ClusterPrograms programs_;
+  ClusterPrograms programs_;                 // that add nodes up
+  ClusterPrograms slot_programs_;            // that route by slots
   Rebalancer rebalancer_;
   std::vector<std::unique_ptr<Side>> sides_;
   std::unique_ptr<transport::PeerListener> listener_;  // core 0

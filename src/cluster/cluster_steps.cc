@@ -7,6 +7,8 @@
 #include "base/log.h"
 #include "cluster/cluster.h"
 #include "cluster/members/join.h"
+#include "cluster/topology.h"
+#include "dispatch/removed_node.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -62,6 +64,7 @@ void Cluster::Tick(Side* side) {
   rebalancer_.Tick(*side->core, disk_hangs);
   if (!seeds_.empty()) SeekPeers(side);
   side->switches.Tick(*side->core, *side->view);
+  side->shard_channels.Tick(*side->core);
   side->subscriber_queries.Tick();
   for (const auto& partition : side->core->partitions()) {
     if (partition->is_sealed_for_good() || !engine_->map().Serves(partition->id())) continue;
@@ -79,6 +82,7 @@ void Cluster::Tick(Side* side) {
   }
   if (side->core->number() != 0) return;
   LookForOriginal(side);
+  LookForRemoval(side);
   KeepRecords(side);
 }
 
@@ -285,6 +289,34 @@ void Cluster::LookForOriginal(Side* side) {
   if (!marked.ok()) LogWarning("{}", marked.message());
   Fatal("this data directory was copied: " + copied +
         ". Delete this one, and let the node join with an empty directory");
+}
+
+// The meta group removes a node before it records that, so only its peers' refusals tell it.
+void Cluster::LookForRemoval(Side* side) {
+  if (side->core->redirect_after_removal) return;
+  if (!side->core->transport()->IsRefusedWith(RemovalOf(node_))) return;
+  LogWarning("this node was removed from the cluster, and sends its clients away: stop it");
+  const auto send_away = [this](engine::Core& core) {
+    core.redirect_after_removal = [this](const engine::Client& one) { return RedirectOf(one); };
+    engine::CloseListeners(core);
+  };
+  send_away(*side->core);
+  for (uint32_t i = 1; i < engine_->cores(); ++i) {
+    side->core->Post(i, [send_away, core = sides_[i]->core] { send_away(*core); });
+  }
+}
+
+// This node's view is stale, and any of its members may be gone by now. So they take turns.
+std::string Cluster::RedirectOf(const engine::Client& client) const {
+  if (!RoutesBySlots(client)) return {};
+  Side& side = *sides_[client.core->number()];
+  std::vector<ToldNode> members = TellNodes(this, client);
+  std::erase_if(members, [](const ToldNode& node) {
+    return node.myself || node.state != NodeState::kMember || node.host.empty();
+  });
+  if (members.empty()) return {};
+  const ToldNode& member = members[side.redirects++ % members.size()];
+  return member.host + ':' + std::to_string(member.port);
 }
 
 NodeRecord Cluster::OwnRecord(const Side& side) const {

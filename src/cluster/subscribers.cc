@@ -16,6 +16,7 @@ constexpr uint8_t kSubscribersVersion = 1;
 constexpr uint8_t kHasPattern = 1;
 constexpr uint8_t kOfClients = 2;
 constexpr uint8_t kAddsUp = 1;
+constexpr size_t kMaxLibraryBytes = 128;  // of a program's name
 constexpr int64_t kDayMs = 86'400'000;
 
 Status Malformed() { return Status::Corruption("a question about subscribers, or its answer"); }
@@ -80,7 +81,7 @@ std::string ClusterPrograms::ProgramOf(const engine::Client& client) {
   if (client.user != nullptr) program += client.user->name();
   program += '\n';
   // Some add a note in brackets, by which they tell their own connections apart.
-  return program + client.lib_name.substr(0, client.lib_name.find('('));
+  return program + client.lib_name.substr(0, std::min(client.lib_name.find('('), kMaxLibraryBytes));
 }
 
 void ClusterPrograms::Note(const engine::Client& client) {

@@ -1,5 +1,7 @@
 #include "cluster/topology.h"
 
+#include <algorithm>
+
 #include "base/hash.h"
 #include "cluster/cluster.h"
 #include "net/address.h"
@@ -100,8 +102,10 @@ raft::NodeId ServerOf(engine::Core& core, uint32_t partition) {
 }
 
 std::vector<ServedRange> ServedRanges(engine::Core& core) {
+  const engine::SlotMap& map = core.engine().map();
+  if (core.config().cluster_one_master) return {{SlotRange(), ServerOf(core, map.first().id)}};
   std::vector<ServedRange> ranges;
-  for (const engine::SlotMap::Row& row : core.engine().map().partitions()) {
+  for (const engine::SlotMap::Row& row : map.partitions()) {
     const SlotRange slots = row.slots;
     const raft::NodeId server = ServerOf(core, row.id);
     if (!ranges.empty() && ranges.back().server == server) {
@@ -111,6 +115,24 @@ std::vector<ServedRange> ServedRanges(engine::Core& core) {
     }
   }
   return ranges;
+}
+
+std::vector<Shard> ShardsOf(engine::Core& core, const std::vector<ToldNode>& nodes) {
+  std::vector<Shard> shards;
+  const auto shard_of = [&shards](const ToldNode& node) {
+    return std::ranges::find(shards, &node, &Shard::master);
+  };
+  for (const ServedRange& range : ServedRanges(core)) {
+    const auto server = std::ranges::find(nodes, range.server, &ToldNode::id);
+    if (server == nodes.end()) continue;
+    if (shard_of(*server) == shards.end()) shards.push_back({&*server, {}, {}});
+    shard_of(*server)->slots.push_back(range.slots);
+  }
+  if (shards.empty()) return shards;
+  for (const ToldNode& node : nodes) {
+    if (shard_of(node) == shards.end()) shards.front().replicas.push_back(&node);
+  }
+  return shards;
 }
 
 }  // namespace holdfast::cluster

@@ -5,6 +5,9 @@
 // Any node takes any command, so a client may go by what it was told for as long as it likes. What
 // it is told still is where a request takes no further hop, if that node can be reached.
 //
+// Clients for Redis Cluster give each node one role, and send some commands to every master. So all
+// commands show the same shards (ShardsOf), and a node is in exactly one of them.
+//
 // Loop thread of the core that is asked.
 #pragma once
 
@@ -48,11 +51,23 @@ std::vector<ToldNode> TellNodes(const Cluster* cluster, const engine::Client& cl
 // there is none that it can reach: it holds requests until there is.
 raft::NodeId ServerOf(engine::Core& core, uint32_t partition);
 
-// The slots that clients are sent to one node for, in order; all slots together.
+// The slots that clients for Redis Cluster are sent to one node for, in order; all slots together.
 struct ServedRange {
   SlotRange slots;
   raft::NodeId server = raft::kNoNode;
+  bool operator==(const ServedRange&) const = default;
 };
 std::vector<ServedRange> ServedRanges(engine::Core& core);
+
+// A master with its slots and replicas. The pointers go into the `nodes` of ShardsOf.
+struct Shard {
+  const ToldNode* master = nullptr;
+  std::vector<SlotRange> slots;  // in order
+  std::vector<const ToldNode*> replicas;
+};
+// One shard for each node that serves slots, in the order of their first slots. All other nodes are
+// replicas in the first shard. Slots are left out while their server isn't among `nodes`, which is
+// so for a moment at a node that joins. `nodes`: from TellNodes.
+std::vector<Shard> ShardsOf(engine::Core& core, const std::vector<ToldNode>& nodes);
 
 }  // namespace holdfast::cluster

@@ -160,6 +160,7 @@ struct Config {
   std::string cluster_announce;  // where other nodes reach this one; empty: bind and cluster-port
   std::string client_announce;   // where clients reach this one; empty: bind and port
   std::string sentinel_master_name;
+  bool cluster_one_master = false;
   std::vector<std::string> cluster_nodes;  // cluster addresses of all nodes
   bool bootstrap = false;
   int64_t bootstrap_wait_ms = 0;

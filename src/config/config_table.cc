@@ -356,6 +356,12 @@ constexpr Option kOptions[] = {
      .meaning = "The name under which SENTINEL knows the leader. Clients with a Sentinel "
                 "configuration have it there.",
      .flags = kRuntime, .field = SpecialField{SetSentinelMasterName, GetSentinelMasterName}},
+    {.section = kCluster, .name = "cluster-one-master", .type = OptionType::kBool,
+     .default_value = "no",
+     .meaning = "Whether clients for Redis Cluster are told of one master for all slots, even if "
+                "several nodes lead. Those that ask every master then get each key and each key "
+                "event once, but their requests take one more hop.",
+     .flags = kRuntime | kShared, .field = &Config::cluster_one_master},
     {.section = kCluster, .name = "cluster-nodes", .type = OptionType::kSpecial,
      .default_value = "",
      .meaning = "Cluster addresses (10.0.0.1:16379) of all nodes, separated by blanks or commas, the "

@@ -11,6 +11,7 @@
 #include "dispatch/gather.h"
 #include "dispatch/multi_partition.h"
 #include "dispatch/old_users.h"
+#include "dispatch/removed_node.h"
 #include "dispatch/session_context.h"
 #include "engine/client/client_request.h"
 #include "engine/engine.h"
@@ -377,6 +378,7 @@ Dispatched DispatchTo(Client* client, const Command& row, Args args) {
                "this context");
     return done();
   }
+  if (core->redirect_after_removal && SendAway(client, *command, args)) return done();
   const bool queued = client->in_multi && !RunsInsideMulti(*command);
   if (const std::string_view busy = WhyBusy(*client, *command, where, queued); !busy.empty()) {
     Refuse(client, *command, busy);

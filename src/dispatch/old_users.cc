@@ -23,11 +23,6 @@ bool SetsOptionOfCluster(Args args) {
   return false;
 }
 
-bool AsksLeaders(const Command& command, Args args) {
-  if (command.parent == "config" && command.name == "set") return SetsOptionOfCluster(args);
-  return command.has(kWrite) || command.has(kAsksLeaders);
-}
-
 // Where partitions are placed, a node may lead some while the meta group has no majority. They go
 // on serving, as they would have without the restart.
 bool ServesWithoutMeta(const Core& core, const std::vector<uint32_t>& partitions) {
@@ -60,6 +55,11 @@ bool WouldLeaveNode(const Core& core, const Command& command, Args args) {
 }
 
 }  // namespace
+
+bool AsksLeaders(const Command& command, Args args) {
+  if (command.parent == "config" && command.name == "set") return SetsOptionOfCluster(args);
+  return command.has(kWrite) || command.has(kAsksLeaders);
+}
 
 bool NeedsPresentUsers(const Client& client, const Command& command, Args args) {
   if (client.user == nullptr) return false;  // the node's own calls

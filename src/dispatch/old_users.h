@@ -8,6 +8,9 @@ namespace holdfast::engine {
 
 class Client;
 
+// Whether a session command needs a leader. REQUIRES: the arity fits.
+bool AsksLeaders(const Command& command, Args args);
+
 // Whether the request would reach a leader, and has to wait. REQUIRES: the arity fits.
 bool NeedsPresentUsers(const Client& client, const Command& command, Args args);
 

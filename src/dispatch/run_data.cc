@@ -311,14 +311,14 @@ namespace {
 // Runs a command on the meta partition, or on the one that its arguments name.
 void RunOnNamedPartition(Client* client, const Command& command, Args args) {
   const Engine& engine = client->core->engine();
-  if (!engine.in_cluster() && command.parent == "cluster") {
+  const bool is_own = client->user == nullptr;  // the node itself asks, and names groups
+  // WAIT asks for the end of the log even without a cluster, for replicas that are a Redis.
+  if (!engine.in_cluster() && command.parent == "cluster" && !(is_own && command.name == "wait")) {
     Reject(client, &command, kNoCluster);
     return;
   }
   const SlotMap& map = engine.map();
   if (command.route == Route::kMeta) return RunOn(client, command, args, map.meta().id);
-  // The node itself names groups.
-  const bool is_own = client->user == nullptr;
   uint64_t number;
   const SlotMap::Row* row = nullptr;
   if (ParseUint64(args[2], &number)) row = is_own ? map.Find(number) : map.FindNumber(number);

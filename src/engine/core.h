@@ -226,6 +226,9 @@ class Core final : private CoreLoop,
     std::function<void(Partition&)> on_standing;
   };
   PeerEvents peer_events;
+  // Set once this node knows that it was removed from the cluster (dispatch/removed_node.h).
+  // Returns the "host:port" of a member if the client follows MOVED, otherwise an empty string.
+  std::function<std::string(const Client&)> redirect_after_removal;
   void SetConfig(const Config& config);
   // A stand-in for another node's client, until its multi-partition request is over.
   struct PeerClient {

@@ -172,6 +172,7 @@ std::string ReplicaFeeds::Start(engine::Client* client) {
   if (client->replica->takes_mark) feed->mark = RandomMark();
   feed->sent_ms = core_->clock().MonotonicMs();
   feeds_.push_back(feed);
+  has_replicas_ = true;
   if (thread_ == nullptr) thread_ = std::make_unique<storage::IoThread>("hf-replica");
   if (!timer_.active()) timer_.Start(kCheckMs, kCheckMs, [this] { Tick(); });
   LogNotice("replica {}: gets a snapshot", client->address);
@@ -432,14 +433,30 @@ bool ReplicaFeeds::HasAll(std::string_view history) {
       feeds_, history, [](const FeedPtr& feed) { return std::string_view(feed->history); });
   if (found == feeds_.end()) return false;
   Feed* const feed = found->get();
-  if (feed->log.bytes() > 0) return false;
+  return feed->log.bytes() == 0 && feed->held >= AskToAcknowledge(feed);
+}
+
+int64_t ReplicaFeeds::CountHolding(Marks* marks) {
+  int64_t holding = 0;
+  for (const FeedPtr& feed : std::vector<FeedPtr>(feeds_)) {
+    if (feed->phase != Phase::kStream || ClientOf(*feed) == nullptr) continue;
+    if (!marks->contains(feed->history)) {
+      if (feed->log.bytes() > 0) continue;  // a part of a transaction waits for the others
+      marks->emplace(feed->history, AskToAcknowledge(feed.get()));
+    }
+    holding += feed->held >= marks->at(feed->history) ? 1 : 0;
+  }
+  return holding;
+}
+
+uint64_t ReplicaFeeds::AskToAcknowledge(Feed* feed) {
   // It answers with what it had before the question.
   constexpr std::string_view kQuestion = "*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n";
   if (!feed->asked.has_value() || *feed->asked + kQuestion.size() != feed->offset) {
     feed->asked = feed->offset;
     Stream(feed, kQuestion);
   }
-  return feed->held >= *feed->asked;
+  return *feed->asked;
 }
 
 void ReplicaFeeds::OnReplaced() {
@@ -469,6 +486,7 @@ void ReplicaFeeds::Drop(const FeedPtr& feed, std::string_view why) {
     CHECK(thread_->TryPost([source = feed->source] { source->writer.reset(); }));
   }
   if (feeds_.empty()) {
+    has_replicas_ = false;
     Listen(false, [] {});
     timer_.Stop();
   }

@@ -20,6 +20,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -70,6 +71,13 @@ class ReplicaFeeds {
   // Whether the replica has acknowledged all that was committed here so far. Asks it, once for
   // each change.
   bool HasAll(std::string_view history);
+  // Where the streams were at one moment, by Replica::history.
+  using Marks = std::map<std::string, uint64_t>;
+  // The number of replicas that have acknowledged their mark. One without a mark gets it now, for
+  // all that was committed here so far, and is asked.
+  int64_t CountHolding(Marks* marks);
+  // Whether a replica is fed. Any thread.
+  bool has_replicas() const { return has_replicas_.load(std::memory_order_relaxed); }
   // FAILOVER.
   GiveBack& give_back() { return *give_back_; }
 
@@ -142,6 +150,9 @@ class ReplicaFeeds {
   void DropAll(std::string_view why);
   // Puts what is in the log into the stream.
   void Pass(const FeedPtr& feed);
+  // Asks the replica to acknowledge the stream so far, unless it has been asked, and returns the
+  // offset that it will answer.
+  uint64_t AskToAcknowledge(Feed* feed);
   // Adds to the stream.
   void Stream(Feed* feed, std::string_view requests);
   void Send(Feed* feed, std::string_view bytes);
@@ -156,6 +167,7 @@ class ReplicaFeeds {
   std::atomic<size_t> on_the_way_{0};       // bytes of entries that other cores have told
   std::unique_ptr<engine::InternalClient> self_;
   std::vector<FeedPtr> feeds_;
+  std::atomic<bool> has_replicas_{false};  // !feeds_.empty()
   std::unique_ptr<GiveBack> give_back_;
   net::Timer timer_;
   bool stopped_ = false;

@@ -41,8 +41,9 @@ enum class ItemKind : uint8_t {
   kAskCommitStatuses = 18,  // what a partition has committed (cluster/placement/remote_groups.h)
   kCommitStatuses = 19,     // the answer
   kBackup = 20,  // a partition's records for a backup, and the question (backup/remote_views.h)
+  kSlotProgram = 21,  // the name of a program that has asked for slots (Cluster::NoteRoutesBySlots)
 };
-inline constexpr uint8_t kMaxItemKind = 20;
+inline constexpr uint8_t kMaxItemKind = 21;
 
 // "HFF1": also the version of the format.
 inline constexpr uint32_t kFrameMagic = 0x31464648;

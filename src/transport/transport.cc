@@ -143,6 +143,12 @@ bool Transport::IsRefusedAt(const std::string& address) const {
   });
 }
 
+bool Transport::IsRefusedWith(std::string_view words) const {
+  return std::any_of(dials_.begin(), dials_.end(), [words](const auto& dial) {
+    return dial->refused && dial->last_error.find(words) != std::string::npos;
+  });
+}
+
 bool Transport::IsAtHand(raft::NodeId node) const {
   return node == credentials_.self.node_id || Link(node) != nullptr;
 }

@@ -134,6 +134,8 @@ class Transport {
   const std::string& copied() const { return copied_; }
   // Whether a node answers at the address of a peer, and refuses the link: it may be another one.
   bool IsRefusedAt(const std::string& address) const;
+  // Whether a peer has refused the last attempt to link, with a reason that contains `words`.
+  bool IsRefusedWith(std::string_view words) const;
   // The statistics of every peer, and of every other node that has a link here; by id.
   std::vector<PeerStats> Stats() const;
   // All links that are up.

@@ -113,13 +113,11 @@ def every_node_tells_the_same_of_slots_and_leaders():
         equal([one[:2] for one in found], [[0, 4095], [4096, 8191], [8192, 12287], [12288, 16383]])
         equal([one[2][2] for one in found], [*ids, next(iter(ids))])
         for one in found:
-            equal({node[2]: node[1] for node in one[2:]}, ids, "leader and followers")
+            equal([node[1] for node in one[2:]], [ids[one[2][2]]], "a master is no replica of another")
         with each.client(resp=3) as c:
             shards = {tuple(shard[b"slots"]): shard[b"nodes"] for shard in c("CLUSTER", "SHARDS")}
             equal(set(shards), {(0, 4095, 12288, 16383), (4096, 8191), (8192, 12287)})
-            for members in shards.values():
-                equal(sorted(node[b"role"] for node in members), [b"master", b"replica", b"replica"])
-                equal({node[b"id"] for node in members}, set(ids))
+            equal([[(node[b"id"], node[b"role"]) for node in members] for members in shards.values()], [[(one, b"master")] for one in ids])
             links = c("CLUSTER", "LINKS")
             equal({link[b"node"] for link in links}, set(ids) - {c("CLUSTER", "MYID")})
             equal({link[b"direction"] for link in links}, {b"to", b"from"})

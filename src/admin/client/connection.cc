@@ -176,6 +176,7 @@ void Reset(SessionContext& ctx) {
   client.no_touch = false;
   client.readonly = false;
   client.asked_masters = false;
+  client.asked_slots = false;
   client.reply_mode = engine::ReplyMode::kOn;
   client.field_sets.reset();
   client.history.reset();

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "access/acl_rules.h"
-#include "admin/client/library_habits.h"
 #include "admin/cluster/cluster_users.h"
+#include "admin/cluster/node_errors.h"
 #include "admin/rows.h"
 #include "admin/services.h"
 #include "base/check.h"
@@ -33,8 +33,6 @@ using engine::Expiry;
 using engine::Key;
 using engine::SessionContext;
 
-constexpr std::string_view kBadId = "ERR Invalid node id: 16 hexadecimal digits are expected";
-constexpr std::string_view kUnknownNode = "ERR Unknown node ";
 constexpr std::string_view kBadPartition = "ERR Invalid partition number";
 
 [[nodiscard]] bool ParseNode(ExecContext& ctx, size_t i, raft::NodeId* id) {
@@ -73,26 +71,6 @@ void PutNode(ExecContext& ctx, Key* key, const NodeRecord& record) {
 // "10.0.0.1:16379 " would break the record's form.
 bool IsPlain(std::string_view address) {
   return address.find_first_of(" \r\n\t") == std::string_view::npos && address.size() <= 256;
-}
-
-// One line of CLUSTER NODES, as Redis writes it. `leader`: who leads the first partition. A node
-// that leads no partition of the keyspace is shown as its replica.
-std::string NodeLine(const ToldNode& node, raft::NodeId leader) {
-  const bool master = !node.led.empty() || leader == raft::kNoNode;
-  std::string line = FormatId(node.id) + ' ' + node.host + ':' + std::to_string(node.port) + '@' +
-                     node.cluster_port + ' ';
-  if (node.myself) line += "myself,";
-  line += master ? "master" : "slave";
-  if (!node.connected) line += ",fail?";
-  if (node.state == NodeState::kJoining) line += ",handshake";
-  if (node.state == NodeState::kLeaving) line += ",noaddr";
-  line += ' ' + (master ? "-" : FormatId(leader)) + " 0 0 0 ";
-  line += node.connected ? "connected" : "disconnected";
-  for (const SlotRange& range : node.led) {
-    line += ' ' + std::to_string(range.first);
-    if (range.last != range.first) line += '-' + std::to_string(range.last);
-  }
-  return line;
 }
 
 // ---- On the meta partition
@@ -366,32 +344,6 @@ void ClusterMyid(SessionContext& ctx) {
 
 void ClusterKeyslot(SessionContext& ctx) { ctx.reply.Integer(KeySlot(ctx.args[2])); }
 
-void ClusterNodes(SessionContext& ctx) {
-  if (HidesCluster(ctx)) return;
-  std::string text;
-  for (const ToldNode& node : cluster::TellNodes(ServicesOf(ctx.core).cluster, ctx.client)) {
-    text += NodeLine(node, ctx.core.engine().map().first().standing->leader()) + '\n';
-  }
-  ctx.reply.Verbatim("txt", text);
-}
-
-// All other nodes, when the given one leads a partition of the keyspace; else none.
-void ClusterReplicas(SessionContext& ctx) {
-  raft::NodeId wanted;
-  if (!cluster::ParseId(ctx.args[2], &wanted)) return ctx.Error(kBadId);
-  const std::vector<ToldNode> nodes = cluster::TellNodes(ServicesOf(ctx.core).cluster, ctx.client);
-  const auto found = std::find_if(nodes.begin(), nodes.end(),
-                                  [wanted](const ToldNode& node) { return node.id == wanted; });
-  if (found == nodes.end()) return ctx.Error(std::string(kUnknownNode) + FormatId(wanted));
-  std::vector<std::string> lines;
-  for (const ToldNode& node : nodes) {
-    if (found->led.empty() || node.id == wanted) continue;
-    lines.push_back(NodeLine(node, ctx.core.engine().map().first().standing->leader()));
-  }
-  ctx.reply.Array(lines.size());
-  for (const std::string& line : lines) ctx.reply.Bulk(line);
-}
-
 void ClusterInfoCommand(SessionContext& ctx) {
   const engine::Engine& engine = ctx.core.engine();
   const std::vector<ToldNode> nodes = cluster::TellNodes(ServicesOf(ctx.core).cluster, ctx.client);
@@ -459,11 +411,11 @@ constexpr std::string_view kClusterHelp[] = {
     "REMOVENODE <node-id>",
     "    Move the node's leaderships and copies to the others, then remove it for good.",
     "REPLICAS <node-id>",
-    "    Describe the nodes that follow where this one leads.",
+    "    Describe the nodes that clients are told are this master's replicas.",
     "SHARDS",
-    "    List the nodes that lead, each with its slots and followers.",
+    "    List the masters, each with its slots and replicas. A node that leads is a master.",
     "SLOTS",
-    "    List the ranges of slots: start, end, the leader and its followers, each with address,",
+    "    List the ranges of slots: start, end, the master and its replicas, each with address,",
     "    port and id.",
     "SPLIT <partition> [<slot>]",
     "    Make a new partition of <slot> (default: the middle one) and those after it.",
@@ -511,12 +463,6 @@ constexpr Row kClusterRows[] = {
     Row("sentinel|myid", ClusterMyid, 2, kAdmin, "6.2.0", "", "Tells this node's id", "O(1)"),
     Row("cluster|keyslot", ClusterKeyslot, 3, kLoading | kStale, "3.0.0", "key",
         "Computes which slot a key belongs to", "O(N) for N bytes"),
-    Row("cluster|nodes", ClusterNodes, 2, kLoading | kStale, "3.0.0", "",
-        "Describes each node, as this one sees it", "O(N) for N nodes")
-        .Tips("nondeterministic_output"),
-    Row("cluster|replicas", ClusterReplicas, 3, kAdmin | kStale, "5.0.0", "node-id",
-        "Describes the nodes that follow where the named one leads", "O(N) for N nodes")
-        .Tips("nondeterministic_output"),
     Row("cluster|info", ClusterInfoCommand, 2, kLoading | kStale, "3.0.0", "",
         "Sums up the cluster's health and size", "O(N) for N partitions")
         .Tips("nondeterministic_output"),

@@ -1,18 +1,22 @@
-// CLUSTER's commands for clients that look for the node of a slot. Any node takes any command, so
-// what they are told saves them a hop, and is never needed to reach a key. No node says MOVED or
+// CLUSTER's commands for clients that look for the node of a slot. Any member takes any command, so
+// what they are told saves them a hop, and is never needed to reach a key. No member says MOVED or
 // ASK.
 #include <algorithm>
+#include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "admin/client/library_habits.h"
+#include "admin/cluster/node_errors.h"
 #include "admin/deferred.h"
 #include "admin/info/info_report.h"
 #include "admin/rows.h"
 #include "admin/services.h"
 #include "cluster/cluster.h"
 #include "cluster/topology.h"
+#include "dispatch/removed_node.h"
 #include "dispatch/session_context.h"
 #include "engine/engine.h"
 #include "transport/transport.h"
@@ -21,35 +25,28 @@ namespace holdfast::commands {
 namespace {
 
 using cluster::FormatId;
-using cluster::ServedRange;
+using cluster::NodeState;
+using cluster::Shard;
 using cluster::ToldNode;
 using engine::SessionContext;
 
-const ToldNode* FindTold(const std::vector<ToldNode>& nodes, raft::NodeId id) {
-  for (const ToldNode& node : nodes) {
-    if (node.id == id) return &node;
-  }
-  return nullptr;
+std::vector<ToldNode> NodesFor(SessionContext& ctx) {
+  return cluster::TellNodes(ServicesOf(ctx.core).cluster, ctx.client);
 }
 
-// The ranges whose server clients can be told. A node that was removed from the cluster, and runs
-// on, can't name itself.
-std::vector<ServedRange> KnownRanges(engine::Core& core, const std::vector<ToldNode>& nodes) {
-  std::vector<ServedRange> ranges = cluster::ServedRanges(core);
-  std::erase_if(ranges, [&nodes](const ServedRange& range) {
-    return FindTold(nodes, range.server) == nullptr;
+// Whether the node that is asked reaches no majority. The fault may be its own then.
+bool IsCutOff(const std::vector<ToldNode>& nodes) {
+  return 2 * std::ranges::count_if(nodes, &ToldNode::connected) <= std::ssize(nodes);
+}
+
+// The replicas that CLUSTER SLOTS names: those that can answer. A node that is cut off names all
+// members, since clients forget the addresses that are left out.
+std::vector<const ToldNode*> UsableReplicas(const Shard& shard, bool is_cut_off) {
+  std::vector<const ToldNode*> replicas = shard.replicas;
+  std::erase_if(replicas, [is_cut_off](const ToldNode* node) {
+    return is_cut_off ? node->state != NodeState::kMember : !node->serves();
   });
-  return ranges;
-}
-
-// Who has the range, beside its server: a follower that can be reached.
-std::vector<const ToldNode*> FollowersOf(const ServedRange& range,
-                                         const std::vector<ToldNode>& nodes) {
-  std::vector<const ToldNode*> followers;
-  for (const ToldNode& node : nodes) {
-    if (node.id != range.server && node.serves()) followers.push_back(&node);
-  }
-  return followers;
+  return replicas;
 }
 
 void ReplyNode(resp::Writer& reply, const ToldNode& node) {
@@ -97,32 +94,11 @@ void ReplyLink(resp::Writer& reply, const transport::LinkReport& link) {
   reply.Integer(static_cast<int64_t>(link.pending_bytes));
 }
 
-// The ranges that clients are sent to one node for.
-struct Shard {
-  raft::NodeId server = raft::kNoNode;
-  std::vector<SlotRange> slots;
-};
-
-std::vector<Shard> ShardsOf(const std::vector<ServedRange>& ranges) {
-  std::vector<Shard> shards;
-  for (const ServedRange& range : ranges) {
-    const auto same = std::find_if(shards.begin(), shards.end(), [&range](const Shard& shard) {
-      return shard.server == range.server;
-    });
-    if (same == shards.end()) {
-      shards.push_back({range.server, {range.slots}});
-    } else {
-      same->slots.push_back(range.slots);
-    }
-  }
-  return shards;
-}
-
 // What CLUSTER SHARDS tells, as of when it was asked.
 struct ShardsReply {
   std::vector<ToldNode> nodes;
   std::vector<Shard> shards;
-  bool encrypted;  // the client
+  bool encrypted = false;  // the client
 };
 
 void ReplyShards(resp::Writer& reply, const ShardsReply& told, const CoreReport& report,
@@ -144,44 +120,104 @@ void ReplyShards(resp::Writer& reply, const ShardsReply& told, const CoreReport&
       reply.Integer(slots.last);
     }
     reply.Bulk("nodes");
-    reply.Array(told.nodes.size());
-    const ToldNode& server = *FindTold(told.nodes, shard.server);
-    ReplyShardNode(reply, server, told.encrypted, /*master=*/true, entries(server));
-    for (const ToldNode& node : told.nodes) {
-      if (node.id == shard.server) continue;
-      ReplyShardNode(reply, node, told.encrypted, /*master=*/false, entries(node));
+    reply.Array(1 + shard.replicas.size());
+    ReplyShardNode(reply, *shard.master, told.encrypted, /*master=*/true, entries(*shard.master));
+    for (const ToldNode* node : shard.replicas) {
+      ReplyShardNode(reply, *node, told.encrypted, /*master=*/false, entries(*node));
     }
   }
 }
 
+// Notes that the client asks for the nodes. `adds_up`: see cluster/subscribers.h. False, with the
+// error replied, when it isn't to be told.
+bool MayTellNodes(SessionContext& ctx, bool adds_up) {
+  if (HidesCluster(ctx)) return false;
+  cluster::Cluster* const cluster = ServicesOf(ctx.core).cluster;
+  if (cluster == nullptr) return true;
+  ctx.client.asked_slots = true;
+  cluster->NoteRoutesBySlots(ctx.client);
+  if (adds_up) cluster->NoteAddsUp(ctx.client);
+  if (!ctx.core.redirect_after_removal) return true;
+  ctx.Error(engine::kNodeRemoved);
+  return false;
+}
+
 void ClusterSlots(SessionContext& ctx) {
-  if (HidesCluster(ctx)) return;
-  if (cluster::Cluster* cluster = ServicesOf(ctx.core).cluster) cluster->NoteProgram(ctx.client);
-  const std::vector<ToldNode> nodes = cluster::TellNodes(ServicesOf(ctx.core).cluster, ctx.client);
-  const std::vector<ServedRange> ranges = KnownRanges(ctx.core, nodes);
+  if (!MayTellNodes(ctx, /*adds_up=*/true)) return;
+  const std::vector<ToldNode> nodes = NodesFor(ctx);
+  const std::vector<Shard> shards = cluster::ShardsOf(ctx.core, nodes);
+  std::vector<std::pair<SlotRange, const Shard*>> ranges;
+  for (const Shard& shard : shards) {
+    for (const SlotRange& slots : shard.slots) ranges.emplace_back(slots, &shard);
+  }
+  std::ranges::sort(ranges, {}, [](const auto& range) { return range.first.first; });
   ctx.reply.Array(ranges.size());
-  for (const ServedRange& range : ranges) {
-    const std::vector<const ToldNode*> followers = FollowersOf(range, nodes);
-    ctx.reply.Array(3 + followers.size());
-    ctx.reply.Integer(range.slots.first);
-    ctx.reply.Integer(range.slots.last);
-    ReplyNode(ctx.reply, *FindTold(nodes, range.server));
-    for (const ToldNode* follower : followers) ReplyNode(ctx.reply, *follower);
+  for (const auto& [slots, shard] : ranges) {
+    const std::vector<const ToldNode*> replicas = UsableReplicas(*shard, IsCutOff(nodes));
+    ctx.reply.Array(3 + replicas.size());
+    ctx.reply.Integer(slots.first);
+    ctx.reply.Integer(slots.last);
+    ReplyNode(ctx.reply, *shard->master);
+    for (const ToldNode* replica : replicas) ReplyNode(ctx.reply, *replica);
   }
 }
 
 void ClusterShards(SessionContext& ctx) {
-  if (HidesCluster(ctx)) return;
-  if (cluster::Cluster* cluster = ServicesOf(ctx.core).cluster) cluster->NoteProgram(ctx.client);
-  ShardsReply told{
-      cluster::TellNodes(ServicesOf(ctx.core).cluster, ctx.client), {}, ctx.client.encrypted};
-  told.shards = ShardsOf(KnownRanges(ctx.core, told.nodes));
+  if (!MayTellNodes(ctx, /*adds_up=*/true)) return;
+  const auto told = std::make_shared<ShardsReply>();
+  told->nodes = NodesFor(ctx);
+  told->shards = cluster::ShardsOf(ctx.core, told->nodes);
+  told->encrypted = ctx.client.encrypted;
   GatherReply<CoreReport>(
       ctx, [](engine::Core& core) { return ReadCore(core, false); },
       [&home = ctx.core, told](std::vector<CoreReport>& cores, resp::Writer& reply) {
         const CoreReport report = MergeReports(cores);
-        ReplyShards(reply, told, report, ReadReplicas(home, report));
+        ReplyShards(reply, *told, report, ReadReplicas(home, report));
       });
+}
+
+// One line of CLUSTER NODES, as Redis writes it.
+std::string NodeLine(const ToldNode& node, const std::vector<Shard>& shards) {
+  const auto own = std::ranges::find(shards, &node, &Shard::master);
+  const bool master = own != shards.end() || shards.empty();
+  std::string line = FormatId(node.id) + ' ' + node.host + ':' + std::to_string(node.port) + '@' +
+                     node.cluster_port + ' ';
+  if (node.myself) line += "myself,";
+  line += master ? "master" : "slave";
+  if (!node.connected) line += ",fail?";
+  if (node.state == NodeState::kJoining) line += ",handshake";
+  if (node.state == NodeState::kLeaving) line += ",noaddr";
+  line += ' ' + (master ? "-" : FormatId(shards.front().master->id)) + " 0 0 0 ";
+  line += node.connected ? "connected" : "disconnected";
+  if (own == shards.end()) return line;
+  for (const SlotRange& range : own->slots) {
+    line += ' ' + std::to_string(range.first);
+    if (range.last != range.first) line += '-' + std::to_string(range.last);
+  }
+  return line;
+}
+
+void ClusterNodes(SessionContext& ctx) {
+  if (!MayTellNodes(ctx, /*adds_up=*/false)) return;
+  const std::vector<ToldNode> nodes = NodesFor(ctx);
+  const std::vector<Shard> shards = cluster::ShardsOf(ctx.core, nodes);
+  std::string text;
+  for (const ToldNode& node : nodes) text += NodeLine(node, shards) + '\n';
+  ctx.reply.Verbatim("txt", text);
+}
+
+// CLUSTER REPLICAS id
+void ClusterReplicas(SessionContext& ctx) {
+  raft::NodeId wanted;
+  if (!cluster::ParseId(ctx.args[2], &wanted)) return ctx.Error(kBadId);
+  const std::vector<ToldNode> nodes = NodesFor(ctx);
+  const auto found = std::ranges::find(nodes, wanted, &ToldNode::id);
+  if (found == nodes.end()) return ctx.Error(std::string(kUnknownNode) + FormatId(wanted));
+  const std::vector<Shard> shards = cluster::ShardsOf(ctx.core, nodes);
+  const auto shard = std::ranges::find(shards, &*found, &Shard::master);
+  if (shard == shards.end()) return ctx.reply.Array(0);
+  ctx.reply.Array(shard->replicas.size());
+  for (const ToldNode* node : shard->replicas) ctx.reply.Bulk(NodeLine(*node, shards));
 }
 
 // All nodes have all slots, so they are one shard by what Redis means by it: nodes that replicate
@@ -214,10 +250,16 @@ void Asking(SessionContext& ctx) { ctx.reply.Ok(); }
 
 constexpr Row kClusterSlotRows[] = {
     Row("cluster|slots", ClusterSlots, 2, kLoading | kStale, "3.0.0", "",
-        "Lists the ranges of slots, each with its leader and followers", "O(N) for N nodes")
+        "Lists the ranges of slots, each with its master and replicas", "O(N) for N nodes")
         .Tips("nondeterministic_output"),
     Row("cluster|shards", ClusterShards, 2, kLoading | kStale, "7.0.0", "",
-        "Lists the nodes that lead, each with its slots and followers", "O(N) for N nodes")
+        "Lists the masters, each with its slots and replicas", "O(N) for N nodes")
+        .Tips("nondeterministic_output"),
+    Row("cluster|nodes", ClusterNodes, 2, kLoading | kStale, "3.0.0", "",
+        "Describes each node, as this one sees it", "O(N) for N nodes")
+        .Tips("nondeterministic_output"),
+    Row("cluster|replicas", ClusterReplicas, 3, kAdmin | kStale, "5.0.0", "node-id",
+        "Describes the nodes that clients are told are a master's replicas", "O(N) for N nodes")
         .Tips("nondeterministic_output"),
     Row("cluster|myshardid", ClusterMyshardid, 2, kLoading | kStale, "7.2.0", "",
         "Tells the shard's id, which is the same at all nodes", "O(1)")

@@ -1,5 +1,6 @@
 // Redis's commands about replicas: WAIT, WAITAOF, ROLE, and READONLY for reads on followers.
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -8,9 +9,11 @@
 #include "admin/deferred.h"
 #include "admin/info/info_report.h"
 #include "admin/rows.h"
+#include "admin/services.h"
 #include "base/numbers.h"
 #include "dispatch/internal_client.h"
 #include "partition/partition.h"
+#include "redis/replica_feed.h"
 
 namespace holdfast::commands {
 namespace {
@@ -34,36 +37,66 @@ template <typename Context>
   return false;
 }
 
+// The replicas of this node that are a Redis, and have the logs up to certain entries.
+struct RedisCopies {
+  std::map<uint32_t, uint64_t> ends;  // the entries, by partition
+  redis::ReplicaFeeds::Marks marks;
+};
+
+// Counts them at core 0, which feeds them, and calls `done` at `home`. The caller leaves `copies`
+// alone until then.
+void CountRedisCopies(Core& home, RedisCopies* copies, std::function<void(int64_t)> done) {
+  const auto has_ends = [copies](Core& core) {
+    return std::ranges::all_of(core.partitions(), [copies](const auto& partition) {
+      const auto end = copies->ends.find(partition->id());
+      return end == copies->ends.end() || partition->applied_index() >= end->second;
+    });
+  };
+  Core& first = home.engine().core(0);
+  // A core's answer reaches core 0 after the entries that it has passed on for the replicas.
+  auto count = [&home, &first, copies, done = std::move(done)](const std::vector<bool>& has) {
+    const bool is_behind = std::ranges::count(has, false) > 0;
+    const int64_t holding =
+        is_behind ? 0 : ServicesOf(first).replica_feeds->CountHolding(&copies->marks);
+    first.Post(home.number(), [done, holding] { done(holding); });
+  };
+  home.Post(0, [&first, has_ends, count] { first.engine().Gather<bool>(first, has_ends, count); });
+}
+
 // Asks the leaders of all partitions, one after the other, until each of them knows of enough
-// copies or time is up; `done` gets the smallest number that one of them knew of. Ends early, and
-// without calling `done`, when the client is gone.
+// copies or time is up; `done` gets the smallest number that one of them knew of. With `of_redis`,
+// replicas that are a Redis make up for nodes that are lacking. Ends early, and without calling
+// `done`, when the client is gone.
 class CopiesQuestion : public std::enable_shared_from_this<CopiesQuestion> {
  public:
   using Done = std::function<void(int64_t copies)>;
 
-  CopiesQuestion(std::shared_ptr<Deferred> deferred, int64_t wanted, int64_t timeout_ms, Done done)
+  CopiesQuestion(std::shared_ptr<Deferred> deferred, int64_t wanted, bool of_redis,
+                 int64_t timeout_ms, Done done)
       : deferred_(std::move(deferred)),
         wanted_(wanted),
+        of_redis_(of_redis),
         deadline_ms_(timeout_ms == 0 ? 0 : NowMs() + timeout_ms),
         done_(std::move(done)),
         asker_(std::make_unique<engine::InternalClient>(&deferred_->home())) {}
 
   void Ask() {
     const engine::SlotMap& map = Home().engine().map();
-    if (std::exchange(map_epoch_, map.epoch()) != map.epoch()) position_ = index_ = 0;
+    if (std::exchange(map_epoch_, map.epoch()) != map.epoch()) {
+      position_ = index_ = 0;
+      redis_.ends.clear();
+    }
     // Asks in slices of time, so as to notice when the client is gone.
-    constexpr int64_t kSliceMs = 500;
     int64_t slice_ms = kSliceMs;
     if (deadline_ms_ != 0) slice_ms = std::clamp<int64_t>(deadline_ms_ - NowMs(), 1, kSliceMs);
-    std::vector<std::string> words = {"cluster", "wait",
-                                      std::to_string(map.partitions()[position_].id),
-                                      std::to_string(wanted_), std::to_string(slice_ms)};
+    const uint32_t partition = map.partitions()[position_].id;
+    std::vector<std::string> words = {"cluster", "wait", std::to_string(partition),
+                                      std::to_string(WantedOfNodes()), std::to_string(slice_ms)};
     if (index_ > 0) words.push_back(std::to_string(index_));
-    asker_->Call(words, [self = shared_from_this()](const resp::Reply& reply) {
-      self->Take(reply);
+    asker_->Call(words, [self = shared_from_this(), partition](const resp::Reply& reply) {
+      self->Take(partition, reply);
       // Later, since the client that has brought the reply may go away with this object; a moment
       // later when the partition has no leader.
-      constexpr uint64_t kPauseMs = 20;
       self->Home().RunAfter(reply.is_error() ? kPauseMs : 0, [self] { self->Next(); });
     });
   }
@@ -75,41 +108,76 @@ class CopiesQuestion : public std::enable_shared_from_this<CopiesQuestion> {
   }
 
  private:
+  static constexpr int64_t kSliceMs = 500;
+  static constexpr uint64_t kPauseMs = 20;
+
   Core& Home() const { return deferred_->home(); }
   int64_t NowMs() const { return Home().clock().MonotonicMs(); }
+  int64_t WantedOfNodes() const {
+    return of_redis_ ? std::min(wanted_, static_cast<int64_t>(CopiesWithinReach(Home()))) : wanted_;
+  }
+  // A client that has lost its rights is closed behind this reply.
+  bool IsOver() const {
+    return Home().draining() || deferred_->client()->dismissed ||
+           (deadline_ms_ != 0 && NowMs() >= deadline_ms_);
+  }
 
-  void Take(const resp::Reply& reply) {
+  // False when the client is gone, or has got the error of CLIENT UNBLOCK.
+  bool GoesOn() {
+    if (deferred_->client() == nullptr) return false;
+    if (fails_) deferred_->FinishError(engine::kUnblocked);
+    return !fails_;
+  }
+
+  void Take(uint32_t partition, const resp::Reply& reply) {
     // After an error no copy is known.
     copies_ = 0;
     if (reply.elements.size() != 2) return;
     copies_ = reply.elements[0].integer;
     index_ = static_cast<uint64_t>(reply.elements[1].integer);
+    redis_.ends.emplace(partition, index_);
   }
 
   void Next() {
-    if (deferred_->client() == nullptr) return;
-    if (fails_) return deferred_->FinishError(engine::kUnblocked);
-    // A client that has lost its rights is closed behind this reply.
-    const bool over = Home().draining() || deferred_->client()->dismissed ||
-                      (deadline_ms_ != 0 && NowMs() >= deadline_ms_);
-    if ((copies_ < wanted_ && !over) || map_epoch_ != Home().engine().map().epoch()) {
-      Ask();
-      return;
-    }
+    if (!GoesOn()) return;
+    const bool over = IsOver();
+    const bool lacks = copies_ < WantedOfNodes() || (of_redis_ && index_ == 0);
+    const engine::SlotMap& map = Home().engine().map();
+    if ((lacks && !over) || map_epoch_ != map.epoch()) return Ask();
     least_ = std::min(least_, copies_);
-    index_ = 0;
     // Each partition without a leader would take its time, and the answer can't get smaller.
-    const bool is_known = over && least_ == 0;
-    if (!is_known && ++position_ < Home().engine().map().partitions().size()) {
-      Ask();
-    } else {
-      deferred_->client()->unblock_copies = nullptr;
-      done_(least_);
-    }
+    const bool is_known = over && least_ == 0 && (!of_redis_ || index_ == 0);
+    index_ = 0;
+    if (is_known) return Finish(0);
+    if (++position_ < map.partitions().size()) return Ask();
+    if (!of_redis_ || redis_.ends.size() < map.partitions().size()) return Finish(least_);
+    least_ >= wanted_ ? Finish(least_) : AddRedisCopies(NowMs());
+  }
+
+  void AddRedisCopies(int64_t since_ms) {
+    CountRedisCopies(Home(), &redis_, [self = shared_from_this(), since_ms](int64_t holding) {
+      if (!self->GoesOn()) return;
+      const int64_t copies = self->least_ + holding;
+      if (copies >= self->wanted_ || self->IsOver()) return self->Finish(copies);
+      const int64_t waited_ms = self->NowMs() - since_ms;
+      if (waited_ms >= kSliceMs) {  // nodes may have come back
+        self->position_ = 0;
+        self->least_ = INT64_MAX;
+        return self->Ask();
+      }
+      const uint64_t pause_ms = std::min(1 + static_cast<uint64_t>(waited_ms) / 4, kPauseMs);
+      self->Home().RunAfter(pause_ms, [self, since_ms] { self->AddRedisCopies(since_ms); });
+    });
+  }
+
+  void Finish(int64_t copies) {
+    deferred_->client()->unblock_copies = nullptr;
+    done_(copies);
   }
 
   const std::shared_ptr<Deferred> deferred_;
   const int64_t wanted_;
+  const bool of_redis_;
   int64_t deadline_ms_;
   const Done done_;
   const std::unique_ptr<engine::InternalClient> asker_;
@@ -118,14 +186,15 @@ class CopiesQuestion : public std::enable_shared_from_this<CopiesQuestion> {
   uint64_t index_ = 0;   // the entry whose copies are counted; 0: not known yet
   int64_t copies_ = 0;
   int64_t least_ = INT64_MAX;
+  RedisCopies redis_;
   bool fails_ = false;
 };
 
-// Finds how many replicas have the client's writes on disk: 0 at once for a node that is alone,
-// since it has no replicas to wait for.
-void AskForCopies(SessionContext& ctx, int64_t wanted, int64_t timeout_ms,
+// Finds how many replicas have the client's writes: 0 at once for a node that is alone and has no
+// replica to wait for. `of_redis`: see CopiesQuestion.
+void AskForCopies(SessionContext& ctx, int64_t wanted, bool of_redis, int64_t timeout_ms,
                   std::function<void(int64_t copies, resp::Writer& reply)> answer) {
-  if (!ctx.core.engine().in_cluster()) {
+  if (!ctx.core.engine().in_cluster() && !of_redis) {
     answer(0, ctx.reply);
     return;
   }
@@ -133,7 +202,8 @@ void AskForCopies(SessionContext& ctx, int64_t wanted, int64_t timeout_ms,
   if (ctx.in_transaction) wanted = 0;
   std::shared_ptr<Deferred> deferred = Deferred::Make(ctx);
   const auto question = std::make_shared<CopiesQuestion>(
-      deferred, wanted, timeout_ms, [deferred, answer = std::move(answer)](int64_t copies) {
+      deferred, wanted, of_redis, timeout_ms,
+      [deferred, answer = std::move(answer)](int64_t copies) {
         deferred->Finish([&answer, copies](resp::Writer& reply) { answer(copies, reply); });
       });
   if (!ctx.in_transaction) {
@@ -149,7 +219,8 @@ void Wait(SessionContext& ctx) {
   int64_t replicas;
   int64_t timeout_ms;
   if (!ctx.ParseInt(1, &replicas) || !ParseTimeout(ctx, 2, &timeout_ms)) return;
-  AskForCopies(ctx, std::max<int64_t>(0, replicas), timeout_ms,
+  const bool of_redis = !ctx.in_transaction && ServicesOf(ctx.core).replica_feeds->has_replicas();
+  AskForCopies(ctx, std::max<int64_t>(0, replicas), of_redis, timeout_ms,
                [](int64_t copies, resp::Writer& reply) { reply.Integer(copies); });
 }
 
@@ -171,7 +242,7 @@ void Waitaof(SessionContext& ctx) {
   if (!ParseTimeout(ctx, 3, &timeout_ms)) return;
   // With durability "os" an acknowledged write may not be on disk yet, here and elsewhere.
   const bool on_disk = ctx.core.config().durability == engine::Durability::kFsync;
-  AskForCopies(ctx, on_disk ? replicas : 0, timeout_ms,
+  AskForCopies(ctx, on_disk ? replicas : 0, /*of_redis=*/false, timeout_ms,
                [on_disk](int64_t copies, resp::Writer& reply) {
                  reply.Array(2);
                  reply.Integer(on_disk ? 1 : 0);
@@ -217,7 +288,7 @@ void Role(SessionContext& ctx) {
       [&home = ctx.core](std::vector<CoreReport>& cores, resp::Writer& reply) {
         const CoreReport report = MergeReports(cores);
         if (report.source.has_value()) return ReplyFollows(*report.source, reply);
-        const std::vector<ReplicaReport> replicas = ReadReplicas(home, report);
+        const std::vector<ReplicaReport> replicas = NamedReplicas(home, report);
         reply.Array(3);
         reply.Bulk("master");
         reply.Integer(static_cast<int64_t>(CommittedEntries(report)));
@@ -250,7 +321,7 @@ void Readwrite(SessionContext& ctx) {
 
 constexpr Row kReplicationRows[] = {
     Row("wait", Wait, 3, kBlocking, "3.0.0", "numreplicas timeout",
-        "Waits until so many other nodes have this connection's writes", "O(N) for N partitions")
+        "Waits until so many replicas have this connection's writes", "O(N) for N partitions")
         .Group("generic")
         .Acl(kAclConnection)
         .Tips("request_policy:all_shards response_policy:agg_min"),

@@ -181,7 +181,7 @@ InfoValue Role(const InfoContext& info) {
 
 InfoValue ReplicaLines(const InfoContext& info) {
   Lines lines;
-  const std::vector<ReplicaReport> replicas = ReadReplicas(info.core, info.report);
+  const std::vector<ReplicaReport> replicas = NamedReplicas(info.core, info.report);
   for (size_t i = 0; i < replicas.size(); ++i) {
     Add(&lines.text, "slave{}:ip={},port={},state=online,offset={},lag=0", i, replicas[i].host,
         replicas[i].port, replicas[i].held);
@@ -200,6 +200,11 @@ constexpr InfoRow kReplication[] = {
     {"", Role},
     // The highest number that WAIT may answer.
     {"connected_slaves",
+     [](const InfoContext& info) -> InfoValue {
+       return uint64_t{NamedReplicas(info.core, info.report).size() +
+                       info.report.redis_replicas.size()};
+     }},
+    {"",
      [](const InfoContext& info) -> InfoValue {
        return uint64_t{ReadReplicas(info.core, info.report).size() +
                        info.report.redis_replicas.size()};

@@ -292,6 +292,29 @@ std::vector<ReplicaReport> ReadReplicas(Core& core, const CoreReport& report) {
   return replicas;
 }
 
+size_t CopiesWithinReach(Core& core) {
+  const engine::Engine& engine = core.engine();
+  if (!engine.in_cluster()) return 0;
+  const cluster::View& view = ServicesOf(engine).cluster->view(core);
+  const auto is_there = [&](raft::NodeId id) {
+    return id == engine.identity().node_id || core.Reaches(id);
+  };
+  ptrdiff_t least = std::ssize(view.nodes);
+  for (const uint32_t id : engine.map().partition_ids()) {
+    const cluster::PartitionRecord& members = view.RecordOf(id);
+    if (members.voters.empty()) continue;  // a child, whose leader hasn't reported yet
+    least = std::min(least, std::ranges::count_if(members.voters, is_there) +
+                                std::ranges::count_if(members.ready, is_there));
+  }
+  return static_cast<size_t>(std::max<ptrdiff_t>(least - 1, 0));  // without the leader
+}
+
+std::vector<ReplicaReport> NamedReplicas(Core& core, const CoreReport& report) {
+  std::vector<ReplicaReport> replicas = ReadReplicas(core, report);
+  replicas.resize(std::min(replicas.size(), CopiesWithinReach(core)));
+  return replicas;
+}
+
 uint64_t CommittedEntries(const CoreReport& report) {
   uint64_t committed = 0;
   for (const PartitionReport& partition : report.partitions) committed += partition.commit_index;

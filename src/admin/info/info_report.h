@@ -147,6 +147,10 @@ struct ReplicaReport {
 };
 // As this core sees them. Loop thread of the core.
 std::vector<ReplicaReport> ReadReplicas(engine::Core& core, const CoreReport& report);
+// The most other nodes that WAIT can count at present: a partition may live on fewer than all.
+size_t CopiesWithinReach(engine::Core& core);
+// The replicas that INFO and ROLE name. Redisson waits for as many, so they are no more than that.
+std::vector<ReplicaReport> NamedReplicas(engine::Core& core, const CoreReport& report);
 // Committed entries of all partitions: grows with every write, and only then.
 uint64_t CommittedEntries(const CoreReport& report);
 

@@ -1,0 +1,55 @@
+#include "dispatch/removed_node.h"
+
+#include <string>
+#include <vector>
+
+#include "base/hash.h"
+#include "dispatch/gather.h"
+#include "dispatch/old_users.h"
+#include "engine/core.h"
+
+namespace holdfast::engine {
+namespace {
+
+bool NeedsCluster(const Command& command, Args args) {
+  return command.route != Route::kSession || AsksLeaders(command, args) ||
+         command.name == "watch" || command.parent == "sentinel" ||
+         (command.has(kPubsub) && command.parent.empty());
+}
+
+// The slot of the first key; 0 without one.
+uint16_t FirstSlot(const Command& command, Args args) {
+  std::vector<int> positions;
+  if (!FindKeys(command, args, &positions) || positions.empty()) return 0;
+  return KeySlot(args[static_cast<size_t>(positions.front())]);
+}
+
+}  // namespace
+
+bool SendAway(Client* client, const Command& command, Args args) {
+  if (client->user == nullptr || !NeedsCluster(command, args)) return false;
+  if (client->by_http) {
+    Refuse(client, command, kNodeRemoved);
+  } else if (const std::string to = client->core->redirect_after_removal(*client); !to.empty()) {
+    Refuse(client, command, "MOVED " + std::to_string(FirstSlot(command, args)) + ' ' + to);
+  } else {
+    Refuse(client, command, kNodeRemoved);
+    client->close_after_reply = true;
+    client->MarkDirty();
+  }
+  return true;
+}
+
+void CloseListeners(Core& core) {
+  std::vector<uint64_t> listeners;
+  for (const auto& [id, client] : core.clients()) {
+    if (client->subscribed() || client->tracking != nullptr || client->has_feeds()) {
+      listeners.push_back(id);
+    }
+  }
+  for (const uint64_t id : listeners) {
+    if (Client* const client = core.FindClient(id)) client->Close("this node was removed");
+  }
+}
+
+}  // namespace holdfast::engine
