@@ -10,9 +10,9 @@ const { acquire, holder } = require('./locks');
 const { Node, checked, within } = require('./node');
 
 // Nothing was done, and the same request may succeed in a moment.
-const NOT_DONE = /^(TRYAGAIN|CLUSTERDOWN|BUSY|UNBLOCKED|LOADING|ERR max number of clients reached)\b/;
-// Of those, what a node answers that is cut off. Another one may not be.
-const CUT_OFF = /^(TRYAGAIN|CLUSTERDOWN)\b/;
+const NOT_DONE = /^(TRYAGAIN|CLUSTERDOWN|MOVED|BUSY|UNBLOCKED|LOADING|ERR max number of clients reached)\b/;
+// Of those, what a node answers that is cut off or removed. Another one may not be.
+const CUT_OFF = /^(TRYAGAIN|CLUSTERDOWN|MOVED)\b/;
 // Nothing was done now, which doesn't say what became of an earlier attempt.
 const REFUSED = /^(OOM|MISCONF|ONCEFULL|NOPERM|NOAUTH|WRONGPASS)\b/;
 // What a database in memory answers to ONCE.
@@ -88,12 +88,14 @@ class Client {
       const first = id === null ? guards : [['ONCE', id], ...guards];
       return (await connection.transaction([...first, ...listed], buffers)).slice(first.length);
     };
-    try {
-      return await this.#doOnce(send, once);
-    } catch (error) {
+    const replies = await this.#doOnce(send, once).catch((error) => {
       if (error.name !== 'ReplyError' || !/^CHANGED /.test(error.message)) throw error;
       throw new Changed(error.message, { cause: error });
-    }
+    });
+    // The transaction has run, so no error of one of its commands is a reason to repeat it.
+    const failed = replies.find((reply) => reply instanceof Error);
+    if (failed) throw failed;
+    return replies;
   }
 
   // Makes a request until there is an answer. Without `repeats`, only for as long as it is surely not done.

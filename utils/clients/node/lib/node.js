@@ -89,10 +89,7 @@ class Connection {
     if (!this.#mayMulti) await Promise.all([this.send(['MULTI']), this.send(['DISCARD'])]);
     this.#mayMulti = true;
     const all = [['MULTI'], ...commands, ['EXEC']];
-    const replies = (await Promise.all(all.map((words) => this.send(words, buffers)))).pop();
-    const error = replies.find((reply) => reply instanceof Error);
-    if (error) throw error;
-    return replies;
+    return (await Promise.all(all.map((words) => this.send(words, buffers)))).pop();
   }
 
   close() {

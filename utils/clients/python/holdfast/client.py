@@ -17,15 +17,23 @@ from redis.retry import Retry
 Argument = Union[str, bytes, int, float]
 
 # Nothing was done, and the same request may succeed in a moment.
-NOT_DONE = ("TRYAGAIN", "CLUSTERDOWN", "BUSY", "UNBLOCKED", "LOADING")
-# Of those, what a node answers that is cut off. Another one may not be.
-CUT_OFF = ("TRYAGAIN", "CLUSTERDOWN")
+NOT_DONE = ("TRYAGAIN", "CLUSTERDOWN", "MOVED", "BUSY", "UNBLOCKED", "LOADING")
+# Of those, what a node answers that is cut off or removed. Another one may not be.
+CUT_OFF = ("TRYAGAIN", "CLUSTERDOWN", "MOVED")
 # Nothing was done now, which doesn't say what became of an earlier attempt.
 REFUSED = ("OOM", "MISCONF", "ONCEFULL", "NOPERM", "NOAUTH", "WRONGPASS")
 # What a database in memory answers to ONCE.
 IN_MEMORY = re.compile(r"(Transaction discarded because of: ERR )?this database is in memory only, and has no log for ONCE")
 # What the server, or redis-py for a queued command, puts before the cause of a refused transaction.
 ABORTED = re.compile(r"^(Transaction discarded because of|Command # \d+ \(.*\) of pipeline caused error): ", re.S)
+# redis-py has classes for these words, more with each version, and takes the word off the text.
+WORD_OF_CLASS = {
+    "ClusterDownError": "CLUSTERDOWN",
+    "MovedError": "MOVED",
+    "NoPermissionError": "NOPERM",
+    "OutOfMemoryError": "OOM",
+    "TryAgainError": "TRYAGAIN",
+}
 CONNECT_S = 1.0
 # So that who waits for long notices that the node's machine is gone.
 KEEP_ALIVE = {getattr(socket, name): s for name, s in (("TCP_KEEPIDLE", 10), ("TCP_KEEPINTVL", 5)) if hasattr(socket, name)}
@@ -59,12 +67,9 @@ class Changed(HoldfastError):
 def first_word(error: Exception) -> str:
     """Of a transaction that was refused as a whole, that of the cause."""
     is_aborted = any(isinstance(each, redis.exceptions.ExecAbortError) for each in (error, error.__context__))
-    return (ABORTED.sub("", str(error)) if is_aborted else str(error)).split(" ", 1)[0]
-
-
-def refused(error: Exception) -> bool:
-    # redis-py has classes for some words, and takes these off the text.
-    return first_word(error) in REFUSED or isinstance(error, redis.exceptions.NoPermissionError)
+    if not is_aborted and ABORTED.match(str(error)):
+        return ""  # of one command in a transaction that has run
+    return WORD_OF_CLASS.get(type(error).__name__) or ABORTED.sub("", str(error)).split(" ", 1)[0]
 
 
 class Client:
@@ -111,8 +116,11 @@ class Client:
     def _connect(self, address: tuple[str, int], answer_s: float, repeats: bool = True) -> redis.Redis:
         host, port = address
         options: dict[str, Any] = {"socket_keepalive": True, "socket_keepalive_options": KEEP_ALIVE, **self._options}
-        if not repeats:
-            options["retry"] = Retry(NoBackoff(), 0)  # from version 6 on redis-py repeats by default
+        # From version 6 on redis-py repeats by default, which would hide that an attempt is in doubt.
+        if not repeats or "retry" not in options:
+            options["retry"] = Retry(NoBackoff(), 0)
+        if redis.VERSION[0] >= 5:
+            options.setdefault("protocol", 2)  # so that replies have the same form with every version
         connect_s = min(answer_s, CONNECT_S)
         return redis.Redis(host, port, socket_timeout=answer_s, socket_connect_timeout=connect_s, **options)
 
@@ -219,7 +227,7 @@ class Client:
                 word = first_word(error)
                 if word == "INDOUBT":
                     was_sent = True
-                elif word not in NOT_DONE and not (was_sent and refused(error)):
+                elif word not in NOT_DONE and not (was_sent and word in REFUSED):
                     raise
                 elif word in CUT_OFF:
                     self._leave(at)
