@@ -382,7 +382,7 @@ bench-cluster: build $(O)/load
 
 # --- Running and installing --------------------------------------------------------------------
 
-.PHONY: run cluster install deb conf clean help print-flags
+.PHONY: run cluster install deb client-packages conf clean help print-flags
 # A make of its own builds, because only then the libraries are there to be found.
 run:
 	@deps/install.sh run
@@ -423,6 +423,9 @@ deb:
 	@$(MAKE) build
 	utils/debian/build $(BIN) $(BUILD)/deb
 
+client-packages:
+	utils/clients/build-packages $(BUILD)/client-packages
+
 # Writes the shipped configuration file anew from the table of options.
 conf: build
 	env -i $(BIN) --print-config > conf/holdfast.yaml.new
@@ -460,5 +463,6 @@ help:
 	@echo 'make bench-cluster three nodes beside three of Redis and of etcd'
 	@echo 'make install      PREFIX=/usr/local SYSCONFDIR=/etc/holdfast DESTDIR='
 	@echo 'make deb          Debian packages of the server and of its tools, in build/deb'
+	@echo 'make client-packages  the libraries for Python, Node.js, Go and Java, in build/client-packages'
 	@echo 'make conf         write conf/holdfast.yaml from the table of options'
 	@echo 'make clean        remove build/'

@@ -11,11 +11,19 @@ namespace {
 
 constexpr auto kShardChannel = engine::SubscriptionKind::kShardChannel;
 
-// Libraries other than ioredis keep their subscription, or end it themselves. ioredis asks for the
-// slots on another connection, and is known by the name that it gives this one.
+// ioredis asks for the slots on another connection, and is known by the name that it gives this one.
+bool IsIoredis(const engine::Client& client) {
+  return client.name.starts_with("ioredis-cluster(ssubscriber)");
+}
+
+// Other libraries keep their subscription, or end it themselves.
 bool FollowsMasters(const engine::Client& client) {
-  return client.name.starts_with("ioredis-cluster(ssubscriber)") ||
-         (client.asked_slots && client.lib_name.empty());
+  return IsIoredis(client) || (client.asked_slots && client.lib_name.empty());
+}
+
+// Before version 6, ioredis looks for the new master only when it loses this connection.
+bool MustReconnect(const engine::Client& client) {
+  return IsIoredis(client) && (client.lib_version.empty() || client.lib_version.starts_with("5."));
 }
 
 }  // namespace
@@ -61,6 +69,7 @@ void ShardChannels::EndLostOf(engine::Client* client) const {
     writer.Integer(static_cast<int64_t>(client->subscription_count(kShardChannel)));
   }
   pubsub.Push(client, messages);
+  if (MustReconnect(*client)) client->close_after_reply = true;
 }
 
 }  // namespace holdfast::cluster

@@ -146,15 +146,19 @@ def only_subscribers_that_follow_masters_lose_a_shard_channel_when_it_moves():
     lead_all(nodes[0], 2)
     await_shards(nodes, {nodes[0].port: {nodes[1].port, nodes[2].port}})
     stays, moves = "b", "a"  # of partitions 0 and 1
-    asked, ioredis, ordinary, library = nodes[0].client(), nodes[0].client(), nodes[0].client(), of_library(nodes[0], "redis-py")
+    asked, ioredis, ioredis_5, ordinary = (nodes[0].client() for _ in range(4))
+    library = of_library(nodes[0], "redis-py")
     asked("CLUSTER", "SLOTS")
     library("CLUSTER", "SLOTS")
-    ioredis("CLIENT", "SETNAME", "ioredis-cluster(ssubscriber)")
-    for c in (asked, ioredis, ordinary, library):
+    for c, version in ((ioredis, "6.0.0"), (ioredis_5, "5.11.1")):
+        c("CLIENT", "SETNAME", "ioredis-cluster(ssubscriber)")
+        c("CLIENT", "SETINFO", "LIB-VER", version)
+    for c in (asked, ioredis, ioredis_5, ordinary, library):
         c("SSUBSCRIBE", stays)
         c("SSUBSCRIBE", moves)
     spread_leaders(nodes)
-    equal([asked.read(), ioredis.read()], [[b"sunsubscribe", moves.encode(), 1]] * 2)
+    equal([asked.read(), ioredis.read(), ioredis_5.read()], [[b"sunsubscribe", moves.encode(), 1]] * 3)
+    assert ends(ioredis_5), "only then it looks for the new master"
     with nodes[1].client() as c:
         c("SPUBLISH", moves, 1)
         c("SPUBLISH", stays, 2)

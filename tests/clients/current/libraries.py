@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Today's libraries for Java, Go and Python, with their default settings: `libraries.py redisson`.
+"""Today's libraries for Java, Go and Python, with their default settings: `libraries.py java_redisson`.
 
 Each test runs one library's program on one layout, with all its classes at once. The same program
 passes on Redis, which shows that its expectations are right. A program gets $NODES and $KIND, checks
@@ -38,11 +38,11 @@ PROGRAMS = {
     "java_redisson": (of_java("RedissonChecks"), CLASSES),
     "java_spring": (of_java("SpringChecks"), CLASSES),
     "java_jetcd": (of_java("JetcdChecks"), ("etcd",)),
-    "go_go_redis": (of_go("go_redis"), CLASSES),
-    "go_rueidis": (of_go("rueidis"), CLASSES),
-    "go_redsync": (of_go("redsync"), CLASSES),
-    "go_asynq": (of_go("asynq"), CLASSES),
-    "go_clientv3": (of_go("clientv3"), ("etcd",)),
+    "golang_go_redis": (of_go("go_redis"), CLASSES),
+    "golang_rueidis": (of_go("rueidis"), CLASSES),
+    "golang_redsync": (of_go("redsync"), CLASSES),
+    "golang_asynq": (of_go("asynq"), CLASSES),
+    "golang_clientv3": (of_go("clientv3"), ("etcd",)),
     "python_redis_py": (of_python("redis_py"), CLASSES),
     "python_asyncio": (of_python("redis_py_asyncio"), CLASSES),
     "python_dramatiq": (of_python("dramatiq"), CLASSES),
@@ -134,13 +134,13 @@ def leaves_a_removed_node(module: str) -> None:
 
 for module_name in ("ioredis-5", "ioredis-6"):
     for which in ("shard_channel", "shard_channel_with_refresh"):
-        register(f"node_{module_name}_{which}_is_heard_once", hears_once, module_name, which)
+        register(f"nodejs_{module_name}_{which}_is_heard_once", hears_once, module_name, which)
 for module_name in ("ioredis-5", "ioredis-6", "redis-5", "redis-6"):
-    register(f"node_{module_name}_leaves_a_removed_node", leaves_a_removed_node, module_name)
+    register(f"nodejs_{module_name}_leaves_a_removed_node", leaves_a_removed_node, module_name)
 
 
 @test(900)
-def node_redis_loads_functions_at_three_masters():
+def nodejs_redis_loads_functions_at_three_masters():
     node_scenario("redis-6", "functions", layouts.three_leaders())
 
 

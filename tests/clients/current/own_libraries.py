@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The same scenarios under faults for all of Holdfast's own libraries: `own_libraries.py go_`.
+"""The same scenarios under faults for all of Holdfast's own libraries: `own_libraries.py java_`.
 
 For each library a small program takes orders, one a line, and prints the reply or the error's name.
 """
@@ -126,6 +126,7 @@ def counts_once_while_leaders_die_hang_and_are_removed(start):
     nodes = cluster(4, partitions=2, cores=1)
     program = start([each.port for each in nodes])
     rounds = 0
+    stack = contextlib.ExitStack()
 
     def during(fault) -> None:
         nonlocal rounds
@@ -137,7 +138,7 @@ def counts_once_while_leaders_die_hang_and_are_removed(start):
             rounds += 1
             equal([program.hear() for _ in range(3)], [f"{rounds}", f"{rounds} {rounds}", f"{rounds}"])
 
-    with contextlib.ExitStack() as stack:
+    with stack:
         during((leader := leader_of(nodes)).kill)
         leader.start()
         during(lambda: paused(leader_of(nodes)))
@@ -188,10 +189,17 @@ def a_history_is_followed_over_a_failover_and_a_gap(start):
         c("DEL", "h:0")
         equal([program.hear() for _ in range(21)], [f"update 2 {2500 + 2 * i}" for i in range(1, 21)] + ["update 1 2539"])
         with paused(program):
-            c("HISTORY", "DROP", "h:")
-            c("SET", "h:end", 1)
+            # A request that waits takes the first change along. The history forgets the second.
+            c("SET", "h:1", "taken along")
+            time.sleep(1.1)  # no request waits for longer
+            missed = c("REVISION", "h:")
+            c("SET", "h:2", "missed")
+            c("HISTORY", "KEEP", "h:", 1)
+            wait_for("it is forgotten", lambda: c("INCR", "h:3") and str(c.ask("CHANGES", "h:", "AFTER", missed)).startswith("GONE"))
             c("HISTORY", "KEEP", "h:", 600_000)
-        equal([program.hear(), program.hear()], ["reset 2540 2540", "ended"])
+            c("SET", "h:end", 1)
+        program.await_line("reset 2540 2540")
+        equal(program.hear(), "ended")
 
 
 main()

@@ -118,7 +118,7 @@ class Program:
 
     def _read(self) -> None:
         for line in self.process.stdout:
-            if not line.startswith("SLF4J"):
+            if not line.startswith(("SLF4J", "redis: ")):  # what Jedis and go-redis log
                 self.output.append(line)
                 self._lines.put(line.strip())
         self._lines.put(None)

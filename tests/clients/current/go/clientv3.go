@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 	"go.uber.org/zap"
@@ -29,6 +30,7 @@ func clientv3Checks() {
 			lock.alone()
 			err = mutex.Unlock(limited)
 		}
+		equal(errors.Is(err, rpctypes.ErrLeaseNotFound), false) // only a repeated Close may get that
 		return errors.Join(err, session.Close())
 	}, failover)
 }

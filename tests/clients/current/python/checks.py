@@ -93,7 +93,7 @@ def connect(module=redis, **options):
         return module.RedisCluster(startup_nodes=[module.cluster.ClusterNode(*node) for node in NODES], **options)
     if KIND == "sentinel":
         return module.Sentinel(NODES).master_for(MASTER, **options)
-    return module.Redis(*NODES[0], **options)
+    return module.Redis(host=NODES[0][0], port=NODES[0][1], **options)
 
 
 def client_side_cache(other) -> None:
