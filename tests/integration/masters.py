@@ -110,7 +110,8 @@ def a_removed_node_sends_its_clients_away():
     lead_all(removed, 1)
     with of_library(left[0], "routes") as c:
         c("CLUSTER", "NODES")  # at another node, and on another connection
-    routes, ordinary = of_library(removed, "routes"), of_library(removed, "ordinary")
+    # An operator's CLUSTER NODES, which the test has sent as well, doesn't count for other connections.
+    routes, ordinary = of_library(removed, "routes"), removed.client()
     listeners = [removed.client() for _ in range(4)]
     for listener in listeners:
         listener("SUBSCRIBE", "news")

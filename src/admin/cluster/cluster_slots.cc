@@ -135,7 +135,8 @@ bool MayTellNodes(SessionContext& ctx, bool adds_up) {
   cluster::Cluster* const cluster = ServicesOf(ctx.core).cluster;
   if (cluster == nullptr) return true;
   ctx.client.asked_slots = true;
-  cluster->NoteRoutesBySlots(ctx.client);
+  // CLUSTER NODES without a library's name is an operator's, and says nothing of other connections.
+  if (adds_up || !ctx.client.lib_name.empty()) cluster->NoteRoutesBySlots(ctx.client);
   if (adds_up) cluster->NoteAddsUp(ctx.client);
   if (!ctx.core.redirect_after_removal) return true;
   ctx.Error(engine::kNodeRemoved);
