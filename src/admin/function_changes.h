@@ -25,12 +25,17 @@ class FunctionChanges {
   struct Change {
     uint64_t request = 0;   // a hash of its arguments
     uint64_t revision = 0;  // of the meta partition
-    std::string library;    // the reply of LOAD; empty: the reply is OK
+    std::string library;    // that it has loaded or deleted; empty: it may have changed any
+    bool is_load = false;   // the reply is the library's name, and not OK
     int64_t made_ms = 0;    // monotonic
     std::vector<raft::NodeId> claimed_by = {};
   };
 
+  // An earlier change that this one may have undone can't be claimed any more.
   void Note(Change change) {
+    std::erase_if(changes_, [&change](const Change& old) {
+      return change.library.empty() || old.library.empty() || old.library == change.library;
+    });
     if (changes_.size() == kMaxChanges) changes_.pop_back();
     changes_.push_front(std::move(change));
   }

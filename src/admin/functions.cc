@@ -116,14 +116,14 @@ uint64_t HashOfRequest(engine::Args args) {
 void WriteChange(const FunctionChanges::Change& change, resp::Writer& reply) {
   reply.Array(2);
   reply.Integer(static_cast<int64_t>(change.revision));
-  change.library.empty() ? reply.Ok() : reply.Bulk(change.library);
+  change.is_load ? reply.Bulk(change.library) : reply.Ok();
 }
 
-// Answers a change that was made. `library`: the reply of LOAD.
+// Answers a change that was made. `library`: the only one that it concerns, if any.
 void ReplyChanged(ExecContext& ctx, uint64_t revision, std::string library = {}) {
   const engine::CoreState& core = *ctx.partition().host()->core();
   FunctionChanges::Change change{HashOfRequest(ctx.args), revision, std::move(library),
-                                 core.clock().MonotonicMs()};
+                                 EqualsIgnoreCase(ctx.args[1], "load"), core.clock().MonotonicMs()};
   WriteChange(change, ctx.reply);
   ServicesOf(core).function_changes.Note(std::move(change));
 }
@@ -250,7 +250,7 @@ void ApplyFunctionLoad(ExecContext& ctx) {
 // FUNCTION DELETE name
 void ApplyFunctionDelete(ExecContext& ctx) {
   if (!HasLibrary(ctx, ctx.args[2])) return ctx.Error("ERR Library not found");
-  ReplyChanged(ctx, DeleteLibrary(ctx, ctx.args[2]));
+  ReplyChanged(ctx, DeleteLibrary(ctx, ctx.args[2]), std::string(ctx.args[2]));
 }
 
 // FUNCTION FLUSH [ASYNC | SYNC]

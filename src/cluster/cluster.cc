@@ -407,8 +407,7 @@ void Cluster::NoteRoutesBySlots(const engine::Client& client) {
 
 bool Cluster::RoutesBySlots(const engine::Client& client) const {
   const int64_t now_ms = client.core->clock().MonotonicMs();
-  return client.asked_slots ||
-         slot_programs_.Has(ClusterPrograms::ProgramOf(client), now_ms, now_ms - client.created_ms);
+  return slot_programs_.Has(ClusterPrograms::ProgramOf(client), now_ms, now_ms - client.created_ms);
 }
 
 void Cluster::TellSubscribers(const engine::Core& core, const Asker& asker,

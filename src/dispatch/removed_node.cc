@@ -12,9 +12,10 @@ namespace holdfast::engine {
 namespace {
 
 bool NeedsCluster(const Command& command, Args args) {
-  return command.route != Route::kSession || AsksLeaders(command, args) ||
-         command.name == "watch" || command.parent == "sentinel" ||
-         (command.has(kPubsub) && command.parent.empty());
+  if (command.route != Route::kSession || AsksLeaders(command, args)) return true;
+  if (!command.parent.empty()) return command.parent == "sentinel";
+  return command.has(kPubsub) || command.has(kBlocking) || command.name == "watch" ||
+         command.name == "exec";
 }
 
 // The slot of the first key; 0 without one.
@@ -30,20 +31,25 @@ bool SendAway(Client* client, const Command& command, Args args) {
   if (client->user == nullptr || !NeedsCluster(command, args)) return false;
   if (client->by_http) {
     Refuse(client, command, kNodeRemoved);
-  } else if (const std::string to = client->core->redirect_after_removal(*client); !to.empty()) {
-    Refuse(client, command, "MOVED " + std::to_string(FirstSlot(command, args)) + ' ' + to);
-  } else {
-    Refuse(client, command, kNodeRemoved);
-    client->close_after_reply = true;
-    client->MarkDirty();
+    return true;
   }
+  // Libraries go to the next Sentinel when one is silent, but not all do after an error.
+  if (command.parent != "sentinel") {
+    const std::string to = client->core->redirect_after_removal(*client);
+    Refuse(client, command,
+           to.empty() ? std::string(kNodeRemoved)
+                      : "MOVED " + std::to_string(FirstSlot(command, args)) + ' ' + to);
+  }
+  client->close_after_reply = true;
+  client->MarkDirty();
   return true;
 }
 
 void CloseListeners(Core& core) {
   std::vector<uint64_t> listeners;
   for (const auto& [id, client] : core.clients()) {
-    if (client->subscribed() || client->tracking != nullptr || client->has_feeds()) {
+    if (client->subscribed() || client->tracking != nullptr || client->has_feeds() ||
+        client->is_fed()) {
       listeners.push_back(id);
     }
   }

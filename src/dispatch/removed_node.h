@@ -2,9 +2,10 @@
 // it sends its clients away instead of letting them wait:
 //
 //     a program that routes by slots    MOVED to a member, after which it asks for the slots again
-//     any other program                 kNodeRemoved, and its connection is closed
+//     any other program                 kNodeRemoved
 //
-// It still answers what is about itself, such as INFO and SHUTDOWN.
+// Either way the connection is then closed, since the kind of program is a guess. The node still
+// answers what is about itself, such as INFO and SHUTDOWN.
 //
 // Loop thread of the client's core.
 #pragma once
@@ -26,7 +27,8 @@ inline constexpr std::string_view kNodeRemoved =
 // REQUIRES: Core::redirect_after_removal is set, and the arity fits.
 bool SendAway(Client* client, const Command& command, Args args);
 
-// Closes the core's clients that wait for messages, invalidations or changes, since none will come.
+// Closes the core's clients that wait for messages, invalidations, changes or a replica's stream,
+// since none will come.
 void CloseListeners(Core& core);
 
 }  // namespace holdfast::engine

@@ -115,17 +115,26 @@ def a_removed_node_sends_its_clients_away():
     listeners = [removed.client() for _ in range(4)]
     for listener in listeners:
         listener("SUBSCRIBE", "news")
+    waits = removed.client()
+    waits.send("WAIT", 5, 0)
     with left[0].client() as c:
         wait_for("it is removed", lambda: c.ask("CLUSTER", "REMOVENODE", node_id(removed)) == "OK")
     equal([ends(listener) for listener in listeners], [True] * 4)
 
-    slot = routes("CLUSTER", "KEYSLOT", "k")
-    equal({routes.error("SET", "k", 1) for _ in left}, {f"MOVED {slot} 127.0.0.1:{each.port}" for each in left})
     for question in ("SLOTS", "SHARDS", "NODES"):
-        assert routes.error("CLUSTER", question).startswith("CLUSTERDOWN this node was removed")
+        with of_library(removed, "asks") as c:
+            assert c.error("CLUSTER", question).startswith("CLUSTERDOWN this node was removed")
+    slot = routes("CLUSTER", "KEYSLOT", "k")
+    assert routes.error("SET", "k", 1) in [f"MOVED {slot} 127.0.0.1:{each.port}" for each in left]
+    assert ends(routes), "it may be an ordinary client after all"
+    assert waits.read() < 5
+    with removed.client() as c:
+        assert b"cluster_state:fail" in c("CLUSTER", "INFO")
+        c.send("SENTINEL", "MASTERS")
+        assert ends(c)
     assert ordinary.error("SET", "k", 1).startswith("CLUSTERDOWN this node was removed")
     assert ends(ordinary)
-    for request in (("SUBSCRIBE", "news"), ("PUBLISH", "news", 1), ("WATCH", "k"), ("SENTINEL", "MASTERS")):
+    for request in (("SUBSCRIBE", "news"), ("PUBLISH", "news", 1), ("WATCH", "k"), ("WAIT", 1, 0)):
         with of_library(removed, "ordinary") as c:
             equal((c("PING"), c.info("server")["tcp_port"]), ("PONG", str(removed.port)))
             assert c.error(*request).startswith("CLUSTERDOWN this node was removed"), request
@@ -151,6 +160,7 @@ def only_subscribers_that_follow_masters_lose_a_shard_channel_when_it_moves():
     library = of_library(nodes[0], "redis-py")
     asked("CLUSTER", "SLOTS")
     library("CLUSTER", "SLOTS")
+    ordinary("CLUSTER", "NODES")
     for c, version in ((ioredis, "6.0.0"), (ioredis_5, "5.11.1")):
         c("CLIENT", "SETNAME", "ioredis-cluster(ssubscriber)")
         c("CLIENT", "SETINFO", "LIB-VER", version)
@@ -188,6 +198,11 @@ def a_change_of_functions_succeeds_once_at_each_master():
         dump = masters[0]("FUNCTION", "DUMP")
         equal(at_all("FUNCTION", "DELETE", "shop"), ["OK"] * 3)
         equal(at_all("FUNCTION", "DELETE", "shop"), ["ERR Library not found"] * 3)
+    # What has been replaced since is no longer there to be claimed.
+    masters[0]("FUNCTION", "LOAD", LIBRARY)
+    masters[0]("FUNCTION", "LOAD", "REPLACE", LIBRARY + " ")
+    equal(masters[1].error("FUNCTION", "LOAD", LIBRARY), "ERR Library 'shop' already exists")
+    masters[0]("FUNCTION", "FLUSH")
     equal(at_all("FUNCTION", "RESTORE", dump), ["OK"] * 3)
     equal(at_all("FUNCTION", "RESTORE", dump), ["ERR Library shop already exists"] * 3)
     with of_library(nodes[0], "ordinary") as c, of_library(nodes[1], "ordinary") as d:

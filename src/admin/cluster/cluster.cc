@@ -350,6 +350,7 @@ void ClusterInfoCommand(SessionContext& ctx) {
   size_t led = 0;
   size_t leaders = 0;
   for (const ToldNode& node : nodes) {
+    if (ctx.core.redirect_after_removal) break;  // what it knows is out of date
     leaders += node.led.empty() ? 0 : 1;
     for (const SlotRange& range : node.led) led += range.last - range.first + 1u;
   }

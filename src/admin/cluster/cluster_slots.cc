@@ -128,23 +128,23 @@ void ReplyShards(resp::Writer& reply, const ShardsReply& told, const CoreReport&
   }
 }
 
-// Notes that the client asks for the nodes. `adds_up`: see cluster/subscribers.h. False, with the
+// Notes that the client asks for the nodes. `by_slots`: by SLOTS or SHARDS. False, with the
 // error replied, when it isn't to be told.
-bool MayTellNodes(SessionContext& ctx, bool adds_up) {
+bool MayTellNodes(SessionContext& ctx, bool by_slots) {
   if (HidesCluster(ctx)) return false;
   cluster::Cluster* const cluster = ServicesOf(ctx.core).cluster;
   if (cluster == nullptr) return true;
-  ctx.client.asked_slots = true;
   // CLUSTER NODES without a library's name is an operator's, and says nothing of other connections.
-  if (adds_up || !ctx.client.lib_name.empty()) cluster->NoteRoutesBySlots(ctx.client);
-  if (adds_up) cluster->NoteAddsUp(ctx.client);
+  if (by_slots || !ctx.client.lib_name.empty()) cluster->NoteRoutesBySlots(ctx.client);
+  if (by_slots) cluster->NoteAddsUp(ctx.client);
+  ctx.client.asked_slots |= by_slots;
   if (!ctx.core.redirect_after_removal) return true;
   ctx.Error(engine::kNodeRemoved);
   return false;
 }
 
 void ClusterSlots(SessionContext& ctx) {
-  if (!MayTellNodes(ctx, /*adds_up=*/true)) return;
+  if (!MayTellNodes(ctx, /*by_slots=*/true)) return;
   const std::vector<ToldNode> nodes = NodesFor(ctx);
   const std::vector<Shard> shards = cluster::ShardsOf(ctx.core, nodes);
   std::vector<std::pair<SlotRange, const Shard*>> ranges;
@@ -164,7 +164,7 @@ void ClusterSlots(SessionContext& ctx) {
 }
 
 void ClusterShards(SessionContext& ctx) {
-  if (!MayTellNodes(ctx, /*adds_up=*/true)) return;
+  if (!MayTellNodes(ctx, /*by_slots=*/true)) return;
   const auto told = std::make_shared<ShardsReply>();
   told->nodes = NodesFor(ctx);
   told->shards = cluster::ShardsOf(ctx.core, told->nodes);
@@ -199,7 +199,7 @@ std::string NodeLine(const ToldNode& node, const std::vector<Shard>& shards) {
 }
 
 void ClusterNodes(SessionContext& ctx) {
-  if (!MayTellNodes(ctx, /*adds_up=*/false)) return;
+  if (!MayTellNodes(ctx, /*by_slots=*/false)) return;
   const std::vector<ToldNode> nodes = NodesFor(ctx);
   const std::vector<Shard> shards = cluster::ShardsOf(ctx.core, nodes);
   std::string text;

@@ -44,8 +44,8 @@ struct RedisCopies {
 };
 
 // Counts them at core 0, which feeds them, and calls `done` at `home`. The caller leaves `copies`
-// alone until then.
-void CountRedisCopies(Core& home, RedisCopies* copies, std::function<void(int64_t)> done) {
+// alone until then. `done` is moved from core to core, so that it also ends at `home`.
+void CountRedisCopies(Core& home, RedisCopies* copies, absl::AnyInvocable<void(int64_t)> done) {
   const auto has_ends = [copies](Core& core) {
     return std::ranges::all_of(core.partitions(), [copies](const auto& partition) {
       const auto end = copies->ends.find(partition->id());
@@ -54,13 +54,16 @@ void CountRedisCopies(Core& home, RedisCopies* copies, std::function<void(int64_
   };
   Core& first = home.engine().core(0);
   // A core's answer reaches core 0 after the entries that it has passed on for the replicas.
-  auto count = [&home, &first, copies, done = std::move(done)](const std::vector<bool>& has) {
+  auto count = [&home, &first, copies,
+                done = std::move(done)](const std::vector<bool>& has) mutable {
     const bool is_behind = std::ranges::count(has, false) > 0;
     const int64_t holding =
         is_behind ? 0 : ServicesOf(first).replica_feeds->CountHolding(&copies->marks);
-    first.Post(home.number(), [done, holding] { done(holding); });
+    first.Post(home.number(), [done = std::move(done), holding]() mutable { done(holding); });
   };
-  home.Post(0, [&first, has_ends, count] { first.engine().Gather<bool>(first, has_ends, count); });
+  home.Post(0, [&first, has_ends, count = std::move(count)]() mutable {
+    first.engine().Gather<bool>(first, has_ends, std::move(count));
+  });
 }
 
 // Asks the leaders of all partitions, one after the other, until each of them knows of enough
@@ -118,7 +121,7 @@ class CopiesQuestion : public std::enable_shared_from_this<CopiesQuestion> {
   }
   // A client that has lost its rights is closed behind this reply.
   bool IsOver() const {
-    return Home().draining() || deferred_->client()->dismissed ||
+    return Home().draining() || Home().redirect_after_removal || deferred_->client()->dismissed ||
            (deadline_ms_ != 0 && NowMs() >= deadline_ms_);
   }
 

@@ -91,7 +91,7 @@ class Client {
   bool no_touch = false;
   bool readonly = false;       // READONLY: this node may answer reads
   bool asked_masters = false;  // SENTINEL MASTERS
-  bool asked_slots = false;    // CLUSTER SLOTS, SHARDS or NODES
+  bool asked_slots = false;    // CLUSTER SLOTS or SHARDS
   bool monitor = false;
   std::unique_ptr<Subscriptions> subscriptions;  // null: none. Changed by PubSub only
   std::unique_ptr<ClientTracking> tracking;      // null: off. Changed by Tracking only

@@ -83,10 +83,13 @@ def answers_and_errors(start):
     assert "unknown command" in program("transaction INCR,n NOTHING")
     assert "WRONGTYPE" in program("transaction INCR,n INCR,l")
     equal(program("call INCR n"), "5", "only the second transaction has run")
-    with server.client() as c:
-        c("ACL", "SETUSER", "default", "-multi")
-    assert "multi" in start([server.port])("transaction INCR,n")
-    equal(program("call INCR n"), "6", "without MULTI nothing is sent")
+    # Without a right that transactions need, none of the commands is done, and the connection stays usable.
+    for count, command in enumerate(("multi", "exec"), 6):
+        with server.client() as c:
+            c("ACL", "SETUSER", "default", "+@all", "-discard", f"-{command}")
+        restricted = start([server.port])
+        assert command in restricted("transaction INCR,n")
+        equal(restricted("call INCR n"), str(count))
     equal(start([ports.take()], 300)("call INCR n"), "NotDone")
     program.finish()
 
@@ -118,6 +121,10 @@ def in_memory_nothing_is_sent_twice(start):
         equal([program("call INCR n"), program("transaction INCR,n")], ["1", "2"])
         proxy.marker, proxy.faults = b":3\r\n", [None]
         equal([program("call INCR n"), program("call INCR n")], ["Unknown", "4"])
+        with server.client() as c:
+            script = c("SCRIPT", "LOAD", "redis.call('INCR', KEYS[1]) return redis.error_reply('BUSY of its own')").decode()
+        assert "BUSY of its own" in program(f"transaction EVALSHA,{script},1,n")
+        equal(program("call INCR n"), "6")
         assert "in memory only" in program("once id INCR n")
 
 

@@ -165,9 +165,10 @@ func (c *Client) Transaction(ctx context.Context, commands ...[]any) ([]*redis.C
 			return err
 		}
 		pipe := node.TxPipeline()
-		if once != nil {
-			pipe.Do(ctx, once...)
+		if once == nil {
+			once = []any{"PING"} // a first command that can't fail shows whether the transaction has run
 		}
+		pipe.Do(ctx, once...)
 		replies = nil
 		for _, command := range commands {
 			replies = append(replies, pipe.Do(ctx, command...))
@@ -212,7 +213,7 @@ func (c *Client) checkMulti(ctx context.Context, node *redis.Client) error {
 	}
 	pipe := node.Pipeline()
 	pipe.Do(ctx, "MULTI")
-	pipe.Do(ctx, "DISCARD")
+	pipe.Do(ctx, "EXEC") // which ends the transaction even if it is refused
 	_, err := pipe.Exec(ctx)
 	c.nodes.mayMulti.Store(err == nil)
 	return err

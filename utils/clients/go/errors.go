@@ -85,6 +85,8 @@ func outcomeOf(err error) outcome {
 	switch {
 	case err == nil, errors.Is(err, redis.Nil), errors.As(err, &command):
 		return answered
+	case strings.HasPrefix(err.Error(), "redis: can't marshal"): // an argument of the wrong type
+		return answered
 	case strings.HasPrefix(replyOf(err), "ERR max number of clients reached"):
 		return notHere
 	case replyOf(err) != "":

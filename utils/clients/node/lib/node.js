@@ -86,7 +86,7 @@ class Connection {
   // The replies to what is between MULTI and EXEC.
   async transaction(commands, buffers) {
     // All is sent at once. If MULTI were refused, the others would be done one by one.
-    if (!this.#mayMulti) await Promise.all([this.send(['MULTI']), this.send(['DISCARD'])]);
+    if (!this.#mayMulti) await Promise.all([this.send(['MULTI']), this.send(['EXEC'])]);
     this.#mayMulti = true;
     const all = [['MULTI'], ...commands, ['EXEC']];
     return (await Promise.all(all.map((words) => this.send(words, buffers)))).pop();

@@ -192,7 +192,7 @@ class Client:
             return
         with node.client() as one:
             one.execute_command("MULTI")
-            one.execute_command("DISCARD")
+            one.execute_command("EXEC")  # which ends the transaction even if it is refused
         self._may_multi.add(id(node))
 
     def attempt(

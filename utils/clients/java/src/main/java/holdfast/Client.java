@@ -122,7 +122,7 @@ public final class Client implements AutoCloseable {
           // If MULTI were refused, the node would do the commands one by one.
           if (!nodes.mayMulti.get()) {
             Node.call(connection, Node.encode(List.of("MULTI")));
-            Node.call(connection, Node.encode(List.of("DISCARD")));
+            Node.call(connection, Node.encode(List.of("EXEC"))); // ends it even if refused
             nodes.mayMulti.set(true);
           }
           List<byte[][]> all = new ArrayList<>(encoded);
