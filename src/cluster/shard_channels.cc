@@ -11,7 +11,8 @@ namespace {
 
 constexpr auto kShardChannel = engine::SubscriptionKind::kShardChannel;
 
-// ioredis asks for the slots on another connection, and is known by the name that it gives this one.
+// ioredis asks for the slots on another connection, and is known by the name that it gives this
+// one.
 bool IsIoredis(const engine::Client& client) {
   return client.name.starts_with("ioredis-cluster(ssubscriber)");
 }

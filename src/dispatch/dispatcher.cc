@@ -52,6 +52,12 @@ bool AllowedWhileSubscribed(const Command& command) {
           name == "quit" || name == "reset");
 }
 
+std::string NotWhileSubscribed(const Command& command) {
+  return "ERR Can't execute '" + FullName(command) +
+         "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this "
+         "context";
+}
+
 }  // namespace
 
 // A subcommand's row, where there is one.
@@ -372,10 +378,7 @@ Dispatched DispatchTo(Client* client, const Command& row, Args args) {
     }
   }
   if (client->subscribed() && client->protocol == 2 && !AllowedWhileSubscribed(*command)) {
-    Refuse(client, *command,
-           "ERR Can't execute '" + FullName(*command) +
-               "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in "
-               "this context");
+    Refuse(client, *command, NotWhileSubscribed(*command));
     return done();
   }
   if (core->redirect_after_removal && SendAway(client, *command, args)) return done();
