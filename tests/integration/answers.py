@@ -104,5 +104,13 @@ def hyperloglogs_have_redis_bytes():
         equal(c("GET", "q"), before[:15] + b"\x80" + before[16:])
 
 
+@test
+def patterns_of_commands_and_lengths_of_values():
+    with Server(enable_debug_command="yes").client() as c:
+        equal(sorted(c("COMMAND", "LIST", "FILTERBY", "PATTERN", "GETB*")), [b"getbit"])
+        c("SET", "k", "bar")
+        assert " serializedlength:4 " in c("DEBUG", "OBJECT", "k")
+
+
 if __name__ == "__main__":
     main()

@@ -749,7 +749,7 @@ def keys_that_take_most():
             c("APPEND", "warm", "x" * 10)
             c("EXEC")
         equal(c("HOTKEYS", "STOP"), "OK")
-        assert c.error("HOTKEYS", "STOP").startswith("ERR ")
+        equal(c("HOTKEYS", "STOP"), None)
         found = mapped(c("HOTKEYS", "GET")[0])
         equal([found[name] for name in (b"tracking-active", b"sample-ratio", b"selected-slots")], [0, 1, [[0, 16383]]])
         equal(found[b"by-net-bytes"][::2], [b"warm", b"hot"])

@@ -155,7 +155,7 @@ struct Filter {
       case Kind::kCategory:
         return (command.acl & category) != 0;
       case Kind::kPattern:
-        return GlobMatch(pattern, FullName(command));
+        return GlobMatch(pattern, FullName(command), /*ignore_case=*/true);
     }
     return false;
   }

@@ -219,7 +219,7 @@ void HotkeysStart(SessionContext& ctx) {
 }
 
 void HotkeysStop(SessionContext& ctx) {
-  if (!IsActive(ctx.core)) return ctx.Error("ERR no hotkey tracking session in progress");
+  if (!IsActive(ctx.core)) return ctx.reply.Null();
   OnAllCores(ctx, [session = ctx.core.hot_keys()->options().session](Core& core) {
     StopOn(core, session);
   });

@@ -13,10 +13,11 @@ void DebugObject(engine::ExecContext& ctx) {
     ctx.Error(engine::kNoSuchKey);
     return;
   }
-  const std::string serialized = data::EncodeDump(*key.object);
+  // The length is that of the value in a snapshot file, without the byte of its type.
+  const std::string serialized = data::EncodeDumpBody(*key.object);
   ctx.reply.Simple(fmt::format(
       "Value at:{} refcount:1 encoding:{} serializedlength:{} lru:{} lru_seconds_idle:{}",
-      static_cast<const void*>(key.object), EncodingOf(*key.object), serialized.size(),
+      static_cast<const void*>(key.object), EncodingOf(*key.object), serialized.size() - 1,
       LastUseSeconds(ctx, key) & 0xffffff, IdleSeconds(ctx, key)));
 }
 
