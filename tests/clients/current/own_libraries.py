@@ -209,4 +209,16 @@ def a_history_is_followed_over_a_failover_and_a_gap(start):
         equal(program.hear(), "ended")
 
 
+@test(900)
+def a_wait_for_a_lock_ends_by_a_context_in_go_and_an_interrupt_in_java():
+    server = Server()
+    for name in ("go", "java"):
+        with server.client() as c, Program(DRIVERS[name](), HOLDFAST_NODES=layouts.addresses([server.port]), TIMEOUT_MS="30000") as program:
+            c("LOCK", name, "other", 600_000)
+            equal(program(f"cancel {name}"), "true")
+            wait_for("it has left the line", lambda c=c: c.info("clients")["blocked_clients"] == "0")
+            c("UNLOCK", name, "other")
+            equal([c("LOCKINFO", name), program(f"call INCR {name}:n")], [None, "1"])
+
+
 main()

@@ -121,7 +121,7 @@ func (c *Client) Close() error {
 	return errors.Join(errs...)
 }
 
-// Once returns a copy of the client whose next request has an id of your own, such as the number of
+// Once returns a copy of the client for one request with an id of your own, such as the number of
 // an order. A request with the same id, also from another process, gets the same reply.
 func (c *Client) Once(id string) *Client {
 	with := *c
@@ -166,7 +166,7 @@ func (c *Client) Transaction(ctx context.Context, commands ...[]any) ([]*redis.C
 		}
 		pipe := node.TxPipeline()
 		if once == nil {
-			once = []any{"PING"} // a first command that can't fail shows whether the transaction has run
+			once = []any{"PING"} // its reply shows that the transaction has run, even if all others fail
 		}
 		pipe.Do(ctx, once...)
 		replies = nil

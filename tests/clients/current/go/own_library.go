@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -75,6 +76,11 @@ func obey(client *holdfast.Client, order string, words []string) (reply any, err
 			return nil, err
 		}
 		return held.Token, nil
+	case "cancel":
+		limited, cancel := context.WithCancel(ctx)
+		time.AfterFunc(300*time.Millisecond, cancel)
+		_, err = client.Lock(limited, words[0], holdfast.LockOptions{})
+		return errors.Is(err, context.Canceled), nil
 	case "held":
 		return held.Do(ctx, command(words)...).Result()
 	case "lost":

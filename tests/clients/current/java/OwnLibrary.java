@@ -8,6 +8,8 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import redis.clients.jedis.exceptions.JedisDataException;
 
@@ -32,6 +34,7 @@ public final class OwnLibrary {
             .waitAtMost(Duration.ofMillis(Long.parseLong(words[2]))).acquire();
         yield held.token();
       }
+      case "cancel" -> isInterruptedIn(words[0]);
       case "held" -> held.call((Object[]) words);
       case "lost" -> held.isLost();
       case "release" -> {
@@ -41,6 +44,16 @@ public final class OwnLibrary {
       case "follow" -> follow(words[0]);
       default -> throw new IllegalArgumentException(order);
     };
+  }
+
+  private static boolean isInterruptedIn(String lock) {
+    CompletableFuture.delayedExecutor(300, TimeUnit.MILLISECONDS).execute(Thread.currentThread()::interrupt);
+    try {
+      CLIENT.lock(lock).acquire();
+      return false;
+    } catch (InterruptedException error) {
+      return true;
+    }
   }
 
   private static String follow(String prefix) throws InterruptedException {

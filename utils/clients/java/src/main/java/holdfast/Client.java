@@ -93,7 +93,7 @@ public final class Client implements AutoCloseable {
   }
 
   /**
-   * A copy whose next request has an id of your own, such as the number of an order. A request with
+   * A copy for one request with an id of your own, such as the number of an order. A request with
    * the same id, also from another process, gets the same reply.
    */
   public Client once(String id) {
