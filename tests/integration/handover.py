@@ -230,7 +230,8 @@ def a_leader_that_waits_for_its_successor_takes_no_processor_time():
             c.ask("CLUSTER", "TRANSFER", 0, name)
             equal(c("SET", "k", "v"), "OK")  # when the transfer has timed out
             taken = leader.cpu_seconds() - before
-    equal(raft(leader)["role"], "leader")
+            # Once the successor runs again, it finds the order to campaign, and may win after all.
+            equal(raft(leader)["role"], "leader")
     assert taken < 0.15 * SLOWNESS, taken
 
 
