@@ -12,6 +12,7 @@ namespace holdfast::engine {
 namespace {
 
 bool NeedsCluster(const Command& command, Args args) {
+  if (command.name == "psync") return false;  // it has an error of its own, which Redis understands
   if (command.route != Route::kSession || AsksLeaders(command, args)) return true;
   if (!command.parent.empty()) return command.parent == "sentinel";
   return command.has(kPubsub) || command.has(kBlocking) || command.name == "watch" ||
