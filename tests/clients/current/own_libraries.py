@@ -221,4 +221,15 @@ def a_wait_for_a_lock_ends_by_a_context_in_go_and_an_interrupt_in_java():
             equal([c("LOCKINFO", name), program(f"call INCR {name}:n")], [None, "1"])
 
 
+@test(900)
+def a_login_and_the_forms_of_locks_in_go_and_java():
+    server = Server(requirepass="secret", login={"password": "secret"})
+    for name in ("go", "java"):
+        with Program(DRIVERS[name](), HOLDFAST_NODES=layouts.addresses([server.port]), TIMEOUT_MS="30000", PASSWORD="secret") as program:
+            equal([program(f"shared {name}:s") for _ in range(3)] + [program(f"lock {name}:s 2000 50")], ["held"] * 3 + ["LockTaken"])
+            equal([program(f"limit {name}:l") for _ in range(3)], ["held", "held", "LockTaken"])
+            assert "sends no id" in program(f"plain-once id INCR {name}:n")
+            equal(program(f"call INCR {name}:n"), "1")
+
+
 main()

@@ -62,9 +62,10 @@ type nodes struct {
 // New makes a client. It connects at the first request.
 func New(options Options) (*Client, error) {
 	own := options.Redis
-	if own.Addr != "" || own.Protocol != 0 || own.MaxRetries != 0 || own.ReadTimeout != 0 || own.WriteTimeout != 0 {
+	if own.Addr != "" || own.Protocol != 0 || own.MaxRetries != 0 || own.DialerRetries != 0 ||
+		own.ReadTimeout != 0 || own.WriteTimeout != 0 {
 		return nil, errors.New("holdfast: give Nodes, Timeout and AnswerTimeout; " +
-			"Redis can't have Addr, Protocol, MaxRetries, ReadTimeout or WriteTimeout")
+			"Redis can't have Addr, Protocol, MaxRetries, DialerRetries, ReadTimeout or WriteTimeout")
 	}
 	// Only this package knows whether a request may be sent again. Contexts carry the deadlines.
 	own.Protocol, own.MaxRetries, own.DialerRetries = 2, -1, 1
@@ -148,6 +149,9 @@ func (c *Client) Do(ctx context.Context, command ...any) *redis.Cmd {
 
 // Plain runs a command that may be done twice, such as a read, or one that has no keys.
 func (c *Client) Plain(ctx context.Context, command ...any) *redis.Cmd {
+	if c.once != "" {
+		return redis.NewCmdResult(nil, errors.New("holdfast: Plain sends no id; use Do after Once"))
+	}
 	var reply any
 	err := c.attempt(ctx, "", true, func(ctx context.Context, node *redis.Client) (err error) {
 		reply, err = node.Do(ctx, command...).Result()

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"holdfast"
 )
 
@@ -18,7 +20,8 @@ var held *holdfast.Held
 
 // ownLibrary takes the orders of own_libraries.py, for the Go library.
 func ownLibrary() {
-	client := must(holdfast.New(holdfast.Options{Timeout: millis(os.Getenv("TIMEOUT_MS")), AnswerTimeout: 2 * time.Second}))
+	client := must(holdfast.New(holdfast.Options{Timeout: millis(os.Getenv("TIMEOUT_MS")), AnswerTimeout: 2 * time.Second,
+		Redis: redis.Options{Password: os.Getenv("PASSWORD")}}))
 	for input := bufio.NewScanner(os.Stdin); input.Scan(); {
 		words := strings.Fields(input.Text())
 		reply, err := obey(client, words[0], words[1:])
@@ -76,6 +79,14 @@ func obey(client *holdfast.Client, order string, words []string) (reply any, err
 			return nil, err
 		}
 		return held.Token, nil
+	case "plain-once":
+		return client.Once(words[0]).Plain(ctx, command(words[1:])...).Result()
+	case "shared":
+		_, err = client.Lock(ctx, words[0], holdfast.LockOptions{Wait: -1, Shared: true})
+		return "held", err
+	case "limit":
+		_, err = client.Lock(ctx, words[0], holdfast.LockOptions{Wait: -1, Limit: 2})
+		return "held", err
 	case "cancel":
 		limited, cancel := context.WithCancel(ctx)
 		time.AfterFunc(300*time.Millisecond, cancel)

@@ -1,6 +1,7 @@
 import holdfast.Client;
 import holdfast.Held;
 import holdfast.HoldfastException;
+import holdfast.Lock;
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.time.Duration;
@@ -16,7 +17,8 @@ import redis.clients.jedis.exceptions.JedisDataException;
 /** Takes the orders of own_libraries.py, for the Java library. */
 public final class OwnLibrary {
   private static final Client CLIENT =
-      new Client().withTimeouts(Duration.ofMillis(Long.parseLong(System.getenv("TIMEOUT_MS"))), Duration.ofSeconds(2));
+      new Client(System.getenv("HOLDFAST_NODES"), config -> config.password(System.getenv("PASSWORD")))
+          .withTimeouts(Duration.ofMillis(Long.parseLong(System.getenv("TIMEOUT_MS"))), Duration.ofSeconds(2));
 
   private static Held held;
 
@@ -33,6 +35,12 @@ public final class OwnLibrary {
         held = CLIENT.lock(words[0]).lease(Duration.ofMillis(Long.parseLong(words[1])))
             .waitAtMost(Duration.ofMillis(Long.parseLong(words[2]))).acquire();
         yield held.token();
+      }
+      case "plain-once" -> CLIENT.once(words[0]).plain(rest);
+      case "shared", "limit" -> {
+        Lock lock = CLIENT.lock(words[0]).waitAtMost(Duration.ZERO);
+        (order.equals("shared") ? lock.shared() : lock.limit(2)).acquire();
+        yield "held";
       }
       case "cancel" -> isInterruptedIn(words[0]);
       case "held" -> held.call((Object[]) words);
@@ -71,7 +79,7 @@ public final class OwnLibrary {
       return String.valueOf(obey(line[0], Arrays.copyOfRange(line, 1, line.length)));
     } catch (HoldfastException.Unknown error) {
       return "Unknown " + error.once().orElse("");
-    } catch (HoldfastException.CommandFailed | JedisDataException error) {
+    } catch (HoldfastException.CommandFailed | JedisDataException | IllegalStateException error) {
       return "error " + error.getMessage();
     } catch (HoldfastException error) {
       return error.getClass().getSimpleName();

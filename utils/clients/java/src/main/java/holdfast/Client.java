@@ -41,7 +41,10 @@ public final class Client implements AutoCloseable {
     this(addresses, config -> {});
   }
 
-  /** The same with a login, a database or TLS, which {@code configure} sets. */
+  /**
+   * The same with a login, a database or TLS, which {@code configure} sets.
+   * For the time that replies may take, see {@link #withTimeouts}.
+   */
   public Client(String addresses, Consumer<DefaultJedisClientConfig.Builder> configure) {
     this(
         nodesOf(addresses, configure),
@@ -110,6 +113,9 @@ public final class Client implements AutoCloseable {
 
   /** Runs a command that may be done twice, such as a read, or one that has no keys. */
   public Reply plain(Object... command) {
+    if (once != null) {
+      throw new IllegalStateException("plain sends no id; use call after once");
+    }
     byte[][] words = Node.encode(Arrays.asList(command));
     return nodes.attempt(limits, null, true, connection -> Node.call(connection, words));
   }

@@ -37,13 +37,19 @@ public final class Lock {
 
   /** Holds the lock together with all others who share it, as readers do. */
   public Lock shared() {
-    form = List.of("SHARED");
-    return this;
+    return heldAs(List.of("SHARED"));
   }
 
   /** Lets so many hold the lock together. */
   public Lock limit(int holders) {
-    form = List.of("LIMIT", holders);
+    return heldAs(List.of("LIMIT", holders));
+  }
+
+  private Lock heldAs(List<Object> words) {
+    if (!form.isEmpty() && !form.equals(words)) {
+      throw new IllegalStateException("a lock is either shared or has one limit");
+    }
+    form = words;
     return this;
   }
 
