@@ -112,11 +112,18 @@ def stays_alive_beside_reads(reader: Server, keep) -> None:
     """`keep` is called again and again while large reads wait for each other."""
     filled(reader, 10_000)
     sorted_read = {"request_range": {**prefix("k/"), "limit": 1, "sort_target": "MOD", "sort_order": "DESCEND"}}
-    answered, waits = [], []
+    answered, waits, ranges = [], [], [sorted_read] * 4
 
-    def read():
-        etcd_of(reader)("kv/txn", success=[sorted_read] * 4)
+    def read() -> float:
+        began = time.monotonic()
+        etcd_of(reader)("kv/txn", success=ranges)
         answered.append(1)
+        return time.monotonic() - began
+
+    # A keep-alive waits for the end of a slice and for the disk. On a fast machine a small read takes no longer.
+    while len(ranges) < 128 and min(read(), read()) < 0.15:
+        ranges *= 2
+    answered.clear()
 
     def keep_and_count():
         before = len(answered)
