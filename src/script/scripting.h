@@ -29,6 +29,7 @@
 
 namespace holdfast::engine {
 class Core;
+class CoreState;
 class Engine;
 class ExecContext;
 class OwnedArgs;
