@@ -11,7 +11,7 @@ import threading
 
 from etcd_json import etcd_cluster, etcd_of
 from harness import SLOWNESS, ReplyError, Server, equal, long, main, ports, refused_start, scaled, temp_dir, test, wait_for
-from nodes import cluster, leader_of, node, others, paused, voters
+from nodes import cluster, leader_of, node, others, paused, raft, voters
 from resp import Client, Closed
 
 NO_COMMAND = "NOPERM User {} has no permissions to run the '{}' command"
@@ -821,6 +821,8 @@ def returns_behind_a_new_password(reserve: str) -> None:
         each.launch()
     for each in (first, second):
         each.wait_ready()
+    # Without such a leader a node starts with the users that it knew last.
+    wait_for("the meta group has a leader", lambda: any(raft(each, "meta")["role"] == "leader" for each in (first, second)))
     before = away.log_text().count("its state")
     away.start(disk_reserve_bytes=reserve)
     with away.client() as c:
