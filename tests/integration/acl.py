@@ -938,6 +938,11 @@ def a_new_node_lets_nobody_in_before_it_knows_the_users():
         for each in (*nodes, new):
             each.wait_ready()
     equal(refusal(new.client(), "PING"), "NOAUTH Authentication required.")
+    # It knows the users as soon as they are committed, which may be before its own disk has them.
+    new.login = {"password": "pw"}
+    committed = int(raft(new, "meta")["commit"])
+    wait_for("its disk has them", lambda: int(raft(new, "meta")["applied"]) >= committed)
+    new.login = {}
     equal(new.terminate(), 0)
     for each in nodes:
         each.kill()
