@@ -129,6 +129,8 @@ std::string_view ReplicaFeeds::WhyNot() const {
 }
 
 bool ReplicaFeeds::IsCutOff() const {
+  // A removed node remembers its leaders for a moment longer.
+  if (core_->redirect_after_removal) return true;
   return std::ranges::any_of(engine_->map().partition_ids(), [this](uint32_t id) {
     return engine_->LeaderOf(id) == raft::kNoNode;
   });
