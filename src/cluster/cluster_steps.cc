@@ -71,7 +71,9 @@ void Cluster::Tick(Side* side) {
     if (!partition->ready()) {
       HandOn(side, partition.get(), disk_hangs);
       const uint64_t removed_at = RemovedAt(node_, partition->id(), *side->view);
-      if (removed_at != 0 && !partition->is_meta()) {
+      if (removed_at != 0 && !partition->is_meta() && partition->follows()) {
+        const uint64_t term = side->view->RecordOf(partition->id()).term;
+        partition->replica()->NoteCommitted({.index = removed_at, .term = term});
         side->core->snapshots().Leave(partition.get(), removed_at);
       }
       continue;
@@ -225,9 +227,13 @@ void Cluster::Report(Side* side, engine::Partition& partition) {
     const bool caught_up = status.has_value() && status->active && status->promotable;
     if (caught_up || Contains(known.ready, id)) ready.push_back(id);
   }
-  // A learner that came and went between two reports can't leave as of the first.
+  // A learner that came and went between two reports can't leave as of the first. One whose
+  // addition was never committed can leave only when it knows of a later term (raft/leave.cc).
+  const bool tells_term = side->view->plans.has_places() && !partition.is_meta() &&
+                          side->view->version >= kVersionWithTerm;
+  const uint64_t term = tells_term ? group.standing().term : 0;
   if (known.voters == members.voters && known.learners == members.learners &&
-      known.ready == ready && known.epoch >= group.membership_index()) {
+      known.ready == ready && known.epoch >= group.membership_index() && known.term >= term) {
     return;
   }
   std::vector<std::string> report = {"CLUSTER",
@@ -236,7 +242,8 @@ void Cluster::Report(Side* side, engine::Partition& partition) {
                                      std::to_string(group.commit_index()),
                                      FormatIds(members.voters),
                                      FormatIds(members.learners)};
-  if (!ready.empty()) report.push_back(FormatIds(ready));
+  if (!ready.empty() || tells_term) report.push_back(FormatIds(ready));
+  if (tells_term) report.push_back(std::to_string(term));
   side->self->Call(std::move(report), LogRefusal);
 }
 

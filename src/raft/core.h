@@ -29,6 +29,7 @@ class Group::Core {
 
   void Step(const Event& event, Update* out);
   void Link(uint64_t index) { linked_ = std::max(linked_, index); }
+  void NoteCommitted(LogPosition entry) { noted_commit_ = entry; }
 
   // What Group's accessors read.
   Standing standing() const;
@@ -270,7 +271,8 @@ class Group::Core {
   // Commit. applied_index_ <= min(commit_index_, durable_index_).
   uint64_t commit_index_ = 0;
   uint64_t applied_index_ = 0;
-  uint64_t left_at_ = 0;  // see Leave
+  uint64_t left_at_ = 0;           // see Leave
+  LogPosition noted_commit_ = {};  // see NoteCommitted
 
   // Leader: the index of its no-op, the other members, its clocks.
   uint64_t term_start_index_ = 0;

@@ -15,9 +15,15 @@
 namespace holdfast::raft {
 
 // A later membership in the log may be one in which this node has confirmed entries as a voter.
+// That doesn't hold for one that follows a committed entry of a later term: terms never fall along
+// a log, so that membership was replaced, though no leader may ever tell this node.
 bool Group::Core::MayLeave(uint64_t removed_at) const {
-  return !has_left() && role_ != Role::kLeader && log_.last_index() > 0 &&
-         std::max(commit_index_, configurations_.back().index) <= removed_at;
+  if (has_left() || role_ == Role::kLeader || log_.last_index() == 0) return false;
+  const auto is_over = [this, removed_at](const Configuration& one) {
+    return one.index <= removed_at ||
+           (one.index > noted_commit_.index && log_.TermAt(one.index) < noted_commit_.term);
+  };
+  return commit_index_ <= removed_at && std::ranges::all_of(configurations_, is_over);
 }
 
 void Group::Core::On(const Leave& leave) {

@@ -90,6 +90,8 @@ class Group {
   // followers ask for from now on are answered when that entry is committed. Forgotten when
   // leadership ends.
   void Link(uint64_t index);
+  // The group has committed this entry, as the caller has learned elsewhere. Only MayLeave uses it.
+  void NoteCommitted(LogPosition entry);
 
   NodeId self() const;
   Role role() const;

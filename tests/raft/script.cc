@@ -327,9 +327,12 @@ Lines Scenario::MoveSnapshot(const Arguments& a) {
 Lines Scenario::LeaveGroup(const Arguments& a) {
   const auto id = RunningNode(a);
   const bool crash = a.size() == 3 && a[2] == "crash";
-  const auto removed_at = crash || a.size() == 2 ? ParseNumber(a[1]) : std::nullopt;
-  if (!id.has_value() || !removed_at.has_value()) return Error("leave ID INDEX [crash]");
-  if (!world_.Empty(*id, *removed_at)) return {"may not"};
+  const auto term = a.size() == 4 && a[2] == "term" ? ParseNumber(a[3]) : std::nullopt;
+  const auto removed_at =
+      crash || term.has_value() || a.size() == 2 ? ParseNumber(a[1]) : std::nullopt;
+  if (!id.has_value() || !removed_at.has_value())
+    return Error("leave ID INDEX [crash | term TERM]");
+  if (!world_.Empty(*id, *removed_at, term.value_or(0))) return {"may not"};
   if (!crash) return StepNode(*id, Leave{*removed_at});
   world_.Crash(*id);
   return {};

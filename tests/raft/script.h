@@ -25,7 +25,7 @@
 //   alive ID FROM [leads=TERM]            FROM sends a node heartbeat, and says that it leads
 //   snapshot A>B [crash]                  B gets the flushed state machine of A and switches it in;
 //                                       crash: power loss right after the switch
-//   leave ID INDEX [crash]              ID was no member as of that entry, and empties its state
+//   leave ID INDEX [crash | term T]     ID was no member as of that entry, and empties its state
 //                                       machine; crash: power loss right after that
 //   sent A>B 5@2 | sent A>B failed        A's sending to B ended
 //   compaction ID                         how far the log may be compacted

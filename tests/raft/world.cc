@@ -197,8 +197,9 @@ bool World::SwitchIn(NodeId to, const Snapshot& snapshot) {
   return true;
 }
 
-bool World::Empty(NodeId id, uint64_t removed_at) {
+bool World::Empty(NodeId id, uint64_t removed_at, uint64_t term) {
   Node& node = nodes_.at(id);
+  node.group->NoteCommitted({.index = removed_at, .term = term});
   const Group& group = *node.group;
   if (!group.MayLeave(removed_at)) return false;
   node.disk.applied = {group.commit_index(), group.TermAt(group.commit_index())};

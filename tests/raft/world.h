@@ -101,7 +101,7 @@ class World {
   // group is to be told by Step(InstallSnapshot) next, or to crash.
   [[nodiscard]] bool SwitchIn(NodeId to, const Snapshot& snapshot);
   // The same with an empty state machine, and Step(Leave).
-  [[nodiscard]] bool Empty(NodeId id, uint64_t removed_at);
+  [[nodiscard]] bool Empty(NodeId id, uint64_t removed_at, uint64_t term = 0);
 
   // Messages on their way, oldest first.
   std::deque<Message>& Queue(NodeId from, NodeId to) { return network_[{from, to}]; }

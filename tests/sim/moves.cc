@@ -110,6 +110,7 @@ void World::Machine::FollowPlans() {
       ReportMembers(p, record);
       Reconcile(p, view);
     } else if (const uint64_t removed_at = cluster::RemovedAt(id_, p, view); removed_at != 0) {
+      partition->replica()->NoteCommitted({.index = removed_at, .term = record.term});
       node_->snapshots()->Leave(p, removed_at);
     }
   }
@@ -120,11 +121,13 @@ void World::Machine::ReportMembers(uint32_t partition, const cluster::PartitionR
   const raft::Membership& members = group.membership();
   if (group.changing()) return;
   // As Cluster::Report.
-  const bool renews =
-      known.epoch < group.membership_index() && world_->mutant_ != Mutant::kEpochNotRenewed;
+  const uint64_t term = group.standing().term;
+  const bool renews = (known.epoch < group.membership_index() || known.term < term) &&
+                      world_->mutant_ != Mutant::kEpochNotRenewed;
   if (known.voters == members.voters && known.learners == members.learners && !renews) return;
   if (!ReachesMeta() || world_->rng_.Below(200) < world_->weather_.loss_per_mille) return;
-  const cluster::PartitionRecord record{group.commit_index(), members.voters, members.learners, {}};
+  const cluster::PartitionRecord record{
+      group.commit_index(), members.voters, members.learners, {}, term};
   world_->After(world_->Latency(), [world = world_, partition, record] {
     if (record.epoch <= world->views_.back().RecordOf(partition).epoch) return;
     cluster::View& view = world->NewView();

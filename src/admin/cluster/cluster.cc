@@ -162,16 +162,18 @@ void ClusterSetnode(ExecContext& ctx) {
   ctx.reply.Simple("OK");
 }
 
-// CLUSTER SETPARTITION number epoch voters learners [ready]: a partition's leader reports its
-// members, and which learners have caught up.
+// CLUSTER SETPARTITION number epoch voters learners [ready [term]]: a partition's leader reports
+// its members, which learners have caught up, and its term.
 void ClusterSetpartition(ExecContext& ctx) {
   uint64_t number;
   PartitionRecord wanted;
-  if (ctx.args.size() > 7) return ctx.ErrorArity();
+  if (ctx.args.size() > (VersionOf(ctx) < cluster::kVersionWithTerm ? 7 : 8))
+    return ctx.ErrorArity();
   if (!ParseUint64(ctx.args[2], &number) || number > UINT32_MAX) return ctx.Error(kBadPartition);
   if (!ParseUint64(ctx.args[3], &wanted.epoch) || !cluster::ParseIds(ctx.args[4], &wanted.voters) ||
       !cluster::ParseIds(ctx.args[5], &wanted.learners) || wanted.voters.empty() ||
-      (ctx.args.size() > 6 && !cluster::ParseIds(ctx.args[6], &wanted.ready))) {
+      (ctx.args.size() > 6 && !cluster::ParseIds(ctx.args[6], &wanted.ready)) ||
+      (ctx.args.size() > 7 && !ParseUint64(ctx.args[7], &wanted.term))) {
     return ctx.Error(engine::kSyntaxError);
   }
   const std::string name = cluster::PartitionKey(static_cast<uint32_t>(number));
@@ -179,9 +181,11 @@ void ClusterSetpartition(ExecContext& ctx) {
   if (key) {
     PartitionRecord present;
     CHECK(cluster::DecodePartition(key.object->value(), &present).ok());
-    // Within one epoch the members are the same, and only more of them get ready.
-    const bool later = wanted.epoch > present.epoch || (wanted.epoch == present.epoch &&
-                                                        wanted.ready.size() > present.ready.size());
+    // Within one epoch the members are the same, and only more of them get ready, or the term
+    // is added.
+    const bool later = wanted.epoch > present.epoch ||
+                       (wanted.epoch == present.epoch &&
+                        (wanted.ready.size() > present.ready.size() || wanted.term > present.term));
     if (!later) return ctx.Error("ERR A later report is known");
   }
   ctx.Put(&key, data::ObjectType::kString, cluster::EncodePartition(wanted), Expiry::Clear());
@@ -444,7 +448,7 @@ constexpr Row kClusterRows[] = {
         "O(1)")
         .RunsOn(Route::kMeta),
     Row("cluster|setpartition", ClusterSetpartition, -6, kWrite | kAdmin | kNoscript | kNoMulti,
-        "0.1.0", "partition epoch voters learners [ready]",
+        "0.1.0", "partition epoch voters learners [ready [term]]",
         "Notes the members of a partition's group; its leader sends this", "O(N) for N members")
         .RunsOn(Route::kMeta),
     Row("cluster|setversion", ClusterSetversion, 3,

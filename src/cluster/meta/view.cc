@@ -15,6 +15,7 @@ constexpr std::string_view kFormat = "1";
 constexpr std::string_view kFormatWithReady = "2";
 constexpr std::string_view kFormatWithTlsPort = "2";
 constexpr std::string_view kFormatWithEtcd = "3";
+constexpr std::string_view kFormatWithTerm = "3";
 constexpr std::string_view kNone = "-";
 constexpr std::string_view kNodePrefix = "node/";
 constexpr std::string_view kPartitionPrefix = "partition/";
@@ -45,6 +46,11 @@ std::string_view FormatOf(const NodeRecord& record) {
 
 Status Damaged(std::string_view what) {
   return Status::Corruption("a " + std::string(what) + " record of the cluster is damaged");
+}
+
+std::string_view FormatOf(const PartitionRecord& record) {
+  if (record.term != 0) return kFormatWithTerm;
+  return record.ready.empty() ? kFormat : kFormatWithReady;
 }
 
 }  // namespace
@@ -122,10 +128,11 @@ std::string EncodeNode(const NodeRecord& record) {
 }
 
 std::string EncodePartition(const PartitionRecord& record) {
-  const std::string ready = record.ready.empty() ? "" : ' ' + FormatIds(record.ready);
-  return std::string(ready.empty() ? kFormat : kFormatWithReady) + ' ' +
-         std::to_string(record.epoch) + ' ' + FormatIds(record.voters) + ' ' +
-         FormatIds(record.learners) + ready;
+  std::string value = std::string(FormatOf(record)) + ' ' + std::to_string(record.epoch) + ' ' +
+                      FormatIds(record.voters) + ' ' + FormatIds(record.learners);
+  if (record.term != 0 || !record.ready.empty()) value += ' ' + FormatIds(record.ready);
+  if (record.term != 0) value += ' ' + std::to_string(record.term);
+  return value;
 }
 
 std::string EncodeVersion(uint16_t version) {
@@ -157,6 +164,7 @@ Status DecodeNode(std::string_view value, NodeRecord* record) {
 }
 
 Status DecodePartition(std::string_view value, PartitionRecord* record) {
+  record->term = 0;
   std::array<std::string_view, 4> words;
   record->ready.clear();
   if (value.starts_with(kFormatWithReady)) {
@@ -167,8 +175,13 @@ Status DecodePartition(std::string_view value, PartitionRecord* record) {
     }
     value = value.substr(0, last);
   }
+  if (value.starts_with(kFormatWithTerm) &&
+      (!ParseUint64(TakeLastWord(&value), &record->term) || record->term == 0 ||
+       !ParseIds(TakeLastWord(&value), &record->ready))) {
+    return Damaged("partition");
+  }
   if (!Split(value, &words)) return Damaged("partition");
-  if (words[0] != (record->ready.empty() ? kFormat : kFormatWithReady)) {
+  if (words[0] != FormatOf(*record)) {
     return Status::Unsupported("a partition record of a newer format");
   }
   if (!ParseUint64(words[1], &record->epoch) || !ParseIds(words[2], &record->voters) ||

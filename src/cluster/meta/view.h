@@ -11,6 +11,7 @@
 //                     from kVersionWithEtcd on, with an etcd-port
 //   partition/<n>     1 <epoch> <voters> <learners>      ids separated by commas, - for none
 //                     2 <epoch> <voters> <learners> <ready>      from kVersionWithReady on
+//                     3 <epoch> <voters> <learners> <ready> <term>      from kVersionWithTerm on
 //   version           1 <number>                         what all members can read
 //   place/…           see cluster/placement/plans.h
 //   shape             see request/shape.h; <n> above is the id of a group
@@ -63,6 +64,7 @@ struct PartitionRecord {
   std::vector<raft::NodeId> voters;
   std::vector<raft::NodeId> learners;
   std::vector<raft::NodeId> ready;  // learners that have caught up, now or earlier
+  uint64_t term = 0;  // of the committed entry whose index is `epoch`; 0: not reported
   bool operator==(const PartitionRecord&) const = default;
 
   bool Has(raft::NodeId id) const;
@@ -85,6 +87,8 @@ inline constexpr uint16_t kVersionWithReady = 4;
 inline constexpr uint16_t kVersionWithTlsPort = 4;
 // And a URL for clients of etcd.
 inline constexpr uint16_t kVersionWithEtcd = 5;
+// From this version on partitions' records may have a term.
+inline constexpr uint16_t kVersionWithTerm = 6;
 
 std::string NodeKey(raft::NodeId id);
 std::string PartitionKey(uint32_t partition);

@@ -51,9 +51,12 @@ TEST_CASE("records come back as they were, and nothing else is taken for one") {
   CHECK(EncodePartition(partition).starts_with("1 "));  // as the first release reads it
   REQUIRE(DecodePartition(EncodePartition(partition), &partition_back).ok());
   CHECK(partition_back == partition);
-  partition.ready = {4};
-  REQUIRE(DecodePartition(EncodePartition(partition), &partition_back).ok());
-  CHECK(partition_back == partition);
+  for (const PartitionRecord& other :
+       {PartitionRecord{12, {1, 2, 3}, {4}, {4}, 7}, PartitionRecord{12, {1, 2, 3}, {4}, {}, 7},
+        PartitionRecord{12, {1, 2, 3}, {4}, {4}}}) {
+    REQUIRE(DecodePartition(EncodePartition(other), &partition_back).ok());
+    CHECK(partition_back == other);
+  }
 
   for (const char* bad : {"", "1", "1 member", "1 member a:1", "1 nobody a:1 -", "1 member a:1 - x",
                           "1  member a:1 -", "2 member a:1 b:2", "2 member a:1 b:2 0",
@@ -62,7 +65,8 @@ TEST_CASE("records come back as they were, and nothing else is taken for one") {
     CHECK(DecodeNode(bad, &node_back).code() == Code::kCorruption);
   }
   CHECK(DecodeNode("4 member a:1 -", &node_back).code() == Code::kUnsupported);
-  for (const char* bad : {"", "1 x - -", "1 5 zz -", "1 5 -", "2 5 - -", "2 5 - - zz"}) {
+  for (const char* bad :
+       {"", "1 x - -", "1 5 zz -", "1 5 -", "2 5 - -", "2 5 - - zz", "3 5 - - -", "3 5 - - - 0"}) {
     CAPTURE(bad);
     CHECK(DecodePartition(bad, &partition_back).code() == Code::kCorruption);
   }
