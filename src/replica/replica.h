@@ -112,8 +112,10 @@ class Replica {
 
   // See raft::Group::Link.
   void Link(uint64_t index) { group_->Link(index); }
-  // See raft::Group::NoteCommitted.
-  void NoteCommitted(raft::LogPosition entry) { group_->NoteCommitted(entry); }
+  // See raft::Group::NoteCommitted. Ignored while frozen, when MayLeave has to keep its answer.
+  void NoteCommitted(raft::LogPosition entry) {
+    if (!frozen()) group_->NoteCommitted(entry);
+  }
 
   uint64_t commit_index() const { return group_->commit_index(); }
   uint64_t last_index() const { return group_->last_index(); }
