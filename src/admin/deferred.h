@@ -33,6 +33,7 @@ class Deferred {
   engine::Core& home() const { return *home_; }
   const engine::OwnedArgs& args() const { return args_; }
   uint64_t client_id() const { return address_.client; }
+  uint64_t slot() const { return address_.slot; }
   // The client as of now; nullptr when it is gone.
   engine::Client* client() const { return home_->FindClient(address_.client); }
 

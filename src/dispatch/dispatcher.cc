@@ -423,19 +423,4 @@ void ResetTransaction(Client* client) {
   client->queued_may_write = false;
 }
 
-void CancelBlocked(Client* client) {
-  if (!client->blocked) return;
-  Core* core = client->core;
-  Engine* engine = &core->engine();
-  const ReplyAddress address{core->number(), client->id, client->blocked_slot};
-  const uint32_t number = client->blocked_partition;
-  engine->counters().blocked_clients.fetch_sub(1, std::memory_order_relaxed);
-  client->blocked = false;
-  if (client->unblock_distributed) return client->unblock_distributed(/*with_error=*/true);
-  if (core->router().Cancel(number, address)) return;
-  core->AtPartition(number, [number, address](Core& there) {
-    there.FindPartition(number)->waits().CancelBlocked(address);
-  });
-}
-
 }  // namespace holdfast::engine

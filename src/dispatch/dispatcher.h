@@ -33,8 +33,6 @@ void WatchKeys(Client* client, Args args, const Command& watch);
 void Unwatch(Core* core, std::vector<WatchedKey> watched);
 // Forgets all watched keys.
 void UnwatchAll(Client* client);
-// The client is gone: takes its blocked request out of the line.
-void CancelBlocked(Client* client);
 
 // Sends the command to every client in MONITOR; `who`: the client's address, or "lua" for a script.
 void FeedMonitors(Core* core, uint32_t db, std::string_view who, const Command& command, Args args);

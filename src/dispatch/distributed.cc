@@ -96,7 +96,7 @@ void RunDistributed(Client* client, MultiPartitionRequest* request, const ReplyA
   if (asks_mark) task.mark = MarkOf(core->engine().author_node(), place);
   auto take = [core, id = client->id, request, asks_mark, tells_caches,
                done = std::move(done)](Coordinator::Result result) mutable {
-    if (Client* const owner = core->FindClient(id)) owner->unblock_distributed = nullptr;
+    if (Client* const owner = core->FindClient(id)) owner->key_wait.unblock_distributed = nullptr;
     request->commands = std::move(result.task.commands);
     if (asks_mark) request->may_be_done = result.task.mark.has_value();
     if (!request->may_be_done) request->commit_ms.reset();
@@ -110,7 +110,7 @@ void RunDistributed(Client* client, MultiPartitionRequest* request, const ReplyA
   const auto run =
       std::make_shared<Coordinator>(TxnSettingOf(core), std::move(task), caller, std::move(take));
   if (may_block) {
-    client->unblock_distributed = [weak = std::weak_ptr(run)](bool with_error) {
+    client->key_wait.unblock_distributed = [weak = std::weak_ptr(run)](bool with_error) {
       if (const std::shared_ptr<Coordinator> waiting = weak.lock()) waiting->Unblock(with_error);
     };
   }

@@ -204,10 +204,9 @@ class TransactionReply final : public GateWaiter {
                      PeerReply outcome) {
     Client* const owner = home->FindClient(client);
     if (owner == nullptr) return;
-    --owner->waiting;
+    owner->Release();
     ReplyOutcome(owner, transaction, transaction.DataRequests().size(), std::move(outcome));
     owner->GateOpened();
-    if (owner->waiting == 0) home->ResumeLater(owner);
   }
 
   CoreState* const there_;  // with the partition
@@ -220,7 +219,7 @@ class TransactionReply final : public GateWaiter {
 
 void WaitForTransaction(Client* client, Partition* partition,
                         std::shared_ptr<TransactionRequest> transaction) {
-  ++client->waiting;
+  client->Hold();
   partition->runs().WhenOver(
       [home = client->core, id = client->id, partition, transaction = std::move(transaction)](
           const ExecResult& result, std::vector<std::string> replies) mutable {
@@ -346,15 +345,14 @@ void RouteTransaction(Client* client, std::shared_ptr<TransactionRequest> transa
   routed->request.watched = transaction->watched;
   // The client takes no further request until this one is answered: session commands of the
   // transaction run only then.
-  ++client->waiting;
+  client->Hold();
   routed->answer = [home, id = client->id, transaction,
                     data_commands = routed->request.commands.size()](PeerReply outcome) {
     Client* owner = home->FindClient(id);
     if (owner == nullptr) return;
-    --owner->waiting;
+    owner->Release();
     ReplyOutcome(owner, *transaction, data_commands, std::move(outcome));
     owner->GateOpened();
-    if (owner->waiting == 0) home->ResumeLater(owner);
   };
   home->router().Submit(std::move(routed));
 }

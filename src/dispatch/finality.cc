@@ -120,13 +120,12 @@ void AnswerMultiPartitionAt(Client* client, uint64_t slot, const LocalTxnResult&
 void WhenFinal(Client* client, const LocalTxnResult& result, AfterGates then) {
   const std::vector<LocalTxnResult::Wait> waits = WaitsOf(*client, result);
   if (waits.empty()) return then(client, {});
-  ++client->waiting;
+  client->Hold();
   WaitForGates(client->core, client->id, waits, result.is_write,
                [then = std::move(then)](Client* owner, std::string_view error) mutable {
-                 --owner->waiting;
+                 owner->Release();
                  then(owner, error);
                  owner->GateOpened();
-                 if (owner->waiting == 0) owner->core->ResumeLater(owner);
                });
 }
 

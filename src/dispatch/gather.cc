@@ -184,8 +184,7 @@ void Scan(Client* client, const Command& command, Args args) {
   const uint64_t slot = client->replies.Reserve();
   NoteReserved(client, slot);
   // The partitions that it comes to later must not see what the client asks for after it.
-  client->deferred_slots.push_back(slot);
-  ++client->waiting;
+  client->HoldUntilReply(slot);
   ScanNext(*client, std::make_shared<ScanWalk>(ScanWalk{
                         &command, client->db, client->id, slot,
                         std::vector<std::string>(args.begin(), args.end()), ScanPages(args)}));
@@ -219,8 +218,7 @@ void RunOnManyPartitions(Client* client, const Command& command, Args args) {
   } else {
     // Children that are asked anew must not see what the client asks for after it.
     spread->whole = OwnedArgs(args);
-    client->deferred_slots.push_back(spread->slot);
-    ++client->waiting;
+    client->HoldUntilReply(spread->slot);
   }
   SendParts(client, spread);
 }

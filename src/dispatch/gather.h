@@ -64,9 +64,6 @@ void WaitForRun(Client* client, Partition* partition, const Command& command, Ar
 // If the request has published something (ExecContext::WhenCommitted), the client's next request
 // waits until that is out, so that what it publishes itself comes later.
 void WaitForAnnouncement(Client* client, Partition* partition, const ExecResult& result);
-// The client's request waits for keys of this partition, and perhaps of others; its reply comes to
-// `slot`. It takes no other request meanwhile.
-void NoteBlocked(Client* client, Args args, uint32_t partition, uint64_t slot);
 // Runs a request that may wait for keys, on a partition that admits it now.
 void RunBlocking(Client* client, Partition* partition, const Request& request,
                  const Caller& caller);

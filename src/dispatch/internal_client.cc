@@ -34,7 +34,7 @@ void InternalClient::CallOn(uint32_t partition, const Command& command,
 }
 
 void InternalClient::Run() {
-  while (waiting == 0 && started_ < calls_.size()) {
+  while (!is_held() && started_ < calls_.size()) {
     if (heeds_load && core->Overloaded()) return core->WaitUntilCalm(this);
     const PendingCall& call = calls_[started_];
     const std::vector<std::string_view> args(call.args.begin(), call.args.end());

@@ -123,14 +123,14 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
   bool IsLocal() const { return MayRunLocal(*home_, request_, needs_one_node_); }
 
   void Wait(Client* client) {
-    if (!std::exchange(waits_, true)) ++client->waiting;
+    if (!std::exchange(waits_, true)) client->Hold();
   }
 
   // It has been answered, or will be without this.
   void GoOn(Client* client) {
     if (!std::exchange(waits_, false)) return;
     client->MarkDirty();
-    if (--client->waiting == 0) home_->ResumeLater(client);
+    client->Release();
   }
 
   void WaitForOthers(Client* client) {
@@ -172,7 +172,7 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
     }
     if (std::exchange(in_line_, false)) LeaveLines();
     if (slot_ == 0) Reserve(client, request_.partitions.front());
-    client->blocked_partition = request_.partitions.front();
+    client->key_wait.partition = request_.partitions.front();
     GoOn(client);  // it waits for its reply
     if (is_distributed) return Coordinate(client);
     NameStreamEnds(client, ReplyPlace(), &request_.commands[0],
@@ -200,12 +200,12 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
   void Reserve(Client* client, uint32_t partition) {
     slot_ = client->replies.Reserve();
     NoteReserved(client, slot_);
-    NoteBlocked(client, request_.commands[0].args.args(), partition, slot_);
+    client->WaitForKeys(request_.commands[0].args.args(), partition, slot_);
   }
 
   void Send(Client* client) {
     // The router has it in that partition's lane: there it is found when it is to end.
-    if (request_.may_block()) client->blocked_partition = request_.partitions.front();
+    if (request_.may_block()) client->key_wait.partition = request_.partitions.front();
     ForwardMultiPartition(
         client, request_, ReplyPlace(), began_ms_,
         [self = shared_from_this()](PeerReply reply) { self->Return(std::move(reply)); });
@@ -384,11 +384,11 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
       if (!std::exchange(in_line_, true)) {
         // Here its time runs, and here it is found when it is to end.
         if (request_.of_peer.has_value()) {
-          client->blocked = true;
+          client->key_wait.is_for_peer = true;
         } else if (slot_ == 0) {
           Reserve(client, partition->id());
         }
-        client->blocked_partition = timed_at_ = partition->id();
+        client->key_wait.partition = timed_at_ = partition->id();
         request.once = request_.once;
         // When its node asks again, it takes the place of this one (MayServeAgain).
         if (request_.of_peer.has_value()) request.caller.author = request_.of_peer->caller.author;

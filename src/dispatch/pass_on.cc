@@ -40,9 +40,7 @@ std::optional<uint32_t> OnlyChildOf(const Core& core, const Routed& routed) {
 // Null unless it waits for the reply of this request.
 Client* BlockedClientOf(const Core& core, const Routed& routed) {
   Client* const client = core.FindClient(routed.reply.client);
-  const bool waits =
-      client != nullptr && client->blocked && client->blocked_slot == routed.reply.slot;
-  return waits ? client : nullptr;
+  return client != nullptr && client->WaitsForKeysAt(routed.reply.slot) ? client : nullptr;
 }
 
 MultiPartitionRequest MultiPartitionOf(const Core& core, const Routed& routed) {
@@ -63,12 +61,12 @@ MultiPartitionRequest MultiPartitionOf(const Core& core, const Routed& routed) {
 void SubmitToChildren(Core& core, std::unique_ptr<Routed> routed) {
   Client* const blocked = BlockedClientOf(core, *routed);
   if (routed->blocking && blocked == nullptr) return;
-  if (routed->blocking && !blocked->revoked.empty()) {
+  if (routed->blocking && blocked->is_revoked()) {
     return core.forwarding().Answer(std::move(routed), PeerReply::Error(kUnblocked));
   }
   if (const std::optional<uint32_t> child = OnlyChildOf(core, *routed)) {
     routed->request.partition = *child;
-    if (blocked != nullptr) blocked->blocked_partition = *child;
+    if (blocked != nullptr) blocked->key_wait.partition = *child;
     return core.router().Submit(std::move(routed));
   }
   MultiPartitionRequest txn = MultiPartitionOf(core, *routed);
@@ -107,7 +105,7 @@ class StandIn final : public Client {
 
   // ---- Client
   void Resume() override {
-    while (waiting == 0 && !closing && started_ < requests_.size() && MayBegin()) Begin();
+    while (!is_held() && !closing && started_ < requests_.size() && MayBegin()) Begin();
     if (requests_.empty() || closing) {
       core->Post(core->number(), [home = core, place = place()] { home->EndPeerClient(place); });
     } else if (!replies.empty()) {

@@ -87,7 +87,7 @@ void ForwardWithIds(Client* client, const Command& command, OwnedArgs args,
   ReplaceStreamEnds(
       client, number, reply, std::move(args), std::move(ends),
       [&command, number, reply, began_ms, has_waited](Client* asking, OwnedArgs fixed) {
-        asking->blocked_partition = number;  // a child may have got the question
+        asking->key_wait.partition = number;  // a child may have got the question
         Forward(asking, command, &command, std::move(fixed), number, reply, began_ms, has_waited);
       });
 }
@@ -124,7 +124,7 @@ class Announced final : public GateWaiter {
  private:
   static void GoOn(Core* home, uint64_t client) {
     Client* const owner = home->FindClient(client);
-    if (owner != nullptr && --owner->waiting == 0) home->ResumeLater(owner);
+    if (owner != nullptr) owner->Release();
   }
 
   CoreState* const there_;  // of the partition
@@ -137,8 +137,7 @@ class Announced final : public GateWaiter {
 void WaitForRun(Client* client, Partition* partition, const Command& command, Args args) {
   const ReplyAddress address{client->core->number(), client->id, client->replies.Reserve()};
   NoteReserved(client, address.slot);
-  client->deferred_slots.push_back(address.slot);
-  ++client->waiting;
+  client->HoldUntilReply(address.slot);
   std::optional<Once> once;
   if (client->once != nullptr) once = *client->once;
   partition->runs().WhenOver([partition, address, &command, once, home = client->core,
@@ -172,27 +171,16 @@ void EndWithValue(Client* client, Partition* partition) {
   if (client->reply_mode == ReplyMode::kOn) client->replies.EndWith(std::move(value));
 }
 
-// A client has at most one blocked request: while `waiting` isn't 0, it takes no other.
-void NoteBlocked(Client* client, Args args, uint32_t partition, uint64_t slot) {
-  ++client->waiting;
-  client->blocked = true;
-  client->blocked_slot = slot;
-  client->blocked_partition = partition;
-  client->blocked_args = OwnedArgs(args);
-  client->revoked.clear();
-  client->core->engine().counters().blocked_clients.fetch_add(1, std::memory_order_relaxed);
-}
-
 void RunBlocking(Client* client, Partition* partition, const Request& request,
                  const Caller& caller) {
   const ReplyAddress reply{client->core->number(), client->id, client->replies.Reserve()};
   NoteReserved(client, reply.slot);
   // Most of these requests don't wait, and need no copy of their arguments.
-  NoteBlocked(client, {}, partition->id(), reply.slot);
+  client->WaitForKeys({}, partition->id(), reply.slot);
   std::string bytes;
   const ExecResult result = partition->Execute(request, caller, reply, &bytes);
-  if (client->blocked && (result.blocked || result.suspended)) {
-    client->blocked_args = OwnedArgs(request.args);
+  if (client->waits_for_keys() && (result.blocked || result.suspended)) {
+    client->key_wait.kept_args = OwnedArgs(request.args);
   }
   if (result.blocked) return;
   if (result.suspended) return partition->DeliverWhenOver(reply);
@@ -211,7 +199,7 @@ void RunBlocking(Client* client, Partition* partition, const Request& request,
 
 void WaitForAnnouncement(Client* client, Partition* partition, const ExecResult& result) {
   if (!result.announces) return;
-  ++client->waiting;
+  client->Hold();
   Core* const core = client->core;
   CoreState* const there = partition->host()->core();
   auto waiter = std::make_unique<Announced>(there, *client);
@@ -293,11 +281,10 @@ void RunOn(Client* client, const Command& command, Args args, uint32_t number) {
   }
   const ReplyAddress reply{core->number(), client->id, client->replies.Reserve()};
   NoteReserved(client, reply.slot);
-  if (may_block) NoteBlocked(client, args, number, reply.slot);
+  if (may_block) client->WaitForKeys(args, number, reply.slot);
   if (RunsScript(command) && core->engine().map().is_divided() && core->WhyNoNewRecords().empty()) {
     // It may come to keys of other partitions, which later requests must not change before.
-    client->deferred_slots.push_back(reply.slot);
-    ++client->waiting;
+    client->HoldUntilReply(reply.slot);
   }
   if (!ends.empty()) {
     ForwardWithIds(client, command, std::move(sent_args), std::move(ends), number, reply);

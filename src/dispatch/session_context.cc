@@ -37,8 +37,7 @@ bool SessionContext::ReplyTooLong(size_t begin) {
 
 ReplyAddress SessionContext::Defer() {
   const ReplyAddress address = DeferReplyOnly();
-  client.deferred_slots.push_back(address.slot);
-  ++client.waiting;
+  client.HoldUntilReply(address.slot);
   return address;
 }
 

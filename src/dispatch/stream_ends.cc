@@ -45,15 +45,14 @@ struct EndsOfMany {
   // The client is found there when its wait is to end.
   void NoteOpen(Client* client) const {
     const std::string& key = args[open.begin()->second.front().key];
-    client->blocked_partition = client->core->engine().map().OfKey(key).id;
+    client->key_wait.partition = client->core->engine().map().OfKey(key).id;
   }
 };
 
 // The client, as long as it waits for the answer.
 Client* AskingClient(Core* core, const ReplyAddress& reply) {
   Client* client = core->FindClient(reply.client);
-  const bool waits = client != nullptr && client->blocked && client->blocked_slot == reply.slot;
-  return waits ? client : nullptr;
+  return client != nullptr && client->WaitsForKeysAt(reply.slot) ? client : nullptr;
 }
 
 void TakeEnds(Core* core, EndsQuestion* question, PeerReply told) {
@@ -64,7 +63,7 @@ void TakeEnds(Core* core, EndsQuestion* question, PeerReply told) {
   };
   if (!told.error.empty()) return deliver("-" + told.error + "\r\n");
   // Its user has lost the right meanwhile: Client::ReplyArrived knows the words.
-  if (!client->revoked.empty()) return deliver("-" + std::string(kUnblocked) + "\r\n");
+  if (client->is_revoked()) return deliver("-" + std::string(kUnblocked) + "\r\n");
   const bool undisturbed =
       question->sent_at_once && core->router().epoch(question->partition) == question->epoch;
   const Args sent = question->args.args();

@@ -64,7 +64,7 @@ void RouteWatch(Client* client, std::vector<WatchedKey> wanted,
   std::unique_ptr<Routed> routed =
       MakeRouted(*client, wanted[0].partition, PeerRequestType::kWatch);
   routed->request.watched = wanted;
-  ++client->waiting;
+  client->Hold();
   routed->answer = [home, id = client->id, wanted = std::move(wanted),
                     watching = std::move(watching)](PeerReply outcome) mutable {
     const bool watched = outcome.error.empty() && outcome.revisions.size() == wanted.size();
@@ -91,11 +91,10 @@ void RouteWatch(Client* client, std::vector<WatchedKey> wanted,
     } else {
       watching->error = outcome.TakeBytes();
     }
-    --owner->waiting;
+    owner->Release();
     if (--watching->missing > 0) return;
     FinishWatch(owner, *watching);
     owner->GateOpened();
-    if (owner->waiting == 0) owner->core->ResumeLater(owner);
   };
   home->router().Submit(std::move(routed));
 }

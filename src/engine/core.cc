@@ -44,6 +44,10 @@ Core::Core(Engine* engine, uint32_t number, const Config& config)
 
 Core::~Core() {
   AbandonRuns();
+  // Cancelling a wait would go to its partition's core, which may be gone.
+  for (const auto& [id, client] : internal_clients_) {
+    if (client->wait() != nullptr) client->LeaveWait();
+  }
   while (!internal_clients_.empty()) {
     internal_clients_.extract(internal_clients_.begin()).mapped()->Close("the node ends");
   }
@@ -370,6 +374,7 @@ void Core::RemoveClient(Client* client) {
   if (client->when_others_ran) {
     Post(number_, std::exchange(client->when_others_ran, nullptr));
   }
+  client->CancelWait();
   LeavePause(client);
   tracking_.Disable(client);
   client->history.reset();
@@ -445,7 +450,7 @@ void Core::Drain(absl::AnyInvocable<void()> done) {
 uint64_t Core::CountUnanswered() const {
   uint64_t count = 0;
   for (const auto& [id, client] : clients_) {
-    if (client->waiting > 0 && client->blocked) continue;  // waits for a lock: nothing is owed
+    if (client->waits_for_keys()) continue;  // waits for a lock: nothing is owed
     count += client->output_bytes() > 0 || !client->replies.empty() ? 1 : 0;
   }
   return count;

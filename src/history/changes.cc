@@ -179,18 +179,29 @@ class Follower : public Reader {
   int64_t asked_ms_ = core_->clock().WallMs();  // since 1970: before the last round began
 };
 
-class ChangesReader final : public Follower {
+class ChangesReader final : public Follower, private engine::ClientWait {
  public:
   ChangesReader(Readers* readers, SessionContext& ctx, ChangesRequest request)
       : Follower(readers, ctx, 1, std::move(request)),
         began_ms_(core_->clock().MonotonicMs()),
         may_block_(request_->block_ms.has_value()) {}
-  ~ChangesReader() override { SetBlocked(false); }
-
-  bool is_blocked() const override { return is_blocked_; }
-  void Unblock(bool with_error) override { with_error ? Fail(engine::kUnblocked) : StopBlocking(); }
 
  private:
+  // At a shutdown nothing is left to do: no reply is due, so the connection closes.
+  void Unblock(engine::WaitEnd why, Found done) override {
+    const std::shared_ptr<Reader> self = shared_from_this();
+    if (why == engine::WaitEnd::kTimeout) StopBlocking();
+    if (why == engine::WaitEnd::kError) Fail(std::string(client_->UnblockError()));
+    done(true);
+  }
+  void Cancel() override { End(); }
+  engine::Args args() const override { return request_args(); }
+
+  void Fail(std::string_view error, uint64_t begin = 0) override {
+    SetBlocked(false);
+    Follower::Fail(error, begin);
+  }
+
   void Read(const View::Known& known) override {
     if (!IsAllowed() || !HasPlace(known)) return;
     // It has all that was acknowledged before it asked.
@@ -236,9 +247,8 @@ class ChangesReader final : public Follower {
   }
 
   void SetBlocked(bool blocked) {
-    if (std::exchange(is_blocked_, blocked) == blocked) return;
-    core_->engine().counters().blocked_clients.fetch_add(blocked ? 1 : -1,
-                                                         std::memory_order_relaxed);
+    if ((client_->wait() == this) == blocked) return;
+    blocked ? client_->EnterWait(this) : client_->LeaveWait();
   }
 
   void Reply() {
@@ -253,7 +263,6 @@ class ChangesReader final : public Follower {
 
   const int64_t began_ms_;
   bool may_block_;
-  bool is_blocked_ = false;
   bool reads_singly_ = false;  // a page has one transaction
   Page all_;                   // its pages so far
 };

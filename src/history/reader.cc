@@ -59,7 +59,7 @@ Reader::~Reader() { End(); }
 void Reader::Begin() {
   ClientReaders::Of(client_).request = shared_from_this();
   // Its reply has no place yet, so that what feeds push meanwhile comes first.
-  ++client_->waiting;
+  client_->Hold();
   Attach();
 }
 
@@ -214,7 +214,7 @@ void Reader::Answer(std::string_view bytes) {
   client_->MarkDirty();
   // Most of its time was waiting, which the slow log doesn't count.
   core_->CommandDone({&command_, args_.args(), db_}, engine::CallerOf(*client_), 0, bytes);
-  if (--client_->waiting == 0) core_->ResumeLater(client_);
+  client_->Release();
 }
 
 }  // namespace holdfast::history

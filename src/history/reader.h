@@ -63,8 +63,6 @@ class Reader : public std::enable_shared_from_this<Reader> {
   void PageRead(Page page);
 
   View* view() const { return view_; }
-  virtual bool is_blocked() const { return false; }
-  virtual void Unblock(bool /*with_error*/) {}
 
  protected:
   // The leaders have answered, and the history is there.
@@ -109,6 +107,7 @@ class Reader : public std::enable_shared_from_this<Reader> {
   // It is over: nothing is called any more.
   void End();
   bool is_over() const { return view_ == nullptr; }
+  engine::Args request_args() const { return args_.args(); }
 
   Readers* const readers_;
   engine::Core* const core_;
@@ -152,8 +151,6 @@ class ClientReaders final : public engine::HistoryReads {
   ~ClientReaders() override { turns->resting.clear(); }
 
   size_t feeds() const override { return feed_by_id.size(); }
-  bool is_blocked() const override { return request != nullptr && request->is_blocked(); }
-  void Unblock(bool with_error) override { std::shared_ptr(request)->Unblock(with_error); }
 
   std::shared_ptr<Reader> request;  // null: it waits for none
   std::map<std::string, std::shared_ptr<Reader>, std::less<>> feed_by_id;

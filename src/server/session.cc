@@ -98,7 +98,6 @@ Session::~Session() {
   Note(0);
   if (throttled_)
     core->engine().counters().throttled_clients.fetch_sub(1, std::memory_order_relaxed);
-  engine::CancelBlocked(this);
   engine::UnwatchAll(this);
   core->pubsub().UnsubscribeAll(this);
   if (monitor) core->engine().counters().monitors.fetch_sub(1);
@@ -134,8 +133,8 @@ void Session::OnData(std::string_view bytes) {
 bool Session::WaitsForOthers() const {
   // One over several partitions may be held before it counts as blocked.
   const bool may_block =
-      waiting > 0 && last_command != nullptr && last_command->has(engine::kBlocking);
-  return blocked || may_block || throttled_ || pause_ticket != 0;
+      is_held() && last_command != nullptr && last_command->has(engine::kBlocking);
+  return wait() != nullptr || may_block || throttled_ || pause_ticket != 0;
 }
 
 // As `nc -N` does it: what the client has sent is run and answered, then the connection is closed.
@@ -153,7 +152,7 @@ bool Session::OnInputEnded() {
 void Session::PaceInput() {
   if (closing || throttled_) return;
   // Only reading shows that a client has left.
-  const bool waits_for_node = stalled_ || (waiting > 0 && !blocked && !MayWaitForEver());
+  const bool waits_for_node = stalled_ || (is_held() && wait() == nullptr);
   if (waits_for_node && input_bytes() >= kMostAhead) {
     connection_.PauseReading();
   } else if (connection_.reading_paused()) {
@@ -393,7 +392,7 @@ void Session::ProtocolError() {
 
 void Session::Resume() {
   stalled_ = false;
-  if (waiting > 0 || closing) return;
+  if (is_held() || closing) return;
   // When called from inside Process (the reply came at once), the loop there goes on by itself.
   if (processing_) return;
   ProcessBuffered();
@@ -543,7 +542,7 @@ void Session::Check(int64_t now_ms) {
     return Close("it has closed its side");
   }
   const int64_t timeout_ms = core->config().timeout_s * 1000;
-  const bool waits = waiting > 0 || throttled_ || pause_ticket != 0 || subscribed() || has_feeds();
+  const bool waits = is_held() || throttled_ || pause_ticket != 0 || subscribed() || has_feeds();
   if (timeout_ms > 0 && !is_replica() && !waits && now_ms - last_interaction_ms > timeout_ms) {
     Close("idle for longer than the timeout");
   }
@@ -551,7 +550,7 @@ void Session::Check(int64_t now_ms) {
 
 bool Session::IsQuiet() const {
   int unread = 0;
-  return replies.empty() && input_bytes() == 0 && waiting == 0 && !in_multi &&
+  return replies.empty() && input_bytes() == 0 && !is_held() && !in_multi &&
          (connection_.tls() == nullptr || !connection_.tls()->input_waits()) &&
          ::ioctl(connection_.fd(), FIONREAD, &unread) == 0 && unread == 0;
 }
@@ -559,8 +558,9 @@ bool Session::IsQuiet() const {
 void Session::LetGo(int64_t now_ms) {
   if (let_go_since_ms_ == 0) let_go_since_ms_ = now_ms;
   const int64_t quiet_since_ms = std::max(let_go_since_ms_, last_interaction_ms);
-  const bool is_quiet = now_ms - quiet_since_ms >= kThinkMs && IsQuiet();
-  if (blocked || waits_for_changes() || is_quiet) CloseForShutdown();
+  const bool has_paused = now_ms - quiet_since_ms >= kThinkMs;
+  const bool may_go = wait() == nullptr ? has_paused && IsQuiet() : has_paused || !wait()->is_brief;
+  if (may_go) CloseForShutdown();
 }
 
 void Session::CloseForShutdown() {
@@ -568,7 +568,7 @@ void Session::CloseForShutdown() {
   stalled_ = true;
   close_after_reply = true;
   // A client that waits may just have got what it waits for, which must not be lost.
-  if (blocked) EndWait();
+  if (wait() != nullptr) EndWait(engine::WaitEnd::kShutdown);
   MarkDirty();
 }
 

@@ -118,7 +118,7 @@ class Session final : public engine::Client, public net::ConnectionHandler {
   // For as long as others like, so that a client which has closed its side must count as gone.
   bool WaitsForOthers() const;
   bool MayProcess() const {
-    return waiting == 0 && !stalled_ && !unread_ && !throttled_ && !closing && !close_after_reply;
+    return !is_held() && !stalled_ && !unread_ && !throttled_ && !closing && !close_after_reply;
   }
 
   SessionList* const list_;

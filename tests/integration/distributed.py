@@ -9,23 +9,12 @@ import signal
 import time
 
 from backups import ARCHIVE, archived, moment, recovered, restore, take
-from distributed_loads import KEYS, PARTITIONS, A, B, Bank, C, D, count_distributed, random_command, transaction, wait_blocked, whole, whole_partitions
+from distributed_loads import KEYS, PARTITIONS, A, B, Bank, C, D, apart, count_distributed, random_command, transaction, wait_blocked, whole, whole_partitions
 from harness import PATIENCE, ReplyError, Server, equal, long, main, scaled, temp_dir, test, wait_for, working
-from nodes import cluster, paused, raft, spread_leaders
+from nodes import paused, raft, spread_leaders
 
 HOUR = 3_600_000
 MOVE = "redis.call('decrby', KEYS[1], ARGV[1]) return redis.call('incrby', KEYS[2], ARGV[1])"
-
-
-def apart(**options) -> list[Server]:
-    """Node 0 leads A and D, node 1 B, node 2 C."""
-    nodes = cluster(partitions=PARTITIONS, **({"rebalance": "no"} | options))
-    spread_leaders(nodes)
-    for each in nodes:
-        with each.client() as c:
-            wait_for("all know the cluster's version", lambda c=c: not isinstance(c.ask("SESSION", "OPEN", "v", 1), ReplyError))
-    spread_leaders(nodes)
-    return nodes
 
 
 def are_apart(nodes: list[Server]) -> bool:

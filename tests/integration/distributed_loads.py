@@ -6,10 +6,22 @@ import threading
 import time
 
 from harness import Client, Closed, ReplyError, Server, equal, wait_for
+from nodes import cluster, spread_leaders
 from slots import key_of
 
 PARTITIONS = 4
 KEYS = A, B, C, D = [key_of(partition, PARTITIONS) for partition in range(PARTITIONS)]
+
+
+def apart(**options) -> list[Server]:
+    """Node 0 leads A and D, node 1 B, node 2 C."""
+    nodes = cluster(partitions=PARTITIONS, **({"rebalance": "no"} | options))
+    spread_leaders(nodes)
+    for each in nodes:
+        with each.client() as c:
+            wait_for("all know the cluster's version", lambda c=c: not isinstance(c.ask("SESSION", "OPEN", "v", 1), ReplyError))
+    spread_leaders(nodes)
+    return nodes
 
 
 def count_distributed(nodes: list[Server]) -> int:

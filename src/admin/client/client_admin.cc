@@ -214,46 +214,15 @@ void ClientUnpause(SessionContext& ctx) {
   OnAllCores(ctx, [](Core& core) { core.SetPause({}); });
 }
 
-// Where a blocked request waits.
-struct BlockedAt {
-  engine::ReplyAddress address;
-  uint32_t partition = 0;
-  bool found = false;
-  bool ended = false;  // already
-};
-
-// Finds where a client's blocked request waits. Ends the wait at once if the request is at another
-// node, or on its way there.
-BlockedAt FindBlocked(Core& core, uint64_t id, bool with_error) {
-  Client* const client = core.FindClient(id);
-  if (client != nullptr && client->waits_for_changes()) {
-    client->history->Unblock(with_error);
-    return {{}, 0, /*found=*/true, /*ended=*/true};
-  }
-  if (client != nullptr && client->unblock_copies) {
-    std::exchange(client->unblock_copies, nullptr)(with_error);
-    return {{}, 0, /*found=*/true, /*ended=*/true};
-  }
-  if (client == nullptr || !client->blocked) return {};
-  if (client->unblock_distributed) {
-    client->unblock_distributed(with_error);
-    client->KeepEndingWait(with_error);
-    return {{}, 0, /*found=*/true, /*ended=*/true};
-  }
-  BlockedAt place{{core.number(), id, client->blocked_slot}, client->blocked_partition, true};
-  place.ended = core.router().Unblock(place.partition, place.address, with_error);
-  if (place.ended && client->blocked) client->KeepEndingWait(with_error);
-  return place;
-}
-
-// A partition may put the answer off until a script is over, and lose its leadership before that.
-void SeeThatItEnds(Core& from, const engine::ReplyAddress& place, bool with_error) {
-  from.Post(place.core, [engine = &from.engine(), place, with_error] {
-    Client* const client = engine->core(place.core).FindClient(place.client);
-    if (client != nullptr && client->blocked && client->blocked_slot == place.slot) {
-      client->KeepEndingWait(with_error);
-    }
-  });
+// On the core of the client that is to be unblocked.
+void UnblockAt(Core* core, uint64_t id, engine::WaitEnd why, std::shared_ptr<Deferred> deferred) {
+  const auto answer = [core, deferred = std::move(deferred)](bool found) {
+    core->Post(deferred->home().number(), [deferred, found] {
+      deferred->Finish([found](resp::Writer& reply) { reply.Integer(found ? 1 : 0); });
+    });
+  };
+  Client* const client = core->FindClient(id);
+  client == nullptr ? answer(false) : client->Unblock(why, answer);
 }
 
 void ClientUnblock(SessionContext& ctx) {
@@ -271,31 +240,15 @@ void ClientUnblock(SessionContext& ctx) {
   }
   int64_t wanted;
   if (!ctx.ParseInt(2, &wanted)) return;
-  // The client's own core finds out where it waits. Then the partition's core ends the wait.
   const auto id = static_cast<uint64_t>(wanted);
+  const engine::WaitEnd why = with_error ? engine::WaitEnd::kError : engine::WaitEnd::kTimeout;
   std::shared_ptr<Deferred> deferred = Deferred::Make(ctx);
-  engine::Engine* engine = &ctx.core.engine();
-  engine->Gather<BlockedAt>(
-      ctx.core, [id, with_error](Core& core) { return FindBlocked(core, id, with_error); },
-      [engine, deferred, with_error](std::vector<BlockedAt> places) {
-        const auto place =
-            std::find_if(places.begin(), places.end(), [](const BlockedAt& p) { return p.found; });
-        if (place == places.end() || place->ended) {
-          const int64_t ended = place == places.end() ? 0 : 1;
-          deferred->Finish([ended](resp::Writer& reply) { reply.Integer(ended); });
-          return;
-        }
-        const uint32_t target = engine->map().Get(place->partition).core;
-        const uint32_t home = deferred->home().number();
-        deferred->home().Post(target, [engine, target, home, at = *place, deferred, with_error] {
-          Core& core = engine->core(target);
-          const bool ended =
-              core.FindPartition(at.partition)->waits().Unblock(at.address, with_error);
-          if (ended) SeeThatItEnds(core, at.address, with_error);
-          core.Post(home, [deferred, ended] {
-            deferred->Finish([ended](resp::Writer& reply) { reply.Integer(ended ? 1 : 0); });
-          });
-        });
+  ctx.core.engine().Gather<Core*>(
+      ctx.core, [id](Core& core) { return core.FindClient(id) == nullptr ? nullptr : &core; },
+      [deferred, id, why](std::vector<Core*> cores) {
+        std::erase(cores, nullptr);
+        Core* const there = cores.empty() ? &deferred->home() : cores[0];
+        deferred->home().Post(there->number(), [=] { UnblockAt(there, id, why, deferred); });
       });
 }
 

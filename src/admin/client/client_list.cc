@@ -27,7 +27,7 @@ std::string Flags(const engine::Client& client) {
   if (client.is_fed()) flags += 'S';
   if (client.subscribed()) flags += 'P';
   if (client.in_multi) flags += 'x';
-  if (client.blocked || client.waits_for_changes() || client.pause_ticket != 0) flags += 'b';
+  if (client.wait() != nullptr || client.pause_ticket != 0) flags += 'b';
   if (client.tracking != nullptr) {
     flags += 't';
     if (client.tracking->broken_redirect) flags += 'R';

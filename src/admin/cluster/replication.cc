@@ -70,7 +70,8 @@ void CountRedisCopies(Core& home, RedisCopies* copies, absl::AnyInvocable<void(i
 // copies or time is up; `done` gets the smallest number that one of them knew of. With `of_redis`,
 // replicas that are a Redis make up for nodes that are lacking. Ends early, and without calling
 // `done`, when the client is gone.
-class CopiesQuestion : public std::enable_shared_from_this<CopiesQuestion> {
+class CopiesQuestion final : public engine::ClientWait,
+                             public std::enable_shared_from_this<CopiesQuestion> {
  public:
   using Done = std::function<void(int64_t copies)>;
 
@@ -81,7 +82,15 @@ class CopiesQuestion : public std::enable_shared_from_this<CopiesQuestion> {
         of_redis_(of_redis),
         deadline_ms_(timeout_ms == 0 ? 0 : NowMs() + timeout_ms),
         done_(std::move(done)),
-        asker_(std::make_unique<engine::InternalClient>(&deferred_->home())) {}
+        asker_(std::make_unique<engine::InternalClient>(&deferred_->home())) {
+    slot = deferred_->slot();
+    is_brief = true;
+    asker_->counts_as_blocked = false;
+  }
+  ~CopiesQuestion() {
+    engine::Client* const client = deferred_->client();
+    if (client != nullptr && client->wait() == this) client->LeaveWait();
+  }
 
   void Ask() {
     const engine::SlotMap& map = Home().engine().map();
@@ -104,11 +113,19 @@ class CopiesQuestion : public std::enable_shared_from_this<CopiesQuestion> {
     });
   }
 
-  // CLIENT UNBLOCK: its time is up.
-  void Unblock(bool with_error) {
-    deadline_ms_ = NowMs();
-    fails_ = with_error;
+  // At a shutdown it gets one more slice, in which copies that are on their way arrive.
+  void Unblock(engine::WaitEnd why, Found done) override {
+    if (why == engine::WaitEnd::kError) {
+      has_ended_ = true;
+      deferred_->FinishError(deferred_->client()->UnblockError());
+    } else {
+      const int64_t end_ms = NowMs() + (why == engine::WaitEnd::kShutdown ? kSliceMs : 0);
+      deadline_ms_ = deadline_ms_ == 0 ? end_ms : std::min(deadline_ms_, end_ms);
+    }
+    done(true);
   }
+  void Cancel() override { has_ended_ = true; }
+  engine::Args args() const override { return deferred_->args().args(); }
 
  private:
   static constexpr int64_t kSliceMs = 500;
@@ -125,12 +142,7 @@ class CopiesQuestion : public std::enable_shared_from_this<CopiesQuestion> {
            (deadline_ms_ != 0 && NowMs() >= deadline_ms_);
   }
 
-  // False when the client is gone, or has got the error of CLIENT UNBLOCK.
-  bool GoesOn() {
-    if (deferred_->client() == nullptr) return false;
-    if (fails_) deferred_->FinishError(engine::kUnblocked);
-    return !fails_;
-  }
+  bool GoesOn() const { return !has_ended_ && deferred_->client() != nullptr; }
 
   void Take(uint32_t partition, const resp::Reply& reply) {
     // After an error no copy is known.
@@ -174,7 +186,7 @@ class CopiesQuestion : public std::enable_shared_from_this<CopiesQuestion> {
   }
 
   void Finish(int64_t copies) {
-    deferred_->client()->unblock_copies = nullptr;
+    has_ended_ = true;
     done_(copies);
   }
 
@@ -190,7 +202,7 @@ class CopiesQuestion : public std::enable_shared_from_this<CopiesQuestion> {
   int64_t copies_ = 0;
   int64_t least_ = INT64_MAX;
   RedisCopies redis_;
-  bool fails_ = false;
+  bool has_ended_ = false;
 };
 
 // Finds how many replicas have the client's writes: 0 at once for a node that is alone and has no
@@ -209,11 +221,7 @@ void AskForCopies(SessionContext& ctx, int64_t wanted, bool of_redis, int64_t ti
       [deferred, answer = std::move(answer)](int64_t copies) {
         deferred->Finish([&answer, copies](resp::Writer& reply) { answer(copies, reply); });
       });
-  if (!ctx.in_transaction) {
-    ctx.client.unblock_copies = [weak = std::weak_ptr(question)](bool with_error) {
-      if (const std::shared_ptr<CopiesQuestion> open = weak.lock()) open->Unblock(with_error);
-    };
-  }
+  if (!ctx.in_transaction) ctx.client.EnterWait(question.get());
   question->Ask();
 }
 

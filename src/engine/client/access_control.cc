@@ -140,8 +140,9 @@ void AccessControl::Refresh(Client* client) {
 }
 
 void AccessControl::Dismiss(Client* client, std::string_view why) {
-  // A client that has changed or deleted its own user still gets the answer to that.
-  if (client->waiting > 0 && !client->blocked && !client->waits_for_changes()) {
+  // A client that has changed or deleted its own user still gets the answer to that. So does one
+  // in WAIT, which has the replies to its writes to come.
+  if (client->is_held() && (client->wait() == nullptr || client->wait()->is_brief)) {
     client->close_after_reply = client->dismissed = true;
     client->MarkDirty();
   } else {
@@ -162,13 +163,11 @@ void AccessControl::CheckSubscriptions(Client* client) const {
 }
 
 void AccessControl::CheckBlocked(Client* client) const {
-  if (!client->blocked || client->last_command == nullptr) return;
+  if (client->wait() == nullptr || client->last_command == nullptr) return;
   const Command& command = *client->last_command;
-  const AclVerdict verdict = CheckAcl(*client->user, command, client->blocked_args.args());
+  const AclVerdict verdict = CheckAcl(*client->user, command, client->wait()->args());
   if (verdict.allowed()) return;
-  // The partition ends the wait, unless it is just over; see Client::ReplyArrived.
-  client->revoked = NoPermission(verdict, command, client->user->name());
-  client->EndWait();
+  client->RevokeWait(NoPermission(verdict, command, client->user->name()));
 }
 
 // ---- Clients

@@ -1,10 +1,12 @@
 #include "engine/client/client.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/check.h"
 #include "engine/core.h"
 #include "engine/engine.h"
+#include "request/errors.h"
 
 namespace holdfast::engine {
 namespace {
@@ -17,10 +19,9 @@ bool Take(std::vector<uint64_t>* slots, uint64_t slot) {
   return true;
 }
 
-void EndBlocked(Client* client) {
-  client->blocked = client->reply_is_late = false;
-  client->blocked_args = OwnedArgs();
-  client->core->engine().counters().blocked_clients.fetch_sub(1, std::memory_order_relaxed);
+void CountBlocked(const Client& client, int64_t more) {
+  if (!client.counts_as_blocked) return;
+  client.core->engine().counters().blocked_clients.fetch_add(more, std::memory_order_relaxed);
 }
 
 }  // namespace
@@ -40,33 +41,82 @@ void Client::FlushWhenOpen() {
   partition->WakeAt(gate, id);
 }
 
-void Client::EndWait() {
-  TryToEndWait(/*with_error=*/true);
-  KeepEndingWait(/*with_error=*/true);
+void Client::Release() {
+  CHECK(is_held());
+  if (--holds_ == 0) core->ResumeLater(this);
 }
 
-void Client::KeepEndingWait(bool with_error) {
-  constexpr uint64_t kAgainMs = 20;
-  if (std::exchange(ending_slot_, blocked_slot) == blocked_slot) return;
-  core->RunAfter(kAgainMs, [home = core, client = id, slot = blocked_slot, with_error] {
+void Client::EnterWait(ClientWait* wait) {
+  CHECK(wait_ == nullptr && is_held());
+  wait_ = wait;
+  ++wait_number_;
+  CountBlocked(*this, 1);
+}
+
+void Client::LeaveWait() {
+  if (waits_for_keys()) key_wait.kept_args = OwnedArgs();
+  wait_->reply_is_late = is_ending_wait_ = false;
+  wait_ = nullptr;
+  revoked_.clear();
+  CountBlocked(*this, -1);
+}
+
+void Client::WaitForKeys(Args args, uint32_t partition, uint64_t slot) {
+  HoldUntilReply(slot);
+  key_wait.slot = slot;
+  key_wait.partition = partition;
+  key_wait.kept_args = OwnedArgs(args);
+  EnterWait(&key_wait);
+}
+
+void Client::NeedsNoWait(size_t reply_bytes) {
+  CHECK(waits_for_keys());
+  replies.NoteRun(key_wait.slot, reply_bytes);
+  Take(&holding_slots_, key_wait.slot);
+  LeaveWait();
+  --holds_;
+}
+
+void Client::Unblock(WaitEnd why, ClientWait::Found done) {
+  if (wait_ == nullptr) return done(false);
+  wait_->Unblock(why, [home = core, client = id, number = wait_number_, why,
+                       done = std::move(done)](bool found) mutable {
     Client* const self = home->FindClient(client);
-    if (self == nullptr || !self->blocked || self->blocked_slot != slot) return;
-    self->ending_slot_ = 0;
-    self->KeepEndingWait(with_error);
-    self->TryToEndWait(with_error);
+    if (found && self != nullptr) self->KeepEndingWait(number, why);
+    done(found);
   });
 }
 
-void Client::TryToEndWait(bool with_error) const {
-  if (unblock_distributed) return unblock_distributed(with_error);
-  const ReplyAddress place{core->number(), id, blocked_slot};
-  const uint32_t number = blocked_partition;
-  if (core->router().Unblock(number, place, with_error)) return;
-  Engine* engine = &core->engine();
-  const uint32_t target = engine->map().Get(number).core;
-  core->Post(target, [engine, target, number, place, with_error] {
-    engine->core(target).FindPartition(number)->waits().Unblock(place, with_error);
+void Client::EndWait(WaitEnd why) {
+  KeepEndingWait(wait_number_, why);
+  wait_->Unblock(why, [](bool) {});
+}
+
+void Client::RevokeWait(std::string error) {
+  revoked_ = std::move(error);
+  EndWait(WaitEnd::kError);
+}
+
+std::string_view Client::UnblockError() const {
+  return is_revoked() ? std::string_view(revoked_) : kUnblocked;
+}
+
+void Client::KeepEndingWait(uint64_t number, WaitEnd why) {
+  constexpr uint64_t kAgainMs = 20;
+  if (wait_ == nullptr || wait_number_ != number || std::exchange(is_ending_wait_, true)) return;
+  core->RunAfter(kAgainMs, [home = core, client = id, number, why] {
+    Client* const self = home->FindClient(client);
+    if (self == nullptr || self->wait_ == nullptr || self->wait_number_ != number) return;
+    self->is_ending_wait_ = false;
+    self->EndWait(why);
   });
+}
+
+void Client::CancelWait() {
+  ClientWait* const left = wait_;
+  if (left == nullptr) return;
+  LeaveWait();
+  left->Cancel();
 }
 
 void Client::CloseForReply() {
@@ -88,46 +138,30 @@ bool Client::TakeFollowerSlot(uint64_t slot) {
   return true;
 }
 
-void Client::NeedsNoWait(size_t reply_bytes) {
-  CHECK(blocked);
-  replies.NoteRun(blocked_slot, reply_bytes);
-  EndBlocked(this);
-  --waiting;
-}
-
-bool Client::MayWaitForEver() const {
-  const std::string_view last = last_command != nullptr ? last_command->name : "";
-  return waits_for_changes() || last == "wait" || last == "waitaof";
-}
-
 void Client::ReplyArrived(uint64_t slot, std::string_view bytes) {
   if (!follower_slots.empty()) TakeFollowerSlot(slot);
   late_reply_bytes = std::max(bytes.size(), late_reply_bytes - late_reply_bytes / 8);
   std::string refusal;
-  if (blocked && slot == blocked_slot && (!revoked.empty() || close_after_reply)) {
-    // Only EndWait's answer is replaced: the client may have got what it waited for just before.
-    // One that is let go since the node ends is told nothing, and finds another node.
-    if (bytes.starts_with("-UNBLOCKED ")) {
-      if (!revoked.empty()) refusal = "-" + revoked + "\r\n";
-      bytes = refusal;
-    }
-    revoked.clear();
+  const bool ends_wait = wait_ != nullptr && slot == wait_->slot;
+  // Only EndWait's answer is replaced: the client may have got what it waited for just before.
+  // One that is let go since the node ends is told nothing, and finds another node.
+  if (ends_wait && (is_revoked() || close_after_reply) && bytes.starts_with("-UNBLOCKED ")) {
+    if (is_revoked()) refusal = "-" + revoked_ + "\r\n";
+    bytes = refusal;
   }
   replies.Fill(slot, Take(&muted_slots, slot) ? std::string_view() : bytes);
   if (when_others_ran && replies.pending_requests() == 0) {
     core->Post(core->number(), std::exchange(when_others_ran, nullptr));
   }
-  bool released = Take(&deferred_slots, slot);
-  if (blocked && slot == blocked_slot) {
-    EndBlocked(this);
-    released = true;
+  if (ends_wait) {
+    LeaveWait();
     if (tracking != nullptr && !tracking->behind_wait.empty()) {
       const std::string push = std::exchange(tracking->behind_wait, {});
       if (protocol == 3) core->pubsub().Push(this, push);
     }
   }
   MarkDirty();
-  if (released && --waiting == 0) core->ResumeLater(this);
+  if (Take(&holding_slots_, slot)) Release();
 }
 
 }  // namespace holdfast::engine

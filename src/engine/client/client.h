@@ -7,7 +7,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -15,6 +14,7 @@
 #include <vector>
 
 #include "access/acl_table.h"
+#include "engine/client/client_wait.h"
 #include "engine/client/field_sets.h"
 #include "engine/client/reply_queue.h"
 #include "engine/client/subscriptions.h"
@@ -55,10 +55,6 @@ class HistoryReads {
  public:
   virtual ~HistoryReads() = default;
   virtual size_t feeds() const = 0;
-  // Whether it waits in CHANGES … BLOCK.
-  virtual bool is_blocked() const = 0;
-  // Ends that wait, as CLIENT UNBLOCK does. REQUIRES: is_blocked().
-  virtual void Unblock(bool with_error) = 0;
 };
 
 class Client {
@@ -100,9 +96,6 @@ class Client {
   std::unique_ptr<ReplicaState> replica;  // null: it is none
   std::unique_ptr<HistoryReads> history;  // null: it has read none
   bool has_feeds() const { return history != nullptr && history->feeds() > 0; }
-  bool waits_for_changes() const { return history != nullptr && history->is_blocked(); }
-  // What it waits for is no key, and may never come: changes, or the copies of WAIT.
-  bool MayWaitForEver() const;
   bool is_fed() const { return replica != nullptr && replica->fed; }
   // It gets what others do, and asks for nothing.
   bool is_replica() const { return monitor || is_fed(); }
@@ -124,22 +117,47 @@ class Client {
   // The partition of the keys queued so far; -1: there are none; -2: there are several.
   int64_t multi_partition = -1;
 
+  // ---- Holds: a client takes no further request while an earlier one has a hold on it.
+  bool is_held() const { return holds_ > 0; }
+  void Hold() { ++holds_; }
+  // After the last release the client goes on, later in this turn.
+  void Release();
+  // A hold that the reply of this reserved slot releases.
+  void HoldUntilReply(uint64_t slot) {
+    holding_slots_.push_back(slot);
+    Hold();
+  }
+
+  // ---- The wait of a blocked request, which also has a hold. There is at most one.
+  // Null: the client isn't blocked.
+  ClientWait* wait() const { return wait_; }
+  bool waits_for_keys() const { return wait_ == &key_wait; }
+  bool WaitsForKeysAt(uint64_t slot) const { return waits_for_keys() && key_wait.slot == slot; }
+  // `wait` has to live until the client leaves it: by the reply of its slot, by LeaveWait or by
+  // CancelWait.
+  void EnterWait(ClientWait* wait);
+  void LeaveWait();
+  // Holds the client, and enters key_wait.
+  void WaitForKeys(Args args, uint32_t partition, uint64_t slot);
+  // The request that might have waited has run, and its reply, of so many bytes, is on its way: the
+  // client takes further requests. REQUIRES: waits_for_keys(), and its request is being dispatched.
+  void NeedsNoWait(size_t reply_bytes);
+  // CLIENT UNBLOCK: ends the wait if its request is found waiting, and tells whether it was.
+  void Unblock(WaitEnd why, ClientWait::Found done);
+  // Ends the wait, wherever its request is by now. REQUIRES: wait().
+  void EndWait(WaitEnd why);
+  // The same with this error, since the client may not wait any longer.
+  void RevokeWait(std::string error);
+  bool is_revoked() const { return !revoked_.empty(); }
+  // The error of a wait that ends by WaitEnd::kError.
+  std::string_view UnblockError() const;
+  // The client is gone.
+  void CancelWait();
+  KeyWait key_wait{this};
+  bool counts_as_blocked = true;  // in INFO; false if it waits for a client that is counted
+
   // ---- State.
-  // Blocking or asynchronous commands that run; no further request is taken until this is 0.
-  uint32_t waiting = 0;
-  // The slot that a blocked data command waits for, with its partition; for CLIENT UNBLOCK and for
-  // cancelling when the client goes.
-  bool blocked = false;
-  bool reply_is_late = false;  // its reply is here, but held back (Forwarding::Answer)
-  uint64_t blocked_slot = 0;
-  uint32_t blocked_partition = 0;
-  OwnedArgs blocked_args;
-  // Set: it waits as a distributed transaction, and this ends the wait as CLIENT UNBLOCK does.
-  std::function<void(bool with_error)> unblock_distributed;
-  // The same while it is in WAIT or WAITAOF.
-  std::function<void(bool with_error)> unblock_copies;
   const Once* once = nullptr;  // while a request that may come again is dispatched
-  std::string revoked;  // not empty: the error that ends its wait, since it may not wait any longer
   // Its place among those that CLIENT PAUSE holds; 0 = it isn't held. Changed by Core only.
   uint64_t pause_ticket = 0;
   bool close_after_reply = false;
@@ -156,9 +174,6 @@ class Client {
   // ---- Replies that come later; for Core and Dispatcher.
   // The reply of a reserved slot is here; empty when it is muted by CLIENT REPLY.
   void ReplyArrived(uint64_t slot, std::string_view bytes);
-  // The request that might have waited has run, and its reply, of so many bytes, is on its way: the
-  // client takes further requests. REQUIRES: blocked.
-  void NeedsNoWait(size_t reply_bytes);
   // A follower's read (follower_slots) has been answered, or given back. False when the slot isn't
   // one of those.
   bool TakeFollowerSlot(uint64_t slot);
@@ -169,16 +184,9 @@ class Client {
   // The same when the first of the replies that are left may leave. It may be so already: whatever
   // ran since the last ones were taken may have opened its gate.
   void FlushWhenOpen();
-  // Ends the wait of a blocked client with the error of CLIENT UNBLOCK, unless it is over and the
-  // reply on its way.
-  void EndWait();
-  // A request that is held somewhere, or on its way, misses the word to end its wait. So that is
-  // repeated until it has ended. REQUIRES: blocked.
-  void KeepEndingWait(bool with_error);
   bool dirty = false;                    // in the core's list of clients to flush
   bool wake_registered = false;          // a partition will call GateOpened
   std::vector<uint64_t> muted_slots;     // reserved while CLIENT REPLY was off
-  std::vector<uint64_t> deferred_slots;  // of replies that hold up the next request
   std::weak_ptr<void> changes_in_turn;   // see commands::Deferred::InTurn
   std::vector<uint64_t> follower_slots;  // of reads that this node is to answer as a follower
   bool waits_for_reads = false;          // the next request is held until those are answered
@@ -207,7 +215,7 @@ class Client {
   virtual bool MoveToFirstCore() { return false; }
   // A reply was given up since it doesn't fit into the client's buffer.
   void CloseForReply();
-  // Takes further requests from the input (after `waiting` became 0).
+  // Takes further requests from the input (after the last hold was released).
   virtual void Resume() = 0;
   // Bytes of unread input, and bytes of output that the peer has not taken.
   virtual size_t input_bytes() const = 0;
@@ -223,7 +231,9 @@ class Client {
            (tracking == nullptr ? 0 : tracking->prefix_bytes) + waiting_bytes();
   }
   // Of a request that waits for keys. Its partition has the arguments, too, and the keys by name.
-  size_t waiting_bytes() const { return blocked ? 4 * blocked_args.MemoryBytes() : 0; }
+  size_t waiting_bytes() const {
+    return waits_for_keys() ? 4 * key_wait.kept_args.MemoryBytes() : 0;
+  }
 
   // ---- Publish and subscribe.
   bool subscribed() const { return subscriptions != nullptr; }
@@ -235,9 +245,16 @@ class Client {
   }
 
  private:
-  void TryToEndWait(bool with_error) const;
+  // A request that is held somewhere, or on its way, misses the word to end its wait. So that is
+  // repeated until the wait with this number has ended.
+  void KeepEndingWait(uint64_t number, WaitEnd why);
 
-  uint64_t ending_slot_ = 0;  // of the wait for which KeepEndingWait has set a timer
+  uint32_t holds_ = 0;
+  bool is_ending_wait_ = false;  // KeepEndingWait has set a timer for the present wait
+  std::vector<uint64_t> holding_slots_;
+  ClientWait* wait_ = nullptr;
+  uint64_t wait_number_ = 0;  // counts the waits that it has entered
+  std::string revoked_;       // the error of RevokeWait; empty: the wait isn't revoked
 };
 
 }  // namespace holdfast::engine

@@ -227,10 +227,9 @@ bool PubSub::KeepForAfterReply(Client* client, std::string_view bytes) {
 void PubSub::PutBefore(Client* client, std::string_view bytes) {
   if (client->closing || client->dismissed) return;
   const size_t before = client->replies.bytes();
-  // A client that waits in a blocking command, or in WAIT, gets its messages before the reply.
-  const bool awaits_copies = !client->deferred_slots.empty() && client->MayWaitForEver();
-  const uint64_t slot = awaits_copies ? client->deferred_slots.back() : client->blocked_slot;
-  if (!(client->blocked || awaits_copies) || !client->replies.PutBefore(slot, bytes)) {
+  // A blocked client gets its messages before the reply.
+  const uint64_t slot = client->wait() == nullptr ? 0 : client->wait()->slot;
+  if (slot == 0 || !client->replies.PutBefore(slot, bytes)) {
     client->replies.Begin(nullptr)->append(bytes);
     client->replies.CommitReady();
   }

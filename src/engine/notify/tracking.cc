@@ -58,14 +58,14 @@ std::string InvalidateMessage(const std::vector<std::string_view>* keys) {
 
 // Whether messages come in front of a reply that the client may keep in its cache.
 bool IsToldBeforeItsRead(const Client& client) {
-  return client.blocked && client.last_command->has(kReadonly) && client.protocol == 3 &&
+  return client.waits_for_keys() && client.last_command->has(kReadonly) && client.protocol == 3 &&
          client.tracking != nullptr && client.tracking->options.redirect == 0;
 }
 
 // These pushes leave in front of a read's reply. That may be older than they are, or the table may
 // have forgotten its keys. So what they say of these keys is said again behind it.
 void RepeatBehindRead(Client* client, std::string_view pushes) {
-  const Args args = client->blocked_args.args();
+  const Args args = client->key_wait.args();
   const absl::flat_hash_set<std::string_view> named(args.begin(), args.end());
   std::string& behind = client->tracking->behind_wait;
   resp::ReplyParser parser(resp::ReplyLimits::OfOwn());
@@ -213,12 +213,12 @@ void Tracking::TellChanged(Client* client, const std::vector<std::string>& keys)
   if (client->tracking == nullptr) return;
   const KeyList names(keys.begin(), keys.end());
   // One over several partitions may be held before it counts as blocked.
-  const bool may_block = client->waiting > 0 && client->last_command->has(kBlocking) &&
+  const bool may_block = client->is_held() && client->last_command->has(kBlocking) &&
                          client->protocol == 3 && client->tracking->options.redirect == 0;
   // Tell would put it in front of the reply that the client waits for, and nothing would follow.
   // Nor is it queued now: all later messages would wait behind it.
   if (may_block) client->tracking->behind_wait = InvalidatePush(&names);
-  if (!may_block || !client->blocked) Tell(client, &names);
+  if (!may_block || !client->waits_for_keys()) Tell(client, &names);
 }
 
 // ---- The table
@@ -452,7 +452,7 @@ void Tracking::TakeForReaders(const Change& change) {
     }
     Tell(client, &key);
     // A blocked client is told before the reply that it waits for, which may be older: it stays.
-    return !client->blocked;
+    return !client->waits_for_keys();
   };
   const size_t before = entry->readers.size();
   const auto end = std::remove_if(entry->readers.begin(), entry->readers.end(), told);
@@ -464,7 +464,7 @@ void Tracking::TakeForReaders(const Change& change) {
 // ---- Telling
 
 void Tracking::Push(Client* client, std::string_view bytes) {
-  if (client->waiting == 0) {
+  if (!client->is_held()) {
     core_->pubsub().Push(client, bytes);
     return;
   }
@@ -487,8 +487,8 @@ void Tracking::TurnEnd() {
   if (!dead_.empty()) FreeSome(kFreedPerTurn);
   for (auto it = late_.begin(); it != late_.end();) {
     Client* client = core_->FindClient(it->first);
-    if (client != nullptr && client->waiting > 0 && !client->MayWaitForEver() &&
-        (!client->blocked || client->reply_is_late)) {
+    if (client != nullptr && client->is_held() &&
+        (client->wait() == nullptr || client->wait()->reply_is_late)) {
       ++it;
       continue;
     }

@@ -89,10 +89,10 @@ void Forwarding::Requeue(uint32_t partition, BlockedRequest request) {
     server_.Reply(place.client, std::move(reply));
     return;
   }
-  const bool blocking = client->blocked && client->blocked_slot == place.slot;
+  const bool blocking = client->WaitsForKeysAt(place.slot);
   if (!blocking && !client->TakeFollowerSlot(place.slot)) return;
   // Its user has lost the right while it was on its way here: Client::ReplyArrived knows the words.
-  if (blocking && !client->revoked.empty()) {
+  if (blocking && client->is_revoked()) {
     return client->ReplyArrived(place.slot, PeerReply::Error(kUnblocked).TakeBytes());
   }
   std::unique_ptr<Routed> routed = MakeRouted(*client, partition, PeerRequestType::kCommand);
@@ -391,7 +391,8 @@ void Forwarding::Answer(std::unique_ptr<Routed> routed, PeerReply reply) {
     return;
   }
   if (routed->blocking) {
-    if (Client* client = core_->FindClient(routed->reply.client)) client->reply_is_late = true;
+    if (Client* client = core_->FindClient(routed->reply.client))
+      client->key_wait.reply_is_late = true;
   }
   CatchUp(partition, [this, routed = std::move(routed), reply = std::move(reply)]() mutable {
     GiveAnswer(routed.get(), std::move(reply));

@@ -153,8 +153,8 @@ Status PeerServer::OnCancel(uint64_t link, std::string_view bytes) {
   const ReplyAddress place{core_->number(), it->second.id, cancel.id};
   if (const Core::PeerClient* peer = core_->FindPeerClient(place)) {
     // Over several partitions: it waits in the line of one of them, or of none yet.
-    const bool is_blocked = peer->client->blocked;
-    if (is_blocked) cancel.partition = peer->client->blocked_partition;
+    const bool is_blocked = peer->client->key_wait.is_for_peer;
+    if (is_blocked) cancel.partition = peer->client->key_wait.partition;
     if (cancel.mode == PeerCancelMode::kGone) {
       core_->EndPeerClient(place);
       // Also when it is in no line any more: it may have been served, and wait for the commit.
