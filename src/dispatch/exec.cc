@@ -377,7 +377,7 @@ bool AwaitsCommit(const TransactionRequest& transaction) {
 
 void AnswerMultiPartitionExec(Client* client,
                               const std::shared_ptr<TransactionRequest>& transaction,
-                              const LocalTxnResult& result, std::vector<std::string> replies) {
+                              const ExecResult& result, std::vector<std::string> replies) {
   if (!result.refusal.empty()) return ReplyRefused(client, result.refusal);
   if (result.executed && HasSessionCommands(*transaction)) {
     WhenFinal(
@@ -425,7 +425,7 @@ void RunMultiPartitionExec(Client* client, const Command& exec,
   txn.watched = std::move(transaction->watched);
   txn.partitions = PartitionsOf(*client->core, txn.commands, txn.watched);
   txn.in_transaction = true;
-  txn.answer = [transaction](Client* owner, const LocalTxnResult& result,
+  txn.answer = [transaction](Client* owner, const ExecResult& result,
                              std::vector<std::string> replies) {
     AnswerMultiPartitionExec(owner, transaction, result, std::move(replies));
   };
@@ -503,12 +503,7 @@ void RunTransaction(Client* client, const Command& exec) {
   } else if (!result.refusal.empty()) {
     ReplyRefused(client, result.refusal);
   } else if (locks_core || (client->core->engine().in_cluster() && AwaitsCommit(*transaction))) {
-    LocalTxnResult gated;
-    gated.executed = result.executed;
-    gated.guard_error = result.guard_error;
-    gated.is_write = result.is_write;
-    if (!partition->IsOpen(result.gate)) gated.waits.push_back({partition, result.gate});
-    AnswerMultiPartitionExec(client, transaction, gated, std::move(replies));
+    AnswerMultiPartitionExec(client, transaction, result, std::move(replies));
     WaitForAnnouncement(client, partition, result);
   } else if (result.executed) {
     ReplyTransaction(client, *transaction, partition, &result, std::move(replies));

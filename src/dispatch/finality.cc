@@ -48,7 +48,7 @@ class MultiPartitionGate final : public GateWaiter {
   std::shared_ptr<Gates> gates_;
 };
 
-void WaitForGates(Core* home, uint64_t client, const std::vector<LocalTxnResult::Wait>& waits,
+void WaitForGates(Core* home, uint64_t client, const std::vector<PartitionGate>& waits,
                   bool is_write, AfterGates then) {
   auto gates = std::make_shared<Gates>();
   gates->home = home;
@@ -56,7 +56,7 @@ void WaitForGates(Core* home, uint64_t client, const std::vector<LocalTxnResult:
   gates->is_write = is_write;
   gates->missing = waits.size();
   gates->then = std::move(then);
-  for (const LocalTxnResult::Wait& wait : waits) {
+  for (const PartitionGate& wait : waits) {
     wait.partition->WaitAt(
         wait.gate, std::make_unique<MultiPartitionGate>(wait.partition->host()->core(), gates));
   }
@@ -65,21 +65,24 @@ void WaitForGates(Core* home, uint64_t client, const std::vector<LocalTxnResult:
 // A transaction that writes is final everywhere when it is in one partition. A client that listens
 // to changes has to hear of all of them before the one that wrote does. One that writes in memory
 // only has rounds instead of entries, and a round tells of its own partition only.
-std::vector<LocalTxnResult::Wait> WaitsOf(const Client& client, const LocalTxnResult& result) {
+std::vector<PartitionGate> WaitsOf(const Client& client, const ExecResult& result) {
   const Engine& engine = client.core->engine();
-  const auto has_round = [](const LocalTxnResult::Wait& wait) { return wait.gate.round != 0; };
-  if (!result.is_write || result.waits.size() < 2 || std::ranges::any_of(result.waits, has_round) ||
+  const auto has_round = [](const PartitionGate& wait) { return wait.gate.round != 0; };
+  std::vector<PartitionGate> waits = result.ClosedGates();
+  if (!result.is_write || waits.size() < 2 || std::ranges::any_of(waits, has_round) ||
       engine.counters().tracking_clients.load() > 0 ||
       client.core->config().notify_key_events != 0) {
-    return result.waits;
+    return waits;
   }
-  for (const LocalTxnResult::Wait& wait : result.waits) {
-    if (wait.partition->host() == client.core) return {wait};
-  }
-  return {result.waits.front()};
+  const auto here = std::ranges::find_if(waits, [&client](const PartitionGate& wait) {
+    return wait.partition->host() == client.core;
+  });
+  if (here != waits.end()) waits.front() = *here;
+  waits.resize(1);
+  return waits;
 }
 
-void FillWhenFinal(Client* client, uint64_t slot, const std::vector<LocalTxnResult::Wait>& waits,
+void FillWhenFinal(Client* client, uint64_t slot, const std::vector<PartitionGate>& waits,
                    bool is_write, std::string bytes) {
   WaitForGates(client->core, client->id, waits, is_write,
                [slot, bytes = std::move(bytes)](Client* owner, std::string_view error) {
@@ -90,8 +93,8 @@ void FillWhenFinal(Client* client, uint64_t slot, const std::vector<LocalTxnResu
 
 }  // namespace
 
-void AnswerMultiPartition(Client* client, const LocalTxnResult& result, std::string bytes) {
-  const std::vector<LocalTxnResult::Wait> waits = WaitsOf(*client, result);
+void AnswerMultiPartition(Client* client, const ExecResult& result, std::string bytes) {
+  const std::vector<PartitionGate> waits = WaitsOf(*client, result);
   if (waits.empty()) {
     client->replies.Begin(nullptr)->append(bytes);
     FinishReply(client);
@@ -110,15 +113,15 @@ void AnswerMultiPartition(Client* client, const LocalTxnResult& result, std::str
   FillWhenFinal(client, slot, waits, result.is_write, std::move(bytes));
 }
 
-void AnswerMultiPartitionAt(Client* client, uint64_t slot, const LocalTxnResult& result,
+void AnswerMultiPartitionAt(Client* client, uint64_t slot, const ExecResult& result,
                             std::string bytes) {
-  const std::vector<LocalTxnResult::Wait> waits = WaitsOf(*client, result);
+  const std::vector<PartitionGate> waits = WaitsOf(*client, result);
   if (waits.empty()) return client->ReplyArrived(slot, bytes);
   FillWhenFinal(client, slot, waits, result.is_write, std::move(bytes));
 }
 
-void WhenFinal(Client* client, const LocalTxnResult& result, AfterGates then) {
-  const std::vector<LocalTxnResult::Wait> waits = WaitsOf(*client, result);
+void WhenFinal(Client* client, const ExecResult& result, AfterGates then) {
+  const std::vector<PartitionGate> waits = WaitsOf(*client, result);
   if (waits.empty()) return then(client, {});
   client->Hold();
   WaitForGates(client->core, client->id, waits, result.is_write,
@@ -129,11 +132,10 @@ void WhenFinal(Client* client, const LocalTxnResult& result, AfterGates then) {
                });
 }
 
-void WhenFinalAt(CoreState* here, Core* home, uint64_t client, const LocalTxnResult& result,
+void WhenFinalAt(CoreState* here, Core* home, uint64_t client, const ExecResult& result,
                  AfterGates then) {
-  if (!result.waits.empty()) {
-    return WaitForGates(home, client, result.waits, result.is_write, std::move(then));
-  }
+  const std::vector<PartitionGate> waits = result.ClosedGates();
+  if (!waits.empty()) return WaitForGates(home, client, waits, result.is_write, std::move(then));
   here->Post(home->number(), [home, client, then = std::move(then)]() mutable {
     if (Client* const owner = home->FindClient(client)) then(owner, {});
   });

@@ -11,7 +11,7 @@
 #include <string_view>
 
 #include "engine/client/client.h"
-#include "partition/txn/local_txn.h"
+#include "partition/exec_result.h"
 
 namespace holdfast::engine {
 
@@ -20,16 +20,16 @@ class CoreState;
 using AfterGates = absl::AnyInvocable<void(Client* client, std::string_view error)>;
 
 // Appends the reply to the client's queue of replies.
-void AnswerMultiPartition(Client* client, const LocalTxnResult& result, std::string bytes);
+void AnswerMultiPartition(Client* client, const ExecResult& result, std::string bytes);
 // Puts the reply into the place `slot`, which is reserved for it.
-void AnswerMultiPartitionAt(Client* client, uint64_t slot, const LocalTxnResult& result,
+void AnswerMultiPartitionAt(Client* client, uint64_t slot, const ExecResult& result,
                             std::string bytes);
 // Calls `then` when the reply may leave. Its `error` replaces the reply, unless it is empty. The
 // client's next request waits until then.
-void WhenFinal(Client* client, const LocalTxnResult& result, AfterGates then);
+void WhenFinal(Client* client, const ExecResult& result, AfterGates then);
 // WhenFinal for a client of core `home`, called on the thread of core `here`, which holds the core
 // locks. The caller has to hold up the client's next request.
-void WhenFinalAt(CoreState* here, Core* home, uint64_t client, const LocalTxnResult& result,
+void WhenFinalAt(CoreState* here, Core* home, uint64_t client, const ExecResult& result,
                  AfterGates then);
 
 }  // namespace holdfast::engine

@@ -480,7 +480,7 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
     return it == partitions.end() ? partitions.front() : *it;
   }
 
-  void Answer(Client* client, Partition* partition, const LocalTxnResult& result,
+  void Answer(Client* client, Partition* partition, const ExecResult& result,
               std::vector<std::string> replies) {
     if (slot_ != 0 && !request_.of_peer.has_value()) {
       std::string bytes = result.refusal.empty() ? std::move(replies[0])
@@ -489,7 +489,7 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
       return;
     }
     request_.answer(client, result, std::move(replies));
-    if (result.announced.announces) WaitForAnnouncement(client, partition, result.announced);
+    WaitForAnnouncement(client, partition, result);
   }
 
   // Later, since this thread holds the core locks.
@@ -531,7 +531,7 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
       requests.push_back({one.command, borrowed_.empty() ? one.args.args() : borrowed_, one.db});
     }
     // From here until the core lock ends, only this thread uses the partitions: what they answer
-    // below holds until LocalTxn::Execute has run. What Try has found out may hold no longer, since
+    // below holds until the request has run. What Try has found out may hold no longer, since
     // other cores may have locked this one while it waited for theirs.
     home_->LockCores(cores_);
     const std::vector<Partition*>& partitions = partitions_;
@@ -572,17 +572,19 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
     }
     Partition* const first = HomeOf(partitions);
     std::vector<std::string> replies;
-    LocalTxnResult result = LocalTxn::Execute(std::make_unique<LocalTxn>(partitions, first),
-                                              requests, caller, request_.watched, &replies);
+    const auto local_txn = std::make_shared<LocalTxn>(partitions, first);
+    ExecResult result =
+        first->ExecuteTransaction(requests, caller, request_.watched, &replies, local_txn);
     kept_values_.clear();
     // A distributed attempt with ONCE leaves no mark. Only a wait proves that there is no receipt.
     if (result.blocked || (request_.may_block() && !request_.once)) request_.may_be_done = false;
-    if (result.blocked.has_value()) {
+    if (result.blocked) {
+      LocalTxn::Blocked blocked = local_txn->TakeBlocked();
       // When a key has another type than it takes, those behind it may be right for it.
       for (Partition* const partition : partitions) {
-        if (in_line_) partition->waits().ServeBehind(WaitingPlace(), result.blocked->wait.in_line);
+        if (in_line_) partition->waits().ServeBehind(WaitingPlace(), blocked.wait.in_line);
       }
-      Block(client, partitions, std::move(*result.blocked));
+      Block(client, partitions, std::move(blocked));
       return true;
     }
     End();
@@ -592,8 +594,8 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
     }
     Wait(client);
     if (result.suspended) {
-      first->runs().WhenLocalTxnOver(std::bind_front(
-          &MultiPartitionRun::TakeLate, shared_from_this(), first->host()->core(), first));
+      first->runs().WhenOver(std::bind_front(&MultiPartitionRun::TakeLate, shared_from_this(),
+                                             first->host()->core(), first));
     } else {
       TakeLate(home_, first, std::move(result), std::move(replies));
     }
@@ -601,14 +603,15 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
   }
 
   // The request is over. On the thread of `here`, which has all its partitions.
-  void TakeLate(CoreState* here, Partition* first, LocalTxnResult result,
+  void TakeLate(CoreState* here, Partition* first, ExecResult result,
                 std::vector<std::string> all) {
     if (here == home_ && !request_.may_be_done) return AnswerLate(first, result, std::move(all));
     // The client's core gets a result that waits for nothing. Without a partition it couldn't look
     // at gates, and a lost gate knows nothing of an earlier attempt.
-    const LocalTxnResult gated = result;
-    result.waits.clear();
-    result.announced = {};
+    const ExecResult gated = result;
+    result.partition = nullptr;
+    result.others.clear();
+    result.announces = false;
     auto then = [self = shared_from_this(), first, result, all = std::move(all)](
                     Client* client, std::string_view error) mutable {
       const bool is_refused = !result.refusal.empty() && !result.may_repeat;
@@ -619,8 +622,7 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
     WhenFinalAt(here, home_, client_, gated, std::move(then));
   }
 
-  void AnswerLate(Partition* first, const LocalTxnResult& result,
-                  std::vector<std::string> replies) {
+  void AnswerLate(Partition* first, const ExecResult& result, std::vector<std::string> replies) {
     Client* const client = home_->FindClient(client_);
     if (client == nullptr) return;
     if (result.may_repeat) {
@@ -675,7 +677,7 @@ void RunMultiPartitionCommand(Client* client, const Command& command, Args args,
   request.partitions = std::move(partitions);
   request.commands.push_back({&command, client->db, {}});
   if (client->once != nullptr) request.once = *client->once;
-  request.answer = [&command](Client* owner, const LocalTxnResult& result,
+  request.answer = [&command](Client* owner, const ExecResult& result,
                               std::vector<std::string> replies) {
     if (!result.refusal.empty()) {
       Reject(owner, &command, result.refusal);

@@ -2,7 +2,7 @@
 // request is a local transaction if one node leads these partitions (partition/txn/local_txn.h),
 // and else a distributed transaction (dispatch/distributed.h).
 //
-//     RunMultiPartition ──▶ CoreLock ──▶ LocalTxn::Execute ──▶ answer
+//     RunMultiPartition ──▶ CoreLock ──▶ ExecuteTransaction ──▶ answer
 //         │ ▲
 //         └─┘ waits while an earlier request of the client is on its way to another core, while a
 //             script runs in one of the partitions, or until values are in memory
@@ -51,7 +51,7 @@ struct MultiPartitionRequest {
   int64_t began_ms = 0;
   // Gets one reply for each command. Called under the core locks of the partitions whose gates the
   // result waits for.
-  absl::AnyInvocable<void(Client* client, const LocalTxnResult& result,
+  absl::AnyInvocable<void(Client* client, const ExecResult& result,
                           std::vector<std::string> replies)>
       answer;
   // Gets the reply instead of `answer` when the request didn't run here as a local transaction.

@@ -101,7 +101,7 @@ void ForwardMultiPartition(Client* client, const MultiPartitionRequest& request,
 
 void AnswerAsToPeer(MultiPartitionRequest* request, Done done) {
   auto answer = std::make_shared<Done>(std::move(done));
-  request->answer = [answer](Client* owner, const LocalTxnResult& result,
+  request->answer = [answer](Client* owner, const ExecResult& result,
                              std::vector<std::string> replies) {
     PeerReply reply;
     reply.executed = result.executed;

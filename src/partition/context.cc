@@ -534,12 +534,7 @@ void ExecContext::RunInside(const Command& inner, Args inner_args, uint32_t db, 
   inside.now_ms = now_ms_;
   Outcome outcome;
   outcome.local_txn = local_txn_;
-  const Request request{&inner, inner_args, db};
-  if (local_txn_ != nullptr) {
-    local_txn_->Run(request, inside, out, &outcome);
-  } else {
-    partition_->Run(request, inside, {}, out, &outcome);
-  }
+  partition_->RunPart({&inner, inner_args, db}, inside, out, &outcome);
   CHECK(!outcome.blocked);
   gate_index_ = std::max(gate_index_, outcome.index);
   emitted_ |= outcome.wrote;

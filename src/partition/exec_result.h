@@ -1,22 +1,32 @@
-// What came of a request, or a transaction, that ran on one partition; and of evicting its keys.
+// The result of a request or transaction, on one partition or several; and that of evicting keys.
 #pragma once
 
 #include <cstddef>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "partition/reply/gate.h"
 
 namespace holdfast::engine {
 
+class Partition;
+
+struct PartitionGate {
+  Partition* partition = nullptr;
+  Gate gate;
+};
+
 struct ExecResult {
   Gate gate;
-  bool is_write = false;     // an effect was emitted
+  Partition* partition = nullptr;     // the owner of `gate`; null: there is no gate
+  std::vector<PartitionGate> others;  // the gates of a local transaction in its other partitions
+  bool is_write = false;              // an effect was emitted
   bool executed = true;      // false: a watched key was modified, the transaction did nothing
   std::string_view refusal;  // not empty: the error that refused the transaction before it began
   std::string
       guard_error;       // not empty: what a guard answered (kGuard), so that nothing was executed
-  bool blocked = false;  // the reply comes later, to the address
+  bool blocked = false;  // the request waits for keys, and has no reply yet
   bool suspended = false;     // it takes long: the reply comes later; see WhenOver
   bool too_long = false;      // of one command: its reply was given up (ExecContext::ReplyTooLong)
   bool read_nothing = false;  // a script that is over has run no command that reads
@@ -32,6 +42,8 @@ struct ExecResult {
     announce.index = gate.index;
     return announce;
   }
+  // The gates that the reply still waits for. REQUIRES: the core locks of their partitions.
+  std::vector<PartitionGate> ClosedGates() const;
 };
 
 // What Eviction::Evict did.

@@ -18,7 +18,7 @@ namespace {
 constexpr uint64_t kWatchedMissing = uint64_t{1} << 63;
 
 bool MayChangeOtherDatabases(const Command& command) {
-  return (command.acl & (kAclScripting | kAclKeyspace)) != 0;
+  return RunsScript(command) || (command.has(kDenyOom) && (command.acl & kAclKeyspace) != 0);
 }
 
 }  // namespace
@@ -66,7 +66,17 @@ std::string Partition::Name() const {
 
 // ---- Executing
 
-std::string_view Partition::WhyRefused(uint32_t flags, bool needs_disk) {
+bool Partition::NeedsDisk(std::span<const Request> requests) const {
+  return requests.empty() || std::ranges::any_of(requests, [this](const Request& request) {
+           const Command& command = *request.command;
+           // FLUSHDB and SWAPDB may put a database on the disk for the commands after them.
+           if (command.has(kWrite) && command.route == Route::kEveryPartition) return true;
+           if (MayChangeOtherDatabases(command)) return true;
+           return command.has(kDenyOom) && !keyspace_->map().IsInMemory(request.db);
+         });
+}
+
+std::string_view Partition::WhyRefused(uint32_t flags, std::span<const Request> requests) {
   if (!ready()) return kTryAgain;
   if (const std::string_view busy = runs_.WhyBusy(flags); !busy.empty()) return busy;
   if (keyspace_->has_source() && (flags & kInternal) == 0) {
@@ -76,10 +86,27 @@ std::string_view Partition::WhyRefused(uint32_t flags, bool needs_disk) {
   if ((flags & kWrite) == 0) return {};
   // What may take room is refused; what gives it back always works.
   if ((flags & kDenyOom) == 0) return {};
-  if (needs_disk && host_->DiskIsFull()) return kDiskFull;
+  if (host_->DiskIsFull() && NeedsDisk(requests)) return kDiskFull;
   if (workspace_ != nullptr ? workspace_->lacks_memory() : !eviction_.EnsureMemory())
     return kOutOfMemory;
   return {};
+}
+
+std::string_view Partition::WhyRefused(std::span<const Request> requests, const Caller& caller,
+                                       const LocalTxn* local_txn) {
+  uint32_t flags = 0;
+  // A busy script has its partition's open batch, which a local transaction would need.
+  uint32_t common = local_txn == nullptr ? uint32_t{kAllowBusy} : 0;
+  for (const Request& request : requests) {
+    flags |= request.command->flags;
+    common &= request.command->flags;
+  }
+  if (common == 0) flags &= ~uint32_t{kAllowBusy};
+  if (caller.waits_already()) flags &= ~uint32_t{kDenyOom};
+  const std::string_view refusal = WhyRefused(flags, requests);
+  if (!refusal.empty() || !has_latches()) return refusal;
+  const bool has_all = local_txn != nullptr && local_txn->HasAll();
+  return IsLatched(requests, has_all) ? kLatchedTooLong : std::string_view();
 }
 
 void Partition::BoundReplies(size_t begin, resp::Writer* writer, Outcome* outcome) {
@@ -201,6 +228,7 @@ void Partition::RunWithWanted(const Request& request, const Caller& caller,
 ExecResult Partition::Finish(Outcome& outcome, bool unconfirmed) {
   if (!runs_.holds_batch()) histories_.EndTransaction();
   ExecResult result;
+  result.partition = this;
   result.is_write = outcome.wrote;
   result.blocked = outcome.blocked;
   result.too_long = outcome.too_long;
@@ -244,12 +272,7 @@ ExecResult Partition::Execute(const Request& request, const Caller& caller,
 ExecResult Partition::ExecuteNow(const Request& request, const Caller& caller,
                                  const ReplyAddress& address, std::string* out,
                                  bool may_leave_value) {
-  const bool needs_disk =
-      !keyspace_->map().IsInMemory(request.db) || MayChangeOtherDatabases(*request.command);
-  uint32_t flags = request.command->flags;
-  if (caller.waits_already()) flags &= ~uint32_t{kDenyOom};
-  std::string_view refusal = WhyRefused(flags, needs_disk);
-  if (refusal.empty() && IsLatched({&request, 1})) refusal = kLatchedTooLong;
+  const std::string_view refusal = WhyRefused({&request, 1}, caller);
   if (!refusal.empty()) {
     resp::Writer(out, caller.protocol).Error(refusal);
     if (request.command->route != Route::kSession) {
@@ -311,7 +334,7 @@ bool Partition::Unmodified(const WatchedKey& watch, Outcome* outcome) {
   return false;
 }
 
-std::string Partition::AskGuards(const std::vector<Request>& requests, const Caller& caller,
+std::string Partition::AskGuards(std::span<const Request> requests, const Caller& caller,
                                  Outcome* outcome) {
   for (const Request& request : requests) {
     if (!request.command->has(kGuard)) continue;
@@ -328,85 +351,121 @@ std::string Partition::AskGuards(const std::vector<Request>& requests, const Cal
     if (!reply.starts_with('-')) continue;
     std::string error = reply.substr(1, reply.size() - 3);
     if (caller.once != nullptr) {
-      Partition* const keeper =
-          outcome->local_txn == nullptr ? this : outcome->local_txn->Of(SlotOf(*caller.once));
-      keeper->receipts_.KeepGuardError(caller, error, requests, outcome);
+      KeeperOf(*caller.once, outcome->local_txn)
+          ->receipts_.KeepGuardError(caller, error, requests, outcome);
     }
     return error;
   }
   return {};
 }
 
-ExecResult Partition::ExecuteTransaction(const std::vector<Request>& requests, const Caller& caller,
+Partition* Partition::KeeperOf(const Once& once, const LocalTxn* local_txn) {
+  return local_txn == nullptr ? this : local_txn->Of(SlotOf(once));
+}
+
+void Partition::RunPart(const Request& request, const Caller& caller, std::string* out,
+                        Outcome* outcome) {
+  if (outcome->local_txn != nullptr) return outcome->local_txn->Run(request, caller, out, outcome);
+  Run(request, caller, {}, out, outcome);
+}
+
+ExecResult Partition::EndTransaction(const Caller& caller, std::span<std::string> replies,
+                                     Outcome* outcome) {
+  LocalTxn* const local_txn = outcome->local_txn;
+  if (caller.once != nullptr) {
+    KeeperOf(*caller.once, local_txn)->receipts_.KeepReplies(caller, replies, outcome);
+  }
+  return local_txn == nullptr ? Finish(*outcome, caller.unconfirmed)
+                              : local_txn->Finish(outcome, caller.unconfirmed);
+}
+
+ExecResult Partition::ExecuteTransaction(std::span<const Request> requests, const Caller& caller,
                                          const std::vector<WatchedKey>& watched,
-                                         std::vector<std::string>* replies) {
+                                         std::vector<std::string>* replies,
+                                         std::shared_ptr<LocalTxn> local_txn) {
+  LocalTxn* const txn = local_txn.get();
+  Partition* const self = this;
+  const auto all = txn == nullptr ? std::span(&self, 1) : std::span(txn->partitions());
+  ExecResult result;
+  // What was done before gets its answer, also when there is no room to do it now.
   if (caller.once != nullptr) {
     replies->resize(requests.size());
-    if (ExecResult known; receipts_.AnswerOnce(requests, caller, *replies, &known)) return known;
+    Receipts& receipts = KeeperOf(*caller.once, txn)->receipts_;
+    if (receipts.AnswerOnce(requests, caller, *replies, &result)) return result;
   }
-  uint32_t flags = 0;
-  bool allow_busy = !requests.empty();
-  for (const Request& request : requests) {
-    flags |= request.command->flags;
-    allow_busy &= request.command->has(kAllowBusy);
+  for (Partition* const partition : all) {
+    result.refusal = partition->WhyRefused(requests, caller, txn);
+    result.executed = result.refusal.empty();
+    if (!result.executed) return result;
   }
-  if (!allow_busy) flags &= ~uint32_t{kAllowBusy};
-  std::string_view refusal = WhyRefused(flags);
-  if (refusal.empty() && IsLatched(requests)) refusal = kLatchedTooLong;
-  if (!refusal.empty()) {
-    ExecResult refused;
-    refused.executed = false;
-    refused.refusal = refusal;
-    return refused;
-  }
+  // Not before: a script that keeps a partition busy has a revision there, which has to stay.
+  if (txn != nullptr) Histories::BeginTogether(txn->partitions());
   Outcome outcome;
-  for (const WatchedKey& watch : watched) {
-    if (Unmodified(watch, &outcome)) continue;
-    ++load_.transactions_aborted;
-    ExecResult aborted = Finish(outcome, caller.unconfirmed);
-    aborted.executed = false;
-    return aborted;
-  }
-  ++load_.transactions;
+  outcome.local_txn = txn;
   Caller inside = caller;
-  inside.in_transaction = true;
+  inside.in_transaction |= txn == nullptr;
   inside.now_ms = host_->NowMs();
-  if ((flags & kGuard) != 0) {
-    std::string error = AskGuards(requests, inside, &outcome);
-    if (!error.empty()) {
-      ExecResult refused = Finish(outcome, caller.unconfirmed);
-      refused.executed = false;
-      refused.guard_error = std::move(error);
-      return refused;
-    }
+  const bool is_unmodified = std::ranges::all_of(watched, [&](const WatchedKey& watch) {
+    return txn == nullptr ? Unmodified(watch, &outcome) : txn->Unmodified(watch);
+  });
+  ++(!is_unmodified   ? load_.transactions_aborted
+     : txn == nullptr ? load_.transactions
+                      : load_.transactions_spread);
+  std::string guard_error;
+  if (is_unmodified && inside.in_transaction) {
+    guard_error = AskGuards(requests, inside, &outcome);
     inside.guards_asked = true;
   }
-  // Values were loaded before, but a SWAPDB in the transaction may put other keys under the names.
-  const auto is_long = [this](const Request& one) { return runs_.IsFor(*one.command); };
-  const bool may_miss = keyspace_->has_cold() && !runs_.suspended();
-  LongRuns::Task task{.requests = requests, .caller = inside, .begin = BeginHere()};
-  NoteBegin();
-  if (may_miss || std::any_of(requests.begin(), requests.end(), is_long)) {
-    task.outcome = std::move(outcome);
-    task.watched = runs_.AsFound(watched);
-    return runs_.Start(std::move(task), replies);
+  if (!is_unmodified || !guard_error.empty()) {
+    result = EndTransaction(caller, {}, &outcome);
+    result.executed = false;
+    result.guard_error = std::move(guard_error);
+    return result;
   }
+  return RunTransaction(all,
+                        {.requests = requests,
+                         .caller = inside,
+                         .begin = txn == nullptr ? BeginHere() : txn->BeginIn(this),
+                         .outcome = std::move(outcome),
+                         .local_txn = std::move(local_txn)},
+                        watched, replies);
+}
+
+ExecResult Partition::RunTransaction(std::span<Partition* const> all, LongRuns::Task task,
+                                     const std::vector<WatchedKey>& watched,
+                                     std::vector<std::string>* replies) {
+  const std::span<const Request> requests = task.requests;
+  const Caller& caller = task.caller;
+  Outcome& outcome = task.outcome;
+  if (task.local_txn == nullptr) NoteBegin();
   replies->resize(requests.size());
-  outcome.may_postpone = !runs_.suspended();
-  for (size_t i = 0; i < requests.size(); ++i) {
-    Run(requests[i], inside, {}, &(*replies)[i], &outcome);
-    if (!outcome.failure.empty()) return runs_.UndoFailed(requests[i], inside, std::move(outcome));
-    if (!outcome.postponed) continue;
-    // The rest runs on a stack of its own.
-    outcome.may_postpone = outcome.postponed = false;
-    outcome.runs_again = true;
-    task.first = i;
-    task.outcome = std::move(outcome);
-    task.replies = std::move(*replies);
-    return runs_.Start(std::move(task), replies);
+  // What runs beside a long command is never suspended itself.
+  const bool may_suspend = std::ranges::none_of(all, [](auto* p) { return p->runs_.suspended(); });
+  const auto needs_fiber = [&](Partition* p) { return p->runs_.IsFor(requests, may_suspend); };
+  if (std::ranges::none_of(all, needs_fiber)) {
+    outcome.may_postpone = may_suspend;
+    for (; task.first < requests.size(); ++task.first) {
+      const Request& request = requests[task.first];
+      RunPart(request, caller, &(*replies)[task.first], &outcome);
+      if (!outcome.failure.empty()) {
+        return runs_.UndoFailed(request, caller, std::move(outcome), std::move(task.local_txn));
+      }
+      if (outcome.postponed) break;
+    }
   }
-  if (caller.once != nullptr) receipts_.KeepReplies(caller, *replies, &outcome);
-  return Finish(outcome, caller.unconfirmed);
+  if (outcome.blocked) {
+    ExecResult result;
+    if (task.local_txn->changes()) result = EndTransaction(caller, {}, &outcome);
+    result.blocked = true;
+    return result;
+  }
+  if (task.first == requests.size()) return EndTransaction(caller, *replies, &outcome);
+  // The rest runs on a stack of its own.
+  outcome.runs_again = outcome.postponed;
+  outcome.may_postpone = outcome.postponed = false;
+  task.replies = std::move(*replies);
+  if (task.local_txn == nullptr) task.watched = runs_.AsFound(watched);
+  return runs_.Start(std::move(task), replies);
 }
 
 uint64_t Partition::Watch(uint32_t db, std::string_view key) {

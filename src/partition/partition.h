@@ -162,9 +162,13 @@ class Partition : public replica::StateMachine {
   // Runs the commands of a transaction as one unit: all their effects are in one entry. Gives one
   // reply each in `replies`, unless it was refused or a watched key was modified: then nothing is
   // executed.
-  ExecResult ExecuteTransaction(const std::vector<Request>& requests, const Caller& caller,
+  // `local_txn`: the request's partitions, of which this one is the home; null: it has only this
+  // one. With several, the request may also be a single command outside MULTI, as the caller says.
+  // If that blocks, LocalTxn::TakeBlocked tells what it waits for.
+  ExecResult ExecuteTransaction(std::span<const Request> requests, const Caller& caller,
                                 const std::vector<WatchedKey>& watched,
-                                std::vector<std::string>* replies);
+                                std::vector<std::string>* replies,
+                                std::shared_ptr<LocalTxn> local_txn = nullptr);
   // WATCH. Returns the revision to compare at EXEC.
   uint64_t Watch(uint32_t db, std::string_view key);
   void Unwatch(uint32_t db, std::string_view key) { watches_.Unwatch(db, key); }
@@ -331,9 +335,20 @@ class Partition : public replica::StateMachine {
   // Execute, for a request that has to run.
   ExecResult ExecuteNow(const Request& request, const Caller& caller, const ReplyAddress& address,
                         std::string* out, bool may_leave_value);
-  // Why a command with these flags can't be taken now; empty when it can.
-  // `needs_disk`: false for one that changes nothing but a database in memory.
-  std::string_view WhyRefused(uint32_t flags, bool needs_disk = true);
+  // Why a command with these flags can't be taken now; empty when it can. `requests`, if they are
+  // known, may show that it needs no disk.
+  std::string_view WhyRefused(uint32_t flags, std::span<const Request> requests = {});
+  // The same for admitted requests, which run as a unit. `local_txn`: as for ExecuteTransaction.
+  std::string_view WhyRefused(std::span<const Request> requests, const Caller& caller,
+                              const LocalTxn* local_txn = nullptr);
+  // Whether the requests may take room on the disk.
+  bool NeedsDisk(std::span<const Request> requests) const;
+  // The second half of ExecuteTransaction, once its conditions hold in `all` its partitions.
+  ExecResult RunTransaction(std::span<Partition* const> all, LongRuns::Task task,
+                            const std::vector<WatchedKey>& watched,
+                            std::vector<std::string>* replies);
+  // Runs a command of a transaction, in the partitions that it concerns.
+  void RunPart(const Request& request, const Caller& caller, std::string* out, Outcome* outcome);
   // Runs one command, without admission checks, and adds to `outcome`.
   void Run(const Request& request, const Caller& caller, const ReplyAddress& address,
            std::string* out, Outcome* outcome);
@@ -347,9 +362,12 @@ class Partition : public replica::StateMachine {
   // Ends a request: makes its gate, and serves blocked requests whose keys have changed.
   // `unconfirmed`: a read needs no read round.
   ExecResult Finish(Outcome& outcome, bool unconfirmed = false);
+  // Finish in all of a transaction's partitions. With ONCE, its replies are stored first.
+  ExecResult EndTransaction(const Caller& caller, std::span<std::string> replies, Outcome* outcome);
+  // The partition that has the receipt of a transaction with ONCE.
+  Partition* KeeperOf(const Once& once, const LocalTxn* local_txn);
   // The error of the first guard (kGuard) that answers one; empty: none does.
-  std::string AskGuards(const std::vector<Request>& requests, const Caller& caller,
-                        Outcome* outcome);
+  std::string AskGuards(std::span<const Request> requests, const Caller& caller, Outcome* outcome);
   // Whether the key is as it was when WATCH returned `watch.revision`.
   bool Unmodified(const WatchedKey& watch, Outcome* outcome);
   // Runs a request that has waited and delivers its reply; false when only a leader can do it.

@@ -210,6 +210,16 @@ void Partition::TakeCommitted() {
 
 // ---- Gates
 
+std::vector<PartitionGate> ExecResult::ClosedGates() const {
+  std::vector<PartitionGate> closed;
+  closed.reserve(others.size() + 1);
+  if (partition != nullptr && !partition->IsOpen(gate)) closed.push_back({partition, gate});
+  for (const PartitionGate& other : others) {
+    if (!other.partition->IsOpen(other.gate)) closed.push_back(other);
+  }
+  return closed;
+}
+
 void Partition::DeliverWhenOver(const ReplyAddress& address) {
   runs_.WhenOver([this, address](const ExecResult& result, std::vector<std::string> replies) {
     if (result.refusal.empty()) {

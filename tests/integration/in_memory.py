@@ -104,11 +104,25 @@ def what_has_to_outlast_a_failover_is_refused():
 
 @test
 def a_full_disk_refuses_only_what_needs_it():
-    server = Server(partitions=1, cores=1, disk_reserve_bytes="1000000gb")
+    def transaction(client, *commands):
+        client("MULTI")
+        for command in commands:
+            client(*command)
+        return "EXEC"
+
+    server = Server(partitions=4, cores=1, disk_reserve_bytes="1000000gb")
     with make_cache(server) as c, server.client() as disk:
         equal(c("SET", "k", 1), "OK")
         for refusal in (disk.error("SET", "k", 1), c.error("COPY", "k", "k", "DB", 0)):
             assert refusal.startswith("MISCONF "), refusal
+        for a, b in (("{t}a", "{t}b"), ("a", "b")):  # one partition, and two
+            equal(c("MSET", a, 1, b, 1), "OK")
+            equal(c(transaction(c, ("DEL", a), ("INCR", b))), [1, 2])
+            # A durable database, and one that would become durable first.
+            assert "MISCONF " in disk.error("MSET", a, 1, b, 1)
+            assert "MISCONF " in c.error(transaction(c, ("SET", a, 1), ("SELECT", 0), ("SET", b, 1)))
+            assert "MISCONF " in c.error(transaction(c, ("FLUSHDB", "DISK"), ("SET", b, 1)))
+            equal(c("MGET", a, b), [None, b"2"])
 
 
 @test

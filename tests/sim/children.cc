@@ -86,8 +86,8 @@ void Children::TryToSeal(const data::Repartition& repartition) {
                           (mutant == Mutant::kMergesApart && obstacle == Kind::kMembers);
   if (obstacle != Kind::kNone && !is_ignored) return;
   std::vector<std::string> replies;
-  (void)engine::LocalTxn::Execute(std::make_unique<engine::LocalTxn>(parents, parents[0]), requests,
-                                  engine::Caller(), {}, &replies);
+  (void)parents[0]->ExecuteTransaction(requests, engine::Caller(), {}, &replies,
+                                       std::make_shared<engine::LocalTxn>(parents, parents[0]));
   for (engine::Partition* const one : parents) {
     if (one->is_sealed()) one->AfterSeal();
   }

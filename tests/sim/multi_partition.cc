@@ -42,19 +42,17 @@ class MultiPartitionGate final : public engine::GateWaiter {
 };
 
 void AnswerAll(engine::PartitionHost* host, const engine::ReplyAddress& address,
-               const engine::LocalTxnResult& result, const std::vector<std::string>& replies) {
-  engine::ExecResult whole;
-  whole.refusal = result.refusal;
+               const engine::ExecResult& result, const std::vector<std::string>& replies) {
   auto waiting = std::make_shared<Waiting>();
   waiting->address = address;
-  waiting->reply = JoinReplies(whole, replies);
+  waiting->reply = JoinReplies(result, replies);
   waiting->is_write = result.is_write;
-  std::vector<engine::LocalTxnResult::Wait> waits = result.waits;
+  std::vector<engine::PartitionGate> waits = result.ClosedGates();
   // Final in one partition is final in all.
   if (result.is_write && waits.size() > 1) waits.resize(1);
   if (waits.empty()) return host->Deliver(address, std::move(waiting->reply));
   waiting->missing = waits.size();
-  for (const engine::LocalTxnResult::Wait& wait : waits) {
+  for (const engine::PartitionGate& wait : waits) {
     wait.partition->WaitAt(wait.gate, std::make_unique<MultiPartitionGate>(host, waiting));
   }
 }
@@ -133,11 +131,11 @@ void Node::ServeMultiPartition(uint32_t db, const std::vector<std::vector<std::s
   caller.in_transaction = true;
   std::vector<std::string> replies;
   engine::Partition* const home = involved.front();
-  const engine::LocalTxnResult result = engine::LocalTxn::Execute(
-      std::make_unique<engine::LocalTxn>(involved, home), requests, caller, {}, &replies);
+  const engine::ExecResult result = home->ExecuteTransaction(
+      requests, caller, {}, &replies, std::make_shared<engine::LocalTxn>(involved, home));
   if (!result.suspended) return AnswerAll(this, address, result, replies);
-  home->runs().WhenLocalTxnOver([this, address](const engine::LocalTxnResult& late,
-                                                const std::vector<std::string>& late_replies) {
+  home->runs().WhenOver([this, address](const engine::ExecResult& late,
+                                        const std::vector<std::string>& late_replies) {
     AnswerAll(this, address, late, late_replies);
   });
 }

@@ -187,8 +187,8 @@ std::string Reshaper::TryToSeal(const data::Repartition& repartition) {
   }
   if (why.empty()) {
     std::vector<std::string> replies;
-    (void)engine::LocalTxn::Execute(std::make_unique<engine::LocalTxn>(parents, parents[0]),
-                                    requests, engine::Caller(), {}, &replies);
+    (void)parents[0]->ExecuteTransaction(requests, engine::Caller(), {}, &replies,
+                                         std::make_shared<engine::LocalTxn>(parents, parents[0]));
     why = parents[0]->is_sealed() ? "its leader has changed" : "it is busy";
     for (engine::Partition* const one : parents) {
       one->host()->core()->AtOwner([one](engine::Core&) {

@@ -35,6 +35,7 @@ FiberRun::FiberRun(std::unique_ptr<Fiber> stack, LongRuns::Task task)
       outcome(std::move(task.outcome)),
       begin(task.begin),
       shares(outcome.runs_again && !task.caller.in_transaction),
+      local_txn(std::move(task.local_txn)),
       watched(std::move(task.watched)) {
   replies.resize(task.requests.size());
   args.reserve(task.requests.size());

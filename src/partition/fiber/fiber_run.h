@@ -123,15 +123,16 @@ struct FiberRun {
   bool closed = false;  // something has waited since before: nothing runs beside it
 
   // Of a request over several partitions.
-  std::unique_ptr<LocalTxn> local_txn;
-  LongRuns::OnLocalTxnOver local_txn_done;
+  std::shared_ptr<LocalTxn> local_txn;
+  const bool began_on_one = local_txn == nullptr;  // it takes the others when it comes to them
   // Not 0: it has come to a key of another partition, and waits until then for all of them.
   int64_t wants_all_until_ns = 0;
-  bool restarts_on_all = false;  // when it is undone: see LongRuns::HandOver
+  bool restarts_on_all = false;  // when it is undone: see LongRuns::RestartOnAll
   // Of a transaction that has given way: others have run since its conditions were looked at. What
   // it has WATCHed, as LongRuns::AsFound said when it began.
   std::vector<WatchedKey> watched;
-  std::optional<ExecResult> not_begun;  // set: they don't hold any more, and this is its outcome
+  // Set: they don't hold any more. It is the error of the guard, or empty for a watched key.
+  std::optional<std::string> not_begun;
 };
 
 // A command that takes long, and waits until the one before it is over. It has done nothing yet.

@@ -66,6 +66,12 @@ bool LongRuns::IsFor(const Command& command) const {
   return command.reads_other_keys && partition_->keyspace_->has_cold();
 }
 
+bool LongRuns::IsFor(std::span<const Request> requests, bool may_suspend) const {
+  // Values were loaded before, but a SWAPDB in the transaction may put other keys under the names.
+  if (may_suspend && requests.size() > 1 && partition_->keyspace_->has_cold()) return true;
+  return std::ranges::any_of(requests, [this](const Request& one) { return IsFor(*one.command); });
+}
+
 bool LongRuns::RunsScript() const { return MayRunScript(*run_->request().command); }
 
 bool LongRuns::RunsFunction() const { return run_->request().command->name.starts_with("fcall"); }
@@ -134,10 +140,8 @@ bool LongRuns::RunFirstSlice() {
       std::string* const reply = &run.replies[i];
       if (!end.empty()) {
         resp::Writer(reply, caller.reply_protocol()).Error("ERR " + std::string(end));
-      } else if (run.local_txn != nullptr) {
-        run.local_txn->Run(run.requests[i], caller, reply, &run.outcome);
       } else {
-        partition_->Run(run.requests[i], caller, {}, reply, &run.outcome);
+        partition_->RunPart(run.requests[i], caller, reply, &run.outcome);
       }
       run.outcome.cut_short |= !run.end_reason.empty();
     }
@@ -145,23 +149,27 @@ bool LongRuns::RunFirstSlice() {
 }
 
 ExecResult LongRuns::Start(Task task, std::vector<std::string>* replies) {
+  if (task.local_txn != nullptr || !task.outcome.failure.empty()) SetAside();
   FiberRun& run = Make(std::move(task));
   const bool is_over = RunFirstSlice();
   const bool has_failed = is_over && !run.outcome.failure.empty();
   if (is_over && !has_failed) {
     // Finish serves others, and one of them may need the other stack.
     const std::unique_ptr<FiberRun> ended = End();
-    const Caller& caller = ended->caller.get();
-    if (caller.once != nullptr)
-      partition_->receipts().KeepReplies(caller, ended->replies, &ended->outcome);
     *replies = std::move(ended->replies);
-    return partition_->Finish(ended->outcome, caller.unconfirmed);
+    return partition_->EndTransaction(ended->caller.get(), *replies, &ended->outcome);
   }
   run.shares &= !has_failed;
+  if (run.local_txn != nullptr) {
+    for (Partition* const partition : run.local_txn->partitions()) {
+      if (partition != partition_) partition->runs().ReserveFor(run);
+    }
+  }
   if (run.shares) {
     PinKeys();
   } else {
     HoldEffects();
+    if (run.local_txn != nullptr) run.local_txn->Separate();
   }
   run.phase.Become(has_failed ? RunPhase::kFailed : RunPhase::kGoesOn);
   host_->ContinueLater(partition_);
@@ -288,7 +296,7 @@ void LongRuns::Continue() {
     }
     line_.EndTurn();
   }
-  // Behind a run over several partitions others are served here; see EndLocalTxn.
+  // Behind a run over several partitions others are served here; see Answer.
   if ((run_ == nullptr || run_->busy) && (misses_tick_ || !line_.empty())) ServeHeld();
   if (run_ == nullptr) return;
   FiberRun& run = *run_;
@@ -331,19 +339,38 @@ bool LongRuns::BeginSlice() {
          now_ns - run.began_ns >= host_->config().busy_reply_threshold_ms * 1'000'000;
 }
 
-void LongRuns::Answer() {
-  const Caller& caller = run_->caller.get();
-  if (caller.once != nullptr)
-    partition_->receipts().KeepReplies(caller, run_->replies, &run_->outcome);
+std::unique_ptr<FiberRun> LongRuns::Release() {
   if (!run_->shares) SetBusy(false);
   ReleaseEffects();
+  host_->NeedsTurnEnd(partition_);
+  return End();
+}
+
+void LongRuns::Answer() {
   // Finish serves others, and one of them may need the other stack.
-  const std::unique_ptr<FiberRun> ended = End();
-  if (partition_->key_events_.open() > 0 || partition_->waits().blocked().next_due_ms() != 0) {
-    host_->NeedsTurnEnd(partition_);
+  const std::unique_ptr<FiberRun> ended = Release();
+  LocalTxn* const local_txn = ended->local_txn.get();
+  if (local_txn != nullptr) {
+    for (Partition* const partition : local_txn->partitions()) {
+      if (partition != partition_) (void)partition->runs().Release();
+      // Serves those that have waited, when the cores are on their own again.
+      partition->host()->ContinueLater(partition);
+    }
+    // The reply of one that began on this partition waits here for all that it has used, also if it
+    // has only read: this partition's part is final when all are.
+    if (ended->began_on_one && local_txn->used_count() > 1) {
+      local_txn->Change();
+      local_txn->WaitAtHome();
+    }
   }
-  const ExecResult result = partition_->Finish(ended->outcome, caller.unconfirmed);
+  ExecResult result =
+      partition_->EndTransaction(ended->caller.get(), ended->replies, &ended->outcome);
+  if (ended->not_begun.has_value()) {
+    result.executed = false;
+    result.guard_error = std::move(*ended->not_begun);
+  }
   if (ended->done) ended->done(result, std::move(ended->replies));
+  if (local_txn != nullptr) return;
   partition_->waits().ServeReadyKeys();
   ServeHeld();
 }
@@ -380,13 +407,6 @@ void LongRuns::Abandon(bool answer) {
   const std::unique_ptr<FiberRun> ended = End();
   const bool has_other = run_ != nullptr;
   if (ended->done) ended->done(lost, std::move(ended->replies));
-  if (ended->local_txn_done) {
-    LocalTxnResult local_txn_lost;
-    local_txn_lost.executed = false;
-    local_txn_lost.refusal = lost.refusal;
-    local_txn_lost.may_repeat = lost.may_repeat;
-    ended->local_txn_done(local_txn_lost, {});
-  }
   if (has_other) {
     // What was held waits behind the one that was set aside.
     if (!partition_->leadership().leads()) return Abandon(answer);

@@ -44,7 +44,6 @@ namespace holdfast::engine {
 
 struct ColdValue;
 struct FiberRun;
-struct LocalTxnResult;
 class Partition;
 class PartitionHost;
 
@@ -92,21 +91,23 @@ class LongRuns {
     Outcome outcome = {};                   // of these, or of checking the watched keys
     std::vector<std::string> replies = {};  // of these, or none
     std::vector<WatchedKey> watched = {};   // see AsFound
+    std::shared_ptr<LocalTxn> local_txn =
+        {};  // whose home is this partition; null: it has no other
   };
   // Whether the command may have to be suspended: it runs a script, or reads keys that its
   // arguments don't name, whose values may have to be loaded.
   bool IsFor(const Command& command) const;
+  // The same for a transaction. `may_suspend`: nothing is suspended in any of its partitions.
+  bool IsFor(std::span<const Request> requests, bool may_suspend) const;
   ExecResult Start(Task task, std::vector<std::string>* replies);
   // A command that has asked for more time (ExecContext::NeedsTime).
   ExecResult RunLong(const Request& request, const Caller& caller, std::string* out);
   // The request that has just run has a failure: it is taken back, which takes a moment, as if it
   // had been suspended.
-  ExecResult UndoFailed(const Request& request, const Caller& caller, Outcome outcome);
+  ExecResult UndoFailed(const Request& request, const Caller& caller, Outcome outcome,
+                        std::shared_ptr<LocalTxn> local_txn = nullptr);
   // Memory and batch are without its effects.
   void Undone();
-  // Start, for a local transaction whose home is this partition.
-  LocalTxnResult StartLocalTxn(std::unique_ptr<LocalTxn> local_txn, Task task,
-                               std::vector<std::string>* replies);
   // The keys with the revisions that they have in this partition; 0: there is no such key.
   std::vector<WatchedKey> AsFound(std::vector<WatchedKey> watched) const;
 
@@ -115,12 +116,9 @@ class LongRuns {
   using OnOver =
       absl::AnyInvocable<void(const ExecResult& result, std::vector<std::string> replies)>;
   // REQUIRES: the request that was executed last is suspended, and this is the first call for it.
-  // `origin`: whose later requests wait for it; null when they do so anyway.
+  // `origin`: whose later requests wait for it; null when they do so anyway. `done` is called under
+  // the core locks of all the request's partitions.
   void WhenOver(OnOver done, const Origin* origin = nullptr);
-  using OnLocalTxnOver =
-      absl::AnyInvocable<void(const LocalTxnResult& result, std::vector<std::string> replies)>;
-  // WhenOver, for a local transaction. `done` is called under the core locks of all its partitions.
-  void WhenLocalTxnOver(OnLocalTxnOver done);
   // Called once after PartitionHost::ContinueLater.
   void Continue();
   // Ends a suspended request and forgets its effects. With `answer` it and what waits behind it are
@@ -191,6 +189,8 @@ class LongRuns {
   bool RunFirstSlice();  // whether it is over
   bool MayBeginAgain();
   void Answer();
+  // Takes the run out after its last slice, and lets its effects be proposed.
+  std::unique_ptr<FiberRun> Release();
   // Takes the run out. What was set aside for it is back.
   std::unique_ptr<FiberRun> End();
   void ServeHeld();
@@ -204,7 +204,6 @@ class LongRuns {
   void ReserveFor(const FiberRun& run);
   bool IsReservedFor(const FiberRun& run) const;
   void ContinueLocalTxn();
-  void EndLocalTxn();
   void FailOn(const LocalTxn& local_txn);
   void TakeAll();
   enum class Reach : uint8_t { kWaits, kGivesWay, kRestartsOnAll, kAll };

@@ -113,16 +113,12 @@ void LongRuns::RunPostponed(std::unique_ptr<Postponed> postponed) {
     Postpone(std::move(postponed));
     return;
   }
-  std::string_view refusal = partition_->WhyRefused(postponed->command->flags);
   const Request request{postponed->command, postponed->args.args(), postponed->db};
-  // A distributed transaction that was in front of it in the line has a key. It comes again by its
-  // router.
-  const bool is_latched = refusal.empty() && partition_->IsLatched({&request, 1});
-  if (is_latched) refusal = kLatchedTooLong;
+  const Caller& caller = postponed->caller.get();
+  const std::string_view refusal = partition_->WhyRefused({&request, 1}, caller);
   ExecResult result;
   std::vector<std::string> replies;
   if (refusal.empty()) {
-    const Caller& caller = postponed->caller.get();
     replies.resize(1);
     // The same request may have run meanwhile.
     if (caller.once == nullptr ||
@@ -132,7 +128,9 @@ void LongRuns::RunPostponed(std::unique_ptr<Postponed> postponed) {
   } else {
     result.executed = false;
     result.refusal = refusal;
-    result.may_repeat = is_latched || !partition_->ready();
+    // A distributed transaction that was in front of it in the line has a key. It comes again by
+    // its router.
+    result.may_repeat = refusal == kLatchedTooLong || !partition_->ready();
   }
   if (result.suspended) {
     run_->done = std::move(postponed->done);

@@ -1,7 +1,7 @@
 // A local transaction that takes long runs at its home partition, and reserves the others:
 //
-//     LocalTxn::Execute ──▶ over
-//         └──▶ suspended: ReserveFor ──▶ ContinueLocalTxn, for each slice ──▶ EndLocalTxn
+//     Start ──▶ over
+//       └──▶ suspended: ReserveFor ──▶ ContinueLocalTxn, for each slice ──▶ Answer
 //
 // Each slice runs under the core locks of all partitions. Between the slices the cores are free for
 // everything else. A script or transaction has all of the partitions for itself; beside a command
@@ -27,36 +27,6 @@
 
 namespace holdfast::engine {
 
-LocalTxnResult LongRuns::StartLocalTxn(std::unique_ptr<LocalTxn> local_txn, Task task,
-                                       std::vector<std::string>* replies) {
-  SetAside();
-  FiberRun& run = Make(std::move(task));
-  run.local_txn = std::move(local_txn);
-  const bool is_over = RunFirstSlice();
-  const bool has_failed = is_over && !run.outcome.failure.empty();
-  LocalTxnResult result;
-  if (is_over && !has_failed) {
-    const std::unique_ptr<FiberRun> ended = End();
-    *replies = std::move(ended->replies);
-    ended->local_txn->End(ended->caller.get(), *replies, &ended->outcome, &result);
-    return result;
-  }
-  run.shares &= !has_failed;
-  for (Partition* const partition : run.local_txn->partitions()) {
-    if (partition != partition_) partition->runs().ReserveFor(run);
-  }
-  if (run.shares) {
-    PinKeys();
-  } else {
-    HoldEffects();
-    run.local_txn->Separate();
-  }
-  run.phase.Become(has_failed ? RunPhase::kFailed : RunPhase::kGoesOn);
-  host_->ContinueLater(partition_);
-  result.suspended = true;
-  return result;
-}
-
 void LongRuns::ReserveFor(const FiberRun& run) {
   SetAside();
   run_ = std::make_unique<FiberRun>(run, partition_);
@@ -68,11 +38,6 @@ void LongRuns::ReserveFor(const FiberRun& run) {
 
 bool LongRuns::IsReservedFor(const FiberRun& run) const {
   return run_ != nullptr && run_->reserved_for == &run;
-}
-
-void LongRuns::WhenLocalTxnOver(OnLocalTxnOver done) {
-  CHECK(suspended() && run_->local_txn != nullptr && !run_->local_txn_done);
-  run_->local_txn_done = std::move(done);
 }
 
 // REQUIRES: this thread holds the core locks of all the transaction's partitions.
@@ -106,45 +71,10 @@ void LongRuns::ContinueLocalTxn() {
     Histories::BeginTogether(all);
   }
   if (!run.fiber->Resume()) return host_->ContinueLater(partition_);
-  if (run.outcome.failure.empty()) return EndLocalTxn();
+  if (run.outcome.failure.empty()) return Answer();
   for (Partition* const partition : all) partition->runs().FailOn(*run.local_txn);
   run.phase.Become(RunPhase::kFailed);
   AbortLocalTxn();
-}
-
-void LongRuns::EndLocalTxn() {
-  const std::vector<Partition*>& all = run_->local_txn->partitions();
-  std::unique_ptr<FiberRun> ended;
-  for (Partition* const partition : all) {
-    LongRuns& runs = partition->runs();
-    runs.SetBusy(false);
-    runs.ReleaseEffects();
-    std::unique_ptr<FiberRun> over = runs.End();
-    if (partition == partition_) ended = std::move(over);
-    // Serves those that have waited, when the cores are on their own again.
-    partition->host()->ContinueLater(partition);
-    partition->host()->NeedsTurnEnd(partition);
-  }
-  LocalTxn* const local_txn = ended->local_txn.get();
-  // The reply of one that began on this partition waits here for all that it has used, also if it
-  // has only read.
-  if (ended->done && local_txn->used_count() > 1) {
-    local_txn->Change();
-    local_txn->WaitAtHome();
-  }
-  LocalTxnResult result;
-  local_txn->End(ended->caller.get(), ended->replies, &ended->outcome, &result);
-  if (ended->local_txn_done) {
-    ended->local_txn_done(result, std::move(ended->replies));
-  } else if (ended->done) {
-    // It began on this partition, whose part is final when all are.
-    ExecResult own = ended->not_begun.value_or(result.announced);
-    own.is_write = result.is_write;
-    for (const LocalTxnResult::Wait& wait : result.waits) {
-      if (wait.partition == partition_) own.gate = wait.gate;
-    }
-    ended->done(own, std::move(ended->replies));
-  }
 }
 
 // The transaction's run has failed in its last slice, beside others: now only its effects are held.
@@ -158,7 +88,7 @@ void LongRuns::FailOn(const LocalTxn& local_txn) {
 // The run has failed, or one of its partitions is led by another node now.
 void LongRuns::AbortLocalTxn() {
   EndFiber();
-  const std::unique_ptr<LocalTxn> local_txn = std::move(run_->local_txn);
+  const std::shared_ptr<LocalTxn> local_txn = std::move(run_->local_txn);
   for (Partition* const partition : local_txn->partitions()) {
     LongRuns& runs = partition->runs();
     // It has lost its leadership beside a request that had failed there, and is free already.
@@ -200,29 +130,29 @@ bool LongRuns::MayBeginAgain() {
   FiberRun& run = *run_;
   const data::Keyspace& keyspace = *partition_->keyspace_;
   const int64_t now_ms = host_->NowMs();
-  ExecResult verdict;
+  bool is_unmodified = true;
   const std::vector<WatchedKey> found = AsFound(run.watched);
-  for (size_t i = 0; i < found.size() && verdict.executed; ++i) {
+  for (size_t i = 0; i < found.size() && is_unmodified; ++i) {
     const data::HashedKey key = keyspace.Hash(found[i].key);
     const data::Database& database = *keyspace.Logical(found[i].db);
     const data::Object* const object = database.table.Find(key);
     const bool has_expired =
         object != nullptr && (partition_->expirer().IsExpired(database, object, now_ms) ||
                               Expirer::HasExpiredElements(database, object, now_ms));
-    verdict.executed = found[i].revision == run.watched[i].revision && !has_expired;
+    is_unmodified = found[i].revision == run.watched[i].revision && !has_expired;
     run.local_txn->NoteSeen(partition_,
                             partition_->touched_.Find(key.hash, partition_->commit_index_));
   }
-  if (verdict.executed) {
+  std::string guard_error;
+  if (is_unmodified) {
     Caller asks = run.caller.get();
     asks.guards_asked = false;
-    verdict.guard_error = partition_->AskGuards(run.requests, asks, &run.outcome);
-    verdict.executed = verdict.guard_error.empty();
+    guard_error = partition_->AskGuards(run.requests, asks, &run.outcome);
+    if (guard_error.empty()) return true;
   }
-  if (verdict.executed) return true;
   ++partition_->load_.transactions_aborted;
   run.replies.clear();
-  run.not_begun = std::move(verdict);
+  run.not_begun = std::move(guard_error);
   return false;
 }
 
@@ -307,7 +237,7 @@ void LongRuns::Take(const std::vector<Partition*>& all) {
     run.phase.Become(RunPhase::kGoesOn);
   }
   run.wants_all_until_ns = 0;
-  run.local_txn = std::make_unique<LocalTxn>(all, partition_);
+  run.local_txn = std::make_shared<LocalTxn>(all, partition_);
   Histories::BeginTogether(all);
   run.outcome.local_txn = run.local_txn.get();
   host_->NoteWideScript(run.request());

@@ -18,16 +18,19 @@
 
 namespace holdfast::engine {
 
-ExecResult LongRuns::UndoFailed(const Request& request, const Caller& caller, Outcome outcome) {
-  SetAside();
+ExecResult LongRuns::UndoFailed(const Request& request, const Caller& caller, Outcome outcome,
+                                std::shared_ptr<LocalTxn> local_txn) {
+  const RequestBegin begin =
+      local_txn == nullptr ? partition_->begin_ : local_txn->BeginIn(partition_);
   const Request bare{request.command, {}, request.db};
   std::vector<std::string> replies;
   // Nothing is left to run.
   return Start({.requests = {&bare, 1},
                 .caller = caller,
-                .begin = partition_->begin_,
+                .begin = begin,
                 .first = 1,
-                .outcome = std::move(outcome)},
+                .outcome = std::move(outcome),
+                .local_txn = std::move(local_txn)},
                &replies);
 }
 
@@ -80,8 +83,7 @@ void LongRuns::EndUndo() {
     // What was set aside for it is back, and has missed the loss of leadership.
     if (!partition_->leadership().leads()) Abandon(/*answer=*/true);
     host_->ContinueLater(partition_);  // serves those that have waited
-  } else if (partition_->leadership().leads() && !run.local_txn_done &&
-             run.outcome.failure.empty()) {
+  } else if (partition_->leadership().leads() && run.began_on_one && run.outcome.failure.empty()) {
     run.restarts_on_all ? RestartOnAll() : RunAgain();
   } else {
     Abandon(/*answer=*/true);

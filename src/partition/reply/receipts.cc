@@ -109,6 +109,7 @@ bool Receipts::AnswerOnce(std::span<const Request> requests, const Caller& calle
     result->gate.index = stored || partition_->memory_end() <= partition_->commit_index()
                              ? 0
                              : partition_->memory_end();
+    result->partition = partition_;
     result->is_write = true;
     return true;
   }
