@@ -162,9 +162,7 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
     if (!(is_away || is_distributed) || !engine.in_cluster()) return WaitForLeaders(client);
     // A request that waits is ended at its client's node.
     if (request_.of_peer.has_value() && (is_away || request_.may_block())) return Redirect();
-    if (slot_ == 0 && client->replies.pending_requests() > 0) {
-      return WaitForOthers(client);
-    }
+    if (slot_ == 0 && client->replies.pending_requests() > 0) return WaitForOthers(client);
     is_away_ = true;
     if (!request_.may_block()) {
       Wait(client);
@@ -308,7 +306,7 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
     // Each key that calls meanwhile would have the partition kept free once more.
     if (!held_.expired()) return;
     KeepArgs();
-    partition->values().Keep(admission.missing, &kept_values_);
+    partition->values().Pin(admission.missing, &kept_values_);
     CoreState* const there = partition->host()->core();
     size_t bytes = 0;
     for (const PeerCommand& command : request_.commands) bytes += command.args.MemoryBytes();
@@ -328,7 +326,7 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
   // That partition is kept for another request, which may need the others next. Under core locks.
   void GiveWayTo(const Partition& kept, const Origin& origin) {
     for (Partition* const other : partitions_) {
-      if (other != &kept) other->runs().line().GiveWay(origin);
+      if (other != &kept) other->runs().turns().GiveWay(origin);
     }
   }
 
@@ -542,7 +540,7 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
     for (Partition* const partition : partitions) {
       Admission admission = partition->Admit(origin, requests, /*passes_script=*/false);
       if (admission.waits()) {
-        if (partition->runs().line().kept_until_ns() != 0) GiveWayTo(*partition, origin);
+        if (partition->runs().turns().kept_until_ns() != 0) GiveWayTo(*partition, origin);
         Wait(client);
         HoldAt(partition, std::move(admission));
         return false;
@@ -554,7 +552,7 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
     }
     for (Partition* const partition : partitions) {
       partition->latches().NoteLocalRuns();
-      partition->runs().line().NoteCame(origin);
+      partition->runs().turns().NoteCame(origin);
     }
     deadline_ms_ = 0;
     Caller caller = request_.of_peer.has_value() ? request_.of_peer->caller : CallerOf(*client);
@@ -655,7 +653,7 @@ class MultiPartitionRun : public std::enable_shared_from_this<MultiPartitionRun>
   bool looks_again_ = false;
   std::weak_ptr<char> held_;  // lives while a partition has it in a line, and is going to call Try
   // Values that were loaded for it in one partition stay while it waits for those of the next.
-  std::vector<ColdValues::Kept> kept_values_;
+  std::vector<ValuePin> kept_values_;
   bool in_line_ = false;    // waits for keys here
   uint32_t timed_at_ = 0;   // in_line_: the partition that ends the wait
   uint64_t slot_;           // where the reply is wanted, when the request waits for keys

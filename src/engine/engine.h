@@ -95,7 +95,7 @@ class Engine {
   const std::shared_ptr<const SlotMap>& shared_map() const { return shared_map_; }
   Repartitions& repartitions() const { return *repartitions_; }
   bool in_cluster() const { return identity_.cluster_id != 0; }
-  // Bytes of requests of a core's clients that partitions hold (partition/wait/value_loads.h). Any
+  // Bytes of requests of a core's clients that partitions hold (partition/wait/wait_queue.h). Any
   // thread.
   std::atomic<size_t>& held_bytes(uint32_t core) { return held_bytes_[core]; }
   data::CollectionOptions collection_options() const {

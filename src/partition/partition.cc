@@ -464,7 +464,7 @@ ExecResult Partition::RunTransaction(std::span<Partition* const> all, LongRuns::
   outcome.runs_again = outcome.postponed;
   outcome.may_postpone = outcome.postponed = false;
   task.replies = std::move(*replies);
-  if (task.local_txn == nullptr) task.watched = runs_.AsFound(watched);
+  if (task.local_txn == nullptr && task.first == 0) task.watched = runs_.AsFound(watched);
   return runs_.Start(std::move(task), replies);
 }
 

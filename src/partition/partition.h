@@ -17,7 +17,7 @@
 //     Expirer       keys and leases that end       Sessions         keys that end with a session
 //     Eviction      maxmemory                      ColdValues       values in the store only
 //     Histories     keys with a past               Latches          slots that others wait for
-//     Participant   distributed transactions
+//     Participant   distributed transactions       WaitQueue        requests that can't run yet
 //
 // One thread at a time: that of the owning core, or the holder of its core lock
 // (engine/core_lock.h). A simulation drives it without one.
@@ -66,6 +66,7 @@
 #include "partition/txn/latches.h"
 #include "partition/txn/participant.h"
 #include "partition/wait/admission.h"
+#include "partition/wait/wait_queue.h"
 #include "partition/wait/waiting_requests.h"
 #include "replica/replica.h"
 #include "txn/watch.h"
@@ -118,6 +119,7 @@ class Partition : public replica::StateMachine {
   MaxmemoryPolicy PolicyOf(uint32_t db) const {
     return host_->config().PolicyOf(keyspace_->map().IsInMemory(db));
   }
+  WaitQueue& queue() { return queue_; }
   LongRuns& runs() { return runs_; }
   WaitingRequests& waits() { return waits_; }
   Sessions& sessions() { return sessions_; }
@@ -519,6 +521,7 @@ class Partition : public replica::StateMachine {
   std::vector<GateQueue::Item> open_gates_;
   std::vector<std::unique_ptr<GateWaiter>> announcements_;  // see Announce
 
+  WaitQueue queue_;
   Leadership leadership_;
   ApplyQueue apply_queue_;
   ReadRounds reads_;

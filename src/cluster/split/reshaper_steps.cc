@@ -182,7 +182,7 @@ std::string Reshaper::TryToSeal(const data::Repartition& repartition) {
     parents[i]->Hold(std::move(admission), {origin.place, std::move(again), {}, true});
   }
   if (why.empty()) {
-    for (engine::Partition* const one : parents) one->runs().line().NoteCame(origin);
+    for (engine::Partition* const one : parents) one->runs().turns().NoteCame(origin);
     why = LookAtParents(repartition.id(), parents, &sealing);
   }
   if (why.empty()) {

@@ -51,14 +51,28 @@ std::string_view LongRuns::WhyBusyWith(uint32_t flags) const {
   return RunsFunction() ? kBusyFunction : kBusy;
 }
 
-std::optional<std::string> LongRuns::WaitsInLine(const Origin& origin) const {
-  // If a run was set aside, the request may still wait when that one goes on.
-  if (runs_alone() && !run_->busy) return aside_ == nullptr ? std::string() : origin.Name();
+bool LongRuns::IsAwaited() const { return partition_->queue().Awaits(awaited::Fiber()); }
+
+bool LongRuns::MustWait(const Origin& origin) const {
+  if (suspended()) return runs_alone() && !run_->busy;
   // What has waited for the end of a run goes first.
-  const bool is_kept = line_.kept_until_ns() != 0;
-  if (suspended() || (!is_kept && line_.empty())) return std::nullopt;
-  if (is_kept && line_.IsKeptFor(origin)) return std::nullopt;
-  return std::string();
+  return turns_.kept_until_ns() != 0 ? !turns_.IsKeptFor(origin) : IsAwaited();
+}
+
+void LongRuns::Hold(std::string connection, HeldRequest request) {
+  if (request.is_multi_partition) {
+    // Its task only calls it, which is of use only if it can have the partition then.
+    request.task = [this, connection, place = request.place, call = std::move(request.task),
+                    charge = std::move(request.charge)]() mutable {
+      if (turns_.kept_until_ns() != 0 || (suspended() && !run_->busy)) {
+        return Hold(std::move(connection), {place, std::move(call), std::move(charge), true});
+      }
+      call();
+      turns_.NoteCalled(place, host_->clock().MonotonicNs(), !suspended());
+      if (turns_.kept_until_ns() != 0) host_->ContinueSoon(partition_);
+    };
+  }
+  partition_->queue().Add(std::move(connection), std::move(request), {awaited::Fiber()});
 }
 
 bool LongRuns::IsFor(const Command& command) const {
@@ -117,8 +131,8 @@ FiberRun& LongRuns::Make(Task task) {
   if (spare_ == nullptr) spare_ = std::make_unique<Fiber>(kStackBytes);
   run_ = std::make_unique<FiberRun>(std::move(spare_), std::move(task));
   FiberRun& run = *run_;
-  run.closed = !line_.empty();
-  line_.EndTurn();
+  run.closed = IsAwaited();
+  turns_.EndTurn();
   run.began_ns = host_->clock().MonotonicNs();
   run.slice_end_ns = run.began_ns + (run.shares ? long_slice_ns_ : kFirstSliceNs);
   partition_->begin_ = run.begin;
@@ -253,7 +267,7 @@ std::string_view LongRuns::AwaitValues(const Request& request) {
 std::string_view LongRuns::AwaitValues(Partition* owner, const std::vector<ColdValue>& values) {
   owner->values().WantValues(values, nullptr);
   const auto is_loading = [owner](const ColdValue& value) {
-    return owner->values().loads().IsLoading(value.record_key);
+    return owner->values().IsLoading(value);
   };
   while (std::any_of(values.begin(), values.end(), is_loading)) {
     const std::string_view end = Await();
@@ -265,10 +279,10 @@ std::string_view LongRuns::AwaitValues(Partition* owner, const std::vector<ColdV
 void LongRuns::WhenOver(OnOver done, const Origin* origin) {
   CHECK(suspended());
   std::string name = origin == nullptr ? std::string() : origin->Name();
-  if (Postponed* const postponed = std::exchange(unanswered_, nullptr)) {
-    postponed->done = std::move(done);
-    postponed->origin = name;
-    return line_.AddOrigin(std::move(name));
+  if (unanswered_ != nullptr) {
+    unanswered_->done = std::move(done);
+    unanswered_->origin = std::move(name);
+    return Postpone(std::move(unanswered_));
   }
   CHECK(!run_->done);
   run_->done = std::move(done);
@@ -282,22 +296,22 @@ void LongRuns::ServeHeld() {
     partition_->Tick();
     host_->NeedsTurnEnd(partition_);
   }
-  line_.Serve(host_->clock(), [this] {
-    using Fiber = HeldLine::Fiber;
-    return !suspended() ? Fiber::kFree : run_->busy ? Fiber::kRefuses : Fiber::kTaken;
-  });
-  if (line_.kept_until_ns() != 0) host_->ContinueSoon(partition_);
+  if (!suspended()) turns_.NoteFree(host_->clock().MonotonicNs());
+  if (turns_.kept_until_ns() != 0) return host_->ContinueSoon(partition_);
+  // A task may start another script, for which the rest then wait again.
+  partition_->queue().Wake(awaited::Fiber());
+  partition_->queue().Run();
 }
 
 void LongRuns::Continue() {
-  if (run_ == nullptr && line_.kept_until_ns() != 0) {
-    if (host_->clock().MonotonicNs() < line_.kept_until_ns()) {
+  if (run_ == nullptr && turns_.kept_until_ns() != 0) {
+    if (host_->clock().MonotonicNs() < turns_.kept_until_ns()) {
       return host_->ContinueSoon(partition_);
     }
-    line_.EndTurn();
+    turns_.EndTurn();
   }
   // Behind a run over several partitions others are served here; see Answer.
-  if ((run_ == nullptr || run_->busy) && (misses_tick_ || !line_.empty())) ServeHeld();
+  if ((run_ == nullptr || run_->busy) && (misses_tick_ || IsAwaited())) ServeHeld();
   if (run_ == nullptr) return;
   FiberRun& run = *run_;
   const RunPhase::Name phase = run.phase.now();
@@ -377,7 +391,7 @@ void LongRuns::Answer() {
 
 void LongRuns::Abandon(bool answer) {
   if (!answer) {
-    line_.Clear();
+    partition_->queue().Clear();
     for (; run_ != nullptr; (void)End()) {
       if (!run_->is_reserved()) EndFiber();
     }
@@ -393,7 +407,7 @@ void LongRuns::Abandon(bool answer) {
   if (run.is_reserved()) {
     (void)End();
     if (run_ != nullptr) return Abandon(answer);
-    if (!line_.empty()) ServeHeld();
+    if (IsAwaited()) ServeHeld();
     return;
   }
   const std::string_view failure = run.outcome.failure;
@@ -406,7 +420,7 @@ void LongRuns::Abandon(bool answer) {
   if (!run.shares) SetBusy(false);
   const std::unique_ptr<FiberRun> ended = End();
   const bool has_other = run_ != nullptr;
-  if (ended->done) ended->done(lost, std::move(ended->replies));
+  if (ended->done) ended->done(lost, {});
   if (has_other) {
     // What was held waits behind the one that was set aside.
     if (!partition_->leadership().leads()) return Abandon(answer);

@@ -32,7 +32,7 @@
 
 #include "partition/exec_result.h"
 #include "partition/outcome.h"
-#include "partition/wait/held_line.h"
+#include "partition/wait/turns.h"
 #include "request/caller.h"
 #include "request/command.h"
 
@@ -68,15 +68,15 @@ class LongRuns {
   std::string_view WhyBusy(uint32_t flags) const {
     return run_ == nullptr ? std::string_view() : WhyBusyWith(flags);
   }
-  // No request has to wait for a run: then neither of the next two has anything to say.
-  bool idle() const { return run_ == nullptr && line_.empty() && line_.kept_until_ns() == 0; }
-  // Whether a request of this client has to be queued, and under which name; that may be empty.
-  std::optional<std::string> WaitsInLine(const Origin& origin) const;
-  // The same for what could run beside a command that gives way, if it were about other keys.
+  // Whether there is no run, and nobody's turn.
+  bool idle() const { return run_ == nullptr && turns_.kept_until_ns() == 0; }
+  // Whether a request of this client has to wait for the fiber, whatever it does.
+  bool MustWait(const Origin& origin) const;
+  // Whether these requests may run beside a command that gives way, if there is one.
   bool MayRunBeside(const Origin& origin, std::span<const Request> requests) const;
-  // Requests that wait until nothing is suspended.
-  HeldLine& line() { return line_; }
-  const HeldLine& line() const { return line_; }
+  // Partition::Hold, for a request that waits for the fiber.
+  void Hold(std::string connection, HeldRequest request);
+  Turns& turns() { return turns_; }
   // A tick comes. It has to come again when what is suspended now is over.
   void NoteTick() { misses_tick_ = suspended(); }
   // A suspended command has been set aside for another request, and goes on behind it.
@@ -116,8 +116,8 @@ class LongRuns {
   using OnOver =
       absl::AnyInvocable<void(const ExecResult& result, std::vector<std::string> replies)>;
   // REQUIRES: the request that was executed last is suspended, and this is the first call for it.
-  // `origin`: whose later requests wait for it; null when they do so anyway. `done` is called under
-  // the core locks of all the request's partitions.
+  // `origin`: whose later requests wait for it; null when they do so anyway. A result with gates
+  // comes under the core locks of their partitions.
   void WhenOver(OnOver done, const Origin* origin = nullptr);
   // Called once after PartitionHost::ContinueLater.
   void Continue();
@@ -193,6 +193,7 @@ class LongRuns {
   std::unique_ptr<FiberRun> Release();
   // Takes the run out. What was set aside for it is back.
   std::unique_ptr<FiberRun> End();
+  bool IsAwaited() const;  // by a queued request
   void ServeHeld();
   // Makes room for another run beside a command that lets others in.
   void SetAside();
@@ -223,13 +224,13 @@ class LongRuns {
   PartitionHost* const host_;
   const uint64_t long_elements_;
   const int64_t long_slice_ns_;
-  HeldLine line_;                  // behind run_
+  Turns turns_;
   std::unique_ptr<FiberRun> run_;  // null: nothing runs on another stack, or is suspended
   // Shared with each script that has started over on all partitions.
   const std::shared_ptr<char> handed_over_ = std::make_shared<char>();
-  std::unique_ptr<FiberRun> aside_;  // lets others in, and run_ is one of them
-  std::unique_ptr<Fiber> spare_;     // a stack for the next run
-  Postponed* unanswered_ = nullptr;  // was postponed, and WhenOver comes next
+  std::unique_ptr<FiberRun> aside_;        // lets others in, and run_ is one of them
+  std::unique_ptr<Fiber> spare_;           // a stack for the next run
+  std::unique_ptr<Postponed> unanswered_;  // was postponed, and WhenOver comes next
   bool misses_tick_ = false;
 };
 

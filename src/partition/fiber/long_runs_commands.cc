@@ -26,10 +26,6 @@
 namespace holdfast::engine {
 namespace {
 
-bool IsLeaseKeepAlive(const Command& command) {
-  return command.name == "keepalive" && command.parent == "etcd";
-}
-
 bool IsSessionKeep(const Command& command) {
   return command.name == "keep" && command.parent == "session";
 }
@@ -86,9 +82,7 @@ ExecResult LongRuns::StartLong(const Request& request, const Caller& caller,
 
 ExecResult LongRuns::RunLong(const Request& request, const Caller& caller, std::string* out) {
   if (suspended()) {
-    auto postponed = std::make_unique<Postponed>(request, caller);
-    unanswered_ = postponed.get();
-    Postpone(std::move(postponed));
+    unanswered_ = std::make_unique<Postponed>(request, caller);
     ExecResult result;
     result.suspended = true;
     return result;
@@ -101,17 +95,16 @@ ExecResult LongRuns::RunLong(const Request& request, const Caller& caller, std::
 
 // In one line with the requests that are held, so that neither keep the others waiting for ever.
 void LongRuns::Postpone(std::unique_ptr<Postponed> postponed) {
-  std::string origin = postponed->origin;
-  line_.Add(
-      {{},
-       [this, postponed = std::move(postponed)]() mutable { RunPostponed(std::move(postponed)); }},
-      std::move(origin));
+  std::string connection = postponed->origin;
+  auto task = [this, postponed = std::move(postponed)]() mutable {
+    RunPostponed(std::move(postponed));
+  };
+  Hold(std::move(connection), {{}, std::move(task)});
 }
 
 void LongRuns::RunPostponed(std::unique_ptr<Postponed> postponed) {
-  if (suspended() && !run_->busy) {
-    Postpone(std::move(postponed));
-    return;
+  if (turns_.kept_until_ns() != 0 || (suspended() && !run_->busy)) {
+    return Postpone(std::move(postponed));
   }
   const Request request{postponed->command, postponed->args.args(), postponed->db};
   const Caller& caller = postponed->caller.get();
@@ -158,13 +151,10 @@ bool LongRuns::MayRunBeside(const Origin& origin, std::span<const Request> reque
   Partition& partition = *partition_;
   const int64_t now_ms = host_->NowMs();
   const FiberRun& run = *run_;
-  const bool is_alone = requests.size() == 1;
-  // Calls of etcd have no order among each other, though those of another node share an origin.
-  if (is_alone && IsLeaseKeepAlive(*requests[0].command)) return true;
-  const bool only_renews = is_alone && IsSessionKeep(*requests[0].command);
+  if (IsLeaseKeepAlive(requests)) return true;
+  const bool only_renews = requests.size() == 1 && IsSessionKeep(*requests[0].command);
   if (run.closed && !only_renews) return false;
-  const std::string client = origin.Name();
-  if (run.origin == client || line_.HasOrigin(client)) return false;
+  if (run.origin == origin.Name()) return false;
   bool writes = false;
   std::vector<int> positions;
   for (const Request& request : requests) {

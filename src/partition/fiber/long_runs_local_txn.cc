@@ -30,8 +30,8 @@ namespace holdfast::engine {
 void LongRuns::ReserveFor(const FiberRun& run) {
   SetAside();
   run_ = std::make_unique<FiberRun>(run, partition_);
-  run_->closed = !line_.empty();
-  line_.EndScriptTurn();
+  run_->closed = IsAwaited();
+  turns_.EndScriptTurn();
   run_->shares ? PinKeys() : HoldEffects();
   run_->phase.Become(RunPhase::kReserved);
 }
@@ -220,7 +220,7 @@ LongRuns::Reach LongRuns::LookAt(const std::vector<Partition*>& all) {
       run_->outcome.failure = other.WhyBusyWith(0);
       if (!run_->outcome.failure.empty()) return Reach::kGivesWay;
     }
-    other.line_.WantForScript();
+    other.turns_.WantForScript();
     const bool has_begun = run_->phase.now() != RunPhase::kAnew;
     if (has_begun && run->wants_all_until_ns != 0 && other.GoesBefore(*this)) {
       reach = Reach::kGivesWay;

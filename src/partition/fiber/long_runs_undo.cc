@@ -69,8 +69,7 @@ void LongRuns::Undo() {
 }
 
 void LongRuns::Undone() {
-  // What waits for values waits for the end of this run next. Beside a busy one it would ask for
-  // them again at once, which EndLoads doesn't allow.
+  // What waits for values waits for the end of this run next. A busy one would refuse it.
   SetBusy(false);
   partition_->values().EndLoads();
   EndUndo();

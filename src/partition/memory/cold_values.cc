@@ -19,10 +19,6 @@ constexpr size_t kDropWindowsPerTick = 16;
 constexpr uint64_t kDroppedPerTick = 10'000;
 // A core's timer may tick every millisecond, and for dozens of partitions.
 constexpr int64_t kRestAfterVainLookMs = 90;
-// What requests are held by until the store has caught up. No record has this name.
-constexpr std::string_view kRoomInStore = "room";
-// The same, in front of a record's name, until its due elements are deleted.
-constexpr std::string_view kDueElementsOf = "due elements of ";
 
 }  // namespace
 
@@ -68,20 +64,18 @@ void ColdValues::AddExpiring(const Request& request, std::vector<ColdValue>* exp
     const data::Object* const object = database.table.Find(key);
     if (object == nullptr || !partition_->expirer().HasManyDue(database, object, now_ms)) continue;
     expiring->push_back(ColdValueOf(database, *object));
-    expiring->back().record_key.insert(0, kDueElementsOf);
   }
 }
 
 bool ColdValues::ExpireAwaitedElements() {
   if (expiring_.empty()) return false;
-  const std::string awaited = std::move(expiring_.front());
+  const awaited::Expiry expiry{std::move(expiring_.front())};
   expiring_.pop_front();
-  if (!loads_.IsLoading(awaited)) return true;
+  if (!partition_->queue().Awaits(expiry)) return true;
   uint16_t slot;
   uint32_t physical;
   std::string_view name;
-  CHECK(data::ParseMetaKey(std::string_view(awaited).substr(kDueElementsOf.size()), &slot,
-                           &physical, &name));
+  CHECK(data::ParseMetaKey(expiry.record_key, &slot, &physical, &name));
   data::Keyspace& keyspace = partition_->keyspace();
   Key key{keyspace.Hash(name), 0, keyspace.Physical(physical), nullptr};
   if (key.database != nullptr) key.object = key.database->table.Find(key.hashed);
@@ -89,10 +83,9 @@ bool ColdValues::ExpireAwaitedElements() {
   if (key && partition_->expirer().HasManyDue(*key.database, key.object, now_ms)) {
     key.db = keyspace.LogicalOf(physical);
     partition_->expirer().ExpireElements(&key, now_ms, Expirer::kElementsAtOnce);
-    expiring_.push_back(awaited);
+    expiring_.push_back(expiry.record_key);
   } else {
-    loads_.Loaded(awaited);
-    loads_.Run();
+    Wake(expiry);
   }
   return true;
 }
@@ -133,10 +126,7 @@ void ColdValues::Stored(uint64_t revision) {
   stored_revision_ = std::max(stored_revision_, revision);
   partition_->keyspace().txn_records().ForgetStored(stored_revision_);
   copies_.Stored(stored_revision_);
-  copies_.Serve([this](const std::string& place) {
-    loads_.Loaded(place);
-    loads_.Run();
-  });
+  copies_.Serve([this](uint64_t ticket) { Wake(awaited::Copy{ticket}); });
   FlushForCopies();
 }
 
@@ -177,11 +167,14 @@ void ColdValues::TakeValues(LoadedValues loaded) {
       if (!status.ok()) Fatal("a value that was dropped can't be read: " + status.message());
       ++host_->stats()->values_loaded;
     }
-    if (loads_.CreatedOf(record.key) == loaded.created[i]) loads_.Loaded(record.key);
+    const auto load = loads_.find(record.key);
+    if (load == loads_.end() || load->second.created != loaded.created[i]) continue;
+    for (const auto& [db, key] : load->second.waited) partition_->waits().Wake(db, key);
+    loads_.erase(load);
+    partition_->queue().Wake(awaited::Value{record.key});
   }
-  WakeWaited();
   partition_->waits().ServeReadyKeys();
-  loads_.Run();
+  partition_->queue().Run();
 }
 
 // Requests that wait for values find that the partition doesn't lead, and go to the next leader.
@@ -189,57 +182,64 @@ void ColdValues::EndLoads() {
   ++load_period_;
   copies_.ForgetLoads();
   expiring_.clear();
-  loads_.RunAll();
-  WakeWaited();
+  const std::map<std::string, Load> ended = std::exchange(loads_, {});
+  partition_->queue().WakeAllButFiber();
+  partition_->queue().Run();
+  for (const auto& [record_key, load] : ended) {
+    for (const auto& [db, key] : load.waited) partition_->waits().Wake(db, key);
+  }
 }
 
-void ColdValues::WantValues(const std::vector<ColdValue>& wanted,
-                            const ValueLoads::WaitedKey* waited) {
+void ColdValues::WantValues(const std::vector<ColdValue>& wanted, const WaitedKey* waited) {
   std::vector<ColdValue> fresh;
   for (const ColdValue& value : wanted) {
-    if (loads_.Want(value, waited)) fresh.push_back(value);
+    const auto [it, is_new] = loads_.try_emplace(value.record_key);
+    // A generation that came after the one that is on its way is asked for anew.
+    if (is_new || it->second.created != value.created) fresh.push_back(value);
+    it->second.created = value.created;
+    if (waited != nullptr) it->second.waited.push_back(*waited);
   }
   RequestValues(std::move(fresh));
 }
 
-void ColdValues::WakeWaited() {
-  for (const auto& [db, key] : loads_.TakeWaited()) partition_->waits().Wake(db, key);
+void ColdValues::Wake(const WaitReason& reason) {
+  partition_->queue().Wake(reason);
+  partition_->queue().Run();
 }
 
 void ColdValues::Hold(Admission admission, HeldRequest request) {
-  std::vector<ColdValue> fresh;
-  if (admission.for_store) admission.missing = {{std::string(kRoomInStore), 0, 0}};
-  const bool for_room = admission.copied_bytes != 0;
-  if (for_room) admission.missing = {{copies_.Join(admission.copied_bytes), 0, 0}};
-  loads_.Hold(std::move(admission.origin), std::move(request), std::move(admission.missing),
-              &fresh);
-  if (for_room) {
+  WaitQueue& queue = partition_->queue();
+  std::string& connection = admission.connection;
+  std::vector<WaitReason> reasons;
+  if (admission.verdict == Admission::Verdict::kCopy) {
+    reasons.emplace_back(awaited::Copy{copies_.Join(admission.copied_bytes)});
+    queue.Add(std::move(connection), std::move(request), std::move(reasons));
     FlushForCopies();
-  } else if (admission.for_expiry) {
-    for (ColdValue& value : fresh) expiring_.push_back(std::move(value.record_key));
+  } else if (admission.verdict == Admission::Verdict::kExpiry) {
+    for (const ColdValue& value : admission.missing) {
+      reasons.emplace_back(awaited::Expiry{value.record_key});
+      if (!queue.Awaits(reasons.back())) expiring_.push_back(value.record_key);
+    }
+    queue.Add(std::move(connection), std::move(request), std::move(reasons));
     host_->TickSoon();
-  } else if (!admission.for_store) {
-    RequestValues(std::move(fresh));
+  } else {
+    for (const ColdValue& value : admission.missing) {
+      reasons.emplace_back(awaited::Value{value.record_key});
+    }
+    std::vector<ValuePin> pins;
+    Pin(admission.missing, &pins);
+    queue.Add(std::move(connection), std::move(request), std::move(reasons), std::move(pins));
+    WantValues(admission.missing, nullptr);
   }
 }
 
-void ColdValues::Keep(const std::vector<ColdValue>& values, std::vector<Kept>* kept) {
+void ColdValues::Pin(const std::vector<ColdValue>& values, std::vector<ValuePin>* pins) {
   for (const ColdValue& value : values) {
-    std::weak_ptr<char>& known = kept_[value.record_key];
-    Kept one = known.lock();
-    if (one == nullptr) known = one = std::make_shared<char>();
-    kept->push_back(std::move(one));
+    std::weak_ptr<char>& known = pins_[value.record_key];
+    ValuePin pin = known.lock();
+    if (pin == nullptr) known = pin = std::make_shared<char>();
+    pins->push_back(std::move(pin));
   }
-}
-
-HeldRequest ColdValues::HoldForTurn(const std::string& origin, HeldRequest request) {
-  const std::string turn = "turn of " + origin;
-  std::vector<ColdValue> fresh;
-  loads_.Hold(origin, std::move(request), {{turn, 0, 0}}, &fresh);
-  return {{}, [this, turn] {
-            loads_.Loaded(turn);
-            loads_.Run();
-          }};
 }
 
 void ColdValues::NoteApplied() {
@@ -247,16 +247,12 @@ void ColdValues::NoteApplied() {
   FlushForCopies();
 }
 
-void ColdValues::StoreCaughtUp() {
-  if (!loads_.IsLoading(std::string(kRoomInStore))) return;
-  loads_.Loaded(std::string(kRoomInStore));
-  loads_.Run();
-}
+void ColdValues::StoreCaughtUp() { Wake(awaited::Store()); }
 
 // ---- Dropping
 
 bool ColdValues::DropValues() {
-  absl::erase_if(kept_, [](const auto& one) { return one.second.expired(); });
+  absl::erase_if(pins_, [](const auto& one) { return one.second.expired(); });
   const uint64_t limit = host_->config().resident_memory_bytes;
   if (limit == 0 || partition_->is_meta() || partition_->memory_ != Partition::Memory::kWhole ||
       partition_->runs().suspended())
@@ -320,9 +316,9 @@ bool ColdValues::MayBeDropped(const data::Database& database, const data::Object
     return false;
   }
   // A value that is dropped while it is being loaded would come back as it was when it was read.
-  if (loads_.empty() && kept_.empty()) return true;
+  if (loads_.empty() && pins_.empty()) return true;
   const std::string record_key = ColdValueOf(database, object).record_key;
-  return !loads_.Pins(record_key) && !kept_.contains(record_key);
+  return !loads_.contains(record_key) && !pins_.contains(record_key);
 }
 
 }  // namespace holdfast::engine

@@ -1,5 +1,5 @@
 // The values of a partition that are in its store only: which leave memory, how they come back, and
-// the requests that wait for that (partition/wait/value_loads.h) or for room in the store
+// the requests that wait for that (partition/wait/wait_queue.h) or for room in the store
 // (partition/memory/store_copies.h).
 //
 //     DropValues ──▶ cold ──Hold, WantValues──▶ PartitionHost::LoadValues ──▶ TakeValues
@@ -12,6 +12,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
 #include <span>
 #include <string>
@@ -23,7 +24,7 @@
 #include "partition/memory/store_copies.h"
 #include "partition/partition_host.h"
 #include "partition/wait/admission.h"
-#include "partition/wait/value_loads.h"
+#include "partition/wait/wait_queue.h"
 
 namespace holdfast::engine {
 
@@ -39,8 +40,6 @@ class ColdValues {
         smallest_dropped_(smallest_dropped),
         stored_revision_(stored_revision) {}
 
-  ValueLoads& loads() { return loads_; }
-  const ValueLoads& loads() const { return loads_; }
   const StoreCopies& copies() const { return copies_; }
 
   // ---- Into memory.
@@ -51,16 +50,13 @@ class ColdValues {
   void AddExpiring(const Request& request, std::vector<ColdValue>* expiring) const;
   // Deletes some of them, and runs the requests that have waited. Whether there is more to do.
   bool ExpireAwaitedElements();
-  // See Partition::Hold. REQUIRES: the verdict is kWithValues.
+  // Partition::Hold, for the verdicts kValues, kExpiry and kCopy.
   void Hold(Admission admission, HeldRequest request);
-  // These values aren't dropped while what this adds to `kept` lives, on whatever thread.
-  using Kept = std::shared_ptr<char>;
-  void Keep(const std::vector<ColdValue>& values, std::vector<Kept>* kept);
-  // Holds the request as if it waited for a value. Returns what stands for it in the line of a long
-  // run, and lets it go on.
-  HeldRequest HoldForTurn(const std::string& origin, HeldRequest request);
+  // Adds pins for these values, which aren't dropped while those live.
+  void Pin(const std::vector<ColdValue>& values, std::vector<ValuePin>* pins);
+  bool IsLoading(const ColdValue& value) const { return loads_.contains(value.record_key); }
   // `waited`: a key whose waiting requests are tried when the values are there; may be null.
-  void WantValues(const std::vector<ColdValue>& wanted, const ValueLoads::WaitedKey* waited);
+  void WantValues(const std::vector<ColdValue>& wanted, const WaitedKey* waited);
   // The answer to PartitionHost::LoadValues.
   void TakeValues(LoadedValues loaded);
   // What is being loaded isn't wanted any more. Requests that wait for it ask again.
@@ -98,21 +94,25 @@ class ColdValues {
   void RequestValues(std::vector<ColdValue> values);
   // Has the store written at once if a request waits for that.
   void FlushForCopies();
-  void WakeWaited();
+  void Wake(const WaitReason& reason);
   uint64_t DropSome();  // how many records less memory holds
   bool MayBeDropped(const data::Database& database, const data::Object& object) const;
 
   Partition* const partition_;
   PartitionHost* const host_;
   const size_t smallest_dropped_;
-  ValueLoads loads_;
-  absl::flat_hash_map<std::string, std::weak_ptr<char>> kept_;  // by record key; see Keep
+  struct Load {
+    uint64_t created = 0;           // the generation that was asked for
+    std::vector<WaitedKey> waited;  // see WantValues
+  };
+  std::map<std::string, Load> loads_;                           // by record key
+  absl::flat_hash_map<std::string, std::weak_ptr<char>> pins_;  // by record key
   uint64_t load_period_ = 1;  // changes when what is being loaded isn't wanted any more
   uint64_t stored_revision_;
   // Cold values up to this revision may exist only in the persister's jobs that aren't written yet.
   uint64_t followed_revision_ = 0;
   StoreCopies copies_;
-  std::deque<std::string> expiring_;  // what requests are held by, see AddExpiring
+  std::deque<std::string> expiring_;  // record keys; see AddExpiring
   uint64_t drop_cursor_ = 0;
   uint32_t drop_db_ = 0;
   int64_t next_drop_ms_ = 0;  // monotonic

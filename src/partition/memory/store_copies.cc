@@ -38,17 +38,17 @@ void StoreCopies::Clear() {
   bytes_ = 0;
 }
 
-std::string StoreCopies::Join(uint64_t bytes) {
-  line_.push_back({"place " + std::to_string(++joined_), bytes});
-  return line_.back().name;
+uint64_t StoreCopies::Join(uint64_t bytes) {
+  line_.push_back({++joined_, bytes});
+  return joined_;
 }
 
-void StoreCopies::Serve(absl::FunctionRef<void(const std::string& place)> run) {
+void StoreCopies::Serve(absl::FunctionRef<void(uint64_t ticket)> run) {
   while (!line_.empty() && MayAdd(line_.front().bytes)) {
-    const Ticket place = std::move(line_.front());
+    const uint64_t ticket = line_.front().number;
     line_.pop_front();
     serving_ = true;
-    run(place.name);
+    run(ticket);
     serving_ = false;
   }
 }

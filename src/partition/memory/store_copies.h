@@ -4,10 +4,9 @@
 // store, and comes into memory by itself unless there is a limit on resident memory.
 //
 // What is left to the store is bounded. A request for more waits in a line until there is room
-// (Partition::Admit), and is held by the name of its place there as others are held by the names of
-// values (partition/wait/value_loads.h):
+// (Partition::Admit), with a ticket for its place there:
 //
-//     COPY ──Join──▶ place 7 │ 8 │ 9 ──Stored, Serve──▶ runs
+//     COPY ──Join──▶ ticket 7 │ 8 │ 9 ──Stored, Serve──▶ runs
 //
 // Loop thread of the partition's core only.
 #pragma once
@@ -17,7 +16,6 @@
 
 #include <cstdint>
 #include <deque>
-#include <string>
 #include <utility>
 #include <vector>
 
@@ -49,11 +47,10 @@ class StoreCopies {
   // Whether a request to copy so many bytes has to wait, since there is no room or others were
   // before it.
   bool MustWait(uint64_t bytes) const { return !MayAdd(bytes) || (!line_.empty() && !serving_); }
-  // Takes the last place; returns its name, which no record has. A request that leaves the line
-  // keeps it.
-  std::string Join(uint64_t bytes);
-  // Calls `run` with the places whose turn it is, one after the other, while there is room.
-  void Serve(absl::FunctionRef<void(const std::string& place)> run);
+  // Takes the last place; returns its ticket. A request that leaves the line keeps it.
+  uint64_t Join(uint64_t bytes);
+  // Calls `run` with the tickets whose turn it is, one after the other, while there is room.
+  void Serve(absl::FunctionRef<void(uint64_t ticket)> run);
   // Whether the store should be written now, instead of when it is due, because a request waits for
   // a copy of the entries up to `applied`. True once for each of them.
   bool TakeFlush(uint64_t applied);
@@ -83,11 +80,11 @@ class StoreCopies {
   uint64_t expected_bytes_ = 0;
   std::vector<std::pair<uint64_t, ColdValue>> wanted_;  // by entry
   struct Ticket {
-    std::string name;
+    uint64_t number;
     uint64_t bytes;
   };
   std::deque<Ticket> line_;
-  uint64_t joined_ = 0;  // places given so far
+  uint64_t joined_ = 0;  // tickets given so far
   bool serving_ = false;
   uint64_t flushed_ = 0;  // the last entry for which TakeFlush was true
 };

@@ -17,8 +17,6 @@ bool IsInClockHistory(const data::Database& database, std::string_view name) {
   return index != nullptr && !index->history.is_numbered;
 }
 
-std::string NameOfWait(const std::string& origin) { return "held for " + origin; }
-
 }  // namespace
 
 // ---- What others may do
@@ -150,21 +148,19 @@ bool Latches::IsCalm() const { return host_->clock().MonotonicMs() < calm_until_
 
 // ---- Waiting
 
-void Latches::Wait(const Obstacle& obstacle, std::string origin, HeldRequest request) {
+void Latches::Hold(const Obstacle& obstacle, std::string connection, HeldRequest request) {
   if (obstacle.wants_all && std::exchange(closed_for_, obstacle.id) != obstacle.id) {
     closed_until_ms_ = host_->clock().MonotonicMs() + kMostClosedMs;
   }
   if (request.is_multi_partition) local_until_ms_ = host_->clock().MonotonicMs() + kMostClosedMs;
   ++partition_->load_.waits_for_holds;
-  lines_[obstacle.id].origins.push_back(origin);
-  const ColdValue wait{NameOfWait(origin), 0, 0};
-  std::vector<ColdValue> fresh;
-  partition_->values().loads().Hold(std::move(origin), std::move(request), {wait}, &fresh);
+  lines_.try_emplace(obstacle.id);
+  partition_->queue().Add(std::move(connection), std::move(request), {awaited::Latch{obstacle.id}});
 }
 
 void Latches::WakeAfter(const TxnId& id, uint32_t db, std::string_view key) {
-  std::vector<ValueLoads::WaitedKey>& keys = lines_[id].keys;
-  const ValueLoads::WaitedKey waited(db, key);
+  std::vector<WaitedKey>& keys = lines_[id].keys;
+  const WaitedKey waited(db, key);
   if (std::ranges::find(keys, waited) == keys.end()) keys.push_back(waited);
 }
 
@@ -185,9 +181,8 @@ void Latches::Wake(const TxnId& id) {
   if (line.mapped().puts_off_ends) partition_->expirer().EndWhatIsDue();
   for (const auto& [db, key] : line.mapped().keys) partition_->waits().Wake(db, key);
   partition_->waits().ServeReadyKeys();
-  ValueLoads& loads = partition_->values().loads();
-  for (const std::string& origin : line.mapped().origins) loads.Loaded(NameOfWait(origin));
-  loads.Run();
+  partition_->queue().Wake(awaited::Latch{id});
+  partition_->queue().Run();
 }
 
 // ---- The table

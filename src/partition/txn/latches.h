@@ -6,7 +6,7 @@
 //     write latch   read         memory                         the same
 //     intent        do nothing   the log (data/txn_records.h)   when it is resolved
 //
-// A request waits for a latch in the same queue as for a value (partition/wait/value_loads.h), so
+// A request waits for a latch in the partition's queue (partition/wait/wait_queue.h), so
 // its client's later requests don't overtake it. Keys in these slots neither expire nor are
 // evicted.
 //
@@ -28,7 +28,7 @@
 
 #include "data/keyspace.h"
 #include "partition/wait/admission.h"
-#include "partition/wait/value_loads.h"
+#include "partition/wait/wait_queue.h"
 #include "request/command.h"
 #include "request/txn_message.h"
 
@@ -80,7 +80,7 @@ class Latches {
   bool IsCalm() const;
 
   // ---- Waiting for a transaction.
-  void Wait(const Obstacle& obstacle, std::string origin, HeldRequest request);
+  void Hold(const Obstacle& obstacle, std::string connection, HeldRequest request);
   // Notes that a queued local transaction runs now. It runs a moment after it is woken, perhaps on
   // another core, and until this call no new latch overtakes it.
   void NoteLocalRuns() { local_until_ms_ = 0; }
@@ -110,9 +110,9 @@ class Latches {
   void Clear();
 
  private:
+  // What waits for a transaction, besides queued requests. It exists also if only those do.
   struct Line {
-    std::vector<std::string> origins;
-    std::vector<ValueLoads::WaitedKey> keys;
+    std::vector<WaitedKey> keys;
     bool puts_off_ends = false;
   };
 

@@ -42,17 +42,19 @@ data::WriteSet Participant::IntentWriteSet(const TxnId& id) const {
 Admission Participant::Admit(const Origin& origin, const TxnMessage& message) const {
   Admission admission = partition_->AdmitInOrder(origin, {}, Partition::Company::kNone);
   if (!admission.runs()) return admission;
+  using Verdict = Admission::Verdict;
+  const auto after = [&origin](const Obstacle& obstacle) {
+    return Admission{.verdict = Verdict::kLatch, .connection = origin.Name(), .obstacle = obstacle};
+  };
   const data::Keyspace& keyspace = partition_->keyspace();
   if (const auto* latch = std::get_if<TxnLatch>(&message.step)) {
     const Latches& latches = partition_->latches();
-    admission.behind = latches.ObstacleOf(message.id, LatchFor(*latch));
-    if (admission.behind.has_value() &&
-        (!latch->may_wait || latches.IsStuck(admission.behind->id))) {
-      return {};
+    if (const std::optional<Obstacle> obstacle = latches.ObstacleOf(message.id, LatchFor(*latch))) {
+      return latch->may_wait && !latches.IsStuck(obstacle->id) ? after(*obstacle) : Admission();
     }
-    admission.for_store = !admission.behind.has_value() && latch->writes && host_->StoreIsBehind();
+    if (latch->writes && host_->StoreIsBehind()) return {Verdict::kStore, origin.Name()};
     for (const TxnKey& key : latch->keys) {
-      if (!keyspace.has_cold() || admission.behind.has_value()) break;
+      if (!keyspace.has_cold()) break;
       const data::HashedKey hashed = keyspace.Hash(key.name);
       if (!partition_->Owns(hashed.slot)) continue;
       const data::Database& database = *keyspace.Logical(key.db);
@@ -67,7 +69,7 @@ Admission Participant::Admit(const Origin& origin, const TxnMessage& message) co
       return one.second.floor < std::get<TxnSessionKeys>(message.step).since &&
              !partition_->latches().IsStuck(one.first);
     });
-    if (first != intents.end()) admission.behind = Obstacle{first->first};
+    if (first != intents.end()) return after({first->first});
   } else if (!keyspace.has_cold()) {
     return admission;
   } else if (const auto* commit = std::get_if<TxnCommit>(&message.step)) {
@@ -80,9 +82,9 @@ Admission Participant::Admit(const Origin& origin, const TxnMessage& message) co
       AddMissing(IntentWriteSet(id), /*is_translated=*/true, &admission.missing);
     }
   }
-  if (admission.behind.has_value() || admission.for_store || !admission.missing.empty()) {
-    admission.verdict = Admission::Verdict::kWithValues;
-    admission.origin = origin.Name();
+  if (!admission.missing.empty()) {
+    admission.verdict = Verdict::kValues;
+    admission.connection = origin.Name();
   }
   return admission;
 }

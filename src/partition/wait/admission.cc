@@ -15,16 +15,31 @@ bool MayWrite(std::span<const Request> requests) {
                      [](const Request& request) { return request.command->may_write(); });
 }
 
+bool IsLeaseKeepAlive(std::span<const Request> requests) {
+  return requests.size() == 1 && requests[0].command->name == "keepalive" &&
+         requests[0].command->parent == "etcd";
+}
+
+namespace {
+
+std::string ConnectionOf(const Origin& origin, std::span<const Request> requests) {
+  return IsLeaseKeepAlive(requests) ? origin.Name() + " keep-alives" : origin.Name();
+}
+
+}  // namespace
+
 Admission Partition::Admit(const Origin& origin, std::span<const Request> requests,
                            bool passes_script) const {
+  using Verdict = Admission::Verdict;
   Admission admission =
       AdmitInOrder(origin, requests, passes_script ? Company::kScript : Company::kLongCommand);
   if (!has_latches() || !admission.runs()) return admission;
-  admission.behind = latches_.ObstacleOf(requests, origin.has_all);
+  const std::optional<Obstacle> obstacle = latches_.ObstacleOf(requests, origin.has_all);
   // Don't queue behind a stuck transaction: Execute answers TRYAGAIN instead.
-  if (admission.behind.has_value() && !latches_.IsStuck(admission.behind->id)) {
-    admission.verdict = Admission::Verdict::kWithValues;
-    admission.origin = origin.Name();
+  if (obstacle.has_value() && !latches_.IsStuck(obstacle->id)) {
+    admission.verdict = Verdict::kLatch;
+    admission.connection = ConnectionOf(origin, requests);
+    admission.obstacle = *obstacle;
   }
   return admission;
 }
@@ -33,68 +48,64 @@ Admission Partition::AdmitInOrder(const Origin& origin, std::span<const Request>
                                   Company company) const {
   using Verdict = Admission::Verdict;
   const bool passes_script = company == Company::kScript;
-  // A request that waits for values has to run before its client's later ones. So these line up
-  // behind it, also while a script keeps it from running.
-  const bool behind_values = !values_.loads().empty() && values_.loads().Waits(origin.Name());
-  const bool may_have_to_wait = !runs_.idle() && !passes_script && !behind_values;
-  // What a client has among the loads is earlier than what it has in the line. Two rules keep that
-  // so: no request leaves the loads for the line, and none passes the line to get to the loads.
-  const auto after_run = [&](std::string name) -> Admission {
-    if (!values_.loads().Runs(origin)) return {Verdict::kAfterRun, std::move(name)};
-    return {.verdict = Verdict::kAfterRun, .origin = origin.Name(), .keeps_place = true};
+  const auto wait_for = [&](Verdict verdict) {
+    return Admission{verdict, ConnectionOf(origin, requests)};
   };
-  if (may_have_to_wait) {
-    std::optional<std::string> name = runs_.WaitsInLine(origin);
-    if (name.has_value()) return after_run(std::move(*name));
+  bool is_behind = false;
+  if (!queue_.empty()) {
+    const WaitQueue::Front front = queue_.FrontOf(ConnectionOf(origin, requests));
+    if (front == WaitQueue::Front::kFiber && !passes_script) return wait_for(Verdict::kFiber);
+    is_behind = front == WaitQueue::Front::kOther;
   }
-  if (behind_values && !passes_script && !runs_.line().empty()) return after_run(origin.Name());
-  if (!ready()) {
-    // An earlier request that waits for its turn is refused first.
-    return behind_values ? Admission{Verdict::kWithValues, origin.Name()}
-                         : Admission{Verdict::kRefuse};
+  // Behind an earlier request only values are asked for, so that a pipeline loads them together.
+  const bool is_next = !is_behind && !passes_script;
+  const bool heeds_runs = is_next && !(runs_.idle() && queue_.empty());
+  if (heeds_runs && runs_.MustWait(origin)) return wait_for(Verdict::kFiber);
+  // An earlier request is refused first.
+  if (!ready()) return is_behind ? wait_for(Verdict::kValues) : Admission{Verdict::kRefuse};
+  if (heeds_runs && (company == Company::kNone ? runs_.suspended() && !runs_.runs_alone()
+                                               : !runs_.MayRunBeside(origin, requests))) {
+    return wait_for(Verdict::kFiber);
   }
-  if (may_have_to_wait && (company == Company::kNone ? runs_.suspended() && !runs_.runs_alone()
-                                                     : !runs_.MayRunBeside(origin, requests))) {
-    return after_run(origin.Name());
-  }
-  Admission admission;
   // Clients of this core wait in their sessions (CoreState::Overloaded); here wait those of other
   // cores and nodes. The meta group's few writes may be what helps.
-  if (!behind_values && !passes_script && !is_meta_ && host_->StoreIsBehind() &&
-      MayWrite(requests)) {
-    return {.verdict = Verdict::kWithValues, .origin = origin.Name(), .for_store = true};
+  if (is_next && !is_meta_ && host_->StoreIsBehind() && MayWrite(requests)) {
+    return wait_for(Verdict::kStore);
   }
+  Admission admission;
   if (keyspace_->has_cold()) {
     for (const Request& request : requests) values_.AddMissing(request, &admission.missing);
   }
-  if (!behind_values && !passes_script && admission.missing.empty()) {
+  if (is_behind || !admission.missing.empty()) admission.verdict = Verdict::kValues;
+  if (is_next && admission.runs()) {
     for (const Request& request : requests) {
       if (keyspace_->Logical(request.db)->element_expiries.empty()) continue;
       values_.AddExpiring(request, &admission.missing);
     }
-    admission.for_expiry = !admission.missing.empty();
+    if (!admission.missing.empty()) admission.verdict = Verdict::kExpiry;
   }
-  // Behind an earlier request it is too soon to line up: it asks again when its turn has come.
-  if (!behind_values && admission.missing.empty() && requests.size() == 1) {
+  if (admission.runs() && requests.size() == 1) {
     admission.copied_bytes = values_.CopyWithoutRoom(requests[0]);
+    if (admission.copied_bytes != 0) admission.verdict = Verdict::kCopy;
   }
-  if (behind_values || !admission.missing.empty() || admission.copied_bytes != 0) {
-    admission.verdict = Verdict::kWithValues;
-    admission.origin = origin.Name();
-  }
+  if (admission.waits()) admission.connection = ConnectionOf(origin, requests);
   return admission;
 }
 
 void Partition::Hold(Admission admission, HeldRequest request) {
+  using Verdict = Admission::Verdict;
   CHECK(admission.waits());
-  if (admission.behind.has_value()) {
-    return latches_.Wait(*admission.behind, std::move(admission.origin), std::move(request));
+  std::string& connection = admission.connection;
+  switch (admission.verdict) {
+    case Verdict::kFiber:
+      return runs_.Hold(std::move(connection), std::move(request));
+    case Verdict::kLatch:
+      return latches_.Hold(admission.obstacle, std::move(connection), std::move(request));
+    case Verdict::kStore:
+      return queue_.Add(std::move(connection), std::move(request), {awaited::Store()});
+    default:
+      return values_.Hold(std::move(admission), std::move(request));
   }
-  if (admission.verdict == Admission::Verdict::kWithValues) {
-    return values_.Hold(std::move(admission), std::move(request));
-  }
-  if (admission.keeps_place) request = values_.HoldForTurn(admission.origin, std::move(request));
-  runs_.line().Add(std::move(request), std::move(admission.origin));
 }
 
 }  // namespace holdfast::engine

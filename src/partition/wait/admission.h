@@ -2,7 +2,6 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -19,31 +18,33 @@ struct Obstacle {
 };
 
 struct Admission {
+  // After the first two, what the request waits for; see WaitReason.
   enum class Verdict : uint8_t {
     kRun,
-    // Until the request that is suspended ends, or, if it is a script, refuses others.
-    kAfterRun,
-    kWithValues,  // until `missing` are in memory and `origin`'s earlier requests have run
-    kRefuse,      // the partition doesn't lead
+    kRefuse,  // the partition doesn't lead
+    kFiber,   // until the suspended request ends or, if it is a script, refuses others
+    kValues,  // until `missing` are in memory, and the connection's earlier requests have run
+    kExpiry,  // until the due elements of `missing` are deleted
+    kStore,
+    kCopy,   // until the store has room for `copied_bytes`
+    kLatch,  // until `obstacle` has ended
   };
 
   Verdict verdict = Verdict::kRun;
-  std::string origin = {};              // of a request that waits; see Origin::Name
-  std::vector<ColdValue> missing = {};  // kWithValues; empty: only an earlier request is in the way
-  // kWithValues: not 0 when it also has to wait until the store has room for a copy of so many
-  // bytes.
+  std::string connection = {};  // of a request that waits; see Origin::Name
+  std::vector<ColdValue> missing = {};
   uint64_t copied_bytes = 0;
-  bool for_store = false;   // kWithValues: until the store has caught up
-  bool for_expiry = false;  // kWithValues: until the due elements of `missing` are deleted
-  std::optional<Obstacle> behind = {};  // kWithValues: until that one has ended
-  // kAfterRun: it has waited for values, and stays ahead of what its client has asked since.
-  bool keeps_place = false;
+  Obstacle obstacle = {};
 
   bool runs() const { return verdict == Verdict::kRun; }
-  bool waits() const { return verdict == Verdict::kAfterRun || verdict == Verdict::kWithValues; }
+  bool waits() const { return verdict > Verdict::kRefuse; }
 };
 
 struct Request;
 bool MayWrite(std::span<const Request> requests);
+// Whether it is a keep-alive of etcd. It waits behind no other kind of request, since its lease may
+// be shorter than that wait. Calls of etcd have no order among each other, though those of another
+// node share a connection.
+bool IsLeaseKeepAlive(std::span<const Request> requests);
 
 }  // namespace holdfast::engine

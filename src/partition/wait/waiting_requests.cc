@@ -68,15 +68,13 @@ bool WaitingRequests::CancelBlocked(const ReplyAddress& address) {
     ServeReadyKeys();
     return true;
   }
-  return TakeCopyWait(address).has_value() || partition_->values().loads().Cancel(address) ||
-         partition_->runs().line().Cancel(address.client, &address.slot);
+  return TakeCopyWait(address).has_value() || partition_->queue().Cancel(address);
 }
 
 void WaitingRequests::CancelBlockedOf(uint64_t client) {
   for (const BlockedRequest& gone : blocked_.TakeAllOf(client)) LeftLine(gone);
   ServeReadyKeys();
-  partition_->values().loads().CancelAllOf(client);
-  partition_->runs().line().Cancel(client, nullptr);
+  partition_->queue().CancelAllOf(client);
   std::erase_if(copy_waits_,
                 [client](const CopyWait& wait) { return wait.request.address.client == client; });
 }
@@ -90,10 +88,7 @@ bool WaitingRequests::Unblock(const ReplyAddress& address, bool with_error) {
       return true;
     }
     // It may not have begun to wait, since something else keeps the partition busy.
-    if (!with_error || !(partition_->values().loads().Cancel(address) ||
-                         partition_->runs().line().Cancel(address.client, &address.slot))) {
-      return false;
-    }
+    if (!with_error || !partition_->queue().Cancel(address)) return false;
     host_->Deliver(address, "-" + std::string(kUnblocked) + "\r\n");
     return true;
   }

@@ -148,7 +148,7 @@ void WaitingRequests::ServeReadyKey(uint32_t db, const std::string& key, const R
     context.RunHandler();
     if (!context.wanted().empty()) {
       CHECK(!context.emitted());
-      const ValueLoads::WaitedKey again{db, key};
+      const WaitedKey again{db, key};
       partition_->values().WantValues(context.wanted(), &again);
       return Served::kInTurn;
     }

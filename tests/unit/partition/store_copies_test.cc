@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "partition/wait/value_loads.h"
+#include "partition/wait/wait_queue.h"
 
 // Last, because its CHECK replaces the one of base/check.h.
 #include <doctest/doctest.h>
@@ -51,9 +51,8 @@ TEST_CASE("values of copies are asked for once their entries are handed to the s
 struct CopyLine {
   bool Ask(const std::string& name, uint64_t bytes) {
     if (copies.MustWait(bytes)) {
-      std::vector<ColdValue> fresh;
-      loads.Hold(name, {{0, 1, bytes}, [this, name, bytes] { Ask(name, bytes); }},
-                 {{copies.Join(bytes), 0, 0}}, &fresh);
+      queue.Add(name, {{0, 1, bytes}, [this, name, bytes] { Ask(name, bytes); }},
+                {awaited::Copy{copies.Join(bytes)}});
       return false;
     }
     ran += name + " ";
@@ -64,15 +63,15 @@ struct CopyLine {
   std::string Stored(uint64_t until) {
     ran.clear();
     copies.Stored(until);
-    copies.Serve([this](const std::string& place) {
-      loads.Loaded(place);
-      loads.Run();
+    copies.Serve([this](uint64_t ticket) {
+      queue.Wake(awaited::Copy{ticket});
+      queue.Run();
     });
     return ran;
   }
 
   StoreCopies copies;
-  ValueLoads loads;
+  WaitQueue queue;
   uint64_t revision = 0;
   std::string ran;
 };
@@ -91,7 +90,7 @@ TEST_CASE("who finds no room waits in line, and nobody overtakes") {
   CHECK_FALSE(line.copies.MustWait(4 * kMiB));
   CHECK(line.Stored(5).empty());
   CHECK(line.copies.empty());
-  CHECK(line.loads.empty());
+  CHECK(line.queue.empty());
 }
 
 TEST_CASE("who leaves the line is passed over") {
@@ -100,17 +99,18 @@ TEST_CASE("who leaves the line is passed over") {
   CHECK(line.Ask("a", 50 * kMiB));
   CHECK_FALSE(line.Ask("b", 61 * kMiB));
   CHECK_FALSE(line.Ask("c", 62 * kMiB));
-  CHECK(line.loads.Cancel({0, 1, 61 * kMiB}));
+  CHECK(line.queue.Cancel({0, 1, 61 * kMiB}));
   CHECK(line.Stored(1) == "c ");
-  CHECK(line.loads.empty());
+  CHECK(line.queue.empty());
   // When nothing is loaded any more, nobody waits here, either.
   CHECK_FALSE(line.Ask("d", 63 * kMiB));
   line.copies.Clear();
   line.copies.ForgetLoads();
   line.ran.clear();
-  line.loads.RunAll();
+  line.queue.WakeAllButFiber();
+  line.queue.Run();
   CHECK(line.ran == "d ");
-  CHECK(line.loads.empty());
+  CHECK(line.queue.empty());
 }
 
 TEST_CASE("the store is written at once for those who wait, once for each entry") {

@@ -1,0 +1,62 @@
+// Turns at a partition's fiber, for requests that need other partitions as well.
+//
+// Such a request is only called when the fiber is free, and comes for the partition a moment later.
+// It could find the next long run there each time, so the partition is kept free for one that has
+// come too late. The same goes for a script that reaches over from another partition.
+//
+// Only the thread that holds the partition's core lock.
+#pragma once
+
+#include <absl/container/flat_hash_map.h>
+
+#include <cstdint>
+#include <optional>
+#include <utility>
+
+#include "partition/wait/wait_queue.h"
+
+namespace holdfast::engine {
+
+// Times are monotonic.
+class Turns {
+ public:
+  // The end of the turn for which the partition is kept free; 0: it isn't.
+  int64_t kept_until_ns() const { return kept_until_ns_; }
+  // Whether the turn is this request's. Its client's other requests would overtake queued ones.
+  bool IsKeptFor(const Origin& origin) const {
+    return origin.is_multi_partition && expected_ == ClientOf(origin.place);
+  }
+  void EndTurn() { kept_until_ns_ = 0; }
+
+  // Notes that a queued request has been called. `is_free`: nothing is suspended.
+  void NoteCalled(const ReplyAddress& place, int64_t now_ns, bool is_free);
+  // The request waits for a partition that is kept for another one, which may want this one next.
+  void GiveWay(const Origin& origin);
+  // The request has got all its partitions: its client's next one has not come late yet.
+  void NoteCame(const Origin& origin);
+
+  // A script of another partition waits until this one is free.
+  void WantForScript() { script_wants_ = true; }
+  // Notes that nothing is suspended any more. A script that wants the partition gets the turn.
+  void NoteFree(int64_t now_ns);
+  // A request over several partitions has got this one.
+  void EndScriptTurn() { kept_until_ns_ = for_script_ns_ = 0; }
+
+ private:
+  using ClientName = std::pair<uint32_t, uint64_t>;  // core and id
+  static ClientName ClientOf(const ReplyAddress& place) { return {place.core, place.client}; }
+
+  // When a request was called, and for how long the partition was kept free for it then. One that
+  // is called again has come too late, and gets more time.
+  struct Call {
+    int64_t at_ns = 0;
+    int64_t kept_ns = 0;
+  };
+  absl::flat_hash_map<ClientName, Call> called_;
+  bool script_wants_ = false;
+  int64_t for_script_ns_ = 0;           // the same for scripts of other partitions
+  std::optional<ClientName> expected_;  // whose turn it is; nothing: that script's
+  int64_t kept_until_ns_ = 0;
+};
+
+}  // namespace holdfast::engine

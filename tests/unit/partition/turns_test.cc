@@ -1,0 +1,63 @@
+#include "partition/wait/turns.h"
+
+// Last, because its CHECK replaces the one of base/check.h.
+#include <doctest/doctest.h>
+
+namespace holdfast::engine {
+namespace {
+
+constexpr int64_t kSomeTimeNs = 1'000'000;
+
+Origin WideOf(uint64_t client) { return {{0, client, 0}, {}, /*is_multi_partition=*/true}; }
+
+// Calls client 1's request, and returns for how long the partition is kept for it.
+int64_t CallWide(Turns* turns, bool is_free = true) {
+  turns->NoteCalled(WideOf(1).place, kSomeTimeNs, is_free);
+  return turns->kept_until_ns() == 0 ? 0 : turns->kept_until_ns() - kSomeTimeNs;
+}
+
+TEST_CASE("a partition is kept free for a request that came too late, longer each time") {
+  Turns turns;
+  CHECK(CallWide(&turns) == 0);
+  int64_t last_ns = 1;
+  for (int round = 0; round < 3; ++round) {
+    const int64_t kept_ns = CallWide(&turns);
+    CHECK(kept_ns >= 2 * last_ns);
+    CHECK(turns.IsKeptFor(WideOf(1)));
+    CHECK_FALSE(turns.IsKeptFor({{0, 1, 0}, {}, /*is_multi_partition=*/false}));
+    CHECK_FALSE(turns.IsKeptFor(WideOf(2)));
+    last_ns = kept_ns;
+    turns.EndTurn();
+  }
+  CHECK(CallWide(&turns, /*is_free=*/false) == 0);
+}
+
+TEST_CASE("a request gives up its own turn only, and one that came leaves nothing to the next") {
+  Turns turns;
+  CHECK(CallWide(&turns) == 0);
+  const int64_t first_ns = CallWide(&turns);
+  turns.GiveWay(WideOf(2));
+  CHECK(turns.kept_until_ns() != 0);
+  turns.GiveWay(WideOf(1));
+  CHECK(turns.kept_until_ns() == 0);
+  CHECK(CallWide(&turns) > first_ns);
+  turns.NoteCame(WideOf(1));
+  CHECK(turns.kept_until_ns() == 0);
+  CHECK(CallWide(&turns) == 0);
+}
+
+TEST_CASE("a script of another partition gets the next turn") {
+  Turns turns;
+  turns.NoteFree(kSomeTimeNs);
+  turns.WantForScript();
+  CHECK(turns.kept_until_ns() == 0);
+  turns.NoteFree(kSomeTimeNs);
+  CHECK(turns.kept_until_ns() > kSomeTimeNs);
+  CHECK_FALSE(turns.IsKeptFor(WideOf(1)));
+  turns.EndScriptTurn();
+  turns.NoteFree(kSomeTimeNs);
+  CHECK(turns.kept_until_ns() == 0);
+}
+
+}  // namespace
+}  // namespace holdfast::engine
