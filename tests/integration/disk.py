@@ -488,9 +488,11 @@ def P43_a_write_without_any_room_waits():
     """Even the ballast is used up: the write is answered when there is room, and reads don't wait."""
     disk = SmallDisk(100 * MIB, disk_reserve_bytes="0", flush_interval_ms=60_000)
     with disk.server.client() as c, disk.server.client() as reader:
-        equal(c("SET", "k", "v"), "OK")
+        big = b"{small}" + random.randbytes(300_000)
+        equal(c("MSET", "k", "v", "small", "w"), "OK")
         disk.fill()
-        c.send("SET", "big", random.randbytes(300_000))
+        time.sleep(2)  # an idle log notes how far it is durable, and waits for room for that
+        c.send("RENAME", "small", big)  # a SET would be refused once the node has seen the full disk
         assert c.is_silent(1), "acknowledged without room on the disk"
         equal(reader("GET", "k"), b"v")
         equal(reader.info("persistence")["aof_last_write_status"], "err")
@@ -502,7 +504,7 @@ def P43_a_write_without_any_room_waits():
     disk.server.kill()
     disk.start()
     with disk.server.client() as c:
-        equal(c("STRLEN", "big"), 300_000)
+        equal(c("GET", big), b"w")
 
 
 if __name__ == "__main__":

@@ -30,6 +30,9 @@ Status StatusOf(const Result<T>& result) {
 // LevelDB's tables; its logs and manifests are small, and written with its lock held.
 bool IsTable(std::string_view path) { return path.ends_with(".ldb"); }
 
+// A segment, or another file beside them: the log stands still while any of these waits.
+bool IsOfLog(std::string_view path) { return path.substr(0, path.rfind('/')).ends_with("/wal"); }
+
 }  // namespace
 
 // A write that may have to wait; counts as waiting from the first time on until it is over.
@@ -48,7 +51,7 @@ class DiskRoom::Wait {
   void Count(int change) {
     if (!begun_) return;
     room_->waiting_ += static_cast<uint32_t>(change);
-    if (!path_.ends_with(".wal")) room_->waiting_stores_ += static_cast<uint32_t>(change);
+    if (!IsOfLog(path_)) room_->waiting_stores_ += static_cast<uint32_t>(change);
   }
 
   DiskRoom* const room_;
