@@ -38,7 +38,7 @@ void CatchUp(Core& core, std::function<void(const Status&)> then) {
   auto state =
       std::make_shared<State>(State{core.engine().map().partitions().size(), std::move(then)});
   for (const uint32_t partition : core.engine().map().partition_ids()) {
-    core.forwarding().CatchUp(partition, [state] {
+    core.CatchUp(partition, [state] {
       if (state->missing > 0 && --state->missing == 0) state->then(Status::Ok());
     });
   }

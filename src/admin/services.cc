@@ -5,22 +5,10 @@
 #include "admin/client/client_list.h"
 #include "backup/backups.h"
 #include "cluster/cluster.h"
-#include "dispatch/pass_on.h"
-#include "dispatch/peer_multi_partition.h"
 #include "history/readers.h"
 #include "redis/replica_feed.h"
 
 namespace holdfast::commands {
-
-void Services::RunMultiPartition(engine::Core& core, const engine::ReplyAddress& place,
-                                 engine::PeerRequest request,
-                                 absl::AnyInvocable<void(engine::PeerReply)> done) {
-  engine::RunMultiPartitionForPeer(core, place, std::move(request), std::move(done));
-}
-
-void Services::PassOn(engine::Core& core, engine::RoutedRequests requests) {
-  engine::PassOn(core, std::move(requests));
-}
 
 void Services::OnReshaped(engine::Core& core) {
   (*history_readers)[core.number()]->OnReshaped();

@@ -90,10 +90,6 @@ class Services final : public engine::EngineHost {
   LoadHistory load_history;  // filled by admin/history.h
 
   // ---- engine::EngineHost
-  void RunMultiPartition(engine::Core& core, const engine::ReplyAddress& place,
-                         engine::PeerRequest request,
-                         absl::AnyInvocable<void(engine::PeerReply)> done) override;
-  void PassOn(engine::Core& core, engine::RoutedRequests requests) override;
   void OnReshaped(engine::Core& core) override;
   engine::Colocation ColocateLeaders(engine::Core& core, const std::vector<uint32_t>& partitions,
                                      bool required) override;

@@ -9,7 +9,6 @@
 #include "base/numbers.h"
 #include "dispatch/field_names.h"
 #include "dispatch/gather.h"
-#include "dispatch/multi_partition.h"
 #include "dispatch/old_users.h"
 #include "dispatch/removed_node.h"
 #include "dispatch/session_context.h"
@@ -138,8 +137,14 @@ void Refuse(Client* client, const Command& command, std::string_view error) {
 }
 
 std::string ErrorOfExec(std::string_view why) {
-  const bool keeps_code = why.starts_with("ONCE") || why == kInDoubt || why == kClusterDown;
+  const bool keeps_code = why.starts_with("ONCE") || SaysInDoubt(why) || why == kClusterDown;
   return (keeps_code ? "" : "EXECABORT Transaction discarded because of: ") + std::string(why);
+}
+
+uint64_t ReserveReply(Client* client) {
+  const uint64_t slot = client->replies.Reserve();
+  NoteReserved(client, slot);
+  return slot;
 }
 
 void NoteReserved(Client* client, uint64_t slot) {
@@ -230,8 +235,9 @@ bool MustWait(const Client& client, const Command& command, Args args, const Des
 
 // Whether the request is about keys and would overtake reads that this node is still answering as a
 // follower.
-bool MustWaitForReads(const Client& client, const Command& command) {
-  if (client.follower_slots.empty() || IsKeyRead(command)) return false;
+bool MustWaitForReads(const Client& client, const Command& command, const Destination& where) {
+  if (client.follower_slots.empty()) return false;
+  if (IsKeyRead(command)) return where.is_multi_partition();
   return command.route != Route::kSession || command.name == "exec" || command.name == "watch";
 }
 
@@ -296,14 +302,6 @@ void RunNow(Client* client, const Command& command, Args args, const Destination
   if (!without_log.empty()) tracking.TellChanged(client, without_log);
 }
 
-// What the client has written is known by partitions, which may be others now.
-void NoteMapEpoch(Client* client) {
-  const uint32_t epoch = client->core->engine().map().epoch();
-  if (client->map_epoch == epoch) return;
-  client->map_epoch = epoch;
-  client->last_writes.clear();
-}
-
 // Whether the client is to be served by core 0, where replicas get what is written.
 bool MustMove(const Client& client, const Command& command) {
   return command.has(kAtFirstCore) && client.core->number() != 0 && !client.in_multi &&
@@ -346,26 +344,21 @@ Dispatched DispatchTo(Client* client, const Command& row, Args args) {
     AfterRequest(client, command);
     return Dispatched::kDone;
   };
-  if (MustWaitForReads(*client, *command)) {
-    client->waits_for_reads = true;
-    return later();
-  }
-  if (MustWaitForOthers(*client, *command, args)) {
-    client->when_others_ran = [core, id = client->id] {
-      if (Client* const owner = core->FindClient(id)) core->ResumeLater(owner);
-    };
-    return later();
-  }
-  NoteMapEpoch(client);
   if (!ArityFits(*command, args.size())) {
     Refuse(client, *command,
            "ERR wrong number of arguments for '" + FullName(*command) + "' command");
     return done();
   }
-  const Destination where =
-      command->route == Route::kSession
-          ? Destination()
-          : FindDestination(core->engine(), *command, args, &client->key_positions);
+  const SlotMap& map = core->engine().map();
+  const Destination where = command->route == Route::kSession
+                                ? Destination()
+                                : FindDestination(map, core->engine().wide_scripts(), *command,
+                                                  args, &client->key_positions);
+  if (MustWaitForReads(*client, *command, where) || MustWaitForOthers(*client, *command, args)) {
+    client->waits_for_others = true;
+    return later();
+  }
+  client->map_epoch = map.epoch();
   if (core->router().crowded() && MustWait(*client, *command, args, where)) {
     core->WaitForRoom(client);
     return later();

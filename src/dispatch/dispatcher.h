@@ -29,8 +29,6 @@ void RunTransaction(Client* client, const Command& exec);
 void ResetTransaction(Client* client);
 // WATCH for the keys args[1…]; replies.
 void WatchKeys(Client* client, Args args, const Command& watch);
-// Ends the watches of these keys, wherever they are.
-void Unwatch(Core* core, std::vector<WatchedKey> watched);
 // Forgets all watched keys.
 void UnwatchAll(Client* client);
 

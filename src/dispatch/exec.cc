@@ -10,14 +10,12 @@
 #include "base/numbers.h"
 #include "dispatch/dispatcher.h"
 #include "dispatch/field_names.h"
-#include "dispatch/finality.h"
+#include "dispatch/gated_reply.h"
 #include "dispatch/gather.h"
-#include "dispatch/multi_partition.h"
 #include "dispatch/run_under_core_lock.h"
 #include "dispatch/session_context.h"
 #include "engine/client/client_request.h"
 #include "engine/engine.h"
-#include "partition/run_request.h"
 #include "request/errors.h"
 #include "request/once.h"
 #include "resp/writer.h"
@@ -174,63 +172,6 @@ void ReplyOutcome(Client* client, const TransactionRequest& transaction, size_t 
   }
 }
 
-// Answers a transaction that was suspended (partition/fiber/long_runs.h).
-class TransactionReply final : public GateWaiter {
- public:
-  TransactionReply(CoreState* there, Core* home, uint64_t client,
-                   std::shared_ptr<TransactionRequest> transaction, bool is_write,
-                   PeerReply outcome)
-      : there_(there),
-        home_(home),
-        client_(client),
-        transaction_(std::move(transaction)),
-        is_write_(is_write),
-        outcome_(std::move(outcome)) {}
-
-  void OnGateOpen() override {
-    if (there_ == home_) return Answer(home_, client_, *transaction_, std::move(outcome_));
-    there_->Post(home_->number(), [home = home_, client = client_, transaction = transaction_,
-                                   outcome = std::move(outcome_)]() mutable {
-      Answer(home, client, *transaction, std::move(outcome));
-    });
-  }
-  void OnGateLost(bool proposed) override {
-    outcome_ = PeerReply::Error(LostReply(is_write_, proposed));
-    OnGateOpen();
-  }
-
- private:
-  static void Answer(Core* home, uint64_t client, const TransactionRequest& transaction,
-                     PeerReply outcome) {
-    Client* const owner = home->FindClient(client);
-    if (owner == nullptr) return;
-    owner->Release();
-    ReplyOutcome(owner, transaction, transaction.DataRequests().size(), std::move(outcome));
-    owner->GateOpened();
-  }
-
-  CoreState* const there_;  // with the partition
-  Core* const home_;
-  const uint64_t client_;
-  const std::shared_ptr<TransactionRequest> transaction_;
-  const bool is_write_;
-  PeerReply outcome_;
-};
-
-void WaitForTransaction(Client* client, Partition* partition,
-                        std::shared_ptr<TransactionRequest> transaction) {
-  client->Hold();
-  partition->runs().WhenOver(
-      [home = client->core, id = client->id, partition, transaction = std::move(transaction)](
-          const ExecResult& result, std::vector<std::string> replies) mutable {
-        PeerReply outcome = TransactionOutcome(result, std::move(replies));
-        partition->WaitAt(
-            result.gate, std::make_unique<TransactionReply>(partition->host()->core(), home, id,
-                                                            std::move(transaction), result.is_write,
-                                                            std::move(outcome)));
-      });
-}
-
 // MULTI, ONCE id, commands: the name under which the transaction runs once. False without ONCE, and
 // when it changes nothing.
 bool NameTransaction(const Client& client, const TransactionRequest& transaction,
@@ -311,50 +252,40 @@ bool JudgeQueued(Client* client, TransactionRequest* transaction) {
     queued.refusal =
         client->core->access().WhyRefusedAtExec(client, *queued.command, queued.args.args());
     if (queued.refusal.empty() || !queued.command->has(kGuard)) continue;
-    Unwatch(client->core, std::move(transaction->watched));
+    client->core->forwarding().Unwatch(std::move(transaction->watched));
     ReplyRefused(client, queued.refusal);
     return false;
   }
   AddQueuedFieldNames(client, transaction);
   const std::string_view why_not = WhyNotNamed(transaction->queued);
   if (why_not.empty()) return true;
-  Unwatch(client->core, std::move(transaction->watched));
+  client->core->forwarding().Unwatch(std::move(transaction->watched));
   ReplyRefused(client, why_not);
   return false;
 }
 
-void RouteTransaction(Client* client, std::shared_ptr<TransactionRequest> transaction,
-                      uint32_t number) {
-  Core* home = client->core;
-  std::unique_ptr<Routed> routed = MakeRouted(*client, number, PeerRequestType::kTransaction);
+// Moves the commands on keys and the watches into an operation. The client has to be held until
+// that is answered, since the session commands run only then.
+std::shared_ptr<Operation> OperationOf(const Client& client,
+                                       const std::shared_ptr<TransactionRequest>& transaction,
+                                       uint32_t partition, PeerRequestType type, const Once* once) {
+  auto operation = NewOperation(client, partition, type);
+  PeerRequest& request = operation->request;
+  if (once != nullptr) request.once = *once;
+  request.commands.reserve(transaction->queued.size());
   for (size_t i = 0; i < transaction->queued.size(); ++i) {
     QueuedCommand& queued = transaction->queued[i];
     if (!TransactionRequest::RunsOnPartition(queued)) continue;
-    if (Tracking::Remembers(*client)) {
-      home->tracking().Remember(client, *queued.command, queued.args.args());
-    }
-    routed->is_write |= queued.command->may_write();
-    // An error is left to that node: a script that isn't known here may be known there.
-    const Command* sent = queued.command;
-    if (sent->forward != nullptr) (void)sent->forward(*home, &sent, &queued.args);
-    if ((sent->acl & kAclScripting) != 0) {
-      routed->request.functions_revision = home->engine().counters().functions_revision.load();
-    }
-    routed->request.commands.push_back({sent, transaction->dbs[i], std::move(queued.args)});
+    request.commands.push_back({queued.command, transaction->dbs[i], std::move(queued.args)});
   }
-  routed->request.watched = transaction->watched;
-  // The client takes no further request until this one is answered: session commands of the
-  // transaction run only then.
-  client->Hold();
-  routed->answer = [home, id = client->id, transaction,
-                    data_commands = routed->request.commands.size()](PeerReply outcome) {
-    Client* owner = home->FindClient(id);
-    if (owner == nullptr) return;
-    owner->Release();
-    ReplyOutcome(owner, *transaction, data_commands, std::move(outcome));
-    owner->GateOpened();
+  request.watched = std::move(transaction->watched);
+  operation->answer = [home = client.core, id = client.id, transaction,
+                       count = request.commands.size()](PeerReply outcome) {
+    if (Client* const owner = home->FindClient(id)) {
+      ReplyOutcome(owner, *transaction, count, std::move(outcome));
+    }
   };
-  home->router().Submit(std::move(routed));
+  return operation;
 }
 
 // Whether commands of the transaction run on the client's core while the reply is put together.
@@ -405,34 +336,25 @@ void AnswerMultiPartitionExec(Client* client,
 
 // What is queued, or watched, is in several partitions.
 void RunMultiPartitionExec(Client* client, const Command& exec,
-                           const std::shared_ptr<TransactionRequest>& transaction) {
-  MultiPartitionRequest txn;
+                           const std::shared_ptr<TransactionRequest>& transaction,
+                           const Once* once) {
   if (!client->core->WhyNoNewRecords().empty()) {
-    Unwatch(client->core, std::move(transaction->watched));
+    client->core->forwarding().Unwatch(std::move(transaction->watched));
     Reject(client, &exec, kCrossSlot);
     return;
   }
-  Once once;
-  if (NameTransaction(*client, *transaction, transaction->DataRequests(), &once)) txn.once = once;
-  for (size_t i = 0; i < transaction->queued.size(); ++i) {
-    const QueuedCommand& queued = transaction->queued[i];
-    if (!TransactionRequest::RunsOnPartition(queued)) continue;
-    if (Tracking::Remembers(*client)) {
-      client->core->tracking().Remember(client, *queued.command, queued.args.args());
-    }
-    txn.commands.push_back({queued.command, transaction->dbs[i], OwnedArgs(queued.args.args())});
-  }
-  txn.watched = std::move(transaction->watched);
-  txn.partitions = PartitionsOf(*client->core, txn.commands, txn.watched);
-  txn.in_transaction = true;
-  txn.answer = [transaction](Client* owner, const ExecResult& result,
-                             std::vector<std::string> replies) {
+  const auto operation =
+      OperationOf(*client, transaction, 0, PeerRequestType::kMultiPartitionExec, once);
+  operation->answer_gated = [home = client->core, id = client->id, transaction](
+                                Partition* first, const ExecResult& result,
+                                std::vector<std::string> replies) {
+    Client* const owner = home->FindClient(id);
+    if (owner == nullptr) return;
     AnswerMultiPartitionExec(owner, transaction, result, std::move(replies));
+    WaitForAnnouncement(owner, first, result);
   };
-  txn.answer_late = [transaction, count = txn.commands.size()](Client* owner, PeerReply reply) {
-    ReplyOutcome(owner, *transaction, count, std::move(reply));
-  };
-  RunMultiPartition(client, std::move(txn));
+  operation->Start();
+  HoldFor(client, operation.get());
 }
 
 }  // namespace
@@ -450,44 +372,40 @@ void RunTransaction(Client* client, const Command& exec) {
     const bool same = number == -1 || number == int64_t{watch.partition};
     number = same ? int64_t{watch.partition} : -2;
   }
+  const std::vector<Request> requests = transaction->DataRequests();
+  Once name;
+  const Once* const once =
+      NameTransaction(*client, *transaction, requests, &name) ? &name : nullptr;
   const SlotMap& map = client->core->engine().map();
   if (number == -2 || (number >= 0 && !map.Serves(static_cast<uint32_t>(number)))) {
-    RunMultiPartitionExec(client, exec, transaction);
+    RunMultiPartitionExec(client, exec, transaction, once);
     return;
   }
   if (number < 0) {
     // Nothing to compare; commands without keys run on any partition.
-    bool has_data = false;
-    for (const QueuedCommand& queued : transaction->queued) {
-      has_data |= TransactionRequest::RunsOnPartition(queued);
-    }
-    if (!has_data) {
-      ReplyTransaction(client, *transaction, nullptr, nullptr, {});
-      return;
-    }
+    if (requests.empty()) return ReplyTransaction(client, *transaction, nullptr, nullptr, {});
     number = map.first().id;
   }
-  const std::vector<Request> requests = transaction->DataRequests();
   Partition* partition = FindFreePartition(*client, static_cast<uint32_t>(number), requests,
                                            /*passes_script=*/false);
-  Once once;
-  client->once = NameTransaction(*client, *transaction, requests, &once) ? &once : nullptr;
   const bool locks_core = partition == nullptr;
   if (locks_core) {
     partition = LockCoreOfPartition(client, static_cast<uint32_t>(number), requests,
                                     /*passes_script=*/false);
   }
   if (partition == nullptr) {
-    RouteTransaction(client, std::move(transaction), static_cast<uint32_t>(number));
-    client->once = nullptr;
-    return;
+    const auto operation = OperationOf(*client, transaction, static_cast<uint32_t>(number),
+                                       PeerRequestType::kTransaction, once);
+    operation->Start();
+    return HoldFor(client, operation.get());
   }
   if (MayWrite(requests)) NoteWriteHere(client, partition->id());
   std::vector<std::string> replies;
   const int64_t before_ns = partition->host()->core()->command_ns();
+  Caller caller = CallerOf(*client);
+  caller.once = once;
   const ExecResult result =
-      partition->ExecuteTransaction(requests, CallerOf(*client), transaction->watched, &replies);
-  client->once = nullptr;
+      partition->ExecuteTransaction(requests, caller, transaction->watched, &replies);
   if (locks_core) {
     client->core->NoteRunElsewhere(partition->host()->core()->command_ns() - before_ns);
   }
@@ -499,7 +417,10 @@ void RunTransaction(Client* client, const Command& exec) {
         client->core->tracking().Remember(client, *one.command, one.args);
       }
     }
-    WaitForTransaction(client, partition, std::move(transaction));
+    const auto operation =
+        OperationOf(*client, transaction, partition->id(), PeerRequestType::kTransaction, once);
+    operation->AdoptSuspended(partition);
+    HoldFor(client, operation.get());
   } else if (!result.refusal.empty()) {
     ReplyRefused(client, result.refusal);
   } else if (locks_core || (client->core->engine().in_cluster() && AwaitsCommit(*transaction))) {

@@ -60,20 +60,9 @@ std::string MergeArraysInOrder(const Spread& spread) {
   return merged;
 }
 
-// Whether one part of a write was refused as not applied, while another one may be done.
-bool MayBeHalfDone(const Spread& spread) {
-  const auto is_refused = [](std::string_view reply) {
-    return reply[0] == '-' && SaysUndone(reply.substr(1));
-  };
-  const auto may_be_done = [](const std::string& reply) {
-    return reply[0] != '-' || reply.starts_with("-INDOUBT ");
-  };
-  return spread.command->has(kWrite) && std::ranges::any_of(spread.replies, is_refused) &&
-         std::ranges::any_of(spread.replies, may_be_done);
-}
-
 std::string MergeParts(const Spread& spread) {
-  if (MayBeHalfDone(spread)) return PeerReply::Error(kInDoubt).TakeBytes();
+  const std::string_view error = spread.command->has(kWrite) ? WhyNotWhole(spread.replies) : "";
+  if (!error.empty()) return PeerReply::Error(error).TakeBytes();
   const bool in_order = spread.command->merge == Merge::kArrayInKeyOrder;
   const auto fails = [](const std::string& reply) { return reply[0] == '-'; };
   if (in_order && std::none_of(spread.replies.begin(), spread.replies.end(), fails)) {
@@ -131,14 +120,13 @@ void SendParts(Client* client, const std::shared_ptr<Spread>& spread) {
   const size_t parts = spread->missing = spread->parts.size();
   spread->replies.resize(parts);
   for (size_t i = 0; i < parts; ++i) {
-    const uint32_t number = spread->parts[i].partition;
-    std::unique_ptr<Routed> routed = MakeRouted(*client, number, PeerRequestType::kCommand);
-    routed->request.commands.push_back({&command, client->db, std::move(spread->parts[i].args)});
-    routed->is_write = command.may_write();
-    routed->answer = [home, spread, i](PeerReply reply) {
+    Part& part = spread->parts[i];
+    const auto operation =
+        NewOperation(*client, part.partition, {&command, client->db, std::move(part.args)}, 0);
+    operation->answer = [home, spread, i](PeerReply reply) {
       TakePart(home, spread, i, reply.TakeBytes());
     };
-    home->router().Submit(std::move(routed));
+    operation->Start();
   }
 }
 
@@ -165,9 +153,9 @@ void ScanNext(const Client& client, const std::shared_ptr<ScanWalk>& walk) {
   std::string* const cursor = &walk->args[CursorAt(*walk->command)];
   const uint32_t number = PartitionOfCursor(home->engine(), *cursor);
   const std::vector<std::string_view> args(walk->args.begin(), walk->args.end());
-  std::unique_ptr<Routed> routed = MakeRouted(client, number, PeerRequestType::kCommand);
-  routed->request.commands.push_back({walk->command, walk->db, OwnedArgs(args)});
-  routed->answer = [home, walk, cursor, number](PeerReply reply) {
+  const auto operation =
+      NewOperation(client, number, {walk->command, walk->db, OwnedArgs(args)}, 0);
+  operation->answer = [home, walk, cursor, number](PeerReply reply) {
     Client* const owner = home->FindClient(walk->client);
     if (owner == nullptr) return;
     if (reply.error == kReshaped) return ScanNext(*owner, walk);
@@ -177,12 +165,11 @@ void ScanNext(const Client& client, const std::shared_ptr<ScanWalk>& walk) {
     }
     owner->ReplyArrived(walk->slot, walk->pages.TakeReply());
   };
-  home->router().Submit(std::move(routed));
+  operation->Start();
 }
 
 void Scan(Client* client, const Command& command, Args args) {
-  const uint64_t slot = client->replies.Reserve();
-  NoteReserved(client, slot);
+  const uint64_t slot = ReserveReply(client);
   // The partitions that it comes to later must not see what the client asks for after it.
   client->HoldUntilReply(slot);
   ScanNext(*client, std::make_shared<ScanWalk>(ScanWalk{
@@ -206,13 +193,11 @@ void RunOnManyPartitions(Client* client, const Command& command, Args args) {
     client->core->CommandRejected(command, kCrossSlot);
     return;
   }
-  if (Tracking::Remembers(*client)) client->core->tracking().Remember(client, command, args);
   auto spread = std::make_shared<Spread>();
   spread->command = &command;
   spread->protocol = client->protocol;
   spread->client = client->id;
-  spread->slot = client->replies.Reserve();
-  NoteReserved(client, spread->slot);
+  spread->slot = ReserveReply(client);
   if (command.route == Route::kMultiPartition) {
     SplitByKey(engine, args, client->key_positions, spread.get());
   } else {

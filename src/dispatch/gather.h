@@ -7,11 +7,11 @@
 #include <string_view>
 #include <vector>
 
-#include "dispatch/destination.h"
 #include "dispatch/dispatcher.h"
 #include "dispatch/session_context.h"
 #include "engine/client/client.h"
 #include "engine/core.h"
+#include "engine/route/destination.h"
 #include "partition/partition.h"
 
 namespace holdfast::engine {
@@ -31,6 +31,8 @@ void FinishReply(Client* client);
 void FinishReply(Client* client, Partition* partition, const ExecResult& result);
 // Remembers whether CLIENT REPLY mutes this slot: the mode may change before the reply arrives.
 void NoteReserved(Client* client, uint64_t slot);
+// Reserves the place of a reply that comes later, minding CLIENT REPLY.
+uint64_t ReserveReply(Client* client);
 // Takes a request whose command is known: all of Dispatch but finding that.
 Dispatched DispatchTo(Client* client, const Command& command, Args args);
 // The same for ONCE, with the command that stands behind it.
@@ -70,8 +72,11 @@ void RunBlocking(Client* client, Partition* partition, const Request& request,
 // Whether this is a read of keys, as a follower may answer it.
 bool IsKeyRead(const Command& command);
 // Runs the whole request on one partition. The only place that decides how: at once, as a read that
-// this node answers as a follower, or through the router.
+// this node answers as a follower, or as an Operation.
 void RunOn(Client* client, const Command& command, Args args, uint32_t partition);
+// Runs the command atomically on these partitions. The client's next request waits until it has.
+void RunMultiPartitionCommand(Client* client, const Command& command, Args args,
+                              std::vector<uint32_t> partitions);
 // Routes a data command by its keys.
 void RunData(Client* client, const Command& command, Args args, const Destination& where);
 

@@ -5,7 +5,6 @@
 #include "base/check.h"
 #include "dispatch/dispatcher.h"
 #include "dispatch/gather.h"
-#include "dispatch/multi_partition.h"
 #include "engine/core.h"
 #include "engine/engine.h"
 

@@ -5,11 +5,11 @@
 #include <vector>
 
 #include "config/config.h"
-#include "dispatch/destination.h"
 #include "dispatch/gather.h"
 #include "engine/client/client.h"
 #include "engine/core.h"
 #include "engine/engine.h"
+#include "engine/route/destination.h"
 
 namespace holdfast::engine {
 namespace {
@@ -47,7 +47,8 @@ bool WouldLeaveNode(const Core& core, const Command& command, Args args) {
     return true;
   } else {
     std::vector<int> positions;
-    const Destination where = FindDestination(engine, command, args, &positions);
+    const Destination where =
+        FindDestination(engine.map(), engine.wide_scripts(), command, args, &positions);
     partitions.assign(where.of_keys.begin(), where.of_keys.end());
     if (partitions.empty()) partitions = engine.map().partition_ids();
   }

@@ -1,20 +1,17 @@
 // The way of one request with keys: to its partition here, on another core or on another node.
 #include <algorithm>
 #include <memory>
-#include <optional>
 #include <utility>
 
 #include "base/check.h"
-#include "base/hash.h"
 #include "base/numbers.h"
+#include "dispatch/gated_reply.h"
 #include "dispatch/gather.h"
-#include "dispatch/multi_partition.h"
 #include "dispatch/run_under_core_lock.h"
 #include "dispatch/stream_ends.h"
 #include "engine/client/client_request.h"
 #include "engine/engine.h"
 #include "request/errors.h"
-#include "request/once.h"
 
 namespace holdfast::engine {
 
@@ -40,9 +37,9 @@ bool ReadsAsFollower(const Client& client, const Command& command, uint32_t part
 
 void ReadAsFollower(Client* client, const Command& command, Args args, uint32_t number) {
   Core* core = client->core;
+  if (Tracking::Remembers(*client)) core->tracking().Remember(client, command, args);
   BlockedRequest request;
-  request.address = {core->number(), client->id, client->replies.Reserve()};
-  NoteReserved(client, request.address.slot);
+  request.address = {core->number(), client->id, ReserveReply(client)};
   client->follower_slots.push_back(request.address.slot);
   request.command = &command;
   request.args = OwnedArgs(args);
@@ -55,59 +52,10 @@ void ReadAsFollower(Client* client, const Command& command, Args args, uint32_t 
   });
 }
 
-// Hands the request to the router. `sent`: as it leaves this core, see Command::forward. `reply`:
-// the client's place for the answer. `began_ms`: when it asked, if that was earlier.
-void Forward(Client* client, const Command& command, const Command* sent, OwnedArgs args,
-             uint32_t number, const ReplyAddress& reply, int64_t began_ms = 0,
-             bool has_waited = false) {
-  Core* core = client->core;
-  std::unique_ptr<Routed> routed = MakeRouted(*client, number, PeerRequestType::kCommand);
-  if ((command.acl & kAclScripting) != 0) {
-    routed->request.functions_revision = core->engine().counters().functions_revision.load();
-    routed->request.asks_reads = Tracking::Remembers(*client);
-    if (routed->request.asks_reads) core->tracking().RememberScript(reply, *sent, args.args());
-  }
-  AllowRepeating(command, args.args(), routed.get());
-  routed->request.commands.push_back({sent, client->db, std::move(args)});
-  routed->is_write = command.may_write();
-  routed->blocking = command.has(kBlocking);
-  routed->reply = reply;
-  routed->began_ms = began_ms;
-  routed->request.has_waited = has_waited;
-  core->router().Submit(std::move(routed));
-}
-
-// The same for an XREAD, which leaves with ids where it has `$` (`ends`).
-void ForwardWithIds(Client* client, const Command& command, OwnedArgs args,
-                    std::vector<EndPlace> ends, uint32_t number, const ReplyAddress& reply) {
-  // It waits already if the question for the ids checks the types of all its keys.
-  const bool has_waited = ends.size() == ends[0].id - ends[0].key;
-  // A leader before kProtocolWithWaited goes by the time: never less than a millisecond.
-  const int64_t began_ms = client->core->clock().MonotonicMs() - 1;
-  ReplaceStreamEnds(
-      client, number, reply, std::move(args), std::move(ends),
-      [&command, number, reply, began_ms, has_waited](Client* asking, OwnedArgs fixed) {
-        asking->key_wait.partition = number;  // a child may have got the question
-        Forward(asking, command, &command, std::move(fixed), number, reply, began_ms, has_waited);
-      });
-}
-
-// Leadership went away while the request was suspended: the next leader runs it.
-void Repeat(Core* home, const Command& command, OwnedArgs args, uint32_t number,
-            const ReplyAddress& reply, const std::optional<Once>& once) {
-  Client* client = home->FindClient(reply.client);
-  if (client == nullptr) return;
-  const Command* sent = &command;
-  if (command.forward != nullptr) {
-    const std::string_view error = command.forward(*home, &sent, &args);
-    if (!error.empty()) return home->Deliver(reply, "-" + std::string(error) + "\r\n");
-  }
-  if ((command.acl & kAclScripting) == 0 && Tracking::Remembers(*client)) {
-    home->tracking().Remember(client, command, args.args());
-  }
-  client->once = once.has_value() ? &*once : nullptr;
-  Forward(client, command, sent, std::move(args), number, reply);
-  client->once = nullptr;
+// A node that is alone needs no ids for `$`: no other takes over from it.
+bool NeedsStreamEnds(const Client& client, const Command& command, Args args) {
+  return command.has(kBlocking) && client.core->engine().in_cluster() &&
+         !FindStreamEnds(command, args).empty();
 }
 
 class Announced final : public GateWaiter {
@@ -135,30 +83,10 @@ class Announced final : public GateWaiter {
 }  // namespace
 
 void WaitForRun(Client* client, Partition* partition, const Command& command, Args args) {
-  const ReplyAddress address{client->core->number(), client->id, client->replies.Reserve()};
-  NoteReserved(client, address.slot);
-  client->HoldUntilReply(address.slot);
-  std::optional<Once> once;
-  if (client->once != nullptr) once = *client->once;
-  partition->runs().WhenOver([partition, address, &command, once, home = client->core,
-                              there = partition->host()->core(),
-                              args = std::make_shared<OwnedArgs>(args)](
-                                 const ExecResult& result, std::vector<std::string> replies) {
-    if (result.may_repeat) {
-      // Later, when this partition has told that it doesn't lead any more.
-      there->Post(home->number(), [home, &command, args, address, once, number = partition->id()] {
-        Repeat(home, command, std::move(*args), number, address, once);
-      });
-    } else if (!result.refusal.empty()) {
-      partition->host()->Deliver(address, "-" + std::string(result.refusal) + "\r\n");
-    } else if (result.too_long) {
-      there->Post(home->number(), [home, id = address.client] {
-        if (Client* const asked = home->FindClient(id)) asked->CloseForReply();
-      });
-    } else {
-      partition->DeliverAt(result.gate, result.is_write, address, std::move(replies[0]));
-    }
-  });
+  const auto operation = NewOperation(
+      *client, partition->id(), {&command, client->db, OwnedArgs(args)}, ReserveReply(client));
+  operation->AdoptSuspended(partition);
+  HoldFor(client, operation.get());
 }
 
 void GiveUpReply(Client* client) {
@@ -173,14 +101,15 @@ void EndWithValue(Client* client, Partition* partition) {
 
 void RunBlocking(Client* client, Partition* partition, const Request& request,
                  const Caller& caller) {
-  const ReplyAddress reply{client->core->number(), client->id, client->replies.Reserve()};
-  NoteReserved(client, reply.slot);
+  const ReplyAddress reply{client->core->number(), client->id, ReserveReply(client)};
   // Most of these requests don't wait, and need no copy of their arguments.
-  client->WaitForKeys({}, partition->id(), reply.slot);
+  client->WaitForKeys({}, reply.slot);
   std::string bytes;
   const ExecResult result = partition->Execute(request, caller, reply, &bytes);
   if (client->waits_for_keys() && (result.blocked || result.suspended)) {
     client->key_wait.kept_args = OwnedArgs(request.args);
+    NewOperation(*client, partition->id(), {request.command, request.db, {}}, reply.slot)
+        ->AdoptBlocked(request.args);
   }
   if (result.blocked) return;
   if (result.suspended) return partition->DeliverWhenOver(reply);
@@ -224,26 +153,19 @@ Partition* FindFreePartition(const Client& client, uint32_t number,
 
 // An XREAD that waits from `$` asks for ids first (stream_ends.h). There are four ways. At once, if
 // the partition is led on this core and no earlier request has to run first. Under the core lock of
-// another core of this node. As a follower's read, if the client allows that. Otherwise through the
-// router, which keeps the order of requests while leaders change.
+// another core of this node. As a follower's read, if the client allows that. Otherwise as an
+// Operation, which keeps the order of requests while leaders change.
 void RunOn(Client* client, const Command& command, Args args, uint32_t number) {
   Core* core = client->core;
   const Request request{&command, args, client->db};
   const bool may_block = command.has(kBlocking);
-  // A node that is alone needs no ids: nobody takes over from it.
-  std::vector<EndPlace> ends;
-  if (core->engine().in_cluster()) ends = FindStreamEnds(command, args);
+  const bool needs_ends = NeedsStreamEnds(*client, command, args);
   Partition* partition = nullptr;
-  if (ends.empty()) {
+  if (!needs_ends) {
     partition = FindFreePartition(*client, number, {&request, 1}, command.has(kAllowBusy));
   }
   const bool direct = partition != nullptr;
-  if (!direct && ends.empty() && RunUnderCoreLock(client, command, args, number)) return;
-  // The keys are registered before the request is forwarded, so that a change that is committed
-  // after the read is reported. Requests that this thread runs register theirs in Partition::Run.
-  const bool remembers = !direct && Tracking::Remembers(*client);
-  const bool is_script = (command.acl & kAclScripting) != 0;
-  if (remembers && !is_script) core->tracking().Remember(client, command, args);
+  if (!direct && !needs_ends && RunUnderCoreLock(client, command, args, number)) return;
   if (!direct && ReadsAsFollower(*client, command, number)) {
     ReadAsFollower(client, command, args, number);
     return;
@@ -269,31 +191,69 @@ void RunOn(Client* client, const Command& command, Args args, uint32_t number) {
     return;
   }
   if (direct) return RunBlocking(client, partition, request, CallerOf(*client));
-  const Command* sent = &command;
-  OwnedArgs sent_args(args);
-  if (command.forward != nullptr) {
-    const std::string_view error = command.forward(*core, &sent, &sent_args);
-    // The partition may have kept the reply to a script that is known nowhere any more.
-    if (!error.empty() && client->once == nullptr) {
-      Reject(client, &command, error);
-      return;
+  const auto operation =
+      NewOperation(*client, number, {&command, client->db, OwnedArgs(args)}, ReserveReply(client));
+  if (needs_ends) NameStreamEnds(core, operation.get());
+  if (may_block) client->WaitForKeys(args, operation->reply.slot);
+  operation->Start();
+  if (operation->IsExclusive()) HoldFor(client, operation.get());
+}
+
+void RunMultiPartitionCommand(Client* client, const Command& command, Args args,
+                              std::vector<uint32_t> partitions) {
+  Core* const core = client->core;
+  // Only a request that may wait for keys needs a place for its reply, by which it is found.
+  const uint64_t slot = command.has(kBlocking) ? ReserveReply(client) : 0;
+  const auto operation =
+      NewOperation(*client, partitions.front(), {&command, client->db, {}}, slot);
+  operation->request.type = PeerRequestType::kMultiPartitionCommand;
+  operation->partitions = std::move(partitions);
+  operation->answer_gated = [core, own = operation.get()](Partition* first,
+                                                          const ExecResult& result,
+                                                          std::vector<std::string> replies) {
+    Client* const owner = core->FindClient(own->reply.client);
+    if (owner == nullptr) return;
+    if (!result.refusal.empty()) {
+      core->CommandRejected(*own->request.commands[0].command, result.refusal);
+      replies = {PeerReply::Error(result.refusal).TakeBytes()};
     }
+    if (own->reply.slot != 0) {
+      return AnswerMultiPartitionAt(owner, own->reply.slot, result, std::move(replies[0]));
+    }
+    AnswerMultiPartition(owner, result, std::move(replies[0]));
+    WaitForAnnouncement(owner, first, result);
+  };
+  if (slot == 0) {
+    operation->answer = [core, id = client->id](PeerReply reply) {
+      if (Client* const owner = core->FindClient(id))
+        AnswerMultiPartition(owner, {}, reply.TakeBytes());
+    };
   }
-  const ReplyAddress reply{core->number(), client->id, client->replies.Reserve()};
-  NoteReserved(client, reply.slot);
-  if (may_block) client->WaitForKeys(args, number, reply.slot);
-  if (RunsScript(command) && core->engine().map().is_divided() && core->WhyNoNewRecords().empty()) {
-    // It may come to keys of other partitions, which later requests must not change before.
-    client->HoldUntilReply(reply.slot);
-  }
-  if (!ends.empty()) {
-    ForwardWithIds(client, command, std::move(sent_args), std::move(ends), number, reply);
-    return;
-  }
-  Forward(client, command, sent, std::move(sent_args), number, reply);
+  if (NeedsStreamEnds(*client, command, args)) NameStreamEnds(core, operation.get());
+  // A partition would make its payload around a large argument, without room for the part.
+  const bool may_borrow = core->large_argument.buffer == nullptr;
+  if (!may_borrow) operation->request.commands[0].args = OwnedArgs(args);
+  operation->Start(may_borrow ? args : Args());
+  if (slot == 0) return HoldFor(client, operation.get());
+  if (!operation->is_answered()) client->WaitForKeys(args, slot);
 }
 
 namespace {
+
+// Whether the command is to run on all these partitions at one moment. Otherwise it is split, or
+// refused.
+bool RunsAtomically(Core& core, const Command& command, const std::vector<uint32_t>& partitions) {
+  if ((command.acl & kAclScripting) != 0 && !RunsScript(command)) return false;
+  // KEYS takes long, and lets others run meanwhile; it sees each partition at another moment.
+  if (command.name == "keys") return false;
+  if (!core.engine().in_cluster()) return true;
+  if (!core.WhyNoNewRecords().empty()) return false;
+  // What only counts or lists keys isn't worth that leaders move, or stay together.
+  return command.may_write() || command.route == Route::kKeys ||
+         command.route == Route::kMultiPartition ||
+         (core.forwarding().LeadsAll(partitions) &&
+          core.engine().map().first().standing->family() == 0);
+}
 
 // Runs a command on the meta partition, or on the one that its arguments name.
 void RunOnNamedPartition(Client* client, const Command& command, Args args) {
@@ -321,14 +281,11 @@ void RunData(Client* client, const Command& command, Args args, const Destinatio
     return RunOnNamedPartition(client, command, args);
   }
   if (command.route == Route::kSlot) {
-    // What is no slot is refused by the handler, wherever it runs.
-    uint64_t slot;
-    if (!ParseUint64(args[2], &slot) || slot >= kSlots) slot = 0;
-    return RunOn(client, command, args, map.OfSlot(static_cast<uint16_t>(slot)).id);
+    return RunOn(client, command, args, PartitionOfSlotIn(map, args));
   }
   if (where.is_multi_partition() && command.route != Route::kByCursor) {
     std::vector<uint32_t> partitions = where.Partitions(map);
-    if (RunsAtOnce(*client->core, command, partitions)) {
+    if (RunsAtomically(*client->core, command, partitions)) {
       return RunMultiPartitionCommand(client, command, args, std::move(partitions));
     }
   }

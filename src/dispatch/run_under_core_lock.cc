@@ -6,7 +6,6 @@
 
 #include "dispatch/dispatcher.h"
 #include "dispatch/gather.h"
-#include "dispatch/multi_partition.h"
 #include "engine/client/client_request.h"
 #include "engine/engine.h"
 

@@ -42,9 +42,7 @@ ReplyAddress SessionContext::Defer() {
 }
 
 ReplyAddress SessionContext::DeferReplyOnly() {
-  const uint64_t slot = client.replies.Reserve();
-  NoteReserved(&client, slot);
-  return {core.number(), client.id, slot};
+  return {core.number(), client.id, ReserveReply(&client)};
 }
 
 }  // namespace holdfast::engine

@@ -20,90 +20,89 @@ namespace {
 using data::StreamId;
 
 // An XREAD whose ids are being found out.
-struct EndsQuestion {
-  uint32_t partition = 0;
-  uint32_t db = 0;
-  ReplyAddress reply;
-  OwnedArgs args;
-  std::vector<EndPlace> ends;
-  int64_t began_ms = 0;
-  std::vector<std::optional<StreamId>> here;  // one for each
-  // The leader was known and got the question at once, in this epoch of the router.
-  bool sent_at_once = false;
-  uint64_t epoch = 0;
-  absl::AnyInvocable<void(Client* client, OwnedArgs args)> then;
-
-  std::string_view KeyOf(const EndPlace& end) const { return args.args()[end.key]; }
-};
-
-// The same over several partitions.
-struct EndsOfMany {
+struct PendingXread {
+  Core* core;
+  std::shared_ptr<Operation> operation;
   std::vector<std::string> args;
-  std::map<uint32_t, std::vector<EndPlace>> open;  // by the partition that was asked
-  absl::AnyInvocable<void(Client* client)> then;
-
-  // The client is found there when its wait is to end.
-  void NoteOpen(Client* client) const {
-    const std::string& key = args[open.begin()->second.front().key];
-    client->key_wait.partition = client->core->engine().map().OfKey(key).id;
-  }
+  size_t missing = 0;  // questions without an answer
 };
 
-// The client, as long as it waits for the answer.
-Client* AskingClient(Core* core, const ReplyAddress& reply) {
-  Client* client = core->FindClient(reply.client);
-  return client != nullptr && client->WaitsForKeysAt(reply.slot) ? client : nullptr;
-}
+// The question for the streams of one partition.
+struct EndsQuestion {
+  std::shared_ptr<PendingXread> xread;
+  uint32_t partition = 0;
+  std::vector<EndPlace> ends;
+  std::vector<std::optional<StreamId>> here = {};  // one for each
+  // The router's epoch, if the leader was known and got the question at once; else 0.
+  uint64_t epoch = 0;
+};
 
-void TakeEnds(Core* core, EndsQuestion* question, PeerReply told) {
-  Client* client = AskingClient(core, question->reply);
-  if (client == nullptr) return;
-  const auto deliver = [core, question](std::string bytes) {
-    core->Deliver(question->reply, std::move(bytes));
-  };
-  if (!told.error.empty()) return deliver("-" + told.error + "\r\n");
-  // Its user has lost the right meanwhile: Client::ReplyArrived knows the words.
-  if (client->is_revoked()) return deliver("-" + std::string(kUnblocked) + "\r\n");
-  const bool undisturbed =
-      question->sent_at_once && core->router().epoch(question->partition) == question->epoch;
-  const Args sent = question->args.args();
-  std::vector<std::string> ids;
-  for (size_t i = 0; i < question->ends.size() && i < told.replies.size(); ++i) {
+void TakeEnds(const EndsQuestion& question, PeerReply told) {
+  PendingXread& xread = *question.xread;
+  Operation& operation = *xread.operation;
+  if (!told.error.empty()) return operation.OnServed(told.TakeBytes());
+  const bool undisturbed = xread.core->router().epoch(question.partition) == question.epoch;
+  CHECK(told.replies.size() == question.ends.size());
+  for (size_t i = 0; i < question.ends.size(); ++i) {
     const std::optional<StreamId> end =
-        StreamEnd(told.replies[i], undisturbed ? std::nullopt : question->here[i]);
-    // The client was unblocked, or the leader refuses it.
-    if (!end.has_value()) return deliver(std::move(told.replies[i]));
-    ids.push_back(end->Text());
+        StreamEnd(told.replies[i], undisturbed ? std::nullopt : question.here[i]);
+    if (!end.has_value()) return operation.OnServed(std::move(told.replies[i]));
+    xread.args[question.ends[i].id] = end->Text();
   }
-  CHECK(ids.size() == question->ends.size());
-  std::vector<std::string_view> args(sent.begin(), sent.end());
-  for (size_t i = 0; i < ids.size(); ++i) args[question->ends[i].id] = ids[i];
-  question->then(client, OwnedArgs(args));
+  if (--xread.missing > 0) return;
+  operation.request.commands[0].args =
+      OwnedArgs(std::vector<std::string_view>(xread.args.begin(), xread.args.end()));
+  // This may be in the middle of a partition's commit, where no core can be locked.
+  xread.core->Post(xread.core->number(), [ready = xread.operation] { ready->OnPrepared(); });
 }
 
-void AskLeader(Core* core, std::shared_ptr<EndsQuestion> question) {
-  Client* client = AskingClient(core, question->reply);
-  if (client == nullptr) return;
-  const CommandTable& table = core->engine().commands();
-  const Command* xinfo = table.FindSubcommand(*table.Find("xinfo"), "stream");
-  std::unique_ptr<Routed> routed =
-      MakeRouted(*client, question->partition, PeerRequestType::kTransaction);
+void AskLeader(const std::shared_ptr<EndsQuestion>& question) {
+  const PendingXread& xread = *question->xread;
+  Client* const client = xread.core->FindClient(xread.operation->reply.client);
+  if (client == nullptr || xread.operation->is_answered()) return;
+  const auto operation = NewOperation(*client, question->partition, PeerRequestType::kTransaction);
   for (const EndPlace& end : question->ends) {
-    const std::string_view words[] = {"XINFO", "STREAM", question->KeyOf(end)};
-    routed->request.commands.push_back({xinfo, question->db, OwnedArgs(words)});
+    const std::string_view words[] = {"XINFO", "STREAM", xread.args[end.key]};
+    operation->request.commands.push_back(
+        {xread.core->FindCommand(words), client->db, OwnedArgs(words)});
   }
   // The node asks this; the user is judged by its XREAD.
-  routed->request.acl_user.clear();
-  routed->request.acl_allowed_all = false;
-  routed->reply = question->reply;
-  routed->began_ms = question->began_ms;
-  routed->answer = [core, question](PeerReply told) {
-    TakeEnds(core, question.get(), std::move(told));
-  };
-  Router& router = core->router();
-  question->epoch = router.epoch(question->partition);
-  router.Submit(std::move(routed));
-  question->sent_at_once = router.held(question->partition) == 0;
+  operation->request.acl_user.clear();
+  operation->request.acl_allowed_all = operation->tracks_reads = false;
+  operation->is_ordered = false;  // it has the XREAD's turn
+  operation->answer = [question](PeerReply told) { TakeEnds(*question, std::move(told)); };
+  const Router& router = xread.core->router();
+  const uint64_t epoch = router.epoch(question->partition);
+  operation->Start();
+  if (router.held(question->partition) == 0) question->epoch = epoch;
+}
+
+void AskForEnds(Core* core, std::shared_ptr<Operation> xread) {
+  const PeerCommand& one = xread->request.commands[0];
+  const Args args = one.args.args();
+  const std::vector<EndPlace> ends = FindStreamEnds(*one.command, args);
+  if (ends.empty()) return xread->OnPrepared();  // it has got its ids while it waited here
+  // It waits already if the questions check the types of all its keys.
+  xread->request.has_waited = ends.size() == ends[0].id - ends[0].key;
+  std::map<uint32_t, std::vector<EndPlace>> by_partition;
+  for (const EndPlace& end : ends) {
+    by_partition[core->engine().map().OfKey(args[end.key]).id].push_back(end);
+  }
+  const auto pending = std::make_shared<PendingXread>(
+      PendingXread{core, std::move(xread), {args.begin(), args.end()}, by_partition.size()});
+  for (auto& [partition, own] : by_partition) {
+    auto question =
+        std::make_shared<EndsQuestion>(EndsQuestion{pending, partition, std::move(own)});
+    // First what this node has: once the leader is asked, others may add what must not be missed.
+    core->AtPartition(partition, [core, db = one.db, question](Core& there) {
+      const Partition& copy = *there.FindPartition(question->partition);
+      for (const EndPlace& end : question->ends) {
+        question->here.push_back(copy.StreamEndHere(db, question->xread->args[end.key]));
+      }
+      if (&there == core) return AskLeader(question);
+      there.Post(core->number(), [question] { AskLeader(question); });
+    });
+  }
 }
 
 }  // namespace
@@ -125,62 +124,10 @@ std::vector<EndPlace> FindStreamEnds(const Command& command, Args args) {
   return ends;
 }
 
-void ReplaceStreamEnds(Client* client, uint32_t partition, const ReplyAddress& reply,
-                       OwnedArgs args, std::vector<EndPlace> ends,
-                       absl::AnyInvocable<void(Client* client, OwnedArgs args)> then) {
-  Core* core = client->core;
-  auto question = std::make_shared<EndsQuestion>();
-  question->partition = partition;
-  question->db = client->db;
-  question->reply = reply;
-  question->args = std::move(args);
-  question->ends = std::move(ends);
-  question->began_ms = core->clock().MonotonicMs();
-  question->then = std::move(then);
-  // First what this node has: once the leader is asked, others may add what must not be missed.
-  core->AtPartition(partition, [core, question = std::move(question)](Core& there) mutable {
-    const Partition& own = *there.FindPartition(question->partition);
-    for (const EndPlace& end : question->ends) {
-      question->here.push_back(own.StreamEndHere(question->db, question->KeyOf(end)));
-    }
-    if (&there == core) return AskLeader(core, std::move(question));
-    there.Post(core->number(), [core, question = std::move(question)]() mutable {
-      AskLeader(core, std::move(question));
-    });
-  });
-}
-
-void NameStreamEnds(Client* client, const ReplyAddress& reply, PeerCommand* one,
-                    absl::AnyInvocable<void(Client* client)> then) {
-  std::vector<EndPlace> ends = FindStreamEnds(*one->command, one->args.args());
-  if (ends.empty()) return then(client);
-  const Args args = one->args.args();
-  std::map<uint32_t, std::vector<EndPlace>> by_partition;
-  for (const EndPlace& end : ends) {
-    by_partition[client->core->engine().map().OfKey(args[end.key]).id].push_back(end);
-  }
-  const auto all = std::make_shared<EndsOfMany>(EndsOfMany{
-      std::vector<std::string>(args.begin(), args.end()), by_partition, std::move(then)});
-  all->NoteOpen(client);
-  for (const auto& [partition, own] : by_partition) {
-    // Each id takes the place of its key.
-    std::vector<std::string_view> keys;
-    std::vector<EndPlace> places;
-    for (const EndPlace& end : own) {
-      places.push_back({keys.size(), keys.size()});
-      keys.push_back(all->args[end.key]);
-    }
-    auto take = [all, one, asked = partition](Client* owner, OwnedArgs ids) {
-      size_t next = 0;
-      for (const EndPlace& end : all->open.at(asked)) all->args[end.id] = ids.args()[next++];
-      all->open.erase(asked);
-      if (!all->open.empty()) return all->NoteOpen(owner);
-      one->args = OwnedArgs(std::vector<std::string_view>(all->args.begin(), all->args.end()));
-      all->then(owner);
-    };
-    ReplaceStreamEnds(client, partition, reply, OwnedArgs(keys), std::move(places),
-                      std::move(take));
-  }
+void NameStreamEnds(Core* core, Operation* xread) {
+  // A leader before kProtocolWithWaited goes by the time: never less than a millisecond.
+  if (!xread->request.IsMultiPartition()) xread->request.waited_ms = 1;
+  xread->prepare = [core](std::shared_ptr<Operation> own) { AskForEnds(core, std::move(own)); };
 }
 
 std::optional<StreamId> StreamEnd(std::string_view told, std::optional<StreamId> here) {

@@ -13,8 +13,6 @@
 // Loop thread of the client's core only.
 #pragma once
 
-#include <absl/functional/any_invocable.h>
-
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -23,9 +21,8 @@
 
 #include "data/objects/stream_id.h"
 #include "engine/client/client.h"
+#include "engine/route/operation.h"
 #include "request/command.h"
-#include "request/owned_args.h"
-#include "request/peer_request.h"
 
 namespace holdfast::engine {
 
@@ -40,17 +37,9 @@ struct EndPlace {
 // Those of an XREAD with BLOCK; nothing for other requests.
 std::vector<EndPlace> FindStreamEnds(const Command& command, Args args);
 
-// Calls `then` with the arguments in which ids have taken the place of `$`, unless the client is
-// gone or has got an error at `reply` by then. `ends`: from FindStreamEnds, not empty. REQUIRES:
-// the client is blocked at `reply`.
-void ReplaceStreamEnds(Client* client, uint32_t partition, const ReplyAddress& reply,
-                       OwnedArgs args, std::vector<EndPlace> ends,
-                       absl::AnyInvocable<void(Client* client, OwnedArgs args)> then);
-
-// The same for a request over several partitions, which are asked at the same time. `one` gets
-// the new arguments, and has to live as long as `then`.
-void NameStreamEnds(Client* client, const ReplyAddress& reply, PeerCommand* one,
-                    absl::AnyInvocable<void(Client* client)> then);
+// Has ids take the place of `$` before the XREAD goes to the router (Operation::prepare). The
+// streams' partitions are asked at the same time.
+void NameStreamEnds(Core* core, Operation* xread);
 
 // The id to read from. `told`: the leader's answer to XINFO STREAM, as RESP. `here`: what this node
 // had when the client asked, if that counts. Nothing when the answer is an error of another kind

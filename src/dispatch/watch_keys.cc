@@ -2,7 +2,6 @@
 #include <absl/container/flat_hash_set.h>
 
 #include <algorithm>
-#include <iterator>
 #include <map>
 #include <memory>
 #include <string>
@@ -18,28 +17,8 @@
 
 namespace holdfast::engine {
 
-void Unwatch(Core* core, std::vector<WatchedKey> all) {
-  if (all.empty()) return;
-  for (WatchedKey& key : all) key.partition = core->engine().map().OfKey(key.key).id;
-  // Those of one partition at a time.
-  const auto others = std::stable_partition(
-      all.begin(), all.end(),
-      [number = all[0].partition](const WatchedKey& key) { return key.partition == number; });
-  Unwatch(core, std::vector<WatchedKey>(std::make_move_iterator(others),
-                                        std::make_move_iterator(all.end())));
-  all.erase(others, all.end());
-  std::vector<WatchedKey> watched = std::move(all);
-  const uint32_t number = watched[0].partition;
-  Partition* partition = core->FindPartition(number);
-  if (partition != nullptr && core->router().Direct(number)) {
-    for (const WatchedKey& watch : watched) partition->Unwatch(watch.db, watch.key);
-    return;
-  }
-  core->forwarding().SendUnwatch(number, std::move(watched));
-}
-
 void UnwatchAll(Client* client) {
-  Unwatch(client->core, std::move(client->watched));
+  client->core->forwarding().Unwatch(std::move(client->watched));
   client->watched.clear();
 }
 
@@ -61,18 +40,17 @@ void FinishWatch(Client* client, const Watching& watching) {
 void RouteWatch(Client* client, std::vector<WatchedKey> wanted,
                 std::shared_ptr<Watching> watching) {
   Core* home = client->core;
-  std::unique_ptr<Routed> routed =
-      MakeRouted(*client, wanted[0].partition, PeerRequestType::kWatch);
-  routed->request.watched = wanted;
+  const auto operation = NewOperation(*client, wanted[0].partition, PeerRequestType::kWatch);
+  operation->request.watched = wanted;
   client->Hold();
-  routed->answer = [home, id = client->id, wanted = std::move(wanted),
-                    watching = std::move(watching)](PeerReply outcome) mutable {
+  operation->answer = [home, id = client->id, wanted = std::move(wanted),
+                       watching = std::move(watching)](PeerReply outcome) mutable {
     const bool watched = outcome.error.empty() && outcome.revisions.size() == wanted.size();
     Client* owner = home->FindClient(id);
     if (owner == nullptr) {
       if (!watched) return;
       // The client is gone, and so can't end its watches itself.
-      Unwatch(home, std::move(wanted));
+      home->forwarding().Unwatch(std::move(wanted));
       return;
     }
     if (outcome.error == kReshaped) {
@@ -96,7 +74,7 @@ void RouteWatch(Client* client, std::vector<WatchedKey> wanted,
     FinishWatch(owner, *watching);
     owner->GateOpened();
   };
-  home->router().Submit(std::move(routed));
+  operation->Start();
 }
 
 }  // namespace

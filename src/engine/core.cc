@@ -36,7 +36,7 @@ Core::Core(Engine* engine, uint32_t number, const Config& config)
       tick_(&loop_),
       pause_timer_(&loop_) {
   persister_ = std::make_unique<Persister>(this);
-  forwarding_ = std::make_unique<Forwarding>(this);
+  forwarding_ = std::make_unique<Forwarding>(MakeRouteHost(this), this, number);
   snapshots_ = std::make_unique<Snapshots>(this);
   durable_ = std::make_unique<net::Notifier>(&loop_, [this] { replicas_->OnDurable(); });
   listeners_ = {&tracking_, &changed_keys()};
@@ -339,41 +339,8 @@ void Core::AddClient(Client* client) {
 
 void Core::AddInternalClient(Client* client) { internal_clients_.emplace(client->id, client); }
 
-void Core::KeepPeerClient(const ReplyAddress& place, PeerClient client) {
-  AddInternalClient(client.client.get());
-  peer_clients_.emplace(std::pair(place.client, place.slot), std::move(client));
-}
-
-Core::PeerClient* Core::FindPeerClient(const ReplyAddress& place) {
-  const auto it = peer_clients_.find({place.client, place.slot});
-  return it == peer_clients_.end() ? nullptr : &it->second;
-}
-
-void Core::EndPeerClient(const ReplyAddress& place) {
-  const auto it = peer_clients_.find({place.client, place.slot});
-  if (it == peer_clients_.end()) return;
-  RemoveClient(it->second.client.get());
-  peer_clients_.erase(it);
-}
-
-void Core::EndPeerClientsOf(uint64_t caller) {
-  absl::erase_if(peer_clients_, [this, caller](const auto& one) {
-    if (one.first.first == caller) RemoveClient(one.second.client.get());
-    return one.first.first == caller;
-  });
-}
-
-void Core::GivePeersBack(uint32_t partition) {
-  // None of them ends before a later task.
-  for (auto& [place, peer] : peer_clients_) {
-    if (peer.partition == partition && peer.give_back) peer.give_back();
-  }
-}
-
 void Core::RemoveClient(Client* client) {
-  if (client->when_others_ran) {
-    Post(number_, std::exchange(client->when_others_ran, nullptr));
-  }
+  forwarding_->CancelHolding(client->id);
   client->CancelWait();
   LeavePause(client);
   tracking_.Disable(client);

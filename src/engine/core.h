@@ -185,6 +185,9 @@ class Core final : private CoreLoop,
   Tracking& tracking() { return tracking_; }
   const Tracking& tracking() const { return tracking_; }
   ChangePolls& change_polls() { return change_polls_; }
+  // Calls `then` on this core when this node has told its clients' caches of all that the
+  // partition's group had committed before the call, or when it can't find that out.
+  void CatchUp(uint32_t partition, absl::AnyInvocable<void()> then);
   // The way of requests to and from other cores and nodes.
   Forwarding& forwarding() { return *forwarding_; }
   const Router& router() const { return forwarding_->router(); }
@@ -230,20 +233,6 @@ class Core final : private CoreLoop,
   // Returns the "host:port" of a member if the client follows MOVED, otherwise an empty string.
   std::function<std::string(const Client&)> redirect_after_removal;
   void SetConfig(const Config& config);
-  // A stand-in for another node's client, until its multi-partition request is over.
-  struct PeerClient {
-    std::unique_ptr<Client> client;
-    uint32_t partition = 0;  // the partition to which that node has sent the request
-    // Called when this node stops leading that partition. The request has to go back, since other
-    // requests of its node wait for that (Router).
-    absl::AnyInvocable<void()> give_back;
-  };
-  void KeepPeerClient(const ReplyAddress& place, PeerClient client);
-  PeerClient* FindPeerClient(const ReplyAddress& place);
-  void EndPeerClient(const ReplyAddress& place);
-  // Ends the stand-ins of a closed link. `caller`: the client id in their places.
-  void EndPeerClientsOf(uint64_t caller);
-  void GivePeersBack(uint32_t partition);
   const RateMeter& rates() const { return rates_; }
 
  private:
@@ -286,8 +275,6 @@ class Core final : private CoreLoop,
   std::unique_ptr<Snapshots> snapshots_;
   absl::flat_hash_map<uint64_t, Client*> clients_;
   absl::flat_hash_map<uint64_t, Client*> internal_clients_;
-  // By the numbers of link and request.
-  absl::flat_hash_map<std::pair<uint64_t, uint64_t>, PeerClient> peer_clients_;
   std::vector<CommitListener*> listeners_;
   absl::flat_hash_map<uint32_t, std::vector<raft::Message>> early_;  // by child
   std::vector<uint64_t> dirty_;

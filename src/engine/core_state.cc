@@ -136,7 +136,7 @@ void CoreState::ContinueLater(Partition* partition) {
 std::vector<Partition*> CoreState::AllPartitions() {
   std::vector<Partition*> all;
   if (!engine_->map().is_divided() || !WhyNoNewRecords().empty()) return all;
-  // See MayRunLocal, dispatch/distributed.h.
+  // See Operation::MayRunLocal.
   const uint64_t family = engine_->map().first().standing->family();
   if (family == PartitionStanding::kGathered) return all;
   for (const uint32_t p : engine_->map().partition_ids()) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/client/client_request.h"
 #include "engine/core.h"
 #include "engine/core_state.h"
 #include "engine/engine.h"
@@ -26,11 +27,8 @@ void CoreState::WakeAt(int64_t at_ms) {
 
 void CoreState::Deliver(const ReplyAddress& address, std::string bytes) {
   auto deliver = [address, bytes = std::move(bytes)](Core& core) mutable {
-    if (Client* client = core.FindClient(address.client)) {
-      client->ReplyArrived(address.slot, bytes);
-    } else {
-      core.forwarding().Deliver(address, std::move(bytes));
-    }
+    if (core.forwarding().Deliver(address, &bytes)) return;
+    if (Client* client = core.FindClient(address.client)) client->ReplyArrived(address.slot, bytes);
   };
   if (address.core == number_) return AtOwner(std::move(deliver));
   Post(address.core, [there = &engine_->core(address.core),
@@ -56,7 +54,10 @@ void CoreState::JoinKeyEvents(const std::shared_ptr<JointKeyEvents>& joint, bool
 void CoreState::Requeue(Partition* partition, BlockedRequest request) {
   const uint32_t home = request.address.core;
   auto give = [id = partition->id(), request = std::move(request)](Core& core) mutable {
-    core.forwarding().Requeue(id, std::move(request));
+    if (core.forwarding().Requeue(&request)) return;
+    if (Client* client = core.FindClient(request.address.client)) {
+      ForwardFollowerRead(client, id, std::move(request));
+    }
   };
   if (home == number_) return AtOwner(std::move(give));
   Post(home, [there = &engine_->core(home), give = std::move(give)]() mutable { give(*there); });
@@ -145,20 +146,8 @@ bool CoreState::ColocateLeaders(bool required) {
 }
 
 void CoreState::RunMultiPartition(PeerRequest request, absl::AnyInvocable<void(PeerReply)> done) {
-  Post(number_, [this, request = std::move(request), done = std::move(done)]() mutable {
-    const ReplyAddress place{number_, engine_->NextClientId(), 0};
-    auto end = [this, id = request.partition, watched = request.watched,
-                done = std::move(done)](PeerReply reply) mutable {
-      const bool is_inherited = !watched.empty() && FindPartition(id)->is_sealed();
-      done(std::move(reply));
-      if (is_inherited) own().forwarding().SendUnwatch(id, std::move(watched));
-    };
-    engine_->host().RunMultiPartition(
-        own(), place, std::move(request), [this, end = std::move(end)](PeerReply reply) mutable {
-          Post(number_, [end = std::move(end), reply = std::move(reply)]() mutable {
-            end(std::move(reply));
-          });
-        });
+  AtOwner([request = std::move(request), done = std::move(done)](Core& core) mutable {
+    core.forwarding().RunMultiPartition(std::move(request), std::move(done));
   });
 }
 

@@ -6,26 +6,18 @@
 #include "base/protocol.h"
 #include "engine/core.h"
 #include "engine/engine.h"
-#include "engine/route/router.h"
 #include "request/lease_questions.h"
 
 namespace holdfast::engine {
 
 void CoreState::AskSessions(Partition* asking, std::vector<data::SessionId> sessions) {
-  const CommandTable& table = engine_->commands();
-  const Command* const command = table.FindSubcommand(*table.Find("session"), "leases");
   const auto questions = std::make_shared<LeaseQuestions>(engine_->map(), sessions,
                                                           AllRead(kProtocolWithSessionSlots));
   for (size_t i = 0; i < questions->parts().size(); ++i) {
     const LeaseQuestions::Part& part = questions->parts()[i];
     const std::vector<std::string_view> args(part.words.begin(), part.words.end());
-    auto routed = std::make_unique<Routed>();
-    routed->request.partition = part.partition;
-    routed->request.type = PeerRequestType::kCommand;
-    routed->request.commands.push_back({command, 0, OwnedArgs(args)});
-    routed->reply = {number_, 0, 0};  // of no client
-    routed->answer = [this, asking, id = asking->id(), questions, i,
-                      asked_ms = clock().MonotonicMs()](PeerReply reply) {
+    auto take = [this, asking, id = asking->id(), questions, i,
+                 asked_ms = clock().MonotonicMs()](PeerReply reply) {
       if (engine_->map().Find(id) == nullptr) return;  // it was sealed, and may be freed
       const int64_t now_ms = clock().MonotonicMs();
       for (const auto& [session, left_ms] : questions->Take(i, reply.TakeBytes())) {
@@ -33,7 +25,7 @@ void CoreState::AskSessions(Partition* asking, std::vector<data::SessionId> sess
       }
       WakeAt(now_ms);
     };
-    own().router().Submit(std::move(routed));
+    own().forwarding().Ask(part.partition, args, std::move(take));
   }
 }
 

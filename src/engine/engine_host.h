@@ -2,16 +2,10 @@
 // thread of its `core`.
 #pragma once
 
-#include <absl/functional/any_invocable.h>
-
 #include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
-
-#include "engine/route/router.h"
-#include "request/caller.h"
-#include "request/peer_request.h"
 
 namespace holdfast::engine {
 
@@ -27,12 +21,6 @@ enum class Colocation : uint8_t {
 class EngineHost {
  public:
   virtual ~EngineHost() = default;
-  // Runs a multi-partition request that another node has forwarded to this core, under the address
-  // `place` (dispatch/peer_multi_partition.h).
-  virtual void RunMultiPartition(Core& core, const ReplyAddress& place, PeerRequest request,
-                                 absl::AnyInvocable<void(PeerReply)> done) = 0;
-  // See RouterHost (dispatch/pass_on.h).
-  virtual void PassOn(Core& core, RoutedRequests requests) = 0;
   // Called on each core when the map's partitions have changed.
   virtual void OnReshaped(Core& core) = 0;
   // Starts to move the leaders of these partitions to one node; call again until done. Unless

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "partition/reply/gate.h"
+#include "request/errors.h"
 
 namespace holdfast::engine {
 

@@ -6,7 +6,7 @@
 // A write after its partition's position is acknowledged only when all positions are known. So if a
 // client waits for it and then writes elsewhere, that write is after its partition's position, too:
 // the cut has no write without its causes. A transaction over several partitions doesn't begin
-// meanwhile (dispatch/multi_partition.cc), so it lies before all positions or after them. A script
+// meanwhile (Operation::Admit), so it lies before all positions or after them. A script
 // that comes to an undeclared key of another partition can't wait: it ends HoldCommits, and the
 // positions are asked for again. (A client that reads at a follower may learn of such a write some
 // milliseconds earlier.)

@@ -261,7 +261,8 @@ void Partition::DateBatch(uint64_t revision) {
 }
 
 void Partition::ProposeBatch() {
-  if (batch_.empty() || runs_.holds_batch()) return;
+  // After StepDown the batch may stay until a local transaction has let go of the partition.
+  if (batch_.empty() || runs_.holds_batch() || memory_ == Memory::kKept) return;
   if (workspace_ != nullptr) return workspace_->Keep(batch_.Take());
   histories_.EndTransaction();  // no revision is in two entries
   if (is_undated_) DateBatch(revisions_->NextAt(host_->NowMs()));

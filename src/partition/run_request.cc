@@ -5,100 +5,70 @@
 
 #include "base/check.h"
 #include "partition/reply/gate_waiters.h"
-#include "request/errors.h"
 
 namespace holdfast::engine {
 namespace {
 
 using Done = absl::AnyInvocable<void(PeerReply)>;
 
-// The router sends the request to the next leader.
-PeerReply NotExecuted() {
-  PeerReply reply;
-  reply.outcome = PeerOutcome::kNotLeader;
-  return reply;
-}
-
-void RunOne(Partition* partition, const PeerRequest& request, const Origin& origin, Done done) {
-  if (request.in_doubt && !partition->waits().MayServeAgain(request.author, request.waited_ms)) {
-    done(PeerReply::Error(kInDoubt));
-    return;
-  }
-  const PeerCommand& one = request.commands[0];
-  const bool repeatable =
-      request.once.has_value() || SafeToRepeatMs(*one.command, one.args.args()) > 0;
-  std::string bytes;
-  const uint64_t before_ns = partition->load().ns;
-  const ExecResult result = partition->Execute({one.command, one.args.args(), one.db},
-                                               request.MakeCaller(), origin.place, &bytes);
-  if (result.blocked) return;
-  if (result.suspended) {
-    partition->runs().WhenOver(
-        [partition, may_write = one.command->may_write(), repeatable, done = std::move(done)](
-            const ExecResult& ended, std::vector<std::string> replies) mutable {
-          if (!ended.refusal.empty()) {
-            done(ended.may_repeat ? NotExecuted() : PeerReply::Error(ended.refusal));
-            return;
-          }
-          PeerReply late = PeerReply::Bytes(std::move(replies[0]));
-          late.too_long = ended.too_long;
-          partition->WaitAt(
-              ended.gate, std::make_unique<ReplyWaiter>(std::move(late), ended.is_write, may_write,
-                                                        repeatable, std::move(done)));
-        },
-        &origin);
-    return;
-  }
-  PeerReply reply = PeerReply::Bytes(std::move(bytes));
-  reply.read_nothing = request.asks_reads && result.read_nothing;
-  reply.too_long = result.too_long;
-  reply.took_ns = static_cast<int64_t>(partition->load().ns - before_ns);
+// Answers when the request has run, and its gate is open or lost.
+void AnswerRouter(Partition* partition, const RetryState::Kind& kind, const ExecResult& result,
+                  PeerReply&& reply, Done done) {
+  if (result.may_repeat) return done(PeerReply::Back(PeerOutcome::kNotLeader));
   partition->WaitAt(result.gate, std::make_unique<ReplyWaiter>(std::move(reply), result.is_write,
-                                                               one.command->may_write(), repeatable,
-                                                               std::move(done)));
+                                                               kind, std::move(done)));
 }
 
-void RunAll(Partition* partition, const PeerRequest& request, const Origin& origin, Done done) {
-  std::vector<Request> requests;
-  bool may_write = false;
-  for (const PeerCommand& one : request.commands) {
-    requests.push_back({one.command, one.args.args(), one.db});
-    may_write |= one.command->may_write();
+void RunCommands(Partition* partition, const PeerRequest& request, const Origin& origin,
+                 Done done) {
+  if (request.in_doubt) {
+    const std::string_view why = partition->waits().TakeMarked(request.author, request.waited_ms);
+    if (!why.empty()) return done(PeerReply::Error(why));
   }
-  std::vector<std::string> answers;
-  const ExecResult result =
-      partition->ExecuteTransaction(requests, request.MakeCaller(), request.watched, &answers);
+  const RetryState::Kind kind = RetryState::Kind::Of(request);
+  const uint64_t before_ns = partition->load().ns;
+  std::vector<std::string> replies;
+  const ExecResult result = [&] {
+    if (request.IsCommand()) {
+      const PeerCommand& one = request.commands[0];
+      return partition->Execute({one.command, one.args.args(), one.db}, request.MakeCaller(),
+                                origin.place, &replies.emplace_back());
+    }
+    std::vector<Request> requests;
+    requests.reserve(request.commands.size());
+    for (const PeerCommand& one : request.commands) {
+      requests.push_back({one.command, one.args.args(), one.db});
+    }
+    return partition->ExecuteTransaction(requests, request.MakeCaller(), request.watched, &replies);
+  }();
+  if (result.blocked) return;
   for (const WatchedKey& key : request.watched) partition->Unwatch(key.db, key.key);
   if (result.suspended) {
-    partition->runs().WhenOver(
-        [partition, may_write, repeatable = request.once.has_value(), done = std::move(done)](
-            const ExecResult& ended, std::vector<std::string> replies) mutable {
-          if (ended.may_repeat) {
-            done(NotExecuted());
-            return;
-          }
-          PeerReply late = TransactionOutcome(ended, std::move(replies));
-          partition->WaitAt(
-              ended.gate, std::make_unique<ReplyWaiter>(std::move(late), ended.is_write, may_write,
-                                                        repeatable, std::move(done)));
-        },
-        &origin);
-    return;
+    auto answer = [partition, kind, done = std::move(done)](const ExecResult& ended,
+                                                            std::vector<std::string> late) mutable {
+      AnswerRouter(partition, kind, ended, OutcomeOf(ended, std::move(late)), std::move(done));
+    };
+    return partition->runs().WhenOver(std::move(answer), &origin);
   }
-  PeerReply reply = TransactionOutcome(result, std::move(answers));
-  partition->WaitAt(result.gate,
-                    std::make_unique<ReplyWaiter>(std::move(reply), result.is_write, may_write,
-                                                  request.once.has_value(), std::move(done)));
+  PeerReply reply = OutcomeOf(result, std::move(replies));
+  reply.read_nothing = request.asks_reads && result.read_nothing;
+  reply.took_ns = static_cast<int64_t>(partition->load().ns - before_ns);
+  AnswerRouter(partition, kind, result, std::move(reply), std::move(done));
 }
 
 }  // namespace
 
-PeerReply TransactionOutcome(const ExecResult& result, std::vector<std::string> replies) {
+PeerReply OutcomeOf(const ExecResult& result, std::vector<std::string> replies) {
   PeerReply outcome;
   outcome.replies = std::move(replies);
   outcome.executed = result.executed;
   outcome.refused = !result.refusal.empty();
-  outcome.error = outcome.refused ? std::string(result.refusal) : result.guard_error;
+  outcome.too_long = result.too_long;
+  if (outcome.refused) {
+    outcome.error = result.refusal;
+  } else if (!result.guard_error.empty()) {
+    outcome.error = result.guard_error;
+  }
   return outcome;
 }
 
@@ -106,10 +76,8 @@ void RunRequest(Partition* partition, const PeerRequest& request, const Origin& 
   CHECK(partition->ready());
   switch (request.type) {
     case PeerRequestType::kCommand:
-      RunOne(partition, request, origin, std::move(done));
-      return;
     case PeerRequestType::kTransaction:
-      RunAll(partition, request, origin, std::move(done));
+      RunCommands(partition, request, origin, std::move(done));
       return;
     case PeerRequestType::kWatch: {
       // EXEC compares the revisions where the keys are watched, so nothing has to be confirmed.

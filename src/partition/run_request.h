@@ -13,12 +13,12 @@ namespace holdfast::engine {
 
 // Runs a request on its partition. `done` gets the outcome, on this core, when its gate is open or
 // lost, which may be at once. If the request blocks, `done` is never called: the reply is delivered
-// to `origin.place`, or the request goes back by PartitionHost::GiveBack.
+// to `origin.place`, or the request goes back by PartitionHost::Requeue.
 // REQUIRES: the partition is ready.
 void RunRequest(Partition* partition, const PeerRequest& request, const Origin& origin,
                 absl::AnyInvocable<void(PeerReply)> done);
 
-// The outcome of a transaction, as it travels to the core of its client.
-PeerReply TransactionOutcome(const ExecResult& result, std::vector<std::string> replies);
+// The outcome of a request, as it travels to the core of its client.
+PeerReply OutcomeOf(const ExecResult& result, std::vector<std::string> replies);
 
 }  // namespace holdfast::engine

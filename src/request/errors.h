@@ -27,6 +27,7 @@ inline constexpr std::string_view kCrossSlot =
 inline constexpr std::string_view kDiskFull =
     "MISCONF Errors writing to disk are near: free space is below disk-reserve-bytes, so writes "
     "are refused until there is more";
+// Only request/retry_state.cc gives this answer.
 inline constexpr std::string_view kInDoubt =
     "INDOUBT the write was proposed but its outcome is not known";
 inline constexpr std::string_view kTryAgain =
@@ -109,5 +110,7 @@ inline bool SaysUndone(std::string_view error) {
   return error.starts_with("TRYAGAIN ") || error.starts_with("BUSY ") ||
          error.starts_with("CLUSTERDOWN ") || error.starts_with("NOPERM ");
 }
+
+inline bool SaysInDoubt(std::string_view error) { return error.starts_with("INDOUBT "); }
 
 }  // namespace holdfast::engine

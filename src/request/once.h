@@ -34,13 +34,6 @@ inline uint16_t SlotOf(const Once& once) {
                                static_cast<uint8_t>(once.name[1]));
 }
 
-// Lowers Once::provable_until_ms to `until_ms`.
-inline void LimitProof(int64_t until_ms, Once* once) {
-  if (once->provable_until_ms == 0 || until_ms < once->provable_until_ms) {
-    once->provable_until_ms = until_ms;
-  }
-}
-
 // How long the reply is kept unless the client says otherwise.
 inline constexpr int64_t kKeepOnceMs = int64_t{10} * 60 * 1000;
 // A year: longer than anything that sends a request again.

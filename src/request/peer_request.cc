@@ -153,9 +153,7 @@ bool ReadWatched(ByteReader* reader, uint32_t partition, std::vector<WatchedKey>
 }
 
 bool HasItsParts(const PeerRequest& request) {
-  const bool is_one = request.type == PeerRequestType::kCommand ||
-                      request.type == PeerRequestType::kMultiPartitionCommand;
-  if (request.in_doubt && (!is_one || !IsMark(request.author))) return false;
+  if (request.in_doubt && (!request.IsCommand() || !IsMark(request.author))) return false;
   const bool runs = request.type == PeerRequestType::kCommand ||
                     request.type == PeerRequestType::kTransaction || request.IsMultiPartition();
   if (request.once.has_value() ? !runs : request.once_limit.has_value()) return false;
@@ -218,28 +216,32 @@ Caller PeerRequest::MakeCaller() const {
   return caller;
 }
 
-PeerRequest PeerRequest::Of(const Caller& caller) {
-  PeerRequest request;
-  request.protocol = caller.protocol;
-  request.no_touch = caller.no_touch;
-  request.waited_ms = caller.waited_ms;
-  request.has_waited = caller.has_waited;
-  request.functions_revision = caller.functions_revision;
-  request.author = caller.author;
-  request.acl_revision = caller.acl_revision;
-  request.acl_user = caller.acl_user;
-  request.acl_allowed_all = caller.acl_allowed_all;
-  request.address = caller.address;
-  request.name = caller.name;
-  request.client = caller.client;
-  request.client_core = caller.client_core;
-  if (caller.once != nullptr) request.once = *caller.once;
-  return request;
+void PeerRequest::SetCaller(const Caller& caller) {
+  protocol = caller.protocol;
+  no_touch = caller.no_touch;
+  waited_ms = caller.waited_ms;
+  has_waited = caller.has_waited;
+  functions_revision = caller.functions_revision;
+  author = caller.author;
+  acl_revision = caller.acl_revision;
+  acl_user = caller.acl_user;
+  acl_allowed_all = caller.acl_allowed_all;
+  address = caller.address;
+  name = caller.name;
+  client = caller.client;
+  client_core = caller.client_core;
+  if (caller.once != nullptr) once = *caller.once;
 }
 
 PeerReply PeerReply::Error(std::string_view text) {
   PeerReply reply;
   reply.error = text;
+  return reply;
+}
+
+PeerReply PeerReply::Back(PeerOutcome outcome) {
+  PeerReply reply;
+  reply.outcome = outcome;
   return reply;
 }
 

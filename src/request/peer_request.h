@@ -99,6 +99,9 @@ struct PeerRequest {
   std::vector<WatchedKey> watched;        // of one partition: that of the request
   std::shared_ptr<const TxnMessage> txn;  // for kDistributed
 
+  bool IsCommand() const {
+    return type == PeerRequestType::kCommand || type == PeerRequestType::kMultiPartitionCommand;
+  }
   bool IsMultiPartition() const {
     return type == PeerRequestType::kMultiPartitionCommand ||
            type == PeerRequestType::kMultiPartitionExec;
@@ -111,8 +114,8 @@ struct PeerRequest {
   size_t MemoryBytes() const;
   // The client as a command sees it; valid as long as the request.
   Caller MakeCaller() const;
-  // The inverse of MakeCaller: a request without commands.
-  static PeerRequest Of(const Caller& caller);
+  // The inverse of MakeCaller.
+  void SetCaller(const Caller& caller);
 };
 
 enum class PeerOutcome : uint8_t {
@@ -126,10 +129,10 @@ enum class PeerOutcome : uint8_t {
 struct PeerReply {
   uint64_t id = 0;
   PeerOutcome outcome = PeerOutcome::kDone;
-  bool executed = true;       // kTransaction: false when a watched key was modified
+  // False: a watched key was modified, or a request that is given back has only waited for keys.
+  bool executed = true;
   bool refused = false;       // kTransaction: `error` says why EXEC was aborted before it began
   bool read_nothing = false;  // for PeerRequest::asks_reads; false: it may have read
-  bool may_be_done = false;   // not sent: by a leader that vanished, whatever this one says
   int64_t took_ns = 0;        // not sent: what a command has taken on this node
   bool too_long = false;      // not sent: the reply was given up, and the client is to be closed
   std::string error;          // instead of everything below when not empty; without '-' and CRLF
@@ -139,6 +142,8 @@ struct PeerReply {
   static PeerReply Error(std::string_view text);
   // A reply to one command, from its RESP bytes.
   static PeerReply Bytes(std::string bytes);
+  // The reply that gives a request back to its router.
+  static PeerReply Back(PeerOutcome outcome);
   // The reply to a multi-partition request whose partitions aren't all led here. Nothing has run.
   static PeerReply NotColocated();
   bool IsNotColocated() const;

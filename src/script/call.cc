@@ -2,7 +2,6 @@
 
 #include "base/numbers.h"
 #include "dispatch/dispatcher.h"
-#include "dispatch/multi_partition.h"
 #include "dispatch/session_context.h"
 #include "engine/core.h"
 #include "engine/engine.h"

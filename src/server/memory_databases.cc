@@ -36,7 +36,7 @@ class MemoryDatabaseRequests : public std::enable_shared_from_this<MemoryDatabas
  private:
   void Take(const resp::Reply& reply) {
     const bool asks_again =
-        reply.is_error() && (engine::SaysUndone(reply.string) || reply.string == engine::kInDoubt);
+        reply.is_error() && (engine::SaysUndone(reply.string) || engine::SaysInDoubt(reply.string));
     if (!asks_again) {
       if (reply.is_error()) {
         LogWarning("memory-databases: database {} stays on disk: {}", left_.back(), reply.string);

@@ -261,7 +261,7 @@ def a_read_that_is_held_before_it_waits_is_told_as_changed_behind_its_reply():
         wait_for("it is known there", lambda: c.info("holdfast")["databases_in_memory"] == "1")
         c("CLIENT", "TRACKING", "ON")
         c.send_raw(encode("SET", "k", 1) + encode("XREAD", "BLOCK", 0, "STREAMS", a, b, 0, 0))
-        equal(c.read_n(2), ["OK", Push([b"invalidate", [a.encode(), b.encode()]])])
+        equal(c.read(), "OK")
         other("XADD", a, "1-1", "f", 1)
         equal(c.read_n(2, 5)[1], Push([b"invalidate", [a.encode(), b.encode()]]))
 

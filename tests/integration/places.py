@@ -175,6 +175,8 @@ def a_partition_without_a_majority_stops_no_other():
         move(nodes, partition, [nodes[i] for i in numbers])
     with nodes[4].client() as c:
         answer(c, "MSET", A, 1, B, 2, C, 3, D, 4)
+        # These wait until the intents are resolved, which would need partition 0 after the kills.
+        equal([answer(c, "GET", key) for key in (B, C, D)], [b"2", b"3", b"4"])
         nodes[0].kill()
         nodes[1].kill()
         wait_for("it has no leader", lambda: str(c.ask("GET", A)).startswith("CLUSTERDOWN"))

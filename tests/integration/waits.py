@@ -80,6 +80,22 @@ def client_unblock_ends_each_wait():
 
 
 @test
+def a_request_that_has_not_seen_its_keys_does_not_time_out():
+    server, admin = prepared()
+    admin("RPUSH", D, "x")
+    admin("CONFIG", "SET", "busy-reply-threshold", 60_000)
+    with server.client() as script, server.client() as client:
+        number = client("CLIENT", "ID")
+        script.send("EVAL", "while true do end", 1, A)
+        assert script.is_silent(0.3)
+        client.send("BLPOP", A, D, 0)
+        assert client.is_silent(0.2)
+        equal(admin("CLIENT", "UNBLOCK", number), 0)
+        admin("SCRIPT", "KILL")
+        equal(client.read(), [D.encode(), b"x"])
+
+
+@test
 def a_lost_right_ends_each_wait():
     server, admin = prepared()
     clients = block_all(server, admin)

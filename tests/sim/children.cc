@@ -20,6 +20,19 @@ namespace {
 constexpr int64_t kCalmMs = 50;
 constexpr raft::LogPosition kFirst{data::kInheritedIndex, data::kInheritedTerm};
 
+// The rows of `next`, with the standings of `before` and the epoch after its own.
+engine::SlotMap InPlaceOf(const engine::SlotMap& before, const engine::SlotMap& next) {
+  engine::Shape shape = next.ToShape();
+  for (const engine::SlotMap::Row& row : next.all().subspan(next.groups().size())) {
+    engine::Shape::Change& change = shape.changes.emplace_back();
+    change.is_done = row.is_sealed;
+    (row.is_sealed ? change.repartition.parents : change.repartition.children)
+        .push_back({row.id, row.number, row.slots.first, row.slots.last});
+  }
+  const auto row_of = [&before](const data::Share& share) { return before.Get(share.id); };
+  return engine::SlotMap::Of(shape, row_of, before);
+}
+
 }  // namespace
 
 Children::Children(Node* node) : node_(node), maps_{node->lineage().FirstMap()} {
@@ -54,8 +67,10 @@ void Children::Switch() {
     is_old |= start.has_switched && !map().IsSealed(repartition.parents.front().id);
   }
   if (!is_old) return;
-  maps_.push_back(node_->lineage().Map(
-      [this](const data::Repartition& one) { return starts_.at(one.id()).has_switched; }));
+  const engine::SlotMap next = node_->lineage().Map(
+      [this](const data::Repartition& one) { return starts_.at(one.id()).has_switched; });
+  maps_.push_back(InPlaceOf(map(), next));
+  node_->TakeMap();
 }
 
 std::vector<engine::Partition*> Children::ParentsOf(const data::Repartition& repartition) const {

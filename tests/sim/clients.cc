@@ -32,15 +32,15 @@ std::string TextOf(const resp::Reply& reply) {
 }  // namespace
 
 Clients::Clients(Host* host, const Options& options, uint64_t seed, Report* report)
-    : host_(host), options_(options), rng_(seed), report_(report), clients_(options.clients) {
+    : host_(host), options_(options), rng_(seed), report_(report), clients_(options.clients + 1) {
   for (size_t i = 0; i < clients_.size(); ++i) {
-    clients_[i].name = "c" + std::to_string(i);
+    clients_[i].owner = clients_[i].name = "c" + std::to_string(i);
     clients_[i].leaders.resize(options.partitions);
   }
 }
 
 void Clients::Start() {
-  for (uint64_t c = 0; c < clients_.size(); ++c) {
+  for (uint64_t c = 0; c < options_.clients; ++c) {
     host_->After(rng_.Below(options_.think_us), [this, c] { Next(c); });
   }
 }
@@ -48,6 +48,13 @@ void Clients::Start() {
 bool Clients::idle() const {
   return std::none_of(clients_.begin(), clients_.end(),
                       [](const Client& client) { return client.busy; });
+}
+
+void Clients::Probe(raft::NodeId node) {
+  if (stopped_ || clients_.back().busy) return;
+  const auto partition = static_cast<uint32_t>(rng_.Below(options_.partitions));
+  clients_.back().leaders[partition] = node;
+  Begin(options_.clients, ReadOf(ModelKind::kCounter, partition, 0));
 }
 
 void Clients::AskEverything() {
@@ -80,7 +87,7 @@ void Clients::Next(uint64_t c) {
     Request request = std::move(client.to_ask.back());
     client.to_ask.pop_back();
     Begin(c, std::move(request));
-  } else if (!stopped_ && operations_ < options_.most_operations) {
+  } else if (!stopped_ && c < options_.clients && operations_ < options_.most_operations) {
     ++operations_;
     Request request = RandomRequest(c);
     if (options_.repeats && operations_ % 2 == 0 && !request.operations.empty()) {
@@ -110,7 +117,7 @@ void Clients::Attempt(uint64_t c) {
   const raft::NodeId leader = client.leaders[client.request.partition];
   const bool wanders = leader == raft::kNoNode || rng_.Chance(options_.wander_percent, 100);
   client.node = wanders ? host_->AnyNode() : leader;
-  host_->SendRequest(client.node, client.request, {client.attempt, c, client.number});
+  host_->SendRequests(client.node, {client.request}, {client.attempt, c, client.number});
   if (client.request.once.empty()) return;
   if (options_.mutant == Mutant::kNewIdEachTime) client.request.once += "'";
   host_->After(kRepeatUs, [this, c, number = client.number, attempt = client.attempt] {
@@ -169,6 +176,11 @@ void Clients::End(uint64_t c, Outcome outcome) {
     operation.start = start;
     operation.end = outcome == Outcome::kInDoubt ? linear::kNever : end;
     if (outcome == Outcome::kOk) Learn(operation);
+    // Its node may still retry it, also after an UNLOCK by this owner (docs/guarantees.md).
+    if (outcome == Outcome::kInDoubt && operation.kind == Kind::kLock &&
+        client.request.once.empty()) {
+      client.owner = client.name + "." + std::to_string(client.number);
+    }
     history_.push_back(operation);
     report_->Note(Hash64(linear::Format(operation)));
   }
@@ -211,11 +223,11 @@ void Clients::OnReply(const engine::ReplyAddress& address, const std::string& by
     return;
   }
   const resp::Reply& reply = parser.reply();
-  if (reply.is_error() && reply.string.starts_with("TRYAGAIN")) {
+  if (reply.is_error() && engine::SaysUndone(reply.string)) {
     TryAgain(c);
     return;
   }
-  client.leaders[client.request.partition] = from;
+  client.leaders[client.request.partition] = host_->LeaderAt(from, client.request.partition);
   // An attempt from before came late, and waits in the place of this one.
   if (reply.is_error() && reply.string == engine::kOnceAgain && !client.request.once.empty()) {
     Doubt(c);
@@ -240,7 +252,9 @@ void Clients::TakeReply(uint64_t c, const resp::Reply& reply) {
     return;
   }
   for (size_t i = 0; i < client.request.steps.size(); ++i) {
-    TakeStep(&client.request.steps[i], whole ? reply.elements[i] : reply);
+    if (!TakeStep(&client.request.steps[i], whole ? reply.elements[i] : reply)) {
+      report_->Violation("a step on a list was answered " + reply.ToText());
+    }
   }
   for (size_t i = 0; i < operations.size(); ++i) {
     const resp::Reply& result = whole ? reply.elements[i] : reply;
@@ -256,19 +270,17 @@ void Clients::TakeReply(uint64_t c, const resp::Reply& reply) {
   End(c, Outcome::kOk);
 }
 
-void Clients::TakeStep(linear::ListStep* step, const resp::Reply& reply) {
+bool Clients::TakeStep(linear::ListStep* step, const resp::Reply& reply) {
   if (step->kind == linear::ListStep::Kind::kAppend) {
     step->length = reply.integer;
-    if (reply.type != resp::ReplyType::kInteger) {
-      report_->Violation("an append was answered " + reply.ToText());
-    }
-    return;
+    return reply.type == resp::ReplyType::kInteger;
   }
   step->elements.clear();
   for (const resp::Reply& element : reply.elements) {
     step->elements += (step->elements.empty() ? "" : ",") + element.string;
   }
   if (reply.elements.empty()) step->elements = std::string(linear::kMissing);
+  return reply.type == resp::ReplyType::kArray;
 }
 
 // False: it is no answer to that.
@@ -453,7 +465,7 @@ void Clients::AddLock(Request* request, const std::string& key, uint64_t c) {
                              Kind::kInfo, Kind::kInfo, Kind::kExtend};
   Add(request, ModelKind::kLock, kKinds[rng_.Below(std::size(kKinds))], key, c);
   Operation& operation = request->operations.back();
-  const std::string& owner = clients_[c].name;
+  const std::string& owner = clients_[c].owner;
   const auto ms = static_cast<int64_t>(50 + rng_.Below(800));
   if (operation.kind != Kind::kInfo) operation.value = owner;
   if (operation.kind == Kind::kLock || operation.kind == Kind::kExtend) {
@@ -519,7 +531,6 @@ Request Clients::OnLists(uint64_t c) {
     linear::ListStep step;
     step.list = Key(request.partition, "t", rng_.Below(kLists));
     AddStep(&request, std::move(step));
-    request.is_multi_partition = false;
     return request;
   }
   for (uint64_t n = 2 + rng_.Below(4); n > 0; --n) {
@@ -555,7 +566,6 @@ void Clients::AddStep(Request* request, linear::ListStep step) {
     request->commands.push_back({"lrange", step.list, "0", "-1"});
   }
   request->steps.push_back(std::move(step));
-  request->is_multi_partition = true;
 }
 
 void Clients::Check() {

@@ -12,26 +12,13 @@
 #include "../linear/history.h"
 #include "base/rng.h"
 #include "commands.h"
-#include "engine/client/client.h"
 #include "mutants.h"
 #include "raft/types.h"
 #include "report.h"
+#include "request.h"
 #include "resp/reply_parser.h"
 
 namespace holdfast::sim {
-
-// A request: one command, or a transaction.
-struct Request {
-  uint32_t partition = 0;
-  uint32_t db = 0;
-  std::vector<Command> commands;
-  // What each command is to the checker; empty for commands on keys that nobody checks.
-  std::vector<linear::Operation> operations;
-  bool is_pair = false;                 // reads two counters that always change together
-  std::vector<linear::ListStep> steps;  // of a transaction on lists in several partitions
-  bool is_multi_partition = false;      // may have keys of several partitions
-  std::string once;  // not empty: the id with which it is sent until it is answered
-};
 
 class Clients {
  public:
@@ -41,9 +28,10 @@ class Clients {
     virtual ~Host() = default;
     virtual uint64_t now_us() const = 0;
     virtual void After(uint64_t us, std::function<void()> what) = 0;
-    // Arrives later or never. The answer, if any, comes by OnReply or OnRefused.
-    virtual void SendRequest(raft::NodeId node, const Request& request,
-                             const engine::ReplyAddress& address) = 0;
+    // A connection with these requests, which arrive later or never. Their answers, if any, come by
+    // OnReply or OnRefused, at `address` and the slots after it.
+    virtual void SendRequests(raft::NodeId node, const std::vector<Request>& requests,
+                              const engine::ReplyAddress& address) = 0;
     virtual raft::NodeId AnyNode() = 0;
     // The node that this one takes for the partition's leader.
     virtual raft::NodeId LeaderAt(raft::NodeId node, uint32_t partition) = 0;
@@ -70,6 +58,8 @@ class Clients {
   // No new operations; those under way end.
   void Stop() { stopped_ = true; }
   bool idle() const;
+  // One more client, which asks for nothing else, reads a counter at this node.
+  void Probe(raft::NodeId node);
   // Everybody writes once more, and reads every key.
   void AskEverything();
 
@@ -84,9 +74,14 @@ class Clients {
   void Check();
   const std::vector<linear::Operation>& history() const { return history_; }
 
+  static void AddStep(Request* request, linear::ListStep step);
+  // False: the reply is no answer to that step.
+  static bool TakeStep(linear::ListStep* step, const resp::Reply& reply);
+
  private:
   struct Client {
     std::string name;
+    std::string owner;  // of its locks
     bool busy = false;
     bool waits = false;    // an attempt is under way
     bool doubts = false;   // an earlier one may have been done
@@ -127,8 +122,6 @@ class Clients {
   Request Pair(uint32_t partition, uint64_t client);
   Request OnLists(uint64_t client);
   Request AllLists() const;
-  static void AddStep(Request* request, linear::ListStep step);
-  void TakeStep(linear::ListStep* step, const resp::Reply& reply);
   std::string Key(uint32_t partition, const char* name, uint64_t which) const;
 
   Host* const host_;

@@ -1,9 +1,8 @@
 #include "commands.h"
 
-#include "base/check.h"
 #include "base/hash.h"
 #include "commands/table.h"
-#include "resp/writer.h"
+#include "script.h"
 
 namespace holdfast::sim {
 
@@ -94,35 +93,9 @@ Command RandomLongCommand(uint32_t partition, uint32_t partitions, Rng* rng) {
 }
 
 const engine::Command* RowOf(engine::Args args) {
+  if (args[0] == "eval") return ScriptRow();
   const engine::Command* const row = commands::Table().Find(args[0]);
   return row->subcommands.empty() ? row : commands::Table().FindSubcommand(*row, args[1]);
-}
-
-std::string JoinReplies(const engine::ExecResult& result, const std::vector<std::string>& replies) {
-  std::string reply;
-  resp::Writer writer(&reply, 2);
-  if (!result.refusal.empty()) {
-    writer.Error(result.refusal);
-  } else {
-    writer.Array(replies.size());
-    for (const std::string& each : replies) reply += each;
-  }
-  return reply;
-}
-
-bool NameRequest(const std::vector<engine::Request>& requests, const std::string& id,
-                 engine::Once* name) {
-  engine::OncePrefix prefix;
-  prefix.id = id;
-  engine::OnceNamer namer(prefix);
-  bool may_write = false;
-  for (const engine::Request& request : requests) {
-    std::vector<int> keys;
-    CHECK(FindKeys(*request.command, request.args, &keys));
-    namer.Add(request, keys);
-    may_write |= request.command->may_write();
-  }
-  return may_write && namer.Finish(name);
 }
 
 }  // namespace holdfast::sim

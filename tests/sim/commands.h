@@ -7,7 +7,6 @@
 
 #include "base/rng.h"
 #include "partition/partition.h"
-#include "request/once.h"
 
 namespace holdfast::sim {
 
@@ -26,12 +25,5 @@ Command RandomLongCommand(uint32_t partition, uint32_t partitions, Rng* rng);
 
 // The row of a command, or of its subcommand.
 const engine::Command* RowOf(engine::Args args);
-
-// The reply of a transaction.
-std::string JoinReplies(const engine::ExecResult& result, const std::vector<std::string>& replies);
-
-// Names a request that may come again. False when it changes nothing.
-bool NameRequest(const std::vector<engine::Request>& requests, const std::string& id,
-                 engine::Once* name);
 
 }  // namespace holdfast::sim

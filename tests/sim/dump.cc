@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "data/receipt_blocks.h"
 #include "node.h"
 
 namespace holdfast::sim {
@@ -54,11 +55,22 @@ std::string DumpKeyWith(uint32_t db, const data::Database& database, data::Objec
 }
 
 std::string DumpWith(const data::Keyspace& keyspace, const ColdReader& read_cold) {
-  std::string dump;
+  std::vector<std::string> keys;
   ForEachKey(keyspace, [&](uint32_t db, const data::Database& database, data::Object* object) {
-    dump += DumpKeyWith(db, database, object, read_cold);
+    keys.push_back(DumpKeyWith(db, database, object, read_cold));
   });
+  // Among keys with the same cursor, the order of a scan depends on the table's history.
+  std::ranges::sort(keys);
+  std::string dump;
+  for (const std::string& key : keys) dump += key;
   return dump;
+}
+
+// Whether the receipt may end during a run. Copies differ in which ended ones they still have
+// (data/receipt_blocks.h), so Pipelines checks these by their effect.
+bool IsBrief(const data::Database& receipts, data::Object* receipt) {
+  const data::Meta meta = data::Keyspace::MetaOf(receipts, receipt);
+  return meta.expire_at_ms - data::ReceiptMadeMs(meta, 0) < engine::kKeepOnceMs / 2;
 }
 
 }  // namespace
@@ -69,8 +81,10 @@ void ForEachKey(const data::Keyspace& keyspace, KeyVisitor visit) {
         db < data::kLogicalDatabases ? keyspace.Logical(db) : keyspace.receipts();
     uint64_t cursor = 0;
     do {
-      cursor = database->table.Scan(cursor, 1000,
-                                    [&](data::Object* object) { visit(db, *database, object); });
+      cursor = database->table.Scan(cursor, 1000, [&](data::Object* object) {
+        if (db < data::kLogicalDatabases || !IsBrief(*database, object))
+          visit(db, *database, object);
+      });
     } while (cursor != 0);
   }
 }

@@ -39,6 +39,8 @@ void World::Fault() {
     const uint64_t us = 1000 + rng_.Below(1'500'000);
     const bool busy = has_liveness_ && liveness_rng_.Chance(1, 2);
     paused.Pause(busy ? 4 * us : us, busy);
+    // It finds this read when it wakes up, and may still take itself for the leader.
+    After(us - 1000, [this, id = paused.id()] { clients_->Probe(id); });
   } else if (is(w.process)) {
     if (machine.node() != nullptr) machine.Crash(false);
   } else if (is(w.machine)) {

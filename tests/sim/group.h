@@ -8,7 +8,8 @@
 //   at the end: everything is repaired, and the group has to elect, commit and converge.
 //
 // What must hold is in truth.h; what clients see has to be linearizable (clients.h), and what they
-// read of histories is what is final at the end (history_clients.h).
+// read of histories is what is final at the end (history_clients.h). Requests that nodes retry
+// run at most once, and in order (pipelines.h).
 #pragma once
 
 #include <cstdint>

@@ -69,8 +69,8 @@ Status Node::RemovePast(Slot* slot, Rng* rng) {
   return Status::Ok();
 }
 
-void Node::ServeClose(engine::Partition* partition, engine::Request request,
-                      const engine::ReplyAddress& address) {
+engine::ExecResult Node::CloseRevision(engine::Partition* partition, engine::Request request,
+                                       std::string* reply) {
   uint64_t revision = 0;
   CHECK(ParseUint64(request.args.back(), &revision));
   std::vector<std::string_view> args(request.args.begin(), request.args.end());
@@ -80,12 +80,11 @@ void Node::ServeClose(engine::Partition* partition, engine::Request request,
     request.args = args;
   }
   const HybridLogicalClock before = revisions_;
-  std::string reply;
-  engine::ExecResult result = partition->Execute(request, {}, address, &reply);
+  engine::ExecResult result = partition->Execute(request, {}, {}, reply);
   CHECK(!result.suspended && !result.blocked);
   if (mutant_ == Mutant::kClockNotPassed && revisions_.last() == revision) revisions_ = before;
   if (mutant_ == Mutant::kClosedAtOnce) result.gate = {};
-  Answer(partition, result, address, std::move(reply));
+  return result;
 }
 
 void Node::CommandDone(const engine::Request&, const engine::Caller&, int64_t, std::string_view) {
@@ -108,6 +107,7 @@ void Node::GatesLost(engine::Partition* partition) {
 }
 
 void Node::StandingChanged(engine::Partition* partition) {
+  PublishStanding(*partition);
   const data::Keyspace& keyspace = partition->keyspace();
   if (mutant_ == Mutant::kUntilIgnored && partition->leadership().leads() &&
       revisions_.last() == keyspace.marks().until) {

@@ -72,7 +72,7 @@ void HistoryClients::Ask(raft::NodeId node, Request request, Then then) {
   request.db = kHistoryDb;
   asked_[++next_slot_] = std::move(then);
   ++(*report_)[Count::kCommands];
-  host_->SendRequest(node, request, {0, kAddress, next_slot_});
+  host_->SendRequests(node, {request}, {0, kAddress, next_slot_});
 }
 
 void HistoryClients::OnReply(const engine::ReplyAddress& address, const std::string& bytes) {

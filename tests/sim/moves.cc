@@ -38,7 +38,13 @@ cluster::View& World::NewView() { return views_.emplace_back(views_.back()); }
 // No plan waits for the one before it.
 void World::ChangePlans() {
   if (rng_.Chance(1, 6)) return Gather(rng_.Chance(1, 4) ? raft::kNoNode : AnyNode());
-  Move(AnyPartition());
+  const uint32_t partition = AnyPartition();
+  const std::vector<raft::NodeId> before = NewView().plans.of_partitions[partition].voters;
+  Move(partition);
+  // Some moves are taken back at once, so that a learner comes and goes.
+  if (before.empty() || !rng_.Chance(1, 3)) return;
+  After(rng_.Below(kViewUs),
+        [this, partition, before] { NewView().plans.of_partitions[partition].voters = before; });
 }
 
 void World::Move(uint32_t partition) {

@@ -59,6 +59,20 @@ enum class Mutant : uint8_t {
   kRequestsTwice,  // requests are repeated on their way
   kNewIdEachTime,  // who repeats a request with ONCE takes another id
 
+  // ---- The rules of retrying.
+  kLostWriteRepeated,     // a write without ONCE is sent again when its leader is lost
+  kMarkNotAsked,          // a blocking write is sent again as if it were new
+  kLimitNotSent,          // the next leader isn't told from when on a receipt may have ended
+  kProposedAsNotRun,      // a leader gives back a write that it has proposed as one that hasn't run
+  kEpochsIgnored,         // a leader runs requests behind one that it has refused
+  kOvertakenRepeated,     // a request is repeated behind a later write of its connection
+  kTransactionOvertakes,  // a multi-partition EXEC doesn't wait for its connection
+  kWatchDropped,          // EXEC leaves without its watches
+  // Faults that the server has had: ONCE is repeated when its receipt may have ended, for
+  kLateWriteRepeated,        // a write on one partition
+  kLateTransactionRepeated,  // a multi-partition write
+  kLateWaiterRepeated,       // a blocking write
+
   // ---- Partitions that move.
   kLeftVotes,          // a node that has left a group votes as one with an empty log
   kLeftForgotten,      // after a restart it takes its empty store for the partition's state
@@ -99,13 +113,16 @@ enum class Mutant : uint8_t {
   kLetGoEarly,       // memory lets go of changes before the store has them
 };
 
+inline bool IsOfRetries(Mutant mutant) {
+  return mutant >= Mutant::kLostWriteRepeated && mutant <= Mutant::kLateWaiterRepeated;
+}
 inline bool IsOfMoves(Mutant mutant) {
   return (mutant >= Mutant::kLeftVotes && mutant <= Mutant::kStatusesToldEarly) ||
          mutant == Mutant::kChildrenOfFounders || mutant == Mutant::kMergesApart;
 }
 inline bool IsOfDistributed(Mutant mutant) {
   return (mutant >= Mutant::kPreparedEarly && mutant <= Mutant::kReadsNotLatched) ||
-         mutant == Mutant::kSealsWithIntents;
+         mutant == Mutant::kSealsWithIntents || mutant == Mutant::kLateTransactionRepeated;
 }
 inline bool IsOfSplits(Mutant mutant) {
   return mutant >= Mutant::kStartsEarly && mutant <= Mutant::kMergesApart;

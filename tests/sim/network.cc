@@ -2,8 +2,8 @@
 #include <algorithm>
 
 #include "base/check.h"
-#include "distributed.h"
 #include "raft/membership.h"
+#include "sessions.h"
 #include "snapshot/snapshot_items.h"
 #include "snapshots.h"
 #include "transport/message_codec.h"
@@ -248,32 +248,21 @@ bool World::Distort(Machine* machine, uint32_t partition, raft::Message* message
 
 // ---- Clients
 
-void World::SendRequest(raft::NodeId node, const Request& request,
-                        const engine::ReplyAddress& address) {
+void World::SendRequests(raft::NodeId node, const std::vector<Request>& requests,
+                         const engine::ReplyAddress& address) {
   if (rng_.Below(1000) < weather_.loss_per_mille / 4) return;
   const int times = mutant_ == Mutant::kRequestsTwice && rng_.Chance(1, 10) ? 2 : 1;
   for (int i = 0; i < times; ++i) {
-    After(1 + rng_.Below(kClientLatencyUs), [this, node, request, address] {
+    After(1 + rng_.Below(kClientLatencyUs), [this, node, requests, address] {
       Machine& machine = At(node);
       if (machine.node() == nullptr) {
-        if (address.client == HistoryClients::kAddress) return;
+        if (address.client == HistoryClients::kAddress || address.client == Pipelines::kAddress)
+          return;
         After(1 + rng_.Below(kClientLatencyUs), [this, address] { clients_->OnRefused(address); });
         return;
       }
       machine.Later(
-          0,
-          [request, address](Node* at) {
-            if (request.is_multi_partition) {
-              return at->ServeMultiPartition(request.db, request.commands, address);
-            }
-            // One partition is enough for a distributed transaction.
-            if (at->distributed() != nullptr &&
-                at->distributed()->Run(request.db, request.commands, request.once, address,
-                                       /*must=*/false)) {
-              return;
-            }
-            at->Serve(request.partition, request.db, request.commands, request.once, address);
-          },
+          0, [requests, address](Node* at) { at->sessions()->Open(requests, address); },
           Machine::Way::kClients);
     });
   }
@@ -283,6 +272,7 @@ void World::SendReply(raft::NodeId from, const engine::ReplyAddress& address, st
   if (rng_.Below(1000) < weather_.loss_per_mille / 4) return;
   After(1 + rng_.Below(kClientLatencyUs), [this, from, address, bytes = std::move(bytes)] {
     if (address.client == HistoryClients::kAddress) return histories_->OnReply(address, bytes);
+    if (address.client == Pipelines::kAddress) return pipelines_->OnReply(address, bytes);
     clients_->OnReply(address, bytes, from);
   });
 }

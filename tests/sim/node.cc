@@ -1,5 +1,4 @@
 #include "node.h"
-#include "distributed.h"
 
 #include <algorithm>
 #include <utility>
@@ -7,10 +6,12 @@
 #include "base/check.h"
 #include "children.h"
 #include "commands/table.h"
+#include "core.h"
 #include "engine/store/stored_groups.h"
 #include "raft/membership.h"
 #include "replica/replay.h"
 #include "request/slot_map.h"
+#include "sessions.h"
 #include "snapshots.h"
 #include "storage/store/store_switch.h"
 
@@ -86,14 +87,19 @@ Node::Node(Disks* disks, NodeOptions options)
       slots_(options_.lineage.groups().size()),
       children_(std::make_unique<Children>(this)) {
   config_.resident_memory_bytes = options_.drops_values ? 1 : 0;
+  config_.cluster_retry_timeout_ms = options_.retry_timeout_ms;
+  config_.busy_reply_threshold_ms = options_.seed % 3 == 0 ? 10 : 5000;
   config_.once_max_memory_bytes = UINT64_MAX;
   CHECK((options_.journals == nullptr) != (options_.surroundings == nullptr));
   stats_.commands.resize(commands::Table().size());
   if (mutant_ == Mutant::kLeaseShort) late_clock_ = std::make_unique<LateClock>(options_.clock);
-  if (options_.runs_distributed) distributed_ = std::make_unique<Distributed>(this);
 }
 
-Node::~Node() = default;
+Node::~Node() {
+  for (const Slot& slot : slots_) {
+    if (slot.partition != nullptr) slot.partition->runs().Abandon(/*answer=*/false);
+  }
+}
 
 Status Node::Boot() {
   ++disks_->boot;
@@ -118,6 +124,7 @@ Status Node::Boot() {
   if (options_.surroundings == nullptr) return Elect();
   snapshots_ = std::make_unique<Snapshots>(this, options_.seed);
   children_->Switch();
+  MakeCores();
   for (uint32_t p = 0; p < partitions(); ++p) {
     // Its store is never written, which is what frees the log otherwise.
     if (slots_[p].left_at != 0) log_->RemoveObsolete({{p, slots_[p].stored}});
@@ -343,11 +350,8 @@ void Node::Tick() {
     // Its store may never be written again; a real node frees the log when it deletes that.
     if (children_->IsHandedOff(p)) log_->RemoveObsolete({{p, slots_[p].stored}});
   }
-  // Leaders with clocks of their own close revisions, too.
-  const int64_t third = clock().MonotonicMs() / 1500 % 3;
-  const bool stay_apart =
-      options_.runs_distributed ? third != 0 : options_.has_histories && third == 2;
-  if (options_.spreads && !stay_apart) ColocateLeaders(/*must=*/true);
+  if (options_.spreads) PlaceLeaders();
+  for (const auto& one : cores_) CoreAt(one->number()).Tick();
   if (snapshots_ != nullptr) snapshots_->Tick();
 }
 

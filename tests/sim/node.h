@@ -1,6 +1,6 @@
-// A whole node in one thread: the real raft core, replica host, WAL, persister job, snapshots and
-// partitions, on simulated disks and somebody else's clock. Threads are replaced by steps that the
-// driver takes in any order.
+// A whole node in one thread: the real raft core, replica host, WAL, persister job, snapshots,
+// partitions and routing, on simulated disks and somebody else's clock. Threads are replaced by
+// steps that the driver takes in any order.
 #pragma once
 
 #include <cstdint>
@@ -20,6 +20,7 @@
 #include "data/history/past_removal.h"
 #include "data/store/collect.h"
 #include "data/store/persist.h"
+#include "engine/route/forwarding.h"
 #include "lineage.h"
 #include "mutants.h"
 #include "partition/partition.h"
@@ -32,9 +33,10 @@
 
 namespace holdfast::sim {
 
-class Distributed;
 class Children;
+class Core;
 class Node;
+class Sessions;
 class Snapshots;
 
 // Stores whose directories can fail to change: the places where a switch
@@ -97,6 +99,10 @@ class Surroundings : public replica::MessageSink {
   virtual void After(uint64_t us, std::function<void(Node*)> what) = 0;
   // The same at any node, as a message does: late, or never.
   virtual void Call(raft::NodeId to, std::function<void(Node*)> what) = 0;
+  // Links for forwarded requests, between cores of the same number. Core::OnDialed follows Dial.
+  virtual void Dial(uint32_t core, raft::NodeId to) = 0;
+  virtual void SendOnLink(uint64_t link, transport::ItemKind kind, std::string bytes) = 0;
+  virtual bool PeerLives(uint64_t link) = 0;
 };
 
 struct NodeOptions {
@@ -111,6 +117,7 @@ struct NodeOptions {
   Surroundings* surroundings = nullptr;
   raft::Membership founding;  // of a group
   raft::GroupConfig group;    // but for `self` and `seed`
+  int64_t retry_timeout_ms = 0;
   // Values leave memory as soon as they may.
   bool drops_values = false;
   // Commands give way after each element.
@@ -129,7 +136,7 @@ inline constexpr uint64_t kHashSeed = 12345;
 // `resident_bytes`: see data::Keyspace::Options.
 std::unique_ptr<data::Keyspace> EmptyKeyspace(SlotRange slots, const Clock* clock,
                                               size_t resident_bytes = 0);
-// Receipts are in the database behind the last logical one.
+// Receipts are in the database behind the last logical one, except for those that end soon.
 using KeyVisitor = absl::FunctionRef<void(uint32_t db, const data::Database&, data::Object*)>;
 void ForEachKey(const data::Keyspace& keyspace, KeyVisitor visit);
 // Everything a client could see of a key, or in a partition, in one string. REQUIRES: all values
@@ -200,22 +207,23 @@ class Node final : public engine::PartitionHost {
   replica::Host* host() { return host_.get(); }
   const replica::Host* host() const { return host_.get(); }
   Snapshots* snapshots() { return snapshots_.get(); }
-  Distributed* distributed() { return distributed_.get(); }
+  Sessions* sessions() { return sessions_.get(); }
+  engine::Forwarding& forwarding(uint32_t core) { return *cores_[core]; }
+  Core& CoreAt(uint32_t number);
+  // Called when map() has changed.
+  void TakeMap();
+  // Whether a client's request is unanswered, or anything is left of one.
+  bool HasRequests() const;
   Children* children() { return children_.get(); }
   txn::CommitBoard* board() { return board_.get(); }
   // By its group, or by what it has heard if it has no copy of the partition.
   raft::NodeId LeaderOf(uint32_t partition) const;
-  void HearLeader(uint32_t partition, raft::NodeId id) { slots_[partition].heard_leader = id; }
+  void HearLeader(uint32_t number, raft::NodeId id);
   const NodeOptions& options() const { return options_; }
   Disks* disks() { return disks_; }
-  // Runs the commands as they come from a client, several as one transaction; the reply goes to
-  // Surroundings::Deliver when it may leave.
-  // `once`: not empty: the id of a request that may come again.
-  void Serve(uint32_t range, uint32_t db, const std::vector<std::vector<std::string>>& commands,
-             const std::string& once, const engine::ReplyAddress& address);
-  // The same for a transaction on keys of several partitions.
-  void ServeMultiPartition(uint32_t db, const std::vector<std::vector<std::string>>& commands,
-                           const engine::ReplyAddress& address);
+  // Executes HISTORY CLOSE. REQUIRES: the partition is ready, and has admitted it.
+  engine::ExecResult CloseRevision(engine::Partition* partition, engine::Request request,
+                                   std::string* reply);
   // Null while it is lent, or not copied yet.
   std::shared_ptr<storage::Store> StoreOf(uint32_t partition) {
     return Inherits(partition) ? nullptr : slots_[partition].store;
@@ -260,8 +268,14 @@ class Node final : public engine::PartitionHost {
   void NeedsTurnEnd(engine::Partition* partition) override;
   void ContinueLater(engine::Partition* partition) override;
   void WaitsForOthers(engine::Partition* partition) override;
-  void SendTxnMessage(uint32_t partition, engine::TxnMessage message,
-                      absl::AnyInvocable<void(engine::PeerReply)> done) override;
+  const engine::Command* FindCommand(engine::Args args) const override;
+  std::vector<engine::Partition*> AllPartitions() override;
+  bool MayRunLocalTxn() const override { return true; }
+  // PlaceLeaders or the plans bring them together sooner or later.
+  bool ColocateLeaders(bool required) override { return required || !options_.runs_distributed; }
+  void RunMultiPartition(engine::PeerRequest request, engine::Forwarding::Done done) override;
+  void SendTxnMessage(uint32_t to, engine::TxnMessage message,
+                      engine::Forwarding::Done done) override;
   void TellWaiting() override { tells_waiting_ = true; }
 
   uint64_t step_downs() const { return step_downs_; }
@@ -311,19 +325,14 @@ class Node final : public engine::PartitionHost {
   Status Elect();
   void NoteProposals();
   void ResolveMore();
-  bool ColocateLeaders(bool must) override;
+  void MakeCores();
+  void PlaceLeaders();
+  void PublishStanding(const engine::Partition& of);
   void WriteJobs(uint32_t number, Rng* rng);
   void ReadForRebuild(Slot* slot);
   // Whether there was something to do.
   bool ReadValues(Slot* slot, Rng* rng);
   Status RemovePast(Slot* slot, Rng* rng);
-  // HISTORY CLOSE. REQUIRES: the partition is ready, and has admitted it.
-  void ServeClose(engine::Partition* partition, engine::Request request,
-                  const engine::ReplyAddress& address);
-  void Answer(engine::Partition* partition, const engine::ExecResult& result,
-              const engine::ReplyAddress& address, std::string reply);
-  bool AnswerFromMemory(engine::Partition* partition, const std::vector<std::string>& command,
-                        const engine::ReplyAddress& address);
 
   Disks* const disks_;
   const NodeOptions options_;
@@ -348,7 +357,8 @@ class Node final : public engine::PartitionHost {
   bool dead_ = false;
   // Last: they use the rest.
   std::unique_ptr<Children> children_;
-  std::unique_ptr<Distributed> distributed_;
+  std::vector<std::unique_ptr<engine::Forwarding>> cores_;
+  std::unique_ptr<Sessions> sessions_;
   std::unique_ptr<Snapshots> snapshots_;
 };
 

@@ -43,6 +43,11 @@ enum class Count : uint8_t {
   kOperationsInDoubt,
   kMultiPartition,  // transactions over several partitions, whatever came of them
   kDistributed,     // entries that carry out distributed ones
+  kForwarded,
+  kLinksBroken,
+  kPipelined,
+  kPipelinedRefused,
+  kPipelinedInDoubt,
   kHistories,
   kStatesCompared,
   kClosings,  // rounds of HISTORY CLOSE that all leaders have answered

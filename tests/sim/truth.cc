@@ -324,6 +324,10 @@ void Truth::CheckRevisions(uint32_t partition, const raft::Entry& entry, std::st
   Group& group = groups_[partition];
   const Status status = data::ForEachEffect(payload, [&](const data::Effect& effect) {
     const uint64_t revision = effect.meta.revision;
+    // The end of a receipt has the receipts' time in its place (Receipts::ExpireReceipts).
+    if (effect.database == data::kReceiptsDatabase && effect.kind == data::EffectKind::kDelete) {
+      return Status::Ok();
+    }
     // EXTEND keeps the revision that the key has.
     uint64_t& latest = group.revisions[std::string(effect.record_key)];
     if (effect.kind != data::EffectKind::kDelete && revision == latest) return Status::Ok();

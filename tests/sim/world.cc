@@ -7,6 +7,7 @@
 #include "children.h"
 #include "group.h"
 #include "raft/membership.h"
+#include "sessions.h"
 #include "snapshots.h"
 #include "transport/message_codec.h"
 
@@ -22,28 +23,29 @@ constexpr uint64_t kLookUs = 100'000;
 constexpr uint64_t kPastStepUs = 100'000;
 constexpr uint64_t kBeginHistoriesUs = 3'000'000;
 
-// Two seeds of eleven, none of those in regressions.txt. Other mutants are caught without.
+// Two seeds of eleven. Other mutants are caught without.
 bool HasHistories(uint64_t seed, Mutant mutant) {
   return (seed % 11 == 1 || seed % 11 == 7) && (mutant == Mutant::kNone || IsOfHistories(mutant));
 }
 
-// Two seeds of thirteen, but none with histories or in regressions.txt. Other mutants are caught
+// Two seeds of thirteen, but none with histories. Other mutants are caught
 // without.
 bool HasMoves(uint64_t seed, Mutant mutant) {
   if (mutant != Mutant::kNone) return IsOfMoves(mutant);
   return (seed % 13 == 3 || seed % 13 == 8) && !HasHistories(seed, mutant);
 }
 
-// One seed of seven, none of those in regressions.txt. Other mutants are caught without.
-bool RunsDistributed(uint64_t seed, Mutant mutant) {
-  if (mutant != Mutant::kNone) return IsOfDistributed(mutant);
-  return seed % 7 == 0 || (HasMoves(seed, mutant) && seed % 7 < 3);
-}
-
 // Three seeds of seventeen, but none with histories. Other mutants are caught without.
 bool HasSplits(uint64_t seed, Mutant mutant) {
   if (mutant != Mutant::kNone) return IsOfSplits(mutant);
   return seed % 17 >= 1 && seed % 17 <= 3 && !HasHistories(seed, mutant);
+}
+
+// One seed of seven, and more of those with moves or splits. Other mutants are caught without.
+bool RunsDistributed(uint64_t seed, Mutant mutant) {
+  if (mutant != Mutant::kNone) return IsOfDistributed(mutant);
+  return seed % 7 == 0 || (HasMoves(seed, mutant) && seed % 7 < 3) ||
+         (HasSplits(seed, mutant) && seed % 7 > 3);
 }
 
 }  // namespace
@@ -56,6 +58,11 @@ void MachineClock::SetRate(uint64_t per_mille) {
   start_us_ = monotonic_us;
   base_us_ = *now_us_;
   per_mille_ = per_mille;
+}
+
+void MachineClock::SetRight() {
+  SetRate(1000);
+  wall_offset_us_ = kFirstWallUs + static_cast<int64_t>(*now_us_);
 }
 
 void MachineClock::Restart(int64_t start_us) {
@@ -108,6 +115,8 @@ void World::Machine::Crash(bool machine) {
   }
   ++life_;
   outbox_.clear();
+  received_.clear();
+  world_->BreakLinksOf(id_);
   ++world_->report_[machine ? Count::kMachineCrashes : Count::kProcessCrashes];
   disks_->files.ClearFaults();
   disks_->directories.ClearFaults();
@@ -172,6 +181,7 @@ void World::Machine::Pause(uint64_t us, bool busy) {
   if (!busy) stopped_until_us_ = world_->now_us_ + us;
   for (uint64_t& until_us : paused_until_us_) {
     until_us = world_->now_us_ + us + world_->rng_.Below(20'000);
+    world_->last_pause_us_ = std::max(world_->last_pause_us_, until_us);
   }
 }
 
@@ -298,7 +308,6 @@ World::World(uint64_t seed, Mutant mutant)
   const size_t nodes = moves ? 5 : std::min(kMostNodes, founders_ + rng_.Below(3));
   lineage_ = Lineage(rng_.Chance(1, 4) ? 2 : 1);
   const bool splits = HasSplits(seed, mutant);
-  // None of those in regressions.txt.
   const bool has_lists =
       seed % 7 == 2 || seed % 7 == 6 || RunsDistributed(seed, mutant) || moves || splits;
   const bool spreads = has_lists || HasHistories(seed, mutant);
@@ -319,6 +328,7 @@ World::World(uint64_t seed, Mutant mutant)
   options.has_moves = moves;
   if (options.runs_distributed) weather_.transfer += 5;  // which takes leaders apart
   options.notes_synced = mutant == Mutant::kNone && weather_.membership == 0 && seed % 4 != 0;
+  options.retry_timeout_ms = 100 + static_cast<int64_t>(rng_.Below(1500));
   options.group = RandomGroupConfig();
   options.drops_values = seed % 3 == 1;
   options.gives_way = seed % 4 == 1;
@@ -358,6 +368,18 @@ World::World(uint64_t seed, Mutant mutant)
   clients_ = std::make_unique<Clients>(this, clients, rng_.Next(), &report_);
   if (options.has_histories) AddHistories();
   if (moves) AddMoves();
+  if (mutant == Mutant::kNone || IsOfRetries(mutant)) AddPipelines(has_lists);
+}
+
+void World::AddPipelines(bool spreads) {
+  // The limit of a receipt counts on clocks that agree (PeerRequest::OnceLimit).
+  const bool brief_receipts = histories_ == nullptr && rng_.Chance(1, 3);
+  if (brief_receipts) {
+    weather_.clock = 0;
+    for (const auto& machine : machines_) machine->clock().SetRight();
+  }
+  pipelines_ = std::make_unique<Pipelines>(
+      this, Pipelines::Options{lineage_.ranges(), spreads, brief_receipts}, rng_.Next(), &report_);
 }
 
 void World::AddHistories() {
@@ -395,6 +417,7 @@ void World::MakeWeather() {
   w.late_per_mille = rng_.Chance(1, 3) ? 0 : rng_.Below(50);
   w.loss_per_mille = rng_.Chance(1, 3) ? 0 : rng_.Below(100);
   w.repeat_per_mille = rng_.Chance(1, 3) ? 0 : rng_.Below(100);
+  w.break_per_mille = rng_.Chance(1, 3) ? 0 : rng_.Below(30);
   w.items_alone = rng_.Chance(1, 2);
   w.turn_us = 1 + rng_.Below(500);
   w.tick_us = 10'000 + rng_.Below(40'000);
@@ -454,6 +477,7 @@ Report World::Run() {
   if (has_liveness_ && liveness_rng_.Chance(1, 2)) {
     weather_.bytes_per_second = 125'000 << liveness_rng_.Below(8);  // from 1 Mbit/s on
   }
+  if (pipelines_ != nullptr) pipelines_->Start();
   NextFault();
   NextRepartition(0);
   RunUntil(weather_.run_us);
@@ -497,6 +521,15 @@ World::Machine* World::Leader(uint32_t partition) {
   return leader;
 }
 
+std::vector<raft::NodeId> World::LeadersOfRanges() {
+  std::vector<raft::NodeId> leaders;
+  for (uint32_t range = 0; range < lineage_.ranges(); ++range) {
+    const uint16_t slot = EqualRange(range, lineage_.ranges()).first;
+    leaders.push_back(Leader(truth_->map().OfSlot(slot).id)->id());
+  }
+  return leaders;
+}
+
 raft::NodeId World::LeaderAt(raft::NodeId node, uint32_t range) {
   Machine& machine = At(node);
   if (machine.node() == nullptr) return raft::kNoNode;
@@ -513,9 +546,12 @@ void World::Repair() {
   repaired_ = true;
   cut_.clear();
   snapshot_rate_ = kUnlimited;
-  weather_.bytes_per_second = 0;
+  weather_.bytes_per_second = weather_.break_per_mille = 0;
   weather_.loss_per_mille = weather_.late_per_mille = weather_.slow_disk_per_mille = 0;
+  // The requests that are left may have to load hundreds of values, one at a time.
+  weather_.persist_us = std::min<uint64_t>(weather_.persist_us, 10'000);
   clients_->Stop();
+  if (pipelines_ != nullptr) pipelines_->Stop();
   if (histories_ != nullptr) histories_->Stop();
   for (const auto& machine : machines_) machine->Repair();
   if (has_moves()) Gather(AnyNode());  // for the last transaction, which reads all lists
@@ -526,8 +562,9 @@ void World::Repair() {
     if (!report_.violation.empty()) return;
     const bool done =
         clients_->idle() && Converged() && (histories_ == nullptr || histories_->ReadEverything());
-    if (done && read) break;
-    if (done) {
+    if (done && read && (pipelines_ == nullptr || pipelines_->ReadEverything(LeadersOfRanges())))
+      break;
+    if (done && !read) {
       clients_->AskEverything();
       read = true;
     }
@@ -536,12 +573,14 @@ void World::Repair() {
   if (!report_.violation.empty()) return;
   for (const auto& machine : machines_) truth_->CompareState(*machine->node());
   CheckBounds();
+  if (pipelines_ != nullptr) pipelines_->Check();
   clients_->Check();
   if (histories_ != nullptr) histories_->Check(truth_->CheckedPast());
 }
 
-// One leads, and the members have everything, in their stores, too.
+// One leads, and the members have everything, in their stores, too. All requests are answered.
 bool World::Converged() {
+  if (now_us_ <= last_pause_us_) return false;
   for (const uint32_t p : truth_->map().partition_ids()) {
     Machine* const leader = Leader(p);
     if (leader == nullptr || !leader->node()->partition(p)->ready()) return false;
@@ -551,7 +590,7 @@ bool World::Converged() {
     const engine::Partition& led = *leader->node()->partition(p);
     if (led.has_latches() || !led.keyspace().txn_records().commit_records().empty()) return false;
     for (const auto& machine : machines_) {
-      if (machine->node() == nullptr) return false;
+      if (machine->node() == nullptr || machine->node()->HasRequests()) return false;
       if (!raft::IsMemberOf(best.membership(), machine->id())) continue;
       engine::Partition* const partition = machine->node()->partition(p);
       const raft::Group& group = partition->replica()->group();
@@ -613,6 +652,9 @@ std::string World::Describe() {
     if (machine->node() == nullptr) {
       text += " is down";
       continue;
+    }
+    if (machine->node()->HasRequests()) {
+      text += " has requests" + machine->node()->sessions()->Describe();
     }
     for (uint32_t p = 0; p < partitions_; ++p) {
       const engine::Partition* const partition = machine->node()->partition(p);

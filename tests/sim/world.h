@@ -1,6 +1,7 @@
 // The inside of a group's simulation (group.h).
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -21,6 +22,7 @@
 #include "history_clients.h"
 #include "mutants.h"
 #include "node.h"
+#include "pipelines.h"
 #include "report.h"
 #include "transport/frame.h"
 #include "transport/liveness.h"
@@ -41,14 +43,18 @@ class MachineClock final : public Clock {
   }
   void SetRate(uint64_t per_mille);
   void JumpWall(int64_t us) { wall_offset_us_ += us; }
+  // The same time and rate as other clocks that are set right.
+  void SetRight();
   // The monotonic clock begins anew, as after a boot of the machine.
   void Restart(int64_t start_us);
 
  private:
+  static constexpr int64_t kFirstWallUs = int64_t{1'000'000} * 100'000;
+
   const uint64_t* const now_us_;
   uint64_t base_us_ = 0;  // of real time
   int64_t start_us_ = 1'000'000;
-  int64_t wall_offset_us_ = int64_t{1'000'000} * 100'000;
+  int64_t wall_offset_us_ = kFirstWallUs;
   uint64_t per_mille_ = 1000;
 };
 
@@ -74,7 +80,8 @@ class World final : public HistoryClients::Host {
     uint64_t late_per_mille = 0;
     uint64_t loss_per_mille = 0;
     uint64_t repeat_per_mille = 0;
-    bool items_alone = false;  // each item in a frame of its own
+    uint64_t break_per_mille = 0;  // of the items on links for requests
+    bool items_alone = false;      // each item in a frame of its own
     // Of a link. Each byte of an entry counts as a thousand, as if values were large. 0: no limit.
     uint64_t bytes_per_second = 0;
     bool hides_clocks = false;  // frames don't tell the sender's last revision
@@ -104,9 +111,21 @@ class World final : public HistoryClients::Host {
     Link link;
     std::string bytes;
   };
+  // A link for requests; its number is its position in wires_, from 1 on.
+  struct Wire {
+    struct End {
+      raft::NodeId node = raft::kNoNode;
+      uint64_t life = 0;       // of its process
+      bool is_closed = false;  // it has noticed the break
+    };
+    uint32_t core = 0;
+    std::array<End, 2> ends;  // the first one has dialed
+    bool is_broken = false;
+  };
 
   // ---- world.cc: time, nodes
   void MakeWeather();
+  void AddPipelines(bool spreads);
   void AddHistories();
   void BeginHistories();
   raft::GroupConfig RandomGroupConfig();
@@ -119,12 +138,14 @@ class World final : public HistoryClients::Host {
   Machine& At(raft::NodeId id) { return *machines_[id - 1]; }
   Machine& AnyMachine() { return *machines_[rng_.Below(machines_.size())]; }
   Machine* Leader(uint32_t partition);
+  // REQUIRES: Converged.
+  std::vector<raft::NodeId> LeadersOfRanges();
 
   // ---- HistoryClients::Host
   uint64_t now_us() const override { return now_us_; }
   void After(uint64_t us, std::function<void()> what) override;
-  void SendRequest(raft::NodeId node, const Request& request,
-                   const engine::ReplyAddress& address) override;
+  void SendRequests(raft::NodeId node, const std::vector<Request>& requests,
+                    const engine::ReplyAddress& address) override;
   raft::NodeId AnyNode() override { return 1 + rng_.Below(machines_.size()); }
   raft::NodeId LeaderAt(raft::NodeId node, uint32_t range) override;
   void AtNode(raft::NodeId node, uint64_t us, std::function<void(Node*)> what) override;
@@ -147,6 +168,16 @@ class World final : public HistoryClients::Host {
   void Forge(const raft::Message& asked, uint32_t partition, raft::Message reply);
   // Forges a vote or a pre-vote.
   void Grant(const raft::Message& asked, uint32_t partition);
+
+  // ---- links.cc
+  bool AreCut(raft::NodeId a, raft::NodeId b) const {
+    return cut_.contains({a, b}) || cut_.contains({b, a});
+  }
+  // Runs `what` at that end of the link, after all that its peer has sent there before.
+  void SendInTurn(uint64_t link, size_t end, std::function<void(Node*)> what);
+  void Break(uint64_t link);
+  void CloseEnd(uint64_t link, size_t end, Node* node);
+  void BreakLinksOf(raft::NodeId node);
 
   // ---- liveness.cc
   // All nodes whose processes run show the others that they live.
@@ -196,6 +227,7 @@ class World final : public HistoryClients::Host {
   uint64_t snapshot_rate_ = kUnlimited;
   bool clients_wander_ = false;
   uint64_t now_us_ = 0;
+  uint64_t last_pause_us_ = 0;  // until then requests may be put off by a pause
   uint64_t next_sequence_ = 0;
   std::priority_queue<Event> events_;
   Lineage lineage_{1};
@@ -205,12 +237,15 @@ class World final : public HistoryClients::Host {
   std::set<Link> cut_;
   std::map<Link, uint64_t> in_order_us_;  // when the last one of SendInOrder arrives
   std::map<Link, uint64_t> slow_us_;      // when the last one of SendSlowly has left
+  std::map<Link, uint64_t> on_wires_us_;  // when the last one of SendInTurn arrives
+  std::deque<Wire> wires_;
   std::vector<Frame> old_frames_;
   std::deque<cluster::View> views_;  // all that the meta group has known; none in most seeds
   bool has_liveness_ = false;
   bool repaired_ = false;
   std::unique_ptr<Truth> truth_;
   std::unique_ptr<Clients> clients_;
+  std::unique_ptr<Pipelines> pipelines_;       // null for most mutants
   std::unique_ptr<HistoryClients> histories_;  // null in most seeds
 };
 
@@ -249,6 +284,13 @@ class World::Machine final : public Surroundings {
   uint64_t SnapshotBytesPerSecond() const override { return world_->snapshot_rate_; }
   void After(uint64_t us, std::function<void(Node*)> what) override { Later(us, std::move(what)); }
   void Call(raft::NodeId to, std::function<void(Node*)> what) override;
+
+  // ---- links.cc
+  void Dial(uint32_t core, raft::NodeId to) override;
+  void SendOnLink(uint64_t link, transport::ItemKind kind, std::string bytes) override;
+  bool PeerLives(uint64_t link) override;
+  // Runs `what` in the order of the calls, if the process is still in that life.
+  void Receive(uint64_t life, std::function<void(Node*)> what);
 
   // ---- liveness.cc
   // Null while its process shows none.
@@ -289,6 +331,7 @@ class World::Machine final : public Surroundings {
   // Steps that are in the queue.
   bool turn_ = false, log_ = false, persist_ = false, io_ = false, children_ = false;
   bool rested_ = false;  // nothing was done since the turn ended
+  std::deque<std::function<void(Node*)>> received_;
   // What the turn has for others.
   std::map<raft::NodeId, transport::FrameWriter> outbox_;
 };

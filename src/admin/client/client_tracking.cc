@@ -147,7 +147,7 @@ void EnableBehindChanges(const std::shared_ptr<Deferred>& deferred, TrackingOpti
   };
   auto state = std::make_shared<State>(State{std::move(options), followed.size()});
   for (const uint32_t partition : followed) {
-    home.forwarding().CatchUp(partition, [deferred, state] {
+    home.CatchUp(partition, [deferred, state] {
       if (--state->missing == 0) Enable(deferred, std::move(state->options));
     });
   }

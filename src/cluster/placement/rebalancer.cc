@@ -10,7 +10,7 @@
 #include "base/numbers.h"
 #include "cluster/meta/settings.h"
 #include "cluster/split/shape_policy.h"
-#include "dispatch/destination.h"
+#include "engine/route/destination.h"
 
 namespace holdfast::cluster {
 namespace {

@@ -151,7 +151,7 @@ void Reshaper::Add(Job job) {
     return job.done(std::string(why), 0);
   }
   // Another node may have answered this client a moment ago.
-  core_->forwarding().CatchUp(engine_->map().meta().id, [this, job = std::move(job)]() mutable {
+  core_->CatchUp(engine_->map().meta().id, [this, job = std::move(job)]() mutable {
     if (stopped_) return Add(std::move(job));
     job.until_ms = NowMs() + kJobMs;
     jobs_.push_back(std::move(job));

@@ -61,10 +61,9 @@ void Client::LeaveWait() {
   CountBlocked(*this, -1);
 }
 
-void Client::WaitForKeys(Args args, uint32_t partition, uint64_t slot) {
+void Client::WaitForKeys(Args args, uint64_t slot) {
   HoldUntilReply(slot);
   key_wait.slot = slot;
-  key_wait.partition = partition;
   key_wait.kept_args = OwnedArgs(args);
   EnterWait(&key_wait);
 }
@@ -131,10 +130,7 @@ void Client::GateOpened() {
 
 bool Client::TakeFollowerSlot(uint64_t slot) {
   if (!Take(&follower_slots, slot)) return false;
-  if (follower_slots.empty() && waits_for_reads) {
-    waits_for_reads = false;
-    core->ResumeLater(this);
-  }
+  if (follower_slots.empty() && std::exchange(waits_for_others, false)) core->ResumeLater(this);
   return true;
 }
 
@@ -150,8 +146,9 @@ void Client::ReplyArrived(uint64_t slot, std::string_view bytes) {
     bytes = refusal;
   }
   replies.Fill(slot, Take(&muted_slots, slot) ? std::string_view() : bytes);
-  if (when_others_ran && replies.pending_requests() == 0) {
-    core->Post(core->number(), std::exchange(when_others_ran, nullptr));
+  if (waits_for_others && replies.pending_requests() == 0) {
+    waits_for_others = false;
+    core->ResumeLater(this);
   }
   if (ends_wait) {
     LeaveWait();

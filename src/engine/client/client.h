@@ -2,9 +2,6 @@
 // server::Session, which derives from this. Loop thread of the client's core only.
 #pragma once
 
-#include <absl/container/flat_hash_map.h>
-#include <absl/functional/any_invocable.h>
-
 #include <algorithm>
 #include <cstdint>
 #include <memory>
@@ -138,7 +135,7 @@ class Client {
   void EnterWait(ClientWait* wait);
   void LeaveWait();
   // Holds the client, and enters key_wait.
-  void WaitForKeys(Args args, uint32_t partition, uint64_t slot);
+  void WaitForKeys(Args args, uint64_t slot);
   // The request that might have waited has run, and its reply, of so many bytes, is on its way: the
   // client takes further requests. REQUIRES: waits_for_keys(), and its request is being dispatched.
   void NeedsNoWait(size_t reply_bytes);
@@ -189,7 +186,8 @@ class Client {
   std::vector<uint64_t> muted_slots;     // reserved while CLIENT REPLY was off
   std::weak_ptr<void> changes_in_turn;   // see commands::Deferred::InTurn
   std::vector<uint64_t> follower_slots;  // of reads that this node is to answer as a follower
-  bool waits_for_reads = false;          // the next request is held until those are answered
+  // The next request is dispatched again when those reads, or all earlier requests, have run.
+  bool waits_for_others = false;
   // How long a late reply is expected to be, for Session::OutputAhead: as long as the longest of
   // the last ones. It begins with a guess that lets some requests through at once.
   size_t late_reply_bytes = size_t{1} << 20;
@@ -199,11 +197,8 @@ class Client {
   void NoteLateRequest(int64_t ns) {
     late_request_ns = std::max(ns, late_request_ns - late_request_ns / 8);
   }
-  absl::flat_hash_map<uint32_t, uint64_t> last_writes;  // by partition; RouterHost::LastWrite
-  std::vector<int> key_positions;                       // scratch
-  uint32_t map_epoch = 0;                               // of the map by which its requests went
-  // Called once all earlier requests have run (replies.pending_requests()), or the client is gone.
-  absl::AnyInvocable<void()> when_others_ran;
+  std::vector<int> key_positions;  // scratch
+  uint32_t map_epoch = 0;          // of the map by which its requests went
 
   // ---- What the socket does.
   // Writes the replies that may leave; called at the end of a turn after MarkDirty.

@@ -44,38 +44,42 @@ std::string_view UserOfOnce(const Client& client) {
 
 void NoteWriteHere(Client* client, uint32_t partition) {
   if (client->replies.open_slots() == 0) return;
-  client->last_writes[partition] = client->core->router().next_id();
+  client->core->forwarding().NoteWrite(client->id, partition);
 }
 
-std::unique_ptr<Routed> MakeRouted(const Client& client, uint32_t partition, PeerRequestType type) {
-  auto routed = std::make_unique<Routed>();
-  routed->request.partition = partition;
-  routed->request.type = type;
-  routed->request.no_touch = client.no_touch;
-  routed->request.protocol = client.protocol;
-  routed->request.author = AuthorOf(client);
-  routed->request.address = client.address;
-  routed->request.name = ShownName(client.name);
-  routed->request.client = client.id;
-  routed->request.client_core = client.core->number();
-  if (client.user != nullptr) {
-    routed->request.acl_allowed_all = client.unrestricted;
-    routed->request.acl_user = client.user->name();
-    routed->request.acl_revision = client.core->access().users().changed();
-  }
-  routed->reply = {client.core->number(), client.id, 0};
-  if (client.once != nullptr) {
-    routed->request.once = *client.once;
-    routed->repeatable = true;
-    routed->repeat_for_ms = client.once->keep_ms;
-  }
-  return routed;
+std::shared_ptr<Operation> NewOperation(const Client& client, uint32_t partition,
+                                        PeerRequestType type) {
+  auto operation = std::make_shared<Operation>(&client.core->forwarding(), client.id);
+  const Caller caller = CallerOf(client);
+  operation->request.SetCaller(caller);
+  operation->request.partition = partition;
+  operation->request.type = type;
+  operation->tracks_reads = caller.reader != 0;
+  operation->reads_unconfirmed = caller.unconfirmed;
+  return operation;
 }
 
-void AllowRepeating(const Command& command, Args args, Routed* routed) {
-  const std::optional<Once>& once = routed->request.once;
-  routed->repeat_for_ms = once.has_value() ? once->keep_ms : SafeToRepeatMs(command, args);
-  routed->repeatable = routed->repeat_for_ms > 0;
+std::shared_ptr<Operation> NewOperation(const Client& client, uint32_t partition,
+                                        PeerCommand command, uint64_t slot) {
+  auto operation = NewOperation(client, partition, PeerRequestType::kCommand);
+  operation->request.commands.push_back(std::move(command));
+  operation->reply.slot = slot;
+  return operation;
+}
+
+void HoldFor(Client* client, Operation* operation) {
+  operation->holds_client = !operation->is_answered();
+  if (operation->holds_client) client->Hold();
+}
+
+void ForwardFollowerRead(Client* client, uint32_t partition, BlockedRequest read) {
+  if (!client->TakeFollowerSlot(read.address.slot)) return;
+  const auto operation = NewOperation(
+      *client, partition, {read.command, read.db, std::move(read.args)}, read.address.slot);
+  operation->request.no_touch = read.caller.no_touch;
+  operation->request.protocol = read.caller.protocol;
+  operation->tracks_reads = false;  // done when the client asked
+  operation->Start();
 }
 
 }  // namespace holdfast::engine

@@ -6,7 +6,8 @@
 #include <string_view>
 
 #include "engine/client/client.h"
-#include "engine/route/router.h"
+#include "engine/route/operation.h"
+#include "partition/wait/blocking.h"
 #include "request/caller.h"
 #include "request/peer_request.h"
 
@@ -18,14 +19,19 @@ constexpr std::string_view ShownName(std::string_view name) { return name.substr
 
 // For a request that runs on this core. Valid as long as the client stays as it is.
 Caller CallerOf(const Client& client);
-// A request of this client on its way to a partition elsewhere, still without its contents.
-std::unique_ptr<Routed> MakeRouted(const Client& client, uint32_t partition, PeerRequestType type);
-// The client's request may write in the partition now, without the router. That has to know, if it
-// is to repeat an earlier one (RouterHost::LastWrite).
+// An operation of this client, still without its commands, and not started.
+std::shared_ptr<Operation> NewOperation(const Client& client, uint32_t partition,
+                                        PeerRequestType type);
+// The same for one command, whose reply goes to the client's place `slot`.
+std::shared_ptr<Operation> NewOperation(const Client& client, uint32_t partition,
+                                        PeerCommand command, uint64_t slot);
+// Holds the client until the operation, which has started, is answered.
+void HoldFor(Client* client, Operation* operation);
+// Sends a read to the leader, since this node can't answer it as a follower.
+void ForwardFollowerRead(Client* client, uint32_t partition, BlockedRequest read);
+// See Forwarding::NoteWrite.
 void NoteWriteHere(Client* client, uint32_t partition);
 // Who alone gets the answer to a request with ONCE; empty while members don't count that.
 std::string_view UserOfOnce(const Client& client);
-// Whether, and for how long, the request may be sent again although it may have been done.
-void AllowRepeating(const Command& command, Args args, Routed* routed);
 
 }  // namespace holdfast::engine

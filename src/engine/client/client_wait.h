@@ -7,7 +7,6 @@
 #include <absl/functional/any_invocable.h>
 
 #include <cstdint>
-#include <functional>
 
 #include "request/command.h"
 #include "request/owned_args.h"
@@ -36,7 +35,7 @@ class ClientWait {
   virtual Args args() const = 0;
 
   uint64_t slot = 0;           // the place of the reply; 0: it has none yet
-  bool reply_is_late = false;  // the reply is here, but held back (Forwarding::Answer)
+  bool reply_is_late = false;  // the reply is here, but held back (RouteHost::AfterCaches)
   bool is_brief = false;       // it usually ends in a moment, and the client's next request follows
 
  protected:
@@ -53,12 +52,7 @@ class KeyWait final : public ClientWait {
   void Cancel() override;
   Args args() const override { return kept_args.args(); }
 
-  uint32_t partition = 0;  // where the request is found: in the router's lane, or at the partition
   OwnedArgs kept_args;
-  // Ends the wait of a distributed transaction; empty while the request isn't one.
-  std::function<void(bool with_error)> unblock_distributed;
-  // The request waits at `partition` for a client of another node. Only that client is blocked.
-  bool is_for_peer = false;
 
  private:
   Client* const client_;

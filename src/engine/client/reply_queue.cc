@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "partition/partition.h"
-#include "request/errors.h"
+#include "request/retry_state.h"
 
 namespace holdfast::engine {
 namespace {

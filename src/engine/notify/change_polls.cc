@@ -56,18 +56,12 @@ void ChangePolls::Ask(uint32_t partition) {
   poll.is_asked = true;
   poll.asked_ms = core_->clock().MonotonicMs();
   poll.waiting = std::exchange(poll.next, {});
-  const CommandTable& table = core_->engine().commands();
   const std::string number = std::to_string(partition);
   const std::string index = std::to_string(poll.index);
   const std::vector<std::string_view> args = {"CLUSTER", "CHANGED", number, index};
-  auto routed = std::make_unique<Routed>();
-  routed->request.partition = partition;
-  routed->request.type = PeerRequestType::kCommand;
-  routed->request.commands.push_back(
-      {table.FindSubcommand(*table.Find("cluster"), "changed"), 0, OwnedArgs(args)});
-  routed->reply = {core_->number(), 0, 0};  // of no client
-  routed->answer = [this, partition](PeerReply reply) { TakeAnswer(partition, std::move(reply)); };
-  core_->router().Submit(std::move(routed));
+  core_->forwarding().Ask(partition, args, [this, partition](PeerReply reply) {
+    TakeAnswer(partition, std::move(reply));
+  });
 }
 
 void ChangePolls::TakeAnswer(uint32_t partition, PeerReply reply) {

@@ -212,13 +212,13 @@ std::vector<std::string> Tracking::KeysWithoutLog(const Client& client, const Co
 void Tracking::TellChanged(Client* client, const std::vector<std::string>& keys) {
   if (client->tracking == nullptr) return;
   const KeyList names(keys.begin(), keys.end());
-  // One over several partitions may be held before it counts as blocked.
-  const bool may_block = client->is_held() && client->last_command->has(kBlocking) &&
-                         client->protocol == 3 && client->tracking->options.redirect == 0;
+  if (!client->waits_for_keys() || client->protocol != 3 ||
+      client->tracking->options.redirect != 0) {
+    return Tell(client, &names);
+  }
   // Tell would put it in front of the reply that the client waits for, and nothing would follow.
   // Nor is it queued now: all later messages would wait behind it.
-  if (may_block) client->tracking->behind_wait = InvalidatePush(&names);
-  if (!may_block || !client->waits_for_keys()) Tell(client, &names);
+  client->tracking->behind_wait = InvalidatePush(&names);
 }
 
 // ---- The table

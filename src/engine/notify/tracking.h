@@ -8,7 +8,7 @@
 // Each change comes to a node by the log, whichever node leads; where it has no copy, it asks
 // (engine/notify/change_polls.h). A node that follows learns of a change with the leader's next
 // message or heartbeat. It answers a client's write only when it has that change itself
-// (Forwarding::Answer), and CLIENT TRACKING ON only when it has all earlier ones. So clients are
+// (Operation::OnReply), and CLIENT TRACKING ON only when it has all earlier ones. So clients are
 // told of changes that their reads have seen already only if those were made through another node
 // at about the same time.
 //

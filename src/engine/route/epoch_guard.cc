@@ -12,6 +12,19 @@ bool EpochGuard::Admit(uint64_t source, uint32_t partition, uint64_t epoch, uint
   return term != 0 && bound.term == term;
 }
 
+std::shared_ptr<char> EpochGuard::NoteHeld(uint64_t source, uint32_t partition) {
+  std::shared_ptr<char>& held = sources_[source][partition].held;
+  if (held == nullptr) held = std::make_shared<char>();
+  return held;
+}
+
+bool EpochGuard::HasHeld(uint64_t source, uint32_t partition) const {
+  const auto bounds = sources_.find(source);
+  if (bounds == sources_.end()) return false;
+  const auto bound = bounds->second.find(partition);
+  return bound != bounds->second.end() && bound->second.held.use_count() > 1;
+}
+
 void EpochGuard::Forget(uint64_t source) { sources_.erase(source); }
 
 void EpochGuard::ForgetPartition(uint32_t partition) {

@@ -5,6 +5,7 @@
 #include <absl/container/flat_hash_map.h>
 
 #include <cstdint>
+#include <memory>
 
 namespace holdfast::engine {
 
@@ -17,6 +18,10 @@ class EpochGuard {
   // which it came (Partition::ready_period); 0: the partition doesn't lead. An epoch belongs to the
   // leadership in which its first request came.
   bool Admit(uint64_t source, uint32_t partition, uint64_t epoch, uint64_t term);
+  // An admitted request waits in the partition's queue while the result lives. The source's next
+  // epoch must not begin meanwhile: the request would be refused, and later ones would run.
+  std::shared_ptr<char> NoteHeld(uint64_t source, uint32_t partition);
+  bool HasHeld(uint64_t source, uint32_t partition) const;
   // The source won't send any more.
   void Forget(uint64_t source);
   // Nor will any for this partition.
@@ -26,6 +31,7 @@ class EpochGuard {
   struct Bound {
     uint64_t epoch = 0;
     uint64_t term = 0;
+    std::shared_ptr<char> held = nullptr;
   };
   absl::flat_hash_map<uint64_t, absl::flat_hash_map<uint32_t, Bound>> sources_;
 };

@@ -2,12 +2,12 @@
 
 #include <absl/container/inlined_vector.h>
 
+#include <algorithm>
+#include <map>
 #include <utility>
 
 #include "base/bytes.h"
 #include "base/log.h"
-#include "engine/client/client_request.h"
-#include "engine/engine.h"
 #include "partition/run_request.h"
 #include "request/errors.h"
 
@@ -17,15 +17,17 @@ namespace {
 // EpochGuard's sources are other nodes' links, by client number, and cores.
 uint64_t CoreSource(uint32_t core) { return (uint64_t{1} << 63) | core; }
 
-PeerReply NotLeader() {
-  PeerReply reply;
-  reply.outcome = PeerOutcome::kNotLeader;
-  return reply;
-}
-
 }  // namespace
 
-Forwarding::Forwarding(Core* core) : core_(core), router_(this), server_(core) {}
+Forwarding::Forwarding(std::unique_ptr<RouteHost> host, PartitionHost* core, uint32_t number)
+    : host_(std::move(host)),
+      core_(core),
+      clock_(core->clock()),
+      number_(number),
+      router_(this),
+      server_(this) {}
+
+Forwarding::~Forwarding() = default;
 
 void Forwarding::SetLinks(PeerLinks* links) {
   links_ = links;
@@ -60,7 +62,13 @@ void Forwarding::OnLinkDown(uint64_t link) {
 }
 
 void Forwarding::LeaderChanged(uint32_t partition, bool leads) {
-  if (!leads) core_->GivePeersBack(partition);
+  // Attempts have to go back, since the other requests in their senders' lanes wait for that.
+  std::map<uint64_t, std::shared_ptr<Operation>> attempts;  // in the order of their arrival
+  for (const auto& [client, pipeline] : pipelines_) {
+    const std::shared_ptr<Operation>& one = pipeline.operations.front();
+    if (!leads && one->is_attempt && one->request.partition == partition) attempts[client] = one;
+  }
+  for (const auto& [client, one] : attempts) one->GiveBack();
   router_.LeaderChanged(partition);
 }
 
@@ -71,79 +79,139 @@ int64_t Forwarding::Tick() {
   return wish == 0 ? soon_ms : std::min(wish, soon_ms);
 }
 
-void Forwarding::Deliver(const ReplyAddress& place, std::string bytes) {
-  PeerReply reply = PeerReply::Bytes(std::move(bytes));
-  reply.id = place.slot;
-  server_.Reply(place.client, std::move(reply));
+bool Forwarding::Deliver(const ReplyAddress& place, std::string* bytes) {
+  if (const std::shared_ptr<Operation> operation = FindBlocking(place)) {
+    operation->OnServed(std::move(*bytes));
+    return true;
+  }
+  if (!server_.HasCaller(place.client)) return false;
+  ReplyToPeer(place, PeerReply::Bytes(std::move(*bytes)));
+  return true;
 }
 
-void Forwarding::Requeue(uint32_t partition, BlockedRequest request) {
-  const ReplyAddress place = request.address;
-  Client* client = core_->FindClient(place.client);
-  if (client == nullptr) {
-    // It only waited here. The node that sent it knows the arguments that the client sent.
-    PeerReply reply;
-    reply.outcome = PeerOutcome::kLostRead;
-    reply.executed = false;  // 0.2.0 neither says so nor looks at it
-    reply.id = place.slot;
-    server_.Reply(place.client, std::move(reply));
-    return;
+bool Forwarding::Requeue(BlockedRequest* request) {
+  if (const std::shared_ptr<Operation> operation = FindBlocking(request->address)) {
+    operation->OnGivenBack(std::move(request->args));
+    return true;
   }
-  const bool blocking = client->WaitsForKeysAt(place.slot);
-  if (!blocking && !client->TakeFollowerSlot(place.slot)) return;
-  // Its user has lost the right while it was on its way here: Client::ReplyArrived knows the words.
-  if (blocking && client->is_revoked()) {
-    return client->ReplyArrived(place.slot, PeerReply::Error(kUnblocked).TakeBytes());
-  }
-  std::unique_ptr<Routed> routed = MakeRouted(*client, partition, PeerRequestType::kCommand);
-  routed->request.no_touch = request.caller.no_touch;
-  routed->request.protocol = request.caller.protocol;
-  routed->request.once = request.once;
-  AllowRepeating(*request.command, request.args.args(), routed.get());
-  routed->request.commands.push_back({request.command, request.db, std::move(request.args)});
-  routed->is_write = request.command->may_write();
-  routed->blocking = routed->request.has_waited = blocking;
-  routed->reply = place;
-  routed->sent_ms = NowMs();
-  // Its place in the line doesn't depend on how long it takes between cores.
-  routed->began_ms = (blocking ? request.began_ms : routed->sent_ms) - request.caller.waited_ms;
-  routed->deadline_ms = routed->sent_ms + RetryTimeoutMs();
-  if (blocking) {
-    router_.TakeBack(std::move(routed));
-  } else {
-    router_.Submit(std::move(routed));
+  if (!server_.HasCaller(request->address.client)) return false;
+  PeerReply reply = PeerReply::Back(PeerOutcome::kLostRead);
+  reply.executed = false;
+  ReplyToPeer(request->address, std::move(reply));
+  return true;
+}
+
+// ---- The operations of a client
+
+Pipeline* Forwarding::FindPipeline(uint64_t client) {
+  if (pipelines_.empty()) return nullptr;
+  const auto it = pipelines_.find(client);
+  return it == pipelines_.end() ? nullptr : &it->second;
+}
+
+std::shared_ptr<Operation> Forwarding::FindBlocking(const ReplyAddress& place) {
+  const Pipeline* const pipeline = FindPipeline(place.client);
+  if (pipeline == nullptr) return nullptr;
+  const std::shared_ptr<Operation>& last = pipeline->operations.back();
+  return last->blocks() && last->reply == place ? last : nullptr;
+}
+
+void Forwarding::CancelHolding(uint64_t client) {
+  const Pipeline* const pipeline = FindPipeline(client);
+  if (pipeline == nullptr) return;
+  const std::shared_ptr<Operation> last = pipeline->operations.back();
+  if (last->holds_client && last->request.IsMultiPartition()) last->Cancel();
+}
+
+void Forwarding::NoteWrite(uint64_t client, uint32_t partition) {
+  if (Pipeline* const pipeline = FindPipeline(client)) {
+    pipeline->last_writes[partition] = router_.next_id();
   }
 }
 
-void Forwarding::SendTxnMessage(uint32_t partition, TxnMessage message,
-                                absl::AnyInvocable<void(PeerReply)> done) {
-  auto routed = std::make_unique<Routed>();
-  const auto* const commit = std::get_if<TxnCommit>(&message.step);
-  routed->is_write = commit != nullptr && commit->writes();
-  routed->blocking = std::holds_alternative<TxnWait>(message.step);
-  routed->reply = {core_->number(), 0, 0};
-  routed->request.partition = partition;
-  routed->request.type = PeerRequestType::kDistributed;
-  AppendFixed64(&routed->request.address, message.id.first);
-  routed->request.txn = std::make_shared<const TxnMessage>(std::move(message));
-  routed->answer = [core = core_, done = std::move(done)](PeerReply reply) mutable {
-    core->Post(core->number(), [done = std::move(done), reply = std::move(reply)]() mutable {
+// ---- The node's own operations
+
+std::shared_ptr<Operation> Forwarding::NewOwn(uint32_t partition, PeerRequestType type, Done done) {
+  auto operation = std::make_shared<Operation>(this, 0);
+  operation->request.partition = partition;
+  operation->request.type = type;
+  operation->answer = std::move(done);
+  return operation;
+}
+
+void Forwarding::Ask(uint32_t partition, Args args, Done done) {
+  const auto operation = NewOwn(partition, PeerRequestType::kCommand, std::move(done));
+  operation->request.commands.push_back({core_->FindCommand(args), 0, OwnedArgs(args)});
+  operation->Start();
+}
+
+Forwarding::Done Forwarding::InLaterTask(Done done) {
+  return [this, done = std::move(done)](PeerReply reply) mutable {
+    host_->Post(number_, [done = std::move(done), reply = std::move(reply)]() mutable {
       done(std::move(reply));
     });
   };
+}
+
+void Forwarding::SendTxnMessage(uint32_t partition, TxnMessage message, Done done) {
+  auto operation = NewOwn(partition, PeerRequestType::kDistributed, InLaterTask(std::move(done)));
+  AppendFixed64(&operation->request.address, message.id.first);
+  operation->request.txn = std::make_shared<const TxnMessage>(std::move(message));
   // The sender may be in the middle of something in a partition of this core.
-  if (core_->FindPartition(partition) == nullptr) return router_.Submit(std::move(routed));
-  core_->Post(core_->number(),
-              [this, routed = std::move(routed)]() mutable { router_.Submit(std::move(routed)); });
+  if (host_->FindPartition(partition) == nullptr) return operation->Start();
+  host_->Post(number_, [operation = std::move(operation)] { operation->Start(); });
+}
+
+void Forwarding::RunMultiPartition(PeerRequest request, Done done) {
+  auto end = [this, id = request.partition, watched = request.watched,
+              done = std::move(done)](PeerReply reply) mutable {
+    const bool is_inherited = !watched.empty() && host_->FindPartition(id)->is_sealed();
+    done(std::move(reply));
+    if (is_inherited) SendUnwatch(id, std::move(watched));
+  };
+  auto operation = NewAttempt(std::move(request), InLaterTask(std::move(end)));
+  host_->Post(number_, [operation = std::move(operation)] { operation->Start(); });
+}
+
+std::shared_ptr<Operation> Forwarding::NewAttempt(PeerRequest request, Done done) {
+  auto operation = std::make_shared<Operation>(this, host_->NextClientId());
+  operation->reply.slot = 1;  // 0 is its place in the queues of partitions
+  operation->request = std::move(request);
+  operation->is_attempt = true;
+  operation->answer = std::move(done);
+  return operation;
+}
+
+void Forwarding::Unwatch(std::vector<WatchedKey> watched) {
+  std::map<uint32_t, std::vector<WatchedKey>> elsewhere;
+  for (WatchedKey& key : watched) {
+    key.partition = host_->map().OfKey(key.key).id;
+    Partition* const partition = host_->FindPartition(key.partition);
+    if (partition != nullptr && router_.Direct(key.partition)) {
+      partition->Unwatch(key.db, key.key);
+    } else {
+      elsewhere[key.partition].push_back(std::move(key));
+    }
+  }
+  for (auto& [partition, keys] : elsewhere) SendUnwatch(partition, std::move(keys));
 }
 
 void Forwarding::SendUnwatch(uint32_t partition, std::vector<WatchedKey> watched) {
-  auto routed = std::make_unique<Routed>();
-  routed->request.partition = partition;
-  routed->request.type = PeerRequestType::kUnwatch;
-  routed->request.watched = std::move(watched);
-  routed->answer = [](const PeerReply&) {};
-  router_.Submit(std::move(routed));
+  const auto operation = NewOwn(partition, PeerRequestType::kUnwatch, [](const PeerReply&) {});
+  operation->request.watched = std::move(watched);
+  operation->Start();
+}
+
+// ---- Cores and leaders
+
+bool Forwarding::LeadsAll(const std::vector<uint32_t>& partitions) const {
+  const SlotMap& map = host_->map();
+  const auto leads = [&map](uint32_t id) { return map.Get(id).standing->leads(); };
+  return core_->WhyNoNewRecords().empty() && std::ranges::all_of(partitions, leads);
+}
+
+bool Forwarding::TellsChanges() const {
+  return host_->has_caching_clients() || core_->config().notify_key_events != 0;
 }
 
 // ---- On the partition's core
@@ -163,74 +231,57 @@ Admission Admit(Partition& partition, const Origin& origin, const PeerRequest& r
 
 }  // namespace
 
-std::string Forwarding::WhyRevoked(const PeerRequest& request) const {
-  return core_->access().WhyRevoked(request.acl_user, request.acl_revision, request.commands);
-}
-
-void Forwarding::RunFor(uint32_t home, std::unique_ptr<Routed> routed) {
+void Forwarding::RunFor(std::shared_ptr<Routed> routed) {
+  const uint32_t home = routed->reply.core;
   const PeerRequest& request = routed->request;
-  Partition* partition = core_->FindPartition(request.partition);
+  Partition* partition = host_->FindPartition(request.partition);
+  // A request of this core needs no epoch: it waits nowhere but in this partition, so it can't
+  // overtake one that was refused. Others are refused before they wait, since a fence waits for
+  // them.
+  const bool has_epoch = home != number_;
+  if (has_epoch && !guard_.Admit(CoreSource(home), request.partition, request.epoch,
+                                 partition->ready_period())) {
+    return Return(std::move(routed), PeerReply::Back(PeerOutcome::kNotLeader));
+  }
   // Steps of distributed transactions are of no client, and keep their order by their address.
   const Origin origin{routed->reply, request.txn != nullptr ? std::string_view(request.address)
                                                             : std::string_view()};
   if (Admission admission = Admit(*partition, origin, request); admission.waits()) {
-    HeldCharge charge(&core_->engine().held_bytes(home), request.MemoryBytes());
-    auto again = [this, home, routed = std::move(routed)]() mutable {
-      RunFor(home, std::move(routed));
+    HeldCharge charge(&host_->held_bytes(home), request.MemoryBytes());
+    auto held = has_epoch ? guard_.NoteHeld(CoreSource(home), request.partition) : nullptr;
+    auto again = [this, routed = std::move(routed), held = std::move(held)]() mutable {
+      RunFor(std::move(routed));
     };
     partition->Hold(std::move(admission), {origin.place, std::move(again), std::move(charge)});
     return;
   }
-  // A request of this core needs no epoch: it waits nowhere but in this partition, so it can't
-  // overtake one that was refused.
-  const bool admitted = home == core_->number()
-                            ? partition->ready()
-                            : guard_.Admit(CoreSource(home), request.partition, request.epoch,
-                                           partition->ready_period());
-  if (!admitted) {
-    Return(home, std::move(routed), NotLeader());
-    return;
+  if (!partition->ready()) {
+    return Return(std::move(routed), PeerReply::Back(PeerOutcome::kNotLeader));
   }
   // It may have waited here.
-  if (std::string why = WhyRevoked(request); !why.empty()) {
-    return Return(home, std::move(routed), PeerReply::Error(why));
+  if (std::string why = host_->WhyRevoked(request); !why.empty()) {
+    return Return(std::move(routed), PeerReply::Error(why));
   }
-  if (routed->blocking && request.waited_ms > 0)
-    routed->request.waited_ms = NowMs() - routed->began_ms;
+  if (routed->blocks() && request.waited_ms > 0)
+    routed->request.waited_ms = NowMs() - routed->retry.began_ms();
   RunRequest(partition, request, origin,
-             [this, home, routed = std::move(routed)](PeerReply reply) mutable {
-               Return(home, std::move(routed), std::move(reply));
+             [this, routed = std::move(routed)](PeerReply reply) mutable {
+               Return(std::move(routed), std::move(reply));
              });
 }
 
-void Forwarding::Return(uint32_t home, std::unique_ptr<Routed> routed, PeerReply reply) {
-  if (home == core_->number()) {
-    Conclude(std::move(routed), std::move(reply));
-    return;
-  }
-  Forwarding* there = &core_->engine().core(home).forwarding();
-  core_->Post(home, [there, routed = std::move(routed), reply = std::move(reply)]() mutable {
-    there->Conclude(std::move(routed), std::move(reply));
+void Forwarding::Return(std::shared_ptr<Routed> routed, PeerReply&& reply) {
+  const uint32_t core = routed->reply.core;
+  AtCore(core, [routed = std::move(routed), reply = std::move(reply)](Forwarding& home) mutable {
+    if (reply.outcome == PeerOutcome::kDone)
+      return home.Answer(std::move(routed), std::move(reply));
+    home.router_.TakeBack(std::move(routed), AttemptedOf(reply));
   });
 }
 
-void Forwarding::Conclude(std::unique_ptr<Routed> routed, PeerReply reply) {
-  if (reply.outcome == PeerOutcome::kDone) {
-    Answer(std::move(routed), std::move(reply));
-  } else if (routed->blocking && core_->FindClient(routed->reply.client) == nullptr) {
-    // Its client has left while it was between two cores, where nothing could cancel it.
-    Answer(std::move(routed), PeerReply());
-  } else if (!Router::MayGoOn(routed.get(), reply.outcome)) {
-    Answer(std::move(routed), PeerReply::Error(kInDoubt));
-  } else {
-    router_.TakeBack(std::move(routed));
-  }
-}
-
-void Forwarding::RunForPeer(uint32_t home, uint64_t caller, PeerRequest request) {
-  Partition* partition = core_->FindPartition(request.partition);
-  const uint64_t id = request.id;
-  const Origin origin{{home, caller, id}, request.address};
+void Forwarding::RunForPeer(uint32_t home, uint64_t caller, PeerRequest&& request) {
+  Partition* partition = host_->FindPartition(request.partition);
+  const Origin origin{{home, caller, request.id}, request.address};
   if (Admission admission = Admit(*partition, origin, request); admission.waits()) {
     // Not charged to this node: the other one bounds what it has under way here.
     auto again = [this, home, caller, request = std::move(request)]() mutable {
@@ -240,76 +291,70 @@ void Forwarding::RunForPeer(uint32_t home, uint64_t caller, PeerRequest request)
     return;
   }
   if (!guard_.Admit(caller, request.partition, request.epoch, partition->ready_period())) {
-    PeerReply refusal = NotLeader();
-    refusal.id = id;
-    ReplyToPeer(home, caller, std::move(refusal));
-    return;
+    return ReplyToPeer(origin.place, PeerReply::Back(PeerOutcome::kNotLeader));
   }
-  if (std::string why = WhyRevoked(request); !why.empty()) {
-    PeerReply refusal = PeerReply::Error(why);
-    refusal.id = id;
-    return ReplyToPeer(home, caller, std::move(refusal));
+  if (std::string why = host_->WhyRevoked(request); !why.empty()) {
+    return ReplyToPeer(origin.place, PeerReply::Error(why));
   }
-  RunRequest(partition, request, origin, [this, home, caller, id](PeerReply reply) {
-    reply.id = id;
-    ReplyToPeer(home, caller, std::move(reply));
+  RunRequest(partition, request, origin, [this, place = origin.place](PeerReply reply) {
+    ReplyToPeer(place, std::move(reply));
   });
 }
 
-void Forwarding::ReplyToPeer(uint32_t home, uint64_t caller, PeerReply reply) {
-  if (home == core_->number()) {
-    server_.Reply(caller, std::move(reply));
-    return;
-  }
-  Forwarding* there = &core_->engine().core(home).forwarding();
-  core_->Post(home, [there, caller, reply = std::move(reply)]() mutable {
-    there->server_.Reply(caller, std::move(reply));
+void Forwarding::ReplyToPeer(const ReplyAddress& place, PeerReply&& reply) {
+  if (place.core == number_) return server_.Reply(place.client, place.slot, std::move(reply));
+  AtCore(place.core, [place, reply = std::move(reply)](Forwarding& home) mutable {
+    home.server_.Reply(place.client, place.slot, std::move(reply));
   });
 }
 
 void Forwarding::CancelForPeer(const ReplyAddress& place, const PeerCancel& cancel) {
-  Partition* partition = core_->FindPartition(cancel.partition);
+  Partition* partition = host_->FindPartition(cancel.partition);
   if (cancel.mode != PeerCancelMode::kGone) {
-    partition->waits().Unblock(place, cancel.mode == PeerCancelMode::kError);
+    const bool with_error = cancel.mode == PeerCancelMode::kError;
+    if (partition->waits().Unblock(place, with_error) || !with_error) return;
+    // A queued request hasn't looked for earlier attempts. An error, unlike a command's reply,
+    // tells its sender so (RetryState::Correct).
+    if (partition->queue().Cancel(place)) ReplyToPeer(place, PeerReply::Error(kUnblocked));
     return;
   }
   if (!partition->waits().CancelBlocked(place)) return;
   // The client is gone, but its node has to know that the request isn't outstanding any more.
-  PeerReply reply;
-  reply.id = cancel.id;
-  ReplyToPeer(place.core, place.client, std::move(reply));
+  ReplyToPeer(place, PeerReply());
 }
 
 void Forwarding::PeerGone(uint64_t caller, const std::vector<WatchedKey>& watched) {
   guard_.Forget(caller);
-  for (const auto& partition : core_->partitions()) partition->waits().CancelBlockedOf(caller);
+  for (const SlotMap::Row& row : host_->map().all()) {
+    if (Partition* const own = host_->FindPartition(row.id)) own->waits().CancelBlockedOf(caller);
+  }
   for (const WatchedKey& key : watched) {
-    core_->FindPartition(key.partition)->Unwatch(key.db, key.key);
+    host_->FindPartition(key.partition)->Unwatch(key.db, key.key);
   }
 }
 
 // ---- RouterHost
 
-int64_t Forwarding::NowMs() const { return core_->clock().MonotonicMs(); }
+int64_t Forwarding::NowMs() const { return clock_.MonotonicMs(); }
 
-int64_t Forwarding::WallMs() const { return core_->clock().WallMs(); }
+int64_t Forwarding::WallMs() const { return clock_.WallMs(); }
 
 int64_t Forwarding::RetryTimeoutMs() const { return core_->config().cluster_retry_timeout_ms; }
 
-bool Forwarding::Leads(uint32_t partition) const { return core_->engine().Leads(partition); }
+bool Forwarding::Leads(uint32_t partition) const {
+  return host_->map().Get(partition).standing->leads();
+}
 
 raft::NodeId Forwarding::LeaderOf(uint32_t partition) const {
-  const raft::NodeId leader = core_->engine().LeaderOf(partition);
+  const raft::NodeId leader = host_->map().Get(partition).standing->leader();
   // This node was elected, but isn't ready yet: for the moment there is no leader.
-  return leader == core_->engine().identity().node_id ? raft::kNoNode : leader;
+  return leader == host_->node_id() ? raft::kNoNode : leader;
 }
 
-bool Forwarding::IsSealed(uint32_t partition) const {
-  return core_->engine().map().IsSealed(partition);
-}
+bool Forwarding::IsSealed(uint32_t partition) const { return host_->map().IsSealed(partition); }
 
 void Forwarding::PassOn(RoutedRequests requests) {
-  core_->engine().host().PassOn(*core_, std::move(requests));
+  for (const auto& routed : requests) static_cast<Operation&>(*routed).OnSealed();
 }
 
 uint64_t Forwarding::LinkTo(raft::NodeId node) const {
@@ -330,96 +375,42 @@ bool Forwarding::PeerLives(uint64_t link) const {
   return links_ != nullptr && links_->PeerLives(link, ms);
 }
 
-uint64_t Forwarding::AuthorNode() const { return core_->engine().author_node(); }
+uint64_t Forwarding::AuthorNode() const { return host_->author_node(); }
 
 size_t Forwarding::MaxItemBytes() const { return links_ == nullptr ? 0 : links_->max_item_bytes(); }
 
-void Forwarding::RunHere(std::unique_ptr<Routed> routed) {
-  const uint32_t home = core_->number();
+void Forwarding::RunHere(std::shared_ptr<Routed> routed) {
   const uint32_t partition = routed->request.partition;
-  core_->AtPartition(partition, [home, routed = std::move(routed)](Core& there) mutable {
-    there.forwarding().RunFor(home, std::move(routed));
+  AtPartition(partition, [routed = std::move(routed)](Forwarding& there) mutable {
+    there.RunFor(std::move(routed));
   });
 }
 
 void Forwarding::Fence(uint32_t partition) {
-  Engine* engine = &core_->engine();
-  const uint32_t home = core_->number();
-  const uint32_t target = engine->map().Get(partition).core;
-  core_->Post(target, [engine, home, target, partition] {
-    engine->core(target).Post(home, [engine, home, partition] {
-      engine->core(home).forwarding().router().Fenced(partition);
+  const uint32_t core = host_->map().Get(partition).core;
+  host_->Post(core, [this, &there = host_->ForwardingOf(core), partition] {
+    // A partition that has stopped leading keeps requests until its fiber is free.
+    Partition& fenced = *there.host().FindPartition(partition);
+    const bool keeps_some =
+        there.guard_.HasHeld(CoreSource(number_), partition) ||
+        (!fenced.ready() && (fenced.runs().suspended() || fenced.queue().Awaits(awaited::Fiber())));
+    there.host().Post(number_, [this, partition, keeps_some] {
+      if (!keeps_some) return router_.Fenced(partition);
+      host_->RunAfter(1, [this, partition] { Fence(partition); });
     });
   });
 }
 
-void Forwarding::CatchUp(uint32_t partition, absl::AnyInvocable<void()> then) {
-  Engine* engine = &core_->engine();
-  const uint32_t home = core_->number();
-  const uint32_t target = engine->map().Get(partition).core;
-  core_->Post(target, [engine, home, target, partition, then = std::move(then)]() mutable {
-    Core& there = engine->core(target);
-    Partition* const own = there.FindPartition(partition);
-    auto tell = [&there, home, then = std::move(then)]() mutable {
-      there.Post(home, std::move(then));
-    };
-    if (engine->map().Find(partition) == nullptr || engine->map().IsSealed(partition)) {
-      there.tracking().EverythingChanged();
-      tell();
-    } else if (own->has_copy() || !there.AllRead(kProtocolWithPlans)) {
-      own->reads().CatchUp(std::move(tell));
-    } else {
-      there.change_polls().CatchUp(partition, std::move(tell));
-    }
-  });
-}
-
-// Clients that track keys are told of a change before the client that made it is answered. On the
-// leader's node that is so by itself. Here the answer to a write has to wait until this node has
-// the change.
-void Forwarding::Answer(std::unique_ptr<Routed> routed, PeerReply reply) {
-  const uint32_t partition = routed->request.partition;
-  router_.NoteExecuted(*routed);
-  if (Router::IsUnclear(*routed, reply)) reply = PeerReply::Error(kInDoubt);
-  reply.may_be_done = routed->is_write && Router::MayBeDone(*routed);
-  // A leader that is lost can't say that the request has waited there: see
-  // MultiPartitionRun::Return.
-  if (routed->lost && reply.IsNotColocated()) reply.executed = false;
-  if (!routed->is_write || Leads(partition) ||
-      core_->engine().counters().tracking_clients.load() == 0) {
-    GiveAnswer(routed.get(), std::move(reply));
-    return;
-  }
-  if (routed->blocking) {
-    if (Client* client = core_->FindClient(routed->reply.client))
-      client->key_wait.reply_is_late = true;
-  }
-  CatchUp(partition, [this, routed = std::move(routed), reply = std::move(reply)]() mutable {
-    GiveAnswer(routed.get(), std::move(reply));
-  });
-}
-
-void Forwarding::GiveAnswer(Routed* routed, PeerReply reply) {
-  if (routed->request.asks_reads) {
-    const PeerCommand& script = routed->request.commands[0];
-    core_->tracking().ScriptAnswered(routed->reply, *script.command, script.args.args(),
-                                     reply.read_nothing);
-  }
-  if (routed->answer) {
-    routed->answer(std::move(reply));
-  } else if (Client* client = core_->FindClient(routed->reply.client)) {
-    if (reply.too_long) return client->CloseForReply();
-    client->NoteLateRequest(reply.took_ns);
-    client->ReplyArrived(routed->reply.slot, reply.TakeBytes());
-  }
+void Forwarding::Answer(std::shared_ptr<Routed> routed, PeerReply&& reply) {
+  static_cast<Operation&>(*routed).OnReply(std::move(reply));
 }
 
 uint64_t* Forwarding::LastWrite(const Routed& routed) {
-  Client* const client = core_->FindClient(routed.reply.client);
-  return client == nullptr ? nullptr : &client->last_writes[routed.request.partition];
+  Pipeline* const pipeline = static_cast<const Operation&>(routed).pipeline();
+  return pipeline == nullptr ? nullptr : &pipeline->last_writes[routed.request.partition];
 }
 
-void Forwarding::WakeAt(int64_t at_ms) { core_->WakeAt(at_ms); }
+void Forwarding::WakeAt(int64_t at_ms) { host_->WakeAt(at_ms); }
 
 CoreStats* Forwarding::stats() { return core_->stats(); }
 

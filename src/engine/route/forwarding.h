@@ -1,9 +1,11 @@
-// Forwarding on one core: the way out of its clients' requests (Router), the way in of other nodes'
-// (PeerServer), and, for both, the execution on this core's partitions.
+// Forwarding on one core: its clients' operations (Operation) and their way out (Router), the way
+// in of other nodes' requests (PeerServer), and, for both, the execution on this core's partitions.
 //
 // The core tells it about links, leaders and time; see "From the core". Loop thread of the owning
 // core only.
 #pragma once
+
+#include <absl/container/node_hash_map.h>
 
 #include <cstdint>
 #include <memory>
@@ -12,21 +14,26 @@
 #include <vector>
 
 #include "engine/route/epoch_guard.h"
+#include "engine/route/operation.h"
 #include "engine/route/peer_links.h"
 #include "engine/route/peer_server.h"
+#include "engine/route/route_host.h"
 #include "engine/route/router.h"
+#include "partition/partition_host.h"
 #include "partition/wait/blocking.h"
 #include "request/txn_message.h"
 
 namespace holdfast::engine {
 
-class Core;
-class Partition;
-
 class Forwarding final : public RouterHost {
  public:
-  explicit Forwarding(Core* core);
+  // `core`: the host of this core's partitions. `number`: the core's.
+  Forwarding(std::unique_ptr<RouteHost> host, PartitionHost* core, uint32_t number);
+  ~Forwarding() override;
 
+  RouteHost& host() const { return *host_; }
+  PartitionHost& core() const { return *core_; }
+  uint32_t number() const { return number_; }
   Router& router() { return router_; }
   const Router& router() const { return router_; }
 
@@ -38,10 +45,6 @@ class Forwarding final : public RouterHost {
   // Items of kinds kRequest, kReply and kCancel. Closes links that send nonsense.
   void OnItem(uint64_t link, transport::ItemKind kind, std::string_view bytes);
   void OnLinkDown(uint64_t link);
-  // Calls `then` on this core when this node has told its clients' caches
-  // (engine/notify/tracking.h) of all that the partition's group had committed before the call, or
-  // when it can't find that out.
-  void CatchUp(uint32_t partition, absl::AnyInvocable<void()> then);
   // Leads or LeaderOf have changed. On every core. `leads`: what Leads was then, whatever it is
   // now.
   void LeaderChanged(uint32_t partition, bool leads);
@@ -54,25 +57,50 @@ class Forwarding final : public RouterHost {
   void TurnEnd() { replies_wait_ = server_.SendWaiting(); }
   // Monotonic ms at which it wants to be called again at the latest; 0: no wish.
   int64_t Tick();
-  // The reply of a blocked request of another node: its place belongs to a link, not to a client.
-  void Deliver(const ReplyAddress& place, std::string bytes);
-  // A partition gives back a request of this core's clients or links: it was blocked when the
-  // partition stopped leading, or a follower can't answer it.
-  void Requeue(uint32_t partition, BlockedRequest request);
+  // A partition answers a blocked request, or gives it back. Both return false, and leave their
+  // arguments alone, if the place is neither an operation's nor another node's.
+  bool Deliver(const ReplyAddress& place, std::string* bytes);
+  bool Requeue(BlockedRequest* request);
 
+  // ---- The operations of a client.
+  bool has_operations() const { return !pipelines_.empty(); }
+  Pipeline* FindPipeline(uint64_t client);  // null: it has none
+  Pipeline& PipelineOf(uint64_t client) { return pipelines_[client]; }
+  void ErasePipeline(uint64_t client) { pipelines_.erase(client); }
+  // The blocking operation with this place; null if there is none.
+  std::shared_ptr<Operation> FindBlocking(const ReplyAddress& place);
+  // The client is gone. Requests that it had sent without waiting for them still run.
+  void CancelHolding(uint64_t client);
+  // A request of the client may write in the partition now, without the router. That has to know,
+  // if it is to repeat an earlier one (RouterHost::LastWrite).
+  void NoteWrite(uint64_t client, uint32_t partition);
+
+  // ---- The node's own operations.
+  using Done = absl::AnyInvocable<void(PeerReply)>;
+  // Runs an internal command at the partition's leader.
+  void Ask(uint32_t partition, Args args, Done done);
   // See PartitionHost.
-  void SendTxnMessage(uint32_t partition, TxnMessage message,
-                      absl::AnyInvocable<void(PeerReply)> done);
-  // Ends the watches at the partition's leader, or at its children.
-  void SendUnwatch(uint32_t partition, std::vector<WatchedKey> watched);
+  void SendTxnMessage(uint32_t partition, TxnMessage message, Done done);
+  void RunMultiPartition(PeerRequest request, Done done);
+  // An operation, not yet started, for a multi-partition request of another one (is_attempt).
+  std::shared_ptr<Operation> NewAttempt(PeerRequest request, Done done);
+  // Ends the watches of these keys, wherever they are.
+  void Unwatch(std::vector<WatchedKey> watched);
+
+  // ---- Cores and leaders.
+  // Runs `task(forwarding)` on the partition's core: at once if it is this one, else as a message.
+  template <typename Task>
+  void AtPartition(uint32_t partition, Task&& task) {
+    AtCore(host_->map().Get(partition).core, std::forward<Task>(task));
+  }
+  // Whether this node leads them all, and may run requests on all of them at once.
+  bool LeadsAll(const std::vector<uint32_t>& partitions) const;
+  // Whether clients are told of changes, which they have to hear of before the writer's reply.
+  bool TellsChanges() const;
 
   // ---- On the partition's core.
-  // Why the request's user may not run it any more; empty: he may.
-  std::string WhyRevoked(const PeerRequest& request) const;
-  // A request that core `home` handed over with RunHere.
-  void RunFor(uint32_t home, std::unique_ptr<Routed> routed);
   // A request of another node, by the link that core `home` knows as `caller`.
-  void RunForPeer(uint32_t home, uint64_t caller, PeerRequest request);
+  void RunForPeer(uint32_t home, uint64_t caller, PeerRequest&& request);
   void CancelForPeer(const ReplyAddress& place, const PeerCancel& cancel);
   void PeerGone(uint64_t caller, const std::vector<WatchedKey>& watched);
 
@@ -91,22 +119,34 @@ class Forwarding final : public RouterHost {
   bool PeerLives(uint64_t link) const override;
   uint64_t AuthorNode() const override;
   size_t MaxItemBytes() const override;
-  void RunHere(std::unique_ptr<Routed> routed) override;
+  void RunHere(std::shared_ptr<Routed> routed) override;
   void Fence(uint32_t partition) override;
-  void Answer(std::unique_ptr<Routed> routed, PeerReply reply) override;
+  void Answer(std::shared_ptr<Routed> routed, PeerReply&& reply) override;
   uint64_t* LastWrite(const Routed& routed) override;
   void WakeAt(int64_t at_ms) override;
   CoreStats* stats() override;
 
  private:
-  // Takes the reply to core `home`, from which the request came.
-  void Return(uint32_t home, std::unique_ptr<Routed> routed, PeerReply reply);
-  // The reply is there: answers with it, or has the router send the request again.
-  void Conclude(std::unique_ptr<Routed> routed, PeerReply reply);
-  void ReplyToPeer(uint32_t home, uint64_t caller, PeerReply reply);
-  void GiveAnswer(Routed* routed, PeerReply reply);
+  template <typename Task>
+  void AtCore(uint32_t core, Task&& task) {
+    if (core == number_) return task(*this);
+    host_->Post(core, [&there = host_->ForwardingOf(core),
+                       task = std::forward<Task>(task)]() mutable { task(there); });
+  }
+  std::shared_ptr<Operation> NewOwn(uint32_t partition, PeerRequestType type, Done done);
+  // Wraps `done`, so that it is never called from code that is using a partition.
+  Done InLaterTask(Done done);
+  void SendUnwatch(uint32_t partition, std::vector<WatchedKey> watched);
+  // On the partition's core: a request from RunHere, and the way of its result to its own core.
+  void RunFor(std::shared_ptr<Routed> routed);
+  void Return(std::shared_ptr<Routed> routed, PeerReply&& reply);
+  void ReplyToPeer(const ReplyAddress& place, PeerReply&& reply);
 
-  Core* const core_;
+  const std::unique_ptr<RouteHost> host_;
+  PartitionHost* const core_;
+  const Clock& clock_;
+  const uint32_t number_;
+  absl::node_hash_map<uint64_t, Pipeline> pipelines_;  // by client; none is empty
   PeerLinks* links_ = nullptr;
   Router router_;
   PeerServer server_;

@@ -5,7 +5,6 @@
 
 #include "base/bytes.h"
 #include "base/hash.h"
-#include "engine/engine.h"
 #include "engine/route/forwarding.h"
 #include "request/errors.h"
 #include "transport/hello.h"
@@ -26,13 +25,13 @@ std::string_view KeyOfName(std::string_view name) { return name.substr(4); }
 
 }  // namespace
 
-PeerServer::PeerServer(Core* core) : core_(core) {}
+PeerServer::PeerServer(Forwarding* forwarding) : forwarding_(*forwarding) {}
 PeerServer::~PeerServer() = default;
 
 PeerServer::Caller* PeerServer::CallerOf(uint64_t link) {
   Caller& caller = by_link_[link];
   if (caller.id == 0) {
-    caller.id = core_->engine().NextClientId();
+    caller.id = forwarding_.host().NextClientId();
     caller.link = link;
     link_of_[caller.id] = link;
   }
@@ -40,11 +39,11 @@ PeerServer::Caller* PeerServer::CallerOf(uint64_t link) {
 }
 
 std::string PeerServer::Resolve(PeerRequest* request) const {
-  const SlotRange slots = core_->engine().map().Get(request->partition).slots;
+  const SlotRange slots = forwarding_.host().map().Get(request->partition).slots;
   std::vector<int> positions;
   for (PeerCommand& one : request->commands) {
     const Args args = one.args.args();
-    const Command* const command = core_->FindCommand(args);
+    const Command* const command = forwarding_.core().FindCommand(args);
     if (command == nullptr) {
       return "ERR the leading node doesn't run '" + std::string(args[0].substr(0, 128)) +
              "' for other nodes";
@@ -95,16 +94,12 @@ bool PeerServer::CountWatches(Caller* caller, PeerRequest* request) {
 Status PeerServer::OnRequest(uint64_t link, std::string_view bytes) {
   PeerRequest request;
   RETURN_IF_ERROR(DecodePeerRequest(bytes, &request));
-  Engine* engine = &core_->engine();
-  ++core_->stats()->forwarded_received;
+  const RouteHost& host = forwarding_.host();
+  ++forwarding_.stats()->forwarded_received;
   Caller* caller = CallerOf(link);
   const uint64_t id = caller->id;
-  if (engine->map().Find(request.partition) == nullptr ||
-      engine->map().IsSealed(request.partition)) {
-    PeerReply reply;
-    reply.outcome = PeerOutcome::kNotLeader;
-    reply.id = request.id;
-    Reply(id, std::move(reply));
+  if (host.map().Find(request.partition) == nullptr || host.map().IsSealed(request.partition)) {
+    Reply(id, request.id, PeerReply::Back(PeerOutcome::kNotLeader));
     return Status::Ok();
   }
   std::string error = Resolve(&request);
@@ -112,86 +107,79 @@ Status PeerServer::OnRequest(uint64_t link, std::string_view bytes) {
     error = "ERR the clients of this node watch too many keys of another one";
   }
   if (!error.empty()) {
-    PeerReply reply = PeerReply::Error(error);
-    reply.id = request.id;
-    Reply(id, std::move(reply));
+    Reply(id, request.id, PeerReply::Error(error));
     return Status::Ok();
   }
   if (const auto& limit = request.once_limit; limit.has_value()) {
     const int64_t left_ms =
-        std::clamp<int64_t>(static_cast<int64_t>(limit->wall_ms) - core_->clock().WallMs(), 0,
+        std::clamp<int64_t>(static_cast<int64_t>(limit->wall_ms) - forwarding_.WallMs(), 0,
                             static_cast<int64_t>(limit->left_ms));
-    LimitProof(core_->clock().MonotonicMs() + left_ms, &*request.once);
+    request.once->provable_until_ms = forwarding_.NowMs() + left_ms;
   }
   // An older node tells only by the time that its XREAD waits already.
   if (request.waited_ms > 0 && links_->ProtocolOf(link) < kProtocolWithWaited) {
     request.has_waited = !request.commands.empty() && !request.commands[0].command->may_write();
   }
   if (request.IsMultiPartition()) {
-    auto answer = [this, id, number = request.id](PeerReply reply) {
-      reply.id = number;
-      Reply(id, std::move(reply));
-    };
-    const ReplyAddress place{core_->number(), id, request.id};
-    engine->host().RunMultiPartition(*core_, place, std::move(request), std::move(answer));
+    const uint64_t number = request.id;
+    const auto operation = forwarding_.NewAttempt(
+        std::move(request),
+        [this, id, number](PeerReply reply) { Reply(id, number, std::move(reply)); });
+    caller->operations[number] = operation;
+    operation->Start();
     return Status::Ok();
   }
   const uint32_t partition = request.partition;
-  core_->AtPartition(
-      partition, [home = core_->number(), id, request = std::move(request)](Core& there) mutable {
-        there.forwarding().RunForPeer(home, id, std::move(request));
-      });
+  forwarding_.AtPartition(partition, [home = forwarding_.number(), id,
+                                      request = std::move(request)](Forwarding& there) mutable {
+    there.RunForPeer(home, id, std::move(request));
+  });
   return Status::Ok();
 }
 
 Status PeerServer::OnCancel(uint64_t link, std::string_view bytes) {
   PeerCancel cancel;
   RETURN_IF_ERROR(DecodePeerCancel(bytes, &cancel));
-  if (core_->engine().map().Find(cancel.partition) == nullptr) return Status::Ok();
   const auto it = by_link_.find(link);
   if (it == by_link_.end()) return Status::Ok();
-  const ReplyAddress place{core_->number(), it->second.id, cancel.id};
-  if (const Core::PeerClient* peer = core_->FindPeerClient(place)) {
-    // Over several partitions: it waits in the line of one of them, or of none yet.
-    const bool is_blocked = peer->client->key_wait.is_for_peer;
-    if (is_blocked) cancel.partition = peer->client->key_wait.partition;
+  const Caller& caller = it->second;
+  if (const auto found = caller.operations.find(cancel.id); found != caller.operations.end()) {
+    const std::shared_ptr<Operation> operation = found->second;
     if (cancel.mode == PeerCancelMode::kGone) {
-      core_->EndPeerClient(place);
-      // Also when it is in no line any more: it may have been served, and wait for the commit.
-      PeerReply reply;
-      reply.id = cancel.id;
-      Reply(place.client, std::move(reply));
+      operation->Cancel();
+    } else if (operation->blocks()) {
+      operation->Unblock(cancel.mode == PeerCancelMode::kError, [](bool) {});
     }
-    if (!is_blocked) return Status::Ok();
+    return Status::Ok();
   }
+  if (forwarding_.host().map().Find(cancel.partition) == nullptr) return Status::Ok();
+  const ReplyAddress place{forwarding_.number(), caller.id, cancel.id};
   // It goes the same way as the request, and so arrives after it.
-  core_->AtPartition(cancel.partition, [place, cancel](Core& there) {
-    there.forwarding().CancelForPeer(place, cancel);
-  });
+  forwarding_.AtPartition(
+      cancel.partition, [place, cancel](Forwarding& there) { there.CancelForPeer(place, cancel); });
   return Status::Ok();
 }
 
 void PeerServer::LinkDown(uint64_t link) {
   const auto it = by_link_.find(link);
   if (it == by_link_.end()) return;
-  Engine* engine = &core_->engine();
-  const uint64_t id = it->second.id;
-  // Else a request over several partitions that is queued now would begin to wait for keys later.
-  core_->EndPeerClientsOf(id);
-  for (uint32_t i = 0; i < engine->cores(); ++i) {
+  RouteHost& host = forwarding_.host();
+  const Caller caller = std::move(it->second);
+  by_link_.erase(it);
+  link_of_.erase(caller.id);
+  for (const auto& [id, operation] : caller.operations) operation->Cancel();
+  for (uint32_t i = 0; i < host.cores(); ++i) {
     std::vector<WatchedKey> watched;
-    for (const auto& [name, count] : it->second.watches) {
-      const uint32_t partition = engine->map().OfKey(KeyOfName(name)).id;
-      if (engine->map().Get(partition).core != i) continue;
+    for (const auto& [name, count] : caller.watches) {
+      const uint32_t partition = host.map().OfKey(KeyOfName(name)).id;
+      if (host.map().Get(partition).core != i) continue;
       const WatchedKey key{DatabaseOfName(name), std::string(KeyOfName(name)), partition, 0};
       watched.insert(watched.end(), count, key);
     }
-    core_->Post(i, [engine, i, id, watched = std::move(watched)] {
-      engine->core(i).forwarding().PeerGone(id, watched);
+    host.Post(i, [&there = host.ForwardingOf(i), id = caller.id, watched = std::move(watched)] {
+      there.PeerGone(id, watched);
     });
   }
-  link_of_.erase(id);
-  by_link_.erase(it);
 }
 
 void PeerServer::ForgetWatches(const SlotRange& slots) {
@@ -205,10 +193,12 @@ void PeerServer::ForgetWatches(const SlotRange& slots) {
   }
 }
 
-void PeerServer::Reply(uint64_t caller, PeerReply reply) {
+void PeerServer::Reply(uint64_t caller, uint64_t id, PeerReply&& reply) {
   const auto link = link_of_.find(caller);
   if (link == link_of_.end()) return;
   Caller& to = by_link_.find(link->second)->second;
+  if (!to.operations.empty()) to.operations.erase(id);
+  reply.id = id;
   std::string bytes = EncodePeerReply(reply);
   if (bytes.size() > links_->max_item_bytes()) {
     PeerReply error = PeerReply::Error(kReplyTooLargeToForward);

@@ -4,6 +4,8 @@
 //   link ──OnRequest──▶ Forwarding::RunForPeer on the partition's core ──▶ RunRequest
 //   link ◀── kReply ─── Reply ◀──────────────────────────────────────────────┘
 //
+// A multi-partition request becomes an Operation of this core instead.
+//
 // Every link is known to the partitions as a client of its own number, whose reply places are the
 // requests' ids. A link that goes down takes its blocked requests and its watches with it.
 //
@@ -14,6 +16,8 @@
 
 #include <cstdint>
 #include <deque>
+#include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -24,7 +28,8 @@
 
 namespace holdfast::engine {
 
-class Core;
+class Forwarding;
+class Operation;
 
 class PeerServer {
  public:
@@ -33,7 +38,7 @@ class PeerServer {
   // Bytes of replies that may wait for the peer to read them. With more the link is closed.
   static constexpr size_t kMaxUnsentBytes = size_t{256} << 20;
 
-  explicit PeerServer(Core* core);
+  explicit PeerServer(Forwarding* forwarding);
   ~PeerServer();
   void SetLinks(PeerLinks* links) { links_ = links; }
 
@@ -42,13 +47,13 @@ class PeerServer {
   Status OnCancel(uint64_t link, std::string_view bytes);
   void LinkDown(uint64_t link);
 
-  // The outcome of a request of `caller`. Ignored when its link is gone.
-  void Reply(uint64_t caller, PeerReply reply);
+  // The outcome of request `id` of `caller`. Ignored when its link is gone.
+  void Reply(uint64_t caller, uint64_t id, PeerReply&& reply);
   // They are led elsewhere, so their keys aren't watched here any more.
   void ForgetWatches(const SlotRange& slots);
   // Sends what waited for room. True when something still waits.
   bool SendWaiting();
-  size_t callers() const { return by_link_.size(); }
+  bool HasCaller(uint64_t caller) const { return !link_of_.empty() && link_of_.contains(caller); }
 
  private:
   struct Caller {
@@ -59,6 +64,7 @@ class PeerServer {
     // How often each key is watched, by WatchName.
     absl::flat_hash_map<std::string, uint32_t> watches;
     size_t watch_count = 0;
+    std::map<uint64_t, std::shared_ptr<Operation>> operations;  // multi-partition requests, by id
   };
 
   Caller* CallerOf(uint64_t link);
@@ -67,7 +73,7 @@ class PeerServer {
   // Counts the request's watches in or out. False when there would be too many.
   bool CountWatches(Caller* caller, PeerRequest* request);
 
-  Core* const core_;
+  Forwarding& forwarding_;
   PeerLinks* links_ = nullptr;
   absl::flat_hash_map<uint64_t, Caller> by_link_;
   absl::flat_hash_map<uint64_t, uint64_t> link_of_;  // by caller

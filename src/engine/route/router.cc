@@ -4,93 +4,35 @@
 #include <utility>
 
 #include "base/check.h"
-#include "partition/reply/gate.h"
-#include "partition/wait/served_requests.h"
 #include "request/errors.h"
-#include "resp/writer.h"
 #include "transport/hello.h"
 
 namespace holdfast::engine {
 namespace {
 
-// Whether the request only waited at the leader that vanished, and so can't be what ended it.
-bool OnlyWaited(const Routed& routed, int64_t now_ms) {
-  return routed.blocking && now_ms - routed.sent_ms > Router::kOnlyWaitsMs;
-}
-
-// A leader gives back what is safe to repeat, even if it has proposed it. It doesn't know whether
-// the time for that has run out, now or in an earlier Lose.
-bool IsTooLateToRepeat(const Routed& routed, int64_t now_ms) {
-  if (!routed.is_write || routed.repeat_for_ms == 0 || routed.repeat_for_ms == kAlwaysSafeMs) {
-    return false;
-  }
-  return !routed.repeatable || now_ms - routed.sent_ms >= routed.repeat_for_ms;
-}
-
-// The time counts from the attempt that may have been done, however many are refused after it.
-void LimitRepeating(Routed* routed) {
-  if (routed->request.in_doubt) return;
-  routed->doubt_ends_ms = routed->sent_ms + routed->repeat_for_ms;
-  // The next attempt may wait at its leader for longer than that.
-  if (std::optional<Once>& once = routed->request.once; once.has_value()) {
-    if (routed->blocking) once->provable_until_ms = 0;  // the lost leader has settled that
-    LimitProof(routed->doubt_ends_ms, &*once);
-  }
-}
-
-// Whether the mark, receipt or lease of a lost attempt may have ended, so that the next one would
-// do it again. A lock may wait on: it would only be given anew.
-bool MayBeForgotten(const Routed& routed, int64_t now_ms) {
-  if (!routed.is_write) return false;
-  if (routed.request.in_doubt) return routed.doubt_ends_ms <= now_ms;
-  if (routed.blocking && !routed.request.once.has_value()) return false;
-  return routed.repeatable && routed.lost && routed.doubt_ends_ms <= now_ms;
-}
-
 // Of a former leader that lives. Renewals of leases may wait behind it.
 constexpr int64_t kLatestAnswerMs = 2000;
 
 // Requests in the order in which they were sent.
-void SortById(std::deque<std::unique_ptr<Routed>>* requests) {
+void SortById(std::deque<std::shared_ptr<Routed>>* requests) {
   std::stable_sort(requests->begin(), requests->end(),
                    [](const auto& a, const auto& b) { return a->request.id < b->request.id; });
 }
 
-std::string UnblockedReply(int protocol, bool with_error) {
-  std::string bytes;
-  resp::Writer writer(&bytes, protocol);
-  if (with_error) {
-    writer.Error(kUnblocked);
-  } else {
-    writer.Null();
-  }
-  return bytes;
+std::shared_ptr<Routed> TakeFront(RoutedRequests* requests) {
+  std::shared_ptr<Routed> routed = std::move(requests->front());
+  requests->pop_front();
+  return routed;
 }
 
-bool IsTxnStep(const std::unique_ptr<Routed>& routed) { return routed->request.txn != nullptr; }
+bool IsTxnStep(const std::shared_ptr<Routed>& routed) { return routed->request.txn != nullptr; }
 
 // Appends them to `steps`.
 void TakeTxnSteps(RoutedRequests* requests, RoutedRequests* steps) {
-  for (std::unique_ptr<Routed>& routed : *requests) {
+  for (std::shared_ptr<Routed>& routed : *requests) {
     if (IsTxnStep(routed)) steps->push_back(std::move(routed));
   }
   std::erase(*requests, nullptr);
-}
-
-bool SamePlace(const ReplyAddress& a, const ReplyAddress& b) {
-  return a.core == b.core && a.client == b.client && a.slot == b.slot;
-}
-
-// Whether the answer is an error that would tell the client that nothing was done, although it says
-// nothing of an earlier attempt. With ONCE the receipt is looked at before the room.
-bool RefusesOnlyThisAttempt(const Routed& routed, const PeerReply& reply) {
-  std::string_view error = reply.error;
-  const bool is_one = routed.request.type == PeerRequestType::kCommand && reply.replies.size() == 1;
-  if (is_one && reply.replies[0].starts_with('-'))
-    error = std::string_view(reply.replies[0]).substr(1);
-  if (error.starts_with("BUSY ") || error.starts_with("NOPERM ")) return true;
-  const bool lacks_room = error.starts_with("OOM ") || error.starts_with("MISCONF ");
-  return lacks_room && !routed.request.once.has_value();
 }
 
 }  // namespace
@@ -157,15 +99,14 @@ bool Router::TakeRoom() {
 
 // ---- Requests
 
-void Router::Submit(std::unique_ptr<Routed> routed) {
+void Router::Submit(std::shared_ptr<Routed> routed) {
   const uint32_t partition = routed->request.partition;
   Lane& lane = LaneOf(*routed);
   const int64_t now_ms = host_->NowMs();
-  if (routed->began_ms == 0) routed->began_ms = now_ms;
   routed->deadline_ms = now_ms + (draining_ ? 0 : host_->RetryTimeoutMs());
-  if (Direct(partition) && !MayBeForgotten(*routed, now_ms)) {
+  if (Direct(partition) && routed->retry.MayBegin(now_ms)) {
     lane.posted = true;
-    Depart(&lane, routed.get());
+    Depart(&lane, routed.get(), now_ms);
     host_->RunHere(std::move(routed));
     return;
   }
@@ -177,30 +118,36 @@ void Router::Submit(std::unique_ptr<Routed> routed) {
   if (!lane.held.empty()) host_->WakeAt(deadline_ms);
 }
 
-void Router::Depart(Lane* lane, Routed* routed) {
+void Router::Depart(Lane* lane, Routed* routed, int64_t now_ms) {
   routed->request.id = next_id_++;
   routed->request.epoch = lane->epoch;
-  routed->sent_ms = host_->NowMs();
-  if (!routed->blocking) return;
-  routed->request.waited_ms = routed->sent_ms - routed->began_ms;
-  if (routed->is_write) routed->request.author = MarkOf(host_->AuthorNode(), routed->reply);
+  routed->retry.Begin(now_ms, &routed->request);
+  if (routed->blocks() && routed->writes()) {
+    routed->request.author = MarkOf(host_->AuthorNode(), routed->reply);
+  }
 }
 
-void Router::Finish(std::unique_ptr<Routed> routed, PeerReply reply) {
+void Router::Refuse(std::shared_ptr<Routed> routed, std::string_view why) {
+  if (routed->retry.may_have_run()) ++host_->stats()->forwarded_in_doubt;
+  PeerReply reply = PeerReply::Error(routed->retry.Refusal(why));
+  Finish(std::move(routed), std::move(reply));
+}
+
+void Router::Finish(std::shared_ptr<Routed> routed, PeerReply&& reply) {
   Leave(*routed);
-  if (!routed->unblocked.empty()) reply = PeerReply::Bytes(std::move(routed->unblocked));
   host_->Answer(std::move(routed), std::move(reply));
 }
 
-std::unique_ptr<Routed> Router::TakeSent(uint64_t id) {
+std::shared_ptr<Routed> Router::TakeSent(uint64_t id) {
   const auto it = sent_.find(id);
   CHECK(it != sent_.end());
-  std::unique_ptr<Routed> routed = std::move(it->second);
+  std::shared_ptr<Routed> routed = std::move(it->second);
   sent_.erase(it);
+  routed->link = 0;
   Lane& lane = LaneOf(*routed);
   CHECK(lane.sent > 0);
   if (--lane.sent == 0) lane.abandon_at_ms = 0;
-  if (routed->blocking) {
+  if (routed->blocks()) {
     --lane.sent_blocking;
     --sent_blocking_;
     Enter(routed.get());
@@ -249,18 +196,16 @@ void Router::Pump(uint32_t partition) {
     if (lane.fencing || lane.over || lane.held.empty()) break;
     // It has to be known first what the former leader did with those that it has.
     if (lane.sent > 0 && lane.node != leader) break;
-    if (MayBeDone(*lane.held.front()) && MayBeForgotten(*lane.held.front(), host_->NowMs())) {
-      std::unique_ptr<Routed> routed = std::move(lane.held.front());
-      lane.held.pop_front();
-      FinishInDoubt(std::move(routed));
+    if (const RetryState& retry = lane.held.front()->retry;
+        retry.may_have_run() && !retry.MayBegin(host_->NowMs())) {
+      Refuse(TakeFront(&lane.held), kTryAgain);
       continue;
     }
     if (here) {
-      std::unique_ptr<Routed> routed = std::move(lane.held.front());
-      lane.held.pop_front();
+      std::shared_ptr<Routed> routed = TakeFront(&lane.held);
       Leave(*routed);
       lane.posted = true;
-      Depart(&lane, routed.get());
+      Depart(&lane, routed.get(), host_->NowMs());
       host_->RunHere(std::move(routed));
       continue;
     }
@@ -276,7 +221,7 @@ void Router::Pump(uint32_t partition) {
       host_->WakeAt(lane.retry_at_ms);
       break;
     }
-    if (!SendFront(&lane, leader)) break;
+    if (!SendFront(&lane, leader) || lane.held.empty()) break;
   }
   Update(&lane);
 }
@@ -295,20 +240,16 @@ bool Router::SendFront(Lane* lane, raft::NodeId leader) {
   if (link == 0) return false;
   Routed* front = lane->held.front().get();
   const uint16_t protocol = host_->ProtocolOf(link);
+  const int64_t now_ms = host_->NowMs();
+  Depart(lane, front, now_ms);
   if (front->request.in_doubt && protocol < kProtocolWithDoubt) {
-    std::unique_ptr<Routed> routed = std::move(lane->held.front());
-    lane->held.pop_front();
-    FinishInDoubt(std::move(routed));
+    Refuse(TakeFront(&lane->held), kTryAgain);
     return true;
   }
-  Depart(lane, front);
-  front->request.FitTo(protocol, front->sent_ms, [this] { return host_->WallMs(); });
+  front->request.FitTo(protocol, now_ms, [this] { return host_->WallMs(); });
   const std::string bytes = EncodePeerRequest(front->request);
   if (bytes.size() > host_->MaxItemBytes()) {
-    std::unique_ptr<Routed> routed = std::move(lane->held.front());
-    lane->held.pop_front();
-    MayBeDone(*routed) ? FinishInDoubt(std::move(routed))
-                       : Finish(std::move(routed), PeerReply::Error(kTooLargeToForward));
+    Refuse(TakeFront(&lane->held), kTooLargeToForward);
     return true;
   }
   if (!host_->Send(link, transport::ItemKind::kRequest, bytes, front->reply.client)) {
@@ -320,31 +261,16 @@ bool Router::SendFront(Lane* lane, raft::NodeId leader) {
   lane->link = link;
   lane->node = leader;
   ++lane->sent;
-  if (front->blocking) {
+  if (front->blocks()) {
     ++lane->sent_blocking;
     ++sent_blocking_;
     Leave(*front);
   }
-  sent_.emplace(front->request.id, std::move(lane->held.front()));
-  lane->held.pop_front();
+  sent_.emplace(front->request.id, TakeFront(&lane->held));
   return true;
 }
 
 // ---- Back
-
-bool Router::MayGoOn(Routed* routed, PeerOutcome outcome) {
-  if (outcome != PeerOutcome::kLostRead || !routed->repeatable) return true;
-  LimitRepeating(routed);
-  return !std::exchange(routed->lost, true) || routed->blocking;
-}
-
-bool Router::IsUnclear(const Routed& routed, const PeerReply& reply) {
-  if (routed.is_write && MayBeDone(routed) && RefusesOnlyThisAttempt(routed, reply)) return true;
-  if (!routed.lost || !routed.repeatable || routed.request.once.has_value()) return false;
-  if (reply.replies.size() != 1) return false;
-  return (routed.is_write && reply.replies[0].starts_with("-TRYAGAIN ")) ||
-         MayComeFromFirst(*routed.request.commands[0].command, reply.replies[0]);
-}
 
 void Router::BeginFence(uint32_t partition) {
   Lane& lane = lanes_.at(partition);
@@ -353,16 +279,16 @@ void Router::BeginFence(uint32_t partition) {
   host_->Fence(partition);
 }
 
-void Router::TakeBack(std::unique_ptr<Routed> routed) {
-  const uint32_t partition = routed->request.partition;
+void Router::TakeBack(std::shared_ptr<Routed> routed, Attempted how) {
   Lane& lane = LaneOf(*routed);
   ++host_->stats()->forwarded_refused;
-  BringBack(std::move(routed));
   if (lane.sent > 0) {
     lane.over = true;
   } else if (!lane.fencing) {
-    BeginFence(partition);
+    BeginFence(routed->request.partition);
   }
+  Enter(routed.get());
+  BringBack(std::move(routed), how);
 }
 
 void Router::Fenced(uint32_t partition) {
@@ -375,25 +301,32 @@ void Router::Fenced(uint32_t partition) {
 }
 
 void Router::NoteExecuted(const Routed& routed) {
-  uint64_t* const last = routed.is_write ? host_->LastWrite(routed) : nullptr;
+  uint64_t* const last = routed.writes() ? host_->LastWrite(routed) : nullptr;
   if (last != nullptr) *last = std::max(*last, routed.request.id);
 }
 
 bool Router::IsOvertaken(const Routed& routed) const {
-  if (routed.blocking || (routed.is_write && MayBeDone(routed))) return false;
+  if (routed.blocks() || routed.retry.may_have_run()) return false;
   const uint64_t* const last = host_->LastWrite(routed);
   return last != nullptr && *last > routed.request.id;
 }
 
-void Router::BringBack(std::unique_ptr<Routed> routed) {
+void Router::BringBack(std::shared_ptr<Routed> routed, Attempted how) {
   Lane& lane = LaneOf(*routed);
-  if (routed->lost) NoteExecuted(*routed);
-  routed->deadline_ms += host_->NowMs() - routed->sent_ms;
-  if (draining_) routed->deadline_ms = host_->NowMs();
-  routed->link = 0;
-  Enter(routed.get());
-  lane.back_ms = host_->NowMs();
-  host_->WakeAt(std::min(routed->deadline_ms, lane.back_ms + kAbandonMs));
+  const int64_t now_ms = host_->NowMs();
+  if (auto reply = routed->OnBack(how, now_ms, EndedSinceMs(*routed, now_ms))) {
+    if (routed->retry.may_have_run() && !routed->has_given_up) ++host_->stats()->forwarded_in_doubt;
+    return Finish(std::move(routed), std::move(*reply));
+  }
+  if (routed->retry.may_have_run()) NoteExecuted(*routed);
+  routed->deadline_ms += now_ms - routed->retry.attempt_ms();
+  // A request that waits for keys gets the whole time at each change of leaders.
+  if (routed->retry.has_waited() && how != Attempted::kNotRun) {
+    routed->deadline_ms = now_ms + host_->RetryTimeoutMs();
+  }
+  if (draining_) routed->deadline_ms = now_ms;
+  lane.back_ms = now_ms;
+  host_->WakeAt(std::min(routed->deadline_ms, now_ms + kAbandonMs));
   lane.back.push_back(std::move(routed));
   Update(&lane);
 }
@@ -409,61 +342,22 @@ void Router::NextEpoch(Lane* lane) {
   }
   lane->over = false;
   ++lane->epoch;
-  for (auto& routed : overtaken) Finish(std::move(routed), PeerReply::Error(kOvertaken));
-}
-
-void Router::Lose(std::unique_ptr<Routed> routed) {
-  Lane& lane = LaneOf(*routed);
-  if (host_->NowMs() - routed->sent_ms >= routed->repeat_for_ms) routed->repeatable = false;
-  if (routed->request.type == PeerRequestType::kUnwatch) {
-    // The node has forgotten its watches with the link.
-    Finish(std::move(routed), PeerReply());
-  } else if (routed->over()) {
-    Finish(std::move(routed), PeerReply());
-  } else if (routed->is_write && !routed->blocking && !routed->repeatable) {
-    FinishInDoubt(std::move(routed));
-  } else if (std::exchange(routed->lost, true) && !OnlyWaited(*routed, host_->NowMs())) {
-    if (routed->is_write) {
-      FinishInDoubt(std::move(routed));
-    } else {
-      Finish(std::move(routed), PeerReply::Error(kLeadersLost));
-    }
-  } else {
-    if (routed->is_write && !routed->repeatable) NoteDoubt(routed.get());
-    if (routed->repeatable) LimitRepeating(routed.get());
-    routed->request.has_waited |= OnlyWaited(*routed, host_->NowMs());
-    lane.over = true;
-    Leave(*routed);
-    BringBack(std::move(routed));
-  }
+  for (auto& routed : overtaken) Refuse(std::move(routed), kOvertaken);
 }
 
 void Router::NoteAwake(int64_t now_ms) {
   const int64_t last_ms = std::exchange(awake_ms_, now_ms);
-  if (last_ms == 0 || now_ms - last_ms <= kSettlesMs) return;
-  if (last_ms - stall_.ended_ms > kSettlesMs) stall_.began_ms = last_ms;
+  if (last_ms == 0 || now_ms - last_ms <= RetryState::kSettlesMs) return;
+  if (last_ms - stall_.ended_ms > RetryState::kSettlesMs) stall_.began_ms = last_ms;
   stall_.ended_ms = now_ms;
 }
 
-void Router::NoteDoubt(Routed* routed) {
-  const int64_t now_ms = host_->NowMs();
+int64_t Router::EndedSinceMs(const Routed& routed, int64_t now_ms) {
   NoteAwake(now_ms);
   // The reply may have been lost just when this thread stopped, which it finds out only now.
-  const bool has_slept =
-      routed->sent_ms < stall_.ended_ms && now_ms - stall_.ended_ms <= kSettlesMs;
-  // A leader that has had it for so long had settled what was in doubt before.
-  const bool settled = now_ms - routed->sent_ms > kSettlesMs;
-  if (!routed->request.in_doubt || settled) {
-    routed->doubt_ends_ms = (has_slept ? stall_.began_ms : now_ms) + ServedRequests::kAskAgainMs;
-  }
-  routed->request.in_doubt = true;
-  // Its mark tells instead of a receipt.
-  if (routed->request.once.has_value()) routed->request.once->provable_until_ms = 0;
-}
-
-void Router::FinishInDoubt(std::unique_ptr<Routed> routed) {
-  ++host_->stats()->forwarded_in_doubt;
-  Finish(std::move(routed), PeerReply::Error(LostReply(/*is_write=*/true, /*proposed=*/true)));
+  const bool has_slept = routed.retry.attempt_ms() < stall_.ended_ms &&
+                         now_ms - stall_.ended_ms <= RetryState::kSettlesMs;
+  return has_slept ? stall_.began_ms : now_ms;
 }
 
 void Router::LoseAll(uint32_t partition) {
@@ -475,7 +369,7 @@ void Router::LoseAll(uint32_t partition) {
   Lane& lane = lanes_.at(partition);
   // Answers may submit requests; they wait for the next epoch.
   lane.over = true;
-  for (const uint64_t id : ids) Lose(TakeSent(id));
+  for (const uint64_t id : ids) BringBack(TakeSent(id), Attempted::kLost);
   CHECK(lane.sent == 0);
   NextEpoch(&lane);
   Pump(partition);
@@ -489,29 +383,10 @@ Status Router::OnReply(uint64_t link, std::string_view bytes) {
   const auto it = sent_.find(reply.id);
   // It was given up, or its client cancelled it.
   if (it == sent_.end() || it->second->link != link) return Status::Ok();
-  std::unique_ptr<Routed> routed = TakeSent(reply.id);
+  std::shared_ptr<Routed> routed = TakeSent(reply.id);
   const uint32_t partition = routed->request.partition;
   Lane& lane = lanes_.at(partition);
-  // Else that leader, or an earlier one, may have proposed it (Forwarding::GiveBack).
-  const bool only_waited = !reply.executed && !(routed->repeatable && routed->lost);
-  // That leader has settled what was in doubt before.
-  if (reply.outcome == PeerOutcome::kLostRead) {
-    routed->request.in_doubt = false;
-    routed->request.has_waited = routed->blocking;
-    if (routed->blocking && !only_waited && IsTooLateToRepeat(*routed, host_->NowMs())) {
-      // The next leader's marks tell whether it was served.
-      routed->repeatable = false;
-      NoteDoubt(routed.get());
-    }
-  }
-  const bool is_back = reply.outcome != PeerOutcome::kDone || reply.IsNotColocated();
-  if (is_back && routed->blocking && !routed->repeatable && !MayBeDone(*routed)) {
-    routed->unblocked = std::move(routed->unblocked_if_back);
-  }
-  if (reply.outcome != PeerOutcome::kDone && !only_waited &&
-      !MayGoOn(routed.get(), reply.outcome)) {
-    FinishInDoubt(std::move(routed));
-  } else if (reply.outcome == PeerOutcome::kDone || routed->over()) {
+  if (reply.outcome == PeerOutcome::kDone) {
     Finish(std::move(routed), std::move(reply));
   } else {
     if (reply.outcome == PeerOutcome::kNotLeader) {
@@ -521,11 +396,10 @@ Status Router::OnReply(uint64_t link, std::string_view bytes) {
       lane.link_lost = false;
     }
     lane.over = true;
-    Leave(*routed);
-    BringBack(std::move(routed));
+    BringBack(std::move(routed), AttemptedOf(reply));
   }
   if (lane.over && lane.sent == 0) NextEpoch(&lane);
-  Pump(partition);
+  lane.held.empty() && lane.back.empty() ? Update(&lane) : Pump(partition);
   return Status::Ok();
 }
 
@@ -570,7 +444,7 @@ int64_t Router::Tick() {
   for (const uint64_t id : again) {
     const auto it = sent_.find(id);
     if (it == sent_.end()) continue;
-    if (!SendCancel(*it->second, PeerCancelMode::kGone)) uncancelled_.push_back(id);
+    if (!SendCancel(*it->second)) uncancelled_.push_back(id);
   }
   if (!uncancelled_.empty()) next = now_ms + kRetryMs;
   for (auto& [p, lane] : lanes_) {
@@ -595,9 +469,7 @@ int64_t Router::Tick() {
 void Router::AnswerOverdue(uint32_t partition, int64_t now_ms) {
   Lane& lane = lanes_.at(partition);
   const auto is_overdue = [now_ms](const auto& r) {
-    const bool repeats = r->repeatable && r->lost;
-    return r->deadline_ms <= now_ms || (repeats && now_ms - r->sent_ms >= r->repeat_for_ms) ||
-           MayBeForgotten(*r, now_ms);
+    return r->deadline_ms <= now_ms || !r->retry.MayBegin(now_ms);
   };
   if (std::none_of(lane.held.begin(), lane.held.end(), is_overdue)) return;
   Requests overdue;
@@ -607,13 +479,7 @@ void Router::AnswerOverdue(uint32_t partition, int64_t now_ms) {
   }
   lane.held = std::move(kept);
   const bool led = host_->Leads(partition) || host_->LeaderOf(partition) != raft::kNoNode;
-  for (auto& routed : overdue) {
-    if (MayBeDone(*routed)) {
-      FinishInDoubt(std::move(routed));
-    } else {
-      Finish(std::move(routed), PeerReply::Error(led ? kTryAgain : kClusterDown));
-    }
-  }
+  for (auto& routed : overdue) Refuse(std::move(routed), led ? kTryAgain : kClusterDown);
   Update(&lane);
 }
 
@@ -627,73 +493,34 @@ void Router::Drain() {
 
 // ---- Cancelling
 
-std::unique_ptr<Routed> Router::TakeHeld(uint32_t partition, const ReplyAddress& reply) {
-  Lane& lane = lanes_.at(partition);
-  for (Requests* requests : {&lane.held, &lane.back}) {
-    const auto it = std::find_if(requests->begin(), requests->end(),
-                                 [&](const auto& r) { return SamePlace(r->reply, reply); });
-    if (it == requests->end()) continue;
-    std::unique_ptr<Routed> routed = std::move(*it);
-    requests->erase(it);
-    return routed;
-  }
-  return nullptr;
-}
-
-Routed* Router::FindSent(uint32_t partition, const ReplyAddress& reply) {
-  if (lanes_.at(partition).sent == 0) return nullptr;
-  for (auto& [id, routed] : sent_) {
-    if (routed->request.partition == partition && SamePlace(routed->reply, reply)) {
-      return routed.get();
-    }
-  }
-  return nullptr;
-}
-
-bool Router::SendCancel(const Routed& routed, PeerCancelMode mode) {
-  return host_->Send(routed.link, transport::ItemKind::kCancel,
-                     EncodePeerCancel({routed.request.id, routed.request.partition, mode}),
+bool Router::SendCancel(const Routed& routed) {
+  const PeerCancel cancel{routed.request.id, routed.request.partition, *routed.cancel};
+  return host_->Send(routed.link, transport::ItemKind::kCancel, EncodePeerCancel(cancel),
                      routed.reply.client);
 }
 
-bool Router::Cancel(uint32_t partition, const ReplyAddress& reply) {
-  if (!busy(partition)) return false;
-  if (const std::unique_ptr<Routed> held = TakeHeld(partition, reply)) {
-    Leave(*held);
-    Update(&lanes_.at(partition));
+bool Router::Cancel(Routed* routed) {
+  if (!busy(routed->request.partition)) return false;
+  if (routed->link != 0) {
+    // It stays outstanding until the leader has taken it out of its queues, and has answered.
+    if (SendCancel(*routed)) return true;
+    if (routed->cancel != PeerCancelMode::kGone) return false;
+    uncancelled_.push_back(routed->request.id);
     return true;
   }
-  Routed* sent = FindSent(partition, reply);
-  if (sent == nullptr) return false;
-  // It stays outstanding until the node has answered, which it does when it takes the request out
-  // of the line.
-  sent->cancelled = true;
-  if (!SendCancel(*sent, PeerCancelMode::kGone)) uncancelled_.push_back(sent->request.id);
-  return true;
-}
-
-bool Router::Unblock(uint32_t partition, const ReplyAddress& reply, bool with_error) {
-  if (!busy(partition)) return false;
-  if (std::unique_ptr<Routed> held = TakeHeld(partition, reply)) {
-    if (MayBeDone(*held)) {
-      FinishInDoubt(std::move(held));
-      Update(&lanes_.at(partition));
-      return true;
-    }
-    std::string bytes = UnblockedReply(held->request.protocol, with_error);
-    Finish(std::move(held), PeerReply::Bytes(std::move(bytes)));
-    Update(&lanes_.at(partition));
+  Lane& lane = LaneOf(*routed);
+  for (Requests* requests : {&lane.held, &lane.back}) {
+    const auto it = std::ranges::find(*requests, routed, &std::shared_ptr<Routed>::get);
+    if (it == requests->end()) continue;
+    std::shared_ptr<Routed> taken = std::move(*it);
+    requests->erase(it);
+    const bool is_told = routed->cancel != PeerCancelMode::kGone;
+    if (is_told && routed->retry.may_have_run()) ++host_->stats()->forwarded_in_doubt;
+    Finish(std::move(taken), routed->GiveUp());
+    Update(&lane);
     return true;
   }
-  Routed* sent = FindSent(partition, reply);
-  if (sent != nullptr && !sent->blocking) {
-    sent->unblocked = UnblockedReply(sent->request.protocol, with_error);
-    return true;
-  }
-  const PeerCancelMode mode = with_error ? PeerCancelMode::kError : PeerCancelMode::kTimeout;
-  if (sent == nullptr || !SendCancel(*sent, mode)) return false;
-  sent->unblocked_if_back = UnblockedReply(sent->request.protocol, with_error);
-  return true;
+  return false;
 }
 
 }  // namespace holdfast::engine

@@ -19,13 +19,8 @@
 //      4     ────▶ 4 not leader
 //      3,4 are held, epoch + 1, sent to node C
 //
-// Once. A request that was sent and may modify something is never sent again unless the answer says
-// that it was not executed: when its link breaks, it is answered INDOUBT. The exception are
-// blocking commands: the log has the marks of those that were served, so the next leader can tell
-// (partition/wait/served_requests.h), and requests that are safe to repeat (Routed::repeatable). If
-// a leader vanishes without an answer, other requests are sent again once only: one of them may be
-// what ended the leader, and would end one after the other. A request that only waited there is
-// sent again as often as need be.
+// The router reports each attempt that ends without an answer, and the request says whether it is
+// sent again (Routed::OnBack).
 //
 // What a lane holds when its partition's group is sealed is passed on, in its order.
 //
@@ -33,57 +28,19 @@
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
-#include <absl/functional/any_invocable.h>
 
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <memory>
-#include <string>
 #include <string_view>
 #include <vector>
 
+#include "engine/route/routed.h"
 #include "partition/stats.h"
 #include "raft/types.h"
-#include "request/caller.h"
-#include "request/peer_request.h"
 #include "transport/frame.h"
 
 namespace holdfast::engine {
-
-// A request that waits for its answer. Belongs to its client's core; may be sent to the
-// partition's.
-struct Routed {
-  PeerRequest request;
-  bool is_write = false;  // once executed it may have modified something
-  bool blocking = false;  // may wait at the partition for as long as it likes
-  // A write that does nothing more when it runs again, and answers the same.
-  bool repeatable = false;
-  int64_t repeat_for_ms = kAlwaysSafeMs;  // after it was sent; later it may not
-  // The client's place for the reply. Blocked requests are known by it.
-  ReplyAddress reply;
-  // Takes the answer, on the client's core. Null for a command: then its bytes go to `reply`.
-  absl::AnyInvocable<void(PeerReply)> answer;
-  int64_t began_ms = 0;     // when the client asked; monotonic. 0: when it is submitted
-  int64_t sent_ms = 0;      // when it was sent or run last
-  int64_t deadline_ms = 0;  // held no longer than that; the time that it is outstanding is added
-  size_t bytes = 0;
-  uint64_t link = 0;  // where it was sent; 0: nowhere
-  bool lost = false;  // a leader that had it has vanished
-  // With request.in_doubt: from then on leaders may have forgotten whether it was served.
-  int64_t doubt_ends_ms = 0;
-  bool cancelled = false;  // its client is gone: it isn't sent again
-  // Not empty: the answer, whatever comes. The client was unblocked while this request, which waits
-  // for nothing, was outstanding for one that is going to.
-  std::string unblocked;
-  // The same if it comes back unserved: the leader that was to unblock it may have had it no more.
-  std::string unblocked_if_back;
-
-  // Its answer doesn't matter any more.
-  bool over() const { return cancelled || !unblocked.empty(); }
-};
-
-using RoutedRequests = std::deque<std::unique_ptr<Routed>>;
 
 // What a router needs of its core and node.
 class RouterHost {
@@ -117,14 +74,14 @@ class RouterHost {
   virtual size_t MaxItemBytes() const = 0;
   // Takes the request to its partition on this node, on whatever core, in the order of the calls.
   // It is answered, or comes back by Router::TakeBack.
-  virtual void RunHere(std::unique_ptr<Routed> routed) = 0;
+  virtual void RunHere(std::shared_ptr<Routed> routed) = 0;
   // Router::Fenced(partition) is called, later, when all that RunHere took for it before has been
   // executed or has come back.
   virtual void Fence(uint32_t partition) = 0;
-  // Gives the reply to the client.
-  virtual void Answer(std::unique_ptr<Routed> routed, PeerReply reply) = 0;
+  // The request leaves the router with this reply.
+  virtual void Answer(std::shared_ptr<Routed> routed, PeerReply&& reply) = 0;
   // Where the router keeps the id of the last write that the request's client may have done in its
-  // partition; 0 at first. Null: the client is gone.
+  // partition; 0 at first. Null: the request has no connection.
   virtual uint64_t* LastWrite(const Routed& routed) = 0;
   // Router::Tick is called at this time at the latest.
   virtual void WakeAt(int64_t at_ms) = 0;
@@ -148,12 +105,6 @@ class Router {
   static constexpr int64_t kLostLinkMs = 50;
   // How long the answers of a node that doesn't lead any more are waited for, unless it lives.
   static constexpr int64_t kAbandonMs = 250;
-  // A blocking request that a leader has had for longer only waits there.
-  static constexpr int64_t kOnlyWaitsMs = 250;
-  // When a request may have been served by a former leader, and the next one has had it for longer
-  // than this without an answer, it wasn't served: otherwise that leader would have said so, or its
-  // link would be down.
-  static constexpr int64_t kSettlesMs = 5000;
 
   explicit Router(RouterHost* host);
   ~Router();
@@ -164,7 +115,7 @@ class Router {
     return (idle() || !busy(partition)) && host_->Leads(partition);
   }
   // Sends, holds or runs the request.
-  void Submit(std::unique_ptr<Routed> routed);
+  void Submit(std::shared_ptr<Routed> routed);
 
   // ---- Bounds.
   // Whether a client with a request of this size for the partition has to wait. If it does,
@@ -178,29 +129,16 @@ class Router {
   // True once when there is room again after a lane was full.
   bool TakeRoom();
 
-  // ---- Cancelling a client's blocking request, which is known by the place of its reply.
-  // The client is gone. False when its request is in no lane.
-  bool Cancel(uint32_t partition, const ReplyAddress& reply);
-  // CLIENT UNBLOCK. False when its request is in no lane.
-  bool Unblock(uint32_t partition, const ReplyAddress& reply, bool with_error);
-
-  // Whether a request with this outcome, which isn't kDone, may go to the next leader. Notes that a
-  // leader has lost it.
-  static bool MayGoOn(Routed* routed, PeerOutcome outcome);
-  // It was sent again after a leader had vanished, and its answer doesn't tell what that one did.
-  static bool IsUnclear(const Routed& routed, const PeerReply& reply);
-
-  // Whether a former leader may have done what the request asks for.
-  static bool MayBeDone(const Routed& routed) {
-    return routed.request.in_doubt || (routed.repeatable && routed.lost);
-  }
+  // Ends a blocking request as Routed::cancel says, or asks its leader to. False: the request is in
+  // no lane, or the link takes nothing now.
+  bool Cancel(Routed* routed);
 
   // ---- What happens around it.
-  // A request that RunHere took was not executed, or was blocked when the partition stopped leading
-  // (its id is 0 then).
-  void TakeBack(std::unique_ptr<Routed> routed);
+  // A partition of this node gives the request back. Its id is its place among those that come
+  // back.
+  void TakeBack(std::shared_ptr<Routed> routed, Attempted how);
   void Fenced(uint32_t partition);
-  // The request may have been executed: RouterHost::Answer says so of each.
+  // The request may have been executed, which earlier ones of its connection have to know.
   void NoteExecuted(const Routed& routed);
   // A kReply came. Not ok: it is malformed, and the link has to be closed.
   Status OnReply(uint64_t link, std::string_view bytes);
@@ -274,40 +212,38 @@ class Router {
   // Counts what enters or has left a lane.
   void Enter(Routed* routed);
   void Leave(const Routed& routed);
-  void Finish(std::unique_ptr<Routed> routed, PeerReply reply);
-  std::unique_ptr<Routed> TakeSent(uint64_t id);
+  void Finish(std::shared_ptr<Routed> routed, PeerReply&& reply);
+  std::shared_ptr<Routed> TakeSent(uint64_t id);
   // Prepares a request that is about to be sent or run.
-  void Depart(Lane* lane, Routed* routed);
+  void Depart(Lane* lane, Routed* routed, int64_t now_ms);
   // Gets the lane's held requests going, as far as possible.
   void Pump(uint32_t partition);
   bool SendFront(Lane* lane, raft::NodeId leader);
   void PassOn(uint32_t partition);
   void BeginFence(uint32_t partition);
-  // The leader that had the request is gone, or was given up: sends it again, or answers an error.
-  void Lose(std::unique_ptr<Routed> routed);
-  // A leader vanished that had this blocking write.
-  void NoteDoubt(Routed* routed);
   void NoteAwake(int64_t now_ms);
-  void FinishInDoubt(std::unique_ptr<Routed> routed);
+  // The earliest time at which the attempt may have ended.
+  int64_t EndedSinceMs(const Routed& routed, int64_t now_ms);
+  // Finish, with an error that says that nothing was applied, if that is true.
+  void Refuse(std::shared_ptr<Routed> routed, std::string_view why);
+  // The leader that had the lane's requests is gone, or was given up.
   void LoseAll(uint32_t partition);
   // It has changed nothing, and would run behind a later write of its client if it were repeated.
   bool IsOvertaken(const Routed& routed) const;
-  void BringBack(std::unique_ptr<Routed> routed);
+  // Keeps the request for the next epoch, or finishes it.
+  void BringBack(std::shared_ptr<Routed> routed, Attempted how);
   // The epoch is over and nothing of it is outstanding, but for blocking requests: the next one.
   void NextEpoch(Lane* lane);
   void AnswerOverdue(uint32_t partition, int64_t now_ms);
   // Limits how long the answers of a node that leads no more are waited for.
   void WatchFormerLeader(Lane* lane, raft::NodeId leader);
   bool MayStillAnswer(const Lane& lane, int64_t now_ms) const;
-  Routed* FindSent(uint32_t partition, const ReplyAddress& reply);
-  // Takes a held request out; nullptr when there is none.
-  std::unique_ptr<Routed> TakeHeld(uint32_t partition, const ReplyAddress& reply);
-  bool SendCancel(const Routed& routed, PeerCancelMode mode);
+  bool SendCancel(const Routed& routed);
   void Update(Lane* lane);
 
   RouterHost* const host_;
   std::map<uint32_t, Lane> lanes_;                               // by partition
-  absl::flat_hash_map<uint64_t, std::unique_ptr<Routed>> sent_;  // by id
+  absl::flat_hash_map<uint64_t, std::shared_ptr<Routed>> sent_;  // by id
   const Lane unused_ = {};
   std::vector<uint64_t> uncancelled_;  // whose cancel has to be sent again, by id
   uint64_t next_id_ = 1;
@@ -317,7 +253,7 @@ class Router {
   // The last time for which this thread stood still, as in a machine that was paused.
   struct {
     int64_t began_ms = 0;
-    int64_t ended_ms = -kSettlesMs;
+    int64_t ended_ms = -RetryState::kSettlesMs;
   } stall_;
   int64_t awake_ms_ = 0;
   bool small_waits_ = false;  // clients were told that their lane is full

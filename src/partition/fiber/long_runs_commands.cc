@@ -109,6 +109,19 @@ void LongRuns::RunPostponed(std::unique_ptr<Postponed> postponed) {
   const Request request{postponed->command, postponed->args.args(), postponed->db};
   const Caller& caller = postponed->caller.get();
   const std::string_view refusal = partition_->WhyRefused({&request, 1}, caller);
+  // A distributed transaction that was in front of it in the queue has one of its keys. It keeps
+  // its place, since later requests of its connection are behind it.
+  Latches& latches = partition_->latches();
+  const std::optional<Obstacle> obstacle =
+      refusal == kLatchedTooLong ? latches.ObstacleOf({&request, 1}, /*has_all=*/false)
+                                 : std::nullopt;
+  if (obstacle.has_value() && !latches.IsStuck(obstacle->id)) {
+    std::string connection = postponed->origin;
+    auto task = [this, postponed = std::move(postponed)]() mutable {
+      RunPostponed(std::move(postponed));
+    };
+    return latches.Hold(*obstacle, std::move(connection), {{}, std::move(task)});
+  }
   ExecResult result;
   std::vector<std::string> replies;
   if (refusal.empty()) {
@@ -121,9 +134,7 @@ void LongRuns::RunPostponed(std::unique_ptr<Postponed> postponed) {
   } else {
     result.executed = false;
     result.refusal = refusal;
-    // A distributed transaction that was in front of it in the line has a key. It comes again by
-    // its router.
-    result.may_repeat = refusal == kLatchedTooLong || !partition_->ready();
+    result.may_repeat = !partition_->ready();
   }
   if (result.suspended) {
     run_->done = std::move(postponed->done);

@@ -95,7 +95,8 @@ void LongRuns::RestartOnAll() {
   const std::unique_ptr<FiberRun> ended = End();
   const Caller& caller = ended->caller.get();
   host_->NoteWideScript(ended->request());
-  PeerRequest request = PeerRequest::Of(caller);
+  PeerRequest request;
+  request.SetCaller(caller);
   request.partition = partition_->id();
   request.type = caller.in_transaction ? PeerRequestType::kMultiPartitionExec
                                        : PeerRequestType::kMultiPartitionCommand;

@@ -6,10 +6,7 @@
 #include <deque>
 #include <functional>
 #include <memory>
-#include <string_view>
 #include <vector>
-
-#include "request/errors.h"
 
 namespace holdfast::engine {
 
@@ -19,13 +16,6 @@ struct Gate {
 
   bool operator==(const Gate&) const = default;
 };
-
-// The error that replaces a reply whose gate can't open any more, since the partition lost its
-// leadership. `proposed`: the entry that it waited for was given to raft, so that the outcome of a
-// write is in doubt. Otherwise the write never took effect.
-inline std::string_view LostReply(bool is_write, bool proposed) {
-  return is_write && proposed ? kInDoubt : kTryAgain;
-}
 
 // Something that waits for a gate outside of a client's ReplyQueue, such as the reply for a client
 // of another core. Loop thread of the partition's core only.

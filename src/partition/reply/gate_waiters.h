@@ -10,6 +10,7 @@
 #include "partition/partition.h"
 #include "partition/reply/gate.h"
 #include "request/peer_request.h"
+#include "request/retry_state.h"
 
 namespace holdfast::engine {
 
@@ -36,34 +37,16 @@ class ReplyWaiter final : public GateWaiter {
  public:
   using Done = absl::AnyInvocable<void(PeerReply)>;
 
-  // `repeatable`: what was proposed may run again, too.
-  ReplyWaiter(PeerReply reply, bool is_write, bool may_write, bool repeatable, Done done)
-      : reply_(std::move(reply)),
-        is_write_(is_write),
-        may_write_(may_write),
-        repeatable_(repeatable),
-        done_(std::move(done)) {}
+  ReplyWaiter(PeerReply&& reply, bool is_write, const RetryState::Kind& kind, Done done)
+      : reply_(std::move(reply)), is_write_(is_write), kind_(kind), done_(std::move(done)) {}
 
   void OnGateOpen() override { done_(std::move(reply_)); }
-  void OnGateLost(bool proposed) override {
-    const std::string_view error = LostReply(is_write_, proposed);
-    PeerReply lost;
-    if (error == kInDoubt && repeatable_) {
-      lost.outcome = PeerOutcome::kLostRead;
-    } else if (error == kInDoubt) {
-      lost = PeerReply::Error(error);
-    } else {
-      // Its effects, if any, weren't proposed and are forgotten: the router sends it again.
-      lost.outcome = may_write_ ? PeerOutcome::kNotLeader : PeerOutcome::kLostRead;
-    }
-    done_(std::move(lost));
-  }
+  void OnGateLost(bool proposed) override { done_(LostAnswer(kind_, is_write_, proposed)); }
 
  private:
   PeerReply reply_;
   bool is_write_;
-  bool may_write_;
-  bool repeatable_;
+  RetryState::Kind kind_;
   Done done_;
 };
 

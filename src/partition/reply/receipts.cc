@@ -12,6 +12,7 @@
 #include "partition/partition.h"
 #include "partition/txn/local_txn.h"
 #include "request/once.h"
+#include "request/retry_state.h"
 #include "resp/kept_reply.h"
 
 namespace holdfast::engine {
@@ -114,9 +115,9 @@ bool Receipts::AnswerOnce(std::span<const Request> requests, const Caller& calle
     return true;
   }
   // A request that has waited for keys here found no receipt when it began to.
-  if (once.provable_until_ms != 0 && !caller.retry &&
-      host_->clock().MonotonicMs() >= once.provable_until_ms) {
-    return refuse(kInDoubt);
+  if (once.provable_until_ms != 0 && !caller.retry) {
+    const std::string_view why = WhyNotWithoutReceipt(once, host_->clock().MonotonicMs());
+    if (!why.empty()) return refuse(why);
   }
   const auto is_in_memory = [this](const Request& request) {
     return request.command->may_write() && partition_->keyspace().map().IsInMemory(request.db);

@@ -22,23 +22,23 @@ constexpr uint64_t kClosedRetryMs = 5;
 
 }  // namespace
 
-Coordinator::Coordinator(TxnSetting setting, Task task, const Caller& caller, Done done)
+Coordinator::Coordinator(TxnSetting setting, Task task, Done done)
     : setting_(std::move(setting)),
       task_(std::move(task)),
-      caller_(caller),
       done_(std::move(done)),
-      began_ms_(NowMs() - caller.waited_ms),
+      began_ms_(NowMs() - caller_.waited_ms),
       id_(task_.name, 0) {
-  for (const PeerCommand& one : task_.commands) AddKeysOf({one.command, one.args.args(), one.db});
-  if (!task_.in_transaction && task_.commands[0].command->runs_in_each) {
-    const Args args = task_.commands[0].args.args();
-    whole_ = {task_.commands[0].db,
+  for (const PeerCommand& one : request_.commands)
+    AddKeysOf({one.command, one.args.args(), one.db});
+  if (request_.IsCommand() && request_.commands[0].command->runs_in_each) {
+    const Args args = request_.commands[0].args.args();
+    whole_ = {request_.commands[0].db,
               {args.begin(), args.end()},
-              static_cast<uint8_t>(caller.protocol),
+              static_cast<uint8_t>(caller_.protocol),
               setting_.revisions->NextAt(setting_.node->NowMs())};
     for (const uint32_t id : setting_.map->partition_ids()) sites_[id];
   }
-  for (const WatchedKey& watch : task_.watched) {
+  for (const WatchedKey& watch : request_.watched) {
     AddKey({watch.db, watch.key, /*needs_value=*/false});
     sites_[setting_.map->OfKey(watch.key).id].watched.push_back(watch);
     writes_ = true;  // one that has expired is deleted
@@ -111,6 +111,7 @@ void Coordinator::Ask(Steps steps, Then then) {
 
 void Coordinator::TakeAnswer(uint32_t partition, const PeerReply& reply) {
   std::optional<TxnAnswer> answer = TxnAnswerIn(reply);
+  if (answer.has_value() || SaysUndone(reply.error)) commit_ms_ = 0;
   if (answer.has_value()) {
     if (answer->verdict != TxnAnswer::Verdict::kTaken) {
       verdict_ = std::max(verdict_, answer->verdict);
@@ -118,14 +119,11 @@ void Coordinator::TakeAnswer(uint32_t partition, const PeerReply& reply) {
     sites_.at(partition).answer = std::move(*answer);
     return;
   }
-  if (is_committing_ && !SaysUndone(reply.error)) {
+  if (commit_ms_ != 0) {
     // The other participants check the status at the primary.
     for (auto& [id, site] : sites_) site.state = Site::State::kFree;
-    error_ = caller_.get().once != nullptr ? PeerReply::NotColocated() : PeerReply::Error(kInDoubt);
-    error_->may_be_done = true;
-  } else if (!error_.has_value() || reply.error == kInDoubt) {
-    error_ = PeerReply::Error(reply.error.empty() ? kTryAgain : reply.error);
   }
+  if (!error_.has_value()) error_ = PeerReply::Error(reply.error.empty() ? kTryAgain : reply.error);
 }
 
 void Coordinator::Attempt() {
@@ -137,22 +135,19 @@ void Coordinator::Attempt() {
 
 TxnLatch Coordinator::LatchOf(uint32_t partition, bool may_wait) const {
   const Site& site = sites_.at(partition);
-  const Once* const once = caller_.get().once;
+  const Once* const once = caller_.once;
   TxnLatch latch;
   latch.keys = site.keys;
   latch.watched = site.watched;
   latch.writes = writes_;
   latch.may_wait = may_wait;
   latch.needs_room = needs_room_ && !first_blocked_.has_value();
-  latch.no_touch = caller_.get().no_touch;
+  latch.no_touch = caller_.no_touch;
   if (once != nullptr && setting_.map->OfSlot(SlotOf(*once)).id == partition) {
     latch.once = once->Name();
     latch.digest = once->digest;
   }
-  // With ONCE its receipt tells.
-  if (task_.mark.has_value() && once == nullptr) {
-    latch.mark = {task_.mark->node, task_.mark->client};
-  }
+  if (asks_marks_) latch.mark = {request_.author.node, request_.author.client};
   latch.waited_ms = WaitedMs();
   latch.whole = whole_;
   return latch;
@@ -166,7 +161,7 @@ void Coordinator::Latch() {
     steps.emplace_back(partition, LatchOf(partition, /*may_wait=*/false));
   }
   if (!steps.empty()) return Ask(std::move(steps), &Coordinator::Latched);
-  const std::string why = task_.why_revoked ? task_.why_revoked(task_.commands) : "";
+  const std::string why = task_.why_revoked();
   if (!why.empty()) return End(PeerReply::Error(why));
   whole_.has_value() ? ConcludeWhole() : FindKeysOfSessions();
 }
@@ -200,7 +195,8 @@ void Coordinator::ConcludeWhole() {
     changes |= site.granted.changes;
     replies.push_back(std::move(site.granted.reply));
   }
-  const std::string reply = MergeReplies(*task_.commands[0].command, whole_->protocol, 0, replies);
+  const std::string reply =
+      MergeReplies(*request_.commands[0].command, whole_->protocol, 0, replies);
   reply_ = PeerReply::Bytes(reply);
   if (!changes || reply[0] == '-') return Confirm();
   for (const auto& [partition, site] : sites_) changes_.write_sets[partition];
@@ -212,7 +208,7 @@ void Coordinator::ConcludeWhole() {
 // ---- The keys of sessions
 
 void Coordinator::FindKeysOfSessions() {
-  for (const PeerCommand& one : task_.commands) {
+  for (const PeerCommand& one : request_.commands) {
     if (!one.command->needs_every_partition) continue;
     const std::string name(one.args.args()[2]);
     const Site& site = sites_.at(setting_.map->OfKey(name).id);
@@ -258,20 +254,19 @@ void Coordinator::AskForKeys(const TxnSessionKeys& session) {
 
 void Coordinator::Run() {
   if (++runs_ > kMostRuns) return EndUndone(/*needs_one_node=*/true);
-  if (caller_.get().once == nullptr) task_.mark.reset();
+  asks_marks_ = false;
   if (unblocked_ == true && EndsWithoutRun()) return;
   std::vector<Workspace::Grant> grants;
   for (const auto& [partition, site] : sites_) grants.push_back({&site.keys, &site.granted});
   requests_.clear();
-  for (const PeerCommand& one : task_.commands) {
+  for (const PeerCommand& one : request_.commands) {
     requests_.push_back({one.command, one.args.args(), one.db});
   }
-  inside_ = caller_.get();
-  inside_.reader = 0;
+  inside_ = caller_;
   inside_.retry = first_blocked_.has_value();
   auto workspace = std::make_unique<Workspace>(setting_, grants,
                                                inside_.once != nullptr ? inside_.once->Name() : "");
-  workspace->Start(requests_, inside_, task_.in_transaction);
+  workspace->Start(requests_, inside_, !request_.IsCommand());
   Drive(std::move(workspace), NowMs() + kLongestRunMs);
 }
 
@@ -301,7 +296,6 @@ void Coordinator::Drive(std::unique_ptr<Workspace> workspace, int64_t until_ms) 
 
 void Coordinator::Conclude(Workspace* workspace) {
   if (const std::optional<Workspace::Blocked>& blocked = workspace->blocked()) {
-    task_.mark.reset();  // there is no receipt
     if (!first_blocked_.has_value()) first_blocked_ = blocked;
     if (IsTimeUp()) {
       workspace->AnswerTimedOut(inside_);
@@ -309,7 +303,7 @@ void Coordinator::Conclude(Workspace* workspace) {
     }
   }
   blocked_ = workspace->blocked();
-  reply_ = TransactionOutcome(workspace->result(), workspace->TakeReplies());
+  reply_ = OutcomeOf(workspace->result(), workspace->TakeReplies());
   // What a request has changed before it failed is dropped with the workspace.
   if (reply_.refused) return End(std::move(reply_));
   changes_ = workspace->TakeChanges();
@@ -325,7 +319,7 @@ void Coordinator::Conclude(Workspace* workspace) {
   }
   if (blocked_.has_value() && !blocked_->wait.args.empty()) {
     const std::vector<std::string>& args = blocked_->wait.args;
-    task_.commands[0].args = OwnedArgs(std::vector<std::string_view>(args.begin(), args.end()));
+    request_.commands[0].args = OwnedArgs(std::vector<std::string_view>(args.begin(), args.end()));
   }
   if (writes) return Prepare();
   blocked_.has_value() ? Wait() : Confirm();
@@ -349,7 +343,7 @@ void Coordinator::Confirm() {
 // an exchange.
 uint32_t Coordinator::Primary() const {
   const SlotMap& map = *setting_.map;
-  if (const Once* const once = caller_.get().once) return map.OfSlot(SlotOf(*once)).id;
+  if (const Once* const once = caller_.once) return map.OfSlot(SlotOf(*once)).id;
   for (const auto& [partition, site] : sites_) {
     if (map.Get(partition).standing->leads()) return partition;
   }
@@ -375,13 +369,12 @@ void Coordinator::Commit() {
                    {},
                    {}};
   if (!changes_.receipt.empty()) {
-    const Once& once = *caller_.get().once;
+    const Once& once = *caller_.once;
     commit.receipt = {std::string(once.Name()), once.keep_ms, std::move(changes_.receipt)};
   }
   for (const auto& [partition, site] : sites_) {
     if (partition != primary_) commit.prepared.emplace_back(partition, site.answer.index);
   }
-  is_committing_ = true;
   commit_ms_ = NowMs();
   Steps steps;
   steps.emplace_back(primary_, std::move(commit));
@@ -389,7 +382,6 @@ void Coordinator::Commit() {
 }
 
 void Coordinator::Committed() {
-  is_committing_ = false;
   const TxnResolve resolve{{id_}, data::Dependency(primary_, sites_.at(primary_).answer.index)};
   // Readers of a history ask no leader for intents.
   const bool awaits = task_.awaits_resolve || changes_.has_histories;
@@ -484,13 +476,13 @@ bool Coordinator::IsTimeUp() const {
 
 bool Coordinator::EndsWithoutRun() {
   if (unblocked_ == true) {
-    End(PeerReply::Error(task_.mark.has_value() ? kInDoubt : kUnblocked));
+    End(PeerReply::Error(kUnblocked));
     return true;
   }
   // It takes a run to keep the reply in a receipt.
-  if (!first_blocked_.has_value() || !IsTimeUp() || caller_.get().once != nullptr) return false;
+  if (!first_blocked_.has_value() || !IsTimeUp() || caller_.once != nullptr) return false;
   std::string bytes;
-  resp::Writer writer(&bytes, caller_.get().reply_protocol());
+  resp::Writer writer(&bytes, caller_.reply_protocol());
   WriteInVain(first_blocked_->wait.in_vain, &writer);
   changes_.write_sets.clear();
   End(PeerReply::Bytes(std::move(bytes)));
@@ -501,7 +493,6 @@ bool Coordinator::EndsWithoutRun() {
 void Coordinator::AttemptAfter(uint64_t ms) {
   if (EndsWithoutRun()) return;
   Release();
-  is_committing_ = false;
   verdict_ = TxnAnswer::Verdict::kYes;
   setting_.run_after(ms, [self = shared_from_this()] { self->Attempt(); });
 }
@@ -523,15 +514,11 @@ void Coordinator::EndUndone(bool needs_one_node) {
   ++setting_.node->stats()->far_transactions_undone;
   // The next run wouldn't know of it.
   if (unblocked_.has_value() && EndsWithoutRun()) return;
-  PeerReply reply = PeerReply::NotColocated();
-  // One that has waited in an earlier run goes on waiting, too.
-  const bool waits = first_blocked_.has_value() || (caller_.get().has_waited && !needs_one_node);
-  reply.executed = !waits;
-  End(std::move(reply), needs_one_node);
+  End(PeerReply::NotColocated(), needs_one_node);
 }
 
 void Coordinator::End(PeerReply reply, bool needs_one_node) {
-  Result result{std::move(reply), needs_one_node, std::move(task_), {}, commit_ms_};
+  Result result{std::move(reply), needs_one_node, first_blocked_.has_value(), commit_ms_};
   Release();
   for (const auto& [partition, site] : sites_) {
     if (site.is_in_line) Tell(partition, TxnLeave());

@@ -23,7 +23,6 @@
 #include <utility>
 #include <vector>
 
-#include "partition/fiber/fiber_run.h"
 #include "partition/txn/workspace.h"
 #include "request/peer_request.h"
 #include "request/txn_message.h"
@@ -34,31 +33,28 @@ class Coordinator : public std::enable_shared_from_this<Coordinator> {
  public:
   struct Task {
     uint64_t name = 0;  // unique in the cluster
-    std::vector<PeerCommand> commands;
-    std::vector<WatchedKey> watched = {};
-    bool in_transaction = false;
-    // The mark under which a lost leader may have served the request; unset if none may have.
-    std::optional<data::Author> mark = {};
+    // The operation's request. A blocking command may change its arguments.
+    std::shared_ptr<PeerRequest> request;
     // Whether the reply waits until all participants have applied their write sets, since the
     // client is notified of the changes.
     bool awaits_resolve = false;
     // Returns the error if the user has lost a right while the request waited for its latches, else
-    // an empty string. May be null.
-    std::function<std::string(const std::vector<PeerCommand>&)> why_revoked = nullptr;
+    // an empty string.
+    std::function<std::string()> why_revoked;
   };
   struct Result {
-    // The reply. After PeerReply::NotColocated the request may run again: nothing was done, unless
-    // `may_be_done` is set.
-    PeerReply reply;
+    PeerReply reply;              // PeerReply::NotColocated: the transaction was aborted
     bool needs_one_node = false;  // the request can't run distributed
-    Task task;  // the task for the next run: a blocking command may have changed its arguments
+    bool has_blocked = false;     // it has found that it has to wait for keys
+    // When a TxnCommit was sent that got no answer, so that `reply` says nothing; monotonic. 0: the
+    // outcome is known.
+    int64_t lost_commit_ms = 0;
     std::vector<uint32_t> changed = {};  // the ids of the changed partitions
-    int64_t commit_ms = 0;               // when the last TxnCommit was sent to a primary; monotonic
   };
   using Done = absl::AnyInvocable<void(Result)>;
 
   // REQUIRES: MayRunDistributed for each command.
-  Coordinator(TxnSetting setting, Task task, const Caller& caller, Done done);
+  Coordinator(TxnSetting setting, Task task, Done done);
   ~Coordinator();
 
   // Starts the transaction. `done` is called once, and never from inside Start.
@@ -125,13 +121,15 @@ class Coordinator : public std::enable_shared_from_this<Coordinator> {
   void EndUndone(bool needs_one_node);
 
   const TxnSetting setting_;
-  Task task_;
-  const OwnedCaller caller_;
-  Done done_;  // null: the transaction is over
+  const Task task_;
+  PeerRequest& request_ = *task_.request;
+  const Caller caller_ = request_.MakeCaller();
+  bool asks_marks_ = request_.in_doubt;  // until all participants have looked for the mark
+  Done done_;                            // null: the transaction is over
   const int64_t began_ms_;
   std::map<uint32_t, Site> sites_;
   absl::flat_hash_map<std::pair<uint32_t, std::string>, size_t> places_;  // positions in Site::keys
-  bool writes_ = caller_.get().once != nullptr;
+  bool writes_ = caller_.once != nullptr;
   bool needs_room_ = false;
   std::optional<TxnWhole> whole_;
   // The sessions whose keys were asked for, each with the ticket of its latch at that time.
@@ -149,8 +147,7 @@ class Coordinator : public std::enable_shared_from_this<Coordinator> {
   Workspace::Changes changes_;
   PeerReply reply_;
   uint32_t primary_ = 0;
-  int64_t commit_ms_ = 0;  // see Result
-  bool is_committing_ = false;
+  int64_t commit_ms_ = 0;  // when the unanswered TxnCommit was sent; 0: there is none
 
   // The state of a request that waits for keys.
   std::optional<Workspace::Blocked> first_blocked_;

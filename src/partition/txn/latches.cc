@@ -74,7 +74,11 @@ std::optional<Obstacle> Latches::ObstacleOf(const Request& request, bool has_all
   if (!has_keys || UsesOtherKeys(command, request.args)) {
     // These close revisions, of which the transaction may have drawn one.
     if (command.names_prefix() || command.parent == "history") {
-      const std::optional<TxnId> id = InTheWay(data::kHistoriesSlot, /*writes=*/true);
+      std::optional<TxnId> id = InTheWay(data::kHistoriesSlot, /*writes=*/true);
+      // A numbered history has the slot of its prefix. An intent there may be acknowledged already.
+      if (!id.has_value() && command.name == "close" && data::HasHashTag(request.args[3])) {
+        id = InTheWay(KeySlot(request.args[3]), /*writes=*/false);
+      }
       if (id.has_value()) return Obstacle{*id};
       if (command.name == "close") return std::nullopt;
     }

@@ -97,11 +97,11 @@ void Participant::Take(const TxnMessage& message, Done done) {
   std::visit([&](const auto& step) { Do(message.id, step, &result); }, message.step);
   const auto* const commit = std::get_if<TxnCommit>(&message.step);
   const bool commits = commit != nullptr && commit->writes();
-  auto reply = std::make_unique<ReplyWaiter>(
-      result.error.empty() ? PeerReply::Bytes(EncodeTxnAnswer(result.answer))
-                           : PeerReply::Error(result.error),
-      /*is_write=*/commits && result.outcome.wrote, /*may_write=*/commits, /*repeatable=*/false,
-      std::move(done));
+  auto reply = std::make_unique<ReplyWaiter>(result.error.empty()
+                                                 ? PeerReply::Bytes(EncodeTxnAnswer(result.answer))
+                                                 : PeerReply::Error(result.error),
+                                             /*is_write=*/commits && result.outcome.wrote,
+                                             RetryState::Kind{.writes = commits}, std::move(done));
   const auto waiter = std::holds_alternative<TxnWait>(message.step)
                           ? waiters_.find(message.id.first)
                           : waiters_.end();
@@ -170,10 +170,9 @@ void Participant::Do(const TxnId& id, const TxnLatch& latch, Result* result) {
     return;
   }
   WaitingRequests& waits = partition_->waits();
-  if (latch.mark &&
-      !waits.MayServeAgain({latch.mark->first, latch.mark->second}, latch.waited_ms)) {
-    result->error = kInDoubt;
-    return;
+  if (latch.mark) {
+    result->error = waits.TakeMarked({latch.mark->first, latch.mark->second}, latch.waited_ms);
+    if (!result->error.empty()) return;
   }
   answer.lacks_disk = host_->DiskIsFull();
   answer.lacks_memory = latch.needs_room && !partition_->eviction().EnsureMemory();

@@ -3,9 +3,10 @@
 // there can't know whether it was served at the last moment. So it asks the next leader, which has
 // the marks of everything that is in its memory.
 //
-// Marks are kept for kKeptMs at least. A node asks again within kAskAgainMs of the loss, and the
-// reply that it lost was on its way for less than the rest: a link that is silent for longer than
-// two seconds goes down. A node that has stood still counts from the moment when it stopped.
+// Marks are kept for kKeptMs at least. A node asks again within RetryState::kAskAgainMs of the
+// loss, and the reply that it lost was on its way for less than the rest: a link that is silent for
+// longer than two seconds goes down. A node that has stood still counts from the moment when it
+// stopped.
 //
 // Loop thread of the partition's core only.
 #pragma once
@@ -23,7 +24,6 @@ namespace holdfast::engine {
 class ServedRequests {
  public:
   static constexpr int64_t kKeptMs = 30'000;
-  static constexpr int64_t kAskAgainMs = 15'000;
   // Bounds the memory: two generations of so many marks.
   static constexpr size_t kMaxMarks = size_t{128} << 10;
 

@@ -5,6 +5,7 @@
 #include <tuple>
 
 #include "partition/partition.h"
+#include "request/retry_state.h"
 
 namespace holdfast::engine {
 
@@ -83,14 +84,8 @@ bool WaitingRequests::Unblock(const ReplyAddress& address, bool with_error) {
   std::optional<BlockedRequest> request = blocked_.Remove(address);
   if (!request.has_value()) {
     std::optional<CopyWait> wait = TakeCopyWait(address);
-    if (wait.has_value()) {
-      AnswerCopyWait(&*wait);
-      return true;
-    }
-    // It may not have begun to wait, since something else keeps the partition busy.
-    if (!with_error || !partition_->queue().Cancel(address)) return false;
-    host_->Deliver(address, "-" + std::string(kUnblocked) + "\r\n");
-    return true;
+    if (wait.has_value()) AnswerCopyWait(&*wait);
+    return wait.has_value();
   }
   if (!with_error && request->once.has_value() && partition_->ready() &&
       partition_->runs().runs_alone()) {
@@ -192,8 +187,6 @@ void WaitingRequests::GiveBlockedBack() {
       blocked_.Add(std::move(request));
       continue;
     }
-    const int64_t now_ms = host_->clock().MonotonicMs();
-    request.caller.waited_ms += now_ms - std::exchange(request.began_ms, now_ms);
     host_->Requeue(partition_, std::move(request));
   }
 }
@@ -202,13 +195,15 @@ void WaitingRequests::NoteAuthor(const data::Author& author) {
   if (IsMark(author)) served_.Add(author, host_->clock().MonotonicMs());
 }
 
-bool WaitingRequests::MayServeAgain(const data::Author& mark, int64_t waited_ms) {
-  const int64_t now_ms = host_->clock().MonotonicMs();
-  if (served_.MayHave(mark, now_ms - waited_ms, now_ms)) return false;
+std::string_view WaitingRequests::TakeMarked(const data::Author& mark, int64_t waited_ms) {
   // The vanished leader may have been this node, where the request still waits: the link's end
-  // wasn't noticed here yet.
-  if (const std::optional<BlockedRequest> earlier = blocked_.RemoveMarked(mark)) LeftLine(*earlier);
-  return true;
+  // wasn't noticed here yet. Its sender ignores the answer.
+  if (const std::optional<BlockedRequest> earlier = blocked_.RemoveMarked(mark)) {
+    host_->Deliver(earlier->address, PeerReply::Error(kUnblocked).TakeBytes());
+    LeftLine(*earlier);
+  }
+  const int64_t now_ms = host_->clock().MonotonicMs();
+  return WhyNotServeAgain(served_.MayHave(mark, now_ms - waited_ms, now_ms));
 }
 
 ServedRequests WaitingRequests::ForgetServed() {

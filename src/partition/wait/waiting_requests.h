@@ -88,8 +88,8 @@ class WaitingRequests {
   // ---- Requests of other nodes that were served; see partition/wait/served_requests.h.
   void NoteAuthor(const data::Author& author);
   // Another node sends a blocking request again because its leader has vanished, `waited_ms` after
-  // the client asked. False: that leader may have served it.
-  bool MayServeAgain(const data::Author& mark, int64_t waited_ms);
+  // the client asked. Returns the error if that leader may have served it; else empty.
+  std::string_view TakeMarked(const data::Author& mark, int64_t waited_ms);
   // The state was replaced: what was served before now is unknown.
   // Returns what was known.
   ServedRequests ForgetServed();

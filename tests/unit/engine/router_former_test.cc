@@ -10,8 +10,8 @@ namespace {
 
 using Names = std::vector<std::string>;
 
-std::unique_ptr<Routed> TxnStep() {
-  auto step = std::make_unique<Routed>();
+std::shared_ptr<Routed> TxnStep() {
+  auto step = std::make_shared<Routed>();
   step->request.type = PeerRequestType::kDistributed;
   step->request.txn = std::make_shared<const TxnMessage>(TxnMessage{{1, 1}, TxnRelease()});
   return step;

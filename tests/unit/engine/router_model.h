@@ -38,7 +38,7 @@ class RouterModel final : public RouterHost {
       uint64_t link;  // where its answer goes; 0: home
       uint64_t id;
       bool blocked;
-      std::unique_ptr<Routed> routed;  // of this node's own
+      std::shared_ptr<Routed> routed;  // of this node's own
     };
     std::deque<Pending> pending;  // executed, not committed
   };
@@ -61,24 +61,23 @@ class RouterModel final : public RouterHost {
   // ---- Clients
   // `began_ms`: when the client asked, if that was earlier.
   void Submit(const std::string& name, int64_t began_ms = 0) {
-    auto routed = std::make_unique<Routed>();
+    auto routed = std::make_shared<Routed>();
     static const Command kAny;
     PeerCommand command;
     command.command = &kAny;
     const std::string_view word = name;
     command.args = OwnedArgs({&word, 1});
     routed->request.commands.push_back(std::move(command));
-    routed->is_write = IsWrite(name);
-    routed->blocking = Blocks(name);
-    routed->began_ms = began_ms;
-    routed->repeatable = name[0] == 'o' || name.starts_with("bo");
-    routed->repeat_for_ms = repeat_for_ms;
+    const bool is_repeatable = name[0] == 'o' || name.starts_with("bo");
+    routed->retry =
+        RetryState({IsWrite(name), Blocks(name), false, is_repeatable ? repeat_for_ms : 0},
+                   began_ms == 0 ? now_ms : began_ms);
     routed->reply = {0, ClientOf(name), ++slots};
-    routed->answer = [this, name](PeerReply reply) {
-      CHECK(!answers.contains(name));
-      answers[name] = reply.error.empty() ? reply.replies[0] : reply.error;
-    };
-    router.Submit(std::move(routed));
+    router.Submit(submitted[name] = routed);
+  }
+  bool Cancel(const std::string& name, PeerCancelMode mode) {
+    submitted.at(name)->cancel = mode;
+    return router.Cancel(submitted.at(name).get());
   }
   std::string AnswerOf(const std::string& name) const {
     const auto it = answers.find(name);
@@ -203,7 +202,7 @@ class RouterModel final : public RouterHost {
   // ---- This node's other core
   bool DeliverThere() {
     if (to_core.empty()) return false;
-    std::unique_ptr<Routed> routed = std::move(to_core.front());
+    std::shared_ptr<Routed> routed = std::move(to_core.front());
     to_core.pop_front();
     if (routed == nullptr) {
       from_core.emplace_back(nullptr, PeerReply());
@@ -212,7 +211,7 @@ class RouterModel final : public RouterHost {
     const std::string name(routed->request.commands[0].args.args()[0]);
     const uint64_t epoch = routed->request.epoch;
     const bool in_doubt = routed->request.in_doubt;
-    Node::Pending p{name, routed->is_write, 0, 0, routed->blocking, std::move(routed)};
+    Node::Pending p{name, routed->writes(), 0, 0, routed->blocks(), std::move(routed)};
     Execute(&nodes[kSelf], kSelfSource, epoch, in_doubt, std::move(p));
     return true;
   }
@@ -225,7 +224,7 @@ class RouterModel final : public RouterHost {
     } else if (reply.outcome == PeerOutcome::kDone) {
       Answer(std::move(routed), std::move(reply));
     } else {
-      router.TakeBack(std::move(routed));
+      router.TakeBack(std::move(routed), AttemptedOf(reply));
     }
     return true;
   }
@@ -277,11 +276,13 @@ class RouterModel final : public RouterHost {
   int64_t WallMs() const override { return NowMs(); }
   bool PeerLives(uint64_t) const override { return peers_live; }
   uint64_t AuthorNode() const override { return 7; }
-  void RunHere(std::unique_ptr<Routed> routed) override { to_core.push_back(std::move(routed)); }
+  void RunHere(std::shared_ptr<Routed> routed) override { to_core.push_back(std::move(routed)); }
   void Fence(uint32_t) override { to_core.push_back(nullptr); }
-  void Answer(std::unique_ptr<Routed> routed, PeerReply reply) override {
+  void Answer(std::shared_ptr<Routed> routed, PeerReply&& reply) override {
     router.NoteExecuted(*routed);
-    routed->answer(std::move(reply));
+    const std::string name(routed->request.commands.at(0).args.args()[0]);
+    CHECK(!answers.contains(name));
+    answers[name] = reply.error.empty() ? reply.replies[0] : reply.error;
   }
   uint64_t* LastWrite(const Routed& routed) override { return &last_writes[routed.reply.client]; }
   void WakeAt(int64_t) override {}
@@ -296,8 +297,8 @@ class RouterModel final : public RouterHost {
   bool two_clients = false;
   std::map<raft::NodeId, Node> nodes;
   std::map<uint64_t, Link> links;
-  std::deque<std::unique_ptr<Routed>> to_core;                          // null: a fence
-  std::deque<std::pair<std::unique_ptr<Routed>, PeerReply>> from_core;  // null: a fence's answer
+  std::deque<std::shared_ptr<Routed>> to_core;                          // null: a fence
+  std::deque<std::pair<std::shared_ptr<Routed>, PeerReply>> from_core;  // null: a fence's answer
   raft::NodeId hint = 0;
   uint64_t last_term = 0;
   uint64_t last_link = 0;
@@ -313,6 +314,7 @@ class RouterModel final : public RouterHost {
   size_t passed_on = 0;
   std::vector<std::string> executed;           // with effect, in this order
   std::map<std::string, std::string> answers;  // by name
+  std::map<std::string, std::shared_ptr<Routed>> submitted;
 
   Router router;
 
@@ -325,7 +327,7 @@ class RouterModel final : public RouterHost {
     executed.push_back(p.name);
     served_.insert(p.name);
   }
-  // What Partition::MayServeAgain does.
+  // What WaitingRequests::TakeMarked does.
   bool MayServeAgain(Node* node, const std::string& name) {
     const auto same = [&name](const Node::Pending& p) { return p.name == name; };
     const auto here = std::find_if(node->pending.begin(), node->pending.end(), same);

@@ -1,7 +1,6 @@
 #include "engine/route/router.h"
 
 #include "base/numbers.h"
-#include "partition/wait/served_requests.h"
 #include "router_model.h"
 
 #include <doctest/doctest.h>
@@ -313,13 +312,13 @@ TEST_CASE("who waits at a leader that vanishes goes on waiting, unless two vanis
   uint64_t link = led.link;
   for (int i = 0; i < 5; ++i) {
     model.Settle();
-    model.Advance(Router::kOnlyWaitsMs + 1);
+    model.Advance(RetryState::kOnlyWaitsMs + 1);
     model.Break(link);
     CHECK(model.AnswerOf("l1").empty());
     link = model.Connect(2);
   }
   model.Settle();
-  model.Advance(Router::kOnlyWaitsMs);
+  model.Advance(RetryState::kOnlyWaitsMs);
   model.Break(link);
   CHECK(model.AnswerOf("l1") == kLeadersLost);
 }
@@ -371,7 +370,7 @@ TEST_CASE("a node that has stood still asks for no mark that may be forgotten") 
       model.Break(led.link);
       model.Connect(2);
       model.Settle();
-      const bool may_ask = stall_ms < ServedRequests::kAskAgainMs;
+      const bool may_ask = stall_ms < RetryState::kAskAgainMs;
       CHECK(model.last_in_doubt == may_ask);
       CHECK(model.AnswerOf("b1") == (may_ask ? "" : kInDoubt));
     }
@@ -403,9 +402,8 @@ TEST_CASE("cancelling a blocked request, and unblocking it") {
   RouterModel& model = led.model;
   model.Submit("b1");
   model.Settle();
-  CHECK_FALSE(model.router.Cancel(0, {0, 1, 99}));
   model.links[led.link].full = true;
-  CHECK(model.router.Cancel(0, {0, 1, 1}));
+  CHECK(model.Cancel("b1", PeerCancelMode::kGone));
   model.Settle();
   CHECK(model.nodes[2].pending.size() == 1);
   model.links[led.link].full = false;
@@ -416,58 +414,54 @@ TEST_CASE("cancelling a blocked request, and unblocking it") {
 
   model.Submit("b2");
   model.Settle();
-  CHECK(model.router.Unblock(0, {0, 1, 2}, true));
+  CHECK(model.Cancel("b2", PeerCancelMode::kError));
   model.Settle();
   CHECK(model.AnswerOf("b2") == "$-1");
 
   model.Break(led.link);
   model.Submit("b3");
-  CHECK(model.router.Unblock(0, {0, 1, 3}, true));
-  CHECK(model.AnswerOf("b3") == "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n");
+  CHECK(model.Cancel("b3", PeerCancelMode::kError));
+  CHECK(model.AnswerOf("b3") == kUnblocked);
   model.Submit("b4");
-  CHECK(model.router.Cancel(0, {0, 1, 4}));
+  CHECK(model.Cancel("b4", PeerCancelMode::kGone));
   CHECK_FALSE(model.router.busy(0));
-  CHECK(model.AnswerOf("b4").empty());
+  CHECK(model.links[model.Connect(2)].out.empty());
 }
 
-// An XREAD from `$` asks for the ids first, in a request at the same place.
-TEST_CASE("what a request asks before it waits: its time counts, and it can be unblocked") {
+TEST_CASE("a request that was unblocked as its leader gave it back isn't sent again") {
   Led led;
   RouterModel& model = led.model;
-  model.Submit("r1");
+  model.Submit("b1");
   model.Settle();
-  model.Advance(300);
-  model.Commit(2);
+  model.StepDown(2);
+  CHECK(model.Cancel("b1", PeerCancelMode::kError));
   model.Settle();
-  model.Submit("l2", model.now_ms - 300);
-  model.Settle();
-  CHECK(model.last_waited_ms == 300);
-  const std::string unblocked = "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n";
-  model.Submit("r3");
-  model.Settle();
-  CHECK(model.router.Unblock(0, {0, 1, 3}, true));
-  CHECK(model.AnswerOf("r3").empty());
-  model.Commit(2);
-  model.Settle();
-  CHECK(model.AnswerOf("r3") == unblocked);
-  // Whatever becomes of the leader.
-  for (const bool broken : {false, true}) {
-    const std::string name = broken ? "r5" : "r4";
-    model.Submit(name);
+  CHECK(model.AnswerOf("b1") == kUnblocked);
+  model.Submit("b2");
+  CHECK_FALSE(model.Cancel("b1", PeerCancelMode::kError));
+}
+
+TEST_CASE("the time before a request is submitted counts as waited") {
+  Led led;
+  led.model.Submit("l1", led.model.now_ms - 300);
+  led.model.Settle();
+  CHECK(led.model.last_waited_ms == 300);
+}
+
+TEST_CASE("a request that waits for keys has the whole retry timeout at each change of leaders") {
+  Led led;
+  RouterModel& model = led.model;
+  model.Submit("b1");
+  for (int i = 0; i < 3; ++i) {
     model.Settle();
-    CHECK(model.router.Unblock(0, {0, 1, model.slots}, true));
-    if (broken) {
-      model.Break(led.link);
-    } else {
-      model.StepDown(2);
-      model.Settle();
-      model.Lead(2);
-      model.Advance(Router::kRetryMs);
-      model.Settle();
-    }
-    CHECK(model.AnswerOf(name) == unblocked);
+    model.StepDown(2);
+    model.Hint(0);
+    model.Settle();
+    model.Advance(model.retry_timeout_ms - 1);
+    model.Lead(2);
+    model.Hint(2);
   }
-  CHECK(model.AnswerOf("l2").empty());
+  CHECK(model.AnswerOf("b1").empty());
 }
 
 TEST_CASE("a lane is bounded, and says when there is room again") {

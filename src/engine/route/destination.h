@@ -8,14 +8,12 @@
 #include <cstdint>
 #include <vector>
 
+#include "engine/wide_scripts.h"
 #include "request/command.h"
 #include "request/peer_request.h"
 #include "request/slot_map.h"
 
 namespace holdfast::engine {
-
-class Core;
-class Engine;
 
 struct Destination {
   // The partitions of the keys that it names, in rising order of their ids, each once. None when
@@ -33,22 +31,17 @@ struct Destination {
 
 // `positions` gets those of the keys among the arguments, if there are several partitions.
 // REQUIRES: the arity fits, and it is no session command.
-Destination FindDestination(const Engine& engine, const Command& command, Args args,
-                            std::vector<int>* positions);
+Destination FindDestination(const SlotMap& map, const WideScripts& wide_scripts,
+                            const Command& command, Args args, std::vector<int>* positions);
 
 // Adds `more` to `partitions`, which stay in order.
 void AddPartitions(const std::vector<uint32_t>& more, std::vector<uint32_t>* partitions);
-// The partitions of commands that run together, in rising order; one at least. A script may want
-// any key.
-std::vector<uint32_t> PartitionsOf(const Core& core, const std::vector<PeerCommand>& commands,
-                                   const std::vector<WatchedKey>& watched);
-// One of the core's own partitions runs the commands, if need be without having a key of them. It
-// is added unless it would make the request a distributed transaction.
-void AddOwnPartition(const Core& core, std::vector<uint32_t>* partitions);
-// Whether this node leads them all, and may run requests on all of them at once.
-bool LeadsAll(const Core& core, const std::vector<uint32_t>& partitions);
-// Whether the command is to run on all of them at one moment, here or at another node that leads
-// them then. Otherwise it is split, or refused.
-bool RunsAtOnce(const Core& core, const Command& command, const std::vector<uint32_t>& partitions);
+// The partition of a command whose route is Route::kSlot.
+uint32_t PartitionOfSlotIn(const SlotMap& map, Args args);
+// The partitions of a request's commands and watches, in rising order; one at least. A script may
+// want any key.
+std::vector<uint32_t> PartitionsOf(const SlotMap& map, const WideScripts& wide_scripts,
+                                   const PeerRequest& request);
+bool HaveLeaders(const SlotMap& map, const std::vector<uint32_t>& partitions);
 
 }  // namespace holdfast::engine

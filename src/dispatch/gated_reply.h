@@ -1,7 +1,6 @@
-// The reply of a local transaction leaves when all entries that it depends on are final
-// (txn/resolver.h). These functions wait for those gates, on the partitions' cores.
+// Replies of requests that have run, and wait for gates on any core (engine/route/finality.h).
 //
-// They are called from MultiPartitionRequest::answer, under the partitions' core locks.
+// Loop thread of the client's core, under the partitions' core locks.
 #pragma once
 
 #include <absl/functional/any_invocable.h>
@@ -15,8 +14,6 @@
 
 namespace holdfast::engine {
 
-class CoreState;
-
 using AfterGates = absl::AnyInvocable<void(Client* client, std::string_view error)>;
 
 // Appends the reply to the client's queue of replies.
@@ -27,9 +24,5 @@ void AnswerMultiPartitionAt(Client* client, uint64_t slot, const ExecResult& res
 // Calls `then` when the reply may leave. Its `error` replaces the reply, unless it is empty. The
 // client's next request waits until then.
 void WhenFinal(Client* client, const ExecResult& result, AfterGates then);
-// WhenFinal for a client of core `home`, called on the thread of core `here`, which holds the core
-// locks. The caller has to hold up the client's next request.
-void WhenFinalAt(CoreState* here, Core* home, uint64_t client, const ExecResult& result,
-                 AfterGates then);
 
 }  // namespace holdfast::engine

@@ -1,0 +1,73 @@
+#include "engine/route/finality.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "engine/route/forwarding.h"
+#include "partition/partition.h"
+
+namespace holdfast::engine {
+namespace {
+
+struct AwaitedGates {
+  const uint32_t home;
+  const bool is_write;
+  size_t missing;  // on the home core only, as all below
+  absl::AnyInvocable<void(std::string_view lost)> then;
+  std::string_view lost = {};
+};
+
+class OneOfGates final : public GateWaiter {
+ public:
+  OneOfGates(RouteHost* there, std::shared_ptr<AwaitedGates> all)
+      : there_(there), all_(std::move(all)) {}
+
+  void OnGateOpen() override { Tell({}); }
+  void OnGateLost(bool proposed) override { Tell(LostReply(all_->is_write, proposed)); }
+
+ private:
+  void Tell(std::string_view lost) {
+    const uint32_t home = all_->home;
+    there_->Post(home, [all = std::move(all_), lost] {
+      if (!lost.empty()) all->lost = lost;
+      if (--all->missing == 0) all->then(all->lost);
+    });
+  }
+
+  RouteHost* const there_;  // of the partition
+  std::shared_ptr<AwaitedGates> all_;
+};
+
+}  // namespace
+
+// A transaction that writes is final everywhere when it is in one partition. A client that listens
+// to changes has to hear of all of them before the one that wrote does. One that writes in memory
+// only has rounds instead of entries, and a round tells of its own partition only.
+std::vector<PartitionGate> GatesOf(const Forwarding& here, const ExecResult& result) {
+  const auto has_round = [](const PartitionGate& one) { return one.gate.round != 0; };
+  std::vector<PartitionGate> gates = result.ClosedGates();
+  if (!result.is_write || gates.size() < 2 || std::ranges::any_of(gates, has_round) ||
+      here.TellsChanges()) {
+    return gates;
+  }
+  const auto own = std::ranges::find_if(
+      gates, [&here](const PartitionGate& one) { return one.partition->host() == &here.core(); });
+  if (own != gates.end()) gates.front() = *own;
+  gates.resize(1);
+  return gates;
+}
+
+void WhenGatesOpen(Forwarding& here, uint32_t home, const std::vector<PartitionGate>& gates,
+                   bool is_write, absl::AnyInvocable<void(std::string_view lost)> then) {
+  if (gates.empty())
+    return here.host().Post(home, [then = std::move(then)]() mutable { then({}); });
+  const auto all =
+      std::make_shared<AwaitedGates>(AwaitedGates{home, is_write, gates.size(), std::move(then)});
+  for (const PartitionGate& one : gates) {
+    RouteHost& there = here.host().ForwardingOf(*one.partition).host();
+    one.partition->WaitAt(one.gate, std::make_unique<OneOfGates>(&there, all));
+  }
+}
+
+}  // namespace holdfast::engine

@@ -1,0 +1,194 @@
+// An operation owns a request from the moment it can't run at once until its reply. It chooses the
+// way of each attempt by the present map and leaders. Router, partition and coordinator report how
+// the attempt ended, and the operation's RetryState says what follows. dispatch/README.md has the
+// diagram of states.
+//
+// Loop thread of the client's core, which is its home. Other cores only pass it on, read its
+// request during an attempt, and may drop the last reference.
+#pragma once
+
+#include <absl/container/flat_hash_map.h>
+#include <absl/functional/any_invocable.h>
+
+#include <cstdint>
+#include <list>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "engine/route/routed.h"
+#include "partition/exec_result.h"
+#include "partition/txn/local_txn.h"
+#include "partition/wait/admission.h"
+#include "partition/wait/wait_queue.h"
+
+namespace holdfast::engine {
+
+class Coordinator;
+class Forwarding;
+class Operation;
+class RouteHost;
+
+// The operations of one connection that may still run, in the order of their requests. Each makes
+// an attempt only when the one before it can't be overtaken (Operation::LetsFollow). A blocking
+// operation is the last one.
+struct Pipeline {
+  std::list<std::shared_ptr<Operation>> operations;
+  absl::flat_hash_map<uint32_t, uint64_t> last_writes;  // by partition; see RouterHost::LastWrite
+};
+
+class Operation final : public Routed, public std::enable_shared_from_this<Operation> {
+ public:
+  using Found = absl::AnyInvocable<void(bool found)>;
+
+  // `client`: the connection; 0 for the node's own questions, which have no order.
+  Operation(Forwarding* home, uint64_t client);
+  ~Operation();
+
+  // ---- Set before the start, as are `request` and `reply.slot`.
+  // Takes the reply, which is final. Null: a command's reply goes to RouteHost::Reply.
+  absl::AnyInvocable<void(PeerReply)> answer;
+  // Takes the result of a local transaction instead of `answer`, under the core locks and before
+  // the gates open, so that the client goes on meanwhile. `first` ran the commands. May be null.
+  absl::AnyInvocable<void(Partition* first, const ExecResult&, std::vector<std::string> replies)>
+      answer_gated;
+  // Called once before the request first goes to the router, to change its arguments. OnPrepared or
+  // OnServed has to follow. May be null.
+  absl::AnyInvocable<void(std::shared_ptr<Operation>)> prepare;
+  // The ids that a multi-partition request needs, in rising order. Empty: they are to be found.
+  std::vector<uint32_t> partitions;
+  bool is_ordered;                 // it takes its turn in the connection's Pipeline
+  bool tracks_reads = false;       // see RouteHost::TrackReads
+  bool reads_unconfirmed = false;  // see Caller
+  // Another operation owns the request, and has sent it here as one attempt. That one gets it back
+  // if it has to go to another node, and ends its watches.
+  bool is_attempt = false;
+  // Set after the start: RouteHost::Release is to be called after the reply.
+  bool holds_client = false;
+
+  // ---- The start: one of these three. The reply may come before they return.
+  // `borrowed`: the arguments of a multi-partition command, which are copied only if it has to
+  // wait.
+  void Start(Args borrowed = {});
+  // The request ran at once, and waits for keys in its partition, which has kept `args`.
+  void AdoptBlocked(Args args);
+  // The request ran at once, and was suspended. Under the partition's core lock.
+  void AdoptSuspended(Partition* partition);
+
+  bool is_answered() const { return state_ == State::kAnswered; }
+  // Whether it may use any partition, so that the connection's other requests can't run beside it.
+  bool IsExclusive() const;
+  Pipeline* pipeline() const { return pipeline_; }
+
+  // Goes on after `prepare`. May lock cores.
+  void OnPrepared();
+
+  // ---- Results. They may come from code that is using a partition, so none of these locks a core.
+  // The request has left the router's lane with this reply.
+  void OnReply(PeerReply&& result);
+  // The request has left the lane unexecuted, since the partition's group is sealed.
+  void OnSealed();
+  // A partition of this node has answered the blocked request, or gives it back.
+  void OnServed(std::string served);
+  void OnGivenBack(OwnedArgs args);
+
+  // ---- Requests to end.
+  // CLIENT UNBLOCK; see ClientWait::Unblock. REQUIRES: blocks().
+  void Unblock(bool with_error, Found found);
+  // The client is gone. The request gets no further attempt, and waits for no key.
+  void Cancel();
+  // Returns an attempt to its sender, unless it is running. REQUIRES: is_attempt.
+  void GiveBack();
+
+ private:
+  enum class State : uint8_t {
+    kQueued,       // behind an earlier operation of its connection
+    kRouted,       // in the router's lane, or at the partition to which that has sent it
+    kWaiting,      // multi-partition: for leaders, for a partition's queue, or for keys
+    kPreparing,    // for `prepare`, or until earlier operations have reached their cores
+    kCoordinated,  // a distributed transaction
+    kRunning,      // suspended, or its reply waits for gates
+    kAnswered,
+  };
+  class Waker;
+
+  // ---- operation.cc: order, the router, and the reply.
+  void Init(Args borrowed);
+  void JoinPipeline();
+  void LeavePipeline();
+  const Operation* Previous() const;
+  bool LetsFollow() const;
+  void WakeNext();
+  bool IsBetweenAttempts() const { return state_ == State::kQueued || state_ == State::kWaiting; }
+  // Has Attempt called in a later task. `from`: the core whose lock this thread holds.
+  void Wake(Forwarding& from);
+  // Takes the next step, if there is one. May be called in any state. Only for a multi-partition
+  // request it locks cores.
+  void Attempt();
+  // Whether the request goes to the children of a sealed partition. Otherwise its sender does that.
+  bool FollowsKeys() const;
+  void FollowKeys();
+  void KeepArgs();
+  void Submit();
+  void Retry(Attempted how, int64_t since_ms);
+  // Answers when caching clients have been told of the changes in these partitions.
+  void FinishAfterCaches(PeerReply result, std::vector<uint32_t> changed);
+  void Refuse(std::string_view why);
+  void Finish(PeerReply&& result);
+  void End();
+
+  // ---- operation_multi_partition.cc: the choice among local, forwarded and distributed.
+  void AttemptMultiPartition();
+  void FindPartitions();
+  void AddOwnPartition();
+  uint64_t Family() const;
+  bool NeedsOneNode() const;
+  bool MayRunLocal() const;
+  bool AllHaveLeaders() const;
+  bool NamesKeyWithoutLeader() const;
+  void GoElsewhere();
+  void WaitForLeaders();
+  void Fence();
+  void Coordinate();
+
+  // ---- operation_local_txn.cc: an attempt under the core locks.
+  void RunLocalTxn();
+  bool Admit(std::span<const Request> requests);
+  void HoldAt(Partition* partition, Admission admission);
+  void Block(const LocalTxn::Blocked& blocked);
+  // Whether a partition has ended the wait for keys, so that OnServed follows. Locks the cores.
+  bool NoticeEndOfWait();
+  void LeaveKeyQueues();
+  void AwaitRun(Partition* first);
+  // On the thread that holds the core locks. `is_home`: that is the client's.
+  void OnRun(Partition* first, bool is_home, const ExecResult& result,
+             std::vector<std::string> replies);
+
+  Forwarding& home_;
+  RouteHost& host_;
+  State state_ = State::kQueued;
+  bool has_scripts_ = false;
+  bool was_prepared_ = false;     // `prepare` was called, which counts as the start of its wait
+  uint32_t map_epoch_ = 0;        // of the map by which it was routed
+  Pipeline* pipeline_ = nullptr;  // null: it is in none
+  std::list<std::shared_ptr<Operation>>::iterator place_;
+
+  // ---- Of a multi-partition request.
+  Args borrowed_;
+  // The objects of `partitions`, which are valid while the map has them; their cores, in order.
+  std::vector<Partition*> members_;
+  std::vector<uint32_t> cores_;
+  uint64_t fenced_epochs_ = 0;  // the sum of its lanes' epochs at the last fence; 0: there was none
+  bool needs_one_node_ = false;  // a distributed attempt has found that
+  bool has_timer_ = false;
+  bool has_unwatched_ = false;
+  bool is_blocked_ = false;   // it is in the queues of its keys here
+  uint32_t timed_at_ = 0;     // then: the partition that ends the wait
+  std::weak_ptr<char> held_;  // lives while a partition's queue is going to wake it
+  // Values that were loaded for it in one partition stay while it waits for those of the next.
+  std::vector<ValuePin> kept_values_;
+  std::weak_ptr<Coordinator> coordinator_;
+};
+
+}  // namespace holdfast::engine

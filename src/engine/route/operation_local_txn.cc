@@ -1,0 +1,240 @@
+// An operation's attempt as a local transaction (partition/txn/local_txn.h), under the core locks
+// of its partitions.
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "base/hash.h"
+#include "engine/route/finality.h"
+#include "engine/route/forwarding.h"
+#include "engine/route/operation.h"
+#include "partition/partition.h"
+#include "partition/run_request.h"
+
+namespace holdfast::engine {
+
+// The operation's entry in the queues of one partition's keys.
+class Operation::Waker final : public KeyWaiter {
+ public:
+  Waker(Forwarding* there, std::shared_ptr<Operation> operation)
+      : there_(there), operation_(std::move(operation)) {}
+  void Look() override { operation_->Wake(*there_); }
+
+ private:
+  Forwarding* const there_;
+  const std::shared_ptr<Operation> operation_;
+};
+
+void Operation::RunLocalTxn() {
+  state_ = State::kWaiting;
+  std::vector<Request> requests;
+  requests.reserve(request.commands.size());
+  for (const PeerCommand& one : request.commands) {
+    requests.push_back({one.command, borrowed_.empty() ? one.args.args() : borrowed_, one.db});
+  }
+  // From here on only this thread uses the partitions. What was found out before may hold no
+  // longer, since other cores may have locked this one while it waited for theirs.
+  host_.LockCores(cores_);
+  if (!Admit(requests)) return;
+  retry.RenewDeadline();
+  retry.Begin(home_.NowMs(), &request);
+  if (request.in_doubt) {
+    for (Partition* const member : members_) {
+      const std::string_view why = member->waits().TakeMarked(request.author, request.waited_ms);
+      if (!why.empty()) return Refuse(why);
+    }
+  }
+  Caller caller = request.MakeCaller();
+  caller.unconfirmed = reads_unconfirmed;
+  caller.in_transaction = !request.IsCommand();
+  caller.retry = is_blocked_;
+  if (writes() && Previous() != nullptr) {
+    for (const uint32_t id : partitions) home_.NoteWrite(reply.client, id);
+  }
+  const auto own = std::ranges::find(members_, &home_.core(), &Partition::host);
+  Partition* const first = own == members_.end() ? members_.front() : *own;
+  std::vector<std::string> replies;
+  const auto local_txn = std::make_shared<LocalTxn>(members_, first);
+  const ExecResult result =
+      first->ExecuteTransaction(requests, caller, request.watched, &replies, local_txn);
+  kept_values_.clear();
+  if (result.blocked) return Block(local_txn->TakeBlocked());
+  LeaveKeyQueues();
+  if (!is_attempt && !std::exchange(has_unwatched_, true)) {
+    for (const WatchedKey& key : request.watched) {
+      local_txn->Of(KeySlot(key.key))->Unwatch(key.db, key.key);
+    }
+  }
+  if (result.suspended) return AwaitRun(first);
+  state_ = State::kRunning;
+  LeavePipeline();  // it won't run again
+  OnRun(first, /*is_home=*/true, result, std::move(replies));
+}
+
+// Returns whether all partitions take the request now. Otherwise it waits, or is refused.
+bool Operation::Admit(std::span<const Request> requests) {
+  // A partition may be kept free for an earlier request, with others of this client behind that.
+  const Origin origin{{reply.core, reply.client, 0},
+                      {},
+                      /*is_multi_partition=*/Previous() == nullptr,
+                      /*has_all=*/members_.size() == host_.map().partitions().size()};
+  for (Partition* const member : members_) {
+    Admission admission = member->Admit(origin, requests, /*passes_script=*/false);
+    if (admission.waits()) {
+      // If the partition is kept for another request, that one may need the others next.
+      const bool gives_way = member->runs().turns().kept_until_ns() != 0;
+      for (Partition* const other : members_) {
+        if (gives_way && other != member) other->runs().turns().GiveWay(origin);
+      }
+      HoldAt(member, std::move(admission));
+      return false;
+    }
+    // A backup has to see all of a transaction or nothing, and a busy script refuses no request
+    // that waits already.
+    if (!admission.runs() || !member->ready() || member->apply_queue().holds_commits() ||
+        (is_blocked_ && member->runs().runs_alone())) {
+      WaitForLeaders();
+      return false;
+    }
+  }
+  for (Partition* const member : members_) {
+    member->latches().NoteLocalRuns();
+    member->runs().turns().NoteCame(origin);
+  }
+  return true;
+}
+
+void Operation::HoldAt(Partition* partition, Admission admission) {
+  // Each key that wakes the operation meanwhile would have the partition kept free once more.
+  if (!held_.expired()) return;
+  KeepArgs();
+  partition->values().Pin(admission.missing, &kept_values_);
+  auto held = std::make_shared<char>();
+  held_ = held;
+  auto wake = [self = shared_from_this(), &there = host_.ForwardingOf(*partition),
+               held = std::move(held)]() mutable {
+    held.reset();
+    self->Wake(there);
+  };
+  partition->Hold(std::move(admission),
+                  {{reply.core, reply.client, 0},
+                   std::move(wake),
+                   HeldCharge(&host_.held_bytes(reply.core), request.MemoryBytes()),
+                   /*is_multi_partition=*/true});
+}
+
+// ---- Waiting for keys
+
+// The request waits for each key in that key's partition. One of these also ends the wait when its
+// time is up, or when the client wants that: the first, or with ONCE the one that keeps the reply.
+void Operation::Block(const LocalTxn::Blocked& blocked) {
+  KeepArgs();
+  retry.NoteBlocked();
+  const Wait& wait = blocked.wait;
+  PeerCommand& one = request.commands[0];
+  if (!wait.args.empty()) {
+    one.args = OwnedArgs(std::vector<std::string_view>(wait.args.begin(), wait.args.end()));
+  }
+  // When a key has another type than the request takes, it may be right for those behind it.
+  for (Partition* const member : members_) {
+    if (is_blocked_) member->waits().ServeBehind(reply, wait.in_line);
+  }
+  std::vector<Partition*> members = members_;
+  std::stable_partition(members.begin(), members.end(), [this](Partition* member) {
+    return request.once.has_value() && member->Owns(SlotOf(*request.once));
+  });
+  const int64_t now_ms = home_.NowMs();
+  for (Partition* const member : members) {
+    BlockedRequest entry;
+    for (const std::string& key : blocked.keys) {
+      if (member->Owns(KeySlot(key))) entry.keys.push_back(key);
+    }
+    std::vector<Wait::Due> due = wait.due;
+    std::erase_if(due, [member](const Wait::Due& of) { return !member->Owns(KeySlot(of.key)); });
+    if (entry.keys.empty()) {
+      member->waits().NoteDue(one.db, due);
+      continue;
+    }
+    if (!std::exchange(is_blocked_, true)) {
+      timed_at_ = member->id();
+      entry.once = request.once;
+      // When its node asks again, that attempt takes the place of this one (TakeMarked).
+      if (is_attempt) entry.caller.author = request.author;
+      if (wait.timeout_ms > 0) {
+        entry.deadline_ms = std::max(now_ms + 1, retry.began_ms() + wait.timeout_ms);
+      }
+    }
+    entry.address = reply;
+    entry.command = one.command;
+    entry.db = one.db;
+    entry.args = OwnedArgs(one.args.args());
+    entry.caller.protocol = request.protocol;
+    entry.caller.waited_ms = now_ms - retry.began_ms();
+    entry.in_line = wait.in_line;
+    entry.needs_keys = wait.needs_keys;
+    entry.has_due = !due.empty();
+    entry.in_vain = wait.in_vain;
+    entry.began_ms = now_ms;
+    entry.key_waiter = std::make_shared<Waker>(&host_.ForwardingOf(*member), shared_from_this());
+    member->waits().WaitHere(std::move(entry), due);
+  }
+}
+
+bool Operation::NoticeEndOfWait() {
+  if (!is_blocked_) return false;
+  host_.LockCores(cores_);
+  const auto at =
+      static_cast<size_t>(std::ranges::find(partitions, timed_at_) - partitions.begin());
+  if (!host_.map().Find(timed_at_) || members_[at]->waits().IsWaiting(reply)) return false;
+  LeaveKeyQueues();
+  state_ = State::kRunning;
+  return true;
+}
+
+void Operation::LeaveKeyQueues() {
+  if (!std::exchange(is_blocked_, false)) return;
+  host_.LockCores(cores_);
+  for (size_t i = 0; i < members_.size(); ++i) {
+    // Nothing tells it of the end of a partition in which it waits for no key.
+    if (host_.map().Find(partitions[i]) != nullptr) members_[i]->waits().EndWait(reply);
+  }
+}
+
+// ---- The result
+
+void Operation::AwaitRun(Partition* first) {
+  state_ = State::kRunning;
+  if (pipeline_ == nullptr) JoinPipeline();
+  first->runs().WhenOver([self = shared_from_this(), first](const ExecResult& result,
+                                                            std::vector<std::string> replies) {
+    const bool is_home =
+        &self->host_.ForwardingOf(*first) == &self->home_ && !first->host()->locked_by_other();
+    self->OnRun(first, is_home, result, std::move(replies));
+  });
+}
+
+void Operation::OnRun(Partition* first, bool is_home, const ExecResult& result,
+                      std::vector<std::string> replies) {
+  // A gate that is lost would say nothing of an earlier attempt.
+  if (is_home && answer_gated != nullptr && !result.may_repeat && !retry.may_have_run()) {
+    if (is_answered()) return;
+    End();
+    answer_gated(first, result, std::move(replies));
+    if (holds_client) host_.Release(reply.client);
+    return;
+  }
+  auto take = [self = shared_from_this(), may_repeat = result.may_repeat, wrote = result.is_write,
+               outcome = OutcomeOf(result, std::move(replies))](std::string_view lost) mutable {
+    if (self->is_attempt && (may_repeat || (!lost.empty() && !wrote))) {
+      self->Finish(PeerReply::NotColocated());
+    } else if (may_repeat) {
+      self->Retry(Attempted::kNotRun, self->home_.NowMs());
+    } else {
+      self->Finish(lost.empty() ? std::move(outcome) : PeerReply::Error(lost));
+    }
+  };
+  Forwarding& here = is_home ? home_ : host_.ForwardingOf(*first);
+  WhenGatesOpen(here, reply.core, GatesOf(here, result), result.is_write, std::move(take));
+}
+
+}  // namespace holdfast::engine

@@ -1,0 +1,226 @@
+// The way of an operation that runs atomically on several partitions:
+//
+//     this node leads them all     a local transaction (operation_local_txn.cc)
+//     another node does            it is forwarded through the lane of its first partition
+//     several nodes do             a distributed transaction, with this core as the coordinator
+//     leaders are missing or move  it waits, and looks again
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "base/protocol.h"
+#include "engine/route/destination.h"
+#include "engine/route/forwarding.h"
+#include "engine/route/operation.h"
+#include "partition/partition.h"
+#include "partition/txn/coordinator.h"
+#include "request/errors.h"
+
+namespace holdfast::engine {
+
+void Operation::AttemptMultiPartition() {
+  // With borrowed arguments it has just been let through.
+  if (borrowed_.empty()) {
+    if (const std::string why = host_.WhyRevoked(request); !why.empty()) return Refuse(why);
+    if (retry.may_have_run() && !retry.MayBegin(home_.NowMs())) return Refuse(kTryAgain);
+  }
+  const SlotMap& map = host_.map();
+  if (!std::ranges::all_of(partitions, [&map](uint32_t id) { return map.Serves(id); })) {
+    if (is_attempt && blocks()) return GiveBack();
+    LeaveKeyQueues();
+    partitions.clear();
+    members_.clear();
+  }
+  if (members_.empty()) FindPartitions();
+  if (Family() == PartitionStanding::kGathered) {
+    // A distributed transaction can't wait for keys of a database in memory.
+    const bool waits_in_memory =
+        blocks() && (members_.front()->databases_in_memory() >> request.commands[0].db & 1) != 0;
+    // The partitions stay gathered only while requests ask for that.
+    if (NeedsOneNode() || waits_in_memory) host_.ColocateLeaders(partitions, /*required=*/true);
+  }
+  if (!home_.LeadsAll(partitions) || !MayRunLocal()) return GoElsewhere();
+  const Router& router = home_.router();
+  const auto is_busy = [&router](uint32_t id) { return router.busy(id); };
+  if (!router.idle() && std::ranges::any_of(partitions, is_busy)) return WaitForLeaders();
+  if (Previous() == nullptr) return RunLocalTxn();
+  // Earlier operations have to run first. One that is sent again after a fence has a new epoch.
+  uint64_t epochs = 0;
+  for (const uint32_t id : partitions) epochs += router.epoch(id);
+  if (epochs == fenced_epochs_) return RunLocalTxn();
+  if (!router.idle()) return;  // a fence says nothing of other nodes, so it stays queued
+  fenced_epochs_ = epochs;
+  Fence();
+}
+
+void Operation::FindPartitions() {
+  if (partitions.empty()) {
+    KeepArgs();
+    partitions = PartitionsOf(host_.map(), host_.wide_scripts(), request);
+  }
+  // One that waits would depend on that partition for as long, whatever keeps it busy later.
+  if (!blocks()) AddOwnPartition();
+  kept_values_.clear();
+  cores_.clear();
+  fenced_epochs_ = 0;
+  members_.reserve(partitions.size());
+  const SlotMap& map = host_.map();
+  for (const uint32_t id : partitions) {
+    const uint32_t core = map.Get(id).core;
+    members_.push_back(host_.ForwardingOf(core).host().FindPartition(id));
+    const auto behind = std::ranges::lower_bound(cores_, core);
+    if (behind == cores_.end() || *behind != core) cores_.insert(behind, core);
+  }
+}
+
+// One of this core's partitions runs the commands, if need be without having a key of them. It is
+// added unless it would make the request a distributed transaction.
+void Operation::AddOwnPartition() {
+  const SlotMap& map = host_.map();
+  const auto is_own = [&](uint32_t id) { return map.Get(id).core == reply.core; };
+  if (std::ranges::any_of(partitions, is_own)) return;
+  const PartitionStanding& first = *map.Get(partitions.front()).standing;
+  for (const SlotMap::Row& row : map.partitions()) {
+    // The request would wait for one with a suspended run, or be refused.
+    if (row.core != reply.core || host_.FindPartition(row.id)->runs().suspended()) continue;
+    if (row.standing->leader() == first.leader() && row.standing->family() == first.family()) {
+      return AddPartitions({row.id}, &partitions);
+    }
+  }
+}
+
+uint64_t Operation::Family() const {
+  return host_.map().Get(partitions.front()).standing->family();
+}
+
+bool Operation::NeedsOneNode() const {
+  if (needs_one_node_ || !home_.core().AllRead(kProtocolWithDistributedTxns)) return true;
+  if (request.IsCommand() && request.commands[0].command->runs_in_each) {
+    return request.once.has_value();
+  }
+  return !std::ranges::all_of(
+      request.commands, [](const PeerCommand& one) { return MayRunDistributed(*one.command); });
+}
+
+// Where the partitions' voters differ, a request runs as a local transaction only if it has to,
+// since one partition without a majority would stop the others' logs. On gathered partitions it
+// tries a distributed one, to find out whether they have to stay gathered. But the node to which a
+// blocking request is sent can't find that out.
+bool Operation::MayRunLocal() const {
+  const uint64_t family = Family();
+  if (family == 0 || partitions.size() == 1 || (!blocks() && NeedsOneNode())) return true;
+  const auto is_alike = [&](uint32_t id) {
+    return host_.map().Get(id).standing->family() == family;
+  };
+  return std::ranges::all_of(partitions, is_alike) &&
+         (family != PartitionStanding::kGathered || blocks());
+}
+
+bool Operation::AllHaveLeaders() const { return HaveLeaders(host_.map(), partitions); }
+
+// A distributed transaction would keep its other keys latched while it waits for a leader. Of a
+// script, only the declared keys count.
+bool Operation::NamesKeyWithoutLeader() const {
+  if (AllHaveLeaders()) return false;
+  const SlotMap& map = host_.map();
+  std::vector<int> positions;
+  return std::ranges::any_of(request.commands, [&](const PeerCommand& one) {
+    if (one.command->route == Route::kSession) return false;
+    Destination where =
+        FindDestination(map, host_.wide_scripts(), *one.command, one.args.args(), &positions);
+    where.any_key &= !RunsScript(*one.command);
+    return !HaveLeaders(map, where.Partitions(map));
+  });
+}
+
+void Operation::GoElsewhere() {
+  KeepArgs();
+  kept_values_.clear();
+  const auto leader_of = [this](uint32_t id) { return host_.map().Get(id).standing->leader(); };
+  const raft::NodeId leader = leader_of(partitions.front());
+  const bool is_colocated =
+      std::ranges::all_of(partitions, [&](uint32_t id) { return leader_of(id) == leader; }) &&
+      MayRunLocal();
+  const Colocation coming =
+      is_colocated ? Colocation::kSoon : host_.ColocateLeaders(partitions, NeedsOneNode());
+  if (coming == Colocation::kTooLarge) return Refuse(kTooMuchToBorrow);
+  const bool is_distributed = coming == Colocation::kNo && !NamesKeyWithoutLeader();
+  const bool is_forwarded = is_colocated && leader != raft::kNoNode && leader != host_.node_id();
+  if (!(is_forwarded || is_distributed) || !host_.in_cluster()) return WaitForLeaders();
+  // The coordinator of a blocking request is at its client's node, which may have to end it.
+  if (is_attempt && (is_forwarded || blocks())) return GiveBack();
+  LeaveKeyQueues();
+  if (Previous() != nullptr) return;  // it stays queued
+  if (is_distributed) return Coordinate();
+  request.partition = partitions.front();
+  Submit();
+}
+
+void Operation::WaitForLeaders() {
+  constexpr uint64_t kLookAgainMs = 5;
+  state_ = State::kWaiting;
+  if (has_timer_) return;
+  // One that waits for keys may wait for this as well, as long as its partitions have leaders.
+  if (is_blocked_ && AllHaveLeaders()) retry.RenewDeadline();
+  if (retry.MayWaitForLeaders(home_.NowMs(), home_.RetryTimeoutMs()) &&
+      (is_blocked_ || !home_.core().draining())) {
+    has_timer_ = true;
+    return host_.RunAfter(kLookAgainMs, [self = shared_from_this()] {
+      self->has_timer_ = false;
+      self->Attempt();
+    });
+  }
+  if (is_attempt) return GiveBack();
+  const bool gathers = Family() == PartitionStanding::kGathered && AllHaveLeaders();
+  Refuse(home_.LeadsAll(partitions) ? kTryAgain : gathers ? kGathering : kClusterDown);
+}
+
+void Operation::GiveBack() {
+  if (!IsBetweenAttempts() || NoticeEndOfWait()) return;
+  PeerReply back = PeerReply::NotColocated();
+  back.executed = !is_blocked_;
+  LeaveKeyQueues();
+  Finish(std::move(back));
+}
+
+// Earlier operations may still be on their way to other cores. They have run, or are in their
+// partitions' queues, when a message has gone there and back.
+void Operation::Fence() {
+  state_ = State::kPreparing;
+  const auto missing = std::make_shared<size_t>(cores_.size());
+  for (const uint32_t core : cores_) {
+    host_.Post(core,
+               [&there = host_.ForwardingOf(core).host(), self = shared_from_this(), missing] {
+                 there.Post(self->reply.core, [self, missing] {
+                   if (--*missing == 0) self->OnPrepared();
+                 });
+               });
+  }
+}
+
+void Operation::Coordinate() {
+  state_ = State::kCoordinated;
+  retry.Begin(home_.NowMs(), &request);
+  Coordinator::Task task{.name = host_.NextTxnName(),
+                         .request = {shared_from_this(), &request},
+                         .awaits_resolve = home_.TellsChanges(),
+                         .why_revoked = [this] { return host_.WhyRevoked(request); }};
+  auto take = [this](Coordinator::Result result) {
+    needs_one_node_ |= result.needs_one_node;
+    if (result.has_blocked) retry.NoteBlocked();
+    if (result.lost_commit_ms != 0) return Retry(Attempted::kCommitLost, result.lost_commit_ms);
+    if (result.reply.IsNotColocated()) {
+      // One that has waited for keys in an earlier attempt goes on waiting.
+      if (request.has_waited && !result.needs_one_node) retry.RenewDeadline();
+      return Retry(Attempted::kNotRun, home_.NowMs());
+    }
+    if (!host_.has_caching_clients()) result.changed.clear();
+    FinishAfterCaches(std::move(result.reply), std::move(result.changed));
+  };
+  const auto coordinator =
+      std::make_shared<Coordinator>(host_.MakeTxnSetting(), std::move(task), std::move(take));
+  coordinator_ = coordinator;
+  coordinator->Start();
+}
+
+}  // namespace holdfast::engine

@@ -1,0 +1,122 @@
+// Whether a request may have run, and whether it may run again. All rules that answer INDOUBT to a
+// request on keys are in this file; dispatch/README.md gives their reasons.
+//
+// A write may have run when an attempt ends without an answer. It runs again only while one of two
+// things keeps it from taking effect twice:
+//
+//     it is repeatable   it has a receipt (ONCE), or names its owner (SafeToRepeatMs)
+//     it has a mark      it blocks, so the log tells whether it was served (MarkOf)
+//
+// Both end after a time, which counts from the first attempt that is still in doubt.
+//
+// Values and pure functions. Times are monotonic.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "request/peer_request.h"
+
+namespace holdfast::engine {
+
+// How an attempt ended, if not with an answer.
+enum class Attempted : uint8_t {
+  kNotRun,       // the node doesn't lead the request's partitions, or they were split
+  kWaited,       // the request waited for keys, and was given back unserved
+  kUnconfirmed,  // it ran, and the leader stepped down before the gate opened
+  kLost,         // the leader, or the link to it, vanished
+  kCommitLost,   // the commit of its distributed transaction got no answer
+};
+
+// REQUIRES: the reply's outcome isn't kDone, or it is PeerReply::NotColocated.
+Attempted AttemptedOf(const PeerReply& reply);
+
+class RetryState {
+ public:
+  // A blocking request that a leader has had for longer only waits there.
+  static constexpr int64_t kOnlyWaitsMs = 250;
+  // A leader that has had a blocking request for longer has found no trace of earlier attempts:
+  // otherwise it would have answered, or its link would be down.
+  static constexpr int64_t kSettlesMs = 5000;
+  // For how long after a loss leaders may be asked for a mark (partition/wait/served_requests.h).
+  static constexpr int64_t kAskAgainMs = 15'000;
+
+  struct Kind {
+    bool writes = false;
+    bool blocks = false;
+    bool has_receipt = false;
+    int64_t repeat_for_ms = 0;  // for how long after an attempt a write is repeatable
+
+    // `borrowed`: the command's arguments, if the request doesn't hold them.
+    static Kind Of(const PeerRequest& request, Args borrowed = {});
+  };
+
+  RetryState() = default;
+  // `began_ms`: when the client asked.
+  RetryState(const Kind& kind, int64_t began_ms)
+      : kind_(kind), began_ms_(began_ms), attempt_ms_(began_ms) {}
+
+  const Kind& kind() const { return kind_; }
+  int64_t began_ms() const { return began_ms_; }
+  int64_t attempt_ms() const { return attempt_ms_; }  // when the last attempt began
+  bool has_waited() const { return has_waited_; }     // for keys
+  bool may_have_run() const { return may_have_run_; }
+
+  // ---- Attempts.
+  bool MayBegin(int64_t now_ms) const {
+    return !may_have_run_ || now_ms < repeat_until_ms_ || now_ms < marks_until_ms_;
+  }
+  // Notes an attempt, and puts into the request what its leader has to know of earlier ones.
+  void Begin(int64_t now_ms, PeerRequest* request);
+  // Notes how the attempt ended. Returns the request's error; empty: it may run again. `since_ms`:
+  // when a lost commit was sent, or else the earliest time at which the attempt may have ended.
+  [[nodiscard]] std::string_view End(Attempted how, int64_t now_ms, int64_t since_ms);
+  // Notes that the request waits for keys, which proves that no earlier attempt has served it.
+  void NoteBlocked();
+
+  // ---- The time for which a multi-partition request waits for leaders. It begins at the first
+  // call, and anew after a run, a wait for keys or a lost leader.
+  bool MayWaitForLeaders(int64_t now_ms, int64_t timeout_ms);
+  void RenewDeadline() { deadline_ms_ = 0; }
+
+  // ---- The reply.
+  // The error of a request that gets no further attempt. `why` says that nothing was applied.
+  std::string_view Refusal(std::string_view why) const;
+  // Replaces an answer that is true of the last attempt, but not of one that may have run before.
+  void Correct(const PeerRequest& request, PeerReply* reply) const;
+
+ private:
+  void Settle();
+  void AddDoubt(int64_t repeat_until_ms, int64_t marks_until_ms);
+
+  Kind kind_;
+  int64_t began_ms_ = 0;
+  int64_t attempt_ms_ = 0;
+  int64_t deadline_ms_ = 0;  // see MayWaitForLeaders; 0: not set
+  // While may_have_run_: the ends of the two times. 0: an attempt in doubt has no such proof.
+  int64_t repeat_until_ms_ = 0;
+  int64_t marks_until_ms_ = 0;
+  bool may_have_run_ = false;
+  bool has_lost_leader_ = false;
+  bool has_waited_ = false;
+  bool is_settled_ = false;  // the request still carries a doubt that is over, maybe its sender's
+};
+
+// ---- Rules for the leader, which has no RetryState of the request.
+
+// The error that replaces a reply whose gate can't open any more. `proposed`: the entry that it
+// waited for was given to Raft. Otherwise a write never took effect.
+std::string_view LostReply(bool is_write, bool proposed);
+// The same for a request from a router, which gets back what may run again.
+PeerReply LostAnswer(const RetryState::Kind& kind, bool is_write, bool proposed);
+// The error for a request that has found no receipt, if that proves nothing by now; else empty.
+std::string_view WhyNotWithoutReceipt(const Once& once, int64_t now_ms);
+// The error for a request that asks for its mark, unless the log rules that out; else empty.
+std::string_view WhyNotServeAgain(bool may_have_mark);
+// The error for a write that was split into one request for each partition, if one part was refused
+// and another may have run; else empty. `replies`: those of the parts, as RESP.
+std::string_view WhyNotWhole(std::span<const std::string> replies);
+
+}  // namespace holdfast::engine

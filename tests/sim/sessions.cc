@@ -1,0 +1,252 @@
+#include "sessions.h"
+
+#include <utility>
+
+#include "base/check.h"
+#include "core.h"
+#include "dispatch/gather.h"
+#include "engine/route/destination.h"
+#include "node.h"
+#include "partition/txn/workspace.h"
+#include "request/errors.h"
+#include "request_mutants.h"
+#include "resp/writer.h"
+
+namespace holdfast::sim {
+namespace {
+
+using engine::PeerReply;
+using engine::PeerRequestType;
+using engine::ReplyAddress;
+
+std::string ReplyOfExec(PeerReply reply) {
+  if (!reply.error.empty()) return reply.TakeBytes();
+  if (!reply.executed) return "*-1\r\n";
+  std::string bytes;
+  resp::Writer(&bytes, 2).Array(reply.replies.size());
+  for (const std::string& one : reply.replies) bytes += one;
+  return bytes;
+}
+
+// Gives a request that may write the name under which it runs once.
+void NameOnce(const Request& asked, engine::PeerRequest* request) {
+  engine::OnceNamer namer({.id = asked.once, .keep_ms = asked.keep_ms});
+  for (const engine::PeerCommand& one : request->commands) {
+    std::vector<int> keys;
+    CHECK(FindKeys(*one.command, one.args.args(), &keys));
+    namer.Add({one.command, one.args.args(), one.db}, keys);
+  }
+  engine::Once name;
+  if (engine::RetryState::Kind::Of(*request).writes && namer.Finish(&name)) request->once = name;
+}
+
+}  // namespace
+
+Sessions::Sessions(Node* node) : node_(node), rng_(node->options().seed) {}
+
+void Sessions::Open(std::vector<Request> requests, const ReplyAddress& address) {
+  const uint32_t core = rng_.Chance(1, requests.size() > 1 ? 2 : 8) ? 1 : 0;
+  const uint64_t client = node_->CoreAt(core).NextClientId();
+  sessions_[client] = {std::move(requests), address};
+  Dispatch({core, client, 1});
+}
+
+void Sessions::Dispatch(const ReplyAddress& place) {
+  Session& session = sessions_.at(place.client);
+  const Request& asked = session.requests[place.slot - 1];
+  if (asked.commands[0][0] == "watch") return StartWatch(place);
+  const std::shared_ptr<engine::Operation> operation = NewOperation(place);
+  if (engine::RetryState::Kind::Of(operation->request).blocks) {
+    session.holding_slot = place.slot;
+  } else {
+    DispatchNext(place);
+  }
+  if (asked.cancel.has_value()) {
+    node_->options().surroundings->After(
+        asked.cancel_us, [this, place, mode = *asked.cancel](Node*) { EndWait(place, mode); });
+  }
+  const bool is_alone = session.requests.size() == 1;
+  if (operation->request.type == PeerRequestType::kCommand &&
+      ((is_alone && ReadsAsFollower(*operation)) || RunsAtOnce(operation.get()))) {
+    return;
+  }
+  operation->Start();
+  DistortOperation(node_->options().mutant, operation.get());
+}
+
+void Sessions::DispatchNext(ReplyAddress place) {
+  const std::vector<Request>& requests = sessions_.at(place.client).requests;
+  if (place.slot == requests.size()) return;
+  const uint64_t pause_us = requests[place.slot - 1].pause_us;
+  ++place.slot;
+  node_->options().surroundings->After(pause_us, [this, place](Node*) { Dispatch(place); });
+}
+
+std::shared_ptr<engine::Operation> Sessions::NewOperation(const ReplyAddress& place) {
+  Session& session = sessions_.at(place.client);
+  const Request& asked = session.requests[place.slot - 1];
+  engine::Forwarding& home = node_->forwarding(place.core);
+  auto operation = std::make_shared<engine::Operation>(&home, place.client);
+  operation->reply = place;
+  engine::PeerRequest& request = operation->request;
+  request.address = std::to_string(place.client);
+  bool has_keys = true;
+  for (const Command& command : asked.commands) {
+    const std::vector<std::string_view> args(command.begin(), command.end());
+    request.commands.push_back({RowOf(args), asked.db, engine::OwnedArgs(args)});
+    has_keys &= engine::MayRunDistributed(*RowOf(args));
+  }
+  if (asked.is_transaction()) {
+    request.type = PeerRequestType::kTransaction;
+    request.watched = std::exchange(session.watched, {});
+    operation->answer = [this, place](PeerReply reply) {
+      Answer(place, ReplyOfExec(std::move(reply)));
+    };
+  }
+  if (!asked.once.empty()) NameOnce(asked, &request);
+  request.partition = node_->GroupOf(asked.partition);
+  if (!has_keys && !asked.is_multi_partition) return operation;
+  operation->partitions = PartitionsOf(node_->map(), home.host().wide_scripts(), request);
+  request.partition = operation->partitions.front();
+  // So that commands of all kinds run as distributed transactions.
+  if (has_keys && node_->options().runs_distributed && rng_.Chance(1, 4)) {
+    operation->partitions = node_->map().partition_ids();
+  }
+  if (operation->partitions.size() == 1) return operation;
+  request.type = asked.is_transaction() ? PeerRequestType::kMultiPartitionExec
+                                        : PeerRequestType::kMultiPartitionCommand;
+  if (node_->options().mutant == Mutant::kTransactionOvertakes && asked.is_transaction()) {
+    operation->reply.client = home.host().NextClientId();
+  }
+  return operation;
+}
+
+void Sessions::StartWatch(const ReplyAddress& place) {
+  Session& session = sessions_.at(place.client);
+  session.holding_slot = place.slot;
+  const Request& asked = session.requests[place.slot - 1];
+  const std::string& name = asked.commands[0][1];
+  engine::WatchedKey key{asked.db, name, node_->map().OfKey(name).id, 0};
+  const auto operation =
+      std::make_shared<engine::Operation>(&node_->forwarding(place.core), place.client);
+  operation->request.type = PeerRequestType::kWatch;
+  operation->request.partition = key.partition;
+  operation->request.address = std::to_string(place.client);
+  operation->request.watched = {key};
+  operation->answer = [this, place, key](PeerReply reply) mutable {
+    if (!reply.error.empty()) return Answer(place, reply.TakeBytes());
+    key.revision = reply.revisions.at(0);
+    if (node_->options().mutant != Mutant::kWatchDropped) {
+      sessions_.at(place.client).watched.push_back(key);
+    }
+    Answer(place, "+OK\r\n");
+  };
+  operation->Start();
+}
+
+bool Sessions::ReadsAsFollower(const engine::Operation& operation) {
+  const engine::PeerCommand& one = operation.request.commands[0];
+  engine::Partition* const partition = node_->partition(operation.request.partition);
+  if (partition->ready() || !engine::IsKeyRead(*one.command) || rng_.Chance(1, 4)) return false;
+  engine::BlockedRequest read;
+  read.address = operation.reply;
+  read.command = one.command;
+  read.args = engine::OwnedArgs(one.args.args());
+  read.db = one.db;
+  const bool confirms = node_->options().mutant != Mutant::kFollowersRead;
+  partition->reads().ReadAsFollower(std::move(read), confirms);
+  return true;
+}
+
+bool Sessions::RunsAtOnce(engine::Operation* operation) {
+  const ReplyAddress& place = operation->reply;
+  const engine::PeerCommand& one = operation->request.commands[0];
+  const engine::Request request{one.command, one.args.args(), one.db};
+  engine::Partition* const partition = node_->partition(operation->request.partition);
+  engine::Forwarding& home = node_->forwarding(place.core);
+  if (place.core != 0 || home.FindPipeline(place.client) != nullptr ||
+      !home.router().Direct(partition->id()) ||
+      !partition->Admit({place, {}}, {&request, 1}, false).runs()) {
+    return false;
+  }
+  std::string reply;
+  const engine::ExecResult result =
+      one.command->name == "close"
+          ? node_->CloseRevision(partition, request, &reply)
+          : partition->Execute(request, operation->request.MakeCaller(), place, &reply);
+  if (result.blocked) {
+    operation->AdoptBlocked(request.args);
+  } else if (result.suspended) {
+    operation->AdoptSuspended(partition);
+  } else {
+    const engine::Gate gate = DistortGate(node_->options().mutant, result);
+    partition->DeliverAt(gate, result.is_write, place, std::move(reply));
+  }
+  return true;
+}
+
+void Sessions::EndWait(const ReplyAddress& place, engine::PeerCancelMode mode) {
+  const auto operation = node_->forwarding(place.core).FindBlocking(place);
+  if (operation == nullptr) return;
+  if (mode != engine::PeerCancelMode::kGone) {
+    return operation->Unblock(mode == engine::PeerCancelMode::kError, [](bool) {});
+  }
+  sessions_.erase(place.client);
+  operation->Cancel();
+}
+
+// ---- Replies
+
+void Sessions::Answer(const ReplyAddress& place, std::string bytes) {
+  CHECK_MSG(!finished_.contains(place.client), "a request is answered twice");
+  const auto it = sessions_.find(place.client);
+  if (it == sessions_.end()) return;  // the client or link is gone
+  Session& session = it->second;
+  const Mutant mutant = node_->options().mutant;
+  if (mutant == Mutant::kOvertakenRepeated && bytes.substr(1).starts_with(engine::kOvertaken) &&
+      session.holding_slot == 0) {
+    return NewOperation(place)->Start();
+  }
+  if (mutant == Mutant::kDoubtAsTryAgain && bytes.starts_with("-INDOUBT")) {
+    bytes = PeerReply::Error(engine::kTryAgain).TakeBytes();
+  }
+  CHECK_MSG(session.answered.insert(place.slot).second, "a request is answered twice");
+  ReplyAddress address = session.address;
+  address.slot += place.slot - 1;
+  node_->options().surroundings->Deliver(address, std::move(bytes));
+  if (session.holding_slot == place.slot) DispatchNext(place);
+  if (session.answered.size() < session.requests.size()) return;
+  finished_.insert(place.client);
+  sessions_.erase(it);
+}
+
+void Sessions::Deliver(const ReplyAddress& place, std::string bytes) {
+  auto deliver = [this, place, bytes = std::move(bytes)]() mutable {
+    if (!node_->forwarding(place.core).Deliver(place, &bytes)) Answer(place, std::move(bytes));
+  };
+  place.core == 0 ? deliver() : node_->CoreAt(0).Post(place.core, std::move(deliver));
+}
+
+void Sessions::Requeue(engine::BlockedRequest request) {
+  const ReplyAddress place = request.address;
+  auto give = [this, place, request = std::move(request)]() mutable {
+    if (node_->forwarding(place.core).Requeue(&request) || !sessions_.contains(place.client))
+      return;
+    CHECK(engine::IsKeyRead(*request.command));
+    node_->CoreAt(0).Post(place.core, [this, place] { NewOperation(place)->Start(); });
+  };
+  place.core == 0 ? give() : node_->CoreAt(0).Post(place.core, std::move(give));
+}
+
+std::string Sessions::Describe() const {
+  std::string text;
+  for (const auto& [client, session] : sessions_) {
+    uint64_t slot = 1;
+    while (session.answered.contains(slot)) ++slot;
+    text += "\n    unanswered:";
+    for (const std::string& word : session.requests[slot - 1].commands[0]) text += " " + word;
+  }
+  return text;
+}
+
+}  // namespace holdfast::sim

@@ -1,0 +1,63 @@
+// The connections of a simulated node. They do the dispatcher's part: a command runs at once if it
+// can, and every other request becomes a real engine::Operation. Other than the dispatcher they
+// hold a connection only for WATCH and blocking commands, and leave all other order to the
+// operations.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/rng.h"
+#include "engine/route/forwarding.h"
+#include "request.h"
+
+namespace holdfast::sim {
+
+class Node;
+
+class Sessions {
+ public:
+  explicit Sessions(Node* node);
+
+  // Takes a connection with all its requests. Their replies go to Surroundings::Deliver, at
+  // `address` and the slots after it.
+  void Open(std::vector<Request> requests, const engine::ReplyAddress& address);
+  // Whether every request has been answered.
+  bool empty() const { return sessions_.empty(); }
+  std::string Describe() const;
+
+  // The reply to a request of a connection. A second one ends the process.
+  void Answer(const engine::ReplyAddress& place, std::string bytes);
+  // See engine::PartitionHost.
+  void Deliver(const engine::ReplyAddress& place, std::string bytes);
+  void Requeue(engine::BlockedRequest request);
+
+ private:
+  // A request's slot is its position, from 1 on.
+  struct Session {
+    std::vector<Request> requests;
+    engine::ReplyAddress address;
+    std::set<uint64_t> answered = {};
+    uint64_t holding_slot = 0;  // the next request waits for this reply
+    std::vector<engine::WatchedKey> watched = {};
+  };
+
+  void Dispatch(const engine::ReplyAddress& place);
+  void DispatchNext(engine::ReplyAddress place);
+  std::shared_ptr<engine::Operation> NewOperation(const engine::ReplyAddress& place);
+  void StartWatch(const engine::ReplyAddress& place);
+  bool ReadsAsFollower(const engine::Operation& operation);
+  bool RunsAtOnce(engine::Operation* operation);
+  void EndWait(const engine::ReplyAddress& place, engine::PeerCancelMode mode);
+
+  Node* const node_;
+  Rng rng_;
+  std::map<uint64_t, Session> sessions_;  // by client id
+  std::set<uint64_t> finished_;           // those that have got all their replies
+};
+
+}  // namespace holdfast::sim
