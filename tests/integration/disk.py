@@ -491,7 +491,8 @@ def P43_a_write_without_any_room_waits():
         big = b"{small}" + random.randbytes(300_000)
         equal(c("MSET", "k", "v", "small", "w"), "OK")
         disk.fill()
-        time.sleep(2)  # an idle log notes how far it is durable, and waits for room for that
+        # An idle log notes how far it is durable, and needs room for that.
+        wait_for("the log waits", lambda: says(disk.server, "writes wait until there is some"), 10)
         c.send("RENAME", "small", big)  # a SET would be refused once the node has seen the full disk
         assert c.is_silent(1), "acknowledged without room on the disk"
         equal(reader("GET", "k"), b"v")
