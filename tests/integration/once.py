@@ -651,6 +651,7 @@ def no_distributed_request_is_answered_unblocked_that_its_lost_leader_has_served
     nodes = cluster(partitions=3, rebalance="no")
     keys = [[key for i in range(200) if partition_of(key := f"k{i}", 3) == p][:32] for p in (1, 2)]
     moved = {}  # by client
+    runs = []
 
     def move(source, target):
         with nodes[0].client() as c:
@@ -661,21 +662,29 @@ def no_distributed_request_is_answered_unblocked_that_its_lost_leader_has_served
             while nodes[1].is_running() and isinstance(reply, bytes):
                 reply = c.ask("ONCE", time.monotonic_ns(), "BLMOVE", source, target, "LEFT", "LEFT", 1)
                 moved[number] += isinstance(reply, bytes)
+            assert moved[number] > 5, f"{reply!r} after {moved[number]} moves, before the leader was lost"
             if str(reply).startswith("UNBLOCKED"):
                 equal(c("LLEN", target), moved[number])
+
+    def are_at_work():
+        for run in runs:
+            if run.done():
+                run.result()  # raises its error
+        return len(moved) == 32 and min(moved.values()) > 5
 
     for _ in range(5):
         spread_leaders(nodes)
         moved.clear()
         with ThreadPoolExecutor(32) as pool, nodes[0].client() as admin:
-            runs = pool.map(move, *keys)
+            runs[:] = [pool.submit(move, *pair) for pair in zip(*keys, strict=True)]
             try:
-                wait_for("they are at work", lambda: len(moved) == 32 and min(moved.values()) > 5)
+                wait_for("they are at work", are_at_work)
             finally:
                 nodes[1].kill()
             for each in moved:
                 admin("CLIENT", "UNBLOCK", each, "ERROR")
-            list(runs)
+            for run in runs:
+                run.result()
         nodes[1].start()
 
 
