@@ -390,8 +390,8 @@ constexpr Option kOptions[] = {
      .flags = kRuntime, .min = kMiB, .max = 65536 * kMiB, .field = &Config::cluster_snapshot_rate},
     {.section = kCluster, .name = "cluster-election-timeout", .type = OptionType::kInteger,
      .default_value = "400", .unit = "milliseconds",
-     .meaning = "A node that hears nothing from a leader for this long, up to twice as long, asks "
-                "to become the leader. The same on all nodes.",
+     .meaning = "A node that hears nothing from a leader for this long asks to become the leader. "
+                "It doesn't wait if the leader's process has ended. The same on all nodes.",
      .min = 50, .max = 60000, .field = &Config::election_timeout_ms},
     {.section = kCluster, .name = "cluster-heartbeat-interval", .type = OptionType::kInteger,
      .default_value = "60", .unit = "milliseconds",

@@ -330,6 +330,8 @@ void Core::OnClock(transport::PeerLink&, uint64_t clock) {
 
 void Core::OnDown(transport::PeerLink& link, const Status&) { forwarding_->OnLinkDown(link.id()); }
 
+void Core::OnUnreachable(raft::NodeId node) { replicas_->NoteGone(node); }
+
 // ---- Clients
 
 void Core::AddClient(Client* client) {

@@ -249,6 +249,7 @@ class Core final : private CoreLoop,
   void OnItem(transport::PeerLink& link, transport::ItemKind kind, std::string_view bytes) override;
   void OnLargeItem(transport::PeerLink& link, transport::ItemKind kind, std::string bytes) override;
   void OnDown(transport::PeerLink& link, const Status& why) override;
+  void OnUnreachable(raft::NodeId node) override;
   // Not ok: the item is malformed, and the link is closed.
   Status OnRaftItem(raft::NodeId from, std::string_view bytes);
   Status DeliverMessage(raft::NodeId from, uint32_t partition, raft::Message message);

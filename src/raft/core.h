@@ -93,6 +93,7 @@ class Group::Core {
   void On(const SnapshotStatus& status);
   void On(const InstallSnapshot& snapshot);
   void On(const PeerAlive& alive);
+  void On(const PeerGone& gone);
   void On(const Leave& leave);
   void On(const LeadFirst& first);
   void FinishUpdate(const Standing& before);
@@ -121,6 +122,8 @@ class Group::Core {
   bool MayCampaign() const;
   void TickElection(uint64_t elapsed_ms);
   void ResetElectionTimer();
+  // How much later than the first voter this node campaigns when `leader_` is lost.
+  uint64_t TurnMs() const;
   void BecomeFollower(uint64_t term, NodeId leader);
   void PreCampaign();
   // `transfer`: the leader has asked for it.
@@ -256,7 +259,8 @@ class Group::Core {
   // Election. What has elapsed since a leader was heard or the role changed.
   Rng rng_;
   uint64_t election_elapsed_ms_ = 0;
-  uint64_t election_timeout_ms_ = 0;
+  uint64_t election_timeout_ms_ = 0;  // while no leader is known
+  uint32_t quick_tries_ = 0;          // pre-campaigns that are left without a random pause
   std::vector<std::pair<NodeId, Vote>> votes_;  // of this campaign; one's own is not in it
 
   // Persistence. The sequences are those of tickets.

@@ -1,5 +1,9 @@
 // How a node becomes leader: pre-votes, votes, and which candidates get them (Raft dissertation,
 // sections 3.4, 4.2.3 and 9.6).
+//
+// Voters that lose their leader campaign in the order of their ids, so votes aren't split, and a
+// dead node's groups mostly get the same leader. A pre-vote may reach a voter just before that one
+// notices the loss, so it is repeated at short intervals. After that, timeouts are random.
 #include <algorithm>
 
 #include "base/check.h"
@@ -7,6 +11,11 @@
 #include "raft/membership.h"
 
 namespace holdfast::raft {
+namespace {
+
+constexpr uint32_t kQuickTries = 3;
+
+}  // namespace
 
 // A node that is being removed campaigns until it knows that its removal is committed. Others may
 // still go by an earlier configuration: they need its vote, and don't get it if its log is longer
@@ -20,10 +29,12 @@ bool Group::Core::MayCampaign() const {
 void Group::Core::TickElection(uint64_t elapsed_ms) {
   CHECK(role_ != Role::kLeader);
   election_elapsed_ms_ += elapsed_ms;
+  const uint64_t timeout_ms =
+      leader_ == kNoNode ? election_timeout_ms_ : config_.election_timeout_ms + TurnMs();
   if (!MayCampaign()) {
     // It gives up a silent leader as voters do, and is then free to vote: it may have been promoted
     // without knowing (docs/pitfalls.md P13).
-    if (leader_ != kNoNode && election_elapsed_ms_ >= election_timeout_ms_) {
+    if (leader_ != kNoNode && election_elapsed_ms_ >= timeout_ms) {
       BecomeFollower(hard_state_.term, kNoNode);
     }
     return;
@@ -33,7 +44,7 @@ void Group::Core::TickElection(uint64_t elapsed_ms) {
     if (role_ == Role::kFollower && !InLease()) Campaign(false);
     return;
   }
-  if (election_elapsed_ms_ < election_timeout_ms_) return;
+  if (election_elapsed_ms_ < timeout_ms || InLease()) return;
   // A candidate waits for its own disk, however long that takes: its requests have not even left,
   // and another campaign would only make the write under way worthless.
   if (role_ == Role::kCandidate && durable_hard_state_ != hard_state_) return;
@@ -45,10 +56,27 @@ void Group::Core::TickElection(uint64_t elapsed_ms) {
 void Group::Core::ResetElectionTimer() {
   election_elapsed_ms_ = 0;
   election_timeout_ms_ = config_.election_timeout_ms + rng_.Below(config_.election_timeout_ms);
+  if (quick_tries_ > 0) election_timeout_ms_ = config_.heartbeat_interval_ms;
+}
+
+uint64_t Group::Core::TurnMs() const {
+  uint64_t before = 0;
+  for (const NodeId node : membership_.voters) before += node != leader_ && node < config_.self;
+  return std::min(before * config_.heartbeat_interval_ms / 2, config_.election_timeout_ms - 1);
+}
+
+// If the leader lives, the voters that still hear it refuse the pre-vote.
+void Group::Core::On(const PeerGone& gone) {
+  if (role_ != Role::kFollower || leader_ == kNoNode || gone.node != leader_) return;
+  const uint64_t turn_ms = TurnMs();
+  BecomeFollower(hard_state_.term, kNoNode);
+  quick_tries_ = kQuickTries;
+  election_timeout_ms_ = promise_ms_ + turn_ms;
 }
 
 void Group::Core::BecomeFollower(uint64_t term, NodeId leader) {
   CHECK(term >= hard_state_.term && leader != config_.self);
+  if (term > hard_state_.term || leader != kNoNode) quick_tries_ = 0;
   if (term > hard_state_.term) {
     SetHardState({.term = term, .voted_for = HasForgotten() ? kForgotten : kNoNode});
   }
@@ -65,6 +93,8 @@ void Group::Core::BecomeFollower(uint64_t term, NodeId leader) {
 void Group::Core::PreCampaign() {
   CHECK(MayCampaign() && role_ != Role::kLeader);
   RefuseReads();
+  if (leader_ != kNoNode) quick_tries_ = kQuickTries;
+  if (quick_tries_ > 0) --quick_tries_;
   role_ = Role::kPreCandidate;
   leader_ = kNoNode;
   votes_.clear();
@@ -77,6 +107,7 @@ void Group::Core::Campaign(bool transfer) {
   CHECK_MSG(transfer || !config_.lease_promises || promise_ms_ == 0,
             "votes against its own promise");
   RefuseReads();
+  quick_tries_ = 0;
   role_ = Role::kCandidate;
   leader_ = kNoNode;
   votes_.clear();
@@ -163,7 +194,16 @@ void Group::Core::OnPreVote(const Message& message) {
                        !HasForgotten() && IsUpToDate(message.position);
   Message& reply = Send(MessageKind::kPreVoteReply, message.from).message;
   reply.rejected = !granted;
-  if (granted) reply.term = message.term;
+  if (!granted) return;
+  reply.term = message.term;
+  // This node gives up its turn, since the election may take longer than the time between two. It
+  // does so once for each lost leader, so a node that can't win holds up nobody for long.
+  const bool has_turn = leader_ != kNoNode || quick_tries_ > 0;
+  const bool goes_first = role_ == Role::kPreCandidate && config_.self < message.from &&
+                          message.position == log_.last();
+  if (!has_turn || goes_first) return;
+  quick_tries_ = 0;
+  BecomeFollower(hard_state_.term, kNoNode);
 }
 
 void Group::Core::OnPreVoteReply(const Message& message) {

@@ -84,7 +84,9 @@ void Group::Core::OnHeartbeat(const Message& message) {
   reply.urgent = message.urgent;
   reply.round = message.round;
   reply.sent_ms = message.sent_ms;
-  if (message.sent_ms != 0) reply.promise_ms = PromisedMs();
+  if (message.sent_ms == 0) return;  // the leader uses no lease
+  RenewPromise();
+  reply.promise_ms = PromisedMs();
 }
 
 void Group::Core::OnHeartbeatReply(const Message& message) {

@@ -1,10 +1,11 @@
 // Leases: a leader answers reads without asking the others, because they have promised not to elect
 // another leader (Raft dissertation, section 6.4.1; docs/pitfalls.md P08, P09).
 //
-// The promise. A voter that answers a heartbeat votes for no node, itself included, for
-// election_timeout_ms of its own clock. It keeps that through changes of term and role. After a
-// restart it can't know what it has promised, so it behaves as if it had promised just then. Only a
-// leader can release it, by asking another node to campaign (transfer.cc).
+// The promise. A voter that answers a heartbeat with `sent_ms` votes for no node, itself included,
+// for election_timeout_ms of its own clock. It keeps that through changes of term and role, and
+// when the leader seems gone. After a restart it can't know what it has promised, so it behaves as
+// if it had promised just then. Only a leader can release it, by asking another node to campaign
+// (transfer.cc).
 //
 // The lease. The leader counts from when it *sent* the heartbeat, which was before any answer. When
 // a quorum has answered what was sent at `start` or later, every quorum that could elect another
@@ -36,10 +37,10 @@ void Group::Core::NoteClock(uint64_t now_ms) {
   clock_ms_ = std::max(clock_ms_, now_ms);
 }
 
-// Without leases this only spares the group elections that it does not need; a node that has given
-// up its leader, or learned of a later term, is free to vote.
+// Without a promise this only spares the group elections that it does not need; a node that has
+// given up its leader, or learned of a later term, is free to vote.
 bool Group::Core::InLease() const {
-  if (config_.lease_promises) return promise_ms_ > 0;
+  if (promise_ms_ > 0) return true;
   return role_ == Role::kFollower && leader_ != kNoNode &&
          election_elapsed_ms_ < config_.election_timeout_ms;
 }

@@ -77,8 +77,8 @@ struct Membership {
 struct GroupConfig {
   NodeId self = kNoNode;
 
-  // A follower that heard nothing from a leader for a random time in [timeout, 2 * timeout) asks
-  // for votes.
+  // Followers that heard nothing from their leader for so long ask for votes, in turn. A node
+  // without a leader does so after a random time in [timeout, 2 * timeout).
   uint64_t election_timeout_ms = 300;
   // How often a leader shows itself. Also the most that one Tick counts for, however late it comes
   // (P19), so the caller has to tick at least this often. At most half the timeout.
@@ -285,6 +285,12 @@ struct PeerAlive {
   uint64_t leads = 0;  // the term in which it leads this group; 0: it doesn't
 };
 
+// The links to another member have closed, and it takes no new one, so its process has probably
+// ended. This is a hint: nothing is unsafe if it is wrong.
+struct PeerGone {
+  NodeId node = kNoNode;
+};
+
 // The state machine is empty now, durably, and says that it has left as of the commit index. The
 // log is dropped. Until a snapshot from `removed_at` on has come, the node neither votes nor
 // confirms entries (leave.cc). REQUIRES: Group::MayLeave.
@@ -302,7 +308,7 @@ struct LeadFirst {
 // A Message is an event, too: it came from a peer.
 using Event = std::variant<Tick, Propose, Persisted, ReadIndex, Compact, Message, ChangeMembership,
                            TransferLeadership, EndTransferWait, SnapshotStatus, InstallSnapshot,
-                           PeerAlive, Leave, LeadFirst>;
+                           PeerAlive, PeerGone, Leave, LeadFirst>;
 
 // --- Updates -----------------------------------------------------------------------------------
 

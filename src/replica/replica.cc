@@ -273,6 +273,13 @@ void Host::Deliver(uint32_t partition, raft::Message message) {
   }
 }
 
+void Host::NoteGone(raft::NodeId node) {
+  for (const auto& replica : replicas_) {
+    if (replica->group().leader() == node && !replica->frozen())
+      replica->Step(raft::PeerGone{node});
+  }
+}
+
 bool Host::EndTurn() {
   for (Replica* replica : std::exchange(silent_, {})) {
     replica->is_silent_ = false;

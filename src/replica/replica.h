@@ -190,6 +190,8 @@ class Host {
   bool EndTurn();
   // A message of this partition's group has come; ignored when the group isn't here.
   void Deliver(uint32_t partition, raft::Message message);
+  // See raft::PeerGone.
+  void NoteGone(raft::NodeId node);
   // The log has made more durable; called after its notification, and harmless at any time.
   void OnDurable();
 

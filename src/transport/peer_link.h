@@ -53,6 +53,8 @@ class PeerHandler {
   }
   // The link is down, or never came up: the last call. What was sent by it may have arrived or not.
   virtual void OnDown(PeerLink& link, const Status& why) = 0;
+  // A Transport has no link to the node, and its last attempt to dial has failed. May be repeated.
+  virtual void OnUnreachable(raft::NodeId /*node*/) {}
 };
 
 struct PeerLinkOptions {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "transport/message_codec.h"
 
@@ -172,7 +173,7 @@ void Transport::OnUp(PeerLink& link) {
                                  [&](const auto& d) { return d->link.get() == &link; });
   if (dial != dials_.end()) {
     (*dial)->backoff_ms = 0;
-    (*dial)->refused = false;
+    (*dial)->refused = (*dial)->has_failed = false;
     ++(*dial)->connects;
     // After a warning the notice that it is over belongs in the log, too.
     Log((*dial)->logged.empty() ? LogLevel::kVerbose : At(LogLevel::kNotice), "{}: linked to {}",
@@ -198,6 +199,7 @@ void Transport::OnDown(PeerLink& link, const Status& why) {
                                  [&](const auto& d) { return d->link.get() == &link; });
   if (dial != dials_.end()) {
     owned = std::move((*dial)->link);
+    (*dial)->has_failed = !was_up;
     DialDown(dial->get(), link, why);
   } else {
     const auto accepted = std::find_if(accepted_.begin(), accepted_.end(),
@@ -212,9 +214,18 @@ void Transport::OnDown(PeerLink& link, const Status& why) {
     Log(At(level), "{}: the link by {} is down: {}", name_, NameOf({link.node(), link.address()}),
         why.message());
   }
-  if (!was_up) return;
-  Choose(link.node());
-  handler_->OnDown(link, why);
+  if (was_up) {
+    Choose(link.node());
+    handler_->OnDown(link, why);
+  }
+  const raft::NodeId node = was_up ? link.node() : link.expected();
+  if (node != raft::kNoNode && IsUnreachable(node)) handler_->OnUnreachable(node);
+}
+
+bool Transport::IsUnreachable(raft::NodeId node) const {
+  return Link(node) == nullptr && std::ranges::any_of(dials_, [node](const auto& dial) {
+           return dial->peer.id == node && dial->has_failed;
+         });
 }
 
 void Transport::DialDown(Dial* dial, const PeerLink& link, const Status& why) {
@@ -236,7 +247,12 @@ void Transport::DialDown(Dial* dial, const PeerLink& link, const Status& why) {
     dial->logged = why.message();
     Log(At(LogLevel::kWarning), "{}: no link to {}: {}", name_, NameOf(dial->peer), why.message());
   }
-  RetryLater(dial);
+  const int64_t now_ms = SystemClock()->MonotonicMs();
+  const bool is_too_soon =
+      now_ms - dial->quick_retry_ms < static_cast<int64_t>(options_.backoff_min_ms);
+  if (dial->has_failed || is_too_soon || dial->peer.id == raft::kNoNode) return RetryLater(dial);
+  dial->quick_retry_ms = now_ms;
+  dial->retry.Start(0, 0, [this, dial] { StartDial(dial); });
 }
 
 void Transport::Choose(raft::NodeId node) {

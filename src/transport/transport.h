@@ -11,6 +11,9 @@
 // partition's core. An answer goes by the link that the question came by (PeerLink::Send,
 // FindLink).
 //
+// A link that breaks is dialed again at once. That tells a node that has ended from a connection
+// that was only reset (PeerHandler::OnUnreachable).
+//
 // On demand, a peer is dialed when there is something to send to it. That waits for the first
 // attempt. Afterwards the link is kept like any other: watches and waiting requests live by it.
 //
@@ -149,6 +152,8 @@ class Transport {
     std::unique_ptr<PeerLink> link;  // null between attempts
     net::Timer retry;
     uint64_t backoff_ms = 0;
+    int64_t quick_retry_ms = 0;  // when a broken link was last dialed without a pause; monotonic
+    bool has_failed = false;     // the last attempt didn't come up
     uint64_t connects = 0;
     LinkCounters past;       // of links that are gone
     std::string last_error;  // for INFO
@@ -184,6 +189,7 @@ class Transport {
   void OnUp(PeerLink& link);
   void OnDown(PeerLink& link, const Status& why);
   void DialDown(Dial* dial, const PeerLink& link, const Status& why);
+  bool IsUnreachable(raft::NodeId node) const;
   // Chooses again what Link(node) is.
   void Choose(raft::NodeId node);
   void Tick();

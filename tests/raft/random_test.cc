@@ -384,6 +384,7 @@ class RandomWorld {
     } else if (is(weights_.tick)) {
       TickNode(id, rng_.Below(30) == 0 ? 5000 : rng_.Below(60));
       if (rng_.Chance(1, 4)) ShowAlive(id, RandomNode());
+      if (rng_.Chance(1, 20) && world_.Runs(id)) world_.Step(id, PeerGone{RandomNode()});
     } else if (is(weights_.disk)) {
       if (world_.Runs(id) && !world_.At(id).requests.empty()) {
         world_.CompleteWrites(id, 1 + rng_.Below(world_.At(id).requests.size()));

@@ -38,6 +38,7 @@ class Scenario {
   Lines Change(const Arguments& a);
   Lines Transfer(const Arguments& a);
   Lines ShowAlive(const Arguments& a);
+  Lines ShowGone(const Arguments& a);
   Lines MoveSnapshot(const Arguments& a);
   Lines LeaveGroup(const Arguments& a);
   Lines Sent(const Arguments& a);
@@ -79,7 +80,7 @@ Lines Scenario::Run(const std::string& command) {
       {"change", &Scenario::Change},      {"transfer", &Scenario::Transfer},
       {"alive", &Scenario::ShowAlive},    {"snapshot", &Scenario::MoveSnapshot},
       {"sent", &Scenario::Sent},          {"compaction", &Scenario::Compaction},
-      {"leave", &Scenario::LeaveGroup},
+      {"leave", &Scenario::LeaveGroup},   {"gone", &Scenario::ShowGone},
   };
   Arguments words = Words(command);
   if (words.empty()) return Error("an empty command");
@@ -293,6 +294,13 @@ Lines Scenario::Transfer(const Arguments& a) {
   const auto to = waits || a.size() == 2 ? ParseNumber(a[1]) : std::nullopt;
   if (!id.has_value() || !to.has_value()) return Error("transfer ID (TO [waits] | goes-on)");
   return StepNode(*id, TransferLeadership{*to, waits});
+}
+
+Lines Scenario::ShowGone(const Arguments& a) {
+  const auto id = RunningNode(a);
+  const auto node = a.size() == 2 ? ParseNumber(a[1]) : std::nullopt;
+  if (!id.has_value() || !node.has_value()) return Error("gone ID NODE");
+  return StepNode(*id, PeerGone{*node});
 }
 
 Lines Scenario::ShowAlive(const Arguments& a) {

@@ -23,6 +23,7 @@
 //   change ID voters=1,2 [learners=3]
 //   transfer ID (TO [waits] | goes-on)
 //   alive ID FROM [leads=TERM]            FROM sends a node heartbeat, and says that it leads
+//   gone ID NODE                          ID can't reach NODE any more
 //   snapshot A>B [crash]                  B gets the flushed state machine of A and switches it in;
 //                                       crash: power loss right after the switch
 //   leave ID INDEX [crash | term T]     ID was no member as of that entry, and empties its state

@@ -108,6 +108,11 @@ void Node::GatesLost(engine::Partition* partition) {
 
 void Node::StandingChanged(engine::Partition* partition) {
   PublishStanding(*partition);
+  if (mutant_ == Mutant::kTimeoutDeducted && partition->ready()) {
+    late_ms_ = static_cast<int64_t>(options_.group.election_timeout_ms);
+    partition->keyspace().RestartLeases();
+    late_ms_ = 0;
+  }
   const data::Keyspace& keyspace = partition->keyspace();
   if (mutant_ == Mutant::kUntilIgnored && partition->leadership().leads() &&
       revisions_.last() == keyspace.marks().until) {

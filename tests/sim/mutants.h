@@ -73,6 +73,10 @@ enum class Mutant : uint8_t {
   kLateTransactionRepeated,  // a multi-partition write
   kLateWaiterRepeated,       // a blocking write
 
+  // ---- Elections after a closed link.
+  kPromiseDropped,   // a follower forgets its promise when the leader seems gone
+  kFlapBelieved,     // a voter gives up the leader that it hears, because another one has
+  kTimeoutDeducted,  // a new leader shortens leases, as if an election timeout had passed
   // ---- Partitions that move.
   kLeftVotes,          // a node that has left a group votes as one with an empty log
   kLeftForgotten,      // after a restart it takes its empty store for the partition's state
@@ -115,6 +119,9 @@ enum class Mutant : uint8_t {
 
 inline bool IsOfRetries(Mutant mutant) {
   return mutant >= Mutant::kLostWriteRepeated && mutant <= Mutant::kLateWaiterRepeated;
+}
+inline bool IsOfClosedLinks(Mutant mutant) {
+  return mutant >= Mutant::kPromiseDropped && mutant <= Mutant::kTimeoutDeducted;
 }
 inline bool IsOfMoves(Mutant mutant) {
   return (mutant >= Mutant::kLeftVotes && mutant <= Mutant::kStatusesToldEarly) ||

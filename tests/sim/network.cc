@@ -233,6 +233,23 @@ bool World::Distort(Machine* machine, uint32_t partition, raft::Message* message
         Grant(*message, partition);
       }
       return true;
+    case Mutant::kPromiseDropped:
+      if (message->kind == raft::MessageKind::kHeartbeat && message->sent_ms != 0 &&
+          message->term == group.term()) {
+        const raft::GroupConfig& config = machine->node()->options().group;
+        raft::Message reply;
+        reply.kind = raft::MessageKind::kHeartbeatReply;
+        reply.term = message->term;
+        reply.sent_ms = std::exchange(message->sent_ms, 0);
+        reply.promise_ms = config.election_timeout_ms - config.heartbeat_interval_ms;
+        Forge(*message, partition, std::move(reply));
+      }
+      return true;
+    case Mutant::kFlapBelieved:
+      if (message->kind == raft::MessageKind::kPreVote) {
+        machine->node()->host()->NoteGone(group.leader());
+      }
+      return true;
     case Mutant::kJointSkipped:
       for (raft::Entry& entry : message->entries) {
         if (entry.kind != raft::EntryKind::kConfiguration) continue;

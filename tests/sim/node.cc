@@ -68,16 +68,17 @@ class Node::EagerLog final : public storage::Log {
   uint64_t last_ = 0;
 };
 
-// A monotonic clock by which leases begin a little before they do: the mutant kLeaseShort.
+// A monotonic clock by which leases begin a little before they do: for mutants.
 class Node::LateClock final : public Clock {
  public:
-  explicit LateClock(const Clock* clock) : clock_(clock) {}
+  explicit LateClock(const Node* node) : clock_(node->options_.clock), late_ms_(node->late_ms_) {}
   int64_t WallMs() const override { return clock_->WallMs(); }
   int64_t WallUs() const override { return clock_->WallUs(); }
-  int64_t MonotonicNs() const override { return clock_->MonotonicNs() - 100'000'000; }
+  int64_t MonotonicNs() const override { return clock_->MonotonicNs() - late_ms_ * 1'000'000; }
 
  private:
   const Clock* const clock_;
+  const int64_t& late_ms_;
 };
 
 Node::Node(Disks* disks, NodeOptions options)
@@ -92,7 +93,10 @@ Node::Node(Disks* disks, NodeOptions options)
   config_.once_max_memory_bytes = UINT64_MAX;
   CHECK((options_.journals == nullptr) != (options_.surroundings == nullptr));
   stats_.commands.resize(commands::Table().size());
-  if (mutant_ == Mutant::kLeaseShort) late_clock_ = std::make_unique<LateClock>(options_.clock);
+  if (mutant_ == Mutant::kLeaseShort) late_ms_ = 100;
+  if (late_ms_ != 0 || mutant_ == Mutant::kTimeoutDeducted) {
+    late_clock_ = std::make_unique<LateClock>(this);
+  }
 }
 
 Node::~Node() {

@@ -341,6 +341,7 @@ class Node final : public engine::PartitionHost {
   engine::CoreStats stats_;
   HybridLogicalClock revisions_{options_.clock};
   std::unique_ptr<Clock> late_clock_;
+  int64_t late_ms_ = 0;  // how far that is behind
   std::unique_ptr<storage::ManualLog> log_;
   std::unique_ptr<EagerLog> eager_log_;
   std::unique_ptr<replica::Host> host_;

@@ -45,6 +45,7 @@ enum class Count : uint8_t {
   kDistributed,     // entries that carry out distributed ones
   kForwarded,
   kLinksBroken,
+  kUnreachable,
   kPipelined,
   kPipelinedRefused,
   kPipelinedInDoubt,

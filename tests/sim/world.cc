@@ -117,6 +117,9 @@ void World::Machine::Crash(bool machine) {
   outbox_.clear();
   received_.clear();
   world_->BreakLinksOf(id_);
+  if (!machine && world_->closes_links_) {
+    for (const auto& other : world_->machines_) world_->TellUnreachable(other->id(), id_);
+  }
   ++world_->report_[machine ? Count::kMachineCrashes : Count::kProcessCrashes];
   disks_->files.ClearFaults();
   disks_->directories.ClearFaults();
@@ -478,6 +481,8 @@ Report World::Run() {
     weather_.bytes_per_second = 125'000 << liveness_rng_.Below(8);  // from 1 Mbit/s on
   }
   if (pipelines_ != nullptr) pipelines_->Start();
+  closes_links_ = mutant_ == Mutant::kNone ? rng_.Chance(1, 2) : IsOfClosedLinks(mutant_);
+  if (closes_links_) NextRejection();
   NextFault();
   NextRepartition(0);
   RunUntil(weather_.run_us);
@@ -576,6 +581,7 @@ void World::Repair() {
   if (pipelines_ != nullptr) pipelines_->Check();
   clients_->Check();
   if (histories_ != nullptr) histories_->Check(truth_->CheckedPast());
+  if (closes_links_ && report_.violation.empty()) CheckFlaps();
 }
 
 // One leads, and the members have everything, in their stores, too. All requests are answered.

@@ -179,6 +179,13 @@ class World final : public HistoryClients::Host {
   void CloseEnd(uint64_t link, size_t end, Node* node);
   void BreakLinksOf(raft::NodeId node);
 
+  // ---- closed_links.cc
+  // Node `at` soon finds that it can't reach `gone` (transport::PeerHandler::OnUnreachable).
+  void TellUnreachable(raft::NodeId at, raft::NodeId gone);
+  void NextRejection();
+  // REQUIRES: Converged.
+  void CheckFlaps();
+
   // ---- liveness.cc
   // All nodes whose processes run show the others that they live.
   void Beat();
@@ -242,6 +249,7 @@ class World final : public HistoryClients::Host {
   std::vector<Frame> old_frames_;
   std::deque<cluster::View> views_;  // all that the meta group has known; none in most seeds
   bool has_liveness_ = false;
+  bool closes_links_ = false;  // otherwise a node that fails only falls silent
   bool repaired_ = false;
   std::unique_ptr<Truth> truth_;
   std::unique_ptr<Clients> clients_;

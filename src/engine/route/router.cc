@@ -159,7 +159,10 @@ void Router::WatchFormerLeader(Lane* lane, raft::NodeId leader) {
   if (lane->sent == 0 || lane->node == leader) {
     lane->abandon_at_ms = 0;
   } else if (lane->abandon_at_ms == 0) {
-    lane->abandon_at_ms = host_->NowMs() + kAbandonMs;
+    // A node whose heartbeats are missing has been silent for that long already.
+    const bool is_silent = host_->ProtocolOf(lane->link) >= kProtocolWithNodeHeartbeat &&
+                           !host_->PeerLives(lane->link);
+    lane->abandon_at_ms = host_->NowMs() + (is_silent ? 0 : kAbandonMs);
     host_->WakeAt(lane->abandon_at_ms);
   }
 }
