@@ -302,8 +302,8 @@ join: ""
 # (bytes; 1mb to 64gb; CONFIG SET)
 cluster-snapshot-rate: 128mb
 
-# A node that hears nothing from a leader for this long, up to twice as long, asks to become the
-# leader. The same on all nodes. (milliseconds; 50 to 60000)
+# A node that hears nothing from a leader for this long asks to become the leader. It doesn't wait
+# if the leader's process has ended. The same on all nodes. (milliseconds; 50 to 60000)
 cluster-election-timeout: 400
 
 # How often a leader shows the other nodes that it is there; at most half of

@@ -15,6 +15,10 @@ void Services::OnReshaped(engine::Core& core) {
   if (cluster != nullptr) cluster->OnReshaped(core);
 }
 
+bool Services::IsRebalancing(const engine::Core& core) const {
+  return cluster != nullptr && cluster->rebalancer().IsRebalancing(core);
+}
+
 engine::Colocation Services::ColocateLeaders(engine::Core& core,
                                              const std::vector<uint32_t>& partitions,
                                              bool required) {

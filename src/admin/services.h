@@ -89,6 +89,9 @@ class Services final : public engine::EngineHost {
   FunctionChanges function_changes;
   LoadHistory load_history;  // filled by admin/history.h
 
+  // See cluster::Rebalancer; false when the node is alone.
+  bool IsRebalancing(const engine::Core& core) const;
+
   // ---- engine::EngineHost
   void OnReshaped(engine::Core& core) override;
   engine::Colocation ColocateLeaders(engine::Core& core, const std::vector<uint32_t>& partitions,

@@ -69,5 +69,7 @@ inline constexpr uint16_t kProtocolWithSteadyTerm = 6;
 inline constexpr uint16_t kProtocolWithAbandon = 6;
 // Nodes tell each other which programs ask for slots, and the meta leader takes FUNCTION CLAIM.
 inline constexpr uint16_t kProtocolWithSlotPrograms = 6;
+// Nodes report their rates, and which gathered partitions they need (cluster/placement/plans.h).
+inline constexpr uint16_t kProtocolWithUsage = 6;
 
 }  // namespace holdfast

@@ -148,6 +148,10 @@ bool ExecContext::HasAllKeys() const {
   return partition_->slots().size() == kSlots || partition_->participant_.trial() != nullptr;
 }
 
+bool ExecContext::HasSlot(uint16_t slot) const {
+  return (local_txn_ == nullptr ? partition_ : local_txn_->Of(slot))->Owns(slot);
+}
+
 bool ExecContext::IsLatched(const Request& inner) const {
   return local_txn_ == nullptr && home_->has_latches() &&
          home_->latches().ObstacleOf({&inner, 1}).has_value();

@@ -141,6 +141,8 @@ class ExecContext {
 
   // Whether the command may use any key.
   bool HasAllKeys() const;
+  // Whether the slot is in one of the request's partitions.
+  bool HasSlot(uint16_t slot) const;
   // Whether a command that a script calls would have to wait for a distributed transaction.
   bool IsLatched(const Request& inner) const;
   // For a script that wants other keys, or those: returns when it may have all. Not empty: why it

@@ -105,8 +105,7 @@ std::string_view Partition::WhyRefused(std::span<const Request> requests, const 
   if (caller.waits_already()) flags &= ~uint32_t{kDenyOom};
   const std::string_view refusal = WhyRefused(flags, requests);
   if (!refusal.empty() || !has_latches()) return refusal;
-  const bool has_all = local_txn != nullptr && local_txn->HasAll();
-  return IsLatched(requests, has_all) ? kLatchedTooLong : std::string_view();
+  return IsLatched(requests, local_txn != nullptr) ? kLatchedTooLong : std::string_view();
 }
 
 void Partition::BoundReplies(size_t begin, resp::Writer* writer, Outcome* outcome) {

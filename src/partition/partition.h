@@ -329,8 +329,8 @@ class Partition : public replica::StateMachine {
                          Company company) const;
   // Whether a distributed transaction has a slot that these admitted requests need. They are then
   // refused, since that transaction is stuck.
-  bool IsLatched(std::span<const Request> requests, bool has_all = false) const {
-    return has_latches() && latches_.Blocks(requests, has_all);
+  bool IsLatched(std::span<const Request> requests, bool in_local_txn = false) const {
+    return has_latches() && latches_.Blocks(requests, in_local_txn);
   }
 
   // ---- partition.cc

@@ -61,6 +61,9 @@ inline constexpr std::string_view kTooMuchToBorrow =
 inline constexpr std::string_view kGathering =
     "TRYAGAIN this needs one node that leads all its partitions, and they are still being copied "
     "there; nothing was applied";
+inline constexpr std::string_view kPartitionsBusy =
+    "TRYAGAIN the request's partitions have leaders, but were busy or changing for all of "
+    "cluster-retry-timeout; nothing was applied";
 inline constexpr std::string_view kLatchedTooLong =
     "TRYAGAIN a key is held by a transaction over several nodes, whose deciding partition doesn't "
     "answer; nothing was applied";

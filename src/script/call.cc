@@ -79,14 +79,13 @@ bool ScriptCalls::Permits(Args args) {
 
 bool ScriptCalls::IsHere(const Command& command, Args args) {
   if (context_.HasAllKeys() || command.route == Route::kSession) return true;
-  const engine::Partition& partition = context_.partition();
   if (command.route != Route::kKeys && command.route != Route::kMultiPartition) return false;
   if (engine::UsesOtherKeys(command, args)) return false;
   positions_.clear();
   // When keys are missing, or not where they should be, the handler refuses the command.
   if (!FindKeys(command, args, &positions_)) return true;
   for (const int i : positions_) {
-    if (!partition.Owns(KeySlot(args[static_cast<size_t>(i)]))) return false;
+    if (!context_.HasSlot(KeySlot(args[static_cast<size_t>(i)]))) return false;
   }
   return true;
 }

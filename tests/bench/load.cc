@@ -4,7 +4,7 @@
 //
 //   load --port N [--host H] [--clients 50] [--pipeline 1] [--seconds 5] [--requests N]
 //        [--command set|get|mixed|once] [--keys 100000] [--bytes 64] [--wait N] [--wait-ms 0]
-//        [--every S]
+//        [--every S] [--nodes 1] [--hot PERCENT]
 //
 // Ends after --seconds or, when that is sooner, after --requests operations. --wait N: `WAIT N
 // wait-ms` behind the last SET of each pipeline; it counts into the latency, not into the
@@ -12,7 +12,8 @@
 // with an id of its own. Prints one line: name=value, separated by blanks; latencies are of a whole
 // pipeline, in microseconds. Before it, with --every, one line `sample …` for each so many seconds.
 // A connection that is lost is an error_lost and is made anew; the program ends early when that
-// fails for all of them.
+// fails for all of them. --nodes N: the clients take turns at N ports in a row. --hot: this share
+// of the operations is an EXEC on three small keys that all clients change.
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <hiredis/hiredis.h>
@@ -29,6 +30,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <deque>
 #include <map>
 #include <memory>
 #include <string>
@@ -45,6 +47,8 @@ namespace {
 struct Options {
   std::string host = "127.0.0.1";
   uint64_t port = 0;
+  uint64_t nodes = 1;
+  uint64_t hot_percent = 0;
   uint64_t clients = 50;
   uint64_t pipeline = 1;
   double seconds = 5;
@@ -112,6 +116,7 @@ class Load {
     if (poll_ < 0) Die("epoll_create1 failed");
     for (size_t i = 0; i < options.clients; ++i) {
       connections_.push_back(std::make_unique<Connection>());
+      connections_.back()->port = static_cast<uint16_t>(options.port + i % options.nodes);
       if (!Connect(connections_.back().get())) {
         Die("can't connect: " + std::string(std::strerror(errno)));
       }
@@ -140,11 +145,12 @@ class Load {
   }
 
  private:
+  enum class Awaited : uint8_t { kOperation, kQueued, kWait };
   struct Connection {
     int fd = -1;
+    uint16_t port = 0;
     std::unique_ptr<redisReader, decltype(&redisReaderFree)> reader{nullptr, redisReaderFree};
-    size_t missing = 0;     // replies
-    size_t operations = 0;  // of those, the ones that count
+    std::deque<Awaited> missing;
     int64_t sent_ns = 0;
   };
 
@@ -154,7 +160,7 @@ class Load {
     if (connection->fd < 0) Die("socket failed");
     sockaddr_in address{};
     address.sin_family = AF_INET;
-    address.sin_port = htons(static_cast<uint16_t>(options_.port));
+    address.sin_port = htons(connection->port);
     if (inet_pton(AF_INET, options_.host.c_str(), &address.sin_addr) != 1) Die("bad --host");
     const timeval limit{kWriteSeconds, 0};
     setsockopt(connection->fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
@@ -187,7 +193,20 @@ class Load {
   void Send(Connection* connection) {
     std::string out;
     bool wrote = false;
+    connection->missing.clear();
     for (size_t i = 0; i < options_.pipeline; ++i) {
+      const bool is_hot = rng_.Below(100) < options_.hot_percent;
+      if (is_hot) connection->missing.insert(connection->missing.end(), 4, Awaited::kQueued);
+      connection->missing.push_back(Awaited::kOperation);
+      if (is_hot) {
+        Append(&out, {"MULTI"});
+        Append(&out, {"HINCRBY", "queue", "job", "1"});
+        Append(&out, {"SADD", "names", "job"});
+        Append(&out, {"INCR", "jobs"});
+        Append(&out, {"EXEC"});
+        wrote = true;
+        continue;
+      }
       char key[32];
       std::snprintf(key, sizeof key, "key:%012llu",
                     static_cast<unsigned long long>(rng_.Below(options_.keys)));
@@ -206,10 +225,9 @@ class Load {
       }
       wrote |= set;
     }
-    connection->operations = connection->missing = options_.pipeline;
     if (options_.wait > 0 && wrote) {
       Append(&out, {"WAIT", std::to_string(options_.wait), std::to_string(options_.wait_ms)});
-      ++connection->missing;
+      connection->missing.push_back(Awaited::kWait);
     }
     connection->sent_ns = NowNs();
     for (size_t sent = 0; sent < out.size();) {
@@ -232,28 +250,26 @@ class Load {
       return;
     }
     redisReaderFeed(connection->reader.get(), buffer, static_cast<size_t>(n));
-    while (connection->missing > 0) {
+    while (!connection->missing.empty()) {
       void* reply = nullptr;
       if (redisReaderGetReply(connection->reader.get(), &reply) != REDIS_OK) Die("not RESP");
       if (reply == nullptr) return;
-      Count(connection, static_cast<redisReply*>(reply));
+      Count(connection->missing.front(), static_cast<redisReply*>(reply));
       freeReplyObject(reply);
-      --connection->missing;
+      connection->missing.pop_front();
     }
     latencies_.Add(static_cast<uint64_t>((NowNs() - connection->sent_ns) / 1000));
     Send(connection);
   }
 
-  void Count(Connection* connection, const redisReply* reply) {
-    const bool is_wait = connection->operations == 0;
-    if (!is_wait) --connection->operations;
+  void Count(Awaited awaited, const redisReply* reply) {
     if (reply->type == REDIS_REPLY_ERROR) {
       const std::string text(reply->str, reply->len);
       ++errors_[text.substr(0, text.find(' '))];
-      if (!is_wait) ++failed_;
-    } else if (!is_wait) {
+      if (awaited == Awaited::kOperation) ++failed_;
+    } else if (awaited == Awaited::kOperation) {
       ++done_;
-    } else if (reply->integer < static_cast<int64_t>(options_.wait)) {
+    } else if (awaited == Awaited::kWait && reply->integer < static_cast<int64_t>(options_.wait)) {
       ++errors_["wait"];
     }
   }
@@ -308,7 +324,8 @@ bool ParseOptions(int argc, char** argv, Options* options) {
       {"--port", &options->port},       {"--clients", &options->clients},
       {"--wait", &options->wait},       {"--keys", &options->keys},
       {"--bytes", &options->bytes},     {"--pipeline", &options->pipeline},
-      {"--wait-ms", &options->wait_ms}, {"--requests", &options->requests}};
+      {"--wait-ms", &options->wait_ms}, {"--requests", &options->requests},
+      {"--nodes", &options->nodes},     {"--hot", &options->hot_percent}};
   for (int i = 1; i + 1 < argc; i += 2) {
     const std::string flag = argv[i];
     const char* value = argv[i + 1];
@@ -326,8 +343,9 @@ bool ParseOptions(int argc, char** argv, Options* options) {
     }
   }
   const std::string& command = options->command;
-  return options->port > 0 && options->port < 65536 && options->clients > 0 &&
-         options->pipeline > 0 && options->keys > 0 &&
+  return options->port > 0 && options->nodes > 0 && options->port + options->nodes <= 65536 &&
+         options->hot_percent <= 100 && options->clients > 0 && options->pipeline > 0 &&
+         options->keys > 0 &&
          (command == "set" || command == "get" || command == "mixed" || command == "once");
 }
 
@@ -340,7 +358,7 @@ int main(int argc, char** argv) {
     std::fprintf(stderr,
                  "usage: load --port N [--host H] [--clients N] [--pipeline N] [--seconds S] "
                  "[--requests N] [--command set|get|mixed|once] [--keys N] [--bytes N] [--wait N] "
-                 "[--wait-ms N] [--every S]\n");
+                 "[--wait-ms N] [--every S] [--nodes N] [--hot PERCENT]\n");
     return 2;
   }
   holdfast::bench::Load(options).Run();

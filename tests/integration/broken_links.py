@@ -96,6 +96,24 @@ def follower_and_leader(**options) -> tuple[Server, Server, Relay]:
 
 
 @test
+def links_that_are_reset_all_at_once_depose_nobody():
+    options = {"cores": 1, "partitions": 1, "cluster_election_timeout": 1500}
+    relays = [Relay(ports.take()) for _ in range(3)]
+    leader = Server(cluster_port=relays[0].target, cluster_announce=f"127.0.0.1:{relays[0].port}", cluster_secret="secret",
+                    bootstrap="yes", bootstrap_wait=0, **options)  # fmt: skip
+    nodes = [leader] + [behind(relay, leader, **options) for relay in relays[1:]]
+    wait_for("all vote", lambda: all(voters(each, 3) and members(each, 3) for each in nodes))
+    term = raft(leader)["term"]
+    time.sleep(1.5)  # a node gives no vote for a timeout after its start
+    for _ in range(5):
+        for relay in relays:
+            relay.cut(tells_node=True)
+        time.sleep(0.2)
+        wait_for("all are linked", lambda: all(len(each.client()("CLUSTER", "LINKS")) == 4 for each in nodes))
+    equal([raft(each)["term"] for each in nodes], [term] * 3)
+
+
+@test
 def a_job_goes_to_the_worker_whose_link_broke_on_one_side():
     follower, leader, relay = follower_and_leader()
     with follower.client() as worker, leader.client() as c:

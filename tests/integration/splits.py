@@ -512,6 +512,15 @@ def large_ones_split_and_idle_ones_merge_by_themselves():
 
 
 @test
+def a_partition_with_few_keys_is_split_unless_one_has_most_of_it():
+    even, uneven = (Server(partitions=1, partition_max_bytes="1mb", rebalance_period=50) for _ in range(2))
+    uneven.client().pipeline([("SET", f"k{i}", "x" * (10 if i else 2_000_000)) for i in range(100)])
+    even.client().pipeline([("SET", f"k{i}", "x" * 30_000) for i in range(100)])
+    wait_for("all are small", lambda: len(rows := places(even)) > 2 and max(row["bytes"] for row in rows) <= 1 << 20)
+    equal(shape(uneven), WHOLE)
+
+
+@test
 def the_hottest_key_is_named():
     server = Server(rebalance_period=200)
     requests = [each for i in range(200) for each in [("INCR", "hot"), ("GET", i)]]

@@ -57,6 +57,15 @@ void Clients::Probe(raft::NodeId node) {
   Begin(options_.clients, ReadOf(ModelKind::kCounter, partition, 0));
 }
 
+void Clients::ProbeOwn(raft::NodeId node, uint32_t partition) {
+  if (stopped_ || clients_.back().busy) return;
+  clients_.back().leaders[partition] = node;
+  Request request;
+  request.partition = partition;
+  AddCounter(&request, Key(partition, "probe", 0), options_.clients);
+  Begin(options_.clients, std::move(request));
+}
+
 void Clients::AskEverything() {
   for (uint64_t c = 0; c < clients_.size(); ++c) {
     for (uint32_t p = 0; p < options_.partitions; ++p) {

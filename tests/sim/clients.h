@@ -60,6 +60,8 @@ class Clients {
   bool idle() const;
   // One more client, which asks for nothing else, reads a counter at this node.
   void Probe(raft::NodeId node);
+  // That client reads or increments a counter of its own, in this range of slots.
+  void ProbeOwn(raft::NodeId node, uint32_t partition);
   // Everybody writes once more, and reads every key.
   void AskEverything();
 

@@ -14,12 +14,14 @@ void World::TellUnreachable(raft::NodeId at, raft::NodeId gone) {
       Latency(), [gone](Node* node) { node->host()->NoteGone(gone); }, Machine::Way::kPeers);
 }
 
-// A firewall rejects a leader's links. It lives on, and its clients go on asking it.
+// A firewall rejects a leader's links. It lives on, and a client asks both it and its successor.
 void World::NextRejection() {
   After(1 + rng_.Below(3'000'000), [this] {
     if (repaired_) return;
     NextRejection();
-    const Machine* const leader = Leader(AnyPartition());
+    const auto range = static_cast<uint32_t>(rng_.Below(lineage_.ranges()));
+    const uint32_t partition = truth_->map().OfSlot(EqualRange(range, lineage_.ranges()).first).id;
+    const Machine* const leader = Leader(partition);
     if (leader == nullptr) return;
     const raft::NodeId id = leader->id();
     for (const auto& other : machines_) {
@@ -29,8 +31,12 @@ void World::NextRejection() {
     }
     BreakLinksOf(id);
     const uint64_t lasts_us = rng_.Below(500'000);
-    for (uint64_t us = 0; us < lasts_us; us += 30'000) {
-      After(us, [this, id] { clients_->Probe(id); });
+    for (uint64_t us = 0; us < lasts_us; us += 15'000) {
+      After(us, [this, id, range, partition] {
+        const Machine* const next = Leader(partition);
+        if (next != nullptr && next->id() != id)
+          clients_->ProbeOwn(rng_.Chance(1, 3) ? id : next->id(), range);
+      });
     }
     After(lasts_us, [this, id] {
       std::erase_if(cut_, [id](const Link& link) { return link.first == id || link.second == id; });
@@ -40,7 +46,7 @@ void World::NextRejection() {
 
 // One follower's link to its leader goes down and up, each time for less than an election timeout.
 void World::CheckFlaps() {
-  const uint32_t partition = AnyPartition();
+  const uint32_t partition = truth_->map().first().id;  // the others are transferred to its leader
   // What the faults have delayed may still cause an election.
   const auto is_calm = [this] {
     const uint64_t terms = truth_->terms();

@@ -23,7 +23,7 @@ std::vector<std::string_view> SplitAt(std::string_view text, char separator) {
 std::string_view CallFromScript(engine::ExecContext& context, engine::Args args, std::string* out) {
   engine::LongRuns& runs = context.partition().runs();
   const engine::Request request{RowOf(args), args, 0};
-  const bool is_here = context.HasAllKeys() || context.partition().Owns(KeySlot(args[1]));
+  const bool is_here = context.HasSlot(KeySlot(args[1]));
   std::string_view end;
   if (context.partition().workspace() == nullptr && (!is_here || context.IsLatched(request))) {
     end = context.ReachAllKeys();

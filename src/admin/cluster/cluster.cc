@@ -380,6 +380,7 @@ void ClusterInfoCommand(SessionContext& ctx) {
   line("cluster_enabled", "1");
   line("cluster_id", FormatId(engine.identity().cluster_id));
   line("cluster_partitions", std::to_string(engine.map().partitions().size()));
+  line("cluster_rebalancing", ServicesOf(engine).IsRebalancing(ctx.core) ? "1" : "0");
   ctx.reply.Verbatim("txt", text);
 }
 

@@ -204,6 +204,8 @@ void WriteAnswers(const InfoContext& info, MetricsWriter* out) {
   write("redis_cluster_known_nodes", "Nodes of the cluster",
         all == nullptr ? 1 : all->view(info.core).members());
   write("redis_cluster_size", "Nodes that lead a partition", leaders.size());
+  write("holdfast_cluster_rebalancing", "1 while nodes join or leave, or copies have to move",
+        info.services.IsRebalancing(info.core) ? 1 : 0);
 }
 
 void WriteNode(const InfoContext& info, MetricsWriter* out) {

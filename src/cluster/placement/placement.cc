@@ -164,10 +164,13 @@ std::vector<Colocated> GroupByLeader(const std::vector<PlacementNode>& nodes, bo
     if (node.state == PlaceState::kUp) up[node.id] = &node;
   }
   std::vector<Colocated> all;
-  std::map<std::vector<raft::NodeId>, size_t> by_voters;
+  std::map<std::pair<std::vector<raft::NodeId>, size_t>, size_t> positions;
   for (PlacedPartition& partition : *partitions) {
-    const size_t at =
-        apart ? all.size() : by_voters.try_emplace(partition.voters, all.size()).first->second;
+    size_t at = all.size();
+    if (!apart || partition.bundle != 0) {
+      at =
+          positions.try_emplace({partition.voters, apart ? partition.bundle : 0}, at).first->second;
+    }
     if (at == all.size()) {
       all.emplace_back();
       for (const raft::NodeId id : partition.voters) {

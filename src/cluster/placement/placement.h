@@ -39,6 +39,7 @@ struct PlacedPartition {
   raft::NodeId leader = raft::kNoNode;
   bool is_moving = false;
   bool is_pinned = false;  // EvenOut doesn't move the partition
+  size_t bundle = 0;       // the same for partitions that are to stay together (bundles.h); 0: none
 };
 
 // Gives each partition `factor` voters, as far as there are nodes. Voters that aren't among `nodes`
@@ -55,7 +56,8 @@ size_t EvenOut(const std::vector<PlacementNode>& nodes, std::vector<PlacedPartit
 
 // Deals leaderships out to the nodes that are up, by their weights, as far as they are voters.
 // Unless `apart`, partitions with the same voters get the same leader, which is quickest for
-// multi-partition requests. While a partition moves, only partitions without a leader get one.
+// multi-partition requests; those of a bundle always do. While a partition moves, only partitions
+// without a leader get one.
 void ChooseLeaders(const std::vector<PlacementNode>& nodes, bool apart,
                    std::vector<PlacedPartition>* partitions);
 

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <set>
 
+#include "base/check.h"
 #include "base/protocol.h"
+#include "cluster/placement/bundles.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -19,7 +21,9 @@ constexpr uint64_t kRoomOfFullDisk = uint64_t{1} << 20;
 // In percent; see NodeReport.
 constexpr uint32_t kBusyNode = 70;
 constexpr uint32_t kCalmNode = 50;
-constexpr uint32_t kMostMultiPartition = 10;
+// A distributed transaction costs as much as up to a hundred commands. From this share on, that
+// could double the work.
+constexpr uint32_t kManyMultiPartition = 1;
 
 bool StaysInCluster(const PlacementNode& node) { return node.state < PlacementNode::State::kGone; }
 
@@ -114,7 +118,7 @@ bool AreLeadersApart(const View& view, const std::vector<PlacementNode>& nodes) 
   for (const PlacementNode& node : nodes) {
     if (node.state != PlacementNode::State::kUp) continue;
     const NodeReport& report = view.plans.reports.at(node.id);
-    if (report.multi_partition > kMostMultiPartition && report.busy >= kCalmNode / 2) return false;
+    if (report.multi_partition >= kManyMultiPartition && report.busy >= kCalmNode / 2) return false;
     all += report.busy;
     is_busy |= report.busy >= kBusyNode;
   }
@@ -147,6 +151,7 @@ void ForgetReports(const View& view, PlaceRecords* records) {
     const NodeRecord* const node = view.Find(id);
     if (node == nullptr || node->state != NodeState::kRemoved) continue;
     records->emplace_back(ReportKey(id), "");
+    if (view.plans.rates.contains(id)) records->emplace_back(RateKey(id), "");
     if (view.plans.hanging.contains(id)) records->emplace_back(HangsKey(id), "");
   }
 }
@@ -191,15 +196,27 @@ PlaceRecords NextPlans(const View& view, const engine::SlotMap& map, const Circu
   std::vector<PlacedPartition> meta = {AsPlanned(view, map.meta().id)};
   const bool has_places = HasMoreNodesThan(view, now.factor) ||
                           (view.plans.has_places() && !AllHaveEverything(view, map, nodes));
+  if (now.rebalance) FindBundles(view.plans, nodes, now.factor, &partitions);
   if (has_places) {
-    FillPlaces(nodes, now.factor, &partitions);
+    PlaceAsBundles(&partitions, [&](auto* units) { FillPlaces(nodes, now.factor, units); });
     FillPlaces(nodes, MetaVoters(view, nodes, now.factor), &meta);
     EvenOut(nodes, &meta);  // also without `rebalance`: all nodes have its data
     NoteMoves(view, &nodes, &partitions);
-    EvenOut(nodes, &partitions, /*only_for_zones=*/!now.rebalance);
+    PlaceAsBundles(&partitions,
+                   [&](auto* units) { EvenOut(nodes, units, /*only_for_zones=*/!now.rebalance); });
+    // A zone may have room for only a part of a bundle.
+    if (std::ranges::none_of(partitions, &PlacedPartition::is_moving)) {
+      EvenOut(nodes, &partitions, /*only_for_zones=*/true);
+    }
+    JoinBundle(nodes, &partitions);
   }
-  const bool apart = now.rebalance && map.is_divided() && AreLeadersApart(view, nodes);
-  const bool has_leaders = now.rebalance && (has_places || apart);
+  const bool apart =
+      now.rebalance && map.is_divided() && now.taken_back.empty() && AreLeadersApart(view, nodes);
+  const bool has_leaders = now.rebalance && (has_places || apart || !now.taken_back.empty());
+  for (PlacedPartition& partition : partitions) {
+    const auto former = now.taken_back.find(partition.id);
+    if (view.plans.apart && former != now.taken_back.end()) partition.leader = former->second;
+  }
   if (has_leaders) ChooseLeadersWithRoom(nodes, apart, &partitions);
 
   PlaceRecords records;
@@ -218,6 +235,20 @@ PlaceRecords NextPlans(const View& view, const engine::SlotMap& map, const Circu
   }
   ForgetReports(view, &records);
   return records;
+}
+
+bool HasMovesLeft(const View& view, const engine::SlotMap& map, const Circumstances& now) {
+  for (const auto& [id, record] : view.nodes) {
+    if (record.state == NodeState::kJoining || record.state == NodeState::kLeaving) return true;
+  }
+  Plans next = view.plans;
+  for (const auto& [name, value] : NextPlans(view, map, now)) CHECK(next.Take(name, value).ok());
+  return std::ranges::any_of(map.group_ids(), [&](uint32_t id) {
+    const std::vector<raft::NodeId> planned = next.Of(id).voters;
+    const std::vector<raft::NodeId>& voters = view.RecordOf(id).voters;
+    return voters.empty() || next.Lasting(id).voters != view.plans.Lasting(id).voters ||
+           !(planned.empty() || std::ranges::is_permutation(planned, voters));
+  });
 }
 
 }  // namespace holdfast::cluster

@@ -8,6 +8,7 @@
 //   voters    where a node is gone or leaves, or the factor has changed
 //   moves     out of zones that have too many of a partition's voters
 //   moves     until each node has its share                          with `rebalance`
+//   moves     that unite a bundle (bundles.h)                        with `rebalance`
 //   leaders   over all nodes, when voters differ or a node is busy   with `rebalance`
 #pragma once
 
@@ -41,11 +42,15 @@ struct Circumstances {
   bool rebalance = true;
   // Nodes that can't be reached: kAway, or kGone after replace-after.
   std::map<raft::NodeId, PlacementNode::State> absent = {};
+  std::map<uint32_t, raft::NodeId> taken_back = {};  // see SpreadTrial
   bool operator==(const Circumstances&) const = default;
 };
 
 // Records of cluster/placement/plans.h to write: names and values.
 using PlaceRecords = std::vector<std::pair<std::string, std::string>>;
 PlaceRecords NextPlans(const View& view, const engine::SlotMap& map, const Circumstances& now);
+
+// Whether a node is joining or leaving, or a group's voters are changing or about to.
+bool HasMovesLeft(const View& view, const engine::SlotMap& map, const Circumstances& now);
 
 }  // namespace holdfast::cluster

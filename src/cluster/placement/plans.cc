@@ -15,6 +15,9 @@ constexpr std::string_view kReportPrefix = "place/node/";
 constexpr std::string_view kHangsPrefix = "place/hangs/";
 constexpr std::string_view kBytesPrefix = "place/bytes/";
 constexpr std::string_view kBorrowPrefix = "place/borrow/";
+constexpr std::string_view kNeededPrefix = "place/needed/";
+constexpr std::string_view kRatePrefix = "place/rate/";
+constexpr std::string_view kPairPrefix = "place/pair/";
 
 bool Rises(const auto& all) {
   return std::ranges::adjacent_find(all, std::greater_equal<>()) == all.end();
@@ -50,10 +53,11 @@ Status Plans::Take(std::string_view name, std::string_view value) {
   };
   if (name == kApartKey) apart = !value.empty();
   if (name == kNewClusterKey) is_new = !value.empty();
-  const bool is_sound = take(kPlanPrefix, &of_partitions) && take(kReportPrefix, &reports) &&
-                        take(kBytesPrefix, &bytes) && take(kPinPrefix, &pins) &&
-                        take(kBorrowPrefix, &borrowed) && take(kHangsPrefix, &hanging) &&
-                        (name != kGatherKey || ReadPlace(value, &gathering));
+  const bool is_sound =
+      take(kPlanPrefix, &of_partitions) && take(kReportPrefix, &reports) &&
+      take(kBytesPrefix, &bytes) && take(kPinPrefix, &pins) && take(kBorrowPrefix, &borrowed) &&
+      take(kHangsPrefix, &hanging) && take(kNeededPrefix, &needed) && take(kRatePrefix, &rates) &&
+      take(kPairPrefix, &pairs) && (name != kGatherKey || ReadPlace(value, &gathering));
   return is_sound ? Status::Ok() : Status::Corruption("a record of the cluster's plans is damaged");
 }
 
@@ -128,6 +132,14 @@ std::string BytesKey(uint32_t partition) {
 std::string BorrowKey(raft::NodeId node) {
   return std::string(kBorrowPrefix) + std::to_string(node);
 }
+std::string NeededKey(uint32_t partition) {
+  return std::string(kNeededPrefix) + std::to_string(partition);
+}
+
+std::string RateKey(raft::NodeId node) { return std::string(kRatePrefix) + std::to_string(node); }
+
+std::string PairKey(uint64_t pair) { return std::string(kPairPrefix) + std::to_string(pair); }
+
 bool IsPlaceKey(std::string_view name) { return name.starts_with(kPlacePrefix); }
 
 }  // namespace holdfast::cluster

@@ -12,6 +12,9 @@
 //   place/bytes/<n>     a number     the partition's leader
 //   place/borrow/<id>   partitions   that node, which needs copies of them; expires
 //   place/gather        Gathering    a node with a request that needs one leader; expires
+//   place/needed/<n>    1            the same, for each of the request's partitions; expires
+//   place/rate/<id>     a number     that node: its commands a second
+//   place/pair/<n, n>   time of day  a node that sees the two partitions used together; expires
 //
 // A value is format(1), then the fields (base/fields.h). CLUSTER SETPLACE writes the records, from
 // kProtocolWithPlans on. A name with kIfPrefix is a condition: nothing is written unless that
@@ -44,7 +47,7 @@ struct NodeReport {
   uint32_t weight = 1;
   std::string zone;
   uint32_t busy = 0;             // the busiest core's load over some minutes, in percent
-  uint32_t multi_partition = 0;  // the percentage of multi-partition requests
+  uint32_t multi_partition = 0;  // multi-partition requests for each 100 commands
   uint64_t room = UINT64_MAX;    // CoreState::DiskRoom, to within a tenth
   static auto Fields(auto& self) {
     return std::tie(self.weight, self.zone, self.busy, self.multi_partition, self.room);
@@ -70,6 +73,9 @@ struct Plans {
   std::map<uint32_t, uint64_t> pins;
   std::map<raft::NodeId, std::vector<uint32_t>> borrowed;  // in rising order
   Gathering gathering;
+  std::map<uint32_t, uint64_t> needed;
+  std::map<raft::NodeId, uint64_t> rates;
+  std::map<uint64_t, uint64_t> pairs;  // by PairOf
 
   // Applies a record; an empty value deletes it. Corruption for bytes that PlaceValue doesn't
   // write.
@@ -108,6 +114,10 @@ std::string ReportKey(raft::NodeId node);
 std::string HangsKey(raft::NodeId node);
 std::string BytesKey(uint32_t partition);
 std::string BorrowKey(raft::NodeId node);
+std::string NeededKey(uint32_t partition);
+std::string RateKey(raft::NodeId node);
+inline uint64_t PairOf(uint32_t lower, uint32_t higher) { return uint64_t{lower} << 32 | higher; }
+std::string PairKey(uint64_t pair);
 bool IsPlaceKey(std::string_view name);
 
 std::string PlaceValue(const auto&... fields) {

@@ -11,6 +11,7 @@
 #include "cluster/meta/settings.h"
 #include "cluster/split/shape_policy.h"
 #include "engine/route/destination.h"
+#include "engine/route/forwarding.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -20,12 +21,18 @@ constexpr double kPeriodsOfMean = 30;
 constexpr int64_t kPeriodsOfCopies = 6;
 // However short a period is, a copy has to outlast an election.
 constexpr int64_t kLeastCopyMs = 3000;
+constexpr uint32_t kIdleNode = 25;  // in percent; see NodeReport
 // Smaller changes aren't worth an entry of the meta group: in percent, and in bytes or tenths.
 constexpr double kLeastLoadChange = 5;
 constexpr uint64_t kLeastBytesChange = uint64_t{1} << 20;
 
 int64_t CopyMs(const engine::Config& config) {
   return std::max(kLeastCopyMs, kPeriodsOfCopies * config.rebalance_period_ms);
+}
+
+// Leaders need some seconds to move, however short a period is.
+int64_t TrialMs(const engine::Config& config) {
+  return std::max<int64_t>(6000, 6 * config.rebalance_period_ms);
 }
 
 // Counters begin anew at CONFIG RESETSTAT.
@@ -48,14 +55,30 @@ uint64_t BytesLacked(const View& view, raft::NodeId node, const std::vector<uint
   return bytes;
 }
 
+// Of the copies that the node has, or is about to get, beyond its plans.
+uint64_t BytesLent(const View& view, const engine::SlotMap& map, raft::NodeId node,
+                   const std::vector<uint32_t>& more) {
+  const Plans& plans = view.plans;
+  uint64_t bytes = 0;
+  for (const uint32_t id : map.partition_ids()) {
+    const bool is_lent = plans.Borrows(node, id) || std::ranges::count(more, id) > 0 ||
+                         (plans.gathering.node == node && plans.IsGathered(id));
+    const std::vector<raft::NodeId> voters = plans.Lasting(id).voters;
+    if (is_lent && !voters.empty() && !Contains(voters, node)) bytes += plans.BytesOf(id);
+  }
+  return bytes;
+}
+
 // Copies count for maxmemory, and would have the node's own keys evicted. Nodes have like shares,
 // so this one's memory stands in for another's.
 bool HasRoomFor(const engine::Core& core, const View& view, raft::NodeId node,
                 const std::vector<uint32_t>& partitions) {
   const uint64_t lacked = BytesLacked(view, node, partitions);
   const uint64_t limit = core.config().maxmemory_bytes;
-  if (lacked > core.config().borrow_max_bytes) return false;
-  if (lacked == 0 || limit == 0) return true;
+  if (lacked == 0) return true;
+  const uint64_t lent = BytesLent(view, core.engine().map(), node, partitions);
+  if (std::max(lacked, lent) > core.config().borrow_max_bytes) return false;
+  if (limit == 0) return true;
   uint64_t planned = lacked;
   for (const uint32_t id : core.engine().map().partition_ids()) {
     if (view.RecordOf(id).Has(node)) planned += view.plans.BytesOf(id);
@@ -108,12 +131,12 @@ void Rebalancer::TakeView(const engine::Core& core, std::shared_ptr<const View> 
     if (row.core == core.number() && is_known) row.standing->NoteFamily(FamilyOf(*view, row.id));
   }
   sides_[core.number()].view = std::move(view);
+  sides_[core.number()].judged_by.reset();
 }
 
-void Rebalancer::Write(Side* side, const PlaceRecords& records, bool lasts) {
+void Rebalancer::Write(Side* side, const PlaceRecords& records, int64_t lasts_ms) {
   if (records.empty()) return;
-  std::vector<std::string> call = {"CLUSTER", "SETPLACE",
-                                   std::to_string(lasts ? 0 : CopyMs(side->core->config()))};
+  std::vector<std::string> call = {"CLUSTER", "SETPLACE", std::to_string(lasts_ms)};
   for (const auto& [name, value] : records) call.insert(call.end(), {name, value});
   side->self->Call(call, [](const resp::Reply& reply) {
     if (reply.is_error()) LogVerbose("the cluster's plans were not changed: {}", reply.string);
@@ -130,7 +153,11 @@ void Rebalancer::Tick(const engine::Core& core, bool disk_hangs) {
   eviction_.Tick(*side->core, *side->view);
   if (side->view->version < kProtocolWithPlans || side->self->pending() > 0) return;
   const int64_t now_ms = core.clock().MonotonicMs();
-  if (now_ms - side->period_ms >= core.config().rebalance_period_ms) Measure(side, now_ms);
+  if (now_ms - side->period_ms >= core.config().rebalance_period_ms) {
+    Measure(side, now_ms);
+    ReportPairs(side);
+    if (core.number() == 0) ReportRate(side);
+  }
   ReportBytes(side);
   const NodeRecord* const own = side->view->Find(node_);
   if (core.number() != 0 || own == nullptr) return;
@@ -152,6 +179,14 @@ void Rebalancer::Tick(const engine::Core& core, bool disk_hangs) {
 
 // ---- Reports
 
+// Pairs and rates move leaders, which would empty the databases in memory.
+bool Rebalancer::ReportsUsage(const Side& side) const {
+  const NodeRecord* const own = side.view->Find(node_);
+  return own != nullptr && own->present() && !side.disk_hangs && side.core->config().rebalance &&
+         side.view->version >= kProtocolWithUsage && engine_->map().is_divided() &&
+         engine_->DatabasesInMemory() == 0;
+}
+
 void Rebalancer::Measure(Side* side, int64_t now_ms) {
   const engine::CoreStats& stats = *side->core->stats();
   uint64_t multi_partition_commands = stats.far_transactions;
@@ -159,9 +194,11 @@ void Rebalancer::Measure(Side* side, int64_t now_ms) {
     multi_partition_commands += one->load().transactions_spread;
   const auto ms = static_cast<double>(now_ms - std::exchange(side->period_ms, now_ms));
   const double busy = GrowthOf(&side->turn_ns, stats.turn_ns) / 1e6 / ms;
+  const double commands = GrowthOf(&side->commands, stats.commands_processed);
+  const double weight = 1 - std::exp(-4 * ms / static_cast<double>(TrialMs(side->core->config())));
+  side->rate = side->rate + weight * (1000 * commands / ms - side->rate);
   const double multi_partition =
-      GrowthOf(&side->multi_partition_commands, multi_partition_commands) /
-      std::max(1.0, GrowthOf(&side->commands, stats.commands_processed));
+      GrowthOf(&side->multi_partition_commands, multi_partition_commands) / std::max(1.0, commands);
   side->busy = side->busy + (100 * std::min(1.0, busy) - side->busy) / kPeriodsOfMean;
   side->multi_partition =
       side->multi_partition +
@@ -179,7 +216,34 @@ void Rebalancer::ReportBytes(Side* side) {
     const uint64_t known = view.plans.BytesOf(partition->id());
     if (!IsAbout(known, bytes)) records.emplace_back(BytesKey(partition->id()), PlaceValue(bytes));
   }
-  Write(side, records, /*lasts=*/true);
+  Write(side, records);
+}
+
+// A pair is remembered over a weekend, so that its partitions don't move apart while clients rest.
+void Rebalancer::ReportPairs(Side* side) {
+  constexpr int64_t kDayMs = 24 * 3600 * 1000;
+  constexpr size_t kMostPairRecords = 1024;
+  const auto& known = side->view->plans.pairs;
+  const auto now_ms = static_cast<uint64_t>(side->core->NowMs());
+  PlaceRecords records;
+  for (const auto& [lower, higher] : side->core->forwarding().affinity().Take()) {
+    const auto it = known.find(PairOf(lower, higher));
+    const bool is_due = it == known.end() ? known.size() + records.size() < kMostPairRecords
+                                          : it->second + kDayMs < now_ms;
+    if (is_due) records.emplace_back(PairKey(PairOf(lower, higher)), PlaceValue(now_ms));
+  }
+  if (ReportsUsage(*side)) Write(side, records, 4 * kDayMs);
+}
+
+void Rebalancer::ReportRate(Side* side) {
+  constexpr double kLeastRateChange = 100;  // the reports themselves are commands
+  if (!ReportsUsage(*side)) return;
+  double rate = 0;
+  for (const Side& one : sides_) rate += one.rate;
+  const auto it = side->view->plans.rates.find(node_);
+  const double known = it == side->view->plans.rates.end() ? 0 : static_cast<double>(it->second);
+  if (std::abs(rate - known) < std::max(kLeastRateChange, known / 50)) return;
+  Write(side, {{RateKey(node_), PlaceValue(static_cast<uint64_t>(rate))}});
 }
 
 void Rebalancer::ReportNode(Side* side) {
@@ -196,11 +260,12 @@ void Rebalancer::ReportNode(Side* side) {
     if (known.weight == report.weight && known.zone == report.zone &&
         is_close(known.busy, report.busy) &&
         is_close(known.multi_partition, report.multi_partition) &&
+        (known.multi_partition == 0) == (report.multi_partition == 0) &&
         IsAbout(known.room, report.room)) {
       return;
     }
   }
-  Write(side, {{ReportKey(node_), PlaceValue(report)}}, /*lasts=*/true);
+  Write(side, {{ReportKey(node_), PlaceValue(report)}});
 }
 
 void Rebalancer::ReportDisk(Side* side, int64_t now_ms) {
@@ -211,7 +276,7 @@ void Rebalancer::ReportDisk(Side* side, int64_t now_ms) {
   PlaceRecords records;
   records.emplace_back(HangsKey(node_), side->disk_hangs ? PlaceValue(uint64_t{1}) : "");
   if (side->disk_hangs) records.push_back(IfNoRecord(HangsKey(node_)));
-  Write(side, records, /*lasts=*/true);
+  Write(side, records);
 }
 
 // ---- Copies that are needed
@@ -259,7 +324,7 @@ void Rebalancer::ReportBorrowed(Side* side, int64_t now_ms) {
   }
   if (!is_due) return;
   borrowed_ms_ = now_ms;
-  Write(side, {{BorrowKey(node_), PlaceValue(needed)}}, /*lasts=*/false);
+  Write(side, {{BorrowKey(node_), PlaceValue(needed)}}, copy_ms);
 }
 
 // All requests have theirs gathered at one node, so that they don't pull partitions to and fro.
@@ -286,18 +351,30 @@ bool Rebalancer::Gather(const engine::Core& core, const std::vector<uint32_t>& p
     }
     if (wanted.node == raft::kNoNode) return true;
   }
-  // Parents would count as copies that the node lacks.
-  std::erase_if(wanted.partitions, [this](uint32_t id) { return engine_->map().IsSealed(id); });
+  // Parents would count as copies that the node lacks. The others stay while a request needs them.
+  std::erase_if(wanted.partitions, [&](uint32_t id) {
+    const bool is_unused = view.version >= kProtocolWithUsage && !view.plans.needed.contains(id);
+    return engine_->map().IsSealed(id) || is_unused;
+  });
   const size_t before = wanted.partitions.size();
   engine::AddPartitions(partitions, &wanted.partitions);
   const bool is_more = wanted.partitions.size() > before;
   if (is_more && !HasRoomFor(core, view, wanted.node, wanted.partitions)) return false;
   const int64_t now_ms = core.clock().MonotonicMs();
   constexpr int64_t kAgainMs = 100;
-  const int64_t pause_ms = is_more ? kAgainMs : CopyMs(core.config()) / 3;
-  if (now_ms - side->gathered_ms < pause_ms || side->self->pending() > 1) return true;
+  const int64_t copy_ms = CopyMs(core.config());
+  std::erase_if(side->renewed_ms,
+                [&](const auto& one) { return now_ms - one.second >= copy_ms / 3; });
+  const auto is_renewed = [side](uint32_t id) { return side->renewed_ms.contains(id); };
+  const bool is_due = is_more ? now_ms - side->gathered_ms >= kAgainMs
+                              : !std::ranges::all_of(partitions, is_renewed);
+  if (!is_due || side->self->pending() > 1) return true;
   side->gathered_ms = now_ms;
   PlaceRecords records;
+  for (const uint32_t id : partitions) {
+    side->renewed_ms[id] = now_ms;
+    records.emplace_back(NeededKey(id), PlaceValue(uint64_t{1}));
+  }
   records.emplace_back(kGatherKey, PlaceValue(wanted));
   if (side->disk_hangs) {
     // By its old view it would undo what the others have chosen.
@@ -307,7 +384,7 @@ bool Rebalancer::Gather(const engine::Core& core, const std::vector<uint32_t>& p
               wanted.partitions.size(), FormatId(wanted.node));
   }
   // Not from inside the request.
-  side->core->Post(core.number(), [side, records] { Write(side, records, /*lasts=*/false); });
+  side->core->Post(core.number(), [side, records, copy_ms] { Write(side, records, copy_ms); });
   return true;
 }
 
@@ -330,10 +407,45 @@ std::optional<int64_t> Rebalancer::RecordedFactor(Side* side) {
   return std::nullopt;
 }
 
+bool Rebalancer::IsRebalancing(const engine::Core& core) {
+  Side& side = sides_[core.number()];
+  const View& view = *side.view;
+  Circumstances now{FactorOf(view, core.config().replication_factor), core.config().rebalance};
+  {
+    const std::lock_guard lock(mutex_);
+    now.absent = absent_;
+  }
+  // A node that has just come may be listed as absent for one more tick.
+  std::erase_if(now.absent, [&core](const auto& one) { return core.Reaches(one.first); });
+  if (side.judged_by != now) side.is_rebalancing = HasMovesLeft(view, engine_->map(), now);
+  side.judged_by = std::move(now);
+  return side.is_rebalancing;
+}
+
+void Rebalancer::JudgeSpread(const Side& side, int64_t now_ms) {
+  const View& view = *side.view;
+  SpreadTrial::Sample sample{view.plans.apart};
+  for (const auto& [id, of_node] : view.plans.rates) {
+    if (Reaches(side, id)) sample.rate += of_node;
+  }
+  for (const uint32_t id : engine_->map().partition_ids())
+    sample.leaders[id] = engine_->LeaderOf(id);
+  sample.is_calm = std::ranges::all_of(view.plans.reports, [&](const auto& one) {
+    return one.second.busy < kIdleNode || !Reaches(side, one.first);
+  });
+  const uint64_t rate = sample.rate;
+  const bool fails = trial_.Note(std::move(sample), now_ms, TrialMs(side.core->config()));
+  if (!fails || !engine_->meta().ready()) return;
+  LogNotice(
+      "leaders go back: the cluster ran {} commands a second before they were spread, and {} since",
+      trial_.rate_before(), rate);
+}
+
 // Each node counts how long others are absent, so that a new leader needn't begin anew.
 void Rebalancer::MakePlans(Side* side, int64_t now_ms) {
   const engine::Config& config = side->core->config();
-  Circumstances now{.rebalance = config.rebalance};
+  JudgeSpread(*side, now_ms);
+  Circumstances now{.rebalance = config.rebalance, .taken_back = trial_.taken_back()};
   for (const auto& [id, record] : side->view->nodes) {
     if (!record.present() || Reaches(*side, id)) {
       absent_since_ms_.erase(id);
@@ -344,6 +456,10 @@ void Rebalancer::MakePlans(Side* side, int64_t now_ms) {
         config.replace_after_s > 0 && now_ms - since_ms >= config.replace_after_s * 1000;
     now.absent[id] = is_gone ? PlacementNode::State::kGone : PlacementNode::State::kAway;
   }
+  {
+    const std::lock_guard lock(mutex_);
+    absent_ = now.absent;
+  }
   if (!engine_->meta().ready()) return;
   const std::optional<int64_t> factor = RecordedFactor(side);
   if (!factor.has_value()) return;
@@ -351,7 +467,7 @@ void Rebalancer::MakePlans(Side* side, int64_t now_ms) {
   if (side->view == settled_view_ && now == settled_) return;
   PlaceRecords records = NextPlans(*side->view, engine_->map(), now);
   AddConditions(side->view->plans, engine_->map(), &records);
-  Write(side, records, /*lasts=*/true);
+  Write(side, records);
   if (!records.empty()) return;
   settled_view_ = side->view;
   settled_ = std::move(now);

@@ -21,8 +21,9 @@ constexpr uint32_t kOneHotSlot = 60;
 constexpr uint32_t kMostOverSlots = 10;
 constexpr uint32_t kLeastSampled = 100;
 
-// Whether ordinary keys have half of the bytes at least, by some that are drawn.
-bool HasEvenKeys(engine::Partition& partition) {
+// Whether ordinary keys have half of the bytes at least, by some that are drawn. An ordinary
+// key takes up to a quarter of a partition.
+bool HasEvenKeys(engine::Partition& partition, uint64_t max_bytes) {
   constexpr int kDrawn = 256;
   const data::Keyspace& keyspace = partition.keyspace();
   if (keyspace.has_cold()) return true;
@@ -32,10 +33,11 @@ bool HasEvenKeys(engine::Partition& partition) {
     const data::Database& database = *keyspace.Logical(db);
     uint64_t drawn = 0;
     for (int i = 0; i < kDrawn && database.table.size() > 0; ++i) {
-      drawn += database.table.Random(partition.rng())->MemoryBytes();
+      const uint64_t bytes = database.table.Random(partition.rng())->MemoryBytes();
+      // Among few keys the large ones are drawn, too.
+      if (bytes <= max_bytes / 4 || database.table.size() >= 4 * kDrawn) drawn += bytes;
     }
-    // With fewer the large ones would be drawn.
-    if (database.table.size() >= 4 * kDrawn) estimate += drawn * database.table.size() / kDrawn;
+    estimate += drawn * database.table.size() / kDrawn;
     all += database.Total(&data::Tally::object_bytes);
   }
   return estimate >= all / 2;
@@ -86,7 +88,7 @@ PartitionFigures MeasurePartition(engine::Partition& partition, uint64_t max_byt
                            partition.ready(),   BytesOf(partition),
                            partition.load().ns, partition.sample().heat()};
   if (figures.leads && max_bytes != 0 && figures.bytes > max_bytes &&
-      !partition.runs().suspended() && HasEvenKeys(partition)) {
+      !partition.runs().suspended() && HasEvenKeys(partition, max_bytes)) {
     figures.halving_slot = HalvingSlotOf(partition);
   }
   return figures;

@@ -13,6 +13,7 @@
 #include <string_view>
 #include <vector>
 
+#include "engine/route/affinity_sample.h"
 #include "engine/route/epoch_guard.h"
 #include "engine/route/operation.h"
 #include "engine/route/peer_links.h"
@@ -36,6 +37,7 @@ class Forwarding final : public RouterHost {
   uint32_t number() const { return number_; }
   Router& router() { return router_; }
   const Router& router() const { return router_; }
+  AffinitySample& affinity() { return affinity_; }
 
   // ---- From the core.
   // The links of this core's transport, which must outlive their use; null (at first): there are
@@ -151,6 +153,7 @@ class Forwarding final : public RouterHost {
   Router router_;
   PeerServer server_;
   EpochGuard guard_;
+  AffinitySample affinity_;
   bool replies_wait_ = false;
 };
 

@@ -11,6 +11,17 @@
 #include "request/errors.h"
 
 namespace holdfast::engine {
+namespace {
+
+// The client's node has to know of these by their reply, or it would say that no move is left.
+bool StartsMoves(const PeerRequest& request) {
+  if (request.type != PeerRequestType::kCommand) return false;
+  const Command& command = *request.commands[0].command;
+  return command.route == Route::kMeta &&
+         (command.name == "removenode" || command.name == "setmove");
+}
+
+}  // namespace
 
 Operation::Operation(Forwarding* home, uint64_t client)
     : is_ordered(client != 0), home_(*home), host_(home->host()) {
@@ -24,13 +35,17 @@ Operation::~Operation() = default;
 void Operation::Init(Args borrowed) {
   const RetryState::Kind kind = RetryState::Kind::Of(request, borrowed);
   // The clock is read only for requests whose age matters.
-  retry = RetryState(kind, kind.blocks ? home_.NowMs() - request.waited_ms : 0);
+  const bool is_timed = kind.blocks || (is_attempt && kind.has_receipt);
+  retry = RetryState(kind, is_timed ? home_.NowMs() - request.waited_ms : 0);
   for (const PeerCommand& one : request.commands) has_scripts_ |= RunsScript(*one.command);
 }
 
 void Operation::Start(Args borrowed) {
   Init(borrowed);
   borrowed_ = borrowed;
+  if (request.IsMultiPartition() && host_.in_cluster()) {
+    home_.affinity().Count(host_.map(), request, borrowed);
+  }
   // Most multi-partition requests run at once, and need no pipeline of their own.
   const bool is_brief = request.IsMultiPartition() && !blocks();
   if (!is_brief || home_.FindPipeline(reply.client) != nullptr) JoinPipeline();
@@ -165,7 +180,8 @@ void Operation::OnReply(PeerReply&& result) {
   const bool has_several = request.IsMultiPartition();
   if (has_several && result.IsNotColocated()) return Retry(AttemptedOf(result), home_.NowMs());
   // The leader's node has told its own caching clients.
-  if (!writes() || !host_.has_caching_clients() || home_.Leads(request.partition)) {
+  if (!writes() || !(host_.has_caching_clients() || StartsMoves(request)) ||
+      home_.Leads(request.partition)) {
     return Finish(std::move(result));
   }
   FinishAfterCaches(std::move(result), has_several ? partitions : std::vector{request.partition});

@@ -140,8 +140,12 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
 
   // ---- operation_multi_partition.cc: the choice among local, forwarded and distributed.
   void AttemptMultiPartition();
+  bool MayBeSuperseded();
   void FindPartitions();
+  void ForgetPartitions();
   void AddOwnPartition();
+  // A distributed attempt has found that one node has to lead. `needed`: see Coordinator::Result.
+  void NeedOneNode(std::vector<uint32_t> needed);
   uint64_t Family() const;
   bool NeedsOneNode() const;
   bool MayRunLocal() const;
@@ -181,6 +185,7 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   std::vector<uint32_t> cores_;
   uint64_t fenced_epochs_ = 0;  // the sum of its lanes' epochs at the last fence; 0: there was none
   bool needs_one_node_ = false;  // a distributed attempt has found that
+  bool has_lost_lead_ = false;   // see MayBeSuperseded
   bool has_timer_ = false;
   bool has_unwatched_ = false;
   bool is_blocked_ = false;   // it is in the queues of its keys here

@@ -36,6 +36,12 @@ void Operation::RunLocalTxn() {
   // longer, since other cores may have locked this one while it waited for theirs.
   host_.LockCores(cores_);
   if (!Admit(requests)) return;
+  // A blocking request makes no distributed attempt that would find this out; see MayRunLocal.
+  const auto is_large = [&](Partition* one) { return one->participant().IsTooLarge(requests[0]); };
+  if (blocks() && Family() == PartitionStanding::kGathered &&
+      std::ranges::any_of(members_, is_large)) {
+    host_.ColocateLeaders(partitions, /*required=*/true);
+  }
   retry.RenewDeadline();
   retry.Begin(home_.NowMs(), &request);
   if (request.in_doubt) {
@@ -77,7 +83,7 @@ bool Operation::Admit(std::span<const Request> requests) {
   const Origin origin{{reply.core, reply.client, 0},
                       {},
                       /*is_multi_partition=*/Previous() == nullptr,
-                      /*has_all=*/members_.size() == host_.map().partitions().size()};
+                      /*in_local_txn=*/true};
   for (Partition* const member : members_) {
     Admission admission = member->Admit(origin, requests, /*passes_script=*/false);
     if (admission.waits()) {
@@ -215,6 +221,14 @@ void Operation::AwaitRun(Partition* first) {
 
 void Operation::OnRun(Partition* first, bool is_home, const ExecResult& result,
                       std::vector<std::string> replies) {
+  if (has_scripts_ && request.IsMultiPartition() && result.refusal == kNotColocated) {
+    // The script has gone beyond its partitions; see NeedOneNode.
+    return host_.ForwardingOf(*first).host().Post(reply.core, [self = shared_from_this()] {
+      self->ForgetPartitions();
+      self->FindPartitions();
+      self->Retry(Attempted::kNotRun, self->home_.NowMs());
+    });
+  }
   // A gate that is lost would say nothing of an earlier attempt.
   if (is_home && answer_gated != nullptr && !result.may_repeat && !retry.may_have_run()) {
     if (is_answered()) return;

@@ -23,13 +23,13 @@ void Operation::AttemptMultiPartition() {
   if (borrowed_.empty()) {
     if (const std::string why = host_.WhyRevoked(request); !why.empty()) return Refuse(why);
     if (retry.may_have_run() && !retry.MayBegin(home_.NowMs())) return Refuse(kTryAgain);
+    if (MayBeSuperseded()) return GiveBack();
   }
   const SlotMap& map = host_.map();
   if (!std::ranges::all_of(partitions, [&map](uint32_t id) { return map.Serves(id); })) {
     if (is_attempt && blocks()) return GiveBack();
-    LeaveKeyQueues();
-    partitions.clear();
-    members_.clear();
+    ForgetPartitions();
+    needs_one_node_ = false;  // it finds out anew, and for which partitions
   }
   if (members_.empty()) FindPartitions();
   if (Family() == PartitionStanding::kGathered) {
@@ -53,13 +53,22 @@ void Operation::AttemptMultiPartition() {
   Fence();
 }
 
+// The sender of an attempt may give it up once another node leads, and repeat it there. From the
+// time at which that receipt may have ended, nothing would keep this one from running as well.
+bool Operation::MayBeSuperseded() {
+  if (!is_attempt || !request.once.has_value() || blocks()) return false;
+  has_lost_lead_ |= !host_.map().Serves(request.partition) || !home_.Leads(request.partition);
+  return has_lost_lead_ && home_.NowMs() - retry.began_ms() >= request.once->keep_ms;
+}
+
 void Operation::FindPartitions() {
   if (partitions.empty()) {
     KeepArgs();
     partitions = PartitionsOf(host_.map(), host_.wide_scripts(), request);
   }
   // One that waits would depend on that partition for as long, whatever keeps it busy later.
-  if (!blocks()) AddOwnPartition();
+  // One that gathers would have it copied.
+  if (!blocks() && (Family() == 0 || !NeedsOneNode())) AddOwnPartition();
   kept_values_.clear();
   cores_.clear();
   fenced_epochs_ = 0;
@@ -71,6 +80,34 @@ void Operation::FindPartitions() {
     const auto behind = std::ranges::lower_bound(cores_, core);
     if (behind == cores_.end() || *behind != core) cores_.insert(behind, core);
   }
+}
+
+void Operation::ForgetPartitions() {
+  LeaveKeyQueues();
+  partitions.clear();
+  members_.clear();
+}
+
+// Where partitions have to be copied for it, a script gets only those that it has used so far. If
+// it goes beyond them it is undone (LongRuns::ReachAll). That would delete its keys in a database
+// in memory, and its own writes would have broken its watches.
+void Operation::NeedOneNode(std::vector<uint32_t> needed) {
+  needs_one_node_ = true;
+  retry.RenewDeadline();
+  const auto serves = [this](uint32_t id) { return host_.map().Serves(id); };
+  if (!std::ranges::all_of(partitions, serves) || Family() == 0) return;
+  const bool may_undo =
+      request.watched.empty() && std::ranges::none_of(members_, &Partition::databases_in_memory);
+  const auto may_use_others = [&](const PeerCommand& one) {
+    const Args args = one.args.args();
+    return RunsScript(*one.command) ? !may_undo || host_.wide_scripts().Has(args[1])
+                                    : UsesOtherKeys(*one.command, args);
+  };
+  const bool is_narrow =
+      std::ranges::all_of(needed, serves) && std::ranges::none_of(request.commands, may_use_others);
+  ForgetPartitions();
+  if (is_narrow) partitions = std::move(needed);
+  FindPartitions();
 }
 
 // One of this core's partitions runs the commands, if need be without having a key of them. It is
@@ -171,8 +208,9 @@ void Operation::WaitForLeaders() {
     });
   }
   if (is_attempt) return GiveBack();
-  const bool gathers = Family() == PartitionStanding::kGathered && AllHaveLeaders();
-  Refuse(home_.LeadsAll(partitions) ? kTryAgain : gathers ? kGathering : kClusterDown);
+  if (!AllHaveLeaders()) return Refuse(kClusterDown);
+  const bool gathers = Family() == PartitionStanding::kGathered && !home_.LeadsAll(partitions);
+  Refuse(gathers ? kGathering : kPartitionsBusy);
 }
 
 void Operation::GiveBack() {
@@ -204,14 +242,17 @@ void Operation::Coordinate() {
   Coordinator::Task task{.name = host_.NextTxnName(),
                          .request = {shared_from_this(), &request},
                          .awaits_resolve = home_.TellsChanges(),
-                         .why_revoked = [this] { return host_.WhyRevoked(request); }};
+                         .why_refused = [this] {
+                           return MayBeSuperseded() ? std::string(kTryAgain)
+                                                    : host_.WhyRevoked(request);
+                         }};
   auto take = [this](Coordinator::Result result) {
-    needs_one_node_ |= result.needs_one_node;
+    if (result.needs_one_node) NeedOneNode(std::move(result.needed));
     if (result.has_blocked) retry.NoteBlocked();
     if (result.lost_commit_ms != 0) return Retry(Attempted::kCommitLost, result.lost_commit_ms);
     if (result.reply.IsNotColocated()) {
       // One that has waited for keys in an earlier attempt goes on waiting.
-      if (request.has_waited && !result.needs_one_node) retry.RenewDeadline();
+      if (request.has_waited) retry.RenewDeadline();
       return Retry(Attempted::kNotRun, home_.NowMs());
     }
     if (!host_.has_caching_clients()) result.changed.clear();

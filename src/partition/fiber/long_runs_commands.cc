@@ -113,7 +113,7 @@ void LongRuns::RunPostponed(std::unique_ptr<Postponed> postponed) {
   // its place, since later requests of its connection are behind it.
   Latches& latches = partition_->latches();
   const std::optional<Obstacle> obstacle =
-      refusal == kLatchedTooLong ? latches.ObstacleOf({&request, 1}, /*has_all=*/false)
+      refusal == kLatchedTooLong ? latches.ObstacleOf({&request, 1}, /*in_local_txn=*/false)
                                  : std::nullopt;
   if (obstacle.has_value() && !latches.IsStuck(obstacle->id)) {
     std::string connection = postponed->origin;

@@ -12,7 +12,8 @@
 // or else the later one. What it has changed is undone, and it runs again, with all partitions from
 // its start. So does one that has changed a history without a hash tag. Where other nodes go on
 // leading some, or distributed transactions have slots, it starts over as a request over all
-// partitions (RestartOnAll).
+// partitions (RestartOnAll). A script that has several partitions already is undone and refused,
+// and its operation runs it again with all of them.
 #include <algorithm>
 #include <memory>
 #include <utility>
@@ -106,6 +107,14 @@ void LongRuns::AbortLocalTxn() {
 
 std::string_view LongRuns::ReachAll() {
   CHECK(inside());
+  if (run_->local_txn != nullptr) {
+    const bool loses_keys = std::ranges::any_of(
+        run_->local_txn->partitions(), [](const Partition* p) { return !p->unlogged_.empty(); });
+    host_->NoteWideScript(run_->request());
+    FailTransaction(loses_keys ? kLostKeysInMemory : kNotColocated);
+    EndScript(kNotColocated);
+    return kNotColocated;
+  }
   run_->wants_all_until_ns =
       host_->clock().MonotonicNs() + host_->config().cluster_retry_timeout_ms * 1'000'000;
   std::string_view end;

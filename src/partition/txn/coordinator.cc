@@ -13,6 +13,8 @@ namespace {
 
 // A script that comes to keys which it hasn't declared runs again with them, so often at most.
 constexpr size_t kMostRuns = 32;
+// With fewer keys, an attempt that outlasts its latches was held up by something else.
+constexpr size_t kManyKeys = 10'000;
 // A longer run would lose its latches, and nobody could kill it.
 constexpr int64_t kLongestRunMs = Participant::kLatchMs / 4;
 // The pause between two attempts of a blocked request, while a script is busy, and while no latches
@@ -103,7 +105,8 @@ void Coordinator::Ask(Steps steps, Then then) {
       if (self->verdict_ == TxnAnswer::Verdict::kClosed && self->first_blocked_.has_value()) {
         return self->AttemptAfter(kClosedRetryMs);
       }
-      self->EndUndone(self->verdict_ == TxnAnswer::Verdict::kNeedsOneNode);
+      self->EndUndone(self->verdict_ == TxnAnswer::Verdict::kNeedsOneNode ||
+                      self->OutlastsLatches());
     };
     setting_.node->SendTxnMessage(partition, {id_, std::move(step)}, std::move(take));
   }
@@ -129,8 +132,13 @@ void Coordinator::TakeAnswer(uint32_t partition, const PeerReply& reply) {
 void Coordinator::Attempt() {
   if (unblocked_ == true && EndsWithoutRun()) return;
   ++id_.second;
+  attempt_ms_ = NowMs();
   runs_ = 0;
   Latch();
+}
+
+bool Coordinator::OutlastsLatches() const {
+  return places_.size() >= kManyKeys && NowMs() - attempt_ms_ >= Participant::kLatchMs;
 }
 
 TxnLatch Coordinator::LatchOf(uint32_t partition, bool may_wait) const {
@@ -161,7 +169,7 @@ void Coordinator::Latch() {
     steps.emplace_back(partition, LatchOf(partition, /*may_wait=*/false));
   }
   if (!steps.empty()) return Ask(std::move(steps), &Coordinator::Latched);
-  const std::string why = task_.why_revoked();
+  const std::string why = task_.why_refused();
   if (!why.empty()) return End(PeerReply::Error(why));
   whole_.has_value() ? ConcludeWhole() : FindKeysOfSessions();
 }
@@ -278,6 +286,7 @@ void Coordinator::Drive(std::unique_ptr<Workspace> workspace, int64_t until_ms) 
     return Latch();
   }
   if (workspace->needs_one_node() || (!workspace->is_over() && NowMs() >= until_ms)) {
+    needs_all_ = workspace->needs_one_node();
     workspace = nullptr;
     return EndUndone(/*needs_one_node=*/true);
   }
@@ -522,6 +531,7 @@ void Coordinator::End(PeerReply reply, bool needs_one_node) {
   Release();
   for (const auto& [partition, site] : sites_) {
     if (site.is_in_line) Tell(partition, TxnLeave());
+    if (needs_one_node && !needs_all_) result.needed.push_back(partition);
     if (result.reply.error.empty() && changes_.write_sets.contains(partition)) {
       result.changed.push_back(partition);
     }

@@ -38,9 +38,9 @@ class Coordinator : public std::enable_shared_from_this<Coordinator> {
     // Whether the reply waits until all participants have applied their write sets, since the
     // client is notified of the changes.
     bool awaits_resolve = false;
-    // Returns the error if the user has lost a right while the request waited for its latches, else
-    // an empty string.
-    std::function<std::string()> why_revoked;
+    // Returns the error if the request may not run any more when it has its latches, as when its
+    // user has lost a right; else an empty string.
+    std::function<std::string()> why_refused;
   };
   struct Result {
     PeerReply reply;              // PeerReply::NotColocated: the transaction was aborted
@@ -50,6 +50,9 @@ class Coordinator : public std::enable_shared_from_this<Coordinator> {
     // outcome is known.
     int64_t lost_commit_ms = 0;
     std::vector<uint32_t> changed = {};  // the ids of the changed partitions
+    // With `needs_one_node`: the ids of the partitions whose keys the request has used so far.
+    // Empty: it has tried more than to name keys.
+    std::vector<uint32_t> needed = {};
   };
   using Done = absl::AnyInvocable<void(Result)>;
 
@@ -93,6 +96,8 @@ class Coordinator : public std::enable_shared_from_this<Coordinator> {
 
   // ---- The steps of an attempt, in order.
   void Attempt();
+  // Whether the request has so many keys that its latches end before it has used them.
+  bool OutlastsLatches() const;
   TxnLatch LatchOf(uint32_t partition, bool may_wait) const;
   void Latch();
   void Latched();
@@ -131,12 +136,14 @@ class Coordinator : public std::enable_shared_from_this<Coordinator> {
   absl::flat_hash_map<std::pair<uint32_t, std::string>, size_t> places_;  // positions in Site::keys
   bool writes_ = caller_.once != nullptr;
   bool needs_room_ = false;
+  bool needs_all_ = false;  // see Result::needed
   std::optional<TxnWhole> whole_;
   // The sessions whose keys were asked for, each with the ticket of its latch at that time.
   std::set<std::pair<uint64_t, TxnTicket>> asked_sessions_;
 
   // The state of the present attempt.
   TxnId id_;
+  int64_t attempt_ms_ = 0;  // when it began
   size_t runs_ = 0;
   std::vector<Request> requests_;
   Caller inside_;       // the caller as the commands see it

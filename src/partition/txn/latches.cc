@@ -63,13 +63,13 @@ bool Latches::MayHaveChanged(const data::Database& database, std::string_view na
   return changes;
 }
 
-std::optional<Obstacle> Latches::ObstacleOf(const Request& request, bool has_all,
+std::optional<Obstacle> Latches::ObstacleOf(const Request& request, bool in_local_txn,
                                             bool heeds_time) const {
   const Command& command = *request.command;
   const bool is_about_group = command.route == Route::kPartition && command.parent == "cluster" &&
                               !command.needs_every_partition;
   if (is_about_group || command.has(kAllowBusy)) return std::nullopt;
-  if (has_all && RunsScript(command)) return InTheWayOfAll(/*writes=*/true);
+  if (in_local_txn && RunsScript(command)) return InTheWayOfAll(/*writes=*/true);
   const bool has_keys = command.route == Route::kKeys || command.route == Route::kMultiPartition;
   if (!has_keys || UsesOtherKeys(command, request.args)) {
     // These close revisions, of which the transaction may have drawn one.
@@ -107,16 +107,18 @@ std::optional<Obstacle> Latches::ObstacleOf(const Request& request, bool has_all
   return std::nullopt;
 }
 
-std::optional<Obstacle> Latches::ObstacleOf(std::span<const Request> requests, bool has_all) const {
+std::optional<Obstacle> Latches::ObstacleOf(std::span<const Request> requests,
+                                            bool in_local_txn) const {
   for (const Request& request : requests) {
-    if (const auto obstacle = ObstacleOf(request, has_all, /*heeds_time=*/true)) return obstacle;
+    if (const auto obstacle = ObstacleOf(request, in_local_txn, /*heeds_time=*/true))
+      return obstacle;
   }
   return std::nullopt;
 }
 
-bool Latches::Blocks(std::span<const Request> requests, bool has_all) const {
-  return std::ranges::any_of(requests, [this, has_all](const Request& request) {
-    return ObstacleOf(request, has_all, /*heeds_time=*/false).has_value();
+bool Latches::Blocks(std::span<const Request> requests, bool in_local_txn) const {
+  return std::ranges::any_of(requests, [this, in_local_txn](const Request& request) {
+    return ObstacleOf(request, in_local_txn, /*heeds_time=*/false).has_value();
   });
 }
 

@@ -64,11 +64,12 @@ class Latches {
   bool KeepsHistories() const { return InTheWay(data::kHistoriesSlot, true).has_value(); }
   // Whether an intent changes the key. The intent's transaction may have committed already.
   bool MayHaveChanged(const data::Database& database, std::string_view name) const;
-  // The transaction that the requests have to wait for, if any. `has_all`: see Origin.
-  std::optional<Obstacle> ObstacleOf(std::span<const Request> requests, bool has_all = false) const;
+  // The transaction that the requests have to wait for, if any. `in_local_txn`: see Origin.
+  std::optional<Obstacle> ObstacleOf(std::span<const Request> requests,
+                                     bool in_local_txn = false) const;
   // Whether there is an obstacle for requests that are about to run. Unlike ObstacleOf, this
   // doesn't count the read of a key that has expired since admission as a write.
-  bool Blocks(std::span<const Request> requests, bool has_all = false) const;
+  bool Blocks(std::span<const Request> requests, bool in_local_txn = false) const;
   // The transaction that keeps `id` from getting this latch, if any.
   std::optional<Obstacle> ObstacleOf(const TxnId& id, const Latch& latch) const;
   // Whether the transaction's intent is so old that requests are refused instead of queued.
@@ -120,7 +121,8 @@ class Latches {
   std::optional<TxnId> InTheWay(const data::Database& database, std::string_view name,
                                 bool writes) const;
   std::optional<Obstacle> InTheWayOfAll(bool writes) const;
-  std::optional<Obstacle> ObstacleOf(const Request& request, bool has_all, bool heeds_time) const;
+  std::optional<Obstacle> ObstacleOf(const Request& request, bool in_local_txn,
+                                     bool heeds_time) const;
 
   Partition* const partition_;
   PartitionHost* const host_;

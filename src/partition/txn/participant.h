@@ -54,6 +54,9 @@ class Participant {
   // Called when the partition loses its leadership.
   void Forget();
 
+  // Whether the request's values here are too large for a distributed transaction. Unlike the other
+  // functions, this one needs only the core lock.
+  bool IsTooLarge(const Request& request) const;
   // The write set in the transaction's intent. REQUIRES: the intent exists.
   data::WriteSet IntentWriteSet(const TxnId& id) const;
 

@@ -26,6 +26,12 @@ std::string_view LastingName(const std::string& name) {
   return *names->insert(name).first;
 }
 
+// As it counts for kMostTxnValueBytes. REQUIRES: the value is in memory.
+size_t BytesToSend(const data::Object& object) {
+  const data::Collection* const collection = object.collection();
+  return collection != nullptr ? collection->MemoryBytes() : object.value_size();
+}
+
 std::string ElementsOf(const data::Collection& collection) {
   data::ElementChanges changes;
   collection.ForEach([&changes](std::string_view element, std::string_view value) {
@@ -82,7 +88,7 @@ bool Participant::AddValues(const TxnLatch& latch, TxnAnswer* answer) {
     value.is_cold = object->cold() || !SendsValue(key, *object);
     if (value.is_cold) continue;
     const data::Collection* const collection = object->collection();
-    bytes += collection != nullptr ? collection->MemoryBytes() : object->value_size();
+    bytes += BytesToSend(*object);
     if (bytes > kMostTxnValueBytes) return false;
     if (collection == nullptr) {
       value.record.append(object->value());
@@ -92,6 +98,20 @@ bool Participant::AddValues(const TxnLatch& latch, TxnAnswer* answer) {
     }
   }
   return true;
+}
+
+bool Participant::IsTooLarge(const Request& request) const {
+  std::vector<int> positions;
+  if (!FindKeys(*request.command, request.args, &positions)) return false;
+  const data::Keyspace& keyspace = partition_->keyspace();
+  size_t bytes = 0;
+  for (const int i : positions) {
+    const data::HashedKey key = keyspace.Hash(request.args[static_cast<size_t>(i)]);
+    if (!partition_->Owns(key.slot)) continue;
+    const data::Object* const object = keyspace.Logical(request.db)->table.Find(key);
+    if (object != nullptr && !object->cold()) bytes += BytesToSend(*object);
+  }
+  return bytes > kMostTxnValueBytes;
 }
 
 void Participant::AddHistory(const TxnKey& key, TxnAnswer* answer) const {

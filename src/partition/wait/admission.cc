@@ -34,7 +34,7 @@ Admission Partition::Admit(const Origin& origin, std::span<const Request> reques
   Admission admission =
       AdmitInOrder(origin, requests, passes_script ? Company::kScript : Company::kLongCommand);
   if (!has_latches() || !admission.runs()) return admission;
-  const std::optional<Obstacle> obstacle = latches_.ObstacleOf(requests, origin.has_all);
+  const std::optional<Obstacle> obstacle = latches_.ObstacleOf(requests, origin.in_local_txn);
   // Don't queue behind a stuck transaction: Execute answers TRYAGAIN instead.
   if (obstacle.has_value() && !latches_.IsStuck(obstacle->id)) {
     admission.verdict = Verdict::kLatch;

@@ -70,7 +70,7 @@ struct Origin {
   ReplyAddress place;
   std::string_view address;         // for another node's client: its address there
   bool is_multi_partition = false;  // as HeldRequest's
-  bool has_all = false;             // partitions: a script of the request may come to any key
+  bool in_local_txn = false;        // a script of the request may use any key of the partition
 
   std::string Name() const;
 };

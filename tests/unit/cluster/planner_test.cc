@@ -3,19 +3,21 @@
 #include <doctest/doctest.h>
 
 #include "base/protocol.h"
+#include "base/rng.h"
 #include "cluster/members/reconcile.h"
+#include "cluster/placement/spread_trial.h"
 
 namespace holdfast::cluster {
 namespace {
 
-// Two partitions and the meta group, which nodes 1, 2 and 3 have.
+// Some partitions and the meta group, which nodes 1, 2 and 3 have.
 struct Planned {
   using Nodes = std::vector<raft::NodeId>;
-  const engine::SlotMap map = engine::SlotMap::Founded(2);
+  const engine::SlotMap map;
   View view;
   Circumstances now{.factor = 3};
 
-  Planned() {
+  explicit Planned(uint32_t partitions = 2) : map(engine::SlotMap::Founded(partitions)) {
     view.version = kProtocolWithPlans;
     for (const raft::NodeId id : {1, 2, 3}) Add(id);
     for (const uint32_t id : map.group_ids()) view.partitions[id] = {5, {1, 2, 3}, {}, {}};
@@ -155,12 +157,89 @@ TEST_CASE("a busy node gives leaders away, unless its requests would be distribu
   NodeReport& report = planned.view.plans.reports[1];
   report = {.weight = 1, .zone = {}, .busy = 90, .multi_partition = 30};
   CHECK(!planned.Settle());
-  report.multi_partition = 2;
+  report.multi_partition = 1;
+  CHECK(!planned.Settle());
+  report.multi_partition = 0;
   CHECK((planned.Settle() && planned.view.plans.Of(0).leader != planned.view.plans.Of(1).leader));
   report.busy = 55;
   CHECK(!planned.Settle());
   report.busy = 40;
   CHECK((planned.Settle() && planned.view.plans.of_partitions.empty()));
+}
+
+TEST_CASE("leaders go back to where they were if the cluster has become slower") {
+  Planned planned;
+  SpreadTrial trial;
+  const auto note = [&](int64_t now_ms, uint64_t rate, raft::NodeId leader) {
+    trial.Note({planned.view.plans.apart, rate, {{0, leader}, {1, leader}}}, now_ms, 100);
+    planned.now.taken_back = trial.taken_back();
+    planned.Settle();
+    return planned.view.plans.apart;
+  };
+  planned.view.plans.reports[3].busy = 90;
+  CHECK(note(0, 1000, 3));
+  CHECK(note(10, 100, 1));  // a dip while they move
+  SUBCASE("as fast") {
+    CHECK(note(110, 990, 1));
+    CHECK(note(500, 600, 1));
+  }
+  SUBCASE("slower") {
+    CHECK(!note(110, 900, 1));
+    CHECK((planned.view.plans.Of(0).leader == 3 && planned.view.plans.Of(1).leader == 3));
+    CHECK(!note(6100, 1000, 3));
+    CHECK(note(6110, 1000, 3));
+  }
+  SUBCASE("the load has ended") {
+    CHECK(!note(110, 0, 1));
+    trial.Note({.is_calm = true}, 200, 100);
+    CHECK(note(300, 1000, 3));
+  }
+}
+
+TEST_CASE("partitions that are used together get the same voters and leader, if shares allow it") {
+  for (uint64_t seed = 1; seed <= 40; ++seed) {
+    CAPTURE(seed);
+    Rng rng(seed);
+    Planned planned(24);
+    Plans& plans = planned.view.plans;
+    const auto first = static_cast<uint32_t>(rng.Below(10));
+    const uint32_t last = first + (seed % 4 == 0 ? 13 : 1 + static_cast<uint32_t>(rng.Below(3)));
+    const uint64_t used_from = 4 + rng.Below(4);
+    plans.reports[1].busy = 90;
+    for (raft::NodeId id = 4; id <= 7; ++id) {
+      for (uint32_t p = first; p < last && id == used_from; ++p) plans.pairs[PairOf(p, p + 1)] = 1;
+      if (id < 7) planned.Add(id);
+      planned.Settle();
+    }
+    std::map<raft::NodeId, int> copies;
+    bool is_together = true;
+    for (const uint32_t p : planned.map.partition_ids()) {
+      for (const raft::NodeId id : plans.Of(p).voters) ++copies[id];
+      if (p > first && p <= last) is_together &= plans.Of(p) == plans.Of(first);
+    }
+    CHECK(is_together == (seed % 4 != 0));
+    for (raft::NodeId id = 1; id <= 6; ++id) CHECK(copies[id] == 12);
+  }
+}
+
+TEST_CASE("moves are left until the last one is done, also between two of them") {
+  Planned planned(8);
+  const auto has_moves = [&] { return HasMovesLeft(planned.view, planned.map, planned.now); };
+  CHECK(!has_moves());
+  planned.Add(4);
+  for (int moves = 0; moves < 6; ++moves) {
+    CHECK(has_moves());
+    for (const auto& [name, value] : NextPlans(planned.view, planned.map, planned.now)) {
+      REQUIRE(planned.view.plans.Take(name, value).ok());
+    }
+    CHECK(has_moves());
+    for (auto& [id, record] : planned.view.partitions)
+      record.voters = planned.view.plans.Of(id).voters;
+  }
+  CHECK(!has_moves());
+  planned.view.nodes[1].state = NodeState::kLeaving;
+  planned.Settle();
+  CHECK(has_moves());
 }
 
 TEST_CASE("a move is a learner, then one joint change; a leader hands over first") {
