@@ -59,7 +59,8 @@ inline constexpr uint16_t kProtocolWithShapes = 5;
 // A request says whether it has waited for keys before.
 inline constexpr uint16_t kProtocolWithWaited = 5;
 // A request names its user even if that user may do everything, and a repetition with ONCE says
-// when the first attempt's receipt may expire (request/peer_request.h).
+// when the first attempt's receipt may expire. A write that may be repeated names its leader's term
+// (request/peer_request.h).
 inline constexpr uint16_t kProtocolWithRequestLimits = 6;
 // Leaders take CLUSTER EVICT and CLUSTER HASLEADER.
 inline constexpr uint16_t kProtocolWithFollowerQuestions = 6;

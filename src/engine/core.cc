@@ -254,7 +254,7 @@ void Core::Tick() {
     const raft::Membership& members = partition->replica()->group().membership();
     PartitionStanding& standing = *engine_->map().Get(partition->id()).standing;
     standing.NoteVoters(members.voters);
-    standing.term.store(partition->replica()->group().term(), std::memory_order_relaxed);
+    standing.NoteTerm(partition->replica()->term());
     const int64_t wish = partition->Tick();
     if (wish != 0) next = std::min(next, std::max(wish, now_ms + 1));
   }

@@ -93,6 +93,7 @@ void CoreState::StandingChanged(Partition* partition) {
   const bool has_copy = partition->has_copy();
   const bool is_own = has_copy || partition->is_meta() || partition->leadership().leads();
   standing.NoteCopy(has_copy);
+  standing.NoteTerm(partition->replica()->term());
   standing.NoteLeader(is_own ? partition->replica()->group().leader() : heard_leaders_[id],
                       partition->ready());
   if (core.peer_events.on_standing) core.peer_events.on_standing(*partition);

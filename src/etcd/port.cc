@@ -151,7 +151,7 @@ uint64_t Port::TermOf(const std::string& prefix) {
   // Older nodes tell the partition's term, and would be refused after a higher one.
   const engine::PartitionStanding& standing = *core_->engine().map().OfKey(prefix).standing;
   uint64_t& highest = highest_terms_[prefix];
-  return highest = std::max(highest, standing.term.load(std::memory_order_relaxed));
+  return highest = std::max(highest, standing.term());
 }
 
 bool Port::HasLongHadNoLeader(const std::string& prefix) {

@@ -26,6 +26,7 @@ constexpr uint8_t kHasOnce = 128;
 constexpr uint8_t kHasWaited = 128;
 constexpr uint8_t kHasOnceLimit = 64;
 constexpr uint8_t kAllowedAll = 32;
+constexpr uint8_t kHasTerm = 16;
 // Flags of a reply.
 constexpr uint8_t kExecuted = 1;
 constexpr uint8_t kRefused = 2;
@@ -181,6 +182,7 @@ void PeerRequest::FitTo(uint16_t peer_protocol, int64_t now_ms,
   if (peer_protocol < kProtocolWithWaited) has_waited = false;
   once_limit.reset();
   if (peer_protocol < kProtocolWithRequestLimits) {
+    term = 0;
     if (std::exchange(acl_allowed_all, false)) acl_user.clear();
   } else if (once.has_value() && once->provable_until_ms != 0) {
     const int64_t left_ms = std::max<int64_t>(0, once->provable_until_ms - now_ms);
@@ -275,7 +277,8 @@ std::string EncodePeerRequest(const PeerRequest& request) {
   AppendVarint(&out, request.epoch);
   out.push_back(static_cast<char>(
       static_cast<uint8_t>(request.type) | (request.has_waited ? kHasWaited : 0) |
-      (request.once_limit ? kHasOnceLimit : 0) | (request.acl_allowed_all ? kAllowedAll : 0)));
+      (request.once_limit ? kHasOnceLimit : 0) | (request.acl_allowed_all ? kAllowedAll : 0) |
+      (request.term != 0 ? kHasTerm : 0)));
   const bool has_functions = request.functions_revision != 0;
   const bool has_author = request.author.client != 0;
   const bool has_user = !request.acl_user.empty();
@@ -284,6 +287,7 @@ std::string EncodePeerRequest(const PeerRequest& request) {
                         (has_functions ? kHasFunctions : 0) | (has_author ? kHasAuthor : 0) |
                         (has_user ? kHasUser : 0) | (request.asks_reads ? kAsksReads : 0) |
                         (request.in_doubt ? kMayBeServed : 0) | (request.once ? kHasOnce : 0)));
+  if (request.term != 0) AppendVarint(&out, request.term);
   if (has_functions) AppendVarint(&out, request.functions_revision);
   if (has_author) {
     AppendVarint(&out, request.author.node);
@@ -329,6 +333,7 @@ Status DecodePeerRequest(std::string_view bytes, PeerRequest* request) {
   uint64_t waited_ms;
   if (!reader.ReadVarint(&request->id) || !ReadPartition(&reader, &request->partition) ||
       !reader.ReadVarint(&request->epoch) || !reader.ReadByte(&type) || !reader.ReadByte(&flags) ||
+      !ReadOptional(&reader, type, kHasTerm, &request->term) ||
       !ReadOptional(&reader, flags, kHasFunctions, &request->functions_revision) ||
       !ReadOptional(&reader, flags, kHasAuthor, &request->author.node) ||
       !ReadOptional(&reader, flags, kHasAuthor, &request->author.client) ||
@@ -339,7 +344,8 @@ Status DecodePeerRequest(std::string_view bytes, PeerRequest* request) {
       !ReadWatched(&reader, request->partition, &request->watched)) {
     return Bad("request");
   }
-  request->type = static_cast<PeerRequestType>(type & ~(kHasWaited | kHasOnceLimit | kAllowedAll));
+  request->type =
+      static_cast<PeerRequestType>(type & ~(kHasWaited | kHasOnceLimit | kAllowedAll | kHasTerm));
   request->acl_allowed_all = (type & kAllowedAll) != 0;
   request->has_waited = (type & kHasWaited) != 0;
   if (request->type == PeerRequestType::kDistributed) {

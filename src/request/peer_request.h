@@ -2,11 +2,12 @@
 // Between nodes they are the items kRequest, kReply and kCancel of a peer link (transport/frame.h):
 //
 //   request: u8 version (1), varint id, partition, epoch, u8 type (+ 128: it has waited,
-//            + 64: a limit for ONCE follows, + 32: the user could do everything),
+//            + 64: a limit for ONCE follows, + 32: the user could do everything, + 16: a term
+//            follows),
 //            u8 flags (1: NO-TOUCH, 2: RESP3, 4: a revision of the function libraries follows,
 //            8: an author follows, 16: a user follows, 32: tell whether the script reads,
 //            64: a leader that vanished may have served it, 128: a name for ONCE follows),
-//            [varint that revision, not 0],
+//            [varint the term, not 0], [varint that revision, not 0],
 //            [varint the author's node, not 0, varint client, not 0],
 //            [the user's name, not empty, varint revision of the rules that hold for it],
 //            [16 bytes name, u64 digest, varint milliseconds to keep the reply, not 0],
@@ -66,6 +67,10 @@ struct PeerRequest {
   // A sender's requests to the partition with the same epoch run under one leadership, in order:
   // once one was refused, all behind it are refused, too.
   uint64_t epoch = 0;
+  // For a write that its sender may repeat: the term that the sender knew. A leader of a later term
+  // refuses it, since the repetition may have run while this one was on its way. 0: any leader
+  // takes it. Only for nodes of protocol kProtocolWithRequestLimits or later.
+  uint64_t term = 0;
   PeerRequestType type = PeerRequestType::kCommand;
   bool no_touch = false;
   bool asks_reads = false;  // kCommand: the reply tells whether the script reads
@@ -99,6 +104,7 @@ struct PeerRequest {
   std::vector<WatchedKey> watched;        // of one partition: that of the request
   std::shared_ptr<const TxnMessage> txn;  // for kDistributed
 
+  bool IsOutdatedIn(uint64_t present_term) const { return term != 0 && term < present_term; }
   bool IsCommand() const {
     return type == PeerRequestType::kCommand || type == PeerRequestType::kMultiPartitionCommand;
   }

@@ -62,8 +62,12 @@ class PartitionStanding {
   std::atomic<uint32_t> load{0};
   // For a child: this node has the parents, so the child needs no snapshot.
   std::atomic<bool> awaits_start{false};
-  // The term and the voters' node ids, as of the core's last tick.
-  std::atomic<uint64_t> term{0};
+  // The highest term that this node knows of.
+  uint64_t term() const { return term_.load(); }
+  void NoteTerm(uint64_t known) {
+    if (known > term()) term_.store(known);
+  }
+  // The voters' node ids, as of the core's last tick.
   std::vector<uint64_t> voters() const;
   void NoteVoters(const std::vector<uint64_t>& voters);
 
@@ -76,6 +80,7 @@ class PartitionStanding {
 
  private:
   std::atomic<uint64_t> leader_{0};
+  std::atomic<uint64_t> term_{0};
   std::atomic<bool> leads_{false};
   std::atomic<bool> has_copy_{true};
   std::atomic<uint64_t> family_{0};

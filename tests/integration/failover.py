@@ -6,7 +6,7 @@
 import time
 
 from harness import SLOWNESS, equal, main, test, wait_for
-from nodes import cluster, lead_all
+from nodes import cluster, lead_all, paused
 from slots import key_of
 
 TIMEOUT_S = 2 * SLOWNESS
@@ -37,6 +37,25 @@ def a_killed_leader_is_replaced_at_once():
 def but_not_while_it_may_have_a_lease_for_reads():
     took = seconds_without_leader(reads="lease")
     assert took > TIMEOUT_S * 0.75, took
+
+
+@test
+def a_leader_that_wakes_up_runs_no_request_that_was_repeated_elsewhere():
+    leader, *followers = cluster(partitions=4, cores=2, rebalance="no")
+    lead_all(leader, 4)
+    script = "redis.call('incr', KEYS[2]) return redis.call('incr', KEYS[1])"
+    keys = [[f"{{{key_of(partition, 4)}}}{i}" for partition in (0, 1)] for i in range(16)]
+    clients = [followers[i % 2].client() for i in range(16)]
+    with paused(leader):
+        for c, pair in zip(clients, keys, strict=True):
+            c.send("ONCE", "id", "PX", 1000 * SLOWNESS, "EVAL", script, 2, *pair, "x" * 20_000)
+        for c in clients:
+            assert (reply := c.read()) == 1 or str(reply).startswith("INDOUBT"), reply
+        time.sleep(1.2 * SLOWNESS)  # the receipts end
+    with leader.client() as c:
+        wait_for("it serves again", lambda: c.ask("EVAL", script, 2, key_of(0, 4), key_of(1, 4)) in range(20, 1000))
+        counts = c("MGET", *(pair[0] for pair in keys))
+        assert set(counts) <= {b"1", None}, counts
 
 
 if __name__ == "__main__":

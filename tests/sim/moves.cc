@@ -107,8 +107,9 @@ void World::Machine::FollowPlans() {
     engine::Partition* const partition = node_->partition(p);
     const cluster::PartitionRecord& record = view.RecordOf(p);
     partition->NoteRemoved(record.Has(id_) ? 0 : record.epoch);
-    const Machine* const leader = world_->Leader(p);
+    Machine* const leader = world_->Leader(p);
     const bool is_heard = leader != nullptr && !world_->cut_.contains({leader->id(), id_});
+    if (is_heard) node_->map().Get(p).standing->NoteTerm(leader->node()->group(p).term());
     node_->HearLeader(p, is_heard ? leader->id() : raft::kNoNode);
     AskForCommitStatuses(p, record);
     if (!node_->map().Serves(p)) continue;

@@ -66,6 +66,7 @@ void Node::HearLeader(uint32_t number, raft::NodeId id) {
 void Node::PublishStanding(const engine::Partition& of) {
   if (cores_.empty()) return;
   const uint32_t id = of.id();
+  map().Get(id).standing->NoteTerm(group(id).term());
   map().Get(id).standing->NoteLeader(LeaderOf(id), of.ready());
   const bool loses_watches =
       !of.ready() && map().Serves(id) && !of.passes_watches_on() && !of.is_unstarted();

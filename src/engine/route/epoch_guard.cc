@@ -9,6 +9,7 @@ bool EpochGuard::Admit(uint64_t source, uint32_t partition, uint64_t epoch, uint
   Bound& bound = sources_[source][partition];
   if (epoch < bound.epoch) return false;
   if (epoch > bound.epoch) bound = {epoch, term};
+  if (term == 0) bound.term = 0;  // for all behind it
   return term != 0 && bound.term == term;
 }
 

@@ -290,7 +290,9 @@ void Forwarding::RunForPeer(uint32_t home, uint64_t caller, PeerRequest&& reques
     partition->Hold(std::move(admission), {origin.place, std::move(again)});
     return;
   }
-  if (!guard_.Admit(caller, request.partition, request.epoch, partition->ready_period())) {
+  const bool is_outdated = request.IsOutdatedIn(partition->leadership().term());
+  const uint64_t period = is_outdated ? 0 : partition->ready_period();
+  if (!guard_.Admit(caller, request.partition, request.epoch, period)) {
     return ReplyToPeer(origin.place, PeerReply::Back(PeerOutcome::kNotLeader));
   }
   if (std::string why = host_->WhyRevoked(request); !why.empty()) {
@@ -349,6 +351,10 @@ raft::NodeId Forwarding::LeaderOf(uint32_t partition) const {
   const raft::NodeId leader = host_->map().Get(partition).standing->leader();
   // This node was elected, but isn't ready yet: for the moment there is no leader.
   return leader == host_->node_id() ? raft::kNoNode : leader;
+}
+
+uint64_t Forwarding::TermOf(uint32_t partition) const {
+  return host_->map().Get(partition).standing->term();
 }
 
 bool Forwarding::IsSealed(uint32_t partition) const { return host_->map().IsSealed(partition); }

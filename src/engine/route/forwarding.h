@@ -112,6 +112,7 @@ class Forwarding final : public RouterHost {
   int64_t RetryTimeoutMs() const override;
   bool Leads(uint32_t partition) const override;
   raft::NodeId LeaderOf(uint32_t partition) const override;
+  uint64_t TermOf(uint32_t partition) const override;
   bool IsSealed(uint32_t partition) const override;
   void PassOn(RoutedRequests requests) override;
   uint64_t LinkTo(raft::NodeId node) const override;

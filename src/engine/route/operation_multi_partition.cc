@@ -57,7 +57,10 @@ void Operation::AttemptMultiPartition() {
 // time at which that receipt may have ended, nothing would keep this one from running as well.
 bool Operation::MayBeSuperseded() {
   if (!is_attempt || !request.once.has_value() || blocks()) return false;
-  has_lost_lead_ |= !host_.map().Serves(request.partition) || !home_.Leads(request.partition);
+  const bool serves = host_.map().Serves(request.partition);
+  // It may have been on its way for any time, as when this node was frozen.
+  if (serves && request.IsOutdatedIn(home_.TermOf(request.partition))) return true;
+  has_lost_lead_ |= !serves || !home_.Leads(request.partition);
   return has_lost_lead_ && home_.NowMs() - retry.began_ms() >= request.once->keep_ms;
 }
 
@@ -209,6 +212,7 @@ void Operation::WaitForLeaders() {
   }
   if (is_attempt) return GiveBack();
   if (!AllHaveLeaders()) return Refuse(kClusterDown);
+  if (home_.core().draining()) return Refuse(kTryAgain);
   const bool gathers = Family() == PartitionStanding::kGathered && !home_.LeadsAll(partitions);
   Refuse(gathers ? kGathering : kPartitionsBusy);
 }
@@ -243,7 +247,7 @@ void Operation::Coordinate() {
                          .request = {shared_from_this(), &request},
                          .awaits_resolve = home_.TellsChanges(),
                          .why_refused = [this] {
-                           return MayBeSuperseded() ? std::string(kTryAgain)
+                           return MayBeSuperseded() ? std::string(kNotColocated)
                                                     : host_.WhyRevoked(request);
                          }};
   auto take = [this](Coordinator::Result result) {

@@ -122,6 +122,10 @@ Status PeerServer::OnRequest(uint64_t link, std::string_view bytes) {
   }
   if (request.IsMultiPartition()) {
     const uint64_t number = request.id;
+    if (request.IsOutdatedIn(forwarding_.TermOf(request.partition))) {
+      Reply(id, number, PeerReply::NotColocated());
+      return Status::Ok();
+    }
     const auto operation = forwarding_.NewAttempt(
         std::move(request),
         [this, id, number](PeerReply reply) { Reply(id, number, std::move(reply)); });

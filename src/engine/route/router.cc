@@ -249,6 +249,9 @@ bool Router::SendFront(Lane* lane, raft::NodeId leader) {
     Refuse(TakeFront(&lane->held), kTryAgain);
     return true;
   }
+  if (front->writes() && (front->blocks() || front->retry.kind().repeat_for_ms > 0)) {
+    front->request.term = host_->TermOf(front->request.partition);
+  }
   front->request.FitTo(protocol, now_ms, [this] { return host_->WallMs(); });
   const std::string bytes = EncodePeerRequest(front->request);
   if (bytes.size() > host_->MaxItemBytes()) {

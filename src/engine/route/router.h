@@ -54,6 +54,7 @@ class RouterHost {
   virtual bool Leads(uint32_t partition) const = 0;
   // The node that leads the partition, as far as is known; 0: unknown.
   virtual raft::NodeId LeaderOf(uint32_t partition) const = 0;
+  virtual uint64_t TermOf(uint32_t partition) const = 0;  // see PartitionStanding
   // Others have the partition's slots now (SlotMap::IsSealed), and get these requests. None of them
   // has been executed since it was submitted or came back.
   virtual bool IsSealed(uint32_t /*partition*/) const { return false; }

@@ -170,6 +170,7 @@ void Coordinator::Latch() {
   }
   if (!steps.empty()) return Ask(std::move(steps), &Coordinator::Latched);
   const std::string why = task_.why_refused();
+  if (why == kNotColocated) return EndUndone(/*needs_one_node=*/false);
   if (!why.empty()) return End(PeerReply::Error(why));
   whole_.has_value() ? ConcludeWhole() : FindKeysOfSessions();
 }

@@ -41,6 +41,26 @@ TEST_CASE("a former leader that says nothing is not waited for") {
   CHECK(model.answers.size() == 3);
 }
 
+TEST_CASE("a request that was repeated elsewhere doesn't run when its former leader is back") {
+  Led led;
+  RouterModel& model = led.model;
+  model.Submit("b1");  // it stays on its way
+  const uint64_t other = model.Connect(3);
+  model.StepDown(2);
+  model.Lead(3);
+  model.Hint(3);
+  model.Advance(Router::kAbandonMs);
+  model.DeliverOut(other);
+  model.Serve(3);
+  model.Commit(3);
+  model.StepDown(3);
+  model.Lead(2);
+  model.Settle();
+  model.Serve(2);
+  model.Commit(2);
+  CHECK(model.executed == Names{"b1"});
+}
+
 TEST_CASE("a former leader that lives has half of the retry timeout to answer") {
   Led led;
   RouterModel& model = led.model;

@@ -187,6 +187,7 @@ class RouterModel final : public RouterHost {
     last_in_doubt = request.in_doubt;
     CHECK(!Blocks(name) || !IsWrite(name) || IsMark(request.author));
     Node::Pending p{name, IsWrite(name), link, request.id, Blocks(name), nullptr};
+    if (request.IsOutdatedIn(node.term)) CHECK(!node.guard.Admit(link, 0, request.epoch, 0));
     Execute(&node, link, request.epoch, request.in_doubt, std::move(p));
     return true;
   }
@@ -254,6 +255,7 @@ class RouterModel final : public RouterHost {
   int64_t RetryTimeoutMs() const override { return retry_timeout_ms; }
   bool Leads(uint32_t) const override { return nodes.at(kSelf).term != 0; }
   raft::NodeId LeaderOf(uint32_t) const override { return hint; }
+  uint64_t TermOf(uint32_t) const override { return last_term; }
   bool IsSealed(uint32_t) const override { return is_sealed; }
   void PassOn(RoutedRequests requests) override { passed_on += requests.size(); }
   uint64_t LinkTo(raft::NodeId node) const override {

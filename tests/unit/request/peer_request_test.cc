@@ -60,6 +60,7 @@ TEST_CASE("the name of a request that may come again travels with it") {
 TEST_CASE("the limit of a repetition and a user who could do everything travel, too") {
   PeerRequest sent = Transaction();
   sent.once = Once{{'n'}, 77, 1500};
+  sent.term = 7;
   sent.once_limit = {900, 1'800'000'000'000};
   sent.acl_user = "default";
   sent.acl_allowed_all = true;
@@ -67,6 +68,7 @@ TEST_CASE("the limit of a repetition and a user who could do everything travel, 
   REQUIRE(DecodePeerRequest(EncodePeerRequest(sent), &request).ok());
   CHECK(request.type == sent.type);
   REQUIRE(request.once_limit.has_value());
+  CHECK(request.term == 7);
   CHECK(request.once_limit->left_ms == 900);
   CHECK(request.once_limit->wall_ms == 1'800'000'000'000);
   CHECK(request.MakeCaller().acl_allowed_all);
