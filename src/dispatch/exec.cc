@@ -399,7 +399,7 @@ void RunTransaction(Client* client, const Command& exec) {
     operation->Start();
     return HoldFor(client, operation.get());
   }
-  if (MayWrite(requests)) NoteWriteHere(client, partition->id());
+  NoteRunHere(client, partition->id(), MayWrite(requests));
   std::vector<std::string> replies;
   const int64_t before_ns = partition->host()->core()->command_ns();
   Caller caller = CallerOf(*client);

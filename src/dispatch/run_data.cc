@@ -170,7 +170,7 @@ void RunOn(Client* client, const Command& command, Args args, uint32_t number) {
     ReadAsFollower(client, command, args, number);
     return;
   }
-  if (direct && command.may_write()) NoteWriteHere(client, number);
+  if (direct) NoteRunHere(client, number, command.may_write());
   if (direct && !may_block) {
     // A payload is made in the buffer only when nothing else is in it.
     if (core->large_argument.buffer != nullptr) partition->BeginEntry();

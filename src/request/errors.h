@@ -35,7 +35,7 @@ inline constexpr std::string_view kTryAgain =
 inline constexpr std::string_view kReshaped =
     "TRYAGAIN the partition has just been split or merged; nothing was applied";
 inline constexpr std::string_view kOvertaken =
-    "TRYAGAIN the leader was lost with this request, and a later write of the connection may be "
+    "TRYAGAIN the leader was lost with this request, and a later one of the connection may be "
     "done; nothing of this one was applied";
 inline constexpr std::string_view kLeadersLost =
     "TRYAGAIN two leaders were lost while they had this request, which may be the cause: see their "

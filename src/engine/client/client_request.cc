@@ -42,9 +42,9 @@ std::string_view UserOfOnce(const Client& client) {
   return client.user == nullptr || !counts ? std::string_view() : client.user->name();
 }
 
-void NoteWriteHere(Client* client, uint32_t partition) {
+void NoteRunHere(Client* client, uint32_t partition, bool writes) {
   if (client->replies.open_slots() == 0) return;
-  client->core->forwarding().NoteWrite(client->id, partition);
+  client->core->forwarding().NoteRun(client->id, partition, writes);
 }
 
 std::shared_ptr<Operation> NewOperation(const Client& client, uint32_t partition,

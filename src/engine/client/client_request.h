@@ -29,8 +29,8 @@ std::shared_ptr<Operation> NewOperation(const Client& client, uint32_t partition
 void HoldFor(Client* client, Operation* operation);
 // Sends a read to the leader, since this node can't answer it as a follower.
 void ForwardFollowerRead(Client* client, uint32_t partition, BlockedRequest read);
-// See Forwarding::NoteWrite.
-void NoteWriteHere(Client* client, uint32_t partition);
+// See Forwarding::NoteRun.
+void NoteRunHere(Client* client, uint32_t partition, bool writes);
 // Who alone gets the answer to a request with ONCE; empty while members don't count that.
 std::string_view UserOfOnce(const Client& client);
 

@@ -123,9 +123,9 @@ void Forwarding::CancelHolding(uint64_t client) {
   if (last->holds_client && last->request.IsMultiPartition()) last->Cancel();
 }
 
-void Forwarding::NoteWrite(uint64_t client, uint32_t partition) {
+void Forwarding::NoteRun(uint64_t client, uint32_t partition, bool writes) {
   if (Pipeline* const pipeline = FindPipeline(client)) {
-    pipeline->last_writes[partition] = router_.next_id();
+    pipeline->last_runs[partition].Note(router_.next_id(), writes);
   }
 }
 
@@ -411,9 +411,9 @@ void Forwarding::Answer(std::shared_ptr<Routed> routed, PeerReply&& reply) {
   static_cast<Operation&>(*routed).OnReply(std::move(reply));
 }
 
-uint64_t* Forwarding::LastWrite(const Routed& routed) {
+LastRun* Forwarding::LastRunOf(const Routed& routed) {
   Pipeline* const pipeline = static_cast<const Operation&>(routed).pipeline();
-  return pipeline == nullptr ? nullptr : &pipeline->last_writes[routed.request.partition];
+  return pipeline == nullptr ? nullptr : &pipeline->last_runs[routed.request.partition];
 }
 
 void Forwarding::WakeAt(int64_t at_ms) { host_->WakeAt(at_ms); }

@@ -73,9 +73,9 @@ class Forwarding final : public RouterHost {
   std::shared_ptr<Operation> FindBlocking(const ReplyAddress& place);
   // The client is gone. Requests that it had sent without waiting for them still run.
   void CancelHolding(uint64_t client);
-  // A request of the client may write in the partition now, without the router. That has to know,
-  // if it is to repeat an earlier one (RouterHost::LastWrite).
-  void NoteWrite(uint64_t client, uint32_t partition);
+  // A request of the client runs in the partition now, without the router. That has to know,
+  // if it is to repeat an earlier one (RouterHost::LastRunOf).
+  void NoteRun(uint64_t client, uint32_t partition, bool writes);
 
   // ---- The node's own operations.
   using Done = absl::AnyInvocable<void(PeerReply)>;
@@ -125,7 +125,7 @@ class Forwarding final : public RouterHost {
   void RunHere(std::shared_ptr<Routed> routed) override;
   void Fence(uint32_t partition) override;
   void Answer(std::shared_ptr<Routed> routed, PeerReply&& reply) override;
-  uint64_t* LastWrite(const Routed& routed) override;
+  LastRun* LastRunOf(const Routed& routed) override;
   void WakeAt(int64_t at_ms) override;
   CoreStats* stats() override;
 

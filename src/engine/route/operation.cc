@@ -176,7 +176,8 @@ void Operation::Submit() {
 
 void Operation::OnReply(PeerReply&& result) {
   if (is_answered()) return;
-  if (Previous() != nullptr) home_.router().NoteExecuted(*this);
+  if (Previous() != nullptr && (writes() || result.error.empty()))
+    home_.router().NoteExecuted(*this);
   const bool has_several = request.IsMultiPartition();
   if (has_several && result.IsNotColocated()) return Retry(AttemptedOf(result), home_.NowMs());
   // The leader's node has told its own caching clients.

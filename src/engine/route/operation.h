@@ -35,7 +35,7 @@ class RouteHost;
 // operation is the last one.
 struct Pipeline {
   std::list<std::shared_ptr<Operation>> operations;
-  absl::flat_hash_map<uint32_t, uint64_t> last_writes;  // by partition; see RouterHost::LastWrite
+  absl::flat_hash_map<uint32_t, LastRun> last_runs;  // by partition; see RouterHost::LastRunOf
 };
 
 class Operation final : public Routed, public std::enable_shared_from_this<Operation> {

@@ -54,8 +54,8 @@ void Operation::RunLocalTxn() {
   caller.unconfirmed = reads_unconfirmed;
   caller.in_transaction = !request.IsCommand();
   caller.retry = is_blocked_;
-  if (writes() && Previous() != nullptr) {
-    for (const uint32_t id : partitions) home_.NoteWrite(reply.client, id);
+  if (Previous() != nullptr) {
+    for (const uint32_t id : partitions) home_.NoteRun(reply.client, id, writes());
   }
   const auto own = std::ranges::find(members_, &home_.core(), &Partition::host);
   Partition* const first = own == members_.end() ? members_.front() : *own;

@@ -38,6 +38,17 @@ struct Routed {
   PeerReply GiveUp();
 };
 
+// The ids of a connection's last requests that may have run in a partition; 0: none.
+struct LastRun {
+  uint64_t write = 0;
+  uint64_t any = 0;
+
+  void Note(uint64_t id, bool writes) {
+    if (id > any) any = id;
+    if (writes && id > write) write = id;
+  }
+};
+
 using RoutedRequests = std::deque<std::shared_ptr<Routed>>;
 
 }  // namespace holdfast::engine

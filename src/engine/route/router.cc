@@ -307,14 +307,15 @@ void Router::Fenced(uint32_t partition) {
 }
 
 void Router::NoteExecuted(const Routed& routed) {
-  uint64_t* const last = routed.writes() ? host_->LastWrite(routed) : nullptr;
-  if (last != nullptr) *last = std::max(*last, routed.request.id);
+  if (LastRun* const last = host_->LastRunOf(routed))
+    last->Note(routed.request.id, routed.writes());
 }
 
 bool Router::IsOvertaken(const Routed& routed) const {
   if (routed.blocks() || routed.retry.may_have_run()) return false;
-  const uint64_t* const last = host_->LastWrite(routed);
-  return last != nullptr && *last > routed.request.id;
+  const LastRun* const last = host_->LastRunOf(routed);
+  const bool reads = !routed.writes() && !routed.request.commands.empty();
+  return last != nullptr && (reads ? last->any : last->write) > routed.request.id;
 }
 
 void Router::BringBack(std::shared_ptr<Routed> routed, Attempted how) {

@@ -81,9 +81,8 @@ class RouterHost {
   virtual void Fence(uint32_t partition) = 0;
   // The request leaves the router with this reply.
   virtual void Answer(std::shared_ptr<Routed> routed, PeerReply&& reply) = 0;
-  // Where the router keeps the id of the last write that the request's client may have done in its
-  // partition; 0 at first. Null: the request has no connection.
-  virtual uint64_t* LastWrite(const Routed& routed) = 0;
+  // That of the request's connection and partition. Null: the request has no connection.
+  virtual LastRun* LastRunOf(const Routed& routed) = 0;
   // Router::Tick is called at this time at the latest.
   virtual void WakeAt(int64_t at_ms) = 0;
   virtual CoreStats* stats() = 0;
@@ -230,6 +229,7 @@ class Router {
   // The leader that had the lane's requests is gone, or was given up.
   void LoseAll(uint32_t partition);
   // It has changed nothing, and would run behind a later write of its client if it were repeated.
+  // Or it reads, and would see a newer state than a later read has.
   bool IsOvertaken(const Routed& routed) const;
   // Keeps the request for the next epoch, or finishes it.
   void BringBack(std::shared_ptr<Routed> routed, Attempted how);

@@ -61,6 +61,19 @@ TEST_CASE("a request that was repeated elsewhere doesn't run when its former lea
   CHECK(model.executed == Names{"b1"});
 }
 
+TEST_CASE("a read isn't repeated behind a later read of its connection") {
+  Led led;
+  RouterModel& model = led.model;
+  for (const char* name : {"r1", "r2", "r3"}) model.Submit(name);
+  model.Settle();
+  model.Commit(2);
+  model.links[led.link].in.pop_front();  // only the second reply arrives
+  model.DeliverIn(led.link);
+  model.Break(led.link);
+  CHECK(model.AnswerOf("r1") == kOvertaken);
+  CHECK(model.AnswerOf("r3").empty());
+}
+
 TEST_CASE("a former leader that lives has half of the retry timeout to answer") {
   Led led;
   RouterModel& model = led.model;

@@ -281,12 +281,12 @@ class RouterModel final : public RouterHost {
   void RunHere(std::shared_ptr<Routed> routed) override { to_core.push_back(std::move(routed)); }
   void Fence(uint32_t) override { to_core.push_back(nullptr); }
   void Answer(std::shared_ptr<Routed> routed, PeerReply&& reply) override {
-    router.NoteExecuted(*routed);
+    if (routed->writes() || reply.error.empty()) router.NoteExecuted(*routed);
     const std::string name(routed->request.commands.at(0).args.args()[0]);
     CHECK(!answers.contains(name));
     answers[name] = reply.error.empty() ? reply.replies[0] : reply.error;
   }
-  uint64_t* LastWrite(const Routed& routed) override { return &last_writes[routed.reply.client]; }
+  LastRun* LastRunOf(const Routed& routed) override { return &last_runs[routed.reply.client]; }
   void WakeAt(int64_t) override {}
   CoreStats* stats() override { return &stats_; }
 
@@ -295,7 +295,7 @@ class RouterModel final : public RouterHost {
     return two_clients && name.back() % 2 == 0 ? 2 : 1;
   }
 
-  std::map<uint64_t, uint64_t> last_writes;  // by client
+  std::map<uint64_t, LastRun> last_runs;  // by client
   bool two_clients = false;
   std::map<raft::NodeId, Node> nodes;
   std::map<uint64_t, Link> links;

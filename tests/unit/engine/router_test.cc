@@ -641,7 +641,8 @@ void CheckTruth(const RouterModel& model, const std::vector<std::string>& names)
         const std::string told = model.AnswerOf(later);
         // One that waits may have been in doubt for a while, whatever it is told in the end.
         return model.ClientOf(later) == model.ClientOf(name) &&
-               (later[0] == 'b' || (later[0] == 'w' && (told[0] == '+' || told == kInDoubt)));
+               (later[0] == 'b' || (name[0] == 'r' && told[0] == '+') ||
+                (later[0] == 'w' && (told[0] == '+' || told == kInDoubt)));
       };
       CHECK(std::any_of(std::ranges::find(names, name) + 1, names.end(), may_be_done));
       if (name[0] != 'r') CHECK(times[name] == 0);
