@@ -7,6 +7,10 @@
 namespace holdfast::cluster {
 namespace {
 
+// The clients of a master that has died are connecting anew by themselves. If ioredis hears of a
+// switch in the middle of that, it gives up for good.
+constexpr int64_t kReconnectsMs = 500;
+
 // "10.0.0.1 6379", as the client may reach it.
 std::string AddressFor(const engine::Client& client, const NodeRecord& record) {
   const ToldNode node = TellAddress(record, client.encrypted);
@@ -24,11 +28,18 @@ const ToldNode* MasterOf(engine::Core& core, const std::vector<ToldNode>& nodes)
 }
 
 void SwitchTeller::Tick(engine::Core& core, const View& view) {
+  const int64_t now_ms = core.clock().MonotonicMs();
+  if (master_id_ == core.engine().identity().node_id || core.Reaches(master_id_)) {
+    reached_ms_ = now_ms;
+  } else if (now_ms - reached_ms_ < kReconnectsMs) {
+    return;
+  }
   const raft::NodeId leader = core.engine().map().first().standing->leader();
   const NodeRecord* record = view.Find(leader);
   if (leader != ServerOf(core, core.engine().map().first().id) || record == nullptr) return;
   const NodeRecord old = master_.value_or(*record);
   master_ = *record;
+  master_id_ = leader;
   if (old.client_address == record->client_address && old.tls_port == record->tls_port) return;
   core.pubsub().Tell(kSwitchChannel, [&core, &old, record](const engine::Client& client) {
     return core.config().sentinel_master_name + ' ' + AddressFor(client, old) + ' ' +

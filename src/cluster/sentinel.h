@@ -28,6 +28,8 @@ class SwitchTeller {
 
  private:
   std::optional<NodeRecord> master_;  // the one that was told last
+  raft::NodeId master_id_ = raft::kNoNode;
+  int64_t reached_ms_ = 0;  // when this node last had a link to it; monotonic
 };
 
 }  // namespace holdfast::cluster
