@@ -90,11 +90,6 @@ void Core::Run() {
     outboxes_.push_back(std::make_unique<net::Outbox>(&engine_->core(i).mailbox_));
   }
   if (config_.io_uring && number_ < engine_->client_cores()) send_ring_ = net::SendRing::Create();
-  for (const auto& partition : partitions()) {
-    // Its store is written no more, and so wouldn't tell the log.
-    if (!partition->replica()->group().has_left()) continue;
-    log_->RemoveObsolete({{partition->id(), partition->applied_index()}});
-  }
   loop_.OnTurnEnd([this] { return TurnEnd(); });
   ArmTick(clock().MonotonicMs());
   loop_.Run();

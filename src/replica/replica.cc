@@ -28,7 +28,10 @@ bool SaysMore(const raft::Message& message, const raft::Message& other) {
 
 Replica::Replica(Host* host, uint32_t partition, std::unique_ptr<raft::Group> group,
                  StateMachine* machine)
-    : host_(host), partition_(partition), group_(std::move(group)), machine_(machine) {}
+    : host_(host), partition_(partition), group_(std::move(group)), machine_(machine) {
+  // Its store is written no more, so no flush would free the log.
+  if (group_->has_left()) installed_index_ = group_->applied_index();
+}
 
 raft::Proposal Replica::Propose(raft::Payload payload) {
   Step(raft::Propose{std::move(payload)});
@@ -114,7 +117,10 @@ void Replica::Inherit(raft::InstallSnapshot snapshot) {
   Thaw(std::move(snapshot));
 }
 
-void Replica::Leave(uint64_t removed_at) { Thaw(raft::Leave{removed_at}); }
+void Replica::Leave(uint64_t removed_at) {
+  Thaw(raft::Leave{removed_at});
+  installed_index_ = group_->applied_index();
+}
 
 void Replica::Thaw(const raft::Event& event) {
   CHECK(frozen_);

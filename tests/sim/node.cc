@@ -129,10 +129,6 @@ Status Node::Boot() {
   snapshots_ = std::make_unique<Snapshots>(this, options_.seed);
   children_->Switch();
   MakeCores();
-  for (uint32_t p = 0; p < partitions(); ++p) {
-    // Its store is never written, which is what frees the log otherwise.
-    if (slots_[p].left_at != 0) log_->RemoveObsolete({{p, slots_[p].stored}});
-  }
   return Status::Ok();
 }
 
@@ -557,7 +553,6 @@ void Node::Leave(uint32_t partition, uint64_t removed_at) {
   Slot& slot = slots_[partition];
   slot.left_at = removed_at;
   slot.partition->replica()->Leave(removed_at);
-  log_->RemoveObsolete({{partition, slot.stored}});
 }
 
 const engine::SlotMap& Node::map() const { return children_->map(); }

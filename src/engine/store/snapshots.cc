@@ -214,10 +214,9 @@ void Snapshots::Leave(Partition* partition, uint64_t removed_at) {
       },
       nullptr);
   const uint32_t in_memory = partition->databases_in_memory();
-  Switch(partition, empty, [this, partition, index, removed_at, in_memory] {
+  Switch(partition, empty, [partition, removed_at, in_memory] {
     partition->HearDatabasesInMemory(in_memory);
     partition->replica()->Leave(removed_at);
-    core_->log().RemoveObsolete({{partition->id(), index}});
     LogNotice("{}: lives on other nodes now, and its copy here is deleted", partition->Name());
   });
 }

@@ -38,6 +38,7 @@ class Fixture {
                                          [](const storage::WalRecord&) { return Status::Ok(); });
     REQUIRE(recovered.ok());
     storage::WalOptions options;
+    options.segment_bytes = 4096;
     auto writer = storage::WalWriter::Create(&files, "wal", {9, 1, 0}, options, {});
     REQUIRE(writer.ok());
     log = std::make_unique<storage::ManualLog>(&files, "wal", std::move(writer).value(),
@@ -120,6 +121,39 @@ TEST_CASE("a read round of a lone leader is confirmed at once, after its first c
   CHECK(machine.confirmed == 1);
   replica->ReadRound(5);
   CHECK(machine.confirmed == 5);
+}
+
+TEST_CASE("a node that has left a group frees the segments of its uncommitted entries") {
+  for (const bool has_crashed : {false, true}) {
+    CAPTURE(has_crashed);
+    Fixture fixture;
+    raft::Restored restored;
+    restored.membership.voters = {1, 2, 9};
+    restored.hard_state.term = 1;
+    restored.applied = {.index = 1, .term = 1};
+    restored.left_at = has_crashed ? 5 : 0;
+    storage::WalBatch batch;
+    batch.AddEntry(storage::WalKind::kData, 0, 1, 2, std::string(5000, 'x'));
+    fixture.log->Submit(std::move(batch));
+    fixture.Turn();
+    const std::string segment = fixture.files.AllFiles().front();
+    raft::GroupConfig config;
+    config.self = 9;
+    Machine machine;
+    Replica* const replica = fixture.host->Add(0, config, std::move(restored), &machine).value();
+    if (!has_crashed) {
+      replica->Freeze();
+      replica->Leave(5);
+    }
+    fixture.host->Tick();
+    // The log gets to work before the turn has handed it the reset.
+    REQUIRE(fixture.log->Step().ok());
+    fixture.Turn();
+    REQUIRE_FALSE(fixture.files.Contents(segment).empty());
+    fixture.host->Tick();
+    fixture.Turn();
+    CHECK(fixture.files.Contents(segment).empty());
+  }
 }
 
 TEST_CASE("what is compacted leaves memory") {
