@@ -46,6 +46,8 @@ void World::NextRejection() {
 
 // One follower's link to its leader goes down and up, each time for less than an election timeout.
 void World::CheckFlaps() {
+  // A leader that learns of the last plan late hands over to the planned one.
+  if (has_moves()) RunUntil(now_us_ + kLateViewUs);
   const uint32_t partition = truth_->map().first().id;  // the others are transferred to its leader
   // What the faults have delayed may still cause an election.
   const auto is_calm = [this] {

@@ -10,12 +10,6 @@
 #include "world.h"
 
 namespace holdfast::sim {
-namespace {
-
-constexpr uint64_t kViewUs = 100'000;        // at most, mostly, until a node's view is renewed
-constexpr uint64_t kLateViewUs = 3'000'000;  // at most, sometimes
-
-}  // namespace
 
 // ---- The meta group
 

@@ -30,6 +30,9 @@
 
 namespace holdfast::sim {
 
+constexpr uint64_t kViewUs = 100'000;        // at most, mostly, until a node's view is renewed
+constexpr uint64_t kLateViewUs = 3'000'000;  // at most, sometimes
+
 // The clocks of one machine: they run at a rate of their own, and the wall clock jumps.
 class MachineClock final : public Clock {
  public:
