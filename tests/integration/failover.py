@@ -49,13 +49,14 @@ def a_leader_that_wakes_up_runs_no_request_that_was_repeated_elsewhere():
     with paused(leader):
         for c, pair in zip(clients, keys, strict=True):
             c.send("ONCE", "id", "PX", 1000 * SLOWNESS, "EVAL", script, 2, *pair, "x" * 20_000)
-        for c in clients:
-            assert (reply := c.read()) == 1 or str(reply).startswith("INDOUBT"), reply
+        replies = [c.read() for c in clients]
+        assert all(reply == 1 or str(reply).startswith("INDOUBT") for reply in replies), replies
         time.sleep(1.2 * SLOWNESS)  # the receipts end
     with leader.client() as c:
         wait_for("it serves again", lambda: c.ask("EVAL", script, 2, key_of(0, 4), key_of(1, 4)) in range(20, 1000))
         counts = c("MGET", *(pair[0] for pair in keys))
-        assert set(counts) <= {b"1", None}, counts
+        for reply, count in zip(replies, counts, strict=True):
+            assert count == b"1" or (count is None and reply != 1), (replies, counts)
 
 
 if __name__ == "__main__":
