@@ -94,6 +94,9 @@ void Group::Core::OnAppendReply(const Message& message) {
   if (message.rejected) {
     peer->active = true;
     if (message.urgent) return OnHasLeft(peer);
+    // The answer to a message of an earlier term (MatchTerm). No entry is left to probe with, so
+    // the peer would stay in the probe state, where it is neither promoted nor made leader.
+    if (message.position.index > log_.last_index()) return;
     // Where the follower's log ends or differs, and its term there: the logs can agree only where
     // this log's term is not larger (Raft paper, section 5.3; P18).
     uint64_t agree = std::min(message.hint.index, log_.last_index());
