@@ -72,5 +72,10 @@ inline constexpr uint16_t kProtocolWithAbandon = 6;
 inline constexpr uint16_t kProtocolWithSlotPrograms = 6;
 // Nodes report their rates, and which gathered partitions they need (cluster/placement/plans.h).
 inline constexpr uint16_t kProtocolWithUsage = 6;
+// Requests share distributed transactions (TxnLatch::More), and travel as series
+// (request/peer_request.h). Intents may have receipts.
+inline constexpr uint16_t kProtocolWithSharedTxns = 6;
+// A planned change of leader takes keys in memory along (partition/memory/handover.h).
+inline constexpr uint16_t kProtocolWithHandover = 6;
 
 }  // namespace holdfast

@@ -195,7 +195,9 @@ engine::Colocation Cluster::ColocateLeaders(const engine::Core& core,
   }
   const bool lacks_leader = std::ranges::any_of(
       partitions, [this](uint32_t id) { return engine_->LeaderOf(id) == raft::kNoNode; });
-  if (!required && !core.config().rebalance) return lacks_leader ? kSoon : kNo;
+  // A leader that moves may have to drop its keys in memory.
+  const bool may_move = core.config().rebalance && engine_->DatabasesInMemory() == 0;
+  if (!required && !may_move) return lacks_leader ? kSoon : kNo;
   if (lacks_leader || now_ms - side->apart_at_ms > kApartPauseMs) side->apart_since_ms = now_ms;
   side->apart_at_ms = now_ms;
   const engine::Colocation waits =

@@ -304,6 +304,13 @@ void AppendPutHead(std::string* payload, const Effect& effect) {
   AppendPrefixedMeta(payload, effect.meta, effect.value.size());
 }
 
+void AppendWithAuthor(std::string* payload, const Effect& effect, Author* last) {
+  if (payload->empty()) AppendPayloadHeader(payload);
+  if (effect.author != *last) AppendAuthor(payload, effect.author);
+  *last = effect.author;
+  AppendEffect(payload, effect);
+}
+
 void AppendAuthor(std::string* payload, const Author& author) {
   payload->push_back(kAuthorTag);
   AppendVarint(payload, author.node);

@@ -116,6 +116,9 @@ void AppendEffect(std::string* payload, const Effect& effect);
 void AppendPutHead(std::string* payload, const Effect& effect);
 // Names the author of the effects that follow, of which there must be at least one.
 void AppendAuthor(std::string* payload, const Author& author);
+// Appends the effect, after the header and its author if these are needed. `last`: the author of
+// the payload's last effect.
+void AppendWithAuthor(std::string* payload, const Effect& effect, Author* last);
 
 // Calls `visit` for each effect, in order, until it fails. The views point into `payload`.
 Status ForEachEffect(std::string_view payload, const std::function<Status(const Effect&)>& visit);

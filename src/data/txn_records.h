@@ -74,6 +74,9 @@ struct WriteSet {
   static auto Fields(auto& self) {
     return std::tie(self.effects, self.renewals, self.events, self.databases);
   }
+  // The effects on databases in memory, which the participant takes out of `effects`. They are
+  // neither sent nor stored.
+  std::string unlogged = {};
 
   bool changes() const { return !effects.empty() || !renewals.empty(); }
 };

@@ -245,6 +245,22 @@ bool ReadsPast(const Client& client, const Command& command, Args args) {
   return command.reads_past != nullptr && command.reads_past(client, args);
 }
 
+// Whether the request becomes an operation that can queue behind a series, or a part of one.
+bool MayJoinSeries(const Client& client, const Command& command) {
+  if (command.name == "exec") {
+    return std::ranges::all_of(client.queued, [](const QueuedCommand& queued) {
+      return queued.command->route != Route::kSession || queued.command->has(kPrefix);
+    });
+  }
+  if (client.in_multi) return !RunsInsideMulti(command);
+  return command.name == "multi" || (MayRunDistributed(command) && !command.has(kBlocking));
+}
+
+void NoticeEndOfSeries(Client* client) {
+  const Pipeline* const pipeline = client->core->forwarding().FindPipeline(client->id);
+  if (pipeline == nullptr || pipeline->operations.back()->LetsFollow()) client->series_bytes = 0;
+}
+
 // Whether the request reads a history here, or runs a script that may come to keys of any partition
 // (LongRuns::ReachAll), and would overtake what the client has sent to other cores before. So would
 // any request for the child of a partition.
@@ -253,6 +269,7 @@ bool MustWaitForOthers(const Client& client, const Command& command, Args args) 
   if (!client.in_multi && ReadsPast(client, command, args)) return true;
   const Engine& engine = client.core->engine();
   if (client.map_epoch != engine.map().epoch()) return true;
+  if (client.series_bytes != 0) return !MayJoinSeries(client, command);
   if (!engine.map().is_divided() || !client.core->WhyNoNewRecords().empty()) return false;
   if (command.name != "exec") return RunsScript(command) && !client.in_multi;
   return std::any_of(client.queued.begin(), client.queued.end(),
@@ -354,6 +371,7 @@ Dispatched DispatchTo(Client* client, const Command& row, Args args) {
                                 ? Destination()
                                 : FindDestination(map, core->engine().wide_scripts(), *command,
                                                   args, &client->key_positions);
+  if (client->series_bytes != 0) NoticeEndOfSeries(client);
   if (MustWaitForReads(*client, *command, where) || MustWaitForOthers(*client, *command, args)) {
     client->waits_for_others = true;
     return later();

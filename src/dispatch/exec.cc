@@ -29,6 +29,7 @@ struct TransactionRequest {
   std::vector<QueuedCommand> queued;
   std::vector<uint32_t> dbs;
   std::vector<WatchedKey> watched;
+  uint64_t slot = 0;  // the place of the reply, if the client has gone on
 
   static bool RunsOnPartition(const QueuedCommand& queued) {
     return queued.command->route != Route::kSession && queued.refusal.empty();
@@ -158,18 +159,23 @@ void ReplyAborted(Client* client, Partition* partition, const ExecResult* result
 // The outcome of a transaction that ran on another core or node.
 void ReplyOutcome(Client* client, const TransactionRequest& transaction, size_t data_commands,
                   PeerReply outcome) {
-  if (outcome.refused) {
-    ReplyRefused(client, outcome.error);
-  } else if (!outcome.error.empty()) {
-    resp::Writer(client->replies.Begin(nullptr), client->protocol).Error(outcome.error);
-    FinishReply(client);
+  std::string bytes;
+  resp::Writer writer(&bytes, client->protocol);
+  if (!outcome.error.empty()) {
+    writer.Error(outcome.refused ? ErrorOfExec(outcome.error) : outcome.error);
   } else if (!outcome.executed) {
-    ReplyAborted(client, nullptr, nullptr);
+    writer.NullArray();
   } else {
     // Should replies be missing, the array still has its length.
     outcome.replies.resize(data_commands, "$-1\r\n");
-    ReplyTransaction(client, transaction, nullptr, nullptr, std::move(outcome.replies));
+    if (transaction.slot == 0) {
+      return ReplyTransaction(client, transaction, nullptr, nullptr, std::move(outcome.replies));
+    }
+    WriteReplies(transaction, outcome.replies, &writer);
   }
+  if (transaction.slot != 0) return client->ReplyArrived(transaction.slot, bytes);
+  client->replies.Begin(nullptr)->append(bytes);
+  FinishReply(client);
 }
 
 // MULTI, ONCE id, commands: the name under which the transaction runs once. False without ONCE, and
@@ -264,8 +270,7 @@ bool JudgeQueued(Client* client, TransactionRequest* transaction) {
   return false;
 }
 
-// Moves the commands on keys and the watches into an operation. The client has to be held until
-// that is answered, since the session commands run only then.
+// Moves the commands on keys and the watches into an operation.
 std::shared_ptr<Operation> OperationOf(const Client& client,
                                        const std::shared_ptr<TransactionRequest>& transaction,
                                        uint32_t partition, PeerRequestType type, const Once* once) {
@@ -295,6 +300,15 @@ bool HasSessionCommands(const TransactionRequest& transaction) {
                        return queued.command->route == Route::kSession &&
                               !queued.command->has(kPrefix) && queued.refusal.empty();
                      });
+}
+
+void StartExec(Client* client, TransactionRequest* transaction, Operation* operation) {
+  // Session commands run when the operation is answered, and the client has to wait for them.
+  operation->is_pipelined &= !HasSessionCommands(*transaction);
+  operation->Start();
+  if (!GoOnOrHold(client, operation)) return;
+  transaction->slot = ReserveReply(client);
+  operation->answer_gated = nullptr;
 }
 
 // A gate that is lost makes the reply one error, so no part of the array may have left. But
@@ -353,8 +367,7 @@ void RunMultiPartitionExec(Client* client, const Command& exec,
     AnswerMultiPartitionExec(owner, transaction, result, std::move(replies));
     WaitForAnnouncement(owner, first, result);
   };
-  operation->Start();
-  HoldFor(client, operation.get());
+  StartExec(client, transaction.get(), operation.get());
 }
 
 }  // namespace
@@ -396,8 +409,7 @@ void RunTransaction(Client* client, const Command& exec) {
   if (partition == nullptr) {
     const auto operation = OperationOf(*client, transaction, static_cast<uint32_t>(number),
                                        PeerRequestType::kTransaction, once);
-    operation->Start();
-    return HoldFor(client, operation.get());
+    return StartExec(client, transaction.get(), operation.get());
   }
   NoteRunHere(client, partition->id(), MayWrite(requests));
   std::vector<std::string> replies;

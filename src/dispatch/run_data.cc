@@ -146,7 +146,8 @@ Partition* FindFreePartition(const Client& client, uint32_t number,
   Core* core = client.core;
   Partition* partition = core->FindPartition(number);
   // Requests that the router still has for this partition came earlier, and have to run first.
-  if (partition == nullptr || !core->router().Direct(number)) return nullptr;
+  if (partition == nullptr || client.series_bytes != 0 || !core->router().Direct(number))
+    return nullptr;
   const Origin origin{{core->number(), client.id, 0}, {}};
   return partition->Admit(origin, requests, passes_script).runs() ? partition : nullptr;
 }
@@ -196,18 +197,19 @@ void RunOn(Client* client, const Command& command, Args args, uint32_t number) {
   if (needs_ends) NameStreamEnds(core, operation.get());
   if (may_block) client->WaitForKeys(args, operation->reply.slot);
   operation->Start();
-  if (operation->IsExclusive()) HoldFor(client, operation.get());
+  if (client->series_bytes != 0 || operation->IsExclusive()) GoOnOrHold(client, operation.get());
 }
 
 void RunMultiPartitionCommand(Client* client, const Command& command, Args args,
                               std::vector<uint32_t> partitions) {
   Core* const core = client->core;
-  // Only a request that may wait for keys needs a place for its reply, by which it is found.
+  // A request that may wait for keys needs a place for its reply at once, by which it is found.
   const uint64_t slot = command.has(kBlocking) ? ReserveReply(client) : 0;
   const auto operation =
       NewOperation(*client, partitions.front(), {&command, client->db, {}}, slot);
   operation->request.type = PeerRequestType::kMultiPartitionCommand;
   operation->partitions = std::move(partitions);
+  operation->is_pipelined &= slot == 0 && MayRunDistributed(command);
   operation->answer_gated = [core, own = operation.get()](Partition* first,
                                                           const ExecResult& result,
                                                           std::vector<std::string> replies) {
@@ -224,9 +226,11 @@ void RunMultiPartitionCommand(Client* client, const Command& command, Args args,
     WaitForAnnouncement(owner, first, result);
   };
   if (slot == 0) {
-    operation->answer = [core, id = client->id](PeerReply reply) {
-      if (Client* const owner = core->FindClient(id))
-        AnswerMultiPartition(owner, {}, reply.TakeBytes());
+    operation->answer = [core, own = operation.get()](PeerReply reply) {
+      Client* const owner = core->FindClient(own->reply.client);
+      if (owner == nullptr) return;
+      if (own->reply.slot != 0) return owner->ReplyArrived(own->reply.slot, reply.TakeBytes());
+      AnswerMultiPartition(owner, {}, reply.TakeBytes());
     };
   }
   if (NeedsStreamEnds(*client, command, args)) NameStreamEnds(core, operation.get());
@@ -234,8 +238,12 @@ void RunMultiPartitionCommand(Client* client, const Command& command, Args args,
   const bool may_borrow = core->large_argument.buffer == nullptr;
   if (!may_borrow) operation->request.commands[0].args = OwnedArgs(args);
   operation->Start(may_borrow ? args : Args());
-  if (slot == 0) return HoldFor(client, operation.get());
-  if (!operation->is_answered()) client->WaitForKeys(args, slot);
+  if (slot != 0) {
+    if (!operation->is_answered()) client->WaitForKeys(args, slot);
+  } else if (GoOnOrHold(client, operation.get())) {
+    operation->reply.slot = ReserveReply(client);
+    operation->answer_gated = nullptr;
+  }
 }
 
 namespace {

@@ -421,7 +421,7 @@ uint64_t Core::CountUnanswered() const {
 }
 
 void Core::CheckDrained() {
-  if (CountUnanswered() > 0) return;
+  if (CountUnanswered() > 0 || forwarding_->owes_replies()) return;
   persister_->Flush(std::exchange(drained_, nullptr));
 }
 

@@ -209,6 +209,8 @@ class CoreState : public PartitionHost {
   void RunMultiPartition(PeerRequest request, absl::AnyInvocable<void(PeerReply)> done) final;
   void SendTxnMessage(uint32_t partition, TxnMessage message,
                       absl::AnyInvocable<void(PeerReply)> done) final;
+  void HandOver(uint32_t partition, raft::NodeId to, std::string_view bytes,
+                absl::AnyInvocable<void()> done) final;
   void AskSessions(Partition* asking, std::vector<data::SessionId> sessions) final;
   void ContinueSoon(Partition* partition) final;
   void SendSnapshot(Partition* partition, raft::NodeId peer) final;

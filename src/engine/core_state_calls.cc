@@ -152,6 +152,11 @@ void CoreState::RunMultiPartition(PeerRequest request, absl::AnyInvocable<void(P
   });
 }
 
+void CoreState::HandOver(uint32_t partition, raft::NodeId to, std::string_view bytes,
+                         absl::AnyInvocable<void()> done) {
+  own().forwarding().HandOver(partition, to, bytes, std::move(done));
+}
+
 void CoreState::SendTxnMessage(uint32_t partition, TxnMessage message,
                                absl::AnyInvocable<void(PeerReply)> done) {
   AtOwner([partition, message = std::move(message), done = std::move(done)](Core& core) mutable {

@@ -185,7 +185,7 @@ Key ExecContext::Find(std::string_view name, uint32_t db, bool count, bool touch
   key.hashed = Hash(name);
   if (local_txn_ != nullptr) GoTo(key.hashed.slot);
   if (Workspace* const workspace = partition_->workspace_) {
-    workspace->NoteLookup(db, name, !may_be_cold && command.NeedsValues(args));
+    workspace->NoteLookup({&command, args, db}, name, may_be_cold);
   }
   key.db = db;
   key.database = partition_->keyspace_->Logical(db);
@@ -558,6 +558,10 @@ bool ExecContext::IsDueToOthers(const Key& key) const {
   if (home_->workspace_ != nullptr) return home_->workspace_->Facts(key.db, key.hashed.key).is_due;
   const int64_t at_ms = OwnerOf(key)->waits().blocked().DueOf(key.db, key.hashed.key);
   return at_ms != 0 && at_ms <= now_ms_;
+}
+
+uint64_t ExecContext::AbsentElements() const {
+  return home_->workspace_ == nullptr ? 0 : home_->workspace_->AbsentElements(db_, args[1]);
 }
 
 void ExecContext::ErrorArity() {

@@ -301,6 +301,8 @@ class ExecContext {
   size_t WaitersInTurn(const Key& key) const;
   // Something in the key is due, and requests that have waited for that are about to get it.
   bool IsDueToOthers(const Key& key) const;
+  // How many elements the first key has beyond those of its partial copy (partition/txn/copies.h).
+  uint64_t AbsentElements() const;
 
   // ---- Scripts.
 

@@ -18,6 +18,7 @@
 //     Eviction      maxmemory                      ColdValues       values in the store only
 //     Histories     keys with a past               Latches          slots that others wait for
 //     Participant   distributed transactions       WaitQueue        requests that can't run yet
+//     Handover      keys in memory at a transfer
 //
 // One thread at a time: that of the owning core, or the holder of its core lock
 // (engine/core_lock.h). A simulation drives it without one.
@@ -51,6 +52,7 @@
 #include "partition/leadership.h"
 #include "partition/memory/cold_values.h"
 #include "partition/memory/eviction.h"
+#include "partition/memory/handover.h"
 #include "partition/memory/unlogged_keys.h"
 #include "partition/open_batch.h"
 #include "partition/outcome.h"
@@ -127,6 +129,7 @@ class Partition : public replica::StateMachine {
   Histories& histories() { return histories_; }
   const Histories& histories() const { return histories_; }
   KeySample& sample() { return sample_; }
+  Handover& handover() { return handover_; }
   Latches& latches() { return latches_; }
   Participant& participant() { return participant_; }
   // Whether distributed transactions have latches or intents on some of its slots.
@@ -216,7 +219,7 @@ class Partition : public replica::StateMachine {
   void OnStanding(const raft::Standing& standing) override;
   void BeforeOwnEntry() override { ProposeBatch(); }
   bool MayWaitForOthers() const override {
-    return apply_queue_.may_have_parts() && !leadership_.gives_up();
+    return (apply_queue_.may_have_parts() && !leadership_.gives_up()) || handover_.IsWanted();
   }
   void OnSnapshotWanted(raft::NodeId peer) override { host_->SendSnapshot(this, peer); }
 
@@ -310,6 +313,7 @@ class Partition : public replica::StateMachine {
   friend class Expirer;
   friend class Participant;
   friend class Workspace;
+  friend class Handover;
   friend class Histories;
   friend class Latches;
   friend class LongRuns;
@@ -532,6 +536,7 @@ class Partition : public replica::StateMachine {
   Histories histories_{this, host_};
   Latches latches_{this, host_};
   Participant participant_{this, host_};
+  Handover handover_{this, host_};
   Sessions sessions_;
   ColdValues values_;
   LongRuns runs_;

@@ -48,8 +48,9 @@ void Partition::TurnEnd() {
 int64_t Partition::Tick() {
   const int64_t now_ms = host_->clock().MonotonicMs();
   apply_queue_.Tick(now_ms);
-  // No node could take over when it was tried last.
-  if (leadership_.gives_up()) host_->NeedsTurnEnd(this);
+  // No node could take over when it was tried last, or the wait for a handover may be over.
+  if (leadership_.gives_up() || handover_.is_sent()) host_->NeedsTurnEnd(this);
+  handover_.Tick(now_ms);
   reads_.Tick(now_ms);
   bool more = values_.DropValues();
   more |= keyspace_->Divide(kDividedPerTick);
@@ -111,6 +112,7 @@ void Partition::PlaceEmptyBatch() {
 // Also opens the gates of reads. `last`: of the entries that raft hands out; 0: none.
 void Partition::Commit(uint64_t commit_index, uint64_t last) {
   commit_index_ = commit_index;
+  if (leadership_.transferring()) host_->NeedsTurnEnd(this);
   if (last != 0) {
     handed_out_ = last;
     if (memory_ == Memory::kWhole) TakeCommitted();

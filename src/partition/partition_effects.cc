@@ -28,7 +28,8 @@ void Partition::Emit(data::Effect* effect, Key* key, int64_t now_ms, const data:
       key->database->histories.empty() ? nullptr : histories_.Describe(effect, *key, now_ms);
   const uint64_t fresh = revisions_->NextAt(now_ms);
   const uint64_t revision = history == nullptr ? fresh : histories_.RevisionIn(*history, now_ms);
-  const bool in_memory = key->database->in_memory;
+  // A workspace's batch goes to the participants, not to a log.
+  const bool in_memory = key->database->in_memory && workspace_ == nullptr;
   data::SessionId ended_session;
   if (effect->kind == data::EffectKind::kDelete) {
     if (key->object->type() == data::ObjectType::kSession) {
@@ -87,8 +88,10 @@ data::SessionId Partition::Adopt(data::Effect effect, int64_t now_ms) noexcept {
       !deletes && existing != nullptr && existing->revision() == effect.meta.revision;
   if (effect.history.id != 0) histories_.NoteChange(effect.history.id, effect.meta.revision);
   effect.hash = key.hash;
-  Append(effect, effect.author);
-  data::Object* const object = keyspace_->Apply(effect, existing);
+  const bool in_memory = keyspace_->map().IsInMemory(db);
+  if (!in_memory) Append(effect, effect.author);
+  data::Object* const object = in_memory ? EmitUnlogged(effect, existing, effect.author)
+                                         : keyspace_->Apply(effect, existing);
   if (existing == nullptr) NoteUse(db, object, /*is_new=*/true, host_->clock().MonotonicNs());
   touched_.Touch(key.hash, open_index_, commit_index_);
   if (!keeps_revision) {

@@ -28,7 +28,7 @@ void Partition::OnStanding(const raft::Standing& standing) {
     leadership_.Lose();
     if (has_led) StepDown();
   }
-  leadership_.NoteTransfer(standing.transferring_to != raft::kNoNode);
+  leadership_.NoteTransfer(standing.transferring_to != raft::kNoNode || handover_.is_sent());
   if (leadership_.transferring()) values_.EndLoads();
   // There it lets the transfer go on, or tries another one.
   if (leadership_.leaves()) host_->NeedsTurnEnd(this);
@@ -70,6 +70,7 @@ bool Partition::LeadIfReady() {
   open_index_ = replica_->last_index() + 1;
   values_.NoteFollowed(keyspace_->max_revision());
   revisions_->Observe(std::max(keyspace_->max_revision(), keyspace_->marks().until));
+  handover_.Adopt();
   revisions_->Publish();
   if (!std::exchange(has_leader_state_, false)) keyspace_->RestartLeases();
   if (is_sealed()) return true;
@@ -97,15 +98,20 @@ void Partition::GiveUpLeadership() {
 }
 
 void Partition::TransferLeadership() {
+  const raft::Group& group = replica_->group();
+  if (handover_.is_sent() && group.standing().transferring_to == raft::kNoNode) {
+    handover_.Revoke();
+    leadership_.NoteTransfer(false);
+    return host_->StandingChanged(this);
+  }
   if (leadership_.transferring()) {
     // What is aborted will never be final. And a leader that doesn't serve yet owes no reply.
     if (leadership_.state() != Leadership::State::kLeads ||
-        apply_queue_.IsResolvedUpTo(replica_->last_index())) {
+        (commit_index_ == replica_->last_index() && handover_.MayTransfer())) {
       replica_->EndTransferWait();
     }
     return;
   }
-  const raft::Group& group = replica_->group();
   raft::NodeId next = raft::kNoNode;
   uint64_t most = 0;
   for (const raft::NodeId voter : group.membership().voters) {
@@ -126,6 +132,7 @@ void Partition::StepDown() {
   const bool ends_later = runs_.EndsOnLocalTxn();
   if (!ends_later) runs_.Abandon(/*answer=*/true);
   participant_.Forget();
+  handover_.Forget();
   values_.ForgetCopies();
   values_.EndLoads();
   // EXEC takes keys that were watched here for modified: they may be changed under another leader.

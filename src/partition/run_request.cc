@@ -100,6 +100,8 @@ void RunRequest(Partition* partition, const PeerRequest& request, const Origin& 
       // It was on its way to another node, and leadership came here.
       done(PeerReply::NotColocated());
       return;
+    case PeerRequestType::kHandover:
+      CHECK_MSG(false, "a request for a follower");
   }
 }
 

@@ -119,6 +119,7 @@ void CoreStats::Merge(const CoreStats& other) {
   forwarded_refused += other.forwarded_refused;
   forwarded_in_doubt += other.forwarded_in_doubt;
   far_transactions += other.far_transactions;
+  far_transactions_shared += other.far_transactions_shared;
   far_transactions_undone += other.far_transactions_undone;
   follower_reads += other.follower_reads;
   publications_sent += other.publications_sent;

@@ -100,6 +100,7 @@ struct CoreStats {
   uint64_t forwarded_refused = 0;        // own requests that came back, to be sent elsewhere
   uint64_t forwarded_in_doubt = 0;       // own writes whose answer was lost
   uint64_t far_transactions = 0;         // that this core has run to their end
+  uint64_t far_transactions_shared = 0;  // of those: together with other requests
   uint64_t far_transactions_undone = 0;  // they came to nothing, and ran again
   uint64_t publications_sent = 0;        // own messages for the other nodes
   uint64_t publications_received = 0;    // other nodes' messages

@@ -161,6 +161,17 @@ enum class ValueUse : uint8_t {
   kOfFirstKey    // which goes to another key, whose own is replaced (COPY, MOVE, RENAME)
 };
 
+// Which elements of a collection a command uses (request/key_part.h). Unless that is kAny, a size
+// in its reply has to include ExecContext::AbsentElements.
+enum class ElementUse : uint8_t {
+  kAny,
+  kNone,          // it counts them, or adds some at an end of a list
+  kEnd,           // one at an end
+  kCountedEnd,    // as many at an end as its last argument says, if that is a number
+  kNamed,         // some of its arguments after the first
+  kNamedInPairs,  // every other one of those
+};
+
 // How the replies of several partitions become one.
 enum class Merge : uint8_t {
   kNone,
@@ -183,6 +194,7 @@ struct Command {
   Route route = Route::kSession;
   Merge merge = Merge::kNone;
   ValueUse values = ValueUse::kAlways;
+  ElementUse elements = ElementUse::kAny;
   bool reads_other_keys = false;  // keys that FindKeys doesn't see: SORT's BY and GET
   // It concerns keys that it doesn't name, which may be anywhere: those that end with a session, or
   // come from a Redis.

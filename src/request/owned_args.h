@@ -27,6 +27,10 @@ class OwnedArgs {
       to += arg.size();
     }
   }
+  // Explicit, so that nothing is copied by accident.
+  explicit OwnedArgs(const OwnedArgs& other) : OwnedArgs(other.args()) {}
+  OwnedArgs(OwnedArgs&&) = default;
+  OwnedArgs& operator=(OwnedArgs&&) = default;
 
   Args args() const { return views_; }
   // Memory held, roughly.

@@ -14,6 +14,7 @@ namespace holdfast::engine {
 namespace {
 
 constexpr uint8_t kVersion = 1;
+constexpr char kSeries = 2;  // in place of the version
 constexpr uint8_t kNoTouch = 1;
 constexpr uint8_t kResp3 = 2;
 constexpr uint8_t kHasFunctions = 4;
@@ -153,15 +154,20 @@ bool ReadWatched(ByteReader* reader, uint32_t partition, std::vector<WatchedKey>
   return true;
 }
 
+bool RunsCommands(const PeerRequest& request) {
+  return request.type == PeerRequestType::kCommand ||
+         request.type == PeerRequestType::kTransaction || request.IsMultiPartition();
+}
+
 bool HasItsParts(const PeerRequest& request) {
   if (request.in_doubt && (!request.IsCommand() || !IsMark(request.author))) return false;
-  const bool runs = request.type == PeerRequestType::kCommand ||
-                    request.type == PeerRequestType::kTransaction || request.IsMultiPartition();
-  if (request.once.has_value() ? !runs : request.once_limit.has_value()) return false;
+  if (request.once.has_value() ? !RunsCommands(request) : request.once_limit.has_value())
+    return false;
   if (request.acl_allowed_all && request.acl_user.empty()) return false;
   switch (request.type) {
     case PeerRequestType::kCommand:
     case PeerRequestType::kMultiPartitionCommand:
+    case PeerRequestType::kHandover:
       return request.commands.size() == 1 && request.watched.empty();
     case PeerRequestType::kTransaction:
     case PeerRequestType::kMultiPartitionExec:
@@ -360,6 +366,27 @@ Status DecodePeerRequest(std::string_view bytes, PeerRequest* request) {
   request->protocol = (flags & kResp3) != 0 ? 3 : 2;
   request->waited_ms = static_cast<int64_t>(waited_ms);
   return HasItsParts(*request) ? Status::Ok() : Bad("request");
+}
+
+void AppendToSeries(std::string* series, const PeerRequest& request) {
+  if (series->empty()) series->push_back(kSeries);
+  AppendLengthPrefixed(series, EncodePeerRequest(request));
+}
+
+bool IsSeries(std::string_view bytes) { return bytes.starts_with(kSeries); }
+
+Status DecodeSeries(std::string_view bytes, std::vector<PeerRequest>* requests) {
+  ByteReader reader(bytes.substr(1));
+  do {
+    std::string_view one;
+    if (!reader.ReadLengthPrefixed(&one)) return Bad("series");
+    PeerRequest& request = requests->emplace_back();
+    RETURN_IF_ERROR(DecodePeerRequest(one, &request));
+    if (!RunsCommands(request) || request.partition != requests->front().partition) {
+      return Bad("series");
+    }
+  } while (!reader.empty());
+  return Status::Ok();
 }
 
 std::string EncodePeerReply(const PeerReply& reply) {

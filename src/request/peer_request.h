@@ -15,6 +15,8 @@
 //            milliseconds waited, address, name, varint count, then for each command: varint db,
 //            varint argc, its arguments, varint count, then for each watched key: varint db, key,
 //            varint revision; [kDistributed: the message (txn_message.h)]
+//   series:  u8 2, then requests as byte strings. It is an item kRequest, too: requests of one
+//            connection, each of which gets a reply (engine/route/delegations.h)
 //   reply:   u8 version (1), varint id, u8 outcome, u8 flags (1: executed, 2: refused,
 //            4: the script has read nothing, when that was asked), error, varint count, replies,
 //            varint count, varint revisions
@@ -53,6 +55,9 @@ enum class PeerRequestType : uint8_t {
   kMultiPartitionCommand = 5,
   kMultiPartitionExec = 6,
   kDistributed = 7,  // a step of a distributed transaction. Its one reply is a TxnAnswer
+  // For a follower, which is about to lead. The one argument of its one command is for
+  // Handover::Receive.
+  kHandover = 8,
 };
 
 struct PeerCommand {
@@ -181,5 +186,11 @@ std::string EncodePeerCancel(const PeerCancel& cancel);
 Status DecodePeerRequest(std::string_view bytes, PeerRequest* request);
 Status DecodePeerReply(std::string_view bytes, PeerReply* reply);
 Status DecodePeerCancel(std::string_view bytes, PeerCancel* cancel);
+
+// `series` is empty at first. REQUIRES: the requests run commands, and name the same partition.
+void AppendToSeries(std::string* series, const PeerRequest& request);
+bool IsSeries(std::string_view bytes);
+// REQUIRES: IsSeries.
+Status DecodeSeries(std::string_view bytes, std::vector<PeerRequest>* requests);
 
 }  // namespace holdfast::engine

@@ -18,6 +18,7 @@
 
 namespace holdfast::commands {
 
+using engine::ElementUse;
 using engine::Merge;
 using engine::Route;
 using engine::ValueUse;
@@ -127,6 +128,7 @@ class Row {
   constexpr Row& Forward(engine::ForwardHandler handler) { return Set(command_.forward, handler); }
   constexpr Row& Writes(engine::WritesHandler handler) { return Set(command_.writes, handler); }
   constexpr Row& Values(ValueUse values) { return Set(command_.values, values); }
+  constexpr Row& Elements(ElementUse use) { return Set(command_.elements, use); }
   constexpr Row& ReadsOtherKeys() { return Set(command_.reads_other_keys, true); }
   constexpr Row& NeedsEveryPartition() { return Set(command_.needs_every_partition, true); }
   constexpr Row& RunsInEach() { return Set(command_.runs_in_each, true); }

@@ -18,6 +18,12 @@ bool HaveDatabases(const auto& all) {
   return std::ranges::all_of(all, [](const auto& one) { return one.db < data::kLogicalDatabases; });
 }
 
+// REQUIRES: nothing else follows in `in`.
+template <typename More>
+bool ReadMore(ByteReader* in, std::optional<More>* more) {
+  return in->empty() || ReadFields(in, &more->emplace(More()));
+}
+
 }  // namespace
 
 size_t TxnMessage::MemoryBytes() const {
@@ -29,14 +35,19 @@ size_t TxnMessage::MemoryBytes() const {
   return bytes;
 }
 
-void AppendTxnMessage(std::string* out, const TxnMessage& message) { AppendFields(out, message); }
+void AppendTxnMessage(std::string* out, const TxnMessage& message) {
+  AppendFields(out, message);
+  const auto* const latch = std::get_if<TxnLatch>(&message.step);
+  if (latch != nullptr && latch->more.has_value()) AppendFields(out, *latch->more);
+}
 
 bool ReadTxnMessage(ByteReader* in, TxnMessage* message) {
   if (!ReadFields(in, message)) return false;
   if (const data::WriteSet* const write_set = WriteSetIn(*message)) {
     return HaveDatabases(write_set->renewals) && HaveDatabases(write_set->events);
   }
-  if (const auto* latch = std::get_if<TxnLatch>(&message->step)) {
+  if (auto* const latch = std::get_if<TxnLatch>(&message->step)) {
+    if (!ReadMore(in, &latch->more)) return false;
     const auto& whole = latch->whole;
     if (whole.has_value() && (whole->db >= data::kLogicalDatabases || whole->args.empty()))
       return false;
@@ -49,14 +60,15 @@ bool ReadTxnMessage(ByteReader* in, TxnMessage* message) {
 std::string EncodeTxnAnswer(const TxnAnswer& answer) {
   std::string bytes;
   AppendFields(&bytes, answer);
+  if (answer.more.has_value()) AppendFields(&bytes, *answer.more);
   return bytes;
 }
 
 bool DecodeTxnAnswer(std::string_view bytes, TxnAnswer* answer) {
   ByteReader in(bytes);
   *answer = {};
-  return ReadFields(&in, answer) && in.empty() && HaveDatabases(answer->histories) &&
-         HaveDatabases(answer->keys);
+  return ReadFields(&in, answer) && ReadMore(&in, &answer->more) && in.empty() &&
+         HaveDatabases(answer->histories) && HaveDatabases(answer->keys);
 }
 
 }  // namespace holdfast::engine

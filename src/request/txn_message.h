@@ -11,7 +11,8 @@
 // stays unresolved sends TxnCheck to the primary. Any step may be sent twice, except a TxnCommit
 // that writes. Steps travel in a PeerRequest and answers in its reply, encoded by base/fields.h:
 // the lists of fields, and the order of the steps in TxnMessage, belong to
-// kProtocolWithDistributedTxns.
+// kProtocolWithDistributedTxns. A `more` follows the rest if there is one, and belongs to
+// kProtocolWithSharedTxns.
 #pragma once
 
 #include <cstdint>
@@ -26,6 +27,7 @@
 #include "base/bytes.h"
 #include "data/txn_records.h"
 #include "request/caller.h"
+#include "request/key_part.h"
 
 namespace holdfast::engine {
 
@@ -72,6 +74,14 @@ struct TxnLatch {
     return std::tie(self.keys, self.watched, self.writes, self.may_wait, self.needs_room,
                     self.no_touch, self.once, self.digest, self.mark, self.waited_ms, self.whole);
   }
+
+  struct More {
+    // By position in `keys`, in rising order: what is needed of a collection, unless that is all.
+    std::vector<std::pair<uint64_t, KeyPart>> parts;
+    std::vector<std::pair<std::string, uint64_t>> receipts;  // like `once` and `digest`
+    static auto Fields(auto& self) { return std::tie(self.parts, self.receipts); }
+  };
+  std::optional<More> more;  // it also says that keys may be in a database in memory
 };
 
 // Releases the latch. An intent stays.
@@ -90,7 +100,8 @@ struct TxnPrepare {
   }
 };
 
-// The receipt of a request with ONCE.
+// The receipt of a request with ONCE that runs alone. Those of a shared transaction are effects of
+// their slots' write sets.
 struct TxnReceipt {
   std::string name;
   int64_t keep_ms = 0;
@@ -171,7 +182,7 @@ struct TxnMessage {
 struct TxnValue {
   std::string record;    // the store's record, with the whole value or its head; empty: no such key
   bool is_cold = false;  // the record has only the meta
-  std::string elements;  // data::ElementChanges that make the collection
+  std::string elements;  // data::ElementChanges that make the collection, or a partial copy
   uint64_t waiters = 0;  // ExecContext::Waiters
   uint64_t in_turn = 0;  // ExecContext::WaitersInTurn
   bool is_due = false;   // ExecContext::IsDueToOthers
@@ -227,6 +238,17 @@ struct TxnAnswer {
                     self.receipt, self.is_modified, self.lacks_memory, self.lacks_disk,
                     self.lacks_receipts, self.reply, self.changes, self.keys);
   }
+
+  struct More {
+    std::vector<uint64_t> modified;                             // positions in TxnLatch::watched
+    std::vector<std::pair<std::string, std::string>> receipts;  // those that exist: name and value
+    uint32_t in_memory = 0;                                     // see data::DatabaseMap
+    std::vector<uint16_t> taken;                                // with kTaken: the slots
+    static auto Fields(auto& self) {
+      return std::tie(self.modified, self.receipts, self.in_memory, self.taken);
+    }
+  };
+  std::optional<More> more = {};  // answers TxnLatch::more
 };
 
 // The most bytes of values that one participant sends, measured in memory, and the most bytes of

@@ -253,6 +253,7 @@ constexpr Row kListMoveRows[] = {
     Row("lmove", Lmove, 5, kWrite | kDenyOom, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "6.2.0",
         "source destination <LEFT | RIGHT> <LEFT | RIGHT>",
         "Moves an element from an end of one list to an end of another", "O(1)")
+        .Elements(ElementUse::kEnd)
         .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert)),
     Row("lmovem", Lmovem, -5, kWrite | kDenyOom, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete),
         "8.10.0",
@@ -263,22 +264,27 @@ constexpr Row kListMoveRows[] = {
         .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert)),
     Row("rpoplpush", Rpoplpush, 3, kWrite | kDenyOom, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete),
         "1.2.0", "source destination", "Moves the tail of one list to the head of another", "O(1)")
+        .Elements(ElementUse::kEnd)
         .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert)),
     Row("lmpop", Lmpop, -4, kWrite | kMovableKeys,
         CountedKeys(1, 1, kKeyRw | kKeyAccess | kKeyDelete), "7.0.0",
         "numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
         "Takes elements from an end of the first list that has any",
-        "O(K + N) for K keys and N elements taken"),
+        "O(K + N) for K keys and N elements taken")
+        .Elements(ElementUse::kCountedEnd),
     Row("blpop", Blpop, -3, kWrite | kBlocking,
         KeysFrom(1, -2, 1, kKeyRw | kKeyAccess | kKeyDelete), "2.0.0", "key [key ...] timeout",
-        "Takes the head of the first list that has one, or waits", "O(N) for N keys"),
+        "Takes the head of the first list that has one, or waits", "O(N) for N keys")
+        .Elements(ElementUse::kEnd),
     Row("brpop", Brpop, -3, kWrite | kBlocking,
         KeysFrom(1, -2, 1, kKeyRw | kKeyAccess | kKeyDelete), "2.0.0", "key [key ...] timeout",
-        "Takes the tail of the first list that has one, or waits", "O(N) for N keys"),
+        "Takes the tail of the first list that has one, or waits", "O(N) for N keys")
+        .Elements(ElementUse::kEnd),
     Row("blmove", Blmove, 6, kWrite | kDenyOom | kBlocking,
         KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "6.2.0",
         "source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout",
         "Does LMOVE, and waits while the source is empty", "O(1)")
+        .Elements(ElementUse::kEnd)
         .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert)),
     Row("blmovem", Blmovem, -6, kWrite | kDenyOom | kBlocking,
         KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "8.10.0",
@@ -289,12 +295,14 @@ constexpr Row kListMoveRows[] = {
     Row("brpoplpush", Brpoplpush, 4, kWrite | kDenyOom | kBlocking,
         KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "2.2.0", "source destination timeout",
         "Does RPOPLPUSH, and waits while the source is empty", "O(1)")
+        .Elements(ElementUse::kEnd)
         .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert)),
     Row("blmpop", Blmpop, -5, kWrite | kBlocking | kMovableKeys,
         CountedKeys(2, 1, kKeyRw | kKeyAccess | kKeyDelete), "7.0.0",
         "timeout numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
         "Does LMPOP, and waits while all the lists are empty",
-        "O(K + N) for K keys and N elements taken"),
+        "O(K + N) for K keys and N elements taken")
+        .Elements(ElementUse::kCountedEnd),
 };
 
 }  // namespace

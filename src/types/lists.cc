@@ -41,7 +41,7 @@ void PushCommand(ExecContext& ctx, End end, bool only_if_there) {
   ListChange change(ctx, &key);
   for (size_t i = 2; i < ctx.args.size(); ++i) change.Push(end, ctx.args[i]);
   change.Emit(PushEvent(end));
-  ctx.reply.Integer(static_cast<int64_t>(change.size()));
+  ctx.reply.Integer(static_cast<int64_t>(change.size() + ctx.AbsentElements()));
 }
 
 void PopCommand(ExecContext& ctx, End end) {
@@ -173,7 +173,8 @@ void Rpop(ExecContext& ctx) { PopCommand(ctx, End::kBack); }
 void Llen(ExecContext& ctx) {
   const ListObject* list;
   if (!FindList(ctx, &list)) return;
-  ctx.reply.Integer(list != nullptr ? static_cast<int64_t>(list->size()) : 0);
+  ctx.reply.Integer(list != nullptr ? static_cast<int64_t>(list->size() + ctx.AbsentElements())
+                                    : 0);
 }
 
 void Lindex(ExecContext& ctx) {
@@ -351,20 +352,27 @@ void Lpos(ExecContext& ctx) {
 constexpr Row kListRows[] = {
     Row("lpush", Lpush, -3, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyInsert), "1.0.0",
         "key element [element ...]", "Puts elements at the head of a list",
-        "O(N) for N new elements"),
+        "O(N) for N new elements")
+        .Elements(ElementUse::kNone),
     Row("rpush", Rpush, -3, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyInsert), "1.0.0",
         "key element [element ...]", "Puts elements at the tail of a list",
-        "O(N) for N new elements"),
+        "O(N) for N new elements")
+        .Elements(ElementUse::kNone),
     Row("lpushx", Lpushx, -3, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyInsert), "2.2.0",
-        "key element [element ...]", "Does LPUSH, but creates no list", "O(N) for N new elements"),
+        "key element [element ...]", "Does LPUSH, but creates no list", "O(N) for N new elements")
+        .Elements(ElementUse::kNone),
     Row("rpushx", Rpushx, -3, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyInsert), "2.2.0",
-        "key element [element ...]", "Does RPUSH, but creates no list", "O(N) for N new elements"),
+        "key element [element ...]", "Does RPUSH, but creates no list", "O(N) for N new elements")
+        .Elements(ElementUse::kNone),
     Row("lpop", Lpop, -2, kWrite | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "1.0.0",
-        "key [count]", "Takes elements from the head of a list", "O(count)"),
+        "key [count]", "Takes elements from the head of a list", "O(count)")
+        .Elements(ElementUse::kCountedEnd),
     Row("rpop", Rpop, -2, kWrite | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "1.0.0",
-        "key [count]", "Takes elements from the tail of a list", "O(count)"),
+        "key [count]", "Takes elements from the tail of a list", "O(count)")
+        .Elements(ElementUse::kCountedEnd),
     Row("llen", Llen, 2, kReadonly | kFast, KeyAt(1, kKeyRo), "1.0.0", "key",
-        "Counts the elements of a list", "O(1)"),
+        "Counts the elements of a list", "O(1)")
+        .Elements(ElementUse::kNone),
     Row("lindex", Lindex, 3, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "1.0.0", "key index",
         "Reads the element at an index of a list", "O(N) for N elements from the nearer end"),
     Row("lset", Lset, 4, kWrite | kDenyOom, KeyAt(1, kKeyRw | kKeyUpdate), "1.0.0",

@@ -296,7 +296,7 @@ void Smove(ExecContext& ctx) {
 void Scard(ExecContext& ctx) {
   const SetObject* set;
   if (!FindSet(ctx, ctx.args[1], &set)) return;
-  ctx.reply.Integer(set != nullptr ? static_cast<int64_t>(set->size()) : 0);
+  ctx.reply.Integer(set != nullptr ? static_cast<int64_t>(set->size() + ctx.AbsentElements()) : 0);
 }
 
 void Sismember(ExecContext& ctx) {
@@ -484,21 +484,27 @@ void Sdiffcard(ExecContext& ctx) { ReplyCount(ctx, SetOperation::kDifference); }
 constexpr Row kSetRows[] = {
     Row("sadd", Sadd, -3, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyInsert), "1.0.0",
         "key member [member ...]", "Puts members into a set, and counts the new ones",
-        "O(N) for N members given"),
+        "O(N) for N members given")
+        .Elements(ElementUse::kNamed),
     Row("srem", Srem, -3, kWrite | kFast, KeyAt(1, kKeyRw | kKeyDelete), "1.0.0",
         "key member [member ...]", "Takes the named members out of a set",
-        "O(N) for N members given"),
+        "O(N) for N members given")
+        .Elements(ElementUse::kNamed),
     Row("smove", Smove, 4, kWrite | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "1.0.0",
         "source destination member", "Takes a member out of one set and puts it into another",
         "O(1)")
+        .Elements(ElementUse::kNamed)
         .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert)),
     Row("scard", Scard, 2, kReadonly | kFast, KeyAt(1, kKeyRo), "1.0.0", "key",
-        "Counts the members of a set", "O(1)"),
+        "Counts the members of a set", "O(1)")
+        .Elements(ElementUse::kNone),
     Row("sismember", Sismember, 3, kReadonly | kFast, KeyAt(1, kKeyRo), "1.0.0", "key member",
-        "Says whether a set has a member", "O(1)"),
+        "Says whether a set has a member", "O(1)")
+        .Elements(ElementUse::kNamed),
     Row("smismember", Smismember, -3, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "6.2.0",
         "key member [member ...]", "Says for each of several members whether a set has it",
-        "O(N) for N members given"),
+        "O(N) for N members given")
+        .Elements(ElementUse::kNamed),
     Row("smembers", Smembers, 2, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "1.0.0", "key",
         "Reads a whole set", "O(N) for N members"),
     Row("sscan", Sscan, -3, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "2.8.0",

@@ -3,8 +3,8 @@
 // behind the writes, counts errors instead of ending at the first, and knows the tail of latencies.
 //
 //   load --port N [--host H] [--clients 50] [--pipeline 1] [--seconds 5] [--requests N]
-//        [--command set|get|mixed|once] [--keys 100000] [--bytes 64] [--wait N] [--wait-ms 0]
-//        [--every S] [--nodes 1] [--hot PERCENT]
+//        [--command set|get|mixed|once|mset] [--keys 100000] [--bytes 64] [--wait N] [--wait-ms 0]
+//        [--every S] [--nodes 1] [--hot PERCENT] [--hot-kind exec|list|script|once]
 //
 // Ends after --seconds or, when that is sooner, after --requests operations. --wait N: `WAIT N
 // wait-ms` behind the last SET of each pipeline; it counts into the latency, not into the
@@ -13,7 +13,9 @@
 // pipeline, in microseconds. Before it, with --every, one line `sample …` for each so many seconds.
 // A connection that is lost is an error_lost and is made anew; the program ends early when that
 // fails for all of them. --nodes N: the clients take turns at N ports in a row. --hot: this share
-// of the operations is an EXEC on three small keys that all clients change.
+// of the operations is an EXEC on three small keys that all clients change. list: one of them is
+// the list `backlog`, which gets a push and a pop. script: EVAL in place of EXEC. once: that behind
+// ONCE. mset has ten keys.
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <hiredis/hiredis.h>
@@ -49,6 +51,7 @@ struct Options {
   uint64_t port = 0;
   uint64_t nodes = 1;
   uint64_t hot_percent = 0;
+  std::string hot_kind = "exec";
   uint64_t clients = 50;
   uint64_t pipeline = 1;
   double seconds = 5;
@@ -183,11 +186,65 @@ class Load {
   }
 
   void Append(std::string* out, std::initializer_list<std::string_view> words) {
+    AppendAll(out, words);
+  }
+
+  void AppendAll(std::string* out, const auto& words) {
     out->append("*").append(std::to_string(words.size())).append("\r\n");
     for (const std::string_view word : words) {
       out->append("$").append(std::to_string(word.size())).append("\r\n");
       out->append(word).append("\r\n");
     }
+  }
+
+  std::string AnyKey() {
+    const std::string number = std::to_string(rng_.Below(options_.keys));
+    std::string key = "key:000000000000";
+    return key.replace(key.size() - std::min<size_t>(number.size(), 12), 12, number);
+  }
+
+  std::string NewId() {
+    char id[40];
+    std::snprintf(id, sizeof id, "%016llx%016llx", static_cast<unsigned long long>(rng_.Next()),
+                  static_cast<unsigned long long>(rng_.Next()));
+    return id;
+  }
+
+  void AppendMset(std::string* out) {
+    std::string keys[10];
+    std::vector<std::string_view> words{"MSET"};
+    for (std::string& key : keys) {
+      key = AnyKey();
+      words.insert(words.end(), {key, value_});
+    }
+    AppendAll(out, words);
+  }
+
+  // Returns the number of replies before the operation's own.
+  size_t AppendHot(std::string* out) {
+    constexpr std::string_view kScript =
+        "redis.call('HINCRBY', KEYS[1], 'job', 1) redis.call('SADD', KEYS[2], 'job') "
+        "return redis.call('INCR', KEYS[3])";
+    const std::string& kind = options_.hot_kind;
+    if (kind == "script") {
+      Append(out, {"EVAL", kScript, "3", "queue", "names", "jobs"});
+      return 0;
+    }
+    if (kind == "once") {
+      Append(out, {"ONCE", NewId(), "PX", "5000", "EVAL", kScript, "3", "queue", "names", "jobs"});
+      return 0;
+    }
+    Append(out, {"MULTI"});
+    if (kind == "list") {
+      Append(out, {"LPUSH", "backlog", "job"});
+      Append(out, {"RPOP", "backlog"});
+    } else {
+      Append(out, {"HINCRBY", "queue", "job", "1"});
+    }
+    Append(out, {"SADD", "names", "job"});
+    Append(out, {"INCR", "jobs"});
+    Append(out, {"EXEC"});
+    return kind == "list" ? 5 : 4;
   }
 
   void Send(Connection* connection) {
@@ -196,28 +253,20 @@ class Load {
     connection->missing.clear();
     for (size_t i = 0; i < options_.pipeline; ++i) {
       const bool is_hot = rng_.Below(100) < options_.hot_percent;
-      if (is_hot) connection->missing.insert(connection->missing.end(), 4, Awaited::kQueued);
+      if (is_hot)
+        connection->missing.insert(connection->missing.end(), AppendHot(&out), Awaited::kQueued);
       connection->missing.push_back(Awaited::kOperation);
-      if (is_hot) {
-        Append(&out, {"MULTI"});
-        Append(&out, {"HINCRBY", "queue", "job", "1"});
-        Append(&out, {"SADD", "names", "job"});
-        Append(&out, {"INCR", "jobs"});
-        Append(&out, {"EXEC"});
+      if (is_hot || options_.command == "mset") {
+        if (!is_hot) AppendMset(&out);
         wrote = true;
         continue;
       }
-      char key[32];
-      std::snprintf(key, sizeof key, "key:%012llu",
-                    static_cast<unsigned long long>(rng_.Below(options_.keys)));
+      const std::string key = AnyKey();
       const bool once = options_.command == "once";
       const bool set =
           once || options_.command == "set" || (options_.command == "mixed" && rng_.Chance(1, 5));
       if (once) {
-        char id[40];
-        std::snprintf(id, sizeof id, "%016llx%016llx", static_cast<unsigned long long>(rng_.Next()),
-                      static_cast<unsigned long long>(rng_.Next()));
-        Append(&out, {"ONCE", id, "SET", key, value_});
+        Append(&out, {"ONCE", NewId(), "SET", key, value_});
       } else if (set) {
         Append(&out, {"SET", key, value_});
       } else {
@@ -333,6 +382,8 @@ bool ParseOptions(int argc, char** argv, Options* options) {
       options->host = value;
     } else if (flag == "--command") {
       options->command = value;
+    } else if (flag == "--hot-kind") {
+      options->hot_kind = value;
     } else if (flag == "--seconds") {
       if (!ParseDouble(value, &options->seconds)) return false;
     } else if (flag == "--every") {
@@ -343,10 +394,13 @@ bool ParseOptions(int argc, char** argv, Options* options) {
     }
   }
   const std::string& command = options->command;
+  const std::string& kind = options->hot_kind;
   return options->port > 0 && options->nodes > 0 && options->port + options->nodes <= 65536 &&
          options->hot_percent <= 100 && options->clients > 0 && options->pipeline > 0 &&
          options->keys > 0 &&
-         (command == "set" || command == "get" || command == "mixed" || command == "once");
+         (command == "set" || command == "get" || command == "mixed" || command == "once" ||
+          command == "mset") &&
+         (kind == "exec" || kind == "list" || kind == "script" || kind == "once");
 }
 
 }  // namespace
@@ -355,10 +409,12 @@ bool ParseOptions(int argc, char** argv, Options* options) {
 int main(int argc, char** argv) {
   holdfast::bench::Options options;
   if (!holdfast::bench::ParseOptions(argc, argv, &options)) {
-    std::fprintf(stderr,
-                 "usage: load --port N [--host H] [--clients N] [--pipeline N] [--seconds S] "
-                 "[--requests N] [--command set|get|mixed|once] [--keys N] [--bytes N] [--wait N] "
-                 "[--wait-ms N] [--every S] [--nodes N] [--hot PERCENT]\n");
+    std::fprintf(
+        stderr,
+        "usage: load --port N [--host H] [--clients N] [--pipeline N] [--seconds S] "
+        "[--requests N] [--command set|get|mixed|once|mset] [--keys N] [--bytes N] [--wait N] "
+        "[--wait-ms N] [--every S] [--nodes N] [--hot PERCENT] [--hot-kind "
+        "exec|list|script|once]\n");
     return 2;
   }
   holdfast::bench::Load(options).Run();

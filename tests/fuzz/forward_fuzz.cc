@@ -16,6 +16,14 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view bytes(reinterpret_cast<const char*>(data) + 1, size - 1);
   switch (data[0] % 3) {
     case 0: {
+      if (holdfast::engine::IsSeries(bytes)) {
+        std::vector<holdfast::engine::PeerRequest> requests;
+        if (!DecodeSeries(bytes, &requests).ok()) break;
+        std::string again;
+        for (const auto& one : requests) AppendToSeries(&again, one);
+        CHECK(again == bytes);
+        break;
+      }
       holdfast::engine::PeerRequest request;
       if (!DecodePeerRequest(bytes, &request).ok()) break;
       CHECK(EncodePeerRequest(request) == bytes);

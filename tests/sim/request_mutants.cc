@@ -16,6 +16,12 @@ PeerReply AnswerWith(TxnAnswer::Verdict verdict) {
   return PeerReply::Bytes(engine::EncodeTxnAnswer({.verdict = verdict}));
 }
 
+void DistortRequest(Mutant mutant, engine::PeerRequest* request) {
+  if (mutant == Mutant::kMarkNotAsked) request->in_doubt = false;
+  if (mutant == Mutant::kLimitNotSent) request->once_limit.reset();
+  if (mutant == Mutant::kEpochsIgnored) request->epoch = request->id;
+}
+
 }  // namespace
 
 std::string DistortItem(Mutant mutant, transport::ItemKind kind, std::string_view bytes) {
@@ -28,11 +34,19 @@ std::string DistortItem(Mutant mutant, transport::ItemKind kind, std::string_vie
     }
     return engine::EncodePeerReply(reply);
   }
+  if (engine::IsSeries(bytes)) {
+    std::vector<engine::PeerRequest> requests;
+    CHECK(engine::DecodeSeries(bytes, &requests).ok());
+    std::string series;
+    for (engine::PeerRequest& request : requests) {
+      DistortRequest(mutant, &request);
+      engine::AppendToSeries(&series, request);
+    }
+    return series;
+  }
   engine::PeerRequest request;
   CHECK(engine::DecodePeerRequest(bytes, &request).ok());
-  if (mutant == Mutant::kMarkNotAsked) request.in_doubt = false;
-  if (mutant == Mutant::kLimitNotSent) request.once_limit.reset();
-  if (mutant == Mutant::kEpochsIgnored) request.epoch = request.id;
+  DistortRequest(mutant, &request);
   return engine::EncodePeerRequest(request);
 }
 

@@ -88,6 +88,7 @@ std::shared_ptr<engine::Operation> Sessions::NewOperation(const ReplyAddress& pl
   engine::Forwarding& home = node_->forwarding(place.core);
   auto operation = std::make_shared<engine::Operation>(&home, place.client);
   operation->reply = place;
+  operation->is_pipelined = place.client % 4 != 0;
   engine::PeerRequest& request = operation->request;
   request.address = std::to_string(place.client);
   bool has_keys = true;

@@ -188,6 +188,9 @@ class Client {
   std::vector<uint64_t> follower_slots;  // of reads that this node is to answer as a follower
   // The next request is dispatched again when those reads, or all earlier requests, have run.
   bool waits_for_others = false;
+  // Not 0: an operation is under way that stops others (Operation::StopsOthers), so requests have
+  // to queue behind it as operations. It counts their bytes.
+  size_t series_bytes = 0;
   // How long a late reply is expected to be, for Session::OutputAhead: as long as the longest of
   // the last ones. It begins with a guess that lets some requests through at once.
   size_t late_reply_bytes = size_t{1} << 20;

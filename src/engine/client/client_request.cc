@@ -56,6 +56,11 @@ std::shared_ptr<Operation> NewOperation(const Client& client, uint32_t partition
   operation->request.type = type;
   operation->tracks_reads = caller.reader != 0;
   operation->reads_unconfirmed = caller.unconfirmed;
+  // An InternalClient may bypass the dispatcher. A caching client's invalidations depend on when
+  // its requests are dispatched.
+  operation->is_pipelined = client.fd >= 0 && client.tracking == nullptr &&
+                            client.core->engine().in_cluster() &&
+                            client.core->AllRead(kProtocolWithSharedTxns);
   return operation;
 }
 
@@ -70,6 +75,17 @@ std::shared_ptr<Operation> NewOperation(const Client& client, uint32_t partition
 void HoldFor(Client* client, Operation* operation) {
   operation->holds_client = !operation->is_answered();
   if (operation->holds_client) client->Hold();
+}
+
+bool GoOnOrHold(Client* client, Operation* operation) {
+  constexpr size_t kMostSeriesBytes = size_t{2} << 20;
+  if (operation->is_answered()) return false;
+  if (client->series_bytes < kMostSeriesBytes && operation->LetsClientGoOn()) {
+    client->series_bytes += operation->request.MemoryBytes();
+    return true;
+  }
+  HoldFor(client, operation);
+  return false;
 }
 
 void ForwardFollowerRead(Client* client, uint32_t partition, BlockedRequest read) {

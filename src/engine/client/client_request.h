@@ -27,6 +27,9 @@ std::shared_ptr<Operation> NewOperation(const Client& client, uint32_t partition
                                         PeerCommand command, uint64_t slot);
 // Holds the client until the operation, which has started, is answered.
 void HoldFor(Client* client, Operation* operation);
+// The same, unless the client's next requests may queue behind the operation. Returns true if they
+// may, so that the operation needs a place for its reply.
+bool GoOnOrHold(Client* client, Operation* operation);
 // Sends a read to the leader, since this node can't answer it as a follower.
 void ForwardFollowerRead(Client* client, uint32_t partition, BlockedRequest read);
 // See Forwarding::NoteRun.

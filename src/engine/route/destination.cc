@@ -69,6 +69,31 @@ std::vector<uint32_t> PartitionsOf(const SlotMap& map, const WideScripts& wide_s
   return partitions;
 }
 
+std::vector<uint16_t> SlotsNamedBy(const PeerRequest& request) {
+  constexpr size_t kUsualKeys = 16;
+  std::vector<uint16_t> slots;
+  std::vector<int> positions;
+  slots.reserve(kUsualKeys);
+  positions.reserve(kUsualKeys);
+  for (const WatchedKey& key : request.watched) slots.push_back(KeySlot(key.key));
+  for (const PeerCommand& one : request.commands) {
+    const Args args = one.args.args();
+    positions.clear();
+    if (!FindKeys(*one.command, args, &positions)) continue;
+    for (const int i : positions) slots.push_back(KeySlot(args[static_cast<size_t>(i)]));
+  }
+  return slots;
+}
+
+std::vector<uint32_t> PartitionsOfSlots(const SlotMap& map, const std::vector<uint16_t>& slots) {
+  std::vector<uint32_t> ids;
+  ids.reserve(slots.size());
+  for (const uint16_t slot : slots) ids.push_back(map.OfSlot(slot).id);
+  std::ranges::sort(ids);
+  ids.erase(std::unique(ids.begin(), ids.end()), ids.end());
+  return ids;
+}
+
 bool HaveLeaders(const SlotMap& map, const std::vector<uint32_t>& partitions) {
   return std::ranges::all_of(partitions,
                              [&map](uint32_t id) { return map.Get(id).standing->leader() != 0; });

@@ -42,6 +42,10 @@ uint32_t PartitionOfSlotIn(const SlotMap& map, Args args);
 // want any key.
 std::vector<uint32_t> PartitionsOf(const SlotMap& map, const WideScripts& wide_scripts,
                                    const PeerRequest& request);
+// The slot of each key that a request's commands and watches name.
+std::vector<uint16_t> SlotsNamedBy(const PeerRequest& request);
+// In rising order, each once.
+std::vector<uint32_t> PartitionsOfSlots(const SlotMap& map, const std::vector<uint16_t>& slots);
 bool HaveLeaders(const SlotMap& map, const std::vector<uint32_t>& partitions);
 
 }  // namespace holdfast::engine

@@ -8,6 +8,7 @@
 
 #include "base/bytes.h"
 #include "base/log.h"
+#include "engine/route/txn_queue.h"
 #include "partition/run_request.h"
 #include "request/errors.h"
 
@@ -25,6 +26,7 @@ Forwarding::Forwarding(std::unique_ptr<RouteHost> host, PartitionHost* core, uin
       clock_(core->clock()),
       number_(number),
       router_(this),
+      txn_queue_(std::make_unique<TxnQueue>(this)),
       server_(this) {}
 
 Forwarding::~Forwarding() = default;
@@ -42,9 +44,13 @@ void Forwarding::OnItem(uint64_t link, transport::ItemKind kind, std::string_vie
     case transport::ItemKind::kRequest:
       status = server_.OnRequest(link, bytes);
       break;
-    case transport::ItemKind::kReply:
-      status = router_.OnReply(link, bytes);
-      break;
+    case transport::ItemKind::kReply: {
+      PeerReply reply;
+      status = DecodePeerReply(bytes, &reply);
+      if (!status.ok()) break;
+      if (Delegations::Owns(reply.id)) return delegations_.OnReply(link, std::move(reply));
+      return router_.OnReply(link, std::move(reply));
+    }
     case transport::ItemKind::kCancel:
       status = server_.OnCancel(link, bytes);
       break;
@@ -59,6 +65,7 @@ void Forwarding::OnItem(uint64_t link, transport::ItemKind kind, std::string_vie
 void Forwarding::OnLinkDown(uint64_t link) {
   server_.LinkDown(link);
   router_.LinkDown(link);
+  delegations_.LinkDown(link);
 }
 
 void Forwarding::LeaderChanged(uint32_t partition, bool leads) {
@@ -70,11 +77,12 @@ void Forwarding::LeaderChanged(uint32_t partition, bool leads) {
   }
   for (const auto& [client, one] : attempts) one->GiveBack();
   router_.LeaderChanged(partition);
+  if (delegations_.WatchFormerLeaders()) WakeAt(NowMs() + Router::kRetryMs);
 }
 
 int64_t Forwarding::Tick() {
   const int64_t wish = router_.Tick();
-  if (!replies_wait_) return wish;
+  if (!delegations_.WatchFormerLeaders() && !replies_wait_) return wish;
   const int64_t soon_ms = NowMs() + Router::kRetryMs;
   return wish == 0 ? soon_ms : std::min(wish, soon_ms);
 }
@@ -119,8 +127,17 @@ std::shared_ptr<Operation> Forwarding::FindBlocking(const ReplyAddress& place) {
 void Forwarding::CancelHolding(uint64_t client) {
   const Pipeline* const pipeline = FindPipeline(client);
   if (pipeline == nullptr) return;
+  const Operation& first = *pipeline->operations.front();
+  if (first.is_pipelined && first.waits_for_leaders()) {
+    for (const auto& one : std::list(pipeline->operations)) one->Cancel();
+    return;
+  }
   const std::shared_ptr<Operation> last = pipeline->operations.back();
   if (last->holds_client && last->request.IsMultiPartition()) last->Cancel();
+}
+
+bool Forwarding::owes_replies() const {
+  return std::ranges::any_of(pipelines_, [](const auto& one) { return one.second.sender != 0; });
 }
 
 void Forwarding::NoteRun(uint64_t client, uint32_t partition, bool writes) {
@@ -171,6 +188,24 @@ void Forwarding::RunMultiPartition(PeerRequest request, Done done) {
   };
   auto operation = NewAttempt(std::move(request), InLaterTask(std::move(end)));
   host_->Post(number_, [operation = std::move(operation)] { operation->Start(); });
+}
+
+void Forwarding::HandOver(uint32_t partition, raft::NodeId to, std::string_view bytes,
+                          absl::AnyInvocable<void()> done) {
+  PeerRequest request;
+  request.partition = partition;
+  request.type = PeerRequestType::kHandover;
+  request.commands.push_back({nullptr, 0, OwnedArgs({&bytes, 1})});
+  auto end = [done = std::move(done)](const std::optional<PeerReply>&) mutable { done(); };
+  // If it can't be sent, the partition's own time limit ends the wait.
+  delegations_.SendTo(to, {&request, std::move(end)});
+}
+
+std::shared_ptr<Coordinator> Forwarding::NewCoordinator(std::vector<Coordinator::Member> members,
+                                                        absl::AnyInvocable<void()> ended) {
+  return std::make_shared<Coordinator>(host_->MakeTxnSetting(),
+                                       Coordinator::Task{host_->NextTxnName(), std::move(members),
+                                                         TellsChanges(), std::move(ended)});
 }
 
 std::shared_ptr<Operation> Forwarding::NewAttempt(PeerRequest request, Done done) {
@@ -282,6 +317,10 @@ void Forwarding::Return(std::shared_ptr<Routed> routed, PeerReply&& reply) {
 void Forwarding::RunForPeer(uint32_t home, uint64_t caller, PeerRequest&& request) {
   Partition* partition = host_->FindPartition(request.partition);
   const Origin origin{{home, caller, request.id}, request.address};
+  if (request.type == PeerRequestType::kHandover) {
+    partition->handover().Receive(request.commands[0].args.args()[0]);
+    return ReplyToPeer(origin.place, PeerReply());
+  }
   if (Admission admission = Admit(*partition, origin, request); admission.waits()) {
     // Not charged to this node: the other one bounds what it has under way here.
     auto again = [this, home, caller, request = std::move(request)]() mutable {
@@ -301,6 +340,28 @@ void Forwarding::RunForPeer(uint32_t home, uint64_t caller, PeerRequest&& reques
   RunRequest(partition, request, origin, [this, place = origin.place](PeerReply reply) {
     ReplyToPeer(place, std::move(reply));
   });
+}
+
+void Forwarding::RunSeries(uint32_t home, uint64_t caller, std::vector<PeerRequest> requests) {
+  const uint64_t client = host_->NextClientId();
+  Pipeline& pipeline = PipelineOf(client);
+  pipeline.sender = caller;
+  pipeline.is_broken = core_->draining();
+  Operation::Series series;
+  series.reserve(requests.size());
+  for (PeerRequest& request : requests) {
+    Operation& one = *series.emplace_back(std::make_shared<Operation>(this, client));
+    one.is_attempt = one.is_pipelined = true;
+    one.answer = [this, place = ReplyAddress{home, caller, request.id}](PeerReply reply) {
+      if (place.client != 0) return ReplyToPeer(place, std::move(reply));
+      reply.id = place.slot;
+      AtCore(place.core, [reply = std::move(reply)](Forwarding& sender) mutable {
+        sender.delegations_.OnReply(0, std::move(reply));
+      });
+    };
+    one.request = std::move(request);
+  }
+  Operation::StartAll(series);
 }
 
 void Forwarding::ReplyToPeer(const ReplyAddress& place, PeerReply&& reply) {
@@ -327,6 +388,10 @@ void Forwarding::CancelForPeer(const ReplyAddress& place, const PeerCancel& canc
 
 void Forwarding::PeerGone(uint64_t caller, const std::vector<WatchedKey>& watched) {
   guard_.Forget(caller);
+  for (const auto& [client, pipeline] : pipelines_) {
+    if (pipeline.sender != caller) continue;
+    for (const auto& one : pipeline.operations) one->Cancel();  // none blocks, so none ends here
+  }
   for (const SlotMap::Row& row : host_->map().all()) {
     if (Partition* const own = host_->FindPartition(row.id)) own->waits().CancelBlockedOf(caller);
   }

@@ -1,5 +1,6 @@
-// Forwarding on one core: its clients' operations (Operation) and their way out (Router), the way
-// in of other nodes' requests (PeerServer), and, for both, the execution on this core's partitions.
+// Forwarding on one core: its clients' operations (Operation) and their ways out (Router,
+// Delegations, TxnQueue), the way in of other nodes' requests (PeerServer), and, for both, the
+// execution on this core's partitions.
 //
 // The core tells it about links, leaders and time; see "From the core". Loop thread of the owning
 // core only.
@@ -14,6 +15,7 @@
 #include <vector>
 
 #include "engine/route/affinity_sample.h"
+#include "engine/route/delegations.h"
 #include "engine/route/epoch_guard.h"
 #include "engine/route/operation.h"
 #include "engine/route/peer_links.h"
@@ -26,6 +28,8 @@
 
 namespace holdfast::engine {
 
+class TxnQueue;
+
 class Forwarding final : public RouterHost {
  public:
   // `core`: the host of this core's partitions. `number`: the core's.
@@ -37,6 +41,8 @@ class Forwarding final : public RouterHost {
   uint32_t number() const { return number_; }
   Router& router() { return router_; }
   const Router& router() const { return router_; }
+  Delegations& delegations() { return delegations_; }
+  TxnQueue& txn_queue() { return *txn_queue_; }
   AffinitySample& affinity() { return affinity_; }
 
   // ---- From the core.
@@ -66,12 +72,15 @@ class Forwarding final : public RouterHost {
 
   // ---- The operations of a client.
   bool has_operations() const { return !pipelines_.empty(); }
+  // Whether another node waits for the replies of a series.
+  bool owes_replies() const;
   Pipeline* FindPipeline(uint64_t client);  // null: it has none
   Pipeline& PipelineOf(uint64_t client) { return pipelines_[client]; }
   void ErasePipeline(uint64_t client) { pipelines_.erase(client); }
   // The blocking operation with this place; null if there is none.
   std::shared_ptr<Operation> FindBlocking(const ReplyAddress& place);
-  // The client is gone. Requests that it had sent without waiting for them still run.
+  // The client is gone. Requests that it had sent without waiting for them still run, unless they
+  // have to wait for leaders.
   void CancelHolding(uint64_t client);
   // A request of the client runs in the partition now, without the router. That has to know,
   // if it is to repeat an earlier one (RouterHost::LastRunOf).
@@ -84,6 +93,11 @@ class Forwarding final : public RouterHost {
   // See PartitionHost.
   void SendTxnMessage(uint32_t partition, TxnMessage message, Done done);
   void RunMultiPartition(PeerRequest request, Done done);
+  void HandOver(uint32_t partition, raft::NodeId to, std::string_view bytes,
+                absl::AnyInvocable<void()> done);
+  // A coordinator on this core, not yet started; see Coordinator::Task.
+  std::shared_ptr<Coordinator> NewCoordinator(std::vector<Coordinator::Member> members,
+                                              absl::AnyInvocable<void()> ended);
   // An operation, not yet started, for a multi-partition request of another one (is_attempt).
   std::shared_ptr<Operation> NewAttempt(PeerRequest request, Done done);
   // Ends the watches of these keys, wherever they are.
@@ -103,6 +117,8 @@ class Forwarding final : public RouterHost {
   // ---- On the partition's core.
   // A request of another node, by the link that core `home` knows as `caller`.
   void RunForPeer(uint32_t home, uint64_t caller, PeerRequest&& request);
+  // The same for a series. Caller 0 is that core itself.
+  void RunSeries(uint32_t home, uint64_t caller, std::vector<PeerRequest> requests);
   void CancelForPeer(const ReplyAddress& place, const PeerCancel& cancel);
   void PeerGone(uint64_t caller, const std::vector<WatchedKey>& watched);
 
@@ -152,6 +168,8 @@ class Forwarding final : public RouterHost {
   absl::node_hash_map<uint64_t, Pipeline> pipelines_;  // by client; none is empty
   PeerLinks* links_ = nullptr;
   Router router_;
+  Delegations delegations_{this};
+  const std::unique_ptr<TxnQueue> txn_queue_;
   PeerServer server_;
   EpochGuard guard_;
   AffinitySample affinity_;

@@ -55,6 +55,14 @@ void Operation::Start(Args borrowed) {
   if (pipeline_ == nullptr && state_ != State::kRunning) JoinPipeline();
 }
 
+void Operation::StartAll(const Series& series) {
+  for (const std::shared_ptr<Operation>& one : series) {
+    one->Init({});
+    one->JoinPipeline();
+  }
+  series.front()->Proceed();
+}
+
 void Operation::AdoptBlocked(Args args) {
   Init(args);
   JoinPipeline();
@@ -76,6 +84,7 @@ void Operation::JoinPipeline() {
   if (!is_ordered) return;
   pipeline_ = &home_.PipelineOf(reply.client);
   place_ = pipeline_->operations.insert(pipeline_->operations.end(), shared_from_this());
+  number_ = ++pipeline_->joined;
 }
 
 void Operation::LeavePipeline() {
@@ -90,28 +99,49 @@ const Operation* Operation::Previous() const {
   return is_first ? nullptr : std::prev(place_)->get();
 }
 
+Operation* Operation::Next() const {
+  const bool is_last = pipeline_ == nullptr || std::next(place_) == pipeline_->operations.end();
+  return is_last ? nullptr : std::next(place_)->get();
+}
+
 bool Operation::IsExclusive() const {
   return request.IsMultiPartition() ||
          (has_scripts_ && host_.map().is_divided() && home_.core().WhyNoNewRecords().empty());
 }
 
+// What follows an EXEC runs after it, in whatever partition.
+bool Operation::StopsOthers() const {
+  return IsExclusive() || is_attempt ||
+         (is_pipelined && request.type == PeerRequestType::kTransaction);
+}
+
 // A lane keeps its requests in order, and the lanes of one map have no key in common. What holds
 // for this operation holds for all before it, since it was let follow them.
 bool Operation::LetsFollow() const {
-  return state_ == State::kRouted && map_epoch_ == host_.map().epoch() && !IsExclusive();
+  return state_ == State::kRouted && map_epoch_ == host_.map().epoch() && !StopsOthers();
 }
 
 void Operation::WakeNext() {
-  if (pipeline_ == nullptr || std::next(place_) == pipeline_->operations.end()) return;
-  Operation& next = **std::next(place_);
-  if (next.state_ == State::kQueued) next.Wake(home_);
+  Operation* const next = Next();
+  if (next != nullptr && next->state_ == State::kQueued) next->Wake(home_);
 }
 
 void Operation::Wake(Forwarding& from) {
-  from.host().Post(reply.core, [self = shared_from_this()] { self->Attempt(); });
+  from.host().Post(reply.core, [self = shared_from_this()] { self->Proceed(); });
 }
 
 // ---- Attempts
+
+void Operation::Proceed() {
+  for (std::shared_ptr<Operation> one = shared_from_this(); one != nullptr;) {
+    std::shared_ptr<Operation> next;
+    if (Operation* const behind = one->Next()) next = behind->shared_from_this();
+    one->Attempt();
+    const bool goes_on = next != nullptr && next->state_ == State::kQueued &&
+                         (one->is_answered() || one->LetsFollow());
+    one = goes_on ? std::move(next) : nullptr;
+  }
+}
 
 void Operation::Attempt() {
   if (is_answered()) return LeaveKeyQueues();
@@ -126,12 +156,14 @@ void Operation::Attempt() {
   }
   const Operation* const previous = Previous();
   if (previous != nullptr && !previous->LetsFollow()) return;
-  if (request.IsMultiPartition()) return AttemptMultiPartition();
+  if (IsOvertaken()) return Refuse(kOvertaken);
+  if (request.IsMultiPartition() || is_attempt) return AttemptMultiPartition();
   if (host_.map().IsSealed(request.partition) && FollowsKeys()) {
     FollowKeys();
     // The caller may be using a partition, and expects that no core is locked.
     if (request.IsMultiPartition()) return Wake(home_);
   }
+  if (previous == nullptr && StopsOthers() && DelegateToLeader()) return;
   if (previous == nullptr || !IsExclusive()) Submit();
 }
 
@@ -213,7 +245,9 @@ void Operation::OnGivenBack(OwnedArgs args) {
 void Operation::Retry(Attempted how, int64_t since_ms) {
   if (is_answered()) return;
   if (auto last = OnBack(how, home_.NowMs(), since_ms)) return Finish(std::move(*last));
-  state_ = State::kWaiting;
+  // An earlier member of its series tries again, and may take it along.
+  state_ = Previous() == nullptr || Previous()->LetsFollow() ? State::kWaiting : State::kQueued;
+  if (state_ == State::kQueued) return;
   request.IsMultiPartition() ? WaitForLeaders() : Wake(home_);
 }
 
@@ -288,6 +322,9 @@ void Operation::Refuse(std::string_view why) {
 void Operation::Finish(PeerReply&& result) {
   if (is_answered()) return;
   retry.Correct(request, &result);
+  if (is_attempt && pipeline_ != nullptr) {
+    pipeline_->is_broken |= SaysUndone(result.error) || SaysInDoubt(result.error);
+  }
   End();
   if (answer != nullptr) {
     std::exchange(answer, nullptr)(std::move(result));

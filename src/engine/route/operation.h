@@ -9,33 +9,41 @@
 
 #include <absl/container/flat_hash_map.h>
 #include <absl/functional/any_invocable.h>
+#include <absl/functional/function_ref.h>
 
 #include <cstdint>
 #include <list>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "engine/route/routed.h"
 #include "partition/exec_result.h"
+#include "partition/txn/coordinator.h"
 #include "partition/txn/local_txn.h"
 #include "partition/wait/admission.h"
 #include "partition/wait/wait_queue.h"
 
 namespace holdfast::engine {
 
-class Coordinator;
 class Forwarding;
 class Operation;
 class RouteHost;
 
 // The operations of one connection that may still run, in the order of their requests. Each makes
-// an attempt only when the one before it can't be overtaken (Operation::LetsFollow). A blocking
-// operation is the last one.
+// an attempt only when the one before it can't be overtaken (Operation::LetsFollow), or together
+// with it. A blocking operation is the last one.
 struct Pipeline {
   std::list<std::shared_ptr<Operation>> operations;
   absl::flat_hash_map<uint32_t, LastRun> last_runs;  // by partition; see RouterHost::LastRunOf
+  uint64_t joined = 0;                               // counts the operations
+  LastRun last_in_series;                            // by that count
+  // If the operations are the attempts of a series: its link, as PeerServer names it, and whether
+  // the sender may repeat one of them, so that the others have to go back.
+  uint64_t sender = 0;
+  bool is_broken = false;
 };
 
 class Operation final : public Routed, public std::enable_shared_from_this<Operation> {
@@ -64,13 +72,18 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   // Another operation owns the request, and has sent it here as one attempt. That one gets it back
   // if it has to go to another node, and ends its watches.
   bool is_attempt = false;
+  // The connection's next requests may be dispatched before its reply, and go along with it.
+  bool is_pipelined = false;
   // Set after the start: RouteHost::Release is to be called after the reply.
   bool holds_client = false;
 
-  // ---- The start: one of these three. The reply may come before they return.
+  // ---- The start: one of these four. The reply may come before they return.
   // `borrowed`: the arguments of a multi-partition command, which are copied only if it has to
   // wait.
   void Start(Args borrowed = {});
+  // The same for consecutive requests of a connection, which have come together.
+  using Series = std::vector<std::shared_ptr<Operation>>;
+  static void StartAll(const Series& series);
   // The request ran at once, and waits for keys in its partition, which has kept `args`.
   void AdoptBlocked(Args args);
   // The request ran at once, and was suspended. Under the partition's core lock.
@@ -79,6 +92,13 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   bool is_answered() const { return state_ == State::kAnswered; }
   // Whether it may use any partition, so that the connection's other requests can't run beside it.
   bool IsExclusive() const;
+  // Whether later requests of the connection have to wait for it, or to go along with it.
+  bool StopsOthers() const;
+  // Whether the next one may make an attempt of its own.
+  bool LetsFollow() const;
+  // Whether the next request should be dispatched now. REQUIRES: started, and not answered.
+  bool LetsClientGoOn();
+  bool waits_for_leaders() const { return has_timer_ && state_ == State::kWaiting; }
   Pipeline* pipeline() const { return pipeline_; }
 
   // Goes on after `prepare`. May lock cores.
@@ -107,7 +127,8 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
     kRouted,       // in the router's lane, or at the partition to which that has sent it
     kWaiting,      // multi-partition: for leaders, for a partition's queue, or for keys
     kPreparing,    // for `prepare`, or until earlier operations have reached their cores
-    kCoordinated,  // a distributed transaction
+    kDelegated,    // in a series at another core or node
+    kCoordinated,  // a member of a distributed transaction
     kRunning,      // suspended, or its reply waits for gates
     kAnswered,
   };
@@ -118,11 +139,13 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   void JoinPipeline();
   void LeavePipeline();
   const Operation* Previous() const;
-  bool LetsFollow() const;
+  Operation* Next() const;
   void WakeNext();
   bool IsBetweenAttempts() const { return state_ == State::kQueued || state_ == State::kWaiting; }
   // Has Attempt called in a later task. `from`: the core whose lock this thread holds.
   void Wake(Forwarding& from);
+  // Attempt, also for the operations behind this one that may follow then.
+  void Proceed();
   // Takes the next step, if there is one. May be called in any state. Only for a multi-partition
   // request it locks cores.
   void Attempt();
@@ -154,11 +177,37 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   void GoElsewhere();
   void WaitForLeaders();
   void Fence();
+
+  // ---- operation_series.cc: attempts together with the next operations.
+  const std::vector<uint16_t>& Slots();
+  bool MayShare();
+  bool MayGoAlong();
+  // This operation and those behind it that fit. REQUIRES: MayShare.
+  Series SeriesOf(absl::FunctionRef<bool(Operation&)> fits);
+  // Whether that node can run the request without a distributed transaction.
+  bool RunsAt(raft::NodeId node);
+  // Puts the attempt off once, so that the requests that have come with this one are dispatched.
+  // Returns whether it did.
+  bool YieldsToPipeline();
+  // These two return false if the operation has to take another way.
+  bool DelegateToLeader();
+  bool Delegate(uint32_t partition, const Series& series);
+  void OnDelegated(std::optional<PeerReply> result);
+  void NoteRunInSeries();
+  bool IsOvertaken() const;
+  // The partition whose leader coordinates the request while coordinators contend for slots.
+  uint32_t MeetingPartition();
   void Coordinate();
+  Coordinator::Member AsMember();
+  void OnCoordinated(Coordinator::Result result);
 
   // ---- operation_local_txn.cc: an attempt under the core locks.
-  void RunLocalTxn();
-  bool Admit(std::span<const Request> requests);
+  // Runs this operation, and those behind it that can run at once, too.
+  void RunLocalTxns();
+  // Returns whether the request has run to its end. Without `may_wait` it stays queued if it can't
+  // start.
+  bool RunLocalTxn(bool may_wait);
+  bool Admit(std::span<const Request> requests, bool may_wait);
   void HoldAt(Partition* partition, Admission admission);
   void Block(const LocalTxn::Blocked& blocked);
   // Whether a partition has ended the wait for keys, so that OnServed follows. Locks the cores.
@@ -177,8 +226,15 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   uint32_t map_epoch_ = 0;        // of the map by which it was routed
   Pipeline* pipeline_ = nullptr;  // null: it is in none
   std::list<std::shared_ptr<Operation>>::iterator place_;
+  uint64_t number_ = 0;  // see Pipeline::joined
 
-  // ---- Of a multi-partition request.
+  // ---- Of a request in a series or shared transaction.
+  std::vector<uint16_t> slots_;     // see Slots
+  size_t most_members_ = SIZE_MAX;  // see Coordinator::Result
+  bool has_yielded_ = false;
+  bool has_delegated_ = false;  // it was the first of a series, which it is only once
+
+  // ---- Of a multi-partition request, and of any attempt.
   Args borrowed_;
   // The objects of `partitions`, which are valid while the map has them; their cores, in order.
   std::vector<Partition*> members_;

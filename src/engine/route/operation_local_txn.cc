@@ -25,8 +25,23 @@ class Operation::Waker final : public KeyWaiter {
   const std::shared_ptr<Operation> operation_;
 };
 
-void Operation::RunLocalTxn() {
-  state_ = State::kWaiting;
+// Those that run in one task run under the same leaders, so none is committed without the earlier
+// ones in its partitions. The rest waits until these are answered, since one may have to run again.
+void Operation::RunLocalTxns() {
+  constexpr int64_t kLongestMs = 5;
+  const int64_t until_ms = Next() == nullptr ? 0 : home_.NowMs() + kLongestMs;
+  const bool is_first = Previous() == nullptr;
+  if (!RunLocalTxn(/*may_wait=*/true) || !is_first) return;
+  for (Operation* next = Next(); next != nullptr && home_.NowMs() < until_ms; next = next->Next()) {
+    const bool may_run = (is_attempt || next->request.IsMultiPartition()) &&
+                         next->answer_gated == nullptr && next->MayGoAlong() &&
+                         next->RunsAt(host_.node_id());
+    if (!may_run || !next->RunLocalTxn(/*may_wait=*/false)) return;
+  }
+}
+
+bool Operation::RunLocalTxn(bool may_wait) {
+  if (may_wait) state_ = State::kWaiting;
   std::vector<Request> requests;
   requests.reserve(request.commands.size());
   for (const PeerCommand& one : request.commands) {
@@ -35,7 +50,7 @@ void Operation::RunLocalTxn() {
   // From here on only this thread uses the partitions. What was found out before may hold no
   // longer, since other cores may have locked this one while it waited for theirs.
   host_.LockCores(cores_);
-  if (!Admit(requests)) return;
+  if (!Admit(requests, may_wait)) return false;
   // A blocking request makes no distributed attempt that would find this out; see MayRunLocal.
   const auto is_large = [&](Partition* one) { return one->participant().IsTooLarge(requests[0]); };
   if (blocks() && Family() == PartitionStanding::kGathered &&
@@ -47,7 +62,9 @@ void Operation::RunLocalTxn() {
   if (request.in_doubt) {
     for (Partition* const member : members_) {
       const std::string_view why = member->waits().TakeMarked(request.author, request.waited_ms);
-      if (!why.empty()) return Refuse(why);
+      if (why.empty()) continue;
+      Refuse(why);
+      return false;
     }
   }
   Caller caller = request.MakeCaller();
@@ -60,33 +77,43 @@ void Operation::RunLocalTxn() {
   const auto own = std::ranges::find(members_, &home_.core(), &Partition::host);
   Partition* const first = own == members_.end() ? members_.front() : *own;
   std::vector<std::string> replies;
-  const auto local_txn = std::make_shared<LocalTxn>(members_, first);
+  const auto local_txn =
+      request.IsMultiPartition() ? std::make_shared<LocalTxn>(members_, first) : nullptr;
   const ExecResult result =
-      first->ExecuteTransaction(requests, caller, request.watched, &replies, local_txn);
+      request.type == PeerRequestType::kCommand
+          ? first->Execute(requests[0], caller, {}, &replies.emplace_back())
+          : first->ExecuteTransaction(requests, caller, request.watched, &replies, local_txn);
   kept_values_.clear();
-  if (result.blocked) return Block(local_txn->TakeBlocked());
+  if (result.blocked) {
+    Block(local_txn->TakeBlocked());
+    return false;
+  }
   LeaveKeyQueues();
   if (!is_attempt && !std::exchange(has_unwatched_, true)) {
     for (const WatchedKey& key : request.watched) {
       local_txn->Of(KeySlot(key.key))->Unwatch(key.db, key.key);
     }
   }
-  if (result.suspended) return AwaitRun(first);
+  if (result.suspended) {
+    AwaitRun(first);
+    return false;
+  }
   state_ = State::kRunning;
-  LeavePipeline();  // it won't run again
+  if (!is_pipelined) LeavePipeline();  // it won't run again
   OnRun(first, /*is_home=*/true, result, std::move(replies));
+  return true;
 }
 
 // Returns whether all partitions take the request now. Otherwise it waits, or is refused.
-bool Operation::Admit(std::span<const Request> requests) {
+bool Operation::Admit(std::span<const Request> requests, bool may_wait) {
   // A partition may be kept free for an earlier request, with others of this client behind that.
   const Origin origin{{reply.core, reply.client, 0},
                       {},
                       /*is_multi_partition=*/Previous() == nullptr,
-                      /*in_local_txn=*/true};
+                      /*in_local_txn=*/request.IsMultiPartition()};
   for (Partition* const member : members_) {
     Admission admission = member->Admit(origin, requests, /*passes_script=*/false);
-    if (admission.waits()) {
+    if (admission.waits() && may_wait) {
       // If the partition is kept for another request, that one may need the others next.
       const bool gives_way = member->runs().turns().kept_until_ns() != 0;
       for (Partition* const other : members_) {
@@ -99,7 +126,7 @@ bool Operation::Admit(std::span<const Request> requests) {
     // that waits already.
     if (!admission.runs() || !member->ready() || member->apply_queue().holds_commits() ||
         (is_blocked_ && member->runs().runs_alone())) {
-      WaitForLeaders();
+      if (may_wait) WaitForLeaders();
       return false;
     }
   }

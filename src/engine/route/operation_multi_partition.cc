@@ -1,9 +1,12 @@
 // The way of an operation that runs atomically on several partitions:
 //
 //     this node leads them all     a local transaction (operation_local_txn.cc)
-//     another node does            it is forwarded through the lane of its first partition
-//     several nodes do             a distributed transaction, with this core as the coordinator
+//     another node does            it is forwarded, in a series or through the lane of its first
+//                                  partition
+//     several nodes do             a distributed transaction (operation_series.cc)
 //     leaders are missing or move  it waits, and looks again
+//
+// The attempts of a series take this way even if they have only one partition.
 #include <algorithm>
 #include <memory>
 #include <utility>
@@ -13,7 +16,6 @@
 #include "engine/route/forwarding.h"
 #include "engine/route/operation.h"
 #include "partition/partition.h"
-#include "partition/txn/coordinator.h"
 #include "request/errors.h"
 
 namespace holdfast::engine {
@@ -23,7 +25,7 @@ void Operation::AttemptMultiPartition() {
   if (borrowed_.empty()) {
     if (const std::string why = host_.WhyRevoked(request); !why.empty()) return Refuse(why);
     if (retry.may_have_run() && !retry.MayBegin(home_.NowMs())) return Refuse(kTryAgain);
-    if (MayBeSuperseded()) return GiveBack();
+    if (MayBeSuperseded() || (pipeline_ != nullptr && pipeline_->is_broken)) return GiveBack();
   }
   const SlotMap& map = host_.map();
   if (!std::ranges::all_of(partitions, [&map](uint32_t id) { return map.Serves(id); })) {
@@ -32,10 +34,12 @@ void Operation::AttemptMultiPartition() {
     needs_one_node_ = false;  // it finds out anew, and for which partitions
   }
   if (members_.empty()) FindPartitions();
+  if (!request.IsMultiPartition() && !RunsAt(host_.node_id())) return GiveBack();
   if (Family() == PartitionStanding::kGathered) {
-    // A distributed transaction can't wait for keys of a database in memory.
+    // With older nodes a distributed transaction can't wait for keys of a database in memory.
     const bool waits_in_memory =
-        blocks() && (members_.front()->databases_in_memory() >> request.commands[0].db & 1) != 0;
+        blocks() && !home_.core().AllRead(kProtocolWithSharedTxns) &&
+        (members_.front()->databases_in_memory() >> request.commands[0].db & 1) != 0;
     // The partitions stay gathered only while requests ask for that.
     if (NeedsOneNode() || waits_in_memory) host_.ColocateLeaders(partitions, /*required=*/true);
   }
@@ -43,11 +47,11 @@ void Operation::AttemptMultiPartition() {
   const Router& router = home_.router();
   const auto is_busy = [&router](uint32_t id) { return router.busy(id); };
   if (!router.idle() && std::ranges::any_of(partitions, is_busy)) return WaitForLeaders();
-  if (Previous() == nullptr) return RunLocalTxn();
+  if (Previous() == nullptr) return RunLocalTxns();
   // Earlier operations have to run first. One that is sent again after a fence has a new epoch.
   uint64_t epochs = 0;
   for (const uint32_t id : partitions) epochs += router.epoch(id);
-  if (epochs == fenced_epochs_) return RunLocalTxn();
+  if (epochs == fenced_epochs_) return RunLocalTxns();
   if (!router.idle()) return;  // a fence says nothing of other nodes, so it stays queued
   fenced_epochs_ = epochs;
   Fence();
@@ -57,6 +61,7 @@ void Operation::AttemptMultiPartition() {
 // time at which that receipt may have ended, nothing would keep this one from running as well.
 bool Operation::MayBeSuperseded() {
   if (!is_attempt || !request.once.has_value() || blocks()) return false;
+  if (cancel.has_value()) return true;  // its link is down
   const bool serves = host_.map().Serves(request.partition);
   // It may have been on its way for any time, as when this node was frozen.
   if (serves && request.IsOutdatedIn(home_.TermOf(request.partition))) return true;
@@ -67,11 +72,14 @@ bool Operation::MayBeSuperseded() {
 void Operation::FindPartitions() {
   if (partitions.empty()) {
     KeepArgs();
-    partitions = PartitionsOf(host_.map(), host_.wide_scripts(), request);
+    partitions = request.IsMultiPartition() || Slots().empty()
+                     ? PartitionsOf(host_.map(), host_.wide_scripts(), request)
+                     : PartitionsOfSlots(host_.map(), Slots());
   }
   // One that waits would depend on that partition for as long, whatever keeps it busy later.
   // One that gathers would have it copied.
-  if (!blocks() && (Family() == 0 || !NeedsOneNode())) AddOwnPartition();
+  if (request.IsMultiPartition() && !blocks() && (Family() == 0 || !NeedsOneNode()))
+    AddOwnPartition();
   kept_values_.clear();
   cores_.clear();
   fenced_epochs_ = 0;
@@ -193,7 +201,7 @@ void Operation::GoElsewhere() {
   if (Previous() != nullptr) return;  // it stays queued
   if (is_distributed) return Coordinate();
   request.partition = partitions.front();
-  Submit();
+  if (blocks() || !DelegateToLeader()) Submit();
 }
 
 void Operation::WaitForLeaders() {
@@ -238,34 +246,6 @@ void Operation::Fence() {
                  });
                });
   }
-}
-
-void Operation::Coordinate() {
-  state_ = State::kCoordinated;
-  retry.Begin(home_.NowMs(), &request);
-  Coordinator::Task task{.name = host_.NextTxnName(),
-                         .request = {shared_from_this(), &request},
-                         .awaits_resolve = home_.TellsChanges(),
-                         .why_refused = [this] {
-                           return MayBeSuperseded() ? std::string(kNotColocated)
-                                                    : host_.WhyRevoked(request);
-                         }};
-  auto take = [this](Coordinator::Result result) {
-    if (result.needs_one_node) NeedOneNode(std::move(result.needed));
-    if (result.has_blocked) retry.NoteBlocked();
-    if (result.lost_commit_ms != 0) return Retry(Attempted::kCommitLost, result.lost_commit_ms);
-    if (result.reply.IsNotColocated()) {
-      // One that has waited for keys in an earlier attempt goes on waiting.
-      if (request.has_waited) retry.RenewDeadline();
-      return Retry(Attempted::kNotRun, home_.NowMs());
-    }
-    if (!host_.has_caching_clients()) result.changed.clear();
-    FinishAfterCaches(std::move(result.reply), std::move(result.changed));
-  };
-  const auto coordinator =
-      std::make_shared<Coordinator>(host_.MakeTxnSetting(), std::move(task), std::move(take));
-  coordinator_ = coordinator;
-  coordinator->Start();
 }
 
 }  // namespace holdfast::engine

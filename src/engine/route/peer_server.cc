@@ -39,6 +39,7 @@ PeerServer::Caller* PeerServer::CallerOf(uint64_t link) {
 }
 
 std::string PeerServer::Resolve(PeerRequest* request) const {
+  if (request->type == PeerRequestType::kHandover) return {};
   const SlotRange slots = forwarding_.host().map().Get(request->partition).slots;
   std::vector<int> positions;
   for (PeerCommand& one : request->commands) {
@@ -91,7 +92,43 @@ bool PeerServer::CountWatches(Caller* caller, PeerRequest* request) {
   return true;
 }
 
+void PeerServer::TakeOnceLimit(PeerRequest* request) const {
+  const auto& limit = request->once_limit;
+  if (!limit.has_value() || !request->once.has_value()) return;
+  const int64_t left_ms =
+      std::clamp<int64_t>(static_cast<int64_t>(limit->wall_ms) - forwarding_.WallMs(), 0,
+                          static_cast<int64_t>(limit->left_ms));
+  request->once->provable_until_ms = forwarding_.NowMs() + left_ms;
+}
+
+Status PeerServer::OnSeries(uint64_t link, std::string_view bytes) {
+  std::vector<PeerRequest> requests;
+  RETURN_IF_ERROR(DecodeSeries(bytes, &requests));
+  forwarding_.stats()->forwarded_received += requests.size();
+  const uint64_t id = CallerOf(link)->id;
+  const uint32_t partition = requests[0].partition;
+  bool may_run = forwarding_.host().map().Serves(partition);
+  for (PeerRequest& request : requests) {
+    TakeOnceLimit(&request);
+    for (PeerCommand& one : request.commands) {
+      one.command = forwarding_.core().FindCommand(one.args.args());
+      may_run &= one.command != nullptr;
+    }
+    may_run = may_run && MayShareTxn(request) && !RetryState::Kind::Of(request).blocks;
+  }
+  if (!may_run) {
+    for (const PeerRequest& request : requests) Reply(id, request.id, PeerReply::NotColocated());
+    return Status::Ok();
+  }
+  forwarding_.AtPartition(partition, [home = forwarding_.number(), id,
+                                      requests = std::move(requests)](Forwarding& there) mutable {
+    there.RunSeries(home, id, std::move(requests));
+  });
+  return Status::Ok();
+}
+
 Status PeerServer::OnRequest(uint64_t link, std::string_view bytes) {
+  if (IsSeries(bytes)) return OnSeries(link, bytes);
   PeerRequest request;
   RETURN_IF_ERROR(DecodePeerRequest(bytes, &request));
   const RouteHost& host = forwarding_.host();
@@ -110,12 +147,7 @@ Status PeerServer::OnRequest(uint64_t link, std::string_view bytes) {
     Reply(id, request.id, PeerReply::Error(error));
     return Status::Ok();
   }
-  if (const auto& limit = request.once_limit; limit.has_value()) {
-    const int64_t left_ms =
-        std::clamp<int64_t>(static_cast<int64_t>(limit->wall_ms) - forwarding_.WallMs(), 0,
-                            static_cast<int64_t>(limit->left_ms));
-    request.once->provable_until_ms = forwarding_.NowMs() + left_ms;
-  }
+  TakeOnceLimit(&request);
   // An older node tells only by the time that its XREAD waits already.
   if (request.waited_ms > 0 && links_->ProtocolOf(link) < kProtocolWithWaited) {
     request.has_waited = !request.commands.empty() && !request.commands[0].command->may_write();

@@ -4,7 +4,8 @@
 //   link ──OnRequest──▶ Forwarding::RunForPeer on the partition's core ──▶ RunRequest
 //   link ◀── kReply ─── Reply ◀──────────────────────────────────────────────┘
 //
-// A multi-partition request becomes an Operation of this core instead.
+// A multi-partition request becomes an Operation of this core instead. The requests of a series
+// become operations of their partition's core.
 //
 // Every link is known to the partitions as a client of its own number, whose reply places are the
 // requests' ids. A link that goes down takes its blocked requests and its watches with it.
@@ -70,6 +71,9 @@ class PeerServer {
   Caller* CallerOf(uint64_t link);
   // Finds the commands' rows; empty, or the error to reply.
   std::string Resolve(PeerRequest* request) const;
+  // Sets Once::provable_until_ms by this node's clock.
+  void TakeOnceLimit(PeerRequest* request) const;
+  Status OnSeries(uint64_t link, std::string_view bytes);
   // Counts the request's watches in or out. False when there would be too many.
   bool CountWatches(Caller* caller, PeerRequest* request);
 

@@ -10,9 +10,6 @@
 namespace holdfast::engine {
 namespace {
 
-// Of a former leader that lives. Renewals of leases may wait behind it.
-constexpr int64_t kLatestAnswerMs = 2000;
-
 // Requests in the order in which they were sent.
 void SortById(std::deque<std::shared_ptr<Routed>>* requests) {
   std::stable_sort(requests->begin(), requests->end(),
@@ -384,12 +381,10 @@ void Router::LoseAll(uint32_t partition) {
 
 // ---- Events
 
-Status Router::OnReply(uint64_t link, std::string_view bytes) {
-  PeerReply reply;
-  RETURN_IF_ERROR(DecodePeerReply(bytes, &reply));
+void Router::OnReply(uint64_t link, PeerReply&& reply) {
   const auto it = sent_.find(reply.id);
   // It was given up, or its client cancelled it.
-  if (it == sent_.end() || it->second->link != link) return Status::Ok();
+  if (it == sent_.end() || it->second->link != link) return;
   std::shared_ptr<Routed> routed = TakeSent(reply.id);
   const uint32_t partition = routed->request.partition;
   Lane& lane = lanes_.at(partition);
@@ -407,7 +402,6 @@ Status Router::OnReply(uint64_t link, std::string_view bytes) {
   }
   if (lane.over && lane.sent == 0) NextEpoch(&lane);
   lane.held.empty() && lane.back.empty() ? Update(&lane) : Pump(partition);
-  return Status::Ok();
 }
 
 void Router::LinkUp() {

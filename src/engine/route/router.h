@@ -105,6 +105,8 @@ class Router {
   static constexpr int64_t kLostLinkMs = 50;
   // How long the answers of a node that doesn't lead any more are waited for, unless it lives.
   static constexpr int64_t kAbandonMs = 250;
+  // The same at most if it does. Renewals of leases may wait behind it.
+  static constexpr int64_t kLatestAnswerMs = 2000;
 
   explicit Router(RouterHost* host);
   ~Router();
@@ -140,8 +142,7 @@ class Router {
   void Fenced(uint32_t partition);
   // The request may have been executed, which earlier ones of its connection have to know.
   void NoteExecuted(const Routed& routed);
-  // A kReply came. Not ok: it is malformed, and the link has to be closed.
-  Status OnReply(uint64_t link, std::string_view bytes);
+  void OnReply(uint64_t link, PeerReply&& reply);
   void LinkUp();
   void LinkDown(uint64_t link);
   // Leads(partition) or LeaderOf(partition) has changed.

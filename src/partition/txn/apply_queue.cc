@@ -98,7 +98,6 @@ void ApplyQueue::Resolve() {
     ++partition_->load_.waits_for_others;
     host_->WaitsForOthers(partition_);
   }
-  if (leadership.transferring()) host_->NeedsTurnEnd(partition_);
   const uint64_t last = std::min(committed_last_, resolved_);
   // The waiters of gates run in there: LeadIfReady has to look at the state anew.
   partition_->Commit(resolved_, last > partition_->handed_out_ ? last : 0);

@@ -39,7 +39,6 @@ class ApplyQueue {
   void Resolve();
   // Whether all committed entries, or exactly those up to `index`, are final or aborted.
   bool IsResolved() const { return resolved_ == committed_; }
-  bool IsResolvedUpTo(uint64_t index) const { return resolved_ == index; }
   // Whether the partition's log can have parts of local transactions at all.
   bool may_have_parts() const { return board_ != nullptr; }
   // The final bytes of a resolved entry's payload; null if the whole entry is aborted. Call once

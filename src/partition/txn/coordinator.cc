@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/check.h"
-#include "partition/run_request.h"
+#include "base/protocol.h"
 #include "partition/txn/participant.h"
 #include "request/errors.h"
 #include "request/merge_replies.h"
@@ -13,6 +13,9 @@ namespace {
 
 // A script that comes to keys which it hasn't declared runs again with them, so often at most.
 constexpr size_t kMostRuns = 32;
+constexpr size_t kMostSharedRuns = 8;
+// After so many runs a script gets the whole of a collection in which it has missed an element.
+constexpr size_t kMostPartialRuns = 4;
 // With fewer keys, an attempt that outlasts its latches was held up by something else.
 constexpr size_t kManyKeys = 10'000;
 // A longer run would lose its latches, and nobody could kill it.
@@ -24,14 +27,16 @@ constexpr uint64_t kClosedRetryMs = 5;
 
 }  // namespace
 
-Coordinator::Coordinator(TxnSetting setting, Task task, Done done)
+Coordinator::Coordinator(TxnSetting setting, Task task)
     : setting_(std::move(setting)),
       task_(std::move(task)),
-      done_(std::move(done)),
       began_ms_(NowMs() - caller_.waited_ms),
       id_(task_.name, 0) {
-  for (const PeerCommand& one : request_.commands)
-    AddKeysOf({one.command, one.args.args(), one.db});
+  size_t keys = 0;
+  for (const Member& member : task_.members) keys += member.slots.size();
+  places_.reserve(keys);
+  jobs_.reserve(task_.members.size());
+  for (const Member& member : task_.members) AddMember(member);
   if (request_.IsCommand() && request_.commands[0].command->runs_in_each) {
     const Args args = request_.commands[0].args.args();
     whole_ = {request_.commands[0].db,
@@ -40,22 +45,43 @@ Coordinator::Coordinator(TxnSetting setting, Task task, Done done)
               setting_.revisions->NextAt(setting_.node->NowMs())};
     for (const uint32_t id : setting_.map->partition_ids()) sites_[id];
   }
-  for (const WatchedKey& watch : request_.watched) {
-    AddKey({watch.db, watch.key, /*needs_value=*/false});
-    sites_[setting_.map->OfKey(watch.key).id].watched.push_back(watch);
-    writes_ = true;  // one that has expired is deleted
-  }
 }
 
 Coordinator::~Coordinator() = default;
 
-void Coordinator::AddKey(const TxnKey& key) {
+void Coordinator::AddMember(const Member& member) {
+  const PeerRequest& request = *member.request;
+  const SlotMap& map = *setting_.map;
+  for (const PeerCommand& one : request.commands) AddKeysOf({one.command, one.args.args(), one.db});
+  for (const WatchedKey& watch : request.watched) {
+    AddKey({watch.db, watch.key, /*needs_value=*/false});
+    Site& site = sites_[map.OfKey(watch.key).id];
+    site.watched.push_back(watch);
+    site.watchers.push_back(jobs_.size());
+    writes_ = true;  // one that has expired is deleted
+  }
+  if (const std::optional<Once>& once = request.once) {
+    sites_[map.OfSlot(SlotOf(*once)).id].receipts.emplace_back(once->Name(), once->digest);
+    writes_ = true;
+  }
+  for (const uint16_t slot : member.slots) {
+    Site& site = sites_[map.OfSlot(slot).id];
+    if (site.members == jobs_.size()) ++site.members;
+  }
+  jobs_.push_back({&request, request.MakeCaller()});
+}
+
+void Coordinator::AddKey(TxnKey key, const std::optional<KeyPart>& part) {
   Site& site = sites_[setting_.map->OfKey(key.name).id];
   const auto [place, is_new] = places_.try_emplace({key.db, key.name}, site.keys.size());
+  const bool needs_value = key.needs_value;
   if (is_new) {
-    site.keys.push_back(key);
-  } else {
-    site.keys[place->second].needs_value |= key.needs_value;
+    site.keys.push_back(std::move(key));
+    site.parts.emplace_back(KeyPart());
+  }
+  if (needs_value) {
+    site.keys[place->second].needs_value = true;
+    AddToPart(part, &site.parts[place->second]);
   }
   if (site.state == Site::State::kLatched) site.state = Site::State::kShort;
 }
@@ -67,10 +93,14 @@ void Coordinator::AddKeysOf(const Request& request) {
   std::vector<int> positions;
   // What makes no sense is for the handler to refuse.
   if (!FindKeys(command, request.args, &positions)) return;
+  // Of a script this is a guess.
+  const std::optional<KeyPart> part =
+      RunsScript(command) ? KeyPart{.ends = 1} : PartUsedBy(command, request.args);
   for (size_t i = 0; i < positions.size(); ++i) {
     const bool needs_value =
         command.NeedsValues(request.args) && (i == 0 || command.values != ValueUse::kOfFirstKey);
-    AddKey({request.db, std::string(request.args[static_cast<size_t>(positions[i])]), needs_value});
+    AddKey({request.db, std::string(request.args[static_cast<size_t>(positions[i])]), needs_value},
+           part);
   }
 }
 
@@ -93,11 +123,15 @@ void Coordinator::Tell(uint32_t partition, TxnMessage::Step step) {
 void Coordinator::Ask(Steps steps, Then then) {
   if (steps.empty()) return (this->*then)();
   missing_ = steps.size();
+  asked_ms_ = NowMs();
   for (auto& [partition, step] : steps) {
+    sites_.at(partition).is_asked = true;
     auto take = [self = shared_from_this(), partition = partition, then](const PeerReply& reply) {
+      if (self->is_over_) return;
       self->TakeAnswer(partition, reply);
       if (--self->missing_ > 0) return;
       if (const std::optional<PeerReply> error = std::exchange(self->error_, {})) {
+        if (self->is_shared()) return self->EndShared(*error);
         const bool waits_on = self->first_blocked_.has_value() && error->error.starts_with("BUSY ");
         return waits_on ? self->AttemptAfter(kBusyRetryMs) : self->End(*error);
       }
@@ -113,6 +147,7 @@ void Coordinator::Ask(Steps steps, Then then) {
 }
 
 void Coordinator::TakeAnswer(uint32_t partition, const PeerReply& reply) {
+  sites_.at(partition).is_asked = false;
   std::optional<TxnAnswer> answer = TxnAnswerIn(reply);
   if (answer.has_value() || SaysUndone(reply.error)) commit_ms_ = 0;
   if (answer.has_value()) {
@@ -126,7 +161,9 @@ void Coordinator::TakeAnswer(uint32_t partition, const PeerReply& reply) {
     // The other participants check the status at the primary.
     for (auto& [id, site] : sites_) site.state = Site::State::kFree;
   }
-  if (!error_.has_value()) error_ = PeerReply::Error(reply.error.empty() ? kTryAgain : reply.error);
+  if (error_.has_value()) return;
+  failed_ = partition;
+  error_ = PeerReply::Error(reply.error.empty() ? kTryAgain : reply.error);
 }
 
 void Coordinator::Attempt() {
@@ -141,9 +178,8 @@ bool Coordinator::OutlastsLatches() const {
   return places_.size() >= kManyKeys && NowMs() - attempt_ms_ >= Participant::kLatchMs;
 }
 
-TxnLatch Coordinator::LatchOf(uint32_t partition, bool may_wait) const {
-  const Site& site = sites_.at(partition);
-  const Once* const once = caller_.once;
+TxnLatch Coordinator::LatchOf(uint32_t partition, bool may_wait) {
+  Site& site = sites_.at(partition);
   TxnLatch latch;
   latch.keys = site.keys;
   latch.watched = site.watched;
@@ -151,13 +187,22 @@ TxnLatch Coordinator::LatchOf(uint32_t partition, bool may_wait) const {
   latch.may_wait = may_wait;
   latch.needs_room = needs_room_ && !first_blocked_.has_value();
   latch.no_touch = caller_.no_touch;
-  if (once != nullptr && setting_.map->OfSlot(SlotOf(*once)).id == partition) {
-    latch.once = once->Name();
-    latch.digest = once->digest;
-  }
   if (asks_marks_) latch.mark = {request_.author.node, request_.author.client};
   latch.waited_ms = WaitedMs();
   latch.whole = whole_;
+  if (!is_shared() && !setting_.node->AllRead(kProtocolWithSharedTxns)) {
+    if (!site.receipts.empty()) std::tie(latch.once, latch.digest) = site.receipts[0];
+    return latch;
+  }
+  TxnLatch::More& more = latch.more.emplace(TxnLatch::More{{}, site.receipts});
+  for (size_t i = 0; i < site.keys.size(); ++i) {
+    std::optional<KeyPart>& part = site.parts[i];
+    if (!site.keys[i].needs_value || !part.has_value()) continue;
+    std::vector<std::string>& elements = part->elements;
+    std::ranges::sort(elements);
+    elements.erase(std::unique(elements.begin(), elements.end()), elements.end());
+    more.parts.emplace_back(i, *part);
+  }
   return latch;
 }
 
@@ -169,9 +214,14 @@ void Coordinator::Latch() {
     steps.emplace_back(partition, LatchOf(partition, /*may_wait=*/false));
   }
   if (!steps.empty()) return Ask(std::move(steps), &Coordinator::Latched);
-  const std::string why = task_.why_refused();
-  if (why == kNotColocated) return EndUndone(/*needs_one_node=*/false);
-  if (!why.empty()) return End(PeerReply::Error(why));
+  for (const Member& member : task_.members) {
+    const std::string why = member.why_refused();
+    if (why.empty()) continue;
+    // The member's operation finds the reason, too.
+    if (why == kNotColocated || is_shared()) return EndUndone(/*needs_one_node=*/false);
+    return End(PeerReply::Error(why));
+  }
+  if (is_shared() && SplitsForGrants()) return;
   whole_.has_value() ? ConcludeWhole() : FindKeysOfSessions();
 }
 
@@ -190,6 +240,7 @@ void Coordinator::Latched() {
     }
   }
   if (!taken.has_value()) return Latch();
+  has_met_others_ = true;
   sites_.at(*taken).state = Site::State::kShort;
   Steps steps;
   steps.emplace_back(*taken, LatchOf(*taken, /*may_wait=*/true));
@@ -206,7 +257,7 @@ void Coordinator::ConcludeWhole() {
   }
   const std::string reply =
       MergeReplies(*request_.commands[0].command, whole_->protocol, 0, replies);
-  reply_ = PeerReply::Bytes(reply);
+  jobs_[0].reply = PeerReply::Bytes(reply);
   if (!changes || reply[0] == '-') return Confirm();
   for (const auto& [partition, site] : sites_) changes_.write_sets[partition];
   // Each partition is asked for its histories by itself.
@@ -262,34 +313,44 @@ void Coordinator::AskForKeys(const TxnSessionKeys& session) {
 // ---- The workspace
 
 void Coordinator::Run() {
-  if (++runs_ > kMostRuns) return EndUndone(/*needs_one_node=*/true);
+  if (++runs_ > (is_shared() ? kMostSharedRuns : kMostRuns))
+    return EndUndone(/*needs_one_node=*/true);
   asks_marks_ = false;
   if (unblocked_ == true && EndsWithoutRun()) return;
   std::vector<Workspace::Grant> grants;
-  for (const auto& [partition, site] : sites_) grants.push_back({&site.keys, &site.granted});
-  requests_.clear();
-  for (const PeerCommand& one : request_.commands) {
-    requests_.push_back({one.command, one.args.args(), one.db});
+  for (const auto& [partition, site] : sites_) {
+    grants.push_back({&site.keys, &site.parts, &site.granted});
+    if (!site.granted.more.has_value()) {
+      jobs_[0].is_modified |= site.granted.is_modified;
+      continue;
+    }
+    for (const uint64_t at : site.granted.more->modified) {
+      if (at < site.watchers.size()) jobs_[site.watchers[at]].is_modified = true;
+    }
   }
-  inside_ = caller_;
-  inside_.retry = first_blocked_.has_value();
-  auto workspace = std::make_unique<Workspace>(setting_, grants,
-                                               inside_.once != nullptr ? inside_.once->Name() : "");
-  workspace->Start(requests_, inside_, !request_.IsCommand());
+  jobs_[0].caller.retry = first_blocked_.has_value();
+  auto workspace = std::make_unique<Workspace>(setting_, grants, jobs_);
   Drive(std::move(workspace), NowMs() + kLongestRunMs);
 }
 
 void Coordinator::Drive(std::unique_ptr<Workspace> workspace, int64_t until_ms) {
-  if (!workspace->misses().empty()) {
-    const std::vector<TxnKey> misses = workspace->misses();
+  workspace->Continue();
+  const bool is_stopped = workspace->is_stopped() || (!workspace->is_over() && NowMs() >= until_ms);
+  if (!workspace->misses().empty() && (is_stopped || workspace->is_over())) {
+    const std::deque<Workspace::Miss> misses = workspace->misses();
     workspace = nullptr;
-    for (const TxnKey& key : misses) AddKey(key);
+    for (const auto& [key, part] : misses) {
+      const bool gets_all = runs_ >= kMostPartialRuns && places_.contains({key.db, key.name});
+      AddKey(key, gets_all ? std::nullopt : part);
+    }
     return Latch();
   }
-  if (workspace->needs_one_node() || (!workspace->is_over() && NowMs() >= until_ms)) {
+  if (is_stopped) {
     needs_all_ = workspace->needs_one_node();
+    const size_t cause = workspace->current();
     workspace = nullptr;
-    return EndUndone(/*needs_one_node=*/true);
+    if (!is_shared()) return EndUndone(/*needs_one_node=*/true);
+    return Split([cause](size_t member) { return member == cause; });
   }
   if (workspace->is_over()) return Conclude(workspace.get());
   // The workspace is destroyed before the coordinator, whose keys it points to.
@@ -299,7 +360,6 @@ void Coordinator::Drive(std::unique_ptr<Workspace> workspace, int64_t until_ms) 
   };
   setting_.run_after(0,
                      [later = Later{shared_from_this(), std::move(workspace)}, until_ms]() mutable {
-                       later.workspace->Continue();
                        later.run->Drive(std::move(later.workspace), until_ms);
                      });
 }
@@ -307,15 +367,11 @@ void Coordinator::Drive(std::unique_ptr<Workspace> workspace, int64_t until_ms) 
 void Coordinator::Conclude(Workspace* workspace) {
   if (const std::optional<Workspace::Blocked>& blocked = workspace->blocked()) {
     if (!first_blocked_.has_value()) first_blocked_ = blocked;
-    if (IsTimeUp()) {
-      workspace->AnswerTimedOut(inside_);
-      setting_.node->CommandDone(requests_[0], inside_, 0, {});
-    }
+    if (IsTimeUp()) workspace->AnswerTimedOut();
   }
   blocked_ = workspace->blocked();
-  reply_ = OutcomeOf(workspace->result(), workspace->TakeReplies());
   // What a request has changed before it failed is dropped with the workspace.
-  if (reply_.refused) return End(std::move(reply_));
+  if (!is_shared() && jobs_[0].reply.refused) return End(std::move(jobs_[0].reply));
   changes_ = workspace->TakeChanges();
   bool writes = !changes_.receipt.empty();
   for (const auto& [partition, write_set] : changes_.write_sets) {
@@ -349,15 +405,17 @@ void Coordinator::Confirm() {
 
 // ---- The commit
 
-// The receipt has to be in the commit record's entry. Without one, a primary that is led here saves
-// an exchange.
+// A TxnReceipt has to be in the commit record's entry. Otherwise the best primary is one that all
+// members need, since its loss holds them all up. One that is led here saves an exchange.
 uint32_t Coordinator::Primary() const {
   const SlotMap& map = *setting_.map;
-  if (const Once* const once = caller_.once) return map.OfSlot(SlotOf(*once)).id;
-  for (const auto& [partition, site] : sites_) {
-    if (map.Get(partition).standing->leads()) return partition;
-  }
-  return changes_.write_sets.begin()->first;
+  if (!changes_.receipt.empty()) return map.OfSlot(SlotOf(*caller_.once)).id;
+  const auto merit = [&](const auto& one) {
+    const bool is_here = map.Get(one.first).standing->leads();
+    return std::tuple(is_shared() && one.second.members == jobs_.size(), is_here,
+                      !is_here && changes_.write_sets.contains(one.first));
+  };
+  return std::ranges::max_element(sites_, {}, merit)->first;
 }
 
 void Coordinator::Prepare() {
@@ -386,6 +444,7 @@ void Coordinator::Commit() {
     if (partition != primary_) commit.prepared.emplace_back(partition, site.answer.index);
   }
   commit_ms_ = NowMs();
+  may_have_committed_ = true;
   Steps steps;
   steps.emplace_back(primary_, std::move(commit));
   Ask(std::move(steps), &Coordinator::Committed);
@@ -396,6 +455,7 @@ void Coordinator::Committed() {
   // Readers of a history ask no leader for intents.
   const bool awaits = task_.awaits_resolve || changes_.has_histories;
   missing_ = 1;
+  asked_ms_ = NowMs();
   for (auto& [partition, site] : sites_) {
     if (std::exchange(site.state, Site::State::kFree) != Site::State::kPrepared) continue;
     if (!awaits) {
@@ -403,9 +463,11 @@ void Coordinator::Committed() {
       continue;
     }
     ++missing_;
+    site.is_asked = true;
     // It is done, whatever the answer is.
     setting_.node->SendTxnMessage(partition, {id_, resolve},
-                                  [self = shared_from_this()](const PeerReply&) {
+                                  [self = shared_from_this(), asked = &site](const PeerReply&) {
+                                    asked->is_asked = false;
                                     if (--self->missing_ == 0) self->Succeed();
                                   });
   }
@@ -419,8 +481,16 @@ void Coordinator::Succeed() {
   }
   // It has changed something as it began to wait.
   if (blocked_.has_value()) return Attempt();
-  ++setting_.node->stats()->far_transactions;
-  End(std::move(reply_));
+  CoreStats& stats = *setting_.node->stats();
+  stats.far_transactions += jobs_.size();
+  if (is_shared()) stats.far_transactions_shared += jobs_.size();
+  std::vector<uint32_t> changed;
+  for (const auto& [partition, write_set] : changes_.write_sets) changed.push_back(partition);
+  EndEach([&](size_t member) {
+    return Result{.reply = std::move(jobs_[member].reply),
+                  .has_blocked = first_blocked_.has_value(),
+                  .changed = changed};
+  });
 }
 
 // ---- Waiting for keys
@@ -494,7 +564,6 @@ bool Coordinator::EndsWithoutRun() {
   std::string bytes;
   resp::Writer writer(&bytes, caller_.reply_protocol());
   WriteInVain(first_blocked_->wait.in_vain, &writer);
-  changes_.write_sets.clear();
   End(PeerReply::Bytes(std::move(bytes)));
   return true;
 }
@@ -521,7 +590,8 @@ void Coordinator::Release() {
 }
 
 void Coordinator::EndUndone(bool needs_one_node) {
-  ++setting_.node->stats()->far_transactions_undone;
+  if (needs_one_node && is_shared()) return Split([](size_t) { return false; });
+  setting_.node->stats()->far_transactions_undone += jobs_.size();
   // The next run wouldn't know of it.
   if (unblocked_.has_value() && EndsWithoutRun()) return;
   End(PeerReply::NotColocated(), needs_one_node);
@@ -529,15 +599,20 @@ void Coordinator::EndUndone(bool needs_one_node) {
 
 void Coordinator::End(PeerReply reply, bool needs_one_node) {
   Result result{std::move(reply), needs_one_node, first_blocked_.has_value(), commit_ms_};
+  for (const auto& [partition, site] : sites_) {
+    if (needs_one_node && !needs_all_) result.needed.push_back(partition);
+  }
+  EndEach([&result](size_t) { return result; });
+}
+
+void Coordinator::EndEach(absl::FunctionRef<Result(size_t member)> result_of) {
+  CHECK(!std::exchange(is_over_, true));
   Release();
   for (const auto& [partition, site] : sites_) {
     if (site.is_in_line) Tell(partition, TxnLeave());
-    if (needs_one_node && !needs_all_) result.needed.push_back(partition);
-    if (result.reply.error.empty() && changes_.write_sets.contains(partition)) {
-      result.changed.push_back(partition);
-    }
   }
-  std::exchange(done_, nullptr)(std::move(result));
+  if (task_.ended != nullptr) task_.ended();
+  for (size_t i = 0; i < jobs_.size(); ++i) task_.members[i].done(result_of(i));
 }
 
 }  // namespace holdfast::engine

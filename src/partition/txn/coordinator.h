@@ -1,4 +1,4 @@
-// The coordinator of a distributed transaction: a request whose partitions are led by several nodes
+// The coordinator of a distributed transaction: requests whose partitions are led by several nodes
 // (docs/design.md#a-distributed-transaction-latches-its-slots). It takes the transaction through
 // two-phase commit (request/txn_message.h), and keeps nothing durable. When its node dies, the
 // participants finish or abort the transaction (partition/txn/participant.h).
@@ -7,18 +7,24 @@
 // is taken, it releases its latches in the partitions with higher ids, and then waits. That order
 // prevents deadlocks.
 //
+// Several requests may share the transaction as its *members*. They run in their order, and commit
+// together. If one needs anything unusual, all are sent back to try again in smaller company.
+//
 // The thread of the coordinator's core only.
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
 #include <absl/functional/any_invocable.h>
+#include <absl/functional/function_ref.h>
 
+#include <bitset>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -29,19 +35,13 @@
 
 namespace holdfast::engine {
 
+using SlotSet = std::bitset<kSlots>;
+
+// Whether the request can be one of several members, unless it blocks.
+bool MayShareTxn(const PeerRequest& request);
+
 class Coordinator : public std::enable_shared_from_this<Coordinator> {
  public:
-  struct Task {
-    uint64_t name = 0;  // unique in the cluster
-    // The operation's request. A blocking command may change its arguments.
-    std::shared_ptr<PeerRequest> request;
-    // Whether the reply waits until all participants have applied their write sets, since the
-    // client is notified of the changes.
-    bool awaits_resolve = false;
-    // Returns the error if the request may not run any more when it has its latches, as when its
-    // user has lost a right; else an empty string.
-    std::function<std::string()> why_refused;
-  };
   struct Result {
     PeerReply reply;              // PeerReply::NotColocated: the transaction was aborted
     bool needs_one_node = false;  // the request can't run distributed
@@ -53,23 +53,55 @@ class Coordinator : public std::enable_shared_from_this<Coordinator> {
     // With `needs_one_node`: the ids of the partitions whose keys the request has used so far.
     // Empty: it has tried more than to name keys.
     std::vector<uint32_t> needed = {};
+    // The most members of the request's next transaction; 0: as before.
+    size_t most_members = 0;
   };
-  using Done = absl::AnyInvocable<void(Result)>;
+  struct Member {
+    // The operation's request. A blocking command may change its arguments.
+    std::shared_ptr<PeerRequest> request;
+    std::span<const uint16_t> slots;  // of the keys that it names; valid as long as `request`
+    // Returns the error if the request may not run any more when it has its latches, as when its
+    // user has lost a right; else an empty string.
+    std::function<std::string()> why_refused;
+    absl::AnyInvocable<void(Result)> done;
 
-  // REQUIRES: MayRunDistributed for each command.
-  Coordinator(TxnSetting setting, Task task, Done done);
+    bool Needs(const SlotSet& some) const;
+  };
+  struct Task {
+    uint64_t name = 0;  // unique in the cluster
+    std::vector<Member> members;
+    // Whether replies wait until all participants have applied their write sets, since clients are
+    // notified of the changes.
+    bool awaits_resolve = false;
+    absl::AnyInvocable<void()> ended;  // called before the members' `done`; may be null
+  };
+
+  // REQUIRES: MayRunDistributed for each command. With several members, MayShareTxn for each, and
+  // all nodes speak kProtocolWithSharedTxns.
+  Coordinator(TxnSetting setting, Task task);
   ~Coordinator();
 
-  // Starts the transaction. `done` is called once, and never from inside Start.
+  // Starts the transaction. Each `done` is called once, and never from inside Start.
   void Start();
   // CLIENT UNBLOCK, for a request that waits for keys or is about to.
   void Unblock(bool with_error);
+
+  // Whether it has had to wait for another transaction.
+  bool has_met_others() const { return has_met_others_; }
+  // The slots for which it has been waiting for `ms` or longer.
+  SlotSet AwaitedFor(int64_t ms) const;
+  // Aborts the transaction if a member doesn't need these slots, unless it may have committed.
+  void SpareOthersThan(const SlotSet& slots);
 
  private:
   // The coordinator's state for one participant.
   struct Site {
     std::vector<TxnKey> keys;
+    std::vector<std::optional<KeyPart>> parts;  // one for each key; nullopt: all
     std::vector<WatchedKey> watched;
+    std::vector<size_t> watchers;                            // the member of each
+    std::vector<std::pair<std::string, uint64_t>> receipts;  // see TxnLatch::More
+    size_t members = 0;  // the first so many all name a key of it
     enum class State : uint8_t {
       kFree,
       kShort,     // perhaps latched, but not for all keys, or not for writing
@@ -78,13 +110,16 @@ class Coordinator : public std::enable_shared_from_this<Coordinator> {
     };
     State state = State::kFree;
     TxnAnswer granted;
-    TxnAnswer answer;  // the answer to the last step
+    TxnAnswer answer;       // the answer to the last step
+    bool is_asked = false;  // that answer is outstanding
     bool is_in_line = false;
   };
   using Steps = std::vector<std::pair<uint32_t, TxnMessage::Step>>;
   using Then = void (Coordinator::*)();
 
-  void AddKey(const TxnKey& key);
+  bool is_shared() const { return jobs_.size() > 1; }
+  void AddMember(const Member& member);
+  void AddKey(TxnKey key, const std::optional<KeyPart>& part = {});
   void AddKeysOf(const Request& request);
   int64_t NowMs() const { return setting_.node->clock().MonotonicMs(); }
   int64_t WaitedMs() const { return NowMs() - began_ms_; }
@@ -98,7 +133,7 @@ class Coordinator : public std::enable_shared_from_this<Coordinator> {
   void Attempt();
   // Whether the request has so many keys that its latches end before it has used them.
   bool OutlastsLatches() const;
-  TxnLatch LatchOf(uint32_t partition, bool may_wait) const;
+  TxnLatch LatchOf(uint32_t partition, bool may_wait);
   void Latch();
   void Latched();
   void ConcludeWhole();
@@ -124,17 +159,31 @@ class Coordinator : public std::enable_shared_from_this<Coordinator> {
   void Release();
   void End(PeerReply reply, bool needs_one_node = false);
   void EndUndone(bool needs_one_node);
+  // Gives each member the result for its position.
+  void EndEach(absl::FunctionRef<Result(size_t member)> result_of);
+
+  // ---- coordinator_shared.cc
+  SlotSet SlotsOf(uint32_t partition) const;
+  // Sends the members back if what was granted can't be shared. Returns whether it did.
+  bool SplitsForGrants();
+  // Sends the members back, to run alone or in halves.
+  void Split(absl::FunctionRef<bool(size_t member)> runs_alone);
+  // Ends the transaction after a step has failed.
+  void EndShared(const PeerReply& error);
 
   const TxnSetting setting_;
-  const Task task_;
-  PeerRequest& request_ = *task_.request;
+  Task task_;
+  std::vector<Workspace::Job> jobs_;  // one for each member
+  // The first member. It is the only one if it blocks, or concerns sessions or whole partitions.
+  PeerRequest& request_ = *task_.members[0].request;
   const Caller caller_ = request_.MakeCaller();
   bool asks_marks_ = request_.in_doubt;  // until all participants have looked for the mark
-  Done done_;                            // null: the transaction is over
+  bool is_over_ = false;
+  bool has_met_others_ = false;
   const int64_t began_ms_;
   std::map<uint32_t, Site> sites_;
   absl::flat_hash_map<std::pair<uint32_t, std::string>, size_t> places_;  // positions in Site::keys
-  bool writes_ = caller_.once != nullptr;
+  bool writes_ = false;
   bool needs_room_ = false;
   bool needs_all_ = false;  // see Result::needed
   std::optional<TxnWhole> whole_;
@@ -145,16 +194,16 @@ class Coordinator : public std::enable_shared_from_this<Coordinator> {
   TxnId id_;
   int64_t attempt_ms_ = 0;  // when it began
   size_t runs_ = 0;
-  std::vector<Request> requests_;
-  Caller inside_;       // the caller as the commands see it
-  size_t missing_ = 0;  // the number of outstanding answers
+  size_t missing_ = 0;    // the number of outstanding answers
+  int64_t asked_ms_ = 0;  // since when
   std::optional<PeerReply> error_;
+  uint32_t failed_ = 0;  // the partition whose error that is
   // The worst verdict so far, ignoring kTaken.
   TxnAnswer::Verdict verdict_ = TxnAnswer::Verdict::kYes;
   Workspace::Changes changes_;
-  PeerReply reply_;
   uint32_t primary_ = 0;
   int64_t commit_ms_ = 0;  // when the unanswered TxnCommit was sent; 0: there is none
+  bool may_have_committed_ = false;
 
   // The state of a request that waits for keys.
   std::optional<Workspace::Blocked> first_blocked_;

@@ -59,7 +59,8 @@ bool Latches::MayHaveChanged(const data::Database& database, std::string_view na
     changes |= effect.database == database.physical && effect.key == name;
     return Status::Ok();
   };
-  if (!write_set.effects.empty()) CHECK(data::ForEachEffect(write_set.effects, look).ok());
+  const std::string& effects = database.in_memory ? write_set.unlogged : write_set.effects;
+  if (!effects.empty()) CHECK(data::ForEachEffect(effects, look).ok());
   return changes;
 }
 
@@ -130,19 +131,30 @@ std::optional<Obstacle> Latches::ObstacleOf(const TxnId& id, const Latch& latch)
     return Obstacle{whole->second.front()};
   }
   for (const uint16_t slot : latch.slots) {
-    if (const TxnId* const owner = partition_->keyspace().txn_records().IntentIn(slot)) {
-      return Obstacle{*owner};
-    }
-    const auto it = by_slot_.find(slot);
-    if (it == by_slot_.end()) continue;
-    for (const TxnId& other : it->second) {
-      // Readers that follow each other would keep a writer waiting for ever.
-      if (other != id && (latch.writes || latched_.at(other).writes || lines_.contains(other))) {
-        return Obstacle{other};
-      }
+    const Obstacle::Turn turn{id, slot, latch.writes};
+    if (const std::optional<TxnId> other = InTheWay(turn)) return Obstacle{*other, false, turn};
+  }
+  return std::nullopt;
+}
+
+std::optional<TxnId> Latches::InTheWay(const Obstacle::Turn& turn) const {
+  if (const auto owner = InTheWay(turn.slot, /*writes=*/false)) return owner;
+  const auto it = by_slot_.find(turn.slot);
+  if (it == by_slot_.end()) return std::nullopt;
+  for (const TxnId& other : it->second) {
+    // Readers that follow each other would keep a writer waiting for ever.
+    if (other != turn.waiter &&
+        (turn.writes || latched_.at(other).writes || lines_.contains(other))) {
+      return other;
     }
   }
   return std::nullopt;
+}
+
+std::vector<uint16_t> Latches::TakenSlots(const TxnId& id, const Latch& latch) const {
+  std::vector<uint16_t> taken = latch.slots;
+  std::erase_if(taken, [&](uint16_t slot) { return !InTheWay({id, slot, latch.writes}); });
+  return taken;
 }
 
 bool Latches::IsClosed() const {
@@ -160,8 +172,13 @@ void Latches::Hold(const Obstacle& obstacle, std::string connection, HeldRequest
   }
   if (request.is_multi_partition) local_until_ms_ = host_->clock().MonotonicMs() + kMostClosedMs;
   ++partition_->load_.waits_for_holds;
-  lines_.try_emplace(obstacle.id);
-  partition_->queue().Add(std::move(connection), std::move(request), {awaited::Latch{obstacle.id}});
+  Line& line = lines_[obstacle.id];
+  WaitReason reason = awaited::Latch{obstacle.id};
+  if (const std::optional<Obstacle::Turn>& turn = obstacle.turn) {
+    line.turns[turn->slot].push_back(*turn);
+    reason = awaited::LatchTurn{turn->waiter};
+  }
+  partition_->queue().Add(std::move(connection), std::move(request), {std::move(reason)});
 }
 
 void Latches::WakeAfter(const TxnId& id, uint32_t db, std::string_view key) {
@@ -189,6 +206,19 @@ void Latches::Wake(const TxnId& id) {
   partition_->waits().ServeReadyKeys();
   partition_->queue().Wake(awaited::Latch{id});
   partition_->queue().Run();
+  for (auto& [slot, turns] : line.mapped().turns) GiveTurns(std::move(turns));
+}
+
+void Latches::GiveTurns(std::list<Obstacle::Turn> turns) {
+  for (; !turns.empty(); turns.pop_front()) {
+    const std::optional<TxnId> holder = InTheWay(turns.front());
+    if (holder.has_value() && !IsStuck(*holder)) {
+      std::list<Obstacle::Turn>& next = lines_[*holder].turns[turns.front().slot];
+      return next.splice(next.begin(), turns);
+    }
+    partition_->queue().Wake(awaited::LatchTurn{turns.front().waiter});
+    partition_->queue().Run();
+  }
 }
 
 // ---- The table

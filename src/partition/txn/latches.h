@@ -17,6 +17,7 @@
 #include <absl/container/inlined_vector.h>
 
 #include <cstdint>
+#include <list>
 #include <map>
 #include <optional>
 #include <set>
@@ -72,6 +73,8 @@ class Latches {
   bool Blocks(std::span<const Request> requests, bool in_local_txn = false) const;
   // The transaction that keeps `id` from getting this latch, if any.
   std::optional<Obstacle> ObstacleOf(const TxnId& id, const Latch& latch) const;
+  // The slots of the latch that are in the way.
+  std::vector<uint16_t> TakenSlots(const TxnId& id, const Latch& latch) const;
   // Whether the transaction's intent is so old that requests are refused instead of queued.
   bool IsStuck(const TxnId& id) const { return stuck_.contains(id); }
   // Whether new latches are refused, in favor of a request that needs the whole partition, a local
@@ -91,7 +94,8 @@ class Latches {
   // key isn't latched, and may expire now.
   bool PutsOffEnd(const data::Database& database, std::string_view name);
   // Runs the requests that wait for the transaction, in the order of arrival. A request that meets
-  // another obstacle is queued again.
+  // another obstacle is queued again. Latches come last, one by one: when one of them has got a
+  // slot, the others that wait for it sleep on.
   void Wake(const TxnId& id);
 
   // ---- For Participant.
@@ -114,9 +118,12 @@ class Latches {
   // What waits for a transaction, besides queued requests. It exists also if only those do.
   struct Line {
     std::vector<WaitedKey> keys;
+    std::map<uint16_t, std::list<Obstacle::Turn>> turns;  // by slot
     bool puts_off_ends = false;
   };
 
+  std::optional<TxnId> InTheWay(const Obstacle::Turn& turn) const;
+  void GiveTurns(std::list<Obstacle::Turn> turns);
   std::optional<TxnId> InTheWay(uint16_t slot, bool writes) const;
   std::optional<TxnId> InTheWay(const data::Database& database, std::string_view name,
                                 bool writes) const;

@@ -36,6 +36,7 @@ data::WriteSet Participant::IntentWriteSet(const TxnId& id) const {
   data::Intent intent;
   data::WriteSet write_set;
   CHECK(record != nullptr && data::DecodeIntent(record->value(), &intent, &write_set));
+  if (const auto it = unlogged_.find(id); it != unlogged_.end()) write_set.unlogged = it->second;
   return write_set;
 }
 
@@ -117,7 +118,7 @@ void Participant::Take(const TxnMessage& message, Done done) {
 const Latches::Latch* Participant::LatchOf(const TxnId& id, const TxnTicket& ticket,
                                            Result* result) const {
   const Latches::Latch* const latch = partition_->latches().Find(id);
-  if (latch != nullptr && latch->ticket == ticket) return latch;
+  if (latch != nullptr && latch->ticket == ticket && ticket.second > memory_lost_at_) return latch;
   result->answer.verdict = TxnAnswer::Verdict::kNo;
   return nullptr;
 }
@@ -152,8 +153,10 @@ void Participant::Do(const TxnId& id, const TxnLatch& latch, Result* result) {
   const bool had_one = latches.Find(id) != nullptr;
   latches.Remove(id);
   result->ended.push_back(id);
+  if (latch.more.has_value()) answer.more = {{}, {}, keyspace.map().in_memory, {}};
   const auto is_here = [&](const TxnKey& key) {
-    return partition_->Owns(KeySlot(key.name)) && !keyspace.map().IsInMemory(key.db);
+    return partition_->Owns(KeySlot(key.name)) &&
+           (latch.more.has_value() || !keyspace.map().IsInMemory(key.db));
   };
   if (keyspace.has_source() || partition_->is_meta() || !std::ranges::all_of(latch.keys, is_here)) {
     answer.verdict = TxnAnswer::Verdict::kNeedsOneNode;
@@ -162,6 +165,7 @@ void Participant::Do(const TxnId& id, const TxnLatch& latch, Result* result) {
   Latches::Latch given = LatchFor(latch);
   if (const std::optional<Obstacle> obstacle = latches.ObstacleOf(id, given)) {
     if (latches.IsStuck(obstacle->id)) result->error = kLatchedTooLong;
+    if (answer.more.has_value()) answer.more->taken = latches.TakenSlots(id, given);
     answer.verdict = TxnAnswer::Verdict::kTaken;
     return;
   }
@@ -176,25 +180,15 @@ void Participant::Do(const TxnId& id, const TxnLatch& latch, Result* result) {
   }
   answer.lacks_disk = host_->DiskIsFull();
   answer.lacks_memory = latch.needs_room && !partition_->eviction().EnsureMemory();
-  Outcome seen;
-  for (const WatchedKey& watch : latch.watched) {
-    answer.is_modified |= !partition_->Unmodified(watch, &seen);
-  }
-  if (!latch.once.empty()) {
-    if (!partition_->receipts().CopyReceipt(latch.once, latch.digest, &answer.receipt)) {
-      result->error = kOnceMismatch;
-      return;
-    }
-    answer.lacks_receipts = host_->ReceiptBytes() >= host_->config().once_max_memory_bytes;
-    if (!answer.receipt.empty()) seen.index = partition_->newest_index();
-  }
+  const uint64_t seen = AddConditions(latch, result);
+  if (!result->error.empty()) return;
   if (latch.whole.has_value() ? !RunOnTrial(*latch.whole, &answer, &given.write_set)
                               : !AddValues(latch, &answer)) {
     answer = {.verdict = TxnAnswer::Verdict::kNeedsOneNode};
     return;
   }
-  given.seen = given.is_whole() ? partition_->newest_index()
-                                : std::max(seen.index, partition_->all_touched_);
+  given.seen =
+      given.is_whole() ? partition_->newest_index() : std::max(seen, partition_->all_touched_);
   for (const TxnKey& key : latch.keys) {
     const uint64_t hash = keyspace.Hash(key.name).hash;
     given.seen = std::max(given.seen, partition_->touched_.Find(hash, partition_->commit_index()));
@@ -229,6 +223,7 @@ void Participant::Do(const TxnId& id, const TxnPrepare& prepare, Result* result)
   const data::Intent intent{prepare.primary, latch->ticket.second, latch->slots};
   partition_->PutOwn(data::IntentName(partition_->slots().first, id),
                      data::EncodeIntent(intent, *write_set), host_->NowMs());
+  if (!write_set->unlogged.empty()) unlogged_[id] = write_set->unlogged;
   partition_->latches().Remove(id);
   NoteWritten(result);
 }
@@ -275,6 +270,7 @@ void Participant::Do(const TxnId&, const TxnResolve& resolve, Result* result) {
     partition_->PutOwn(data::IntentName(partition_->slots().first, id), {}, host_->NowMs());
     partition_->latches().NoteEnded(id);
     open_.erase(id);
+    unlogged_.erase(id);
     ApplyWriteSet(write_set);
     if (resolve.committed.has_value()) AddDependency(*resolve.committed);
   }
@@ -357,7 +353,13 @@ void Participant::Forget() {
   partition_->latches().Clear();
   while (!waiters_.empty()) EndWaiter(waiters_.begin()->first);
   open_.clear();
+  unlogged_.clear();
   telling_ = nullptr;
+}
+
+void Participant::ForgetMemory() {
+  unlogged_.clear();
+  memory_lost_at_ = partition_->revisions_->last();
 }
 
 }  // namespace holdfast::engine

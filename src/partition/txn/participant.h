@@ -53,6 +53,10 @@ class Participant {
   void Tick();
   // Called when the partition loses its leadership.
   void Forget();
+  // Called when the leader loses its keys in memory, on which latches and intents may rest.
+  void ForgetMemory();
+  // WriteSet::unlogged of the intents. Like the keys that they change, only the leader has them.
+  std::map<TxnId, std::string>& unlogged() { return unlogged_; }
 
   // Whether the request's values here are too large for a distributed transaction. Unlike the other
   // functions, this one needs only the core lock.
@@ -117,6 +121,9 @@ class Participant {
   bool SendsValue(const TxnKey& key, const data::Object& object) const;
   // Adds the keys' values to the answer. False: they are too large. REQUIRES: they are in memory.
   bool AddValues(const TxnLatch& latch, TxnAnswer* answer);
+  // Adds what has become of the watched keys, and the receipts. Returns the last entry that this
+  // depends on.
+  uint64_t AddConditions(const TxnLatch& latch, Result* result);
   // Runs the command on trial. False: it can't run distributed.
   bool RunOnTrial(const TxnWhole& whole, TxnAnswer* answer, data::WriteSet* write_set);
   void AddHistory(const TxnKey& key, TxnAnswer* answer) const;
@@ -137,6 +144,8 @@ class Participant {
   const Trial* trial_ = nullptr;
   std::map<uint64_t, std::shared_ptr<Waiter>> waiters_;  // by TxnId::first
   std::map<TxnId, Open> open_;
+  std::map<TxnId, std::string> unlogged_;
+  uint64_t memory_lost_at_ = 0;       // a revision; latches from before it are void
   std::shared_ptr<Telling> telling_;  // null: no batch is under way
   // When the next batch of commits is resolved, and when waiters are checked next; monotonic.
   int64_t tell_ms_ = 0;

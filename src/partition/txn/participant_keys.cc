@@ -7,10 +7,12 @@
 #include <utility>
 
 #include "base/check.h"
-#include "data/objects/element_expiries.h"
+#include "base/protocol.h"
 #include "data/objects/lock_holders.h"
+#include "data/receipt_blocks.h"
 #include "partition/memory/key_use.h"
 #include "partition/partition.h"
+#include "partition/txn/copies.h"
 #include "partition/txn/participant.h"
 
 namespace holdfast::engine {
@@ -32,18 +34,16 @@ size_t BytesToSend(const data::Object& object) {
   return collection != nullptr ? collection->MemoryBytes() : object.value_size();
 }
 
-std::string ElementsOf(const data::Collection& collection) {
-  data::ElementChanges changes;
-  collection.ForEach([&changes](std::string_view element, std::string_view value) {
-    changes.Put(element, value);
-  });
-  if (const data::ElementExpiries* const expiries = collection.expiries()) {
-    expiries->VisitUntil(INT64_MAX, [&changes](std::string_view element, int64_t at_ms) {
-      changes.SetExpiry(element, at_ms);
-      return true;
-    });
-  }
-  return std::string(changes.bytes());
+const KeyPart* PartAt(const TxnLatch& latch, uint64_t position) {
+  if (!latch.more.has_value()) return nullptr;
+  const auto& parts = latch.more->parts;
+  const auto it =
+      std::ranges::lower_bound(parts, position, {}, &std::pair<uint64_t, KeyPart>::first);
+  return it != parts.end() && it->first == position ? &it->second : nullptr;
+}
+
+int64_t KeepMsOf(const data::Effect& receipt) {
+  return receipt.meta.expire_at_ms - data::ReceiptMadeMs(receipt.meta, 0);
 }
 
 }  // namespace
@@ -88,19 +88,51 @@ bool Participant::AddValues(const TxnLatch& latch, TxnAnswer* answer) {
     value.is_cold = object->cold() || !SendsValue(key, *object);
     if (value.is_cold) continue;
     const data::Collection* const collection = object->collection();
-    bytes += BytesToSend(*object);
-    if (bytes > kMostTxnValueBytes) return false;
-    if (collection == nullptr) {
-      value.record.append(object->value());
+    const KeyPart* const part = PartAt(latch, answer->values.size() - 1);
+    if (part != nullptr && HasPartialCopies(*object)) {
+      std::optional<std::string> elements = CopyPart(*object, *part, kMostTxnValueBytes - bytes);
+      if (!elements.has_value()) return false;
+      value.elements = std::move(*elements);
+      bytes = std::min(bytes + value.elements.size(), kMostTxnValueBytes);
     } else {
-      value.record.append(collection->Head());
-      value.elements = ElementsOf(*collection);
+      bytes += BytesToSend(*object);
+      if (bytes > kMostTxnValueBytes) return false;
+      if (collection != nullptr) value.elements = CopyElements(*collection);
     }
+    collection == nullptr ? value.record.append(object->value())
+                          : value.record.append(collection->Head());
   }
   return true;
 }
 
+uint64_t Participant::AddConditions(const TxnLatch& latch, Result* result) {
+  TxnAnswer& answer = result->answer;
+  Outcome seen;
+  for (size_t i = 0; i < latch.watched.size(); ++i) {
+    if (partition_->Unmodified(latch.watched[i], &seen)) continue;
+    answer.is_modified = true;
+    if (answer.more.has_value()) answer.more->modified.push_back(i);
+  }
+  const auto find_receipt = [&](const std::string& name, uint64_t digest) {
+    std::string value;
+    if (!partition_->receipts().CopyReceipt(name, digest, &value)) result->error = kOnceMismatch;
+    answer.lacks_receipts = host_->ReceiptBytes() >= host_->config().once_max_memory_bytes;
+    if (!value.empty()) seen.index = partition_->newest_index();
+    return value;
+  };
+  if (!latch.once.empty()) answer.receipt = find_receipt(latch.once, latch.digest);
+  if (!latch.more.has_value() || !answer.more.has_value()) return seen.index;
+  for (const auto& [name, digest] : latch.more->receipts) {
+    std::string value = find_receipt(name, digest);
+    if (!value.empty()) answer.more->receipts.emplace_back(name, std::move(value));
+  }
+  return seen.index;
+}
+
 bool Participant::IsTooLarge(const Request& request) const {
+  const std::optional<KeyPart> part = host_->AllRead(kProtocolWithSharedTxns)
+                                          ? PartUsedBy(*request.command, request.args)
+                                          : std::nullopt;
   std::vector<int> positions;
   if (!FindKeys(*request.command, request.args, &positions)) return false;
   const data::Keyspace& keyspace = partition_->keyspace();
@@ -109,7 +141,12 @@ bool Participant::IsTooLarge(const Request& request) const {
     const data::HashedKey key = keyspace.Hash(request.args[static_cast<size_t>(i)]);
     if (!partition_->Owns(key.slot)) continue;
     const data::Object* const object = keyspace.Logical(request.db)->table.Find(key);
-    if (object != nullptr && !object->cold()) bytes += BytesToSend(*object);
+    if (object == nullptr || object->cold()) continue;
+    std::optional<std::string> copy;
+    if (part.has_value() && HasPartialCopies(*object)) {
+      copy = CopyPart(*object, *part, kMostTxnValueBytes);
+    }
+    bytes += copy.has_value() ? copy->size() : BytesToSend(*object);
   }
   return bytes > kMostTxnValueBytes;
 }
@@ -183,10 +220,17 @@ std::optional<data::WriteSet> Participant::Translate(const data::WriteSet& write
   if (write_set.changes() && !latch.writes) return std::nullopt;
   if (write_set.effects.empty()) return own;
   const data::Keyspace& keyspace = partition_->keyspace();
-  data::AppendPayloadHeader(&own.effects);
   data::Author author;
+  data::Author unlogged_author;
   const Status status = data::ForEachEffect(write_set.effects, [&](data::Effect effect) {
     const bool is_latched = std::ranges::binary_search(latch.slots, effect.slot);
+    if (is_latched && effect.database == data::kReceiptsDatabase &&
+        effect.kind == data::EffectKind::kPut) {
+      // For data::ResolveIntents. ApplyWriteSet dates it anew.
+      data::DateReceipt(&effect.meta, keyspace.ReceiptsMs(host_->NowMs()), KeepMsOf(effect));
+      data::AppendWithAuthor(&own.effects, effect, &author);
+      return Status::Ok();
+    }
     if (!is_latched || effect.database >= data::kLogicalDatabases ||
         effect.kind == data::EffectKind::kDatabases || effect.kind == data::EffectKind::kCopy) {
       return Status::InvalidArgument("not of this hold");
@@ -210,10 +254,8 @@ std::optional<data::WriteSet> Participant::Translate(const data::WriteSet& write
                      kMaxSessionKeys) {
       return Status::InvalidArgument("too many keys of a session");
     }
-    if (effect.author != std::exchange(author, effect.author)) {
-      data::AppendAuthor(&own.effects, author);
-    }
-    data::AppendEffect(&own.effects, effect);
+    database.in_memory ? data::AppendWithAuthor(&own.unlogged, effect, &unlogged_author)
+                       : data::AppendWithAuthor(&own.effects, effect, &author);
     return Status::Ok();
   });
   return status.ok() ? std::optional(std::move(own)) : std::nullopt;
@@ -253,12 +295,17 @@ void Participant::ApplyWriteSet(const data::WriteSet& write_set) {
       partition_->EmitDatabases(map, write_set.databases, now_ms);
       return Status::Ok();
     }
+    if (effect.database == data::kReceiptsDatabase) {
+      partition_->receipts().Put(effect.key, KeepMsOf(effect), effect.value, {});
+      return Status::Ok();
+    }
     const data::SessionId session = partition_->Adopt(effect, now_ms);
     if (session) ended.push_back(session);
     if (effect.meta.expire_at_ms < 0) joined.push_back(data::SessionId::Of(effect.meta));
     return Status::Ok();
   };
   if (!write_set.effects.empty()) CHECK(data::ForEachEffect(write_set.effects, adopt).ok());
+  if (!write_set.unlogged.empty()) CHECK(data::ForEachEffect(write_set.unlogged, adopt).ok());
   partition_->histories().EndTransaction();
   for (const data::WriteSet::Renewal& renewal : write_set.renewals) Renew(renewal);
   for (const data::WriteSet::Event& event : write_set.events) {

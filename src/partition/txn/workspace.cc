@@ -5,12 +5,15 @@
 #include "base/check.h"
 #include "data/objects/lock_holders.h"
 #include "partition/partition.h"
+#include "partition/run_request.h"
 
 namespace holdfast::engine {
 namespace {
 
 // The most keys that one run may miss. A script that wants more needs colocated leaders.
 constexpr size_t kMostMisses = 100'000;
+// After this time no further job starts before the core has done other work.
+constexpr int64_t kJobSliceMs = 5;
 
 }  // namespace
 
@@ -23,9 +26,8 @@ bool MayRunDistributed(const Command& command) {
          (!command.needs_every_partition || command.parent == "session");
 }
 
-Workspace::Workspace(const TxnSetting& setting, std::span<const Grant> grants,
-                     std::string_view once)
-    : node_(setting.node), map_(setting.map), began_ms_(node_->clock().MonotonicMs()) {
+Workspace::Workspace(const TxnSetting& setting, std::span<const Grant> grants, std::span<Job> jobs)
+    : node_(setting.node), map_(setting.map), began_ms_(node_->clock().MonotonicMs()), jobs_(jobs) {
   PartitionOptions options;
   options.founded = map_->founded();
   options.host = options.workspace = this;
@@ -40,31 +42,47 @@ Workspace::Workspace(const TxnSetting& setting, std::span<const Grant> grants,
     options.keyspace->Logical(db)->table.IgnoreSlots();
   }
   options.keyspace->receipts()->table.IgnoreSlots();
-  AddHistories(grants, options.keyspace.get());
+  SetDatabases(grants, options.keyspace.get());
   partition_ = std::make_unique<Partition>(std::move(options));
   partition_->leadership_.Elect(1);
   partition_->leadership_.Lead(began_ms_);
-  for (const auto& [names, answer] : grants) {
+  size_t count = 0;
+  for (const Grant& grant : grants) count += grant.keys->size();
+  copies_.reserve(count);
+  for (const auto& [names, parts, answer] : grants) {
     setting.revisions->Observe(answer->ticket.second);
-    is_modified_ |= answer->is_modified;
     lacks_memory_ |= answer->lacks_memory;
     lacks_disk_ |= answer->lacks_disk;
     lacks_receipts_ |= answer->lacks_receipts;
     needs_one_node_ |= names->size() != answer->values.size();
     for (size_t i = 0; i < names->size() && !needs_one_node_; ++i) {
-      needs_one_node_ = !Add((*names)[i], answer->values[i]);
+      needs_one_node_ = !Add((*names)[i], (*parts)[i], answer->values[i]);
     }
-    if (answer->receipt.empty()) continue;
-    partition_->receipts().Put(once, kKeepOnceMs, answer->receipt, {});
-    partition_->batch_.Clear();
+    Receipts& receipts = partition_->receipts();
+    if (const Once* const once = jobs[0].caller.once; once != nullptr && !answer->receipt.empty()) {
+      receipts.Put(once->Name(), kKeepOnceMs, answer->receipt, {});
+    }
+    if (!answer->more.has_value()) continue;
+    for (const auto& [name, value] : answer->more->receipts) {
+      receipts.Put(name, kKeepOnceMs, value, {});
+    }
+  }
+  partition_->batch_.Clear();
+  if (jobs[0].caller.waits_already()) lacks_memory_ = lacks_disk_ = lacks_receipts_ = false;
+  // So that an earlier job's write counts as a modification.
+  for (const Job& job : jobs) {
+    for (const WatchedKey& key : job.request->watched) {
+      if (!job.is_modified) partition_->watches_.Watch(key.db, key.key, key.revision);
+    }
   }
 }
 
 Workspace::~Workspace() = default;
 
-void Workspace::AddHistories(std::span<const Grant> grants, data::Keyspace* keyspace) {
+void Workspace::SetDatabases(std::span<const Grant> grants, data::Keyspace* keyspace) {
   data::DatabaseMap map = keyspace->map();
   for (const Grant& one : grants) {
+    if (const auto& more = one.answer->more) map.in_memory |= more->in_memory;
     for (const TxnHistory& known : one.answer->histories) {
       if (map.histories.Of(known.db, known.prefix) != nullptr) continue;
       map.histories.all.push_back({.id = map.next++,
@@ -75,12 +93,14 @@ void Workspace::AddHistories(std::span<const Grant> grants, data::Keyspace* keys
                                    .begin = known.newest});
     }
   }
-  if (map.histories.empty()) return;
+  if (map.histories.empty() && map.in_memory == 0) return;
   keyspace->SetDatabases(std::move(map), /*revision=*/0);
 }
 
-bool Workspace::Add(const TxnKey& key, const TxnValue& value) {
-  facts_[{key.db, key.name}] = &value;
+bool Workspace::Add(const TxnKey& key, const std::optional<KeyPart>& part, const TxnValue& value) {
+  Copy& copy = copies_[Name(key.db, key.name)];
+  copy.value = &value;
+  if (value.waiters > 0 && jobs_.size() > 1) awaited_.push_back({{key.db, key.name}});
   if (value.record.empty()) return true;
   data::Keyspace& keyspace = partition_->keyspace();
   data::Database* const database = keyspace.Logical(key.db);
@@ -103,6 +123,15 @@ bool Workspace::Add(const TxnKey& key, const TxnValue& value) {
     keyspace.Apply(effect, nullptr);
   }
   data::Object* const object = database->table.Find(hashed);
+  if (value.waiters > 0 && jobs_.size() > 1) awaited_.back().size = SizeOf({key.db, key.name});
+  const data::Collection* const collection = value.is_cold ? nullptr : object->collection();
+  if (uint64_t size = 0; part.has_value() && collection != nullptr &&
+                         data::DecodeCount(head, &size) && size > collection->size()) {
+    copy.part = &*part;
+    copy.created = meta.created;
+    copy.absent = size - collection->size();
+    has_partial_copies_ = true;
+  }
   for (const auto& [token, left_ms] : value.left_ms) {
     keyspace.SetLeaseEnd(object, token, began_ms_ + left_ms);
     if (meta.expire_at_ms >= 0) continue;
@@ -112,57 +141,116 @@ bool Workspace::Add(const TxnKey& key, const TxnValue& value) {
   return true;
 }
 
+const data::Object* Workspace::Find(const Name& name) const {
+  const data::Keyspace& keyspace = partition_->keyspace();
+  return keyspace.Logical(name.first)->table.Find(keyspace.Hash(name.second));
+}
+
+uint64_t Workspace::SizeOf(const Name& name) const {
+  const data::Object* const object = Find(name);
+  const bool has_size = object != nullptr && !object->cold() && object->collection() != nullptr;
+  return has_size ? object->collection()->size() : 0;
+}
+
+uint64_t Workspace::AbsentOf(const Name& name, uint64_t created) const {
+  const auto it = has_partial_copies_ ? copies_.find(name) : copies_.end();
+  return it != copies_.end() && it->second.created == created ? it->second.absent : 0;
+}
+
 // ---- For the coordinator
 
-void Workspace::Start(const std::vector<Request>& requests, const Caller& caller,
-                      bool in_transaction) {
-  if (needs_one_node_) return;
-  if (caller.waits_already()) lacks_memory_ = lacks_disk_ = lacks_receipts_ = false;
-  ExecResult result;
-  if (in_transaction) {
-    // A key that isn't watched here counts as modified.
-    const std::vector<WatchedKey> watched(is_modified_ ? 1 : 0);
-    result = partition_->ExecuteTransaction(requests, caller, watched, &replies_);
-  } else {
-    result = partition_->Execute(requests[0], caller, {}, &replies_.emplace_back());
+void Workspace::Continue() {
+  const int64_t until_ms = clock().MonotonicMs() + kJobSliceMs;
+  LongRuns& runs = partition_->runs();
+  if (runs.suspended()) runs.Continue();
+  while (!is_over() && !is_stopped() && !runs.suspended()) {
+    StartJob();
+    if (clock().MonotonicMs() >= until_ms) break;
   }
-  if (!result.suspended) {
-    result_ = std::move(result);
-    return;
+  // It may wait for a value, or loop for want of a key.
+  is_stopped_ |= runs.suspended() && !misses_.empty();
+}
+
+void Workspace::StartJob() {
+  const Job& job = jobs_[current_];
+  requests_.clear();
+  for (const PeerCommand& one : job.request->commands) {
+    requests_.push_back({one.command, one.args.args(), one.db});
   }
-  partition_->runs().WhenOver([this](const ExecResult& late, std::vector<std::string> replies) {
-    result_ = late;
-    replies_ = std::move(replies);
+  // A key that isn't watched here counts as modified.
+  const std::vector<WatchedKey> unwatched(job.is_modified ? 1 : 0);
+  std::vector<std::string> replies;
+  const ExecResult result =
+      job.request->IsCommand()
+          ? partition_->Execute(requests_[0], job.caller, {}, &replies.emplace_back())
+          : partition_->ExecuteTransaction(requests_, job.caller,
+                                           job.is_modified ? unwatched : job.request->watched,
+                                           &replies);
+  if (!result.suspended) return EndJob(result, std::move(replies));
+  partition_->runs().WhenOver([this](const ExecResult& late, std::vector<std::string> own) {
+    // What a request has changed before it failed can only be dropped with the workspace.
+    is_stopped_ |= !late.refusal.empty() && jobs_.size() > 1;
+    EndJob(late, std::move(own));
   });
 }
 
-void Workspace::Continue() { partition_->runs().Continue(); }
+void Workspace::EndJob(const ExecResult& result, std::vector<std::string> replies) {
+  is_stopped_ |= OvertakesWaiters();
+  if (is_stopped()) return;
+  Job& job = jobs_[current_++];
+  job.is_counted |= misses_.empty() && !blocked_.has_value();
+  job.reply = OutcomeOf(result, std::move(replies));
+  partition_->ProposeBatch();
+  const size_t changes = payloads_.size() + renewals_.size();
+  job.has_changes = changes != std::exchange(changes_before_, changes);
+  for (auto& one : std::exchange(partition_->announcements_, {})) {
+    announcements_.push_back(std::move(one));
+  }
+  std::vector<GateQueue::Item> waiting;
+  partition_->gates_.TakeAll(&waiting);
+  for (GateQueue::Item& item : waiting) announcements_.push_back(std::move(item.waiter));
+}
 
-void Workspace::AnswerTimedOut(const Caller& caller) {
-  resp::Writer writer(&replies_[0], caller.reply_protocol());
+bool Workspace::OvertakesWaiters() {
+  for (Awaited& key : awaited_) {
+    const uint64_t before = std::exchange(key.size, SizeOf(key.name));
+    if (key.has_grown && key.size < before) return true;
+    key.has_grown |= key.size > before;
+  }
+  return false;
+}
+
+void Workspace::AnswerTimedOut() {
+  Job& job = jobs_[0];
+  resp::Writer writer(&job.reply.replies[0], job.caller.reply_protocol());
   WriteInVain(blocked_->wait.in_vain, &writer);
   blocked_.reset();
+  node_->CommandDone(requests_[0], job.caller, 0, {});
+  if (job.caller.once == nullptr) return;
   Outcome outcome;
-  outcome.saw_keys = true;
-  if (caller.once != nullptr) partition_->receipts().KeepReplies(caller, replies_, &outcome);
+  outcome.saw_keys = job.has_changes = true;
+  partition_->receipts().KeepReplies(job.caller, job.reply.replies, &outcome);
+  partition_->ProposeBatch();
 }
 
 Workspace::Changes Workspace::TakeChanges() {
   Changes changes;
-  partition_->ProposeBatch();
   std::map<uint32_t, data::Author> authors;
-  const auto take = [&](const data::Effect& effect) {
-    if (effect.database == data::kReceiptsDatabase) {
+  const std::function<Status(const data::Effect&)> take = [&](data::Effect effect) {
+    if (effect.database == data::kReceiptsDatabase && jobs_.size() == 1) {
       changes.receipt = effect.value;
       return Status::Ok();
     }
-    const uint32_t id = map_->OfSlot(effect.slot).id;
-    std::string& payload = changes.write_sets[id].effects;
-    if (payload.empty()) data::AppendPayloadHeader(&payload);
-    if (effect.author != std::exchange(authors[id], effect.author)) {
-      data::AppendAuthor(&payload, effect.author);
+    std::string head;
+    if (effect.kind == data::EffectKind::kElements) {
+      if (const uint64_t absent = AbsentOf({effect.database, effect.key}, effect.meta.created)) {
+        uint64_t size = 0;
+        CHECK(data::DecodeCount(effect.value, &size));
+        effect.value = head = data::EncodeCount(size + absent);
+      }
     }
-    data::AppendEffect(&payload, effect);
+    const uint32_t id = map_->OfSlot(effect.slot).id;
+    data::AppendWithAuthor(&changes.write_sets[id].effects, effect, &authors[id]);
     changes.has_histories |= effect.history.id != 0;
     return Status::Ok();
   };
@@ -173,10 +261,7 @@ Workspace::Changes Workspace::TakeChanges() {
     all.push_back(
         {event.db, std::string(event.name), std::move(event.key), std::move(event.elements)});
   }
-  changes.announcements = std::move(partition_->announcements_);
-  std::vector<GateQueue::Item> waiting;
-  partition_->gates_.TakeAll(&waiting);
-  for (GateQueue::Item& item : waiting) changes.announcements.push_back(std::move(item.waiter));
+  changes.announcements = std::move(announcements_);
   return changes;
 }
 
@@ -200,18 +285,50 @@ void Workspace::AddRenewals(Changes* changes) const {
 
 // ---- For the scratch partition
 
-void Workspace::NoteLookup(uint32_t db, std::string_view name, bool needs_value) {
-  if (misses_.size() >= kMostMisses) {
-    needs_one_node_ = true;
-  } else if (facts_.try_emplace({db, std::string(name)}, nullptr).second) {
-    misses_.push_back({db, std::string(name), needs_value});
+Workspace::Miss& Workspace::AddMiss(const Name& name) {
+  if (const auto it = copies_.find(name); it != copies_.end() && it->second.miss != nullptr) {
+    return *it->second.miss;
   }
+  Miss& miss = misses_.emplace_back(Miss{{name.first, std::string(name.second)}});
+  copies_[Name(name.first, miss.key.name)].miss = &miss;
+  return miss;
+}
+
+void Workspace::NoteLookup(const Request& request, std::string_view name, bool may_be_cold) {
+  needs_one_node_ |= misses_.size() >= kMostMisses;
+  if (needs_one_node_) return;
+  const Name key(request.db, name);
+  const auto it = copies_.find(key);
+  Copy* const copy = it == copies_.end() || it->second.value == nullptr ? nullptr : &it->second;
+  if (copy != nullptr && copy->part == nullptr) return;
+  if (!request.command->NeedsValues(request.args) || (copy == nullptr && may_be_cold)) {
+    if (copy == nullptr) AddMiss(key);
+    return;
+  }
+  const std::optional<KeyPart> used = PartUsedBy(*request.command, request.args);
+  if (copy != nullptr && used.has_value()) {
+    if (std::exchange(copy->last_command, commands_) != commands_) copy->ends_used += used->ends;
+    const auto is_copied = [copy](const std::string& element) {
+      return std::ranges::binary_search(copy->part->elements, element);
+    };
+    if (copy->ends_used <= copy->part->ends && std::ranges::all_of(used->elements, is_copied)) {
+      return;
+    }
+  }
+  Miss& miss = AddMiss(key);
+  miss.key.needs_value = true;
+  AddToPart(used, &miss.part);
+}
+
+uint64_t Workspace::AbsentElements(uint32_t db, std::string_view name) const {
+  const data::Object* const object = has_partial_copies_ ? Find({db, name}) : nullptr;
+  return object == nullptr ? 0 : AbsentOf({db, name}, object->created());
 }
 
 const TxnValue& Workspace::Facts(uint32_t db, std::string_view name) const {
   static const TxnValue nothing;
-  const auto it = facts_.find(Name(db, name));
-  return it == facts_.end() || it->second == nullptr ? nothing : *it->second;
+  const auto it = copies_.find(Name(db, name));
+  return it == copies_.end() || it->second.value == nullptr ? nothing : *it->second.value;
 }
 
 std::string_view Workspace::WhyNot(const Command& command) {
@@ -239,15 +356,20 @@ void Workspace::Block(uint32_t db, std::vector<std::string> keys, Wait wait) {
   blocked.wait = std::move(wait);
 }
 
-// ---- PartitionHost. A run that has missed a key doesn't count.
+// ---- PartitionHost
+
+bool Workspace::Counts() const {
+  return misses_.empty() && !is_stopped() && !jobs_[current_].is_counted;
+}
 
 void Workspace::CommandDone(const Request& request, const Caller& caller, int64_t ns,
                             std::string_view reply) {
-  if (misses_.empty() && !needs_one_node_) node_->CommandDone(request, caller, ns, reply);
+  ++commands_;
+  if (Counts()) node_->CommandDone(request, caller, ns, reply);
 }
 
 void Workspace::CommandRejected(const Command& command, std::string_view error) {
-  if (misses_.empty() && !needs_one_node_) node_->CommandRejected(command, error);
+  if (Counts()) node_->CommandRejected(command, error);
 }
 
 void Workspace::LoadValues(Partition*, ValueRequest request) {
@@ -256,7 +378,7 @@ void Workspace::LoadValues(Partition*, ValueRequest request) {
     uint32_t db;
     std::string_view name;
     CHECK(data::ParseMetaKey(value.record_key, &slot, &db, &name));
-    misses_.push_back({db, std::string(name), /*needs_value=*/true});
+    AddMiss({db, name}).key.needs_value = true;
   }
 }
 

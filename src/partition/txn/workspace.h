@@ -4,7 +4,10 @@
 // workspace is thrown away.
 //
 // A key that wasn't copied looks absent to the handler, and is noted as a *miss*. A run with a miss
-// is discarded, and the transaction runs again with that key, too.
+// is discarded, and the transaction runs again with that key, too. So is an element that a partial
+// copy lacks (partition/txn/copies.h).
+//
+// The requests of a shared transaction run one after another, each as a request of its own.
 //
 // The coordinator's thread only.
 #pragma once
@@ -12,6 +15,7 @@
 #include <absl/container/flat_hash_map.h>
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -26,6 +30,7 @@
 #include "partition/exec_result.h"
 #include "partition/partition_host.h"
 #include "partition/reply/gate.h"
+#include "request/peer_request.h"
 #include "request/slot_map.h"
 #include "request/txn_message.h"
 
@@ -51,7 +56,22 @@ class Workspace final : public PartitionHost {
   // The keys that one participant has latched, and its answer with their values.
   struct Grant {
     const std::vector<TxnKey>* keys = nullptr;
+    const std::vector<std::optional<KeyPart>>* parts = nullptr;  // one for each key
     const TxnAnswer* answer = nullptr;
+  };
+  // A key that a run has lacked, or of which it needed more than it had.
+  struct Miss {
+    TxnKey key;
+    std::optional<KeyPart> part = KeyPart();
+  };
+  // A request of the transaction, and what became of it.
+  struct Job {
+    const PeerRequest* request = nullptr;
+    Caller caller;
+    bool is_modified = false;  // a participant has found one of its watched keys so
+    bool is_counted = false;   // a run of it is in the statistics
+    PeerReply reply = {};
+    bool has_changes = false;
   };
   // The wait of a blocking command that has found nothing.
   struct Blocked {
@@ -61,36 +81,36 @@ class Workspace final : public PartitionHost {
     std::vector<std::pair<std::string, int64_t>> due;
   };
 
-  // `grants` outlives the workspace. `once`: the name of the request's receipt; empty without ONCE.
-  Workspace(const TxnSetting& setting, std::span<const Grant> grants, std::string_view once);
+  // The grants' contents and `jobs` outlive the workspace.
+  Workspace(const TxnSetting& setting, std::span<const Grant> grants, std::span<Job> jobs);
   ~Workspace() override;
 
   // ---- For the coordinator.
-  // Runs one command, or those of EXEC. `requests` and `caller` outlive the workspace.
-  void Start(const std::vector<Request>& requests, const Caller& caller, bool in_transaction);
-  // Runs the next slice of a suspended request.
+  // Runs the jobs for a slice of time. It goes on after a miss, to find those of all jobs.
   void Continue();
-  bool is_over() const { return result_.has_value(); }
-  // The keys that the run has missed, or whose values it needed but had only as metas.
-  const std::vector<TxnKey>& misses() const { return misses_; }
+  bool is_over() const { return current_ == jobs_.size(); }
+  // The position of the job that runs.
+  size_t current() const { return current_; }
+  // Whether that job can't go on, or can't share a transaction with the others.
+  bool is_stopped() const { return is_stopped_ || needs_one_node_; }
+  const std::deque<Miss>& misses() const { return misses_; }
   bool needs_one_node() const { return needs_one_node_; }
   // The functions from here to TakeChanges require is_over().
   const std::optional<Blocked>& blocked() const { return blocked_; }
-  // Answers the blocked request as at its timeout. REQUIRES: blocked().
-  void AnswerTimedOut(const Caller& caller);
-  const ExecResult& result() const { return *result_; }
-  std::vector<std::string> TakeReplies() { return std::move(replies_); }
+  // Answers the blocked request, which is the only one, as at its timeout. REQUIRES: blocked().
+  void AnswerTimedOut();
   struct Changes {
     std::map<uint32_t, data::WriteSet> write_sets;  // by partition
-    std::string receipt;  // the receipt's value; empty: there is none to keep
+    std::string receipt;                            // see TxnReceipt; empty: there is none to keep
     bool has_histories = false;
     std::vector<std::unique_ptr<GateWaiter>> announcements;  // of ExecContext::WhenCommitted
   };
   Changes TakeChanges();
 
   // ---- For the scratch partition.
-  // Notes that a handler looks up the key.
-  void NoteLookup(uint32_t db, std::string_view name, bool needs_value);
+  // Notes that the request's handler looks up the key, in the request's database.
+  void NoteLookup(const Request& request, std::string_view name, bool may_be_cold);
+  uint64_t AbsentElements(uint32_t db, std::string_view name) const;
   // What the key's participant has reported, such as the requests that wait for the key. Empty for
   // a miss.
   const TxnValue& Facts(uint32_t db, std::string_view name) const;
@@ -135,26 +155,59 @@ class Workspace final : public PartitionHost {
   void SendSnapshot(Partition*, raft::NodeId) override {}
 
  private:
-  using Name = std::pair<uint32_t, std::string>;
+  using Name = std::pair<uint32_t, std::string_view>;
+  // What the workspace has of a key.
+  struct Copy {
+    const TxnValue* value = nullptr;  // null: nothing
+    Miss* miss = nullptr;
+    uint64_t last_command = 0;  // the last one that has looked it up; see commands_
+    // Of a partial copy.
+    const KeyPart* part = nullptr;
+    uint64_t created = 0;
+    uint64_t absent = 0;
+    uint64_t ends_used = 0;
+  };
+  // A key for which requests are blocked at its leader.
+  struct Awaited {
+    Name name;
+    uint64_t size = 0;
+    bool has_grown = false;
+  };
 
-  static void AddHistories(std::span<const Grant> grants, data::Keyspace* keyspace);
+  static void SetDatabases(std::span<const Grant> grants, data::Keyspace* keyspace);
   // Copies a key into the scratch partition. False: the value is damaged.
-  bool Add(const TxnKey& key, const TxnValue& value);
+  bool Add(const TxnKey& key, const std::optional<KeyPart>& part, const TxnValue& value);
+  const data::Object* Find(const Name& name) const;
+  uint64_t SizeOf(const Name& name) const;
+  // How many elements the collection with this `created` lacks.
+  uint64_t AbsentOf(const Name& name, uint64_t created) const;
+  Miss& AddMiss(const Name& name);
+  void StartJob();
+  void EndJob(const ExecResult& result, std::vector<std::string> replies);
+  // Whether the last job has taken what an earlier one had left for blocked requests.
+  bool OvertakesWaiters();
+  bool Counts() const;
   void AddRenewals(Changes* changes) const;
 
   PartitionHost* const node_;
   const SlotMap* const map_;
   const int64_t began_ms_;
-  bool is_modified_ = false;  // a watched key was modified
   bool lacks_memory_ = false;
   bool lacks_disk_ = false;
   bool lacks_receipts_ = false;
-  absl::flat_hash_map<Name, const TxnValue*> facts_;  // null: a miss
-  std::vector<TxnKey> misses_;
+  absl::flat_hash_map<Name, Copy> copies_;  // the names are those of the grants and misses
+  bool has_partial_copies_ = false;
+  std::vector<Awaited> awaited_;
+  std::deque<Miss> misses_;
   bool needs_one_node_ = false;
+  bool is_stopped_ = false;
 
-  std::optional<ExecResult> result_;
-  std::vector<std::string> replies_;
+  const std::span<Job> jobs_;
+  size_t current_ = 0;
+  std::vector<Request> requests_;  // of that job
+  size_t changes_before_ = 0;      // payloads and renewals of earlier jobs
+  uint64_t commands_ = 1;          // the number of the command that runs
+  std::vector<std::unique_ptr<GateWaiter>> announcements_;
   std::optional<Blocked> blocked_;
   std::vector<SharedBytes> payloads_;
   std::vector<KeyEvent> events_;

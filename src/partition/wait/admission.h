@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -15,6 +16,13 @@ namespace holdfast::engine {
 struct Obstacle {
   data::TxnId id;
   bool wants_all = false;  // the request needs all slots
+  // If the request is another transaction's latch: its place in the line for the slot.
+  struct Turn {
+    data::TxnId waiter;
+    uint16_t slot = 0;
+    bool writes = false;
+  };
+  std::optional<Turn> turn = {};
 };
 
 struct Admission {

@@ -109,11 +109,16 @@ struct Latch {
   data::TxnId id;
   auto operator<=>(const Latch&) const = default;
 };
+// This transaction's turn to latch a slot.
+struct LatchTurn {
+  data::TxnId id;
+  auto operator<=>(const LatchTurn&) const = default;
+};
 
 }  // namespace awaited
 
 using WaitReason = std::variant<awaited::Fiber, awaited::Value, awaited::Expiry, awaited::Store,
-                                awaited::Copy, awaited::Latch>;
+                                awaited::Copy, awaited::Latch, awaited::LatchTurn>;
 
 // Keeps a value in memory while a copy of it lives, on whatever thread; see ColdValues::Pin.
 using ValuePin = std::shared_ptr<char>;

@@ -127,7 +127,8 @@ void Hvals(ExecContext& ctx) { ReplyAll(ctx, Part::kValues); }
 void Hlen(ExecContext& ctx) {
   const HashObject* hash;
   if (!FindHash(ctx, &hash)) return;
-  ctx.reply.Integer(hash != nullptr ? static_cast<int64_t>(hash->size()) : 0);
+  ctx.reply.Integer(hash != nullptr ? static_cast<int64_t>(hash->size() + ctx.AbsentElements())
+                                    : 0);
 }
 
 void Hexists(ExecContext& ctx) {
@@ -290,16 +291,21 @@ void Hrandfield(ExecContext& ctx) {
 constexpr Row kHashRows[] = {
     Row("hset", Hset, -4, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "2.0.0",
         "key field value [field value ...]", "Writes fields of a hash, and counts the new ones",
-        "O(N) for N fields"),
+        "O(N) for N fields")
+        .Elements(ElementUse::kNamedInPairs),
     Row("hmset", Hmset, -4, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "2.0.0",
         "key field value [field value ...]", "Writes fields as HSET does, but answers OK",
-        "O(N) for N fields"),
+        "O(N) for N fields")
+        .Elements(ElementUse::kNamedInPairs),
     Row("hsetnx", Hsetnx, 4, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyInsert), "2.0.0",
-        "key field value", "Writes a field, unless the hash has it", "O(1)"),
+        "key field value", "Writes a field, unless the hash has it", "O(1)")
+        .Elements(ElementUse::kNamedInPairs),
     Row("hget", Hget, 3, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "2.0.0", "key field",
-        "Reads one field of a hash", "O(1)"),
+        "Reads one field of a hash", "O(1)")
+        .Elements(ElementUse::kNamed),
     Row("hmget", Hmget, -3, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "2.0.0",
-        "key field [field ...]", "Reads several fields of a hash", "O(N) for N fields"),
+        "key field [field ...]", "Reads several fields of a hash", "O(N) for N fields")
+        .Elements(ElementUse::kNamed),
     Row("hgetall", Hgetall, 2, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "2.0.0", "key",
         "Reads a whole hash", "O(N) for N fields"),
     Row("hkeys", Hkeys, 2, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "2.0.0", "key",
@@ -307,22 +313,28 @@ constexpr Row kHashRows[] = {
     Row("hvals", Hvals, 2, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "2.0.0", "key",
         "Lists the values of a hash, without their names", "O(N) for N fields"),
     Row("hlen", Hlen, 2, kReadonly | kFast, KeyAt(1, kKeyRo), "2.0.0", "key",
-        "Counts the fields of a hash", "O(1)"),
+        "Counts the fields of a hash", "O(1)")
+        .Elements(ElementUse::kNone),
     Row("hexists", Hexists, 3, kReadonly | kFast, KeyAt(1, kKeyRo), "2.0.0", "key field",
-        "Says whether a hash has a field", "O(1)"),
+        "Says whether a hash has a field", "O(1)")
+        .Elements(ElementUse::kNamed),
     Row("hstrlen", Hstrlen, 3, kReadonly | kFast, KeyAt(1, kKeyRo), "3.2.0", "key field",
-        "Counts the bytes of a field's value", "O(1)"),
+        "Counts the bytes of a field's value", "O(1)")
+        .Elements(ElementUse::kNamed),
     Row("himport|set", HimportSet, -5, kWrite | kDenyOom | kNoscript, KeyAt(2, kKeyOw | kKeyUpdate),
         "8.10.0", "key fieldset-name value [value ...]",
         "Makes a hash from a fieldset and its values", "O(N) for N fields"),
     Row("hdel", Hdel, -3, kWrite | kFast, KeyAt(1, kKeyRw | kKeyDelete), "2.0.0",
-        "key field [field ...]", "Takes fields out of a hash", "O(N) for N fields"),
+        "key field [field ...]", "Takes fields out of a hash", "O(N) for N fields")
+        .Elements(ElementUse::kNamed),
     Row("hincrby", Hincrby, 4, kWrite | kDenyOom | kFast,
         KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate), "2.0.0", "key field increment",
-        "Adds an integer to a field", "O(1)"),
+        "Adds an integer to a field", "O(1)")
+        .Elements(ElementUse::kNamedInPairs),
     Row("hincrbyfloat", Hincrbyfloat, 4, kWrite | kDenyOom | kFast,
         KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate), "2.6.0", "key field increment",
-        "Adds a floating-point number to a field", "O(1)"),
+        "Adds a floating-point number to a field", "O(1)")
+        .Elements(ElementUse::kNamedInPairs),
     Row("hscan", Hscan, -3, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "2.8.0",
         "key cursor [MATCH pattern] [COUNT count] [NOVALUES]", "Reads a hash page by page",
         "O(count) for each call"),

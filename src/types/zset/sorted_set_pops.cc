@@ -177,28 +177,34 @@ void Bzmpop(ExecContext& ctx) {
 constexpr Row kSortedSetPopRows[] = {
     Row("zpopmin", Zpopmin, -2, kWrite | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "5.0.0",
         "key [count]", "Takes members from the bottom of a sorted set",
-        "O(M log N) for M of N members"),
+        "O(M log N) for M of N members")
+        .Elements(ElementUse::kCountedEnd),
     Row("zpopmax", Zpopmax, -2, kWrite | kFast, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "5.0.0",
         "key [count]", "Takes members from the top of a sorted set",
-        "O(M log N) for M of N members"),
+        "O(M log N) for M of N members")
+        .Elements(ElementUse::kCountedEnd),
     Row("bzpopmin", Bzpopmin, -3, kWrite | kFast | kBlocking,
         KeysFrom(1, -2, 1, kKeyRw | kKeyAccess | kKeyDelete), "5.0.0", "key [key ...] timeout",
         "Takes the bottom member of the first sorted set that has one, or waits",
-        "O(K + log N) for K sets of N members"),
+        "O(K + log N) for K sets of N members")
+        .Elements(ElementUse::kEnd),
     Row("bzpopmax", Bzpopmax, -3, kWrite | kFast | kBlocking,
         KeysFrom(1, -2, 1, kKeyRw | kKeyAccess | kKeyDelete), "5.0.0", "key [key ...] timeout",
         "Takes the top member of the first sorted set that has one, or waits",
-        "O(K + log N) for K sets of N members"),
+        "O(K + log N) for K sets of N members")
+        .Elements(ElementUse::kEnd),
     Row("zmpop", Zmpop, -4, kWrite | kMovableKeys,
         CountedKeys(1, 1, kKeyRw | kKeyAccess | kKeyDelete), "7.0.0",
         "numkeys key [key ...] <MIN | MAX> [COUNT count] [DUE]",
         "Takes bottom, top or due members from the first sorted set that has any",
-        "O(K + count * log N) for K sets of N members"),
+        "O(K + count * log N) for K sets of N members")
+        .Elements(ElementUse::kCountedEnd),
     Row("bzmpop", Bzmpop, -5, kWrite | kBlocking | kMovableKeys,
         CountedKeys(2, 1, kKeyRw | kKeyAccess | kKeyDelete), "7.0.0",
         "timeout numkeys key [key ...] <MIN | MAX> [COUNT count] [DUE]",
         "Does ZMPOP, and waits until there is a member to take",
-        "O(K + count * log N) for K sets of N members"),
+        "O(K + count * log N) for K sets of N members")
+        .Elements(ElementUse::kCountedEnd),
 };
 
 }  // namespace

@@ -169,7 +169,7 @@ void Zrem(ExecContext& ctx) {
 void Zcard(ExecContext& ctx) {
   const SortedSetObject* set;
   if (!FindSortedSet(ctx, ctx.args[1], &set)) return;
-  ctx.reply.Integer(set != nullptr ? static_cast<int64_t>(set->size()) : 0);
+  ctx.reply.Integer(set != nullptr ? static_cast<int64_t>(set->size() + ctx.AbsentElements()) : 0);
 }
 
 void Zscore(ExecContext& ctx) {
@@ -258,20 +258,26 @@ void Zrandmember(ExecContext& ctx) {
 constexpr Row kSortedSetRows[] = {
     Row("zadd", Zadd, -4, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyUpdate), "1.2.0",
         "key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]",
-        "Writes members of a sorted set with their scores", "O(M log N) for M of N members"),
+        "Writes members of a sorted set with their scores", "O(M log N) for M of N members")
+        .Elements(ElementUse::kNamed),
     Row("zincrby", Zincrby, 4, kWrite | kDenyOom | kFast,
         KeyAt(1, kKeyRw | kKeyAccess | kKeyUpdate), "1.2.0", "key increment member",
-        "Adds a number to a member's score", "O(log N) for N members"),
+        "Adds a number to a member's score", "O(log N) for N members")
+        .Elements(ElementUse::kNamed),
     Row("zrem", Zrem, -3, kWrite | kFast, KeyAt(1, kKeyRw | kKeyDelete), "1.2.0",
         "key member [member ...]", "Takes the named members out of a sorted set",
-        "O(M log N) for M of N members"),
+        "O(M log N) for M of N members")
+        .Elements(ElementUse::kNamed),
     Row("zcard", Zcard, 2, kReadonly | kFast, KeyAt(1, kKeyRo), "1.2.0", "key",
-        "Counts the members of a sorted set", "O(1)"),
+        "Counts the members of a sorted set", "O(1)")
+        .Elements(ElementUse::kNone),
     Row("zscore", Zscore, 3, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "1.2.0",
-        "key member", "Reads a member's score", "O(1)"),
+        "key member", "Reads a member's score", "O(1)")
+        .Elements(ElementUse::kNamed),
     Row("zmscore", Zmscore, -3, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "6.2.0",
         "key member [member ...]", "Reads the scores of several members",
-        "O(N) for N members given"),
+        "O(N) for N members given")
+        .Elements(ElementUse::kNamed),
     Row("zrank", Zrank, -3, kReadonly | kFast, KeyAt(1, kKeyRo | kKeyAccess), "2.0.0",
         "key member [WITHSCORE]", "Says how many members rank below a member",
         "O(log N) for N members"),

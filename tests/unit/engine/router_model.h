@@ -196,7 +196,9 @@ class RouterModel final : public RouterHost {
     if (from.in.empty()) return false;
     const std::string bytes = std::move(from.in.front());
     from.in.pop_front();
-    CHECK(router.OnReply(link, bytes).ok());
+    PeerReply reply;
+    CHECK(DecodePeerReply(bytes, &reply).ok());
+    router.OnReply(link, std::move(reply));
     return true;
   }
 

@@ -511,12 +511,12 @@ TEST_CASE("requests that don't fit in a frame and links that are full") {
   CHECK(model.router.held(0) == 0);
 }
 
-TEST_CASE("nonsense from a link is an error, and an unknown id is not") {
+TEST_CASE("a reply with an unknown id is ignored") {
   Led led;
-  CHECK_FALSE(led.model.router.OnReply(led.link, "x").ok());
   PeerReply reply = PeerReply::Bytes("+OK");
   reply.id = 77;
-  CHECK(led.model.router.OnReply(led.link, EncodePeerReply(reply)).ok());
+  led.model.router.OnReply(led.link, std::move(reply));
+  CHECK(led.model.router.idle());
 }
 
 TEST_CASE("a node that shuts down holds nothing") {

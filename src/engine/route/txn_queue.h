@@ -1,0 +1,76 @@
+// The requests that wait at this core for a distributed transaction, in batches that share one.
+//
+// A batch takes members until it starts. It starts as soon as no running batch has one of its
+// slots, and few are running. No timer is involved, so a request that comes alone runs at once.
+//
+// A transaction that gets no answer for some slots is *stalled*. It gives its members back if some
+// of them don't need these slots, and holds up no other batch. Requests for these slots are then
+// batched apart from the others, until one such batch has ended in time.
+//
+// Loop thread of the owning core only.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <list>
+#include <memory>
+#include <vector>
+
+#include "partition/txn/coordinator.h"
+
+namespace holdfast::engine {
+
+class Forwarding;
+
+class TxnQueue {
+ public:
+  // Limits of a batch. Its members hold each other's keys, and stay far below kMostTxnChangeBytes.
+  static constexpr size_t kMostMembers = 512;
+  static constexpr size_t kMostKeys = 2048;
+  static constexpr size_t kMostBytes = size_t{1} << 20;
+
+  explicit TxnQueue(Forwarding* home) : home_(*home) {}
+
+  // Adds requests that have to be members of one transaction, which has `most_members` at most.
+  // REQUIRES: they are within the limits.
+  void Add(std::vector<Coordinator::Member> members, size_t most_members, bool writes);
+  // Whether a batch has lately had to wait for another coordinator's.
+  bool is_contended() const;
+  const SlotSet& stalled_slots() const { return stalled_; }
+
+ private:
+  // Only requests of one kind share a batch. Reads would otherwise wait for the disk.
+  struct Kind {
+    size_t most_members = 0;
+    bool writes = false;
+    bool needs_stalled = false;
+    bool operator==(const Kind&) const = default;
+  };
+  struct Batch {
+    Kind kind;
+    std::vector<Coordinator::Member> members = {};  // until it starts
+    SlotSet slots = {};
+    size_t keys = 0;
+    size_t bytes = 0;
+    std::weak_ptr<Coordinator> coordinator = {};
+    bool is_stalled = false;
+  };
+  using Batches = std::list<Batch>;
+
+  void StartSoon();
+  bool MayStart(Batches::const_iterator batch) const;
+  void Start(Batches::iterator batch);
+  void OnEnded(Batches::iterator batch);
+  void WatchForStalls();
+  void FindStalls();
+
+  Forwarding& home_;
+  Batches waiting_;  // bounded by what each connection may have under way
+  Batches running_;
+  SlotSet stalled_;
+  int64_t contended_until_ms_ = 0;
+  bool starts_soon_ = false;
+  bool has_timer_ = false;
+};
+
+}  // namespace holdfast::engine

@@ -1,0 +1,144 @@
+#include "partition/memory/handover.h"
+
+#include "base/fields.h"
+#include "base/log.h"
+#include "base/protocol.h"
+#include "partition/partition.h"
+#include "partition/txn/copies.h"
+
+namespace holdfast::engine {
+
+// ---- The leader
+
+size_t Handover::Bytes() const {
+  size_t bytes = 0;
+  for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
+    const data::Database& database = *partition_->keyspace().Logical(db);
+    if (database.in_memory && database.table.size() > 0) bytes += database.MemoryBytes();
+  }
+  for (const auto& [id, effects] : partition_->participant().unlogged()) bytes += effects.size();
+  return bytes;
+}
+
+bool Handover::IsWanted() const {
+  // A suspended script may have done half of its changes.
+  if (partition_->leadership().state() != Leadership::State::kLeads ||
+      partition_->runs().runs_alone() || !host_->AllRead(kProtocolWithHandover)) {
+    return false;
+  }
+  const size_t bytes = Bytes();
+  return bytes > 0 && bytes <= kMostBytes;
+}
+
+bool Handover::MayTransfer() {
+  const raft::Group& group = partition_->replica()->group();
+  const raft::NodeId to = group.standing().transferring_to;
+  if (to != sent_to_) {
+    if (!group.transfer_waits() || !IsWanted()) return true;
+    Send(to);
+  }
+  return host_->clock().MonotonicMs() >= *awaited_until_ms_;
+}
+
+void Handover::Send(raft::NodeId to) {
+  sent_to_ = to;
+  // The transfer is given up after an election timeout, and matters more than the keys.
+  awaited_until_ms_ = std::make_shared<int64_t>(host_->clock().MonotonicMs() +
+                                                host_->config().election_timeout_ms / 2);
+  const auto& intents = partition_->participant().unlogged();
+  std::string bytes;
+  AppendFields(
+      &bytes,
+      Parcel{partition_->replica()->last_index(), CopyKeys(), {intents.begin(), intents.end()}});
+  host_->HandOver(partition_->id(), to, bytes, [this, awaited = std::weak_ptr(awaited_until_ms_)] {
+    if (awaited.expired()) return;
+    *awaited_until_ms_ = 0;
+    host_->NeedsTurnEnd(partition_);
+  });
+}
+
+std::string Handover::CopyKeys() const {
+  std::string payload;
+  for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
+    const data::Database& database = *partition_->keyspace().Logical(db);
+    if (!database.in_memory) continue;
+    const auto copy = [&](const data::Object* object) {
+      if (payload.empty()) data::AppendPayloadHeader(&payload);
+      data::Effect effect;
+      effect.slot = KeySlot(object->key());
+      effect.database = database.physical;
+      effect.key = object->key();
+      effect.meta = data::Keyspace::MetaOf(database, object);
+      std::string head;
+      std::string elements;
+      if (const data::Collection* const collection = object->collection()) {
+        effect.kind = data::EffectKind::kElements;
+        effect.value = head = collection->Head();
+        effect.changes = elements = CopyElements(*collection);
+      } else {
+        effect.value = object->value();
+      }
+      data::AppendEffect(&payload, effect);
+    };
+    uint64_t cursor = 0;
+    do {
+      cursor = database.table.Scan(cursor, database.table.size() + 1, copy);
+    } while (cursor != 0);
+  }
+  return payload;
+}
+
+// Every reply about a key waits for the new entry.
+void Handover::Revoke() {
+  Forget();
+  partition_->PlaceEmptyBatch();
+  partition_->AddTimeMark(partition_->revisions_->NextAt(host_->NowMs()));
+  partition_->all_touched_ = partition_->open_index_;
+}
+
+// ---- The target
+
+void Handover::Receive(std::string_view bytes) {
+  ByteReader in(bytes);
+  Parcel parcel;
+  if (!ReadFields(&in, &parcel) || !in.empty()) return;
+  received_ = std::move(parcel);
+  received_ms_ = host_->clock().MonotonicMs();
+}
+
+void Handover::Adopt() {
+  const std::optional<Parcel> parcel = std::exchange(received_, {});
+  if (!parcel.has_value() || partition_->replica()->last_index() != parcel->index + 1) return;
+  data::Keyspace& keyspace = partition_->keyspace();
+  const int64_t now_ns = host_->clock().MonotonicNs();
+  const auto add = [&](data::Effect effect) {
+    const data::Database* const database = keyspace.Physical(effect.database);
+    const data::HashedKey key = keyspace.Hash(effect.key);
+    if (database == nullptr || !database->in_memory || !partition_->Owns(key.slot) ||
+        database->table.Find(key) != nullptr) {
+      return Status::Corruption("a key doesn't belong here");
+    }
+    effect.hash = key.hash;
+    partition_->revisions_->Observe(effect.meta.revision);
+    partition_->NoteUse(keyspace.LogicalOf(effect.database), keyspace.Apply(effect, nullptr),
+                        /*is_new=*/true, now_ns);
+    return Status::Ok();
+  };
+  const Status status =
+      parcel->keys.empty() ? Status::Ok() : data::ForEachEffect(parcel->keys, add);
+  if (status.ok()) {
+    return partition_->participant().unlogged().insert(parcel->intents.begin(),
+                                                       parcel->intents.end());
+  }
+  LogWarning("{}: the last leader's keys in memory are dropped: {}", partition_->Name(),
+             status.message());
+  keyspace.EmptyDatabasesInMemory();
+}
+
+void Handover::Tick(int64_t now_ms) {
+  if (received_.has_value() && now_ms - received_ms_ > 10 * host_->config().election_timeout_ms) {
+    received_.reset();
+  }
+}
+
+}  // namespace holdfast::engine

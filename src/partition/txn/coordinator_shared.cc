@@ -1,0 +1,117 @@
+// What keeps one member of a shared transaction from harming the others.
+#include <algorithm>
+#include <vector>
+
+#include "partition/txn/coordinator.h"
+#include "request/errors.h"
+
+namespace holdfast::engine {
+namespace {
+
+bool NamesKeyOf(const PeerRequest& request, const TxnHistory& history) {
+  std::vector<int> positions;
+  return std::ranges::any_of(request.commands, [&](const PeerCommand& one) {
+    const Args args = one.args.args();
+    positions.clear();
+    return one.db == history.db && FindKeys(*one.command, args, &positions) &&
+           std::ranges::any_of(positions, [&](int i) {
+             return args[static_cast<size_t>(i)].starts_with(history.prefix);
+           });
+  });
+}
+
+}  // namespace
+
+bool MayShareTxn(const PeerRequest& request) {
+  return !request.no_touch && std::ranges::all_of(request.commands, [](const PeerCommand& one) {
+    return MayRunDistributed(*one.command) && !one.command->needs_every_partition;
+  });
+}
+
+bool Coordinator::Member::Needs(const SlotSet& some) const {
+  return std::ranges::any_of(slots, [&some](uint16_t slot) { return some[slot]; });
+}
+
+SlotSet Coordinator::SlotsOf(uint32_t partition) const {
+  const SlotRange range = setting_.map->Get(partition).slots;
+  return ~SlotSet() >> (kSlots - range.size()) << range.first;
+}
+
+SlotSet Coordinator::AwaitedFor(int64_t ms) const {
+  SlotSet slots;
+  if (NowMs() - asked_ms_ < ms) return slots;
+  for (const auto& [partition, site] : sites_) {
+    if (!site.is_asked) continue;
+    SlotSet taken;
+    if (site.granted.more.has_value()) {
+      for (const uint16_t slot : site.granted.more->taken) {
+        if (slot < kSlots) taken.set(slot);
+      }
+    }
+    slots |= taken.any() ? taken : SlotsOf(partition);
+  }
+  return slots;
+}
+
+void Coordinator::SpareOthersThan(const SlotSet& slots) {
+  const auto needs = [&slots](const Member& member) { return member.Needs(slots); };
+  if (may_have_committed_ || !is_shared() || std::ranges::all_of(task_.members, needs)) return;
+  if (std::ranges::any_of(task_.members, needs)) return EndUndone(/*needs_one_node=*/false);
+  // A script has come to these slots without naming them.
+  Split([this](size_t member) {
+    return std::ranges::any_of(jobs_[member].request->commands,
+                               [](const PeerCommand& one) { return RunsScript(*one.command); });
+  });
+}
+
+bool Coordinator::SplitsForGrants() {
+  // The workspace would refuse members that don't use the node which lacks room.
+  SlotSet full;
+  // A history has one revision for a whole write set.
+  std::vector<TxnHistory> histories;
+  for (const auto& [partition, site] : sites_) {
+    const TxnAnswer& granted = site.granted;
+    if (granted.lacks_memory || granted.lacks_receipts || (granted.lacks_disk && writes_)) {
+      full |= SlotsOf(partition);
+    }
+    histories.insert(histories.end(), granted.histories.begin(), granted.histories.end());
+  }
+  if (histories.empty() && full.none()) return false;
+  Split([&](size_t i) {
+    const Member& member = task_.members[i];
+    return member.Needs(full) || std::ranges::any_of(histories, [&](const TxnHistory& history) {
+             return NamesKeyOf(*member.request, history);
+           });
+  });
+  return true;
+}
+
+void Coordinator::Split(absl::FunctionRef<bool(size_t member)> runs_alone) {
+  setting_.node->stats()->far_transactions_undone += jobs_.size();
+  EndEach([&](size_t member) {
+    return Result{.reply = PeerReply::NotColocated(),
+                  .most_members = runs_alone(member) ? 1 : (jobs_.size() + 1) / 2};
+  });
+}
+
+void Coordinator::EndShared(const PeerReply& error) {
+  if (commit_ms_ != 0) {
+    // A member without changes hasn't run, whatever became of the commit. If it was answered from a
+    // receipt, the doubt about its earlier attempt has to stay as it is.
+    return EndEach([this](size_t member) {
+      return Result{.reply = PeerReply::NotColocated(),
+                    .lost_commit_ms = jobs_[member].has_changes ? commit_ms_ : 0};
+    });
+  }
+  const SlotSet slots = SlotsOf(failed_);
+  const auto needs = [&slots](const Member& member) { return member.Needs(slots); };
+  const bool is_of_one_key = error.error == kLatchedTooLong || error.error == kOnceMismatch;
+  if (is_of_one_key || std::ranges::none_of(task_.members, needs)) {
+    return Split([](size_t) { return false; });
+  }
+  EndEach([&](size_t member) {
+    return Result{.reply = needs(task_.members[member]) ? error : PeerReply::NotColocated()};
+  });
+}
+
+}  // namespace holdfast::engine

@@ -1,0 +1,34 @@
+#include "request/key_part.h"
+
+#include <algorithm>
+
+#include "base/numbers.h"
+
+namespace holdfast::engine {
+
+std::optional<KeyPart> PartUsedBy(const Command& command, Args args) {
+  const ElementUse use = command.elements;
+  if (use == ElementUse::kAny || args.size() > kMostInKeyPart) return std::nullopt;
+  KeyPart part;
+  if (use == ElementUse::kEnd || use == ElementUse::kCountedEnd) {
+    int64_t count = 0;
+    const bool has_count =
+        use == ElementUse::kCountedEnd && args.size() > 2 && ParseInt64(args.back(), &count);
+    part.ends = has_count ? static_cast<uint64_t>(std::max<int64_t>(1, count)) : 1;
+    if (part.ends > kMostInKeyPart) return std::nullopt;
+  } else if (use != ElementUse::kNone) {
+    const size_t step = use == ElementUse::kNamedInPairs ? 2 : 1;
+    for (size_t i = 2; i < args.size(); i += step) part.elements.emplace_back(args[i]);
+  }
+  return part;
+}
+
+void AddToPart(const std::optional<KeyPart>& more, std::optional<KeyPart>* part) {
+  if (!more.has_value() || !part->has_value()) return part->reset();
+  KeyPart& sum = **part;
+  sum.ends += more->ends;
+  sum.elements.insert(sum.elements.end(), more->elements.begin(), more->elements.end());
+  if (std::max<uint64_t>(sum.ends, sum.elements.size()) > kMostInKeyPart) part->reset();
+}
+
+}  // namespace holdfast::engine
