@@ -9,16 +9,12 @@ import signal
 import time
 
 from backups import ARCHIVE, archived, moment, recovered, restore, take
-from distributed_loads import KEYS, PARTITIONS, A, B, Bank, C, D, apart, count_distributed, random_command, transaction, wait_blocked, whole, whole_partitions
+from distributed_loads import KEYS, PARTITIONS, A, B, Bank, C, D, apart, are_apart, count_distributed, random_command, transaction, wait_blocked, whole, whole_partitions
 from harness import PATIENCE, ReplyError, Server, equal, long, main, scaled, temp_dir, test, wait_for, working
-from nodes import paused, raft, spread_leaders
+from nodes import paused, spread_leaders
 
 HOUR = 3_600_000
 MOVE = "redis.call('decrby', KEYS[1], ARGV[1]) return redis.call('incrby', KEYS[2], ARGV[1])"
-
-
-def are_apart(nodes: list[Server]) -> bool:
-    return all(raft(nodes[p % 3], f"partition_{p}")["role"] == "leader" for p in range(PARTITIONS))
 
 
 def compare_with_one_node(count: int, **options) -> None:

@@ -6,7 +6,7 @@ import threading
 import time
 
 from harness import Client, Closed, ReplyError, Server, equal, wait_for
-from nodes import cluster, spread_leaders
+from nodes import cluster, raft, spread_leaders
 from slots import key_of
 
 PARTITIONS = 4
@@ -24,17 +24,25 @@ def apart(**options) -> list[Server]:
     return nodes
 
 
-def count_distributed(nodes: list[Server]) -> int:
+def are_apart(nodes: list[Server]) -> bool:
+    return all(raft(nodes[p % 3], f"partition_{p}")["role"] == "leader" for p in range(PARTITIONS))
+
+
+def count_distributed(nodes: list[Server], field="far_transactions") -> int:
     """How many distributed transactions have run."""
     counts = []
     for each in nodes:
         with each.client() as c:
-            counts.append(int(c.info("stats")["far_transactions"]))
+            counts.append(int(c.info("stats")[field]))
     return sum(counts)
 
 
+def multi(*commands) -> list[tuple]:
+    return [("MULTI",), *commands, ("EXEC",)]
+
+
 def transaction(client: Client, *commands):
-    return client.pipeline([("MULTI",), *commands, ("EXEC",)])[-1]
+    return client.pipeline(multi(*commands))[-1]
 
 
 def wait_blocked(nodes: list[Server], count: int) -> None:

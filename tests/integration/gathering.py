@@ -18,10 +18,10 @@ def served(ask):
 
 
 def with_large_list(**options):
-    """Four nodes with a partition each. The list A is too large for a distributed transaction."""
+    """Four nodes with a partition each. The last item of the list A is too large for a distributed transaction."""
     nodes = placed(size=4, factor=1, **options)
     c = nodes[0].client()
-    c("RPUSH", A, *[JOB] * 600)
+    c("RPUSH", A, *[JOB] * 99, JOB * 500)
     wait_for("its size is known", lambda: all(places(each)[0]["bytes"] > 5_000_000 for each in nodes))
     return nodes, c
 
@@ -47,7 +47,7 @@ def a_script_that_goes_beyond_them_runs_once_with_all():
         script = f"redis.call('lmove', KEYS[1], KEYS[2], 'left', 'right') return redis.pcall('incr', ARGV[1]) -- {number}"
         request = (*(("ONCE", number) if number % 2 else ()), "EVAL", script, 2, A, B, D)
         equal(served(lambda each=each, request=request: each.client().ask(*request)), number)
-    equal(c.pipeline([("LLEN", A), ("LLEN", B), ("GET", D)]), [596, 4, b"4"])
+    equal(c.pipeline([("LLEN", A), ("LLEN", B), ("GET", D)]), [96, 4, b"4"])
 
 
 @test
@@ -87,7 +87,7 @@ def each_partition_goes_back_by_itself_and_a_blocking_request_keeps_its_own():
 
     def work():
         equal(served(lambda: c.ask("BLMOVE", A, B, "LEFT", "LEFT", 1)), JOB)
-        c("RPUSH", A, c("LPOP", B))
+        c("LPUSH", A, c("LPOP", B))
         return lent(nodes)
 
     equal(served(lambda: transaction(c, ("DBSIZE",))), [1])

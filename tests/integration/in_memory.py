@@ -287,8 +287,8 @@ def a_backup_has_the_kind_of_a_database_but_not_its_keys():
 
 
 @test
-def all_nodes_serve_the_leaders_keys_until_another_one_leads():
-    first, second, third = cluster(partitions=2, cores=2)
+def all_nodes_serve_the_leaders_keys_also_after_a_transfer():
+    first, second, third = cluster(partitions=2, cores=2, cluster_election_timeout=2000)
     lead_all(first, 2)
     a, b = key_of(0, 2), key_of(1, 2)
     with make_cache(second) as c, cache_of(third) as reader:
@@ -297,10 +297,10 @@ def all_nodes_serve_the_leaders_keys_until_another_one_leads():
         equal([reader("GET", a), reader("GET", b)], [b"1", b"2"])
         equal(reader("XREAD", "BLOCK", 50, "STREAMS", "x", "$"), None)
         lead_all(second, 2)
-        equal(c("MGET", a, b), [None, None])
-        c("SET", a, "later")
+        equal(c("MGET", a, b), [b"1", b"2"])
+        c.pipeline([("SET", a, "later"), ("DEL", b)])
         lead_all(first, 2)
-        equal(reader("DBSIZE"), 0)
+        equal(reader("MGET", a, b), [b"later", None])
 
 
 @test

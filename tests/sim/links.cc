@@ -40,6 +40,7 @@ void World::Machine::SendOnLink(uint64_t link, transport::ItemKind kind, std::st
   }
   if (wire.is_broken) return;
   if (kind == transport::ItemKind::kRequest) ++world_->report_[Count::kForwarded];
+  if (engine::IsSeries(bytes)) ++world_->report_[Count::kSeries];
   world_->SendInTurn(link, wire.ends[0].node == id_ ? 1 : 0,
                      [link, kind, core = wire.core, bytes = std::move(bytes)](Node* node) {
                        node->forwarding(core).OnItem(link, kind, bytes);

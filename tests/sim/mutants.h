@@ -68,6 +68,9 @@ enum class Mutant : uint8_t {
   kOvertakenRepeated,     // a request is repeated behind a later write of its connection
   kTransactionOvertakes,  // a multi-partition EXEC doesn't wait for its connection
   kWatchDropped,          // EXEC leaves without its watches
+  kSeriesReordered,       // the last two requests of a series change places
+  kSeriesLostAsNotRun,    // a write of a series that is in doubt is reported as not run
+  kSharedReceiptsNotAsked,  // a shared transaction asks a partition for only one of its receipts
   // Faults that the server has had: ONCE is repeated when its receipt may have ended, for
   kLateWriteRepeated,        // a write on one partition
   kLateTransactionRepeated,  // a multi-partition write
@@ -129,7 +132,8 @@ inline bool IsOfMoves(Mutant mutant) {
 }
 inline bool IsOfDistributed(Mutant mutant) {
   return (mutant >= Mutant::kPreparedEarly && mutant <= Mutant::kReadsNotLatched) ||
-         mutant == Mutant::kSealsWithIntents || mutant == Mutant::kLateTransactionRepeated;
+         mutant == Mutant::kSealsWithIntents || mutant == Mutant::kLateTransactionRepeated ||
+         mutant == Mutant::kSharedReceiptsNotAsked;
 }
 inline bool IsOfSplits(Mutant mutant) {
   return mutant >= Mutant::kStartsEarly && mutant <= Mutant::kMergesApart;

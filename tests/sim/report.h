@@ -43,7 +43,9 @@ enum class Count : uint8_t {
   kOperationsInDoubt,
   kMultiPartition,  // transactions over several partitions, whatever came of them
   kDistributed,     // entries that carry out distributed ones
+  kShared,          // requests that shared one, counted when their node ends
   kForwarded,
+  kSeries,
   kLinksBroken,
   kUnreachable,
   kPipelined,

@@ -32,11 +32,18 @@ std::string DistortItem(Mutant mutant, transport::ItemKind kind, std::string_vie
     if (mutant == Mutant::kProposedAsNotRun && reply.outcome == engine::PeerOutcome::kLostRead) {
       reply.outcome = engine::PeerOutcome::kNotLeader;
     }
+    if (mutant == Mutant::kSeriesLostAsNotRun && engine::Delegations::Owns(reply.id) &&
+        engine::SaysInDoubt(reply.error)) {
+      reply.error = engine::kTryAgain;
+    }
     return engine::EncodePeerReply(reply);
   }
   if (engine::IsSeries(bytes)) {
     std::vector<engine::PeerRequest> requests;
     CHECK(engine::DecodeSeries(bytes, &requests).ok());
+    if (mutant == Mutant::kSeriesReordered && requests.size() > 1) {
+      std::swap(requests.back(), requests[requests.size() - 2]);
+    }
     std::string series;
     for (engine::PeerRequest& request : requests) {
       DistortRequest(mutant, &request);
@@ -75,6 +82,11 @@ engine::Gate DistortGate(Mutant mutant, const engine::ExecResult& result) {
 void SendDistorted(Mutant mutant, engine::Forwarding* forwarding, uint32_t partition,
                    engine::TxnMessage message, engine::Forwarding::Done done) {
   using Verdict = TxnAnswer::Verdict;
+  if (auto* const latch = std::get_if<engine::TxnLatch>(&message.step);
+      mutant == Mutant::kSharedReceiptsNotAsked && latch != nullptr && latch->more.has_value() &&
+      latch->more->receipts.size() > 1) {
+    latch->more->receipts.resize(1);
+  }
   const auto* const commit = std::get_if<engine::TxnCommit>(&message.step);
   const bool commits = commit != nullptr && commit->writes();
   const bool prepares = std::holds_alternative<engine::TxnPrepare>(message.step);

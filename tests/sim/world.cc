@@ -107,6 +107,7 @@ void World::Machine::Start() {
 void World::Machine::Crash(bool machine) {
   Rng& rng = world_->rng_;
   if (node_ != nullptr) {
+    world_->report_[Count::kShared] += node_->stats()->far_transactions_shared;
     world_->report_[Count::kStepDowns] += node_->step_downs();
     if (node_->snapshots() != nullptr) {
       world_->report_[Count::kSnapshotsSent] += node_->snapshots()->sent();

@@ -29,8 +29,12 @@ def read_lists(client, who: str, names: list[str]) -> tuple[list[str], dict[str,
     return lines, found
 
 
+def requests_of(steps: list[tuple]) -> list[tuple]:
+    return [("RPUSH", *step) if len(step) == 2 else ("LRANGE", *step, 0, -1) for step in steps]
+
+
 class ListUser:
-    """One client's use of lists, a transaction at a time."""
+    """One client's use of lists, a transaction or a pipeline of them at a time."""
 
     def __init__(self, recorder, prefix: str, random):
         self.recorder = recorder
@@ -41,18 +45,41 @@ class ListUser:
         self.began = time.monotonic()
 
     def step(self) -> None:
+        if self.random.random() < 0.15:
+            self.pipeline()
+            return
         steps = self.choose()
-        requests = [("RPUSH", *step) if len(step) == 2 else ("LRANGE", *step, 0, -1) for step in steps]
+        requests = requests_of(steps)
         if len(requests) == 1 and self.random.random() < 0.7:
             outcome, reply, started, end = self.recorder.exchange(*requests)
             replies = [reply]
         elif self.random.random() < 0.1:
-            self.asked += 1
-            # The replies have whole lists, and there is memory for so many.
-            once = ("ONCE", f"{self.recorder.name}-x{self.asked}", "PX", KEEP_MS)
-            outcome, replies, started, end = self.recorder.repeat(("MULTI",), once, *requests, ("EXEC",))
+            outcome, replies, started, end = self.recorder.repeat(("MULTI",), self.once(), *requests, ("EXEC",))
         else:
             outcome, replies, started, end = self.recorder.exchange(("MULTI",), *requests, ("EXEC",))
+        self.note(steps, outcome, replies, started, end)
+
+    def once(self) -> tuple:
+        self.asked += 1
+        # The replies have whole lists, and there is memory for so many.
+        return ("ONCE", f"{self.recorder.name}-x{self.asked}", "PX", KEEP_MS)
+
+    def pipeline(self) -> None:
+        """Those that are answered have to run in their order."""
+        transactions = [self.choose() for _ in range(self.random.randrange(2, 8))]
+        operations = [[("MULTI",), *([self.once()] if self.random.random() < 0.1 else []), *requests_of(steps), ("EXEC",)] for steps in transactions]
+        lengths: dict[str, int] = {}
+        for steps, (outcome, replies, started, end) in zip(transactions, self.recorder.exchange_all(operations), strict=True):
+            self.note(steps, outcome, replies, started, end)
+            if outcome != "ok":
+                continue
+            for step, reply in zip(steps, replies[-len(steps) :], strict=True):
+                before, after = (reply - 1, reply) if len(step) == 2 else (len(reply), len(reply))
+                if before < lengths.get(step[0], 0):
+                    self.recorder.faults.append(f"{self.recorder.name}: {steps} has overtaken an earlier one of {transactions}")
+                lengths[step[0]] = after
+
+    def note(self, steps: list[tuple], outcome: str | None, replies, started: int, end) -> None:
         if outcome is None:
             return
         replies = replies[-len(steps) :] if outcome == "ok" else [None] * len(steps)

@@ -427,7 +427,7 @@ class OutcomeTest(unittest.TestCase):
         """With the reply that counts, and the number of faults."""
         recorder = run.workload.Recorder(0, "t", [], run.workload.Duration(1000, 1, 1))
         recorder._client = FakeClient(*replies)
-        outcome, reply, _, _ = recorder.exchange(("EXEC",))
+        outcome, reply, _, _ = recorder.exchange(*[("EXEC",)] * len(replies))
         return outcome, reply, len(recorder.faults)
 
     def test_errors(self):

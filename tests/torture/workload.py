@@ -11,6 +11,7 @@ etcd_load.py ask is in files of their own.
 """
 
 import multiprocessing
+import itertools
 import random
 import sys
 import threading
@@ -127,21 +128,29 @@ class Recorder:
     def exchange(self, *requests):
         """Sends requests in one go. Returns the outcome, the reply to the last one, or the first error that is
         an answer, and the times. The outcome is None when there was no connection until the end."""
+        return self.exchange_all([requests])[0]
+
+    def exchange_all(self, operations):
+        """The same for each of several operations, which are sent as one pipeline."""
         if not self.connect():
-            return None, None, 0, 0
+            return [(None, None, 0, 0)] * len(operations)
         started = time.monotonic_ns()
-        outcome, reply = "doubt", None
         try:
-            replies = self._client.pipeline(requests)
-            reply = next((r for r in replies if isinstance(r, ReplyError)), replies[-1])
-            outcome = "ok"
-            if isinstance(reply, list) and (errors := [r for r in reply if isinstance(r, ReplyError)]):
-                # A transaction is done or not as a whole, and clients look for INDOUBT at the beginning.
-                self.faults.append(f"{self.name}: {requests} was answered {reply}, which is no error as a whole")
-                reply = errors[0]
+            replies = iter(self._client.pipeline([request for requests in operations for request in requests]))
         except (Closed, OSError):
             self.disconnect()
+            for _ in operations:
+                self.add("doubt")
+            return [("doubt", None, started, "-")] * len(operations)
         ended = time.monotonic_ns()
+        return [self.judge(requests, list(itertools.islice(replies, len(requests))), started, ended) for requests in operations]
+
+    def judge(self, requests, replies, started: int, ended: int):
+        outcome, reply = "ok", next((r for r in replies if isinstance(r, ReplyError)), replies[-1])
+        if isinstance(reply, list) and (errors := [r for r in reply if isinstance(r, ReplyError)]):
+            # A transaction is done or not as a whole, and clients look for INDOUBT at the beginning.
+            self.faults.append(f"{self.name}: {requests} was answered {reply}, which is no error as a whole")
+            reply = errors[0]
         if isinstance(reply, ReplyError) and not str(reply).startswith(ANSWERS):
             if self.may_fail_with(reply):
                 outcome = "failed"

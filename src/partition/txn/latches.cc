@@ -173,6 +173,7 @@ void Latches::Hold(const Obstacle& obstacle, std::string connection, HeldRequest
   if (request.is_multi_partition) local_until_ms_ = host_->clock().MonotonicMs() + kMostClosedMs;
   ++partition_->load_.waits_for_holds;
   Line& line = lines_[obstacle.id];
+  line.wants_all |= obstacle.wants_all;
   WaitReason reason = awaited::Latch{obstacle.id};
   if (const std::optional<Obstacle::Turn>& turn = obstacle.turn) {
     line.turns[turn->slot].push_back(*turn);
@@ -205,6 +206,12 @@ void Latches::Wake(const TxnId& id) {
   for (const auto& [db, key] : line.mapped().keys) partition_->waits().Wake(db, key);
   partition_->waits().ServeReadyKeys();
   partition_->queue().Wake(awaited::Latch{id});
+  // Requests for the whole partition that follow each other would always come first.
+  if (line.mapped().wants_all) {
+    for (const auto& [slot, turns] : std::exchange(line.mapped().turns, {})) {
+      for (const auto& turn : turns) partition_->queue().Wake(awaited::LatchTurn{turn.waiter});
+    }
+  }
   partition_->queue().Run();
   for (auto& [slot, turns] : line.mapped().turns) GiveTurns(std::move(turns));
 }

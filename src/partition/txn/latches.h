@@ -119,6 +119,7 @@ class Latches {
   struct Line {
     std::vector<WaitedKey> keys;
     std::map<uint16_t, std::list<Obstacle::Turn>> turns;  // by slot
+    bool wants_all = false;                               // some request does; see Obstacle
     bool puts_off_ends = false;
   };
 
