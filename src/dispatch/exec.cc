@@ -406,7 +406,8 @@ void RunTransaction(Client* client, const Command& exec) {
     partition = LockCoreOfPartition(client, static_cast<uint32_t>(number), requests,
                                     /*passes_script=*/false);
   }
-  if (partition == nullptr) {
+  if (partition == nullptr ||
+      partition->latches().ObstacleOfWatches(transaction->watched).has_value()) {
     const auto operation = OperationOf(*client, transaction, static_cast<uint32_t>(number),
                                        PeerRequestType::kTransaction, once);
     return StartExec(client, transaction.get(), operation.get());

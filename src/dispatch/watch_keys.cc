@@ -102,7 +102,7 @@ void WatchKeys(Client* client, Args args, const Command& watch) {
   std::vector<std::vector<WatchedKey>> elsewhere;
   for (auto& [number, keys] : wanted) {
     Partition* partition = FindFreePartition(*client, number, {}, /*passes_script=*/false);
-    if (partition == nullptr) {
+    if (partition == nullptr || partition->latches().ObstacleOfWatches(keys).has_value()) {
       elsewhere.push_back(std::move(keys));
       continue;
     }

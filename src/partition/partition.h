@@ -146,9 +146,9 @@ class Partition : public replica::StateMachine {
   // ---- Whether requests may run now.
   // Decides that for all requests, whether clients of this core, other cores or other nodes sent
   // them. `requests`: of one client, as a unit. `passes_script`: they needn't wait for a script
-  // (kAllowBusy).
-  Admission Admit(const Origin& origin, std::span<const Request> requests,
-                  bool passes_script) const;
+  // (kAllowBusy). `watched`: the keys of WATCH or EXEC, which count as read.
+  Admission Admit(const Origin& origin, std::span<const Request> requests, bool passes_script,
+                  std::span<const WatchedKey> watched = {}) const;
   // Runs the request's task when what it waits for is there, or when the partition doesn't lead any
   // more. The task has to ask Admit again. REQUIRES: admission.waits().
   void Hold(Admission admission, HeldRequest request);
@@ -425,6 +425,7 @@ class Partition : public replica::StateMachine {
   // The batch stood by itself while the group went on: only now it is known which index it gets.
   uint64_t PlaceBatch();
   void ProposeBatch();
+  void ProposeNow();  // whether or not a request holds the batch. REQUIRES: it isn't empty
   void DateBatch(uint64_t revision);    // if it is undated
   void AddTimeMark(uint64_t revision);  // to the batch; see MarkTime
 

@@ -267,6 +267,10 @@ void Partition::ProposeBatch() {
   // After StepDown the batch may stay until a local transaction has let go of the partition.
   if (batch_.empty() || runs_.holds_batch() || memory_ == Memory::kKept) return;
   if (workspace_ != nullptr) return workspace_->Keep(batch_.Take());
+  ProposeNow();
+}
+
+void Partition::ProposeNow() {
   histories_.EndTransaction();  // no revision is in two entries
   if (is_undated_) DateBatch(revisions_->NextAt(host_->NowMs()));
   revisions_->Publish();

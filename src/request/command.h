@@ -167,7 +167,7 @@ enum class ElementUse : uint8_t {
   kAny,
   kNone,          // it counts them, or adds some at an end of a list
   kEnd,           // one at an end
-  kCountedEnd,    // as many at an end as its last argument says, if that is a number
+  kCountedEnd,    // as many at an end as the number after its key, or after COUNT, says
   kNamed,         // some of its arguments after the first
   kNamedInPairs,  // every other one of those
 };

@@ -5,6 +5,19 @@
 #include "base/numbers.h"
 
 namespace holdfast::engine {
+namespace {
+
+// Empty: there is none.
+std::string_view CountIn(const Command& command, Args args) {
+  if (command.keys.kind == KeySpec::Kind::kRange) return args.size() > 2 ? args[2] : "";
+  // From the end, since a key may have that name.
+  for (size_t i = args.size() - 1; i > 0; --i) {
+    if (EqualsIgnoreCase(args[i - 1], "count")) return args[i];
+  }
+  return {};
+}
+
+}  // namespace
 
 std::optional<KeyPart> PartUsedBy(const Command& command, Args args) {
   const ElementUse use = command.elements;
@@ -13,7 +26,7 @@ std::optional<KeyPart> PartUsedBy(const Command& command, Args args) {
   if (use == ElementUse::kEnd || use == ElementUse::kCountedEnd) {
     int64_t count = 0;
     const bool has_count =
-        use == ElementUse::kCountedEnd && args.size() > 2 && ParseInt64(args.back(), &count);
+        use == ElementUse::kCountedEnd && ParseInt64(CountIn(command, args), &count);
     part.ends = has_count ? static_cast<uint64_t>(std::max<int64_t>(1, count)) : 1;
     if (part.ends > kMostInKeyPart) return std::nullopt;
   } else if (use != ElementUse::kNone) {

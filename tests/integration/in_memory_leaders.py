@@ -33,11 +33,12 @@ def commands_over_several_leaders_move_none_and_transfers_lose_no_key():
 
 
 @test
-def their_values_reach_no_disk_and_their_rules_hold():
-    nodes = apart()
+def their_names_and_values_reach_no_disk_and_their_rules_hold():
+    nodes = apart(notify_keyspace_events="KEA")
     c, waiter = in_memory(nodes[0]), nodes[1].client()
     secret = random.randbytes(40)
     c("MSET", *(word for key in KEYS for word in (key, secret)))
+    c("MSET", *(word for key in KEYS for word in (f"{{{key}}}".encode() + secret, 1)))
     equal(c("DEL", A, B), 2)
     assert "in memory" in c.error("LOCKM", 2, A, B, "me", 1000) and "in memory" in c.error("ONCE", 1, "MSET", A, 1, B, 1)
     waiter.send("BLPOP", A, B, 0)
@@ -54,10 +55,11 @@ def their_values_reach_no_disk_and_their_rules_hold():
 def keys_above_the_limit_are_dropped():
     nodes = cluster(partitions=1, **PATIENT)
     c = in_memory(nodes[0])
-    for size, left in ((1 << 20, 1), (17 << 20, 0)):
+    for size, left in ((1 << 20, 1), (9 << 20, 0)):
         c("SETRANGE", "page", size, "x")
         lead_all(others(nodes, leader_of(nodes))[0], 1)
         equal(c("DBSIZE"), left)
+    wait_for("the log says why", lambda: any("they take more than 8 MB" in each.log_text() for each in nodes))
 
 
 @test

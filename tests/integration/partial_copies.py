@@ -40,7 +40,7 @@ def command() -> tuple:
             ("HSET", h, one, count), ("HSETNX", h, one, 1), ("HINCRBY", h, one, 1), ("HDEL", h, *some), ("HMGET", h, *some), ("HLEN", h),
             ("ZADD", z, "GT", "CH", count, one), ("ZINCRBY", z, -count, one), ("ZREM", z, *some), ("ZPOPMIN", z, count), ("ZPOPMAX", z),
             ("ZMPOP", 2, z, y, "MAX"), ("ZSCORE", z, one), ("ZCARD", z), ("ZRANK", z, one), ("COPY", z, y, "REPLACE"),
-            ("DEL", any_key), ("PEXPIREAT", any_key, 4_000_000_000_000), *[fill(any_key, SIZE)] * 6,
+            ("ZMPOP", 2, z, y, "MIN", "COUNT", count + 1, "DUE"), ("DEL", any_key), ("PEXPIREAT", any_key, 4_000_000_000_000), *[fill(any_key, SIZE)] * 6,
         ]
     )  # fmt: skip
 
@@ -74,8 +74,10 @@ def collections_that_are_too_large_to_copy_move_no_leader():
         c(*fill(key, size))
     replies = transaction(c, ("LPUSH", k, "job"), ("SREM", e, element(7)), ("HINCRBY", h, element(7), 1), ("ZPOPMAX", z), ("SCARD", e))
     equal(replies, [size + 1, 1, 8, [element(size - 1).encode(), b"%d" % (size - 1)], size - 1])
+    equal(([int(score) for _, score in c("BZMPOP", 1, 2, A, z, "MIN", "COUNT", 10, "DUE")[1]], c("ZCARD", z)), (list(range(10)), size - 11))
     equal(c("BLPOP", A, k, 1)[1], b"job")
     equal(c("EVAL", "return redis.call('hget', KEYS[2], redis.call('rpop', KEYS[1]))", 2, k, h), b"%d" % (size - 1))
+    equal(c("EVAL", "for i = 1, 100 do redis.call('lmove', KEYS[1], KEYS[2], 'left', 'left') end return redis.call('llen', KEYS[2])", 2, k, A), 100)
     assert are_apart(nodes)
 
 

@@ -143,6 +143,35 @@ def a_member_takes_nothing_from_a_waiting_client():
     wait_blocked(nodes, 1)
     equal(execs(nodes[0].client(), [("INCR", A), ("RPUSH", B, "job")], [("INCR", A), ("LPOP", B)]), [[1, 1], [2, None]])
     equal(waiter.read()[1], b"job")
+    waiter("XGROUP", "CREATE", B, "g", "$", "MKSTREAM")
+    waiter.send("XREADGROUP", "GROUP", "g", "first", "BLOCK", 0, "STREAMS", B, ">")
+    wait_blocked(nodes, 1)
+    take = ("XREADGROUP", "GROUP", "g", "second", "STREAMS", B, ">")
+    equal(execs(nodes[0].client(), [("INCR", A), ("XADD", B, "1-1", "f", 1)], [("INCR", A), take])[1], [4, None])
+    equal(waiter.read()[0][1][0][0], b"1-1")
+
+
+@test
+def a_write_before_watch_is_no_modification():
+    for each in apart():
+        c = each.client()
+        for key in KEYS * 5:
+            equal(c.pipeline([("MSET", A, 1, B, 1, C, 1, D, 1), ("WATCH", key), *multi(("GET", key))])[-1], [b"1"])
+
+
+@test
+def the_queue_of_a_killed_client_does_not_outlast_an_outage():
+    nodes = apart(cluster_retry_timeout=500)
+    c, admin = nodes[0].client(), nodes[0].client()
+    own = c("CLIENT", "ID")
+    with paused(nodes[1]), paused(nodes[2]):
+        wait_for("its leader is missed", lambda: raft(nodes[0], "partition_1")["role"] != "follower")
+        c.send_raw(f"MULTI\r\nINCR {B}\r\nEXEC\r\n".encode() * 100)
+        equal(c.read(), "OK")
+        admin("CLIENT", "KILL", "ID", own)
+        assert admin.error("GET", B).startswith("CLUSTERDOWN")
+    for _ in range(3):
+        equal(wait_for("it is served", lambda: isinstance(reply := admin.ask("MGET", A, B), list) and reply), [None, None])
 
 
 @test

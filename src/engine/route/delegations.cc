@@ -84,6 +84,7 @@ void Delegations::OnReply(uint64_t link, PeerReply reply) {
   auto& [first_id, series] = *--it;
   const uint64_t at = reply.id - first_id;
   if (series.link != link || at >= series.members.size() || series.replies[at].has_value()) return;
+  series.deposed_ms = 0;  // a former leader is waited for while it makes progress
   const bool is_final = reply.error.empty();
   series.replies[at] = std::move(reply);
   if (--series.missing == 0) return End(first_id);

@@ -127,12 +127,18 @@ std::shared_ptr<Operation> Forwarding::FindBlocking(const ReplyAddress& place) {
 void Forwarding::CancelHolding(uint64_t client) {
   const Pipeline* const pipeline = FindPipeline(client);
   if (pipeline == nullptr) return;
-  const Operation& first = *pipeline->operations.front();
-  if (first.is_pipelined && first.waits_for_leaders()) {
-    for (const auto& one : std::list(pipeline->operations)) one->Cancel();
-    return;
-  }
   const std::shared_ptr<Operation> last = pipeline->operations.back();
+  if (last->is_pipelined && !last->LetsFollow()) {
+    // Much later they might overwrite what the client has written by its next connection.
+    constexpr uint64_t kOrphanMs = 250;
+    const auto cancel_all = [this, client] {
+      const Pipeline* const left = FindPipeline(client);
+      if (left == nullptr) return;
+      for (const auto& one : std::list(left->operations)) one->Cancel();
+    };
+    if (pipeline->operations.front()->waits_for_leaders()) return cancel_all();
+    host_->RunAfter(kOrphanMs, cancel_all);
+  }
   if (last->holds_client && last->request.IsMultiPartition()) last->Cancel();
 }
 
@@ -261,7 +267,8 @@ Admission Admit(Partition& partition, const Origin& origin, const PeerRequest& r
   }
   const bool passes_script =
       request.type == PeerRequestType::kCommand && request.commands[0].command->has(kAllowBusy);
-  return partition.Admit(origin, requests, passes_script);
+  if (request.type == PeerRequestType::kUnwatch) return partition.Admit(origin, {}, false);
+  return partition.Admit(origin, requests, passes_script, request.watched);
 }
 
 }  // namespace

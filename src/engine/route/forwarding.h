@@ -79,8 +79,8 @@ class Forwarding final : public RouterHost {
   void ErasePipeline(uint64_t client) { pipelines_.erase(client); }
   // The blocking operation with this place; null if there is none.
   std::shared_ptr<Operation> FindBlocking(const ReplyAddress& place);
-  // The client is gone. Requests that it had sent without waiting for them still run, unless they
-  // have to wait for leaders.
+  // The client is gone. Requests that it had sent without waiting for them still run, but those
+  // that are queued behind a series only if that is soon.
   void CancelHolding(uint64_t client);
   // A request of the client runs in the partition now, without the router. That has to know,
   // if it is to repeat an earlier one (RouterHost::LastRunOf).

@@ -112,7 +112,7 @@ bool Operation::Admit(std::span<const Request> requests, bool may_wait) {
                       /*is_multi_partition=*/Previous() == nullptr,
                       /*in_local_txn=*/request.IsMultiPartition()};
   for (Partition* const member : members_) {
-    Admission admission = member->Admit(origin, requests, /*passes_script=*/false);
+    Admission admission = member->Admit(origin, requests, /*passes_script=*/false, request.watched);
     if (admission.waits() && may_wait) {
       // If the partition is kept for another request, that one may need the others next.
       const bool gives_way = member->runs().turns().kept_until_ns() != 0;

@@ -164,13 +164,13 @@ bool Operation::IsOvertaken() const {
 
 // ---- A distributed transaction
 
-// Requests for the same keys get the same one. With many partitions the keys are scattered, and
-// batches of such requests always have some slots in common.
+// One of the request's own, so that it depends on no further node. Requests with scattered keys
+// differ in their partitions, but most of them have one at the same core.
 uint32_t Operation::MeetingPartition() {
-  constexpr size_t kMostOfHotKeys = 3;
   const SlotMap& map = host_.map();
-  const std::vector<uint32_t> named = PartitionsOfSlots(map, Slots());
-  return named.size() > kMostOfHotKeys ? map.first().id : named.front();
+  return std::ranges::min(PartitionsOfSlots(map, Slots()), {}, [&map](uint32_t id) {
+    return std::pair(map.Get(id).standing->leader(), map.Get(id).core);
+  });
 }
 
 void Operation::Coordinate() {

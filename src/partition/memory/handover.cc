@@ -16,53 +16,71 @@ size_t Handover::Bytes() const {
     const data::Database& database = *partition_->keyspace().Logical(db);
     if (database.in_memory && database.table.size() > 0) bytes += database.MemoryBytes();
   }
-  for (const auto& [id, effects] : partition_->participant().unlogged()) bytes += effects.size();
+  for (const auto& [id, intent] : partition_->participant().unlogged())
+    bytes += intent.effects.size();
   return bytes;
 }
 
 bool Handover::IsWanted() const {
-  // A suspended script may have done half of its changes.
-  if (partition_->leadership().state() != Leadership::State::kLeads ||
-      partition_->runs().runs_alone() || !host_->AllRead(kProtocolWithHandover)) {
-    return false;
-  }
-  const size_t bytes = Bytes();
-  return bytes > 0 && bytes <= kMostBytes;
+  return partition_->leadership().state() == Leadership::State::kLeads &&
+         !partition_->is_sealed() && host_->AllRead(kProtocolWithHandover) && Bytes() > 0;
 }
 
 bool Handover::MayTransfer() {
   const raft::Group& group = partition_->replica()->group();
-  const raft::NodeId to = group.standing().transferring_to;
-  if (to != sent_to_) {
-    if (!group.transfer_waits() || !IsWanted()) return true;
-    Send(to);
+  if (!group.transfer_waits()) return true;
+  std::string_view why_not = "the next leader hasn't confirmed them in time";
+  if (const raft::NodeId to = group.standing().transferring_to; to != sent_to_) {
+    if (!IsWanted()) return true;
+    why_not = Send(to);
+    if (why_not.empty()) return false;
+  } else {
+    if (awaited_ == nullptr) return true;
+    // From the next turn, since other partitions may have copied their keys in the same one. The
+    // transfer is given up after an election timeout, and matters more than the keys.
+    const int64_t now_ms = host_->clock().MonotonicMs();
+    if (awaited_until_ms_ == 0)
+      awaited_until_ms_ = now_ms + host_->config().election_timeout_ms / 2;
+    if (now_ms < awaited_until_ms_) return false;
   }
-  return host_->clock().MonotonicMs() >= *awaited_until_ms_;
+  LogWarning("{}: leadership moves without the keys in memory: {}", partition_->Name(), why_not);
+  return true;
 }
 
-void Handover::Send(raft::NodeId to) {
-  sent_to_ = to;
-  // The transfer is given up after an election timeout, and matters more than the keys.
-  awaited_until_ms_ = std::make_shared<int64_t>(host_->clock().MonotonicMs() +
-                                                host_->config().election_timeout_ms / 2);
+std::string_view Handover::Send(raft::NodeId to) {
+  if (partition_->runs().runs_alone() && partition_->has_open_changes()) {
+    return "a script is in the middle of its changes";
+  }
+  std::optional<std::string> keys = Bytes() <= kMostBytes ? CopyKeys() : std::nullopt;
+  if (!keys.has_value()) return "they take more than 8 MB";
   const auto& intents = partition_->participant().unlogged();
   std::string bytes;
-  AppendFields(
-      &bytes,
-      Parcel{partition_->replica()->last_index(), CopyKeys(), {intents.begin(), intents.end()}});
-  host_->HandOver(partition_->id(), to, bytes, [this, awaited = std::weak_ptr(awaited_until_ms_)] {
+  AppendFields(&bytes, Parcel{partition_->replica()->last_index(),
+                              std::move(*keys),
+                              {intents.begin(), intents.end()}});
+  sent_to_ = to;
+  awaited_ = std::make_shared<char>();
+  awaited_until_ms_ = 0;
+  host_->HandOver(partition_->id(), to, bytes, [this, awaited = std::weak_ptr(awaited_)] {
     if (awaited.expired()) return;
-    *awaited_until_ms_ = 0;
+    awaited_ = nullptr;
     host_->NeedsTurnEnd(partition_);
   });
+  return {};
 }
 
-std::string Handover::CopyKeys() const {
+std::optional<std::string> Handover::CopyKeys() const {
+  constexpr size_t kLeastElementBytes = 8;  // a packed one takes much less in memory
+  bool is_too_large = false;
   std::string payload;
   for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
     const data::Database& database = *partition_->keyspace().Logical(db);
     if (!database.in_memory) continue;
     const auto copy = [&](const data::Object* object) {
+      const data::Collection* const collection = object->collection();
+      const uint64_t records = collection == nullptr ? 0 : collection->records();
+      is_too_large |= payload.size() + records * kLeastElementBytes > kMostBytes;
+      if (is_too_large) return;
       if (payload.empty()) data::AppendPayloadHeader(&payload);
       data::Effect effect;
       effect.slot = KeySlot(object->key());
@@ -71,7 +89,7 @@ std::string Handover::CopyKeys() const {
       effect.meta = data::Keyspace::MetaOf(database, object);
       std::string head;
       std::string elements;
-      if (const data::Collection* const collection = object->collection()) {
+      if (collection != nullptr) {
         effect.kind = data::EffectKind::kElements;
         effect.value = head = collection->Head();
         effect.changes = elements = CopyElements(*collection);
@@ -85,6 +103,7 @@ std::string Handover::CopyKeys() const {
       cursor = database.table.Scan(cursor, database.table.size() + 1, copy);
     } while (cursor != 0);
   }
+  if (is_too_large || payload.size() > kMostBytes) return std::nullopt;
   return payload;
 }
 
@@ -94,6 +113,8 @@ void Handover::Revoke() {
   partition_->PlaceEmptyBatch();
   partition_->AddTimeMark(partition_->revisions_->NextAt(host_->NowMs()));
   partition_->all_touched_ = partition_->open_index_;
+  // Also beside a suspended script, which had no changes, and hasn't run since.
+  partition_->ProposeNow();
 }
 
 // ---- The target

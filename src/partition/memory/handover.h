@@ -1,10 +1,8 @@
 // The keys of databases in memory go along with a planned change of leader
 // (partition/README.md#databases-in-memory).
 //
-//     leader   stops serving ─▶ commits its log, up to i ─▶ sends the keys ─▶ lets the transfer go
-//     on target                                  keeps them aside ─▶ is elected ─▶ takes them, if
-//     its
-//                                                                               log ends at i + 1
+//     leader   stops serving, commits its log up to i, sends the keys, lets the transfer go on
+//     target   keeps them aside, is elected, and takes them if its log ends at i + 1
 //
 // Entry i + 1 is then the target's own, so no node has served since the keys were sent: any other
 // leader commits an entry first, and so does this one if the transfer fails.
@@ -32,8 +30,9 @@ class PartitionHost;
 
 class Handover {
  public:
-  // The most memory that the keys may take. The partition stands still while they are on their way.
-  static constexpr size_t kMostBytes = size_t{16} << 20;
+  // The most that the keys may take, in memory and as a message. The partition stands still while
+  // they are on their way.
+  static constexpr size_t kMostBytes = size_t{8} << 20;
 
   Handover(Partition* partition, PartitionHost* host) : partition_(partition), host_(host) {}
 
@@ -58,21 +57,23 @@ class Handover {
 
  private:
   struct Parcel {
-    uint64_t index = 0;                                        // the leader's last entry
-    std::string keys;                                          // a payload with one effect for each
-    std::vector<std::pair<data::TxnId, std::string>> intents;  // Participant::unlogged
+    uint64_t index = 0;  // the leader's last entry
+    std::string keys;    // a payload with one effect for each
+    std::vector<std::pair<data::TxnId, data::WriteSet>> intents;  // Participant::unlogged
     static auto Fields(auto& self) { return std::tie(self.index, self.keys, self.intents); }
   };
 
   size_t Bytes() const;
-  std::string CopyKeys() const;
-  void Send(raft::NodeId to);
+  // Nullopt: they take more than kMostBytes.
+  std::optional<std::string> CopyKeys() const;
+  // Returns why the keys can't be sent; empty if they were.
+  std::string_view Send(raft::NodeId to);
 
   Partition* const partition_;
   PartitionHost* const host_;
   raft::NodeId sent_to_ = raft::kNoNode;
-  // Until when the answer is awaited; monotonic. The answer may outlive the partition.
-  std::shared_ptr<int64_t> awaited_until_ms_;
+  std::shared_ptr<char> awaited_;  // null: the answer has come. It may outlive the partition
+  int64_t awaited_until_ms_ = 0;   // monotonic; 0: not set yet
   std::optional<Parcel> received_;
   int64_t received_ms_ = 0;
 };

@@ -29,8 +29,15 @@ class PartialCopy {
     const auto put = [this](const data::SortedSetObject::Member& member) {
       Put(member.name, data::SortedSetObject::EncodeScore(member.score));
     };
-    // The named members may be those at an end, and may leave it.
-    AddEnds(set, part_.ends + part_.elements.size(), put);
+    if (part_.ends > 0) {
+      // The named members may be those at an end, and may leave it.
+      AddEnds(set, part_.ends + part_.elements.size(), put);
+    } else {
+      set.Walk(0, /*backwards=*/false, [&](const auto& member) {
+        put(member);
+        return IsNamed(member.name);
+      });
+    }
     for (const std::string& name : part_.elements) {
       if (const std::optional<double> score = set.Score(name)) put({name, *score});
     }
@@ -55,6 +62,10 @@ class PartialCopy {
   }
 
  private:
+  bool IsNamed(std::string_view element) const {
+    return std::binary_search(part_.elements.begin(), part_.elements.end(), element);
+  }
+
   void Put(std::string_view element, std::string_view value) {
     is_too_large_ |= changes_.bytes().size() + element.size() + value.size() > most_bytes_;
     if (!is_too_large_) changes_.Put(element, value);
@@ -79,9 +90,7 @@ class PartialCopy {
     uint64_t cursor = 0;
     do {
       cursor = collection.Scan(cursor, 1, [&](std::string_view element, auto... value) {
-        if (is_added || std::binary_search(part_.elements.begin(), part_.elements.end(), element)) {
-          return;
-        }
+        if (is_added || IsNamed(element)) return;
         Put(element, std::string_view(value...));
         is_added = true;
       });

@@ -1,8 +1,8 @@
 // The elements of a collection as data::ElementChanges, from which another node makes a copy.
 //
 // A *partial copy* has the elements of a KeyPart, and at least one more, so that no command finds
-// it empty. A list or sorted set has both its ends. Commands see it as a shorter collection, and
-// the workspace adds the number of absent elements to the sizes in their replies and effects.
+// it empty. Commands see it as a shorter collection, and the workspace adds the number of absent
+// elements to the sizes in their replies and effects.
 #pragma once
 
 #include <cstddef>

@@ -117,6 +117,15 @@ std::optional<Obstacle> Latches::ObstacleOf(std::span<const Request> requests,
   return std::nullopt;
 }
 
+std::optional<Obstacle> Latches::ObstacleOfWatches(std::span<const WatchedKey> watched) const {
+  for (const WatchedKey& key : watched) {
+    const uint16_t slot = KeySlot(key.key);
+    if (!partition_->Owns(slot)) continue;
+    if (const std::optional<TxnId> id = InTheWay(slot, /*writes=*/false)) return Obstacle{*id};
+  }
+  return std::nullopt;
+}
+
 bool Latches::Blocks(std::span<const Request> requests, bool in_local_txn) const {
   return std::ranges::any_of(requests, [this, in_local_txn](const Request& request) {
     return ObstacleOf(request, in_local_txn, /*heeds_time=*/false).has_value();

@@ -68,6 +68,8 @@ class Latches {
   // The transaction that the requests have to wait for, if any. `in_local_txn`: see Origin.
   std::optional<Obstacle> ObstacleOf(std::span<const Request> requests,
                                      bool in_local_txn = false) const;
+  // The same for WATCH, and for the watches of EXEC. May be asked without has_latches.
+  std::optional<Obstacle> ObstacleOfWatches(std::span<const WatchedKey> watched) const;
   // Whether there is an obstacle for requests that are about to run. Unlike ObstacleOf, this
   // doesn't count the read of a key that has expired since admission as a write.
   bool Blocks(std::span<const Request> requests, bool in_local_txn = false) const;

@@ -36,7 +36,11 @@ data::WriteSet Participant::IntentWriteSet(const TxnId& id) const {
   data::Intent intent;
   data::WriteSet write_set;
   CHECK(record != nullptr && data::DecodeIntent(record->value(), &intent, &write_set));
-  if (const auto it = unlogged_.find(id); it != unlogged_.end()) write_set.unlogged = it->second;
+  if (const auto it = unlogged_.find(id); it != unlogged_.end()) {
+    write_set.unlogged = it->second.effects;
+    write_set.events.insert(write_set.events.end(), it->second.events.begin(),
+                            it->second.events.end());
+  }
   return write_set;
 }
 
@@ -213,17 +217,21 @@ void Participant::Do(const TxnId& id, const TxnPrepare& prepare, Result* result)
   if (partition_->keyspace().txn_records().intents().contains(id)) return NoteWritten(result);
   const Latches::Latch* const latch = LatchOf(id, prepare.ticket, result);
   if (latch == nullptr) return;
-  const std::optional<data::WriteSet> write_set = Translate(prepare.write_set, *latch);
+  std::optional<data::WriteSet> write_set = Translate(prepare.write_set, *latch);
   if (!write_set.has_value() || partition_->latches().IsCalm()) {
     result->answer.verdict =
         write_set.has_value() ? TxnAnswer::Verdict::kClosed : TxnAnswer::Verdict::kNeedsOneNode;
     return;
   }
   partition_->revisions_->Observe(prepare.revision);
+  if (!write_set->unlogged.empty()) unlogged_[id].effects = std::move(write_set->unlogged);
+  for (data::WriteSet::Event& event : std::exchange(write_set->events, {})) {
+    const bool in_memory = partition_->keyspace().map().IsInMemory(event.db);
+    (in_memory ? unlogged_[id] : *write_set).events.push_back(std::move(event));
+  }
   const data::Intent intent{prepare.primary, latch->ticket.second, latch->slots};
   partition_->PutOwn(data::IntentName(partition_->slots().first, id),
                      data::EncodeIntent(intent, *write_set), host_->NowMs());
-  if (!write_set->unlogged.empty()) unlogged_[id] = write_set->unlogged;
   partition_->latches().Remove(id);
   NoteWritten(result);
 }

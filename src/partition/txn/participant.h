@@ -55,11 +55,13 @@ class Participant {
   void Forget();
   // Called when the leader loses its keys in memory, on which latches and intents may rest.
   void ForgetMemory();
-  // WriteSet::unlogged of the intents. Like the keys that they change, only the leader has them.
-  std::map<TxnId, std::string>& unlogged() { return unlogged_; }
+  // The intents' effects and events in databases in memory. Like those keys, only the leader has
+  // them.
+  std::map<TxnId, data::WriteSet>& unlogged() { return unlogged_; }
 
   // Whether the request's values here are too large for a distributed transaction. Unlike the other
-  // functions, this one needs only the core lock.
+  // functions, this one needs only the core lock. REQUIRES: the command blocks, so it names no
+  // element.
   bool IsTooLarge(const Request& request) const;
   // The write set in the transaction's intent. REQUIRES: the intent exists.
   data::WriteSet IntentWriteSet(const TxnId& id) const;
@@ -144,7 +146,7 @@ class Participant {
   const Trial* trial_ = nullptr;
   std::map<uint64_t, std::shared_ptr<Waiter>> waiters_;  // by TxnId::first
   std::map<TxnId, Open> open_;
-  std::map<TxnId, std::string> unlogged_;
+  std::map<TxnId, data::WriteSet> unlogged_;
   uint64_t memory_lost_at_ = 0;       // a revision; latches from before it are void
   std::shared_ptr<Telling> telling_;  // null: no batch is under way
   // When the next batch of commits is resolved, and when waiters are checked next; monotonic.

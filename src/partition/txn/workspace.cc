@@ -14,6 +14,7 @@ namespace {
 constexpr size_t kMostMisses = 100'000;
 // After this time no further job starts before the core has done other work.
 constexpr int64_t kJobSliceMs = 5;
+constexpr size_t kMostSharedReplyBytes = size_t{8} << 20;
 
 }  // namespace
 
@@ -149,7 +150,8 @@ const data::Object* Workspace::Find(const Name& name) const {
 uint64_t Workspace::SizeOf(const Name& name) const {
   const data::Object* const object = Find(name);
   const bool has_size = object != nullptr && !object->cold() && object->collection() != nullptr;
-  return has_size ? object->collection()->size() : 0;
+  // A stream gets shorter by trimming, which takes nothing from its readers.
+  return has_size && object->type() != data::ObjectType::kStream ? object->collection()->size() : 0;
 }
 
 uint64_t Workspace::AbsentOf(const Name& name, uint64_t created) const {
@@ -195,7 +197,8 @@ void Workspace::StartJob() {
 }
 
 void Workspace::EndJob(const ExecResult& result, std::vector<std::string> replies) {
-  is_stopped_ |= OvertakesWaiters();
+  for (const std::string& reply : replies) reply_bytes_ += reply.size();
+  is_stopped_ |= OvertakesWaiters() || (jobs_.size() > 1 && reply_bytes_ > kMostSharedReplyBytes);
   if (is_stopped()) return;
   Job& job = jobs_[current_++];
   job.is_counted |= misses_.empty() && !blocked_.has_value();
@@ -300,6 +303,9 @@ void Workspace::NoteLookup(const Request& request, std::string_view name, bool m
   const Name key(request.db, name);
   const auto it = copies_.find(key);
   Copy* const copy = it == copies_.end() || it->second.value == nullptr ? nullptr : &it->second;
+  // See OvertakesWaiters.
+  is_stopped_ |= copy != nullptr && copy->value->waiters > 0 && current_ > 0 &&
+                 request.command->name == "xreadgroup";
   if (copy != nullptr && copy->part == nullptr) return;
   if (!request.command->NeedsValues(request.args) || (copy == nullptr && may_be_cold)) {
     if (copy == nullptr) AddMiss(key);
@@ -312,12 +318,36 @@ void Workspace::NoteLookup(const Request& request, std::string_view name, bool m
       return std::ranges::binary_search(copy->part->elements, element);
     };
     if (copy->ends_used <= copy->part->ends && std::ranges::all_of(used->elements, is_copied)) {
-      return;
+      return NotePartialUse(it->first, *used);
     }
   }
+  // A loop of pops stops at the end of the copy, so a run doesn't show how many it wants.
+  constexpr uint64_t kEndsGrowth = 8;
+  const bool has_run_dry =
+      copy != nullptr && used.has_value() && copy->ends_used > copy->part->ends && used->ends == 1;
   Miss& miss = AddMiss(key);
   miss.key.needs_value = true;
-  AddToPart(used, &miss.part);
+  AddToPart(has_run_dry ? KeyPart{.ends = kEndsGrowth} : used, &miss.part);
+}
+
+void Workspace::NotePartialUse(const Name& name, const KeyPart& used) {
+  const data::Object* const object = Find(name);
+  const data::Database& database = *partition_->keyspace().Logical(name.first);
+  if (object == nullptr || partition_->expirer().IsExpired(database, object, NowMs())) return;
+  const uint64_t size = SizeOf(name);
+  least_sizes_.emplace_back(name, size - std::min(size, used.ends + used.elements.size()));
+}
+
+// If a row's ElementUse understates what its command takes, the rest of the collection would be
+// deleted with the copy's last element.
+void Workspace::CheckPartialUses() {
+  for (const auto& [name, least] : least_sizes_) {
+    if (SizeOf(name) >= least) continue;
+    Miss& miss = AddMiss(name);
+    miss.key.needs_value = true;
+    miss.part.reset();
+  }
+  least_sizes_.clear();
 }
 
 uint64_t Workspace::AbsentElements(uint32_t db, std::string_view name) const {
@@ -365,6 +395,7 @@ bool Workspace::Counts() const {
 void Workspace::CommandDone(const Request& request, const Caller& caller, int64_t ns,
                             std::string_view reply) {
   ++commands_;
+  CheckPartialUses();
   if (Counts()) node_->CommandDone(request, caller, ns, reply);
 }
 

@@ -182,6 +182,8 @@ class Workspace final : public PartitionHost {
   // How many elements the collection with this `created` lacks.
   uint64_t AbsentOf(const Name& name, uint64_t created) const;
   Miss& AddMiss(const Name& name);
+  void NotePartialUse(const Name& name, const KeyPart& used);
+  void CheckPartialUses();
   void StartJob();
   void EndJob(const ExecResult& result, std::vector<std::string> replies);
   // Whether the last job has taken what an earlier one had left for blocked requests.
@@ -197,6 +199,7 @@ class Workspace final : public PartitionHost {
   bool lacks_receipts_ = false;
   absl::flat_hash_map<Name, Copy> copies_;  // the names are those of the grants and misses
   bool has_partial_copies_ = false;
+  std::vector<std::pair<Name, uint64_t>> least_sizes_;  // of those, after the command that runs
   std::vector<Awaited> awaited_;
   std::deque<Miss> misses_;
   bool needs_one_node_ = false;
@@ -206,7 +209,8 @@ class Workspace final : public PartitionHost {
   size_t current_ = 0;
   std::vector<Request> requests_;  // of that job
   size_t changes_before_ = 0;      // payloads and renewals of earlier jobs
-  uint64_t commands_ = 1;          // the number of the command that runs
+  size_t reply_bytes_ = 0;
+  uint64_t commands_ = 1;  // the number of the command that runs
   std::vector<std::unique_ptr<GateWaiter>> announcements_;
   std::optional<Blocked> blocked_;
   std::vector<SharedBytes> payloads_;

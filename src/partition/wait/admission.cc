@@ -29,12 +29,13 @@ std::string ConnectionOf(const Origin& origin, std::span<const Request> requests
 }  // namespace
 
 Admission Partition::Admit(const Origin& origin, std::span<const Request> requests,
-                           bool passes_script) const {
+                           bool passes_script, std::span<const WatchedKey> watched) const {
   using Verdict = Admission::Verdict;
   Admission admission =
       AdmitInOrder(origin, requests, passes_script ? Company::kScript : Company::kLongCommand);
   if (!has_latches() || !admission.runs()) return admission;
-  const std::optional<Obstacle> obstacle = latches_.ObstacleOf(requests, origin.in_local_txn);
+  std::optional<Obstacle> obstacle = latches_.ObstacleOf(requests, origin.in_local_txn);
+  if (!obstacle.has_value()) obstacle = latches_.ObstacleOfWatches(watched);
   // Don't queue behind a stuck transaction: Execute answers TRYAGAIN instead.
   if (obstacle.has_value() && !latches_.IsStuck(obstacle->id)) {
     admission.verdict = Verdict::kLatch;
