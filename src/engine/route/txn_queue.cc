@@ -48,11 +48,15 @@ void TxnQueue::StartSoon() {
   if (waiting_.empty() || std::exchange(starts_soon_, true)) return;
   home_.host().Post(home_.number(), [this] {
     starts_soon_ = false;
-    for (auto next = waiting_.begin(); next != waiting_.end();) {
-      const auto batch = next++;
-      if (MayStart(batch)) Start(batch);
-    }
+    StartNow();
   });
+}
+
+void TxnQueue::StartNow() {
+  for (auto next = waiting_.begin(); next != waiting_.end();) {
+    const auto batch = next++;
+    if (MayStart(batch)) Start(batch);
+  }
 }
 
 bool TxnQueue::MayStart(Batches::const_iterator batch) const {
@@ -77,14 +81,17 @@ void TxnQueue::Start(Batches::iterator batch) {
 }
 
 void TxnQueue::OnEnded(Batches::iterator batch) {
-  if (!batch->is_stalled) {
-    if (batch->kind.needs_stalled) stalled_.reset();
-    if (batch->kind.writes && batch->coordinator.lock()->has_met_others()) {
-      contended_until_ms_ = home_.NowMs() + kContendedMs;
-    }
+  if (batch->is_stalled) {
+    running_.erase(batch);  // no batch waits for it
+    return;
+  }
+  if (batch->kind.needs_stalled) stalled_.reset();
+  if (batch->kind.writes && batch->coordinator.lock()->has_met_others()) {
+    contended_until_ms_ = home_.NowMs() + kContendedMs;
   }
   running_.erase(batch);
-  StartSoon();
+  // The next one's latches are on their way while this one's replies are written.
+  StartNow();
 }
 
 void TxnQueue::WatchForStalls() {

@@ -58,6 +58,7 @@ class TxnQueue {
   using Batches = std::list<Batch>;
 
   void StartSoon();
+  void StartNow();
   bool MayStart(Batches::const_iterator batch) const;
   void Start(Batches::iterator batch);
   void OnEnded(Batches::iterator batch);
