@@ -165,7 +165,7 @@ class PartitionHost {
   virtual void SendTxnMessage(uint32_t /*partition*/, TxnMessage /*message*/,
                               absl::AnyInvocable<void(PeerReply)> /*done*/) {}
   // Takes the bytes to Handover::Receive of the partition at that node. `done` is called later, on
-  // this loop, when they have arrived or are given up.
+  // this loop, if that node answers.
   virtual void HandOver(uint32_t /*partition*/, raft::NodeId /*to*/, std::string_view /*bytes*/,
                         absl::AnyInvocable<void()> /*done*/) {}
   // Tells the partitions that have keys of a session that it has ended here. The deletion may yet

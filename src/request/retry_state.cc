@@ -13,6 +13,12 @@ Attempted AttemptedOf(const PeerReply& reply) {
   return reply.outcome == PeerOutcome::kLostRead ? Attempted::kUnconfirmed : Attempted::kNotRun;
 }
 
+std::optional<Attempted> AttemptedInSeries(const PeerReply& reply) {
+  if (reply.error == kInDoubt) return Attempted::kLost;
+  if (reply.IsNotColocated() || reply.error == kTryAgain) return Attempted::kNotRun;
+  return std::nullopt;
+}
+
 RetryState::Kind RetryState::Kind::Of(const PeerRequest& request, Args borrowed) {
   Kind kind;
   if (request.txn != nullptr) {
@@ -115,6 +121,12 @@ PeerReply LostAnswer(const RetryState::Kind& kind, bool is_write, bool proposed)
   if (may_have_run && kind.repeat_for_ms == 0) return PeerReply::Error(kInDoubt);
   return PeerReply::Back(kind.writes && !may_have_run ? PeerOutcome::kNotLeader
                                                       : PeerOutcome::kLostRead);
+}
+
+bool EndsSeries(const RetryState::Kind& kind, const PeerReply& reply) {
+  if (!kind.has_receipt) return AttemptedInSeries(reply).has_value();
+  const auto is_error = [](const std::string& one) { return one.starts_with('-'); };
+  return !reply.error.empty() || std::ranges::any_of(reply.replies, is_error);
 }
 
 std::string_view WhyNotWithoutReceipt(const Once& once, int64_t now_ms) {

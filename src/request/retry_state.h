@@ -13,6 +13,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -32,6 +33,8 @@ enum class Attempted : uint8_t {
 
 // REQUIRES: the reply's outcome isn't kDone, or it is PeerReply::NotColocated.
 Attempted AttemptedOf(const PeerReply& reply);
+// The same for a request of a series (engine/route/delegations.h). Nullopt: the reply is an answer.
+std::optional<Attempted> AttemptedInSeries(const PeerReply& reply);
 
 class RetryState {
  public:
@@ -111,6 +114,9 @@ class RetryState {
 std::string_view LostReply(bool is_write, bool proposed);
 // The same for a request from a router, which gets back what may run again.
 PeerReply LostAnswer(const RetryState::Kind& kind, bool is_write, bool proposed);
+// Whether the rest of a series has to go back after this reply, since the sender may repeat the
+// request. With ONCE it does so if the reply is lost, and an error may have left no receipt.
+bool EndsSeries(const RetryState::Kind& kind, const PeerReply& reply);
 // The error for a request that has found no receipt, if that proves nothing by now; else empty.
 std::string_view WhyNotWithoutReceipt(const Once& once, int64_t now_ms);
 // The error for a request that asks for its mark, unless the log rules that out; else empty.

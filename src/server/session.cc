@@ -542,11 +542,9 @@ void Session::Check(int64_t now_ms) {
     return Close("it has closed its side");
   }
   const int64_t timeout_ms = core->config().timeout_s * 1000;
-  const bool waits = is_held() || replies.pending_requests() > 0 || throttled_ ||
-                     pause_ticket != 0 || subscribed() || has_feeds();
-  if (timeout_ms > 0 && !is_replica() && !waits && now_ms - last_interaction_ms > timeout_ms) {
-    Close("idle for longer than the timeout");
-  }
+  if (is_held() || replies.pending_requests() > 0 || throttled_ || pause_ticket != 0) return;
+  if (timeout_ms == 0 || is_replica() || subscribed() || has_feeds()) return;
+  if (now_ms - last_interaction_ms > timeout_ms) Close("idle for longer than the timeout");
 }
 
 bool Session::IsQuiet() const {

@@ -76,6 +76,7 @@ def keys_that_were_sent_for_a_failed_transfer_never_come_back():
         equal(c("SET", "page", "new", "GET"), b"old")
         assert int(raft(leader)["commit"]) > before, "no entry has made the sent keys useless"
     wait_for("it has caught up", lambda: int(raft(target)["commit"]) > before)
+    equal(c("GET", "page"), b"new")
     leader.kill()
     reader = third.client()
     equal(wait_for("another one leads", lambda: not isinstance(reply := reader.ask("GET", "page"), ReplyError) and [reply]), [None])

@@ -58,17 +58,16 @@ void Delegations::SendToCore(const Series& series) {
   });
 }
 
-bool Delegations::SendTo(raft::NodeId node, Member member) {
+void Delegations::SendTo(raft::NodeId node, Member member) {
   Series series{member.request->partition, node, home_.LinkTo(node), {}};
   member.request->id = next_id_;
   const std::string bytes = EncodePeerRequest(*member.request);
   if (series.link == 0 || bytes.size() > home_.MaxItemBytes() ||
       !home_.Send(series.link, transport::ItemKind::kRequest, bytes, next_id_)) {
-    return false;
+    return;
   }
   series.members.push_back(std::move(member));
   Keep(std::move(series));
-  return true;
 }
 
 void Delegations::Keep(Series series) {

@@ -38,8 +38,9 @@ class Delegations {
 
   // False: there is no leader, or no link that takes them now. `client`: see RouterHost::Send.
   bool Send(uint32_t partition, uint64_t client, std::vector<Member> members);
-  // Sends a single request to a node that is about to lead its partition. False as above.
-  bool SendTo(raft::NodeId node, Member member);
+  // Sends a single request to a node that is about to lead its partition. If no link takes it,
+  // `done` is never called.
+  void SendTo(raft::NodeId node, Member member);
 
   // Whether a reply with this id is for OnReply. The router's ids stay below.
   static bool Owns(uint64_t id) { return id >= kFirstId; }

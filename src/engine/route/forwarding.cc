@@ -202,8 +202,9 @@ void Forwarding::HandOver(uint32_t partition, raft::NodeId to, std::string_view 
   request.partition = partition;
   request.type = PeerRequestType::kHandover;
   request.commands.push_back({nullptr, 0, OwnedArgs({&bytes, 1})});
-  auto end = [done = std::move(done)](const std::optional<PeerReply>&) mutable { done(); };
-  // If it can't be sent, the partition's own time limit ends the wait.
+  auto end = [done = std::move(done)](const std::optional<PeerReply>& reply) mutable {
+    if (reply.has_value()) done();
+  };
   delegations_.SendTo(to, {&request, std::move(end)});
 }
 

@@ -204,7 +204,7 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   // ---- operation_local_txn.cc: an attempt under the core locks.
   // Runs this operation, and those behind it that can run at once, too.
   void RunLocalTxns();
-  // Returns whether the request has run to its end. Without `may_wait` it stays queued if it can't
+  // Returns whether the request has run for good. Without `may_wait` it stays queued if it can't
   // start.
   bool RunLocalTxn(bool may_wait);
   bool Admit(std::span<const Request> requests, bool may_wait);

@@ -101,7 +101,7 @@ bool Operation::RunLocalTxn(bool may_wait) {
   state_ = State::kRunning;
   if (!is_pipelined) LeavePipeline();  // it won't run again
   OnRun(first, /*is_home=*/true, result, std::move(replies));
-  return true;
+  return result.is_write || !request.once.has_value();  // see EndsSeries
 }
 
 // Returns whether all partitions take the request now. Otherwise it waits, or is refused.

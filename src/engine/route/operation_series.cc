@@ -137,14 +137,13 @@ bool Operation::Delegate(uint32_t partition, const Series& series) {
 }
 
 void Operation::OnDelegated(std::optional<PeerReply> result) {
-  if (!result.has_value() || result->error == kInDoubt) {
-    if (writes()) NoteRunInSeries();
-    Retry(Attempted::kLost, home_.NowMs());
+  const std::optional<Attempted> how =
+      result.has_value() ? AttemptedInSeries(*result) : Attempted::kLost;
+  if (how.has_value()) {
+    if (how == Attempted::kLost && writes()) NoteRunInSeries();
+    Retry(*how, home_.NowMs());
     if (is_answered() && retry.may_have_run()) ++home_.stats()->forwarded_in_doubt;
     return;
-  }
-  if (result->IsNotColocated() || result->error == kTryAgain) {
-    return Retry(Attempted::kNotRun, home_.NowMs());
   }
   if (!SaysUndone(result->error)) NoteRunInSeries();
   if (!writes() || !host_.has_caching_clients()) return Finish(std::move(*result));
@@ -221,7 +220,9 @@ Coordinator::Member Operation::AsMember() {
           .slots = slots_,
           .why_refused =
               [this] {
-                return MayBeSuperseded() ? std::string(kNotColocated) : host_.WhyRevoked(request);
+                const bool is_dropped = is_pipelined && !blocks() && cancel.has_value();
+                return is_dropped || MayBeSuperseded() ? std::string(kNotColocated)
+                                                       : host_.WhyRevoked(request);
               },
           .done = [this](Coordinator::Result result) { OnCoordinated(std::move(result)); }};
 }

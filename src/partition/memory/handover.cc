@@ -41,7 +41,8 @@ bool Handover::MayTransfer() {
     const int64_t now_ms = host_->clock().MonotonicMs();
     if (awaited_until_ms_ == 0)
       awaited_until_ms_ = now_ms + host_->config().election_timeout_ms / 2;
-    if (now_ms < awaited_until_ms_) return false;
+    // A target that answers not even an empty message would depose this leader when it wakes up.
+    if (now_ms < awaited_until_ms_ || awaited_probe_ != nullptr) return false;
   }
   LogWarning("{}: leadership moves without the keys in memory: {}", partition_->Name(), why_not);
   return true;
@@ -59,14 +60,20 @@ std::string_view Handover::Send(raft::NodeId to) {
                               std::move(*keys),
                               {intents.begin(), intents.end()}});
   sent_to_ = to;
-  awaited_ = std::make_shared<char>();
   awaited_until_ms_ = 0;
-  host_->HandOver(partition_->id(), to, bytes, [this, awaited = std::weak_ptr(awaited_)] {
-    if (awaited.expired()) return;
-    awaited_ = nullptr;
-    host_->NeedsTurnEnd(partition_);
-  });
+  Ask({}, &awaited_probe_);
+  Ask(bytes, &awaited_);
   return {};
+}
+
+void Handover::Ask(std::string_view bytes, std::shared_ptr<char>* awaited) {
+  *awaited = std::make_shared<char>();
+  host_->HandOver(partition_->id(), sent_to_, bytes,
+                  [this, awaited, lives = std::weak_ptr(*awaited)] {
+                    if (lives.expired()) return;
+                    *awaited = nullptr;
+                    host_->NeedsTurnEnd(partition_);
+                  });
 }
 
 std::optional<std::string> Handover::CopyKeys() const {

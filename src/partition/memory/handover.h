@@ -68,12 +68,15 @@ class Handover {
   std::optional<std::string> CopyKeys() const;
   // Returns why the keys can't be sent; empty if they were.
   std::string_view Send(raft::NodeId to);
+  void Ask(std::string_view bytes, std::shared_ptr<char>* awaited);
 
   Partition* const partition_;
   PartitionHost* const host_;
   raft::NodeId sent_to_ = raft::kNoNode;
-  std::shared_ptr<char> awaited_;  // null: the answer has come. It may outlive the partition
-  int64_t awaited_until_ms_ = 0;   // monotonic; 0: not set yet
+  // The answers that are missing; null: it has come. They may outlive the partition.
+  std::shared_ptr<char> awaited_;
+  std::shared_ptr<char> awaited_probe_;
+  int64_t awaited_until_ms_ = 0;  // monotonic; 0: not set yet
   std::optional<Parcel> received_;
   int64_t received_ms_ = 0;
 };

@@ -207,5 +207,23 @@ TEST_CASE("damaged items are refused or mean something exactly") {
   }
 }
 
+TEST_CASE("a series has whole requests that name one partition") {
+  PeerRequest request;
+  request.commands.push_back(Words(0, {"get", "k"}));
+  CHECK_FALSE(IsSeries(EncodePeerRequest(request)));
+  std::string series;
+  for (request.id = 1; request.id <= 2; ++request.id) AppendToSeries(&series, request);
+  const auto last_id = [](std::string_view bytes) {
+    std::vector<PeerRequest> all;
+    return IsSeries(bytes) && DecodeSeries(bytes, &all).ok() ? all.back().id : 0;
+  };
+  CHECK(last_id(series) == 2);
+  CHECK(last_id(series.substr(0, 1)) == 0);
+  CHECK(last_id(series.substr(0, series.size() - 1)) == 0);
+  request.partition = 1;
+  AppendToSeries(&series, request);
+  CHECK(last_id(series) == 0);
+}
+
 }  // namespace
 }  // namespace holdfast::engine

@@ -195,5 +195,15 @@ TEST_CASE("a leader that steps down gives back what may run again") {
   CHECK(AttemptedOf(LostAnswer(kPlainRead, false, true)) == Attempted::kUnconfirmed);
 }
 
+TEST_CASE("a series ends behind a request that its sender may repeat") {
+  for (const RetryState::Kind& kind : {kPlainRead, kPlainWrite, kOnceWrite}) {
+    CHECK_FALSE(EndsSeries(kind, PeerReply::Bytes("+OK\r\n")));
+    CHECK(EndsSeries(kind, PeerReply::NotColocated()));
+    CHECK(EndsSeries(kind, PeerReply::Error(kInDoubt)));
+    CHECK(EndsSeries(kind, PeerReply::Error(kLatchedTooLong)) == kind.has_receipt);
+    CHECK(EndsSeries(kind, PeerReply::Bytes("-OOM no room\r\n")) == kind.has_receipt);
+  }
+}
+
 }  // namespace
 }  // namespace holdfast::engine
