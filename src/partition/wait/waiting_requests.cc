@@ -87,9 +87,13 @@ bool WaitingRequests::Unblock(const ReplyAddress& address, bool with_error) {
     if (wait.has_value()) AnswerCopyWait(&*wait);
     return wait.has_value();
   }
-  if (!with_error && request->once.has_value() && partition_->ready() &&
-      partition_->runs().runs_alone()) {
-    // The answer has to be kept, and the log is the script's. It is as if the time were up.
+  // With ONCE the answer has to be kept, and the log is the script's.
+  const bool needs_log =
+      request->once.has_value() && partition_->ready() && partition_->runs().runs_alone();
+  // The answer's read round would end with the leadership. The request is given back in a moment.
+  const bool is_leaving = partition_->leadership().transferring() && request->key_waiter == nullptr;
+  if (!with_error && (needs_log || is_leaving)) {
+    // It is as if the time were up.
     request->deadline_ms = host_->clock().MonotonicMs();
     blocked_.Add(std::move(*request));
     return true;
