@@ -472,6 +472,7 @@ class ListTest(unittest.TestCase):
     def user(self, exchange, number=0):
         recorder = run.workload.Recorder(number, "t", [], run.workload.Duration(1000, 1, 1))
         recorder.exchange = recorder.repeat = exchange
+        recorder.exchange_all = lambda operations: [exchange(*requests) for requests in operations]
         return run.list_load.ListUser(recorder, "t", random.Random(number))
 
     def history(self, exchange, steps: int) -> list[str]:
@@ -491,10 +492,19 @@ class ListTest(unittest.TestCase):
     def test_a_server_that_is_not_atomic_is_found(self):
         result = self.check(partitions=1)
         self.assertEqual(result.returncode, 0, result.stdout + result.stderr)
-        self.assertIn("500 transactions", result.stdout)
+        self.assertGreater(int(result.stdout.split(" transactions")[0].split()[-1]), 500)
         result = self.check(partitions=3)
         self.assertEqual(result.returncode, 1, result.stdout + result.stderr)
         self.assertIn("NOT STRICTLY SERIALIZABLE", result.stdout)
+
+    def test_a_pipeline_out_of_order_is_found(self):
+        for step in (1, -1):
+            server = FakeLists(1)
+            user = self.user(server.exchange)
+            user.recorder.exchange_all = lambda operations: [server.exchange(*each) for each in operations[::step]][::step]  # noqa: B023
+            for _ in range(20):
+                user.pipeline()
+            self.assertEqual(bool(user.recorder.faults), step == -1)
 
     def test_without_an_answer_there_are_no_results(self):
         for outcome, end in (("doubt", "-"), ("failed", 2)):
