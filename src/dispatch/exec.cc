@@ -142,18 +142,14 @@ void ReplyRefused(Client* client, std::string_view refusal) {
   FinishReply(client);
 }
 
-void ReplyAborted(Client* client, Partition* partition, const ExecResult* result) {
+void ReplyAborted(Client* client, Partition* partition, const ExecResult& result) {
   resp::Writer writer(client->replies.Begin(partition), client->protocol);
-  if (result != nullptr && !result->guard_error.empty()) {
-    writer.Error(result->guard_error);
+  if (!result.guard_error.empty()) {
+    writer.Error(result.guard_error);
   } else {
     writer.NullArray();
   }
-  if (partition != nullptr) {
-    FinishReply(client, partition, *result);
-  } else {
-    FinishReply(client);
-  }
+  FinishReply(client, partition, result);
 }
 
 // The outcome of a transaction that ran on another core or node.
@@ -443,7 +439,7 @@ void RunTransaction(Client* client, const Command& exec) {
     ReplyTransaction(client, *transaction, partition, &result, std::move(replies));
     WaitForAnnouncement(client, partition, result);
   } else {
-    ReplyAborted(client, partition, &result);
+    ReplyAborted(client, partition, result);
   }
 }
 

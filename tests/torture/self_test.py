@@ -482,18 +482,19 @@ class ListTest(unittest.TestCase):
             user.step()
         return user.recorder.lines
 
-    def check(self, partitions: int) -> subprocess.CompletedProcess:
+    def check(self, partitions: int) -> tuple[subprocess.CompletedProcess, list[str]]:
         """Two clients, of which one always gets between the parts of the other's transactions."""
         server = FakeLists(partitions)
         other = self.user(server.exchange, 1)
         lines = self.history(functools.partial(server.exchange, meanwhile=other.step), 250) + other.recorder.lines
-        return subprocess.run([LINEAR, "-"], input="\n".join(lines), capture_output=True, text=True)
+        return subprocess.run([LINEAR, "-"], input="\n".join(lines), capture_output=True, text=True), lines
 
     def test_a_server_that_is_not_atomic_is_found(self):
-        result = self.check(partitions=1)
+        result, lines = self.check(partitions=1)
         self.assertEqual(result.returncode, 0, result.stdout + result.stderr)
-        self.assertGreater(int(result.stdout.split(" transactions")[0].split()[-1]), 500)
-        result = self.check(partitions=3)
+        self.assertGreater(len(lines), 500)
+        self.assertIn(f"{len(lines)} transactions", result.stdout)
+        result, _ = self.check(partitions=3)
         self.assertEqual(result.returncode, 1, result.stdout + result.stderr)
         self.assertIn("NOT STRICTLY SERIALIZABLE", result.stdout)
 

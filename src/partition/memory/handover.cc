@@ -7,6 +7,13 @@
 #include "partition/txn/copies.h"
 
 namespace holdfast::engine {
+namespace {
+
+void LogDropped(const Partition& partition, std::string_view reason) {
+  LogWarning("{}: the last leader's keys in memory are dropped: {}", partition.Name(), reason);
+}
+
+}  // namespace
 
 // ---- The leader
 
@@ -127,16 +134,21 @@ void Handover::Revoke() {
 // ---- The target
 
 void Handover::Receive(std::string_view bytes) {
+  if (bytes.empty()) return;  // the probe
   ByteReader in(bytes);
   Parcel parcel;
-  if (!ReadFields(&in, &parcel) || !in.empty()) return;
+  if (!ReadFields(&in, &parcel) || !in.empty())
+    return LogDropped(*partition_, "their message is malformed");
   received_ = std::move(parcel);
   received_ms_ = host_->clock().MonotonicMs();
 }
 
 void Handover::Adopt() {
   const std::optional<Parcel> parcel = std::exchange(received_, {});
-  if (!parcel.has_value() || partition_->replica()->last_index() != parcel->index + 1) return;
+  if (!parcel.has_value()) return;
+  if (partition_->replica()->last_index() != parcel->index + 1) {
+    return LogDropped(*partition_, "the log has changed since they were copied");
+  }
   data::Keyspace& keyspace = partition_->keyspace();
   const int64_t now_ns = host_->clock().MonotonicNs();
   const auto add = [&](data::Effect effect) {
@@ -158,8 +170,7 @@ void Handover::Adopt() {
     return partition_->participant().unlogged().insert(parcel->intents.begin(),
                                                        parcel->intents.end());
   }
-  LogWarning("{}: the last leader's keys in memory are dropped: {}", partition_->Name(),
-             status.message());
+  LogDropped(*partition_, status.message());
   keyspace.EmptyDatabasesInMemory();
 }
 

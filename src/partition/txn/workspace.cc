@@ -231,7 +231,7 @@ void Workspace::AnswerTimedOut() {
   node_->CommandDone(requests_[0], job.caller, 0, {});
   if (job.caller.once == nullptr) return;
   Outcome outcome;
-  outcome.saw_keys = job.has_changes = true;
+  outcome.saw_keys = true;
   partition_->receipts().KeepReplies(job.caller, job.reply.replies, &outcome);
   partition_->ProposeBatch();
 }
