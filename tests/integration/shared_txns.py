@@ -87,7 +87,8 @@ def once_runs_once_in_and_after_a_shared_transaction():
         each.kill()
     for each in nodes:
         each.launch()
-    nodes[1].wait_ready()
+    for each in nodes:
+        each.wait_ready()
     c = nodes[1].client()
     wait_for("all lead", lambda: not isinstance(c.ask("MGET", *KEYS), ReplyError))
     *replies, other = c.pipeline([*requests, (*requests[0], "more")])
