@@ -416,6 +416,8 @@ TEST_CASE("a core that dials again replaces its older link, another core's stays
   Node& server = nodes.AddStarted(1);
   std::vector<PeerRecorder> recorders(3);
   std::vector<std::unique_ptr<Transport>> cores;
+  // It stands for a process that is gone. If it dialed again, it would replace its successor.
+  recorders[1].on_down = [&](PeerLink&) { cores[1]->SetPeers({}); };
   for (size_t i = 0; i < 3; ++i) {
     Credentials credentials = CredentialsOf(2);
     credentials.self.cores = 2;
@@ -427,6 +429,7 @@ TEST_CASE("a core that dials again replaces its older link, another core's stays
         [&] { return recorders[i].ups == 1 && server.recorder.ups >= static_cast<int>(i) + 1; }));
   }
   REQUIRE(nodes.Until([&] { return !recorders[1].downs.empty(); }));
+  nodes.RunFor(50);
   CHECK(recorders[0].downs.empty());
   CHECK(recorders[2].downs.empty());
   CHECK(server.recorder.downs.at(0) == "the peer has dialed again");
