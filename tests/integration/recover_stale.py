@@ -53,10 +53,11 @@ def kill(nodes: list[Server]) -> None:
 def die_with_a_transaction(leader: Server, followers: list[Server]) -> None:
     """Only the leader has its part in partition 0."""
     with leader.client() as c, contextlib.ExitStack() as stack:
+        # Queued beforehand, since the leader steps down soon after its followers fall silent.
+        c.pipeline([("MULTI",), ("SET", A, bytes(20_000_000) + b"never was"), ("DEL", B)])
         for each in followers:
             stack.enter_context(paused(each))  # their sockets take only the small part
-        for words in (("MULTI",), ("SET", A, bytes(20_000_000) + b"never was"), ("DEL", B), ("EXEC",)):
-            c.send(*words)
+        c.send("EXEC")
         logged(leader, "never was")
         leader.kill()
 
