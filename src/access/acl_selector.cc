@@ -11,11 +11,13 @@
 #include "base/check.h"
 #include "base/glob.h"
 #include "base/numbers.h"
+#include "request/module.h"
 
 namespace holdfast::engine {
 namespace {
 
 constexpr size_t kFutureCommands = AclSelector::kMaxCommands - 1;
+constexpr size_t kMostCategories = 8 * sizeof(Command::acl);
 
 constexpr AclCategoryName kAclCategoryNames[] = {
     {kAclKeyspace, "keyspace"},
@@ -71,29 +73,29 @@ void ForEachCommand(const CommandTable& table, Visit visit) {
   }
 }
 
-// The index in kAclCategoryNames; its size when there is none of that name.
+// The index in AclCategories(); its size when there is none of that name.
 size_t FindAclCategory(std::string_view name) {
   const auto* const it = std::find_if(
-      std::begin(kAclCategoryNames), std::end(kAclCategoryNames),
+      AclCategories().begin(), AclCategories().end(),
       [name](const AclCategoryName& category) { return EqualsIgnoreCase(category.name, name); });
-  return static_cast<size_t>(it - std::begin(kAclCategoryNames));
+  return static_cast<size_t>(it - AclCategories().begin());
 }
 
 // Which rows each category has, by the commands' ids. Users are described by the thousand on a
 // loop, for which going through the table again and again takes too long.
 struct CategorySets {
   using Set = std::bitset<AclSelector::kMaxCommands>;
-  std::array<std::vector<uint32_t>, std::size(kAclCategoryNames)> members;
+  std::array<std::vector<uint32_t>, kMostCategories> members;
   // What a rule about the category changes: subcommands of the members, too.
-  std::array<Set, std::size(kAclCategoryNames)> changed;
+  std::array<Set, kMostCategories> changed;
 };
 
 CategorySets MakeCategorySets(const CommandTable& table) {
   CHECK(table.size() < kFutureCommands);
   CategorySets sets;
   ForEachCommand(table, [&sets](const Command& command) {
-    for (size_t i = 0; i < std::size(kAclCategoryNames); ++i) {
-      if ((command.acl & kAclCategoryNames[i].bit) == 0) continue;
+    for (size_t i = 0; i < AclCategories().size(); ++i) {
+      if ((command.acl & AclCategories()[i].bit) == 0) continue;
       sets.members[i].push_back(command.id);
       sets.changed[i].set(command.id);
       for (const Command& subcommand : command.subcommands) sets.changed[i].set(subcommand.id);
@@ -128,11 +130,19 @@ bool EndsWithAnything(std::string_view pattern) {
 
 }  // namespace
 
-std::span<const AclCategoryName> AclCategories() { return kAclCategoryNames; }
+std::span<const AclCategoryName> AclCategories() {
+  static const std::vector<AclCategoryName> categories = [] {
+    CHECK_MSG(!Modules().empty(), "the table of commands has to be made first");
+    std::vector<AclCategoryName> all(std::begin(kAclCategoryNames), std::end(kAclCategoryNames));
+    for (const Module& one : Modules()) all.push_back({one.acl, one.group});
+    return all;
+  }();
+  return categories;
+}
 
 uint32_t FindAclCategoryBit(std::string_view name) {
   const size_t i = FindAclCategory(name);
-  return i == std::size(kAclCategoryNames) ? 0 : kAclCategoryNames[i].bit;
+  return i == AclCategories().size() ? 0 : AclCategories()[i].bit;
 }
 
 // ---- Rules
@@ -177,7 +187,7 @@ AclFault AclSelector::Apply(const CommandTable& table, std::string_view rule) {
     return ApplyToChannels(rule);
   } else if (rule.starts_with("+@") || rule.starts_with("-@")) {
     const size_t category = FindAclCategory(rule.substr(2));
-    if (category == std::size(kAclCategoryNames)) return AclFault::kUnknownCommand;
+    if (category == AclCategories().size()) return AclFault::kUnknownCommand;
     SetCategory(table, category, rule.front() == '+');
     NoteRule(rule.front(), rule.substr(1));
   } else if (rule.starts_with('+')) {

@@ -2,6 +2,7 @@
 #include <string>
 
 #include "admin/lolwut.h"
+#include "admin/modules.h"
 #include "admin/rows.h"
 #include "admin/save.h"
 #include "admin/services.h"
@@ -19,8 +20,7 @@ void Time(SessionContext& ctx) {
   ctx.reply.BulkInteger(now_us % 1'000'000);
 }
 
-// There are no modules.
-void ModuleList(SessionContext& ctx) { ctx.reply.Array(0); }
+void ModuleList(SessionContext& ctx) { WriteModules(ctx.reply); }
 
 void Shutdown(SessionContext& ctx) {
   bool save = false;
@@ -72,17 +72,16 @@ void Lolwut(SessionContext& ctx) {
 
 constexpr std::string_view kModuleHelp[] = {
     "LIST",
-    "    Answer an empty list, since Holdfast has no modules.",
+    "    Name the modules of Redis whose commands are built in.",
 };
 
 constexpr Row kServerRows[] = {
     Row("time", Time, 1, kLoading | kStale | kFast, "2.6.0", "",
         "Reads this node's clock, in Unix seconds and microseconds", "O(1)")
         .Tips("nondeterministic_output"),
-    Container("module", "4.0.0", "Answers clients that ask for modules; Holdfast has none",
-              kModuleHelp),
+    Container("module", "4.0.0", "Describes the built-in modules", kModuleHelp),
     HelpRow("module|help", "5.0.0"),
-    Row("module|list", ModuleList, 2, kAdmin | kNoscript, "4.0.0", "", "Answers an empty list",
+    Row("module|list", ModuleList, 2, kAdmin | kNoscript, "4.0.0", "", "Lists the built-in modules",
         "O(1)")
         .Tips("nondeterministic_output_order"),
     Row("shutdown", Shutdown, -1, kAdmin | kNoscript | kLoading | kStale | kNoMulti | kAllowBusy,

@@ -77,5 +77,7 @@ inline constexpr uint16_t kProtocolWithUsage = 6;
 inline constexpr uint16_t kProtocolWithSharedTxns = 6;
 // A planned change of leader takes keys in memory along (partition/memory/handover.h).
 inline constexpr uint16_t kProtocolWithHandover = 6;
+// Values may be journals (data/objects/journal.h), and receipts may have a form for each protocol.
+inline constexpr uint16_t kProtocolWithJournals = 6;
 
 }  // namespace holdfast

@@ -12,7 +12,9 @@
 #include "base/check.h"
 #include "base/numbers.h"
 #include "etcd/handlers.h"
+#include "json/module.h"
 #include "redis/source_changes.h"
+#include "request/module.h"
 #include "types/rows.h"
 
 namespace holdfast::commands {
@@ -33,7 +35,7 @@ struct Family {
 // The table has the families in this order, and the commands of each by name. Clients see that
 // order in COMMAND, ACL CAT and INFO commandstats.
 std::vector<Family> Families() {
-  return {
+  std::vector<Family> families = {
       {"string", kAclString, {StringRows(), IncrexRows(), LcsRows()}},
       {"bitmap", kAclBitmap, {BitopRows(), BitfieldRows()}},
       {"hash", kAclHash, {HashRows(), HashFieldRows(), HimportRows()}},
@@ -79,6 +81,10 @@ std::vector<Family> Families() {
       {"history", 0, {HistoryReaderRows(), HistoryRows()}},
       {"history", 0, {etcd::KeyRows(), etcd::LeaseRows(), etcd::ImportRows()}},
   };
+  for (const engine::Module& one : engine::Modules()) {
+    families.push_back({one.group, one.acl, one.rows});
+  }
+  return families;
 }
 
 // Categories that follow from the flags, as Redis derives them.
@@ -137,6 +143,7 @@ std::vector<Command> MakeSorted(std::vector<const Row*> rows, const Family& fami
 class JoinedTable final : public engine::CommandTable {
  public:
   JoinedTable() {
+    engine::SetModules({json::MakeModule()});
     Join(Families());
     for (Command& command : commands_) {
       const Command*& place = by_name_[PlaceOf(command.name)];

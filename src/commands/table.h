@@ -5,7 +5,8 @@
 
 namespace holdfast::commands {
 
-// The whole table. Built at the first call; any thread after that.
+// The whole table. The first call builds it and sets the modules (request/module.h); any thread
+// after that.
 const engine::CommandTable& Table();
 
 }  // namespace holdfast::commands

@@ -9,6 +9,7 @@
 #include "rdb/dump_read.h"
 #include "rdb/dump_types.h"
 #include "rdb/expiring_dump.h"
+#include "rdb/module_dump.h"
 #include "rdb/rdb.h"
 #include "rdb/stream_dump.h"
 
@@ -40,8 +41,8 @@ uint8_t DumpTypeOf(ObjectType type) {
     case ObjectType::kSession:
       return kDumpSession;
   }
-  CHECK_MSG(false, "an object of an unknown type");
-  return kDumpString;
+  CHECK_MSG(IsJournal(type), "an object of an unknown type");
+  return kDumpModule;
 }
 
 }  // namespace
@@ -61,6 +62,8 @@ std::string EncodeDumpBody(const Object& object, absl::FunctionRef<void()> step)
   out.push_back(static_cast<char>(DumpTypeOf(object.type())));
   if (object.type() == ObjectType::kStream) {
     AppendStream(static_cast<const StreamObject&>(*object.collection()), step, &out);
+  } else if (IsJournal(object.type())) {
+    AppendModuleValue(object, &out);
   } else if (const Collection* collection = object.collection()) {
     AppendRdbLength(&out, collection->size());
     // An item's position is not a part of the value.

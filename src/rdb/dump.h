@@ -8,6 +8,7 @@
 //     2 set              length, then each member
 //     4 hash             length, then each field and its value
 //     5 sorted set       length, then each member and its score, a double in 8 bytes LE
+//     7 of a module      module_dump.h
 //     19 stream          stream_dump.h
 //     24 hash, 35 set    expiring_dump.h: when elements expire
 //     240 and up         Holdfast's own, far from the numbers that Redis gives out, which answers

@@ -8,11 +8,13 @@
 #include "base/bytes.h"
 #include "base/numbers.h"
 #include "data/objects/sorted_set_object.h"
+#include "data/objects/value_type.h"
 #include "data/store/record.h"
 #include "rdb/dump_types.h"
 #include "rdb/dumped_elements.h"
 #include "rdb/expiring_dump.h"
 #include "rdb/listpack.h"
+#include "rdb/module_dump.h"
 #include "rdb/rdb.h"
 #include "rdb/redis_packs.h"
 #include "rdb/stream_dump.h"
@@ -202,7 +204,7 @@ bool ReadKeyDbFields(ByteReader* in, DumpedValue* dumped, DumpedElements* elemen
 
 bool ReadOfType(uint8_t type, uint16_t version, ByteReader* in, DumpedValue* dumped) {
   if (IsExpiringDump(type, version)) return ReadExpiring(type, version, in, dumped);
-  const ObjectType made = TypeOfDump(type);
+  const ObjectType made = TypeOfDump(type, in->rest());
   if (made == ObjectType::kStream) return ReadStream(in, static_cast<DumpType>(type), dumped);
   if (made == ObjectType::kString) return ReadSingle(type, in, dumped);
   DumpedElements elements(made, dumped);
@@ -210,31 +212,10 @@ bool ReadOfType(uint8_t type, uint16_t version, ByteReader* in, DumpedValue* dum
          elements.Finish();
 }
 
-// The name in a module's id: nine characters of six bits above ten bits of a version.
-std::string ModuleName(uint64_t id) {
-  constexpr std::string_view kCharacters =
-      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-  std::string name(9, ' ');
-  id >>= 10;
-  for (size_t i = name.size(); i-- > 0; id >>= 6) name[i] = kCharacters[id & 63];
-  return name;
-}
-
 // What a value is that can't be read because of its type; empty when its type isn't the reason.
-std::string WhatItIs(uint8_t type, uint16_t version, std::string_view bytes) {
-  if (type <= kDumpStream72 && type != kDumpModuleBeforeRelease && type != kDumpModule &&
-      type != 8) {
-    return {};
-  }
-  if (type == kDumpModule) {
-    ByteReader in(bytes);
-    uint64_t id;
-    bool special;
-    if (ReadRdbLength(&in, &id, &special) && !special) {
-      return "a value of the module " + ModuleName(id) + ", which Holdfast doesn't have";
-    }
-  }
-  if (type == kDumpModule || type == kDumpModuleBeforeRelease) return "a module's value";
+std::string WhatItIs(uint8_t type, uint16_t version) {
+  if (type == kDumpModuleBeforeRelease) return "a module's value";
+  if (type <= kDumpStream72 && type != 8) return {};
   if (type >= kDumpLock && type <= kDumpSession) return {};
   const bool is_new_stream = type == kDumpStream86 || type == kDumpStream88;
   if ((is_new_stream && version < kValkeyFrom) || IsExpiringDump(type, version)) return {};
@@ -244,19 +225,27 @@ std::string WhatItIs(uint8_t type, uint16_t version, std::string_view bytes) {
 }  // namespace
 
 Status ReadValue(uint8_t type, uint16_t version, std::string_view bytes, DumpedValue* dumped) {
-  const std::string what = WhatItIs(type, version, bytes);
+  const std::string what = WhatItIs(type, version);
   if (!what.empty()) return Status::InvalidArgument("Bad data format: it is " + what);
   ByteReader in(bytes);
   dumped->value.clear();
   dumped->elements = {};
-  if (!ReadOfType(type, version, &in, dumped) || !ReadKeyDbFields(&in, dumped, nullptr)) {
+  if (type == kDumpModule) {
+    const Status read = ReadModuleValue(&in, dumped);
+    if (!read.ok()) return Status::InvalidArgument("Bad data format: " + read.message());
+  } else if (!ReadOfType(type, version, &in, dumped)) {
     return Status::InvalidArgument("Bad data format");
   }
+  if (!ReadKeyDbFields(&in, dumped, nullptr)) return Status::InvalidArgument("Bad data format");
   return Status::Ok();
 }
 
-ObjectType TypeOfDump(uint8_t type) {
+ObjectType TypeOfDump(uint8_t type, std::string_view bytes) {
   switch (type) {
+    case kDumpModule: {
+      const ValueType* const row = FindValueType(ModuleTypeName(bytes));
+      return row != nullptr ? row->type : ObjectType::kString;
+    }
     case kDumpList:
     case kDumpListZiplist:
     case kDumpListOfZiplists:

@@ -11,11 +11,11 @@
 namespace holdfast::data {
 
 // Reads all of `bytes` as a value of this type (DumpType) and version. InvalidArgument when that
-// can't be; the message says why, as far as that is known: a module's value, or a type of a newer
+// can't be; the message says why, as far as that is known: an unknown module, or a type of a newer
 // Redis.
 Status ReadValue(uint8_t type, uint16_t version, std::string_view bytes, DumpedValue* dumped);
 
-// What ReadValue makes of a type of Redis's that it knows.
-ObjectType TypeOfDump(uint8_t type);
+// What ReadValue makes of a value whose type it knows.
+ObjectType TypeOfDump(uint8_t type, std::string_view bytes);
 
 }  // namespace holdfast::data

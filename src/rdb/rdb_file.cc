@@ -6,6 +6,7 @@
 #include "base/numbers.h"
 #include "data/store/record.h"
 #include "rdb/dump_types.h"
+#include "rdb/module_dump.h"
 #include "rdb/rdb.h"
 
 namespace holdfast::data {
@@ -124,22 +125,21 @@ bool RdbReader::Walk::SkipPacks(uint64_t count) {
 }
 
 bool RdbReader::Walk::SkipModule() {
-  enum : uint8_t { kOver = 0, kSigned = 1, kUnsigned = 2, kFloat = 3, kDouble = 4, kString = 5 };
   while (true) {
     uint64_t what;
     if (!Number(&what)) return false;
     switch (what) {
-      case kOver:
+      case kModuleEnd:
         return true;
-      case kSigned:
-      case kUnsigned:
+      case kModuleSigned:
+      case kModuleUnsigned:
         if (!Numbers(1)) return false;
         break;
-      case kFloat:
-      case kDouble:
-        if (!Skip(what == kFloat ? 4 : 8)) return false;
+      case kModuleFloat:
+      case kModuleDouble:
+        if (!Skip(what == kModuleFloat ? 4 : 8)) return false;
         break;
-      case kString:
+      case kModuleString:
         if (!SkipString()) return false;
         break;
       default:

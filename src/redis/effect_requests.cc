@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/numbers.h"
 #include "data/objects/hash_object.h"
+#include "data/objects/journal.h"
 #include "data/objects/sorted_set_object.h"
 #include "data/store/stream_record.h"
 #include "rdb/plain_value.h"
@@ -276,6 +277,10 @@ Status EffectRequests::ChangeElements(const Effect& effect) {
     changes.push_back(change);
     return Status::Ok();
   }));
+  if (data::IsJournal(effect.meta.type)) {
+    ChangeJournal(effect, changes);
+    return Status::Ok();
+  }
   switch (effect.meta.type) {
     case ObjectType::kHash:
       ChangeHash(effect, changes);
@@ -301,6 +306,21 @@ Status EffectRequests::ChangeElements(const Effect& effect) {
     Ask({"PEXPIREAT", effect.key, std::to_string(effect.meta.expire_at_ms)});
   }
   return Status::Ok();
+}
+
+void EffectRequests::ChangeJournal(const Effect& effect,
+                                   const std::vector<ElementChange>& changes) {
+  const data::ValueType& type = *data::FindValueType(effect.meta.type);
+  module_types_.insert(type.type);
+  for (const ElementChange& change : changes) {
+    if (change.is_delete || change.value.empty()) continue;
+    uint32_t number;
+    CHECK(data::DecodeJournalElement(change.element, &number));
+    const auto words =
+        (number == 0 ? type.request_for_base : type.request_for_edit)(effect.key, change.value);
+    resp::AppendRequest(&body_, std::vector<std::string_view>(words.begin(), words.end()));
+    ++count_;
+  }
 }
 
 void EffectRequests::ChangeHash(const Effect& effect, const std::vector<ElementChange>& changes) {

@@ -15,6 +15,7 @@
 #include <cstdint>
 #include <initializer_list>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -41,6 +42,8 @@ class EffectRequests {
   // exchanged in some partitions only: the others did it before the stream began, or do it in steps
   // of their own (partition/txn/coordinator.h).
   Status Append(const txn::MergedLog::Step& step, int64_t now_ms, std::string* out);
+  // The types of the modules whose commands were sent so far.
+  const std::set<data::ObjectType>& module_types() const { return module_types_; }
 
  private:
   using Words = std::initializer_list<std::string_view>;
@@ -66,6 +69,7 @@ class EffectRequests {
   void Prolong(std::string_view key, std::string_view value, int64_t expire_at_ms);
   void Copy(const data::Effect& effect);
   Status ChangeElements(const data::Effect& effect);
+  void ChangeJournal(const data::Effect& effect, const std::vector<data::ElementChange>& changes);
   void ChangeHash(const data::Effect& effect, const std::vector<data::ElementChange>& changes);
   void ChangeMembers(const data::Effect& effect, const std::vector<data::ElementChange>& changes);
   // When an element expires.
@@ -77,6 +81,7 @@ class EffectRequests {
   std::map<uint32_t, Partition> partitions_;  // by id
   Partition* at_ = nullptr;                   // whose effects are taken
   uint32_t db_ = UINT32_MAX;                  // that the stream has selected
+  std::set<data::ObjectType> module_types_;
   int64_t now_ms_ = 0;
   std::string body_;  // of the step
   size_t count_ = 0;  // its requests

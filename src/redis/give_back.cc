@@ -8,6 +8,7 @@
 #include "data/source_record.h"
 #include "partition/partition.h"
 #include "redis/source_follower.h"
+#include "request/module.h"
 
 namespace holdfast::redis {
 namespace {
@@ -37,6 +38,17 @@ bool IsQuiet(engine::Core& core, uint64_t link) {
     return source.state == State::kGivingBack && source.link == link &&
            partition->applied_index() >= partition->memory_end();
   });
+}
+
+// A Redis acknowledges commands that it doesn't know, and skips their transactions.
+const engine::Module* MissingModule(const ReplicaFeeds::Replica& replica, std::string_view info) {
+  for (const engine::Module& one : engine::Modules()) {
+    if (replica.module_types.contains(one.type->type) &&
+        info.find("module:name=" + std::string(one.name) + ",") == std::string_view::npos) {
+      return &one;
+    }
+  }
+  return nullptr;
 }
 
 }  // namespace
@@ -118,7 +130,8 @@ void GiveBack::TryLogin(uint64_t patience_ms) {
   may_take_over_ = false;
   query_ = ServerClient::Query(
       &core_->loop(), LoginAt(*core_, host_, port_), EncryptionFor(*core_, *tls_),
-      {std::vector<std::string>{"INFO", "replication"}},
+      {std::vector<std::string>{"INFO", "replication"},
+       std::vector<std::string>{"INFO", "modules"}},
       [this, link = link_](const Result<std::vector<resp::Reply>>& replies) {
         // Not here, since it is what calls.
         core_->RunAfter(0, [this, link] {
@@ -130,6 +143,7 @@ void GiveBack::TryLogin(uint64_t patience_ms) {
         if (info.is_error()) {
           return CallOff("the replica answers: " + info.string + " See masteruser and masterauth");
         }
+        modules_ = replies.value()[1].string;
         may_take_over_ = info.string.find("master_failover_state:") != std::string::npos;
         if (!may_take_over_) CallOff("the replica is older than Redis 6.2, and can't take over");
       },
@@ -155,6 +169,10 @@ void GiveBack::Look() {
         if (!timer_.active() || !may_take_over_ || std::ranges::count(quiet, 0) > 0) return;
         const Result<ReplicaFeeds::Replica> replica = feeds_->Find(host_, port_);
         if (!replica.ok() || !feeds_->HasAll(replica.value().history)) return;
+        if (const engine::Module* const missing = MissingModule(replica.value(), modules_)) {
+          return CallOff("the replica lacks the module " + std::string(missing->name) +
+                         ", and has skipped writes. Use a Redis that has it");
+        }
         timer_.Stop();
         Ask({"GIVEN", std::to_string(link), replica.value().history,
              std::to_string(replica.value().held)},

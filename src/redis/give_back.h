@@ -73,6 +73,7 @@ class GiveBack {
   uint64_t link_ = 0;
   std::unique_ptr<ServerClient> query_;
   bool may_take_over_ = false;  // the Redis has answered as it should
+  std::string modules_;         // its answer to INFO modules
 };
 
 }  // namespace holdfast::redis

@@ -421,7 +421,8 @@ Result<ReplicaFeeds::Replica> ReplicaFeeds::Find(std::string_view host, uint16_t
       return Status::NotFound(
           "several replicas follow this node: name one by FAILOVER TO host port");
     }
-    found = Replica{own, client->replica->port, feed->history, feed->held};
+    found = Replica{own, client->replica->port, feed->history, feed->held,
+                    feed->source->requests->module_types()};
   }
   if (found.has_value()) return *found;
   if (host.empty()) return Status::NotFound("FAILOVER requires connected replicas.");

@@ -23,6 +23,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -64,7 +65,8 @@ class ReplicaFeeds {
     std::string host;
     uint16_t port = 0;
     std::string history;
-    uint64_t held = 0;  // of the stream, as it has acknowledged
+    uint64_t held = 0;                        // of the stream, as it has acknowledged
+    std::set<data::ObjectType> module_types;  // see EffectRequests
   };
   // No host: the only one. NotFound, with a text for clients.
   Result<Replica> Find(std::string_view host, uint16_t port) const;

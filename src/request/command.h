@@ -104,6 +104,7 @@ enum AclCategory : uint32_t {
   kAclGeo = 1u << 20,
   kAclHyperloglog = 1u << 21,
   kAclStream = 1u << 22,
+  kAclFirstModule = 1u << 23,  // each module has one from here on (request/module.h)
 };
 
 // What a command does to its keys, as COMMAND INFO's key specifications say.

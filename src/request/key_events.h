@@ -39,7 +39,7 @@ enum KeyEventClass : uint32_t {
   kEvictedEvents = 1 << 9,    // e
   kStreamEvents = 1 << 10,    // t
   kKeyMissEvents = 1 << 11,   // m: a read of a missing key; not in A
-  kModuleEvents = 1 << 12,    // d: Redis's modules have them, here there are none
+  kModuleEvents = 1 << 12,    // d: of modules, such as json.set
   // Not in A:
   kNewKeyEvents = 1 << 13,       // n
   kOverwrittenEvents = 1 << 18,  // o: a key got another value as a whole

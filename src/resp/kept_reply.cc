@@ -53,6 +53,15 @@ bool TranslateOne(std::string_view line, std::string_view* kept, Writer* writer)
     case '_':
       text == "*" ? writer->NullArray() : writer->Null();
       return text.empty() || text == "*";
+    case '?':
+      for (const int protocol : {2, 3}) {
+        if (!TakeLine(kept, &line) || line[0] != '$' || !ParseUint64(line.substr(1), &size) ||
+            !TakeString(kept, size, &string)) {
+          return false;
+        }
+        if (protocol == writer->protocol()) writer->Raw(string);
+      }
+      return text.empty();
     case '#':
       writer->Bool(text == "t");
       return text == "t" || text == "f";

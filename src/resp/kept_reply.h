@@ -6,6 +6,7 @@
 //   &n   n pairs, without headers of their own    RESP2: flat          RESP3: an array of pairs
 //   @n   n names with a reply each                RESP2: array of pairs  RESP3: a map
 //   _*   nothing                                  RESP2: a null array    RESP3: null
+//   ?    two bulk strings with a reply each       RESP2: the first       RESP3: the second
 //
 // Pure functions; any thread.
 #pragma once

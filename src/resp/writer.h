@@ -104,6 +104,20 @@ class Writer {
   // longer one is cut. RESP2: a bulk string without the format.
   void Verbatim(std::string_view format, std::string_view text);
 
+  // A reply whose forms in the two protocols have nothing in common. `write` gets a writer of
+  // protocol 2 or 3; for kAnyProtocol it is called with both.
+  template <typename Write>
+  void ByProtocol(const Write& write) {
+    if (protocol_ != kAnyProtocol) return write(*this);
+    Raw("?\r\n");
+    for (const int protocol : {2, 3}) {
+      std::string form;
+      Writer writer(&form, protocol);
+      write(writer);
+      Bulk(form);
+    }
+  }
+
  private:
   // <prefix><value>CRLF
   void Header(char prefix, int64_t value);

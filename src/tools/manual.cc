@@ -8,6 +8,7 @@
 #include "config/config.h"
 #include "config/option_text.h"
 #include "engine/version.h"
+#include "request/module.h"
 #include "server/usage.h"
 
 namespace holdfast::server {
@@ -185,7 +186,9 @@ std::string Commands(const engine::CommandTable& commands) {
       "repeats. Those that Redis has do what they do there. Send them with redis-cli(1) or any "
       "client:");
   page.Example("redis-cli SET greeting hello EX 3600");
-  for (const auto& [group, heading] : kGroups) {
+  std::vector groups(std::begin(kGroups), std::end(kGroups));
+  for (const engine::Module& one : engine::Modules()) groups.emplace_back(one.group, one.heading);
+  for (const auto& [group, heading] : groups) {
     page.Section(heading);
     for (const Command& command : commands.commands()) AddCommand(command, group, &page);
   }

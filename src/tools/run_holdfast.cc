@@ -8,6 +8,7 @@
 #include <string>
 
 #include "base/memory.h"
+#include "commands/table.h"
 #include "server/command_line.h"
 #include "server/config_loader.h"
 #include "server/server.h"
@@ -30,6 +31,8 @@ void Complain(const std::string& line) { std::fprintf(stderr, "holdfast: %s\n", 
 int RunHoldfast(int argc, char** argv) {
   // A peer that is gone is an error of write(), not a signal.
   std::signal(SIGPIPE, SIG_IGN);
+  // The tools need the types of the modules, too.
+  commands::Table();
   if (const std::optional<int> code = RunManualTool(argc, argv)) return *code;
   if (const std::optional<int> code = RunRecoverTool(argc, argv)) return *code;
   if (const std::optional<int> code = RunPingTool(argc, argv, environ)) return *code;

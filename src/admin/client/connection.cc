@@ -2,6 +2,7 @@
 #include <string>
 
 #include "admin/client/client_name.h"
+#include "admin/modules.h"
 #include "admin/rows.h"
 #include "base/numbers.h"
 #include "data/store/record.h"
@@ -113,7 +114,7 @@ void Hello(SessionContext& ctx) {
   reply.Bulk("role");
   reply.Bulk("master");
   reply.Bulk("modules");
-  reply.Array(0);
+  WriteModules(reply);
 }
 
 void Auth(SessionContext& ctx) {

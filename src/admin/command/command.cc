@@ -11,6 +11,7 @@
 #include "base/numbers.h"
 #include "dispatch/session_context.h"
 #include "engine/engine.h"
+#include "request/module.h"
 #include "request/once.h"
 
 namespace holdfast::commands {
@@ -166,8 +167,10 @@ bool ParseFilter(SessionContext& ctx, Filter* filter) {
   if (ctx.args.size() == 5 && EqualsIgnoreCase(ctx.args[2], "filterby")) {
     const std::string_view value = ctx.args[4];
     if (EqualsIgnoreCase(ctx.args[3], "module")) {
-      // There are no modules.
-      filter->kind = Filter::Kind::kNone;
+      filter->kind = Filter::Kind::kCategory;
+      for (const engine::Module& one : engine::Modules()) {
+        if (EqualsIgnoreCase(one.name, value)) filter->category = one.acl;
+      }
       return true;
     }
     if (EqualsIgnoreCase(ctx.args[3], "aclcat")) {

@@ -9,6 +9,7 @@
 #include "admin/deferred.h"
 #include "admin/info/info_rows.h"
 #include "admin/info/info_sections.h"
+#include "admin/modules.h"
 #include "admin/rows.h"
 #include "base/check.h"
 #include "base/numbers.h"
@@ -34,7 +35,7 @@ constexpr Section kSections[] = {
     {"stats", "Stats", true, true, StatsInfo},
     {"replication", "Replication", true, true, ReplicationInfo},
     {"cpu", "CPU", true, true, CpuInfo},
-    {"modules", "Modules", true, false, [] { return std::span<const InfoRow>(); }},
+    {"modules", "Modules", true, false, ModulesInfo},
     {"commandstats", "Commandstats", false, true, CommandstatsInfo},
     {"errorstats", "Errorstats", true, true, ErrorstatsInfo},
     {"latencystats", "Latencystats", false, true, LatencystatsInfo},

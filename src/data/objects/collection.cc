@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "data/objects/element_expiries.h"
 #include "data/objects/hash_object.h"
+#include "data/objects/journal.h"
 #include "data/objects/list_object.h"
 #include "data/objects/lock_holders.h"
 #include "data/objects/set_object.h"
@@ -43,8 +44,8 @@ std::unique_ptr<Collection> NewCollection(ObjectType type, const CollectionOptio
     case ObjectType::kSharedLock:
       return std::make_unique<LockHolders>();
     default:
-      CHECK_MSG(false, "a collection of a type that has no elements");
-      return nullptr;
+      CHECK_MSG(IsJournal(type), "a collection of a type that has no elements");
+      return FindValueType(type)->make();
   }
 }
 
@@ -90,6 +91,10 @@ Status CheckElement(ObjectType type, std::string_view element, std::string_view 
     return Status::Corruption("a member of a sorted set without a score");
   }
   if (type == ObjectType::kStream) return CheckStreamElement(element, value);
+  uint32_t number;
+  if (IsJournal(type) && !DecodeJournalElement(element, &number)) {
+    return Status::Corruption("an element of a journal without a number");
+  }
   LockHolder holder;
   if (type == ObjectType::kSharedLock && !DecodeHolder(element, value, &holder)) {
     return Status::Corruption("a damaged holder of a lock");
@@ -108,6 +113,9 @@ Status CheckHead(ObjectType type, std::string_view head) {
   } else if (ElementsMayExpire(type)) {
     is_good = DecodeElementsHead(head, &elements);
     count = elements.elements;
+  } else if (IsJournal(type)) {
+    is_good = JournalHead().Decode(head);
+    count = 1;
   } else {
     is_good = DecodeCount(head, &count);
   }

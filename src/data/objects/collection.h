@@ -1,4 +1,4 @@
-// A value that consists of elements: a hash, a set, a sorted set, a list, a stream.
+// A value that consists of elements: a hash, a set, a sorted set, a list, a stream, a journal.
 //
 // In the store each element is a record of its own (data/store/record.h), so that changing one
 // field of a hash of a million writes one record. In memory each type has a form of its own.

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "data/objects/collection.h"
+#include "data/objects/value_type.h"
 
 namespace holdfast::data {
 namespace {
@@ -41,7 +42,7 @@ std::string_view TypeName(ObjectType type) {
     case ObjectType::kStream:
       return "stream";
   }
-  return "none";
+  return FindValueType(type)->name;
 }
 
 Object* Object::Allocate(std::string_view key, const Meta& meta, size_t tail, uint8_t flags) {

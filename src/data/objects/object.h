@@ -12,7 +12,7 @@
 
 namespace holdfast::data {
 
-// Stored on disk; never renumber.
+// Stored on disk; never renumber. From 16 on, the numbers are those of modules (value_type.h).
 enum class ObjectType : uint8_t {
   kString = 0,
   kLock = 1,
@@ -28,6 +28,8 @@ enum class ObjectType : uint8_t {
 
 // The name that TYPE answers.
 std::string_view TypeName(ObjectType type);
+// Whether the number is that of a module's type, whose values are journals (journal.h).
+constexpr bool IsJournal(ObjectType type) { return static_cast<uint8_t>(type) >= 16; }
 // Whether values of this type are collections.
 constexpr bool HasElements(ObjectType type) {
   return type >= ObjectType::kHash && type != ObjectType::kSession;

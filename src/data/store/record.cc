@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/hash.h"
+#include "data/objects/value_type.h"
 
 namespace holdfast::data {
 namespace {
@@ -166,11 +167,12 @@ Status ParseMetaBehindFormat(std::string_view record, Meta* meta, std::string_vi
       !in.ReadVarint(&age) || !in.ReadVarint(&version)) {
     return Status::Corruption("meta record is cut short");
   }
-  if (type > static_cast<uint8_t>(ObjectType::kSession) || (flags & ~kKnownFlags) != 0 ||
-      age > meta->revision || version == 0 || version > UINT32_MAX) {
+  meta->type = static_cast<ObjectType>(type);
+  const bool is_known = meta->type <= ObjectType::kSession || FindValueType(meta->type) != nullptr;
+  if (!is_known || (flags & ~kKnownFlags) != 0 || age > meta->revision || version == 0 ||
+      version > UINT32_MAX) {
     return Status::Corruption("meta record has impossible fields");
   }
-  meta->type = static_cast<ObjectType>(type);
   meta->raw = (flags & kIsRaw) != 0;
   meta->blessed = (flags & kIsBlessed) != 0;
   meta->in_history = (flags & kInHistory) != 0;

@@ -15,6 +15,7 @@
 #include "data/store/record.h"
 #include "net/event_loop.h"
 #include "redis/server_client.h"
+#include "request/module.h"
 #include "server/config_loader.h"
 #include "server/server_info.h"
 #include "tools/tool_flags.h"
@@ -119,10 +120,13 @@ void CheckRest(const Reply& modules, const Reply& functions, const Reply& users,
   std::vector<std::string> names;
   for (const Reply& module : modules.elements) {
     const Reply* name = module.Find("name");
-    if (name != nullptr) names.push_back(name->string);
+    if (name != nullptr &&
+        std::ranges::count(engine::Modules(), name->string, &engine::Module::name) == 0) {
+      names.push_back(name->string);
+    }
   }
   if (names.empty()) {
-    findings->Fine("no modules");
+    findings->Fine("no modules that Holdfast lacks");
   } else {
     findings->Note("modules: " + absl::StrJoin(names, ", ") +
                    ". A key with a value of theirs can't be taken, and none behind it either: "

@@ -159,7 +159,7 @@ class Feed {
     const bool puts_off = target_.empty;
     if (!IsWanted(part, puts_off ? 0 : started_ms_, report_)) return;
     Select(part.database());
-    const Asked asked{Asked::kKey, part.key(), data::TypeOfDump(part.type())};
+    const Asked asked{Asked::kKey, part.key(), data::TypeOfDump(part.type(), part.value())};
     std::string payload;
     if (puts_off) {
       payload = PayloadWithTimesPutOff(part.type(), part.version(), part.value(), &put_off_);

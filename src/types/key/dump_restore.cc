@@ -6,6 +6,7 @@
 #include "base/numbers.h"
 #include "base/protocol.h"
 #include "config/config.h"
+#include "data/objects/value_type.h"
 #include "partition/context.h"
 #include "rdb/dump.h"
 #include "types/element_times.h"
@@ -86,6 +87,8 @@ bool ReadPayload(ExecContext& ctx, data::DumpedValue* dumped) {
   } else if (dumped->type == ObjectType::kSequence &&
              (!data::DecodeSequence(dumped->value, &sequence) || sequence.increment <= 0)) {
     ctx.Error("ERR Bad data format");
+  } else if (const data::ValueType* const type = data::FindValueType(dumped->type)) {
+    return ctx.MayWriteNewRecords(type->protocol);
   } else {
     const TimedType& timed = dumped->type == ObjectType::kSet ? kTimedMembers : kTimedFields;
     const bool expire = data::SomeExpire(dumped->type, dumped->value);
@@ -103,8 +106,9 @@ void Dump(ExecContext& ctx) {
     return;
   }
   const data::Collection* collection = key.object->collection();
-  if (ctx.NeedsTime(collection != nullptr ? collection->records()
-                                          : key.object->value_size() / kBytesAsElement)) {
+  const bool goes_by_bytes = collection == nullptr || data::IsJournal(key.object->type());
+  if (ctx.NeedsTime(goes_by_bytes ? key.object->MemoryBytes() / kBytesAsElement
+                                  : collection->records())) {
     return;
   }
   ctx.reply.Bulk(data::EncodeDump(*key.object, [&ctx] { ctx.GiveWay(); }));

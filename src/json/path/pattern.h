@@ -1,0 +1,38 @@
+// A regular expression in a filter. RE2 matches it in linear time.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "json/work.h"
+
+namespace re2 {
+class RE2;
+}
+
+namespace holdfast::json {
+
+class Pattern {
+ public:
+  // match() and search() take I-Regexp (RFC 9485), and `=~` takes the syntax of RE2.
+  enum class Use : uint8_t { kMatch, kSearch, kOperator };
+
+  explicit Pattern(Use use);
+  ~Pattern();
+
+  // Both are canonical strings. The pattern may come from the document, so it is compiled whenever
+  // it differs from the last one. An invalid one matches nothing, as RFC 9535 demands. Throws Error
+  // at a limit.
+  bool Matches(std::string_view subject, std::string_view pattern, Work* work);
+
+ private:
+  void Compile(std::string_view pattern, Work* work);
+
+  const Use use_;
+  std::string source_;
+  std::unique_ptr<re2::RE2> compiled_;
+};
+
+}  // namespace holdfast::json

@@ -1,0 +1,236 @@
+#include "json/text/parse.h"
+
+#include <absl/container/flat_hash_map.h>
+#include <simdjson.h>
+
+#include <algorithm>
+#include <bit>
+#include <memory>
+#include <span>
+#include <utility>
+#include <vector>
+
+#include "json/text/number.h"
+#include "json/text/text.h"
+
+namespace holdfast::json {
+namespace {
+
+namespace ondemand = simdjson::ondemand;
+
+class Canonicalizer {
+ public:
+  Parsed Run(std::string_view input, Work* work) {
+    // In brackets, a scalar at the root is no special case.
+    input_.reserve(input.size() + 2 + simdjson::SIMDJSON_PADDING);
+    input_.assign("[").append(input).append("]").append(simdjson::SIMDJSON_PADDING, ' ');
+    copied_ = seen_ = input_.data() + 1;
+    work_ = work;
+    out_ = {};
+    out_.text.reserve(input.size());
+    ondemand::document document;
+    if (const auto error =
+            parser_.iterate(input_.data(), input.size() + 2, input_.size()).get(document)) {
+      throw Error{"invalid JSON: " + std::string(Describe(error))};
+    }
+    bool has_value = false;
+    for (auto item : Get(document.get_array())) {
+      if (std::exchange(has_value, true)) Fail("text after the value");
+      AddValue(Get(std::move(item)), 0);
+    }
+    if (!has_value) Fail("expected a value");
+    if (document.current_location().error() == simdjson::SUCCESS) Fail("text after the value");
+    Flush();
+    return std::move(out_);
+  }
+
+ private:
+  static std::string_view Describe(simdjson::error_code error) {
+    switch (error) {
+      case simdjson::UTF8_ERROR:
+        return "it isn't UTF-8";
+      case simdjson::UNCLOSED_STRING:
+        return "a string lacks its closing quote";
+      case simdjson::UNESCAPED_CHARS:
+        return "a control character in a string has to be escaped";
+      case simdjson::STRING_ERROR:
+        return "a string has a bad escape, or half a surrogate pair";
+      default:
+        return "a value, quote, comma, colon or bracket is missing or misplaced";
+    }
+  }
+
+  [[noreturn]] void Fail(std::string_view why) const {
+    throw Error{"invalid JSON near offset " + std::to_string(seen_ - input_.data() - 1) + ": " +
+                std::string(why)};
+  }
+
+  template <typename T>
+  T Get(simdjson::simdjson_result<T>&& result) const {
+    if (result.error() != simdjson::SUCCESS) Fail(Describe(result.error()));
+    return std::move(result).value_unsafe();
+  }
+
+  // ---- Output. Most input is canonical for long stretches, each of which is copied at once.
+
+  void Flush() {
+    out_.text.append(copied_, static_cast<size_t>(seen_ - copied_));
+    copied_ = seen_;
+  }
+  static bool IsBlank(char c) { return c == ' ' || c == '\n' || c == '\r' || c == '\t'; }
+  void SkipBlanks() {
+    if (!IsBlank(*seen_)) return;
+    Flush();
+    while (IsBlank(*seen_)) ++seen_;
+    copied_ = seen_;
+  }
+  // Takes the next token, which the parser has accepted, as it is.
+  void Keep(size_t bytes) {
+    SkipBlanks();
+    seen_ += bytes;
+  }
+  // Leaves it out, so that the caller can append another form.
+  void Drop(size_t bytes) {
+    SkipBlanks();
+    Flush();
+    copied_ = seen_ += bytes;
+  }
+
+  // ---- Values
+
+  void AddValue(ondemand::value value, size_t levels) {
+    std::string_view token = value.raw_json_token();
+    while (!token.empty() && IsBlank(token.back())) token.remove_suffix(1);
+    work_->Step(token.size());
+    if (token == "[" || token == "{") {
+      CheckLevels(++levels);
+      out_.levels = std::max(out_.levels, levels);
+      token == "[" ? AddArray(Get(value.get_array()), levels)
+                   : AddObject(Get(value.get_object()), levels);
+    } else if (!token.starts_with('"')) {
+      AddWord(token);
+    } else if (token.find('\\') == std::string_view::npos) {
+      Get(value.get_raw_json_string());
+      Keep(token.size());
+    } else {
+      const std::string_view bytes = Get(value.get_string());
+      Drop(token.size());
+      AppendQuoted(&out_.text, bytes);
+    }
+  }
+
+  void AddWord(std::string_view token) {
+    if (token == "true" || token == "false" || token == "null") return Keep(token.size());
+    const NumberToken number = ScanNumber(token);
+    if (number.size == 0 || number.size != token.size()) {
+      Fail("expected a value; a string needs double quotes");
+    }
+    if (number.is_canonical) return Keep(token.size());
+    Drop(token.size());
+    out_.text.append(Number::Of(token).Text());
+  }
+
+  void AddArray(ondemand::array array, size_t levels) {
+    Keep(1);
+    bool is_first = true;
+    for (auto item : array) {
+      const ondemand::value value = Get(std::move(item));
+      if (!std::exchange(is_first, false)) Keep(1);
+      AddValue(value, levels);
+    }
+    Keep(1);
+  }
+
+  void AddObject(ondemand::object object, size_t levels) {
+    const size_t begin = out_.text.size() + static_cast<size_t>(seen_ - copied_);
+    const size_t first = names_.size();
+    Keep(1);
+    for (auto member : object) {
+      ondemand::field field = Get(std::move(member));
+      if (names_.size() > first) Keep(1);
+      AddName(&field);
+      Keep(1);
+      AddValue(field.value(), levels);
+    }
+    Keep(1);
+    if (MayRepeat(std::span(names_).subspan(first))) MergeEqualNames(begin);
+    names_.resize(first);
+  }
+
+  void AddName(ondemand::field* field) {
+    const char* const begin = field->key().raw();
+    const char* end = begin;
+    while (*end != '"' && *end != '\\') ++end;
+    if (*end == '"') return Keep(names_.emplace_back(begin, end).size() + 2);
+    names_.push_back(Get(field->unescaped_key()));
+    const size_t quote = static_cast<size_t>(begin - input_.data()) - 1;
+    Drop(SkipString(input_, quote) - quote);
+    AppendQuoted(&out_.text, names_.back());
+  }
+
+  // False only if all names differ.
+  bool MayRepeat(std::span<const std::string_view> names) {
+    constexpr size_t kMostProbes = 64;
+    if (names.size() < 2) return false;
+    slots_.assign(std::bit_ceil(3 * names.size()), 0);
+    const size_t mask = slots_.size() - 1;
+    for (uint32_t i = 0; i < names.size(); ++i) {
+      work_->Step();
+      size_t slot = absl::Hash<std::string_view>()(names[i]) & mask;
+      for (size_t probes = 0; slots_[slot] != 0; slot = (slot + 1) & mask) {
+        if (names[slots_[slot] - 1] == names[i] || ++probes == kMostProbes) return true;
+      }
+      slots_[slot] = i + 1;
+    }
+    return false;
+  }
+
+  // Rewrites the object that ends the output.
+  void MergeEqualNames(size_t begin) {
+    Flush();
+    const std::string object = out_.text.substr(begin);
+    absl::flat_hash_map<std::string_view, std::string_view> last;
+    for (Children member(object); member.Next();) {
+      work_->Step(member.value().size());
+      last[member.name()] = member.value();
+    }
+    out_.text.resize(begin + 1);
+    for (Children member(object); member.Next();) {
+      work_->Step(member.value().size());
+      if (const auto kept = last.extract(member.name())) {
+        out_.text.append(kept.key()).append(":").append(kept.mapped()).append(",");
+      }
+    }
+    out_.text.back() = '}';
+  }
+
+  ondemand::parser parser_;
+  std::string input_;
+  // The input from copied_ to seen_ is canonical, and not in the output yet.
+  const char* copied_ = nullptr;
+  const char* seen_ = nullptr;
+  Parsed out_;
+  std::vector<std::string_view> names_;  // of the open objects, unescaped
+  std::vector<uint32_t> slots_;          // MayRepeat's hash table: an index plus one, or 0
+  Work* work_ = nullptr;
+};
+
+}  // namespace
+
+Parsed Parse(std::string_view input, Work* work) {
+  constexpr size_t kMostKeptBytes = size_t{256} << 10;
+  // Its buffers are used again. It is taken out meanwhile, since `work` may let other commands in.
+  thread_local std::unique_ptr<Canonicalizer> spare;
+  CheckDocumentBytes(input.size());
+  work->Allow(input.size());
+  work->Step(input.size());
+  auto canonicalizer = spare != nullptr ? std::move(spare) : std::make_unique<Canonicalizer>();
+  Parsed parsed = canonicalizer->Run(input, work);
+  if (input.size() <= kMostKeptBytes) spare = std::move(canonicalizer);
+  CheckDocumentBytes(parsed.text.size());
+  return parsed;
+}
+
+bool IsUtf8(std::string_view bytes) { return simdjson::validate_utf8(bytes.data(), bytes.size()); }
+
+}  // namespace holdfast::json
