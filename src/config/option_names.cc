@@ -71,7 +71,8 @@ constexpr Absent kAbsent[] = {
      "use the service manager"},
     {"enable-debug-command enable-module-command enable-protected-configs",
      "use the rights of users, see users and aclfile"},
-    {"loadmodule vset-force-single-threaded-execution", "there are no modules"},
+    {"loadmodule vset-force-single-threaded-execution",
+     "JSON is built in, and there are no other modules"},
     {"array-slice-size array-sparse-kmax array-sparse-kmin", "there are no arrays"},
     {"stream-idmp-duration stream-idmp-maxsize", "use XCFGSET for each stream"},
     {"slowlog-entry-max-argc slowlog-entry-max-string-len commandlog-request-larger-than "

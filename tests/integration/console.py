@@ -72,6 +72,7 @@ def keys_are_found_and_shown_as_text():
         c("HSET", "x:hash", NASTY, 1)
         c("RPUSH", "x:list", NASTY)
         c("SADD", "x:set", NASTY)
+        c("JSON.SET", "x:json", "$", '{"a":["<b>"],"n":1}')
         c("ZADD", "x:zset", 1.5, NASTY)
         c("XADD", "x:stream", "1-1", "field", NASTY)
         c("LOCK", "x:lock", "its owner", 100_000)
@@ -93,6 +94,7 @@ def keys_are_found_and_shown_as_text():
             "x:list": NASTY,
             "x:set": NASTY,
             "x:zset": "1.5",
+            "x:json": '"<b>"\n  ],\n  "n": 1',
             "x:stream": f"field={NASTY}",
             "x:lock": "owner\tits owner",
             "x:sequence": "next\t(integer) 42",

@@ -367,10 +367,14 @@ def rules_are_shown_as_they_were_given():
 
 
 @test
-def there_are_no_modules():
+def built_in_modules_are_listed():
     server = Server()
     with server.client() as client:
-        equal(client("MODULE", "LIST"), [])
+        equal(client("MODULE", "LIST"), [[b"name", b"ReJSON", b"ver", 80600, b"path", b"", b"args", []]])
+        equal(client("HELLO", 2)[-1], client("MODULE", "LIST"))
+        assert client.info("modules")["module"].startswith("name=ReJSON,ver=80600,")
+        equal(sorted(client("COMMAND", "LIST", "FILTERBY", "MODULE", "ReJSON")), sorted(client("ACL", "CAT", "json")))
+        equal(client("COMMAND", "LIST", "FILTERBY", "MODULE", "other"), [])
         assert "LIST" in client("MODULE", "HELP")
         assert client("MODULE", "HELP")[0].startswith("MODULE <subcommand> "), "Redis's suite looks for these words"
         assert client.error("MODULE", "LOAD", "x").startswith("ERR unknown subcommand")

@@ -230,13 +230,7 @@ def of_keydb(value: bytes, *fields: tuple[str, object]) -> bytes:
     """A payload of version 9, with auxiliary fields behind the value."""
     for field in fields:
         value += b"\xfa" + b"".join(bytes([len(str(text))]) + str(text).encode() for text in field)
-    value += b"\x09\x00"
-    crc = 0
-    for byte in value:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ (0x95AC9329AC4BC9B5 if crc & 1 else 0)
-    return value + crc.to_bytes(8, "little")
+    return dump_payload(value, 9)
 
 
 @test

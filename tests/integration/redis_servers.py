@@ -16,6 +16,17 @@ def import_data(*words, password: str = "") -> tuple[int, str]:
     return done.returncode, done.stdout + done.stderr
 
 
+def dump_payload(value: bytes, version: int) -> bytes:
+    """What RESTORE takes: a type and its value, with version and checksum."""
+    value += version.to_bytes(2, "little")
+    crc = 0
+    for byte in value:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ (0x95AC9329AC4BC9B5 if crc & 1 else 0)
+    return value + crc.to_bytes(8, "little")
+
+
 class Redis(Server):
     """A redis-server that starts empty."""
 

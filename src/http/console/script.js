@@ -333,6 +333,7 @@ const TYPES = {
   set: [(key) => ['SSCAN', key, 0, 'COUNT', SHOWN_ELEMENTS], ['Member'], ['SCARD'], (reply) => reply[1].map((each) => [each])],
   zset: [(key) => ['ZRANGE', key, 0, SHOWN_ELEMENTS - 1, 'WITHSCORES'], ['Member', 'Score'], ['ZCARD'], pairs],
   stream: [(key) => ['XREVRANGE', key, '+', '-', 'COUNT', SHOWN_ELEMENTS], ['Entry', 'Fields'], ['XLEN'], (reply) => reply.map(([id, fields]) => [id, pairs(fields).map((pair) => pair.join('=')).join(' ')])],
+  'ReJSON-RL': [(key) => ['JSON.GET', key, 'INDENT', '  ', 'NEWLINE', '\n', 'SPACE', ' '], null, ['JSON.DEBUG', 'MEMORY']],
   lock: [(key) => ['LOCKINFO', key], ['What', 'Value'], null, facts],
   sequence: [(key) => ['SEQINFO', key], ['What', 'Value'], null, facts],
   session: [(key) => ['SESSION', 'INFO', key], ['What', 'Value'], null, facts],
@@ -351,11 +352,11 @@ async function showKey(name) {
   } else {
     const [read, columns, count, rows] = TYPES[type];
     const [, value, size] = await ask(['SELECT', search.database], read(name), count ? [...count, name] : ['PING']);
-    if (count) about[type === 'string' ? 'Bytes' : 'Elements'] = size;
+    if (count) about[columns ? 'Elements' : 'Bytes'] = size;
     if (value instanceof Refused) parts.push(notAllowed(value));
     else if (columns) parts.push(make('div', { className: 'table' }, table(columns.map((column) => [column]), rows(value ?? []).slice(0, SHOWN_ELEMENTS))));
-    else parts.push(make('pre', {}, value));
-    if (size > (columns ? SHOWN_ELEMENTS : SHOWN_BYTES)) parts.push(faint('This is only the beginning.'));
+    else parts.push(make('pre', {}, value?.slice(0, SHOWN_BYTES)));
+    if (columns ? size > SHOWN_ELEMENTS : (type === 'string' ? size : value?.length) > SHOWN_BYTES) parts.push(faint('This is only the beginning.'));
   }
   if (turn !== search.shown) return;
   const list = Object.entries(about).map(([term, fact]) => make('div', {}, make('dt', {}, term), make('dd', {}, fact instanceof Refused ? '?' : String(fact))));

@@ -163,9 +163,9 @@ TEST_CASE("a small set of Redis 7.2") {
 }
 
 TEST_CASE("what a value is that can't be read") {
-  // The id of the module whose values are of the type ReJSON-RL, version 3.
+  // The id of the module whose values are of the type TSDB-TYPE, version 3.
   uint64_t id = 0;
-  for (const char c : std::string_view("ReJSON-RL")) {
+  for (const char c : std::string_view("TSDB-TYPE")) {
     constexpr std::string_view kCharacters =
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
     id = id << 6 | kCharacters.find(c);
@@ -173,7 +173,7 @@ TEST_CASE("what a value is that can't be read") {
   std::string module;
   AppendRdbLength(&module, id << 10 | 3);
   CHECK(Why(kDumpModule, 9, module + '\0') ==
-        "Bad data format: it is a value of the module ReJSON-RL, which Holdfast doesn't have");
+        "Bad data format: it is a value of the module TSDB-TYPE, which Holdfast doesn't have");
   CHECK(Why(kDumpModuleBeforeRelease, 8, "") == "Bad data format: it is a module's value");
   CHECK(Why(28, 15, "") ==
         "Bad data format: it is a value of type 28, which only newer servers know");
