@@ -75,7 +75,7 @@ void ForEachCommand(const CommandTable& table, Visit visit) {
 
 // The index in AclCategories(); its size when there is none of that name.
 size_t FindAclCategory(std::string_view name) {
-  const auto* const it = std::find_if(
+  const auto it = std::find_if(
       AclCategories().begin(), AclCategories().end(),
       [name](const AclCategoryName& category) { return EqualsIgnoreCase(category.name, name); });
   return static_cast<size_t>(it - AclCategories().begin());

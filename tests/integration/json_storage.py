@@ -129,7 +129,7 @@ def a_follower_gets_edits_as_commands():
         c("SET", "last", number)
         wait_for("it has all", lambda number=number: there.ask("GET", "last") == b"%d" % number)
         documents.check(there)
-    equal(c.info("stats")["sync_full"], "1")
+    equal(source.log_text().count("gets a snapshot"), 1)
 
 
 @test

@@ -7,6 +7,7 @@ import time
 from pathlib import Path
 
 from harness import BINARY, ROOT, Client, Server, clean_environment, equal, long, main, ports, refused_start, temp_dir, test, wait_for
+from redis_servers import dump_payload
 
 # What CONFIG GET * of Redis 8.8 and of Valkey 9.1 has beyond Redis 7.4, and what older files still have.
 NEWER = """
