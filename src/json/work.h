@@ -51,7 +51,7 @@ class Work {
   static constexpr uint64_t kStepsPerByte = 8;
   static constexpr uint64_t kStepsPerReport = 256;
 
-  void Report() {
+  [[gnu::noinline]] void Report() {
     if (steps_ > limit_) {
       throw Error{
           "a JSON command may take 5 million steps, and 8 more for each byte of its documents: use "

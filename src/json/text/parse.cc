@@ -1,7 +1,13 @@
 #include "json/text/parse.h"
 
 #include <absl/container/flat_hash_map.h>
+
+// Without its assertions, which are in the innermost loops.
+#pragma push_macro("NDEBUG")
+#undef NDEBUG
+#define NDEBUG
 #include <simdjson.h>
+#pragma pop_macro("NDEBUG")
 
 #include <algorithm>
 #include <bit>
@@ -25,6 +31,7 @@ class Canonicalizer {
     input_.reserve(input.size() + 2 + simdjson::SIMDJSON_PADDING);
     input_.assign("[").append(input).append("]").append(simdjson::SIMDJSON_PADDING, ' ');
     copied_ = seen_ = input_.data() + 1;
+    has_escapes_ = input.find('\\') != std::string_view::npos;
     work_ = work;
     out_ = {};
     out_.text.reserve(input.size());
@@ -77,9 +84,13 @@ class Canonicalizer {
     out_.text.append(copied_, static_cast<size_t>(seen_ - copied_));
     copied_ = seen_;
   }
-  static bool IsBlank(char c) { return c == ' ' || c == '\n' || c == '\r' || c == '\t'; }
+  static bool IsBlank(char c) {
+    return static_cast<uint8_t>(c) <= ' ' && (c == ' ' || c == '\n' || c == '\r' || c == '\t');
+  }
   void SkipBlanks() {
-    if (!IsBlank(*seen_)) return;
+    if (IsBlank(*seen_)) DropBlanks();
+  }
+  void DropBlanks() {
     Flush();
     while (IsBlank(*seen_)) ++seen_;
     copied_ = seen_;
@@ -109,7 +120,7 @@ class Canonicalizer {
                    : AddObject(Get(value.get_object()), levels);
     } else if (!token.starts_with('"')) {
       AddWord(token);
-    } else if (token.find('\\') == std::string_view::npos) {
+    } else if (!has_escapes_ || token.find('\\') == std::string_view::npos) {
       Get(value.get_raw_json_string());
       Keep(token.size());
     } else {
@@ -171,7 +182,13 @@ class Canonicalizer {
   // False only if all names differ.
   bool MayRepeat(std::span<const std::string_view> names) {
     constexpr size_t kMostProbes = 64;
-    if (names.size() < 2) return false;
+    constexpr size_t kComparedInPairs = 16;
+    if (names.size() <= kComparedInPairs) {
+      for (auto name = names.begin(); name != names.end(); ++name) {
+        if (std::find(names.begin(), name, *name) != name) return true;
+      }
+      return false;
+    }
     slots_.assign(std::bit_ceil(3 * names.size()), 0);
     const size_t mask = slots_.size() - 1;
     for (uint32_t i = 0; i < names.size(); ++i) {
@@ -209,6 +226,7 @@ class Canonicalizer {
   // The input from copied_ to seen_ is canonical, and not in the output yet.
   const char* copied_ = nullptr;
   const char* seen_ = nullptr;
+  bool has_escapes_ = false;
   Parsed out_;
   std::vector<std::string_view> names_;  // of the open objects, unescaped
   std::vector<uint32_t> slots_;          // MayRepeat's hash table: an index plus one, or 0
