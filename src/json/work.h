@@ -40,22 +40,23 @@ class Work {
   // Raises the limit for a document or argument of this size.
   void Allow(size_t bytes) { limit_ += kStepsPerByte * bytes; }
   // One step, and those for so many bytes.
-  void Step(size_t bytes = 0) {
-    steps_ += 1 + bytes / kBytesPerStep;
+  void Step(size_t bytes = 0) { Add(1 + bytes / kBytesPerStep); }
+  void Add(uint64_t steps) {
+    steps_ += steps;
     if (steps_ - reported_ >= kStepsPerReport) Report();
   }
   uint64_t steps() const { return steps_; }
 
  private:
   static constexpr uint64_t kBytesPerStep = 64;
-  static constexpr uint64_t kStepsPerByte = 8;
+  static constexpr uint64_t kStepsPerByte = 32;
   static constexpr uint64_t kStepsPerReport = 256;
 
   [[gnu::noinline]] void Report() {
     if (steps_ > limit_) {
       throw Error{
-          "a JSON command may take 5 million steps, and 8 more for each byte of its documents: use "
-          "a narrower path"};
+          "a JSON command may take 5 million steps, and 32 more for each byte of its documents: "
+          "use a narrower path"};
     }
     give_way_(steps_ - std::exchange(reported_, steps_));
   }

@@ -61,7 +61,7 @@ def paths_select():
         "..id": 1,
     }.items():
         equal(json.loads(c("JSON.GET", "k", path)), expected, path)
-    for bad in ["", "$.", "$[", "$['a", "$[?@.a ==]", "$[?1]", "$[?sum(@) == 1]", "$[?@.a + 1 == 2]", "$.a b", b"$.\xff", "$['\\ud800']"]:
+    for bad in ["", "$.", "$[", "$['a", "$[?@.a ==]", "$[?1]", "$[?@.* != 1]", "$[?sum(@) == 1]", "$[?@.a + 1 == 2]", "$.a b", b"$.\xff", "$['\\ud800']"]:
         refused(c, "invalid JSON path", "JSON.DEL", "k", bad)
 
 
@@ -167,10 +167,21 @@ def limits_are_named():
         ("64 levels", "GET", "$[?" + "(" * 100_000),
         ("8 filters", "GET", "$" + "[?@" * 9 + "]" * 9),
         ("1000 times", "GET", "$[?'a' =~ '(a{999}){999}']"),
+        ("tried on strings", "GET", f"$[?'{'ab' * 50_000}' =~ 'a[ab]{{999}}c']"),
+        ("256 MB", "MSET", "$", 1, *(word for i in range(9) for word in (i, "$", text([0] * 5000), i, "$[*]", text("x" * 12_000)))),
         ("128 MB", "GET", "INDENT", " " * 1_000_000),
         ("64 MB", "ARRAPPEND", "$..*", text("x" * 600_000)),
     ]:
         refused(c, words, f"JSON.{request[0]}", "k", *request[1:])
+
+
+@test
+def steps_follow_the_real_work():
+    c = Server().client()
+    c("JSON.SET", "k", "$", text([{"name": "Annabelle Smithson"}] * 2000))
+    equal(c("JSON.OBJLEN", "k", '$[?match(@.name, "[\\p{L} ]{1,64}")]'), [1] * 2000)
+    c("JSON.SET", "k", "$", text({"n" * 200_000: 1}))
+    refused(c, "steps", "JSON.TYPE", "k", "$[" + "*," * 9000 + "*]")
 
 
 @test

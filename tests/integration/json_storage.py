@@ -7,7 +7,7 @@ import struct
 
 from backups import restore, take
 from distributed_loads import KEYS, A, B, apart, are_apart, count_distributed, transaction
-from harness import Client, ReplyError, Server, equal, main, scaled, temp_dir, test, wait_for
+from harness import Client, ReplyError, Server, equal, long, main, scaled, temp_dir, test, wait_for
 from json_model import Documents, text
 from nodes import lead_all, node, voters
 from redis_servers import Redis, dump_payload, import_data
@@ -52,14 +52,15 @@ def a_small_change_of_a_large_document_logs_little():
     rows = [{"n": 0, "text": "x" * 80} for _ in range(10_000)]
     c("JSON.SET", "k", "$", text(rows))
     c("SAVE")
+    c("RENAME", "k", "other")
+    c("RENAME", "other", "k")
     for i in range(200):
         c("JSON.NUMINCRBY", "k", f"$[{i * 37}].n", 1)
         rows[i * 37]["n"] += 1
     assert 0 < int(c.info("holdfast")["persister_pending_bytes"]) < 200 * 300, c.info("holdfast")
-    # With so many edits, the store copies the records.
-    c("RENAME", "k", "moved")
-    c("JSON.DEL", "moved", "$[0]")
-    equal(server.restart().client()("JSON.GET", "moved"), text(rows[1:]))
+    c("COPY", "k", "copy")
+    c("JSON.DEL", "copy", "$[0]")
+    equal(server.restart().client()("JSON.GET", "copy"), text(rows[1:]))
 
 
 @test
@@ -129,6 +130,18 @@ def a_follower_gets_edits_as_commands():
         c("SET", "last", number)
         wait_for("it has all", lambda number=number: there.ask("GET", "last") == b"%d" % number)
         documents.check(there)
+    equal(source.log_text().count("gets a snapshot"), 1)
+
+
+@long
+@test
+def a_follower_takes_a_merge_that_is_too_large_halfway():
+    source = Server()
+    c = source.client()
+    c("JSON.SET", "k", "$", text({"stays": "x" * 60_000_000, "old": "x" * 4_000_000}))
+    there = follow(Server(), source)
+    c("JSON.MERGE", "k", "$", text({"new": "x" * 4_000_000, "old": None}))
+    wait_for("it has the merge", lambda: there.ask("JSON.OBJKEYS", "k") == [b"stays", b"new"])
     equal(source.log_text().count("gets a snapshot"), 1)
 
 

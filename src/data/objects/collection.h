@@ -52,7 +52,7 @@ class Collection {
   virtual ~Collection() = default;
 
   virtual uint64_t size() const = 0;
-  // How many records it consists of: elements that a client counts, and others.
+  // The work of visiting all of it, in records: elements that a client counts, and others.
   virtual uint64_t records() const { return size(); }
   // Bytes of memory, as the allocator counts them.
   virtual size_t MemoryBytes() const = 0;

@@ -41,6 +41,8 @@ bool DecodeJournalElement(std::string_view element, uint32_t* number) {
   return true;
 }
 
+uint64_t Journal::records() const { return 1 + edits_ + MemoryBytes() / kEditWeight; }
+
 std::string Journal::Head() const {
   return state_ == State::kWhole ? JournalHead{edits_, weight_}.Encode() : std::string();
 }
@@ -117,6 +119,8 @@ JournalChange::Elements JournalChange::Finish(uint64_t bytes, Step step) && {
     head.weight = base.size();
   }
   elements.head = head.Encode();
+  edits_.clear();
+  preview_.reset();
   return elements;
 }
 

@@ -40,7 +40,8 @@ class Journal : public Collection {
   virtual std::string Base() const = 0;
 
   uint64_t size() const final { return 1; }
-  uint64_t records() const final { return uint64_t{edits_} + 1; }
+  // A large base counts as many, so that it is renamed, copied and freed like a large collection.
+  uint64_t records() const final;
   std::string_view encoding() const final { return "raw"; }
   // After an element that didn't fit it equals no valid head, so that loading fails.
   std::string Head() const final;
@@ -88,7 +89,7 @@ class JournalChange {
   // The value with all changes so far, valid until the next call of this or Replace. Unless
   // empty(), that takes a copy. nullptr: there is none.
   const Journal* Preview(Step step);
-  // `bytes`: about the size of a base afterwards. REQUIRES: !empty().
+  // `bytes`: about the size of a base afterwards; 0 asks for a new base. REQUIRES: !empty().
   Elements Finish(uint64_t bytes, Step step) &&;
 
  private:

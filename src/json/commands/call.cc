@@ -65,6 +65,13 @@ void Call::CheckReply(size_t more) const {
   throw Error{"the reply of a JSON command may have 128 MB at most: ask for less at a time"};
 }
 
+void Call::Spend(size_t bytes) {
+  if ((spent_bytes_ += bytes) > size_t{256} << 20) {
+    throw Error{"a JSON command may take 256 MB to prepare its changes: make them in several"};
+  }
+  work.Step(bytes);
+}
+
 void Call::ReplyText(Value value) {
   CheckReply(value.bytes());
   work.Step(value.bytes());

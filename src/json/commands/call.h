@@ -37,6 +37,8 @@ class Call {
   const Document* DocumentOf(const engine::Key& key);
   // For replies that may repeat values. `more`: bytes that are about to be added.
   void CheckReply(size_t more = 0) const;
+  // Counts the work and the memory of an edit, or of a copy of a document.
+  void Spend(size_t bytes);
   void ReplyText(Value value);
   void ReplyCount(size_t count) { reply.Integer(static_cast<int64_t>(count)); }
 
@@ -50,6 +52,7 @@ class Call {
   explicit Call(engine::ExecContext& context);
 
   const size_t reply_begin_;
+  size_t spent_bytes_ = 0;
 };
 
 // For a row.

@@ -11,7 +11,6 @@ Targets InEditOrder(const Matches& matches, Nested nested, Work* work) {
   Targets sorted;
   for (const Match& match : matches) sorted.push_back(&match);
   if (sorted.size() < 2) return sorted;
-  work->Allow(8 * sorted.size());
   std::ranges::sort(sorted, [work](const Match* a, const Match* b) {
     work->Step();
     return a->location < b->location;
@@ -36,21 +35,18 @@ Change::Change(Call* call, std::string_view key)
 
 Matches Change::Locate(std::span<const Segment> segments) {
   if (!exists()) ThrowNoKey();
-  const data::Journal* const now = journal_.Preview([this](size_t n) { call_.work.Step(n); });
+  const data::Journal* const now = journal_.Preview([this](size_t n) { call_.Spend(n); });
   const Value root = static_cast<const Document*>(now)->root();
   bytes_ = static_cast<int64_t>(root.bytes());
   return json::Locate(root, segments, &call_.work);
 }
 
 void Change::Add(const Edit& edit, size_t added, size_t removed) {
-  constexpr size_t kMostEditBytes = size_t{256} << 20;
   std::string bytes = edit.Encode();
-  if ((edit_bytes_ += bytes.size()) > kMostEditBytes) {
-    throw Error{"a command may write 256 MB of paths and values to a JSON document at most"};
-  }
-  call_.work.Step(bytes.size());
+  call_.Spend(bytes.size());
   // Removals inside each other count some bytes twice.
   bytes_ = std::max<int64_t>(1, bytes_ + static_cast<int64_t>(added - removed));
+  was_too_large_ |= static_cast<size_t>(bytes_) > kMostDocumentBytes;
   journal_.Add(std::move(bytes));
 }
 
@@ -99,8 +95,9 @@ void Change::Prepare() {
   if (prepared_.has_value() || journal_.empty()) return;
   const auto bytes = static_cast<size_t>(bytes_);
   CheckDocumentBytes(bytes);
-  call_.work.Allow(edit_bytes_);
-  prepared_ = std::move(journal_).Finish(bytes, [this](size_t n) { call_.work.Step(n); });
+  // A Holdfast that follows gets each edit as a command, and checks the size after each.
+  prepared_ =
+      std::move(journal_).Finish(was_too_large_ ? 0 : bytes, [this](size_t n) { call_.Spend(n); });
 }
 
 void Change::Commit(std::string_view event) {

@@ -60,7 +60,7 @@ class Change {
   data::JournalChange journal_;
   // The document's size with the edits so far, but for some commas; 0: there is none.
   int64_t bytes_;
-  size_t edit_bytes_ = 0;
+  bool was_too_large_ = false;  // between two edits
   std::optional<data::JournalChange::Elements> prepared_;
 };
 

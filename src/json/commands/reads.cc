@@ -37,7 +37,8 @@ class Printer {
     if (!std::exchange(is_first_, false)) text_.push_back(',');
     BreakLine();
     if (name.empty()) return;
-    text_.append(name).push_back(':');
+    Add(name);
+    text_.push_back(':');
     Add(layout_.space);
   }
   void Close(bool is_object) {
@@ -212,6 +213,7 @@ void WriteStructure(Call& call, Value value) {
   call.reply.Array(1 + value.size() * (kind == Kind::kObject ? 2 : 1));
   call.reply.Simple(kind == Kind::kObject ? "{" : "[");
   value.ForEach([&call](const Step& step, Value child) {
+    call.work.Step(step.name.size());
     if (!step.name.empty()) call.reply.Bulk(Unquote(step.name));
     WriteStructure(call, child);
     return true;

@@ -99,10 +99,8 @@ void AppendPatched(Value patch, Work* work, std::string* out) {
   if (patch.kind() != Kind::kObject) return patch.AppendTo(out);
   out->push_back('{');
   patch.ForEach([&](const Step& step, Value member) {
-    if (member.kind() == Kind::kNull) {
-      work->Step();
-      return true;
-    }
+    work->Step(step.name.size());
+    if (member.kind() == Kind::kNull) return true;
     if (out->back() != '{') out->push_back(',');
     out->append(step.name).push_back(':');
     AppendPatched(member, work, out);

@@ -250,12 +250,16 @@ void Node::ReplaceRuns(size_t position, size_t count, Runs runs) {
       ForgetName(child.name(), runs_[i].get());
     }
   }
+  std::vector<std::pair<size_t, Run*>> names;
   for (const auto& run : runs) {
     Count(*run, 1);
     for (Children child = run->children(); is_object_ && child.Next();) {
-      names_.emplace(HashOfName(child.name()), run.get());
+      names.emplace_back(HashOfName(child.name()), run.get());
     }
   }
+  // In order, a new tree is filled without a search for each name.
+  std::sort(names.begin(), names.end());
+  names_.insert(names.begin(), names.end());
   const auto erase = [position, count](auto& all) {
     const auto first = all.begin() + static_cast<ptrdiff_t>(position);
     return all.erase(first, first + static_cast<ptrdiff_t>(count));

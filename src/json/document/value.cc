@@ -88,7 +88,7 @@ bool AreEqual(Value a, Value b, Numbers numbers, Work* work) {
   }
   work->Step(a.lookup_bytes() + b.lookup_bytes());
   return a.size() == b.size() && a.ForEach([&](const Step& step, Value child) {
-    work->Step(b.lookup_bytes());
+    work->Step(b.lookup_bytes() + step.name.size());
     const std::optional<Value> other = b.Child(step);
     return other.has_value() && AreEqual(child, *other, numbers, work);
   });

@@ -184,6 +184,9 @@ class PathParser {
   }
   Expression AsValue(Expression operand) const {
     if (!operand.has_value()) Fail("a condition has no value");
+    if (!std::ranges::all_of(operand.segments, &Segment::is_singular)) {
+      Fail("only a path of names and indexes has a value; test several as in @.tags[?@ == 1]");
+    }
     return operand;
   }
 
@@ -253,15 +256,15 @@ class PathParser {
       return {.op = Op::kLiteral, .literal = word};
     }
     if (word.empty() || !Take("(")) Fail("expected @, $, a literal or a function");
-    Expression made = AsValue(TakeOperand());
+    Expression made = TakeOperand();
     if (word == "match" || word == "search") {
       Expect(",");
       made = TakePattern(std::move(made),
                          word == "match" ? Pattern::Use::kMatch : Pattern::Use::kSearch);
     } else if (word == "length") {
-      made = Make(Op::kLength, std::move(made));
+      made = Make(Op::kLength, AsValue(std::move(made)));
     } else if (word == "count" || word == "value") {
-      if (!made.is_test()) Fail(word + "() takes a path");
+      if (!made.is_test() || !made.has_value()) Fail(word + "() takes a path");
       made = Make(word == "count" ? Op::kCount : Op::kValue, std::move(made));
     } else {
       Fail("there is no function " + word + ", only count, length, match, search and value");

@@ -2,7 +2,7 @@
 //
 // Beyond the RFC, as in Redis: `=~` searches for a pattern of RE2; a dot may precede a bracket; a
 // name after a dot may have `-`, `:` and `$`, and begin with a digit; strings may have control
-// characters; any query may be compared, and has a value if it has exactly one match.
+// characters.
 #pragma once
 
 #include <cstdint>

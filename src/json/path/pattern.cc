@@ -2,6 +2,8 @@
 
 #include <re2/re2.h>
 
+#include <ctime>
+
 #include "json/text/text.h"
 
 namespace holdfast::json {
@@ -25,38 +27,56 @@ std::string FromIRegexp(std::string_view pattern) {
   return translated;
 }
 
+// The thread's CPU time, in steps. What RE2 takes for a large pattern is between a step and
+// millions, and no formula predicts it.
+uint64_t CpuSteps() {
+  constexpr uint64_t kStepNs = 100;
+  timespec now{};
+  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
+  return static_cast<uint64_t>(now.tv_sec * 1'000'000'000 + now.tv_nsec) / kStepNs;
+}
+
 }  // namespace
 
 Pattern::Pattern(Use use) : use_(use) {}
 Pattern::~Pattern() = default;
 
 void Pattern::Compile(std::string_view pattern, Work* work) {
-  constexpr size_t kMostPatternBytes = 4096;
-  constexpr size_t kBytesPerInstruction = 512;  // as much time as compiling one takes
+  constexpr size_t kMostPatternBytes = 1024;
+  const uint64_t begin = CpuSteps();
   const std::string text = Unquote(pattern);
-  if (text.size() > kMostPatternBytes) throw Error{"a pattern may have 4096 bytes at most"};
+  if (text.size() > kMostPatternBytes) throw Error{"a pattern may have 1024 bytes at most"};
   RE2::Options options;
   options.set_log_errors(false);
   options.set_never_capture(true);
-  options.set_max_mem(1 << 20);
+  options.set_max_mem(4 << 20);
   compiled_ = std::make_unique<RE2>(use_ == Use::kOperator ? text : FromIRegexp(text), options);
   if (compiled_->error_code() == RE2::ErrorPatternTooLarge ||
       compiled_->error_code() == RE2::ErrorRepeatSize) {
-    throw Error{"a pattern may take 1 MB when compiled, and repeat a part 1000 times at most"};
+    throw Error{"a pattern may take 4 MB when compiled, and repeat a part 1000 times at most"};
   }
   source_ = pattern;
-  const size_t instructions = compiled_->ok() ? static_cast<size_t>(compiled_->ProgramSize()) : 0;
-  work->Step((text.size() + instructions) * kBytesPerInstruction);
+  work->Add(CpuSteps() - begin);
 }
 
 bool Pattern::Matches(std::string_view subject, std::string_view pattern, Work* work) {
   if (pattern != source_) Compile(pattern, work);
   if (!compiled_->ok()) return false;
-  // At worst each byte meets a good part of the program.
-  work->Step(subject.size() * (1 + static_cast<size_t>(compiled_->ProgramSize()) / 4));
+  // At worst each byte meets each instruction, and a match can't give way.
+  constexpr size_t kMostMeetings = 50'000'000;
+  constexpr size_t kTimedFromMeetings = 1000;
+  const auto instructions = static_cast<size_t>(compiled_->ProgramSize());
+  if (subject.size() * instructions > kMostMeetings) {
+    throw Error{"this pattern may be tried on strings of " +
+                std::to_string(kMostMeetings / instructions) + " bytes at most: use a simpler one"};
+  }
+  const bool is_timed = subject.size() * instructions >= kTimedFromMeetings;
+  const uint64_t begin = is_timed ? CpuSteps() : 0;
   const std::string text = Unquote(subject);
-  return use_ == Use::kMatch ? RE2::FullMatch(text, *compiled_)
-                             : RE2::PartialMatch(text, *compiled_);
+  const bool matches =
+      use_ == Use::kMatch ? RE2::FullMatch(text, *compiled_) : RE2::PartialMatch(text, *compiled_);
+  work->Add(is_timed ? CpuSteps() - begin : 1);
+  return matches;
 }
 
 }  // namespace holdfast::json

@@ -48,7 +48,7 @@ class Walk {
   Walk(const Evaluator& evaluator, Found found) : evaluator_(evaluator), found_(found) {}
 
   bool From(Value value, Segments segments, const Trail* trail = nullptr) const {
-    evaluator_.work()->Step();
+    evaluator_.work()->Step(trail == nullptr ? 0 : trail->step.name.size());
     if (segments.empty()) return found_(value, trail);
     if (!value.is_container()) return true;
     const auto go_on = [this, trail](Segments rest) {
@@ -78,6 +78,7 @@ class Walk {
     if (std::holds_alternative<Wildcard>(selector)) return value.ForEach(visit);
     if (const auto* const filter = std::get_if<Filter>(&selector)) {
       return value.ForEach([&](const Step& step, Value child) {
+        evaluator_.work()->Step(step.name.size());
         return !evaluator_.Holds(**filter, child) || visit(step, child);
       });
     }

@@ -106,9 +106,8 @@ void Dump(ExecContext& ctx) {
     return;
   }
   const data::Collection* collection = key.object->collection();
-  const bool goes_by_bytes = collection == nullptr || data::IsJournal(key.object->type());
-  if (ctx.NeedsTime(goes_by_bytes ? key.object->MemoryBytes() / kBytesAsElement
-                                  : collection->records())) {
+  if (ctx.NeedsTime(collection != nullptr ? collection->records()
+                                          : key.object->value_size() / kBytesAsElement)) {
     return;
   }
   ctx.reply.Bulk(data::EncodeDump(*key.object, [&ctx] { ctx.GiveWay(); }));
