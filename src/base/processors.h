@@ -11,6 +11,9 @@ namespace holdfast {
 // At least 1. Reads some small files of the kernel.
 uint32_t UsableProcessors();
 
+// The calling thread's CPU time so far. A system call.
+int64_t ThreadCpuNs();
+
 // For how long this thread of the process has run or waited for a processor, ever; 0 when the
 // kernel doesn't tell. Reads a small file of it.
 uint64_t RunnableNs(int thread_id);

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <ctime>
 
+#include "base/processors.h"
 #include "script/machine.h"
 
 namespace holdfast::script {
@@ -13,12 +13,6 @@ constexpr size_t kTextPieceBytes = 4096;
 // Of the processor, so that a busy machine refuses no text.
 constexpr int64_t kCompileNs = 2'000'000'000;
 constexpr int64_t kCompileNsPerByte = 500;
-
-int64_t ThreadCpuNs() {
-  timespec now{};
-  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
-  return int64_t{now.tv_sec} * 1'000'000'000 + now.tv_nsec;
-}
 
 struct TextReader {
   std::string_view rest;

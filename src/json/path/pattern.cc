@@ -2,8 +2,7 @@
 
 #include <re2/re2.h>
 
-#include <ctime>
-
+#include "base/processors.h"
 #include "json/text/text.h"
 
 namespace holdfast::json {
@@ -31,9 +30,7 @@ std::string FromIRegexp(std::string_view pattern) {
 // millions, and no formula predicts it.
 uint64_t CpuSteps() {
   constexpr uint64_t kStepNs = 100;
-  timespec now{};
-  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
-  return static_cast<uint64_t>(now.tv_sec * 1'000'000'000 + now.tv_nsec) / kStepNs;
+  return static_cast<uint64_t>(ThreadCpuNs()) / kStepNs;
 }
 
 }  // namespace
