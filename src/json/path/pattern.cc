@@ -2,6 +2,8 @@
 
 #include <re2/re2.h>
 
+#include <charconv>
+
 #include "base/processors.h"
 #include "json/text/text.h"
 
@@ -26,6 +28,27 @@ std::string FromIRegexp(std::string_view pattern) {
   return translated;
 }
 
+// Compiling takes time in the square of a pattern's length with its repetitions written out. This
+// overestimates that length: a repeated group counts as all that precedes it.
+void CheckRepetitions(std::string_view pattern) {
+  constexpr size_t kMostLength = 8000;
+  constexpr size_t kMostCount = 1000;  // of RE2; a larger number is a character's code
+  const char* const end = pattern.data() + pattern.size();
+  size_t length = 0;
+  for (size_t i = 0; i < pattern.size(); ++i, ++length) {
+    if (pattern[i] != '{') continue;
+    size_t count = 1;
+    const char* const after = std::from_chars(&pattern[i] + 1, end, count).ptr;
+    if (after != end && *after == ',') std::from_chars(after + 1, end, count);
+    if (count == 0 || count > kMostCount) continue;
+    const std::string_view before = pattern.substr(0, i);
+    length = before.ends_with(')') || before.ends_with("\\E") ? length * count : length + count;
+    if (length > kMostLength) {
+      throw Error{"a pattern may have 8000 bytes with its repetitions written out: use * or +"};
+    }
+  }
+}
+
 // The thread's CPU time, in steps. What RE2 takes for a large pattern is between a step and
 // millions, and no formula predicts it.
 uint64_t CpuSteps() {
@@ -43,6 +66,7 @@ void Pattern::Compile(std::string_view pattern, Work* work) {
   const uint64_t begin = CpuSteps();
   const std::string text = Unquote(pattern);
   if (text.size() > kMostPatternBytes) throw Error{"a pattern may have 1024 bytes at most"};
+  CheckRepetitions(text);
   RE2::Options options;
   options.set_log_errors(false);
   options.set_never_capture(true);
