@@ -18,7 +18,7 @@ size_t SkipString(std::string_view text, size_t at);
 size_t SkipValue(std::string_view text, size_t at);
 
 inline bool IsContainer(std::string_view text) {
-  return text.size() >= 2 && (text[0] == '[' || text[0] == '{');
+  return text.starts_with('[') ? text.ends_with(']') : text.starts_with('{') && text.ends_with('}');
 }
 
 // A string or a container without its first and last character.
