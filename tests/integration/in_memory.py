@@ -217,6 +217,7 @@ def waits_watches_events_and_eviction():
 def what_a_client_reads_is_not_for_its_own_cache():
     server = Server(partitions=2, cores=2)
     make_cache(server).close()
+    server.restart()  # else the other core may tell a new client of that flush
     told = Push([b"invalidate", [b"k"]])
     for mode in ((), ("BCAST",)):
         with cache_of(server, resp=3) as c:
