@@ -43,7 +43,7 @@ class Canonicalizer {
     bool has_value = false;
     for (auto item : Get(document.get_array())) {
       if (std::exchange(has_value, true)) Fail("text after the value");
-      AddValue(Get(std::move(item)), 0);
+      AddValue(Get(item), 0);
     }
     if (!has_value) Fail("expected a value");
     if (document.current_location().error() == simdjson::SUCCESS) Fail("text after the value");
@@ -73,7 +73,7 @@ class Canonicalizer {
   }
 
   template <typename T>
-  T Get(simdjson::simdjson_result<T>&& result) const {
+  T Get(simdjson::simdjson_result<T> result) const {
     if (result.error() != simdjson::SUCCESS) Fail(Describe(result.error()));
     return std::move(result).value_unsafe();
   }
@@ -145,7 +145,7 @@ class Canonicalizer {
     Keep(1);
     bool is_first = true;
     for (auto item : array) {
-      const ondemand::value value = Get(std::move(item));
+      const ondemand::value value = Get(item);
       if (!std::exchange(is_first, false)) Keep(1);
       AddValue(value, levels);
     }
@@ -157,7 +157,7 @@ class Canonicalizer {
     const size_t first = names_.size();
     Keep(1);
     for (auto member : object) {
-      ondemand::field field = Get(std::move(member));
+      ondemand::field field = Get(member);
       if (names_.size() > first) Keep(1);
       AddName(&field);
       Keep(1);
