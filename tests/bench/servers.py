@@ -1,7 +1,5 @@
 """What the parts of tests/bench/run have in common: servers, their load, and how two are compared."""
 import contextlib
-import csv
-import io
 import os
 import shlex
 import shutil
@@ -177,7 +175,9 @@ def benchmark_rate(port, requests, clients, pipeline, *args):
         ["redis-benchmark", "-p", str(port), "-c", str(clients), "-P", str(pipeline), "-n",
          str(requests), "--csv", *args],
         stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, check=True).stdout
-    for row in csv.DictReader(io.StringIO(out)):
+    if len(lines := out.splitlines()) > 1:
+        # From the right, since the first column has the command, with its quotes and commas unescaped.
+        row = dict(zip(*(reversed(line.replace('"', "").split(",")) for line in (lines[0], lines[-1]))))
         return float(row["rps"])
     raise SystemExit(f"redis-benchmark printed nothing for {args}")
 
