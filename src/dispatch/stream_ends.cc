@@ -69,7 +69,8 @@ void AskLeader(const std::shared_ptr<EndsQuestion>& question) {
   // The node asks this; the user is judged by its XREAD.
   operation->request.acl_user.clear();
   operation->request.acl_allowed_all = operation->tracks_reads = false;
-  operation->is_ordered = false;  // it has the XREAD's turn
+  // It has the XREAD's turn, and leaves at once, so that no later write at this node overtakes it.
+  operation->is_ordered = operation->is_pipelined = false;
   operation->answer = [question](PeerReply told) { TakeEnds(*question, std::move(told)); };
   const Router& router = xread.core->router();
   const uint64_t epoch = router.epoch(question->partition);
