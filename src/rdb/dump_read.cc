@@ -32,16 +32,11 @@ bool ReadPacked(ByteReader* in, ReadPack read, DumpedElements* elements) {
          read(bytes, [elements](std::string_view element) { return elements->Take(element); });
 }
 
-bool ReadCount(ByteReader* in, uint64_t* count) {
-  bool special;
-  return ReadRdbLength(in, count, &special) && !special;
-}
-
 // Reads a length n, then n * `each` strings.
 bool ReadStrings(ByteReader* in, int each, DumpedElements* elements) {
   uint64_t count;
   std::string text;
-  if (!ReadCount(in, &count)) return false;
+  if (!ReadRdbNumber(in, &count)) return false;
   for (; count > 0; --count) {
     for (int i = 0; i < each; ++i) {
       if (!ReadRdbString(in, &text) || !elements->Take(text)) return false;
@@ -54,11 +49,11 @@ bool ReadStrings(ByteReader* in, int each, DumpedElements* elements) {
 // is an item or a listpack of items.
 bool ReadListOfListpacks(ByteReader* in, DumpedElements* items) {
   uint64_t nodes;
-  if (!ReadCount(in, &nodes)) return false;
+  if (!ReadRdbNumber(in, &nodes)) return false;
   for (; nodes > 0; --nodes) {
     uint64_t container;
     std::string item;
-    if (!ReadCount(in, &container)) return false;
+    if (!ReadRdbNumber(in, &container)) return false;
     if (container == 1 ? !ReadRdbString(in, &item) || !items->Take(item)
                        : container != 2 || !ReadPacked(in, ReadListpack, items)) {
       return false;
@@ -70,7 +65,7 @@ bool ReadListOfListpacks(ByteReader* in, DumpedElements* items) {
 // Redis 3.2 to 6.2: a number of nodes, each an RDB string that is a ziplist.
 bool ReadListOfZiplists(ByteReader* in, DumpedElements* items) {
   uint64_t nodes;
-  if (!ReadCount(in, &nodes)) return false;
+  if (!ReadRdbNumber(in, &nodes)) return false;
   for (; nodes > 0; --nodes) {
     if (!ReadPacked(in, ReadZiplist, items)) return false;
   }
@@ -93,7 +88,7 @@ bool ReadTextScore(ByteReader* in, double* score) {
 
 bool ReadSortedSetOfText(ByteReader* in, DumpedElements* members) {
   uint64_t count;
-  if (!ReadCount(in, &count)) return false;
+  if (!ReadRdbNumber(in, &count)) return false;
   for (; count > 0; --count) {
     std::string member;
     double score;
@@ -107,7 +102,7 @@ bool ReadSortedSetOfText(ByteReader* in, DumpedElements* members) {
 
 bool ReadSortedSet(ByteReader* in, DumpedElements* members) {
   uint64_t count;
-  if (!ReadCount(in, &count)) return false;
+  if (!ReadRdbNumber(in, &count)) return false;
   for (; count > 0; --count) {
     std::string member;
     std::string_view bytes;

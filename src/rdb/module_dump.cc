@@ -16,21 +16,18 @@ constexpr size_t kTypeNameLength = 9;
 constexpr int kVersionBits = 10;
 constexpr size_t kMostModuleFields = 65536;
 
-bool ReadModuleNumber(ByteReader* in, uint64_t* number) {
-  bool special;
-  return ReadRdbLength(in, number, &special) && !special;
-}
-
 bool ReadModuleFields(ByteReader* in, std::vector<ModuleDump::Field>* fields) {
   uint64_t kind;
-  while (fields->size() <= kMostModuleFields && ReadModuleNumber(in, &kind)) {
+  uint64_t bytes = 0;  // strings may be compressed, so the input doesn't bound them
+  while (fields->size() <= kMostModuleFields && ReadRdbNumber(in, &kind)) {
     uint64_t number;
     std::string string;
-    if (kind == kModuleUnsigned && ReadModuleNumber(in, &number)) {
+    if (kind == kModuleUnsigned && ReadRdbNumber(in, &number)) {
       fields->emplace_back(number);
     } else if (kind == kModuleDouble && in->ReadFixed64(&number)) {
       fields->emplace_back(std::bit_cast<double>(number));
     } else if (kind == kModuleString && ReadRdbString(in, &string)) {
+      if ((bytes += string.size()) > kMaxDumpValue) return false;
       fields->emplace_back(std::move(string));
     } else {
       return kind == kModuleEnd;
@@ -66,7 +63,7 @@ void AppendModuleValue(const Object& object, std::string* out) {
 std::string ModuleTypeName(std::string_view bytes) {
   ByteReader in(bytes);
   uint64_t id;
-  if (!ReadModuleNumber(&in, &id)) return {};
+  if (!ReadRdbNumber(&in, &id)) return {};
   std::string name(kTypeNameLength, ' ');
   id >>= kVersionBits;
   for (size_t i = name.size(); i-- > 0; id >>= 6) name[i] = kIdCharacters[id & 63];
@@ -76,7 +73,7 @@ std::string ModuleTypeName(std::string_view bytes) {
 Status ReadModuleValue(ByteReader* in, DumpedValue* dumped) {
   const std::string name = ModuleTypeName(in->rest());
   uint64_t id;
-  if (!ReadModuleNumber(in, &id)) return Status::InvalidArgument("it is a module's value");
+  if (!ReadRdbNumber(in, &id)) return Status::InvalidArgument("it is a module's value");
   const ValueType* const type = FindValueType(name);
   if (type == nullptr) {
     return Status::InvalidArgument("it is a value of the module " + name +

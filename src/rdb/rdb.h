@@ -31,6 +31,11 @@ void AppendRdbString(std::string* out, std::string_view value);
 
 // A length, or (with `*special`) the number of a special form. False when the bytes are neither.
 [[nodiscard]] bool ReadRdbLength(ByteReader* in, uint64_t* length, bool* special);
+// The same where no special form may stand.
+[[nodiscard]] inline bool ReadRdbNumber(ByteReader* in, uint64_t* number) {
+  bool special;
+  return ReadRdbLength(in, number, &special) && !special;
+}
 // False also for a string of more than kMaxDumpValue bytes.
 [[nodiscard]] bool ReadRdbString(ByteReader* in, std::string* value);
 

@@ -131,13 +131,8 @@ void AppendGroup(const std::string& name, const StreamGroup& group, std::string*
 
 // ---- Reading
 
-bool ReadNumber(ByteReader* in, uint64_t* number) {
-  bool special;
-  return ReadRdbLength(in, number, &special) && !special;
-}
-
 bool ReadId(ByteReader* in, StreamId* id) {
-  return ReadNumber(in, &id->ms) && ReadNumber(in, &id->seq);
+  return ReadRdbNumber(in, &id->ms) && ReadRdbNumber(in, &id->seq);
 }
 
 bool ReadTime(ByteReader* in, int64_t* ms) {
@@ -187,13 +182,13 @@ class StreamReader {
 
   bool Read() {
     uint64_t nodes;
-    if (!ReadNumber(in_, &nodes)) return false;
+    if (!ReadRdbNumber(in_, &nodes)) return false;
     for (; nodes > 0; --nodes) {
       if (!ReadNode()) return false;
     }
     if (!ReadHead()) return false;
     uint64_t groups;
-    if (!ReadNumber(in_, &groups)) return false;
+    if (!ReadRdbNumber(in_, &groups)) return false;
     for (; groups > 0; --groups) {
       if (!ReadGroup()) return false;
     }
@@ -314,12 +309,12 @@ bool StreamReader::ReadEntry(StreamId base, NodeElements names, uint64_t name_co
 bool StreamReader::ReadHead() {
   uint64_t entries;
   StreamId first;
-  if (!ReadNumber(in_, &entries) || entries != head_.entries || !ReadId(in_, &head_.last_id)) {
+  if (!ReadRdbNumber(in_, &entries) || entries != head_.entries || !ReadId(in_, &head_.last_id)) {
     return false;
   }
   head_.entries_added = entries;
   if (type_ != kDumpStream5 && (!ReadId(in_, &first) || !ReadId(in_, &head_.max_deleted) ||
-                                !ReadNumber(in_, &head_.entries_added))) {
+                                !ReadRdbNumber(in_, &head_.entries_added))) {
     return false;
   }
   StreamHead checked;
@@ -337,7 +332,7 @@ bool StreamReader::ReadGroup() {
     group.entries_read = EntriesUpTo(head_, first_id_, group.last_id);
   } else {
     uint64_t reads;
-    if (!ReadNumber(in_, &reads) || (reads > INT64_MAX && reads != kUnknownReads)) return false;
+    if (!ReadRdbNumber(in_, &reads) || (reads > INT64_MAX && reads != kUnknownReads)) return false;
     group.entries_read = static_cast<int64_t>(reads);
   }
   if (!Put(EncodeStreamElement({StreamKind::kGroup, {}, name, {}}), EncodeStreamGroup(group))) {
@@ -346,20 +341,20 @@ bool StreamReader::ReadGroup() {
   ++head_.groups;
   std::map<StreamId, ReadPending> pending;
   uint64_t count;
-  if (!ReadNumber(in_, &count)) return false;
+  if (!ReadRdbNumber(in_, &count)) return false;
   for (; count > 0; --count) {
     dumped_->step();
     StreamId id;
     ReadPending read;
     uint64_t deliveries;
     if (!ReadStreamId(in_, &id) || !ReadTime(in_, &read.delivered_ms) ||
-        !ReadNumber(in_, &deliveries) || deliveries > INT64_MAX) {
+        !ReadRdbNumber(in_, &deliveries) || deliveries > INT64_MAX) {
       return false;
     }
     read.deliveries = static_cast<int64_t>(deliveries);
     if (!pending.emplace(id, read).second) return false;
   }
-  if (!ReadNumber(in_, &count)) return false;
+  if (!ReadRdbNumber(in_, &count)) return false;
   for (; count > 0; --count) {
     if (!ReadConsumer(name, &pending)) return false;
   }
@@ -389,7 +384,7 @@ bool StreamReader::ReadConsumer(std::string_view group, std::map<StreamId, ReadP
 bool StreamReader::ReadIdsOf(std::string_view group, std::string_view consumer,
                              std::map<StreamId, ReadPending>* pending) {
   uint64_t count;
-  if (!ReadNumber(in_, &count)) return false;
+  if (!ReadRdbNumber(in_, &count)) return false;
   for (; count > 0; --count) {
     StreamId id;
     if (!ReadStreamId(in_, &id)) return false;
@@ -426,8 +421,8 @@ bool StreamReader::ReadRequests() {
   const StreamSettings untouched;
   StreamSettings settings;
   uint64_t producers;
-  if (!ReadNumber(in_, &settings.duration_s) || !ReadNumber(in_, &settings.most) ||
-      !ReadNumber(in_, &producers)) {
+  if (!ReadRdbNumber(in_, &settings.duration_s) || !ReadRdbNumber(in_, &settings.most) ||
+      !ReadRdbNumber(in_, &producers)) {
     return false;
   }
   const bool is_used = producers > 0 || settings.duration_s != untouched.duration_s ||
@@ -436,7 +431,7 @@ bool StreamReader::ReadRequests() {
     std::string producer;
     std::string name;
     uint64_t requests;
-    if (!ReadRdbString(in_, &producer) || !ReadNumber(in_, &requests)) return false;
+    if (!ReadRdbString(in_, &producer) || !ReadRdbNumber(in_, &requests)) return false;
     for (; requests > 0; --requests) {
       StreamId id;
       if (!ReadRdbString(in_, &name) || !ReadId(in_, &id)) return false;
@@ -444,7 +439,7 @@ bool StreamReader::ReadRequests() {
       if (!put({.kind = StreamKind::kRequest, .request = request}, RawId(id))) return false;
     }
   }
-  if (!ReadNumber(in_, &settings.added) || !ReadNumber(in_, &settings.repeated)) return false;
+  if (!ReadRdbNumber(in_, &settings.added) || !ReadRdbNumber(in_, &settings.repeated)) return false;
   dumped_->has_requests = is_used;
   return !is_used || put({.kind = StreamKind::kSettings}, EncodeStreamSettings(settings));
 }

@@ -61,7 +61,7 @@ def paths_select():
         "..id": 1,
     }.items():
         equal(json.loads(c("JSON.GET", "k", path)), expected, path)
-    for bad in ["", "$.", "$[", "$['a", "$[?@.a ==]", "$[?1]", "$[?@.* != 1]", "$[?sum(@) == 1]", "$[?@.a + 1 == 2]", "$.a b", b"$.\xff", "$['\\ud800']"]:
+    for bad in ["", "$.", "$[", "$['a", "$[?@.a ==]", "$[?1]", "$[?@.* != 1]", "$[?sum(@) == 1]", "$[?@.a + 1 == 2]", "$.a b", b"$.\xff", b"$.\xed\xa0\x80", b"$.\xe0\x80\x80", "$['\\ud800']"]:
         refused(c, "invalid JSON path", "JSON.DEL", "k", bad)
 
 

@@ -39,7 +39,7 @@ Result<std::string> RestoreDocument(const data::ModuleDump& dump, absl::Function
   }
 }
 
-// A name has only the two escapes that every version of Redis resolves.
+// A name has only the two escapes that it can't do without.
 std::string PathSegment(const Step& step) {
   if (step.name.empty()) return "[" + std::to_string(step.index) + "]";
   std::string segment = "[\"";

@@ -6,6 +6,7 @@
 #include <charconv>
 #include <utility>
 
+#include "base/text_file.h"
 #include "json/text/number.h"
 #include "json/text/parse.h"
 #include "json/text/text.h"

@@ -249,6 +249,4 @@ Parsed Parse(std::string_view input, Work* work) {
   return parsed;
 }
 
-bool IsUtf8(std::string_view bytes) { return simdjson::validate_utf8(bytes.data(), bytes.size()); }
-
 }  // namespace holdfast::json

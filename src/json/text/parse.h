@@ -18,6 +18,4 @@ struct Parsed {
 // Throws Error.
 Parsed Parse(std::string_view input, Work* work);
 
-bool IsUtf8(std::string_view bytes);
-
 }  // namespace holdfast::json
