@@ -52,7 +52,7 @@ CCACHE := $(shell command -v ccache 2>/dev/null)
 LINKER := $(if $(shell command -v ld.lld 2>/dev/null),-fuse-ld=lld,$(if $(shell command -v ld.gold 2>/dev/null),-fuse-ld=gold))
 
 PACKAGES := libuv liburing hiredis libssl libcrypto zlib lua5.1 libxxhash yaml-cpp spdlog fmt libnghttp2 protobuf absl_flat_hash_map absl_flat_hash_set \
-            absl_node_hash_map absl_inlined_vector absl_strings libbrotlidec simdjson re2
+            absl_node_hash_map absl_inlined_vector absl_strings libbrotlidec simdjson re2 libutf8proc
 # Lua is linked statically, so that src/script/string_hash.cc and sandbox.cc can take the place of these.
 LUA_WRAPS := $(patsubst %,-Xlinker --wrap=%,luaS_newlstr luaL_checknumber luaL_checkinteger)
 PACKAGE_LIBS := $(patsubst -llua5.1,-l:liblua5.1.a $(LUA_WRAPS),$(shell pkg-config --libs $(PACKAGES) 2>/dev/null))
@@ -100,7 +100,7 @@ LDFLAGS := $(LINKER) $(HARDEN_LINK_$(MODE)) -pthread $(SANITIZE)$(PASS_$(TUNING_
 # LevelDB is linked statically, too, for src/storage/store/level_checksum.h.
 LEVELDB_LIBS := -l:libleveldb.a -lsnappy -Xlinker --wrap=_ZN7leveldb6crc32c6ExtendEjPKcm
 # A sanitizer brings its own allocator.
-LIBS := $(LEVELDB_LIBS) -lhttp_parser $(PACKAGE_LIBS) $(if $(filter release,$(MODE)),-ljemalloc)
+LIBS := $(LEVELDB_LIBS) -lhttp_parser -lroaring $(PACKAGE_LIBS) $(if $(filter release,$(MODE)),-ljemalloc)
 
 # --- Sources and objects -----------------------------------------------------------------------
 

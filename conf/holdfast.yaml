@@ -512,6 +512,12 @@ lua-memory-limit: 256mb
 # forgotten, and what SCRIPT LOAD has brought only when nothing else is left. (bytes; CONFIG SET)
 script-cache-size: 64mb
 
+# --- Search ---
+
+# A search that takes longer ends with an error, unless it has a TIMEOUT of its own. 0: no limit.
+# (milliseconds; CONFIG SET, for the whole cluster)
+query-timeout: 2000
+
 # --- Watching the server ---
 
 # The least important messages to log: debug, verbose, notice, warning or nothing. (CONFIG SET)

@@ -22,6 +22,10 @@ struct AclVerdict {
 
 AclVerdict CheckAcl(const AclUser& user, const Command& command, Args args);
 
+// For a request that another node has let in by newer rules than this one has.
+inline constexpr std::string_view kUsersNotKnown =
+    "TRYAGAIN this node has not learned of the newest users yet; nothing was applied";
+
 // The whole error of a request that is refused.
 std::string NoPermission(const AclVerdict& verdict, const Command& command, std::string_view user);
 // The error for a queued request that EXEC finds refused, since the rules have changed.

@@ -79,5 +79,7 @@ inline constexpr uint16_t kProtocolWithSharedTxns = 6;
 inline constexpr uint16_t kProtocolWithHandover = 6;
 // Values may be journals (data/objects/journal.h), and receipts may have a form for each protocol.
 inline constexpr uint16_t kProtocolWithJournals = 6;
+// Databases may have search indexes (data/index/definition.h).
+inline constexpr uint16_t kProtocolWithIndexes = 6;
 
 }  // namespace holdfast

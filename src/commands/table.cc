@@ -15,6 +15,7 @@
 #include "json/module.h"
 #include "redis/source_changes.h"
 #include "request/module.h"
+#include "search/module.h"
 #include "types/rows.h"
 
 namespace holdfast::commands {
@@ -143,7 +144,7 @@ std::vector<Command> MakeSorted(std::vector<const Row*> rows, const Family& fami
 class JoinedTable final : public engine::CommandTable {
  public:
   JoinedTable() {
-    engine::SetModules({json::MakeModule()});
+    engine::SetModules({json::MakeModule(), search::MakeModule()});
     Join(Families());
     for (Command& command : commands_) {
       const Command*& place = by_name_[PlaceOf(command.name)];

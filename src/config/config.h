@@ -222,6 +222,9 @@ struct Config {
   uint64_t script_memory_bytes = 0;     // of one core
   uint64_t script_cache_bytes = 0;
 
+  // Search
+  int64_t query_timeout_ms = 0;
+
   // Watching the server
   LogLevel log_level = LogLevel::kNotice;
   std::string log_file;                // empty: standard output

@@ -44,6 +44,7 @@ constexpr std::string_view kMoving = "Moving in from Redis";
 constexpr std::string_view kMemory = "Memory";
 constexpr std::string_view kRequests = "Requests and replies";
 constexpr std::string_view kScripts = "Scripts";
+constexpr std::string_view kSearch = "Search";
 constexpr std::string_view kWatching = "Watching the server";
 constexpr std::string_view kRedis = "Redis's own";
 
@@ -629,6 +630,12 @@ constexpr Option kOptions[] = {
      .meaning = "Scripts that this node keeps for EVALSHA. Beyond that those that were used longest "
                 "ago are forgotten, and what SCRIPT LOAD has brought only when nothing else is left.",
      .flags = kRuntime, .min = kMiB, .field = &Config::script_cache_bytes},
+
+    {.section = kSearch, .name = "query-timeout", .alias = "search-timeout",
+     .type = OptionType::kInteger, .default_value = "2000", .unit = "milliseconds",
+     .meaning = "A search that takes longer ends with an error, unless it has a TIMEOUT of its own. "
+                "0: no limit.",
+     .flags = kRuntime | kShared, .min = 0, .max = kIntMax, .field = &Config::query_timeout_ms},
 
     {.section = kWatching, .name = "log-level", .alias = "loglevel", .type = OptionType::kEnum,
      .default_value = "notice",

@@ -17,6 +17,14 @@
 
 namespace holdfast::data {
 
+class Index;
+class Indexes;
+struct Database;
+struct IndexDefinition;
+
+// Makes an index (data/index/indexes.h) that has yet to look at the database's keys. Any thread.
+using MakeIndex = std::unique_ptr<Index> (*)(const Database&, const IndexDefinition&);
+
 // What is counted of keys.
 struct Tally {
   uint64_t object_bytes = 0;   // memory of the objects
@@ -28,8 +36,8 @@ struct Tally {
 };
 
 struct Database {
-  Database(uint32_t number, uint16_t first_slot, uint16_t last_slot, uint64_t seed)
-      : physical(number), table(first_slot, last_slot, seed) {}
+  Database(uint32_t number, uint16_t first_slot, uint16_t last_slot, uint64_t seed);
+  ~Database();
 
   const uint32_t physical;
   bool in_memory = false;  // see DatabaseMap
@@ -39,6 +47,7 @@ struct Database {
   // Collections with elements that expire, by the first of their times; the same clock.
   ElementDeadlineHeap element_expiries;
   std::vector<std::unique_ptr<NameIndex>> histories;
+  std::unique_ptr<Indexes> indexes;  // for searches; null: there is none
 
   // Keys of the slots from here on are on side 1, the others on side 0. Each side has its own tally
   // and heaps, so that it goes to another partition without a look at its keys.
@@ -59,22 +68,34 @@ struct Database {
     }
     return nullptr;
   }
+  // A search index by its name or an alias; null without one.
+  Index* FindIndex(std::string_view name) const;
+  // Whether a search index covers such a key, whose value then stays in memory.
+  bool IsIndexed(ObjectType type, std::string_view name) const;
   size_t MemoryBytes() const {
     size_t bytes = Total(&Tally::object_bytes) + table.MemoryBytes();
     for (const auto& index : histories) bytes += index->MemoryBytes();
-    return bytes;
+    return indexes == nullptr ? bytes : bytes + IndexBytes();
   }
   // An object's memory and size leave the account before they change, and come back afterwards.
+  // That is also how search indexes learn of every change.
   void Enter(const Object& object) {
     Tally& tally = TallyOf(object);
     tally.object_bytes += object.MemoryBytes();
     tally.sizes.Add(object, 1);
+    if (indexes != nullptr) TouchIndexes(object);
   }
   void Leave(const Object& object) {
     Tally& tally = TallyOf(object);
     tally.object_bytes -= object.MemoryBytes();
     tally.sizes.Add(object, -1);
+    if (indexes != nullptr) TouchIndexes(object);
   }
+
+ private:
+  // REQUIRES: indexes != nullptr.
+  size_t IndexBytes() const;
+  void TouchIndexes(const Object& object);
 };
 
 }  // namespace holdfast::data

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/hlc.h"
+#include "data/index/indexes.h"
 #include "data/objects/element_expiries.h"
 #include "data/objects/lock_holders.h"
 #include "data/receipt_blocks.h"
@@ -450,6 +451,7 @@ void Keyspace::SetDatabases(DatabaseMap map, uint64_t revision) {
   }
   map_ = std::move(map);
   for (uint32_t i = 0; i < kLogicalDatabases; ++i) IndexHistories(i, revision);
+  DefineIndexes();
   CountUsedDatabases();
   cold_keys_ = 0;
   for (const auto& database : databases_) cold_keys_ += database->Total(&Tally::cold_keys);
@@ -496,6 +498,20 @@ void Keyspace::IndexHistories(uint32_t logical, uint64_t revision) {
   }
 }
 
+void Keyspace::DefineIndexes() {
+  if (options_.make_index == nullptr) return;
+  has_indexes_ = map_.HasIndexes();
+  for (uint32_t i = 0; i < kLogicalDatabases; ++i) {
+    std::unique_ptr<Indexes>& indexes = databases_[i]->indexes;
+    if (indexes == nullptr && map_.indexes[i].empty()) continue;
+    if (indexes == nullptr) indexes = std::make_unique<Indexes>();
+    for (auto& dropped : indexes->Define(*databases_[i], map_.indexes[i], options_.make_index)) {
+      if (options_.retire_index) options_.retire_index(std::move(dropped));
+    }
+    if (map_.indexes[i].empty()) indexes.reset();
+  }
+}
+
 // They have neither leases nor cold keys.
 void Keyspace::EmptyDatabasesInMemory() {
   for (std::unique_ptr<Database>& database : databases_) {
@@ -504,6 +520,7 @@ void Keyspace::EmptyDatabasesInMemory() {
     database->in_memory = true;
     if (options_.retire) options_.retire(std::move(old));
   }
+  DefineIndexes();
 }
 
 Object* Keyspace::Apply(const Effect& effect, Object* existing) {

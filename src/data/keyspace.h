@@ -39,6 +39,9 @@ class Keyspace {
     std::function<void(std::unique_ptr<Database>)> retire;
     // The same for a large collection that was deleted.
     std::function<void(std::unique_ptr<Collection>)> retire_collection;
+    // The same for an index that was dropped.
+    std::function<void(std::shared_ptr<Index>)> retire_index;
+    MakeIndex make_index = nullptr;          // nullptr: it keeps only the definitions
     const EncodingLimits* limits = nullptr;  // nullptr: the defaults
     // When loading: values beyond so many bytes of memory are left cold. 0 = no limit.
     size_t resident_bytes = 0;
@@ -83,6 +86,8 @@ class Keyspace {
   const DatabaseMap& map() const { return map_; }
   // As an effect of this revision does it.
   void SetDatabases(DatabaseMap map, uint64_t revision);
+  // Whether any database has search indexes.
+  bool has_indexes() const { return has_indexes_; }
 
   // ---- Histories.
   const HistoryMarks& marks() const;
@@ -247,6 +252,8 @@ class Keyspace {
   void Discard(Object* object);
   // Gives a database the indexes that the map names, and takes the others.
   void IndexHistories(uint32_t logical, uint64_t revision);
+  // The same for the search indexes of all databases.
+  void DefineIndexes();
   std::unique_ptr<Database> NewDatabase(uint32_t physical) const;
   void CountUsedDatabases();
   Status CheckDatabases(std::string_view encoded) const;
@@ -265,6 +272,7 @@ class Keyspace {
   Options options_;
   DatabaseMap map_;
   uint32_t used_databases_ = 0;
+  bool has_indexes_ = false;
   std::array<std::unique_ptr<Database>, kLogicalDatabases> databases_;
   std::unique_ptr<Database> receipts_;
   ReceiptClock receipt_clock_;

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "data/index/indexes.h"
 #include "data/keyspace.h"
 
 namespace holdfast::data {
@@ -112,6 +113,7 @@ void Keyspace::TakeSlots(Keyspace* from, const SlotRange& slots) {
   for (size_t i = 0; Database* const database : InheritedDatabases()) {
     Database* const old = theirs[i++];
     CHECK(database->boundary == old->boundary);
+    if (database->indexes != nullptr) database->indexes->TakeSide(old->indexes.get(), side);
     database->table.TakeSlots(&old->table, slots.first, slots.last);
     std::swap(database->tallies[side], old->tallies[side]);
     cold_keys_ += database->tallies[side].cold_keys;
@@ -134,6 +136,7 @@ void Keyspace::TakeRest(Keyspace* from) {
   std::swap(map_, from->map_);
   databases_.swap(from->databases_);
   std::swap(used_databases_, from->used_databases_);
+  std::swap(has_indexes_, from->has_indexes_);
   receipts_.swap(from->receipts_);
   for (const auto& database : databases_) {
     database->table.SetSlots(options_.first_slot, options_.last_slot);

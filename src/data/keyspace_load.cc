@@ -36,7 +36,8 @@ Status Keyspace::Load(std::string_view record_key, std::string_view record_value
   if (HasElements(effect.meta.type)) {
     effect.kind = EffectKind::kElements;
     RETURN_IF_ERROR(CheckHead(effect.meta.type, effect.value));
-    const bool cold = MayBeCold(effect.meta.type) && IsFull();
+    const bool cold = MayBeCold(effect.meta.type) && IsFull() &&
+                      !database->IsIndexed(effect.meta.type, effect.key);
     Object* object = cold ? InsertCold(database, effect) : Apply(effect, nullptr);
     loading_[{effect.slot, effect.database, effect.meta.created}] = {database, object,
                                                                      std::string(effect.value)};

@@ -63,6 +63,7 @@ class BasicTable {
   void IgnoreSlots() { index_mask_ = 0; }
 
   uint64_t size() const { return size_; }
+  bool HasSlot(uint16_t slot) const { return slot >= first_slot_ && slot <= last_slot_; }
   uint64_t SlotSize(uint16_t slot) const;
   // Bytes of the table itself, without the objects.
   size_t MemoryBytes() const { return memory_bytes_; }

@@ -313,7 +313,7 @@ void RunNow(Client* client, const Command& command, Args args, const Destination
   if (client->tracking != nullptr) without_log = tracking.KeysWithoutLog(*client, command, args);
   if (command.route == Route::kSession || ReadsPast(*client, command, args)) {
     RunSession(client, command, args);
-  } else {
+  } else if (command.send == nullptr || !command.send(client, command, args)) {
     RunData(client, command, args, where);
   }
   if (!without_log.empty()) tracking.TellChanged(client, without_log);

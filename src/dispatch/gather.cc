@@ -39,7 +39,8 @@ struct Spread {
   std::vector<Part> parts;
   std::vector<std::string> replies;
   size_t missing = 0;
-  OwnedArgs whole = {};  // of a command that each partition gets as it is
+  OwnedArgs whole = {};    // of a command that each partition gets as it is
+  OnParts then = nullptr;  // takes the replies instead of `slot`
 };
 
 std::string MergeArraysInOrder(const Spread& spread) {
@@ -105,7 +106,14 @@ void TakePart(Core* home, const std::shared_ptr<Spread>& spread, size_t i, std::
   const bool is_outdated =
       std::ranges::count(spread->replies, PeerReply::Error(kReshaped).TakeBytes()) > 0;
   if (is_outdated && spread->keys == 0) return SendParts(owner, spread);
-  owner->ReplyArrived(spread->slot, MergeParts(*spread));
+  if (spread->then == nullptr) return owner->ReplyArrived(spread->slot, MergeParts(*spread));
+  // An answer may come from code that is using a partition, and `then` may lock cores.
+  home->Post(home->number(), [home, spread] {
+    Client* const client = home->FindClient(spread->client);
+    if (client == nullptr) return;
+    spread->then(client, spread->whole.args(), std::move(spread->replies));
+    client->Release();
+  });
 }
 
 void SendParts(Client* client, const std::shared_ptr<Spread>& spread) {
@@ -178,6 +186,16 @@ void Scan(Client* client, const Command& command, Args args) {
 }
 
 }  // namespace
+
+void AskEachPartition(Client* client, const Command& command, Args args, OnParts then) {
+  auto spread = std::make_shared<Spread>();
+  spread->command = &command;
+  spread->client = client->id;
+  spread->whole = OwnedArgs(args);
+  spread->then = std::move(then);
+  client->Hold();
+  SendParts(client, spread);
+}
 
 void RunOnManyPartitions(Client* client, const Command& command, Args args) {
   const Engine& engine = client->core->engine();

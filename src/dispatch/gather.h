@@ -1,6 +1,8 @@
 // Requests that run on several partitions. Loop thread of the client's core.
 #pragma once
 
+#include <absl/functional/any_invocable.h>
+
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -21,7 +23,13 @@ namespace holdfast::engine {
 // those of FindDestination.
 void RunOnManyPartitions(Client* client, const Command& command, Args args);
 
-// ---- Parts of Dispatch that other files of this folder use.
+// Runs the command on each partition by itself. `then` gets their replies, unless the client is
+// gone. The client's next request waits until it has returned.
+using OnParts =
+    absl::AnyInvocable<void(Client* client, Args args, std::vector<std::string> replies)>;
+void AskEachPartition(Client* client, const Command& command, Args args, OnParts then);
+
+// ---- Parts of Dispatch that other files of this folder use, and a Command::send.
 
 // Runs a session command and replies. `in_transaction`, `behind`: see SessionContext.
 void RunSession(Client* client, const Command& command, Args args, bool in_transaction = false,
@@ -75,8 +83,10 @@ bool IsKeyRead(const Command& command);
 // this node answers as a follower, or as an Operation.
 void RunOn(Client* client, const Command& command, Args args, uint32_t partition);
 // Runs the command atomically on these partitions. The client's next request waits until it has.
+// `when_apart`: takes over a search that finds several leaders.
 void RunMultiPartitionCommand(Client* client, const Command& command, Args args,
-                              std::vector<uint32_t> partitions);
+                              std::vector<uint32_t> partitions,
+                              void (*when_apart)(Client*, const Command&, Args) = nullptr);
 // Routes a data command by its keys.
 void RunData(Client* client, const Command& command, Args args, const Destination& where);
 

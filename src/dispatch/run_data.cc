@@ -16,10 +16,11 @@
 namespace holdfast::engine {
 
 // Scripts don't count, since they may run anything. Nor does LOCKINFO: a lease counts from when the
-// leader executed its grant, which a follower sees only once that is committed.
+// leader executed its grant, which a follower sees only once that is committed. Nor do
+// searches, which may have to delete expired keys.
 bool IsKeyRead(const Command& command) {
   return command.has(kReadonly) && !command.may_write() && !command.has(kBlocking) &&
-         (command.acl & (kAclLock | kAclScripting)) == 0 &&
+         !command.searches() && (command.acl & (kAclLock | kAclScripting)) == 0 &&
          (command.route == Route::kKeys || command.route == Route::kMultiPartition);
 }
 
@@ -201,7 +202,8 @@ void RunOn(Client* client, const Command& command, Args args, uint32_t number) {
 }
 
 void RunMultiPartitionCommand(Client* client, const Command& command, Args args,
-                              std::vector<uint32_t> partitions) {
+                              std::vector<uint32_t> partitions,
+                              void (*when_apart)(Client*, const Command&, Args)) {
   Core* const core = client->core;
   // A request that may wait for keys needs a place for its reply at once, by which it is found.
   const uint64_t slot = command.has(kBlocking) ? ReserveReply(client) : 0;
@@ -226,9 +228,13 @@ void RunMultiPartitionCommand(Client* client, const Command& command, Args args,
     WaitForAnnouncement(owner, first, result);
   };
   if (slot == 0) {
-    operation->answer = [core, own = operation.get()](PeerReply reply) {
+    operation->answer = [core, when_apart, own = operation.get()](PeerReply reply) {
       Client* const owner = core->FindClient(own->reply.client);
       if (owner == nullptr) return;
+      if (when_apart != nullptr && reply.error == kNotColocated) {
+        const PeerCommand& one = own->request.commands[0];
+        return when_apart(owner, *one.command, one.args.args());
+      }
       if (own->reply.slot != 0) return owner->ReplyArrived(own->reply.slot, reply.TakeBytes());
       AnswerMultiPartition(owner, {}, reply.TakeBytes());
     };

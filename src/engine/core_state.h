@@ -212,6 +212,7 @@ class CoreState : public PartitionHost {
   void HandOver(uint32_t partition, raft::NodeId to, std::string_view bytes,
                 absl::AnyInvocable<void()> done) final;
   void AskSessions(Partition* asking, std::vector<data::SessionId> sessions) final;
+  void RunSoon(absl::AnyInvocable<void()> task) final { Post(number_, std::move(task)); }
   void ContinueSoon(Partition* partition) final;
   void SendSnapshot(Partition* partition, raft::NodeId peer) final;
   void RepartitionGoesOn() final;

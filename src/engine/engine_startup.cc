@@ -12,6 +12,7 @@
 #include "engine/split/repartitions.h"
 #include "engine/store/stored_groups.h"
 #include "raft/membership.h"
+#include "request/module.h"
 
 namespace holdfast::engine {
 namespace {
@@ -219,6 +220,12 @@ Partition::Options Engine::OptionsOf(const SlotMap::Row& row) {
   keyspace.retire_collection = [core](std::unique_ptr<data::Collection> collection) {
     core->persister().FreeLater(std::move(collection), 1);
   };
+  keyspace.retire_index = [core](std::shared_ptr<data::Index> index) {
+    core->persister().FreeLater(std::move(index));
+  };
+  for (const Module& one : Modules()) {
+    if (one.make_index != nullptr) keyspace.make_index = one.make_index;
+  }
   keyspace.limits = &encoding_limits_;
   options.new_keyspace = [this, keyspace, is_meta = options.is_meta] {
     data::Keyspace::Options own = keyspace;  // several threads may be here

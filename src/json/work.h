@@ -15,7 +15,7 @@ inline constexpr size_t kMostDocumentBytes = size_t{64} << 20;
 inline constexpr size_t kMostMatches = 1'000'000;  // of one path
 
 // Thrown for bad input and at limits, mostly from deep in a recursion, and always before a key has
-// changed. It doesn't leave the folder.
+// changed. Outside this folder only `search` sees it.
 struct Error {
   std::string text;
   std::string_view code = "ERR";

@@ -116,9 +116,9 @@ Status DataImport::HandOver(Part* part, bool last) {
 }
 
 Status DataImport::Finish() {
-  // It changes nothing but the largest revision of the store, which strings haven't told.
+  // It also sets the largest revision of the store, which strings haven't told.
   std::string databases;
-  data::AppendDatabaseMap(&databases, data::DatabaseMap::Initial());
+  data::AppendDatabaseMap(&databases, databases_);
   data::Effect effect;
   effect.kind = data::EffectKind::kDatabases;
   effect.value = databases;

@@ -36,6 +36,10 @@ class DataImport {
   // `expire_at_ms` 0: never. REQUIRES: database < data::kLogicalDatabases; no key comes twice.
   Status Put(uint32_t database, std::string_view key, const data::DumpedValue& value,
              int64_t expire_at_ms);
+  // REQUIRES: as above; FT.CREATE takes its words.
+  void AddIndex(uint32_t database, const data::IndexDefinition& index) {
+    databases_.indexes[database].push_back(index);
+  }
   // Everything is durable, and a node may start, when it returns OK. Nothing may follow.
   Status Finish();
 
@@ -72,6 +76,7 @@ class DataImport {
 
   const std::unique_ptr<NewNode> node_;
   HybridLogicalClock revisions_;
+  data::DatabaseMap databases_ = data::DatabaseMap::Initial();
   std::vector<Part> parts_;  // end before the node does
 };
 

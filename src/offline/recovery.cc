@@ -276,6 +276,7 @@ Result<std::vector<data::DatabaseMap>> RenewDatabases(StoppedNode* node, Recover
   for (size_t p = 0; p < tables.size(); ++p) {
     recovery->put_on_disk |= maps[p].in_memory & ~in_memory;
     maps[p].in_memory = in_memory;
+    maps[p].indexes = maps[0].indexes;  // the logs may end on different sides of a change
   }
   return maps;
 }

@@ -82,6 +82,8 @@ class Mover {
   }
   // How far the old cluster's revisions ran ahead of the clock. REQUIRES: all records are moved.
   int64_t ahead_ms() const { return ahead_ms_; }
+  // REQUIRES: all records are moved.
+  const auto& indexes() const { return whole_map_.indexes; }
   // Adds what this partition knows of histories, each with its last number as `begin`. All have the
   // same ones, in the same order. REQUIRES: all records are moved.
   Status AddHistories(data::HistoryTable* table) {
@@ -276,19 +278,14 @@ class Mover {
   std::vector<data::ReceiptBlocks> receipts_;
   std::vector<std::string> kept_;  // blocks of receipts, until MoveReceipts
   int64_t ahead_ms_ = 0;
-  data::DatabaseMap whole_map_;                // the manifest's has no histories
+  data::DatabaseMap whole_map_;                // the manifest's has no histories or indexes
   std::map<uint32_t, uint64_t> last_changes_;  // by history
 };
 
 // What every store needs beside the keys, durably with all before it.
-Status EndStore(storage::Store* store, const Restored& restored, uint32_t in_memory,
-                const data::HistoryTable& histories) {
-  RETURN_IF_ERROR(data::WriteFirstPast(store, histories));
+Status EndStore(storage::Store* store, const Restored& restored, const data::DatabaseMap& map) {
+  RETURN_IF_ERROR(data::WriteFirstPast(store, map.histories));
   RETURN_IF_ERROR(data::WriteAhead(store, restored.ahead_ms));
-  data::DatabaseMap map = data::DatabaseMap::Initial();
-  map.in_memory = in_memory;
-  map.histories = histories;
-  map.next += static_cast<uint32_t>(histories.all.size());
   std::string databases;
   data::AppendDatabaseMap(&databases, map);
   data::Effect effect;
@@ -342,7 +339,8 @@ Result<Restored> Restore(const backup::Contents& backup, const RestoreOptions& o
       fs, options.directory,
       options.partitions == 0 ? manifest.Shape() : engine::Shape::Founded(options.partitions));
   RETURN_IF_ERROR(node.status());
-  data::HistoryTable histories;
+  data::DatabaseMap map = data::DatabaseMap::Initial();
+  map.in_memory = manifest.groups.front().databases.in_memory;
   for (uint32_t i = 0; i < manifest.groups.size(); ++i) {
     Mover mover(manifest, i, node.value().get(), &restored);
     RETURN_IF_ERROR(backup.ForEachBlock(i, [&](std::string_view records) {
@@ -350,18 +348,17 @@ Result<Restored> Restore(const backup::Contents& backup, const RestoreOptions& o
       return mover.Move(records);
     }));
     RETURN_IF_ERROR(mover.MoveReceipts(now_ms));
-    RETURN_IF_ERROR(mover.AddHistories(&histories));
+    RETURN_IF_ERROR(mover.AddHistories(&map.histories));
+    if (i == 0) map.indexes = mover.indexes();
     restored.revision = std::max(restored.revision, RevisionFloor(known, mover.ahead_ms(), clock));
   }
   ++restored.revision;
   restored.ahead_ms = AheadMs(restored.revision, now_ms);
-  data::BeginAbove(&histories, restored.revision, now_ms);
+  data::BeginAbove(&map.histories, restored.revision, now_ms);
+  map.next += static_cast<uint32_t>(map.histories.all.size());
   for (const std::unique_ptr<storage::Store>& store : node.value()->stores()) {
     const bool is_meta = store == node.value()->stores().back();
-    const data::DatabaseMap& databases =
-        (is_meta ? manifest.groups.back() : manifest.groups.front()).databases;
-    RETURN_IF_ERROR(EndStore(store.get(), restored, databases.in_memory,
-                             is_meta ? data::HistoryTable() : histories));
+    RETURN_IF_ERROR(EndStore(store.get(), restored, is_meta ? data::DatabaseMap::Initial() : map));
   }
   RETURN_IF_ERROR(node.value()->Finish());
   return restored;

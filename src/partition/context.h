@@ -7,6 +7,7 @@
 #pragma once
 
 #include <absl/functional/any_invocable.h>
+#include <absl/functional/function_ref.h>
 
 #include <cstdint>
 #include <memory>
@@ -103,6 +104,10 @@ struct Wait {
   // that exist.
   std::vector<Due> due = {};
 };
+
+// Writes a reply (ExecContext::Defer). It calls `give_way` often, which returns whether other
+// requests have run meanwhile, and throws when the reply isn't wanted any more.
+using DeferredJob = absl::AnyInvocable<void(resp::Writer&, absl::FunctionRef<bool()> give_way)>;
 
 class ExecContext {
  public:
@@ -331,6 +336,14 @@ class ExecContext {
   void GiveWay(uint64_t elements = 1) {
     if (gives_way_ && (steps_ += elements) >= steps_per_look_) LetOthersIn();
   }
+  // Whether NeedsTime has found that it may.
+  bool gives_way() const { return gives_way_; }
+  // Gives way at once, to wait for something. REQUIRES: gives_way(); nothing was changed yet.
+  void Pause();
+  // For a read that has a snapshot; see partition/fiber/deferred_replies.h. The handler replies
+  // nothing, and returns. REQUIRES: MayDefer().
+  void Defer(DeferredJob job);
+  bool MayDefer() const;
 
   // ---- Replies.
   // The reply tells nothing of what the partition holds. So it doesn't wait for proof that this
@@ -338,6 +351,8 @@ class ExecContext {
   void TellsNoState() { tells_no_state_ = true; }
   void Error(std::string_view text) { reply.Error(text); }
   void ErrorArity();
+  // Ends the command with this static error. What its transaction or script has changed is undone.
+  [[noreturn]] static void Fail(std::string_view error) { throw Failure{error}; }
   // Whether the reply is longer than a client may have waiting, or than `most`. Then the handler
   // has to return, and an error replaces what it has written; what it has changed is taken back.
   // For commands that may repeat the same data many times: what is stored doesn't bound their
@@ -435,6 +450,7 @@ class ExecContext {
   bool tells_no_state_ = false;
   bool may_postpone_ = false;  // NeedsTime may ask for another run
   bool postponed_ = false;
+  bool deferred_ = false;
   bool runs_again_ = false;  // its lookups were counted
   bool gives_way_ = false;
   bool lost_ = false;

@@ -23,6 +23,7 @@ struct Outcome {
   uint64_t reply_bytes = 0;
   bool may_postpone = false;     // the command may ask for more time (ExecContext::NeedsTime)
   bool postponed = false;        // it has, and has done nothing
+  bool deferred = false;         // see ExecContext::Defer
   bool runs_again = false;       // the next command is one that has asked for it
   bool read_nothing = false;     // of one command: see ExecResult
   bool tells_no_state = false;   // of one command: ExecContext::TellsNoState

@@ -187,8 +187,10 @@ void Partition::Run(const Request& request, const Caller& caller, const ReplyAdd
     }
     return;
   }
-  // A session command's part that runs here is counted with the whole of it.
-  if (request.command->route == Route::kSession) return;
+  outcome->deferred = context.deferred_;
+  // A session command's part that runs here is counted with the whole of it, and a deferred reply
+  // when it is written.
+  if (request.command->route == Route::kSession || outcome->deferred) return;
   const int64_t ns = host_->clock().MonotonicNs() - begin_ns - context.paused_ns_;
   const std::string_view reply = std::string_view(*out).substr(begin);
   if (!context.error_counted_) return Account(request, caller, ns, reply);
@@ -298,6 +300,7 @@ ExecResult Partition::ExecuteNow(const Request& request, const Caller& caller,
     return runs_.UndoFailed(request, caller, std::move(outcome));
   }
   if (caller.once != nullptr && !outcome.blocked) receipts_.KeepReplies(caller, {out, 1}, &outcome);
+  if (outcome.deferred) return deferred_.Suspend(Finish(outcome, caller.unconfirmed));
   return Finish(outcome, caller.unconfirmed || outcome.tells_no_state);
 }
 
@@ -458,6 +461,7 @@ ExecResult Partition::RunTransaction(std::span<Partition* const> all, LongRuns::
     result.blocked = true;
     return result;
   }
+  if (outcome.deferred) return deferred_.Suspend(EndTransaction(caller, {}, &outcome));
   if (task.first == requests.size()) return EndTransaction(caller, *replies, &outcome);
   // The rest runs on a stack of its own.
   outcome.runs_again = outcome.postponed;

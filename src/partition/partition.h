@@ -18,7 +18,8 @@
 //     Eviction      maxmemory                      ColdValues       values in the store only
 //     Histories     keys with a past               Latches          slots that others wait for
 //     Participant   distributed transactions       WaitQueue        requests that can't run yet
-//     Handover      keys in memory at a transfer
+//     Handover      keys in memory at a transfer   IndexUpkeep      search indexes
+//     DeferredReplies   long searches
 //
 // One thread at a time: that of the owning core, or the holder of its core lock
 // (engine/core_lock.h). A simulation drives it without one.
@@ -46,8 +47,10 @@
 #include "partition/exec_result.h"
 #include "partition/expiry/expirer.h"
 #include "partition/expiry/sessions.h"
+#include "partition/fiber/deferred_replies.h"
 #include "partition/fiber/long_runs.h"
 #include "partition/histories.h"
+#include "partition/index_upkeep.h"
 #include "partition/key_sample.h"
 #include "partition/leadership.h"
 #include "partition/memory/cold_values.h"
@@ -130,6 +133,7 @@ class Partition : public replica::StateMachine {
   const Histories& histories() const { return histories_; }
   KeySample& sample() { return sample_; }
   Handover& handover() { return handover_; }
+  IndexUpkeep& indexes() { return indexes_; }
   Latches& latches() { return latches_; }
   Participant& participant() { return participant_; }
   // Whether distributed transactions have latches or intents on some of its slots.
@@ -309,6 +313,8 @@ class Partition : public replica::StateMachine {
   friend class LocalTxn;
   // Its parts use what follows, but not each other's fields.
   friend class ColdValues;
+  friend class DeferredReplies;
+  friend class IndexUpkeep;
   friend class Eviction;
   friend class Expirer;
   friend class Participant;
@@ -538,6 +544,8 @@ class Partition : public replica::StateMachine {
   Latches latches_{this, host_};
   Participant participant_{this, host_};
   Handover handover_{this, host_};
+  IndexUpkeep indexes_{this, host_};
+  DeferredReplies deferred_{this};
   Sessions sessions_;
   ColdValues values_;
   LongRuns runs_;

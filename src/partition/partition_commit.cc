@@ -31,6 +31,7 @@ uint32_t InMemoryAfter(std::string_view payload, uint32_t in_memory) {
 
 bool Partition::ProposeEarly() {
   ProposeBatch();
+  if (keyspace_->has_indexes()) indexes_.Schedule();
   return batch_.empty() && !runs_.holds_batch() && key_events_.empty() && announcements_.empty() &&
          !reads_.round_used() && !leadership_.leaves();
 }
@@ -39,6 +40,7 @@ void Partition::TurnEnd() {
   if (leadership_.leaves()) TransferLeadership();
   for (const auto& waiter : std::exchange(announcements_, {})) waiter->OnGateOpen();
   ProposeBatch();
+  if (keyspace_->has_indexes()) indexes_.Schedule();
   // Without effects the events only tell what was seen, perhaps in an entry that isn't committed.
   if (batch_.empty() && !runs_.holds_batch()) key_events_.Close(open_index_ - 1);
   PublishKeyEvents();
@@ -53,7 +55,8 @@ int64_t Partition::Tick() {
   handover_.Tick(now_ms);
   reads_.Tick(now_ms);
   bool more = values_.DropValues();
-  more |= keyspace_->Divide(kDividedPerTick);
+  more |= keyspace_->Divide(keyspace_->has_indexes() ? indexes_.MostDivided() : kDividedPerTick);
+  more |= indexes_.Tick();
   if (!ready()) return more ? now_ms + 1 : 0;
   // While a request is suspended, everything has to stay as it left it.
   runs_.NoteTick();
@@ -204,6 +207,7 @@ void Partition::TakeCommitted() {
   job.terms = apply_queue_.TakeChangedTerms();
   host_->Persist(this, std::move(job));
   values_.NoteApplied();
+  if (keyspace_->has_indexes()) indexes_.Schedule();
   if (!is_sealed()) return;
   // The children wait for their other members, which a round tells now what is committed.
   if (leadership_.leads() && replica_->group().membership().voters.size() > 1) reads_.UseRound();

@@ -182,6 +182,8 @@ class PartitionHost {
   virtual void ContinueSoon(class Partition* partition) { ContinueLater(partition); }
   // Calls partition->runs().Continue on this loop, after whatever else has something to do.
   virtual void ContinueLater(class Partition*) {}
+  // Runs the task on this loop in the same way.
+  virtual void RunSoon(absl::AnyInvocable<void()>) {}
   // A script keeps the partition busy: other requests are refused with this error. Empty: not any
   // more.
   virtual void NoteBusy(uint32_t /*partition*/, std::string_view /*why*/) {}

@@ -19,9 +19,32 @@ size_t LengthOfOption(Words words) {
   return words.size() > 1 && (words[1] == "~" || words[1] == "=") ? 3 : 2;
 }
 
+// "_FT._CREATEIFNX" gives "FT.CREATE". Empty: it is no command of search.
+std::string PlainSearchName(std::string_view name) {
+  if (name.starts_with('_')) name.remove_prefix(1);
+  if (!EqualsIgnoreCase(name.substr(0, 3), "FT.")) return {};
+  std::string plain = ToUpper(name);
+  if (plain[3] == '_') plain.erase(3, 1);
+  for (const std::string_view ending : {"IFNX", "IFX"}) {
+    if (plain.ends_with(ending)) plain.resize(plain.size() - ending.size());
+  }
+  return plain;
+}
+
 }  // namespace
 
+bool OnlyDefinesIndex(Words command) {
+  const std::string name = PlainSearchName(command[0]);
+  return name == "FT.CREATE" || name == "FT.ALTER" || name.starts_with("FT.ALIAS") ||
+         (name == "FT.DROPINDEX" && (command.size() < 3 || !EqualsIgnoreCase(command[2], "DD")));
+}
+
 std::optional<std::vector<std::vector<std::string>>> AsClientsSend(Words command) {
+  if (std::string name = PlainSearchName(command[0]); !name.empty()) {
+    std::vector<std::string> plain(command.begin(), command.end());
+    plain[0] = std::move(name);
+    return std::vector<std::vector<std::string>>{std::move(plain)};
+  }
   const bool adds = EqualsIgnoreCase(command[0], "XADD");
   if ((!adds && !EqualsIgnoreCase(command[0], "XTRIM")) || command.size() < 3) return std::nullopt;
   std::vector<std::string> same(command.begin(), command.begin() + 2);

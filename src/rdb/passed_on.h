@@ -4,6 +4,7 @@
 //   MAXLEN = n LIMIT m                  it has trimmed with ~, and n is what it has come to
 //   XADD … IDMP producer name 1-0 …     a request with the entry that it has added
 //   XADD … IDMP producer name * …       one that came again, and has added none
+//   FT._CREATEIFNX …                    and other forms of the commands that define indexes
 //
 // Any thread.
 #pragma once
@@ -20,5 +21,9 @@ namespace holdfast::data {
 // The names of IDMPAUTO are forgotten, which each server makes in its own way.
 std::optional<std::vector<std::vector<std::string>>> AsClientsSend(
     std::span<const std::string_view> command);
+
+// Whether the command, as clients send it, only changes definitions of indexes. If that fails, the
+// keys are still right.
+bool OnlyDefinesIndex(std::span<const std::string_view> command);
 
 }  // namespace holdfast::data

@@ -297,7 +297,7 @@ bool RdbReader::TakeKey(uint8_t type, Walk* walk) {
   return true;
 }
 
-bool RdbReader::TakeAbout(Walk* walk) {
+bool RdbReader::TakeAbout(Walk* walk, Part* part) {
   std::string name;
   std::string value;
   if (!walk->String(&name) || !walk->String(&value)) return false;
@@ -305,7 +305,9 @@ bool RdbReader::TakeAbout(Walk* walk) {
   // Redis writes -1 for a stream that will begin with a SELECT.
   if (name == "repl-stream-db" && !ParseUint64(value, &stream_database_)) stream_database_ = 0;
   if (name == "valkey-ver") writer_ = "Valkey " + value;
-  return true;
+  if (name != kAboutIndexes) return true;
+  *part = Part::kIndexes;
+  return ParseDatabaseMap(value, &databases_).ok();
 }
 
 bool RdbReader::TakeSum(Walk* walk) {
@@ -328,7 +330,9 @@ bool RdbReader::TakePart(uint8_t number, Walk* walk, Part* part) {
       return walk->String(&library_);
     case kModuleAux:
       // Its id, and when it was written.
-      return walk->Numbers(3) && walk->SkipModule();
+      if (!walk->Numbers(3) || !walk->SkipModule()) return false;
+      if (ModuleTypeName(walk->From(begin)).starts_with("ft_")) *part = Part::kIndexes;
+      return true;
     case kKeyMeta:
       if (of_valkey_) {
         std::string name;
@@ -345,7 +349,7 @@ bool RdbReader::TakePart(uint8_t number, Walk* walk, Part* part) {
     case kSizes:
       return walk->Numbers(2);
     case kAbout:
-      return TakeAbout(walk);
+      return TakeAbout(walk, part);
     case kIdle:
       return walk->Numbers(1);
     case kFrequency:

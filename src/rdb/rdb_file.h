@@ -25,8 +25,13 @@
 
 #include "base/bytes.h"
 #include "base/status.h"
+#include "data/store/record.h"
 
 namespace holdfast::data {
+
+// The first of two strings about a file of Holdfast's. The second is a DatabaseMap, of which only
+// the definitions of indexes count. Redis skips them.
+inline constexpr std::string_view kAboutIndexes = "holdfast-indexes";
 
 class RdbReader {
  public:
@@ -34,6 +39,7 @@ class RdbReader {
     kMore,     // the bytes don't suffice: come again with `wanted` of them, or more
     kKey,      // database() and what follows it describe the key
     kLibrary,  // library()
+    kIndexes,  // indexes(); none if they are in Redis's own form
     kOther,    // nothing that is data
     kEnd,
   };
@@ -57,6 +63,7 @@ class RdbReader {
   int64_t expire_at_ms() const { return expire_at_ms_; }  // 0: never
   std::string Payload() const;                            // the value as RESTORE takes it (dump.h)
   const std::string& library() const { return library_; }
+  const DatabaseMap& indexes() const { return databases_; }
   // That the stream behind a replica's snapshot has selected.
   uint64_t stream_database() const { return stream_database_; }
 
@@ -67,7 +74,7 @@ class RdbReader {
   Result<Part> Begin(std::string_view bytes, size_t* used);
   bool TakePart(uint8_t number, Walk* walk, Part* part);
   bool TakeKey(uint8_t type, Walk* walk);
-  bool TakeAbout(Walk* walk);
+  bool TakeAbout(Walk* walk, Part* part);
   bool TakeSum(Walk* walk);
   Part More(const Walk& walk);
 
@@ -84,6 +91,7 @@ class RdbReader {
   std::string_view value_;
   int64_t expire_at_ms_ = 0;
   std::string library_;
+  DatabaseMap databases_;
   uint64_t stream_database_ = 0;
 };
 

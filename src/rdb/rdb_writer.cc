@@ -12,6 +12,7 @@
 #include "rdb/dump_types.h"
 #include "rdb/plain_value.h"
 #include "rdb/rdb.h"
+#include "rdb/rdb_file.h"
 #include "resp/request_writer.h"
 
 namespace holdfast::data {
@@ -110,7 +111,10 @@ void RdbWriter::Rewind(bool element_times) {
 
 void RdbWriter::AppendBeginning(std::string* out) const {
   out->append(element_times_ ? kMagicWithElementTimes : kMagic);
-  for (const auto& [name, value] : options_.about) {
+  auto about = options_.about;
+  if (databases(0).HasIndexes())
+    AppendDatabaseMap(&about.emplace_back(kAboutIndexes, "").second, databases(0));
+  for (const auto& [name, value] : about) {
     AppendNumber(out, kAbout);
     AppendRdbString(out, name);
     AppendRdbString(out, value);

@@ -10,6 +10,7 @@
 #include "data/objects/sorted_set_object.h"
 #include "data/store/stream_record.h"
 #include "rdb/plain_value.h"
+#include "redis/index_requests.h"
 #include "resp/request_writer.h"
 
 namespace holdfast::redis {
@@ -114,6 +115,7 @@ Status EffectRequests::Append(const txn::MergedLog::Step& step, int64_t now_ms, 
   }
   // Databases change everywhere at once: everything in front of that comes first.
   std::vector<size_t> next(step.size(), 0);
+  bool has_switched = false;
   while (true) {
     std::vector<Switch> switches;
     for (size_t i = 0; i < step.size(); ++i) {
@@ -138,6 +140,7 @@ Status EffectRequests::Append(const txn::MergedLog::Step& step, int64_t now_ms, 
           "databases were emptied or exchanged at several leaders, or while its snapshot was made");
     }
     SwitchDatabases(switches);
+    has_switched = true;
   }
   if (count_ > 1) {
     body_.insert(0, "*1\r\n$5\r\nMULTI\r\n");
@@ -149,7 +152,20 @@ Status EffectRequests::Append(const txn::MergedLog::Step& step, int64_t now_ms, 
   } else {
     out->append(body_);
   }
+  if (has_switched) AppendIndexes(out);
   return Status::Ok();
+}
+
+// With several leaders the partitions change in steps of their own, so only one of them counts.
+void EffectRequests::AppendIndexes(std::string* out) {
+  const auto& indexes = partitions_.begin()->second.databases.indexes;
+  for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
+    for (const auto& request : IndexRequests(told_indexes_[db], indexes[db])) {
+      if (std::exchange(db_, db) != db) resp::AppendRequest(out, {"SELECT", std::to_string(db)});
+      resp::AppendRequest(out, request);
+    }
+  }
+  told_indexes_ = indexes;
 }
 
 void EffectRequests::Ask(Words words) {
@@ -176,6 +192,7 @@ void EffectRequests::SwitchDatabases(const std::vector<Switch>& switches) {
     if (from == old.end() || from == old.begin() + i) continue;
     const auto other = static_cast<uint32_t>(from - old.begin());
     Ask({"SWAPDB", std::to_string(i), std::to_string(other)});
+    std::swap(told_indexes_[i], told_indexes_[other]);
     for (const Switch& one : switches) {
       auto& physical = one.partition->databases.physical;
       std::swap(physical[i], physical[other]);
@@ -188,6 +205,7 @@ void EffectRequests::SwitchDatabases(const std::vector<Switch>& switches) {
     if (!is_emptied) continue;
     if (std::exchange(db_, i) != i) Ask({"SELECT", std::to_string(i)});
     Ask({"FLUSHDB"});
+    told_indexes_[i].clear();
   }
   for (const Switch& one : switches) {
     one.partition->databases = one.next;

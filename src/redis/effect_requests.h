@@ -42,6 +42,9 @@ class EffectRequests {
   // exchanged in some partitions only: the others did it before the stream began, or do it in steps
   // of their own (partition/txn/coordinator.h).
   Status Append(const txn::MergedLog::Step& step, int64_t now_ms, std::string* out);
+  // Appends the requests for definitions of indexes that the Redis hasn't been told. They are in no
+  // transaction, which a Redis without search would skip as a whole.
+  void AppendIndexes(std::string* out);
   // The types of the modules whose commands were sent so far.
   const std::set<data::ObjectType>& module_types() const { return module_types_; }
 
@@ -82,6 +85,7 @@ class EffectRequests {
   Partition* at_ = nullptr;                   // whose effects are taken
   uint32_t db_ = UINT32_MAX;                  // that the stream has selected
   std::set<data::ObjectType> module_types_;
+  decltype(data::DatabaseMap::indexes) told_indexes_;
   int64_t now_ms_ = 0;
   std::string body_;  // of the step
   size_t count_ = 0;  // its requests

@@ -43,7 +43,7 @@ bool IsQuiet(engine::Core& core, uint64_t link) {
 // A Redis acknowledges commands that it doesn't know, and skips their transactions.
 const engine::Module* MissingModule(const ReplicaFeeds::Replica& replica, std::string_view info) {
   for (const engine::Module& one : engine::Modules()) {
-    if (replica.module_types.contains(one.type->type) &&
+    if (one.type != nullptr && replica.module_types.contains(one.type->type) &&
         info.find("module:name=" + std::string(one.name) + ",") == std::string_view::npos) {
       return &one;
     }

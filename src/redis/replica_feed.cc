@@ -359,6 +359,9 @@ void ReplicaFeeds::BeginStream(const FeedPtr& feed) {
   client->replica->online = true;
   feed->phase = Phase::kStream;
   Stream(feed.get(), feed->source->writer->requests());
+  std::string indexes;
+  feed->source->requests->AppendIndexes(&indexes);
+  Stream(feed.get(), indexes);
   // The store isn't held any longer than that. Its views go where they were used.
   CHECK(thread_->TryPost([writer = std::shared_ptr<data::RdbWriter>(
                               std::move(feed->source->writer))]() mutable { writer.reset(); }));

@@ -81,7 +81,11 @@ class Replay {
     if (!instead.has_value()) return Run(args);
     std::string fault;
     for (auto one = instead->begin(); one != instead->end() && fault.empty(); ++one) {
-      fault = Run(std::vector<std::string_view>(one->begin(), one->end()));
+      const std::vector<std::string_view> words(one->begin(), one->end());
+      fault = Run(words);
+      if (!fault.empty() && data::OnlyDefinesIndex(words)) {
+        LogWarning("replicaof: {}; the keys are still followed", std::exchange(fault, {}));
+      }
     }
     return fault;
   }

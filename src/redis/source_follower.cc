@@ -1,6 +1,7 @@
 #include "redis/source_follower.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "base/check.h"
@@ -8,6 +9,7 @@
 #include "base/numbers.h"
 #include "partition/partition.h"
 #include "redis/give_back.h"
+#include "redis/index_requests.h"
 #include "redis/source_changes.h"
 #include "resp/request_writer.h"
 
@@ -76,6 +78,7 @@ void SourceFollower::Stop() {
   CloseLink();
   old_link_.reset();
   query_.reset();
+  index_query_.reset();
 }
 
 ServerLogin SourceFollower::Login() const { return LoginAt(*core_, record_.host, record_.port); }
@@ -346,6 +349,10 @@ void SourceFollower::PumpSnapshot() {
     link_->Take(used);
     copied_bytes_ += used;
     if (is_library) return ChangeLibraries({"FUNCTION", "LOAD", "REPLACE", snapshot_.library()});
+    // A Holdfast repeats its own in the stream.
+    if (part.value() == data::RdbReader::Part::kIndexes && !snapshot_.indexes().HasIndexes()) {
+      return CopyIndexes();
+    }
     if (part.value() == data::RdbReader::Part::kEnd) part_ = Part::kMark;
   }
   SendLoad();
@@ -360,6 +367,46 @@ void SourceFollower::AddKey() {
   }
   resp::AppendRequest(&batch_, {"RESTORE", part.key(), std::to_string(part.expire_at_ms()),
                                 part.Payload(), "ABSTTL", "REPLACE"});
+}
+
+// They may be newer than the snapshot. The stream then repeats changes, which fail harmlessly.
+void SourceFollower::CopyIndexes() {
+  waits_ = true;
+  AskSource({{"FT._LIST"}}, [this](const std::vector<resp::Reply>& list) {
+    if (list[0].is_error()) LogWarning("replicaof: no indexes are copied: {}", list[0].string);
+    std::vector<std::vector<std::string>> asked;
+    for (const resp::Reply& name : list[0].elements) asked.push_back({"FT.INFO", name.string});
+    AskSource(asked, [this, asked](const std::vector<resp::Reply>& infos) {
+      data::IndexDefinitions all;
+      for (size_t i = 0; i < infos.size(); ++i)
+        all.push_back(DefinitionFromInfo(asked[i][1], infos[i]));
+      batch_db_ = 0;
+      resp::AppendRequest(&batch_, {"SELECT", "0"});
+      for (const auto& request : IndexRequests({}, all)) resp::AppendRequest(&batch_, request);
+      waits_ = false;
+      SendLoad();
+    });
+  });
+}
+
+void SourceFollower::AskSource(const std::vector<std::vector<std::string>>& requests,
+                               absl::AnyInvocable<void(const std::vector<resp::Reply>&)> then) {
+  if (requests.empty()) return then({});
+  auto take = [this, attempt = attempt_,
+               then = std::move(then)](const Result<std::vector<resp::Reply>>& replies) mutable {
+    if (attempt != attempt_ || link_ == nullptr) return;
+    index_query_.reset();
+    if (replies.ok()) return then(replies.value());
+    LogWarning("replicaof: no indexes are copied: {}", replies.status().message());
+    waits_ = false;
+    Pump();
+  };
+  index_query_ = ServerClient::Query(
+      &core_->loop(), Login(), Encryption(), requests,
+      [this, take = std::move(take)](Result<std::vector<resp::Reply>> replies) mutable {
+        // Not here, since the client is what calls.
+        core_->RunAfter(0, std::bind_front(std::move(take), std::move(replies)));
+      });
 }
 
 void SourceFollower::SendLoad() {

@@ -82,6 +82,11 @@ class SourceFollower final : public SourceLink::Handler {
   void PumpSnapshot();
   void PumpStream();
   void AddKey();
+  // Asks the Redis for the definitions of its indexes. Nothing else goes on meanwhile.
+  void CopyIndexes();
+  // `then` gets the replies, unless there is an error or the link has ended.
+  void AskSource(const std::vector<std::vector<std::string>>& requests,
+                 absl::AnyInvocable<void(const std::vector<resp::Reply>&)> then);
   void SendLoad();
   void SendTake(size_t bytes);
   // Loads or deletes libraries of functions, which are the cluster's. Nothing else goes on until
@@ -144,6 +149,7 @@ class SourceFollower final : public SourceLink::Handler {
   int64_t told_ms_ = 0;
 
   std::unique_ptr<ServerClient> query_;
+  std::unique_ptr<ServerClient> index_query_;
   int64_t next_query_ms_ = 0;
   std::string handover_fault_;  // as logged
 };

@@ -153,6 +153,11 @@ bool UsesOtherKeys(const Command& command, Args args) {
          std::any_of(args.begin() + 2, args.end(), is_pattern);
 }
 
+bool ReadsIndex(const Command& command, Args args) {
+  return command.searches() ||
+         (command.name == "ft.dropindex" && args.size() == 3 && EqualsIgnoreCase(args[2], "DD"));
+}
+
 std::string FullName(const Command& command) {
   std::string name(command.parent);
   if (!name.empty()) name += '|';

@@ -38,6 +38,10 @@ using WritesHandler = bool (*)(Core& core, Args args);
 // wrong.
 using ReadsPastHandler = bool (*)(const Client& client, Args args);
 
+// Sends a data command outside MULTI on its way, instead of the dispatcher: one that asks
+// partitions in several steps. False: it has done nothing, and the request goes the usual way.
+using SendHandler = bool (*)(Client* client, const Command& command, Args args);
+
 // The flags that COMMAND reports, under Redis's names.
 enum CommandFlag : uint32_t {
   kWrite = 1u << 0,
@@ -118,7 +122,7 @@ enum KeyFlag : uint32_t {
   kKeyInsert = 1u << 6,
   kKeyDelete = 1u << 7,
   kKeyVariable = 1u << 8,
-  kKeyNotKey = 1u << 9,  // decides the slot like a key, and is none: a shard channel
+  kKeyNotKey = 1u << 9,  // decides the slot like a key, and is none: a channel or an index
   // Stands for all keys that begin with it. COMMAND doesn't report this flag.
   kKeyPrefix = 1u << 10,
 };
@@ -208,6 +212,7 @@ struct Command {
   ForwardHandler forward = nullptr;
   WritesHandler writes = nullptr;
   ReadsPastHandler reads_past = nullptr;
+  SendHandler send = nullptr;
   uint32_t acl = 0;
   std::string_view since = {};
   std::string_view group = {};
@@ -228,6 +233,8 @@ struct Command {
 
   bool has(CommandFlag flag) const { return (flags & flag) != 0; }
   bool names_prefix() const { return (keys.flags & kKeyPrefix) != 0; }
+  // Its first argument names a search index, whose keys it reads (IndexName in row.h).
+  bool searches() const { return names_prefix() && (keys.flags & kKeyNotKey) != 0; }
   bool NeedsValues(Args args) const {
     return values == ValueUse::kWithOptions ? args.size() > 3 : values != ValueUse::kNever;
   }
@@ -270,6 +277,8 @@ struct KeyUse {
 // Whether the request concerns keys that it doesn't name, which may be anywhere: SORT … BY
 // weight_*, SESSION CLOSE, RANGE of a prefix without a hash tag.
 bool UsesOtherKeys(const Command& command, Args args);
+// Whether the request needs the index args[1] up to date: a search, or FT.DROPINDEX with DD.
+bool ReadsIndex(const Command& command, Args args);
 inline bool RunsScript(const Command& command) {
   return (command.acl & kAclScripting) != 0 && command.route == Route::kKeys;
 }

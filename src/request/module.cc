@@ -20,7 +20,7 @@ void SetModules(std::vector<Module> modules) {
   for (Module& one : modules) {
     CHECK_MSG(bit != 0, "more modules than ACL categories");
     one.acl = std::exchange(bit, bit << 1);
-    data::AddValueType(one.type);
+    if (one.type != nullptr) data::AddValueType(one.type);
   }
   AllModules() = std::move(modules);
 }

@@ -31,6 +31,10 @@ constexpr engine::KeySpec KeyAt(int at, uint32_t flags) {
   return {engine::KeySpec::Kind::kRange, at, at, 1, flags};
 }
 
+// The name of a search index. Like a prefix, it stands for keys of all slots unless it has a hash
+// tag.
+constexpr engine::KeySpec IndexName() { return KeyAt(1, kKeyNotKey | kKeyPrefix); }
+
 // Keys from the argument `first` to `last` (negative: counted from the end), `step` apart.
 constexpr engine::KeySpec KeysFrom(int first, int last, int step, uint32_t flags) {
   return {engine::KeySpec::Kind::kRange, first, last, step, flags};
@@ -126,6 +130,7 @@ class Row {
   // What the session handler has the meta partition run (FUNCTION LOAD).
   constexpr Row& OnMeta(engine::DataHandler handler) { return Set(command_.data, handler); }
   constexpr Row& Forward(engine::ForwardHandler handler) { return Set(command_.forward, handler); }
+  constexpr Row& Send(engine::SendHandler handler) { return Set(command_.send, handler); }
   constexpr Row& Writes(engine::WritesHandler handler) { return Set(command_.writes, handler); }
   constexpr Row& Values(ValueUse values) { return Set(command_.values, values); }
   constexpr Row& Elements(ElementUse use) { return Set(command_.elements, use); }

@@ -79,7 +79,9 @@ struct TxnLatch {
     // By position in `keys`, in rising order: what is needed of a collection, unless that is all.
     std::vector<std::pair<uint64_t, KeyPart>> parts;
     std::vector<std::pair<std::string, uint64_t>> receipts;  // like `once` and `digest`
-    static auto Fields(auto& self) { return std::tie(self.parts, self.receipts); }
+    // With `whole`, unless the user may do everything: Caller::acl_user and acl_revision.
+    std::optional<std::pair<std::string, uint64_t>> user = {};
+    static auto Fields(auto& self) { return std::tie(self.parts, self.receipts, self.user); }
   };
   std::optional<More> more;  // it also says that keys may be in a database in memory
 };

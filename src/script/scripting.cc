@@ -185,9 +185,7 @@ std::string_view Scripting::AwaitUsers(engine::ExecContext& ctx) {
   engine::PartitionHost* host = ctx.partition().host();
   const int64_t until_ms = host->clock().MonotonicMs() + kMaxWaitMs;
   while (host->core()->access().users().revision() < ctx.caller.acl_revision) {
-    if (host->clock().MonotonicMs() >= until_ms) {
-      return "TRYAGAIN this node has not learned of the newest users yet; nothing was applied";
-    }
+    if (host->clock().MonotonicMs() >= until_ms) return engine::kUsersNotKnown;
     const std::string_view end = ctx.partition().runs().Await();
     if (!end.empty()) return engine::kTryAgain;
   }

@@ -63,6 +63,29 @@ def only_a_login_until_one_has_logged_in():
 
 @long
 @test
+def an_index_is_searched_page_by_page():
+    server = RestServer(partitions=2)
+    with server.client() as c:
+        c(*"FT.CREATE things ON JSON SCHEMA $.n AS n NUMERIC".split())
+        for i in range(150):
+            c("JSON.SET", f"thing:{i}", "$", f'{{"n":{i}}}')
+    with Browser() as browser:
+        log_in(browser, server)
+        shown(browser, "#now", "keys")
+        browser.type("#index", "things")
+        browser.type("#condition", "@n>=20" + ENTER)
+        shown(browser, "#total", "130 found")
+        assert "thing:120" not in shown(browser, "#names", "thing:119")
+        browser.click("#more")
+        shown(browser, "#names", "thing:149")
+        browser.click("#names button")
+        shown(browser, "#value", '"n": 20')
+        browser.type("#condition", " (" + ENTER)
+        shown(browser, "#fault", "Syntax error")
+
+
+@long
+@test
 def keys_are_found_and_shown_as_text():
     server = RestServer(partitions=2)
     with server.client() as c:

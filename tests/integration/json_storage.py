@@ -7,10 +7,10 @@ import struct
 
 from backups import restore, take
 from distributed_loads import KEYS, A, B, apart, are_apart, count_distributed, transaction
-from harness import Client, ReplyError, Server, equal, long, main, scaled, temp_dir, test, wait_for
+from harness import ReplyError, Server, equal, long, main, scaled, temp_dir, test, wait_for
 from json_model import Documents, text
 from nodes import lead_all, node, voters
-from redis_servers import Redis, dump_payload, import_data
+from redis_servers import Redis, dump_payload, follow, import_data
 from shapes import settled
 
 
@@ -19,13 +19,6 @@ def filled(server: Server) -> Documents:
     with server.client() as c:
         documents.run(c, 300)
     return documents
-
-
-def follow(follower: Server, source: Server) -> Client:
-    c = follower.client()
-    c("REPLICAOF", "127.0.0.1", source.port)
-    wait_for("it has the snapshot", lambda: c.info("replication")["master_link_status"] == "up")
-    return c
 
 
 @test

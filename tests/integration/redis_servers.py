@@ -4,7 +4,7 @@ import os
 import subprocess
 from pathlib import Path
 
-from harness import BINARY, Server, clean_environment, equal
+from harness import BINARY, Server, clean_environment, equal, wait_for
 from resp import Client
 
 
@@ -50,6 +50,13 @@ READS = {
     b"zset": ("ZRANGE", 0, -1, "WITHSCORES"),
     b"stream": ("XRANGE", "-", "+"),
 }
+
+
+def follow(follower: Server, source: Server) -> Client:
+    c = follower.client()
+    c("REPLICAOF", "127.0.0.1", source.port)
+    wait_for("it has the snapshot", lambda: c.info("replication")["master_link_status"] == "up")
+    return c
 
 
 def fill(c: Client) -> None:

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "data/history/name_index.h"
+#include "data/index/number_tree.h"
 #include "data/objects/score_tree.h"
 
 namespace holdfast::data {
@@ -340,5 +341,6 @@ void CountedTree<EntryType>::Walk(uint64_t rank, bool backwards,
 
 template class CountedTree<ScoreEntry>;
 template class CountedTree<NameEntry>;
+template class CountedTree<NumberEntry>;
 
 }  // namespace holdfast::data

@@ -1,7 +1,8 @@
 // Entries in their order, in a B+-tree whose inner nodes count what is below them, so that a rank
-// is found as quickly as an entry. It orders large sorted sets (score_tree.h) and the names of a
-// history (data/history/name_index.h). No operation touches more than one node and a neighbour on
-// each level, so none is slow, however many entries there are.
+// is found as quickly as an entry. It orders large sorted sets (score_tree.h), the names of a
+// history (data/history/name_index.h) and the rows of an index (data/index/number_tree.h). No
+// operation touches more than one node and a neighbour on each level, so none is slow, however many
+// entries there are.
 //
 // An entry is small, and points to something that stays where it is while it is in the tree. It has
 // IsBefore, and IsSame for whether two point to the same. One thread at a time.

@@ -54,7 +54,7 @@ bool Inheritance::MayMerge(const DatabaseMap& a, const DatabaseMap& b) {
   const auto is_alike = [](const History& x, const History& y) {
     return x.db == y.db && x.prefix == y.prefix && x.keep_ms == y.keep_ms && x.opened == y.opened;
   };
-  return a.in_memory == b.in_memory &&
+  return a.in_memory == b.in_memory && a.indexes == b.indexes &&
          std::ranges::equal(a.histories.all, b.histories.all, is_alike);
 }
 

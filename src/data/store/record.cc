@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
+#include "base/fields.h"
 #include "base/hash.h"
 #include "data/objects/value_type.h"
 
@@ -275,22 +276,29 @@ bool DatabaseMap::IsLive(uint32_t database) const {
          std::find(physical.begin(), physical.end(), database) != physical.end();
 }
 
+bool DatabaseMap::HasIndexes() const {
+  return std::ranges::any_of(indexes, [](const IndexDefinitions& some) { return !some.empty(); });
+}
+
 void AppendDatabaseMap(std::string* out, const DatabaseMap& map) {
-  const uint8_t format = !map.histories.empty() ? kHistoriesFormat
-                         : map.in_memory != 0   ? kInMemoryFormat
-                                                : kRecordFormat;
+  const uint8_t format = map.HasIndexes()         ? kIndexesFormat
+                         : !map.histories.empty() ? kHistoriesFormat
+                         : map.in_memory != 0     ? kInMemoryFormat
+                                                  : kRecordFormat;
   out->push_back(static_cast<char>(format));
   for (const uint32_t physical : map.physical) AppendVarint(out, physical);
   AppendVarint(out, map.next);
   if (format >= kInMemoryFormat) AppendVarint(out, map.in_memory);
-  if (format == kHistoriesFormat) AppendHistoryTable(out, map.histories);
+  if (format >= kHistoriesFormat) AppendHistoryTable(out, map.histories);
+  if (format < kIndexesFormat) return;
+  for (const IndexDefinitions& definitions : map.indexes) AppendFields(out, definitions);
 }
 
 Status ParseDatabaseMap(std::string_view bytes, DatabaseMap* map) {
   ByteReader in(bytes);
   uint8_t format;
   if (!in.ReadByte(&format)) return Status::Corruption("empty databases record");
-  if (format < kRecordFormat || format > kHistoriesFormat)
+  if (format < kRecordFormat || format > kIndexesFormat)
     return Status::Unsupported("databases record of a newer format");
   uint64_t number;
   for (uint32_t& physical : map->physical) {
@@ -301,11 +309,15 @@ Status ParseDatabaseMap(std::string_view bytes, DatabaseMap* map) {
   }
   uint64_t in_memory = 0;
   map->histories = {};
+  map->indexes = {};
+  const auto read = [&in](IndexDefinitions& definitions) { return ReadFields(&in, &definitions); };
   if (!in.ReadVarint(&number) || number >= kOwnDatabase ||
       (format >= kInMemoryFormat && !in.ReadVarint(&in_memory)) ||
       (format == kInMemoryFormat && in_memory == 0) ||
-      (format == kHistoriesFormat &&
-       (!ReadHistoryTable(&in, &map->histories) || map->histories.empty())) ||
+      (format >= kHistoriesFormat && !ReadHistoryTable(&in, &map->histories)) ||
+      (format == kHistoriesFormat && map->histories.empty()) ||
+      (format == kIndexesFormat &&
+       !(std::ranges::all_of(map->indexes, read) && map->HasIndexes())) ||
       in_memory >> kLogicalDatabases != 0 || !in.empty()) {
     return Status::Corruption("databases record is damaged");
   }

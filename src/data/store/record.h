@@ -49,6 +49,7 @@
 #include "base/bytes.h"
 #include "base/status.h"
 #include "data/history/history.h"
+#include "data/index/definition.h"
 #include "data/objects/object.h"
 
 namespace holdfast::data {
@@ -57,6 +58,7 @@ inline constexpr uint8_t kRecordFormat = 1;
 inline constexpr uint8_t kPiecesFormat = 2;     // of the meta record of a string in pieces
 inline constexpr uint8_t kInMemoryFormat = 2;   // of a DatabaseMap with databases in memory
 inline constexpr uint8_t kHistoriesFormat = 3;  // of a DatabaseMap with histories
+inline constexpr uint8_t kIndexesFormat = 4;    // of a DatabaseMap with search indexes
 inline constexpr std::string_view kGarbageValue("\x01", 1);  // of a garbage record: kRecordFormat
 inline constexpr std::string_view kGarbageWithExpiries("\x01x", 2);
 inline constexpr uint32_t kLogicalDatabases = 16;
@@ -152,8 +154,10 @@ struct DatabaseMap {
   // A bit for each of SELECT's numbers whose keys are in the leader's memory only
   // (docs/design.md#a-database-in-memory-has-no-log).
   uint32_t in_memory = 0;
-  HistoryTable histories;  // their ids are below `next`, too
+  HistoryTable histories;                                   // their ids are below `next`, too
+  std::array<IndexDefinitions, kLogicalDatabases> indexes;  // by SELECT's numbers
 
+  bool HasIndexes() const;
   bool IsInMemory(uint32_t logical) const { return (in_memory >> logical & 1) != 0; }
 
   // Number i is physical database i.
@@ -164,7 +168,8 @@ struct DatabaseMap {
 };
 // format(1), physical numbers and `next` (varints). With databases in memory it has format 2, which
 // 0.2.0 can't read, and `in_memory` (varint) follows. With histories it has format 3, and their
-// table follows that.
+// table follows that. With indexes it has format 4, which 0.3.0 can't read, and ends with each
+// database's definitions (base/fields.h).
 void AppendDatabaseMap(std::string* out, const DatabaseMap& map);
 // Corruption also when two numbers mean the same database.
 Status ParseDatabaseMap(std::string_view bytes, DatabaseMap* map);

@@ -1,5 +1,6 @@
 #include "engine/client/access_control.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -285,7 +286,7 @@ std::string AccessControl::WhyRefusedInScript(const Caller& caller, const Comman
   const AclVerdict verdict =
       user == nullptr ? AclVerdict{AclDenial::kCommand, 0} : CheckAcl(*user, command, args);
   if (!verdict.allowed()) {
-    at_work.access().LogDenialInScript(verdict, command, args, caller);
+    at_work.access().LogDenial(verdict, "lua", command, args, caller);
     return NoPermissionInScript(verdict, command, caller.acl_user);
   }
   if (!command.reads_other_keys) return {};
@@ -297,6 +298,24 @@ bool AccessControl::AllowsInScript(const Caller& caller, const Command& command,
   if (!Judges(caller)) return true;
   const AclUserPtr user = users_.Find(caller.acl_user);
   return user != nullptr && CheckAcl(*user, command, args).allowed();
+}
+
+bool AccessControl::AllowsPrefixes(const Caller& caller, const Command& command, Args args,
+                                   std::span<const std::string> prefixes, uint8_t access,
+                                   Core* at_work) const {
+  const auto allows = [&](const AclSelector& selector) {
+    const auto has = [&](const std::string& one) { return selector.AllowsPrefix(one, access); };
+    return selector.AllowsCommand(command, args) && std::ranges::all_of(prefixes, has);
+  };
+  const AclUserPtr user = users_.Find(caller.acl_user);
+  if (user != nullptr && std::ranges::any_of(user->selectors(), allows)) return true;
+  if (at_work != nullptr) {
+    const char* const context = caller.in_script        ? "lua"
+                                : caller.in_transaction ? "multi"
+                                                        : "toplevel";
+    at_work->access().LogDenial({AclDenial::kKey, 1}, context, command, args, caller);
+  }
+  return false;
 }
 
 // ---- The log
@@ -329,9 +348,9 @@ void AccessControl::LogDenial(const AclVerdict& verdict, std::string_view contex
   Log(std::move(entry));
 }
 
-void AccessControl::LogDenialInScript(const AclVerdict& verdict, const Command& command, Args args,
-                                      const Caller& caller) {
-  AclLogEntry entry = Denial(verdict, "lua", command, args, caller.acl_user);
+void AccessControl::LogDenial(const AclVerdict& verdict, std::string_view context,
+                              const Command& command, Args args, const Caller& caller) {
+  AclLogEntry entry = Denial(verdict, context, command, args, caller.acl_user);
   // What is known of a client of another node, or of one that is gone.
   entry.client = "addr=" + std::string(caller.address) + " name=" + std::string(caller.name) +
                  " user=" + std::string(caller.acl_user);

@@ -105,6 +105,12 @@ class AccessControl {
   // Whether it may, without an entry in ACL LOG.
   bool AllowsInScript(const Caller& caller, const Command& command, Args args) const;
 
+  // ---- Search indexes, whose prefixes only partitions know
+  // Whether `caller` may run the command on all keys with these prefixes. `access`: bits of
+  // AclAccess. `at_work`: as above; null: ACL LOG gets no entry. REQUIRES: Judges(caller).
+  bool AllowsPrefixes(const Caller& caller, const Command& command, Args args,
+                      std::span<const std::string> prefixes, uint8_t access, Core* at_work) const;
+
   // ---- The node's log; on core 0.
   AclLog& log() { return log_; }
 
@@ -121,8 +127,8 @@ class AccessControl {
                      Args args, std::string_view user);
   void LogDenial(const AclVerdict& verdict, std::string_view context, const Command& command,
                  Args args, const Client& client);
-  void LogDenialInScript(const AclVerdict& verdict, const Command& command, Args args,
-                         const Caller& caller);
+  void LogDenial(const AclVerdict& verdict, std::string_view context, const Command& command,
+                 Args args, const Caller& caller);
 
   Core* const core_;
   AclUsers users_;

@@ -150,7 +150,7 @@ void Tracking::Remember(Client* client, const Command& command, Args args,
   // Only reads count, and scripts, which may read all keys that they declare.
   if (!command.has(kReadonly) && (command.acl & kAclScripting) == 0) return;
   std::vector<int> positions;
-  if (!FindKeys(command, args, &positions)) return;
+  if (command.searches() || !FindKeys(command, args, &positions)) return;
   for (const int i : positions) Add(args[static_cast<size_t>(i)], {client->id, seen});
 }
 
@@ -198,7 +198,7 @@ std::vector<std::string> Tracking::KeysWithoutLog(const Client& client, const Co
     // A script may select any database.
     if ((one.acl & kAclScripting) == 0 && !(may_be_there && one.has(kReadonly))) return;
     positions.clear();
-    if (!FindKeys(one, its_args, &positions)) return;
+    if (one.searches() || !FindKeys(one, its_args, &positions)) return;
     for (const int i : positions) keys.emplace_back(its_args[static_cast<size_t>(i)]);
   };
   if (command.name != "exec") {

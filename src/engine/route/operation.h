@@ -171,6 +171,11 @@ class Operation final : public Routed, public std::enable_shared_from_this<Opera
   void NeedOneNode(std::vector<uint32_t> needed);
   uint64_t Family() const;
   bool NeedsOneNode() const;
+  // A search outside a transaction moves no leaders. If several nodes lead, it is refused with
+  // kNotColocated, and its client's node asks each of them.
+  bool IsLoneSearch() const {
+    return request.IsCommand() && request.commands[0].command->searches();
+  }
   bool MayRunLocal() const;
   bool AllHaveLeaders() const;
   bool NamesKeyWithoutLeader() const;

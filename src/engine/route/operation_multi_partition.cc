@@ -35,7 +35,7 @@ void Operation::AttemptMultiPartition() {
   }
   if (members_.empty()) FindPartitions();
   if (!request.IsMultiPartition() && !RunsAt(host_.node_id())) return GiveBack();
-  if (Family() == PartitionStanding::kGathered) {
+  if (Family() == PartitionStanding::kGathered && !IsLoneSearch()) {
     // With older nodes a distributed transaction can't wait for keys of a database in memory.
     const bool waits_in_memory =
         blocks() && !home_.core().AllRead(kProtocolWithSharedTxns) &&
@@ -189,6 +189,10 @@ void Operation::GoElsewhere() {
   const bool is_colocated =
       std::ranges::all_of(partitions, [&](uint32_t id) { return leader_of(id) == leader; }) &&
       MayRunLocal();
+  if (!is_colocated && IsLoneSearch()) {
+    if (is_attempt) return GiveBack();
+    return AllHaveLeaders() ? Refuse(kNotColocated) : WaitForLeaders();
+  }
   const Colocation coming =
       is_colocated ? Colocation::kSoon : host_.ColocateLeaders(partitions, NeedsOneNode());
   if (coming == Colocation::kTooLarge) return Refuse(kTooMuchToBorrow);

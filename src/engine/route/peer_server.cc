@@ -53,6 +53,8 @@ std::string PeerServer::Resolve(PeerRequest* request) const {
     positions.clear();
     if (request->IsMultiPartition()) continue;
     if (command->route != Route::kKeys && command->route != Route::kMultiPartition) continue;
+    // Each partition answers for its own keys.
+    if (command->searches() && UsesOtherKeys(*command, args)) continue;
     // What doesn't fit is for the handler to refuse.
     if (!FindKeys(*command, args, &positions)) continue;
     for (const int i : positions) {

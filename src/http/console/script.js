@@ -289,22 +289,51 @@ async function refresh() {
 
 // --- Keys ---------------------------------------------------------------------------------------
 
-const search = { cursor: '0', prefix: '', database: 0, turn: 0, shown: 0 };
+const search = { cursor: '0', prefix: '', query: null, database: 0, turn: 0, shown: 0 };
 
-async function findKeys() {
-  const turn = ++search.turn; // a later search makes this one worthless
-  $('#more').hidden = true;
+// These two return the names of the next page.
+async function scanPage(turn) {
   const pattern = `${search.prefix.replace(/[\\*?[\]]/g, '\\$&')}*`;
   const found = new Set();
   for (let i = 0; i < SCANS_A_PAGE && found.size < KEYS_A_PAGE; i++) {
     const [, reply] = await ask(['SELECT', search.database], ['SCAN', search.cursor, 'MATCH', pattern, 'COUNT', 1000]);
-    if (turn !== search.turn) return;
+    if (turn !== search.turn) return [];
     if (reply instanceof Refused) throw reply;
     search.cursor = reply[0];
     for (const key of reply[1]) found.add(key);
     if (search.cursor === '0') break;
   }
-  const names = [...found].sort();
+  return [...found].sort();
+}
+
+async function queryPage(turn) {
+  const [, reply] = await ask(['SELECT', search.database], ['FT.SEARCH', ...search.query, 'NOCONTENT', 'LIMIT', search.cursor, KEYS_A_PAGE, 'DIALECT', 2]);
+  if (turn !== search.turn) return [];
+  if (reply instanceof Refused) throw reply;
+  const [total, ...names] = reply;
+  const next = Number(search.cursor) + names.length;
+  search.cursor = String(next < total ? next : 0);
+  $('#total').textContent = `${total} found`;
+  return names;
+}
+
+async function listIndexes() {
+  const [, names] = await ask(['SELECT', Number($('#database').value)], ['FT._LIST']);
+  $('#indexes').replaceChildren(...(names instanceof Refused ? [] : names).map((value) => make('option', { value })));
+}
+
+// `query`: an index and a condition, or null for the keys with a prefix.
+function beginSearch(query) {
+  Object.assign(search, { cursor: '0', prefix: $('#prefix').value, query, database: Number($('#database').value) });
+  for (const selector of ['#names', '#value', '#total']) $(selector).replaceChildren();
+  search.shown++;
+  tell(findKeys(), '#fault');
+}
+
+async function findKeys() {
+  const turn = ++search.turn; // a later search makes this one worthless
+  $('#more').hidden = true;
+  const names = await (search.query ? queryPage : scanPage)(turn);
   const details = names.length ? await ask(['SELECT', search.database], ...names.flatMap((name) => [['TYPE', name], ['PTTL', name]])) : [];
   if (turn !== search.turn) return;
   const text = (reply) => (reply instanceof Refused ? '?' : reply);
@@ -547,7 +576,7 @@ function leave(why = '') {
   Object.assign(past, { lines: [], at: 0, draft: '' });
   shell.database = 0;
   showDatabase();
-  for (const selector of ['#now', '#load .charts', '#nodes .table', '#partitions .table', '#slow .table', '#clients .table', '#names', '#value', '#changes .table', '#output', '#hint', '#fault']) {
+  for (const selector of ['#now', '#load .charts', '#nodes .table', '#partitions .table', '#slow .table', '#clients .table', '#names', '#value', '#total', '#indexes', '#changes .table', '#output', '#hint', '#fault']) {
     $(selector).replaceChildren();
   }
   for (const form of document.querySelectorAll('#console form')) form.reset();
@@ -575,13 +604,9 @@ on('#login', 'submit', async () => {
   }
 });
 on('#leave', 'click', () => leave());
-on('#search', 'submit', () => {
-  Object.assign(search, { cursor: '0', prefix: $('#prefix').value, database: Number($('#database').value) });
-  $('#names').replaceChildren();
-  $('#value').replaceChildren();
-  search.shown++;
-  tell(findKeys(), '#fault');
-});
+on('#search', 'submit', () => beginSearch(null));
+on('#query', 'submit', () => beginSearch([$('#index').value, $('#condition').value || '*']));
+on('#index', 'focus', () => tell(listIndexes()));
 on('#more', 'click', () => tell(findKeys(), '#fault'));
 on('#follow', 'submit', () => follow($('#followed').value, Number($('#followed-database').value)));
 on('#unfollow', 'click', stopFollowing);

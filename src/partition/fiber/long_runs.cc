@@ -277,6 +277,7 @@ std::string_view LongRuns::AwaitValues(Partition* owner, const std::vector<ColdV
 }
 
 void LongRuns::WhenOver(OnOver done, const Origin* origin) {
+  if (partition_->deferred_.WhenOver(done)) return;
   CHECK(suspended());
   std::string name = origin == nullptr ? std::string() : origin->Name();
   if (unanswered_ != nullptr) {

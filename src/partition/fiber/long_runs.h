@@ -54,8 +54,10 @@ class LongRuns {
   ~LongRuns();
 
   // ---- What others may do meanwhile.
-  // Whether a script has started over on all partitions, and its answer has yet to come back here.
-  bool awaits_answers() const { return handed_over_.use_count() > 1; }
+  // Keeps the partition from being closed while it lives: for a script that has started over on all
+  // partitions, or a deferred reply.
+  std::shared_ptr<char> KeepOpen() const { return kept_open_; }
+  bool awaits_answers() const { return kept_open_.use_count() > 1; }
   // A request is suspended, and doesn't run at this moment.
   bool suspended() const { return run_ != nullptr && IsSuspended(); }
   // The same, and it has the partition for itself.
@@ -226,8 +228,7 @@ class LongRuns {
   const int64_t long_slice_ns_;
   Turns turns_;
   std::unique_ptr<FiberRun> run_;  // null: nothing runs on another stack, or is suspended
-  // Shared with each script that has started over on all partitions.
-  const std::shared_ptr<char> handed_over_ = std::make_shared<char>();
+  const std::shared_ptr<char> kept_open_ = std::make_shared<char>();
   std::unique_ptr<FiberRun> aside_;        // lets others in, and run_ is one of them
   std::unique_ptr<Fiber> spare_;           // a stack for the next run
   std::unique_ptr<Postponed> unanswered_;  // was postponed, and WhenOver comes next

@@ -57,6 +57,11 @@ void ExecContext::LetOthersIn() {
   if (!runs().LetOthersIn(emitted_, &paused_ns_)) throw Lost{};
 }
 
+void ExecContext::Pause() {
+  CHECK(gives_way_ && !emitted_);
+  if (!runs().Await().empty()) throw Lost{};
+}
+
 // ---- For the partition
 
 bool LongRuns::LetOthersIn(bool has_changed, int64_t* paused_ns) {

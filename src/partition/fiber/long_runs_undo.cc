@@ -110,7 +110,7 @@ void LongRuns::RestartOnAll() {
     one.revision = partition_->Watch(one.db, one.key);
     request.watched.push_back(std::move(one));
   }
-  auto answer = [partition = partition_, stays = handed_over_, done = std::move(ended->done),
+  auto answer = [partition = partition_, stays = KeepOpen(), done = std::move(ended->done),
                  watched = request.watched,
                  is_one = !caller.in_transaction](PeerReply reply) mutable {
     if (partition->is_sealed()) watched.clear();  // see PartitionHost::RunMultiPartition

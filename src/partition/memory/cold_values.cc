@@ -173,6 +173,7 @@ void ColdValues::TakeValues(LoadedValues loaded) {
     loads_.erase(load);
     partition_->queue().Wake(awaited::Value{record.key});
   }
+  partition_->indexes().Schedule();
   partition_->waits().ServeReadyKeys();
   partition_->queue().Run();
 }
@@ -309,7 +310,7 @@ bool ColdValues::MayBeDropped(const data::Database& database, const data::Object
   if (object.in_history() || std::max(object.revision(), released) > stored) return false;
   const data::Collection* collection = object.collection();
   const size_t bytes = collection != nullptr ? collection->MemoryBytes() : object.value_size();
-  if (bytes < smallest_dropped_) return false;
+  if (bytes < smallest_dropped_ || database.IsIndexed(object.type(), object.key())) return false;
   // Its expired elements are about to be deleted, and it may have been loaded for that.
   if (object.elements_position() != data::kNotInHeap &&
       Expirer::HasExpiredElements(database, &object, host_->NowMs())) {

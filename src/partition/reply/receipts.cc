@@ -43,6 +43,11 @@ bool SaysNotNow(std::string_view reply) {
                      [reply](std::string_view code) { return reply.starts_with(code); });
 }
 
+// Such a guard may hold at a later time, and a late copy of the request must not run then.
+bool IsKeptGuardError(std::string_view error) {
+  return error.starts_with("CHANGED ") || error.starts_with("FOUND ");
+}
+
 // False when the receipt is that of another request. Those of release 0.2.0 don't count the user.
 bool ReadReceipt(std::string_view value, uint64_t digest, std::span<const Request> requests,
                  std::string_view* kept) {
@@ -99,7 +104,8 @@ bool Receipts::AnswerOnce(std::span<const Request> requests, const Caller& calle
       std::string* const reply = &replies[i];
       CHECK_MSG(resp::TakeKeptReply(&kept, caller.protocol, reply), "a damaged receipt");
       partition_->Account(requests[i], caller, 0, *reply);
-      if (requests[i].command->has(kGuard) && reply->starts_with("-CHANGED ")) {
+      if (requests[i].command->has(kGuard) && reply->starts_with('-') &&
+          IsKeptGuardError(reply->substr(1))) {
         result->executed = false;
         result->guard_error = reply->substr(1, reply->size() - 3);
       }
@@ -169,7 +175,7 @@ void Receipts::KeepReplies(const Caller& caller, std::span<std::string> replies,
 // It is the reply of the first guard. The others get one, since each release expects that.
 void Receipts::KeepGuardError(const Caller& caller, std::string_view error,
                               std::span<const Request> requests, Outcome* outcome) {
-  if (!error.starts_with("CHANGED ")) return;
+  if (!IsKeptGuardError(error)) return;
   std::vector<std::string> replies(requests.size(), "_\r\n");
   size_t guard = 0;
   while (!requests[guard].command->has(kGuard)) ++guard;

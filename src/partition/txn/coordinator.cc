@@ -195,6 +195,9 @@ TxnLatch Coordinator::LatchOf(uint32_t partition, bool may_wait) {
     return latch;
   }
   TxnLatch::More& more = latch.more.emplace(TxnLatch::More{{}, site.receipts});
+  if (whole_.has_value() && !caller_.acl_allowed_all) {
+    more.user.emplace(caller_.acl_user, caller_.acl_revision);
+  }
   for (size_t i = 0; i < site.keys.size(); ++i) {
     std::optional<KeyPart>& part = site.parts[i];
     if (!site.keys[i].needs_value || !part.has_value()) continue;

@@ -71,6 +71,12 @@ std::optional<Obstacle> Latches::ObstacleOf(const Request& request, bool in_loca
                               !command.needs_every_partition;
   if (is_about_group || command.has(kAllowBusy)) return std::nullopt;
   if (in_local_txn && RunsScript(command)) return InTheWayOfAll(/*writes=*/true);
+  if (command.searches()) {
+    const bool writes = heeds_time && partition_->indexes().FindsDueKeys(request);
+    if (UsesOtherKeys(command, request.args)) return InTheWayOfAll(writes);
+    const std::optional<TxnId> id = InTheWay(KeySlot(request.args[1]), writes);
+    return id.has_value() ? std::optional(Obstacle{*id}) : std::nullopt;
+  }
   const bool has_keys = command.route == Route::kKeys || command.route == Route::kMultiPartition;
   if (!has_keys || UsesOtherKeys(command, request.args)) {
     // These close revisions, of which the transaction may have drawn one.

@@ -186,7 +186,7 @@ void Participant::Do(const TxnId& id, const TxnLatch& latch, Result* result) {
   answer.lacks_memory = latch.needs_room && !partition_->eviction().EnsureMemory();
   const uint64_t seen = AddConditions(latch, result);
   if (!result->error.empty()) return;
-  if (latch.whole.has_value() ? !RunOnTrial(*latch.whole, &answer, &given.write_set)
+  if (latch.whole.has_value() ? !RunOnTrial(latch, &answer, &given.write_set)
                               : !AddValues(latch, &answer)) {
     answer = {.verdict = TxnAnswer::Verdict::kNeedsOneNode};
     return;

@@ -127,7 +127,7 @@ class Participant {
   // depends on.
   uint64_t AddConditions(const TxnLatch& latch, Result* result);
   // Runs the command on trial. False: it can't run distributed.
-  bool RunOnTrial(const TxnWhole& whole, TxnAnswer* answer, data::WriteSet* write_set);
+  bool RunOnTrial(const TxnLatch& latch, TxnAnswer* answer, data::WriteSet* write_set);
   void AddHistory(const TxnKey& key, TxnAnswer* answer) const;
   void AddLeases(const data::Database& database, const data::Object* object, TxnValue* value) const;
   // The write set with this partition's numbers of databases and histories; nullopt if the latch

@@ -180,13 +180,17 @@ void Participant::AddLeases(const data::Database& database, const data::Object* 
 
 // ---- The whole partition
 
-bool Participant::RunOnTrial(const TxnWhole& whole, TxnAnswer* answer, data::WriteSet* write_set) {
+bool Participant::RunOnTrial(const TxnLatch& latch, TxnAnswer* answer, data::WriteSet* write_set) {
+  const TxnWhole& whole = *latch.whole;
   const std::vector<std::string_view> args(whole.args.begin(), whole.args.end());
   const Command* const command = host_->FindCommand(args);
   if (command == nullptr || !command->runs_in_each) return false;
   Trial trial{whole.token, write_set};
   Caller caller;
   caller.protocol = whole.protocol == 3 ? 3 : 2;
+  if (latch.more.has_value() && latch.more->user.has_value()) {
+    std::tie(caller.acl_user, caller.acl_revision) = *latch.more->user;
+  }
   Outcome outcome;
   trial_ = &trial;
   partition_->histories().TryOut([&] {

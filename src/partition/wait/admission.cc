@@ -85,6 +85,9 @@ Admission Partition::AdmitInOrder(const Origin& origin, std::span<const Request>
     }
     if (!admission.missing.empty()) admission.verdict = Verdict::kExpiry;
   }
+  if (keyspace_->has_indexes() && admission.runs() && indexes_.MustWait(requests)) {
+    admission.verdict = Verdict::kIndex;
+  }
   if (admission.runs() && requests.size() == 1) {
     admission.copied_bytes = values_.CopyWithoutRoom(requests[0]);
     if (admission.copied_bytes != 0) admission.verdict = Verdict::kCopy;
@@ -104,6 +107,9 @@ void Partition::Hold(Admission admission, HeldRequest request) {
       return latches_.Hold(admission.obstacle, std::move(connection), std::move(request));
     case Verdict::kStore:
       return queue_.Add(std::move(connection), std::move(request), {awaited::Store()});
+    case Verdict::kIndex:
+      host_->TickSoon();
+      return queue_.Add(std::move(connection), std::move(request), {awaited::Index()});
     default:
       return values_.Hold(std::move(admission), std::move(request));
   }

@@ -36,6 +36,7 @@ struct Admission {
     kStore,
     kCopy,   // until the store has room for `copied_bytes`
     kLatch,  // until `obstacle` has ended
+    kIndex,
   };
 
   Verdict verdict = Verdict::kRun;

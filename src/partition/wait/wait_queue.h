@@ -114,11 +114,15 @@ struct LatchTurn {
   data::TxnId id;
   auto operator<=>(const LatchTurn&) const = default;
 };
+// A search index may have become ready (partition/index_upkeep.h).
+struct Index {
+  auto operator<=>(const Index&) const = default;
+};
 
 }  // namespace awaited
 
 using WaitReason = std::variant<awaited::Fiber, awaited::Value, awaited::Expiry, awaited::Store,
-                                awaited::Copy, awaited::Latch, awaited::LatchTurn>;
+                                awaited::Copy, awaited::Latch, awaited::LatchTurn, awaited::Index>;
 
 // Keeps a value in memory while a copy of it lives, on whatever thread; see ColdValues::Pin.
 using ValuePin = std::shared_ptr<char>;

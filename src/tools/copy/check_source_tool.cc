@@ -120,6 +120,12 @@ void CheckRest(const Reply& modules, const Reply& functions, const Reply& users,
   std::vector<std::string> names;
   for (const Reply& module : modules.elements) {
     const Reply* name = module.Find("name");
+    if (name != nullptr && name->string == "search") {
+      findings->Note(
+          "it may have search indexes. Those with only TAG, NUMERIC and GEO fields are made here "
+          "too; "
+          "add their aliases after the switch");
+    }
     if (name != nullptr &&
         std::ranges::count(engine::Modules(), name->string, &engine::Module::name) == 0) {
       names.push_back(name->string);

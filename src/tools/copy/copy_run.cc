@@ -16,6 +16,7 @@
 #include "data/store/record.h"
 #include "server/certificates.h"
 #include "server/server_info.h"
+#include "tools/copy/copy_indexes.h"
 #include "tools/tool_flags.h"
 
 namespace holdfast::server {
@@ -174,7 +175,10 @@ Result<bool> CopyRun::CopyAll() {
     const Result<bool> same = FinishUp();
     RETURN_IF_ERROR(same.status());
     std::fputs(numbers_.c_str(), stdout);
-    if (same.value()) RETURN_IF_ERROR(RemoveMarks());
+    if (same.value()) {
+      RETURN_IF_ERROR(CopyIndexes(call_.source.database, source_.get(), target_.get(), Say));
+      RETURN_IF_ERROR(RemoveMarks());
+    }
     if (same.value() || input_ended_) return same;
     Say("Stop it, then press Enter again.");
   }

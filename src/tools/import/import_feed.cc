@@ -16,6 +16,7 @@
 #include "net/event_loop.h"
 #include "rdb/dump_read.h"
 #include "rdb/passed_on.h"
+#include "redis/index_requests.h"
 #include "redis/server_client.h"
 #include "resp/request_writer.h"
 #include "tools/import/import_source.h"
@@ -141,6 +142,7 @@ class Feed {
       read_all_ = part.value() == Part::kEnd;
       if (part.value() == Part::kKey) AskForKey();
       if (part.value() == Part::kLibrary) AskForLibrary();
+      if (part.value() == Part::kIndexes) AskForIndexes();
       if (part.value() == Part::kCommand) PassOn();
       if (read_all_ && transaction_.has_value()) DropTransaction();
       if (output_.size() >= kWriteAtOnce && !transaction_.has_value()) {
@@ -181,6 +183,16 @@ class Feed {
       Ask({"FUNCTION", "LOAD", "REPLACE", code}, {Asked::kLibrary, {}});
     } else {
       Ask({"FUNCTION", "LOAD", code}, {Asked::kLibrary, {}});
+    }
+  }
+
+  void AskForIndexes() {
+    for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
+      for (const auto& request : redis::IndexRequests({}, source_.part().indexes().indexes[db])) {
+        Select(db);
+        resp::AppendRequest(&output_, request);
+        under_way_.push_back({Asked::kCommand, request[0] + " " + request[1]});
+      }
     }
   }
 
@@ -341,6 +353,8 @@ class Feed {
       report_->LeftOut("keys that are there already; --replace overwrites them", asked.name);
     } else if (error.starts_with("ERR ") && asked.kind >= Asked::kKey) {
       report_->LeftOut(error.substr(4), asked.name);
+    } else if (asked.kind == Asked::kCommand && asked.name.starts_with("FT.")) {
+      report_->LeftOut(error, asked.name);  // most of their errors have no code
     } else {
       End(Failed("it answers " + error));
     }

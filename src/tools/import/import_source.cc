@@ -155,6 +155,8 @@ Result<std::optional<ImportSource::Part>> ImportSource::NextOfSnapshot() {
       return std::optional(Part::kKey);
     case Found::kLibrary:
       return std::optional(Part::kLibrary);
+    case Found::kIndexes:
+      return std::optional(Part::kIndexes);
     case Found::kOther:
       return std::optional<Part>();
     case Found::kEnd:

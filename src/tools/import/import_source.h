@@ -23,6 +23,7 @@ class ImportSource {
   enum class Part : uint8_t {
     kKey,      // part() has it
     kLibrary,  // the same
+    kIndexes,  // the same
     kCommand,  // command()
     kEnd,
   };

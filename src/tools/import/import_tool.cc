@@ -13,6 +13,7 @@
 #include "base/memory.h"
 #include "offline/data_import.h"
 #include "rdb/dump_read.h"
+#include "search/index/schema.h"
 #include "server/config_loader.h"
 #include "tools/import/import_feed.h"
 #include "tools/import/import_report.h"
@@ -78,6 +79,10 @@ Result<Survey> Look(const std::string& path, ImportReport* report) {
     RETURN_IF_ERROR(part.status());
     survey.keys += part.value() == Part::kKey ? 1 : 0;
     survey.commands += part.value() == Part::kCommand ? 1 : 0;
+    if (part.value() == Part::kIndexes && !source.value().part().indexes().HasIndexes()) {
+      std::puts(
+          "Redis's search indexes can't be read from a file: make them again with FT.CREATE.");
+    }
     if (part.value() == Part::kEnd) break;
   }
   const std::string& writer = source.value().writer();
@@ -106,6 +111,16 @@ Status ImportKey(const data::RdbReader& part, int64_t now_ms, offline::DataImpor
   return import->Put(part.database(), part.key(), value, part.expire_at_ms());
 }
 
+void ImportIndexes(const data::DatabaseMap& map, offline::DataImport* import,
+                   ImportReport* report) {
+  for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
+    for (const data::IndexDefinition& index : map.indexes[db]) {
+      const std::string why = search::WhyInvalid(index.words);
+      why.empty() ? import->AddIndex(db, index) : report->LeftOut(why, index.name);
+    }
+  }
+}
+
 Status ImportIntoDirectory(const std::string& path, const engine::Config& config,
                            ImportReport* report) {
   Result<std::unique_ptr<offline::DataImport>> import = offline::DataImport::Begin(
@@ -123,6 +138,8 @@ Status ImportIntoDirectory(const std::string& path, const engine::Config& config
     if (part.value() == Part::kLibrary) {
       report->LeftOut("libraries of functions: load them with FUNCTION LOAD", {});
     }
+    if (part.value() == Part::kIndexes)
+      ImportIndexes(source.value().part().indexes(), import.value().get(), report);
     if (part.value() != Part::kKey) continue;
     RETURN_IF_ERROR(ImportKey(source.value().part(), now_ms, import.value().get(), report));
     progress.At(source.value().position(), source.value().size(), ++keys);

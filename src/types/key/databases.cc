@@ -108,6 +108,7 @@ void Flush(ExecContext& ctx, uint32_t first, uint32_t last, uint32_t in_memory) 
   map.in_memory = in_memory;
   uint32_t affected = 0;
   for (uint32_t db = first; db <= last; ++db) {
+    map.indexes[db].clear();
     if (keyspace.Logical(db)->table.size() == 0) continue;
     map.physical[db] = map.next++;
     affected |= 1u << db;
@@ -343,6 +344,7 @@ void Swapdb(ExecContext& ctx) {
       return ctx.Error("ERR one of these databases has histories: HISTORY DROP them first");
     }
     std::swap(map.physical[first], map.physical[second]);
+    std::swap(map.indexes[first], map.indexes[second]);
     ctx.SetDatabases(map, (1u << first) | (1u << second));
   }
   ctx.reply.Ok();

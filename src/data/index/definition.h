@@ -1,0 +1,23 @@
+// What is stored of a search index (search/README.md). Definitions are a part of the map of
+// databases (data/store/record.h), and change with it in all partitions at once.
+#pragma once
+
+#include <string>
+#include <tuple>
+#include <vector>
+
+namespace holdfast::data {
+
+struct IndexDefinition {
+  std::string name;
+  // The arguments of FT.CREATE after the name, followed by the fields that FT.ALTER has added.
+  std::vector<std::string> words;
+  std::vector<std::string> aliases;
+
+  static auto Fields(auto& self) { return std::tie(self.name, self.words, self.aliases); }
+  bool operator==(const IndexDefinition&) const = default;
+};
+// Those of one database, in the order of their creation.
+using IndexDefinitions = std::vector<IndexDefinition>;
+
+}  // namespace holdfast::data

@@ -1,0 +1,97 @@
+#include "data/index/indexes.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+namespace holdfast::data {
+
+bool Index::Covers(const Object& object) const {
+  const auto begins = [&](const std::string& prefix) { return object.key().starts_with(prefix); };
+  return object.type() == key_type() && std::ranges::any_of(prefixes(), begins);
+}
+
+std::vector<std::unique_ptr<Index>> Indexes::Define(const Database& database,
+                                                    const IndexDefinitions& definitions,
+                                                    MakeIndex make) {
+  std::vector<std::unique_ptr<Index>> old = std::move(all_);
+  *this = Indexes();
+  std::set<size_t> sizes;
+  for (const IndexDefinition& definition : definitions) {
+    const auto same = std::ranges::find_if(old, [&definition](const auto& index) {
+      return index != nullptr && index->definition.name == definition.name &&
+             index->definition.words == definition.words;
+    });
+    all_.push_back(same == old.end() ? make(database, definition) : std::move(*same));
+    Index* const index = all_.back().get();
+    index->definition = definition;
+    by_name_[index->definition.name] = index;
+    for (const std::string& alias : index->definition.aliases) by_name_[alias] = index;
+    for (const std::string& prefix : index->prefixes()) {
+      std::vector<Index*>& with_prefix = by_prefix_[prefix];
+      if (with_prefix.empty() || with_prefix.back() != index) with_prefix.push_back(index);
+      sizes.insert(prefix.size());
+    }
+    bytes_ += index->counted_bytes_;
+    index->is_listed_ = false;
+    List(index);
+  }
+  prefix_sizes_.assign(sizes.begin(), sizes.end());
+  std::erase(old, nullptr);
+  return old;
+}
+
+Index* Indexes::Find(std::string_view name) const {
+  const auto it = by_name_.find(name);
+  return it == by_name_.end() ? nullptr : it->second;
+}
+
+void Indexes::ForCovering(ObjectType type, std::string_view name,
+                          absl::FunctionRef<void(Index*)> visit) const {
+  if (type != ObjectType::kHash && !IsJournal(type)) return;
+  for (const size_t size : prefix_sizes_) {
+    if (size > name.size()) return;
+    const auto it = by_prefix_.find(name.substr(0, size));
+    if (it == by_prefix_.end()) continue;
+    for (Index* const index : it->second) {
+      if (index->key_type() == type) visit(index);
+    }
+  }
+}
+
+bool Indexes::Cover(ObjectType type, std::string_view name) const {
+  bool is_covered = false;
+  ForCovering(type, name, [&is_covered](Index*) { is_covered = true; });
+  return is_covered;
+}
+
+void Indexes::Touch(const Object& object) {
+  ForCovering(object.type(), object.key(), [&](Index* index) {
+    if (index->Touch(object) && !index->is_pinned()) ++index->recent_keys;
+    List(index);
+  });
+}
+
+void Indexes::TakeSide(Indexes* from, size_t side) {
+  for (size_t i = 0; i < all_.size(); ++i) {
+    all_[i]->TakeSide(from->all_.at(i).get(), side);
+    List(all_[i].get());
+    from->List(from->all_[i].get());
+  }
+}
+
+void Indexes::List(Index* index) {
+  if (!std::exchange(index->is_listed_, true)) behind_.push_back(index);
+}
+
+void Indexes::Recount() {
+  for (Index* const index : behind_) {
+    bytes_ -= std::exchange(index->counted_bytes_, index->MemoryBytes());
+    bytes_ += index->counted_bytes_;
+    index->is_listed_ = index->backlog() > 0 || !index->ColdKeys(1).empty();
+  }
+  std::erase_if(behind_, [](const Index* index) { return !index->is_listed_; });
+  if (!behind_.empty()) std::ranges::rotate(behind_, behind_.begin() + 1);
+}
+
+}  // namespace holdfast::data

@@ -1,0 +1,92 @@
+// The search indexes of one database, as its keyspace sees them. search/README.md has the design.
+//
+//     a key changes ──Touch──▶ its name is pending ──CatchUp──▶ its row is as the key is now
+//
+// The same thread as the database.
+#pragma once
+
+#include <absl/container/flat_hash_map.h>
+#include <absl/functional/function_ref.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "data/database.h"
+#include "data/index/definition.h"
+
+namespace holdfast::data {
+
+class Index {
+ public:
+  virtual ~Index() = default;
+
+  // It covers the keys of this type that have one of the prefixes.
+  virtual ObjectType key_type() const = 0;
+  virtual const std::vector<std::string>& prefixes() const = 0;
+  bool Covers(const Object& object) const;
+
+  // Called before and after each change of a covered key. True: it wasn't pending yet.
+  virtual bool Touch(const Object& object) = 0;
+  // Indexes a pending key, or the next few of a build. False: nothing is left but cold keys. Breaks
+  // the pins if it changes something.
+  virtual bool CatchUp() = 0;
+  // The number of keys that CatchUp has yet to look at; during a build, an estimate above 0.
+  virtual uint64_t backlog() const = 0;
+  // Up to `most` keys that it lacks because their values aren't in memory.
+  virtual std::vector<const Object*> ColdKeys(size_t most) const = 0;
+  // Whether a search is reading it, and needs its rows to stay as they are.
+  virtual bool is_pinned() const = 0;
+  // See Keyspace::TakeSlots. REQUIRES: the same definition; the keys haven't moved yet.
+  virtual void TakeSide(Index* from, size_t side) = 0;
+  virtual size_t MemoryBytes() const = 0;
+
+  IndexDefinition definition;
+  // The keys that became pending since the last upkeep, while it wasn't pinned.
+  uint64_t recent_keys = 0;
+  // The monotonic time from which searches have had to wait for it; 0: they don't.
+  int64_t late_since_ms = 0;
+
+ private:
+  friend class Indexes;
+  bool is_listed_ = false;  // in Indexes::behind_
+  size_t counted_bytes_ = 0;
+};
+
+class Indexes {
+ public:
+  // Keeps the indexes whose words are unchanged, makes the others, and returns those that are gone.
+  std::vector<std::unique_ptr<Index>> Define(const Database& database,
+                                             const IndexDefinitions& definitions, MakeIndex make);
+
+  const std::vector<std::unique_ptr<Index>>& all() const { return all_; }
+  // By its name or an alias; null: there is none.
+  Index* Find(std::string_view name) const;
+  bool Cover(ObjectType type, std::string_view name) const;
+  void Touch(const Object& object);
+  void TakeSide(Indexes* from, size_t side);
+
+  // Those that may have a backlog or cold keys.
+  const std::vector<Index*>& behind() const { return behind_; }
+  // Updates behind() and MemoryBytes() after catching up, and lets another index come first.
+  void Recount();
+  size_t MemoryBytes() const { return bytes_; }
+
+ private:
+  void ForCovering(ObjectType type, std::string_view name,
+                   absl::FunctionRef<void(Index*)> visit) const;
+  void List(Index* index);
+
+  std::vector<std::unique_ptr<Index>> all_;
+  // The keys of both point into the indexes.
+  absl::flat_hash_map<std::string_view, Index*> by_name_;
+  absl::flat_hash_map<std::string_view, std::vector<Index*>> by_prefix_;
+  std::vector<size_t> prefix_sizes_;  // rising, each once
+  std::vector<Index*> behind_;
+  size_t bytes_ = 0;
+};
+
+}  // namespace holdfast::data

@@ -1,0 +1,160 @@
+#include "partition/fiber/deferred_replies.h"
+
+#include <algorithm>
+#include <exception>
+#include <utility>
+
+#include "base/fiber.h"
+#include "base/log.h"
+#include "partition/fiber/fiber_run.h"
+#include "partition/partition.h"
+
+namespace holdfast::engine {
+namespace {
+
+// A write takes two or three turns, and meets a slice in each.
+constexpr int64_t kDeferredSliceNs = 150'000;
+// So many take turns, each with a stack. The others wait.
+constexpr size_t kMostDeferredAtOnce = 8;
+
+struct Unwanted {};
+
+}  // namespace
+
+struct DeferredReplies::Reply {
+  Reply(const ExecContext& context, DeferredJob the_job)
+      : command(context.command),
+        args(context.args),
+        db(context.db()),
+        caller(context.caller),
+        partitions(context.partitions()),
+        job(std::move(the_job)) {}
+  ~Reply() {
+    is_wanted = false;
+    if (fiber != nullptr && !fiber->idle()) CHECK(fiber->Resume());
+  }
+
+  // Runs on the fiber.
+  void Write(const Clock& clock) {
+    resp::Writer writer(&bytes, caller.get().protocol);
+    try {
+      const CheckTrap trap;
+      job(writer, [&] {
+        if (clock.MonotonicNs() < slice_end_ns) return false;
+        fiber->Pause();
+        if (!is_wanted) throw Unwanted();
+        return true;
+      });
+    } catch (const Unwanted&) {
+      bytes.clear();
+    } catch (const std::exception& fault) {
+      LogWarning("{} has met a fault of this server: {}", command.name, fault.what());
+      bytes.clear();
+      writer.Error(kInternalError);
+    }
+  }
+
+  const Command& command;
+  const OwnedArgs args;
+  const uint32_t db;
+  const OwnedCaller caller;
+  const std::vector<Partition*> partitions;
+  // For each partition: the Partition::ready_period that its gate is of, and LongRuns::KeepOpen.
+  std::vector<uint64_t> periods;
+  std::vector<std::shared_ptr<char>> kept;
+  DeferredJob job;
+  ExecResult result;
+  LongRuns::OnOver done;
+
+  std::unique_ptr<Fiber> fiber;
+  bool is_wanted = true;
+  int64_t slice_end_ns = 0;
+  int64_t took_ns = 0;
+  std::string bytes;
+};
+
+DeferredReplies::DeferredReplies(Partition* partition) : partition_(partition) {}
+
+DeferredReplies::~DeferredReplies() = default;
+
+void DeferredReplies::Add(const ExecContext& context, DeferredJob job) {
+  Reply& reply = *replies_.emplace_back(std::make_unique<Reply>(context, std::move(job)));
+  for (Partition* const partition : reply.partitions) {
+    reply.periods.push_back(partition->ready_period());
+    reply.kept.push_back(partition->runs().KeepOpen());
+  }
+}
+
+ExecResult DeferredReplies::Suspend(ExecResult result) {
+  replies_.back()->result = std::exchange(result, {});
+  result.suspended = true;
+  return result;
+}
+
+bool DeferredReplies::WhenOver(LongRuns::OnOver& done) {
+  if (replies_.empty() || replies_.back()->done != nullptr) return false;
+  replies_.back()->done = std::move(done);
+  Schedule();
+  return true;
+}
+
+void DeferredReplies::Schedule() {
+  if (replies_.empty() || std::exchange(is_scheduled_, true)) return;
+  partition_->host()->RunSoon([this] { Continue(); });
+}
+
+void DeferredReplies::Continue() {
+  const size_t at = turn_++ % std::min(replies_.size(), kMostDeferredAtOnce);
+  const std::vector<Partition*> partitions = replies_[at]->partitions;
+  partition_->host()->WithCoresLocked(partitions, [&] {
+    if (!RunSlice(replies_[at].get())) return;
+    std::unique_ptr<Reply> ended = std::move(replies_[at]);
+    replies_.erase(replies_.begin() + static_cast<std::ptrdiff_t>(at));
+    std::vector<std::string> bytes;
+    if (ended->result.executed) bytes.push_back(std::move(ended->bytes));
+    const ExecResult result = std::move(ended->result);
+    LongRuns::OnOver done = std::move(ended->done);
+    ended.reset();
+    for (Partition* const partition : partitions) partition->indexes().Tick();
+    done(result, std::move(bytes));
+  });
+  is_scheduled_ = false;
+  Schedule();
+}
+
+bool DeferredReplies::RunSlice(Reply* reply) {
+  if (!std::ranges::equal(reply->partitions, reply->periods, {}, &Partition::ready_period)) {
+    reply->result = {};
+    reply->result.executed = false;
+    reply->result.refusal = kTryAgain;
+    reply->result.may_repeat = !std::ranges::all_of(reply->partitions, &Partition::ready);
+    return true;
+  }
+  const Clock& clock = partition_->host()->clock();
+  const int64_t begin_ns = clock.MonotonicNs();
+  reply->slice_end_ns = begin_ns + kDeferredSliceNs;
+  if (reply->fiber == nullptr) reply->fiber = std::make_unique<Fiber>(kStackBytes);
+  Fiber& fiber = *reply->fiber;
+  const bool is_over =
+      fiber.idle() ? fiber.Run([reply, &clock] { reply->Write(clock); }) : fiber.Resume();
+  reply->took_ns += clock.MonotonicNs() - begin_ns;
+  if (!is_over) return false;
+  partition_->Account({&reply->command, reply->args.args(), reply->db}, reply->caller.get(),
+                      reply->took_ns, reply->bytes);
+  return true;
+}
+
+// ---- For the handler
+
+bool ExecContext::MayDefer() const {
+  return may_postpone_ && !caller.in_transaction && !command.may_write() &&
+         home_->host_->core() != nullptr;
+}
+
+void ExecContext::Defer(DeferredJob job) {
+  CHECK(MayDefer());
+  home_->deferred_.Add(*this, std::move(job));
+  deferred_ = true;
+}
+
+}  // namespace holdfast::engine

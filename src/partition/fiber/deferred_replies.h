@@ -1,0 +1,47 @@
+// Replies that are written after their command has run (ExecContext::Defer).
+//
+// The command has taken a snapshot, and has its gates. To its partitions it is over, so that it
+// holds up no request, unlike one that is suspended (long_runs.h). Its job then writes the reply in
+// short slices, each under the core locks of those partitions.
+//
+// A part of the partition that ran the command, on that one's thread.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "partition/context.h"
+#include "partition/exec_result.h"
+#include "partition/fiber/long_runs.h"
+
+namespace holdfast::engine {
+
+class DeferredReplies {
+ public:
+  explicit DeferredReplies(Partition* partition);
+  ~DeferredReplies();
+
+  // ---- These three follow each other for a request.
+  void Add(const ExecContext& context, DeferredJob job);
+  // Keeps the request's result, and returns one that says "suspended".
+  ExecResult Suspend(ExecResult result);
+  // See LongRuns::WhenOver. False: the last request wasn't deferred, and `done` is untouched.
+  bool WhenOver(LongRuns::OnOver& done);
+
+ private:
+  struct Reply;
+
+  void Schedule();
+  void Continue();
+  // Whether the reply is over.
+  bool RunSlice(Reply* reply);
+
+  Partition* const partition_;
+  std::vector<std::unique_ptr<Reply>> replies_;
+  size_t turn_ = 0;
+  bool is_scheduled_ = false;
+};
+
+}  // namespace holdfast::engine

@@ -1,0 +1,169 @@
+#include "partition/index_upkeep.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "data/index/indexes.h"
+#include "partition/partition.h"
+
+namespace holdfast::engine {
+namespace {
+
+constexpr int64_t kMostForRecentKeysNs = 10'000'000;
+constexpr int64_t kBacklogSliceNs = 250'000;
+// A search indexes or expires so many keys itself, and doesn't wait.
+constexpr uint64_t kFewKeys = 500;
+// The time that may pass between a search's admission and its run.
+constexpr int64_t kAdmittedMs = 10;
+
+bool IsLate(const data::Index& index) {
+  return index.backlog() > index.recent_keys + kFewKeys || !index.ColdKeys(1).empty();
+}
+
+template <typename Visit>
+void VisitDue(const data::Database& database, int64_t now_ms, const Visit& visit) {
+  const auto visit_heap = [&](const auto& heap) {
+    if (heap.empty() || heap.top().deadline_ms > now_ms) return;
+    heap.VisitUntil(now_ms, [&visit](const auto& item) { return visit(*item.object); });
+  };
+  visit_heap(database.expiries);
+  visit_heap(database.element_expiries);
+}
+
+bool HasManyDueKeys(const data::Database& database, int64_t now_ms) {
+  uint64_t due = 0;
+  VisitDue(database, now_ms, [&due](const data::Object&) { return ++due <= kFewKeys; });
+  return due > kFewKeys;
+}
+
+template <typename Visit>
+void VisitIndexed(const data::Keyspace& keyspace, const Visit& visit) {
+  for (uint32_t db = 0; db < keyspace.used_databases(); ++db) {
+    if (keyspace.Logical(db)->indexes != nullptr) visit(*keyspace.Logical(db));
+  }
+}
+
+}  // namespace
+
+// ---- The work
+
+bool IndexUpkeep::HasWaiters() const {
+  return !partition_->queue().empty() && partition_->queue().Awaits(awaited::Index());
+}
+
+void IndexUpkeep::Schedule() {
+  if (scheduled_ != nullptr) return;
+  bool has_work = wakes_;
+  VisitIndexed(partition_->keyspace(), [&has_work](const data::Database& database) {
+    has_work |= !database.indexes->behind().empty();
+  });
+  if (!has_work) return;
+  scheduled_ = std::make_shared<char>();
+  host_->RunSoon([this, alive = std::weak_ptr(scheduled_)] {
+    if (!alive.expired()) Work();
+  });
+}
+
+bool IndexUpkeep::Tick() {
+  wakes_ = HasWaiters();
+  Schedule();
+  return wakes_;
+}
+
+size_t IndexUpkeep::MostDivided() const {
+  size_t most = kFewKeys / 2;
+  VisitIndexed(partition_->keyspace(), [&most](const data::Database& database) {
+    if (std::ranges::any_of(database.indexes->behind(), &data::Index::is_pinned)) most = 0;
+  });
+  return most;
+}
+
+void IndexUpkeep::Work() {
+  scheduled_ = nullptr;
+  const Clock& clock = host_->clock();
+  const int64_t recent_until_ns = clock.MonotonicNs() + kMostForRecentKeysNs;
+  bool goes_on = false;
+  VisitIndexed(partition_->keyspace(), [&](const data::Database& database) {
+    const std::vector<data::Index*>& behind = database.indexes->behind();
+    for (data::Index* const index : behind) {
+      uint64_t left = std::exchange(index->recent_keys, 0);
+      if (index->is_pinned()) continue;
+      while (left > 0 && clock.MonotonicNs() < recent_until_ns && index->CatchUp()) --left;
+    }
+    const int64_t until_ns = clock.MonotonicNs() + kBacklogSliceNs;
+    for (data::Index* const index : behind) {
+      if (index->is_pinned()) continue;
+      while (clock.MonotonicNs() < until_ns && index->CatchUp()) {
+      }
+      goes_on |= index->backlog() > 0;
+      const bool leads = partition_->ready();
+      if (leads) LoadColdKeys(database, *index);
+      if (!leads || !IsLate(*index)) {
+        index->late_since_ms = 0;
+      } else if (index->late_since_ms == 0) {
+        index->late_since_ms = clock.MonotonicMs();
+      }
+    }
+    database.indexes->Recount();
+  });
+  if (std::exchange(wakes_, false)) {
+    partition_->queue().Wake(awaited::Index());
+    partition_->queue().Run();
+  }
+  if (goes_on) Schedule();
+}
+
+void IndexUpkeep::LoadColdKeys(const data::Database& database, const data::Index& index) {
+  if (partition_->memory_ != Partition::Memory::kWhole) return;
+  const std::vector<const data::Object*> first = index.ColdKeys(1);
+  ColdValues& values = partition_->values();
+  if (first.empty() || values.IsLoading(ColdValues::ColdValueOf(database, *first[0]))) return;
+  std::vector<ColdValue> wanted;
+  for (const data::Object* const object : index.ColdKeys(kFewKeys)) {
+    wanted.push_back(ColdValues::ColdValueOf(database, *object));
+  }
+  values.WantValues(wanted, nullptr);
+}
+
+// ---- Searches
+
+bool IndexUpkeep::IsOverdue(const data::Index& index) const {
+  return index.late_since_ms != 0 && IsLate(index) &&
+         host_->clock().MonotonicMs() - index.late_since_ms >=
+             host_->config().cluster_retry_timeout_ms;
+}
+
+bool IndexUpkeep::MustWait(std::span<const Request> requests) const {
+  return std::ranges::any_of(requests, [&](const Request& request) {
+    if (!ReadsIndex(*request.command, request.args)) return false;
+    const data::Database& database = *partition_->keyspace().Logical(request.db);
+    const data::Index* const index = database.FindIndex(request.args[1]);
+    if (index == nullptr) return false;
+    if (IsLate(*index)) return !IsOverdue(*index);
+    if (host_->ActiveExpireEnabled() && !partition_->keyspace().has_source() &&
+        HasManyDueKeys(database, host_->NowMs())) {
+      return true;
+    }
+    // Searches that overlap would keep it pinned for ever, so none passes one that waits.
+    return index->is_pinned() &&
+           (index->backlog() > 0 || MayWrite(requests) || HasWaiters() || FindsDueKeys(request));
+  });
+}
+
+bool IndexUpkeep::FindsDueKeys(const Request& request) const {
+  const data::Database& database = *partition_->keyspace().Logical(request.db);
+  const data::Index* const index = database.FindIndex(request.args[1]);
+  return index != nullptr && !DueKeys(database, *index, host_->NowMs() + kAdmittedMs).empty();
+}
+
+std::vector<std::string> IndexUpkeep::DueKeys(const data::Database& database,
+                                              const data::Index& index, int64_t now_ms) {
+  std::vector<std::string> names;
+  VisitDue(database, now_ms, [&](const data::Object& object) {
+    if (index.Covers(object)) names.emplace_back(object.key());
+    return true;
+  });
+  return names;
+}
+
+}  // namespace holdfast::engine

@@ -1,0 +1,58 @@
+// Keeps a partition's search indexes (data/index/indexes.h) up to date, at leader and followers,
+// and decides when a search has to wait for that.
+//
+// The work runs between requests, in the turn after the writes, while their entry is on its way to
+// the disk. It does as many keys as were written, so that writers can't outrun it, and then a short
+// slice of any older backlog.
+//
+// A part of its partition, on that one's thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "data/database.h"
+#include "request/command.h"
+
+namespace holdfast::engine {
+
+class Partition;
+class PartitionHost;
+
+class IndexUpkeep {
+ public:
+  IndexUpkeep(Partition* partition, PartitionHost* host) : partition_(partition), host_(host) {}
+
+  // Has the work run soon, if there is any.
+  void Schedule();
+  // The same, and waiting searches are tried again. Returns whether there are any.
+  bool Tick();
+  // How many keys may change sides now (data::Keyspace::Divide). Each is indexed anew.
+  size_t MostDivided() const;
+
+  // Whether one of the requests, which run as a unit, has to wait for its index.
+  bool MustWait(std::span<const Request> requests) const;
+  // Whether searches have had to wait for longer than cluster-retry-timeout. They are refused then.
+  bool IsOverdue(const data::Index& index) const;
+  // Whether the search would have to delete expired keys or fields.
+  bool FindsDueKeys(const Request& request) const;
+  // The names of the index's keys that have expired, or have fields that did; some perhaps twice.
+  static std::vector<std::string> DueKeys(const data::Database& database, const data::Index& index,
+                                          int64_t now_ms);
+
+ private:
+  bool HasWaiters() const;
+  void Work();
+  void LoadColdKeys(const data::Database& database, const data::Index& index);
+
+  Partition* const partition_;
+  PartitionHost* const host_;
+  std::shared_ptr<char> scheduled_;  // the task runs only if this still exists; null: there is none
+  bool wakes_ = false;               // the next Work tries the waiting searches
+};
+
+}  // namespace holdfast::engine

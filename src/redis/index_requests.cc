@@ -1,0 +1,95 @@
+#include "redis/index_requests.h"
+
+#include <algorithm>
+#include <span>
+#include <string_view>
+#include <utility>
+
+namespace holdfast::redis {
+namespace {
+
+const data::IndexDefinition* FindSame(const data::IndexDefinitions& all,
+                                      const data::IndexDefinition& one) {
+  const auto it = std::ranges::find(all, one.name, &data::IndexDefinition::name);
+  return it != all.end() && it->words == one.words ? &*it : nullptr;
+}
+
+bool HasAlias(const data::IndexDefinition* index, const std::string& alias) {
+  return index != nullptr && std::ranges::count(index->aliases, alias) > 0;
+}
+
+void AppendStrings(const resp::Reply* list, std::vector<std::string>* words) {
+  if (list == nullptr) return;
+  for (const resp::Reply& one : list->elements) words->push_back(one.string);
+}
+
+void AppendCounted(const char* option, const resp::Reply* list, std::vector<std::string>* words) {
+  if (list == nullptr) return;
+  words->insert(words->end(), {option, std::to_string(list->elements.size())});
+  AppendStrings(list, words);
+}
+
+// identifier I attribute A type T, and the options.
+void AppendIndexField(std::span<const resp::Reply> shown, std::vector<std::string>* words) {
+  if (shown.size() < 6) return;
+  words->insert(words->end(), {shown[1].string, "AS", shown[3].string});
+  for (const resp::Reply& word : shown.subspan(5)) {
+    word.string.empty() && words->back() == "SEPARATOR" ? words->pop_back()
+                                                        : words->push_back(word.string);
+  }
+}
+
+}  // namespace
+
+std::vector<std::vector<std::string>> IndexRequests(const data::IndexDefinitions& from,
+                                                    const data::IndexDefinitions& to) {
+  std::vector<std::vector<std::string>> requests;
+  for (const data::IndexDefinition& old : from) {
+    const data::IndexDefinition* const same = FindSame(to, old);
+    for (const std::string& alias : old.aliases) {
+      if (!HasAlias(same, alias)) requests.push_back({"FT.ALIASDEL", alias});
+    }
+    if (same == nullptr) requests.push_back({"FT.DROPINDEX", old.name});
+  }
+  for (const data::IndexDefinition& next : to) {
+    const data::IndexDefinition* const same = FindSame(from, next);
+    if (same == nullptr) {
+      requests.push_back({"FT.CREATE", next.name});
+      requests.back().insert(requests.back().end(), next.words.begin(), next.words.end());
+    }
+    for (const std::string& alias : next.aliases) {
+      if (!HasAlias(same, alias)) requests.push_back({"FT.ALIASADD", alias, next.name});
+    }
+  }
+  return requests;
+}
+
+data::IndexDefinition DefinitionFromInfo(std::string name, const resp::Reply& info) {
+  constexpr std::pair<std::string_view, const char*> kOptions[] = {
+      {"key_type", "ON"},
+      {"filter", "FILTER"},
+      {"default_language", "LANGUAGE"},
+      {"default_score", "SCORE"},
+      {"score_field", "SCORE_FIELD"},
+      {"language_field", "LANGUAGE_FIELD"},
+      {"payload_field", "PAYLOAD_FIELD"}};
+  data::IndexDefinition index{std::move(name), {}, {}};
+  if (const resp::Reply* const definition = info.Find("index_definition")) {
+    for (const auto& [shown, option] : kOptions) {
+      const resp::Reply* const value = definition->Find(shown);
+      if (value != nullptr) index.words.insert(index.words.end(), {option, value->string});
+    }
+    AppendCounted("PREFIX", definition->Find("prefixes"), &index.words);
+  }
+  AppendStrings(info.Find("index_options"), &index.words);
+  AppendCounted("STOPWORDS", info.Find("stopwords_list"), &index.words);
+  index.words.emplace_back("SCHEMA");
+  if (const resp::Reply* const fields = info.Find("attributes")) {
+    for (const resp::Reply& field : fields->elements)
+      AppendIndexField(field.elements, &index.words);
+  }
+  AppendStrings(info.Find("aliases"), &index.aliases);
+  return index;
+}
+
+}  // namespace holdfast::redis

@@ -1,0 +1,209 @@
+#include "search/commands/call.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "access/acl_check.h"
+#include "base/protocol.h"
+#include "engine/core.h"
+#include "partition/partition.h"
+
+namespace holdfast::search {
+namespace {
+
+// A search that takes more steps starts over, and then gives way. About 0.3 ms.
+constexpr uint64_t kStepsAtOnce = 4096;
+constexpr uint64_t kStepsPerIndexedKey = 32;
+// For a command that can't give way. A longer one would cost its node the leadership.
+constexpr int64_t kLongestStallMs = 100;
+
+constexpr std::string_view kStillIndexing =
+    "TRYAGAIN the index is still being built; nothing was applied";
+
+struct StartsOver {};
+struct Defers {};
+
+std::vector<engine::Partition*> PartitionsFor(const engine::ExecContext& ctx) {
+  std::vector<engine::Partition*> partitions = ctx.partitions();
+  if (ctx.command.searches() && data::HasHashTag(ctx.args[1])) {
+    std::erase_if(partitions,
+                  [slot = KeySlot(ctx.args[1])](auto* one) { return !one->Owns(slot); });
+    CHECK(!partitions.empty());
+  }
+  return partitions;
+}
+
+[[noreturn]] void ThrowTimeout(int64_t limit_ms) {
+  throw Error{"ERR Timeout limit was reached after " + std::to_string(limit_ms) +
+              " ms: use a narrower query or, with FT.SEARCH, a larger TIMEOUT"};
+}
+
+}  // namespace
+
+Call::Call(engine::ExecContext& context)
+    : ctx(context),
+      args(context.args),
+      partitions(PartitionsFor(context)),
+      timeout_ms(context.config().query_timeout_ms),
+      reply_begin_(context.reply.Mark()),
+      began_ms_(context.partition().host()->clock().MonotonicMs()) {}
+
+void Call::Run(engine::ExecContext& ctx, void (*handler)(Call&)) {
+  Call call(ctx);
+  // Also for an error: a definition may not be committed yet.
+  for (engine::Partition* const partition : call.partitions) ctx.DependsOn(partition);
+  if (ctx.command.may_write() && !ctx.MayWriteNewRecords(kProtocolWithIndexes)) return;
+  try {
+    handler(call);
+  } catch (const StartsOver&) {
+    ctx.reply.out()->resize(call.reply_begin_);
+  } catch (const Error& error) {
+    ctx.reply.out()->resize(call.reply_begin_);
+    ctx.Error(error.text);
+  }
+}
+
+bool Call::IsPart() const { return !ctx.HasAllKeys() && engine::UsesOtherKeys(ctx.command, args); }
+
+Index& Call::RequireIndex(std::string_view name, std::string_view missing) const {
+  Index* const index = FindIndex(name);
+  if (index == nullptr) {
+    throw Error{missing.empty() ? Shown(name) + ": no such index" : std::string(missing)};
+  }
+  CheckRights(*index->schema());
+  return *index;
+}
+
+// ---- Rights
+
+bool Call::Allows(const Schema& schema, uint8_t access, bool logs) const {
+  if (ctx.caller.acl_user.empty()) return true;
+  engine::CoreState& core = *ctx.partition().host()->core();
+  if (!core.access().Judges(ctx.caller)) return true;
+  if (core.access().users().revision() < ctx.caller.acl_revision) {
+    ctx.Fail(engine::kUsersNotKnown);
+  }
+  return core.access().AllowsPrefixes(ctx.caller, ctx.command, args, schema.prefixes, access,
+                                      logs ? &core.at_work() : nullptr);
+}
+
+void Call::CheckRights(const Schema& schema, uint8_t access) const {
+  if (Allows(schema, access, /*logs=*/true)) return;
+  throw Error{std::string("NOPERM No permissions to access a key: this needs the right to ") +
+              (access == engine::kMayRead ? "read" : "write") +
+              " all keys with the index's prefixes"};
+}
+
+// ---- Time
+
+bool Call::AskForTime() const {
+  if (ctx.NeedsTime(UINT64_MAX)) throw StartsOver();
+  return ctx.gives_way();
+}
+
+int64_t Call::LimitMs() const {
+  if (ctx.caller.from_source) return 0;
+  return ctx.gives_way() ? timeout_ms : kLongestStallMs;
+}
+
+bool Call::IsOutOfTime() const {
+  return LimitMs() != 0 && ctx.partition().host()->clock().MonotonicMs() - began_ms_ > LimitMs();
+}
+
+// ---- Reading
+
+bool Call::IsOverdue() const {
+  return std::ranges::any_of(partitions, [this](engine::Partition* partition) {
+    return partition->indexes().IsOverdue(*IndexIn(*partition, ctx.db(), args[1]));
+  });
+}
+
+void Call::ThrowBehind(const Index& index) const {
+  if (ctx.caller.in_transaction) ctx.Fail(kStillIndexing);
+  throw Error{"TRYAGAIN the index is still being built, and " +
+              std::to_string(static_cast<int>(index.Progress() * 100)) + " % are done"};
+}
+
+Snapshot Call::TakeSnapshot() {
+  Snapshot snapshot(ctx.db(), *FindIndex(args[1]));
+  for (engine::Partition* const partition : partitions) {
+    Index* const index = IndexIn(*partition, ctx.db(), args[1]);
+    CHECK(index != nullptr);
+    CatchUp(*partition, *index, &snapshot);
+    snapshot.Add(partition, index);
+    ctx.DependsOn(partition);
+  }
+  return snapshot;
+}
+
+// Partition::Admit has left little to do, unless the request is a script, or has made the work
+// itself.
+void Call::CatchUp(engine::Partition& partition, Index& index, Snapshot* snapshot) {
+  if (partition.indexes().IsOverdue(index) && !ctx.caller.from_source) ThrowBehind(index);
+  const auto look = [&](uint64_t steps) {
+    if (steps < kStepsAtOnce || (ctx.MayDefer() && !IsOutOfTime())) return;
+    if (AskForTime()) ctx.GiveWay(steps);
+    if (IsOutOfTime()) ThrowBehind(index);
+  };
+  Work work(look);
+  const data::Database& database = *partition.keyspace().Logical(ctx.db());
+  while (true) {
+    bool has_cold = false;
+    for (std::string& name : engine::IndexUpkeep::DueKeys(database, index, ctx.now_ms())) {
+      work.Add(kStepsPerIndexedKey);
+      const engine::Key key = ctx.Peek(name);
+      has_cold |= key && key.object->cold();
+      // Only the Redis that is followed may delete it.
+      if (!key && partition.keyspace().has_source()) snapshot->Hide(std::move(name));
+    }
+    const bool waits_for_pins = index.is_pinned() && index.backlog() > 0 && AskForTime();
+    if (!waits_for_pins) {
+      while (index.CatchUp()) work.Add(kStepsPerIndexedKey);
+      if (!has_cold && index.ColdKeys(1).empty()) return;
+    }
+    if (!AskForTime() || IsOutOfTime()) ThrowBehind(index);
+    partition.indexes().Schedule();
+    ctx.Pause();
+  }
+}
+
+void Call::Answer(Snapshot snapshot, Read read) {
+  const auto look = [&](uint64_t steps) {
+    if (steps < kStepsAtOnce) return;
+    if (ctx.MayDefer()) throw Defers();
+    if (AskForTime()) ctx.GiveWay(steps);
+    snapshot.CheckIntact();
+    if (IsOutOfTime()) ThrowTimeout(LimitMs());
+  };
+  try {
+    Work work(look);
+    return read(snapshot, ctx.reply, &work);
+  } catch (const Defers&) {
+    ctx.reply.out()->resize(reply_begin_);
+  }
+  ctx.Defer([kept = std::move(snapshot), read = std::move(read), began_ms = began_ms_,
+             limit_ms = timeout_ms, &clock = ctx.partition().host()->clock()](
+                resp::Writer& reply, absl::FunctionRef<bool()> give_way) mutable {
+    const auto look_later = [&](uint64_t) {
+      if (!give_way()) return;
+      kept.CheckIntact();
+      if (limit_ms != 0 && clock.MonotonicMs() - began_ms > limit_ms) ThrowTimeout(limit_ms);
+    };
+    try {
+      kept.CheckIntact();
+      Work work(look_later);
+      read(kept, reply, &work);
+    } catch (const Error& error) {
+      std::string().swap(*reply.out());
+      reply.Error(error.text);
+    }
+  });
+}
+
+void CheckReplyBytes(size_t bytes) {
+  if (bytes <= engine::ExecContext::kMaxRepeatedBytes) return;
+  throw Error{
+      "ERR the reply of a search may have 128 MB at most: ask for less with LIMIT or RETURN"};
+}
+
+}  // namespace holdfast::search

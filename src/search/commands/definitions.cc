@@ -1,0 +1,232 @@
+// The commands that change definitions: FT.CREATE, FT.ALTER, FT.DROPINDEX and those of aliases.
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/fields.h"
+#include "base/hash.h"
+#include "dispatch/gated_reply.h"
+#include "dispatch/gather.h"
+#include "engine/engine.h"
+#include "partition/partition.h"
+#include "search/commands/call.h"
+#include "search/commands/rows.h"
+
+namespace holdfast::search {
+namespace {
+
+using data::IndexDefinition;
+using data::IndexDefinitions;
+
+// Of all databases together, since each change logs them all.
+constexpr size_t kMostIndexes = 1024;
+constexpr size_t kMostDefinitionBytes = size_t{1} << 20;
+// By one step of FT.DROPINDEX with DD, in each partition.
+constexpr size_t kKeysDeletedAtOnce = 250;
+
+constexpr std::string_view kUnknownIndex = "Unknown index name";
+constexpr std::string_view kUnknownDropped = "Unknown Index name";  // as redis-om expects
+
+void CheckLimits(size_t indexes, size_t bytes) {
+  if (indexes <= kMostIndexes && bytes <= kMostDefinitionBytes) return;
+  throw Error{"ERR there may be 1024 indexes at most, with 1 MB of definitions in all"};
+}
+
+// A local transaction runs the command once for each partition. The first run does it for all, so
+// that it can't succeed in some only.
+template <void (*kChange)(Call&, IndexDefinitions*)>
+void Define(Call& call) {
+  engine::ExecContext& ctx = call.ctx;
+  if (!ctx.HasAllKeys()) ctx.Fail(engine::kVersionsUnknown);
+  if (&ctx.partition() != call.partitions.front()) return ctx.reply.Ok();
+  size_t argument_bytes = 0;
+  for (const std::string_view word : call.args) argument_bytes += word.size() + 1;
+  CheckLimits(0, argument_bytes);
+
+  auto all = ctx.partition().keyspace().map().indexes;
+  kChange(call, &all[ctx.db()]);
+  size_t count = 0;
+  std::string encoded;
+  for (const IndexDefinitions& definitions : all) {
+    count += definitions.size();
+    AppendFields(&encoded, definitions);
+  }
+  CheckLimits(count, encoded.size());
+  for (engine::Partition* const partition : call.partitions) {
+    data::DatabaseMap map = partition->keyspace().map();
+    map.indexes = all;
+    ctx.DependsOn(partition);
+    ctx.SetDatabases(map, /*affected=*/0);
+  }
+  ctx.reply.Ok();
+}
+
+IndexDefinition& DefinitionOf(const Index& index, IndexDefinitions* all) {
+  return *std::ranges::find(*all, index.definition.name, &IndexDefinition::name);
+}
+
+// A search by a name with a hash tag asks only the partition of that slot.
+void CheckHashTag(std::string_view name, const Schema& schema) {
+  const auto is_there = [name](const std::string& prefix) {
+    return data::HasHashTag(prefix) && HashTag(prefix) == HashTag(name);
+  };
+  if (!data::HasHashTag(name) || std::ranges::all_of(schema.prefixes, is_there)) return;
+  throw Error{"ERR a name with a hash tag needs that tag in each PREFIX of the index"};
+}
+
+void Create(Call& call, IndexDefinitions* all) {
+  if (call.FindIndex(call.args[1]) != nullptr) throw Error{"Index already exists"};
+  const Schema schema(std::vector<std::string>(call.args.begin() + 2, call.args.end()));
+  CheckHashTag(call.args[1], schema);
+  call.CheckRights(schema);
+  all->push_back({std::string(call.args[1]), schema.words, {}});
+}
+
+void Alter(Call& call, IndexDefinitions* all) {
+  const Index& index = call.RequireIndex(call.args[1], kUnknownIndex);
+  Words in(call.args.subspan(2));
+  in.RefuseAny({"SKIPINITIALSCAN"});
+  if (!in.Take("SCHEMA") || !in.Take("ADD")) throw Error{"ERR expected SCHEMA ADD after the index"};
+  std::vector<std::string>& words = DefinitionOf(index, all).words;
+  words.insert(words.end(), call.args.begin() + 4, call.args.end());
+  const Schema altered(words);
+  // The first new word mustn't pass for an option of the last old field.
+  const size_t first = index.schema()->fields.size();
+  const std::string& word = altered.words[index.definition.words.size()];
+  if (altered.fields.size() > first && altered.fields[first].identifier.data() == word.data())
+    return;
+  throw Error{"ERR expected a field after SCHEMA ADD, not the option " + word};
+}
+
+// ---- Aliases
+
+void AddAlias(Call& call, IndexDefinitions* all) {
+  const Index& index = call.RequireIndex(call.args[2], kUnknownIndex);
+  const std::string_view alias = call.args[1];
+  for (const IndexDefinition& one : *all) {
+    if (one.name == alias) throw Error{"ERR an index has this name: choose another alias"};
+    if (std::ranges::count(one.aliases, alias) > 0) throw Error{"Alias already exists"};
+  }
+  CheckHashTag(alias, *index.schema());
+  DefinitionOf(index, all).aliases.emplace_back(alias);
+}
+
+bool RemoveAlias(Call& call, IndexDefinitions* all) {
+  const std::string_view alias = call.args[1];
+  if (call.FindIndex(alias) == nullptr) return false;
+  return std::erase(DefinitionOf(call.RequireIndex(alias), all).aliases, alias) > 0;
+}
+
+void DeleteAlias(Call& call, IndexDefinitions* all) {
+  if (!RemoveAlias(call, all)) throw Error{"Alias does not exist"};
+}
+
+void UpdateAlias(Call& call, IndexDefinitions* all) {
+  RemoveAlias(call, all);
+  AddAlias(call, all);
+}
+
+// ---- FT.DROPINDEX
+
+// Deletes up to `most` keys of the index. Returns whether there may be more.
+bool DeleteKeys(Call& call, size_t most) {
+  call.CheckRights(*call.RequireIndex(call.args[1], kUnknownDropped).schema(),
+                   engine::kMayReadAndWrite);
+  std::vector<std::string> names;
+  call.TakeSnapshot().ForEachSegment([&](const Index&, const Segment& segment) {
+    if (std::min(most, segment.indexed().size()) > kKeysDeletedAtOnce) call.AskForTime();
+    segment.indexed().ForEach([&](RowId row) {
+      names.emplace_back(segment.NameOf(row));
+      return names.size() < most;
+    });
+  });
+  for (const std::string& name : names) {
+    call.ctx.GiveWay();
+    engine::Key key = call.ctx.FindForWrite(name);
+    if (!key) continue;
+    call.ctx.Delete(&key);
+    call.ctx.Notify(key, engine::kGenericEvents, "del");
+  }
+  return names.size() >= most;
+}
+
+void Drop(Call& call, IndexDefinitions* all) {
+  const std::string name = call.RequireIndex(call.args[1], kUnknownDropped).definition.name;
+  if (engine::ReadsIndex(call.ctx.command, call.args)) {
+    DeleteKeys(call, SIZE_MAX);
+  } else if (call.args.size() > 3 || (call.args.size() == 3 && !call.args[2].empty())) {
+    // Older versions of redis-py send an empty word for "no DD".
+    throw Error{"ERR Unknown argument: only DD may follow the index"};
+  }
+  std::erase_if(*all, [&name](const IndexDefinition& one) { return one.name == name; });
+}
+
+// Outside a transaction, a request with DD is one step of SendDrop.
+void DropIndex(Call& call) {
+  if (call.ctx.caller.in_transaction || !engine::ReadsIndex(call.ctx.command, call.args)) {
+    return Define<Drop>(call);
+  }
+  call.ctx.reply.Integer(DeleteKeys(call, kKeysDeletedAtOnce) ? 1 : 0);
+}
+
+// With DD, each partition deletes some keys until none has any left. Then the index is dropped.
+bool SendDrop(engine::Client* client, const engine::Command& command, engine::Args args) {
+  if (!engine::ReadsIndex(command, args)) return false;
+  auto go_on = [&command](engine::Client* owner, engine::Args words,
+                          const std::vector<std::string>& replies) {
+    for (const std::string& reply : replies) {
+      if (!reply.starts_with('-')) continue;
+      const bool is_final = reply.starts_with("-NOPERM") || reply.starts_with("-READONLY") ||
+                            reply.substr(1).starts_with(kUnknownDropped);
+      const std::string why = reply.substr(1, reply.find_first_of(";\r") - 1);
+      return engine::AnswerMultiPartition(
+          owner, {},
+          is_final
+              ? reply
+              : "-INDOUBT some keys may be deleted, and the index stays: repeat the command (" +
+                    why + ")\r\n");
+    }
+    if (std::ranges::count(replies, ":1\r\n") > 0 && SendDrop(owner, command, words)) return;
+    const engine::Engine& node = owner->core->engine();
+    engine::RunData(
+        owner, command, words.first(2),
+        FindDestination(node.map(), node.wide_scripts(), command, words, &owner->key_positions));
+  };
+  engine::AskEachPartition(client, command, args, go_on);
+  return true;
+}
+
+constexpr Row DefinitionRow(std::string_view name, engine::DataHandler handler, int arity,
+                            std::string_view syntax, std::string_view summary) {
+  return Row(name, handler, arity, kWrite, "1.0.0", syntax, summary,
+             "O(N) for N partitions and indexes")
+      .RunsOn(Route::kEveryPartition, Merge::kFirstOk)
+      .RunsInEach()
+      .Values(ValueUse::kNever);
+}
+
+constexpr Row kDefinitionRows[] = {
+    DefinitionRow(
+        "ft.create", Handler<Define<Create>>, -2,
+        "index [ON type] [PREFIX count prefix [prefix ...]] SCHEMA definition [definition ...]",
+        "Makes an index on fields of hashes or documents")
+        .Flags(kDenyOom),
+    DefinitionRow("ft.alter", Handler<Define<Alter>>, -5,
+                  "index SCHEMA ADD definition [definition ...]", "Adds fields to an index")
+        .Flags(kDenyOom),
+    DefinitionRow("ft.dropindex", Handler<DropIndex>, -2, "index [DD]",
+                  "Removes an index, and with DD its keys")
+        .Send(SendDrop),
+    DefinitionRow("ft.aliasadd", Handler<Define<AddAlias>>, 3, "alias index",
+                  "Gives an index another name"),
+    DefinitionRow("ft.aliasupdate", Handler<Define<UpdateAlias>>, 3, "alias index",
+                  "Points an alias at an index, in one step"),
+    DefinitionRow("ft.aliasdel", Handler<Define<DeleteAlias>>, 2, "alias", "Removes an alias"),
+};
+
+}  // namespace
+
+Rows DefinitionRows() { return kDefinitionRows; }
+
+}  // namespace holdfast::search

@@ -1,0 +1,41 @@
+#include "search/commands/snapshot.h"
+
+#include <utility>
+#include <vector>
+
+#include "partition/partition.h"
+#include "search/query/search_request.h"
+
+namespace holdfast::search {
+
+Index* IndexIn(const engine::Partition& partition, uint32_t db, std::string_view name) {
+  return static_cast<Index*>(partition.keyspace().Logical(db)->FindIndex(name));
+}
+
+void Snapshot::Add(const engine::Partition* partition, const Index* index) {
+  pinned_.push_back({partition, index, index->pin()});
+}
+
+Query Snapshot::Visible(Query query) const {
+  return Excluding(std::move(query), std::vector<std::string_view>(hidden_.begin(), hidden_.end()));
+}
+
+void Snapshot::CheckIntact() const {
+  for (const Pinned& one : pinned_) {
+    const Index* const now = IndexIn(*one.partition, db_, name_);
+    if (now != nullptr && now->pin() == one.pin) continue;
+    throw Error{
+        "TRYAGAIN the index was dropped or altered during the search, or over 128 MB of its keys "
+        "changed"};
+  }
+}
+
+void Snapshot::ForEachSegment(absl::FunctionRef<void(const Index&, const Segment&)> visit) const {
+  for (const Pinned& one : pinned_) {
+    for (const std::unique_ptr<Segment>& segment : one.index->segments()) {
+      if (segment != nullptr) visit(*one.index, *segment);
+    }
+  }
+}
+
+}  // namespace holdfast::search

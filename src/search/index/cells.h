@@ -1,0 +1,61 @@
+// What an index keeps of a key: a *cell* for each field, with its length in front.
+//
+//     TAG            the strings as the key has them, each with its length in front
+//     NUMERIC, GEO   eight bytes for each value: its NumberKey, or its geohash
+//
+// An empty cell is a missing field. Cells exist only in memory.
+#pragma once
+
+#include <absl/functional/function_ref.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "base/bytes.h"
+#include "data/objects/collection.h"
+#include "search/index/schema.h"
+#include "types/zset/geohash.h"
+
+namespace holdfast::search {
+
+// Why a key is left out of an index.
+struct Misfit {
+  size_t field;
+  std::string why;
+};
+// Fills `cells`, unless a value is of the wrong kind or size. REQUIRES: it is of the schema's type.
+std::optional<Misfit> ReadCells(const Schema& schema, const data::Collection& value,
+                                std::string* cells);
+
+// Takes the first cell, or the first string of a cell. Empty if none is left.
+inline std::string_view TakeItem(std::string_view* items) {
+  ByteReader in(*items);
+  std::string_view item;
+  if (in.ReadLengthPrefixed(&item)) *items = in.rest();
+  return item;
+}
+
+// ---- Numbers
+inline size_t CountOfNumbers(std::string_view cell) { return cell.size() / sizeof(uint64_t); }
+inline uint64_t NumberAt(std::string_view cell, size_t i) {
+  return LoadFixed64(cell.data() + i * sizeof(uint64_t));
+}
+// An integer that orders as the number does. It is neither 0 nor UINT64_MAX. REQUIRES: no NaN.
+uint64_t NumberKey(double number);
+double NumberOfKey(uint64_t key);
+bool IsOnEarth(const commands::Position& position);
+
+// ---- Tags
+std::string_view Trimmed(std::string_view text);
+// In lower case, by Unicode. Bytes that aren't UTF-8 stay as they are.
+std::string Folded(std::string_view text);
+// The form in which the field has a tag.
+std::string TagOf(const Field& field, std::string_view text);
+// A tag may come several times.
+void ForEachTag(const Field& field, std::string_view cell,
+                absl::FunctionRef<void(std::string&& tag)> visit);
+
+}  // namespace holdfast::search

@@ -1,0 +1,170 @@
+#include "search/index/index.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/check.h"
+#include "base/hash.h"
+#include "base/log.h"
+
+namespace holdfast::search {
+namespace {
+
+constexpr size_t kKeysPerBuildStep = 16;
+// With more old values than this, the searches that need them fail.
+constexpr size_t kMostOldBytes = size_t{128} << 20;
+
+}  // namespace
+
+std::unique_ptr<data::Index> Index::Make(const data::Database& database,
+                                         const data::IndexDefinition& definition) {
+  try {
+    return std::make_unique<Index>(database, std::make_shared<Schema>(definition.words));
+  } catch (const Error& error) {
+    Fatal("the definition of index " + definition.name + " can't be read: " + error.text);
+  }
+}
+
+Segment& Index::SegmentOf(const data::Object& object) {
+  std::unique_ptr<Segment>& segment = segments_[object.side()];
+  if (segment == nullptr) segment = std::make_unique<Segment>(*schema_, database_.table.seed());
+  return *segment;
+}
+
+// A pending name may have gone to another partition by a split.
+const data::Object* Index::FindKey(std::string_view name) const {
+  const data::HashedKey key{name, Hash64(name, database_.table.seed()), KeySlot(name)};
+  return database_.table.HasSlot(key.slot) ? database_.table.Find(key) : nullptr;
+}
+
+// ---- Snapshots
+
+const data::Collection& Index::ValueOf(const Segment& segment, RowId row) const {
+  const std::string_view name = segment.NameOf(row);
+  if (!old_values_.empty()) {
+    if (const auto it = old_values_.find(std::string(name)); it != old_values_.end())
+      return *it->second;
+  }
+  const data::Object* const object = FindKey(name);
+  CHECK(object != nullptr && object->type() == key_type() && !object->cold());
+  return *object->collection();
+}
+
+void Index::KeepOldValue(const data::Object& object) {
+  if ((old_bytes_ += object.MemoryBytes()) > kMostOldBytes) return BreakPins();
+  auto copy = data::NewCollection(object.type(), {database_.table.seed()});
+  object.collection()->ForEach(
+      [&copy](std::string_view element, std::string_view value) { copy->Put(element, value); });
+  old_values_.emplace(object.key(), std::move(copy));
+}
+
+void Index::BreakPins() {
+  if (is_pinned()) pin_ = std::make_shared<char>();
+  old_bytes_ = 0;
+}
+
+// ---- Upkeep
+
+bool Index::Touch(const data::Object& object) {
+  // So a store is loaded at full speed.
+  if (build_.has_value() && build_->cursor == 0 && segments_[object.side()] == nullptr)
+    return false;
+  Segment& segment = SegmentOf(object);
+  const RowId row = segment.RowOf(object.key());
+  if (!segment.MarkPending(row)) return false;
+  if (is_pinned() && segment.indexed().Contains(row)) KeepOldValue(object);
+  return true;
+}
+
+bool Index::CatchUp() {
+  for (size_t side = 0; side < segments_.size(); ++side) {
+    Segment* const segment = segments_[side].get();
+    if (segment == nullptr || segment->pending() == 0) continue;
+    BreakPins();
+    const RowId row = segment->TakePending();
+    const std::string_view name = segment->NameOf(row);
+    if (!old_values_.empty()) old_values_.erase(std::string(name));
+    const data::Object* const object = FindKey(name);
+    if (object != nullptr && object->type() == key_type() && object->side() == side) {
+      segment->Update(*schema_, row, *object);
+    } else {
+      segment->Erase(*schema_, row);
+      if (segment->empty()) segments_[side].reset();
+    }
+    return true;
+  }
+  if (!build_.has_value()) return false;
+  build_->cursor =
+      database_.table.Scan(build_->cursor, kKeysPerBuildStep, [this](const data::Object* object) {
+        ++build_->seen;
+        if (!Covers(*object)) return;
+        Segment& segment = SegmentOf(*object);
+        segment.Update(*schema_, segment.RowOf(object->key()), *object);
+      });
+  if (build_->cursor == 0) build_.reset();
+  return true;
+}
+
+std::vector<const data::Object*> Index::ColdKeys(size_t most) const {
+  std::vector<const data::Object*> objects;
+  for (const std::unique_ptr<Segment>& segment : segments_) {
+    if (segment == nullptr || segment->cold().empty()) continue;
+    segment->cold().ForEach([&](RowId row) {
+      if (objects.size() == most) return false;
+      objects.push_back(FindKey(segment->NameOf(row)));
+      return true;
+    });
+  }
+  return objects;
+}
+
+void Index::TakeSide(data::Index* from, size_t side) {
+  auto* const giver = static_cast<Index*>(from);
+  for (Index* const one : {this, giver}) {
+    one->BreakPins();
+    one->old_values_.clear();
+  }
+  segments_[side].swap(giver->segments_[side]);
+  if (giver->build_.has_value()) {
+    build_ = Build();
+  } else if (database_.table.size() == 0) {
+    build_.reset();
+  }
+}
+
+// ---- Figures
+
+uint64_t Index::Sum(absl::FunctionRef<uint64_t(const Segment&)> count) const {
+  uint64_t sum = 0;
+  for (const std::unique_ptr<Segment>& segment : segments_) {
+    if (segment != nullptr) sum += count(*segment);
+  }
+  return sum;
+}
+
+uint64_t Index::backlog() const {
+  return Sum([](const Segment& one) { return one.pending(); }) +
+         (build_.has_value() ? database_.table.size() + 1 : 0);
+}
+
+uint64_t Index::CountIndexed() const {
+  return Sum([](const Segment& one) { return one.indexed().size(); });
+}
+
+uint64_t Index::CountAwaited() const {
+  const uint64_t keys = database_.table.size();
+  return Sum([](const Segment& one) { return one.pending() + one.cold().size(); }) +
+         (build_.has_value() ? keys - std::min(keys, CountIndexed()) : 0);
+}
+
+double Index::Progress() const {
+  if (build_.has_value()) return std::min(0.99, Ratio(build_->seen, database_.table.size()));
+  return 1 - Ratio(CountAwaited(), CountIndexed() + CountAwaited());
+}
+
+size_t Index::MemoryBytes() const {
+  return sizeof *this + schema_->fields.size() * sizeof(Field) +
+         Sum([](const Segment& one) { return one.MemoryBytes(); });
+}
+
+}  // namespace holdfast::search

@@ -1,0 +1,83 @@
+// One partition's part of an index: it follows the keys of a database with a segment for each side.
+//
+// While it is pinned it is a snapshot. Changed keys stay pending, and the first change of each
+// leaves a copy of its old value here. The same thread as its database.
+#pragma once
+
+#include <absl/container/flat_hash_map.h>
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "data/index/indexes.h"
+#include "data/objects/collection.h"
+#include "search/index/schema.h"
+#include "search/index/segment.h"
+
+namespace holdfast::search {
+
+class Index final : public data::Index {
+ public:
+  // A data::MakeIndex.
+  static std::unique_ptr<data::Index> Make(const data::Database& database,
+                                           const data::IndexDefinition& definition);
+  Index(const data::Database& database, std::shared_ptr<const Schema> schema)
+      : database_(database), schema_(std::move(schema)) {}
+
+  const std::shared_ptr<const Schema>& schema() const { return schema_; }
+  // Null for a side without keys.
+  const std::array<std::unique_ptr<Segment>, 2>& segments() const { return segments_; }
+  // A copy of it pins the index. The pin is broken once this returns another one.
+  // REQUIRES: backlog() == 0 when it is copied.
+  const std::shared_ptr<char>& pin() const { return pin_; }
+  // The value that an indexed row was made from. Valid until another request runs.
+  const data::Collection& ValueOf(const Segment& segment, RowId row) const;
+
+  // The keys that it has, and that it may yet get.
+  uint64_t CountIndexed() const;
+  uint64_t CountAwaited() const;
+  // From 0 to 1.
+  double Progress() const;
+  std::array<uint64_t, 4> searches_by_dialect{};
+
+  // ---- data::Index
+  data::ObjectType key_type() const override { return schema_->key_type; }
+  const std::vector<std::string>& prefixes() const override { return schema_->prefixes; }
+  bool Touch(const data::Object& object) override;
+  bool CatchUp() override;
+  uint64_t backlog() const override;
+  std::vector<const data::Object*> ColdKeys(size_t most) const override;
+  bool is_pinned() const override { return pin_.use_count() > 1; }
+  void TakeSide(data::Index* from, size_t side) override;
+  size_t MemoryBytes() const override;
+
+ private:
+  // A walk over all keys of the database.
+  struct Build {
+    uint64_t cursor = 0;
+    uint64_t seen = 0;
+  };
+
+  Segment& SegmentOf(const data::Object& object);
+  const data::Object* FindKey(std::string_view name) const;
+  void KeepOldValue(const data::Object& object);
+  void BreakPins();
+  uint64_t Sum(absl::FunctionRef<uint64_t(const Segment&)> count) const;
+
+  const data::Database& database_;
+  const std::shared_ptr<const Schema> schema_;
+  std::array<std::unique_ptr<Segment>, 2> segments_;
+  std::optional<Build> build_{Build{0, 0}};
+  std::shared_ptr<char> pin_ = std::make_shared<char>();
+  // By name. Each is freed when its key is indexed again.
+  absl::flat_hash_map<std::string, std::unique_ptr<data::Collection>> old_values_;
+  size_t old_bytes_ = 0;  // since it was pinned
+};
+
+}  // namespace holdfast::search

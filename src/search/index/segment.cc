@@ -1,0 +1,189 @@
+#include "search/index/segment.h"
+
+#include <absl/container/inlined_vector.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "search/index/cells.h"
+
+namespace holdfast::search {
+namespace {
+
+size_t HeapBytes(const std::string& text) {
+  return text.size() > std::string().capacity() ? text.size() + 8 : 0;
+}
+
+// The nodes of a B-tree are about three quarters full.
+size_t TagBytes(const std::pair<const std::string, RowSet>& entry) {
+  if (entry.second.empty()) return 0;
+  return sizeof entry * 4 / 3 + HeapBytes(entry.first) + entry.second.MemoryBytes();
+}
+
+}  // namespace
+
+Segment::Segment(const Schema& schema, uint64_t hash_seed)
+    : names_(hash_seed), columns_(schema.fields.size()) {
+  for (const Field& field : schema.fields) {
+    if (field.type == FieldType::kTag) continue;
+    columns_[field.position].numbers = std::make_unique<data::NumberTree>();
+  }
+}
+
+std::optional<RowId> Segment::Find(std::string_view name) const {
+  const data::Element* const element = names_.Find(name);
+  return element == nullptr ? std::nullopt : std::optional(LoadFixed32(element->value().data()));
+}
+
+std::string_view Segment::CellOf(RowId row, const Field& field) const {
+  std::string_view cells = rows_[row].cells;
+  for (size_t i = 0; i < field.position; ++i) TakeItem(&cells);
+  return TakeItem(&cells);
+}
+
+RowId Segment::RowOf(std::string_view name) {
+  if (const std::optional<RowId> known = Find(name)) return *known;
+  if (unused_.empty()) {
+    unused_.push_back(static_cast<RowId>(rows_.size()));
+    rows_.emplace_back();
+  }
+  const RowId row = unused_.back();
+  unused_.pop_back();
+  std::string number;
+  AppendFixed32(&number, row);
+  rows_[row].name = names_.Put(name, number);
+  return row;
+}
+
+bool Segment::MarkPending(RowId row) {
+  cold_.Remove(row);
+  if (std::exchange(rows_[row].is_pending, true)) return false;
+  pending_.push_back(row);
+  return true;
+}
+
+RowId Segment::TakePending() {
+  const RowId row = pending_.front();
+  pending_.pop_front();
+  rows_[row].is_pending = false;
+  return row;
+}
+
+void Segment::Update(const Schema& schema, RowId row, const data::Object& object) {
+  Row& own = rows_[row];
+  if (object.cold()) {
+    MakeAbsent(schema, row);
+    cold_.Add(row);
+    return;
+  }
+  std::string cells;
+  cells.reserve(128);
+  if (const std::optional<Misfit> misfit = ReadCells(schema, *object.collection(), &cells)) {
+    MakeAbsent(schema, row);
+    own.state = Row::State::kMisfit;
+    columns_[misfit->field].misfits.Add(row);
+    return SetCells(row, misfit->why);
+  }
+  const bool is_new = own.state != Row::State::kIndexed || own.created != object.created();
+  if (is_new) {
+    MakeAbsent(schema, row);
+    own.state = Row::State::kIndexed;
+    own.created = object.created();
+    indexed_.Add(row);
+    by_creation_.Insert({own.created, row});
+  }
+  std::string_view old_cells = own.cells;
+  std::string_view new_cells = cells;
+  for (const Field& field : schema.fields) {
+    const std::string_view before = TakeItem(&old_cells);
+    const std::string_view after = TakeItem(&new_cells);
+    if (!is_new && before == after) continue;
+    if (!is_new) Enter(field, row, before, /*adds=*/false);
+    Enter(field, row, after, /*adds=*/true);
+  }
+  SetCells(row, cells);
+}
+
+void Segment::Erase(const Schema& schema, RowId row) {
+  MakeAbsent(schema, row);
+  names_.Delete(std::exchange(rows_[row].name, nullptr)->key());
+  unused_.push_back(row);
+}
+
+void Segment::MakeAbsent(const Schema& schema, RowId row) {
+  Row& own = rows_[row];
+  if (own.state == Row::State::kIndexed) {
+    std::string_view cells = own.cells;
+    for (const Field& field : schema.fields) Enter(field, row, TakeItem(&cells), /*adds=*/false);
+    indexed_.Remove(row);
+    by_creation_.Erase({own.created, row});
+  } else if (own.state == Row::State::kMisfit) {
+    for (Column& column : columns_) column.misfits.Remove(row);
+  }
+  own.state = Row::State::kAbsent;
+  SetCells(row, {});
+}
+
+void Segment::SetCells(RowId row, std::string_view cells) {
+  std::string& own = rows_[row].cells;
+  cell_bytes_ -= HeapBytes(own);
+  if (cells.size() == own.size()) {
+    own = cells;
+  } else {
+    std::string(cells).swap(own);  // without spare capacity
+  }
+  cell_bytes_ += HeapBytes(own);
+}
+
+void Segment::Enter(const Field& field, RowId row, std::string_view cell, bool adds) {
+  Column* const column = &columns_[field.position];
+  if (field.is_unindexed) return;
+  if (cell.empty()) {
+    if (field.indexes_missing) adds ? column->missing.Add(row) : column->missing.Remove(row);
+  } else if (field.type == FieldType::kTag) {
+    ForEachTag(field, cell,
+               [&](std::string&& tag) { EnterTag(column, row, std::move(tag), adds); });
+  } else {
+    EnterNumbers(column, row, cell, adds);
+  }
+}
+
+void Segment::EnterTag(Column* column, RowId row, std::string&& tag, bool adds) {
+  const auto it = adds ? column->tags.try_emplace(std::move(tag)).first : column->tags.find(tag);
+  if (it == column->tags.end()) return;
+  tag_bytes_ -= TagBytes(*it);
+  if (adds ? it->second.Add(row) : it->second.Remove(row)) adds ? ++entries_ : --entries_;
+  tag_bytes_ += TagBytes(*it);
+  if (it->second.empty()) column->tags.erase(it);
+}
+
+void Segment::EnterNumbers(Column* column, RowId row, std::string_view cell, bool adds) {
+  absl::InlinedVector<uint64_t, 4> numbers;
+  for (size_t i = 0; i < CountOfNumbers(cell); ++i) numbers.push_back(NumberAt(cell, i));
+  if (numbers.size() > 1) {
+    adds ? ++column->rows_with_several : --column->rows_with_several;
+    std::ranges::sort(numbers);
+    numbers.erase(std::unique(numbers.begin(), numbers.end()), numbers.end());
+  }
+  for (const uint64_t number : numbers) {
+    adds ? column->numbers->Insert({number, row}) : column->numbers->Erase({number, row});
+    adds ? ++entries_ : --entries_;
+  }
+}
+
+size_t Segment::EntryBytes() const {
+  size_t bytes = tag_bytes_;
+  for (const Column& column : columns_) {
+    bytes += sizeof column + column.missing.MemoryBytes();
+    if (column.numbers != nullptr) bytes += column.numbers->MemoryBytes();
+  }
+  return bytes;
+}
+
+// Unused rows don't count: no eviction would free them, and new keys take them first.
+size_t Segment::MemoryBytes() const {
+  return sizeof *this + EntryBytes() + names_.MemoryBytes() + names_.size() * sizeof(Row) +
+         cell_bytes_ + indexed_.MemoryBytes() + by_creation_.MemoryBytes();
+}
+
+}  // namespace holdfast::search

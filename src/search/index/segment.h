@@ -1,0 +1,100 @@
+// The part of an index for one side of a partition (data::Database::boundary), which a split or a
+// merge hands on as a whole: a row for each key, and for each field the rows by their values.
+//
+// A row has its cells (cells.h), so it knows which entries to remove when its key changes. No old
+// value is needed for that, and no garbage is left. The same thread as its database.
+#pragma once
+
+#include <absl/container/btree_map.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "data/index/number_tree.h"
+#include "data/objects/element_table.h"
+#include "search/index/row_set.h"
+#include "search/index/schema.h"
+
+namespace holdfast::search {
+
+struct Column {
+  absl::btree_map<std::string, RowSet> tags;
+  std::unique_ptr<data::NumberTree> numbers;  // null for tags
+  size_t rows_with_several = 0;               // numbers
+  RowSet missing;                             // only with INDEXMISSING
+  RowSet misfits;                             // left out because of this field
+};
+
+class Segment {
+ public:
+  Segment(const Schema& schema, uint64_t hash_seed);
+
+  // ---- For searches. Only Update and Erase change what these return for indexed rows.
+  const RowSet& indexed() const { return indexed_; }
+  const Column& column(const Field& field) const { return columns_[field.position]; }
+  const data::NumberTree& by_creation() const { return by_creation_; }
+  std::optional<RowId> Find(std::string_view name) const;
+  std::string_view NameOf(RowId row) const { return rows_[row].name->key(); }
+  uint64_t CreationOf(RowId row) const { return rows_[row].created; }
+  std::string_view CellOf(RowId row, const Field& field) const;
+  // REQUIRES: it is among a column's misfits.
+  const std::string& WhyLeftOut(RowId row) const { return rows_[row].cells; }
+
+  // ---- Upkeep.
+  // Adds a row that no search finds, if the name has none.
+  RowId RowOf(std::string_view name);
+  // False: it was pending already.
+  bool MarkPending(RowId row);
+  size_t pending() const { return pending_.size(); }
+  // REQUIRES: pending() > 0.
+  RowId TakePending();
+  void Update(const Schema& schema, RowId row, const data::Object& object);
+  // REQUIRES: it isn't pending.
+  void Erase(const Schema& schema, RowId row);
+  // Rows whose keys' values aren't in memory.
+  const RowSet& cold() const { return cold_; }
+  bool empty() const { return names_.size() == 0; }
+
+  // The number of (value, row) entries, and the memory of these and of all.
+  uint64_t entries() const { return entries_; }
+  size_t EntryBytes() const;
+  size_t MemoryBytes() const;
+
+ private:
+  struct Row {
+    enum class State : uint8_t { kAbsent, kIndexed, kMisfit };
+
+    const data::Element* name = nullptr;
+    uint64_t created = 0;
+    std::string cells;  // of a misfit: the reason
+    State state = State::kAbsent;
+    bool is_pending = false;
+  };
+
+  void MakeAbsent(const Schema& schema, RowId row);
+  void SetCells(RowId row, std::string_view cells);
+  // Adds or removes the entries of a cell.
+  void Enter(const Field& field, RowId row, std::string_view cell, bool adds);
+  void EnterTag(Column* column, RowId row, std::string&& tag, bool adds);
+  void EnterNumbers(Column* column, RowId row, std::string_view cell, bool adds);
+
+  data::ElementTable names_;  // the value is the RowId
+  std::deque<Row> rows_;
+  std::vector<RowId> unused_;
+  std::deque<RowId> pending_;
+  RowSet indexed_;
+  RowSet cold_;
+  data::NumberTree by_creation_;
+  std::vector<Column> columns_;
+  uint64_t entries_ = 0;
+  size_t tag_bytes_ = 0;
+  size_t cell_bytes_ = 0;
+};
+
+}  // namespace holdfast::search

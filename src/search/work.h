@@ -1,0 +1,50 @@
+// This folder's exception, and the count of a search's work.
+#pragma once
+
+#include <absl/functional/function_ref.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+namespace holdfast::search {
+
+// Thrown for bad input and at limits, always before anything has changed. It doesn't leave the
+// folder. The texts that programs match have no code in front, as in Redis.
+struct Error {
+  std::string text;
+};
+
+// As much of a client's word as an error repeats.
+inline std::string Shown(std::string_view word) { return std::string(word.substr(0, 200)); }
+
+[[noreturn]] inline void ThrowUnsupported(std::string_view what) {
+  throw Error{"ERR Holdfast doesn't support " + Shown(what)};
+}
+
+// Counts steps: a row or a tag that is looked at, or 64 bytes.
+class Work {
+ public:
+  // `look` gets the steps so far, every few hundred. It may let other requests run, and throw.
+  explicit Work(absl::FunctionRef<void(uint64_t steps)> look) : look_(look) {}
+
+  // One step, and those for so many bytes.
+  void Step(size_t bytes = 0) { Add(1 + bytes / kBytesPerStep); }
+  void Add(uint64_t steps) {
+    if ((steps_ += steps) < next_look_) return;
+    next_look_ = steps_ + kStepsPerLook;
+    look_(steps_);
+  }
+
+  static constexpr uint64_t kStepsPerLook = 256;
+
+ private:
+  static constexpr uint64_t kBytesPerStep = 64;
+
+  const absl::FunctionRef<void(uint64_t steps)> look_;
+  uint64_t steps_ = 0;
+  uint64_t next_look_ = kStepsPerLook;
+};
+
+}  // namespace holdfast::search

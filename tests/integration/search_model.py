@@ -1,0 +1,175 @@
+"""A dumb model of two indexes, on hashes and on documents: random changes and queries, answered by a look at all keys."""
+
+import fnmatch
+import json
+import math
+import random
+
+from harness import Client, equal
+
+WORDS = ["a", "A", "ab", "abc", "b c", "bc", "é", "Éa", "x|y", "p-q", "*", "$w", "}"]
+PLACES = [(10.0, 54.0), (10.1, 54.0), (11.0, 55.0), (179.95, 0.0), (-179.95, 0.0), (0.0, 85.0)]
+FIELDS = {"t": "TAG INDEXMISSING", "u": "TAG CASESENSITIVE", "n": "NUMERIC INDEXMISSING", "m": "NUMERIC", "g": "GEO"}
+
+
+def kilometres(a, b) -> float:
+    (x1, y1), (x2, y2) = map(math.radians, a), map(math.radians, b)
+    return 12745.6 * math.asin(math.sqrt(math.sin((y2 - y1) / 2) ** 2 + math.cos(y1) * math.cos(y2) * math.sin((x2 - x1) / 2) ** 2))
+
+
+def escaped(word: str) -> str:
+    return "".join(c if c.isalnum() else "\\" + c for c in word)
+
+
+def draw(kind: str, field: str) -> list:
+    """A field's values."""
+    if field == "t":
+        return random.choices(WORDS, k=random.randint(1, 3))
+    if field == "u":
+        return [random.choice("uU") + str(random.randrange(200))]
+    count = random.randint(1, 2) if kind == "j" and field != "m" else 1
+    if field == "g":
+        return random.choices(PLACES, k=count)
+    return ["bad"] if random.random() < 0.02 else [random.randint(-8, 8) / 2 for _ in range(count)]
+
+
+def stored(kind: str, values: list):
+    values = [f"{one[0]},{one[1]}" if isinstance(one, tuple) else one for one in values]
+    return ",".join(map(str, values)) if kind == "h" else values if len(values) > 1 else values[0]
+
+
+def condition(parameters: list) -> tuple:
+    """Its text, and a test of a key's fields."""
+    word, other = random.choices(WORDS, k=2)
+    low, high = (random.choice([-math.inf, math.inf, *range(-4, 5)]) for _ in range(2))
+    number, digit, place, radius = random.choice("nm"), random.randrange(10), random.choice(PLACES), random.choice([1, 20, 500, 19000])
+    parameters += [name := f"p{len(parameters)}", word]
+    text, field, holds = random.choice(
+        [
+            (f"@t:{{${name}}}", "t", lambda v: v.lower() == word.lower()),
+            (f'@t:{{ {escaped(word)} | "{other}" }}', "t", lambda v: v.lower() in (word.lower(), other.lower())),
+            (f"@t:{{{escaped(word)}*}}", "t", lambda v: v.lower().startswith(word.lower())),
+            (f"@t:{{*${name}*}}", "t", lambda v: word.lower() in v.lower()),
+            ("@t:{w'?a'}", "t", lambda v: v == "Éa"),
+            (f"@u:{{*{digit}}}", "u", lambda v: v.endswith(str(digit))),
+            (f"@u:{{w'U*{digit}?'}}", "u", lambda v: fnmatch.fnmatchcase(v, f"U*{digit}?")),
+            (f"@u:{{u{digit}}}", "u", lambda v: v == f"u{digit}"),
+            (f"@{number}:[{low} {high}]", number, lambda v: low <= v <= high),
+            (f"@{number}:[({low} ({high}]", number, lambda v: low < v < high),
+            (f"@{number}>={low}", number, lambda v: v >= low),
+            (f"@{number}<{high}", number, lambda v: v < high),
+            (f"@{number}:[{low}]", number, lambda v: v == low),
+            (f"@g:[{place[0]} {place[1]} {radius} km]", "g", lambda v: kilometres(v, place) <= radius),
+        ]
+    )
+    return text, lambda fields: any(map(holds, fields.get(field, ())))
+
+
+def query(parameters: list, depth: int) -> tuple:
+    kind = random.choice(["and", "or", "not"] if depth else ["all", "missing", *["condition"] * 10])
+    if kind == "condition":
+        return condition(parameters)
+    if not depth:
+        field = random.choice("tn")
+        return ("*", lambda _: True) if kind == "all" else (f"ismissing(@{field})", lambda fields: field not in fields)
+    (a, is_a), (b, is_b) = query(parameters, depth - 1), query(parameters, random.randrange(depth))
+    return {
+        "and": (f"({a} {b})", lambda fields: is_a(fields) and is_b(fields)),
+        "or": (f"({a}|{b})", lambda fields: is_a(fields) or is_b(fields)),
+        "not": (f"-{a}", lambda fields: not is_a(fields)),
+    }[kind]
+
+
+class Catalog:
+    """The indexes are h and j, on the keys h:… and j:…."""
+
+    def __init__(self, names=150):
+        self.names = names
+        self.keys: dict[str, dict] = {}  # in the order of their creation
+
+    def create(self, c: Client) -> None:
+        c(*"FT.CREATE h PREFIX 1 h: SCHEMA".split(), *" ".join(f"{name} {kind}" for name, kind in FIELDS.items()).split())
+        c(*"FT.CREATE j ON JSON PREFIX 1 j: SCHEMA".split(), *" ".join(f"$.{name} AS {name} {kind}" for name, kind in FIELDS.items()).split())
+
+    def change(self) -> tuple:
+        """Makes one, and returns its request."""
+        kind, field, choice = random.choice("hj"), random.choice(list(FIELDS)), random.random()
+        key, other = (f"{kind}:{random.randrange(self.names)}" for _ in range(2))
+        if key not in self.keys:
+            self.keys[key] = {name: draw(kind, name) for name in FIELDS if random.random() < 0.85}
+            whole = self.whole(key)
+            return ("HSET", key, *(word for pair in whole.items() for word in pair)) if kind == "h" else ("JSON.SET", key, "$", json.dumps(whole))
+        if choice < 0.15:
+            del self.keys[key]
+            return random.choice([("DEL", key), ("PEXPIREAT", key, 1), ("RENAME", key, "elsewhere")])
+        if choice < 0.3 and other not in self.keys:
+            renames = choice < 0.22
+            self.keys[other] = self.keys.pop(key) if renames else dict(self.keys[key])
+            return "RENAME" if renames else "COPY", key, other
+        if choice < 0.4:
+            self.keys[key].pop(field, None)
+            return ("HDEL", key, field) if kind == "h" else ("JSON.DEL", key, f"$.{field}")
+        self.keys[key][field] = draw(kind, field)
+        value = self.whole(key)[field]
+        return ("HSET", key, field, value) if kind == "h" else ("JSON.SET", key, f"$.{field}", json.dumps(value))
+
+    def whole(self, key: str) -> dict:
+        return {"rest": "x" * 100} | {name: stored(key[0], values) for name, values in self.keys[key].items()}
+
+    def matches(self, kind: str, holds=lambda _: True) -> list[str]:
+        return [key for key, fields in self.keys.items() if key[0] == kind and ["bad"] not in fields.values() and holds(fields)]
+
+    def search(self) -> tuple:
+        """A request, and its reply."""
+        kind, parameters = random.choice("hj"), []
+        text, holds = query(parameters, random.choice([0, 0, 1, 2, 3]))
+        found, order = self.matches(kind, holds), ()
+        if field := random.choice([None, *"tunm"]):
+
+            def value(key: str):
+                values = self.keys[key][field]
+                return stored(kind, values).lower() if kind == "h" and field in "tu" else values[0]
+
+            step = random.choice([1, -1])
+            order = ("SORTBY", field, "ASC" if step == 1 else "DESC")
+            found = sorted((key for key in found if field in self.keys[key]), key=value)[::step] + [key for key in found if field not in self.keys[key]][::step]
+        offset, count = random.choice([0, 0, 1, 7]), random.choice([0, 1, 3, 10, 1000])
+        reply = [len(found)]
+        for key in found[offset : offset + count]:
+            reply += [key.encode(), [b"u", self.keys[key]["u"][0].encode()] if "u" in self.keys[key] else []]
+        return ("FT.SEARCH", kind, text, *order, "LIMIT", offset, count, "RETURN", 1, "u", "PARAMS", len(parameters), *parameters, "DIALECT", 2), reply
+
+    def fill(self, c: Client, changes=300) -> "Catalog":
+        for _ in range(changes):
+            c(*self.change())
+        return self
+
+    def check(self, c: Client, searches=30) -> None:
+        for _ in range(searches):
+            request, reply = self.search()
+            equal(c(*request), reply, str(request))
+
+    def check_keys(self, c: Client) -> None:
+        """Without their order, for a copy that has created them anew."""
+        for kind in "hj":
+            equal(sorted(c("FT.SEARCH", kind, "*", "NOCONTENT", "LIMIT", 0, 1000)[1:]), sorted(key.encode() for key in self.matches(kind)))
+            tags = {tag.lower().encode() for key in self.matches(kind) for tag in self.keys[key].get("t", ())}
+            equal(c("FT.TAGVALS", kind, "t"), sorted(tags))
+            equal(info(c, kind)["num_docs"], len(self.matches(kind)))
+
+    def run(self, c: Client, rounds: int) -> None:
+        for _ in range(rounds):
+            self.fill(c, 5).check(c, 5)
+        self.check_keys(c)
+
+
+def info(c: Client, index: str) -> dict:
+    reply = c("FT.INFO", index)
+    return dict(zip(reply[::2], reply[1::2], strict=True))
+
+
+def indexed(c: Client) -> Catalog:
+    """Some keys are older than the indexes."""
+    catalog = Catalog().fill(c, 150)
+    catalog.create(c)
+    return catalog.fill(c, 150)
