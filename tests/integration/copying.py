@@ -13,6 +13,7 @@ from harness import BINARY, PATIENCE, Server, clean_environment, equal, long, ma
 from nodes import cluster
 from placed import placed, stay, without
 from redis_servers import Redis, content, fill
+from search_model import indexed, info
 from slots import key_of
 
 
@@ -493,6 +494,16 @@ def a_copy_has_the_databases_of_which_its_node_has_no_key():
     code, text = copy(source, target)
     with target.client(db=3) as c:
         equal((code, c("GET", key)), (0, b"v"), text)
+
+
+@test
+def indexes_are_made_at_the_target():
+    source, target = Server(), Server()
+    catalog = indexed(c := source.client(db=2))
+    c("FT.ALIASADD", "a", "j")
+    equal(copy(source, target)[0], 0)
+    catalog.check_keys(there := target.client(db=2))
+    equal((info(there, "a")["attributes"], there("DBSIZE")), (info(c, "j")["attributes"], c("DBSIZE")))
 
 
 if __name__ == "__main__":

@@ -9,7 +9,6 @@ import socketserver
 import threading
 
 from backups import restore, take
-from copying import copy
 from distributed_loads import KEYS, apart, are_apart, transaction
 from harness import Client, ReplyError, Server, equal, main, scaled, temp_dir, test, wait_for, working
 from nodes import cluster, lead_all, node, voters
@@ -141,18 +140,17 @@ def bookings_of_many_clients_never_overlap():
 
 
 @test
-def backups_files_and_copies_have_the_definitions():
+def backups_and_files_have_the_definitions():
     server = Server(partitions=2, dbfilename="keys.rdb")
     catalog = indexed(c := server.client(db=2))
     c("FT.ALIASADD", "a", "j")
     restored = Server(restore(take(server), "--partitions", 3)[0])
     catalog.check(restored.client(db=2))
     c("SAVE")
-    directory, running, copied = temp_dir() / "data", Server(), Server()
+    directory, running = temp_dir() / "data", Server()
     for target in (("--dir", directory), ("--to", f"127.0.0.1:{running.port}")):
         equal(import_data(server.directory / "keys.rdb", *target)[0], 0)
-    equal(copy(server, copied)[0], 0)
-    for each in (restored, Server(directory), running, copied):
+    for each in (restored, Server(directory), running):
         catalog.check_keys(there := each.client(db=2))
         equal(info(there, "a")["attributes"], info(c, "j")["attributes"])
 
