@@ -44,10 +44,15 @@ struct CountedTree<EntryType>::Inner : Node {
     sizes[to] = from.sizes[i];
     firsts[to] = from.firsts[i];
   }
-  // The child that has the entry, or would get it.
+  // The child that has the entry, or would get it. All of it is fetched at once, since a binary
+  // search would wait for one cache line after the other.
   size_t ChildFor(const Entry& entry) const {
     const Entry* after = std::upper_bound(firsts + 1, firsts + this->count, entry, Less);
-    return static_cast<size_t>(after - firsts) - 1;
+    const size_t at = static_cast<size_t>(after - firsts) - 1;
+    const char* const child = reinterpret_cast<const char*>(children[at]);
+#pragma GCC unroll 16
+    for (size_t offset = 0; offset < sizeof(Leaf); offset += 64) __builtin_prefetch(child + offset);
+    return at;
   }
 };
 

@@ -147,9 +147,12 @@ void Get(Call& call) {
     }
   }
   if (paths.size() > 1) return GetSeveral(call, paths, layout);
-  const Path path = ParsePath(paths.empty() ? "." : paths[0]);
+  const std::string_view text = paths.empty() ? "." : paths[0];
+  const bool is_whole = text == "." && layout.is_compact();  // as most requests are
+  const Path path = is_whole ? Path() : ParsePath(text);
   const Document* const document = call.DocumentOf(call.ctx.FindForRead(call.args[1]));
   if (document == nullptr) return call.reply.Null();
+  if (is_whole) return call.ReplyText(document->root());
   const Matches matches = Select(document->root(), path.segments, &call.work);
   if (matches.empty() && path.is_legacy) ThrowNoPath(path);
   ReplyMatches(call, path, matches, layout);

@@ -72,10 +72,16 @@ class Canonicalizer {
                 std::string(why)};
   }
 
+  // A reference: to copy what simdjson has just written stalls the processor.
   template <typename T>
-  T Get(simdjson::simdjson_result<T> result) const {
+  T& Get(simdjson::simdjson_result<T>& result) const {
     if (result.error() != simdjson::SUCCESS) Fail(Describe(result.error()));
-    return std::move(result).value_unsafe();
+    T&& value = std::move(result).value_unsafe();  // moves nothing; the other overload is const
+    return value;
+  }
+  template <typename T>
+  T Get(simdjson::simdjson_result<T>&& result) const {
+    return Get(result);
   }
 
   // ---- Output. Most input is canonical for long stretches, each of which is copied at once.
@@ -109,7 +115,7 @@ class Canonicalizer {
 
   // ---- Values
 
-  void AddValue(ondemand::value value, size_t levels) {
+  void AddValue(ondemand::value& value, size_t levels) {
     std::string_view token = value.raw_json_token();
     while (!token.empty() && IsBlank(token.back())) token.remove_suffix(1);
     work_->Step(token.size());
@@ -145,7 +151,7 @@ class Canonicalizer {
     Keep(1);
     bool is_first = true;
     for (auto item : array) {
-      const ondemand::value value = Get(item);
+      ondemand::value& value = Get(item);
       if (!std::exchange(is_first, false)) Keep(1);
       AddValue(value, levels);
     }
@@ -157,7 +163,7 @@ class Canonicalizer {
     const size_t first = names_.size();
     Keep(1);
     for (auto member : object) {
-      ondemand::field field = Get(member);
+      ondemand::field& field = Get(member);
       if (names_.size() > first) Keep(1);
       AddName(&field);
       Keep(1);

@@ -1,5 +1,7 @@
 #include "search/index/index.h"
 
+#include <absl/container/inlined_vector.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -94,13 +96,18 @@ bool Index::CatchUp() {
     return true;
   }
   if (!build_.has_value()) return false;
+  absl::InlinedVector<const data::Object*, 2 * kKeysPerBuildStep> covered;
   build_->cursor =
-      database_.table.Scan(build_->cursor, kKeysPerBuildStep, [this](const data::Object* object) {
+      database_.table.Scan(build_->cursor, kKeysPerBuildStep, [&](const data::Object* object) {
         ++build_->seen;
         if (!Covers(*object)) return;
-        Segment& segment = SegmentOf(*object);
-        segment.Update(*schema_, segment.RowOf(object->key()), *object);
+        covered.push_back(object);
+        __builtin_prefetch(object->collection());
       });
+  for (const data::Object* const object : covered) {
+    Segment& segment = SegmentOf(*object);
+    segment.Update(*schema_, segment.RowOf(object->key()), *object);
+  }
   if (build_->cursor == 0) build_.reset();
   return true;
 }
