@@ -634,8 +634,8 @@ constexpr Option kOptions[] = {
     {.section = kSearch, .name = "query-timeout", .alias = "search-timeout",
      .type = OptionType::kInteger, .default_value = "2000", .unit = "milliseconds",
      .meaning = "A search that takes longer ends with an error, unless it has a TIMEOUT of its own. "
-                "0: no limit.",
-     .flags = kRuntime | kShared, .min = 0, .max = kIntMax, .field = &Config::query_timeout_ms},
+                "0: a minute.",
+     .flags = kRuntime | kShared, .min = 0, .max = 60'000, .field = &Config::query_timeout_ms},
 
     {.section = kWatching, .name = "log-level", .alias = "loglevel", .type = OptionType::kEnum,
      .default_value = "notice",

@@ -198,6 +198,8 @@ void RunOn(Client* client, const Command& command, Args args, uint32_t number) {
   if (needs_ends) NameStreamEnds(core, operation.get());
   if (may_block) client->WaitForKeys(args, operation->reply.slot);
   operation->Start();
+  // A deferred search may come back unanswered after the next request has run.
+  if (command.searches()) return HoldFor(client, operation.get());
   if (client->series_bytes != 0 || operation->IsExclusive()) GoOnOrHold(client, operation.get());
 }
 

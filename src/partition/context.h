@@ -317,6 +317,8 @@ class ExecContext {
   // `from_source`: see Caller.
   void RunInside(const Command& inner, Args inner_args, uint32_t db, int protocol, std::string* out,
                  bool from_source = false);
+  // The request of the script that has called this command; null: none has.
+  const Request* script() const;
   // This command answers with the error of an inner one, which was counted already.
   void ErrorIsCounted() { error_counted_ = true; }
   // `task` runs when everything that the request has seen and done is committed, at the end of the

@@ -15,6 +15,10 @@ constexpr int64_t kBacklogSliceNs = 250'000;
 constexpr uint64_t kFewKeys = 500;
 // The time that may pass between a search's admission and its run.
 constexpr int64_t kAdmittedMs = 10;
+// Longer than it takes until a waiting request is tried again.
+constexpr int64_t kReservedMs = 5;
+// The heaps have all keys of the database, so a search has to look at those that it doesn't cover.
+constexpr uint64_t kMostDueKeys = 20'000;
 
 bool IsLate(const data::Index& index) {
   return index.backlog() > index.recent_keys + kFewKeys || !index.ColdKeys(1).empty();
@@ -30,10 +34,12 @@ void VisitDue(const data::Database& database, int64_t now_ms, const Visit& visit
   visit_heap(database.element_expiries);
 }
 
-bool HasManyDueKeys(const data::Database& database, int64_t now_ms) {
-  uint64_t due = 0;
-  VisitDue(database, now_ms, [&due](const data::Object&) { return ++due <= kFewKeys; });
-  return due > kFewKeys;
+bool HasManyDueKeys(const data::Database& database, const data::Index& index, int64_t now_ms) {
+  uint64_t weight = 0;
+  VisitDue(database, now_ms, [&](const data::Object& object) {
+    return (weight += index.Covers(object) ? kMostDueKeys / kFewKeys : 1) <= kMostDueKeys;
+  });
+  return weight > kMostDueKeys;
 }
 
 template <typename Visit>
@@ -46,10 +52,6 @@ void VisitIndexed(const data::Keyspace& keyspace, const Visit& visit) {
 }  // namespace
 
 // ---- The work
-
-bool IndexUpkeep::HasWaiters() const {
-  return !partition_->queue().empty() && partition_->queue().Awaits(awaited::Index());
-}
 
 void IndexUpkeep::Schedule() {
   if (scheduled_ != nullptr) return;
@@ -65,7 +67,7 @@ void IndexUpkeep::Schedule() {
 }
 
 bool IndexUpkeep::Tick() {
-  wakes_ = HasWaiters();
+  wakes_ = !partition_->queue().empty() && partition_->queue().Awaits(awaited::Index());
   Schedule();
   return wakes_;
 }
@@ -134,20 +136,38 @@ bool IndexUpkeep::IsOverdue(const data::Index& index) const {
 }
 
 bool IndexUpkeep::MustWait(std::span<const Request> requests) const {
-  return std::ranges::any_of(requests, [&](const Request& request) {
-    if (!ReadsIndex(*request.command, request.args)) return false;
+  bool has_written = false;
+  for (const Request& request : requests) {
+    const Command& command = *request.command;
     const data::Database& database = *partition_->keyspace().Logical(request.db);
-    const data::Index* const index = database.FindIndex(request.args[1]);
-    if (index == nullptr) return false;
-    if (IsLate(*index)) return !IsOverdue(*index);
-    if (host_->ActiveExpireEnabled() && !partition_->keyspace().has_source() &&
-        HasManyDueKeys(database, host_->NowMs())) {
-      return true;
+    if (ReadsIndex(command, request.args)) {
+      data::Index* const index = database.FindIndex(request.args[1]);
+      if (index != nullptr && MustWaitFor(database, *index, has_written && !command.has(kGuard)))
+        return true;
+    } else if (RunsScript(command) && database.indexes != nullptr) {
+      for (data::Index* const index : database.indexes->SearchedBy(request.args[1])) {
+        if (MustWaitFor(database, *index, /*writes_first=*/true)) return true;
+      }
     }
-    // Searches that overlap would keep it pinned for ever, so none passes one that waits.
-    return index->is_pinned() &&
-           (index->backlog() > 0 || MayWrite(requests) || HasWaiters() || FindsDueKeys(request));
-  });
+    has_written |= command.may_write();
+  }
+  return false;
+}
+
+bool IndexUpkeep::MustWaitFor(const data::Database& database, data::Index& index,
+                              bool writes_first) const {
+  const int64_t now_ms = host_->clock().MonotonicMs();
+  if (index.is_pinned() && (writes_first || index.backlog() > 0 ||
+                            !DueKeys(database, index, host_->NowMs() + kAdmittedMs).empty())) {
+    if (index.awaited_since_ms == 0) index.awaited_since_ms = now_ms;
+    if (writes_first) index.reserved_until_ms = now_ms + kReservedMs;
+    if (now_ms - index.awaited_since_ms < host_->config().cluster_retry_timeout_ms) return true;
+    index.BreakPins();
+  }
+  if (!writes_first && now_ms < index.reserved_until_ms) return true;
+  if (IsLate(index)) return !IsOverdue(index);
+  return host_->ActiveExpireEnabled() && !partition_->keyspace().has_source() &&
+         HasManyDueKeys(database, index, host_->NowMs());
 }
 
 bool IndexUpkeep::FindsDueKeys(const Request& request) const {

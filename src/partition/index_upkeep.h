@@ -34,7 +34,9 @@ class IndexUpkeep {
   // How many keys may change sides now (data::Keyspace::Divide). Each is indexed anew.
   size_t MostDivided() const;
 
-  // Whether one of the requests, which run as a unit, has to wait for its index.
+  // Whether one of the requests, which run as a unit, has to wait for its index. So has a script
+  // that has searched before. Pins that have made requests wait for cluster-retry-timeout are
+  // broken.
   bool MustWait(std::span<const Request> requests) const;
   // Whether searches have had to wait for longer than cluster-retry-timeout. They are refused then.
   bool IsOverdue(const data::Index& index) const;
@@ -45,7 +47,8 @@ class IndexUpkeep {
                                           int64_t now_ms);
 
  private:
-  bool HasWaiters() const;
+  // `writes_first`: the request may change keys before it searches.
+  bool MustWaitFor(const data::Database& database, data::Index& index, bool writes_first) const;
   void Work();
   void LoadColdKeys(const data::Database& database, const data::Index& index);
 

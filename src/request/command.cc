@@ -155,7 +155,7 @@ bool UsesOtherKeys(const Command& command, Args args) {
 
 bool ReadsIndex(const Command& command, Args args) {
   return command.searches() ||
-         (command.name == "ft.dropindex" && args.size() == 3 && EqualsIgnoreCase(args[2], "DD"));
+         (command.name == "ft.dropindex" && args.size() >= 3 && EqualsIgnoreCase(args[2], "DD"));
 }
 
 std::string FullName(const Command& command) {

@@ -28,6 +28,8 @@ class Work {
  public:
   // `look` gets the steps so far, every few hundred. It may let other requests run, and throw.
   explicit Work(absl::FunctionRef<void(uint64_t steps)> look) : look_(look) {}
+  // A `look` for work that is done at once.
+  static void Never(uint64_t) {}
 
   // One step, and those for so many bytes.
   void Step(size_t bytes = 0) { Add(1 + bytes / kBytesPerStep); }
@@ -37,9 +39,8 @@ class Work {
     look_(steps_);
   }
 
-  static constexpr uint64_t kStepsPerLook = 256;
-
  private:
+  static constexpr uint64_t kStepsPerLook = 256;
   static constexpr uint64_t kBytesPerStep = 64;
 
   const absl::FunctionRef<void(uint64_t steps)> look_;

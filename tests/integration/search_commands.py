@@ -86,7 +86,7 @@ def errors_name_their_cause_and_change_nothing():
         "FT.CREATE x SCHEMA " + " ".join(f"f{i} TAG" for i in range(1025)): "1024 fields", f"FT.CREATE x SCHEMA {'a' * 2**20} TAG": "1 MB",
         "FT.ALTER i SCHEMA ADD t GEO": "Duplicate field", "FT.ALTER i SCHEMA ADD NOINDEX a TAG": "not the option",
         "FT.ALIASADD i i": "an index has this name", "FT.ALIASDEL i": "Alias does not exist", "FT.ALIASADD {a} i": "hash tag",
-        "FT.DROPINDEX x": "Unknown Index name", "FT.DROPINDEX x DD": "Unknown Index name", "FT.DROPINDEX i D": "only DD",
+        "FT.DROPINDEX x": "Unknown Index name", "FT.DROPINDEX x DD": "Unknown Index name", "FT.DROPINDEX i D": "only DD", "FT.DROPINDEX i DD 1 2": "only DD",
         "FT.INFO x": "Unknown index name", "FT.SEARCH x *": "x: no such index", "FT.SEARCH i tea": "support TEXT",
         "FT.SEARCH i @n:[1": "Syntax error at offset 5", "FT.SEARCH i @x:{a}": "Unknown field at offset 0 near x",
         "FT.SEARCH i * SORTBY x": "Property `x` not loaded", "FT.SEARCH i * HIGHLIGHT": "support HIGHLIGHT", "FT.SEARCH i *=>[KNN]": "support KNN",
@@ -138,6 +138,22 @@ def dropping_with_dd_deletes_only_the_keys_of_the_index():
         add_many(c, 3000)
         c.pipeline([("SET", "k:string", 1), ("HSET", "other", "t", "a")])
         equal((drop(c), sorted(c("KEYS", "*")), c("FT._LIST")), ("OK", [b"k:string", b"other"], []))
+
+
+@test
+def dropping_with_dd_spares_an_index_that_gets_its_name_meanwhile():
+    for change, db in (("FT.ALIASUPDATE a other", 0), ("SWAPDB 0 1", 1)):
+        server, c = shop(partitions=1)
+        add_many(c, 20_000)
+        c("FT.ALIASADD", "a", "i")
+        there = server.client(db=db)
+        there("HSET", "spared", "t", "a")
+        there("FT.CREATE", name := "i" if db else "other", "PREFIX", 1, "spared", "SCHEMA", "t", "TAG")
+        (dropper := server.client()).send("FT.DROPINDEX", "a", "DD")
+        wait_for("it has begun", lambda c=c: not c("EXISTS", "k:1"))
+        c(*change.split())
+        assert str(dropper.read()).startswith(("OK", "INDOUBT", "Unknown Index"))
+        equal(c("FT.SEARCH", name, "*", "NOCONTENT"), [1, b"spared"])
 
 
 @test
@@ -200,7 +216,30 @@ def a_long_search_holds_up_no_write_script_or_lock():
     assert waiter("LOCK", "lock", "b", 1000, "WAIT", 10_000)
     equal((c("HSET", "k:1", "price", 9), c("EVAL", SCRIPT, 0, "DEL", "k:3"), slow.has_reply()), (0, 1, False))
     c("FLUSHALL")
-    assert str(slow.read()).startswith("TRYAGAIN the index was dropped")
+    assert str(slow.read()).startswith("TRYAGAIN the search")
+
+
+@test
+def a_long_search_fails_rather_than_hold_up_others_for_long():
+    server, c = shop(cluster_retry_timeout=300)
+    add_many(c, 20_000)
+    for price, search in enumerate([(), ("EVAL", SCRIPT, 0)], 5):
+        slow = begin_long_search(server, 60_000)
+        c("HSET", "k:1", "price", price)
+        equal(c(*search, "FT.SEARCH", "i", f"@n=={price}", "NOCONTENT"), [1, b"k:1"])
+        assert str(slow.read()).startswith("TRYAGAIN the search")
+
+
+@test
+def eviction_beside_a_long_search_takes_no_more_than_it_needs():
+    server, c = shop(partitions=1, maxmemory_policy="allkeys-lru")
+    c.pipeline([("HSET", f"k:{i}", "t", ",".join(f"{i}.{j}" for j in range(100))) for i in range(1000)])
+    with begin_long_search(server, 60_000):
+        c("CONFIG", "SET", "maxmemory", c.info("memory")["used_memory"])
+        for i in range(100):
+            c("SET", i, "x" * 5000)
+        assert 700 < len(c("KEYS", "k:*")) < 1000, c("DBSIZE")
+        c("FLUSHALL")
 
 
 @test
@@ -209,7 +248,7 @@ def a_long_search_answers_as_of_its_start():
         server, c = shop(partitions=partitions, query_timeout=0)
         add_many(c, scaled(5000))
         for search in ((), ("EVAL", SCRIPT, 0)):
-            before = c("FT.SEARCH", "i", "@t:{tea}", "RETURN", 1, "n")
+            before = c(*search, "FT.SEARCH", "i", "@t:{tea}", "RETURN", 1, "n")
             slow = begin_long_search(server, 1000)
             c.pipeline([("HINCRBY", "k:1", "price", 1), ("DEL", "k:3"), ("HSET", "k:4", "t", "tea")])
             equal(c(*search, "FT.SEARCH", "i", "@t:{tea}", "NOCONTENT"), [2, b"k:1", b"k:4"])

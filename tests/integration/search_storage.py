@@ -31,6 +31,18 @@ def indexes_survive_crashes_splits_and_merges():
 
 
 @test
+def a_long_search_keeps_its_place_in_a_pipeline_through_splits():
+    server, draw = Server(partitions=2, cores=2, rebalance="no"), random.Random(random.random())
+    clients, admin = [server.client() for _ in range(2)], server.client(resp=3)
+    admin(*"FT.CREATE {t}i PREFIX 1 {t} SCHEMA t TAG".split())
+    admin.pipeline([("HSET", f"{{t}}{i}", "t", i) for i in range(1000)])
+    search = ("FT.SEARCH", "{t}i", "@t:{0" + "|*x*" * 100 + "}", "RETURN", 1, "n")
+    with working(lambda: reshape(admin, draw)):
+        for c in clients * scaled(150):
+            equal(c.pipeline([("HSET", "{t}0", "n", 1), search, ("HSET", "{t}0", "n", 2)])[1], [1, b"{t}0", [b"n", b"1"]])
+
+
+@test
 def a_request_that_is_taken_back_leaves_no_row():
     c = Server(partitions=2, request_changes_limit="1mb").client()
     catalog = indexed(c)

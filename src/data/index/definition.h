@@ -2,6 +2,7 @@
 // databases (data/store/record.h), and change with it in all partitions at once.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <tuple>
 #include <vector>
@@ -13,8 +14,9 @@ struct IndexDefinition {
   // The arguments of FT.CREATE after the name, followed by the fields that FT.ALTER has added.
   std::vector<std::string> words;
   std::vector<std::string> aliases;
+  uint64_t id = 0;  // the revision of its creation, which tells it from others of its name
 
-  static auto Fields(auto& self) { return std::tie(self.name, self.words, self.aliases); }
+  static auto Fields(auto& self) { return std::tie(self.name, self.words, self.aliases, self.id); }
   bool operator==(const IndexDefinition&) const = default;
 };
 // Those of one database, in the order of their creation.

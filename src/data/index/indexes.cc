@@ -80,6 +80,19 @@ void Indexes::TakeSide(Indexes* from, size_t side) {
   }
 }
 
+void Indexes::NoteScript(std::string_view script, Index* index) {
+  constexpr size_t kMostScripts = 1024;
+  if (by_script_.size() >= kMostScripts) by_script_.clear();
+  std::vector<Index*>& searched = by_script_[Hash64(script, 0)];
+  if (std::ranges::count(searched, index) == 0) searched.push_back(index);
+}
+
+std::span<Index* const> Indexes::SearchedBy(std::string_view script) const {
+  if (by_script_.empty()) return {};
+  const auto it = by_script_.find(Hash64(script, 0));
+  return it == by_script_.end() ? std::span<Index* const>() : it->second;
+}
+
 void Indexes::List(Index* index) {
   if (!std::exchange(index->is_listed_, true)) behind_.push_back(index);
 }
@@ -91,7 +104,7 @@ void Indexes::Recount() {
     index->is_listed_ = index->backlog() > 0 || !index->ColdKeys(1).empty();
   }
   std::erase_if(behind_, [](const Index* index) { return !index->is_listed_; });
-  if (!behind_.empty()) std::ranges::rotate(behind_, behind_.begin() + 1);
+  if (!behind_.empty()) std::rotate(behind_.begin(), behind_.begin() + 1, behind_.end());
 }
 
 }  // namespace holdfast::data

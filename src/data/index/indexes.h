@@ -11,6 +11,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -31,8 +32,8 @@ class Index {
 
   // Called before and after each change of a covered key. True: it wasn't pending yet.
   virtual bool Touch(const Object& object) = 0;
-  // Indexes a pending key, or the next few of a build. False: nothing is left but cold keys. Breaks
-  // the pins if it changes something.
+  // Indexes a pending key, or makes the next few of a build pending. False: nothing is left but
+  // cold keys. Breaks the pins if it changes something.
   virtual bool CatchUp() = 0;
   // The number of keys that CatchUp has yet to look at; during a build, an estimate above 0.
   virtual uint64_t backlog() const = 0;
@@ -40,6 +41,8 @@ class Index {
   virtual std::vector<const Object*> ColdKeys(size_t most) const = 0;
   // Whether a search is reading it, and needs its rows to stay as they are.
   virtual bool is_pinned() const = 0;
+  // Makes those searches fail.
+  virtual void BreakPins() = 0;
   // See Keyspace::TakeSlots. REQUIRES: the same definition; the keys haven't moved yet.
   virtual void TakeSide(Index* from, size_t side) = 0;
   virtual size_t MemoryBytes() const = 0;
@@ -47,8 +50,11 @@ class Index {
   IndexDefinition definition;
   // The keys that became pending since the last upkeep, while it wasn't pinned.
   uint64_t recent_keys = 0;
-  // The monotonic time from which searches have had to wait for it; 0: they don't.
+  // Monotonic times, or 0: since when it is too far behind for searches; since when its pins make
+  // a request wait; and until when no search may pin it, since a transaction waits for that.
   int64_t late_since_ms = 0;
+  int64_t awaited_since_ms = 0;
+  int64_t reserved_until_ms = 0;
 
  private:
   friend class Indexes;
@@ -62,12 +68,15 @@ class Indexes {
   std::vector<std::unique_ptr<Index>> Define(const Database& database,
                                              const IndexDefinitions& definitions, MakeIndex make);
 
-  const std::vector<std::unique_ptr<Index>>& all() const { return all_; }
   // By its name or an alias; null: there is none.
   Index* Find(std::string_view name) const;
   bool Cover(ObjectType type, std::string_view name) const;
   void Touch(const Object& object);
   void TakeSide(Indexes* from, size_t side);
+
+  // The indexes that a script has searched. `script`: the first argument of its request.
+  void NoteScript(std::string_view script, Index* index);
+  std::span<Index* const> SearchedBy(std::string_view script) const;
 
   // Those that may have a backlog or cold keys.
   const std::vector<Index*>& behind() const { return behind_; }
@@ -81,10 +90,11 @@ class Indexes {
   void List(Index* index);
 
   std::vector<std::unique_ptr<Index>> all_;
-  // The keys of both point into the indexes.
+  // The views point into the indexes.
   absl::flat_hash_map<std::string_view, Index*> by_name_;
   absl::flat_hash_map<std::string_view, std::vector<Index*>> by_prefix_;
-  std::vector<size_t> prefix_sizes_;  // rising, each once
+  absl::flat_hash_map<uint64_t, std::vector<Index*>> by_script_;  // by its hash
+  std::vector<size_t> prefix_sizes_;                              // rising, each once
   std::vector<Index*> behind_;
   size_t bytes_ = 0;
 };

@@ -15,7 +15,7 @@ namespace {
 // A write takes two or three turns, and meets a slice in each.
 constexpr int64_t kDeferredSliceNs = 150'000;
 // So many take turns, each with a stack. The others wait.
-constexpr size_t kMostDeferredAtOnce = 8;
+constexpr size_t kMostDeferredAtOnce = 64;
 
 struct Unwanted {};
 

@@ -233,6 +233,8 @@ std::string_view LongRuns::Await() {
 
 std::string_view LongRuns::end_reason() const { return run_->end_reason; }
 
+const Request& LongRuns::request() const { return run_->request(); }
+
 void LongRuns::NoteScriptWrites() { run_->script_writes = true; }
 
 void LongRuns::EndScript(std::string_view error) {

@@ -142,6 +142,7 @@ class LongRuns {
   // partitions.
   std::string_view ReachAll();
   LocalTxn* local_txn() const;
+  const Request& request() const;  // the one that runs
   // For a command that gives way: lets others in when it has run for long enough, and adds to
   // `paused_ns` for how long. False: nobody wants its outcome any more.
   bool LetOthersIn(bool has_changed, int64_t* paused_ns);

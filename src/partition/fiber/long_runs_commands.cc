@@ -57,6 +57,10 @@ void ExecContext::LetOthersIn() {
   if (!runs().LetOthersIn(emitted_, &paused_ns_)) throw Lost{};
 }
 
+const Request* ExecContext::script() const {
+  return runs().inside() && RunsScript(*runs().request().command) ? &runs().request() : nullptr;
+}
+
 void ExecContext::Pause() {
   CHECK(gives_way_ && !emitted_);
   if (!runs().Await().empty()) throw Lost{};

@@ -47,7 +47,7 @@ class Receipts {
   // The request is over: keeps its replies in the open batch, and gives them the form that the
   // client reads.
   void KeepReplies(const Caller& caller, std::span<std::string> replies, Outcome* outcome);
-  // A guard has stopped the transaction. Only CHANGED is kept: a lost lock never comes back.
+  // A guard has stopped the transaction. LOCKLOST isn't kept: a lost lock never comes back.
   void KeepGuardError(const Caller& caller, std::string_view error,
                       std::span<const Request> requests, Outcome* outcome);
   // For a distributed transaction: the value of the receipt with this name, or empty. A request

@@ -16,6 +16,8 @@ constexpr uint64_t kStepsAtOnce = 4096;
 constexpr uint64_t kStepsPerIndexedKey = 32;
 // For a command that can't give way. A longer one would cost its node the leadership.
 constexpr int64_t kLongestStallMs = 100;
+// Whatever its timeout: a search goes on when its client has left.
+constexpr int64_t kLongestMs = 60'000;
 
 constexpr std::string_view kStillIndexing =
     "TRYAGAIN the index is still being built; nothing was applied";
@@ -35,7 +37,7 @@ std::vector<engine::Partition*> PartitionsFor(const engine::ExecContext& ctx) {
 
 [[noreturn]] void ThrowTimeout(int64_t limit_ms) {
   throw Error{"ERR Timeout limit was reached after " + std::to_string(limit_ms) +
-              " ms: use a narrower query or, with FT.SEARCH, a larger TIMEOUT"};
+              " ms: use a narrower query or, with FT.SEARCH, a TIMEOUT of up to 60000"};
 }
 
 }  // namespace
@@ -101,13 +103,14 @@ bool Call::AskForTime() const {
   return ctx.gives_way();
 }
 
-int64_t Call::LimitMs() const {
-  if (ctx.caller.from_source) return 0;
-  return ctx.gives_way() ? timeout_ms : kLongestStallMs;
+int64_t Call::LimitMs(bool gives_way) const {
+  if (!gives_way) return kLongestStallMs;
+  return timeout_ms == 0 ? kLongestMs : std::min(timeout_ms, kLongestMs);
 }
 
 bool Call::IsOutOfTime() const {
-  return LimitMs() != 0 && ctx.partition().host()->clock().MonotonicMs() - began_ms_ > LimitMs();
+  const int64_t took_ms = ctx.partition().host()->clock().MonotonicMs() - began_ms_;
+  return took_ms > LimitMs(ctx.gives_way()) && !ctx.caller.from_source;
 }
 
 // ---- Reading
@@ -125,6 +128,12 @@ void Call::ThrowBehind(const Index& index) const {
 }
 
 Snapshot Call::TakeSnapshot() {
+  if (const engine::Request* const script = ctx.script()) {
+    for (engine::Partition* const partition : partitions) {
+      data::Indexes& indexes = *partition->keyspace().Logical(ctx.db())->indexes;
+      indexes.NoteScript(script->args[1], indexes.Find(args[1]));
+    }
+  }
   Snapshot snapshot(ctx.db(), *FindIndex(args[1]));
   for (engine::Partition* const partition : partitions) {
     Index* const index = IndexIn(*partition, ctx.db(), args[1]);
@@ -136,8 +145,8 @@ Snapshot Call::TakeSnapshot() {
   return snapshot;
 }
 
-// Partition::Admit has left little to do, unless the request is a script, or has made the work
-// itself.
+// Partition::Admit has left little to do, unless the request is a new script, or has made the work
+// itself. It breaks any pins then: to wait for them here would hold up the whole partition.
 void Call::CatchUp(engine::Partition& partition, Index& index, Snapshot* snapshot) {
   if (partition.indexes().IsOverdue(index) && !ctx.caller.from_source) ThrowBehind(index);
   const auto look = [&](uint64_t steps) {
@@ -156,11 +165,8 @@ void Call::CatchUp(engine::Partition& partition, Index& index, Snapshot* snapsho
       // Only the Redis that is followed may delete it.
       if (!key && partition.keyspace().has_source()) snapshot->Hide(std::move(name));
     }
-    const bool waits_for_pins = index.is_pinned() && index.backlog() > 0 && AskForTime();
-    if (!waits_for_pins) {
-      while (index.CatchUp()) work.Add(kStepsPerIndexedKey);
-      if (!has_cold && index.ColdKeys(1).empty()) return;
-    }
+    while (index.CatchUp()) work.Add(kStepsPerIndexedKey);
+    if (!has_cold && index.ColdKeys(1).empty()) return;
     if (!AskForTime() || IsOutOfTime()) ThrowBehind(index);
     partition.indexes().Schedule();
     ctx.Pause();
@@ -173,7 +179,7 @@ void Call::Answer(Snapshot snapshot, Read read) {
     if (ctx.MayDefer()) throw Defers();
     if (AskForTime()) ctx.GiveWay(steps);
     snapshot.CheckIntact();
-    if (IsOutOfTime()) ThrowTimeout(LimitMs());
+    if (IsOutOfTime()) ThrowTimeout(LimitMs(ctx.gives_way()));
   };
   try {
     Work work(look);
@@ -182,12 +188,12 @@ void Call::Answer(Snapshot snapshot, Read read) {
     ctx.reply.out()->resize(reply_begin_);
   }
   ctx.Defer([kept = std::move(snapshot), read = std::move(read), began_ms = began_ms_,
-             limit_ms = timeout_ms, &clock = ctx.partition().host()->clock()](
+             limit_ms = LimitMs(/*gives_way=*/true), &clock = ctx.partition().host()->clock()](
                 resp::Writer& reply, absl::FunctionRef<bool()> give_way) mutable {
     const auto look_later = [&](uint64_t) {
       if (!give_way()) return;
       kept.CheckIntact();
-      if (limit_ms != 0 && clock.MonotonicMs() - began_ms > limit_ms) ThrowTimeout(limit_ms);
+      if (clock.MonotonicMs() - began_ms > limit_ms) ThrowTimeout(limit_ms);
     };
     try {
       kept.CheckIntact();

@@ -5,9 +5,6 @@
 #include <absl/functional/any_invocable.h>
 
 #include <cstdint>
-#include <optional>
-#include <span>
-#include <string>
 #include <string_view>
 #include <vector>
 
@@ -27,7 +24,7 @@ class Call {
   const engine::Args args;
   // Those of the request; of a search by a name with a hash tag, only the one with its slot.
   const std::vector<engine::Partition*> partitions;
-  int64_t timeout_ms;  // 0: none
+  int64_t timeout_ms;  // 0: the longest
 
   // Whether the reply is only one partition's part (parts.h).
   bool IsPart() const;
@@ -59,8 +56,8 @@ class Call {
   bool Allows(const Schema& schema, uint8_t access, bool logs) const;
   void CatchUp(engine::Partition& partition, Index& index, Snapshot* snapshot);
   [[noreturn]] void ThrowBehind(const Index& index) const;
-  // The time that the command may take; 0: any.
-  int64_t LimitMs() const;
+  // The time that the command may take.
+  int64_t LimitMs(bool gives_way) const;
   bool IsOutOfTime() const;
 
   const size_t reply_begin_;

@@ -6,11 +6,9 @@
 
 #include "base/fields.h"
 #include "base/hash.h"
-#include "dispatch/gated_reply.h"
-#include "dispatch/gather.h"
-#include "engine/engine.h"
 #include "partition/partition.h"
 #include "search/commands/call.h"
+#include "search/commands/deletion.h"
 #include "search/commands/rows.h"
 
 namespace holdfast::search {
@@ -22,11 +20,8 @@ using data::IndexDefinitions;
 // Of all databases together, since each change logs them all.
 constexpr size_t kMostIndexes = 1024;
 constexpr size_t kMostDefinitionBytes = size_t{1} << 20;
-// By one step of FT.DROPINDEX with DD, in each partition.
-constexpr size_t kKeysDeletedAtOnce = 250;
 
 constexpr std::string_view kUnknownIndex = "Unknown index name";
-constexpr std::string_view kUnknownDropped = "Unknown Index name";  // as redis-om expects
 
 void CheckLimits(size_t indexes, size_t bytes) {
   if (indexes <= kMostIndexes && bytes <= kMostDefinitionBytes) return;
@@ -80,7 +75,7 @@ void Create(Call& call, IndexDefinitions* all) {
   const Schema schema(std::vector<std::string>(call.args.begin() + 2, call.args.end()));
   CheckHashTag(call.args[1], schema);
   call.CheckRights(schema);
-  all->push_back({std::string(call.args[1]), schema.words, {}});
+  all->push_back({std::string(call.args[1]), schema.words, {}, call.ctx.NewToken()});
 }
 
 void Alter(Call& call, IndexDefinitions* all) {
@@ -129,72 +124,16 @@ void UpdateAlias(Call& call, IndexDefinitions* all) {
 
 // ---- FT.DROPINDEX
 
-// Deletes up to `most` keys of the index. Returns whether there may be more.
-bool DeleteKeys(Call& call, size_t most) {
-  call.CheckRights(*call.RequireIndex(call.args[1], kUnknownDropped).schema(),
-                   engine::kMayReadAndWrite);
-  std::vector<std::string> names;
-  call.TakeSnapshot().ForEachSegment([&](const Index&, const Segment& segment) {
-    if (std::min(most, segment.indexed().size()) > kKeysDeletedAtOnce) call.AskForTime();
-    segment.indexed().ForEach([&](RowId row) {
-      names.emplace_back(segment.NameOf(row));
-      return names.size() < most;
-    });
-  });
-  for (const std::string& name : names) {
-    call.ctx.GiveWay();
-    engine::Key key = call.ctx.FindForWrite(name);
-    if (!key) continue;
-    call.ctx.Delete(&key);
-    call.ctx.Notify(key, engine::kGenericEvents, "del");
-  }
-  return names.size() >= most;
-}
-
 void Drop(Call& call, IndexDefinitions* all) {
-  const std::string name = call.RequireIndex(call.args[1], kUnknownDropped).definition.name;
-  if (engine::ReadsIndex(call.ctx.command, call.args)) {
-    DeleteKeys(call, SIZE_MAX);
-  } else if (call.args.size() > 3 || (call.args.size() == 3 && !call.args[2].empty())) {
-    // Older versions of redis-py send an empty word for "no DD".
-    throw Error{"ERR Unknown argument: only DD may follow the index"};
-  }
+  const std::string name = FindDropped(call).definition.name;
+  if (engine::ReadsIndex(call.ctx.command, call.args)) DeleteAllKeys(call);
   std::erase_if(*all, [&name](const IndexDefinition& one) { return one.name == name; });
 }
 
-// Outside a transaction, a request with DD is one step of SendDrop.
 void DropIndex(Call& call) {
-  if (call.ctx.caller.in_transaction || !engine::ReadsIndex(call.ctx.command, call.args)) {
-    return Define<Drop>(call);
-  }
-  call.ctx.reply.Integer(DeleteKeys(call, kKeysDeletedAtOnce) ? 1 : 0);
-}
-
-// With DD, each partition deletes some keys until none has any left. Then the index is dropped.
-bool SendDrop(engine::Client* client, const engine::Command& command, engine::Args args) {
-  if (!engine::ReadsIndex(command, args)) return false;
-  auto go_on = [&command](engine::Client* owner, engine::Args words,
-                          const std::vector<std::string>& replies) {
-    for (const std::string& reply : replies) {
-      if (!reply.starts_with('-')) continue;
-      const bool is_final = reply.starts_with("-NOPERM") || reply.starts_with("-READONLY") ||
-                            reply.substr(1).starts_with(kUnknownDropped);
-      const std::string why = reply.substr(1, reply.find_first_of(";\r") - 1);
-      return engine::AnswerMultiPartition(
-          owner, {},
-          is_final
-              ? reply
-              : "-INDOUBT some keys may be deleted, and the index stays: repeat the command (" +
-                    why + ")\r\n");
-    }
-    if (std::ranges::count(replies, ":1\r\n") > 0 && SendDrop(owner, command, words)) return;
-    const engine::Engine& node = owner->core->engine();
-    engine::RunData(
-        owner, command, words.first(2),
-        FindDestination(node.map(), node.wide_scripts(), command, words, &owner->key_positions));
-  };
-  engine::AskEachPartition(client, command, args, go_on);
-  return true;
+  const bool is_step =
+      !call.ctx.caller.in_transaction && engine::ReadsIndex(call.ctx.command, call.args);
+  is_step ? RunDeletionStep(call) : Define<Drop>(call);
 }
 
 constexpr Row DefinitionRow(std::string_view name, engine::DataHandler handler, int arity,

@@ -1,7 +1,6 @@
 // The commands that describe indexes: FT.INFO, FT._LIST and FT.CONFIG.
 #include <algorithm>
 #include <numeric>
-#include <optional>
 #include <string>
 #include <tuple>
 #include <utility>
@@ -60,8 +59,7 @@ struct Figures {
 
 // Some programs name new keys by the count, so it includes those that may yet be indexed.
 Figures FiguresOf(const Index& index, const Query& visible) {
-  const auto look = [](uint64_t) {};
-  Work work(look);
+  Work work(Work::Never);
   Figures figures;
   figures.keys = index.CountAwaited();
   figures.bytes = index.MemoryBytes();
@@ -169,7 +167,7 @@ void WriteSizes(const Figures& figures, MapWriter& info) {
   info.Zeros({"vector_index_sz_mb"});
   info.Count("total_inverted_index_blocks", 0);
   info.Zeros({"offset_vectors_sz_mb"});
-  info.Megabytes("doc_table_size_mb", figures.bytes - figures.entry_bytes);
+  info.Megabytes("doc_table_size_mb", figures.bytes - std::min(figures.bytes, figures.entry_bytes));
   info.Zeros({"sortable_values_size_mb", "key_table_size_mb", "tag_overhead_sz_mb",
               "text_overhead_sz_mb"});
   info.Megabytes("total_index_memory_sz_mb", figures.bytes);

@@ -67,7 +67,11 @@ bool SendSearch(engine::Client* client, const engine::Command& command, engine::
                 void (*when_apart)(engine::Client*, const engine::Command&, engine::Args)) {
   const engine::SlotMap& map = client->core->engine().map();
   if (!map.is_divided() || !engine::UsesOtherKeys(command, args)) return false;
-  engine::RunMultiPartitionCommand(client, command, args, map.partition_ids(), when_apart);
+  if (const std::string_view why_not = client->core->WhyNoNewRecords(); !why_not.empty()) {
+    engine::Reject(client, &command, why_not);
+  } else {
+    engine::RunMultiPartitionCommand(client, command, args, map.partition_ids(), when_apart);
+  }
   return true;
 }
 

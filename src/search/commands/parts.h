@@ -33,8 +33,10 @@ T TakeFromPart(ByteReader* part) {
 using MergeParts = void (*)(std::span<ByteReader> parts, resp::Writer& reply);
 
 // ---- Loop thread of the client's core.
+// Asks each partition, and replies.
 void AskForParts(engine::Client* client, const engine::Command& command, engine::Args args,
                  MergeParts merge, int attempt = 0);
+// A Command::send that runs the search at one moment, unless it finds several leaders.
 bool SendSearch(engine::Client* client, const engine::Command& command, engine::Args args,
                 void (*when_apart)(engine::Client*, const engine::Command&, engine::Args));
 

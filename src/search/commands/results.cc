@@ -36,8 +36,7 @@ class ContentWriter {
 
   // Returns its steps.
   uint64_t WriteDocument(json::Value root) try {
-    json::Work work;
-    work.Allow(root.bytes());
+    json::Work work = WorkOnDocument();
     for (const Returned& one : request_.returned) {
       const json::Matches matches = json::Select(root, one.path, &work);
       if (matches.empty()) continue;

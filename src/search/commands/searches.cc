@@ -1,7 +1,6 @@
 // The commands that search: FT.SEARCH, IFNONE and FT.TAGVALS.
-#include <absl/container/btree_set.h>
-
 #include <algorithm>
+#include <deque>
 #include <string>
 #include <tuple>
 #include <utility>
@@ -160,25 +159,26 @@ void MergeNothingFound(std::span<ByteReader>, resp::Writer& reply) { reply.Ok();
 
 // ---- FT.TAGVALS
 
-// The distinct tags of several segments or parts. A part is the strings, one after the other.
-class TagList {
- public:
-  void Add(const std::string& tag) {
-    if (tags_.insert(tag).second) CheckReplyBytes(bytes_ += tag.size() + sizeof tag);
+// Merges sorted lists of tags, and writes each tag once. If `part` isn't empty, they are appended
+// to that, each with its length in front.
+void WriteTags(std::vector<std::deque<std::string_view>> lists, std::string part,
+               resp::Writer& reply, Work* work) {
+  const size_t begin = reply.Mark();
+  const auto first = [](const auto& list) { return list.front(); };
+  size_t count = 0;
+  for (;; ++count) {
+    std::erase_if(lists, [](const auto& list) { return list.empty(); });
+    if (lists.empty()) break;
+    const std::string_view tag = std::ranges::min_element(lists, {}, first)->front();
+    for (auto& list : lists) {
+      if (list.front() == tag) list.pop_front();
+    }
+    part.empty() ? reply.Bulk(tag) : AppendLengthPrefixed(&part, tag);
+    CheckReplyBytes(reply.Mark() - begin + part.size());
+    work->Step(tag.size() + 16 * lists.size());
   }
-  void Write(resp::Writer& reply) const {
-    reply.Set(tags_.size());
-    for (const std::string& tag : tags_) reply.Bulk(tag);
-  }
-  void WritePart(std::string part, resp::Writer& reply) const {
-    for (const std::string& tag : tags_) AppendFields(&part, tag);
-    reply.Bulk(part);
-  }
-
- private:
-  absl::btree_set<std::string> tags_;
-  size_t bytes_ = 0;
-};
+  part.empty() ? reply.SetAt(begin, count) : reply.Bulk(part);
+}
 
 void TagValues(Call& call) {
   const Index& index = call.RequireIndex(call.args[1]);
@@ -189,27 +189,30 @@ void TagValues(Call& call) {
   auto read = [field, part = call.IsPart() ? BeginPart(index.definition) : ""](
                   const Snapshot& snapshot, resp::Writer& reply, Work* work) {
     const Query all = snapshot.Visible({});
-    TagList tags;
+    std::vector<std::deque<std::string_view>> lists;
     snapshot.ForEachSegment([&](const Index&, const Segment& segment) {
       const Matches visible(all, segment, work);
+      lists.emplace_back();
       for (const auto& [tag, rows] : segment.column(*field).tags) {
-        work->Step(256 + tag.size());
+        work->Step();
         bool is_visible = false;
         rows.ForEach([&](RowId row) { return !(is_visible = visible.Contains(row)); });
-        if (is_visible) tags.Add(tag);
+        if (is_visible) lists.back().push_back(tag);
       }
     });
-    part.empty() ? tags.Write(reply) : tags.WritePart(part, reply);
+    WriteTags(std::move(lists), part, reply, work);
   };
   call.Answer(call.TakeSnapshot(), std::move(read));
 }
 
 void MergeTags(std::span<ByteReader> parts, resp::Writer& reply) {
-  TagList tags;
+  std::vector<std::deque<std::string_view>> lists;
   for (ByteReader& part : parts) {
-    while (!part.empty()) tags.Add(TakeFromPart<std::string>(&part));
+    lists.emplace_back();
+    for (std::string_view tag; part.ReadLengthPrefixed(&tag);) lists.back().push_back(tag);
   }
-  tags.Write(reply);
+  Work work(Work::Never);
+  WriteTags(std::move(lists), {}, reply, &work);
 }
 
 constexpr Row kSearchRows[] = {

@@ -12,7 +12,8 @@ Index* IndexIn(const engine::Partition& partition, uint32_t db, std::string_view
   return static_cast<Index*>(partition.keyspace().Logical(db)->FindIndex(name));
 }
 
-void Snapshot::Add(const engine::Partition* partition, const Index* index) {
+void Snapshot::Add(const engine::Partition* partition, Index* index) {
+  if (!index->is_pinned()) index->awaited_since_ms = 0;
   pinned_.push_back({partition, index, index->pin()});
 }
 
@@ -24,9 +25,7 @@ void Snapshot::CheckIntact() const {
   for (const Pinned& one : pinned_) {
     const Index* const now = IndexIn(*one.partition, db_, name_);
     if (now != nullptr && now->pin() == one.pin) continue;
-    throw Error{
-        "TRYAGAIN the index was dropped or altered during the search, or over 128 MB of its keys "
-        "changed"};
+    throw Error{"TRYAGAIN the search took so long that its index had to change meanwhile"};
   }
 }
 

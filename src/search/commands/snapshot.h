@@ -29,11 +29,10 @@ class Snapshot {
       : db_(db), name_(any.definition.name), schema_(any.schema()) {}
 
   // REQUIRES: the index has no backlog and no cold keys.
-  void Add(const engine::Partition* partition, const Index* index);
+  void Add(const engine::Partition* partition, Index* index);
   // The key has expired, but is still in the index.
   void Hide(std::string name) { hidden_.insert(std::move(name)); }
 
-  const Schema& schema() const { return *schema_; }
   // The query without the hidden keys.
   Query Visible(Query query) const;
   // Has to be called whenever other requests have run. Throws Error if the index is gone or has
@@ -50,7 +49,7 @@ class Snapshot {
 
   uint32_t db_;
   std::string name_;
-  std::shared_ptr<const Schema> schema_;
+  std::shared_ptr<const Schema> schema_;  // queries point into it
   absl::InlinedVector<Pinned, 8> pinned_;
   std::set<std::string> hidden_;
 };

@@ -19,6 +19,7 @@ namespace {
 // Of one key, which is indexed without giving way.
 constexpr size_t kMostCellBytes = size_t{8} << 20;
 constexpr size_t kMostValues = 100'000;
+constexpr uint64_t kMostPathSteps = 500'000;
 
 constexpr uint64_t kSignBit = uint64_t{1} << 63;
 
@@ -38,7 +39,6 @@ class CellReader {
   }
 
   bool FromDocument(const Field& field, json::Value root) {
-    if (field.position == 0) work_.Allow(root.bytes());
     const auto add = [&](const json::Step&, json::Value one) { return AddScalar(field, one); };
     try {
       for (const json::Match& match : json::Select(root, field.path.segments, &work_)) {
@@ -106,7 +106,7 @@ class CellReader {
     return false;
   }
 
-  json::Work work_;
+  json::Work work_ = WorkOnDocument();
   size_t bytes_ = 0;
   size_t values_ = 0;
 };
@@ -127,6 +127,14 @@ std::optional<Misfit> ReadCells(const Schema& schema, const data::Collection& va
     AppendLengthPrefixed(cells, reader.cell);
   }
   return std::nullopt;
+}
+
+json::Work WorkOnDocument() {
+  return json::Work([steps = uint64_t{0}](uint64_t more) mutable {
+    if ((steps += more) <= kMostPathSteps) return;
+    throw json::Error{
+        "the paths of an index or a RETURN may take 500,000 steps in a document at most"};
+  });
 }
 
 uint64_t NumberKey(double number) {

@@ -16,6 +16,7 @@
 
 #include "base/bytes.h"
 #include "data/objects/collection.h"
+#include "json/work.h"
 #include "search/index/schema.h"
 #include "types/zset/geohash.h"
 
@@ -29,6 +30,9 @@ struct Misfit {
 // Fills `cells`, unless a value is of the wrong kind or size. REQUIRES: it is of the schema's type.
 std::optional<Misfit> ReadCells(const Schema& schema, const data::Collection& value,
                                 std::string* cells);
+
+// For the paths into one document, which are followed without giving way.
+json::Work WorkOnDocument();
 
 // Takes the first cell, or the first string of a cell. Empty if none is left.
 inline std::string_view TakeItem(std::string_view* items) {

@@ -1,7 +1,5 @@
 #include "search/index/index.h"
 
-#include <absl/container/inlined_vector.h>
-
 #include <algorithm>
 #include <utility>
 
@@ -13,7 +11,8 @@ namespace holdfast::search {
 namespace {
 
 constexpr size_t kKeysPerBuildStep = 16;
-// With more old values than this, the searches that need them fail.
+// With more old values than this, or a larger one, the searches that need them fail.
+constexpr size_t kLargestOldValue = size_t{8} << 20;
 constexpr size_t kMostOldBytes = size_t{128} << 20;
 
 }  // namespace
@@ -53,7 +52,9 @@ const data::Collection& Index::ValueOf(const Segment& segment, RowId row) const 
 }
 
 void Index::KeepOldValue(const data::Object& object) {
-  if ((old_bytes_ += object.MemoryBytes()) > kMostOldBytes) return BreakPins();
+  if ((old_bytes_ += object.MemoryBytes()) > kMostOldBytes ||
+      object.MemoryBytes() > kLargestOldValue)
+    return BreakPins();
   auto copy = data::NewCollection(object.type(), {database_.table.seed()});
   object.collection()->ForEach(
       [&copy](std::string_view element, std::string_view value) { copy->Put(element, value); });
@@ -96,18 +97,14 @@ bool Index::CatchUp() {
     return true;
   }
   if (!build_.has_value()) return false;
-  absl::InlinedVector<const data::Object*, 2 * kKeysPerBuildStep> covered;
   build_->cursor =
-      database_.table.Scan(build_->cursor, kKeysPerBuildStep, [&](const data::Object* object) {
+      database_.table.Scan(build_->cursor, kKeysPerBuildStep, [this](const data::Object* object) {
         ++build_->seen;
         if (!Covers(*object)) return;
-        covered.push_back(object);
         __builtin_prefetch(object->collection());
+        Segment& segment = SegmentOf(*object);
+        segment.MarkPending(segment.RowOf(object->key()));
       });
-  for (const data::Object* const object : covered) {
-    Segment& segment = SegmentOf(*object);
-    segment.Update(*schema_, segment.RowOf(object->key()), *object);
-  }
   if (build_->cursor == 0) build_.reset();
   return true;
 }

@@ -54,6 +54,7 @@ class Index final : public data::Index {
   uint64_t backlog() const override;
   std::vector<const data::Object*> ColdKeys(size_t most) const override;
   bool is_pinned() const override { return pin_.use_count() > 1; }
+  void BreakPins() override;
   void TakeSide(data::Index* from, size_t side) override;
   size_t MemoryBytes() const override;
 
@@ -67,7 +68,6 @@ class Index final : public data::Index {
   Segment& SegmentOf(const data::Object& object);
   const data::Object* FindKey(std::string_view name) const;
   void KeepOldValue(const data::Object& object);
-  void BreakPins();
   uint64_t Sum(absl::FunctionRef<uint64_t(const Segment&)> count) const;
 
   const data::Database& database_;

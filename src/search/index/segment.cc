@@ -180,10 +180,13 @@ size_t Segment::EntryBytes() const {
   return bytes;
 }
 
-// Unused rows don't count: no eviction would free them, and new keys take them first.
+// Unused rows don't count: no eviction would free them, and new keys take them first. Nor does the
+// share of pending rows, or evictions would seem to free little while the index is pinned.
 size_t Segment::MemoryBytes() const {
-  return sizeof *this + EntryBytes() + names_.MemoryBytes() + names_.size() * sizeof(Row) +
-         cell_bytes_ + indexed_.MemoryBytes() + by_creation_.MemoryBytes();
+  const size_t bytes = EntryBytes() + names_.MemoryBytes() + names_.size() * sizeof(Row) +
+                       cell_bytes_ + indexed_.MemoryBytes() + by_creation_.MemoryBytes();
+  const size_t settled = names_.size() - pending_.size();
+  return sizeof *this + (settled < indexed_.size() ? bytes / indexed_.size() * settled : bytes);
 }
 
 }  // namespace holdfast::search

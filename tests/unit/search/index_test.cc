@@ -99,8 +99,7 @@ class IndexedKeys {
 
   // The keys, each with the value by which both fields find it.
   std::map<std::string, std::string> Search() {
-    const auto look = [](uint64_t) {};
-    Work work(look);
+    Work work(Work::Never);
     std::map<std::string, std::string> found;
     uint64_t entries = 0;
     for (size_t i = 0; i < keyspaces_.size(); ++i) {
