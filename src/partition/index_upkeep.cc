@@ -144,10 +144,15 @@ bool IndexUpkeep::MustWait(std::span<const Request> requests) const {
       data::Index* const index = database.FindIndex(request.args[1]);
       if (index != nullptr && MustWaitFor(database, *index, has_written && !command.has(kGuard)))
         return true;
-    } else if (RunsScript(command) && database.indexes != nullptr) {
-      for (data::Index* const index : database.indexes->SearchedBy(request.args[1])) {
-        if (MustWaitFor(database, *index, /*writes_first=*/true)) return true;
-      }
+    } else if (RunsScript(command)) {
+      bool waits = false;
+      // It may select any database.
+      VisitIndexed(partition_->keyspace(), [&](const data::Database& any) {
+        for (data::Index* const index : any.indexes->SearchedBy(request.args[1])) {
+          waits |= MustWaitFor(any, *index, /*writes_first=*/true);
+        }
+      });
+      if (waits) return true;
     }
     has_written |= command.may_write();
   }

@@ -36,6 +36,7 @@ std::string PlainSearchName(std::string_view name) {
 bool OnlyDefinesIndex(Words command) {
   const std::string name = PlainSearchName(command[0]);
   return name == "FT.CREATE" || name == "FT.ALTER" || name.starts_with("FT.ALIAS") ||
+         name.starts_with("FT.SYN") || name.starts_with("FT.DICT") ||
          (name == "FT.DROPINDEX" && (command.size() < 3 || !EqualsIgnoreCase(command[2], "DD")));
 }
 
@@ -43,6 +44,9 @@ std::optional<std::vector<std::vector<std::string>>> AsClientsSend(Words command
   if (std::string name = PlainSearchName(command[0]); !name.empty()) {
     std::vector<std::string> plain(command.begin(), command.end());
     plain[0] = std::move(name);
+    // Whatever else a Redis adds, the index is gone there.
+    if (plain[0] == "FT.DROPINDEX" && plain.size() > 2 && OnlyDefinesIndex(command))
+      plain.resize(2);
     return std::vector<std::vector<std::string>>{std::move(plain)};
   }
   const bool adds = EqualsIgnoreCase(command[0], "XADD");

@@ -83,9 +83,14 @@ class Replay {
     for (auto one = instead->begin(); one != instead->end() && fault.empty(); ++one) {
       const std::vector<std::string_view> words(one->begin(), one->end());
       fault = Run(words);
-      if (!fault.empty() && data::OnlyDefinesIndex(words)) {
-        LogWarning("replicaof: {}; the keys are still followed", std::exchange(fault, {}));
-      }
+      if (fault.empty() || !data::OnlyDefinesIndex(words)) continue;
+      // The stream may repeat what came with the snapshot.
+      if (!fault.ends_with(" already exists"))
+        LogWarning("replicaof: {}; the keys are still followed", fault);
+      fault.clear();
+      // The alias mustn't go on answering from its old index.
+      if (words[0] == "FT.ALIASUPDATE" && words.size() > 1)
+        Run(std::vector<std::string_view>{"FT.ALIASDEL", words[1]});
     }
     return fault;
   }
@@ -281,6 +286,9 @@ class Change {
     SourceRecord next = record_;
     if (!ParseUint64(ctx_.args[5], &next.offset) || !ParseUint64(ctx_.args[6], &next.copy_bytes)) {
       return ctx_.Error(engine::kSyntaxError);
+    }
+    if (ctx_.partition().keyspace().has_indexes()) {
+      LogWarning("replicaof: a full copy replaces this server's indexes with those of its source");
     }
     if (!Empty()) return ctx_.Error(engine::kTryAgain);
     next.history = ctx_.args[4];

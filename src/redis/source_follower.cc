@@ -349,9 +349,10 @@ void SourceFollower::PumpSnapshot() {
     link_->Take(used);
     copied_bytes_ += used;
     if (is_library) return ChangeLibraries({"FUNCTION", "LOAD", "REPLACE", snapshot_.library()});
-    // A Holdfast repeats its own in the stream.
-    if (part.value() == data::RdbReader::Part::kIndexes && !snapshot_.indexes().HasIndexes()) {
-      return CopyIndexes();
+    if (part.value() == data::RdbReader::Part::kIndexes) {
+      if (!snapshot_.indexes().HasIndexes()) return CopyIndexes();
+      for (uint32_t db = 0; db < data::kLogicalDatabases; ++db)
+        AddIndexes(db, snapshot_.indexes().indexes[db]);
     }
     if (part.value() == data::RdbReader::Part::kEnd) part_ = Part::kMark;
   }
@@ -369,6 +370,12 @@ void SourceFollower::AddKey() {
                                 part.Payload(), "ABSTTL", "REPLACE"});
 }
 
+void SourceFollower::AddIndexes(uint32_t db, const data::IndexDefinitions& indexes) {
+  batch_db_ = db;
+  resp::AppendRequest(&batch_, {"SELECT", std::to_string(db)});
+  for (const auto& request : IndexRequests({}, indexes)) resp::AppendRequest(&batch_, request);
+}
+
 // They may be newer than the snapshot. The stream then repeats changes, which fail harmlessly.
 void SourceFollower::CopyIndexes() {
   waits_ = true;
@@ -380,9 +387,7 @@ void SourceFollower::CopyIndexes() {
       data::IndexDefinitions all;
       for (size_t i = 0; i < infos.size(); ++i)
         all.push_back(DefinitionFromInfo(asked[i][1], infos[i]));
-      batch_db_ = 0;
-      resp::AppendRequest(&batch_, {"SELECT", "0"});
-      for (const auto& request : IndexRequests({}, all)) resp::AppendRequest(&batch_, request);
+      AddIndexes(0, all);
       waits_ = false;
       SendLoad();
     });

@@ -82,6 +82,7 @@ class SourceFollower final : public SourceLink::Handler {
   void PumpSnapshot();
   void PumpStream();
   void AddKey();
+  void AddIndexes(uint32_t db, const data::IndexDefinitions& indexes);
   // Asks the Redis for the definitions of its indexes. Nothing else goes on meanwhile.
   void CopyIndexes();
   // `then` gets the replies, unless there is an error or the link has ended.

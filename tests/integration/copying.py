@@ -504,6 +504,9 @@ def indexes_are_made_at_the_target():
     equal(copy(source, target)[0], 0)
     catalog.check_keys(there := target.client(db=2))
     equal((info(there, "a")["attributes"], there("DBSIZE")), (info(c, "j")["attributes"], c("DBSIZE")))
+    c.pipeline([("FT.ALIASADD", "b", "j"), "FT.ALTER h SCHEMA ADD rest TAG".split()])
+    assert "The index h isn't copied: the target has another" in copy(source, target, "--replace")[1]
+    equal(info(there, "j")["aliases"], [b"a", b"b"])
 
 
 if __name__ == "__main__":

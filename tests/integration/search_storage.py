@@ -160,7 +160,10 @@ def backups_and_files_have_the_definitions():
     catalog.check(restored.client(db=2))
     c("SAVE")
     directory, running = temp_dir() / "data", Server()
-    for target in (("--dir", directory), ("--to", f"127.0.0.1:{running.port}")):
+    running.client(db=2)(*"FT.CREATE j SCHEMA other TAG".split())
+    code, said = import_data(server.directory / "keys.rdb", *(to := ("--to", f"127.0.0.1:{running.port}")))
+    assert code == 2 and "Index already exists" in said and info(running.client(db=2), "j")["aliases"] == [], said
+    for target in (("--dir", directory), (*to, "--replace")):
         equal(import_data(server.directory / "keys.rdb", *target)[0], 0)
     for each in (restored, Server(directory), running):
         catalog.check_keys(there := each.client(db=2))
@@ -172,6 +175,7 @@ def a_follower_gets_definitions_and_hides_what_has_expired():
     source = Server(partitions=2, enable_debug_command="yes")
     catalog = indexed(c := source.client())
     there = follow(Server(partitions=2), source)
+    equal(there("FT._LIST"), [b"h", b"j"])
     for request in ("FT.ALIASADD a h", "FT.ALTER h SCHEMA ADD rest TAG", "SWAPDB 0 1", "FT.CREATE x SCHEMA n TAG", "FLUSHDB", "SWAPDB 0 1"):
         c(*request.split())
     c("DEBUG", "SET-ACTIVE-EXPIRE", 0)
@@ -200,7 +204,11 @@ class RedisWithSearch(socketserver.BaseRequestHandler):
     """Answers as Redis's manual says. Its snapshot has only the private data of the type ft_index0."""
 
     SNAPSHOT = b"REDIS0009\xf7\x81\x7e\xdf\xe2\x9d\xd7\xb1\xd0\x18\x02\x01\x00\xff" + bytes(8)
-    STREAM = ("FT._CREATEIFNX tag SCHEMA f TAG", "_FT._ALTERIFNX tag SCHEMA ADD n NUMERIC", "FT._ALIASADDIFNX a tag", "FT._DROPINDEXIFX none", "HSET k:1 f x;y n 1")
+    STREAM = (
+        "FT._CREATEIFNX tag SCHEMA f TAG", "_FT._ALTERIFNX tag SCHEMA ADD n NUMERIC", "FT._ALIASADDIFNX a tag", "FT._DROPINDEXIFX none",
+        "FT._CREATEIFNX brief SCHEMA f TAG", "FT._DROPINDEXIFX brief _OTHER", "FT._ALIASADDIFNX b tag", "FT.ALIASUPDATE b text",
+        "FT.SYNUPDATE text 1 x y", "HSET k:1 f x;y n 1",
+    )  # fmt: skip
 
     def answer(self, name: bytes, *args: bytes) -> bytes:
         if name == b"PSYNC":
@@ -229,7 +237,7 @@ def the_indexes_of_a_followed_redis_are_made_as_far_as_possible():
         c("REPLICAOF", *redis.server_address)
         wait_for("it has all", lambda: c.ask("EXISTS", "k:1") == 1)
         equal((c("FT._LIST"), c("FT.SEARCH", "a", "@f:{y} @n==1", "NOCONTENT")), ([b"tag"], [1, b"k:1"]))
-        assert "doesn't support TEXT" in server.log_text()
+        assert "doesn't support TEXT" in server.log_text() and info(c, "a")["aliases"] == [b"a"]
         redis.shutdown()
 
 

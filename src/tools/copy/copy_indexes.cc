@@ -6,6 +6,31 @@
 namespace holdfast::server {
 namespace {
 
+// Returns why it can't be made, or nothing.
+Result<std::string> CopyIndex(const std::string& name, redis::ServerClient* source,
+                              redis::ServerClient* target) {
+  const Result<resp::Reply> there = source->Ask({"FT.INFO", name});
+  RETURN_IF_ERROR(there.status());
+  if (there.value().is_error()) return there.value().string;
+  const data::IndexDefinition wanted = redis::DefinitionFromInfo(name, there.value());
+  const Result<resp::Reply> here = target->Ask({"FT.INFO", name});
+  RETURN_IF_ERROR(here.status());
+  data::IndexDefinitions known;
+  if (!here.value().is_error()) {
+    known.push_back(redis::DefinitionFromInfo(name, here.value()));
+    if (known[0].words != wanted.words) {
+      return std::string("the target has another one of this name. Drop that, and copy again");
+    }
+  }
+  for (const auto& request : redis::IndexRequests(known, {wanted})) {
+    if (request[0] == "FT.ALIASDEL") continue;
+    const Result<resp::Reply> reply = target->Ask(request);
+    RETURN_IF_ERROR(reply.status());
+    if (reply.value().is_error()) return reply.value().string;
+  }
+  return std::string();
+}
+
 Status CopyIndexesOf(uint64_t database, redis::ServerClient* source, redis::ServerClient* target,
                      absl::FunctionRef<void(const std::string&)> say) {
   for (redis::ServerClient* const side : {source, target}) {
@@ -19,17 +44,9 @@ Status CopyIndexesOf(uint64_t database, redis::ServerClient* source, redis::Serv
   if (database == 0 && names.value().string.starts_with("NOPERM"))
     say("Its indexes can't be read, and aren't copied: " + names.value().string);
   for (const resp::Reply& name : names.value().elements) {
-    Result<resp::Reply> reply = source->Ask({"FT.INFO", name.string});
-    RETURN_IF_ERROR(reply.status());
-    for (const auto& request :
-         redis::IndexRequests({}, {redis::DefinitionFromInfo(name.string, reply.value())})) {
-      if (reply.value().is_error()) break;
-      reply = target->Ask(request);
-      RETURN_IF_ERROR(reply.status());
-    }
-    if (reply.value().is_error() && reply.value().string != "Index already exists") {
-      say("The index " + name.string + " isn't copied: " + reply.value().string);
-    }
+    const Result<std::string> fault = CopyIndex(name.string, source, target);
+    RETURN_IF_ERROR(fault.status());
+    if (!fault.value().empty()) say("The index " + name.string + " isn't copied: " + fault.value());
   }
   return Status::Ok();
 }

@@ -137,12 +137,16 @@ class Feed {
       return under_way_.size() < kMostUnderWay && client_.pending_bytes() < kMostUnsent;
     };
     while (!over_ && !read_all_ && (transaction_.has_value() || has_room())) {
+      if (!index_requests_.empty()) {
+        if (under_way_.empty()) AskForIndex();
+        break;
+      }
       const Result<Part> part = source_.Next();
       if (!part.ok()) return End(part.status());
       read_all_ = part.value() == Part::kEnd;
       if (part.value() == Part::kKey) AskForKey();
       if (part.value() == Part::kLibrary) AskForLibrary();
-      if (part.value() == Part::kIndexes) AskForIndexes();
+      if (part.value() == Part::kIndexes) NoteIndexes();
       if (part.value() == Part::kCommand) PassOn();
       if (read_all_ && transaction_.has_value()) DropTransaction();
       if (output_.size() >= kWriteAtOnce && !transaction_.has_value()) {
@@ -186,13 +190,32 @@ class Feed {
     }
   }
 
-  void AskForIndexes() {
+  void NoteIndexes() {
     for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
       for (const auto& request : redis::IndexRequests({}, source_.part().indexes().indexes[db])) {
-        Select(db);
-        resp::AppendRequest(&output_, request);
-        under_way_.push_back({Asked::kCommand, request[0] + " " + request[1]});
+        index_requests_.emplace_back(db, request);
       }
+    }
+  }
+
+  // One at a time: an index that can't be made must get no alias.
+  void AskForIndex() {
+    const auto& [db, request] = index_requests_.front();
+    Select(db);
+    if (target_.replace && request[0] == "FT.CREATE") {
+      Ask({"FT.DROPINDEX", request[1]}, {Asked::kCommand, "FT.DROPINDEX"});
+    }
+    resp::AppendRequest(&output_, request);
+    under_way_.push_back({Asked::kCommand, request[0] + " " + request[1]});
+    index_requests_.pop_front();
+  }
+
+  // Most of these errors have no code.
+  void TakeIndexError(const std::string& error, const std::string& request) {
+    if (error != "Unknown Index name") report_->LeftOut(error, request);
+    while (request.starts_with("FT.CREATE") && !index_requests_.empty() &&
+           index_requests_.front().second[0] == "FT.ALIASADD") {
+      index_requests_.pop_front();
     }
   }
 
@@ -349,12 +372,12 @@ class Feed {
       return End(Status::IoError(target_.address + ": it answers " + error));
     // It is of another type.
     if (asked.kind == Asked::kElements && error.starts_with("WRONGTYPE")) return;
+    if (asked.kind == Asked::kCommand && asked.name.starts_with("FT."))
+      return TakeIndexError(error, asked.name);
     if (error.starts_with("BUSYKEY")) {
       report_->LeftOut("keys that are there already; --replace overwrites them", asked.name);
     } else if (error.starts_with("ERR ") && asked.kind >= Asked::kKey) {
       report_->LeftOut(error.substr(4), asked.name);
-    } else if (asked.kind == Asked::kCommand && asked.name.starts_with("FT.")) {
-      report_->LeftOut(error, asked.name);  // most of their errors have no code
     } else {
       End(Failed("it answers " + error));
     }
@@ -382,6 +405,8 @@ class Feed {
   const int64_t started_ms_;
   redis::ServerClient client_;
   std::string output_;
+  std::deque<std::pair<uint32_t, std::vector<std::string>>>
+      index_requests_;  // with their databases
   std::deque<Asked> under_way_;
   uint32_t database_ = 0;      // of the snapshot's keys
   bool has_commands_ = false;  // some were sent
