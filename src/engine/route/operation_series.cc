@@ -102,9 +102,9 @@ bool Operation::YieldsToPipeline() {
 
 bool Operation::DelegateToLeader() {
   const raft::NodeId leader = home_.LeaderOf(request.partition);
-  if (leader == raft::kNoNode || !is_pipelined || has_delegated_) return false;
+  if (leader == raft::kNoNode || !is_pipelined || has_delegated_ || !MayShare()) return false;
   if (YieldsToPipeline()) return true;
-  if (Next() == nullptr || !retry.MayBegin(home_.NowMs()) || !MayShare()) return false;
+  if (Next() == nullptr || !retry.MayBegin(home_.NowMs())) return false;
   const Series series = SeriesOf([leader](Operation& next) { return next.RunsAt(leader); });
   return series.size() > 1 && Delegate(request.partition, series);
 }
