@@ -515,7 +515,7 @@ script-cache-size: 64mb
 # --- Search ---
 
 # A search that takes longer ends with an error, unless it has a TIMEOUT of its own. 0: a minute.
-# (milliseconds; CONFIG SET, for the whole cluster)
+# (milliseconds; 0 to 60000; CONFIG SET, for the whole cluster)
 query-timeout: 2000
 
 # --- Watching the server ---
