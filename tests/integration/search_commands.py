@@ -245,7 +245,7 @@ def eviction_beside_a_long_search_takes_no_more_than_it_needs():
 @test
 def a_long_search_answers_as_of_its_start():
     for partitions in (1, 4):
-        server, c = shop(partitions=partitions, query_timeout=0)
+        server, c = shop(partitions=partitions, query_timeout=0, cluster_retry_timeout=60_000)
         add_many(c, scaled(5000))
         for search in ((), ("EVAL", SCRIPT, 0)):
             before = c(*search, "FT.SEARCH", "i", "@t:{tea}", "RETURN", 1, "n")
