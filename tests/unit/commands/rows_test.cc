@@ -43,6 +43,8 @@ class RequestMaker {
     REQUIRE(arguments.has_value());
     names_session_ = row.parent == "session";
     AddAll(*arguments);
+    // An index stands for all its keys, also for those that options name.
+    if (row.searches()) keys = {1};
   }
 
   std::vector<std::string> words;

@@ -147,6 +147,9 @@ TEST_CASE("databases record round trip, cuts and contradictions") {
       map.physical[i] = i == 15 ? map.next - 1 : i;
     }
     std::swap(map.physical[rng.Below(16)], map.physical[rng.Below(16)]);
+    if (round % 2 == 1) {
+      map.indexes[rng.Below(16)].push_back({"i", {"SCHEMA", "t", "TAG"}, {"alias"}, map.next});
+    }
     std::string bytes;
     AppendDatabaseMap(&bytes, map);
     DatabaseMap back;
@@ -172,7 +175,7 @@ TEST_CASE("databases record round trip, cuts and contradictions") {
   CHECK(code(map) == Code::kCorruption);  // 7 twice
   std::string newer;
   AppendDatabaseMap(&newer, DatabaseMap::Initial());
-  newer[0] = kHistoriesFormat + 1;
+  newer[0] = kIndexesFormat + 1;
   CHECK(ParseDatabaseMap(newer, &map).code() == Code::kUnsupported);
 }
 
