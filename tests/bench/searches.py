@@ -75,7 +75,7 @@ def compare(name: str, loads: dict[Server, Callable[[], Requests]], options: arg
 
 def seconds_of(server: Server, line: str) -> float:
     began = time.monotonic()
-    while (reply := server.command(*words(line))).startswith(b"-TRYAGAIN"):
+    while (reply := server.command(*words(line))).startswith(b"-TRYAGAIN") and time.monotonic() < began + 120:
         time.sleep(0.01)
     if reply.startswith(b"-"):
         raise SystemExit(f"{line}: {reply!r}")

@@ -5,7 +5,7 @@
 
 import json
 
-from harness import SANITIZER, Client, ReplyError, Server, equal, main, scaled, test
+from harness import Client, ReplyError, Server, equal, main, scaled, test
 from json_model import Documents, text
 
 SHOP = {"name": "Nook", "open": True, "shelf": [{"id": 1, "price": 4.5, "tags": ["tea"]}, {"id": 2, "price": 12, "tags": []}], "rent": {"price": 900}}
@@ -181,8 +181,7 @@ def limits_are_named():
 def steps_follow_the_real_work():
     c = Server().client()
     c("JSON.SET", "k", "$", text([{"name": "Annabelle Smithson"}] * 2000))
-    longest = 18 if SANITIZER else 64  # compiling counts by its CPU time
-    equal(c("JSON.OBJLEN", "k", f'$[?match(@.name, "[\\p{{L}} ]{{1,{longest}}}")]'), [1] * 2000)
+    equal(c("JSON.OBJLEN", "k", '$[?match(@.name, "[\\p{L} ]{1,64}")]'), [1] * 2000)
     c("JSON.SET", "k", "$", text({"n" * 200_000: 1}))
     refused(c, "steps", "JSON.TYPE", "k", "$[" + "*," * 9000 + "*]")
 

@@ -2,8 +2,8 @@
 // which the client's node sends to each partition. Clients can't send the longer forms.
 //
 //     FT.DROPINDEX name DD               answers the real name, the id and the present revision
-//     FT.DROPINDEX name DD id revision   deletes some keys from before then; answers 1 if more may
-//     be left FT.DROPINDEX name "" id            drops the index, in all partitions together
+//     FT.DROPINDEX name DD id revision   deletes some keys from before then; 1: more may be left
+//     FT.DROPINDEX name "" id            drops the index, in all partitions together
 //
 // The id keeps the steps from another index that has got the name meanwhile, as by SWAPDB. The
 // revision keeps writers from outrunning them.

@@ -92,8 +92,7 @@ class SearchParser {
       conditions_.push_back(RangeOrCircle(field, in_.Next(in_.option() == "FILTER" ? 2 : 4)));
     } else if (in_.Take("INKEYS")) {
       conditions_.push_back(AnyKeyOf(in_.List(kMostOptionWords)));
-    } else if (in_.Take(
-                   "INFIELDS")) {  // this and the rest concern words of text, which are refused
+    } else if (in_.Take("INFIELDS")) {  // this and the rest concern text, which is refused
       in_.List(kMostFields);
     } else if (in_.TakeAny({"SLOP", "LANGUAGE"})) {
       in_.Next();
