@@ -100,7 +100,7 @@ LDFLAGS := $(LINKER) $(HARDEN_LINK_$(MODE)) -pthread $(SANITIZE)$(PASS_$(TUNING_
 # LevelDB is linked statically, too, for src/storage/store/level_checksum.h.
 LEVELDB_LIBS := -l:libleveldb.a -lsnappy -Xlinker --wrap=_ZN7leveldb6crc32c6ExtendEjPKcm
 # A sanitizer brings its own allocator.
-LIBS := $(LEVELDB_LIBS) -lhttp_parser -lroaring $(PACKAGE_LIBS) $(if $(filter release,$(MODE)),-ljemalloc)
+LIBS := $(LEVELDB_LIBS) -lhttp_parser -lroaring -lstemmer $(PACKAGE_LIBS) $(if $(filter release,$(MODE)),-ljemalloc)
 
 # --- Sources and objects -----------------------------------------------------------------------
 

@@ -41,6 +41,7 @@ struct Spread {
   size_t missing = 0;
   OwnedArgs whole = {};    // of a command that each partition gets as it is
   OnParts then = nullptr;  // takes the replies instead of `slot`
+  bool is_atomic = false;  // it has one part, which runs on all partitions that it needs
 };
 
 std::string MergeArraysInOrder(const Spread& spread) {
@@ -119,7 +120,15 @@ void TakePart(Core* home, const std::shared_ptr<Spread>& spread, size_t i, std::
 void SendParts(Client* client, const std::shared_ptr<Spread>& spread) {
   Core* home = client->core;
   const Command& command = *spread->command;
-  if (spread->keys == 0) {
+  std::vector<uint32_t> together;
+  if (spread->is_atomic) {
+    const Engine& node = home->engine();
+    together = FindDestination(node.map(), node.wide_scripts(), command, spread->whole.args(),
+                               &client->key_positions)
+                   .Partitions(node.map());
+    spread->parts.clear();
+    spread->parts.push_back({together.front(), OwnedArgs(spread->whole.args()), {}});
+  } else if (spread->keys == 0) {
     spread->parts.clear();
     for (const SlotMap::Row& row : home->engine().map().partitions()) {
       spread->parts.push_back({row.id, OwnedArgs(spread->whole.args()), {}});
@@ -131,11 +140,27 @@ void SendParts(Client* client, const std::shared_ptr<Spread>& spread) {
     Part& part = spread->parts[i];
     const auto operation =
         NewOperation(*client, part.partition, {&command, client->db, std::move(part.args)}, 0);
+    if (together.size() > 1) {
+      operation->request.type = PeerRequestType::kMultiPartitionCommand;
+      operation->partitions = together;
+      operation->is_pipelined = false;
+    }
     operation->answer = [home, spread, i](PeerReply reply) {
       TakePart(home, spread, i, reply.TakeBytes());
     };
     operation->Start();
   }
+}
+
+std::shared_ptr<Spread> HoldForParts(Client* client, const Command& command, Args args,
+                                     OnParts then) {
+  auto spread = std::make_shared<Spread>();
+  spread->command = &command;
+  spread->client = client->id;
+  spread->whole = OwnedArgs(args);
+  spread->then = std::move(then);
+  client->Hold();
+  return spread;
 }
 
 // A SCAN that asks one partition after the other.
@@ -188,12 +213,12 @@ void Scan(Client* client, const Command& command, Args args) {
 }  // namespace
 
 void AskEachPartition(Client* client, const Command& command, Args args, OnParts then) {
-  auto spread = std::make_shared<Spread>();
-  spread->command = &command;
-  spread->client = client->id;
-  spread->whole = OwnedArgs(args);
-  spread->then = std::move(then);
-  client->Hold();
+  SendParts(client, HoldForParts(client, command, args, std::move(then)));
+}
+
+void AskAtOneMoment(Client* client, const Command& command, Args args, OnParts then) {
+  const auto spread = HoldForParts(client, command, args, std::move(then));
+  spread->is_atomic = true;
   SendParts(client, spread);
 }
 

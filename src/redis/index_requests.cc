@@ -29,10 +29,26 @@ void AppendCounted(const char* option, const resp::Reply* list, std::vector<std:
   AppendStrings(list, words);
 }
 
+// algorithm A, pairs of options, and perhaps a flag.
+void AppendVectorOptions(std::span<const resp::Reply> shown, std::vector<std::string>* words) {
+  std::vector<std::string> options;
+  size_t at = 2;
+  for (; at + 1 < shown.size(); at += 2) {
+    const resp::Reply& value = shown[at + 1];
+    options.push_back(shown[at].string == "data_type" ? "TYPE" : shown[at].string);
+    options.push_back(value.string.empty() ? std::to_string(value.integer) : value.string);
+  }
+  words->insert(words->end(), {"VECTOR", shown[1].string, std::to_string(options.size())});
+  words->insert(words->end(), options.begin(), options.end());
+  if (at < shown.size()) words->push_back(shown[at].string);
+}
+
 // identifier I attribute A type T, and the options.
 void AppendIndexField(std::span<const resp::Reply> shown, std::vector<std::string>* words) {
   if (shown.size() < 6) return;
   words->insert(words->end(), {shown[1].string, "AS", shown[3].string});
+  if (shown.size() > 7 && shown[6].string == "algorithm")
+    return AppendVectorOptions(shown.subspan(6), words);
   for (const resp::Reply& word : shown.subspan(5)) {
     word.string.empty() && words->back() == "SEPARATOR" ? words->pop_back()
                                                         : words->push_back(word.string);

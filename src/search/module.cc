@@ -10,7 +10,7 @@ engine::Module MakeModule() {
           .group = "search",
           .heading = "Indexes and search",
           .type = nullptr,
-          .rows = {DefinitionRows(), InfoRows(), SearchRows()},
+          .rows = {DefinitionRows(), InfoRows(), SearchRows(), AggregationRows()},
           .make_index = Index::Make};
 }
 

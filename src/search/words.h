@@ -17,7 +17,7 @@ class Words {
   using Span = std::span<const std::string_view>;
   using Names = std::initializer_list<std::string_view>;
 
-  explicit Words(Span all) : rest_(all) {}
+  explicit Words(Span all, std::string_view option = "the command") : rest_(all), option_(option) {}
 
   bool empty() const { return rest_.empty(); }
   // The option that Take has found last.
@@ -52,6 +52,11 @@ class Words {
     if (ParseUint64(Next(), &number) && number >= least && number <= most) return number;
     Fail("expected an integer from " + std::to_string(least) + " to " + std::to_string(most));
   }
+  double Real(double least, double most) {
+    double number;
+    if (ParseDouble(Next(), &number) && number >= least && number <= most) return number;
+    Fail("expected a number from " + FormatDouble(least) + " to " + FormatDouble(most));
+  }
   // A count, and so many words.
   Span List(uint64_t most) { return Next(Number(0, most)); }
 
@@ -65,7 +70,7 @@ class Words {
 
  private:
   Span rest_;
-  std::string_view option_ = "the command";
+  std::string_view option_;
 };
 
 }  // namespace holdfast::search

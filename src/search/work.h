@@ -1,4 +1,4 @@
-// This folder's exception, and the count of a search's work.
+// This folder's exception, and the count of a search's work and memory.
 #pragma once
 
 #include <absl/functional/function_ref.h>
@@ -7,6 +7,8 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+
+#include "base/fields.h"
 
 namespace holdfast::search {
 
@@ -22,6 +24,26 @@ inline std::string Shown(std::string_view word) { return std::string(word.substr
 [[noreturn]] inline void ThrowUnsupported(std::string_view what) {
   throw Error{"ERR Holdfast doesn't support " + Shown(what)};
 }
+
+inline void CheckReplyBytes(size_t bytes) {
+  if (bytes <= size_t{128} << 20) return;
+  throw Error{
+      "ERR the reply of a search may have 128 MB at most: ask for less with LIMIT or RETURN"};
+}
+
+// For the parts of a reply that other nodes send (commands/parts.h).
+[[noreturn]] inline void ThrowDamagedPart() {
+  throw Error{"ERR another node has sent a damaged part of the reply"};
+}
+template <typename T>
+T TakeFromPart(ByteReader* part) {
+  T value{};
+  if (!ReadFields(part, &value)) ThrowDamagedPart();
+  return value;
+}
+
+// A search that takes more steps starts over, and then gives way. About 0.3 ms.
+inline constexpr uint64_t kStepsAtOnce = 4096;
 
 // Counts steps: a row or a tag that is looked at, or 64 bytes.
 class Work {
@@ -39,11 +61,25 @@ class Work {
     look_(steps_);
   }
 
+  // About so many steps lie ahead. A search that will have to start over does that at once.
+  void Expect(uint64_t steps) {
+    if (steps >= kStepsAtOnce) Add(kStepsAtOnce);
+  }
+
+  // These count memory. They never give way.
+  void Hold(size_t bytes) {
+    if ((held_ += bytes) <= size_t{512} << 20) return;
+    throw Error{
+        "ERR a search may use 512 MB of memory at most: use a narrower query, or load less"};
+  }
+  void Free(size_t bytes) { held_ -= bytes; }
+
  private:
   static constexpr uint64_t kStepsPerLook = 256;
   static constexpr uint64_t kBytesPerStep = 64;
 
   const absl::FunctionRef<void(uint64_t steps)> look_;
+  size_t held_ = 0;
   uint64_t steps_ = 0;
   uint64_t next_look_ = kStepsPerLook;
 };

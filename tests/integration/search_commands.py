@@ -5,22 +5,7 @@
 
 from distributed_loads import transaction
 from harness import Client, ReplyError, Server, equal, main, scaled, test, wait_for
-from search_model import indexed, info
-
-SCRIPT = "return redis.call(unpack(ARGV))"
-
-
-def shop(**options) -> tuple[Server, Client]:
-    server = Server(**({"partitions": 4, "cores": 2} | options))
-    c = server.client()
-    c(*"FT.CREATE i PREFIX 1 k: SCHEMA t TAG price AS n NUMERIC SORTABLE g GEO".split())
-    for key, tag, price in (("k:1", "Tea, green", 3), ("k:2", "cup", 1), ("k:3", "tea", 2)):
-        c("HSET", key, "t", tag, "price", price)
-    return server, c
-
-
-def found(c: Client, query: str, *options, index="i") -> str:
-    return "".join(key.decode()[-1] for key in c("FT.SEARCH", index, query, "NOCONTENT", *options)[1:])
+from search_model import SCRIPT, found, indexed, info, shop
 
 
 @test
@@ -80,16 +65,16 @@ def errors_name_their_cause_and_change_nothing():
     before = c("FT.INFO", "i")
     for request, words in {
         "FT.CREATE i SCHEMA a TAG": "Index already exists", "FT.CREATE x SCHEMA": "Fields arguments are missing",
-        "FT.CREATE x SCHEMA a TEXT": "support TEXT", "FT.CREATE x SCHEMA a VECTOR FLAT": "support VECTOR",
+        "FT.CREATE x SCHEMA a GEOSHAPE": "support GEOSHAPE", "FT.CREATE x SCHEMA a VECTOR FLAT": "argument is missing",
         "FT.CREATE x TEMPORARY 5 SCHEMA a TAG": "support TEMPORARY", "FT.CREATE x SCHEMA a TAG a GEO": "Duplicate field",
         "FT.CREATE x ON JSON SCHEMA $[ TAG": "Invalid JSONPath", "FT.CREATE {a}x PREFIX 1 {b} SCHEMA a TAG": "hash tag",
         "FT.CREATE x SCHEMA " + " ".join(f"f{i} TAG" for i in range(1025)): "1024 fields", f"FT.CREATE x SCHEMA {'a' * 2**20} TAG": "1 MB",
         "FT.ALTER i SCHEMA ADD t GEO": "Duplicate field", "FT.ALTER i SCHEMA ADD NOINDEX a TAG": "not the option",
         "FT.ALIASADD i i": "an index has this name", "FT.ALIASDEL i": "Alias does not exist", "FT.ALIASADD {a} i": "hash tag",
         "FT.DROPINDEX x": "Unknown Index name", "FT.DROPINDEX x DD": "Unknown Index name", "FT.DROPINDEX i D": "only DD", "FT.DROPINDEX i DD 1 2": "only DD",
-        "FT.INFO x": "Unknown index name", "FT.SEARCH x *": "x: no such index", "FT.SEARCH i tea": "support TEXT",
+        "FT.INFO x": "Unknown index name", "FT.SEARCH x *": "x: no such index", "IFNONE i tea": "no indexed TEXT field",
         "FT.SEARCH i @n:[1": "Syntax error at offset 5", "FT.SEARCH i @x:{a}": "Unknown field at offset 0 near x",
-        "FT.SEARCH i * SORTBY x": "Property `x` not loaded", "FT.SEARCH i * HIGHLIGHT": "support HIGHLIGHT", "FT.SEARCH i *=>[KNN]": "support KNN",
+        "FT.SEARCH i * SORTBY x": "Property `x` not loaded", "FT.SEARCH i * HIGHLIGHT": "support HIGHLIGHT", "FT.SEARCH i *=>[KNN]": "expected a value",
         "FT.SEARCH i * LIMIT 1 1000000": "1000000 at most", "FT.SEARCH i " + "(" * 5000: "1024 levels", "FT.SEARCH i " + "*" * 70_000: "65,536 terms",
         f"FT.SEARCH i @t:{{$a|$a}} PARAMS 2 a {'a' * 600_000}": "1 MB", "FT.SEARCH i ismissing(@t)": "INDEXMISSING", 'FT.SEARCH i @t:{""}': "INDEXEMPTY",
         "FT.TAGVALS i n": "no TAG field", "IFNONE i @t:{$a}": "No such parameter", "FT.CONFIG SET TIMEOUT 1": "query-timeout",

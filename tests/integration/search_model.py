@@ -4,12 +4,17 @@ import fnmatch
 import json
 import math
 import random
+import statistics
+import struct
 
-from harness import Client, equal
+from harness import Client, Server, equal
+from text_model import bm25, draw_text, term, text_condition
 
+SCRIPT = "return redis.call(unpack(ARGV))"
 WORDS = ["a", "A", "ab", "abc", "b c", "bc", "é", "Éa", "x|y", "p-q", "*", "$w", "}"]
 PLACES = [(10.0, 54.0), (10.1, 54.0), (11.0, 55.0), (179.95, 0.0), (-179.95, 0.0), (0.0, 85.0)]
 FIELDS = {"t": "TAG INDEXMISSING", "u": "TAG CASESENSITIVE", "n": "NUMERIC INDEXMISSING", "m": "NUMERIC", "g": "GEO"}
+FIELDS |= {"w": "TEXT WEIGHT 2", "x": "TEXT NOSTEM", "v": "VECTOR HNSW 6 TYPE FLOAT32 DIM 3 DISTANCE_METRIC L2 INDEXMISSING"}
 
 
 def kilometres(a, b) -> float:
@@ -21,6 +26,21 @@ def escaped(word: str) -> str:
     return "".join(c if c.isalnum() else "\\" + c for c in word)
 
 
+def floats(vector) -> bytes:
+    return struct.pack(f"<{len(vector)}f", *vector)
+
+
+def distance(a, b) -> float:
+    return sum((x - y) ** 2 for x, y in zip(a, b, strict=True))
+
+
+def shown(value):
+    """As in a reply."""
+    if isinstance(value, list):
+        return [shown(item) for item in value]
+    return None if value is None else (value if isinstance(value, str) else f"{value + 0:.12g}").encode()
+
+
 def draw(kind: str, field: str) -> list:
     """A field's values."""
     if field == "t":
@@ -28,12 +48,18 @@ def draw(kind: str, field: str) -> list:
     if field == "u":
         return [random.choice("uU") + str(random.randrange(200))]
     count = random.randint(1, 2) if kind == "j" and field != "m" else 1
+    if field in "wx":
+        return [draw_text() for _ in range(count)]
+    if field == "v":
+        return [random.choices(range(-3, 4), k=3)]
     if field == "g":
         return random.choices(PLACES, k=count)
     return ["bad"] if random.random() < 0.02 else [random.randint(-8, 8) / 2 for _ in range(count)]
 
 
 def stored(kind: str, values: list):
+    if kind == "h" and isinstance(values[0], list):
+        return floats(values[0])
     values = [f"{one[0]},{one[1]}" if isinstance(one, tuple) else one for one in values]
     return ",".join(map(str, values)) if kind == "h" else values if len(values) > 1 else values[0]
 
@@ -43,7 +69,7 @@ def condition(parameters: list) -> tuple:
     word, other = random.choices(WORDS, k=2)
     low, high = (random.choice([-math.inf, math.inf, *range(-4, 5)]) for _ in range(2))
     number, digit, place, radius = random.choice("nm"), random.randrange(10), random.choice(PLACES), random.choice([1, 20, 500, 19000])
-    parameters += [name := f"p{len(parameters)}", word]
+    parameters += [name := f"p{len(parameters)}", word, f"v{name}", floats(vector := draw("h", "v")[0])]
     text, field, holds = random.choice(
         [
             (f"@t:{{${name}}}", "t", lambda v: v.lower() == word.lower()),
@@ -60,17 +86,20 @@ def condition(parameters: list) -> tuple:
             (f"@{number}<{high}", number, lambda v: v < high),
             (f"@{number}:[{low}]", number, lambda v: v == low),
             (f"@g:[{place[0]} {place[1]} {radius} km]", "g", lambda v: kilometres(v, place) <= radius),
+            (f"@v:[VECTOR_RANGE {3 * digit} $v{name}]", "v", lambda v: distance(v, vector) <= 3 * digit),
         ]
     )
     return text, lambda fields: any(map(holds, fields.get(field, ())))
 
 
 def query(parameters: list, depth: int) -> tuple:
-    kind = random.choice(["and", "or", "not"] if depth else ["all", "missing", *["condition"] * 10])
+    kind = random.choice(["and", "or", "not"] if depth else ["all", "missing", *["condition"] * 10, *["text"] * 6])
+    if kind == "text":
+        return text_condition()
     if kind == "condition":
         return condition(parameters)
     if not depth:
-        field = random.choice("tn")
+        field = random.choice("tnv")
         return ("*", lambda _: True) if kind == "all" else (f"ismissing(@{field})", lambda fields: field not in fields)
     (a, is_a), (b, is_b) = query(parameters, depth - 1), query(parameters, random.randrange(depth))
     return {
@@ -123,12 +152,25 @@ class Catalog:
         """A request, and its reply."""
         kind, parameters = random.choice("hj"), []
         text, holds = query(parameters, random.choice([0, 0, 1, 2, 3]))
-        found, order = self.matches(kind, holds), ()
-        if field := random.choice([None, *"tunm"]):
+        found = self.matches(kind, holds)
+        if random.random() < 0.2:
+            count, vector = random.choice([0, 1, 5, 30]), draw(kind, "v")[0]
+            text, parameters = f"{text}=>[KNN {count} @v $near AS d]", [*parameters, "near", floats(vector)]
+            distances = {key: distance(self.keys[key]["v"][0], vector) for key in found if "v" in self.keys[key]}
+            found, ways = sorted(distances, key=distances.get)[:count], [self.page, self.groups]
+        else:
+            ways = [self.page, self.page, self.ranked, self.groups, self.rows]
+        request, reply = random.choice(ways)(kind, text, found)
+        return (*request, "PARAMS", len(parameters), *parameters, "DIALECT", 2), reply
+
+    def page(self, kind: str, text: str, found: list) -> tuple:
+        order = ("SCORER", "DOCSCORE")
+        if field := random.choice([None, *"tunmw"]):
+            found = [key for key in self.keys if key in found]
 
             def value(key: str):
                 values = self.keys[key][field]
-                return stored(kind, values).lower() if kind == "h" and field in "tu" else values[0]
+                return stored(kind, values).lower() if kind == "h" and field in "tuw" else values[0]
 
             step = random.choice([1, -1])
             order = ("SORTBY", field, "ASC" if step == 1 else "DESC")
@@ -137,7 +179,36 @@ class Catalog:
         reply = [len(found)]
         for key in found[offset : offset + count]:
             reply += [key.encode(), [b"u", self.keys[key]["u"][0].encode()] if "u" in self.keys[key] else []]
-        return ("FT.SEARCH", kind, text, *order, "LIMIT", offset, count, "RETURN", 1, "u", "PARAMS", len(parameters), *parameters, "DIALECT", 2), reply
+        return ("FT.SEARCH", kind, text, *order, "LIMIT", offset, count, "RETURN", 1, "u"), reply
+
+    def ranked(self, kind: str, text: str, found: list) -> tuple:
+        (a, in_a), (b, in_b), (c, in_c) = term(), term(), term()
+        keys = {key: self.keys[key] for key in self.matches(kind)}
+        of_a, of_b, of_c = bm25(keys, in_a, 1), bm25(keys, in_b, 3), bm25(keys, in_c, 1)
+        scores = {key: of_a[key] + of_b[key] + of_c[key] for key in found if of_a[key] or of_b[key]}
+        page = [word.encode() for key in sorted(scores, key=lambda key: -scores[key])[:10] for word in (key, f"{scores[key]:.17g}")]
+        return ("FT.SEARCH", kind, f"--{text} ({a} | {b}=>{{$weight: 3}}) ~{c}", "NOCONTENT", "WITHSCORES"), [len(scores), *page]
+
+    def groups(self, kind: str, text: str, found: list) -> tuple:
+        groups: dict = {}
+        for fields in (self.keys[key] for key in found if "n" in self.keys[key]):
+            groups.setdefault(math.floor(fields["m"][0] / 3) if "m" in fields else None, []).append(fields["n"][0] / 10)
+        reducers = {
+            "COUNT 0": len, "SUM 1 z": math.fsum, "AVG 1 z": statistics.fmean, "MIN 1 z": min, "MAX 1 z": max, "QUANTILE 2 z 0.5": statistics.median_low,
+            "STDDEV 1 z": lambda zs: statistics.stdev(zs) if len(zs) > 1 else 0, "COUNT_DISTINCT 1 z": lambda zs: len(set(zs)),
+            "TOLIST 1 z": lambda zs: sorted(set(zs)), "FIRST_VALUE 1 z": lambda zs: zs[0], "FIRST_VALUE 4 z BY z DESC": max,
+        }  # fmt: skip
+        steps = "FILTER exists(@n) APPLY floor(@m/3) AS y APPLY @n/10 AS z GROUPBY 1 @y".split()
+        rows = [["y", y] for y in sorted(groups, key=lambda y: (y is None, y))]
+        for name, reduce in reducers.items():
+            steps += ["REDUCE", *name.split(), "AS", name]
+            rows = [[*row, name, reduce(groups[row[1]])] for row in rows]
+        return ("FT.AGGREGATE", kind, text, *steps), [len(rows), *shown(rows)]
+
+    def rows(self, kind: str, text: str, found: list) -> tuple:
+        rows = [["__key", key, "rest", "x" * 100, "m", self.keys[key]["m"][0]] for key in found if self.keys[key].get("m", [9])[0] < 3]
+        steps = f"LOAD 4 __key {'rest' if kind == 'h' else '$.rest'} AS rest FILTER @m<3 SORTBY 2 @m DESC LIMIT 2 12".split()
+        return ("FT.AGGREGATE", kind, text, *steps), [len(rows), *shown(sorted(rows, key=lambda row: -row[-1])[2:14])]
 
     def fill(self, c: Client, changes=300) -> "Catalog":
         for _ in range(changes):
@@ -173,3 +244,16 @@ def indexed(c: Client) -> Catalog:
     catalog = Catalog().fill(c, 150)
     catalog.create(c)
     return catalog.fill(c, 150)
+
+
+def shop(**options) -> tuple[Server, Client]:
+    server = Server(**({"partitions": 4, "cores": 2} | options))
+    c = server.client()
+    c(*"FT.CREATE i PREFIX 1 k: SCHEMA t TAG price AS n NUMERIC SORTABLE g GEO".split())
+    for key, tag, price in (("k:1", "Tea, green", 3), ("k:2", "cup", 1), ("k:3", "tea", 2)):
+        c("HSET", key, "t", tag, "price", price)
+    return server, c
+
+
+def found(c: Client, query: str, *options, index="i") -> str:
+    return "".join(key.decode()[-1] for key in c("FT.SEARCH", index, query, "NOCONTENT", *options)[1:])

@@ -182,7 +182,7 @@ def a_follower_gets_definitions_and_hides_what_has_expired():
     transaction(c, ("HSET", "h:brief", "t", "brief"), ("PEXPIRE", "h:brief", 50), ("SET", "last", 1))
     wait_for("it has all", lambda: there.ask("GET", "last") == b"1" and not there("EXISTS", "h:brief"))
     catalog.check_keys(there)
-    equal((len(info(there, "a")["attributes"]), there("SELECT", 1), there("FT._LIST")), (6, "OK", []))
+    equal((len(info(there, "a")["attributes"]), there("SELECT", 1), there("FT._LIST")), (9, "OK", []))
     equal(source.log_text().count("gets a snapshot"), 1)
 
 
@@ -197,6 +197,8 @@ def a_redis_without_search_still_gets_all_keys():
 
 
 def nested(value) -> bytes:
+    if value == "16":
+        return b":16\r\n"
     return b"*%d\r\n" % len(value) + b"".join(map(nested, value)) if isinstance(value, list) else b"+%s\r\n" % value.encode()
 
 
@@ -206,8 +208,8 @@ class RedisWithSearch(socketserver.BaseRequestHandler):
     SNAPSHOT = b"REDIS0009\xf7\x81\x7e\xdf\xe2\x9d\xd7\xb1\xd0\x18\x02\x01\x00\xff" + bytes(8)
     STREAM = (
         "FT._CREATEIFNX tag SCHEMA f TAG", "_FT._ALTERIFNX tag SCHEMA ADD n NUMERIC", "FT._ALIASADDIFNX a tag", "FT._DROPINDEXIFX none",
-        "FT._CREATEIFNX brief SCHEMA f TAG", "FT._DROPINDEXIFX brief _OTHER", "FT._ALIASADDIFNX b tag", "FT.ALIASUPDATE b text",
-        "FT.SYNUPDATE text 1 x y", "HSET k:1 f x;y n 1",
+        "FT._CREATEIFNX brief SCHEMA f TAG", "FT._DROPINDEXIFX brief _OTHER", "FT._ALIASADDIFNX b tag", "FT.ALIASUPDATE b geoshape",
+        "FT.SYNUPDATE geoshape 1 x y", "HSET k:1 f x;y n 1 w word v ab",
     )  # fmt: skip
 
     def answer(self, name: bytes, *args: bytes) -> bytes:
@@ -216,8 +218,10 @@ class RedisWithSearch(socketserver.BaseRequestHandler):
             return head + self.SNAPSHOT + b"".join(encode(*request.split()) for request in self.STREAM)
         if name == b"FT.INFO":
             field = ["identifier", "f", "attribute", "f", "type", args[0].decode().upper(), "SEPARATOR", ";", "SORTABLE"]
-            return nested(["index_options", [], "index_definition", ["key_type", "HASH", "prefixes", ["k:"], "default_score", "1"], "attributes", [field]])
-        return b"" if args[:1] == (b"ACK",) else nested({b"FT._LIST": ["text", "tag"], b"PING": "PONG"}.get(name, "OK"))
+            fields = [field, "identifier w attribute w type TEXT WEIGHT 2 NOSTEM".split()]
+            fields.append("identifier v attribute v type VECTOR algorithm HNSW data_type INT8 dim 2 distance_metric L2 M 16 INDEXMISSING".split())
+            return nested(["index_options", [], "index_definition", ["key_type", "HASH", "prefixes", ["k:"], "default_score", "1"], "attributes", fields])
+        return b"" if args[:1] == (b"ACK",) else nested({b"FT._LIST": ["geoshape", "tag"], b"PING": "PONG"}.get(name, "OK"))
 
     def handle(self) -> None:
         parser = Parser()
@@ -236,8 +240,8 @@ def the_indexes_of_a_followed_redis_are_made_as_far_as_possible():
         c = server.client()
         c("REPLICAOF", *redis.server_address)
         wait_for("it has all", lambda: c.ask("EXISTS", "k:1") == 1)
-        equal((c("FT._LIST"), c("FT.SEARCH", "a", "@f:{y} @n==1", "NOCONTENT")), ([b"tag"], [1, b"k:1"]))
-        assert "doesn't support TEXT" in server.log_text() and info(c, "a")["aliases"] == [b"a"]
+        equal((c("FT._LIST"), c("FT.SEARCH", "a", "@f:{y} @n==1 word -ismissing(@v)", "NOCONTENT")), ([b"tag"], [1, b"k:1"]))
+        assert "doesn't support GEOSHAPE" in server.log_text() and info(c, "a")["aliases"] == [b"a"]
         redis.shutdown()
 
 

@@ -7,12 +7,11 @@
 #include "base/protocol.h"
 #include "engine/core.h"
 #include "partition/partition.h"
+#include "search/commands/parts.h"
 
 namespace holdfast::search {
 namespace {
 
-// A search that takes more steps starts over, and then gives way. About 0.3 ms.
-constexpr uint64_t kStepsAtOnce = 4096;
 constexpr uint64_t kStepsPerIndexedKey = 32;
 // For a command that can't give way. A longer one would cost its node the leadership.
 constexpr int64_t kLongestStallMs = 100;
@@ -35,12 +34,23 @@ std::vector<engine::Partition*> PartitionsFor(const engine::ExecContext& ctx) {
   return partitions;
 }
 
-[[noreturn]] void ThrowTimeout(int64_t limit_ms) {
-  throw Error{"ERR Timeout limit was reached after " + std::to_string(limit_ms) +
-              " ms: use a narrower query or, with FT.SEARCH, a TIMEOUT of up to 60000"};
+}  // namespace
+
+int64_t LimitOf(int64_t timeout_ms) {
+  return timeout_ms == 0 ? kLongestMs : std::min(timeout_ms, kLongestMs);
 }
 
-}  // namespace
+void ThrowTimeout(int64_t limit_ms) {
+  throw Error{
+      "ERR Timeout limit was reached after " + std::to_string(limit_ms) +
+      " ms: use a narrower query or, with FT.SEARCH and FT.AGGREGATE, a TIMEOUT of up to 60000"};
+}
+
+void ThrowNoRights(uint8_t access) {
+  throw Error{std::string("NOPERM No permissions to access a key: this needs the right to ") +
+              (access == engine::kMayRead ? "read" : "write") +
+              " all keys with the index's prefixes"};
+}
 
 Call::Call(engine::ExecContext& context)
     : ctx(context),
@@ -91,9 +101,7 @@ bool Call::Allows(const Schema& schema, uint8_t access, bool logs) const {
 
 void Call::CheckRights(const Schema& schema, uint8_t access) const {
   if (Allows(schema, access, /*logs=*/true)) return;
-  throw Error{std::string("NOPERM No permissions to access a key: this needs the right to ") +
-              (access == engine::kMayRead ? "read" : "write") +
-              " all keys with the index's prefixes"};
+  ThrowNoRights(access);
 }
 
 // ---- Time
@@ -104,8 +112,7 @@ bool Call::AskForTime() const {
 }
 
 int64_t Call::LimitMs(bool gives_way) const {
-  if (!gives_way) return kLongestStallMs;
-  return timeout_ms == 0 ? kLongestMs : std::min(timeout_ms, kLongestMs);
+  return gives_way ? LimitOf(timeout_ms) : kLongestStallMs;
 }
 
 bool Call::IsOutOfTime() const {
@@ -143,6 +150,22 @@ Snapshot Call::TakeSnapshot() {
     ctx.DependsOn(partition);
   }
   return snapshot;
+}
+
+std::optional<Snapshot> Call::Select(Selection* selection) {
+  timeout_ms = selection->timeout_ms.value_or(timeout_ms);
+  Snapshot taken = TakeSnapshot();
+  selection->query.root = taken.Visible(std::move(selection->query.root));
+  if (!IsPart() || !NeedsFrequencies(*selection, FindIndex(args[1])->definition)) return taken;
+  auto count = [own = std::move(*selection),
+                head = BeginPart(FindIndex(args[1])->definition, PartKind::kFrequencies)](
+                   const Snapshot& snapshot, resp::Writer& reply, Work* work) {
+    std::string part = head;
+    AppendFields(&part, snapshot.FinderFor(own, work).CountFrequencies());
+    reply.Bulk(part);
+  };
+  Answer(std::move(taken), std::move(count));
+  return std::nullopt;
 }
 
 // Partition::Admit has left little to do, unless the request is a new script, or has made the work
@@ -204,12 +227,6 @@ void Call::Answer(Snapshot snapshot, Read read) {
       reply.Error(error.text);
     }
   });
-}
-
-void CheckReplyBytes(size_t bytes) {
-  if (bytes <= engine::ExecContext::kMaxRepeatedBytes) return;
-  throw Error{
-      "ERR the reply of a search may have 128 MB at most: ask for less with LIMIT or RETURN"};
 }
 
 }  // namespace holdfast::search

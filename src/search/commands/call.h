@@ -43,6 +43,9 @@ class Call {
   bool IsOverdue() const;
   // Brings the index args[1] up to date in all partitions. REQUIRES: it exists.
   Snapshot TakeSnapshot();
+  // The same for a query, which loses the expired keys. Nullopt: the command is over, since it has
+  // answered with its frequencies (parts.h).
+  std::optional<Snapshot> Select(Selection* selection);
   // Has `read` write the reply: at once, or in slices if it takes long. It may be begun twice, and
   // run after the handler has returned.
   using Read = absl::AnyInvocable<void(const Snapshot&, resp::Writer& reply, Work*)>;
@@ -70,7 +73,9 @@ void Handler(engine::ExecContext& ctx) {
   Call::Run(ctx, kHandler);
 }
 
-// Throws Error if a reply of this size is too large.
-void CheckReplyBytes(size_t bytes);
+// The time that a search with this TIMEOUT may take.
+int64_t LimitOf(int64_t timeout_ms);
+[[noreturn]] void ThrowTimeout(int64_t limit_ms);
+[[noreturn]] void ThrowNoRights(uint8_t access);
 
 }  // namespace holdfast::search

@@ -33,6 +33,8 @@ struct Failures {
 // Of some partitions. A part is the definition and these.
 struct Figures {
   uint64_t keys = 0;
+  uint64_t words = 0;  // counted in each field and segment
+  uint64_t vector_bytes = 0;
   uint64_t entries = 0;
   uint64_t entry_bytes = 0;
   uint64_t bytes = 0;
@@ -42,6 +44,8 @@ struct Figures {
 
   void Add(const Figures& more) {
     keys += more.keys;
+    words += more.words;
+    vector_bytes += more.vector_bytes;
     entries += more.entries;
     entry_bytes += more.entry_bytes;
     bytes += more.bytes;
@@ -52,8 +56,8 @@ struct Figures {
     for (size_t i = 0; i < failures.size(); ++i) failures[i].Add(more.failures[i]);
   }
   static auto Fields(auto& self) {
-    return std::tie(self.keys, self.entries, self.entry_bytes, self.bytes, self.percent_indexed,
-                    self.searches, self.failures);
+    return std::tie(self.keys, self.words, self.vector_bytes, self.entries, self.entry_bytes,
+                    self.bytes, self.percent_indexed, self.searches, self.failures);
   }
 };
 
@@ -69,10 +73,13 @@ Figures FiguresOf(const Index& index, const Query& visible) {
   for (const std::unique_ptr<Segment>& segment : index.segments()) {
     if (segment == nullptr) continue;
     figures.keys += Matches(visible, *segment, &work).size();
-    figures.entries += segment->entries();
+    figures.entries += segment->CountEntries();
     figures.entry_bytes += segment->EntryBytes();
     for (const Field& field : index.schema()->fields) {
-      const RowSet& misfits = segment->column(field).misfits;
+      const Column& column = segment->column(field);
+      if (column.words != nullptr) figures.words += column.words->in_order().size();
+      figures.vector_bytes += column.with_vectors.size() * field.space.vector_bytes();
+      const RowSet& misfits = column.misfits;
       misfits.ForEach([&](RowId row) {
         figures.failures[field.position].Add(
             {misfits.size(), segment->WhyLeftOut(row), std::string(segment->NameOf(row))});
@@ -132,12 +139,24 @@ MapWriter BeginField(const Field& field, resp::Writer& reply) {
   return map;
 }
 
+void WriteVectorOptions(const Field& field, MapWriter& map) {
+  map["algorithm"].Simple(field.algorithm);
+  map["data_type"].Simple(field.space.type->name);
+  map.Count("dim", field.space.dimensions);
+  map["distance_metric"].Simple(kMetricNames[static_cast<size_t>(field.space.metric)]);
+  for (const auto& [name, value] : field.vector_hints) {
+    int64_t number;
+    ParseInt64(value, &number) ? map[name].Integer(number) : map[name].Bulk(value);
+  }
+}
+
 void WriteSchema(const Schema& schema, MapWriter& info) {
-  info.List("index_options", schema.hints);
+  info.List("index_options", schema.given.hints);
   MapWriter definition(info["index_definition"]);
   definition["key_type"].Simple(schema.is_json() ? "JSON" : "HASH");
   definition.List("prefixes", schema.prefixes);
-  if (!schema.language.empty()) definition["default_language"].Bulk(schema.language);
+  if (schema.given.filter.has_value()) definition["filter"].Bulk(*schema.given.filter);
+  if (!schema.given.language.empty()) definition["default_language"].Bulk(schema.given.language);
   definition["default_score"].Double(schema.score);
   definition.End();
   resp::Writer& reply = info["attributes"];
@@ -146,6 +165,8 @@ void WriteSchema(const Schema& schema, MapWriter& info) {
     MapWriter map = BeginField(field, reply);
     map["type"].Simple(NameOf(field.type));
     if (field.type == FieldType::kTag) map["SEPARATOR"].Bulk(field.separator);
+    if (field.type == FieldType::kText) map["WEIGHT"].NumberText(NumberText(field.weight));
+    if (field.type == FieldType::kVector) WriteVectorOptions(field, map);
     map.EndWithFlags(field.Flags());
   }
 }
@@ -161,13 +182,15 @@ void WriteFailures(const Failures& failures, MapWriter& outer) {
 void WriteSizes(const Figures& figures, MapWriter& info) {
   info.Count("num_docs", figures.keys);
   info.Count("max_doc_id", figures.keys);
-  info.Count("num_terms", 0);
+  info.Count("num_terms", figures.words);
   info.Count("num_records", figures.entries);
   info.Megabytes("inverted_sz_mb", figures.entry_bytes);
-  info.Zeros({"vector_index_sz_mb"});
+  info.Megabytes("vector_index_sz_mb", figures.vector_bytes);
   info.Count("total_inverted_index_blocks", 0);
   info.Zeros({"offset_vectors_sz_mb"});
-  info.Megabytes("doc_table_size_mb", figures.bytes - std::min(figures.bytes, figures.entry_bytes));
+  info.Megabytes(
+      "doc_table_size_mb",
+      figures.bytes - std::min(figures.bytes, figures.entry_bytes + figures.vector_bytes));
   info.Zeros({"sortable_values_size_mb", "key_table_size_mb", "tag_overhead_sz_mb",
               "text_overhead_sz_mb"});
   info.Megabytes("total_index_memory_sz_mb", figures.bytes);
@@ -201,7 +224,7 @@ void WriteInfo(const data::IndexDefinition& definition, const Schema& schema,
     cursors.Count(name, 0);
   }
   cursors.End();
-  if (schema.stop_words.has_value()) info.List("stopwords_list", *schema.stop_words);
+  if (schema.given.stop_words.has_value()) info.List("stopwords_list", *schema.given.stop_words);
   MapWriter dialects(info["dialect_stats"]);
   for (size_t i = 0; i < figures.searches.size(); ++i) {
     dialects.Count("dialect_" + std::to_string(i + 1), figures.searches[i]);
@@ -235,16 +258,16 @@ void Info(Call& call) {
       [&](resp::Writer& reply) { WriteInfo(index.definition, *index.schema(), figures, reply); });
 }
 
-void MergeInfo(std::span<ByteReader> parts, resp::Writer& reply) {
+void MergeInfo(const Merger& merger) {
   data::IndexDefinition definition;
   Figures figures;
-  for (ByteReader& part : parts) {
+  for (ByteReader& part : merger.parts) {
     definition = TakeFromPart<data::IndexDefinition>(&part);
     figures.Add(TakeFromPart<Figures>(&part));
   }
   const Schema schema(definition.words);
   figures.failures.resize(schema.fields.size());
-  WriteInfo(definition, schema, figures, reply);
+  WriteInfo(definition, schema, figures, merger.reply);
 }
 
 void List(Call& call) {
@@ -270,6 +293,7 @@ void Config(engine::SessionContext& ctx) {
       {"ON_TIMEOUT", "fail"},
       {"DEFAULT_DIALECT", "1"},
       {"MAXSEARCHRESULTS", std::to_string(kMostResults)},
+      {"MAXAGGREGATERESULTS", std::to_string(kMostResults)},
       {"MINPREFIX", "1"}};
   const size_t begin = ctx.reply.Mark();
   size_t count = 0;

@@ -1,41 +1,48 @@
 // A search outside a transaction whose partitions have several leaders. The client's node asks each
-// partition for its *part*, and merges these.
+// partition for its *part*, and merges these. A cursor's rows come to that node as a part, too.
 //
-// A part is a bulk string: the fingerprint of the index's definition (8 bytes), then what the
-// command encodes with base/fields.h.
+// A part is a bulk string: the fingerprint of the index's definition, a PartKind, and what the
+// command adds, all encoded by base/fields.h. Where scores count, the partitions first answer with
+// their frequencies, and are asked again with the sum (kFrequenciesOption).
 #pragma once
 
 #include <cstdint>
 #include <span>
 #include <string>
 #include <string_view>
-
-#include "base/fields.h"
 #include "data/index/definition.h"
 #include "request/command.h"
 #include "resp/writer.h"
+#include "search/query/finder.h"
 #include "search/work.h"
 
 namespace holdfast::search {
 
+enum class PartKind : uint8_t { kResult, kFrequencies, kLast = kFrequencies };
+
 // The first bytes of a part.
-std::string BeginPart(const data::IndexDefinition& definition);
+std::string BeginPart(const data::IndexDefinition& definition, PartKind kind = PartKind::kResult);
+// Whether a partition has to answer with its frequencies first.
+bool NeedsFrequencies(const Selection& selection, const data::IndexDefinition& definition);
 
-template <typename T>
-T TakeFromPart(ByteReader* part) {
-  T value{};
-  if (!ReadFields(part, &value))
-    throw Error{"ERR another node has sent a damaged part of the reply"};
-  return value;
-}
-
-// Gets the parts after their fingerprints. May throw Error.
-using MergeParts = void (*)(std::span<ByteReader> parts, resp::Writer& reply);
+struct Merger {
+  engine::Client& client;  // the merge ends when it leaves
+  engine::Args args;
+  std::span<ByteReader> parts;  // after their first bytes
+  resp::Writer& reply;
+  Work* work;
+  int64_t& limit_ms;  // may be lowered
+};
+// May throw Error. A merge that takes long is begun a second time, where it can give way.
+using MergeParts = void (*)(const Merger& merger);
 
 // ---- Loop thread of the client's core.
 // Asks each partition, and replies.
 void AskForParts(engine::Client* client, const engine::Command& command, engine::Args args,
                  MergeParts merge, int attempt = 0);
+// The same, but asks all at one moment if one node leads them.
+void AskForFewParts(engine::Client* client, const engine::Command& command, engine::Args args,
+                    MergeParts merge);
 // A Command::send that runs the search at one moment, unless it finds several leaders.
 bool SendSearch(engine::Client* client, const engine::Command& command, engine::Args args,
                 void (*when_apart)(engine::Client*, const engine::Command&, engine::Args));

@@ -13,6 +13,7 @@ using engine::Route;
 using engine::ValueUse;
 using enum engine::CommandFlag;
 
+Rows AggregationRows();
 Rows DefinitionRows();
 Rows InfoRows();
 Rows SearchRows();

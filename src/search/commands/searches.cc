@@ -24,47 +24,41 @@ struct Found {
   std::vector<Hit> hits;
 };
 
-Found FindFirst(const Snapshot& snapshot, const Query& query, Order order, uint64_t most,
-                Work* work) {
-  Ranking ranking(order, most, work);
-  uint64_t total = 0;
-  snapshot.ForEachSegment([&](const Index& index, const Segment& segment) {
-    const Matches matches(query, segment, work);
-    total += matches.size();
-    ranking.Add(index, segment, matches);
-  });
-  return {total, ranking.Take()};
-}
-
-// A part is this, and then a PartHit for each of the partition's first offset + count, in order.
+// A part is this, and then a PartHit for each of the partition's first offset + count or, with KNN,
+// of its nearest.
 struct PartHead {
   uint64_t total = 0;
   uint64_t offset = 0;
   uint64_t count = 0;
   uint64_t width = 0;
   bool descends = false;
+  std::optional<uint64_t> nearest;
 
   static auto Fields(auto& self) {
-    return std::tie(self.total, self.offset, self.count, self.width, self.descends);
+    return std::tie(self.total, self.offset, self.count, self.width, self.descends, self.nearest);
   }
 };
 
 struct PartHit {
   SortKey key;
+  uint64_t remoteness = 0;
   std::string key_name;
-  std::string result;          // in the client's protocol
-  ByteReader* rest = nullptr;  // of its part, while merging
+  std::string result;  // in the client's protocol
 
   std::string_view name() const { return key_name; }
-  static auto Fields(auto& self) { return std::tie(self.key, self.key_name, self.result); }
+  static auto Fields(auto& self) {
+    return std::tie(self.key, self.remoteness, self.key_name, self.result);
+  }
 };
 
 void WritePart(std::string part, const SearchRequest& request, const Found& found,
                resp::Writer& reply, Work* work) {
+  const Probe* const nearest = request.selection.query.nearest;
   AppendFields(&part, PartHead{found.total, request.offset, request.count, ResultWidth(request),
-                               request.order.descends});
+                               request.order.descends,
+                               nearest != nullptr ? std::optional(nearest->count) : std::nullopt});
   for (const Hit& hit : found.hits) {
-    PartHit one{hit.key, std::string(hit.name()), {}};
+    PartHit one{hit.key, hit.remoteness, std::string(hit.name()), {}};
     resp::Writer result(&one.result, reply.protocol());
     WriteResult(request, hit, result, work);
     AppendFields(&part, one);
@@ -73,35 +67,34 @@ void WritePart(std::string part, const SearchRequest& request, const Found& foun
   reply.Bulk(part);
 }
 
-void MergePages(std::span<ByteReader> parts, resp::Writer& reply) {
+void MergePages(const Merger& merger) {
   PartHead head;
   uint64_t total = 0;
-  std::vector<PartHit> heap;  // the next of each part
-  const auto is_after = [&head](const PartHit& a, const PartHit& b) {
-    return IsBefore(b, a, head.descends);
-  };
-  const auto advance = [&](ByteReader* part) {
-    if (part->empty()) return;
-    heap.emplace_back(TakeFromPart<PartHit>(part)).rest = part;
-    std::ranges::push_heap(heap, is_after);
-  };
-  for (ByteReader& part : parts) {
-    head = TakeFromPart<PartHead>(&part);
-    total += head.total;
-    advance(&part);
+  for (ByteReader& part : merger.parts) total += (head = TakeFromPart<PartHead>(&part)).total;
+  if (head.offset + head.count > kMostResults || head.nearest > kMostResults) ThrowDamagedPart();
+  Top<PartHit, IsNearer> nearest(head.nearest.value_or(0), {}, merger.work);
+  Top<PartHit, IsBefore> first(head.offset + head.count, {head.descends}, merger.work);
+  for (ByteReader& part : merger.parts) {
+    while (!part.empty()) {
+      auto hit = TakeFromPart<PartHit>(&part);
+      merger.work->Step(hit.result.size() / 4);
+      head.nearest.has_value() ? nearest.Offer(std::move(hit)) : first.Offer(std::move(hit));
+    }
   }
-  std::string results;
-  uint64_t rank = 0;
-  for (; rank < head.offset + head.count && !heap.empty(); ++rank) {
-    std::ranges::pop_heap(heap, is_after);
-    if (rank >= head.offset) results += heap.back().result;
-    CheckReplyBytes(results.size());
-    ByteReader* const part = heap.back().rest;
-    heap.pop_back();
-    advance(part);
+  for (PartHit& hit : nearest.Take()) {
+    merger.work->Step();
+    first.Offer(std::move(hit));
   }
-  WriteResults(total, rank - std::min(rank, head.offset), head.width, reply,
-               [&] { reply.Raw(results); });
+  std::vector<PartHit> hits = first.Take();
+  const auto page = std::span(hits).subspan(std::min(head.offset, hits.size()));
+  WriteResults(std::min(total, head.nearest.value_or(total)), page.size(), head.width, merger.reply,
+               [&] {
+                 for (PartHit& hit : page) {
+                   merger.work->Step(hit.result.size() / 4);
+                   merger.reply.Raw(std::exchange(hit.result, {}));
+                   CheckReplyBytes(merger.reply.Mark());
+                 }
+               });
 }
 
 void WritePage(const SearchRequest& request, const Found& found, resp::Writer& reply, Work* work) {
@@ -118,19 +111,20 @@ void WritePage(const SearchRequest& request, const Found& found, resp::Writer& r
 void Search(Call& call) {
   Index& index = call.RequireIndex(call.args[1]);
   SearchRequest parsed = ParseSearch(call.args.subspan(2), *index.schema());
-  call.timeout_ms = parsed.timeout_ms.value_or(call.timeout_ms);
-  Snapshot taken = call.TakeSnapshot();
-  parsed.query = taken.Visible(std::move(parsed.query));
-  uint64_t& searches = index.searches_by_dialect[static_cast<size_t>(parsed.dialect) - 1];
+  std::optional<Snapshot> taken = call.Select(&parsed.selection);
+  if (!taken.has_value()) return;
+  uint64_t& searches = index.searches_by_dialect[static_cast<size_t>(parsed.selection.dialect) - 1];
   auto read = [request = std::move(parsed),
                part = call.IsPart() ? BeginPart(index.definition) : ""](
                   const Snapshot& snapshot, resp::Writer& reply, Work* work) {
-    const uint64_t most = request.count == 0 ? 0 : request.offset + request.count;
-    const Found found = FindFirst(snapshot, request.query, request.order, most, work);
+    const Probe* const nearest = part.empty() ? nullptr : request.selection.query.nearest;
+    const uint64_t most = nearest != nullptr ? nearest->count : request.offset + request.count;
+    Ranking ranking(request.order, request.count == 0 ? 0 : most, work);
+    const Found found{snapshot.FinderFor(request.selection, work).Rank(&ranking), ranking.Take()};
     if (!part.empty()) return WritePart(part, request, found, reply, work);
     reply.ByProtocol([&](resp::Writer& writer) { WritePage(request, found, writer, work); });
   };
-  call.Answer(std::move(taken), std::move(read));
+  call.Answer(std::move(*taken), std::move(read));
   if (!call.IsPart() || call.ctx.HasSlot(0)) ++searches;
 }
 
@@ -139,13 +133,13 @@ void Search(Call& call) {
 void IfNone(Call& call) {
   if (call.ctx.caller.guards_asked) return call.ctx.reply.Ok();
   const Index& index = call.RequireIndex(call.args[1]);
-  Query parsed = ParseIfNone(call.args.subspan(2), *index.schema());
+  ParsedQuery parsed = ParseIfNone(call.args.subspan(2), *index.schema());
   Snapshot taken = call.TakeSnapshot();
-  auto read = [query = taken.Visible(std::move(parsed)),
-               part = call.IsPart() ? BeginPart(index.definition) : ""](
+  parsed.root = taken.Visible(std::move(parsed.root));
+  auto read = [query = std::move(parsed), part = call.IsPart() ? BeginPart(index.definition) : ""](
                   const Snapshot& snapshot, resp::Writer& reply, Work* work) {
     snapshot.ForEachSegment([&](const Index&, const Segment& segment) {
-      Matches(query, segment, work).ForEach([&segment](RowId row) -> bool {
+      Matches(query.root, segment, work).ForEach([&segment](RowId row) -> bool {
         throw Error{"FOUND " + std::string(segment.NameOf(row))};
       });
     });
@@ -155,7 +149,7 @@ void IfNone(Call& call) {
 }
 
 // A partition that finds a key answers an error, which is then the reply.
-void MergeNothingFound(std::span<ByteReader>, resp::Writer& reply) { reply.Ok(); }
+void MergeNothingFound(const Merger& merger) { merger.reply.Ok(); }
 
 // ---- FT.TAGVALS
 
@@ -205,14 +199,14 @@ void TagValues(Call& call) {
   call.Answer(call.TakeSnapshot(), std::move(read));
 }
 
-void MergeTags(std::span<ByteReader> parts, resp::Writer& reply) {
+void MergeTags(const Merger& merger) {
   std::vector<std::deque<std::string_view>> lists;
-  for (ByteReader& part : parts) {
+  for (ByteReader& part : merger.parts) {
     lists.emplace_back();
-    for (std::string_view tag; part.ReadLengthPrefixed(&tag);) lists.back().push_back(tag);
+    for (std::string_view tag; part.ReadLengthPrefixed(&tag); merger.work->Step())
+      lists.back().push_back(tag);
   }
-  Work work(Work::Never);
-  WriteTags(std::move(lists), {}, reply, &work);
+  WriteTags(std::move(lists), {}, merger.reply, merger.work);
 }
 
 constexpr Row kSearchRows[] = {
@@ -220,6 +214,8 @@ constexpr Row kSearchRows[] = {
         "index query [NOCONTENT] [WITHSCORES] [WITHSORTKEYS] [FILTER field min max] "
         "[GEOFILTER field longitude latitude radius unit] [INKEYS count name [name ...]] "
         "[RETURN count field [field ...]] [SORTBY field [ASC | DESC]] [LIMIT offset count] "
+        "[VERBATIM] [INFIELDS count field [field ...]] [SLOP slop] [INORDER] [LANGUAGE language] "
+        "[SCORER scorer] "
         "[TIMEOUT milliseconds] [PARAMS count name value [name value ...]] [DIALECT dialect]",
         "Counts the keys that match a query, and returns a page of them",
         "O(N) for N keys that its conditions match")

@@ -37,4 +37,11 @@ void Snapshot::ForEachSegment(absl::FunctionRef<void(const Index&, const Segment
   }
 }
 
+Finder Snapshot::FinderFor(const Selection& selection, Work* work) const {
+  Finder finder(selection, *schema_, work);
+  ForEachSegment(
+      [&finder](const Index& index, const Segment& segment) { finder.AddSegment(index, segment); });
+  return finder;
+}
+
 }  // namespace holdfast::search

@@ -12,7 +12,7 @@
 #include <string_view>
 
 #include "search/index/index.h"
-#include "search/query/query.h"
+#include "search/query/finder.h"
 
 namespace holdfast::engine {
 class Partition;
@@ -39,6 +39,7 @@ class Snapshot {
   // changed. Then nothing of it may be used any more.
   void CheckIntact() const;
   void ForEachSegment(absl::FunctionRef<void(const Index&, const Segment&)> visit) const;
+  Finder FinderFor(const Selection& selection, Work* work) const;
 
  private:
   struct Pinned {

@@ -1,17 +1,13 @@
 #include "search/index/cells.h"
 
-#include <utf8proc.h>
-
 #include <algorithm>
-#include <bit>
-#include <charconv>
-#include <cmath>
 #include <utility>
 
 #include "data/objects/hash_object.h"
 #include "json/document/document.h"
 #include "json/path/select.h"
 #include "json/text/text.h"
+#include "search/index/content.h"
 
 namespace holdfast::search {
 namespace {
@@ -20,15 +16,8 @@ namespace {
 constexpr size_t kMostCellBytes = size_t{8} << 20;
 constexpr size_t kMostValues = 100'000;
 constexpr uint64_t kMostPathSteps = 500'000;
-
-constexpr uint64_t kSignBit = uint64_t{1} << 63;
-
-// std::from_chars is several times quicker than ParseDouble, but takes fewer forms.
-bool ReadNumber(std::string_view text, double* number) {
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), *number);
-  if (error == std::errc() && end == text.data() + text.size()) return !std::isnan(*number);
-  return ParseDouble(text, number);
-}
+constexpr uint64_t kMostFilterSteps = 131'072;
+constexpr size_t kMostTextBytes = size_t{2} << 20;
 
 // Its functions return false for a value that doesn't fit.
 class CellReader {
@@ -43,7 +32,10 @@ class CellReader {
     try {
       for (const json::Match& match : json::Select(root, field.path.segments, &work_)) {
         const bool is_array = match.value.kind() == json::Kind::kArray;
-        if (!(is_array ? match.value.ForEach(add) : AddScalar(field, match.value))) return false;
+        const bool fits = !is_array                          ? AddScalar(field, match.value)
+                          : field.type == FieldType::kVector ? AddVector(field, match.value)
+                                                             : match.value.ForEach(add);
+        if (!fits) return false;
       }
     } catch (const json::Error& error) {
       return Fail(error.text);
@@ -59,7 +51,7 @@ class CellReader {
     const json::Kind kind = value.kind();
     work_.Step();
     if (kind == json::Kind::kNull) return true;
-    if (kind == json::Kind::kString && field.type != FieldType::kNumeric) {
+    if (kind == json::Kind::kString && (field.has_strings() || field.type == FieldType::kGeo)) {
       return Add(field, json::Unquote(value.text()));
     }
     if ((kind == json::Kind::kNumber && field.type == FieldType::kNumeric) ||
@@ -70,34 +62,53 @@ class CellReader {
                 std::string(json::KindName(kind)));
   }
 
+  bool AddVector(const Field& field, json::Value array) {
+    std::vector<double> numbers;
+    const bool are_numbers = array.ForEach([&](const json::Step&, json::Value one) {
+      if (one.kind() != json::Kind::kNumber) return false;
+      numbers.push_back(ReadNumber(one.text()).value_or(0));
+      return numbers.size() <= field.space.dimensions;
+    });
+    if (!are_numbers) numbers.clear();
+    return CountBytes(field.space.vector_bytes()) &&
+           (why = field.space.Append(numbers, &cell)).empty();
+  }
+
+  bool CountBytes(size_t bytes) {
+    return (bytes_ += bytes) <= kMostCellBytes ||
+           Fail("the indexed values of a key may have 8 MB at most");
+  }
+
   bool Add(const Field& field, std::string_view text) {
-    if ((bytes_ += text.size()) > kMostCellBytes) {
-      return Fail("the indexed values of a key may have 8 MB at most");
+    if (field.type == FieldType::kVector) {
+      return CountBytes(field.space.vector_bytes()) &&
+             (why = field.space.AppendBlob(text, &cell)).empty();
+    }
+    if (!CountBytes(text.size())) return false;
+    if (field.type == FieldType::kText && (text_bytes_ += text.size()) > kMostTextBytes) {
+      return Fail("the TEXT fields of a key may have 2 MB at most");
     }
     if (field.type == FieldType::kTag && !field.separator.empty()) {
       values_ += static_cast<size_t>(std::ranges::count(text, field.separator[0]));
     }
     if (++values_ > kMostValues) return Fail("a key may have 100,000 indexed values at most");
-    if (field.type == FieldType::kGeo) return AddPosition(Trimmed(text));
-    if (field.type == FieldType::kTag) {
+    if (field.type == FieldType::kGeo) return AddPosition(text);
+    if (field.has_strings()) {
       AppendLengthPrefixed(&cell, text);
       return true;
     }
-    double number;
-    if (!ReadNumber(text, &number)) return Fail("Invalid numeric value: '" + Shown(text) + "'");
-    AppendFixed64(&cell, NumberKey(number));
+    const std::optional<double> number = ReadNumber(text);
+    if (!number.has_value()) return Fail("Invalid numeric value: '" + Shown(text) + "'");
+    AppendFixed64(&cell, NumberKey(*number));
     return true;
   }
 
   bool AddPosition(std::string_view text) {
-    const size_t comma = text.find(',');
-    const size_t gap = comma != std::string_view::npos ? comma : text.find(' ');
-    commands::Position at;
-    if (gap == std::string_view::npos || !ReadNumber(Trimmed(text.substr(0, gap)), &at.longitude) ||
-        !ReadNumber(Trimmed(text.substr(gap + 1)), &at.latitude) || !IsOnEarth(at)) {
+    const std::optional<commands::Position> at = ReadPosition(text);
+    if (!at.has_value()) {
       return Fail("expected a position as longitude,latitude, not '" + Shown(text) + "'");
     }
-    AppendFixed64(&cell, commands::ScoreOfPosition(at));
+    AppendFixed64(&cell, commands::ScoreOfPosition(*at));
     return true;
   }
 
@@ -108,6 +119,7 @@ class CellReader {
 
   json::Work work_ = WorkOnDocument();
   size_t bytes_ = 0;
+  size_t text_bytes_ = 0;
   size_t values_ = 0;
 };
 
@@ -137,43 +149,19 @@ json::Work WorkOnDocument() {
   });
 }
 
-uint64_t NumberKey(double number) {
-  const auto bits = std::bit_cast<uint64_t>(number == 0 ? 0.0 : number);  // -0 equals 0
-  return (bits & kSignBit) != 0 ? ~bits : bits | kSignBit;
-}
-
-double NumberOfKey(uint64_t key) {
-  return std::bit_cast<double>((key & kSignBit) != 0 ? key & ~kSignBit : ~key);
-}
-
-bool IsOnEarth(const commands::Position& position) {
-  return std::abs(position.longitude) <= commands::kMaxLongitude &&
-         std::abs(position.latitude) <= commands::kMaxLatitude;
-}
-
-std::string_view Trimmed(std::string_view text) {
-  const auto is_blank = [](char c) { return c == ' ' || (c >= '\t' && c <= '\r'); };
-  while (!text.empty() && is_blank(text.front())) text.remove_prefix(1);
-  while (!text.empty() && is_blank(text.back())) text.remove_suffix(1);
-  return text;
-}
-
-std::string Folded(std::string_view text) {
-  if (std::ranges::all_of(text, [](char c) { return (c & 0x80) == 0; })) return ToLower(text);
-  std::string folded;
-  while (!text.empty()) {
-    utf8proc_int32_t character;
-    const auto size = utf8proc_iterate(reinterpret_cast<const utf8proc_uint8_t*>(text.data()),
-                                       std::ssize(text), &character);
-    if (size > 0) {
-      utf8proc_uint8_t bytes[4];
-      folded.append(bytes, bytes + utf8proc_encode_char(utf8proc_tolower(character), bytes));
-    } else {
-      folded += text[0];
-    }
-    text.remove_prefix(size > 0 ? static_cast<size_t>(size) : 1);
-  }
-  return folded;
+bool PassesFilter(const Schema& schema, const data::Object& object) {
+  if (!schema.filter.has_value()) return true;
+  const auto look = [](uint64_t steps) {
+    if (steps > kMostFilterSteps)
+      throw Error{"the FILTER of an index may read 4 MB of a key at most"};
+  };
+  Work work(look);
+  Content content(schema, *object.collection());
+  std::vector<Value> slots;
+  slots.emplace_back(object.key());
+  for (const Source& source : schema.filtered)
+    work.Step(slots.emplace_back(content.ValueOf(source)).MemoryBytes());
+  return schema.filter->Evaluate(slots, &work).IsTrue();
 }
 
 std::string TagOf(const Field& field, std::string_view text) {

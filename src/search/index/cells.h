@@ -1,9 +1,11 @@
 // What an index keeps of a key: a *cell* for each field, with its length in front.
 //
-//     TAG            the strings as the key has them, each with its length in front
+//     TAG, TEXT      the strings as the key has them, each with its length in front
 //     NUMERIC, GEO   eight bytes for each value: its NumberKey, or its geohash
+//     VECTOR         the vectors, as floats
 //
-// An empty cell is a missing field. Cells exist only in memory.
+// An empty cell is a missing field. Cells exist only in memory. A row keeps a shorter form of a
+// text (TextCell).
 #pragma once
 
 #include <absl/functional/function_ref.h>
@@ -18,7 +20,6 @@
 #include "data/objects/collection.h"
 #include "json/work.h"
 #include "search/index/schema.h"
-#include "types/zset/geohash.h"
 
 namespace holdfast::search {
 
@@ -30,6 +31,9 @@ struct Misfit {
 // Fills `cells`, unless a value is of the wrong kind or size. REQUIRES: it is of the schema's type.
 std::optional<Misfit> ReadCells(const Schema& schema, const data::Collection& value,
                                 std::string* cells);
+
+// Whether the key passes the index's FILTER. Throws Error.
+bool PassesFilter(const Schema& schema, const data::Object& object);
 
 // For the paths into one document, which are followed without giving way.
 json::Work WorkOnDocument();
@@ -47,15 +51,8 @@ inline size_t CountOfNumbers(std::string_view cell) { return cell.size() / sizeo
 inline uint64_t NumberAt(std::string_view cell, size_t i) {
   return LoadFixed64(cell.data() + i * sizeof(uint64_t));
 }
-// An integer that orders as the number does. It is neither 0 nor UINT64_MAX. REQUIRES: no NaN.
-uint64_t NumberKey(double number);
-double NumberOfKey(uint64_t key);
-bool IsOnEarth(const commands::Position& position);
 
 // ---- Tags
-std::string_view Trimmed(std::string_view text);
-// In lower case, by Unicode. Bytes that aren't UTF-8 stay as they are.
-std::string Folded(std::string_view text);
 // The form in which the field has a tag.
 std::string TagOf(const Field& field, std::string_view text);
 // A tag may come several times.

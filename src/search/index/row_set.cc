@@ -38,6 +38,15 @@ void RowSet::ForEach(absl::FunctionRef<bool(RowId)> visit) const {
   while (at.has_value && visit(at.current_value)) roaring_advance_uint32_iterator(&at);
 }
 
+void RowSet::ForEachBatch(absl::FunctionRef<void(std::span<const RowId>)> visit) const {
+  if (bitmap_ == nullptr) return visit({&only_, size_});
+  roaring_uint32_iterator_t at;
+  roaring_init_iterator(bitmap_.get(), &at);
+  RowId rows[kBatch];
+  while (const uint32_t count = roaring_read_uint32_iterator(&at, rows, kBatch))
+    visit({rows, count});
+}
+
 // A container has the rows of a range of 65,536: as two bytes each, or as 8 KB of bits.
 size_t RowSet::MemoryBytes() const {
   if (bitmap_ == nullptr) return 0;

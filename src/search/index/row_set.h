@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <span>
 
 struct roaring_bitmap_s;
 
@@ -22,6 +23,9 @@ class RowSet {
   bool Contains(RowId row) const;
   // Visits the rows in rising order until `visit` returns false. It may throw.
   void ForEach(absl::FunctionRef<bool(RowId)> visit) const;
+  // Visits them a few at a time, which is quicker.
+  static constexpr size_t kBatch = 256;
+  void ForEachBatch(absl::FunctionRef<void(std::span<const RowId>)> visit) const;
   // An estimate, of the work of combining it with another set as well.
   size_t MemoryBytes() const;
 

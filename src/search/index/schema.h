@@ -3,6 +3,7 @@
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
+#include <absl/container/flat_hash_set.h>
 
 #include <cstddef>
 #include <cstdint>
@@ -13,13 +14,16 @@
 
 #include "data/objects/object.h"
 #include "json/path/path.h"
+#include "search/values/expression.h"
+#include "search/values/vectors.h"
 #include "search/words.h"
 
 namespace holdfast::search {
 
 inline constexpr size_t kMostFields = 1024;
+inline constexpr double kMostWeight = 1e9;
 
-enum class FieldType : uint8_t { kTag, kNumeric, kGeo };
+enum class FieldType : uint8_t { kTag, kNumeric, kGeo, kText, kVector };
 std::string_view NameOf(FieldType type);
 
 struct Field {
@@ -29,7 +33,11 @@ struct Field {
   json::Path path;              // for documents
   FieldType type = FieldType::kTag;
   std::string_view separator;  // of tags: one character, or none
+  double weight = 1;           // of a text's words
+  VectorSpace space;
+  std::string_view algorithm;  // of vectors; any but FLAT may be approximate
 
+  bool has_no_stems = false;
   bool is_case_sensitive = false;
   bool sorts_unfolded = false;
   bool is_unindexed = false;
@@ -38,9 +46,19 @@ struct Field {
   // Hints for Redis's structures, which only FT.INFO shows.
   bool is_sortable = false;
   bool has_suffix_trie = false;
+  std::vector<std::pair<std::string_view, std::string_view>> vector_hints;
 
+  bool has_strings() const { return type == FieldType::kTag || type == FieldType::kText; }
+  bool has_sketches() const;
   // The options among these that are set.
   std::vector<std::string_view> Flags() const;
+};
+
+// A value in a key: a field of the schema or, if that is null, any other.
+struct Source {
+  const Field* field = nullptr;
+  std::string hash_field = {};
+  std::vector<json::Segment> path = {};
 };
 
 class Schema {
@@ -51,30 +69,49 @@ class Schema {
   Schema& operator=(const Schema&) = delete;
 
   bool is_json() const { return key_type != data::ObjectType::kHash; }
+  bool SortsFolded(const Field& field) const {
+    return field.has_strings() && !field.sorts_unfolded && !is_json();
+  }
   // Null: there is none.
   const Field* Find(std::string_view name) const;
+  // Nullopt: it is neither a field nor a path, and the keys are documents. Throws Error.
+  std::optional<Source> SourceOf(std::string_view name) const;
 
   const std::vector<std::string> words;  // the views point into these
   data::ObjectType key_type = data::ObjectType::kHash;
   std::vector<std::string> prefixes;  // at least one, which may be empty
   std::vector<Field> fields;
   double score = 1;
-  // These concern text or Redis's structures, and only FT.INFO shows them.
-  std::vector<std::string_view> hints;
-  std::string_view language;
-  std::optional<std::vector<std::string_view>> stop_words;
+  std::vector<const Field*> texts;  // the TEXT fields without NOINDEX
+  Language language;
+  absl::flat_hash_set<std::string_view> stop_words;  // folded
+  // Its slots are the key's name, and then `filtered`.
+  std::optional<Expression> filter;
+  std::vector<Source> filtered;
+
+  // Options as they were given, for FT.INFO.
+  struct {
+    std::vector<std::string_view> hints;  // for Redis's structures
+    std::string_view language;
+    std::optional<std::string_view> filter;
+    std::optional<std::vector<std::string_view>> stop_words;
+  } given;
 
  private:
   void ParseOption(Words* in);
   void ParseField(Words* in);
+  void PrepareTexts();
+  size_t SlotInFilter(std::string_view name);
 
   absl::flat_hash_map<std::string_view, size_t> by_name_;
+  std::vector<std::string> own_stop_words_;
 };
 
 // The error of a Schema with these words; empty: there is none.
 std::string WhyInvalid(std::vector<std::string> words);
 
-// json::ParsePath, but throws this folder's Error.
-json::Path ParseJsonPath(std::string_view text);
+[[noreturn]] inline void ThrowUnknownProperty(std::string_view name) {
+  throw Error{"Property `" + Shown(name) + "` not loaded nor in schema"};
+}
 
 }  // namespace holdfast::search

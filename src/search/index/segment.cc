@@ -25,8 +25,13 @@ size_t TagBytes(const std::pair<const std::string, RowSet>& entry) {
 Segment::Segment(const Schema& schema, uint64_t hash_seed)
     : names_(hash_seed), columns_(schema.fields.size()) {
   for (const Field& field : schema.fields) {
-    if (field.type == FieldType::kTag) continue;
-    columns_[field.position].numbers = std::make_unique<data::NumberTree>();
+    Column& column = columns_[field.position];
+    if (field.type == FieldType::kNumeric || field.type == FieldType::kGeo)
+      column.numbers = std::make_unique<data::NumberTree>();
+    if (field.has_sketches()) column.sketches = std::make_unique<Sketches>(field.space);
+  }
+  for (const Field* const field : schema.texts) {
+    columns_[field->position].words = std::make_unique<Vocabulary>(schema, *field, hash_seed);
   }
 }
 
@@ -76,13 +81,15 @@ void Segment::Update(const Schema& schema, RowId row, const data::Object& object
     cold_.Add(row);
     return;
   }
+  try {
+    if (!PassesFilter(schema, object)) return MakeAbsent(schema, row);
+  } catch (const Error& error) {
+    return LeaveOut(schema, row, 0, error.text);
+  }
   std::string cells;
   cells.reserve(128);
   if (const std::optional<Misfit> misfit = ReadCells(schema, *object.collection(), &cells)) {
-    MakeAbsent(schema, row);
-    own.state = Row::State::kMisfit;
-    columns_[misfit->field].misfits.Add(row);
-    return SetCells(row, misfit->why);
+    return LeaveOut(schema, row, misfit->field, misfit->why);
   }
   const bool is_new = own.state != Row::State::kIndexed || own.created != object.created();
   if (is_new) {
@@ -92,16 +99,35 @@ void Segment::Update(const Schema& schema, RowId row, const data::Object& object
     indexed_.Add(row);
     by_creation_.Insert({own.created, row});
   }
-  std::string_view old_cells = own.cells;
+  ReplaceCells(schema, row, cells, is_new);
+}
+
+void Segment::LeaveOut(const Schema& schema, RowId row, size_t field, std::string_view why) {
+  MakeAbsent(schema, row);
+  rows_[row].state = Row::State::kMisfit;
+  columns_[field].misfits.Add(row);
+  SetCells(row, why);
+}
+
+void Segment::ReplaceCells(const Schema& schema, RowId row, std::string_view cells, bool is_new) {
+  std::string_view old_cells = rows_[row].cells;
   std::string_view new_cells = cells;
+  std::string kept;  // with TextCells in the place of texts
+  std::string text_cell;
   for (const Field& field : schema.fields) {
+    Vocabulary* const words = columns_[field.position].words.get();
     const std::string_view before = TakeItem(&old_cells);
-    const std::string_view after = TakeItem(&new_cells);
-    if (!is_new && before == after) continue;
-    if (!is_new) Enter(field, row, before, /*adds=*/false);
-    Enter(field, row, after, /*adds=*/true);
+    std::string_view after = TakeItem(&new_cells);
+    if (!is_new && (words != nullptr ? words->IsMadeOf(before, after) : before == after)) {
+      after = before;
+    } else {
+      if (!is_new) Enter(field, row, before, /*adds=*/false);
+      if (words != nullptr && !after.empty()) after = text_cell = words->Add(schema, row, after);
+      Enter(field, row, after, /*adds=*/true);
+    }
+    if (!schema.texts.empty()) AppendLengthPrefixed(&kept, after);
   }
-  SetCells(row, cells);
+  SetCells(row, schema.texts.empty() ? cells : kept);
 }
 
 void Segment::Erase(const Schema& schema, RowId row) {
@@ -143,6 +169,11 @@ void Segment::Enter(const Field& field, RowId row, std::string_view cell, bool a
   } else if (field.type == FieldType::kTag) {
     ForEachTag(field, cell,
                [&](std::string&& tag) { EnterTag(column, row, std::move(tag), adds); });
+  } else if (field.type == FieldType::kText) {
+    if (!adds) column->words->Remove(row, cell);
+  } else if (field.type == FieldType::kVector) {
+    adds ? column->with_vectors.Add(row) : column->with_vectors.Remove(row);
+    if (adds && column->sketches != nullptr) column->sketches->Set(row, cell);
   } else {
     EnterNumbers(column, row, cell, adds);
   }
@@ -171,11 +202,22 @@ void Segment::EnterNumbers(Column* column, RowId row, std::string_view cell, boo
   }
 }
 
+uint64_t Segment::CountEntries() const {
+  uint64_t count = entries_;
+  for (const Column& column : columns_) {
+    count += column.words != nullptr ? column.words->entries() : column.with_vectors.size();
+  }
+  return count;
+}
+
 size_t Segment::EntryBytes() const {
   size_t bytes = tag_bytes_;
   for (const Column& column : columns_) {
     bytes += sizeof column + column.missing.MemoryBytes();
     if (column.numbers != nullptr) bytes += column.numbers->MemoryBytes();
+    if (column.words != nullptr) bytes += column.words->MemoryBytes();
+    if (column.sketches != nullptr)
+      bytes += column.with_vectors.size() * column.sketches->bytes_per_row();
   }
   return bytes;
 }

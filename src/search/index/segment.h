@@ -20,15 +20,21 @@
 #include "data/objects/element_table.h"
 #include "search/index/row_set.h"
 #include "search/index/schema.h"
+#include "search/index/sketches.h"
+#include "search/index/vocabulary.h"
 
 namespace holdfast::search {
 
+// It uses the members for its field's type.
 struct Column {
   absl::btree_map<std::string, RowSet> tags;
-  std::unique_ptr<data::NumberTree> numbers;  // null for tags
-  size_t rows_with_several = 0;               // numbers
-  RowSet missing;                             // only with INDEXMISSING
-  RowSet misfits;                             // left out because of this field
+  std::unique_ptr<data::NumberTree> numbers;
+  size_t rows_with_several = 0;  // numbers
+  std::unique_ptr<Vocabulary> words;
+  RowSet with_vectors;
+  std::unique_ptr<Sketches> sketches;  // may be null
+  RowSet missing;                      // only with INDEXMISSING
+  RowSet misfits;                      // left out because of this field
 };
 
 class Segment {
@@ -62,7 +68,7 @@ class Segment {
   bool empty() const { return names_.size() == 0; }
 
   // The number of (value, row) entries, and the memory of these and of all.
-  uint64_t entries() const { return entries_; }
+  uint64_t CountEntries() const;
   size_t EntryBytes() const;
   size_t MemoryBytes() const;
 
@@ -78,8 +84,10 @@ class Segment {
   };
 
   void MakeAbsent(const Schema& schema, RowId row);
+  void LeaveOut(const Schema& schema, RowId row, size_t field, std::string_view why);
+  void ReplaceCells(const Schema& schema, RowId row, std::string_view cells, bool is_new);
   void SetCells(RowId row, std::string_view cells);
-  // Adds or removes the entries of a cell.
+  // Adds or removes the entries of a cell. Words are added when their cell is made.
   void Enter(const Field& field, RowId row, std::string_view cell, bool adds);
   void EnterTag(Column* column, RowId row, std::string&& tag, bool adds);
   void EnterNumbers(Column* column, RowId row, std::string_view cell, bool adds);

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "search/index/cells.h"
+#include "search/query/neighbours.h"
 
 namespace holdfast::search {
 namespace {
@@ -38,13 +39,22 @@ bool HasNumber(const Query& query, uint64_t number) {
 
 class Evaluator {
  public:
-  Evaluator(const Segment& segment, Work* work) : segment_(segment), work_(*work) {}
+  Evaluator(const Segment& segment, absl::FunctionRef<Terms&()> terms, Work* work)
+      : segment_(segment), terms_(terms), work_(*work) {}
 
   Plan MakePlan(const Query& query) {
     work_.Add(4);
     Plan plan{&query};
     if (query.field != nullptr) {
       if (!query.field->is_unindexed) PlanField(segment_.column(*query.field), &plan);
+      return plan;
+    }
+    if (query.op == Query::Op::kTerm || query.op == Query::Op::kAll ||
+        query.op == Query::Op::kOptional) {
+      plan.rows = query.op == Query::Op::kTerm
+                      ? &terms_().RowsOf(*std::get<const Term*>(query.value))
+                      : &segment_.indexed();
+      plan.most = plan.rows->size();
       return plan;
     }
     plan.operands.reserve(query.operands.size());
@@ -56,7 +66,6 @@ class Evaluator {
       for (const Plan& operand : plan.operands) plan.most += operand.most;
     } else {
       plan.most = query.op == Query::Op::kKey ? 1 : segment_.indexed().size();
-      if (query.op == Query::Op::kAll) plan.rows = &segment_.indexed();
     }
     return plan;
   }
@@ -71,7 +80,13 @@ class Evaluator {
         for (const RowSet* left = &candidates; const Plan& operand : plan.operands) {
           found = Find(operand, *std::exchange(left, &found));
         }
+        if (const auto* const proximity = std::get_if<Proximity>(&plan.query->value);
+            proximity != nullptr && proximity->matters()) {
+          return terms_().WhereClose(*plan.query, found);
+        }
         return found;
+      case Query::Op::kVectorRange:
+        return FindVectors(*std::get<Probe*>(plan.query->value), candidates);
       case Query::Op::kOr:
         for (const Plan& operand : plan.operands) AddTo(&found, Find(operand, candidates));
         return found;
@@ -101,11 +116,23 @@ class Evaluator {
       }
     } else if (plan->query->op == Query::Op::kMissing) {
       plan->rows = &column.missing;
+    } else if (plan->query->op == Query::Op::kAnyVector) {
+      plan->rows = &column.with_vectors;
     } else {
       plan->most = segment_.indexed().size();
     }
     if (plan->rows != nullptr) plan->most = plan->rows->size();
     for (const Ranks& ranks : plan->ranks) plan->most += ranks.size();
+  }
+
+  RowSet FindVectors(const Probe& probe, const RowSet& candidates) {
+    RowSet found;
+    ScanVectors(probe, segment_, Among(candidates, segment_.column(*probe.field).with_vectors),
+                probe.radius, &work_, [&](RowId row, float) {
+                  found.Add(row);
+                  return probe.radius;
+                });
+    return found;
   }
 
   // For a pattern, range or circle: walks the column, or tests the candidates if they are few.
@@ -162,6 +189,7 @@ class Evaluator {
   }
 
   const Segment& segment_;
+  const absl::FunctionRef<Terms&()> terms_;
   Work& work_;
 };
 
@@ -175,9 +203,13 @@ void WalkRanks(const data::NumberTree& tree, Ranks ranks, bool backwards,
             [&](const data::NumberEntry& entry) { return visit(entry) && --left > 0; });
 }
 
-Matches::Matches(const Query& query, const Segment& segment, Work* work)
+Matches::Matches(const Query& query, const Segment& segment, Work* work, Terms* terms)
     : query_(query), segment_(segment) {
-  Evaluator evaluator(segment, work);
+  const auto get_terms = [&]() -> Terms& {
+    if (terms == nullptr) terms = (own_terms_ = std::make_unique<Terms>(segment, work)).get();
+    return *terms;
+  };
+  Evaluator evaluator(segment, get_terms, work);
   const Plan plan = evaluator.MakePlan(query);
   if (plan.most == 0) return;
   if (plan.rows != nullptr) {

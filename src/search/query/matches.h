@@ -10,6 +10,7 @@
 
 #include "search/index/segment.h"
 #include "search/query/query.h"
+#include "search/query/terms.h"
 #include "search/work.h"
 
 namespace holdfast::search {
@@ -27,7 +28,8 @@ void WalkRanks(const data::NumberTree& tree, Ranks ranks, bool backwards,
 
 class Matches {
  public:
-  Matches(const Query& query, const Segment& segment, Work* work);
+  // `terms` has to outlive it; null: it makes its own.
+  Matches(const Query& query, const Segment& segment, Work* work, Terms* terms = nullptr);
   Matches(const Matches&) = delete;
   Matches& operator=(const Matches&) = delete;
 
@@ -36,6 +38,8 @@ class Matches {
   bool Contains(RowId row) const;
   // In any order, until `visit` returns false.
   void ForEach(absl::FunctionRef<bool(RowId)> visit) const;
+  // REQUIRES: the query isn't a single range.
+  const RowSet& rows() const { return *rows_; }
   // The entries of the field's tree that are exactly the matches; null if there are no such.
   const Ranks* RanksIn(const Field* field) const {
     return rows_ == nullptr && field == query_.field ? &ranks_ : nullptr;
@@ -44,6 +48,7 @@ class Matches {
  private:
   const Query& query_;
   const Segment& segment_;
+  std::unique_ptr<Terms> own_terms_;
   RowSet own_;
   const RowSet* rows_ = &own_;  // null: ranks_ has them
   Ranks ranks_;

@@ -1,23 +1,28 @@
 #include "search/query/query.h"
 
-#include <absl/strings/ascii.h>
-
+#include <algorithm>
 #include <cmath>
 #include <optional>
 #include <utility>
 
 #include "search/index/cells.h"
+#include "search/top.h"
 
 namespace holdfast::search {
 namespace {
 
 using Op = Query::Op;
 
-constexpr size_t kMostQueryBytes = size_t{1} << 20;
 constexpr size_t kMostQueryLevels = 1024;
 constexpr size_t kMostTerms = 65'536;
+constexpr size_t kMostProbes = 64;
+constexpr size_t kLongestNearWord = 256;
+// The punctuation that means nothing in a query. It parts words, as in a text.
+constexpr std::string_view kPlainPunctuation = ".,;!?#&+/^<=>`\\";
 
-bool IsNameByte(char c) { return absl::ascii_isalnum(c) || c == '_' || (c & 0x80) != 0; }
+// What stop words leave. It is dropped from what surrounds it, and finds nothing by itself.
+Query Void() { return {Op::kOr}; }
+bool IsVoid(const Query& query) { return query.op == Op::kOr && query.operands.empty(); }
 
 double ToNumber(std::string_view word) {
   double number;
@@ -33,80 +38,112 @@ uint64_t ToBound(std::string_view word, int inwards) {
 }
 
 double MetresOf(std::string_view unit) {
-  constexpr std::pair<std::string_view, double> kUnits[] = {
-      {"m", 1}, {"km", 1000}, {"mi", 1609.34}, {"ft", 0.3048}};
-  for (const auto& [name, metres] : kUnits) {
-    if (EqualsIgnoreCase(unit, name)) return metres;
-  }
+  if (const std::optional<double> metres = commands::MetresOfUnit(unit)) return *metres;
   throw Error{"Syntax error: the unit of a radius is m, km, mi or ft, not '" + Shown(unit) + "'"};
 }
 
-class QueryParser {
+class QueryParser : Scanner {
  public:
-  QueryParser(std::string_view text, const Schema& schema, const Parameters& parameters,
-              int dialect)
-      : text_(text), schema_(schema), parameters_(parameters), dialect_(dialect) {}
+  QueryParser(std::string_view text, const Schema& schema, const QuerySettings& settings)
+      : Scanner(text, settings.parameters),
+        schema_(schema),
+        settings_(settings),
+        dialect_(settings.dialect),
+        fields_(settings.fields != nullptr ? settings.fields
+                                           : FieldList(FieldList(), &schema.texts)) {}
 
-  Query Parse() {
-    CountBytes(text_.size());
-    Query query = Expression();
-    if (!AtEnd()) Fail("no ( is open");
-    return query;
+  ParsedQuery Parse() {
+    parsed_.root = Sequence();
+    if (Take("=>")) Nearest();
+    if (!AtEnd()) Fail(Sees(")") ? "no ( is open" : "KNN has to end the query");
+    for (const auto& probe : parsed_.probes) {
+      if (probe->name.empty() || (parsed_.FindDistance(probe->name) == probe.get() &&
+                                  schema_.Find(probe->name) == nullptr))
+        continue;
+      throw Error{"ERR Property `" + Shown(probe->name) +
+                  "` already exists: give the distance another name"};
+    }
+    return std::move(parsed_);
   }
 
  private:
   // ---- Structure
 
   // In dialect 1 `|` binds tighter than a blank, in the others less tightly.
-  Query Expression() {
+  Query Sequence(bool of_words = false) {
     const Op loose = dialect_ == 1 ? Op::kAnd : Op::kOr;
     const Op tight = dialect_ == 1 ? Op::kOr : Op::kAnd;
     std::vector<Query> groups;
     std::vector<Query> group;
     for (bool ends = false; !ends;) {
       group.push_back(Operand());
-      if (Take("=>")) ThrowUnsupported(Sees("[") ? "KNN" : "query attributes (=>)");
-      ends = AtEnd() || Sees(")");
-      if (!ends && (Take("|") ? Op::kOr : Op::kAnd) == tight) continue;
-      groups.push_back(Join(tight, std::exchange(group, {})));
+      if (TakeArrow()) Attributes(&group.back());
+      const size_t end = at_;
+      const Op op = Take("|") ? Op::kOr : Op::kAnd;
+      ends = of_words ? !SeesText() : op == Op::kAnd && (AtEnd() || Sees(")") || Sees("=>"));
+      if (ends) at_ = end;
+      if (ends || op != tight) groups.push_back(Combine(tight, std::exchange(group, {})));
     }
-    return Join(loose, std::move(groups));
+    return Combine(loose, std::move(groups));
+  }
+
+  Query Combine(Op op, std::vector<Query> operands) const {
+    std::erase_if(operands, IsVoid);
+    if (operands.size() < 2) return operands.empty() ? Void() : std::move(operands[0]);
+    Query query = Join(op, std::move(operands));
+    if (op == Op::kAnd) query.value = settings_.proximity;
+    return query;
   }
 
   Query Operand() {
-    const bool negates = Take("-");
-    if (!negates && !Take("(")) return Condition();
-    if (++levels_ > kMostQueryLevels)
+    if (++levels_ > kMostQueryLevels + 1)
       throw Error{"ERR a query may be nested 1024 levels deep at most"};
     CountTerm();
-    Query query = negates ? Not(Operand()) : Expression();
-    if (!negates) Expect(")");
+    Query query;
+    if (Take("(")) {
+      query = Sequence();
+      Expect(")");
+    } else if (Sees("-") || Sees("~")) {
+      query.op = text_[at_++] == '-' ? Op::kNot : Op::kOptional;
+      query.scores = query.operands.emplace_back(Reach()).scores && query.op == Op::kOptional;
+      if (IsVoid(query.operands[0])) query = Void();
+    } else if (const Field* const field = Sees("@") ? &TakeField() : nullptr;
+               field != nullptr && field->type == FieldType::kText) {
+      const FieldList outer = std::exchange(fields_, TextFields(field));
+      query = Reach();
+      fields_ = outer;
+    } else {
+      query = Condition(field);
+    }
     --levels_;
     return query;
   }
 
+  // What `-`, `~` or `@field:` applies to: in dialect 1, all words that follow.
+  Query Reach() { return dialect_ == 1 && SeesText() ? Sequence(/*of_words=*/true) : Operand(); }
+
   // Not inlined, so that the recursion takes little stack.
-  [[gnu::noinline]] Query Condition() {
-    CountTerm();
-    if (Take("*")) return {};
-    if (Take("~")) ThrowUnsupported("optional terms (~)");
-    if (Take("ismissing")) return Missing();
-    if (!Sees("@")) Fail("expected @field, since Holdfast doesn't support TEXT");
-    const Field& field = TakeField();
-    if (field.type == FieldType::kNumeric && !Sees(":")) return Comparison(field);
-    Expect(":");
-    const bool is_tag = field.type == FieldType::kTag;
-    if (!Take(is_tag ? "{" : "[")) {
-      Fail("a " + std::string(NameOf(field.type)) + " field takes " + (is_tag ? "{ }" : "[ ]"));
+  [[gnu::noinline]] Query Condition(const Field* field) {
+    if (field == nullptr) {
+      if (SeesText()) return Text();
+      if (Take("*")) return {};
+      if (Take("ismissing")) return Missing();
+      Fail("expected a word, @field or (");
     }
-    return is_tag ? Tags(field) : Brackets(field);
+    if (field->type == FieldType::kNumeric && !Sees(":")) return Comparison(*field);
+    Expect(":");
+    const bool is_tag = field->type == FieldType::kTag;
+    if (!Take(is_tag ? "{" : "[")) {
+      Fail("a " + std::string(NameOf(field->type)) + " field takes " + (is_tag ? "{ }" : "[ ]"));
+    }
+    if (field->type == FieldType::kVector) return VectorRange(*field);
+    return is_tag ? Tags(*field) : Brackets(*field);
   }
 
-  const Field& TakeField() {
-    Expect("@");
+  const Field& TakeField(bool needs_at = true) {
+    if (!Take("@") && needs_at) Fail("expected @");
     const size_t offset = at_ - 1;
-    std::string name;
-    while (at_ < text_.size() && (IsNameByte(text_[at_]) || AtEscape())) name += TakeByte();
+    const std::string name = TakeName();
     if (const Field* const field = schema_.Find(name)) return *field;
     throw Error{"Unknown field at offset " + std::to_string(offset) + " near " + Shown(name)};
   }
@@ -120,13 +157,233 @@ class QueryParser {
                 "' to be defined with 'INDEXMISSING'"};
   }
 
+  // ---- Attributes
+
+  // Takes `=>{`, but not the arrow of KNN.
+  bool TakeArrow() {
+    const size_t begin = at_;
+    if (Take("=>") && Take("{")) return true;
+    at_ = begin;
+    return false;
+  }
+
+  std::string Setting() {
+    if (const std::optional<std::string_view> value = Parameter()) return std::string(*value);
+    std::string text = TextUntil(" \t\r\n;]}@$");
+    if (text.empty()) Fail("expected a value");
+    return text;
+  }
+
+  [[gnu::noinline]] void Attributes(Query* query) {
+    for (; Take("$"); Take(";")) {
+      const std::string name = TakeName();
+      Expect(":");
+      Set(query, name, Setting());
+    }
+    Expect("}");
+  }
+
+  static void Set(Query* query, std::string_view name, std::string_view value) {
+    const std::string_view words[] = {name, value};
+    Words in(words);
+    const auto is_true = [&in] {
+      if (!in.TakeAny({"true", "false", "1", "0"})) in.Fail("expected true or false");
+      return in.option() == "true" || in.option() == "1";
+    };
+    Proximity of_one_word;
+    Proximity& proximity = query->op == Op::kAnd ? std::get<Proximity>(query->value) : of_one_word;
+    if (query->op != Op::kAnyVector && in.Take("weight")) {
+      query->weight *= in.Real(0, kMostWeight);
+      query->scores = true;
+    } else if (in.Take("slop")) {
+      proximity.slop = TakeSlop(&in);
+    } else if (in.Take("inorder")) {
+      proximity.in_order = is_true();
+    } else if (in.Take("phonetic")) {
+      if (is_true()) ThrowUnsupported("PHONETIC");
+    } else if (Probe** const probe = std::get_if<Probe*>(&query->value)) {
+      SetForVector(*probe, &in);
+    } else {
+      in.FailUnknown();
+    }
+  }
+
+  // ---- Text
+
+  // After the first field of `@a|b:`. Returns those that the enclosing fields and INFIELDS allow.
+  [[gnu::noinline]] FieldList TextFields(const Field* field) {
+    auto fields = std::make_shared<std::vector<const Field*>>();
+    for (; field != nullptr; field = Take("|") ? &TakeField(/*needs_at=*/false) : nullptr) {
+      CountTerm();
+      if (field->type != FieldType::kText) Fail("only TEXT fields can be listed together");
+      if (std::ranges::binary_search(*fields_, field)) fields->push_back(field);
+    }
+    Expect(":");
+    if (Sees("{") || Sees("[")) Fail("a TEXT field takes words");
+    std::ranges::sort(*fields);
+    return fields;
+  }
+
+  bool IsTextAt(size_t at) const {
+    return IsWordAt(at) || (at < text_.size() && !text_.substr(at).starts_with("=>") &&
+                            (kPlainPunctuation.find(text_[at]) != std::string_view::npos ||
+                             text_[at] == '\'' || text_[at] == '$'));
+  }
+
+  bool SeesText() {
+    const size_t begin = at_;
+    const bool is_function = Take("ismissing") && Take("(");
+    at_ = begin;
+    return !is_function && (Sees("\"") || Sees("%") || IsTextAt(at_ + (Touches("*") ? 1 : 0)));
+  }
+
+  Query Text() {
+    if (dialect_ > 1 && Take("w'")) return NewTerm({.pattern = Wildcards(/*folds=*/true)});
+    if (Sees("\"") || (dialect_ > 1 && Sees("'"))) return Phrase();
+    size_t edits = 0;
+    while (edits < kMostEdits && Take("%")) ++edits;
+    const bool is_suffix = edits == 0 && Take("*");
+    const std::optional<std::string_view> parameter = Parameter();
+    const size_t begin = at_;
+    while (!parameter.has_value() && IsTextAt(at_)) TakeByte();
+    std::vector<std::string> words = WordsOf(parameter.value_or(text_.substr(begin, at_ - begin)));
+    const bool is_prefix = edits == 0 && TakeHere("*");
+    for (size_t i = 0; i < edits; ++i) Expect("%");
+
+    std::vector<Query> terms;
+    for (const std::string& word : words) {
+      const bool opens = is_suffix && &word == &words.front();
+      const bool goes_on = is_prefix && &word == &words.back();
+      if (opens || goes_on) {
+        terms.push_back(NewTerm({.pattern = Affix(opens, word, goes_on)}));
+      } else if (edits > 0) {
+        if (word.size() > kLongestNearWord) Fail("a word between % may have 256 bytes at most");
+        terms.push_back(NewTerm({.word = word, .edits = edits}));
+      } else if (!IsDropped(word)) {
+        terms.push_back(
+            NewTerm({.word = word,
+                     .stem = settings_.is_verbatim
+                                 ? ""
+                                 : settings_.language.value_or(schema_.language).Stem(word)}));
+      }
+    }
+    // A user's input mustn't be able to remove a condition.
+    if (terms.empty() && parameter.has_value()) return NewTerm({.word = Folded(*parameter)});
+    return Combine(Op::kAnd, std::move(terms));
+  }
+
+  Query Phrase() {
+    const std::string_view quote = text_.substr(at_++, 1);
+    const size_t begin = at_;
+    TextUntil(quote);
+    const std::string_view text = text_.substr(begin, at_ - begin);
+    Expect(quote);
+    if (text.empty()) {
+      if (std::ranges::any_of(*fields_, &Field::indexes_empty)) return NewTerm({});
+      throw Error{"ERR Use `INDEXEMPTY` in field creation to search for an empty text"};
+    }
+    std::vector<Query> terms;
+    for (std::string& word : WordsOf(text)) {
+      if (!IsDropped(word)) terms.push_back(NewTerm({.word = std::move(word)}));
+    }
+    Query phrase = Combine(Op::kAnd, std::move(terms));
+    if (phrase.op == Op::kAnd) phrase.value = Proximity{0, true};
+    return phrase;
+  }
+
+  std::vector<std::string> WordsOf(std::string_view text) {
+    std::vector<std::string> words;
+    ForEachWord(text, [&](std::string_view word) {
+      if (!words.empty()) CountTerm();
+      words.emplace_back(word);
+    });
+    return words;
+  }
+
+  bool IsDropped(std::string_view word) const {
+    return !settings_.keeps_stop_words && schema_.stop_words.contains(word);
+  }
+
+  Query NewTerm(Term term) {
+    term.number = static_cast<uint32_t>(parsed_.terms.size());
+    term.fields = fields_;
+    return {.op = Op::kTerm,
+            .value = parsed_.terms.emplace_back(std::make_unique<Term>(std::move(term))).get(),
+            .scores = true};
+  }
+
+  // ---- Vectors
+
+  Probe* NewProbe(const Field& field) {
+    if (field.type != FieldType::kVector) Fail("expected a VECTOR field");
+    if (parsed_.probes.size() == kMostProbes)
+      throw Error{"ERR a query may have 64 vectors at most"};
+    const std::optional<std::string_view> blob = TakeParameter();
+    if (!blob.has_value()) Fail("expected a vector as a $parameter");
+    Probe* const probe = parsed_.probes.emplace_back(std::make_unique<Probe>()).get();
+    probe->field = &field;
+    const std::string why = field.space.AppendBlob(*blob, &probe->vector);
+    if (!why.empty()) throw Error{"Error parsing vector similarity query: query " + why};
+    if (field.has_sketches()) probe->sketch.emplace(probe->vector);
+    return probe;
+  }
+
+  static void SetForVector(Probe* probe, Words* in) {
+    if (in->TakeAny({"AS", "YIELD_DISTANCE_AS"})) {
+      probe->name = in->Next();
+    } else if (in->Take("HYBRID_POLICY")) {
+      if (!in->TakeAny({"ADHOC_BF", "BATCHES"})) in->Fail("expected ADHOC_BF or BATCHES");
+      if (in->option() == "ADHOC_BF") probe->sketch.reset();
+    } else if (!in->TakeAny({"EF_RUNTIME", "EPSILON", "BATCH_SIZE", "SHARD_K_RATIO",
+                             "SEARCH_WINDOW_SIZE", "USE_SEARCH_HISTORY",
+                             "SEARCH_BUFFER_CAPACITY"})) {  // hints for Redis's graphs
+      in->FailUnknown();
+    }
+  }
+
+  Query VectorRange(const Field& field) {
+    if (!EqualsIgnoreCase(Setting(), "VECTOR_RANGE"))
+      Fail("a VECTOR field takes [VECTOR_RANGE radius $vector]");
+    const double radius = ToNumber(Setting());
+    if (radius < 0 && field.space.metric != Metric::kInnerProduct)
+      Fail("a radius can't be negative");
+    Probe* const probe = NewProbe(field);
+    probe->radius = static_cast<float>(radius);
+    Expect("]");
+    return {Op::kVectorRange, &field, probe};
+  }
+
+  void Nearest() {
+    uint64_t count;
+    if (!Take("[") || !EqualsIgnoreCase(Setting(), "KNN") || !ParseUint64(Setting(), &count) ||
+        count > kMostResults) {
+      Fail("expected [KNN count @field $vector], with a count up to 1000000");
+    }
+    Probe* const probe = NewProbe(TakeField());
+    probe->count = count;
+    probe->name = "__" + std::string(probe->field->name) + "_score";
+    std::vector<Query> both(2);
+    both[0] = std::move(parsed_.root);
+    both[1] = {Op::kAnyVector, probe->field, probe};
+    while (!Take("]")) {
+      const std::string name = Setting();
+      Set(&both[1], name, Setting());
+    }
+    if (TakeArrow()) Attributes(&both[1]);
+    if (probe->name.empty()) Fail("the distance needs a name");
+    parsed_.nearest = probe;
+    parsed_.root = Join(Op::kAnd, std::move(both));
+  }
+
   // ---- Tags
 
   Query Tags(const Field& field) {
     std::vector<Query> tags;
     do {
       CountTerm();
-      tags.push_back(dialect_ > 1 && Take("w'") ? Wildcards(field) : Tag(field));
+      tags.push_back(dialect_ > 1 && Take("w'")
+                         ? Query{Op::kPattern, &field, Wildcards(!field.is_case_sensitive)}
+                         : Tag(field));
     } while (Take("|"));
     Expect("}");
     return Join(Op::kOr, std::move(tags));
@@ -140,15 +397,19 @@ class QueryParser {
       if (!tag.empty() || field.indexes_empty) return {Op::kTag, &field, std::move(tag)};
       throw Error{"ERR Use `INDEXEMPTY` in field creation to search for an empty tag"};
     }
+    return {Op::kPattern, &field, Affix(is_suffix, tag, is_prefix)};
+  }
+
+  static TagPattern Affix(bool is_suffix, std::string_view text, bool is_prefix) {
     TagPattern pattern;
     if (is_suffix) pattern.AddAnyText();
-    pattern.AddText(tag);
+    pattern.AddText(text);
     if (is_prefix) pattern.AddAnyText();
-    return {Op::kPattern, &field, std::move(pattern)};
+    return pattern;
   }
 
   std::string TagText() {
-    if (const std::optional<std::string_view> value = TakeParameter()) return std::string(*value);
+    if (const std::optional<std::string_view> value = Parameter()) return std::string(*value);
     for (const std::string_view quote : {"\"", "'"}) {
       if ((quote == "'" && dialect_ == 1) || !Take(quote)) continue;
       std::string text = TextUntil(quote);
@@ -160,18 +421,18 @@ class QueryParser {
     return text;
   }
 
-  Query Wildcards(const Field& field) {
+  TagPattern Wildcards(bool folds) {
     TagPattern pattern;
     do {
       // A parameter's stars are no wildcards.
-      const auto value = text_.substr(at_).starts_with('$') ? TakeParameter() : std::nullopt;
+      const auto value = Touches("$") ? Parameter() : std::nullopt;
       const std::string text = std::string(value.value_or("")) + TextUntil("'*?");
-      pattern.AddText(field.is_case_sensitive ? text : Folded(text));
+      pattern.AddText(folds ? Folded(text) : text);
       if (AtEnd()) Fail("expected '");
       if (text_[at_] == '*') pattern.AddAnyText();
       if (text_[at_] == '?') pattern.AddAnyCharacter();
     } while (text_[at_++] != '\'');
-    return {Op::kPattern, &field, std::move(pattern)};
+    return pattern;
   }
 
   // ---- Numbers and positions
@@ -204,86 +465,30 @@ class QueryParser {
   std::string NumberText() {
     const bool negates = Sees("-$");
     if (negates || Sees("+$")) ++at_;
-    if (const std::optional<std::string_view> value = TakeParameter()) {
+    if (const std::optional<std::string_view> value = Parameter()) {
       // ToNumber refuses a parameter that would make its bound an open one.
       if (!negates && !value->starts_with('(')) return std::string(*value);
       return FormatDouble(-ToNumber(*value));
     }
-    std::string text = TextUntil(" \t\r\n,()[]|@");
+    std::string text = TextUntil(" \t\r\n,()[]|@=");
     if (text.empty()) Fail("expected a number");
     return text;
   }
 
-  // ---- Characters
-
-  // In dialect 1 a `$` that names no parameter is text.
-  std::optional<std::string_view> TakeParameter() {
-    if (!Sees("$")) return std::nullopt;
-    size_t end = at_ + 1;
-    while (end < text_.size() && IsNameByte(text_[end])) ++end;
-    const std::string_view name = text_.substr(at_ + 1, end - at_ - 1);
-    const auto it = parameters_.find(name);
-    if (it == parameters_.end()) {
-      if (dialect_ == 1) return std::nullopt;
-      throw Error{"ERR No such parameter `" + Shown(name) + "`: give it with PARAMS"};
-    }
-    at_ = end;
-    CountBytes(it->second.size());
-    return it->second;
-  }
-
-  std::string TextUntil(std::string_view ends) {
-    std::string text;
-    while (at_ < text_.size() && ends.find(text_[at_]) == std::string_view::npos)
-      text += TakeByte();
-    return text;
-  }
-
-  bool AtEscape() const {
-    return text_[at_] == '\\' && at_ + 1 < text_.size() &&
-           (absl::ascii_ispunct(text_[at_ + 1]) || absl::ascii_isspace(text_[at_ + 1]));
-  }
-  char TakeByte() {
-    if (AtEscape()) ++at_;
-    return text_[at_++];
-  }
-
-  // These skip blanks.
-  bool AtEnd() {
-    while (at_ < text_.size() && absl::ascii_isspace(text_[at_])) ++at_;
-    return at_ == text_.size();
-  }
-  bool Sees(std::string_view token) { return !AtEnd() && text_.substr(at_).starts_with(token); }
-  bool Take(std::string_view token) {
-    if (!Sees(token)) return false;
-    at_ += token.size();
-    return true;
-  }
-  void Expect(std::string_view token) {
-    if (!Take(token)) Fail("expected " + std::string(token));
-  }
-
-  void CountBytes(size_t bytes) {
-    if ((bytes_ += bytes) <= kMostQueryBytes) return;
-    throw Error{"ERR a query may have 1 MB at most, with its parameters"};
+  std::optional<std::string_view> Parameter() {
+    return TakeParameter(/*may_be_text=*/dialect_ == 1);
   }
   void CountTerm() {
     if (++terms_ > kMostTerms) throw Error{"ERR a query may have 65,536 terms at most"};
   }
-  [[noreturn]] void Fail(const std::string& why) const {
-    const std::string_view rest = text_.substr(at_);
-    throw Error{"Syntax error at offset " + std::to_string(at_) + " near " +
-                (rest.empty() ? "the end" : Shown(rest.substr(0, rest.find(' ')))) + ": " + why};
-  }
 
-  const std::string_view text_;
   const Schema& schema_;
-  const Parameters& parameters_;
+  const QuerySettings& settings_;
   const int dialect_;
-  size_t at_ = 0;
+  FieldList fields_;  // that words are looked for in, here
+  ParsedQuery parsed_;
   size_t levels_ = 0;
   size_t terms_ = 0;
-  size_t bytes_ = 0;
 };
 
 }  // namespace
@@ -296,12 +501,22 @@ Query Not(Query operand) {
 
 Query Join(Op op, std::vector<Query> operands) {
   if (operands.size() == 1) return std::move(operands[0]);
-  return {.op = op, .operands = std::move(operands)};
+  const bool scores = std::ranges::any_of(operands, &Query::scores);
+  return {.op = op, .operands = std::move(operands), .scores = scores};
 }
 
-Query ParseQuery(std::string_view text, const Schema& schema, const Parameters& parameters,
-                 int dialect) {
-  return QueryParser(text, schema, parameters, dialect).Parse();
+const Probe* ParsedQuery::FindDistance(std::string_view name) const {
+  const auto it = std::ranges::find(probes, name, &Probe::name);
+  return it == probes.end() || name.empty() ? nullptr : it->get();
+}
+
+ParsedQuery ParseQuery(std::string_view text, const Schema& schema, const QuerySettings& settings) {
+  return QueryParser(text, schema, settings).Parse();
+}
+
+uint32_t TakeSlop(Words* in) {
+  return in->Take("-1") ? Proximity::kAnySlop
+                        : static_cast<uint32_t>(in->Number(0, Proximity::kAnySlop));
 }
 
 Query RangeOrCircle(const Field& field, Words::Span words) {

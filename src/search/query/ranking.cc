@@ -4,20 +4,20 @@
 #include <optional>
 #include <utility>
 
-#include "search/index/cells.h"
+#include "search/index/content.h"
+#include "search/query/neighbours.h"
 
 namespace holdfast::search {
 
 void Ranking::Add(const Index& index, const Segment& segment, const Matches& matches) {
   if (most_ == 0 || matches.size() == 0) return;
-  // A large heap isn't to be moved: that couldn't give way.
-  if (heap_.size() + matches.size() > std::min<uint64_t>(most_ / 2, 1000)) heap_.reserve(most_);
   const auto offer = [&](RowId row) {
-    Offer({&index, &segment, row});
+    Offer({&index, &segment, row, index.schema()->score});
     return true;
   };
   std::vector<RowId> leading;
-  if (!FindLeading(segment, matches, &leading)) return matches.ForEach(offer);
+  if (order_.distance != nullptr || !FindLeading(segment, matches, &leading))
+    return matches.ForEach(offer);
   std::ranges::for_each(leading, offer);
 }
 
@@ -32,7 +32,7 @@ bool Ranking::FindLeading(const Segment& segment, const Matches& matches,
   if (exact == nullptr && most_ * tree.size() / matches.size() >= matches.size()) return false;
 
   std::optional<uint64_t> last;  // no later number has a chance
-  if (heap_.size() == most_ && !heap_.front().key.is_missing) last = heap_.front().key.number;
+  if (first_.last() != nullptr && !first_.last()->key.is_missing) last = first_.last()->key.number;
   uint64_t tries = matches.size();  // the matches may all be at the far end
   bool gave_up = false;
   rows->reserve(std::min(most_, matches.size()));
@@ -51,36 +51,37 @@ bool Ranking::FindLeading(const Segment& segment, const Matches& matches,
   return !gave_up && (last.has_value() || rows->size() == matches.size());
 }
 
-void Ranking::Offer(Hit hit) {
+void Ranking::Offer(Hit&& hit) {
   SortKey& key = hit.key;
   key.created = hit.segment->CreationOf(hit.row);
-  if (order_.field == nullptr) {
-    key.number = key.created;
+  if (order_.distance != nullptr) {
+    const std::optional<float> distance =
+        DistanceOf(*order_.distance, *hit.segment, hit.row, &work_);
+    key.is_missing = !distance.has_value();
+    key.number = NumberKey(distance.value_or(0));
+  } else if (order_.field == nullptr) {
+    key.number = order_.is_by_score ? NumberKey(-hit.score) : key.created;
   } else if (std::string_view cell = hit.segment->CellOf(hit.row, *order_.field); cell.empty()) {
     key.is_missing = true;
-  } else if (order_.field->type != FieldType::kTag) {
+  } else if (!order_.field->has_strings()) {
     key.number = NumberAt(cell, 0);
   } else {
-    const bool folds = !order_.field->sorts_unfolded && !hit.index->schema()->is_json();
-    key.text = folds ? Folded(TakeItem(&cell)) : std::string(TakeItem(&cell));
+    key.text = TextOf(hit, cell);
+    if (hit.index->schema()->SortsFolded(*order_.field)) key.text = Folded(key.text);
   }
   work_.Step(key.text.size());
-  if (heap_.size() == most_) {
-    if (!Less()(hit, heap_.front())) return;
-    std::ranges::pop_heap(heap_, Less());
-    heap_.pop_back();
-  }
-  work_.Add(2);
-  heap_.push_back(std::move(hit));
-  std::ranges::push_heap(heap_, Less());
+  if (!first_.Wants(hit)) return;
+  if (first_.last() != nullptr) work_.Free(first_.last()->key.text.size());
+  work_.Hold(key.text.size());
+  first_.Offer(std::move(hit));
 }
 
-std::vector<Hit> Ranking::Take() {
-  for (auto end = heap_.end(); end != heap_.begin(); --end) {
-    work_.Add(4);
-    std::pop_heap(heap_.begin(), end, Less());
-  }
-  return std::move(heap_);
+std::string Ranking::TextOf(const Hit& hit, std::string_view cell) {
+  if (order_.field->type == FieldType::kTag) return std::string(TakeItem(&cell));
+  Content content(*hit.index->schema(), hit.index->ValueOf(*hit.segment, hit.row));
+  std::string text = content.FirstString(*order_.field);
+  work_.Add(content.steps());
+  return text;
 }
 
 }  // namespace holdfast::search

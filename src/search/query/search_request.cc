@@ -1,5 +1,6 @@
 #include "search/query/search_request.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace holdfast::search {
@@ -10,11 +11,40 @@ constexpr size_t kMostOptionWords = 200'000;
 constexpr size_t kMostOptionBytes = size_t{8} << 20;
 constexpr size_t kMostReturnedBytes = size_t{1} << 20;
 
-Words OptionsOf(Words::Span args) {
-  size_t bytes = 0;
-  for (const std::string_view word : args.subspan(1)) bytes += word.size();
-  if (args.size() <= kMostOptionWords && bytes <= kMostOptionBytes) return Words(args.subspan(1));
-  throw Error{"ERR the options of a search may have 200,000 arguments and 8 MB at most"};
+constexpr std::pair<std::string_view, Formula> kFormulas[] = {
+    {"BM25STD", Formula::kBm25},
+    {"BM25", Formula::kBm25},
+    {"BM25STD.TANH", Formula::kBm25Tanh},
+    {"TFIDF", Formula::kTfIdf},
+    {"TFIDF.DOCNORM", Formula::kTfIdfByLength},
+    {"DISMAX", Formula::kDisMax},
+    {"DOCSCORE", Formula::kConstant}};
+
+Formula TakeFormula(Words* in) {
+  for (const auto& [name, formula] : kFormulas) {
+    if (in->Take(name)) return formula;
+  }
+  ThrowUnsupported("SCORER " + Shown(in->Next()) +
+                   ": use BM25STD, BM25STD.TANH, TFIDF, TFIDF.DOCNORM, DISMAX or DOCSCORE");
+}
+
+const Field& FieldNamed(const Schema& schema, std::string_view name) {
+  const Field* field = schema.Find(name);
+  if (field == nullptr && name.starts_with('@')) field = schema.Find(name.substr(1));
+  if (field == nullptr) ThrowUnknownProperty(name);
+  return *field;
+}
+
+FieldList TakeTextFields(const Schema& schema, Words* in) {
+  const Words::Span names = in->List(kMostFields);
+  if (names.empty()) return nullptr;
+  auto fields = std::make_shared<std::vector<const Field*>>();
+  for (const std::string_view name : names) {
+    const Field* const field = &FieldNamed(schema, name);
+    if (std::ranges::binary_search(schema.texts, field)) fields->push_back(field);
+  }
+  std::ranges::sort(*fields);
+  return fields;
 }
 
 void TakeParameters(Words* in, Parameters* parameters) {
@@ -36,25 +66,24 @@ Query AnyKeyOf(Words::Span names) {
 
 class SearchParser {
  public:
-  SearchParser(Words options, const Schema& schema) : in_(options), schema_(schema) {}
+  SearchParser(Words options, const Schema& schema)
+      : in_(options), schema_(schema), options_(schema) {}
 
   SearchRequest Parse(std::string_view query) {
     while (!in_.empty()) {
-      in_.RefuseAny({"HIGHLIGHT", "SUMMARIZE", "WITHPAYLOADS", "PAYLOAD", "EXPANDER", "SCORER",
-                     "EXPLAINSCORE", "FORMAT"});
-      if (!TakeForReply() && !TakeForQuery()) in_.FailUnknown();
+      if (!TakeForReply() && !TakeCondition() && !options_.Take(&in_)) in_.FailUnknown();
     }
-    conditions_.push_back(ParseQuery(query, schema_, parameters_, request_.dialect));
-    request_.query = Join(Query::Op::kAnd, std::move(conditions_));
-    if (!has_return_) {
-      if (const Field* const field = request_.order.field) Return(field->name, field->name);
-      if (schema_.is_json()) request_.returned.push_back({"$", {}, {}});
-      request_.returns_whole_hash = !schema_.is_json();
-    }
+    request_.selection = options_.Select(query);
+    conditions_.push_back(std::move(parsed().root));
+    parsed().root = Join(Query::Op::kAnd, std::move(conditions_));
+    ChooseOrder();
+    ChooseContent();
     return std::move(request_);
   }
 
  private:
+  ParsedQuery& parsed() { return request_.selection.query; }
+
   bool TakeForReply() {
     if (in_.Take("LIMIT")) {
       request_.offset = in_.Number(0, kMostResults);
@@ -63,11 +92,12 @@ class SearchParser {
         in_.Fail("offset and count together may be 1000000 at most");
       }
     } else if (in_.Take("SORTBY")) {
-      if (request_.order.field != nullptr) in_.Fail("a search sorts by one field only");
-      request_.order.field = &TakeField();
+      if (sorted_by_.has_value()) in_.Fail("a search sorts by one field only");
+      sorted_by_ = in_.Next();
       request_.order.descends = in_.TakeAny({"ASC", "DESC"}) && in_.option() == "DESC";
     } else if (in_.Take("RETURN")) {
-      TakeReturned();
+      if (returned_.has_value()) in_.Fail("it may be given only once");
+      returned_ = in_.List(3 * kMostFields);
     } else if (in_.Take("NOCONTENT")) {
       request_.has_content = false;
     } else if (in_.Take("WITHSCORES")) {
@@ -75,95 +105,153 @@ class SearchParser {
     } else if (in_.Take("WITHSORTKEYS")) {
       request_.has_sort_keys = true;
     } else {
-      return in_.TakeAny({"WITHCOUNT", "WITHOUTCOUNT"});  // the count is always exact
+      return false;
     }
     return true;
   }
 
-  bool TakeForQuery() {
-    if (in_.Take("DIALECT")) {
-      request_.dialect = static_cast<int>(in_.Number(1, 4));
-    } else if (in_.Take("PARAMS")) {
-      TakeParameters(&in_, &parameters_);
-    } else if (in_.Take("TIMEOUT")) {
-      request_.timeout_ms = static_cast<int64_t>(in_.Number(0, INT32_MAX));
-    } else if (in_.TakeAny({"FILTER", "GEOFILTER"})) {
-      const Field& field = TakeField();
+  bool TakeCondition() {
+    if (in_.TakeAny({"FILTER", "GEOFILTER"})) {
+      const Field& field = FieldNamed(schema_, in_.Next());
       conditions_.push_back(RangeOrCircle(field, in_.Next(in_.option() == "FILTER" ? 2 : 4)));
-    } else if (in_.Take("INKEYS")) {
-      conditions_.push_back(AnyKeyOf(in_.List(kMostOptionWords)));
-    } else if (in_.Take("INFIELDS")) {  // this and the rest concern text, which is refused
-      in_.List(kMostFields);
-    } else if (in_.TakeAny({"SLOP", "LANGUAGE"})) {
-      in_.Next();
-    } else {
-      return in_.TakeAny({"VERBATIM", "NOSTOPWORDS", "INORDER"});
+      return true;
     }
+    if (!in_.Take("INKEYS")) return false;
+    conditions_.push_back(AnyKeyOf(in_.List(kMostOptionWords)));
     return true;
   }
 
-  const Field& TakeField() {
-    const std::string_view name = in_.Next();
-    const Field* field = schema_.Find(name);
-    if (field == nullptr && name.starts_with('@')) field = schema_.Find(name.substr(1));
-    if (field == nullptr) throw Error{"Property `" + Shown(name) + "` not loaded nor in schema"};
-    return *field;
+  void ChooseOrder() {
+    Order& order = request_.order;
+    if (sorted_by_.has_value()) {
+      order.distance =
+          parsed().FindDistance(sorted_by_->substr(sorted_by_->starts_with('@') ? 1 : 0));
+      if (order.distance == nullptr) order.field = &FieldNamed(schema_, *sorted_by_);
+      if (order.field != nullptr && order.field->type == FieldType::kVector) {
+        throw Error{"ERR a VECTOR field has no order: sort by the distance of KNN or VECTOR_RANGE"};
+      }
+    } else if (parsed().nearest != nullptr || !request_.selection.scores()) {
+      order.distance =
+          parsed().probes.empty() ? nullptr : parsed().FindDistance(parsed().probes.back()->name);
+    } else {
+      order.is_by_score = request_.count > 0;
+    }
+    if (!order.is_by_score && !request_.has_scores) request_.selection.formula = Formula::kConstant;
   }
 
-  void TakeReturned() {
-    if (std::exchange(has_return_, true)) in_.Fail("it may be given only once");
-    Words list(in_.List(3 * kMostFields));
-    request_.has_content &= !list.empty();
-    while (!list.empty()) {
-      const std::string_view source = list.Next();
-      Return(source, list.Take("AS") ? list.Next() : source);
+  void ChooseContent() {
+    if (returned_.has_value()) {
+      request_.has_content &= !returned_->empty();
+      for (Words list(*returned_); !list.empty();) {
+        const std::string_view source = list.Next();
+        Return(source, list.Take("AS") ? list.Next() : source);
+      }
+      return;
     }
+    for (const auto& probe : parsed().probes) {
+      if (!probe->name.empty()) Return(probe->name, probe->name);
+    }
+    if (const Field* const field = request_.order.field) Return(field->name, field->name);
+    if (schema_.is_json()) request_.returned.push_back({"$", {}});
+    request_.returns_whole_hash = !schema_.is_json();
   }
 
-  void Return(std::string_view source, std::string_view name) {
-    for (const Returned& earlier : request_.returned) {
-      if (earlier.name == name) return;
+  void Return(std::string_view from, std::string_view name) {
+    if (std::ranges::count(request_.returned, name, &Returned::name) > 0) return;
+    if ((returned_bytes_ += from.size() + name.size()) > kMostReturnedBytes) {
+      throw Error{"ERR Bad arguments for RETURN: its names and paths may have 1 MB at most"};
     }
-    const Field* const field = schema_.Find(source);
-    if (field != nullptr) source = field->identifier;
-    if ((returned_bytes_ += source.size() + name.size()) > kMostReturnedBytes) {
-      in_.Fail("its names and paths may have 1 MB at most");
-    }
-    if (!schema_.is_json()) {
-      request_.returned.push_back({std::string(name), std::string(source), {}});
-    } else if (field != nullptr || source.starts_with('$')) {
-      request_.returned.push_back({std::string(name), {}, ParseJsonPath(source).segments});
+    if (const Probe* const distance = parsed().FindDistance(from)) {
+      request_.returned.push_back({std::string(name), {}, distance});
+    } else if (std::optional<Source> source = schema_.SourceOf(from)) {
+      request_.returned.push_back({std::string(name), std::move(*source)});
     }
   }
 
   Words in_;
   const Schema& schema_;
+  QueryOptions options_;
   SearchRequest request_;
-  Parameters parameters_;
   std::vector<Query> conditions_;
-  bool has_return_ = false;
+  // These may name a distance, so they are looked at after the query.
+  std::optional<std::string_view> sorted_by_;
+  std::optional<Words::Span> returned_;
   size_t returned_bytes_ = 0;
 };
 
 }  // namespace
 
+Words OptionsOf(Words::Span args) {
+  size_t bytes = 0;
+  for (const std::string_view word : args.subspan(1)) bytes += word.size();
+  if (args.size() <= kMostOptionWords && bytes <= kMostOptionBytes) return Words(args.subspan(1));
+  throw Error{"ERR the options of a search may have 200,000 arguments and 8 MB at most"};
+}
+
+bool QueryOptions::Take(Words* in) {
+  if (in->Take("DIALECT")) {
+    selection_.dialect = settings_.dialect = static_cast<int>(in->Number(1, 4));
+  } else if (in->Take("PARAMS")) {
+    TakeParameters(in, &settings_.parameters);
+  } else if (in->Take("TIMEOUT")) {
+    selection_.timeout_ms = static_cast<int64_t>(in->Number(0, INT32_MAX));
+  } else if (in->Take("SCORER")) {
+    selection_.formula = TakeFormula(in);
+  } else if (in->Take("INFIELDS")) {
+    settings_.fields = TakeTextFields(schema_, in);
+  } else if (in->Take("LANGUAGE")) {
+    settings_.language.emplace(in->Next());
+  } else if (in->Take("SLOP")) {
+    settings_.proximity.slop = TakeSlop(in);
+  } else if (in->Take("INORDER")) {
+    settings_.proximity.in_order = true;
+  } else if (in->Take("VERBATIM")) {
+    settings_.is_verbatim = true;
+  } else if (in->Take("NOSTOPWORDS")) {
+    settings_.keeps_stop_words = true;
+  } else if (in->Take(kFrequenciesOption)) {
+    ByteReader sum(in->Next());
+    selection_.frequencies_of = TakeFromPart<uint64_t>(&sum);
+    selection_.frequencies = TakeFromPart<Frequencies>(&sum);
+  } else {
+    in->RefuseAny({"HIGHLIGHT", "SUMMARIZE", "WITHPAYLOADS", "PAYLOAD", "EXPANDER", "EXPLAINSCORE",
+                   "FORMAT", "WITHSCHEMA", "BM25STD_TANH_FACTOR"});
+    return in->TakeAny({"WITHCOUNT", "WITHOUTCOUNT"});  // the count is always exact
+  }
+  return true;
+}
+
+Selection QueryOptions::Select(std::string_view query) {
+  selection_.query = ParseQuery(query, schema_, settings_);
+  return std::move(selection_);
+}
+
 SearchRequest ParseSearch(Words::Span args, const Schema& schema) {
   return SearchParser(OptionsOf(args), schema).Parse(args[0]);
 }
 
-Query ParseIfNone(Words::Span args, const Schema& schema) {
-  Parameters parameters;
+ParsedQuery ParseIfNone(Words::Span args, const Schema& schema) {
+  QuerySettings settings{.dialect = 2};
   std::vector<std::string_view> excepted;
   for (Words in = OptionsOf(args); !in.empty();) {
     if (in.Take("EXCEPT")) {
       excepted.push_back(in.Next());
     } else if (in.Take("PARAMS")) {
-      TakeParameters(&in, &parameters);
+      TakeParameters(&in, &settings.parameters);
     } else {
       in.FailUnknown();
     }
   }
-  return Excluding(ParseQuery(args[0], schema, parameters, /*dialect=*/2), excepted);
+  ParsedQuery query = ParseQuery(args[0], schema, settings);
+  // A search would find nothing, and so the guard would always pass.
+  for (const auto& term : query.terms) {
+    if (term->fields->empty())
+      throw Error{"ERR the query has a word, but no indexed TEXT field for it"};
+  }
+  if (query.nearest != nullptr) throw Error{"ERR IFNONE takes no KNN: use VECTOR_RANGE"};
+  for (const auto& probe : query.probes) probe->sketch.reset();
+  query.root = Excluding(std::move(query.root), excepted);
+  return query;
 }
 
 Query Excluding(Query query, Words::Span names) {

@@ -1,5 +1,6 @@
-// The arguments of FT.SEARCH and IFNONE, parsed. The schema has to outlive the results; the
-// arguments needn't. Both functions take the query and what follows it, and throw Error.
+// The arguments of FT.SEARCH and IFNONE, and those that FT.AGGREGATE shares with them. The schema
+// has to outlive the results; the arguments needn't. `args` is the query and what follows it. All
+// functions throw Error.
 #pragma once
 
 #include <cstdint>
@@ -7,25 +8,57 @@
 #include <string>
 #include <vector>
 
-#include "json/path/path.h"
 #include "search/query/query.h"
 #include "search/query/ranking.h"
+#include "search/query/scores.h"
 #include "search/words.h"
 
 namespace holdfast::search {
 
-inline constexpr uint64_t kMostResults = 1'000'000;  // offset and count together
+// Only nodes send it (commands/parts.h).
+inline constexpr std::string_view kFrequenciesOption = "_FREQUENCIES";
+
+// Which keys a command finds, and how they score.
+struct Selection {
+  ParsedQuery query;
+  int dialect = 1;
+  Formula formula = Formula::kBm25;
+  std::optional<int64_t> timeout_ms;
+  // Of all leaders together, and the fingerprint of the definition that they were counted for.
+  Frequencies frequencies;
+  std::optional<uint64_t> frequencies_of;
+
+  // Whether keys differ in their scores.
+  bool scores() const { return query.root.scores && formula != Formula::kConstant; }
+};
+
+Words OptionsOf(Words::Span args);
+
+class QueryOptions {
+ public:
+  explicit QueryOptions(const Schema& schema) : schema_(schema) {}
+
+  // False: the next word is none of them.
+  bool Take(Words* in);
+  // Once, after all options.
+  Selection Select(std::string_view query);
+  const Parameters& parameters() const { return settings_.parameters; }
+
+ private:
+  const Schema& schema_;
+  QuerySettings settings_;
+  Selection selection_;
+};
 
 // A value that a result shows.
 struct Returned {
   std::string name;
-  std::string hash_field;
-  std::vector<json::Segment> path;
+  Source source;
+  const Probe* distance = nullptr;  // instead of the source
 };
 
 struct SearchRequest {
-  Query query;
-  int dialect = 1;
+  Selection selection;
   Order order;
   uint64_t offset = 0;
   uint64_t count = 10;
@@ -34,11 +67,10 @@ struct SearchRequest {
   bool has_sort_keys = false;
   std::vector<Returned> returned;
   bool returns_whole_hash = false;  // after those
-  std::optional<int64_t> timeout_ms;
 };
 
 SearchRequest ParseSearch(Words::Span args, const Schema& schema);
-Query ParseIfNone(Words::Span args, const Schema& schema);
+ParsedQuery ParseIfNone(Words::Span args, const Schema& schema);
 
 // The query without the keys of these names.
 Query Excluding(Query query, Words::Span names);

@@ -1,15 +1,8 @@
 #include "search/query/tag_pattern.h"
 
+#include "search/values/text.h"
+
 namespace holdfast::search {
-namespace {
-
-size_t AfterCharacter(std::string_view text, size_t at) {
-  const size_t begin = at++;
-  while (at < text.size() && at < begin + 4 && (text[at] & 0xc0) == 0x80) ++at;
-  return at;
-}
-
-}  // namespace
 
 void TagPattern::AddText(std::string_view bytes) {
   for (const char c : bytes) items_.push_back(static_cast<uint8_t>(c));

@@ -1,4 +1,4 @@
-// A tag with wildcards. Unlike base/glob.h it counts characters of UTF-8, and gives way.
+// A tag or a word with wildcards. Unlike base/glob.h it counts characters of UTF-8, and gives way.
 #pragma once
 
 #include <cstdint>

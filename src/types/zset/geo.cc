@@ -34,13 +34,8 @@ bool ParsePosition(ExecContext& ctx, size_t i, Position* position) {
 
 // Metres in the unit that args[i] names.
 bool ParseUnit(ExecContext& ctx, size_t i, double* meters) {
-  static constexpr struct {
-    std::string_view name;
-    double meters;
-  } kUnits[] = {{"m", 1}, {"km", 1000}, {"ft", 0.3048}, {"mi", 1609.34}};
-  for (const auto& unit : kUnits) {
-    if (!EqualsIgnoreCase(unit.name, ctx.args[i])) continue;
-    *meters = unit.meters;
+  if (const std::optional<double> found = MetresOfUnit(ctx.args[i])) {
+    *meters = *found;
     return true;
   }
   ctx.Error("ERR unsupported unit provided. please use M, KM, FT, MI");

@@ -1,4 +1,5 @@
 #include "types/zset/geohash.h"
+#include "base/numbers.h"
 
 #include <algorithm>
 #include <cmath>
@@ -160,6 +161,15 @@ std::string GeohashText(const Position& position) {
   for (int shift = 47; shift > 0; shift -= 5) text.push_back(kAlphabet[bits >> shift & 0x1f]);
   text.push_back(kAlphabet[0]);
   return text;
+}
+
+std::optional<double> MetresOfUnit(std::string_view unit) {
+  constexpr std::pair<std::string_view, double> kUnits[] = {
+      {"m", 1}, {"km", 1000}, {"ft", 0.3048}, {"mi", 1609.34}};
+  for (const auto& [name, metres] : kUnits) {
+    if (EqualsIgnoreCase(unit, name)) return metres;
+  }
+  return std::nullopt;
 }
 
 double DistanceBetween(const Position& a, const Position& b) {

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace holdfast::commands {
@@ -31,6 +32,8 @@ Position PositionOfScore(double score);
 // The position in 11 characters, as other software writes geohashes: latitudes up to 90 degrees.
 std::string GeohashText(const Position& position);
 
+// Of m, km, ft or mi, in any case.
+std::optional<double> MetresOfUnit(std::string_view unit);
 // In metres, along a great circle.
 double DistanceBetween(const Position& a, const Position& b);
 

@@ -31,7 +31,10 @@ class IndexedKeys {
   void Define() {
     data::DatabaseMap map = data::DatabaseMap::Initial();
     const std::string unused = std::to_string(++revision_);
-    map.indexes[0] = {{"i", {"SCHEMA", "n", "NUMERIC", "n", "AS", "t", "TAG", unused, "GEO"}, {}}};
+    map.indexes[0] = {
+        {"i",
+         {"SCHEMA", "n", "NUMERIC", "n", "AS", "t", "TAG", "n", "AS", "w", "TEXT", unused, "GEO"},
+         {}}};
     for (const auto& keyspace : keyspaces_) keyspace->SetDatabases(map, revision_);
   }
 
@@ -97,7 +100,7 @@ class IndexedKeys {
     REQUIRE(cold == cold_);
   }
 
-  // The keys, each with the value by which both fields find it.
+  // The keys, each with the value by which all three fields find it.
   std::map<std::string, std::string> Search() {
     Work work(Work::Never);
     std::map<std::string, std::string> found;
@@ -105,10 +108,11 @@ class IndexedKeys {
     for (size_t i = 0; i < keyspaces_.size(); ++i) {
       for (const auto& segment : index(i).segments()) {
         if (segment == nullptr) continue;
-        entries += segment->entries();
+        entries += segment->CountEntries();
         for (const std::string value : {"0", "1", "2", "3", "4"}) {
-          const Query query = ParseQuery("@n==$v @t:{$v}", *index(i).schema(), {{"v", value}}, 2);
-          Matches(query, *segment, &work).ForEach([&](RowId row) {
+          const ParsedQuery query =
+              ParseQuery("@n==$v @t:{$v} @w:$v", *index(i).schema(), {2, {{"v", value}}});
+          Matches(query.root, *segment, &work).ForEach([&](RowId row) {
             REQUIRE(found.emplace(segment->NameOf(row), value).second);
             const auto& hash =
                 static_cast<const data::HashObject&>(index(i).ValueOf(*segment, row));
@@ -118,7 +122,7 @@ class IndexedKeys {
         }
       }
     }
-    REQUIRE(entries == 2 * found.size());
+    REQUIRE(entries == 3 * found.size());
     return found;
   }
 
