@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
+#include "base/murmur.h"
 
 namespace holdfast::data {
 namespace {
@@ -26,28 +27,6 @@ constexpr uint64_t kHllSeed = 0xadc83b19;
 constexpr uint8_t kMaxSparseRank = 32;
 constexpr size_t kMaxShortZeros = 64;
 constexpr size_t kMaxRankRun = 4;
-
-// MurmurHash64A of A. Appleby, as on a little-endian machine: the hash is a part of the format.
-uint64_t HllHash(std::string_view bytes) {
-  constexpr uint64_t kMultiplier = 0xc6a4a7935bd1e995;
-  constexpr int kShift = 47;
-  uint64_t hash = kHllSeed ^ (bytes.size() * kMultiplier);
-  while (bytes.size() >= 8) {
-    uint64_t block = LoadFixed64(bytes.data()) * kMultiplier;
-    block = (block ^ (block >> kShift)) * kMultiplier;
-    hash = (hash ^ block) * kMultiplier;
-    bytes.remove_prefix(8);
-  }
-  if (!bytes.empty()) {
-    uint64_t rest = 0;
-    for (size_t i = 0; i < bytes.size(); ++i) {
-      rest |= static_cast<uint64_t>(static_cast<unsigned char>(bytes[i])) << (8 * i);
-    }
-    hash = (hash ^ rest) * kMultiplier;
-  }
-  hash = (hash ^ (hash >> kShift)) * kMultiplier;
-  return hash ^ (hash >> kShift);
-}
 
 // Registers of equal rank next to each other.
 struct HllRun {
@@ -203,7 +182,7 @@ bool RaiseRuns(const std::vector<HllUpdate>& updates, std::vector<HllRun>* runs)
 }  // namespace
 
 HllUpdate HllUpdateOf(std::string_view element) {
-  const uint64_t hash = HllHash(element);
+  const uint64_t hash = MurmurHash64A(element, kHllSeed);
   // The rank is where the first one is among the bits above the index; there is one at the end.
   const uint64_t bits = hash >> kHllIndexBits | uint64_t{1} << kHllRankBits;
   return {static_cast<uint32_t>(hash & (kHllRegisters - 1)),
