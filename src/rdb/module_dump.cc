@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "data/objects/journal.h"
+#include "rdb/dump_types.h"
 #include "rdb/rdb.h"
 
 namespace holdfast::data {
@@ -36,11 +37,8 @@ bool ReadModuleFields(ByteReader* in, std::vector<ModuleDump::Field>* fields) {
   return false;
 }
 
-}  // namespace
-
-void AppendModuleValue(const Object& object, std::string* out) {
-  const ValueType& type = *FindValueType(object.type());
-  const ModuleDump dump = type.dump(static_cast<const Journal&>(*object.collection()));
+void AppendJournal(const ValueType& type, const Journal& journal, std::string* out) {
+  const ModuleDump dump = type.dump(journal);
   CHECK(type.name.size() == kTypeNameLength);
   uint64_t id = 0;
   for (const char c : type.name) id = id << 6 | kIdCharacters.find(c);
@@ -58,6 +56,22 @@ void AppendModuleValue(const Object& object, std::string* out) {
     }
   }
   AppendRdbLength(out, kModuleEnd);
+}
+
+}  // namespace
+
+void AppendModuleValue(const Object& object, std::string* out) {
+  AppendJournal(*FindValueType(object.type()), static_cast<const Journal&>(*object.collection()),
+                out);
+}
+
+std::string DumpOfBase(const ValueType& type, std::string_view base) {
+  JournalChange change(type, nullptr);
+  change.Replace(std::string(base));
+  std::string payload(1, static_cast<char>(kDumpModule));
+  AppendJournal(type, *change.Preview([](size_t) {}), &payload);
+  AppendDumpFooter(&payload);
+  return payload;
 }
 
 std::string ModuleTypeName(std::string_view bytes) {

@@ -13,6 +13,7 @@
 #include "base/bytes.h"
 #include "base/status.h"
 #include "data/objects/object.h"
+#include "data/objects/value_type.h"
 #include "rdb/dump.h"
 
 namespace holdfast::data {
@@ -28,6 +29,9 @@ enum ModuleField : uint8_t {
 
 // REQUIRES: IsJournal(object.type()), and it is in memory.
 void AppendModuleValue(const Object& object, std::string* out);
+
+// The DUMP payload of the value with this base. REQUIRES: the base is undamaged.
+std::string DumpOfBase(const ValueType& type, std::string_view base);
 
 // The name of the type of the value that begins `bytes`; empty: it has no id.
 std::string ModuleTypeName(std::string_view bytes);

@@ -9,6 +9,7 @@
 #include "data/objects/journal.h"
 #include "data/objects/sorted_set_object.h"
 #include "data/store/stream_record.h"
+#include "rdb/module_dump.h"
 #include "rdb/plain_value.h"
 #include "redis/index_requests.h"
 #include "resp/request_writer.h"
@@ -334,6 +335,13 @@ void EffectRequests::ChangeJournal(const Effect& effect,
     if (change.is_delete || change.value.empty()) continue;
     uint32_t number;
     CHECK(data::DecodeJournalElement(change.element, &number));
+    if (number == 0 && type.request_for_base == nullptr) {
+      Ask({"RESTORE", effect.key, "0", data::DumpOfBase(type, change.value), "REPLACE"});
+      if (effect.meta.expire_at_ms > 0) {
+        Ask({"PEXPIREAT", effect.key, std::to_string(effect.meta.expire_at_ms)});
+      }
+      continue;
+    }
     const auto words =
         (number == 0 ? type.request_for_base : type.request_for_edit)(effect.key, change.value);
     resp::AppendRequest(&body_, std::vector<std::string_view>(words.begin(), words.end()));

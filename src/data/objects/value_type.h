@@ -41,6 +41,7 @@ struct ValueType {
   // time.
   Result<std::string> (*restore)(const ModuleDump& dump, absl::FunctionRef<void()> step);
   // The requests that do to a Redis what a base or an edit does here. They keep the key's expiry.
+  // If the first is null, a base is sent as RESTORE.
   Words (*request_for_base)(std::string_view key, std::string_view base);
   Words (*request_for_edit)(std::string_view key, std::string_view edit);
 };

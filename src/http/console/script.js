@@ -378,6 +378,8 @@ async function showKey(name) {
     parts.push(notAllowed(type));
   } else if (type === 'none') {
     parts.push(faint('It is gone, or its name isn’t text.'));
+  } else if (!(type in TYPES)) {
+    parts.push(faint('A value of this type can’t be shown.'));
   } else {
     const [read, columns, count, rows] = TYPES[type];
     const [, value, size] = await ask(['SELECT', search.database], read(name), count ? [...count, name] : ['PING']);
