@@ -9,6 +9,7 @@
 #include "base/numbers.h"
 #include "dispatch/field_names.h"
 #include "dispatch/gather.h"
+#include "dispatch/missing_commands.h"
 #include "dispatch/old_users.h"
 #include "dispatch/removed_node.h"
 #include "dispatch/session_context.h"
@@ -64,9 +65,10 @@ const Command* Resolve(Client* client, Args args) {
   const CommandTable& table = client->core->engine().commands();
   const Command* command = table.Find(args[0]);
   if (command == nullptr) {
+    const std::string note = MissingFeatureNote(args[0]);
     Reject(client, nullptr,
-           "ERR unknown command '" + std::string(args[0].substr(0, 128)) +
-               "', with args beginning with: " + ShowArgs(args));
+           "ERR unknown command '" + std::string(args[0].substr(0, 128)) + "'" +
+               (note.empty() ? ", with args beginning with: " + ShowArgs(args) : note));
     return nullptr;
   }
   if (command->subcommands.empty() || args.size() < 2) return command;

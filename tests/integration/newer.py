@@ -381,6 +381,22 @@ def built_in_modules_are_listed():
 
 
 @test
+def missing_commands_of_modules_are_refused_by_name():
+    client = Server().client()
+    for name, feature in {
+        "TS.ADD": "time series", "vadd": "vector sets", "VSIM": "vector sets", "cf.add": "cuckoo filters",
+        "CMS.QUERY": "count-min sketches", "TOPK.LIST": "top-k sketches", "TDIGEST.ADD": "t-digests",
+        "FT.HYBRID": "fusion of rankings", "FT.SUGADD": "suggestions", "FT.EXPLAINCLI": "query plans",
+        "FT.PROFILE": "query profiles", "FT.SPELLCHECK": "spelling correction", "FT.DICTADD": "spelling dictionaries",
+        "FT.SYNDUMP": "synonyms", "FT.ADD": "such search command",
+    }.items():  # fmt: skip
+        equal(client.error(name, "k"), f"ERR unknown command '{name}': Holdfast has no {feature}")
+        equal(client("COMMAND", "INFO", name), [None])
+    equal(client.error("VADDX", "k"), "ERR unknown command 'VADDX', with args beginning with: 'k' ")
+    assert str(client.pipeline([("MULTI",), ("TS.ADD", "k"), ("EXEC",)])[-1]).startswith("EXECABORT")
+
+
+@test
 def scripts_may_say_server():
     server = Server()
     with server.client() as client:
