@@ -187,6 +187,18 @@ def steps_follow_the_real_work():
 
 
 @test
+def only_costly_patterns_reach_the_step_limit():
+    c = Server().client()
+    c("JSON.SET", "k", "$", text([{"s": "word " * 100}] * 2000))
+    equal(c("JSON.OBJLEN", "k", '$[?match(@.s, ".{1,1000}")]'), [1] * 2000)
+    # These strings lead to more states than RE2 caches.
+    c("JSON.SET", "k", "$", text([f"{3**power:b}" for power in range(1000, 1100)]))
+    refused(c, "steps", "JSON.GET", "k", "$[?@ =~ '0[01]{999}2']")
+    c("JSON.SET", "k", "$", text([f"a{{0,1000}}{number}" for number in range(300)]))
+    refused(c, "steps", "JSON.GET", "k", "$[?match('b', @)]")
+
+
+@test
 def a_long_path_lets_others_run():
     server = Server(partitions=1, cores=1)
     c, other = server.client(), server.client()

@@ -2,9 +2,9 @@
 
 #include <re2/re2.h>
 
+#include <algorithm>
 #include <charconv>
 
-#include "base/processors.h"
 #include "json/text/text.h"
 
 namespace holdfast::json {
@@ -29,8 +29,9 @@ std::string FromIRegexp(std::string_view pattern) {
 }
 
 // Compiling takes time in the square of a pattern's length with its repetitions written out. This
-// overestimates that length: a repeated group counts as all that precedes it.
-void CheckRepetitions(std::string_view pattern) {
+// overestimates that length: a repeated group counts as all that precedes it. Throws Error at
+// the limit.
+size_t WrittenOutLength(std::string_view pattern) {
   constexpr size_t kMostLength = 8000;
   constexpr size_t kMostCount = 1000;  // of RE2; a larger number is a character's code
   const char* const end = pattern.data() + pattern.size();
@@ -47,13 +48,31 @@ void CheckRepetitions(std::string_view pattern) {
       throw Error{"a pattern may have 8000 bytes with its repetitions written out: use * or +"};
     }
   }
+  return length;
 }
 
-// The thread's CPU time, in steps. What RE2 takes for a large pattern is between a step and
-// millions, and no formula predicts it.
-uint64_t CpuSteps() {
-  constexpr uint64_t kStepNs = 100;
-  return static_cast<uint64_t>(ThreadCpuNs()) / kStepNs;
+// The factors are fitted to RE2's slowest cases, for steps of about 100 ns. A Unicode class takes
+// long to parse even if it adds no instruction, above all when a flag asks to fold its case.
+uint64_t CompileSteps(std::string_view pattern, uint64_t instructions, uint64_t length) {
+  const uint64_t class_steps = pattern.find("(?") == std::string_view::npos ? 300 : 3000;
+  uint64_t steps = 50 + 8 * (pattern.size() + instructions) + length * length / 32;
+  for (size_t i = 1; i < pattern.size(); ++i) {
+    if (pattern[i - 1] == '\\' && (pattern[i] == 'p' || pattern[i] == 'P')) steps += class_steps;
+  }
+  return steps;
+}
+
+// About how many places of the pattern each byte of a subject meets. `length`: written out.
+size_t MatchWidth(std::string_view pattern, size_t length, bool is_anchored) {
+  const auto count = [pattern](std::string_view set) {
+    return static_cast<size_t>(std::ranges::count_if(
+        pattern, [set](char c) { return set.find(c) != std::string_view::npos; }));
+  };
+  // Words and lists of them have few states, which RE2 caches. Only operators multiply those.
+  const size_t operators = count("\\.[(*+?{");
+  // A match is at only one copy of a repeated part if that is entered at a fixed offset.
+  const bool is_entered_once = is_anchored && count("(|") == 0 && count("*+?{") <= 1;
+  return operators + (is_entered_once ? 0 : length - pattern.size());
 }
 
 }  // namespace
@@ -63,10 +82,9 @@ Pattern::~Pattern() = default;
 
 void Pattern::Compile(std::string_view pattern, Work* work) {
   constexpr size_t kMostPatternBytes = 1024;
-  const uint64_t begin = CpuSteps();
   const std::string text = Unquote(pattern);
   if (text.size() > kMostPatternBytes) throw Error{"a pattern may have 1024 bytes at most"};
-  CheckRepetitions(text);
+  const size_t length = WrittenOutLength(text);
   RE2::Options options;
   options.set_log_errors(false);
   options.set_never_capture(true);
@@ -77,7 +95,10 @@ void Pattern::Compile(std::string_view pattern, Work* work) {
     throw Error{"a pattern may take 4 MB when compiled, and repeat a part 1000 times at most"};
   }
   source_ = pattern;
-  work->Add(CpuSteps() - begin);
+  const auto instructions = static_cast<size_t>(std::max(0, compiled_->ProgramSize()));
+  width_ = std::min(instructions,
+                    MatchWidth(text, length, use_ == Use::kMatch || text.starts_with('^')));
+  work->Add(CompileSteps(text, instructions, std::min(length, instructions)));
 }
 
 bool Pattern::Matches(std::string_view subject, std::string_view pattern, Work* work) {
@@ -85,19 +106,16 @@ bool Pattern::Matches(std::string_view subject, std::string_view pattern, Work* 
   if (!compiled_->ok()) return false;
   // At worst each byte meets each instruction, and a match can't give way.
   constexpr size_t kMostMeetings = 50'000'000;
-  constexpr size_t kTimedFromMeetings = 1000;
+  constexpr size_t kMeetingsPerStep = 8;
   const auto instructions = static_cast<size_t>(compiled_->ProgramSize());
   if (subject.size() * instructions > kMostMeetings) {
     throw Error{"this pattern may be tried on strings of " +
                 std::to_string(kMostMeetings / instructions) + " bytes at most: use a simpler one"};
   }
-  const bool is_timed = subject.size() * instructions >= kTimedFromMeetings;
-  const uint64_t begin = is_timed ? CpuSteps() : 0;
   const std::string text = Unquote(subject);
-  const bool matches =
-      use_ == Use::kMatch ? RE2::FullMatch(text, *compiled_) : RE2::PartialMatch(text, *compiled_);
-  work->Add(is_timed ? CpuSteps() - begin : 1);
-  return matches;
+  work->Add(1 + text.size() * (1 + width_) / kMeetingsPerStep);
+  return use_ == Use::kMatch ? RE2::FullMatch(text, *compiled_)
+                             : RE2::PartialMatch(text, *compiled_);
 }
 
 }  // namespace holdfast::json

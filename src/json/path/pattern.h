@@ -1,4 +1,5 @@
-// A regular expression in a filter. RE2 matches it in linear time.
+// A regular expression in a filter. RE2 matches it in linear time. Its steps are counted without a
+// clock, so that the limits are the same on a slow machine.
 #pragma once
 
 #include <cstdint>
@@ -33,6 +34,7 @@ class Pattern {
   const Use use_;
   std::string source_;
   std::unique_ptr<re2::RE2> compiled_;
+  size_t width_ = 0;  // about how many places in the pattern a byte may be at
 };
 
 }  // namespace holdfast::json
