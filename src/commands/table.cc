@@ -11,6 +11,7 @@
 #include "admin/rows.h"
 #include "base/check.h"
 #include "base/numbers.h"
+#include "bloom/module.h"
 #include "etcd/handlers.h"
 #include "json/module.h"
 #include "redis/source_changes.h"
@@ -144,7 +145,7 @@ std::vector<Command> MakeSorted(std::vector<const Row*> rows, const Family& fami
 class JoinedTable final : public engine::CommandTable {
  public:
   JoinedTable() {
-    engine::SetModules({json::MakeModule(), search::MakeModule()});
+    engine::SetModules({json::MakeModule(), search::MakeModule(), bloom::MakeModule()});
     Join(Families());
     for (Command& command : commands_) {
       const Command*& place = by_name_[PlaceOf(command.name)];

@@ -96,6 +96,7 @@ def keys_are_found_and_shown_as_text():
         c("RPUSH", "x:list", NASTY)
         c("SADD", "x:set", NASTY)
         c("JSON.SET", "x:json", "$", '{"a":["<b>"],"n":1}')
+        c("BF.ADD", "x:bloom", 1)
         c("ZADD", "x:zset", 1.5, NASTY)
         c("XADD", "x:stream", "1-1", "field", NASTY)
         c("LOCK", "x:lock", "its owner", 100_000)
@@ -118,6 +119,7 @@ def keys_are_found_and_shown_as_text():
             "x:set": NASTY,
             "x:zset": "1.5",
             "x:json": '"<b>"\n  ],\n  "n": 1',
+            "x:bloom": "MBbloom--",
             "x:stream": f"field={NASTY}",
             "x:lock": "owner\tits owner",
             "x:sequence": "next\t(integer) 42",

@@ -370,9 +370,9 @@ def rules_are_shown_as_they_were_given():
 def built_in_modules_are_listed():
     server = Server()
     with server.client() as client:
-        equal(client("MODULE", "LIST"), [[b"name", name, b"ver", 80600, b"path", b"", b"args", []] for name in (b"ReJSON", b"search")])
+        equal(client("MODULE", "LIST"), [[b"name", name, b"ver", 80600, b"path", b"", b"args", []] for name in (b"ReJSON", b"search", b"bf")])
         equal(client("HELLO", 2)[-1], client("MODULE", "LIST"))
-        assert all(b"module:name=%s,ver=80600," % name in client("INFO", "modules") for name in (b"ReJSON", b"search"))
+        assert all(b"module:name=%s,ver=80600," % name in client("INFO", "modules") for name in (b"ReJSON", b"search", b"bf"))
         equal(sorted(client("COMMAND", "LIST", "FILTERBY", "MODULE", "ReJSON")), sorted(client("ACL", "CAT", "json")))
         equal(client("COMMAND", "LIST", "FILTERBY", "MODULE", "other"), [])
         assert "LIST" in client("MODULE", "HELP")

@@ -126,6 +126,12 @@ void CheckRest(const Reply& modules, const Reply& functions, const Reply& users,
           "too; "
           "add their aliases after the switch");
     }
+    if (name != nullptr && name->string == "bf") {
+      findings->Note(
+          "of the module bf, only Bloom filters of up to 64 MB can be taken. Delete larger ones "
+          "and the keys of CF, CMS, TOPK and TDIGEST, or import a snapshot file, which leaves them "
+          "out");
+    }
     if (name != nullptr &&
         std::ranges::count(engine::Modules(), name->string, &engine::Module::name) == 0) {
       names.push_back(name->string);
