@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -46,6 +47,8 @@ class Work {
     if (steps_ - reported_ >= kStepsPerReport) Report();
   }
   uint64_t steps() const { return steps_; }
+  // For what is cached beyond this work: the steps mustn't depend on what has run before.
+  bool IsFirstUse(const void* cached) { return used_.insert(cached).second; }
 
  private:
   static constexpr uint64_t kBytesPerStep = 64;
@@ -65,6 +68,7 @@ class Work {
   uint64_t steps_ = 0;
   uint64_t reported_ = 0;
   uint64_t limit_ = 5'000'000;
+  std::set<const void*> used_;
 };
 
 }  // namespace holdfast::json

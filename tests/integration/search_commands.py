@@ -97,6 +97,15 @@ def keys_that_do_not_fit_are_left_out_and_counted():
 
 
 @test
+def a_pattern_in_a_path_costs_each_key_the_same():
+    c = Server(partitions=1).client()
+    c.pipeline([("JSON.SET", key, "$", '["tea"]') for key in "abc"])
+    for index, pattern, keys in (("cheap", r"\p{L}+", 3), ("dear", r"[\p{L} ]{1,64}", 0)):
+        c("FT.CREATE", index, "ON", "JSON", "SCHEMA", f'$[?match(@, "{pattern}")]', "TAG")
+        equal([info(c, index)[name] for name in ("num_docs", "hash_indexing_failures")], [keys, 3 - keys])
+
+
+@test
 def definitions_follow_their_database():
     server, c = shop()
     c("HSET", "k:1", "size", 7)

@@ -80,7 +80,7 @@ size_t MatchWidth(std::string_view pattern, size_t length, bool is_anchored) {
 Pattern::Pattern(Use use) : use_(use) {}
 Pattern::~Pattern() = default;
 
-void Pattern::Compile(std::string_view pattern, Work* work) {
+void Pattern::Compile(std::string_view pattern) {
   constexpr size_t kMostPatternBytes = 1024;
   const std::string text = Unquote(pattern);
   if (text.size() > kMostPatternBytes) throw Error{"a pattern may have 1024 bytes at most"};
@@ -89,6 +89,7 @@ void Pattern::Compile(std::string_view pattern, Work* work) {
   options.set_log_errors(false);
   options.set_never_capture(true);
   options.set_max_mem(4 << 20);
+  source_.clear();
   compiled_ = std::make_unique<RE2>(use_ == Use::kOperator ? text : FromIRegexp(text), options);
   if (compiled_->error_code() == RE2::ErrorPatternTooLarge ||
       compiled_->error_code() == RE2::ErrorRepeatSize) {
@@ -98,11 +99,13 @@ void Pattern::Compile(std::string_view pattern, Work* work) {
   const auto instructions = static_cast<size_t>(std::max(0, compiled_->ProgramSize()));
   width_ = std::min(instructions,
                     MatchWidth(text, length, use_ == Use::kMatch || text.starts_with('^')));
-  work->Add(CompileSteps(text, instructions, std::min(length, instructions)));
+  compile_steps_ = CompileSteps(text, instructions, std::min(length, instructions));
 }
 
 bool Pattern::Matches(std::string_view subject, std::string_view pattern, Work* work) {
-  if (pattern != source_) Compile(pattern, work);
+  const bool is_new = pattern != source_;
+  if (is_new) Compile(pattern);
+  if (work->IsFirstUse(this) || is_new) work->Add(compile_steps_);
   if (!compiled_->ok()) return false;
   // At worst each byte meets each instruction, and a match can't give way.
   constexpr size_t kMostMeetings = 50'000'000;

@@ -29,11 +29,12 @@ class Pattern {
   bool Matches(std::string_view subject, std::string_view pattern, Work* work);
 
  private:
-  void Compile(std::string_view pattern, Work* work);
+  void Compile(std::string_view pattern);
 
   const Use use_;
   std::string source_;
   std::unique_ptr<re2::RE2> compiled_;
+  uint64_t compile_steps_ = 0;
   size_t width_ = 0;  // about how many places in the pattern a byte may be at
 };
 

@@ -122,9 +122,8 @@ void CheckRest(const Reply& modules, const Reply& functions, const Reply& users,
     const Reply* name = module.Find("name");
     if (name != nullptr && name->string == "search") {
       findings->Note(
-          "it may have search indexes. Those with only TAG, NUMERIC and GEO fields are made here "
-          "too; "
-          "add their aliases after the switch");
+          "it may have search indexes. They are made here too, unless they need something missing, "
+          "such as GEOSHAPE; add their aliases after the switch");
     }
     if (name != nullptr && name->string == "bf") {
       findings->Note(
