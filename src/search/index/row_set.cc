@@ -54,6 +54,23 @@ size_t RowSet::MemoryBytes() const {
   return 64 + containers * 48 + std::min(size() * 3, containers * 8192);
 }
 
+// Each pass follows one more pointer, towards the end of the last container.
+void RowSet::Prefetch(std::span<RowSet* const> sets) {
+  for (const RowSet* const set : sets) PrefetchLine(set->bitmap_.get());
+  for (int pass = 0; pass < 3; ++pass) {
+    for (const RowSet* const set : sets) {
+      if (set->bitmap_ == nullptr || set->empty()) continue;
+      const roaring_array_t& all = set->bitmap_->high_low_container;
+      const int last = all.size - 1;
+      if (pass == 0) PrefetchLine(&all.containers[last]);
+      if (pass == 1) PrefetchLine(all.containers[last]);
+      if (pass != 2 || all.typecodes[last] != ARRAY_CONTAINER_TYPE_CODE) continue;
+      const auto* const rows = static_cast<const array_container_t*>(all.containers[last]);
+      PrefetchLine(rows->array + rows->cardinality - 1);
+    }
+  }
+}
+
 bool RowSet::Add(RowId row) {
   if (bitmap_ == nullptr && (empty() || row == only_)) {
     if (!empty()) return false;

@@ -16,6 +16,12 @@ namespace holdfast::search {
 // A key's number in its segment (segment.h). It differs from node to node, and is used again.
 using RowId = uint32_t;
 
+// g++ drops a function that only prefetches, unless it has an `asm`.
+inline void PrefetchLine(const void* address) {
+  __builtin_prefetch(address);
+  asm volatile("");
+}
+
 class RowSet {
  public:
   size_t size() const { return size_; }
@@ -28,6 +34,9 @@ class RowSet {
   void ForEachBatch(absl::FunctionRef<void(std::span<const RowId>)> visit) const;
   // An estimate, of the work of combining it with another set as well.
   size_t MemoryBytes() const;
+
+  // Before a new row is added to each. Their cache misses then overlap.
+  static void Prefetch(std::span<RowSet* const> sets);
 
   // These return whether the set has changed.
   bool Add(RowId row);

@@ -46,6 +46,15 @@ std::string_view Segment::CellOf(RowId row, const Field& field) const {
   return TakeItem(&cells);
 }
 
+void Segment::PrefetchCells(std::span<const RowId> rows) const {
+  for (const RowId row : rows) PrefetchLine(&rows_[row].cells);
+  for (const RowId row : rows) {
+    const std::string& cells = rows_[row].cells;
+    for (size_t at = 0; at < std::min<size_t>(cells.size(), 512); at += 64)
+      PrefetchLine(&cells[at]);
+  }
+}
+
 RowId Segment::RowOf(std::string_view name) {
   if (const std::optional<RowId> known = Find(name)) return *known;
   if (unused_.empty()) {

@@ -1,6 +1,6 @@
 #include "search/index/vocabulary.h"
 
-#include <cstring>
+#include <algorithm>
 #include "base/hash.h"
 #include "search/index/cells.h"
 
@@ -32,17 +32,19 @@ std::string Vocabulary::Add(const Schema& schema, RowId row, std::string_view st
     const std::string_view text = TakeItem(&strings);
     text.empty() && indexes_empty_ ? append(text) : ForEachWord(text, append);
   }
-  uint32_t count = 0;
+  std::vector<RowSet*> sets;
+  sets.reserve(ids.size());
   for (const WordId id : ids) {
-    if (id == kNoWord) continue;
-    ++count;
-    RowSet& rows = words_[id].rows;
-    set_bytes_ -= rows.MemoryBytes();
-    if (rows.Add(row)) ++entries_;
-    set_bytes_ += rows.MemoryBytes();
+    if (id != kNoWord) PrefetchLine(sets.emplace_back(&words_[id].rows));
   }
-  occurrences_ += count;
-  AppendFixed32(&cell, count);
+  RowSet::Prefetch(std::span(sets).first(std::min<size_t>(sets.size(), 1000)));
+  for (RowSet* const rows : sets) {
+    set_bytes_ -= rows->MemoryBytes();
+    if (rows->Add(row)) ++entries_;
+    set_bytes_ += rows->MemoryBytes();
+  }
+  occurrences_ += sets.size();
+  AppendFixed32(&cell, static_cast<uint32_t>(sets.size()));
   return cell.append(reinterpret_cast<const char*>(ids.data()), ids.size() * sizeof(WordId));
 }
 

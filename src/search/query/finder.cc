@@ -44,10 +44,7 @@ uint64_t Finder::ForEach(absl::FunctionRef<void(Hit&& hit)> visit) {
     const Matches matches(selection_.query.root, *one.segment, &work_, one.terms.get());
     total += matches.size();
     work_.Expect(8 * matches.size() * searched_.size());
-    matches.ForEach([&](RowId row) {
-      visit({one.index, one.segment, row, ScoreOf(&one, row)});
-      return true;
-    });
+    matches.ReadEach([&](RowId row) { visit({one.index, one.segment, row, ScoreOf(&one, row)}); });
   }
   return total;
 }

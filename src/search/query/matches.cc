@@ -234,4 +234,19 @@ void Matches::ForEach(absl::FunctionRef<bool(RowId)> visit) const {
             [visit](const data::NumberEntry& entry) { return visit(entry.row); });
 }
 
+void Matches::ReadEach(absl::FunctionRef<void(RowId)> visit) const {
+  std::array<RowId, 32> rows;
+  size_t count = 0;
+  const auto read = [&] {
+    segment_.PrefetchCells({rows.data(), count});
+    std::for_each_n(rows.begin(), std::exchange(count, 0), visit);
+  };
+  ForEach([&](RowId row) {
+    rows[count++] = row;
+    if (count == rows.size()) read();
+    return true;
+  });
+  read();
+}
+
 }  // namespace holdfast::search

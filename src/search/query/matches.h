@@ -38,6 +38,8 @@ class Matches {
   bool Contains(RowId row) const;
   // In any order, until `visit` returns false.
   void ForEach(absl::FunctionRef<bool(RowId)> visit) const;
+  // For a visitor that reads the cells of all.
+  void ReadEach(absl::FunctionRef<void(RowId)> visit) const;
   // REQUIRES: the query isn't a single range.
   const RowSet& rows() const { return *rows_; }
   // The entries of the field's tree that are exactly the matches; null if there are no such.

@@ -87,9 +87,9 @@ void Terms::ForEachIn(RowId row, Visit visit) const {
     work_.Step(text.size() + field->position);
     ++value;
     for (size_t i = 0, size = text.size(); i < size; ++i) {
+      while (i + 1 < size && !may_have_[text[i] % may_have_.size()]) ++i;
       const WordId word = text[i];
       if (word == kNoWord) ++value;
-      if (!may_have_[word % may_have_.size()]) continue;
       for (auto it = terms_by_word_.lower_bound({word, field, 0});
            it != terms_by_word_.end() && std::get<0>(*it) == word && std::get<1>(*it) == field;
            ++it) {

@@ -16,7 +16,9 @@ namespace holdfast::search {
 
 class Terms {
  public:
-  Terms(const Segment& segment, Work* work) : segment_(segment), work_(*work) {}
+  Terms(const Segment& segment, Work* work) : segment_(segment), work_(*work) {
+    may_have_[kNoWord % may_have_.size()] = true;
+  }
 
   // Looks the term up when it is first asked for. The functions below know only such terms.
   const RowSet& RowsOf(const Term& term);
