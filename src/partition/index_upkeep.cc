@@ -13,6 +13,8 @@ constexpr int64_t kMostForRecentKeysNs = 10'000'000;
 constexpr int64_t kBacklogSliceNs = 250'000;
 // A search indexes or expires so many keys itself, and doesn't wait.
 constexpr uint64_t kFewKeys = 500;
+// Long texts may take longer even so.
+constexpr int64_t kMostForFewKeysMs = 10;
 // The time that may pass between a search's admission and its run.
 constexpr int64_t kAdmittedMs = 10;
 // Longer than it takes until a waiting request is tried again.
@@ -22,6 +24,16 @@ constexpr uint64_t kMostDueKeys = 20'000;
 
 bool IsLate(const data::Index& index) {
   return index.backlog() > index.recent_keys + kFewKeys || !index.ColdKeys(1).empty();
+}
+
+// False: some is left. The requests that come next then don't try, so that the core gets free.
+bool CatchUpBriefly(data::Index& index, const Clock& clock) {
+  const int64_t began_ms = clock.MonotonicMs();
+  if (began_ms < index.reserved_until_ms) return false;
+  while (index.CatchUp() && clock.MonotonicMs() - began_ms <= kMostForFewKeysMs) {
+  }
+  if (index.backlog() > 0) index.reserved_until_ms = clock.MonotonicMs() + kMostForFewKeysMs;
+  return index.backlog() == 0;
 }
 
 template <typename Visit>
@@ -162,15 +174,19 @@ bool IndexUpkeep::MustWait(std::span<const Request> requests) const {
 bool IndexUpkeep::MustWaitFor(const data::Database& database, data::Index& index,
                               bool writes_first) const {
   const int64_t now_ms = host_->clock().MonotonicMs();
+  const auto may_wait = [&] {
+    if (index.awaited_since_ms == 0) index.awaited_since_ms = now_ms;
+    return now_ms - index.awaited_since_ms < host_->config().cluster_retry_timeout_ms;
+  };
   if (index.is_pinned() && (writes_first || index.backlog() > 0 ||
                             !DueKeys(database, index, host_->NowMs() + kAdmittedMs).empty())) {
-    if (index.awaited_since_ms == 0) index.awaited_since_ms = now_ms;
     if (writes_first) index.reserved_until_ms = now_ms + kReservedMs;
-    if (now_ms - index.awaited_since_ms < host_->config().cluster_retry_timeout_ms) return true;
+    if (may_wait()) return true;
     index.BreakPins();
   }
   if (!writes_first && now_ms < index.reserved_until_ms) return true;
   if (IsLate(index)) return !IsOverdue(index);
+  if (index.backlog() > 0 && !CatchUpBriefly(index, host_->clock()) && may_wait()) return true;
   return host_->ActiveExpireEnabled() && !partition_->keyspace().has_source() &&
          HasManyDueKeys(database, index, host_->NowMs());
 }

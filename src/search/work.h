@@ -3,6 +3,7 @@
 
 #include <absl/functional/function_ref.h>
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -28,7 +29,8 @@ inline std::string Shown(std::string_view word) { return std::string(word.substr
 inline void CheckReplyBytes(size_t bytes) {
   if (bytes <= size_t{128} << 20) return;
   throw Error{
-      "ERR the reply of a search may have 128 MB at most: ask for less with LIMIT or RETURN"};
+      "ERR the reply of a search may have 128 MB at most: ask for fewer fields with RETURN or "
+      "LOAD, or lower LIMIT and its offset"};
 }
 
 // For the parts of a reply that other nodes send (commands/parts.h).
@@ -50,6 +52,11 @@ class Work {
  public:
   // `look` gets the steps so far, every few hundred. It may let other requests run, and throw.
   explicit Work(absl::FunctionRef<void(uint64_t steps)> look) : look_(look) {}
+  ~Work() {
+    if (reserved_ > 0) reserved_by_all_ -= reserved_;
+  }
+  Work(const Work&) = delete;
+  Work& operator=(const Work&) = delete;
   // A `look` for work that is done at once.
   static void Never(uint64_t) {}
 
@@ -68,18 +75,29 @@ class Work {
 
   // These count memory. They never give way.
   void Hold(size_t bytes) {
-    if ((held_ += bytes) <= size_t{512} << 20) return;
-    throw Error{
-        "ERR a search may use 512 MB of memory at most: use a narrower query, or load less"};
+    if ((held_ += bytes) > reserved_ + kUnreservedBytes) Reserve();
   }
   void Free(size_t bytes) { held_ -= bytes; }
 
  private:
   static constexpr uint64_t kStepsPerLook = 256;
   static constexpr uint64_t kBytesPerStep = 64;
+  static constexpr size_t kUnreservedBytes = size_t{1} << 20;
 
+  void Reserve() {
+    if (held_ > size_t{512} << 20) {
+      throw Error{
+          "ERR a search may use 512 MB of memory at most: use a narrower query, or load less"};
+    }
+    if ((reserved_by_all_ += held_ - std::exchange(reserved_, held_)) > size_t{1} << 30) {
+      throw Error{"TRYAGAIN the searches that run at this node may use 1 GB of memory together"};
+    }
+  }
+
+  static inline std::atomic<size_t> reserved_by_all_ = 0;
   const absl::FunctionRef<void(uint64_t steps)> look_;
   size_t held_ = 0;
+  size_t reserved_ = 0;
   uint64_t steps_ = 0;
   uint64_t next_look_ = kStepsPerLook;
 };

@@ -44,6 +44,7 @@ def steps_follow_each_other():
         "LIMIT 0 1 SORTBY 1 @n": [3, ["n", 1]],
         "SORTBY 1 @n MAX 2 SORTBY 2 @n DESC": [3, ["n", 2], ["n", 1]],
         "SORTBY 1 @n FILTER @n>1 LIMIT 0 1": [2, ["n", 2]],
+        "GROUPBY 0 REDUCE RANDOM_SAMPLE 2 @n 1 AS n " * 100 + "APPLY @n==@n AS n": [1, ["n", 1]],
         "LIMIT 0 0": [3],
         "APPLY split(lower(@t)) AS t GROUPBY 1 @t REDUCE SUM 1 @n AS n SORTBY 2 @n DESC MAX 2": [3, ["t", "tea", "n", 5], ["t", "green", "n", 3]],
         "GROUPBY 1 @t GROUPBY 0 REDUCE COUNT_DISTINCTISH 1 @t": [1, ["__generated_aliascount_distinctisht", 3]],
@@ -57,6 +58,14 @@ def steps_follow_each_other():
     equal(aggregate(server.client(resp=3), "GROUPBY 1 @g")["results"], [{"extra_attributes": {b"g": None}, "values": []}])
     c.pipeline([("HSET", f"k:{number}", "price", number) for number in range(20)])
     equal([len(aggregate(c, steps)) - 1 for steps in ("", "SORTBY 1 @n", "SORTBY 1 @n APPLY 1 AS x LIMIT 0 15")], [20, 10, 15])
+
+
+@test
+def a_sortable_string_is_in_lower_case_unless_it_is_loaded():
+    _, c = shop()
+    c(*"FT.ALTER i SCHEMA ADD t AS s TEXT SORTABLE".split())
+    for load, text in (("", b"tea, green"), ("LOAD 1 @s", b"Tea, green"), ("LOAD *", b"Tea, green")):
+        equal(aggregate(c, f"SORTBY 2 @s DESC {load}")[1][1], text)
 
 
 @test

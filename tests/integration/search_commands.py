@@ -97,6 +97,14 @@ def keys_that_do_not_fit_are_left_out_and_counted():
 
 
 @test
+def a_field_without_an_index_sorts_over_partitions():
+    c = Server(partitions=4).client()
+    c(*"FT.CREATE i SCHEMA n NUMERIC NOINDEX t TEXT NOINDEX".split())
+    c.pipeline([("HSET", number, "n", number, "t", f"{number:02}") for number in range(40)])
+    equal([found(c, "*", "SORTBY", field, "LIMIT", 0, 3) for field in "nt"], ["012", "012"])
+
+
+@test
 def a_pattern_in_a_path_costs_each_key_the_same():
     c = Server(partitions=1).client()
     c.pipeline([("JSON.SET", key, "$", '["tea"]') for key in "abc"])

@@ -10,7 +10,7 @@ import sqlite3
 import struct
 
 from distributed_loads import apart
-from harness import Client, Server, equal, main, test
+from harness import Client, Server, equal, main, scaled, test, working
 from search_model import distance, floats, found, info
 
 
@@ -37,6 +37,25 @@ def options_and_dialects_decide_which_texts_match():
         equal("".join(sorted(found(c, query, *options.split()))), keys, case)
     c = with_texts("LANGUAGE German STOPWORDS 1 DIE SCHEMA a TEXT", "die HÄUSER", "the haus")
     equal([found(c, "häusern"), found(c, "häusern", "LANGUAGE", "english"), found(c, "die"), found(c, "the")], ["01", "", "", "1"])
+
+
+@test
+def phrases_and_repeated_words_are_close_as_wholes():
+    c = with_texts("SCHEMA a TEXT", "p q r s t", "p q x x r s x q r", "t q q p", "ΟΔΟΣ")
+    cases = {'"p q" "r s" t': "0", '"r s" "p q"': "0", "p p s p p": "", "p q q t": "2", '(x|"q r") p s': "0", "(q t|z)=>{$slop:2}": "02", "οδος": "3"}
+    for query, keys in cases.items():
+        equal(found(c, query, "SLOP", 0, "DIALECT", 2, "SCORER", "DOCSCORE"), keys, query)
+    equal([found(c, query, "SLOP", 1, "INORDER") for query in ('"p q" "r s" t', '"p q" "r s"', '"r s" "p q"')], ["0", "0", ""])
+
+
+@test
+def a_search_waits_for_a_few_long_texts_and_lets_writes_pass():
+    server = Server(partitions=1, cores=1, cluster_retry_timeout=60_000)
+    c, other = server.client(), server.client()
+    c.pipeline([("HSET", key, "a", " ".join(f"{key}w{number}" for number in range(3000))) for key in range(scaled(200))])
+    with working(lambda: other("INCR", "count")):
+        before, _, reply, after = c.pipeline([("INCR", "count"), "FT.CREATE i SCHEMA a TEXT".split(), "FT.SEARCH i 7w7 NOCONTENT".split(), ("INCR", "count")])
+    assert reply == [1, b"7"] and after - before > 4, (reply, before, after)
 
 
 @test
@@ -72,7 +91,8 @@ def changed_texts_leave_no_words():
         c("HSET", 0, "a", f"twice twice {number}walking")
         equal([info(c, "i")[name] for name in ("num_terms", "num_records")], [2, 2])
     c("HSET", 0, "a", "x " * 1_100_000)
-    equal([info(c, "i")[name] for name in ("num_terms", "num_records", "hash_indexing_failures")], [0, 0, 1])
+    c("HSET", 1, "a", " ".join(map(str, range(50_001))))
+    equal([info(c, "i")[name] for name in ("num_terms", "num_records", "hash_indexing_failures")], [0, 0, 2])
 
 
 def nearest(c: Client, index: str, blob: bytes, query="*=>[KNN 10 @v $v AS d]") -> list[tuple]:

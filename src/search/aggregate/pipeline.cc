@@ -16,7 +16,7 @@ class Pipeline::Collector {
       : stage_(stage),
         work_(*work),
         wanted_(stage.count == 0 ? 0 : stage.offset + stage.count.value_or(UINT32_MAX)),
-        first_(std::min(wanted_, kMostResults), {&stage}, work) {}
+        first_(std::min(wanted_, kMostResults), {&stage, work}, work) {}
 
   uint64_t seen() const { return seen_; }
 
@@ -81,11 +81,13 @@ class Pipeline::Collector {
   // Null comes last in both directions.
   struct IsEarlier {
     const Stage* stage;
+    Work* work;
 
     bool operator()(const Item& a, const Item& b) const {
       for (const auto& [slot, descends] : stage->keys) {
         const Value& x = a.record.values[slot];
         const Value& y = b.record.values[slot];
+        work->Step(x.MemoryBytes());
         if (const auto order = x <=> y; order != 0)
           return (order < 0) != (descends && !x.is_null() && !y.is_null());
       }
@@ -203,6 +205,8 @@ void Pipeline::LoadContent(Item* item, bool shown_only) {
         value = Value(*text);
     } else if (load.kind == Load::Kind::kWholeHash) {
       CheckReplyBytes(content().hash().MemoryBytes());
+      if (content().hash().size() > 100'000)
+        throw Error{"ERR LOAD * takes hashes of 100,000 fields at most: name the fields"};
       std::vector<Value> pairs;
       content().hash().ForEach([&pairs](std::string_view name, std::string_view text) {
         pairs.emplace_back(name);

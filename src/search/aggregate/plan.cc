@@ -54,7 +54,8 @@ class Planner {
   };
   struct Property {
     std::optional<size_t> slot;  // none: it is loaded once a step uses it
-    std::string source = {};
+    std::string source = {};     // empty: no LOAD has named it
+    bool is_folded = false;
   };
 
   // ---- Words
@@ -135,15 +136,17 @@ class Planner {
     // Redis has the lower case of these at hand, and programs expect that.
     const bool folds =
         field->is_sortable && schema_.SortsFolded(*field) && !field->is_case_sensitive;
-    return *Define(name,
-                   AddLoad({.kind = folds ? Load::Kind::kFoldedValue : Load::Kind::kValue,
-                            .source = {field}}),
-                   false)
-                .slot;
+    const size_t slot =
+        AddLoad({.kind = folds ? Load::Kind::kFoldedValue : Load::Kind::kValue, .source = {field}});
+    Define(name, slot, false).is_folded = folds;
+    return slot;
   }
 
   void LoadAs(std::string_view from, std::string_view name) {
-    if (properties_.contains(name)) return;
+    if (const auto it = properties_.find(name); it != properties_.end() && !it->second.is_folded) {
+      if (from == name || from == it->second.source) return;
+      throw Error{"ERR Bad arguments for LOAD: the property `" + Shown(name) + "` is given twice"};
+    }
     CountBytes(4 * from.size());
     const Probe* const probe = plan_.selection.query.FindDistance(from);
     if (from == "__key" || probe != nullptr) {
@@ -191,6 +194,9 @@ class Planner {
 
   void AddLoads(const Clause& clause, Words* in) {
     if (is_grouped_) in->Fail("it has to come before GROUPBY");
+    for (const auto& [name, property] : properties_) {
+      if (clause.head == "*" && property.is_folded) LoadAs(name, name);
+    }
     if (clause.head == "*" && schema_.is_json()) LoadAs("$", "$");
     if (clause.head == "*" && !schema_.is_json())
       plan_.whole_hash = AddLoad({Load::Kind::kWholeHash});

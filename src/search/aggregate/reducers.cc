@@ -39,9 +39,10 @@ Value Candidate(const Reducer& reducer, const Record& record) {
   if (reducer.kind == Kind::kSample)
     return Value(std::vector{Value(static_cast<double>(rng.Next())), value});
   const Value by = reducer.by.has_value() ? record.values[*reducer.by] : Value();
+  const uint64_t number = reducer.descends ? ~record.number : record.number;
   return Value(std::vector{Truth(by.is_null() != reducer.descends), by,
-                           Value(static_cast<double>(record.number >> 32)),
-                           Value(static_cast<uint32_t>(record.number)), Value(record.name), value});
+                           Value(static_cast<double>(number >> 32)),
+                           Value(static_cast<uint32_t>(number)), Value(record.name), value});
 }
 
 }  // namespace

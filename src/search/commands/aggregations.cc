@@ -74,9 +74,8 @@ void Aggregate(Call& call) {
   Aggregation parsed = ParseAggregation(call.args.subspan(2), *index.schema());
   std::optional<Snapshot> taken = call.Select(&parsed.selection);
   if (!taken.has_value()) return;
-  // A reply that is inside another, or is kept, can't be taken apart: it has all rows at once.
-  const bool is_paged = parsed.cursor.has_value() && !call.ctx.caller.in_transaction &&
-                        call.ctx.caller.once == nullptr;
+  // A reply that is inside another can't be taken apart: it has all rows at once.
+  const bool is_paged = parsed.cursor.has_value() && !call.ctx.caller.in_transaction;
   std::string head;
   if (is_paged || call.IsPart())
     AppendFields(&(head = BeginPart(index.definition)), index.definition.words);
@@ -106,8 +105,7 @@ void MergeAggregation(const Merger& merger) {
   for (ByteReader& part : merger.parts) words = TakeFromPart<std::vector<std::string>>(&part);
   const Schema schema(std::move(words));
   const Aggregation plan = ParseAggregation(merger.args.subspan(2), schema);
-  merger.limit_ms =
-      LimitOf(plan.selection.timeout_ms.value_or(merger.client.core->config().query_timeout_ms));
+  if (plan.selection.timeout_ms.has_value()) merger.limit_ms = LimitOf(*plan.selection.timeout_ms);
   Pipeline pipeline(plan, merger.work);
   for (ByteReader& part : merger.parts) pipeline.Merge(&part);
   if (!plan.cursor.has_value()) return WriteAllRows(&pipeline, merger.reply, merger.work);
@@ -116,6 +114,8 @@ void MergeAggregation(const Merger& merger) {
   cursor.total = pipeline.Finish([&](std::span<const Value> row) {
     std::string bytes;
     AppendValues(&bytes, row, merger.work);
+    if (bytes.size() > kMostPageBytes)
+      throw Error{"ERR a row of a cursor may have 4 MB at most: load less, or drop WITHCURSOR"};
     AppendLengthPrefixed(&cursor.rows, bytes);
     CheckReplyBytes(cursor.rows.size());
   });

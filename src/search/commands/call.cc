@@ -156,6 +156,7 @@ std::optional<Snapshot> Call::Select(Selection* selection) {
   timeout_ms = selection->timeout_ms.value_or(timeout_ms);
   Snapshot taken = TakeSnapshot();
   selection->query.root = taken.Visible(std::move(selection->query.root));
+  if (!IsPart()) selection->frequencies.clear();
   if (!IsPart() || !NeedsFrequencies(*selection, FindIndex(args[1])->definition)) return taken;
   auto count = [own = std::move(*selection),
                 head = BeginPart(FindIndex(args[1])->definition, PartKind::kFrequencies)](
@@ -188,7 +189,10 @@ void Call::CatchUp(engine::Partition& partition, Index& index, Snapshot* snapsho
       // Only the Redis that is followed may delete it.
       if (!key && partition.keyspace().has_source()) snapshot->Hide(std::move(name));
     }
-    while (index.CatchUp()) work.Add(kStepsPerIndexedKey);
+    for (int64_t last_ms = began_ms_; index.CatchUp();) {
+      const int64_t now_ms = partition.host()->clock().MonotonicMs();
+      work.Add(now_ms > std::exchange(last_ms, now_ms) ? kStepsAtOnce : kStepsPerIndexedKey);
+    }
     if (!has_cold && index.ColdKeys(1).empty()) return;
     if (!AskForTime() || IsOutOfTime()) ThrowBehind(index);
     partition.indexes().Schedule();

@@ -13,7 +13,6 @@ namespace {
 
 constexpr size_t kMostCursors = 16'384;
 constexpr size_t kMostCursorBytes = size_t{256} << 20;
-constexpr size_t kMostPageBytes = size_t{4} << 20;  // a page is written without giving way
 constexpr uint64_t kSweepMs = 1000;
 
 struct KeptCursor {

@@ -16,6 +16,8 @@ class Core;
 
 namespace holdfast::search {
 
+inline constexpr size_t kMostPageBytes = size_t{4} << 20;  // a page is written without giving way
+
 struct Cursor {
   std::string user;
   std::vector<std::string> prefixes;  // of its index

@@ -67,7 +67,7 @@ class MergeRun {
 
   // Leaves merged_ empty if it stops.
   void Merge() {
-    int64_t limit_ms = LimitOf(0);
+    int64_t limit_ms = LimitOf(core_.config().query_timeout_ms);
     const auto look = [&, began_ms = core_.clock().MonotonicMs()](uint64_t steps) {
       if (fiber_ == nullptr && steps >= kStepsAtOnce) throw Stops();
       if (fiber_ == nullptr || core_.clock().MonotonicNs() < slice_end_ns_) return;
@@ -79,6 +79,7 @@ class MergeRun {
     std::vector<ByteReader> parts = parts_;
     resp::Writer writer(&merged_, client_->protocol);
     try {
+      for (const std::string& reply : replies_) work.Hold(reply.size());
       merge_({*client_, args_.args(), parts, writer, &work, limit_ms});
     } catch (const Stops&) {
       merged_.clear();

@@ -26,12 +26,12 @@ std::string BeginPart(const data::IndexDefinition& definition, PartKind kind = P
 bool NeedsFrequencies(const Selection& selection, const data::IndexDefinition& definition);
 
 struct Merger {
-  engine::Client& client;  // the merge ends when it leaves
+  engine::Client& client;  // outlives the merge
   engine::Args args;
   std::span<ByteReader> parts;  // after their first bytes
   resp::Writer& reply;
   Work* work;
-  int64_t& limit_ms;  // may be lowered
+  int64_t& limit_ms;  // for a command's own TIMEOUT
 };
 // May throw Error. A merge that takes long is begun a second time, where it can give way.
 using MergeParts = void (*)(const Merger& merger);

@@ -33,9 +33,11 @@ struct PartHead {
   uint64_t width = 0;
   bool descends = false;
   std::optional<uint64_t> nearest;
+  std::optional<int64_t> timeout_ms;
 
   static auto Fields(auto& self) {
-    return std::tie(self.total, self.offset, self.count, self.width, self.descends, self.nearest);
+    return std::tie(self.total, self.offset, self.count, self.width, self.descends, self.nearest,
+                    self.timeout_ms);
   }
 };
 
@@ -56,7 +58,8 @@ void WritePart(std::string part, const SearchRequest& request, const Found& foun
   const Probe* const nearest = request.selection.query.nearest;
   AppendFields(&part, PartHead{found.total, request.offset, request.count, ResultWidth(request),
                                request.order.descends,
-                               nearest != nullptr ? std::optional(nearest->count) : std::nullopt});
+                               nearest != nullptr ? std::optional(nearest->count) : std::nullopt,
+                               request.selection.timeout_ms});
   for (const Hit& hit : found.hits) {
     PartHit one{hit.key, hit.remoteness, std::string(hit.name()), {}};
     resp::Writer result(&one.result, reply.protocol());
@@ -72,6 +75,7 @@ void MergePages(const Merger& merger) {
   uint64_t total = 0;
   for (ByteReader& part : merger.parts) total += (head = TakeFromPart<PartHead>(&part)).total;
   if (head.offset + head.count > kMostResults || head.nearest > kMostResults) ThrowDamagedPart();
+  if (head.timeout_ms.has_value()) merger.limit_ms = LimitOf(*head.timeout_ms);
   Top<PartHit, IsNearer> nearest(head.nearest.value_or(0), {}, merger.work);
   Top<PartHit, IsBefore> first(head.offset + head.count, {head.descends}, merger.work);
   for (ByteReader& part : merger.parts) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/hash.h"
 #include "data/objects/hash_object.h"
 #include "json/document/document.h"
 #include "json/path/select.h"
@@ -18,6 +19,8 @@ constexpr size_t kMostValues = 100'000;
 constexpr uint64_t kMostPathSteps = 500'000;
 constexpr uint64_t kMostFilterSteps = 131'072;
 constexpr size_t kMostTextBytes = size_t{2} << 20;
+constexpr size_t kMostWords = 50'000;  // different ones, beyond the first kShortTextBytes
+constexpr size_t kShortTextBytes = 65'536;
 
 // Its functions return false for a value that doesn't fit.
 class CellReader {
@@ -74,6 +77,13 @@ class CellReader {
            (why = field.space.Append(numbers, &cell)).empty();
   }
 
+  bool CountWords(const Field& field, std::string_view text) {
+    if ((text_bytes_ += text.size()) <= kShortTextBytes) return true;
+    if (text_bytes_ > kMostTextBytes) return false;
+    ForEachWord(text, [&](std::string_view word) { words_.insert(Hash64(word, field.position)); });
+    return words_.size() <= kMostWords;
+  }
+
   bool CountBytes(size_t bytes) {
     return (bytes_ += bytes) <= kMostCellBytes ||
            Fail("the indexed values of a key may have 8 MB at most");
@@ -85,8 +95,8 @@ class CellReader {
              (why = field.space.AppendBlob(text, &cell)).empty();
     }
     if (!CountBytes(text.size())) return false;
-    if (field.type == FieldType::kText && (text_bytes_ += text.size()) > kMostTextBytes) {
-      return Fail("the TEXT fields of a key may have 2 MB at most");
+    if (field.type == FieldType::kText && !CountWords(field, text)) {
+      return Fail("the TEXT fields of a key may have 2 MB and 50,000 different words at most");
     }
     if (field.type == FieldType::kTag && !field.separator.empty()) {
       values_ += static_cast<size_t>(std::ranges::count(text, field.separator[0]));
@@ -120,6 +130,7 @@ class CellReader {
   json::Work work_ = WorkOnDocument();
   size_t bytes_ = 0;
   size_t text_bytes_ = 0;
+  absl::flat_hash_set<uint64_t> words_;
   size_t values_ = 0;
 };
 

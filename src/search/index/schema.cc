@@ -98,7 +98,7 @@ bool TakeFieldOption(Words* in, Field* field) {
   if (field->type == FieldType::kText) {
     // A field may have an option's name, as in `name TEXT weight NUMERIC`.
     Words ahead = *in;
-    if (ahead.Take("WEIGHT") && !ahead.TakeAny({"AS", "TAG", "NUMERIC", "TEXT"})) {
+    if (ahead.Take("WEIGHT") && !ahead.TakeAny({"AS", "TAG", "NUMERIC", "GEO", "TEXT", "VECTOR"})) {
       field->weight = (*in = ahead).Real(0, kMostWeight);
       return true;
     }
@@ -145,10 +145,10 @@ void Schema::PrepareTexts() {
     if (field.type == FieldType::kText && !field.is_unindexed) texts.push_back(&field);
   }
   if (texts.empty()) return;
-  if (!given.language.empty()) language = Language(given.language);
   if (!given.stop_words.has_value())
     return stop_words.insert(std::begin(kEnglishStopWords), std::end(kEnglishStopWords));
-  for (const std::string_view word : *given.stop_words) own_stop_words_.push_back(Folded(word));
+  for (const std::string_view word : *given.stop_words)
+    own_stop_words_.push_back(FoldedWords(word));
   stop_words.insert(own_stop_words_.begin(), own_stop_words_.end());
 }
 
@@ -173,9 +173,10 @@ void Schema::ParseOption(Words* in) {
   } else if (in->Take("SCORE")) {
     score = in->Real(0, 1);
   } else if (in->Take("FILTER")) {
+    if (given.filter.has_value()) in->Fail("it may be given only once: join conditions with &&");
     given.filter = in->Next();
   } else if (in->Take("LANGUAGE")) {
-    given.language = in->Next();
+    language = Language(given.language = in->Next());
   } else if (in->Take("STOPWORDS")) {
     const Words::Span list = in->List(kMostStopWords);
     given.stop_words.emplace(list.begin(), list.end());

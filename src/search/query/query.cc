@@ -183,22 +183,30 @@ class QueryParser : Scanner {
     Expect("}");
   }
 
-  static void Set(Query* query, std::string_view name, std::string_view value) {
+  // Of an AND, or of each among alternatives.
+  template <typename T>
+  void SetProximity(Query* query, T Proximity::*member, T value) {
+    for (Query& one : query->op == Op::kOr ? std::span(query->operands) : std::span(query, 1)) {
+      CountTerm();
+      if (one.op == Op::kAnd) std::get<Proximity>(one.value).*member = value;
+    }
+  }
+
+  void Set(Query* query, std::string_view name, std::string_view value) {
     const std::string_view words[] = {name, value};
     Words in(words);
     const auto is_true = [&in] {
       if (!in.TakeAny({"true", "false", "1", "0"})) in.Fail("expected true or false");
       return in.option() == "true" || in.option() == "1";
     };
-    Proximity of_one_word;
-    Proximity& proximity = query->op == Op::kAnd ? std::get<Proximity>(query->value) : of_one_word;
-    if (query->op != Op::kAnyVector && in.Take("weight")) {
+    if (query->op == Op::kAnyVector) return SetForVector(std::get<Probe*>(query->value), &in);
+    if (in.Take("weight")) {
       query->weight *= in.Real(0, kMostWeight);
       query->scores = true;
     } else if (in.Take("slop")) {
-      proximity.slop = TakeSlop(&in);
+      SetProximity(query, &Proximity::slop, TakeSlop(&in));
     } else if (in.Take("inorder")) {
-      proximity.in_order = is_true();
+      SetProximity(query, &Proximity::in_order, is_true());
     } else if (in.Take("phonetic")) {
       if (is_true()) ThrowUnsupported("PHONETIC");
     } else if (Probe** const probe = std::get_if<Probe*>(&query->value)) {
@@ -238,7 +246,7 @@ class QueryParser : Scanner {
   }
 
   Query Text() {
-    if (dialect_ > 1 && Take("w'")) return NewTerm({.pattern = Wildcards(/*folds=*/true)});
+    if (dialect_ > 1 && Take("w'")) return NewTerm({.pattern = Wildcards(FoldedWords)});
     if (Sees("\"") || (dialect_ > 1 && Sees("'"))) return Phrase();
     size_t edits = 0;
     while (edits < kMostEdits && Take("%")) ++edits;
@@ -381,9 +389,10 @@ class QueryParser : Scanner {
     std::vector<Query> tags;
     do {
       CountTerm();
-      tags.push_back(dialect_ > 1 && Take("w'")
-                         ? Query{Op::kPattern, &field, Wildcards(!field.is_case_sensitive)}
-                         : Tag(field));
+      tags.push_back(
+          dialect_ > 1 && Take("w'")
+              ? Query{Op::kPattern, &field, Wildcards(field.is_case_sensitive ? nullptr : Folded)}
+              : Tag(field));
     } while (Take("|"));
     Expect("}");
     return Join(Op::kOr, std::move(tags));
@@ -421,13 +430,13 @@ class QueryParser : Scanner {
     return text;
   }
 
-  TagPattern Wildcards(bool folds) {
+  TagPattern Wildcards(std::string (*fold)(std::string_view)) {
     TagPattern pattern;
     do {
       // A parameter's stars are no wildcards.
       const auto value = Touches("$") ? Parameter() : std::nullopt;
       const std::string text = std::string(value.value_or("")) + TextUntil("'*?");
-      pattern.AddText(folds ? Folded(text) : text);
+      pattern.AddText(fold != nullptr ? fold(text) : text);
       if (AtEnd()) Fail("expected '");
       if (text_[at_] == '*') pattern.AddAnyText();
       if (text_[at_] == '?') pattern.AddAnyCharacter();

@@ -25,7 +25,8 @@ bool Ranking::FindLeading(const Segment& segment, const Matches& matches,
                           std::vector<RowId>* rows) {
   const Field* const field = order_.field;
   const Column* const column = field == nullptr ? nullptr : &segment.column(*field);
-  if (column != nullptr && (column->numbers == nullptr || column->rows_with_several > 0))
+  if (column != nullptr &&
+      (column->numbers == nullptr || field->is_unindexed || column->rows_with_several > 0))
     return false;
   const data::NumberTree& tree = column == nullptr ? segment.by_creation() : *column->numbers;
   const Ranks* const exact = matches.RanksIn(field);

@@ -7,35 +7,93 @@
 namespace holdfast::search {
 namespace {
 
-using Places = std::vector<uint64_t>;
+// The places [first, second).
+using Stretch = std::pair<uint64_t, uint64_t>;
+using Stretches = std::vector<Stretch>;  // in order
 
-// Those that a match has to have, or one of which it has to have.
-void CollectTerms(const Query& query, size_t operand, std::map<uint32_t, size_t>* operands,
-                  Work* work) {
-  work->Step();
-  if (query.op == Query::Op::kTerm)
-    (*operands)[std::get<const Term*>(query.value)->number] = operand;
-  if (query.op != Query::Op::kAnd && query.op != Query::Op::kOr) return;
-  for (const Query& inner : query.operands) CollectTerms(inner, operand, operands, work);
-}
+// Where one row has the words of a query.
+class Locator {
+ public:
+  explicit Locator(Work* work) : work_(*work) {}
+  ~Locator() { work_.Free(held_); }
 
-// Whether there is a place in each list such that at most `slop` other words stand between them.
-bool AreClose(std::span<const Places> lists, const Proximity& proximity, Work* work) {
-  const auto fits_from = [&](uint64_t first) {
-    work->Add(lists.size());
-    uint64_t from = first;
-    return std::ranges::all_of(lists, [&](const Places& places) {
-      const auto next = std::ranges::lower_bound(places, from);
-      if (next == places.end() || *next - first >= lists.size() + proximity.slop) return false;
-      if (proximity.in_order) from = *next + 1;
-      return true;
+  void Add(uint32_t term, uint64_t place) { Append(&by_term_[term], Stretch{place, place + 1}); }
+
+  // Nullopt: it may match by something other than words.
+  std::optional<Stretches> Locate(const Query& query) {
+    work_.Step();
+    if (query.op == Query::Op::kTerm)
+      return std::move(by_term_[std::get<const Term*>(query.value)->number]);
+    if (query.op != Query::Op::kAnd && query.op != Query::Op::kOr) return std::nullopt;
+    std::vector<Stretches> lists;
+    for (const Query& operand : query.operands) {
+      if (std::optional<Stretches> list = Locate(operand)) lists.push_back(std::move(*list));
+    }
+    if (lists.empty()) return std::nullopt;
+    if (query.op == Query::Op::kAnd) return Windows(lists, std::get<Proximity>(query.value));
+    Stretches any = Merged(lists);
+    if (any.empty() && lists.size() < query.operands.size()) return std::nullopt;
+    return any;
+  }
+
+ private:
+  template <typename T>
+  void Append(std::vector<T>* list, T item) {
+    held_ += sizeof item;
+    work_.Hold(sizeof item);
+    work_.Step();
+    list->push_back(item);
+  }
+
+  Stretches Merged(std::span<const Stretches> lists) {
+    Stretches all;
+    for (const Stretches& list : lists) {
+      for (const Stretch& one : list) Append(&all, one);
+    }
+    std::ranges::sort(all, [this](const Stretch& a, const Stretch& b) {
+      work_.Step();
+      return a < b;
     });
-  };
-  return lists.size() < 2 || std::ranges::any_of(proximity.in_order ? lists.first(1) : lists,
-                                                 [&](const Places& places) {
-                                                   return std::ranges::any_of(places, fits_from);
-                                                 });
-}
+    return all;
+  }
+
+  // The shortest stretches that have one of each list, and few enough other words.
+  Stretches Windows(std::span<const Stretches> lists, const Proximity& proximity) {
+    const Stretches starts = Merged(proximity.in_order ? lists.first(1) : lists);
+    std::vector<uint64_t> covered;
+    for (const auto& [begin, end] : starts) {
+      for (uint64_t at = covered.empty() ? begin : std::max(begin, covered.back() + 1); at < end;
+           ++at)
+        Append(&covered, at);
+    }
+    Stretches windows;
+    for (Stretch window : starts) {
+      work_.Add(lists.size());
+      uint64_t own_words = window.second - window.first;
+      const bool has_all = std::ranges::all_of(
+          lists.subspan(proximity.in_order ? 1 : 0), [&](const Stretches& list) {
+            const auto next = std::ranges::lower_bound(
+                list, Stretch{proximity.in_order ? window.second : window.first, 0});
+            if (next == list.end()) return false;
+            own_words += next->second - next->first;
+            window.second = std::max(window.second, next->second);
+            return true;
+          });
+      // Without an order, operands may find the same words.
+      if (!proximity.in_order) {
+        own_words = static_cast<uint64_t>(std::ranges::lower_bound(covered, window.second) -
+                                          std::ranges::lower_bound(covered, window.first));
+      }
+      if (has_all && window.second - window.first - own_words <= proximity.slop)
+        Append(&windows, window);
+    }
+    return windows;
+  }
+
+  Work& work_;
+  absl::btree_map<uint32_t, Stretches> by_term_;
+  size_t held_ = 0;
+};
 
 }  // namespace
 
@@ -101,24 +159,13 @@ void Terms::ForEachIn(RowId row, Visit visit) const {
 }
 
 RowSet Terms::WhereClose(const Query& query, const RowSet& rows) const {
-  std::map<uint32_t, size_t> operands;  // by term
-  for (size_t i = 0; i < query.operands.size(); ++i)
-    CollectTerms(query.operands[i], i, &operands, &work_);
   RowSet close;
-  std::vector<Places> lists;
   rows.ForEach([&](RowId row) {
-    work_.Add(query.operands.size());
-    lists.assign(query.operands.size(), {});
-    ForEachIn(row, [&](uint32_t term, const Field&, uint64_t place) {
-      const auto it = operands.find(term);
-      if (it == operands.end()) return;
-      work_.Hold(sizeof place);
-      lists[it->second].push_back(place);
-    });
-    // Such an operand has matched by something other than a word.
-    std::erase_if(lists, [](const Places& places) { return places.empty(); });
-    if (AreClose(lists, std::get<Proximity>(query.value), &work_)) close.Add(row);
-    for (const Places& places : lists) work_.Free(places.size() * sizeof places[0]);
+    Locator locator(&work_);
+    ForEachIn(
+        row, [&locator](uint32_t term, const Field&, uint64_t place) { locator.Add(term, place); });
+    if (const auto found = locator.Locate(query); !found.has_value() || !found->empty())
+      close.Add(row);
     return true;
   });
   return close;

@@ -3,7 +3,6 @@
 #include <libstemmer.h>
 #include <utf8proc.h>
 #include <algorithm>
-#include <array>
 #include <map>
 #include <memory>
 #include "base/check.h"
@@ -68,6 +67,12 @@ std::string Folded(std::string_view text) {
   return IsAscii(text) ? ToLower(text) : MapCharacters(text, utf8proc_tolower);
 }
 
+std::string FoldedWords(std::string_view text) {
+  if (IsAscii(text)) return ToLower(text);
+  return MapCharacters(text,
+                       [](utf8proc_int32_t c) { return utf8proc_tolower(c == 0x3c2 ? 0x3c3 : c); });
+}
+
 std::string Uppercased(std::string_view text) {
   return IsAscii(text) ? ToUpper(text) : MapCharacters(text, utf8proc_toupper);
 }
@@ -79,7 +84,7 @@ size_t AfterCharacter(std::string_view text, size_t at) {
 }
 
 void ForEachWord(std::string_view text, absl::FunctionRef<void(std::string_view word)> visit) {
-  std::string folded = Folded(text);
+  std::string folded = FoldedWords(text);
   char* const bytes = folded.data();
   for (size_t at = 0; at < folded.size(); ++at) {
     const size_t begin = at;

@@ -13,6 +13,8 @@ namespace holdfast::search {
 std::string_view Trimmed(std::string_view text);
 // In lower case.
 std::string Folded(std::string_view text);
+// The same, with one form of the Greek sigma.
+std::string FoldedWords(std::string_view text);
 std::string Uppercased(std::string_view text);
 // REQUIRES: at < text.size().
 size_t AfterCharacter(std::string_view text, size_t at);

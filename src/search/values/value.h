@@ -55,6 +55,8 @@ class Value {
   bool IsTrue() const;
   size_t MemoryBytes() const;
   std::weak_ordering operator<=>(const Value& other) const;
+  // Without it, std::vector would compare twice at each level of a list.
+  bool operator==(const Value& other) const { return (*this <=> other) == 0; }
 
  private:
   struct List;
