@@ -45,6 +45,7 @@ def steps_follow_each_other():
         "SORTBY 1 @n MAX 2 SORTBY 2 @n DESC": [3, ["n", 2], ["n", 1]],
         "SORTBY 1 @n FILTER @n>1 LIMIT 0 1": [2, ["n", 2]],
         "GROUPBY 0 REDUCE RANDOM_SAMPLE 2 @n 1 AS n " * 100 + "APPLY @n==@n AS n": [1, ["n", 1]],
+        "GROUPBY 0 REDUCE MAX 1 @t AS a REDUCE AVG 1 @t AS b REDUCE SUM 1 @t AS c": [1, ["a", None, "b", None, "c", 0]],
         "LIMIT 0 0": [3],
         "APPLY split(lower(@t)) AS t GROUPBY 1 @t REDUCE SUM 1 @n AS n SORTBY 2 @n DESC MAX 2": [3, ["t", "tea", "n", 5], ["t", "green", "n", 3]],
         "GROUPBY 1 @t GROUPBY 0 REDUCE COUNT_DISTINCTISH 1 @t": [1, ["__generated_aliascount_distinctisht", 3]],

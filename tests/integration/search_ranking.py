@@ -27,10 +27,10 @@ def options_and_dialects_decide_which_texts_match():
     c = with_texts("SCHEMA a TEXT b TEXT INDEXEMPTY weight NUMERIC", "cold river/walking", "river of cold iron/", "iron/cold walk", "don't 3.14")
     cases = {
         "walk/": "02", "walk/VERBATIM": "2", "cold/INFIELDS 1 b": "2", "@a:cold/INFIELDS 1 b": "", "the/": "", "the iron/": "12", "the iron/NOSTOPWORDS": "",
-        "cold river/INORDER": "0", "iron river/SLOP 0": "", "iron river/SLOP 1": "1", "iron cold/SLOP 99": "1", "iron cold/SLOP -1": "12", '@b:""/': "1",
+        "cold river/INORDER": "0", "iron river/SLOP 0": "", "iron river/SLOP 1": "1", "iron cold/SLOP 0": "1", "iron cold/SLOP -1": "12", '@b:""/': "1",
         "@a:iron cold/": "1", "@a:iron cold/DIALECT 2": "12", "-cold river/": "23", "-cold river/DIALECT 2": "", "@b:iron|walk/": "02", "don't 3.14?/": "3",
         "'river cold'/": "01", "'river cold'/DIALECT 2": "1", "~iron/": "0123", "*ive*/": "01", "$p*/PARAMS 2 p ir": "12", "%$p%/PARAMS 2 p irn": "12",
-        "$p/PARAMS 2 p iron|river": "1", "$p/PARAMS 2 p *": "", "iron $p/PARAMS 2 p the": "", "ismissing/": "",
+        "$p/PARAMS 2 p iron|river": "1", "$p/PARAMS 2 p *": "", "iron $p/PARAMS 2 p the": "", "ismissing/": "", "iron cold/SLOP 1": "12",
     }  # fmt: skip
     for case, keys in cases.items():
         query, options = case.split("/")

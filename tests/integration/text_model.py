@@ -45,16 +45,21 @@ def term() -> tuple:
 
 
 def places(fields: dict, holds) -> list[tuple]:
-    """The field, the value's number and the word's, for each word that a term finds."""
-    values = ((field, number, text) for field in WEIGHTS for number, text in enumerate(fields.get(field, ())))
-    return [(field, number, at) for field, number, text in values for at, word in enumerate(words_of(text)) if holds(word, field)]
+    """The field and the place of each word that a term finds."""
+    found, at = [], 0
+    for field in WEIGHTS:
+        for number, text in enumerate(fields.get(field, ())):
+            at += 100 if number else 1
+            found += [(field, place) for place, word in enumerate(words_of(text), at) if holds(word, field)]
+            at += len(words_of(text))
+    return found
 
 
 def text_condition() -> tuple:
     (a, in_a), (b, in_b), (first, second), slop = term(), term(), random.choices(VOCABULARY, k=2), random.randrange(3)
 
     def gaps(fields: dict, left, right) -> list[int]:
-        return [y[2] - x[2] for x in places(fields, left) for y in places(fields, right) if x[:2] == y[:2]]
+        return [y[1] - x[1] for x in places(fields, left) for y in places(fields, right)]
 
     return random.choice(
         [

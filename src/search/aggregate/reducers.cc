@@ -190,11 +190,11 @@ Value Reduction::TakeResult(const Reducer& reducer, Work* work) {
     case Kind::kSum:
       return Value(sum_.Rounded());
     case Kind::kMean:
-      return Value(count_ > 0 ? sum_.Rounded() / count : NAN);
+      return count_ > 0 ? Value(sum_.Rounded() / count) : Value();
     case Kind::kDeviation:
       return Value(Deviation());
     default:
-      return is_list ? Value(std::move(chosen)) : chosen.empty() ? Value(NAN) : chosen[0];
+      return is_list ? Value(std::move(chosen)) : chosen.empty() ? Value() : chosen[0];
   }
 }
 

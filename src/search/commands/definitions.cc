@@ -149,7 +149,7 @@ constexpr Row kDefinitionRows[] = {
     DefinitionRow(
         "ft.create", Handler<Define<Create>>, -2,
         "index [ON type] [PREFIX count prefix [prefix ...]] [FILTER expression] [LANGUAGE "
-        "language] [STOPWORDS count [word ...]] SCHEMA definition [definition ...]",
+        "language] [STOPWORDS count word [word ...]] SCHEMA definition [definition ...]",
         "Makes an index on fields of hashes or documents")
         .Flags(kDenyOom),
     DefinitionRow("ft.alter", Handler<Define<Alter>>, -5,

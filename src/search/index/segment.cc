@@ -46,6 +46,17 @@ std::string_view Segment::CellOf(RowId row, const Field& field) const {
   return TakeItem(&cells);
 }
 
+uint64_t Segment::PlaceOf(RowId row, const Field& field) const {
+  std::string_view cells = rows_[row].cells;
+  uint64_t place = 0;
+  for (size_t i = 0; i < field.position; ++i) {
+    const TextCell text(TakeItem(&cells));
+    if (columns_[i].words == nullptr || text.size() == 0) continue;
+    place += text.words() + (text.size() - text.words()) * kPlacesBetweenValues + 1;
+  }
+  return place;
+}
+
 void Segment::PrefetchCells(std::span<const RowId> rows) const {
   for (const RowId row : rows) PrefetchLine(&rows_[row].cells);
   for (const RowId row : rows) {

@@ -49,6 +49,8 @@ class Segment {
   std::string_view NameOf(RowId row) const { return rows_[row].name->key(); }
   uint64_t CreationOf(RowId row) const { return rows_[row].created; }
   std::string_view CellOf(RowId row, const Field& field) const;
+  // Of the field's first word among all of the row. A gap after each text keeps phrases within it.
+  uint64_t PlaceOf(RowId row, const Field& field) const;
   void PrefetchCells(std::span<const RowId> rows) const;
   // REQUIRES: it is among a column's misfits.
   const std::string& WhyLeftOut(RowId row) const { return rows_[row].cells; }

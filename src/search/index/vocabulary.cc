@@ -28,9 +28,9 @@ std::string Vocabulary::Add(const Schema& schema, RowId row, std::string_view st
       ids.push_back(id != kNoWord ? id : NewWord(word));
   };
   while (!strings.empty()) {
-    if (!ids.empty()) ids.push_back(kNoWord);
     const std::string_view text = TakeItem(&strings);
     text.empty() && indexes_empty_ ? append(text) : ForEachWord(text, append);
+    if (!strings.empty()) ids.push_back(kNoWord);
   }
   std::vector<RowSet*> sets;
   sets.reserve(ids.size());

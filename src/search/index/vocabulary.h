@@ -23,6 +23,8 @@ namespace holdfast::search {
 using WordId = uint32_t;
 // Stands between the values of a field that has several.
 inline constexpr WordId kNoWord = UINT32_MAX;
+// For SLOP it counts as so many words, as in Redis.
+inline constexpr uint64_t kPlacesBetweenValues = 100;
 
 // A row's cell of a TEXT field: a hash of the strings (8 bytes), the number of words and their ids
 // (4 each).

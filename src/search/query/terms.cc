@@ -139,20 +139,19 @@ void Terms::AddWord(const Term& term, const Field& field, WordId word, Found* fo
 }
 
 void Terms::ForEachIn(RowId row, Visit visit) const {
-  uint64_t value = 0;
   for (const Field* const field : fields_) {
     const TextCell text(segment_.CellOf(row, *field));
     work_.Step(text.size() + field->position);
-    ++value;
+    uint64_t offset = segment_.PlaceOf(row, *field);
     for (size_t i = 0, size = text.size(); i < size; ++i) {
       while (i + 1 < size && !may_have_[text[i] % may_have_.size()]) ++i;
       const WordId word = text[i];
-      if (word == kNoWord) ++value;
+      if (word == kNoWord) offset += kPlacesBetweenValues - 1;
       for (auto it = terms_by_word_.lower_bound({word, field, 0});
            it != terms_by_word_.end() && std::get<0>(*it) == word && std::get<1>(*it) == field;
            ++it) {
         work_.Step();
-        visit(std::get<2>(*it), *field, value << 32 | i);
+        visit(std::get<2>(*it), *field, offset + i);
       }
     }
   }

@@ -22,7 +22,7 @@ class Terms {
 
   // Looks the term up when it is first asked for. The functions below know only such terms.
   const RowSet& RowsOf(const Term& term);
-  // `place` counts the row's words. Each value of each field begins at a new multiple of 2^32.
+  // `place` counts the row's words (Segment::PlaceOf).
   using Visit = absl::FunctionRef<void(uint32_t term, const Field& field, uint64_t place)>;
   void ForEachIn(RowId row, Visit visit) const;
   // The rows in which the words of an AND's operands stand as its Proximity says.
