@@ -198,7 +198,7 @@ class Planner {
       if (clause.head == "*" && property.is_folded) LoadAs(name, name);
     }
     if (clause.head == "*" && schema_.is_json()) LoadAs("$", "$");
-    if (clause.head == "*" && !schema_.is_json())
+    if (clause.head == "*" && !schema_.is_json() && !plan_.whole_hash.has_value())
       plan_.whole_hash = AddLoad({Load::Kind::kWholeHash});
     while (!in->empty()) {
       const std::string_view from = WithoutAt(in->Next());

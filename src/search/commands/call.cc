@@ -190,6 +190,8 @@ void Call::CatchUp(engine::Partition& partition, Index& index, Snapshot* snapsho
       if (!key && partition.keyspace().has_source()) snapshot->Hide(std::move(name));
     }
     for (int64_t last_ms = began_ms_; index.CatchUp();) {
+      // It has waited as long as it may. To go on as a long command would hold up writes.
+      if (ctx.MayDefer() && index.awaited_since_ms != 0 && IsOutOfTime()) ThrowBehind(index);
       const int64_t now_ms = partition.host()->clock().MonotonicMs();
       work.Add(now_ms > std::exchange(last_ms, now_ms) ? kStepsAtOnce : kStepsPerIndexedKey);
     }
