@@ -256,7 +256,7 @@ $(O)/obj/%.o: %.cc $(O)/flags.txt | $(O)/tools.txt
 	$(compile)
 $(O)/batch/%.o: $(O)/batch/%.cc $(O)/flags.txt | $(O)/tools.txt
 	$(compile)
-$(BATCHES_src/data) $(BATCHES_src/json): private CXXFLAGS += $(OPTIMIZE_DATA)
+$(BATCHES_src/data) $(BATCHES_src/json) $(BATCHES_src/search): private CXXFLAGS += $(OPTIMIZE_DATA)
 $(COLD_OBJECTS): private CXXFLAGS += $(OPTIMIZE_COLD)
 $(O)/batch/tests/unit/%.o: private CXXFLAGS := $(filter-out $(FORTIFY),$(CXXFLAGS)) -O0
 

@@ -82,6 +82,7 @@ class QueryParser : Scanner {
       const Op op = Take("|") ? Op::kOr : Op::kAnd;
       ends = of_words ? !SeesText() : op == Op::kAnd && (AtEnd() || Sees(")") || Sees("=>"));
       if (ends) at_ = end;
+      if (ends && groups.empty()) return Combine(tight, std::move(group));
       if (ends || op != tight) groups.push_back(Combine(tight, std::exchange(group, {})));
     }
     return Combine(loose, std::move(groups));

@@ -74,8 +74,10 @@ class SearchParser {
       if (!TakeForReply() && !TakeCondition() && !options_.Take(&in_)) in_.FailUnknown();
     }
     request_.selection = options_.Select(query);
-    conditions_.push_back(std::move(parsed().root));
-    parsed().root = Join(Query::Op::kAnd, std::move(conditions_));
+    if (!conditions_.empty()) {
+      conditions_.push_back(std::move(parsed().root));
+      parsed().root = Join(Query::Op::kAnd, std::move(conditions_));
+    }
     ChooseOrder();
     ChooseContent();
     return std::move(request_);
