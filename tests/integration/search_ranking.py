@@ -46,6 +46,7 @@ def phrases_and_repeated_words_are_close_as_wholes():
     for query, keys in cases.items():
         equal(found(c, query, "SLOP", 0, "DIALECT", 2, "SCORER", "DOCSCORE"), keys, query)
     equal([found(c, query, "SLOP", 1, "INORDER") for query in ('"p q" "r s" t', '"p q" "r s"', '"r s" "p q"')], ["0", "0", ""])
+    equal(found(c, 'p (q|"q r") s', "SLOP", 0, "INORDER", "DIALECT", 2), "0")
 
 
 @test
@@ -158,6 +159,7 @@ def errors_name_their_cause():
     requests = {
         "FT.SEARCH i * SORTBY v": "no order", "FT.SEARCH i x SCORER HAMMING": "support SCORER HAMMING", "FT.SEARCH i x INFIELDS 1 q": "`q`",
         "FT.CREATE x LANGUAGE chinese SCHEMA a TEXT": "LANGUAGE chinese", "FT.CREATE x SCHEMA a TEXT PHONETIC dm:en": "support PHONETIC",
+        "FT.CREATE x LANGUAGE chinese SCHEMA a TAG": "LANGUAGE chinese",
         "FT.CREATE x SCHEMA a VECTOR FLAT 2 DIM 3": "needs TYPE", "FT.CREATE x SCHEMA a VECTOR FLAT 2 DIM 0": "1 to 32768",
     }  # fmt: skip
     for request, cause in requests.items():

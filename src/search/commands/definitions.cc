@@ -1,6 +1,7 @@
 // The commands that change definitions: FT.CREATE, FT.ALTER, FT.DROPINDEX and those of aliases.
 #include <algorithm>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -73,6 +74,8 @@ void CheckHashTag(std::string_view name, const Schema& schema) {
 void Create(Call& call, IndexDefinitions* all) {
   if (call.FindIndex(call.args[1]) != nullptr) throw Error{"Index already exists"};
   const Schema schema(std::vector<std::string>(call.args.begin() + 2, call.args.end()));
+  // Schema checks this only with TEXT, since a stored definition without it may name any language.
+  if (!schema.given.language.empty()) std::ignore = Language(schema.given.language);
   CheckHashTag(call.args[1], schema);
   call.CheckRights(schema);
   all->push_back({std::string(call.args[1]), schema.words, {}, call.ctx.NewToken()});

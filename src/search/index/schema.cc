@@ -145,6 +145,7 @@ void Schema::PrepareTexts() {
     if (field.type == FieldType::kText && !field.is_unindexed) texts.push_back(&field);
   }
   if (texts.empty()) return;
+  if (!given.language.empty()) language = Language(given.language);
   if (!given.stop_words.has_value())
     return stop_words.insert(std::begin(kEnglishStopWords), std::end(kEnglishStopWords));
   for (const std::string_view word : *given.stop_words)
@@ -176,7 +177,7 @@ void Schema::ParseOption(Words* in) {
     if (given.filter.has_value()) in->Fail("it may be given only once: join conditions with &&");
     given.filter = in->Next();
   } else if (in->Take("LANGUAGE")) {
-    language = Language(given.language = in->Next());
+    given.language = in->Next();
   } else if (in->Take("STOPWORDS")) {
     const Words::Span list = in->List(kMostStopWords);
     given.stop_words.emplace(list.begin(), list.end());

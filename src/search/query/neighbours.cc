@@ -9,7 +9,7 @@
 namespace holdfast::search {
 namespace {
 
-// In standard deviations. The last of the nearest rows is missed with a probability of at most 2 %,
+// In standard deviations. The last of the nearest rows is missed with a probability of about 2 %,
 // nearer ones less often; a row at the edge of a range about once in three million times.
 constexpr float kNearestMargin = 2.0F;
 constexpr float kRangeMargin = 5.0F;

@@ -30,7 +30,10 @@ class Locator {
       if (std::optional<Stretches> list = Locate(operand)) lists.push_back(std::move(*list));
     }
     if (lists.empty()) return std::nullopt;
-    if (query.op == Query::Op::kAnd) return Windows(lists, std::get<Proximity>(query.value));
+    if (query.op == Query::Op::kAnd) {
+      const auto& proximity = std::get<Proximity>(query.value);
+      return proximity.in_order ? Chains(lists, proximity.slop) : Windows(lists, proximity.slop);
+    }
     Stretches any = Merged(lists);
     if (any.empty() && lists.size() < query.operands.size()) return std::nullopt;
     return any;
@@ -57,9 +60,35 @@ class Locator {
     return all;
   }
 
-  // The shortest stretches that have one of each list, and few enough other words.
-  Stretches Windows(std::span<const Stretches> lists, const Proximity& proximity) {
-    const Stretches starts = Merged(proximity.in_order ? lists.first(1) : lists);
+  // The stretches that have one of each list in turn, and at most `slop` other words.
+  Stretches Chains(std::span<const Stretches> lists, uint64_t slop) {
+    struct Chain {
+      uint64_t begin, end, others;
+    };
+    std::vector<Chain> chains;
+    for (const auto& [begin, end] : lists.back()) Append(&chains, Chain{begin, end, 0});
+    for (size_t list = lists.size() - 1; list-- > 0;) {
+      // The nearest continuation may be worse than a later one that begins with a phrase.
+      std::vector<Chain> best = std::exchange(chains, {});
+      for (size_t i = best.size(); i-- > 1;) {
+        const uint64_t others = best[i].others + best[i].begin - best[i - 1].begin;
+        if (others < best[i - 1].others) best[i - 1] = {best[i - 1].begin, best[i].end, others};
+      }
+      for (const auto& [begin, end] : lists[list]) {
+        work_.Step();
+        const auto next = std::ranges::lower_bound(best, end, {}, &Chain::begin);
+        if (next != best.end() && next->others + next->begin - end <= slop)
+          Append(&chains, Chain{begin, next->end, next->others + next->begin - end});
+      }
+    }
+    Stretches found;
+    for (const Chain& chain : chains) Append(&found, Stretch{chain.begin, chain.end});
+    return Merged({&found, 1});
+  }
+
+  // The shortest stretches that have one of each list, and at most `slop` other words.
+  Stretches Windows(std::span<const Stretches> lists, uint64_t slop) {
+    const Stretches starts = Merged(lists);
     std::vector<uint64_t> covered;
     for (const auto& [begin, end] : starts) {
       for (uint64_t at = covered.empty() ? begin : std::max(begin, covered.back() + 1); at < end;
@@ -69,23 +98,17 @@ class Locator {
     Stretches windows;
     for (Stretch window : starts) {
       work_.Add(lists.size());
-      uint64_t own_words = window.second - window.first;
-      const bool has_all = std::ranges::all_of(
-          lists.subspan(proximity.in_order ? 1 : 0), [&](const Stretches& list) {
-            const auto next = std::ranges::lower_bound(
-                list, Stretch{proximity.in_order ? window.second : window.first, 0});
-            if (next == list.end()) return false;
-            own_words += next->second - next->first;
-            window.second = std::max(window.second, next->second);
-            return true;
-          });
-      // Without an order, operands may find the same words.
-      if (!proximity.in_order) {
-        own_words = static_cast<uint64_t>(std::ranges::lower_bound(covered, window.second) -
-                                          std::ranges::lower_bound(covered, window.first));
-      }
-      if (has_all && window.second - window.first - own_words <= proximity.slop)
-        Append(&windows, window);
+      const bool has_all = std::ranges::all_of(lists, [&](const Stretches& list) {
+        const auto next = std::ranges::lower_bound(list, Stretch{window.first, 0});
+        if (next == list.end()) return false;
+        window.second = std::max(window.second, next->second);
+        return true;
+      });
+      // Operands may find the same words.
+      const auto own_words =
+          static_cast<uint64_t>(std::ranges::lower_bound(covered, window.second) -
+                                std::ranges::lower_bound(covered, window.first));
+      if (has_all && window.second - window.first - own_words <= slop) Append(&windows, window);
     }
     return windows;
   }

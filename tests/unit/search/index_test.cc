@@ -146,6 +146,10 @@ class IndexedKeys {
   std::set<std::string> cold_;
 };
 
+TEST_CASE("a stored definition without TEXT may name a language that has no stemmer") {
+  CHECK(WhyInvalid({"LANGUAGE", "chinese", "SCHEMA", "t", "TAG"}).empty());
+}
+
 TEST_CASE("an index has exactly its keys, wherever a split or merge interrupts its upkeep") {
   IndexedKeys keys(1);
   for (int i = 0; i < 30'000; ++i) {
