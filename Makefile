@@ -52,7 +52,7 @@ CCACHE := $(shell command -v ccache 2>/dev/null)
 LINKER := $(if $(shell command -v ld.lld 2>/dev/null),-fuse-ld=lld,$(if $(shell command -v ld.gold 2>/dev/null),-fuse-ld=gold))
 
 PACKAGES := libuv liburing hiredis libssl libcrypto zlib lua5.1 libxxhash yaml-cpp spdlog fmt libnghttp2 protobuf absl_flat_hash_map absl_flat_hash_set \
-            absl_node_hash_map absl_inlined_vector absl_strings libbrotlidec simdjson re2 libutf8proc
+            absl_node_hash_map absl_inlined_vector absl_strings absl_synchronization libbrotlidec simdjson re2 libutf8proc
 # Lua is linked statically, so that src/script/string_hash.cc and sandbox.cc can take the place of these.
 LUA_WRAPS := $(patsubst %,-Xlinker --wrap=%,luaS_newlstr luaL_checknumber luaL_checkinteger)
 PACKAGE_LIBS := $(patsubst -llua5.1,-l:liblua5.1.a $(LUA_WRAPS),$(shell pkg-config --libs $(PACKAGES) 2>/dev/null))

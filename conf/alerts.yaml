@@ -76,6 +76,45 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is full in less than 4 hours, if this goes on"
 
+      - alert: HoldfastStoreDamaged
+        expr: time() - (holdfast_store_damage_last_timestamp_seconds > 0) < 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has found damaged data within the last day"
+          description: "Its log names the file. A cluster repairs that by itself. Look at the disk's health, and replace it if this happens again."
+
+      - alert: HoldfastDamageStays
+        expr: holdfast_stores_damaged > 0
+        for: 6m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} can't replace a damaged store"
+          description: "Its memory may be the last sound copy, so don't restart it. Start the nodes that are down, or save its keys: docs/repair.md."
+
+      - alert: HoldfastRepairStalls
+        expr: holdfast_partition_repairing == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} doesn't get partition {{ $labels.partition }} back"
+          description: "That needs a leader with a sound store, and room for a second copy on this disk. Read the logs of both nodes."
+
+      - alert: HoldfastCopiesDiffer
+        expr: max by (job) (holdfast_check_differing_partitions) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The copies of a partition differ"
+          description: "CLUSTER CHECK names the nodes and slots. Nothing is replaced by itself: docs/repair.md."
+
+      # For the default scrub-interval. Leave it out where that is 0.
+      - alert: HoldfastScrubOverdue
+        expr: time() - holdfast_scrub_last_timestamp_seconds > 2 * 86400
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} doesn't finish reading its stores"
+          description: "Damage may go unnoticed. Raise scrub-rate."
+
       - alert: HoldfastLogArchiveFails
         expr: holdfast_log_archive_status == 0
         for: 5m

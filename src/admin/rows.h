@@ -22,6 +22,7 @@ Rows ClusterPlaceRows();    // cluster/cluster_places.cc
 Rows ClusterShapeRows();    // cluster/cluster_shape.cc
 Rows ClusterSlotRows();     // cluster/cluster_slots.cc
 Rows ClusterUserRows();     // cluster/cluster_users.cc
+Rows ClusterCheckRows();    // cluster/cluster_check.cc
 Rows ReadyRows();           // cluster/ready.cc
 Rows ReplicaofRows();       // cluster/replicaof.cc
 Rows ReplicationRows();     // cluster/replication.cc

@@ -5,6 +5,7 @@
 #include "admin/client/client_list.h"
 #include "backup/backups.h"
 #include "cluster/cluster.h"
+#include "cluster/repair/repairer.h"
 #include "history/readers.h"
 #include "redis/replica_feed.h"
 
@@ -37,6 +38,10 @@ void Services::OnStoresWanted(engine::Core& core, uint32_t partition) {
 
 void Services::OnBackupItem(uint64_t from, std::string_view bytes) {
   backups->remote_views().OnItem(from, bytes);
+}
+
+void Services::OnCheckItem(uint64_t from, std::string_view bytes) {
+  repairer->checks().OnItem(from, bytes);
 }
 
 std::string Services::Describe(const engine::Client& client) { return DescribeClient(client); }

@@ -25,6 +25,7 @@ class LogArchive;
 }  // namespace holdfast::backup
 namespace holdfast::cluster {
 class Cluster;
+class Repairer;
 class Reshaper;
 class Users;
 }  // namespace holdfast::cluster
@@ -79,6 +80,7 @@ class Services final : public engine::EngineHost {
   script::Scripting* scripting = nullptr;
   cluster::Cluster* cluster = nullptr;  // null when the node is alone
   cluster::Reshaper* reshaper = nullptr;
+  cluster::Repairer* repairer = nullptr;
   cluster::Users* users = nullptr;
   const std::vector<std::unique_ptr<history::Readers>>* history_readers = nullptr;  // by core
   redis::ReplicaFeeds* replica_feeds = nullptr;
@@ -99,6 +101,7 @@ class Services final : public engine::EngineHost {
   bool Borrow(engine::Core& core, const std::vector<uint32_t>& partitions) override;
   void OnStoresWanted(engine::Core& core, uint32_t partition) override;
   void OnBackupItem(uint64_t from, std::string_view bytes) override;
+  void OnCheckItem(uint64_t from, std::string_view bytes) override;
   std::string Describe(const engine::Client& client) override;
 };
 

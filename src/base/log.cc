@@ -213,8 +213,22 @@ void Write(LogLevel level, std::string_view kind, fmt::string_view format, fmt::
 
 }  // namespace log_internal
 
+namespace {
+
+std::mutex fatal_mutex;
+std::function<void()> fatal_hook;  // guarded by fatal_mutex
+
+}  // namespace
+
+void BeforeFatalExit(std::function<void()> hook) {
+  const std::lock_guard lock(fatal_mutex);
+  fatal_hook = std::move(hook);
+}
+
 void Fatal(std::string_view why) {
   LogWarning("{}", why);
+  const std::lock_guard lock(fatal_mutex);
+  if (fatal_hook) fatal_hook();
   FlushLog();
   _exit(1);
 }

@@ -9,6 +9,7 @@
 
 #include <spdlog/fmt/fmt.h>
 
+#include <functional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -72,5 +73,7 @@ void LogWarning(fmt::format_string<Args...> format, Args&&... args) {
 // Logs `why` as a warning, flushes and ends the process with exit code 1, without running
 // destructors: for failures after which going on could lose data (docs/pitfalls.md P40, P52).
 [[noreturn]] void Fatal(std::string_view why);
+// Has Fatal call `hook` after logging, on one thread at a time. Null: nothing.
+void BeforeFatalExit(std::function<void()> hook);
 
 }  // namespace holdfast

@@ -81,5 +81,7 @@ inline constexpr uint16_t kProtocolWithHandover = 6;
 inline constexpr uint16_t kProtocolWithJournals = 6;
 // Databases may have search indexes (data/index/definition.h).
 inline constexpr uint16_t kProtocolWithIndexes = 6;
+// Nodes compare their copies (cluster/repair/copy_checks.h).
+inline constexpr uint16_t kProtocolWithChecks = 6;
 
 }  // namespace holdfast

@@ -268,7 +268,7 @@ void Cluster::UpdatePeers(Side* side) {
 void Cluster::LinkMembers(const Side& side) {
   transport::Transport* const transport = side.core->transport();
   for (const auto& partition : side.core->partitions()) {
-    if (!partition->has_copy()) continue;
+    if (!partition->has_copy() && !partition->awaits_repair()) continue;
     for (const raft::NodeId id : partition->replica()->group().membership().voters) {
       transport->Need(id);
     }

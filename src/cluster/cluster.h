@@ -162,7 +162,7 @@ class Cluster final : private MetaTable {
   void ExchangeLiveness(Side* side);
   // For so long that another node has to lead. Once in each tick.
   static bool DiskHangs(Side* side);
-  void Reconcile(Side* side, engine::Partition* partition, bool disk_hangs);
+  void Reconcile(Side* side, engine::Partition* partition, bool hands_over);
   ReconcileStep StepOf(Side* side, engine::Partition* partition);
   // Hands on what this node leads and can't serve, since it lacks the log of another partition and
   // doesn't learn what is final. It may need a snapshot of that one, which takes long. Or its disk
@@ -202,6 +202,7 @@ class Cluster final : private MetaTable {
   raft::NodeId forerunner_ = raft::kNoNode;  // that was named last; core 0
   ClusterPrograms programs_;                 // that add nodes up
   ClusterPrograms slot_programs_;            // that route by slots
+  std::atomic<bool> lacks_meta_{false};      // its store is damaged
   Rebalancer rebalancer_;
   std::vector<std::unique_ptr<Side>> sides_;
   std::unique_ptr<transport::PeerListener> listener_;  // core 0

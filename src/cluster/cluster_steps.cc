@@ -57,6 +57,7 @@ void Cluster::ExchangeLiveness(Side* side) {
 }
 
 void Cluster::Tick(Side* side) {
+  if (side->core->number() == 0) lacks_meta_ = engine_->meta().replica()->group().is_damaged();
   LinkMembers(*side);
   ExchangeLiveness(side);
   side->remote_groups.Tick(*side->view);
@@ -79,8 +80,10 @@ void Cluster::Tick(Side* side) {
       continue;
     }
     side->unready_ms.erase(partition->id());
-    Report(side, *partition);
-    Reconcile(side, partition.get(), disk_hangs);
+    // Without the meta group's records this node knows neither plans nor the cluster's options.
+    const bool lacks_records = lacks_meta_.load();
+    if (!lacks_records) Report(side, *partition);
+    Reconcile(side, partition.get(), disk_hangs || lacks_records);
   }
   if (side->core->number() != 0) return;
   LookForOriginal(side);
@@ -109,12 +112,12 @@ bool Cluster::DiskHangs(Side* side) {
   return now_ms - side->durable_at_ms >= side->core->config().loop_stall_limit_ms;
 }
 
-void Cluster::Reconcile(Side* side, engine::Partition* partition, bool disk_hangs) {
+void Cluster::Reconcile(Side* side, engine::Partition* partition, bool hands_over) {
   replica::Replica* replica = partition->replica();
   const raft::Group& group = replica->group();
   if (group.changing() || group.standing().transferring_to != raft::kNoNode) return;
   const ReconcileStep step =
-      disk_hangs ? ReconcileStep{{}, Successor(group.membership(), *side->view, StatusIn(group))}
+      hands_over ? ReconcileStep{{}, Successor(group.membership(), *side->view, StatusIn(group))}
                  : StepOf(side, partition);
   if (step.transfer_to != raft::kNoNode) {
     Transfer(partition, step.transfer_to);

@@ -76,7 +76,7 @@ std::vector<Family> Families() {
       {"cluster",
        0,
        {ClusterSlotRows(), ClusterRows(), ReadonlyRows(), ClusterPlaceRows(), ClusterShapeRows(),
-        redis::SourceChangeRows(), ReadyRows(), ClusterUserRows()}},
+        redis::SourceChangeRows(), ReadyRows(), ClusterCheckRows(), ClusterUserRows()}},
       {"sentinel", 0, {SentinelRows()}},
       {"server", 0, {AclRows()}},
       {"server", 0, {BackupRows()}},

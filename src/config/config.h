@@ -242,6 +242,8 @@ struct Config {
   std::string backup_dir;
   std::string log_archive_dir;
   int64_t log_archive_interval_s;
+  int64_t scrub_interval_s;
+  uint64_t scrub_rate;  // bytes a second
 
   // Redis's own, without an effect here (see the table)
   int64_t list_max_listpack_size = 0;

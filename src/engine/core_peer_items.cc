@@ -34,6 +34,11 @@ void Core::OnItem(transport::PeerLink& link, transport::ItemKind kind, std::stri
         engine->host().OnBackupItem(from, item);
       });
       break;
+    case kCheck:
+      Post(0, [engine = engine_, from = link.node(), item = std::string(bytes)] {
+        engine->host().OnCheckItem(from, item);
+      });
+      break;
     case kPublish:
       pubsub_.OnPeerItem(link, bytes);
       break;

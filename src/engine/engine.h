@@ -26,6 +26,7 @@
 #include "engine/core.h"
 #include "engine/engine_host.h"
 #include "engine/stats/node_counters.h"
+#include "engine/store/store_damage.h"
 #include "engine/wide_scripts.h"
 #include "request/command.h"
 #include "request/slot_map.h"
@@ -123,6 +124,8 @@ class Engine {
   // Where the partition's store is, and what opens it.
   std::string StorePath(uint32_t partition) const;
   storage::StoreFactory& store_factory(uint32_t core) { return *factories_[core]; }
+  StoreDamage& damage() const { return damage_; }
+  bool IsCondemned(uint32_t partition) const { return damage_.IsCondemned(StorePath(partition)); }
   // The core on which a partition, or the meta group, lives.
   Core& CoreOf(uint32_t partition) { return core(map().Get(partition).core); }
   // The first so many cores have clients. Most of a request's time goes into its connection, so
@@ -212,6 +215,7 @@ class Engine {
 
   const uint64_t startup_memory_ = AllocatedBytes();
   const Config config_;
+  mutable StoreDamage damage_{config_.dir};
   data::EncodingLimits encoding_limits_;
   std::atomic<size_t> resident_memory_bytes_{0};
   // By core. Freed after the cores.

@@ -35,6 +35,8 @@ class EngineHost {
   virtual void OnStoresWanted(Core& core, uint32_t partition) = 0;
   // Takes an item kBackup from another node. Core 0.
   virtual void OnBackupItem(uint64_t from, std::string_view bytes) = 0;
+  // The same for kCheck.
+  virtual void OnCheckItem(uint64_t from, std::string_view bytes) = 0;
   // The client's line in CLIENT LIST, without the newline.
   virtual std::string Describe(const Client& client) = 0;
 };

@@ -13,6 +13,7 @@
 #include "engine/store/stored_groups.h"
 #include "raft/membership.h"
 #include "request/module.h"
+#include "storage/store/store_switch.h"
 
 namespace holdfast::engine {
 namespace {
@@ -47,6 +48,12 @@ Result<std::unique_ptr<Engine>> Engine::Open(const Config& config, const Command
                                              EngineHost* host, const EnterCluster& enter) {
   std::unique_ptr<Engine> engine(new Engine(config, table, host));
   const Status loaded = engine->Load(enter);
+  if (!loaded.ok() && engine->in_cluster()) {
+    const Result<bool> has_marked = engine->damage_.MarkAll();
+    RETURN_IF_ERROR(has_marked.status());
+    engine.reset();
+    if (has_marked.value()) return Open(config, table, host, enter);  // once for a store at most
+  }
   if (loaded.code() == Code::kNoSpace) {
     return Status::NoSpace(loaded.message() + "; make room on that disk, and start again");
   }
@@ -94,7 +101,14 @@ Status Engine::Load(const EnterCluster& enter) {
 
 Status Engine::LoadGroups(const std::optional<ClusterEntry>& entry) {
   storage::FileSystem* fs = disk_room_->files();
-  const Result<StoredShape> shape = RecoverShape(fs, *directory_, identity_.partitions);
+  storage::LevelStoreOptions store_options;
+  store_options.on_damage = [this](const std::string& store, const Status& damage) {
+    // A snapshot that is damaged on arrival is sent again.
+    if (!store.ends_with(storage::IncomingPath(""))) damage_.Note(store, damage.message());
+  };
+  StoreDamage* const repaired = directory_->identity().cluster_id != 0 ? &damage_ : nullptr;
+  const Result<StoredShape> shape =
+      RecoverShape(fs, *directory_, identity_.partitions, store_options, repaired != nullptr);
   RETURN_IF_ERROR(shape.status());
   const auto core_count = static_cast<uint32_t>(config_.CoreCount());
   SetMap(SlotMap::Of(shape.value().effective, core_count));
@@ -116,14 +130,13 @@ Status Engine::LoadGroups(const std::optional<ClusterEntry>& entry) {
   for (uint32_t i = 0; i < core_count; ++i) {
     cores_.push_back(std::make_unique<Core>(this, i, config));
   }
-  storage::LevelStoreOptions store_options;
   store_options.tables = std::make_shared<storage::TableFiles>(fs, TableDescriptors());
   for (size_t i = 0; i < cores_.size(); ++i) {
     factories_.push_back(storage::NewLevelStoreFactory(fs, store_options));
   }
-  Result<StoredGroups> stored =
-      OpenStoredGroups(fs, *directory_, map(),
-                       [this](const SlotMap::Row& row) { return factories_[row.core].get(); });
+  Result<StoredGroups> stored = OpenStoredGroups(
+      fs, *directory_, map(),
+      [this](const SlotMap::Row& row) { return factories_[row.core].get(); }, repaired);
   if (!stored.ok()) return stored.status();
   // What reading a large entry took is free again, but of no use to the cores' threads, which have
   // memory of their own.

@@ -108,6 +108,8 @@ class Partition : public replica::StateMachine {
   // Whether this node is a member of the group. If not, the partition is empty or about to be
   // emptied, and gets no more entries.
   bool has_copy() const;
+  // Whether it is a member that waits for a snapshot in place of its damaged store.
+  bool awaits_repair() const { return replica_->group().is_damaged() && removed_at_ == 0; }
   // Sets the index of the entry that removed this node from the group. The meta group reports it,
   // since a removed member never gets that entry. 0: still a member.
   void NoteRemoved(uint64_t index) { removed_at_ = index; }

@@ -52,7 +52,8 @@ void Partition::OnStanding(const raft::Standing& standing) {
 
 bool Partition::has_copy() const {
   const raft::Group& group = replica_->group();
-  return !group.has_left() && raft::IsMemberOf(group.membership(), group.self()) &&
+  return !group.has_left() && !group.is_damaged() &&
+         raft::IsMemberOf(group.membership(), group.self()) &&
          (removed_at_ == 0 || group.commit_index() > removed_at_);
 }
 

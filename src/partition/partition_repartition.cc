@@ -98,7 +98,8 @@ Partition::ParentState Partition::HandOff() {
 }
 
 bool Partition::is_unstarted() const {
-  return !replica_->frozen() && replica_->last_index() == 0 && follows();
+  return !replica_->frozen() && replica_->last_index() == 0 && follows() &&
+         !replica_->group().is_damaged();
 }
 
 void Partition::Inherit(ParentState parent_state, raft::Membership members) {

@@ -34,7 +34,8 @@ class Group::Core {
   // What Group's accessors read.
   Standing standing() const;
   bool ready() const {
-    return role_ == Role::kLeader && std::min(commit_index_, durable_index_) >= term_start_index_;
+    return role_ == Role::kLeader && !is_damaged() &&
+           std::min(commit_index_, durable_index_) >= term_start_index_;
   }
   bool needs_ticks() const {
     return !(role_ == Role::kLeader && alone_is_quorum_ && peers_.empty());
@@ -48,6 +49,7 @@ class Group::Core {
   bool WantsSnapshot(LogPosition last) const;
   bool MayLeave(uint64_t removed_at) const;
   bool has_left() const { return left_at_ != 0; }
+  bool is_damaged() const { return damage_ != Damage::kNone; }
 
   const GroupConfig& config() const { return config_; }
   const Membership& membership() const { return membership_; }
@@ -78,6 +80,12 @@ class Group::Core {
     // It has needed a snapshot, and still lacks much of what was written meanwhile.
     bool catches_up = false;
     bool stalls = false;  // see PeerStatus
+    // Its last answer said that its state machine is damaged; a snapshot is on its way for that.
+    bool lacks_state = false;
+    bool gets_state = false;
+    bool gets_snapshot() const {
+      return gets_state || progress.state() == Progress::State::kSnapshot;
+    }
   };
 
   // --- raft.cc: dispatch, and what every update ends with
@@ -219,6 +227,13 @@ class Group::Core {
   // --- snapshot.cc
   void NeedSnapshot(Peer* peer);
 
+  // --- repair.cc
+  bool keeps_unread_log() const { return damage_ == Damage::kPosition && left_at_ == UINT64_MAX; }
+  void GiveUpLog();
+  void ContinueRepair(Peer* peer, const Message& heartbeat_reply);
+  // A damaged leader steps down for a voter that can do better. True: it has.
+  bool YieldTo(const Peer& peer);
+
   // --- leave.cc
   void AskForSnapshot(const Message& append);
   void OnHasLeft(Peer* peer);
@@ -277,6 +292,7 @@ class Group::Core {
   uint64_t applied_index_ = 0;
   uint64_t left_at_ = 0;           // see Leave
   LogPosition noted_commit_ = {};  // see NoteCommitted
+  Damage damage_ = Damage::kNone;
 
   // Leader: the index of its no-op, the other members, its clocks.
   uint64_t term_start_index_ = 0;

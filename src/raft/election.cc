@@ -44,7 +44,9 @@ void Group::Core::TickElection(uint64_t elapsed_ms) {
     if (role_ == Role::kFollower && !InLease()) Campaign(false);
     return;
   }
-  if (election_elapsed_ms_ < timeout_ms || InLease()) return;
+  // A damaged node can't serve, but its log may be the longest.
+  const uint64_t delay_ms = is_damaged() ? config_.election_timeout_ms : 0;
+  if (election_elapsed_ms_ < timeout_ms + delay_ms || InLease()) return;
   // A candidate waits for its own disk, however long that takes: its requests have not even left,
   // and another campaign would only make the write under way worthless.
   if (role_ == Role::kCandidate && durable_hard_state_ != hard_state_) return;

@@ -15,7 +15,9 @@ void Group::Core::HearLeader(NodeId leader) {
 
 void Group::Core::OnAppend(const Message& message) {
   HearLeader(message.from);
-  if (has_left()) {
+  if (keeps_unread_log()) {
+    GiveUpLog();
+  } else if (has_left()) {
     AskForSnapshot(message);
   } else if (message.position.index < commit_index_) {
     // Old, or from a leader that does not know yet how much is here. What is committed agrees with

@@ -75,6 +75,7 @@ bool Group::Core::QuorumIsActive() const {
 
 void Group::Core::OnHeartbeat(const Message& message) {
   HearLeader(message.from);
+  if (keeps_unread_log()) return GiveUpLog();
   // The leader names only what this node has confirmed as durable.
   if (message.commit > commit_index_ && !has_left()) {
     if (message.commit > log_.last_index()) return AdmitLoss();
@@ -84,6 +85,8 @@ void Group::Core::OnHeartbeat(const Message& message) {
   reply.urgent = message.urgent;
   reply.round = message.round;
   reply.sent_ms = message.sent_ms;
+  reply.rejected = damage_ == Damage::kState;
+  if (reply.rejected) reply.commit = applied_index_;
   if (message.sent_ms == 0) return;  // the leader uses no lease
   RenewPromise();
   reply.promise_ms = PromisedMs();
@@ -100,6 +103,8 @@ void Group::Core::OnHeartbeatReply(const Message& message) {
   }
   ReleaseReads();
   ContinueTransfer();
+  ContinueRepair(peer, message);
+  if (YieldTo(*peer)) return;
   // It may have overtaken the appends that it would be about.
   if (message.urgent) return;
   if (!peer->stuck || peer->progress.state() == Progress::State::kSnapshot) return;

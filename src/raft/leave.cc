@@ -35,6 +35,7 @@ void Group::Core::On(const Leave& leave) {
   durable_index_ = applied_index_ = last.index;
   configurations_ = {{.index = 0, .membership = membership_}};
   left_at_ = leave.removed_at;
+  damage_ = Damage::kNone;
 }
 
 void Group::Core::AskForSnapshot(const Message& append) {

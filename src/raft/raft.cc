@@ -168,6 +168,7 @@ uint64_t Group::CompactionIndex(uint64_t applied) const { return core_->Compacti
 bool Group::WantsSnapshot(LogPosition last) const { return core_->WantsSnapshot(last); }
 bool Group::MayLeave(uint64_t removed_at) const { return core_->MayLeave(removed_at); }
 bool Group::has_left() const { return core_->has_left(); }
+bool Group::is_damaged() const { return core_->is_damaged(); }
 bool Group::needs_ticks() const { return core_->needs_ticks(); }
 
 // --- The core ----------------------------------------------------------------------------------
@@ -192,7 +193,8 @@ Group::Core::Core(const GroupConfig& config, const Restored& restored)
     }
   }
   durable_index_ = log_.last_index();
-  left_at_ = restored.left_at;
+  damage_ = restored.damage;
+  left_at_ = damage_ == Damage::kPosition ? UINT64_MAX : restored.left_at;
   RenewPromise();
   ResetElectionTimer();
   CheckInvariants();
@@ -249,7 +251,7 @@ void Group::Core::FinishUpdate(const Standing& before) {
   IssueTicket();
   out_->commit_index = commit_index_;
   const uint64_t applicable = std::min(commit_index_, durable_index_);
-  if (applicable > applied_index_) {
+  if (applicable > applied_index_ && !is_damaged()) {
     out_->apply_first = applied_index_ + 1;
     out_->apply_last = applicable;
     applied_index_ = applicable;

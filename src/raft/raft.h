@@ -147,6 +147,8 @@ class Group {
   bool MayLeave(uint64_t removed_at) const;
   // It has done so, and has had no snapshot since.
   bool has_left() const;
+  // Restored::damage was set, and no snapshot has come since.
+  bool is_damaged() const;
 
   // False when a Tick would do nothing until some other event comes: a lone voter that leads.
   bool needs_ticks() const;

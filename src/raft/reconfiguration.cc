@@ -58,8 +58,8 @@ Proposal Group::Core::StartChange(const ChangeMembership& change) {
 
 bool Group::Core::IsPromotable(const Peer& peer) const {
   const uint64_t match = peer.progress.match();
-  return peer.progress.state() == Progress::State::kPipeline && match >= log_.base().index &&
-         log_.BytesAfter(match) <= config_.max_promotion_lag_bytes;
+  return !peer.lacks_state && peer.progress.state() == Progress::State::kPipeline &&
+         match >= log_.base().index && log_.BytesAfter(match) <= config_.max_promotion_lag_bytes;
 }
 
 void Group::Core::FinishChange() {
@@ -102,7 +102,7 @@ std::optional<PeerStatus> Group::Core::StatusOf(NodeId id) const {
   return PeerStatus{.match = match,
                     .lag_bytes = log_.BytesAfter(std::max(match, log_.base().index)),
                     .active = peer->active || peer->was_active,
-                    .snapshot = peer->progress.state() == Progress::State::kSnapshot,
+                    .snapshot = peer->lacks_state || peer->gets_snapshot(),
                     .promotable = IsPromotable(*peer),
                     .stalls = peer->stalls};
 }

@@ -120,7 +120,7 @@ void Group::Core::OnAppendReply(const Message& message) {
     peer = FindPeer(message.from);
     if (peer == nullptr) return;
   }
-  if (peer->catches_up && peer->progress.state() != Progress::State::kSnapshot) {
+  if (peer->catches_up && !peer->gets_snapshot()) {
     peer->catches_up = peer->progress.match() < log_.IndexWithin(config_.max_retained_bytes);
   }
   SendAppends(peer);

@@ -12,6 +12,7 @@ namespace holdfast::raft {
 // --- The leader --------------------------------------------------------------------------------
 
 void Group::Core::NeedSnapshot(Peer* peer) {
+  if (is_damaged()) return;
   peer->progress.BecomeSnapshot(log_.base().index);
   peer->catches_up = true;
   out_->snapshots_to_send.push_back(peer->id);
@@ -21,6 +22,7 @@ void Group::Core::NeedSnapshot(Peer* peer) {
 // another snapshot is asked for once the follower answers again, and says that it still needs one.
 void Group::Core::On(const SnapshotStatus& status) {
   Peer* const peer = role_ == Role::kLeader ? FindPeer(status.peer) : nullptr;
+  if (peer != nullptr) peer->gets_state = false;
   if (peer == nullptr || peer->progress.state() != Progress::State::kSnapshot) return;
   const bool ok = status.ok && log_.Contains(status.position);
   peer->progress.SnapshotEnded(ok ? status.position.index : 0);
@@ -48,6 +50,9 @@ uint64_t Group::Core::CompactionIndex(uint64_t applied) const {
 
 // A leader has everything that is committed in its log.
 bool Group::Core::WantsSnapshot(LogPosition last) const {
+  if (damage_ == Damage::kState) return role_ != Role::kLeader && last.index >= applied_index_;
+  // With the snapshot, only the hard state tells a restart that this node has no vote.
+  if (damage_ == Damage::kPosition && durable_sequence_ < issued_sequence_) return false;
   return role_ != Role::kLeader && last.index > commit_index_ && last.index >= left_at_;
 }
 
@@ -76,10 +81,12 @@ void Group::Core::On(const InstallSnapshot& snapshot) {
   // The state machine has it on disk, whatever the log has.
   durable_index_ = std::max(durable_index_, last.index);
   left_at_ = 0;
-  commit_index_ = last.index;
+  damage_ = Damage::kNone;
+  commit_index_ = std::max(commit_index_, last.index);
   applied_index_ = last.index;
   std::erase_if(configurations_, [&](const Configuration& c) { return c.index <= last.index; });
   configurations_.insert(configurations_.begin(), {.index = 0, .membership = snapshot.membership});
+  ForgetConfigurations(commit_index_);
   UseConfiguration();
   out_->installed = last;
   if (leader_ == kNoNode) return;

@@ -21,6 +21,8 @@ using NodeId = uint64_t;
 inline constexpr NodeId kNoNode = 0;
 // Stands for a vote that a node doesn't know any more (loss.h). No node has this id.
 inline constexpr NodeId kForgotten = UINT64_MAX;
+// The only voter that a node assumes while it knows no members, so that it never campaigns.
+inline constexpr NodeId kUnknownNode = kForgotten - 1;
 
 // Immutable and shared: the log, the WAL writer, the peer links and the persister hold the same
 // bytes. May be null, which means empty.
@@ -120,6 +122,13 @@ struct GroupConfig {
   uint64_t seed = 0;
 };
 
+// What a node has lost of its state machine, which is empty until a snapshot comes (repair.cc).
+enum class Damage : uint8_t {
+  kNone,
+  kState,     // its position and membership are known, so the log goes on
+  kPosition,  // these too: nothing is restored but the hard state
+};
+
 // What the disk holds when a group starts.
 struct Restored {
   HardState hard_state;
@@ -141,6 +150,7 @@ struct Restored {
   bool installed = false;
   // Not 0: the node has left the group, and the state machine is empty; see Leave.
   uint64_t left_at = 0;
+  Damage damage = Damage::kNone;
 };
 
 // --- Messages ----------------------------------------------------------------------------------
@@ -174,7 +184,8 @@ enum class MessageKind : uint8_t {
 //                   the leader's clock, not after it left; urgent: it may overtake appends, so
 //                   that the answer doesn't tell whether one was lost
 //   kHeartbeatReply term; round, sent_ms, urgent: of the heartbeat it answers (P04, P08);
-//                   promise_ms: how long from then on it votes for no other node
+//                   promise_ms: how long from then on it votes for no other node; rejected: its
+//                   state machine is damaged, and it needs a snapshot from index `commit` on
 //   kTimeoutNow     term; position: the leader's last entry. The receiver is to campaign at once
 //   kReadIndex      term; round: of the follower, which asks for a confirmed commit index
 //   kReadIndexReply term; round: the one asked for; commit: the index; or rejected

@@ -56,6 +56,8 @@ LogReplay::LogReplay(std::vector<Stored> stored) {
     group.restored.applied = store.applied;
     group.restored.membership = std::move(store.membership);
     group.restored.left_at = store.left_at;
+    group.restored.damage = store.damage;
+    group.noted = store.noted;
     groups_.push_back(std::move(group));
   }
 }
@@ -111,6 +113,32 @@ void LogReplay::TakeEntry(const storage::WalRecord& record, std::vector<raft::En
   tail->push_back(std::move(entry));
 }
 
+Status LogReplay::PlanRepairs(raft::NodeId self) {
+  using enum raft::Damage;
+  for (Group& group : groups_) {
+    raft::Restored& restored = group.restored;
+    const uint64_t applied = restored.applied.index;
+    const bool fits = !group.begins_behind && (group.missing == 0 || group.is_left_over()) &&
+                      applied + restored.entries.size() >= group.noted;
+    // Otherwise it is the log that has lost something, perhaps of other groups, too.
+    const bool is_behind = applied == 0 || applied < group.noted;
+    if (restored.damage == kNone && (fits || !is_behind)) continue;
+    const Result<raft::Membership> members = LastMembership(restored);
+    RETURN_IF_ERROR(members.status());
+    if (restored.damage == kState && fits && restored.left_at == 0) {
+      if (members.value().voters == std::vector{self}) restored.damage = kNone;
+    } else if (restored.damage == kPosition || restored.left_at != 0 ||
+               raft::CanDoWithout(members.value(), self)) {
+      group = Group{group.partition, {}};
+      restored.membership = {{raft::kUnknownNode}, {}, {}};
+      restored.damage = kPosition;
+    } else {
+      restored.damage = kNone;
+    }
+  }
+  return Status::Ok();
+}
+
 // A snapshot is switched in before the log is reset (docs/pitfalls.md P15). A crash between the two
 // leaves a log whose entry at the snapshot's place, if it reaches that far, may be of another
 // history: then everything behind it is, too. A log that does have the snapshot's entry goes on
@@ -125,7 +153,7 @@ Result<std::vector<raft::Restored>> LogReplay::Finish(const storage::HardStates&
     if (group.begins_behind) {
       return Status::Corruption(Name(group.partition) + " begins behind what its store contains");
     }
-    if (group.term_at_applied != 0 && group.term_at_applied != group.restored.applied.term) {
+    if (group.is_left_over()) {
       group.restored.entries.clear();
       group.missing = 0;
     }

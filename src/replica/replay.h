@@ -25,12 +25,19 @@ class LogReplay {
     raft::LogPosition applied;  // the last entry that it contains; entries up to there are skipped
     raft::Membership membership;
     uint64_t left_at = 0;  // see raft::Restored
+    raft::Damage damage = raft::Damage::kNone;
+    uint64_t noted = 0;  // an entry that the store is known to have had
   };
   explicit LogReplay(std::vector<Stored> stored);
 
   // Takes the next record, in the order of recovery. Corruption for a partition that doesn't
   // exist.
   Status Take(const storage::WalRecord& record);
+
+  // Decides which stores are replaced from other nodes, by raft::Restored::damage: the damaged ones
+  // and those that have lost entries, if their groups have the voters for that. After the last
+  // record.
+  Status PlanRepairs(raft::NodeId self);
 
   // What the groups start with, in the order of `stored`. Ends the replay. Corruption when entries
   // are missing, or a log begins behind what its store contains.
@@ -56,6 +63,11 @@ class LogReplay {
     uint64_t missing = 0;
     // As of the last reset. A recovery may have brought an older store of another node since one.
     bool begins_behind = false;
+    uint64_t noted = 0;
+    // The log is from before the store's snapshot; see Finish.
+    bool is_left_over() const {
+      return term_at_applied != 0 && term_at_applied != restored.applied.term;
+    }
   };
   Group* Find(uint32_t partition);
   static void TakeEntry(const storage::WalRecord& record, std::vector<raft::Entry>* tail);

@@ -152,7 +152,7 @@ void Replica::Step(const raft::Event& event) noexcept {
     }
   }
   // A proposal commits nothing, and may come from the middle of a request: no time to open gates.
-  if (!is_proposal)
+  if (!is_proposal && !group_->is_damaged())
     machine_->OnCommit(update_.commit_index, update_.apply_first, update_.apply_last);
   CHECK(!is_proposal || update_.apply_first > update_.apply_last);
   if (update_.standing.has_value()) machine_->OnStanding(*update_.standing);

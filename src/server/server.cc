@@ -28,6 +28,7 @@
 #include "server/certificates.h"
 #include "server/config_check.h"
 #include "server/memory_databases.h"
+#include "server/restart.h"
 #include "server/service_manager.h"
 
 namespace holdfast::server {
@@ -70,9 +71,11 @@ void EndAnywayAfter(std::chrono::seconds patience) {
 
 }  // namespace
 
-Server::Server(LoadedConfig loaded) : loaded_(std::move(loaded)) {}
+Server::Server(LoadedConfig loaded, std::vector<std::string> arguments)
+    : loaded_(std::move(loaded)), arguments_(std::move(arguments)) {}
 
 Server::~Server() {
+  BeforeFatalExit(nullptr);
   // Only after a start that failed late: Run leaves nothing to stop.
   site_.reset();
   if (engine_ != nullptr && !sides_.empty()) engine_->Shutdown(0);
@@ -84,6 +87,7 @@ Server::~Server() {
   replica_feeds_.reset();
   follower_.reset();
   reshaper_.reset();
+  repairer_.reset();
   users_.reset();
   cluster_.reset();
 }
@@ -199,6 +203,9 @@ Status Server::Start() {
         std::make_unique<cluster::Cluster>(engine_.get(), config, &tls_, commands::SubscribersOn);
     services_.cluster = cluster_.get();
     cluster_->Listen(std::move(cluster_socket_));
+    BeforeFatalExit([this] {
+      if (PrepareRestart()) LogWarning("{}", Restart(arguments_).message());
+    });
   }
   MakeServices(std::move(own_users));
   engine_->Start();
@@ -212,7 +219,7 @@ Status Server::Start() {
   AskForMemoryDatabases(&engine_->core(0));
   // Up to here these signals end the process at once. Once clients are served, it ends cleanly.
   for (const int signo : {SIGTERM, SIGINT}) {
-    signals_.emplace_back(&loop_, signo, [this] { loop_.Stop(); });
+    signals_.emplace_back(&loop_, signo, [this] { RequestShutdown(); });
   }
   for (BoundDoor& door : doors.value()) {
     RETURN_IF_ERROR(door.binding.Listen(static_cast<int>(config.tcp_backlog)));
@@ -223,6 +230,7 @@ Status Server::Start() {
   TellOfDoors(config, open);
   if (site_ != nullptr) site_->Open(engine_.get());
   if (engine_->identity().boot == 1) TellOfRedisFiles(config);
+  engine_->core(0).PostFromAnyThread([this] { repairer_->AllowRestart(); });
   TellServiceManager("READY=1\nSTATUS=Serves clients");
   return Status::Ok();
 }
@@ -245,10 +253,16 @@ void Server::MakeServices(cluster::UserMap own_users) {
   engine_->counters().functions_in_log =
       cluster::UnappliedRevision(engine_->meta(), script::kLibraryPrefix);
   engine_->counters().maxmemory_in_log =
+      engine_->meta().replica()->group().is_damaged() ||
       cluster::UnappliedRevision(engine_->meta(), cluster::SettingKey("maxmemory")) != 0 ||
       cluster::UnappliedRevision(engine_->meta(), cluster::SettingKey("memory-databases")) != 0;
   reshaper_ = std::make_unique<cluster::Reshaper>(engine_.get(), cluster_.get());
   services_.reshaper = reshaper_.get();
+  repairer_ = std::make_unique<cluster::Repairer>(engine_.get(), cluster_.get(), [this] {
+    if (Goal serves = Goal::kServe; goal_.compare_exchange_strong(serves, Goal::kRestart))
+      loop_.Stop();
+  });
+  services_.repairer = repairer_.get();
   history::Readers::Make(engine_.get(), &history_readers_);
   services_.history_readers = &history_readers_;
   follower_ = std::make_unique<redis::SourceFollower>(engine_.get(), &tls_);
@@ -269,7 +283,26 @@ void Server::MakeServices(cluster::UserMap own_users) {
 }
 
 void Server::RequestShutdown() {
-  if (!shutdown_requested_.exchange(true)) loop_.Stop();
+  if (goal_.exchange(Goal::kStop) == Goal::kServe) loop_.Stop();
+}
+
+bool Server::PrepareRestart() {
+  const Result<bool> has_marked = engine_->damage().MarkAll();
+  if (!has_marked.ok()) {
+    LogWarning("{}: replace this node's disk", has_marked.status().message());
+  } else if (goal_ == Goal::kStop || (goal_ == Goal::kServe && !has_marked.value())) {
+    return false;
+  } else if (!CanRestart(loaded_.file)) {
+    LogWarning(
+        "start this node again, so that it replaces its damaged stores: it can't read {} twice",
+        loaded_.file);
+  } else if (!engine_->damage().MayRestart()) {
+    LogWarning("this node ends, since its stores are damaged again and again: replace its disk");
+  } else {
+    LogWarning("this node restarts to replace its damaged stores");
+    return true;
+  }
+  return false;
 }
 
 void Server::LoadCertificates(const engine::Config& config, CertificatesRead done) {
@@ -580,7 +613,7 @@ int Server::Run() {
   // whoever moves logs away doesn't mean to end anything.
   while (signals_.size() > 1) signals_.pop_back();
   LogNotice("shutting down");
-  TellServiceManager("STOPPING=1");
+  TellServiceManager(goal_ == Goal::kRestart ? "STATUS=Restarts for a repair" : "STOPPING=1");
   if (site_ != nullptr) site_->Leave();
   HandOver();
   LetGo();
@@ -609,6 +642,8 @@ int Server::Run() {
   } else if (!ended.flushed) {
     LogNotice("shutdown timeout: everything is in the log, but not yet in the stores");
   }
+  BeforeFatalExit(nullptr);
+  const bool restarts = goal_ == Goal::kRestart && PrepareRestart();
   // The loops have ended: what lives on them goes before they do.
   sides_.clear();
   history_readers_.clear();
@@ -618,14 +653,16 @@ int Server::Run() {
   replica_feeds_.reset();
   follower_.reset();
   reshaper_.reset();
+  repairer_.reset();
   users_.reset();
   cluster_.reset();
   scripting_.reset();
   engine_.reset();
+  if (restarts) LogWarning("{}", Restart(arguments_).message());
   if (!loaded_.config.pidfile.empty()) ::unlink(loaded_.config.pidfile.c_str());
   LogNotice("bye");
   FlushLog();
-  return ended.unanswered == 0 ? 0 : 1;
+  return ended.unanswered == 0 && goal_ == Goal::kStop ? 0 : 1;
 }
 
 }  // namespace holdfast::server

@@ -18,6 +18,7 @@
 #include "base/status.h"
 #include "cluster/cluster.h"
 #include "cluster/meta/users.h"
+#include "cluster/repair/repairer.h"
 #include "cluster/split/reshaper.h"
 #include "engine/engine.h"
 #include "etcd/port.h"
@@ -38,7 +39,8 @@ namespace holdfast::server {
 
 class Server final : private commands::Process {
  public:
-  explicit Server(LoadedConfig loaded);
+  // `arguments`: of the process, for a restart.
+  Server(LoadedConfig loaded, std::vector<std::string> arguments);
   ~Server() override;
 
   // Binds, loads, listens. One clear line on failure.
@@ -98,6 +100,10 @@ class Server final : private commands::Process {
   // Makes what lives on the cores besides clients. `own_users`: those of this node's files.
   void MakeServices(cluster::UserMap own_users);
 
+  // Marks the damaged stores for the next start. True: the process is to restart for them now. Any
+  // thread.
+  bool PrepareRestart();
+
   // SIGHUP: opens the log anew, and renews certificates.
   void Reload();
   // Reads the certificates that the present options name, and uses them from then on.
@@ -119,17 +125,20 @@ class Server final : private commands::Process {
   Status ListenForNodes();
 
   LoadedConfig loaded_;
+  const std::vector<std::string> arguments_;
   net::EventLoop loop_;  // of the main thread: signals, and work that may block
   net::Mailbox jobs_{&loop_};
   std::deque<net::SignalWatcher> signals_;  // signals that come during the start wait for Run
   net::TlsSlot tls_;
   commands::Services services_{this};
-  std::atomic<bool> shutdown_requested_{false};
+  enum class Goal : uint8_t { kServe, kRestart, kStop };
+  std::atomic<Goal> goal_{Goal::kServe};
   // Outlives the engine, whose cores use it.
   std::unique_ptr<script::Scripting> scripting_;
   std::unique_ptr<engine::Engine> engine_;
   std::unique_ptr<cluster::Users> users_;
   std::unique_ptr<cluster::Reshaper> reshaper_;
+  std::unique_ptr<cluster::Repairer> repairer_;
   std::unique_ptr<redis::SourceFollower> follower_;
   history::Readers::All history_readers_;
   std::unique_ptr<redis::ReplicaFeeds> replica_feeds_;

@@ -53,9 +53,10 @@ int RunHoldfast(int argc, char** argv) {
     std::fputs(loaded.value().text.c_str(), stdout);
     return 0;
   }
+  std::vector<std::string> arguments(argv, argv + argc);
   HideSecrets(argc, argv);
   ReturnMemoryInBackground();
-  Server server(std::move(loaded).value());
+  Server server(std::move(loaded).value(), std::move(arguments));
   const Status status = server.Start();
   if (!status.ok()) {
     Complain(status.message());

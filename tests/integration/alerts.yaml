@@ -61,6 +61,24 @@ tests:
           - {labels: '{alertname="HoldfastDiskFillsUp"}', value: 1}
           - {labels: '{alertname="HoldfastLogArchiveFails"}', value: 1}
           - {labels: '{alertname="HoldfastMemoryFull"}', value: 1}
+  - name: One disk rots, the other doesn't
+    interval: 5m
+    input_series:
+      - {series: 'holdfast_store_damage_last_timestamp_seconds{job="bad"}', values: '1+300x900'}
+      - {series: 'holdfast_store_damage_last_timestamp_seconds{job="good"}', values: '1x900'}
+      - {series: 'holdfast_stores_damaged{job="bad"}', values: '1x900'}
+      - {series: 'holdfast_stores_damaged{job="good"}', values: '0x900'}
+      - {series: 'holdfast_partition_repairing{job="bad"}', values: '1x900'}
+      - {series: 'holdfast_partition_repairing{job="good"}', values: '0x900'}
+      - {series: 'holdfast_check_differing_partitions{job="bad"}', values: '1x900'}
+      - {series: 'holdfast_check_differing_partitions{job="good"}', values: '0x900'}
+      - {series: 'holdfast_scrub_last_timestamp_seconds{job="bad"}', values: '0x900'}
+      - {series: 'holdfast_scrub_last_timestamp_seconds{job="good"}', values: '0+300x900'}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertstate="firing"})
+        eval_time: 74h
+        exp_samples:
+          - {labels: '{job="bad"}', value: 5}
   - name: A full disk, and a cache that is as full as it should be
     interval: 1m
     input_series:

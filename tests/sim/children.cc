@@ -42,9 +42,10 @@ Children::Children(Node* node) : node_(node), maps_{node->lineage().FirstMap()} 
 Status Children::Recover() {
   if (node_->options().mutant == Mutant::kStartNotRecovered) return Status::Ok();
   for (const data::Repartition& repartition : node_->lineage().repartitions()) {
-    const Result<engine::StoredChange> stored =
-        engine::RecoverChange(repartition, &node_->disks()->directories, node_->options().id,
-                              [](uint32_t id) { return std::to_string(id); });
+    const Result<engine::StoredChange> stored = engine::RecoverChange(
+        repartition, &node_->disks()->directories, node_->options().id,
+        [](uint32_t id) { return std::to_string(id); },
+        [this](uint32_t id) { return node_->options().rots && IsMarked(node_->disks(), id); });
     RETURN_IF_ERROR(stored.status());
     starts_.at(repartition.id()) = {stored.value().is_sealed, stored.value().is_done};
   }

@@ -105,6 +105,12 @@ enum class Mutant : uint8_t {
   kChildrenOfFounders,  // children begin with the founding members
   kMergesApart,         // groups with different members are merged
 
+  // ---- Damaged stores.
+  kAppliesWithoutState,   // entries are applied to the empty store that stands in
+  kVotesWithoutPosition,  // a node that can't tell what it had confirmed votes
+  kSnapshotTooOld,        // it takes a snapshot from before its log
+  kLateEntrySkipped,      // a store misses effects when no restart follows: only the digest tells
+
   // ---- Histories; these are the last ones.
   kClockNotPassed,   // a leader closes a revision, and its clock stays below it
   kUntilNotLogged,   // the log doesn't say how far a leader may have closed revisions
@@ -137,6 +143,9 @@ inline bool IsOfDistributed(Mutant mutant) {
 }
 inline bool IsOfSplits(Mutant mutant) {
   return mutant >= Mutant::kStartsEarly && mutant <= Mutant::kMergesApart;
+}
+inline bool IsOfRot(Mutant mutant) {
+  return mutant >= Mutant::kAppliesWithoutState && mutant <= Mutant::kSnapshotTooOld;
 }
 inline bool IsOfHistories(Mutant mutant) { return mutant >= Mutant::kClockNotPassed; }
 

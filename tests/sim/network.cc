@@ -227,6 +227,7 @@ bool World::Distort(Machine* machine, uint32_t partition, raft::Message* message
       Grant(*message, partition);
       return false;
     case Mutant::kLeftVotes:
+    case Mutant::kVotesWithoutPosition:
       if (group.has_left() && message->term > group.term() &&
           (message->kind == raft::MessageKind::kPreVote ||
            message->kind == raft::MessageKind::kVote)) {

@@ -113,7 +113,8 @@ Status Node::Boot() {
   Result<std::vector<raft::Restored>> groups = Replay(&recovery);
   if (!groups.ok()) return groups.status();
   for (uint32_t p = 0; p < partitions(); ++p) {
-    const raft::Restored& group = groups.value()[p];
+    raft::Restored& group = groups.value()[p];
+    if (group.damage != raft::Damage::kNone) RETURN_IF_ERROR(SetDamagedAside(p, &group));
     Slot& slot = slots_[p];
     slot.hard_state = group.hard_state;
     slot.recovered = group.entries.empty() ? group.applied.index : group.entries.back().index;
@@ -178,7 +179,8 @@ Status Node::FoundGroup(Slot* slot, bool is_child) {
 Result<std::vector<raft::Restored>> Node::Replay(storage::WalRecovery* recovery) {
   std::vector<replica::LogReplay::Stored> stored;
   for (uint32_t p = 0; p < partitions(); ++p) {
-    stored.push_back({p, slots_[p].applied, slots_[p].membership, slots_[p].left_at});
+    stored.push_back({p, slots_[p].applied, slots_[p].membership, slots_[p].left_at,
+                      MarkOf(slots_[p].store.get())});
   }
   replica::LogReplay replay(std::move(stored));
   std::vector<storage::WalDamage> damages;
@@ -188,6 +190,7 @@ Result<std::vector<raft::Restored>> Node::Replay(storage::WalRecovery* recovery)
       disks_->damaged ? &damages : nullptr);
   if (!recovered.ok()) return recovered.status();
   *recovery = std::move(recovered).value();
+  if (options_.rots) RETURN_IF_ERROR(replay.PlanRepairs(options_.id));
   if (!damages.empty()) return ReplayDamaged(damages, &replay, &recovery->hard_states);
   Result<std::vector<raft::Restored>> groups = replay.Finish(recovery->hard_states);
   if (groups.ok()) Distort(&groups.value());
@@ -358,7 +361,10 @@ void Node::Tick() {
 // ---- The persister
 
 void Node::Persist(engine::Partition* partition, data::PersistJob job) {
-  if (mutant_ == Mutant::kEntrySkipped && ++jobs_handed_over_ % 20 == 0 && !job.payloads.empty()) {
+  const bool skips = mutant_ == Mutant::kEntrySkipped ? ++jobs_handed_over_ % 20 == 0
+                                                      : mutant_ == Mutant::kLateEntrySkipped &&
+                                                            disks_->is_calm && options_.id == 1;
+  if (skips && !job.payloads.empty()) {
     job.payloads.pop_back();
     job.positions.pop_back();
   }

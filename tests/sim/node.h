@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -73,12 +74,17 @@ struct Disks {
   storage::MemStoreDisk stores;
   DirectoryFaults directories{&stores};
   uint64_t boot = 0;
-  bool damaged = false;  // DamageLog was here, and the node may not be whole again
+  bool damaged = false;       // DamageLog was here, and the node may not be whole again
+  std::set<uint32_t> rotten;  // the same for the stores of these groups
+  bool is_calm = false;       // the faults are over
 };
 
 // Flips a bit in what the log is known to have had on disk last. The node doesn't run. False:
 // nothing is known.
 bool DamageLog(Disks* disks);
+// See engine::StoreDamage. IsMarked REQUIRES: the store isn't open.
+raft::Damage MarkOf(storage::Store* store);
+bool IsMarked(Disks* disks, uint32_t group);
 
 // The entries that were proposed to one partition of a node that is alone, to compare a recovered
 // state with.
@@ -129,6 +135,7 @@ struct NodeOptions {
   bool has_histories = false;     // then they stay apart for a third of the time
   bool runs_distributed = false;  // then for two thirds, and it runs distributed transactions
   bool has_moves = false;  // partitions live on some of the nodes, and plans name their leaders
+  bool rots = false;       // its stores go bad
 };
 
 inline constexpr uint64_t kHashSeed = 12345;
@@ -315,6 +322,7 @@ class Node final : public engine::PartitionHost {
   Result<std::vector<raft::Restored>> ReplayDamaged(const std::vector<storage::WalDamage>& damages,
                                                     replica::LogReplay* replay,
                                                     storage::HardStates* hard_states);
+  Status SetDamagedAside(uint32_t number, raft::Restored* group);
   Status OpenStores();
   Status FoundGroup(Slot* slot, bool is_child);
   Result<std::vector<raft::Restored>> Replay(storage::WalRecovery* recovery);

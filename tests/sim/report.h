@@ -19,6 +19,7 @@ enum class Count : uint8_t {
   kDiskFaults,
   kDamagedLogs,
   // Of groups only:
+  kDamagedStores,
   kTerms,
   kMessages,
   kMessagesLost,

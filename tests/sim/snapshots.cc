@@ -96,7 +96,10 @@ bool Snapshots::Leads(uint32_t partition) const {
 }
 
 bool Snapshots::WantsSnapshot(uint32_t partition, raft::LogPosition last) const {
-  return node_->group(partition).WantsSnapshot(last);
+  const raft::Group& group = node_->group(partition);
+  if (mutant_ == Mutant::kSnapshotTooOld && group.is_damaged())
+    last.index = std::max(last.index, group.applied_index());
+  return group.WantsSnapshot(last);
 }
 
 std::shared_ptr<data::SnapshotWriter> Snapshots::NewWriter(uint32_t partition) {
@@ -114,6 +117,10 @@ Switching Snapshots::SwitchIn(std::shared_ptr<engine::ReceivedSnapshot> snapshot
   engine::Partition* const partition = node_->partition(number);
   if (!WantsSnapshot(number, snapshot->install.last)) return Switching::kNoNews;
   if (!partition->follows() || !node_->CanLend(number)) return Switching::kNotNow;
+  if (const uint64_t own = partition->applied_index();
+      mutant_ == Mutant::kSnapshotTooOld && own > snapshot->install.last.index) {
+    snapshot->install.last = {own, partition->replica()->TermAt(own)};
+  }
   BeginSwitch(snapshot, [this, partition, snapshot] {
     partition->replica()->Install(snapshot->install);
     ++installed_;

@@ -96,7 +96,9 @@ void Truth::Booted(const Node& node) {
     // A snapshot that took the store's place just before that may rightly drop the log.
     const bool switched =
         known.frozen && (applied.index > known.stored || node.left_at(p) > known.left_at);
-    const bool repairs = hard_state.voted_for == raft::kForgotten;  // its log was damaged
+    const bool lacks_position = node.group(p).is_damaged() && node.group(p).has_left();
+    if (lacks_position) known.left_at = 0;
+    const bool repairs = hard_state.voted_for == raft::kForgotten || lacks_position;
     if (!switched && !repairs && node.recovered_index(p) < known.durable) {
       Violation(p, id,
                 "was durable up to " + std::to_string(known.durable) + ", recovered up to " +
@@ -382,8 +384,9 @@ void Truth::CompareState(const Node& node) {
     const std::optional<std::string> state = node.DumpOf(p);
     if (!state.has_value()) continue;
     ++(*report_)[Count::kStatesCompared];
-    // A node that has left has nothing.
-    if (Hash64(*state) != groups_[p].states[node.left_at(p) == 0 ? applied : 0]) {
+    // A node that has left, or whose store is damaged, has nothing.
+    if (Hash64(*state) !=
+        groups_[p].states[node.left_at(p) == 0 && !node.group(p).is_damaged() ? applied : 0]) {
       Violation(p, node.options().id,
                 "its state at entry " + std::to_string(applied) + " is not what the entries make");
     }

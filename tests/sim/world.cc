@@ -48,6 +48,12 @@ bool RunsDistributed(uint64_t seed, Mutant mutant) {
          (HasSplits(seed, mutant) && seed % 7 > 3);
 }
 
+// About a quarter of the seeds. Other mutants are caught without.
+bool Rots(uint64_t seed, Mutant mutant) {
+  constexpr uint64_t kRemainders[] = {0, 2, 3, 4, 9, 11, 15, 16, 19, 22};
+  return mutant == Mutant::kNone ? std::ranges::count(kRemainders, seed % 37) > 0 : IsOfRot(mutant);
+}
+
 }  // namespace
 
 // ---- MachineClock
@@ -141,6 +147,7 @@ void World::Machine::Crash(bool machine) {
   // Its store of the meta group may be behind.
   if (world_->has_moves()) view_ -= rng.Below(std::min<size_t>(view_, 8) + 1);
   MaybeDamage();
+  MaybeRot();
   std::fill(std::begin(paused_until_us_), std::end(paused_until_us_), 0);
   stopped_until_us_ = 0;
   world_->clients_->OnNodeLost(id_);
@@ -151,12 +158,13 @@ void World::Machine::Crash(bool machine) {
 }
 
 bool World::Machine::IsWhole() {
-  if (!disks_->damaged) return true;
+  if (!disks_->damaged && disks_->rotten.empty()) return true;
   if (node_ == nullptr) return false;
   for (uint32_t p = 0; p < node_->partitions(); ++p) {
-    if (node_->group(p).standing().forgotten) return false;
+    if (node_->group(p).standing().forgotten || node_->group(p).is_damaged()) return false;
   }
   disks_->damaged = false;
+  disks_->rotten.clear();
   return true;
 }
 
@@ -172,6 +180,7 @@ void World::Machine::MaybeDamage() {
 }
 
 void World::Machine::Repair() {
+  disks_->is_calm = true;
   disks_->files.ClearFaults();
   disks_->files.SetCapacity(UINT64_MAX);
   disks_->directories.ClearFaults();
@@ -284,6 +293,10 @@ void World::Machine::ScheduleTick() {
     node->Tick();
     if (liveness_ != nullptr) ExchangeLiveness();
     if (options_.has_moves) FollowPlans();
+    for (uint32_t p = 0; p < node->partitions() && options_.spreads && !options_.has_moves; ++p) {
+      if (node->group(p).is_damaged())
+        AskForCommitStatuses(p, {0, options_.founding.voters, {}, {}, 0});
+    }
     ScheduleTick();
   });
 }
@@ -331,6 +344,11 @@ World::World(uint64_t seed, Mutant mutant)
   options.runs_distributed = RunsDistributed(seed, mutant);
   options.has_moves = moves;
   if (options.runs_distributed) weather_.transfer += 5;  // which takes leaders apart
+  options.rots = Rots(seed, mutant);
+  if (options.rots) {
+    weather_.process += 8;                // damage is found by a start
+    if (!moves) weather_.membership = 0;  // which may leave a group with one voter
+  }
   options.notes_synced = mutant == Mutant::kNone && weather_.membership == 0 && seed % 4 != 0;
   options.retry_timeout_ms = 100 + static_cast<int64_t>(rng_.Below(1500));
   options.group = RandomGroupConfig();
@@ -579,6 +597,7 @@ void World::Repair() {
   if (!report_.violation.empty()) return;
   for (const auto& machine : machines_) truth_->CompareState(*machine->node());
   CheckBounds();
+  CheckDigests();
   if (pipelines_ != nullptr) pipelines_->Check();
   clients_->Check();
   if (histories_ != nullptr) histories_->Check(truth_->CheckedPast());
@@ -602,7 +621,7 @@ bool World::Converged() {
       engine::Partition* const partition = machine->node()->partition(p);
       const raft::Group& group = partition->replica()->group();
       if (group.term() != best.term() || group.membership() != best.membership()) return false;
-      if (group.leader() != leader->id()) return false;
+      if (group.leader() != leader->id() || group.is_damaged()) return false;
       if (group.applied_index() != best.last_index()) return false;
       if (partition->applied_index() != best.last_index()) return false;
       if (machine->node()->stored_index(p) != best.last_index()) return false;
@@ -666,17 +685,17 @@ std::string World::Describe() {
     for (uint32_t p = 0; p < partitions_; ++p) {
       const engine::Partition* const partition = machine->node()->partition(p);
       const raft::Group& group = machine->node()->group(p);
-      text += "\n    group " + std::to_string(p) + ": role " +
-              std::to_string(static_cast<int>(group.role())) + ", term " +
-              std::to_string(group.term()) + ", leader " + std::to_string(group.leader()) +
-              ", log " + std::to_string(group.first_index()) + " to " +
-              std::to_string(group.last_index()) + ", committed " +
-              std::to_string(group.commit_index()) + ", applied " +
-              std::to_string(partition->applied_index()) + ", stored " +
-              std::to_string(machine->node()->stored_index(p)) +
-              (partition->ready() ? ", ready" : "") + (partition->follows() ? ", follows" : "") +
-              (partition->is_sealed() ? ", has ended" : "") +
-              (group.has_left() ? ", has left" : "") + (group.changing() ? ", changing;" : ";");
+      text +=
+          "\n    group " + std::to_string(p) + ": role " +
+          std::to_string(static_cast<int>(group.role())) + ", term " +
+          std::to_string(group.term()) + ", leader " + std::to_string(group.leader()) + ", log " +
+          std::to_string(group.first_index()) + " to " + std::to_string(group.last_index()) +
+          ", committed " + std::to_string(group.commit_index()) + ", applied " +
+          std::to_string(partition->applied_index()) + ", stored " +
+          std::to_string(machine->node()->stored_index(p)) + (partition->ready() ? ", ready" : "") +
+          (partition->follows() ? ", follows" : "") +
+          (partition->is_sealed() ? ", has ended" : "") + (group.has_left() ? ", has left" : "") +
+          (group.is_damaged() ? ", is damaged" : "") + (group.changing() ? ", changing;" : ";");
       list("voters", group.membership().voters);
       list("outgoing", group.membership().outgoing);
       list("learners", group.membership().learners);

@@ -214,6 +214,10 @@ class World final : public HistoryClients::Host {
   // One that has slots.
   uint32_t AnyPartition();
 
+  // ---- rot.cc
+  // REQUIRES: Converged.
+  void CheckDigests();
+
   // ---- faults.cc
   void NextFault();
   void Fault();
@@ -317,6 +321,9 @@ class World::Machine final : public Surroundings {
   void ReportMembers(uint32_t partition, const cluster::PartitionRecord& known);
   void Reconcile(uint32_t partition, const cluster::View& view);
   void AskForCommitStatuses(uint32_t partition, const cluster::PartitionRecord& record);
+
+  // ---- rot.cc
+  void MaybeRot();
 
   // ---- world.cc
   void MaybeDamage();

@@ -6,6 +6,7 @@ import threading
 import time
 
 from network import between
+from rot import flip_a_byte
 
 # Which faults each choice of --nemesis draws from; the second number is how many nodes they take.
 KINDS = {
@@ -24,6 +25,7 @@ KINDS = {
     "lose": 1,
     "full": 1,
     "narrow": 3,
+    "rot": 3,
 }
 ALL_THE_TIME = {"narrow"}  # from the beginning of a round to its end
 # Those of which the next one waits until the cluster is whole again, when there is no other kind.
@@ -46,6 +48,7 @@ class Nemesis:
         self.random = random.Random(seed)
         self.counts: dict[str, int] = {}
         self.kills = 0
+        self.rotting = None  # the node with the bad disk
         self.ended: set[int] = set()  # nodes that were ended here
         self.faults: list[str] = []  # of the nemesis itself
         self._stop = threading.Event()
@@ -134,6 +137,13 @@ class Nemesis:
         if self.random.random() < 0.5:
             self._kill(nodes[0])
             nodes[0].launch()
+
+    def begin_rot(self) -> bool:
+        self.rotting = self.rotting or self._node()
+        has_flipped = flip_a_byte(self.tools.directory / f"node{self.rotting.number}", self.random)
+        if self.random.random() < 0.3:  # a start makes tables, and reads them
+            self._kill(self.rotting)
+        return has_flipped
 
     def begin_pause(self) -> None:
         for node in self._minority():

@@ -322,13 +322,15 @@ void ClusterTransfer(ExecContext& ctx) {
   if (status.has_value() && (!status->active || status->stalls)) {
     return ctx.Error("ERR Node " + FormatId(id) + " can't lead now: it doesn't answer the leader");
   }
+  if (status.has_value() && status->snapshot) {
+    return ctx.Error("ERR Node " + FormatId(id) +
+                     " lacks too much of the log, or is being repaired");
+  }
   switch (ctx.partition().replica()->Transfer(id)) {
     case raft::Refusal::kNone:
       return ctx.reply.Simple("OK");
     case raft::Refusal::kTransferring:
       return ctx.Error("ERR Leadership is on its way to another node already");
-    case raft::Refusal::kNotCaughtUp:
-      return ctx.Error("ERR Node " + FormatId(id) + " lacks too much of the log");
     case raft::Refusal::kChanging:
       return ctx.Error("TRYAGAIN The members are being changed");
     case raft::Refusal::kInvalid:
@@ -387,6 +389,8 @@ void ClusterInfoCommand(SessionContext& ctx) {
 constexpr std::string_view kClusterHelp[] = {
     "ADDNODE <node-id> <cluster-address> [<client-address> [<tls-port>]]",
     "    Admit a node to the cluster.",
+    "CHECK [<partition> | META]",
+    "    Read the stored copies of one partition, or of all, and compare their digests.",
     "COUNTKEYSINSLOT <slot>",
     "    Count this database's keys in the slot.",
     "GETKEYSINSLOT <slot> <count>",
@@ -416,6 +420,8 @@ constexpr std::string_view kClusterHelp[] = {
     "    that has one. With ALL, each has to have one. Needs no login.",
     "REMOVENODE <node-id>",
     "    Move the node's leaderships and copies to the others, then remove it for good.",
+    "REPAIR <partition> | META <node-id>",
+    "    Restart this node, which is <node-id>, and replace its copy with the leader's.",
     "REPLICAS <node-id>",
     "    Describe the nodes that clients are told are this master's replicas.",
     "SHARDS",

@@ -20,6 +20,7 @@
 #include "base/numbers.h"
 #include "base/protocol.h"
 #include "cluster/cluster.h"
+#include "cluster/repair/repairer.h"
 #include "dispatch/internal_client.h"
 #include "request/errors.h"
 
@@ -113,8 +114,9 @@ class ReadyQuestion final : public std::enable_shared_from_this<ReadyQuestion> {
     const auto has_all = [ends = ends_](Core& core) {
       return std::ranges::all_of(core.partitions(), [&ends](const auto& one) {
         const auto it = ends.find(one->id());
-        return it == ends.end() || !one->has_copy() || one->ready() ||
-               one->applied_index() >= it->second;
+        if (it == ends.end()) return true;
+        if (one->awaits_repair()) return false;
+        return !one->has_copy() || one->ready() || one->applied_index() >= it->second;
       });
     };
     engine.Gather<bool>(home_, has_all, [self = shared_from_this()](const std::vector<bool>& all) {
@@ -157,6 +159,9 @@ void ClusterReady(SessionContext& ctx) {
   }
   if (!engine.in_cluster()) return ctx.reply.Ok();  // it leads them all
   if (led.empty()) return ctx.Error(LacksLeader(engine, lost.front()));
+  if (ServicesOf(engine).repairer->AwaitsRestart()) {
+    return ctx.Error("CLUSTERDOWN this node has a damaged store, and will restart to replace it");
+  }
   // Until then its clients' requests wait.
   if (ctx.core.access().doubts_users()) {
     return ctx.Error("CLUSTERDOWN this node has not learned the cluster's users since its start");

@@ -7,6 +7,7 @@
 #include "backup/log_archive.h"
 #include "base/log.h"
 #include "cluster/cluster.h"
+#include "cluster/repair/repairer.h"
 #include "engine/split/repartitions.h"
 #include "redis/snapshot_file.h"
 
@@ -122,6 +123,43 @@ constexpr InfoRow kPersistence[] = {
        return Health(info.services.backups->report().failed);
      },
      kGauge, "holdfast_backup_last_status", "0 when the last BACKUP TO failed"},
+    {"stores_damaged",
+     [](const InfoContext& info) -> InfoValue {
+       return uint64_t{info.services.repairer->FindDamaged().size()};
+     },
+     kGauge, "holdfast_stores_damaged", "Damaged stores that are still in use"},
+    {"store_damages",
+     [](const InfoContext& info) -> InfoValue { return info.engine.damage().history().damages; },
+     kCounter, "holdfast_store_damaged_total", "How often damage was found in this data directory"},
+    {"store_damage_last_time",
+     [](const InfoContext& info) -> InfoValue {
+       return info.engine.damage().history().last_damage_s;
+     },
+     kGauge, "holdfast_store_damage_last_timestamp_seconds",
+     "When that was last, in Unix time; 0: never"},
+    {"scrub_bytes",
+     [](const InfoContext& info) -> InfoValue {
+       return info.services.repairer->scrubber().bytes();
+     },
+     kCounter, "holdfast_scrub_bytes_total", "Bytes that were read to find damage"},
+    {"scrub_last_time",
+     [](const InfoContext& info) -> InfoValue {
+       return info.services.repairer->scrubber().last_pass_s();
+     },
+     kGauge, "holdfast_scrub_last_timestamp_seconds",
+     "The end of the last pass over all stores, in Unix time; 0: none since the start"},
+    {"check_last_time",
+     [](const InfoContext& info) -> InfoValue {
+       return info.services.repairer->checks().all_since_s();
+     },
+     kGauge, "holdfast_check_last_timestamp_seconds",
+     "The Unix time since which the copies of each partition were compared; 0: not since the "
+     "start"},
+    {"check_differing_partitions",
+     [](const InfoContext& info) -> InfoValue {
+       return info.services.repairer->checks().differing();
+     },
+     kGauge, "holdfast_check_differing_partitions", "Partitions whose copies differ"},
     {"", ArchiveLines},
     {"",
      [](const InfoContext& info) -> InfoValue {
@@ -283,7 +321,7 @@ constexpr PartitionRow kRaftPartition[] = {
     {"learners",
      [](const PartitionReport& p) -> InfoValue { return uint64_t{p.members.learners.size()}; },
      kGauge, "holdfast_partition_learners", "Nodes that get the data, and don't vote yet"},
-    {"repairing", [](const PartitionReport& p) -> InfoValue { return Flag(p.forgotten); }, kGauge,
+    {"repairing", [](const PartitionReport& p) -> InfoValue { return Flag(p.repairing); }, kGauge,
      "holdfast_partition_repairing", "1 while this node gets back what its disk has lost"},
 };
 

@@ -76,7 +76,7 @@ PartitionReport ReadPartition(Core& core, Partition& partition) {
   report.elections_won = partition.replica()->elections_won();
   report.leader_changes = partition.replica()->leader_changes();
   report.load = partition.load();
-  report.forgotten = group.standing().forgotten && report.has_copy;
+  report.repairing = (group.standing().forgotten && report.has_copy) || partition.awaits_repair();
   report.members = group.membership();
   for (const auto* ids :
        {&report.members.voters, &report.members.outgoing, &report.members.learners}) {

@@ -52,7 +52,7 @@ struct PartitionReport {
   uint64_t applied_index = 0;
   uint64_t log_bytes = 0;      // of entries in memory
   uint64_t elections_won = 0;  // since the start
-  bool forgotten = false;      // raft::Standing
+  bool repairing = false;      // its log or its store
   raft::Membership members;
   // The other members, when this node leads.
   std::vector<std::pair<uint64_t, raft::PeerStatus>> peers;

@@ -89,7 +89,7 @@ raft::NodeId Successor(const raft::Membership& members, const View& view,
   for (const raft::NodeId id : members.voters) {
     if (HasToGo(view, id)) continue;
     const std::optional<raft::PeerStatus> status = status_of(id);
-    if (!status.has_value() || !status->active) continue;
+    if (!status.has_value() || !status->active || status->snapshot) continue;
     if (successor != raft::kNoNode && status->match <= best) continue;
     successor = id;
     best = status->match;

@@ -120,6 +120,7 @@ Users::Users(engine::Engine* engine, UserMap own, Settings* settings)
       settings_(settings),
       own_(std::move(own)),
       began_with_last_((settings == nullptr || KnowsOfItsJoin(engine)) &&
+                       !engine->meta().replica()->group().is_damaged() &&
                        !LogChangesUsers(engine->meta())) {
   Follow(engine->meta());
 }
@@ -180,7 +181,7 @@ void Users::ReadAheadOfDisk() {
   engine::Partition& meta = engine_->meta();
   const raft::Group& group = meta.replica()->group();
   // Otherwise entries are on their way to OnCommitted, or a snapshot to OnReplaced.
-  if (meta.applied_index() == group.applied_index()) {
+  if (meta.applied_index() == group.applied_index() && !group.is_damaged()) {
     for (uint64_t i = std::max(read_index(), group.applied_index()) + 1; i <= group.commit_index();
          ++i) {
       // The revision that this node reports stands for its options, too.

@@ -246,6 +246,8 @@ void Reshaper::AwaitStores(const std::shared_ptr<Round>& round) {
     bool all = true;
     for (const auto& partition : core.partitions()) {
       const auto it = indexes.find(partition->id());
+      // Its log may name the parents, and will be applied behind the snapshot.
+      all &= it == indexes.end() || !partition->awaits_repair();
       if (it == indexes.end() || !partition->has_copy()) continue;
       const bool is_stored = core.persister().stored_index(partition.get()) >= it->second;
       if (!is_stored) core.persister().WriteNow(partition.get());

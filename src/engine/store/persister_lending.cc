@@ -18,6 +18,7 @@ constexpr int64_t kWantedMs = 100;
 std::shared_ptr<storage::Store> Persister::HoldStore(const Partition* partition) {
   const Slot* slot = Find(partition);
   if (!slot->has_store() || core_->clock().MonotonicMs() < slot->wanted_until_ms) return nullptr;
+  if (slot->partition->replica()->group().is_damaged()) return nullptr;
   ++*slot->holders;
   return {slot->store.get(),
           [store = slot->store, holders = slot->holders](storage::Store*) mutable {

@@ -226,6 +226,7 @@ bool Snapshots::Destroy(Partition* partition) {
   if (receiver_.Receives(id) || !core_->persister().AskToLend(partition)) return false;
   sender_.Drop(id);
   last_.erase(id);
+  core_->engine().damage().Forget(core_->engine().StorePath(id));
   RunIo(
       [store = core_->persister().Remove(partition), path = core_->engine().StorePath(id),
        factory = &core_->engine().store_factory(core_->number())]() mutable {
@@ -267,6 +268,7 @@ void Snapshots::Switch(Partition* partition, std::shared_ptr<ReceivedSnapshot> s
       },
       [this, partition, snapshot, opened, then = std::move(then)]() mutable {
         const raft::LogPosition last = snapshot->install.last;
+        core_->engine().damage().Forget(core_->engine().StorePath(partition->id()));
         RestoreTerms(&core_->engine(), partition->id(), opened->terms, last);
         std::shared_ptr<data::Keyspace> replaced =
             partition->Replace(std::move(snapshot->keyspace), last.index);

@@ -9,6 +9,7 @@
 #include "data/store/persist.h"
 #include "raft/membership.h"
 #include "replica/replay.h"
+#include "storage/store/empty_store.h"
 #include "storage/store/store_switch.h"
 
 namespace holdfast::engine {
@@ -34,6 +35,44 @@ Result<replica::LogReplay::Stored> ReadStored(storage::Store* store, uint64_t no
                                     {applied.value().index, applied.value().term},
                                     std::move(members),
                                     left_at.value()};
+}
+
+// Opens a store, and reads what it says of its group. `*store` may stay null if it is damaged.
+Result<replica::LogReplay::Stored> OpenGroup(storage::StoreFactory* factory,
+                                             const std::string& path, uint64_t node_id, uint32_t id,
+                                             bool is_child, StoreDamage* damage,
+                                             std::unique_ptr<storage::Store>* store) {
+  auto opened = OpenStore(factory, path, node_id, id);
+  if (opened.ok()) *store = std::move(opened).value();
+  Result<replica::LogReplay::Stored> group =
+      *store ? ReadStored(store->get(), node_id, id, is_child) : opened.status();
+  if (damage == nullptr) return group;
+  const replica::LogReplay::Stored lost{id, {}, MembersOfUnstarted(), 0, raft::Damage::kPosition};
+  if (!group.ok()) return damage->IsCondemned(path) ? lost : group;
+  // Each got its members when the node entered the cluster, so this one's files are gone.
+  if (std::string members; !is_child && group.value().applied.index == 0 &&
+                           !(*store)->Get(data::kMembershipRecord, &members).ok()) {
+    return lost;
+  }
+  if (StoreDamage::IsMarked(path)) group.value().damage = raft::Damage::kState;
+  return group;
+}
+
+Status SetDamagedAside(const storage::DataDirectory& directory, const SlotMap& map,
+                       StoreDamage* damage, StoredGroups* stored) {
+  for (size_t i = 0; i < stored->groups.size(); ++i) {
+    if (stored->groups[i].damage == raft::Damage::kNone) continue;
+    const std::string path = StorePath(directory, map, map.all()[i].id);
+    stored->stores[i] = storage::NewEmptyStore();
+    damage->Note(path, path + " lacks entries that are no longer in the log");
+    RETURN_IF_ERROR(damage->MarkAll().status());
+    damage->Forget(path);
+    LogWarning(
+        "{} is damaged, and stays unused until another node has sent its copy. Meanwhile this node "
+        "{} in that group",
+        path, stored->groups[i].damage == raft::Damage::kState ? "keeps its vote" : "has no vote");
+  }
+  return Status::Ok();
 }
 
 // Acknowledged writes are gone from this disk. A node of a cluster gets them from the others. If it
@@ -64,22 +103,21 @@ Status ReplayDamaged(storage::FileSystem* fs, const storage::Identity& identity,
 }
 
 // To a store the end of its files may look like a torn tail, and no files like a new node.
-Status CheckNothingLost(storage::FileSystem* fs, const storage::DataDirectory& directory,
-                        const SlotMap& map, const std::vector<raft::Restored>& groups) {
+Status CheckNothingLost(const storage::DataDirectory& directory, const SlotMap& map,
+                        const std::vector<replica::LogReplay::Stored>& stored,
+                        const std::vector<raft::Restored>& groups) {
   for (size_t i = 0; i < groups.size(); ++i) {
     const uint32_t id = map.all()[i].id;
-    const Result<uint64_t> had =
-        storage::ReadNotedApplied(fs, directory.wal_path(), directory.identity().node_id, id);
-    RETURN_IF_ERROR(had.status());
     const raft::Restored& group = groups[i];
     if (group.left_at == UINT64_MAX) continue;  // a recovery was taking it from another node
+    if (group.damage != raft::Damage::kNone) continue;
     const uint64_t has = group.entries.empty() ? group.applied.index : group.entries.back().index;
-    if (has >= had.value()) continue;
+    if (has >= stored[i].noted) continue;
     return Status::Corruption(
         fmt::format("{} is damaged: it had entries up to {}, and those behind {} are gone. Replace "
                     "the node if it is one of a cluster. Else restore a copy of the data "
                     "directory, or go on without them after: rm '{}/applied'",
-                    StorePath(directory, map, id), had.value(), has, directory.wal_path()));
+                    StorePath(directory, map, id), stored[i].noted, has, directory.wal_path()));
   }
   return Status::Ok();
 }
@@ -101,7 +139,7 @@ Status RemoveStoresOfGone(storage::FileSystem* fs, const storage::DataDirectory&
 
 }  // namespace
 
-raft::Membership MembersOfUnstarted() { return {{raft::kForgotten - 1}, {}, {}}; }
+raft::Membership MembersOfUnstarted() { return {{raft::kUnknownNode}, {}, {}}; }
 
 Result<std::unique_ptr<storage::Store>> OpenStore(storage::StoreFactory* factory,
                                                   const std::string& path, uint64_t node_id,
@@ -124,7 +162,8 @@ Status AddCommitStatuses(const Shape::Change& change, CommitStatuses* commit_sta
 
 Result<StoredChange> RecoverChange(const data::Repartition& repartition,
                                    storage::StoreFactory* factory, uint64_t node_id,
-                                   absl::FunctionRef<std::string(uint32_t id)> path_of) {
+                                   absl::FunctionRef<std::string(uint32_t id)> path_of,
+                                   absl::FunctionRef<bool(uint32_t id)> is_damaged) {
   const auto open = [&](const data::Share& group) {
     return OpenStore(factory, path_of(group.id), node_id, group.id);
   };
@@ -132,6 +171,7 @@ Result<StoredChange> RecoverChange(const data::Repartition& repartition,
   std::vector<std::unique_ptr<storage::Store>> owned;
   std::vector<storage::Store*> sealed;
   for (const data::Share& parent : repartition.parents) {
+    if (is_damaged(parent.id)) continue;
     Result<std::unique_ptr<storage::Store>> store = open(parent);
     RETURN_IF_ERROR(store.status());
     const auto own = data::ReadSeal(store.value().get(), parent.first);
@@ -143,6 +183,7 @@ Result<StoredChange> RecoverChange(const data::Repartition& repartition,
   const bool is_sealed = sealed.size() == repartition.parents.size();
   StoredChange change{is_sealed, is_sealed};
   for (const data::Share& child : repartition.children) {
+    if (is_damaged(child.id)) continue;
     Result<std::unique_ptr<storage::Store>> store = open(child);
     RETURN_IF_ERROR(store.status());
     const auto stored = ReadStored(store.value().get(), 0, child.id, /*is_child=*/true);
@@ -161,17 +202,21 @@ Result<StoredChange> RecoverChange(const data::Repartition& repartition,
 }
 
 Result<StoredShape> RecoverShape(storage::FileSystem* fs, const storage::DataDirectory& directory,
-                                 uint32_t founded) {
+                                 uint32_t founded, const storage::LevelStoreOptions& options,
+                                 bool heeds_marks) {
   const Result<Shape> known = Shape::Decode(directory.identity().shape, founded);
   RETURN_IF_ERROR(known.status());
   StoredShape shape{known.value(), known.value(), {}};
   if (shape.known.version == 0) return shape;
   RETURN_IF_ERROR(RemoveStoresOfGone(fs, directory, shape.known));
-  const auto factory = storage::NewLevelStoreFactory(fs, storage::LevelStoreOptions());
+  const auto factory = storage::NewLevelStoreFactory(fs, options);
+  const auto path_of = [&directory](uint32_t id) { return directory.partition_path(id); };
+  const auto is_damaged = [&](uint32_t id) {
+    return heeds_marks && StoreDamage::IsMarked(path_of(id));
+  };
   for (const Shape::Change& change : shape.known.changes) {
-    const Result<StoredChange> stored =
-        RecoverChange(change.repartition, factory.get(), directory.identity().node_id,
-                      [&directory](uint32_t id) { return directory.partition_path(id); });
+    const Result<StoredChange> stored = RecoverChange(
+        change.repartition, factory.get(), directory.identity().node_id, path_of, is_damaged);
     RETURN_IF_ERROR(stored.status());
     if (stored.value().is_done) shape.effective.Finish(change.repartition.id());
     for (const data::Share& parent : change.repartition.parents) {
@@ -188,23 +233,24 @@ std::string StorePath(const storage::DataDirectory& directory, const SlotMap& ma
 
 Result<StoredGroups> OpenStoredGroups(
     storage::FileSystem* fs, const storage::DataDirectory& directory, const SlotMap& map,
-    absl::FunctionRef<storage::StoreFactory*(const SlotMap::Row& row)> factory_of) {
+    absl::FunctionRef<storage::StoreFactory*(const SlotMap::Row& row)> factory_of,
+    StoreDamage* damage) {
   const storage::Identity& identity = directory.identity();
   RETURN_IF_ERROR(fs->CreateDirectory(directory.path() + "/partitions"));
   RETURN_IF_ERROR(fs->SyncDirectory(directory.path()));
   StoredGroups result;
   std::vector<replica::LogReplay::Stored> stored;
   for (const SlotMap::Row& row : map.all()) {
-    Result<std::unique_ptr<storage::Store>> store =
-        OpenStore(factory_of(row), StorePath(directory, map, row.id), identity.node_id, row.id);
-    RETURN_IF_ERROR(store.status());
     Result<replica::LogReplay::Stored> group =
-        ReadStored(store.value().get(), identity.node_id, row.id, row.id > map.meta().id);
+        OpenGroup(factory_of(row), StorePath(directory, map, row.id), identity.node_id, row.id,
+                  row.id > map.meta().id, damage, &result.stores.emplace_back());
     RETURN_IF_ERROR(group.status());
-    stored.push_back(std::move(group).value());
-    result.stores.push_back(std::move(store).value());
+    const Result<uint64_t> noted =
+        storage::ReadNotedApplied(fs, directory.wal_path(), identity.node_id, row.id);
+    RETURN_IF_ERROR(noted.status());
+    stored.emplace_back(std::move(group).value()).noted = noted.value();
   }
-  replica::LogReplay replay(std::move(stored));
+  replica::LogReplay replay(stored);
   std::vector<storage::WalDamage> damages;
   const auto take = [&](const storage::WalRecord& record) {
     if (identity.shape.empty() || map.Find(record.partition) != nullptr) return replay.Take(record);
@@ -221,14 +267,16 @@ Result<StoredGroups> OpenStoredGroups(
   }
   for (const auto& [id, state] : needless) result.log.hard_states.erase(id);
   if (!needless.empty()) result.log.old_segments->TakeOver(needless);
-  if (!damages.empty()) {
+  if (damage != nullptr) RETURN_IF_ERROR(replay.PlanRepairs(identity.node_id));
+  if (damages.empty()) {
+    Result<std::vector<raft::Restored>> groups = replay.Finish(result.log.hard_states);
+    RETURN_IF_ERROR(groups.status());
+    result.groups = std::move(groups).value();
+    RETURN_IF_ERROR(CheckNothingLost(directory, map, stored, result.groups));
+  } else {
     RETURN_IF_ERROR(ReplayDamaged(fs, identity, damages, &replay, &result));
-    return result;
   }
-  Result<std::vector<raft::Restored>> groups = replay.Finish(result.log.hard_states);
-  RETURN_IF_ERROR(groups.status());
-  result.groups = std::move(groups).value();
-  RETURN_IF_ERROR(CheckNothingLost(fs, directory, map, result.groups));
+  if (damage != nullptr) RETURN_IF_ERROR(SetDamagedAside(directory, map, damage, &result));
   return result;
 }
 

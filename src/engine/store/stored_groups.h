@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "engine/store/store_damage.h"
 #include "raft/types.h"
 #include "request/slot_map.h"
 #include "storage/identity.h"
@@ -38,15 +39,18 @@ struct StoredChange {
   bool is_sealed = false;  // in the stores of all parents; then the children have theirs
   bool is_done = false;    // that, or a child's store has come from another node
 };
-// Makes the stores of children whose parents' stores are sealed. REQUIRES: none of them is open.
+// Makes the stores of children whose parents' stores are sealed. Damaged stores are left alone.
+// REQUIRES: none of them is open.
 Result<StoredChange> RecoverChange(const data::Repartition& repartition,
                                    storage::StoreFactory* factory, uint64_t node_id,
-                                   absl::FunctionRef<std::string(uint32_t id)> path_of);
+                                   absl::FunctionRef<std::string(uint32_t id)> path_of,
+                                   absl::FunctionRef<bool(uint32_t id)> is_damaged);
 
 // The same for each change that the node knows of, and deletes the stores of groups that
-// are gone. `founded`: see Shape. REQUIRES: no store is open.
+// are gone. `founded`: see Shape. `heeds_marks`: see StoreDamage. REQUIRES: no store is open.
 Result<StoredShape> RecoverShape(storage::FileSystem* fs, const storage::DataDirectory& directory,
-                                 uint32_t founded);
+                                 uint32_t founded, const storage::LevelStoreOptions& options = {},
+                                 bool heeds_marks = false);
 
 // In the order of SlotMap::all.
 struct StoredGroups {
@@ -72,8 +76,10 @@ std::string StorePath(const storage::DataDirectory& directory, const SlotMap& ma
 // opens a partition's store, and outlives the result. The error is that of the first store or
 // segment which can't be read or isn't this node's, or tells what to do when the log has lost
 // acknowledged writes that nobody else can replace.
+// With `damage`, a store that other nodes can replace is marked, and an empty one stands in.
 Result<StoredGroups> OpenStoredGroups(
     storage::FileSystem* fs, const storage::DataDirectory& directory, const SlotMap& map,
-    absl::FunctionRef<storage::StoreFactory*(const SlotMap::Row& row)> factory_of);
+    absl::FunctionRef<storage::StoreFactory*(const SlotMap::Row& row)> factory_of,
+    StoreDamage* damage = nullptr);
 
 }  // namespace holdfast::engine

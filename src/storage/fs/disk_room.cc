@@ -115,6 +115,9 @@ class DiskRoom::Files final : public FileSystem {
   Result<std::unique_ptr<RandomAccessFile>> OpenForReading(const std::string& path) override {
     return fs_->OpenForReading(path);
   }
+  Result<std::unique_ptr<RandomAccessFile>> OpenUncached(const std::string& path) override {
+    return fs_->OpenUncached(path);
+  }
   Result<std::vector<std::string>> List(const std::string& path) override {
     return fs_->List(path);
   }

@@ -57,7 +57,7 @@ class RandomAccessFile {
   virtual ~RandomAccessFile() = default;
 
   // Reads up to `n` bytes at `offset` into `buffer`; returns how many there were, fewer than `n`
-  // only at the end of the file.
+  // only at the end of the file. Corruption: the disk can't read them.
   virtual Result<size_t> Read(uint64_t offset, size_t n, char* buffer) const = 0;
 };
 
@@ -92,6 +92,11 @@ class FileSystem {
   virtual Result<std::unique_ptr<WritableFile>> OpenForWriting(const std::string& path,
                                                                OpenMode mode) = 0;
   virtual Result<std::unique_ptr<RandomAccessFile>> OpenForReading(const std::string& path) = 0;
+  // The same for one thread that reads most of the file in order, past the page cache where that
+  // can be done.
+  virtual Result<std::unique_ptr<RandomAccessFile>> OpenUncached(const std::string& path) {
+    return OpenForReading(path);
+  }
 
   // Names inside the directory, without "." and "..", in byte order.
   virtual Result<std::vector<std::string>> List(const std::string& directory) = 0;

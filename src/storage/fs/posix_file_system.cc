@@ -38,6 +38,13 @@ Status Failed(const char* call, const std::string& path) {
   return Status::FromErrno(std::string(call) + " " + path, error);
 }
 
+// File systems with checksums report a mismatch by any of these.
+Status ReadFailed(const std::string& path) {
+  const bool is_damage = errno == EIO || errno == EBADMSG || errno == EUCLEAN;
+  const Status status = Failed("read", path);
+  return is_damage ? Status::Corruption(status.message()) : status;
+}
+
 // Whether the flag has changed.
 bool SetDirect(int fd, bool on) {
   const int flags = fcntl(fd, F_GETFL);
@@ -206,7 +213,7 @@ class PosixRandomAccessFile final : public RandomAccessFile {
       const ssize_t got = Uninterrupted([&] {
         return pread(fd_.get(), buffer + done, n - done, static_cast<off_t>(offset + done));
       });
-      if (got < 0) return Failed("read", path_);
+      if (got < 0) return ReadFailed(path_);
       if (got == 0) break;
       done += static_cast<size_t>(got);
     }
@@ -216,6 +223,43 @@ class PosixRandomAccessFile final : public RandomAccessFile {
  private:
   Descriptor fd_;
   const std::string path_;
+};
+
+// Reads with O_DIRECT, which needs aligned memory and offsets, and gets no read-ahead.
+class UncachedFile final : public RandomAccessFile {
+ public:
+  UncachedFile(int fd, std::string path) : fd_(fd), path_(std::move(path)) { SetDirect(fd, true); }
+
+  Result<size_t> Read(uint64_t offset, size_t n, char* buffer) const override {
+    for (size_t done = 0; done < n;) {
+      const uint64_t at = offset + done;
+      if (at < begin_ || at >= end_) RETURN_IF_ERROR(Fill(at - at % FileSystem::kBlockBytes));
+      if (at >= end_) return done;
+      const size_t part = std::min<uint64_t>(n - done, end_ - at);
+      std::memcpy(buffer + done, window_ + (at - begin_), part);
+      done += part;
+    }
+    return n;
+  }
+
+ private:
+  Status Fill(uint64_t begin) const {
+    begin_ = end_ = begin;
+    const auto read = [&] {
+      return pread(fd_.get(), window_, sizeof window_, static_cast<off_t>(begin));
+    };
+    ssize_t got = Uninterrupted(read);
+    if (got < 0 && errno == EINVAL && SetDirect(fd_.get(), false)) got = Uninterrupted(read);
+    if (got < 0) return ReadFailed(path_);
+    end_ += static_cast<uint64_t>(got);
+    return Status::Ok();
+  }
+
+  Descriptor fd_;
+  const std::string path_;
+  mutable uint64_t begin_ = 0;  // of the window in the file
+  mutable uint64_t end_ = 0;
+  alignas(FileSystem::kBlockBytes) mutable char window_[512 << 10];
 };
 
 // flock() belongs to the open file description: a second open of the same process conflicts too,
@@ -253,6 +297,12 @@ class PosixFiles final : public FileSystem {
     const int fd = Uninterrupted([&] { return open(path.c_str(), O_RDONLY | O_CLOEXEC); });
     if (fd < 0) return Failed("open", path);
     return std::unique_ptr<RandomAccessFile>(new PosixRandomAccessFile(fd, path));
+  }
+
+  Result<std::unique_ptr<RandomAccessFile>> OpenUncached(const std::string& path) override {
+    const int fd = Uninterrupted([&] { return open(path.c_str(), O_RDONLY | O_CLOEXEC); });
+    if (fd < 0) return Failed("open", path);
+    return std::unique_ptr<RandomAccessFile>(new UncachedFile(fd, path));
   }
 
   Result<std::vector<std::string>> List(const std::string& directory) override {

@@ -39,6 +39,11 @@ leveldb::Status ToLevel(const Status& status) {
   }
 }
 
+// LevelDB would pass a missing table on as a missing record.
+leveldb::Status OfTable(const Status& status) {
+  return ToLevel(status.code() == Code::kNotFound ? Status::Corruption(status.message()) : status);
+}
+
 enum class FileKind { kLog, kManifest, kOther };
 
 std::string_view BaseName(std::string_view path) {
@@ -86,6 +91,12 @@ class Failure {
   std::atomic<bool> happened_{false};
   mutable std::mutex mutex_;
   Status first_;
+};
+
+// See LevelEnv::FramedFiles.
+struct SyncedFrames {
+  mutable std::mutex mutex;
+  std::map<std::string, uint64_t> bytes;
 };
 
 class SequentialFile final : public leveldb::SequentialFile {
@@ -146,6 +157,11 @@ class FramedSequentialFile final : public leveldb::SequentialFile {
       n -= part;
     }
     return leveldb::Status::OK();
+  }
+
+  Status SkipAll() {
+    while (!ended_) RETURN_IF_ERROR(NextFrame());
+    return Status::Ok();
   }
 
  private:
@@ -219,7 +235,7 @@ class RandomFile final : public leveldb::RandomAccessFile {
   leveldb::Status Read(uint64_t offset, size_t n, leveldb::Slice* result,
                        char* scratch) const override {
     auto got = file_->Read(offset, n, scratch);
-    if (!got.ok()) return ToLevel(got.status());
+    if (!got.ok()) return OfTable(got.status());
     *result = leveldb::Slice(scratch, got.value());
     return leveldb::Status::OK();
   }
@@ -233,12 +249,13 @@ class RandomFile final : public leveldb::RandomAccessFile {
 class LevelWritableFile final : public leveldb::WritableFile {
  public:
   LevelWritableFile(FileSystem* fs, std::unique_ptr<storage::WritableFile> file, std::string path,
-                    LevelGuards guards, Failure* failure)
+                    LevelGuards guards, Failure* failure, SyncedFrames* frames)
       : fs_(fs),
         file_(std::move(file)),
         path_(std::move(path)),
         guarded_(guards == LevelGuards::kOn),
-        failure_(failure) {
+        failure_(failure),
+        frames_(frames) {
     uint64_t number = 0;
     kind_ = KindOf(BaseName(path_), &number);
     framed_ = guarded_ && kind_ != FileKind::kOther;
@@ -345,6 +362,8 @@ class LevelWritableFile final : public leveldb::WritableFile {
     RETURN_IF_ERROR(file_->Sync());
     synced_ = true;
     durable_ = end_;
+    const std::lock_guard lock(frames_->mutex);
+    if (framed_) frames_->bytes[path_] = durable_;
     return Status::Ok();
   }
 
@@ -353,6 +372,7 @@ class LevelWritableFile final : public leveldb::WritableFile {
   const std::string path_;
   const bool guarded_;
   Failure* const failure_;
+  SyncedFrames* const frames_;
   FileKind kind_ = FileKind::kOther;
   bool framed_ = false;
   uint64_t seed_ = 0;
@@ -384,6 +404,10 @@ class Env final : public leveldb::EnvWrapper, public LevelEnv {
 
   leveldb::Env* env() override { return this; }
   Status failure() const override { return failure_.Get(); }
+  std::map<std::string, uint64_t> FramedFiles() const override {
+    const std::lock_guard lock(frames_.mutex);
+    return frames_.bytes;
+  }
 
   leveldb::Status NewSequentialFile(const std::string& path,
                                     leveldb::SequentialFile** result) override {
@@ -413,7 +437,7 @@ class Env final : public leveldb::EnvWrapper, public LevelEnv {
                                       leveldb::RandomAccessFile** result) override {
     *result = nullptr;
     auto file = tables_ != nullptr ? tables_->Open(path) : fs_->OpenForReading(path);
-    if (!file.ok()) return ToLevel(file.status());
+    if (!file.ok()) return OfTable(file.status());
     *result = new RandomFile(std::move(file).value());
     return leveldb::Status::OK();
   }
@@ -424,7 +448,8 @@ class Env final : public leveldb::EnvWrapper, public LevelEnv {
     if (guards_ == LevelGuards::kOn && !failure_.Get().ok()) return ToLevel(failure_.Get());
     auto file = fs_->OpenForWriting(path, FileSystem::OpenMode::kTruncate);
     if (!file.ok()) return ToLevel(failure_.Note(file.status()));
-    *result = new LevelWritableFile(fs_, std::move(file).value(), path, guards_, &failure_);
+    *result =
+        new LevelWritableFile(fs_, std::move(file).value(), path, guards_, &failure_, &frames_);
     return leveldb::Status::OK();
   }
 
@@ -450,6 +475,10 @@ class Env final : public leveldb::EnvWrapper, public LevelEnv {
   // A leftover file does no harm, so a failure here does not kill the store.
   leveldb::Status RemoveFile(const std::string& path) override {
     if (guards_ == LevelGuards::kOn && !failure_.Get().ok()) return ToLevel(failure_.Get());
+    {
+      const std::lock_guard lock(frames_.mutex);
+      frames_.bytes.erase(path);
+    }
     return ToLevel(fs_->Remove(path));
   }
 
@@ -551,9 +580,17 @@ class Env final : public leveldb::EnvWrapper, public LevelEnv {
   TableFiles* const tables_;
   const LevelGuards guards_;
   Failure failure_;
+  SyncedFrames frames_;
 };
 
 }  // namespace
+
+Status CheckFrames(std::unique_ptr<RandomAccessFile> file, const std::string& path, uint64_t size) {
+  uint64_t number = 0;
+  const FileKind kind = KindOf(BaseName(path), &number);
+  FrameReader reader(std::move(file), size, FrameSeed(kind, number));
+  return FramedSequentialFile(std::move(reader), path, /*may_be_torn=*/false).SkipAll();
+}
 
 std::unique_ptr<LevelEnv> NewLevelEnv(FileSystem* fs, IoThread* background, LevelGuards guards,
                                       TableFiles* tables) {

@@ -16,6 +16,8 @@
 //  - P52, P53: after the first failed write or sync of any file nothing is written any more.
 #pragma once
 
+#include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 
@@ -42,7 +44,13 @@ class LevelEnv {
   virtual leveldb::Env* env() = 0;
   // The first failed write or sync, OK before that.
   virtual Status failure() const = 0;
+  // The logs and manifests that were written and not removed, by path, with the bytes that are
+  // synced.
+  virtual std::map<std::string, uint64_t> FramedFiles() const = 0;
 };
+
+// Verifies the first `size` bytes of a log or manifest, which have to be whole frames.
+Status CheckFrames(std::unique_ptr<RandomAccessFile> file, const std::string& path, uint64_t size);
 
 // `background` runs the compactions. `tables` opens the tables; null: each keeps a descriptor. All
 // of them must outlive the result.

@@ -11,7 +11,9 @@
 #include <atomic>
 #include <cstdarg>
 #include <cstdio>
+#include <map>
 #include <mutex>
+#include <sstream>
 #include <utility>
 
 #include "base/bytes.h"
@@ -21,6 +23,7 @@
 #include "storage/store/level_env.h"
 #include "storage/store/store.h"
 #include "storage/store/store_batch.h"
+#include "storage/store/table_check.h"
 
 namespace holdfast::storage {
 namespace {
@@ -81,6 +84,17 @@ struct Shared {
         filter(leveldb::NewBloomFilterPolicy(wanted.bloom_bits_per_key)),
         background("leveldb", kMaxBackgroundTasks) {}
 
+  // REQUIRES: !failure.ok().
+  Status Report(const std::string& store, const leveldb::Status& failure) const {
+    const std::string message = store + ": " + failure.ToString();
+    return Report(store,
+                  failure.IsCorruption() ? Status::Corruption(message) : Status::IoError(message));
+  }
+  Status Report(const std::string& store, Status status) const {
+    if (status.code() == Code::kCorruption && options.on_damage) options.on_damage(store, status);
+    return status;
+  }
+
   FileSystem* const fs;
   const LevelStoreOptions options;
   const std::unique_ptr<leveldb::Cache> cache;
@@ -110,18 +124,17 @@ class LevelStore final : public Store {
     const leveldb::Status got = db_->Get(Reading(), ToSlice(key), value);
     // Not an error of the store, so Judge isn't asked.
     if (got.IsNotFound()) return Status::NotFound("no such record");
-    return Judge(got);
+    return JudgeRead(got);
   }
 
   Status Scan(std::string_view start, std::string_view end,
               absl::FunctionRef<bool(std::string_view, std::string_view)> visitor) override {
     RETURN_IF_ERROR(status());
-    const std::unique_ptr<leveldb::Iterator> it(db_->NewIterator(Scanning()));
-    for (it->Seek(ToSlice(start)); it->Valid(); it->Next()) {
-      if (!end.empty() && ToView(it->key()) >= end) break;
-      if (!visitor(ToView(it->key()), ToView(it->value()))) break;
+    Iterator it(this, db_->NewIterator(Scanning()));
+    for (it.Seek(start); it.Valid(); it.Next()) {
+      if ((!end.empty() && it.key() >= end) || !visitor(it.key(), it.value())) break;
     }
-    return Judge(it->status());
+    return it.status();
   }
 
   std::unique_ptr<StoreIterator> NewIterator() override {
@@ -141,11 +154,10 @@ class LevelStore final : public Store {
     // LevelDB moves everything in the range down to the lowest level that holds some of it, and
     // drops what is deleted on the way; what is on that level already it does not touch. There, a
     // value may lie beside its own deletion: the buffer holds both, and its file goes down as far
-    // as nothing is in the way. So the buffer is written out first (compacting a range before all
-    // keys does nothing else). Then two deletions of keys that don't exist span the range, and all
+    // as nothing is in the way. So the buffer is written out first.
+    // Then two deletions of keys that don't exist span the range, and all
     // of it is moved.
-    const leveldb::Slice before("", 0);
-    db_->CompactRange(&before, &before);
+    WriteBufferOut();
     StoreBatch bounds;
     bounds.Delete(start.empty() ? kFirstKey : start);
     bounds.Delete(end.empty() ? kLastKey : end);
@@ -154,6 +166,23 @@ class LevelStore final : public Store {
     const leveldb::Slice last = ToSlice(end);
     db_->CompactRange(start.empty() ? nullptr : &first, end.empty() ? nullptr : &last);
     return status();
+  }
+
+  std::vector<std::string> Files() override {
+    std::vector<std::string> files;
+    for (const auto& [file, bytes] : FileSizes()) files.push_back(file);
+    return files;
+  }
+
+  Scrubbed Scrub(const std::string& file) override {
+    const uint64_t bytes = FileSizes()[file];
+    const Status checked = bytes == 0 ? Status::Ok() : CheckFile(file, bytes);
+    if (checked.ok() || !FileSizes().contains(file)) return {Status::Ok(), bytes};
+    if (checked.code() == Code::kCorruption && file.ends_with(".log")) {
+      WriteBufferOut();
+      if (!FileSizes().contains(file)) return {checked, bytes, /*is_rewritten=*/true};
+    }
+    return {shared_->Report(path_, checked), bytes};
   }
 
   Status status() const override {
@@ -167,24 +196,35 @@ class LevelStore final : public Store {
   }
 
  private:
+  // LevelDB's goes on behind a damaged block, where older versions of its records show through.
   class Iterator final : public StoreIterator {
    public:
     Iterator(LevelStore* store, leveldb::Iterator* it) : store_(store), it_(it) {}
-    void Seek(std::string_view key) override { it_->Seek(ToSlice(key)); }
+    void Seek(std::string_view key) override {
+      it_->Seek(ToSlice(key));
+      NoteStatus();
+    }
     void SeekBefore(std::string_view key) override {
       Seek(key);
       it_->Valid() ? it_->Prev() : it_->SeekToLast();
+      NoteStatus();
     }
     void Next() override {
       CHECK(it_->Valid());
       it_->Next();
+      NoteStatus();
     }
-    bool Valid() const override { return it_->Valid(); }
+    bool Valid() const override { return status_.ok() && it_->Valid(); }
     std::string_view key() const override { return ToView(it_->key()); }
     std::string_view value() const override { return ToView(it_->value()); }
-    Status status() const override { return store_->Judge(it_->status()); }
+    Status status() const override { return status_.ok() ? store_->status() : status_; }
 
    private:
+    void NoteStatus() {
+      if (status_.ok() && !it_->status().ok()) status_ = store_->JudgeRead(it_->status());
+    }
+
+    Status status_;
     LevelStore* const store_;
     const std::unique_ptr<leveldb::Iterator> it_;
   };
@@ -202,14 +242,50 @@ class LevelStore final : public Store {
     return options;
   }
 
+  // Compacting a range before all keys does nothing else. The buffer's log is removed then.
+  void WriteBufferOut() {
+    const leveldb::Slice before("", 0);
+    db_->CompactRange(&before, &before);
+  }
+
+  // The directory also has tables that are being written, or are about to go.
+  std::map<std::string, uint64_t> FileSizes() {
+    std::map<std::string, uint64_t> files = env_->FramedFiles();
+    std::string tables;  // a line " number:bytes[keys]" for each
+    CHECK(db_->GetProperty("leveldb.sstables", &tables));
+    std::istringstream lines(tables);
+    for (std::string line; std::getline(lines, line);) {
+      uint64_t number, bytes;
+      char colon;
+      if (std::istringstream(line) >> number >> colon >> bytes) {
+        files[fmt::format("{}/{:06}.ldb", path_, number)] = bytes;
+      }
+    }
+    return files;
+  }
+
+  Status CheckFile(const std::string& path, uint64_t bytes) {
+    auto file = shared_->fs->OpenUncached(path);
+    if (file.status().code() == Code::kNotFound) return Status::Corruption(path + " is missing");
+    RETURN_IF_ERROR(file.status());
+    const Result<uint64_t> size = shared_->fs->FileSize(path);
+    if (size.ok() && size.value() < bytes) return Status::Corruption(path + " has lost its end");
+    if (!path.ends_with(".ldb")) return CheckFrames(std::move(file).value(), path, bytes);
+    const Status status = CheckTable(*file.value(), bytes);
+    return status.ok() ? status : Status(status.code(), path + ": " + status.message());
+  }
+
+  Status JudgeRead(const leveldb::Status& got) {
+    return got.IsCorruption() ? shared_->Report(path_, got) : Judge(got);
+  }
+
   // Makes any error the end of this instance. The environment may know of an earlier one.
   Status Judge(const leveldb::Status& got) {
     RETURN_IF_ERROR(status());
     if (got.ok()) return Status::Ok();
     const std::lock_guard<std::mutex> lock(mutex_);
     if (status_.ok()) {
-      const std::string message = path_ + ": " + got.ToString();
-      status_ = got.IsCorruption() ? Status::Corruption(message) : Status::IoError(message);
+      status_ = shared_->Report(path_, got);
       dead_.store(true, std::memory_order_release);
     }
     return status_;
@@ -235,7 +311,7 @@ class LevelStoreFactory final : public StoreFactory {
     RETURN_IF_ERROR(fs->CreateDirectory(path));
     RETURN_IF_ERROR(fs->SyncDirectory(DirectoryOf(path)));
     auto is_new = IsNew(path);
-    if (!is_new.ok()) return is_new.status();
+    if (!is_new.ok()) return shared_->Report(path, is_new.status());
 
     auto env =
         NewLevelEnv(fs, &shared_->background, LevelGuards::kOn, shared_->options.tables.get());
@@ -256,8 +332,7 @@ class LevelStoreFactory final : public StoreFactory {
     const leveldb::Status opened = leveldb::DB::Open(options, path, &db);
     if (!opened.ok()) {
       RETURN_IF_ERROR(env->failure());
-      const std::string message = path + ": " + opened.ToString();
-      return opened.IsCorruption() ? Status::Corruption(message) : Status::IoError(message);
+      return shared_->Report(path, opened);
     }
     auto store = std::make_unique<LevelStore>(shared_, std::move(env), db, path);
     RETURN_IF_ERROR(store->status());

@@ -5,13 +5,15 @@
 // and it contains everything up to the last Write(…, sync = true) that returned OK.
 //
 // Any failure kills the instance (docs/pitfalls.md P52, P53): every later call returns the first
-// error. The process then ends and replays the WAL into a newly opened store. RepairDB is never
+// error. The process then ends and replays the WAL into a newly opened store. Only a read that
+// finds damage fails alone, since the node's memory may be the last sound copy. RepairDB is never
 // used (P55).
 #pragma once
 
 #include <absl/functional/function_ref.h>
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -100,6 +102,16 @@ class Store {
   // other threads go on. REQUIRES: neither `start` nor `end` is or will be the key of a record.
   virtual Status CompactRange(std::string_view start, std::string_view end) = 0;
 
+  // The paths of the files that have its records now.
+  virtual std::vector<std::string> Files() { return {}; }
+  // Verifies the checksums of one of these on the disk. OK if the store no longer needs the file.
+  struct Scrubbed {
+    Status status;
+    uint64_t bytes = 0;
+    bool is_rewritten = false;  // it was damaged, but memory had its contents
+  };
+  virtual Scrubbed Scrub(const std::string& /*file*/) { return {}; }
+
   // The first error that this instance met, OK while it is alive.
   virtual Status status() const = 0;
 };
@@ -133,6 +145,8 @@ struct LevelStoreOptions {
       tables;  // descriptors, for the stores of all factories; null: no bound
   size_t max_file_bytes = size_t{8} << 20;
   bool compress = true;  // Snappy
+  // Hears of each bad checksum, missing file or unreadable block, on the thread that has found it.
+  std::function<void(const std::string& store, const Status& damage)> on_damage;
 };
 
 // Stores in LevelDB on `fs`, which must outlive the factory.

@@ -430,12 +430,49 @@ TEST_CASE("P55 a damaged table is refused for good and repaired by nobody") {
   }();
   auto store = OpenLevelStore(&fs, "/d/s", SmallOptions());
   REQUIRE(store.ok());  // LevelDB reads data blocks when they are asked for
-  const Status status = store.value()->Scan({}, {}, [](auto, auto) { return true; });
-  CHECK(status.code() == Code::kCorruption);
-  CHECK(store.value()->Write(Numbered(1), true).message() == status.message());
-  CHECK(store.value()->status().message() == status.message());
+  for (int i = 0; i < 2; ++i) {
+    size_t behind_damage = 0;
+    const Status status =
+        store.value()->Scan({}, {}, [&](auto, auto) { return ++behind_damage > 0; });
+    CHECK(status.code() == Code::kCorruption);
+    CHECK(behind_damage == 0);
+    CHECK(store.value()->Sync().ok());  // a read fails alone
+  }
+  (void)store.value()->CompactRange({}, {});
+  CHECK(store.value()->Write(Numbered(1), true).code() == Code::kCorruption);
+  CHECK(store.value()->status().code() == Code::kCorruption);
   store = Status::NotFound("closed");
   CHECK(fs.Contents(table) == damaged);
+}
+
+TEST_CASE("P51 a scrub finds each bad byte, and a missing table is no missing record") {
+  SimFileSystem fs;
+  REQUIRE(fs.CreateDirectory("/d").ok());
+  LevelStoreOptions options = SmallOptions();
+  size_t reports = 0;
+  options.on_damage = [&](const std::string& path, const Status&) { reports += path == "/d/s"; };
+  const auto factory = NewLevelStoreFactory(&fs, options);
+  StoreBatch batch;
+  for (int i = 0; i < 200; ++i) batch.Put(std::to_string(i), std::string(100, 'v'));
+  REQUIRE(MustOpen(factory.get(), "/d/s")->Write(batch, true).ok());
+  MustOpen(factory.get(), "/d/s");  // makes the table
+  const auto store = MustOpen(factory.get(), "/d/s");
+  REQUIRE(store->Files().size() == 2);
+  for (const std::string& file : store->Files()) {
+    CHECK(store->Scrub(file).status.ok());
+    size_t unnoticed = 0;
+    for (size_t at = 0; at < fs.Contents(file).size(); ++at) {
+      fs.FlipBit(file, at, 1);
+      unnoticed += store->Scrub(file).status.code() != Code::kCorruption;
+      fs.FlipBit(file, at, 1);
+    }
+    CHECK(unnoticed <= 36);  // the padding of a table's footer
+    CHECK(std::exchange(reports, 0) + unnoticed == fs.Contents(file).size());
+  }
+  REQUIRE(fs.Remove(store->Files().front()).ok());
+  std::string value;
+  CHECK(store->Get("7", &value).code() == Code::kCorruption);
+  CHECK(store->Scrub(store->Files().front()).status.code() == Code::kCorruption);
 }
 
 TEST_CASE("a store that was half removed is not found, one without CURRENT is refused") {

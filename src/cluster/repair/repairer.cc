@@ -1,0 +1,102 @@
+#include "cluster/repair/repairer.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "cluster/cluster.h"
+
+namespace holdfast::cluster {
+namespace {
+
+constexpr uint64_t kRepairTickMs = 200;
+// For so long a restart waits that would interrupt a group, as it does while another node is away.
+constexpr int64_t kMostRestartDelayMs = 300'000;
+// Between two attempts to hand a damaged partition over. Its next leader may be damaged, too.
+constexpr int64_t kHandOverAgainMs = 20'000;
+
+// Whether the other voters that the node reaches are a majority of each of its groups.
+bool IsSpare(const engine::Core& core) {
+  const raft::NodeId self = core.engine().identity().node_id;
+  const auto is_up = [&](raft::NodeId id) { return id != self && core.Reaches(id); };
+  return std::ranges::all_of(core.engine().map().groups(), [&](const engine::SlotMap::Row& row) {
+    const std::vector<raft::NodeId> voters = row.standing->voters();
+    // With two voters no better moment will come.
+    return !Contains(voters, self) || voters.size() <= 2 ||
+           2 * std::ranges::count_if(voters, is_up) > std::ssize(voters);
+  });
+}
+
+}  // namespace
+
+Repairer::Repairer(engine::Engine* engine, const Cluster* cluster, std::function<void()> restart)
+    : engine_(engine),
+      core_(&engine->core(0)),
+      cluster_(cluster),
+      restart_(std::move(restart)),
+      scrubber_(core_),
+      checks_(core_, cluster),
+      timer_(&core_->loop()) {
+  timer_.Start(kRepairTickMs, kRepairTickMs, [this] { Tick(); });
+}
+
+std::vector<uint32_t> Repairer::FindDamaged() const {
+  std::vector<uint32_t> damaged = engine_->map().group_ids();
+  std::erase_if(damaged, [this](uint32_t id) { return !engine_->IsCondemned(id); });
+  return damaged;
+}
+
+bool Repairer::AwaitsRestart() const {
+  const std::vector<uint32_t> damaged = FindDamaged();
+  return !damaged.empty() && std::ranges::all_of(damaged, [this](uint32_t id) {
+    const raft::NodeId leader = engine_->LeaderOf(id);
+    return leader != raft::kNoNode && leader != engine_->identity().node_id;
+  });
+}
+
+// Nodes that find damage at the same time take turns, in the order of their ids.
+int64_t Repairer::DelayMs() const {
+  constexpr int64_t kTurnMs = 1500;
+  return kTurnMs * std::ranges::count_if(cluster_->view(*core_).nodes,
+                                         [this](const auto& node) {
+                                           return node.first < engine_->identity().node_id &&
+                                                  node.second.present();
+                                         }) +
+         kTurnMs;
+}
+
+void Repairer::Tick() {
+  scrubber_.Tick();
+  checks_.Tick();
+  const int64_t now_ms = core_->clock().MonotonicMs();
+  std::erase_if(handed_at_ms_, [&](auto& one) { return now_ms - one.second >= kHandOverAgainMs; });
+  for (const uint32_t id : FindDamaged()) {
+    if (engine_->Leads(id) && handed_at_ms_.emplace(id, now_ms).second) HandOver(id);
+  }
+  if (!may_restart_ || !AwaitsRestart()) {
+    followed_since_ms_ = spare_since_ms_ = now_ms;
+    return;
+  }
+  if (!IsSpare(*core_) && now_ms - followed_since_ms_ < kMostRestartDelayMs)
+    spare_since_ms_ = now_ms;
+  if (now_ms - spare_since_ms_ >= DelayMs()) restart_();
+}
+
+void Repairer::HandOver(uint32_t partition) {
+  core_->AtPartition(partition, [this, partition](engine::Core& there) {
+    engine::Partition& damaged = *there.FindPartition(partition);
+    const raft::Group& group = damaged.replica()->group();
+    const auto status_of = [&group](raft::NodeId id) { return group.StatusOf(id); };
+    const raft::NodeId next = cluster_ == nullptr ? raft::kNoNode
+                                                  : NextInTurn(group.self(), group.membership(),
+                                                               cluster_->view(there), status_of);
+    if (next != raft::kNoNode) return (void)damaged.replica()->Transfer(next);
+    LogWarning(
+        "{}: its store is damaged, and no other node can take over. This node's memory may be the "
+        "last sound copy: don't restart it, and save the keys with holdfast --copy. Or restore a "
+        "backup, with --until latest",
+        damaged.Name());
+  });
+}
+
+}  // namespace holdfast::cluster

@@ -1,0 +1,18 @@
+// Starts the server anew in the same process, so that it needs no supervisor.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/status.h"
+
+namespace holdfast::server {
+
+// Whether a new start would find the configuration again: not if that came through a pipe.
+// `config_file`: empty without one.
+bool CanRestart(const std::string& config_file);
+
+// Runs no destructors, and returns only when it fails. `arguments`: all of argv. Any thread.
+Status Restart(std::vector<std::string> arguments);
+
+}  // namespace holdfast::server
