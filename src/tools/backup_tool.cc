@@ -1,6 +1,10 @@
 #include "tools/backup_tool.h"
 
+#include <fcntl.h>
+#include <unistd.h>
+
 #include <algorithm>
+#include <cerrno>
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
@@ -21,6 +25,7 @@
 #include "offline/roll_forward.h"
 #include "redis/server_client.h"
 #include "server/config_loader.h"
+#include "tools/backup_pipe.h"
 #include "tools/import/import_report.h"
 #include "tools/recover_text.h"
 #include "tools/tool_flags.h"
@@ -32,9 +37,12 @@ namespace {
 constexpr int kAskedPieces = 4;
 
 constexpr int64_t kLatest = INT64_MAX;
+// In the place of a directory: standard output or input.
+constexpr std::string_view kPipe = "-";
 
 struct BackupCall {
   bool restores = false;
+  bool only_checks = false;
   redis::ServerLogin login;
   bool tls = false;
   std::string directory;            // of the backup
@@ -45,9 +53,21 @@ struct BackupCall {
 };
 
 bool TakeDirectory(int argc, const char* const* argv, int* i, std::string* directory) {
-  if (*i + 1 >= argc || std::string_view(argv[*i + 1]).starts_with("-")) return false;
+  if (*i + 1 >= argc || (argv[*i + 1][0] == '-' && argv[*i + 1] != kPipe)) return false;
   *directory = argv[++*i];
   return true;
+}
+
+Status CheckPipe(const BackupCall& call) {
+  if (!call.since.empty()) {
+    return Status::InvalidArgument(
+        "only a whole backup goes through a pipe: leave --since out, or name a directory");
+  }
+  const int fd = call.restores ? STDIN_FILENO : STDOUT_FILENO;
+  if (isatty(fd) == 0 && fcntl(fd, F_GETFD) >= 0) return Status::Ok();
+  return Status::InvalidArgument(
+      std::string(call.restores ? "standard input" : "standard output") +
+      " is a terminal, or closed: use a pipe or a file, or name a directory instead of -");
 }
 
 Result<BackupCall> ParseBackupCall(int argc, const char* const* argv) {
@@ -59,14 +79,15 @@ Result<BackupCall> ParseBackupCall(int argc, const char* const* argv) {
       if (address->find(':') == std::string::npos ||
           !TakeDirectory(argc, argv, &i, &call.directory)) {
         return Status::InvalidArgument(
-            "--backup needs a server and a new directory, as in --backup 127.0.0.1:6379 monday");
+            "--backup needs a server and a new directory or -, as in --backup 127.0.0.1:6379 "
+            "monday");
       }
     } else if (const auto directory = ValueOf("--restore", argc, argv, &i)) {
       call.restores = true;
       call.directory = *directory;
       if (directory->empty()) {
         return Status::InvalidArgument(
-            "--restore needs the directory of a backup, as in --restore monday --dir data");
+            "--restore needs the directory of a backup or -, as in --restore monday --dir data");
       }
     } else if (const auto user = ValueOf("--user", argc, argv, &i)) {
       call.login.user = *user;
@@ -82,6 +103,8 @@ Result<BackupCall> ParseBackupCall(int argc, const char* const* argv) {
       }
     } else if (const auto leap = ValueOf("--sequence-leap", argc, argv, &i)) {
       RETURN_IF_ERROR(ParseSequenceLeap(*leap, &call.sequence_leap.emplace()));
+    } else if (word == "--check") {
+      call.only_checks = true;
     } else if (word == "--tls") {
       call.tls = true;
     } else {
@@ -96,6 +119,13 @@ Result<BackupCall> ParseBackupCall(int argc, const char* const* argv) {
   if (!call.restores && (call.sequence_leap.has_value() || call.until_ms.has_value())) {
     return Status::InvalidArgument("--until and --sequence-leap go with --restore");
   }
+  // The first of the options is the program's name.
+  if (call.only_checks && (!call.restores || call.options.size() > 1 ||
+                           call.sequence_leap.has_value() || call.until_ms.has_value())) {
+    return Status::InvalidArgument(
+        "--check only reads a backup: use it with --restore, and without other options");
+  }
+  if (call.directory == kPipe) RETURN_IF_ERROR(CheckPipe(call));
   // Not by a flag, which others on this machine can read.
   if (const char* password = std::getenv("REDISCLI_AUTH")) call.login.password = password;
   return call;
@@ -107,24 +137,18 @@ Result<resp::Reply> Checked(const BackupCall& call, Result<resp::Reply> reply) {
   return Status::IoError(call.login.address + " answers: " + reply.value().string);
 }
 
-// Hands the writer the whole blocks that `input` begins with.
-Status TakeBlocks(std::string* input, backup::Writer* writer) {
-  size_t taken = 0;
-  while (!writer->complete() && input->size() - taken >= backup::kBlockHead) {
-    const std::string_view rest = std::string_view(*input).substr(taken);
-    const Result<uint64_t> bytes = backup::BlockBytes(rest);
-    RETURN_IF_ERROR(bytes.status());
-    if (bytes.value() > rest.size()) break;
-    RETURN_IF_ERROR(writer->Take(rest.substr(0, bytes.value())));
-    taken += bytes.value();
-  }
-  input->erase(0, taken);
-  return Status::Ok();
+// Ends the backup as a failed one, so that the next can begin at once. ABORT takes no number, so
+// one more READ shows that the server's backup is still this one.
+void AbortFetch(redis::ServerClient* server, const std::vector<std::string>& read) {
+  for (int i = 0; i < kAskedPieces; ++i) (void)server->Receive();
+  const Result<resp::Reply> piece = server->Ask(read);
+  if (!piece.ok() || piece.value().is_error()) return;
+  (void)server->Ask(std::vector<std::string>{"BACKUP", "ABORT"});
 }
 
-// Has the server send everything, and the writer take it.
+// Has the server send everything, and the writer take it; see TakeBlocks.
 Status Fetch(const BackupCall& call, const engine::Config& config,
-             const std::vector<std::string>& open, backup::Writer* writer) {
+             const std::vector<std::string>& open, auto* writer) {
   net::EventLoop loop;
   Result<std::unique_ptr<redis::ServerClient>> connected =
       ConnectTool(&loop, call.login, call.tls, config);
@@ -148,6 +172,14 @@ Status Fetch(const BackupCall& call, const engine::Config& config,
     server.Send(next);
     input.append(piece.value().string);
     RETURN_IF_ERROR(TakeBlocks(&input, writer));
+    // By pieces, since the server wouldn't wait while a large block goes through a slow pipe.
+    const Status passed =
+        call.directory == kPipe ? WriteStream(piece.value().string) : Status::Ok();
+    if (!passed.ok()) {
+      AbortFetch(&server, next);
+      return Status::IoError(passed.message() +
+                             ". The backup is incomplete: check where it goes, and make it again");
+    }
     progress.At(writer->keys(), all, writer->keys());
   }
   progress.End();
@@ -208,7 +240,25 @@ Status CheckGoesOn(const backup::Manifest& base, const backup::Writer& writer) {
   return Status::Ok();
 }
 
+void PrintBackup(std::FILE* to, const char* name, const auto& writer) {
+  std::fprintf(to, "%s: %llu keys in %llu bytes, as of %s UTC\n", name,
+               static_cast<unsigned long long>(writer.manifest().keys()),
+               static_cast<unsigned long long>(writer.bytes()),
+               UtcTime(writer.manifest().moment_ms).c_str());
+}
+
+Status BackupToPipe(const BackupCall& call, const engine::Config& config) {
+  StreamCheck check;
+  RETURN_IF_ERROR(Fetch(call, config, {"BACKUP", "OPEN"}, &check));
+  // EINVAL: it isn't a file.
+  if (fsync(STDOUT_FILENO) != 0 && errno != EINVAL)
+    return Status::FromErrno("standard output", errno);
+  PrintBackup(stderr, "standard output", check);
+  return Status::Ok();
+}
+
 Status Backup(const BackupCall& call, const engine::Config& config) {
+  if (call.directory == kPipe) return BackupToPipe(call, config);
   storage::FileSystem* fs = storage::PosixFileSystem();
   Result<std::unique_ptr<backup::Writer>> begun =
       backup::Writer::Begin(fs, call.directory, /*free_bytes=*/0);
@@ -217,10 +267,7 @@ Status Backup(const BackupCall& call, const engine::Config& config) {
   if (call.since.empty()) {
     RETURN_IF_ERROR(Fetch(call, config, {"BACKUP", "OPEN"}, &writer));
     RETURN_IF_ERROR(writer.Finish());
-    std::printf("%s: %llu keys in %llu bytes, as of %s UTC\n", call.directory.c_str(),
-                static_cast<unsigned long long>(writer.manifest().keys()),
-                static_cast<unsigned long long>(writer.bytes()),
-                UtcTime(writer.manifest().moment_ms).c_str());
+    PrintBackup(stdout, call.directory.c_str(), writer);
     return Status::Ok();
   }
   const Result<offline::Chain> chain = offline::OpenChain(fs, call.since);
@@ -251,7 +298,8 @@ Result<std::unique_ptr<offline::RolledForward>> RollForward(const BackupCall& ca
     goal.positions = chain.last.ById();
   } else {
     if (*call.until_ms < chain.whole.manifest().moment_ms) {
-      return Status::InvalidArgument(chain.whole.directory() + " is later than that, as of " +
+      const std::string name = call.directory == kPipe ? "the backup" : chain.whole.directory();
+      return Status::InvalidArgument(name + " is later than that, as of " +
                                      UtcTime(chain.whole.manifest().moment_ms) +
                                      " UTC: take an earlier backup");
     }
@@ -279,9 +327,39 @@ Result<std::unique_ptr<offline::RolledForward>> RollForward(const BackupCall& ca
                                       config.dir + "/restoring");
 }
 
+Status CheckBackup(const std::string& directory) {
+  const auto passed = [](const backup::Manifest& manifest) {
+    std::printf("the backup is whole: %llu keys, as of %s UTC\n",
+                static_cast<unsigned long long>(manifest.keys()),
+                UtcTime(manifest.moment_ms).c_str());
+    return Status::Ok();
+  };
+  if (directory == kPipe) {
+    StreamCheck check;
+    RETURN_IF_ERROR(ReadStream(&check));
+    return passed(check.manifest());
+  }
+  const Result<backup::Reader> files = backup::Reader::Open(storage::PosixFileSystem(), directory);
+  RETURN_IF_ERROR(files.status());
+  if (files.value().manifest().base.has_value()) {
+    return Status::InvalidArgument(
+        directory +
+        " is incremental, and --check doesn't replay a log: restore it into a spare --dir");
+  }
+  RETURN_IF_ERROR(offline::Check(files.value(), nullptr));
+  return passed(files.value().manifest());
+}
+
 Status RestoreIt(const BackupCall& call, const engine::Config& config, bool* is_whole) {
+  if (call.only_checks) return CheckBackup(call.directory);
   storage::FileSystem* fs = storage::PosixFileSystem();
-  const Result<offline::Chain> chain = offline::OpenChain(fs, call.directory);
+  Spool spool(config.dir);
+  if (call.directory == kPipe) {
+    RETURN_IF_ERROR(offline::NewNode::CheckIsNew(fs, config.dir));  // before a long download
+    RETURN_IF_ERROR(spool.Fill());
+  }
+  const Result<offline::Chain> chain =
+      offline::OpenChain(fs, call.directory == kPipe ? spool.backup_path() : call.directory);
   RETURN_IF_ERROR(chain.status());
   RETURN_IF_ERROR(offline::NewNode::CheckIsNew(fs, config.dir));
   ImportProgress progress;
