@@ -14,6 +14,24 @@ int64_t EndOf(uint64_t lease_ms, int64_t now_ms) {
 
 }  // namespace
 
+uint32_t LossesOf(const Meta& meta) {
+  uint32_t losses = 0;
+  if (IsLock(meta.type)) losses |= kLosesLocks;
+  if (meta.type == ObjectType::kSession) losses |= kLosesSessions;
+  if (meta.type == ObjectType::kSequence) losses |= kLosesSequences;
+  if (meta.fence != 0) losses |= kLosesFences;
+  return losses;
+}
+
+std::string NamesOfLosses(uint32_t losses) {
+  std::string names;
+  for (const char* name : {"locks", "sessions", "sequences", "fences", "ONCE receipts"}) {
+    if ((losses & 1) != 0) names.append(names.empty() ? "" : ", ").append(name);
+    losses >>= 1;
+  }
+  return names;
+}
+
 PlainValue ToPlainValue(const Meta& meta, std::string_view value, int64_t now_ms) {
   if (meta.type == ObjectType::kSequence) {
     SequenceValue sequence;

@@ -16,6 +16,18 @@ constexpr bool RedisHas(ObjectType type) {
   return type != ObjectType::kSequence && !HasLease(type);
 }
 
+// What a copy in this form loses, as bits.
+enum Loss : uint32_t {
+  kLosesLocks = 1,
+  kLosesSessions = 2,
+  kLosesSequences = 4,
+  kLosesFences = 8,
+  kLosesReceipts = 16,
+};
+uint32_t LossesOf(const Meta& meta);
+// Such as "locks, fences".
+std::string NamesOfLosses(uint32_t losses);
+
 struct PlainValue {
   std::string text;
   int64_t expire_at_ms = 0;  // 0: never

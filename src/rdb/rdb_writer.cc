@@ -205,6 +205,7 @@ Status RdbWriter::AppendValue(StoredRecord record, std::string_view name, uint32
   Meta meta;
   std::string_view value;
   RETURN_IF_ERROR(ParseMeta(*record.value, &meta, &value));
+  losses_ |= LossesOf(meta);
   if (!RedisHas(meta.type)) {
     PlainValue plain;
     if (meta.type == ObjectType::kSharedLock) {

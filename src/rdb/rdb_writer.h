@@ -72,6 +72,8 @@ class RdbWriter {
   uint64_t keys() const { return keys_; }
   // Keys that went as what rdb/plain_value.h makes of them.
   uint64_t plain_keys() const { return plain_keys_; }
+  // The bits of Loss, for all keys so far.
+  uint32_t losses() const { return losses_; }
 
  private:
   // Goes on to the next store that has keys, unless there is one left in this. False: there is
@@ -96,6 +98,7 @@ class RdbWriter {
   std::string requests_;
   uint64_t keys_ = 0;
   uint64_t plain_keys_ = 0;
+  uint32_t losses_ = 0;
 };
 
 }  // namespace holdfast::data

@@ -218,6 +218,7 @@ void EffectRequests::SwitchDatabases(const std::vector<Switch>& switches) {
 
 Status EffectRequests::Take(const Effect& effect) {
   if (!Select(effect.database)) return Status::Ok();
+  losses_ |= data::LossesOf(effect.meta);
   switch (effect.kind) {
     case EffectKind::kRemove:
       at_->lists[effect.database].erase({effect.slot, effect.meta.created});

@@ -47,6 +47,8 @@ class EffectRequests {
   void AppendIndexes(std::string* out);
   // The types of the modules whose commands were sent so far.
   const std::set<data::ObjectType>& module_types() const { return module_types_; }
+  // The bits of data::Loss, for all keys that were written so far.
+  uint32_t losses() const { return losses_; }
 
  private:
   using Words = std::initializer_list<std::string_view>;
@@ -85,6 +87,7 @@ class EffectRequests {
   Partition* at_ = nullptr;                   // whose effects are taken
   uint32_t db_ = UINT32_MAX;                  // that the stream has selected
   std::set<data::ObjectType> module_types_;
+  uint32_t losses_ = 0;
   decltype(data::DatabaseMap::indexes) told_indexes_;
   int64_t now_ms_ = 0;
   std::string body_;  // of the step

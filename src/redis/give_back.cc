@@ -7,6 +7,7 @@
 #include "base/rng.h"
 #include "data/source_record.h"
 #include "partition/partition.h"
+#include "rdb/plain_value.h"
 #include "redis/source_follower.h"
 #include "request/module.h"
 
@@ -40,6 +41,28 @@ bool IsQuiet(engine::Core& core, uint64_t link) {
   });
 }
 
+struct CoreLook {
+  bool is_quiet = false;
+  bool has_receipts = false;
+};
+
+bool HasReceipts(engine::Core& core) {
+  return std::ranges::any_of(core.partitions(), [&core](const auto& partition) {
+    return !partition->is_meta() && core.engine().map().Serves(partition->id()) &&
+           partition->keyspace().receipts()->table.size() > 0;
+  });
+}
+
+// Why a Holdfast must not take over; empty if it may.
+std::string WhatWouldBreak(uint32_t losses, const std::vector<CoreLook>& cores) {
+  if (std::ranges::any_of(cores, &CoreLook::has_receipts)) losses |= data::kLosesReceipts;
+  if (losses == 0) return {};
+  return "the replica is a Holdfast that gets only plain keys, so the switch would break what is "
+         "in use here: " +
+         data::NamesOfLosses(losses) +
+         ". Move with holdfast --backup and --restore, or add PLAIN to FAILOVER to give these up";
+}
+
 // A Redis acknowledges commands that it doesn't know, and skips their transactions.
 const engine::Module* MissingModule(const ReplicaFeeds::Replica& replica, std::string_view info) {
   for (const engine::Module& one : engine::Modules()) {
@@ -69,12 +92,31 @@ void GiveBack::Ask(std::vector<std::string> words,
                 std::move(words), std::move(done));
 }
 
-void GiveBack::Begin(std::string host, uint16_t port, int64_t timeout_ms, Done done) {
+void GiveBack::Begin(std::string host, uint16_t port, int64_t timeout_ms, bool plain, Done done) {
+  const Result<ReplicaFeeds::Replica> named = feeds_->Find(host, port);
+  if (plain || timer_.active() || !named.ok() || !named.value().is_holdfast) {
+    return StopWrites(host, port, timeout_ms, plain, std::move(done));
+  }
+  engine_->Gather<CoreLook>(
+      *core_, [](engine::Core& core) { return CoreLook{.has_receipts = HasReceipts(core)}; },
+      [this, host = std::move(host), port, timeout_ms,
+       done = std::move(done)](const std::vector<CoreLook>& cores) mutable {
+        // The replica may have got more meanwhile, or be gone.
+        const Result<ReplicaFeeds::Replica> replica = feeds_->Find(host, port);
+        const std::string why = replica.ok() ? WhatWouldBreak(replica.value().losses, cores) : "";
+        if (!why.empty()) return done("ERR " + why);
+        StopWrites(host, port, timeout_ms, /*plain=*/false, std::move(done));
+      });
+}
+
+void GiveBack::StopWrites(const std::string& host, uint16_t port, int64_t timeout_ms, bool plain,
+                          Done done) {
   if (timer_.active()) return done("ERR FAILOVER already in progress.");
   const Result<ReplicaFeeds::Replica> replica = feeds_->Find(host, port);
   if (!replica.ok()) return done("ERR " + replica.status().message());
   host_ = replica.value().host;
   port_ = replica.value().port;
+  plain_ = plain;
   const int64_t now_ms = core_->clock().MonotonicMs();
   timeout_ms = std::min<int64_t>(timeout_ms, INT64_MAX / 2);  // it is added to clocks
   ends_ms_ = timeout_ms == 0 ? 0 : now_ms + timeout_ms;
@@ -130,8 +172,8 @@ void GiveBack::TryLogin(uint64_t patience_ms) {
   may_take_over_ = false;
   query_ = ServerClient::Query(
       &core_->loop(), LoginAt(*core_, host_, port_), EncryptionFor(*core_, *tls_),
-      {std::vector<std::string>{"INFO", "replication"},
-       std::vector<std::string>{"INFO", "modules"}},
+      {std::vector<std::string>{"INFO", "replication"}, std::vector<std::string>{"INFO", "modules"},
+       std::vector<std::string>{"INFO", "server"}},
       [this, link = link_](const Result<std::vector<resp::Reply>>& replies) {
         // Not here, since it is what calls.
         core_->RunAfter(0, [this, link] {
@@ -144,6 +186,7 @@ void GiveBack::TryLogin(uint64_t patience_ms) {
           return CallOff("the replica answers: " + info.string + " See masteruser and masterauth");
         }
         modules_ = replies.value()[1].string;
+        is_holdfast_ = replies.value()[2].string.find("\nholdfast_version:") != std::string::npos;
         may_take_over_ = info.string.find("master_failover_state:") != std::string::npos;
         if (!may_take_over_) CallOff("the replica is older than Redis 6.2, and can't take over");
       },
@@ -161,17 +204,25 @@ void GiveBack::Look() {
   }
   looking_ = true;
   // What other cores have committed is here before their answers are.
-  engine_->Gather<char>(
-      *core_, [link = link_](engine::Core& core) { return static_cast<char>(IsQuiet(core, link)); },
-      [this, link = link_](const std::vector<char>& quiet) {
+  engine_->Gather<CoreLook>(
+      *core_,
+      [link = link_](engine::Core& core) {
+        return CoreLook{IsQuiet(core, link), HasReceipts(core)};
+      },
+      [this, link = link_](const std::vector<CoreLook>& cores) {
         if (link != link_) return;
         looking_ = false;
-        if (!timer_.active() || !may_take_over_ || std::ranges::count(quiet, 0) > 0) return;
+        if (!timer_.active() || !may_take_over_) return;
+        if (!std::ranges::all_of(cores, &CoreLook::is_quiet)) return;
         const Result<ReplicaFeeds::Replica> replica = feeds_->Find(host_, port_);
         if (!replica.ok() || !feeds_->HasAll(replica.value().history)) return;
         if (const engine::Module* const missing = MissingModule(replica.value(), modules_)) {
           return CallOff("the replica lacks the module " + std::string(missing->name) +
                          ", and has skipped writes. Use a Redis that has it");
+        }
+        if (!plain_ && (is_holdfast_ || replica.value().is_holdfast)) {
+          const std::string why = WhatWouldBreak(replica.value().losses, cores);
+          if (!why.empty()) return CallOff(why);
         }
         timer_.Stop();
         Ask({"GIVEN", std::to_string(link), replica.value().history,

@@ -11,6 +11,10 @@
 // doesn't keep up in time, or when this node is lost: nothing is heard of it then, and the follower
 // ends it.
 //
+// Another Holdfast gets only what a Redis gets (rdb/plain_value.h), but would answer LOCK, FENCE
+// and ONCE as if it had everything. So it doesn't take over if these are in use. That is checked
+// before the first step, and again before the last one.
+//
 // Loop thread of core 0, on the node that the Redis follows.
 #pragma once
 
@@ -42,7 +46,8 @@ class GiveBack {
   GiveBack(engine::Engine* engine, ReplicaFeeds* feeds, const net::TlsSlot* tls);
 
   // No host: the only replica. `timeout_ms` 0: it has all the time that it needs.
-  void Begin(std::string host, uint16_t port, int64_t timeout_ms, Done done);
+  // `plain`: a Holdfast may take over whatever it lacks.
+  void Begin(std::string host, uint16_t port, int64_t timeout_ms, bool plain, Done done);
   // Calls it off, if that is possible.
   void Abort(Done done);
   void Stop() {
@@ -52,6 +57,8 @@ class GiveBack {
 
  private:
   void Ask(std::vector<std::string> words, absl::AnyInvocable<void(const resp::Reply&)> done);
+  void StopWrites(const std::string& host, uint16_t port, int64_t timeout_ms, bool plain,
+                  Done done);
   void Look();
   void SaySign();
   // Whether the Redis lets this server in, and knows PSYNC … FAILOVER. Else nobody would lead.
@@ -72,6 +79,8 @@ class GiveBack {
   // Tells this failover from others, also on nodes that haven't heard yet how those have ended.
   uint64_t link_ = 0;
   std::unique_ptr<ServerClient> query_;
+  bool plain_ = false;
+  bool is_holdfast_ = false;    // by its INFO: earlier releases don't say so in REPLCONF
   bool may_take_over_ = false;  // the Redis has answered as it should
   std::string modules_;         // its answer to INFO modules
 };

@@ -164,12 +164,17 @@ engine::Client* ReplicaFeeds::ClientOf(const Feed& feed) const {
   return client == nullptr || client->closing ? nullptr : client;
 }
 
+void ReplicaFeeds::NoteHoldfast(uint64_t client) {
+  std::erase_if(holdfasts_, [this](uint64_t id) { return core_->FindClient(id) == nullptr; });
+  holdfasts_.insert(client);
+}
+
 std::string ReplicaFeeds::Start(engine::Client* client) {
   CHECK(client->core == core_ && WhyNotHere().empty());
   if (client->replica == nullptr) client->replica = std::make_unique<engine::ReplicaState>();
   client->replica->fed = true;
   auto feed = std::make_shared<Feed>();
-  feed->history = RandomMark();
+  feed->history = RandomMark().replace(0, kHoldfastHistory.size(), kHoldfastHistory);
   feed->client = client->id;
   if (client->replica->takes_mark) feed->mark = RandomMark();
   feed->sent_ms = core_->clock().MonotonicMs();
@@ -178,6 +183,7 @@ std::string ReplicaFeeds::Start(engine::Client* client) {
   if (thread_ == nullptr) thread_ = std::make_unique<storage::IoThread>("hf-replica");
   if (!timer_.active()) timer_.Start(kCheckMs, kCheckMs, [this] { Tick(); });
   LogNotice("replica {}: gets a snapshot", client->address);
+  if (IsHoldfast(client->id)) LogWarning("replica {}: {}", client->address, kOnlyPlainKeys);
   // Behind the answer to the present request.
   core_->RunAfter(0, [this, feed] {
     if (feed->over) return;
@@ -322,6 +328,7 @@ void ReplicaFeeds::EndSnapshot(const FeedPtr& feed) {
   Send(feed.get(), feed->mark);
   const data::RdbWriter& writer = *feed->source->writer;
   LogNotice("replica {}: {} keys are sent", client->address, writer.keys());
+  feed->snapshot_losses = writer.losses();
   if (writer.plain_keys() > 0) {
     LogNotice(
         "replica {}: {} of them are locks, sessions or sequences, which Redis lacks: they are "
@@ -424,8 +431,13 @@ Result<ReplicaFeeds::Replica> ReplicaFeeds::Find(std::string_view host, uint16_t
       return Status::NotFound(
           "several replicas follow this node: name one by FAILOVER TO host port");
     }
-    found = Replica{own, client->replica->port, feed->history, feed->held,
-                    feed->source->requests->module_types()};
+    found = Replica{own,
+                    client->replica->port,
+                    feed->history,
+                    feed->held,
+                    feed->source->requests->module_types(),
+                    feed->snapshot_losses | feed->source->requests->losses(),
+                    IsHoldfast(client->id)};
   }
   if (found.has_value()) return *found;
   if (host.empty()) return Status::NotFound("FAILOVER requires connected replicas.");

@@ -41,6 +41,15 @@ namespace holdfast::redis {
 
 class GiveBack;
 
+// The beginning of a Holdfast's replication ids. A follower stores the id, so each of its nodes
+// knows what it follows, also after a restart.
+inline constexpr std::string_view kHoldfastHistory = "401dfa57401d";
+// What both sides log, and show in INFO, when a Holdfast follows a Holdfast. It has no comma or
+// equals sign, at which clients split a line of INFO.
+inline constexpr std::string_view kOnlyPlainKeys =
+    "only plain keys are copied between two Holdfasts. A lock or session or sequence becomes a "
+    "string. Fences and ONCE receipts stay behind; so do users and histories";
+
 class ReplicaFeeds {
  public:
   // Constructed and destroyed while the cores don't run.
@@ -58,6 +67,9 @@ class ReplicaFeeds {
   // The same for a client that has the stream up to `next_byte` already; empty when it has to begin
   // anew.
   std::string Resume(engine::Client* client, std::string_view history, uint64_t next_byte);
+  // REPLCONF capa holdfast
+  void NoteHoldfast(uint64_t client);
+  bool IsHoldfast(uint64_t client) const { return holdfasts_.contains(client); }
   // REPLCONF ACK offset
   void Acknowledge(engine::Client* client, uint64_t offset);
   // A Redis that follows, and gets the stream.
@@ -67,6 +79,8 @@ class ReplicaFeeds {
     std::string history;
     uint64_t held = 0;                        // of the stream, as it has acknowledged
     std::set<data::ObjectType> module_types;  // see EffectRequests
+    uint32_t losses = 0;                      // data::Loss, of snapshot and stream
+    bool is_holdfast = false;                 // it has said so
   };
   // No host: the only one. NotFound, with a text for clients.
   Result<Replica> Find(std::string_view host, uint16_t port) const;
@@ -125,6 +139,7 @@ class ReplicaFeeds {
     Phase phase = Phase::kPreparing;
     std::string mark;  // behind the snapshot; empty: it has a length
     std::shared_ptr<Source> source;
+    uint32_t snapshot_losses = 0;
     txn::MergedLog log;   // what was committed since the snapshot and isn't in the stream
     uint64_t offset = 0;  // bytes of the stream so far
     std::string backlog;  // the last of them
@@ -169,6 +184,7 @@ class ReplicaFeeds {
   std::atomic<size_t> on_the_way_{0};       // bytes of entries that other cores have told
   std::unique_ptr<engine::InternalClient> self_;
   std::vector<FeedPtr> feeds_;
+  std::set<uint64_t> holdfasts_;           // ids of clients
   std::atomic<bool> has_replicas_{false};  // !feeds_.empty()
   std::unique_ptr<GiveBack> give_back_;
   net::Timer timer_;

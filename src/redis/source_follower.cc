@@ -273,6 +273,7 @@ void SourceFollower::BeginLink(std::vector<std::string> words) {
 
 void SourceFollower::OnCopy(const std::string& history, uint64_t offset, uint64_t bytes) {
   LogNotice("replicaof: copies the data of {}", Login().address);
+  if (history.starts_with(kHoldfastHistory)) LogWarning("replicaof: {}", kOnlyPlainKeys);
   part_ = Part::kSnapshot;
   needs_copy_ = false;
   snapshot_ = data::RdbReader();

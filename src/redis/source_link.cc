@@ -48,7 +48,7 @@ void SourceLink::Begin(Result<net::Socket> socket) {
     Send({"REPLCONF", "ip-address", options_.own_host});
     ++login_replies_;
   }
-  Send({"REPLCONF", "capa", "eof", "capa", "psync2"});
+  Send({"REPLCONF", "capa", "eof", "capa", "psync2", "capa", "holdfast"});
   // Valkey sends fields that expire only to those of its kind that know them.
   Send({"REPLCONF", "version", "9.0.0"});
   login_replies_ += 2;

@@ -103,6 +103,7 @@ struct FailoverCall {
   uint16_t port = 0;
   int64_t timeout_ms = 0;
   bool aborts = false;
+  bool plain = false;
 };
 
 // False, with an error replied, for words that don't fit.
@@ -129,6 +130,8 @@ bool ParseFailover(SessionContext& ctx, FailoverCall* call) {
       }
     } else if (EqualsIgnoreCase(word, "abort") && ctx.args.size() == 2) {
       call->aborts = true;
+    } else if (EqualsIgnoreCase(word, "plain") && !call->plain) {
+      call->plain = true;
     } else if (EqualsIgnoreCase(word, "force") && !forces) {
       forces = true;
     } else {
@@ -141,7 +144,7 @@ bool ParseFailover(SessionContext& ctx, FailoverCall* call) {
   return false;
 }
 
-// FAILOVER [TO host port] [TIMEOUT ms] | ABORT
+// FAILOVER [TO host port] [TIMEOUT ms] [PLAIN] | ABORT
 void Failover(SessionContext& ctx) {
   FailoverCall call;
   if (!ParseFailover(ctx, &call)) return;
@@ -153,7 +156,7 @@ void Failover(SessionContext& ctx) {
     };
     redis::GiveBack& give_back = ServicesOf(first).replica_feeds->give_back();
     if (call.aborts) return give_back.Abort(done);
-    give_back.Begin(call.host, call.port, call.timeout_ms, done);
+    give_back.Begin(call.host, call.port, call.timeout_ms, call.plain, done);
   });
 }
 
@@ -183,6 +186,10 @@ void Replconf(SessionContext& ctx) {
       replica->host = value;
     } else if (EqualsIgnoreCase(option, "capa")) {
       replica->takes_mark |= EqualsIgnoreCase(value, "eof");
+      // On another core the client can't become a replica.
+      if (EqualsIgnoreCase(value, "holdfast") && ctx.core.number() == 0) {
+        ServicesOf(ctx.core).replica_feeds->NoteHoldfast(ctx.client.id);
+      }
     } else if (EqualsIgnoreCase(option, "rdb-only")) {
       if (!is_number || number > 1) return ctx.Error(engine::kOutOfRange);
       replica->snapshot_only = number == 1;
@@ -250,7 +257,7 @@ constexpr Row kReplicaofRows[] = {
     Row("slaveof", Replicaof, 3, kAdmin | kNoscript | kStale | kNoAsyncLoading | kAsksLeaders,
         "1.0.0", "host port", "The older name of REPLICAOF", "O(1)"),
     Row("failover", Failover, -1, kAdmin | kNoscript | kStale | kAsksLeaders, "6.2.0",
-        "[TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]",
+        "[TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds] [PLAIN]",
         "Hands the writes over to a Redis that follows this server", "O(1)")
         .ListedAfter("replconf"),
     Row("replconf", Replconf, -1,

@@ -9,6 +9,7 @@
 #include "cluster/cluster.h"
 #include "cluster/repair/repairer.h"
 #include "engine/split/repartitions.h"
+#include "redis/replica_feed.h"
 #include "redis/snapshot_file.h"
 
 namespace holdfast::commands {
@@ -230,6 +231,12 @@ InfoValue ReplicaLines(const InfoContext& info) {
         replica.host, replica.port, replica.online ? "online" : "send_bulk",
         replica.online ? CommittedEntries(info.report) - replica.behind : 0,
         replica.online ? replica.silent_s : 0);
+  }
+  const auto& source = info.report.source;
+  if ((source.has_value() && source->history.starts_with(redis::kHoldfastHistory) &&
+       source->state != data::SourceRecord::State::kGivingBack) ||
+      std::ranges::any_of(info.report.redis_replicas, &RedisReplicaReport::is_holdfast)) {
+    Add(&lines.text, "replication_warning:{}", redis::kOnlyPlainKeys);
   }
   return lines;
 }

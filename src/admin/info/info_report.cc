@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "cluster/cluster.h"
 #include "cluster/topology.h"
+#include "redis/replica_feed.h"
 
 namespace holdfast::commands {
 namespace {
@@ -109,7 +110,8 @@ void ReadClients(const Core& core, CoreReport* report) {
       report->redis_replicas.push_back(
           {replica->host.empty() ? address.substr(0, address.rfind(':')) : replica->host,
            replica->port, replica->online, replica->behind,
-           (core.clock().MonotonicMs() - replica->acknowledged_ms) / 1000});
+           (core.clock().MonotonicMs() - replica->acknowledged_ms) / 1000,
+           ServicesOf(core).replica_feeds->IsHoldfast(id)});
     }
   }
   report->tracking_clients = core.tracking().clients();

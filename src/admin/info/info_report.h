@@ -73,6 +73,7 @@ struct RedisReplicaReport {
   bool online = false;
   uint64_t behind = 0;  // entries
   int64_t silent_s = 0;
+  bool is_holdfast = false;
 };
 
 struct CoreReport {

@@ -1,0 +1,173 @@
+#!/usr/bin/env python3
+"""A Holdfast that follows a Holdfast gets only plain keys, and FAILOVER doesn't break the rest silently."""
+
+# also under: asan
+
+import os
+import signal
+import time
+
+from harness import Server, equal, main, test, wait_for
+from nodes import cluster, leader_of, others
+from redis_servers import Redis, content, fill
+from slots import key_of
+
+KEY = key_of(1, 2)  # not on the core that feeds replicas
+USES = {
+    "locks": ("LOCK", KEY, "me", 600_000),
+    "sessions": ("SESSION", "OPEN", KEY, 600_000),
+    "sequences": ("SEQNEXT", KEY),
+    "fences": ("SET", KEY, "new", "FENCE", 9),
+    "ONCE receipts": ("ONCE", "order", "INCR", KEY),
+}
+WARNING = "only plain keys are copied"
+
+
+def info(server: Server) -> dict[str, str]:
+    with server.client() as c:
+        return c.info("replication")
+
+
+def gets_writes(source: Server, replica: Server) -> None:
+    with source.client() as c, replica.client() as there:
+        wait_for("it has the snapshot", lambda: info(replica).get("master_link_status") == "up")
+        wait_for("it is online", lambda: f"port={replica.port},state=online" in str(info(source)))
+        count = c("INCR", "count")
+        wait_for("it gets the stream", lambda: there("GET", "count") == b"%d" % count)
+
+
+def follow(source: Server, replica: Server) -> Server:
+    equal(replica.client()("REPLICAOF", "127.0.0.1", source.port), "OK")
+    gets_writes(source, replica)
+    return replica
+
+
+def switch(source: Server, replica: Server, *words) -> None:
+    equal(source.client()("FAILOVER", "TO", "127.0.0.1", replica.port, *words), "OK")
+    wait_for("it takes over", lambda: info(replica)["role"] == "master")
+
+
+def is_refused(source: Server, replica: Server, names: str) -> None:
+    error = source.client().error("FAILOVER")
+    assert f"here: {names}. " in error and "PLAIN" in error, error
+    gets_writes(source, replica)
+    assert "writes are refused" not in source.log_text()
+
+
+def use_all(server: Server) -> None:
+    with server.client() as c:
+        for name, words in USES.items():
+            c(*(name if word == KEY else word for word in words))
+
+
+def before_the_copy(name: str, words: tuple) -> None:
+    source = Server(partitions=2, cores=2)
+    source.client()(*words)
+    source.restart()
+    is_refused(source, follow(source, Server()), name)
+
+
+def after_the_copy(name: str, words: tuple) -> None:
+    source = Server(partitions=2, cores=2)
+    replica = follow(source, Server())
+    source.client()(*words)
+    is_refused(source, replica, name)
+
+
+def during_the_switch(name: str, words: tuple) -> None:
+    """The request waits for the leader while FAILOVER takes its first look."""
+    nodes = cluster(partitions=1, cores=1)
+    leader = leader_of(nodes)
+    source = others(nodes, leader)[0]
+    replica = follow(source, Server())
+    with source.client() as user, source.client() as admin:
+        os.kill(leader.pid, signal.SIGSTOP)
+        for client, request in ((user, words), (admin, ("FAILOVER",))):
+            client.send(*request)
+            time.sleep(0.05)
+            info(source)  # it has read the request
+        os.kill(leader.pid, signal.SIGCONT)
+        assert not isinstance(reply := user.read(), Exception), reply
+        equal(admin.read(), "OK")
+    wait_for("it is called off", lambda: f"here: {name}. " in source.log_text())
+    gets_writes(source, replica)
+
+
+def register(case, name: str) -> None:
+    def one():
+        case(name, USES[name])
+
+    one.__name__ = f"{name.split()[-1]}_{case.__name__}_prevent_it"
+    test(one)
+
+
+for kind in USES:
+    for when in (before_the_copy, after_the_copy, during_the_switch):
+        register(when, kind)
+
+
+@test
+def shared_locks_count_too():
+    for case in (before_the_copy, after_the_copy):
+        case("locks", (*USES["locks"], "SHARED"))
+
+
+@test
+def a_released_lock_counts_also_after_a_new_connection():
+    source = Server()
+    replica = follow(source, Server())
+    source.client()(*USES["locks"])
+    equal(source.client()("UNLOCK", KEY, "me"), 1)
+    replica.restart()
+    gets_writes(source, replica)
+    is_refused(source, replica, "locks")
+    assert WARNING in info(replica)["replication_warning"]
+
+
+@test
+def plain_keys_switch_there_and_back():
+    first = Server(partitions=2, cores=2)
+    with first.client() as c:
+        fill(c)
+        c("ONCE", "soon over", "PX", 10, "INCR", "paid")
+    time.sleep(0.5)
+    assert "replication_warning" not in info(first)
+    second = follow(first, Server())
+    for source, replica in ((first, second), (second, first)):
+        for server in (source, replica):
+            assert WARNING in info(server)["replication_warning"] and WARNING in server.log_text()
+        switch(source, replica)
+        gets_writes(replica, source)
+        equal(content(replica.client()), content(source.client()))
+    use_all(first)
+    equal(second.client()("REPLICAOF", "NO", "ONE"), "OK")
+    wait_for("nothing is left to warn of", lambda: "replication_warning" not in info(first) | info(second))
+
+
+@test
+def plain_gives_them_up():
+    source = Server()
+    use_all(source)
+    replica = follow(source, Server())
+    is_refused(source, replica, ", ".join(USES))
+    for words in (("PLAIN", "PLAIN"), ("ABORT", "PLAIN")):
+        equal(source.client().error("FAILOVER", *words), "ERR syntax error")
+    switch(source, replica, "plain", "TIMEOUT", 10_000)
+    gets_writes(replica, source)
+    for server in (source, replica):
+        equal(server.client()("MGET", "locks", "sequences"), [b"me", b"1"])
+
+
+@test
+def a_redis_takes_over_whatever_is_in_use():
+    source = Server()
+    use_all(source)
+    redis = follow(source, Redis())
+    assert "replication_warning" not in info(source)
+    switch(source, redis)
+    gets_writes(redis, source)
+    assert "replication_warning" not in info(source) and WARNING not in source.log_text()
+
+
+if __name__ == "__main__":
+    main()
