@@ -246,6 +246,13 @@ log-archive-dir: ""
 # The time after which a change is on its way there at the latest. (seconds; 1 to 86400)
 log-archive-interval: 60
 
+# How often the stored data is read to find damage, and a cluster compares its copies. 0: never.
+# (seconds; CONFIG SET)
+scrub-interval: 86400
+
+# How much each of these two reads in a second, at most. (bytes; 1mb to 64gb; CONFIG SET)
+scrub-rate: 8mb
+
 # How long SIGTERM and SHUTDOWN wait for clients to take their last replies. (seconds; CONFIG SET)
 shutdown-timeout: 10
 

@@ -201,7 +201,7 @@ def a_split_finds_a_damaged_parent():
     nodes = with_tables()
     damaged = others(nodes, leader_of(nodes))[0]
     rot(store(damaged))
-    equal(ask(leader_of(nodes), "CLUSTER", "SPLIT", 0), 1)
+    equal(ask(leader_of(nodes), "CLUSTER", "SPLIT", 0), 2)
     logs(damaged, "restarts to replace")
     whole(nodes)
     wait_for("the parent is deleted", lambda: not store(damaged).exists())
