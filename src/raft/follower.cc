@@ -47,6 +47,7 @@ void Group::Core::AcceptEntries(const Message& message) {
   Outgoing& reply = Send(MessageKind::kAppendReply, message.from);
   reply.after = AfterLog();
   reply.message.position.index = matched;
+  reply.message.urgent = is_damaged();
 }
 
 void Group::Core::RejectAppend(const Message& message) {

@@ -14,9 +14,18 @@ void Group::Core::GiveUpLog() {
   left_at_ = 1;
 }
 
+// A transfer that was begun without this knowledge runs out. The leadership would come back in a
+// new term, whose leader doesn't know either, and no snapshot would get through.
+void Group::Core::NoteState(Peer* peer, bool is_lacking) {
+  if (is_lacking && !peer->lacks_state && transfer_to_ == peer->id) {
+    transfer_elapsed_ms_ = config_.election_timeout_ms;
+  }
+  peer->lacks_state = is_lacking;
+  peer->gets_state &= is_lacking;
+}
+
 void Group::Core::ContinueRepair(Peer* peer, const Message& heartbeat_reply) {
-  peer->lacks_state = heartbeat_reply.rejected;
-  peer->gets_state &= peer->lacks_state;
+  NoteState(peer, heartbeat_reply.rejected);
   if (!peer->lacks_state || peer->gets_snapshot()) return;
   if (!ready() || applied_index_ < heartbeat_reply.commit) return;
   peer->gets_state = peer->catches_up = true;

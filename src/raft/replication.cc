@@ -111,6 +111,7 @@ void Group::Core::OnAppendReply(const Message& message) {
   }
   if (message.position.index > log_.last_index()) return;  // that was never sent
   peer->active = true;
+  if (message.urgent) NoteState(peer, /*is_lacking=*/true);
   if (peer->progress.Accepted(message.position.index)) {
     peer->stalls = false;
     AdvanceLeaderCommit();

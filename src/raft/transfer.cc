@@ -43,6 +43,7 @@ Refusal Group::Core::StartTransfer(NodeId to) {
 // committed by then, or not confirmed, would be in doubt for the callers of this node.
 void Group::Core::ContinueTransfer() {
   if (transfer_to_ == kNoNode || transfer_waits_) return;
+  if (transfer_elapsed_ms_ >= config_.election_timeout_ms) return;  // see NoteState
   CHECK(role_ == Role::kLeader);
   const Peer* const peer = FindPeer(transfer_to_);
   CHECK(peer != nullptr);

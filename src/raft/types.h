@@ -177,7 +177,8 @@ enum class MessageKind : uint8_t {
 //   kVote           term; position: the candidate's last entry; urgent: the leader asked for it
 //   kVoteReply      term, rejected
 //   kAppend         term; position: the entry before `entries`; entries; commit
-//   kAppendReply    term; accepted: position.index = the last entry known to match and durable;
+//   kAppendReply    term; accepted: position.index = the last entry known to match and durable,
+//                   urgent = its state machine is damaged;
 //                   rejected: position.index = the refused position's, hint = the last entry that
 //                   may match; or urgent: the node has left the group, and needs a snapshot
 //   kHeartbeat      term; commit: at most what the receiver is known to hold; round; sent_ms: on

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Damaged stores are found and replaced from the other copies, and copies are compared."""
 
+# also under: asan tsan
+
 import contextlib
 import random
 import shutil

@@ -53,6 +53,8 @@ void Node::PlaceLeaders() {
   const raft::NodeId first = group(map().first().id).leader();
   if (stay_apart || options_.has_moves || first == raft::kNoNode || first == options_.id) return;
   for (const Slot& slot : slots_) {
+    const auto status = group(slot.partition->id()).StatusOf(first);
+    if (options_.rots && status.has_value() && status->snapshot) continue;  // as CLUSTER TRANSFER
     // Refused when it doesn't lead, or does this already.
     if (slot.partition->ready()) (void)slot.partition->replica()->Transfer(first);
   }
