@@ -34,6 +34,8 @@ void Cluster::TellLiveness(const Side& side) {
   std::vector<transport::GroupLiveness> groups;
   for (const auto& partition : side.core->partitions()) {
     const raft::Group& group = partition->replica()->group();
+    // No leader may count on a node that can't tell what it has confirmed (raft/repair.cc).
+    if (group.is_damaged() && group.has_left()) continue;
     const bool leads = group.role() == raft::Role::kLeader;
     groups.push_back({partition->id(), leads ? group.term() : 0});
   }

@@ -106,9 +106,8 @@ Status Engine::LoadGroups(const std::optional<ClusterEntry>& entry) {
     // A snapshot that is damaged on arrival is sent again.
     if (!store.ends_with(storage::IncomingPath(""))) damage_.Note(store, damage.message());
   };
-  StoreDamage* const repaired = directory_->identity().cluster_id != 0 ? &damage_ : nullptr;
   const Result<StoredShape> shape =
-      RecoverShape(fs, *directory_, identity_.partitions, store_options, repaired != nullptr);
+      RecoverShape(fs, *directory_, identity_.partitions, store_options);
   RETURN_IF_ERROR(shape.status());
   const auto core_count = static_cast<uint32_t>(config_.CoreCount());
   SetMap(SlotMap::Of(shape.value().effective, core_count));
@@ -136,7 +135,7 @@ Status Engine::LoadGroups(const std::optional<ClusterEntry>& entry) {
   }
   Result<StoredGroups> stored = OpenStoredGroups(
       fs, *directory_, map(),
-      [this](const SlotMap::Row& row) { return factories_[row.core].get(); }, repaired);
+      [this](const SlotMap::Row& row) { return factories_[row.core].get(); }, &damage_);
   if (!stored.ok()) return stored.status();
   // What reading a large entry took is free again, but of no use to the cores' threads, which have
   // memory of their own.
@@ -148,6 +147,10 @@ Status Engine::LoadGroups(const std::optional<ClusterEntry>& entry) {
   repartitions_ = std::make_unique<Repartitions>(this, shape.value());
   RETURN_IF_ERROR(
       LoadPartitions(std::move(groups.stores), std::move(groups.groups), shape.value()));
+  for (const SlotMap::Row& row : map().all()) {
+    if (core(row.core).FindPartition(row.id)->replica()->group().is_damaged()) continue;
+    RETURN_IF_ERROR(StoreDamage::Unmark(StorePath(row.id)));
+  }
   repartitions_->Begin(std::move(groups.gone));
   return Status::Ok();
 }
@@ -260,6 +263,11 @@ Status Engine::LoadPartition(const SlotMap::Row& row, std::unique_ptr<storage::S
     options.board = board_.get();
   }
   options.applied_index = restored.applied.index;
+  const bool is_used = restored.damage == raft::Damage::kNone;
+  if (is_used && restored.left_at == 0 && restored.membership != MembersOfUnstarted()) {
+    damage_.NoteStored(StorePath(row.id), {restored.applied.index, restored.applied.term,
+                                           raft::EncodeMembership(restored.membership)});
+  }
   if (records == nullptr) {
     options.keyspace->NoteSealed();
   } else {

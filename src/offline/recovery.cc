@@ -506,6 +506,11 @@ Status CheckNeedsRecovery(const NodeSummary& node) {
   const raft::Membership alone{{node.identity.node_id}, {}, {}};
   bool is_alone = !node.recovering && !node.awaits_founders;
   for (const GroupState& group : node.groups) {
+    if (group.is_damaged) {
+      return Status::InvalidArgument(
+          "the store of " + GroupName(group) + " in " + node.directory +
+          " is damaged: name a node that has it by --with, or restore a backup");
+    }
     if (group.last.index == 0) {
       return Status::InvalidArgument("the node of " + node.directory + " has received nothing of " +
                                      GroupName(group) +

@@ -264,6 +264,7 @@ Result<NodeSummary> StoppedNode::Summarize() const {
     group.slots = map_.groups()[p].slots;
     group.is_meta = group.id == map_.meta().id;
     group.has_left = restored.left_at != 0;
+    group.is_damaged = restored.damage != raft::Damage::kNone;
     group.hard_state = restored.hard_state;
     if (!group.has_left) group.applied = restored.applied;
     group.last = LastOf(group.id);

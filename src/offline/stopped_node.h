@@ -24,7 +24,8 @@ struct GroupState {
   uint32_t partition = 0;  // its number
   SlotRange slots;
   bool is_meta = false;
-  bool has_left = false;  // the partition has moved to other nodes, and nothing of it is here
+  bool has_left = false;    // the partition has moved to other nodes, and nothing of it is here
+  bool is_damaged = false;  // its store is, so it counts as left
   raft::HardState hard_state;
   raft::LogPosition last;     // the end of the log; 0, 0: the node has nothing of the group
   raft::LogPosition applied;  // what the store contains

@@ -5,9 +5,10 @@
 
 namespace holdfast::raft {
 
-// Only now is it certain that the group goes on without this node. Until then the disk stays as it
-// is: it may have the only copy.
+// The node stays silent until a leader that needs it for its quorum has stepped down: without its
+// log it could never help to elect the next one, while a store may become readable again.
 void Group::Core::GiveUpLog() {
+  if (lived_ms_ < 3 * config_.election_timeout_ms) return;
   SetHardState(AfterLoss(hard_state_.term));
   BecomeFollower(hard_state_.term, kNoNode);
   out_->reset = log_.base();

@@ -52,12 +52,12 @@ Result<raft::Membership> LastMembership(const raft::Restored& group) {
 LogReplay::LogReplay(std::vector<Stored> stored) {
   for (Stored& store : stored) {
     Group group;
+    group.stored = store;
     group.partition = store.partition;
     group.restored.applied = store.applied;
     group.restored.membership = std::move(store.membership);
     group.restored.left_at = store.left_at;
     group.restored.damage = store.damage;
-    group.noted = store.noted;
     groups_.push_back(std::move(group));
   }
 }
@@ -76,6 +76,12 @@ Status LogReplay::Take(const storage::WalRecord& record) {
   }
   if (record.kind == storage::WalKind::kHardState || group->restored.left_at != 0) {
     return Status::Ok();
+  }
+  if (group->restored.applied.index < group->stored.start.index) {
+    group->restored.applied = group->stored.start;
+    group->restored.membership = group->stored.first_members;
+    group->restored.damage = raft::Damage::kState;
+    group->stored.is_readable = false;
   }
   std::vector<raft::Entry>& tail = group->restored.entries;
   const raft::LogPosition& applied = group->restored.applied;
@@ -119,15 +125,16 @@ Status LogReplay::PlanRepairs(raft::NodeId self) {
     raft::Restored& restored = group.restored;
     const uint64_t applied = restored.applied.index;
     const bool fits = !group.begins_behind && (group.missing == 0 || group.is_left_over()) &&
-                      applied + restored.entries.size() >= group.noted;
+                      applied + restored.entries.size() >= group.stored.noted;
     // Otherwise it is the log that has lost something, perhaps of other groups, too.
-    const bool is_behind = applied == 0 || applied < group.noted;
+    const bool is_behind = applied == 0 || applied < group.stored.noted;
     if (restored.damage == kNone && (fits || !is_behind)) continue;
     const Result<raft::Membership> members = LastMembership(restored);
     RETURN_IF_ERROR(members.status());
     if (restored.damage == kState && fits && restored.left_at == 0) {
-      if (members.value().voters == std::vector{self}) restored.damage = kNone;
-    } else if (restored.damage == kPosition || restored.left_at != 0 ||
+      if (group.stored.is_readable && members.value().voters == std::vector{self})
+        restored.damage = kNone;
+    } else if (restored.damage == kPosition || !group.stored.is_readable || restored.left_at != 0 ||
                raft::CanDoWithout(members.value(), self)) {
       group = Group{group.partition, {}};
       restored.membership = {{raft::kUnknownNode}, {}, {}};

@@ -26,7 +26,12 @@ class LogReplay {
     raft::Membership membership;
     uint64_t left_at = 0;  // see raft::Restored
     raft::Damage damage = raft::Damage::kNone;
-    uint64_t noted = 0;  // an entry that the store is known to have had
+    uint64_t noted = 0;       // an entry that the store is known to have had
+    bool is_readable = true;  // else the above isn't from the store
+    // For a child that can't be copied from its parents: where it began, if the log shows that it
+    // has.
+    raft::LogPosition start = {};
+    raft::Membership first_members = {};
   };
   explicit LogReplay(std::vector<Stored> stored);
 
@@ -63,7 +68,7 @@ class LogReplay {
     uint64_t missing = 0;
     // As of the last reset. A recovery may have brought an older store of another node since one.
     bool begins_behind = false;
-    uint64_t noted = 0;
+    Stored stored = {};
     // The log is from before the store's snapshot; see Finish.
     bool is_left_over() const {
       return term_at_applied != 0 && term_at_applied != restored.applied.term;

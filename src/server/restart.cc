@@ -6,12 +6,18 @@
 #include <filesystem>
 
 #include "base/log.h"
+#include "server/config_loader.h"
 
 namespace holdfast::server {
 
-bool CanRestart(const std::string& config_file) {
-  std::error_code error;
-  return config_file.empty() || std::filesystem::is_regular_file(config_file, error);
+Status CheckRestart(const std::vector<std::string>& arguments, const std::string& config_file) {
+  if (std::error_code error;
+      !config_file.empty() && !std::filesystem::is_regular_file(config_file, error)) {
+    return Status::InvalidArgument(config_file + " can't be read again");
+  }
+  std::vector<const char*> argv;
+  for (const std::string& argument : arguments) argv.push_back(argument.c_str());
+  return LoadConfig(static_cast<int>(argv.size()), argv.data(), environ).status();
 }
 
 Status Restart(std::vector<std::string> arguments) {

@@ -8,9 +8,9 @@
 
 namespace holdfast::server {
 
-// Whether a new start would find the configuration again: not if that came through a pipe.
-// `config_file`: empty without one.
-bool CanRestart(const std::string& config_file);
+// Whether a new start would find a valid configuration. It may have been edited, or have come
+// through a pipe. `config_file`: empty without one. Blocks.
+Status CheckRestart(const std::vector<std::string>& arguments, const std::string& config_file);
 
 // Runs no destructors, and returns only when it fails. `arguments`: all of argv. Any thread.
 Status Restart(std::vector<std::string> arguments);

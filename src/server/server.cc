@@ -259,8 +259,10 @@ void Server::MakeServices(cluster::UserMap own_users) {
   reshaper_ = std::make_unique<cluster::Reshaper>(engine_.get(), cluster_.get());
   services_.reshaper = reshaper_.get();
   repairer_ = std::make_unique<cluster::Repairer>(engine_.get(), cluster_.get(), [this] {
-    if (Goal serves = Goal::kServe; goal_.compare_exchange_strong(serves, Goal::kRestart))
-      loop_.Stop();
+    jobs_.PostFromAnyThread([this] {
+      Goal serves = Goal::kServe;
+      if (CanRestart() && goal_.compare_exchange_strong(serves, Goal::kRestart)) loop_.Stop();
+    });
   });
   services_.repairer = repairer_.get();
   history::Readers::Make(engine_.get(), &history_readers_);
@@ -286,16 +288,21 @@ void Server::RequestShutdown() {
   if (goal_.exchange(Goal::kStop) == Goal::kServe) loop_.Stop();
 }
 
+bool Server::CanRestart() const {
+  const Status status = CheckRestart(arguments_, loaded_.file);
+  if (!status.ok())
+    LogWarning("this node needs a restart for a repair, and can't do that by itself: {}",
+               status.message());
+  return status.ok();
+}
+
 bool Server::PrepareRestart() {
   const Result<bool> has_marked = engine_->damage().MarkAll();
   if (!has_marked.ok()) {
     LogWarning("{}: replace this node's disk", has_marked.status().message());
-  } else if (goal_ == Goal::kStop || (goal_ == Goal::kServe && !has_marked.value())) {
+  } else if (goal_ == Goal::kStop || (goal_ == Goal::kServe && !has_marked.value()) ||
+             !CanRestart()) {
     return false;
-  } else if (!CanRestart(loaded_.file)) {
-    LogWarning(
-        "start this node again, so that it replaces its damaged stores: it can't read {} twice",
-        loaded_.file);
   } else if (!engine_->damage().MayRestart()) {
     LogWarning("this node ends, since its stores are damaged again and again: replace its disk");
   } else {
@@ -612,6 +619,7 @@ int Server::Run() {
   // The next signal ends the process at once, but for SIGHUP, which is the first in the list:
   // whoever moves logs away doesn't mean to end anything.
   while (signals_.size() > 1) signals_.pop_back();
+  const bool repairs = goal_ == Goal::kRestart || repairer_->AwaitsRestart();
   LogNotice("shutting down");
   TellServiceManager(goal_ == Goal::kRestart ? "STATUS=Restarts for a repair" : "STOPPING=1");
   if (site_ != nullptr) site_->Leave();
@@ -643,7 +651,7 @@ int Server::Run() {
     LogNotice("shutdown timeout: everything is in the log, but not yet in the stores");
   }
   BeforeFatalExit(nullptr);
-  const bool restarts = goal_ == Goal::kRestart && PrepareRestart();
+  const bool restarts = repairs && PrepareRestart();
   // The loops have ended: what lives on them goes before they do.
   sides_.clear();
   history_readers_.clear();

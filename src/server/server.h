@@ -103,6 +103,8 @@ class Server final : private commands::Process {
   // Marks the damaged stores for the next start. True: the process is to restart for them now. Any
   // thread.
   bool PrepareRestart();
+  // If not, it logs why.
+  bool CanRestart() const;
 
   // SIGHUP: opens the log anew, and renews certificates.
   void Reload();

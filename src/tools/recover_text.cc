@@ -79,7 +79,8 @@ std::string DescribeNode(const NodeSummary& node) {
                     LastChange(group), std::to_string(state.term),
                     state.voted_for == raft::kNoNode ? "-" : cluster::FormatId(state.voted_for),
                     std::to_string(group.store_bytes),
-                    group.has_left || (group.last.index == 0 && identity.cluster_id != 0)
+                    group.is_damaged ? "damaged here"
+                    : group.has_left || (group.last.index == 0 && identity.cluster_id != 0)
                         ? "no copy here"
                         : MembersOf(group.members)});
   }

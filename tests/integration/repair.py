@@ -7,9 +7,10 @@ import contextlib
 import random
 import shutil
 import struct
+import subprocess
 from pathlib import Path
 
-from harness import Server, equal, long, main, refused_start, test, wait_for
+from harness import BINARY, Server, equal, long, main, refused_start, temp_dir, test, wait_for
 from nodes import cluster, lead_all, leader_of, members, node_id, others, paused, raft
 from resp import Closed
 from wal_files import flip
@@ -210,6 +211,89 @@ def a_split_finds_a_damaged_parent():
     has_all(damaged)
 
 
+def merge_of_damaged(partitions: list[int]) -> None:
+    """The last nodes have a bad block in these partitions."""
+    nodes = with_tables(partitions=2)
+    lead_all(nodes[0], 2)
+    for each, partition in zip(reversed(nodes), partitions):
+        rot(store(each, partition))
+    ask(nodes[0], "CLUSTER", "MERGE", 0)
+    logs(nodes[2], "restarts to replace")
+    wait_for("the parents are deleted", lambda: not any(store(each).exists() for each in nodes), 90)
+    whole(nodes)
+    has_all(nodes[2])
+
+
+@test
+def a_child_keeps_its_votes_when_a_merge_finds_damage_at_two_nodes():
+    merge_of_damaged([0, 1])
+
+
+@long
+@test(150)
+def a_child_that_no_node_could_copy_is_made_from_its_repaired_parents():
+    merge_of_damaged([0, 1, 1])
+
+
+@test
+def one_of_two_nodes_keeps_its_vote_though_its_store_wont_open_again():
+    nodes = with_tables(2)
+    damaged = min(nodes, key=node_id)
+    flip(largest(store(damaged), "MANIFEST-*"), 30)
+    equal(ask(damaged, "CONFIG", "SET", "scrub-interval", 1), "OK")
+    logs(damaged, "keeps its vote")
+    whole(nodes)
+
+
+@test
+def a_node_that_the_leader_needs_keeps_its_log_until_a_file_is_back():
+    nodes = leader, damaged = with_tables(2)
+    lead_all(leader, 1)
+    damaged.kill()
+    table = largest(store(damaged))
+    away = table.rename(table.with_suffix(".away"))
+    logs(damaged.start(), "has no vote")
+    wait_for("the leader steps down", lambda: raft(leader)["role"] != "leader")
+    damaged.kill()
+    away.rename(table)
+    damaged.start()
+    whole(nodes)
+
+
+@test
+def a_node_with_a_broken_configuration_leaves_the_restart_to_the_operator():
+    file = temp_dir() / "holdfast.yaml"
+    file.write_text("maxclients: 100\n")
+    nodes = cluster(partitions=1, config=file)
+    one = min(nodes, key=node_id)
+    file.write_text("maxclients: many\n")
+    equal(ask(one, "CLUSTER", "REPAIR", 0, node_id(one)), "OK")
+    logs(one, "can't do that by itself")
+    equal(one.terminate(), 0)
+    file.write_text("maxclients: 100\n")
+    logs(one.start(), "keeps its vote")
+    whole(nodes)
+
+
+@test
+def a_recovery_takes_no_damaged_store():
+    nodes = first, second, _ = with_tables(partitions=2)
+    kill_all(nodes)
+    forge(largest(store(first)))
+    for folder in (store(first), first.directory / "meta"):
+        (folder / "DAMAGED").touch()
+    (store(second, 1) / "CURRENT").unlink()
+
+    def tool(*words):
+        return subprocess.run([BINARY, *words], capture_output=True, text=True, check=False)
+
+    equal(tool("--inspect", first.directory, second.directory).stdout.count("damaged here"), 3)
+    assert "is damaged: name a node" in tool("--recover", first.directory, "--yes").stderr
+    done = tool("--recover", first.directory, "--with", second.directory, "--yes")
+    equal(done.returncode, 0, done.stderr)
+    has_all(first.start())
+
+
 @test
 def a_damaged_leader_lets_a_replacement_in():
     damaged, lost, third = with_tables()
@@ -234,6 +318,7 @@ def the_only_copy_stays_in_use():
     equal([ask(server, *words) for words in (("SET", "new", 1), ("CLUSTER", "READY"))], ["OK", "OK"])
     has_all(server)
     equal(figure(server, "stores_damaged"), 1)
+    assert "store is damaged" in str(ask(server, "CLUSTER", "SPLIT", 0))
     assert "only copy" in str(ask(server, "CLUSTER", "REPAIR", 0, node_id(server)))
     equal(server.terminate(), 0)
     assert "checksum" in refused_start(server.command()[1:])

@@ -182,6 +182,7 @@ Result<std::vector<raft::Restored>> Node::Replay(storage::WalRecovery* recovery)
     stored.push_back({p, slots_[p].applied, slots_[p].membership, slots_[p].left_at,
                       MarkOf(slots_[p].store.get())});
   }
+  for (const data::Repartition& one : lineage().repartitions()) engine::NoteOrphans(one, &stored);
   replica::LogReplay replay(std::move(stored));
   std::vector<storage::WalDamage> damages;
   Result<storage::WalRecovery> recovered = storage::RecoverWal(

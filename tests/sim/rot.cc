@@ -43,7 +43,9 @@ bool IsMarked(Disks* disks, uint32_t group) {
 // As engine::OpenStoredGroups.
 Status Node::SetDamagedAside(uint32_t number, raft::Restored* group) {
   Slot& slot = slots_[number];
-  RETURN_IF_ERROR(MarkStore(slot.store.get(), group->damage));
+  if (group->damage == raft::Damage::kPosition)
+    RETURN_IF_ERROR(MarkStore(slot.store.get(), group->damage));
+  slot.membership = group->membership;
   slot.store = storage::NewEmptyStore();
   slot.applied = group->applied;
   slot.stored = group->applied.index;

@@ -12,8 +12,9 @@ namespace {
 constexpr uint64_t kRepairTickMs = 200;
 // For so long a restart waits that would interrupt a group, as it does while another node is away.
 constexpr int64_t kMostRestartDelayMs = 300'000;
-// Between two attempts to hand a damaged partition over. Its next leader may be damaged, too.
-constexpr int64_t kHandOverAgainMs = 20'000;
+// Between two attempts to restart, or to hand a partition over, whose next leader may be damaged,
+// too.
+constexpr int64_t kRepairAgainMs = 20'000;
 
 // Whether the other voters that the node reaches are a majority of each of its groups.
 bool IsSpare(const engine::Core& core) {
@@ -48,10 +49,11 @@ std::vector<uint32_t> Repairer::FindDamaged() const {
 
 bool Repairer::AwaitsRestart() const {
   const std::vector<uint32_t> damaged = FindDamaged();
-  return !damaged.empty() && std::ranges::all_of(damaged, [this](uint32_t id) {
-    const raft::NodeId leader = engine_->LeaderOf(id);
-    return leader != raft::kNoNode && leader != engine_->identity().node_id;
-  });
+  return (!damaged.empty() || engine_->damage().has_orphan) &&
+         std::ranges::all_of(damaged, [this](uint32_t id) {
+           const raft::NodeId leader = engine_->LeaderOf(id);
+           return leader != raft::kNoNode && leader != engine_->identity().node_id;
+         });
 }
 
 // Nodes that find damage at the same time take turns, in the order of their ids.
@@ -69,7 +71,7 @@ void Repairer::Tick() {
   scrubber_.Tick();
   checks_.Tick();
   const int64_t now_ms = core_->clock().MonotonicMs();
-  std::erase_if(handed_at_ms_, [&](auto& one) { return now_ms - one.second >= kHandOverAgainMs; });
+  std::erase_if(handed_at_ms_, [&](auto& one) { return now_ms - one.second >= kRepairAgainMs; });
   for (const uint32_t id : FindDamaged()) {
     if (engine_->Leads(id) && handed_at_ms_.emplace(id, now_ms).second) HandOver(id);
   }
@@ -79,7 +81,9 @@ void Repairer::Tick() {
   }
   if (!IsSpare(*core_) && now_ms - followed_since_ms_ < kMostRestartDelayMs)
     spare_since_ms_ = now_ms;
-  if (now_ms - spare_since_ms_ >= DelayMs()) restart_();
+  if (now_ms - spare_since_ms_ < DelayMs()) return;
+  spare_since_ms_ = now_ms + kRepairAgainMs;
+  restart_();
 }
 
 void Repairer::HandOver(uint32_t partition) {

@@ -32,7 +32,7 @@ class Repairer {
   const Scrubber& scrubber() const { return scrubber_; }
   // Partitions whose damaged stores are in use.
   std::vector<uint32_t> FindDamaged() const;
-  // Whether there are some, and other nodes lead them all.
+  // Whether a restart would repair something, and other nodes lead all of those.
   bool AwaitsRestart() const;
 
  private:

@@ -112,6 +112,7 @@ std::string Reshaper::WhyNotYet(uint32_t change, const std::vector<engine::Parti
   for (engine::Partition* const one : parents) {
     const engine::Persister& persister = one->host()->core()->persister();
     if (!one->ready()) return "its leader has changed";
+    if (engine_->IsCondemned(one->id())) return "its leader's store is damaged";
     if (persister.inherits(one)) return "its store is still being copied since the last time";
     if (!one->keyspace().is_divided() && NowMs() - sealing->opened_ms < kDividingMs) {
       sealing->since_ms = NowMs();

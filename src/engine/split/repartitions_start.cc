@@ -18,6 +18,17 @@ constexpr int64_t kElectionMs = 100;
 // them may be gone, and no leader of a child speaks to a node that isn't its member.
 constexpr int64_t kHopeMs = 5000;
 
+// The child has a log, but its parents were damaged before its store was copied. They are sound
+// again, and other nodes may have no store of the child either.
+void WatchOrphan(Core& there, uint32_t id) {
+  there.RunAfter(kHopeMs, [&there, id] {
+    const Partition* const child = there.FindPartition(id);
+    if (!there.engine().map().Serves(id) || !child->awaits_repair()) return;
+    if (there.snapshots().Receives(id)) return WatchOrphan(there, id);
+    there.engine().damage().has_orphan = true;
+  });
+}
+
 }  // namespace
 
 std::vector<Partition::ParentState> DealOut(const data::SealRecord& seal,
@@ -120,7 +131,9 @@ void Repartitions::StartChild(Core& there, const data::SealRecord& seal, const d
   Partition* const child = there.FindPartition(share.id);
   const raft::LogPosition first{data::kInheritedIndex, data::kInheritedTerm};
   if (!child->is_unstarted() || !child->replica()->group().WantsSnapshot(first)) {
-    // Its leader has been quicker.
+    // Its leader has been quicker, or it had started before a repair.
+    if (child->awaits_repair() && child->applied_index() == first.index)
+      WatchOrphan(there, share.id);
     there.persister().FreeLater(std::move(parent_state.keyspace));
     there.DeliverEarly(share.id);
     return there.Post(0, [this, id = seal.repartition.id()] { Copied(id); });
@@ -146,6 +159,8 @@ void Repartitions::StartChild(Core& there, const data::SealRecord& seal, const d
         data::InheritStore(seal, from, share, store.get(), [this] { return !ends_.load(); });
     if (ends_) return;
     if (!status.ok()) Fatal("a store can't be inherited, ending: " + status.message());
+    engine_->damage().NoteStored(engine_->directory_->partition_path(share.id),
+                                 {data::kInheritedIndex, data::kInheritedTerm, seal.membership});
     there.PostFromAnyThread(
         [this, &there, child, id = seal.repartition.id(), store = std::move(store)]() mutable {
           there.persister().EndInheriting(child, std::move(store));

@@ -172,7 +172,12 @@ void Persister::Written(Slot* slot, const data::PersistJob& job, uint64_t store_
   core_->engine().counters().last_flush_s.store(last_flush_unix_s_, std::memory_order_relaxed);
   // The store is synced up to here: memory, log and old segments may forget it.
   slot->partition->replica()->Compact(index);
-  core_->log().RemoveObsolete({{slot->partition->id(), index}});
+  const Engine& engine = core_->engine();
+  const std::string members(job.membership == nullptr ? std::string_view() : *job.membership);
+  if (engine.damage().NoteStored(engine.StorePath(slot->partition->id()),
+                                 {index, job.applied_term, members})) {
+    core_->log().RemoveObsolete({{slot->partition->id(), index}});
+  }
   CheckWaiters();
   // Before the next write, or a store that is behind would keep all of its past.
   slot->effects_since_removal += stats.effects;

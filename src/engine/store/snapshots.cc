@@ -178,6 +178,9 @@ SnapshotReceiver::Switching Snapshots::SwitchIn(std::shared_ptr<ReceivedSnapshot
   if (!core_->persister().AskToLend(partition)) return SnapshotReceiver::Switching::kNotNow;
   Switch(partition, snapshot, [this, partition, snapshot] {
     const raft::LogPosition last = snapshot->install.last;
+    core_->engine().damage().NoteStored(
+        core_->engine().StorePath(partition->id()),
+        {last.index, last.term, raft::EncodeMembership(snapshot->install.membership)});
     partition->replica()->Install(snapshot->install);
     last_[snapshot->partition].installed_index = last.index;
     LogNotice("{}: its state is the snapshot of index {} now", partition->Name(), last.index);
@@ -243,6 +246,7 @@ void Snapshots::Switch(Partition* partition, std::shared_ptr<ReceivedSnapshot> s
   // This node may have led a moment ago: its readers go before the store does.
   sender_.Drop(partition->id());
   partition->replica()->Freeze();
+  core_->engine().damage().Forget(core_->engine().StorePath(partition->id()));
   struct Opened {
     std::shared_ptr<storage::Store> store;
     uint64_t bytes = 0;
@@ -268,7 +272,6 @@ void Snapshots::Switch(Partition* partition, std::shared_ptr<ReceivedSnapshot> s
       },
       [this, partition, snapshot, opened, then = std::move(then)]() mutable {
         const raft::LogPosition last = snapshot->install.last;
-        core_->engine().damage().Forget(core_->engine().StorePath(partition->id()));
         RestoreTerms(&core_->engine(), partition->id(), opened->terms, last);
         std::shared_ptr<data::Keyspace> replaced =
             partition->Replace(std::move(snapshot->keyspace), last.index);

@@ -47,6 +47,7 @@ class Snapshots final : private SnapshotSender::Host, private SnapshotReceiver::
   void Leave(Partition* partition, uint64_t removed_at);
   // Deletes the store of a group that is gone. False: it is in use; to be called again.
   bool Destroy(Partition* partition);
+  bool Receives(uint32_t partition) { return receiver_.Receives(partition); }
   // Ends the thread. REQUIRES: the loop does not run any more.
   void Stop();
 

@@ -3,6 +3,8 @@
 #include <sstream>
 
 #include "base/clock.h"
+#include "base/fields.h"
+#include "base/hash.h"
 #include "base/log.h"
 #include "storage/fs/file_system.h"
 
@@ -12,6 +14,13 @@ namespace {
 constexpr int64_t kMostRestartsPerHour = 10;
 
 std::string MarkPath(const std::string& store) { return store + "/DAMAGED"; }
+
+std::string Checksummed(const StoreDamage::Position& position) {
+  std::string bytes;
+  AppendFields(&bytes, position);
+  AppendFixed64(&bytes, Hash64(bytes));
+  return bytes;
+}
 
 }  // namespace
 
@@ -24,17 +33,28 @@ StoreDamage::StoreDamage(const std::string& directory) : path_(directory + "/dam
 
 bool StoreDamage::Condemn(const std::string& store, const std::string& why) {
   const std::lock_guard lock(mutex_);
-  return condemned_.emplace(store, why).second;
+  std::string& known = stores_[store].why;
+  if (!known.empty()) return false;
+  known = why.substr(0, why.find('\n'));
+  return true;
 }
 
 bool StoreDamage::IsCondemned(const std::string& store) const {
   const std::lock_guard lock(mutex_);
-  return condemned_.contains(store);
+  return stores_.contains(store) && !stores_.at(store).why.empty();
 }
 
 void StoreDamage::Forget(const std::string& store) {
   const std::lock_guard lock(mutex_);
-  condemned_.erase(store);
+  stores_.erase(store);
+}
+
+bool StoreDamage::NoteStored(const std::string& store, Position position) {
+  const std::lock_guard lock(mutex_);
+  Known& known = stores_[store];
+  if (position.membership.empty()) position.membership.swap(known.position.membership);
+  known.position = std::move(position);
+  return !known.is_marked;
 }
 
 StoreDamage::History StoreDamage::history() const {
@@ -61,18 +81,41 @@ bool StoreDamage::IsMarked(const std::string& store) {
   return exists.ok() && exists.value();
 }
 
+std::optional<StoreDamage::Position> StoreDamage::PositionInMark(const std::string& store) {
+  const Result<std::string> mark =
+      storage::ReadFile(storage::PosixFileSystem(), MarkPath(store), 1 << 20);
+  if (!mark.ok()) return std::nullopt;
+  const std::string bytes = mark.value().substr(mark.value().find('\n') + 1);
+  Position position;
+  if (ByteReader in(bytes); !ReadFields(&in, &position) || Checksummed(position) != bytes)
+    return std::nullopt;
+  return position;
+}
+
+Status StoreDamage::Unmark(const std::string& store) {
+  if (!IsMarked(store)) return Status::Ok();
+  RETURN_IF_ERROR(storage::PosixFileSystem()->Remove(MarkPath(store)));
+  return storage::PosixFileSystem()->SyncDirectory(store);
+}
+
 Result<bool> StoreDamage::MarkAll() {
   const std::lock_guard files_lock(files_mutex_);
+  std::map<std::string, std::string> marks;
   std::unique_lock lock(mutex_);
-  const auto all = condemned_;
+  for (auto& [store, known] : stores_) {
+    if (known.why.empty()) continue;
+    known.is_marked = true;
+    marks[store] =
+        known.why + '\n' + (known.position.membership.empty() ? "" : Checksummed(known.position));
+  }
   lock.unlock();
   bool has_new = false;
-  for (const auto& [store, why] : all) {
+  for (const auto& [store, mark] : marks) {
     if (IsMarked(store)) continue;
-    const Status written =
-        storage::WriteFileAtomically(storage::PosixFileSystem(), MarkPath(store), why + '\n');
-    if (written.code() != Code::kNotFound) RETURN_IF_ERROR(written);  // else the store is gone
-    has_new |= written.ok();
+    RETURN_IF_ERROR(storage::PosixFileSystem()->CreateDirectory(store));
+    RETURN_IF_ERROR(
+        storage::WriteFileAtomically(storage::PosixFileSystem(), MarkPath(store), mark));
+    has_new = true;
   }
   return has_new;
 }

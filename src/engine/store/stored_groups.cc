@@ -39,38 +39,59 @@ Result<replica::LogReplay::Stored> ReadStored(storage::Store* store, uint64_t no
 
 // Opens a store, and reads what it says of its group. `*store` may stay null if it is damaged.
 Result<replica::LogReplay::Stored> OpenGroup(storage::StoreFactory* factory,
-                                             const std::string& path, uint64_t node_id, uint32_t id,
-                                             bool is_child, StoreDamage* damage,
+                                             const std::string& path,
+                                             const storage::Identity& identity, uint32_t id,
+                                             bool is_child,
                                              std::unique_ptr<storage::Store>* store) {
-  auto opened = OpenStore(factory, path, node_id, id);
+  auto opened = OpenStore(factory, path, identity.node_id, id);
   if (opened.ok()) *store = std::move(opened).value();
-  Result<replica::LogReplay::Stored> group =
-      *store ? ReadStored(store->get(), node_id, id, is_child) : opened.status();
-  if (damage == nullptr) return group;
-  const replica::LogReplay::Stored lost{id, {}, MembersOfUnstarted(), 0, raft::Damage::kPosition};
-  if (!group.ok()) return damage->IsCondemned(path) ? lost : group;
-  // Each got its members when the node entered the cluster, so this one's files are gone.
-  if (std::string members; !is_child && group.value().applied.index == 0 &&
-                           !(*store)->Get(data::kMembershipRecord, &members).ok()) {
-    return lost;
+  Result<replica::LogReplay::Stored> read =
+      *store ? ReadStored(store->get(), identity.node_id, id, is_child) : opened.status();
+  if (identity.cluster_id == 0 || (!read.ok() && read.status().code() != Code::kCorruption))
+    return read;
+  // A founded group got its members when the node entered the cluster: without them its files are
+  // gone.
+  std::string record;
+  const bool is_readable = read.ok() && (is_child || read.value().applied.index > 0 ||
+                                         (*store)->Get(data::kMembershipRecord, &record).ok());
+  const auto marked = StoreDamage::PositionInMark(path);
+  if (is_readable && (!marked.has_value() || marked->index <= read.value().applied.index)) {
+    if (StoreDamage::IsMarked(path)) read.value().damage = raft::Damage::kState;
+    return read;
   }
-  if (StoreDamage::IsMarked(path)) group.value().damage = raft::Damage::kState;
+  replica::LogReplay::Stored group{id, {}, MembersOfUnstarted(), 0, raft::Damage::kPosition};
+  group.is_readable = false;
+  if (!marked.has_value()) return group;
+  const Result<raft::Membership> members = raft::DecodeMembership(marked->membership);
+  RETURN_IF_ERROR(members.status());
+  group.applied = {marked->index, marked->term};
+  group.membership = members.value();
+  group.damage = raft::Damage::kState;
   return group;
 }
 
 Status SetDamagedAside(const storage::DataDirectory& directory, const SlotMap& map,
                        StoreDamage* damage, StoredGroups* stored) {
   for (size_t i = 0; i < stored->groups.size(); ++i) {
-    if (stored->groups[i].damage == raft::Damage::kNone) continue;
-    const std::string path = StorePath(directory, map, map.all()[i].id);
+    raft::Restored& group = stored->groups[i];
+    if (group.damage == raft::Damage::kNone) continue;
     stored->stores[i] = storage::NewEmptyStore();
-    damage->Note(path, path + " lacks entries that are no longer in the log");
-    RETURN_IF_ERROR(damage->MarkAll().status());
+    if (damage == nullptr) {
+      group.left_at = UINT64_MAX;
+      group.entries.clear();
+      continue;
+    }
+    const std::string path = StorePath(directory, map, map.all()[i].id);
+    // The others have their marks, or are orphans, which may yet be copied from their parents.
+    if (group.damage == raft::Damage::kPosition) {
+      damage->Note(path, path + " lacks entries that are no longer in the log");
+      RETURN_IF_ERROR(damage->MarkAll().status());
+    }
     damage->Forget(path);
     LogWarning(
-        "{} is damaged, and stays unused until another node has sent its copy. Meanwhile this node "
-        "{} in that group",
-        path, stored->groups[i].damage == raft::Damage::kState ? "keeps its vote" : "has no vote");
+        "{} is damaged, and stays unused until a leader of release 0.4.0 or later has sent its "
+        "copy. Meanwhile this node {} in that group",
+        path, group.damage == raft::Damage::kState ? "keeps its vote" : "has no vote");
   }
   return Status::Ok();
 }
@@ -202,8 +223,7 @@ Result<StoredChange> RecoverChange(const data::Repartition& repartition,
 }
 
 Result<StoredShape> RecoverShape(storage::FileSystem* fs, const storage::DataDirectory& directory,
-                                 uint32_t founded, const storage::LevelStoreOptions& options,
-                                 bool heeds_marks) {
+                                 uint32_t founded, const storage::LevelStoreOptions& options) {
   const Result<Shape> known = Shape::Decode(directory.identity().shape, founded);
   RETURN_IF_ERROR(known.status());
   StoredShape shape{known.value(), known.value(), {}};
@@ -212,7 +232,7 @@ Result<StoredShape> RecoverShape(storage::FileSystem* fs, const storage::DataDir
   const auto factory = storage::NewLevelStoreFactory(fs, options);
   const auto path_of = [&directory](uint32_t id) { return directory.partition_path(id); };
   const auto is_damaged = [&](uint32_t id) {
-    return heeds_marks && StoreDamage::IsMarked(path_of(id));
+    return directory.identity().cluster_id != 0 && StoreDamage::IsMarked(path_of(id));
   };
   for (const Shape::Change& change : shape.known.changes) {
     const Result<StoredChange> stored = RecoverChange(
@@ -224,6 +244,24 @@ Result<StoredShape> RecoverShape(storage::FileSystem* fs, const storage::DataDir
     }
   }
   return shape;
+}
+
+void NoteOrphans(const data::Repartition& repartition,
+                 std::vector<replica::LogReplay::Stored>* groups) {
+  // If a child has started, its parents' stores had the seal, whose members are theirs.
+  const auto parent = std::ranges::find_if(*groups, [&](const auto& one) {
+    return std::ranges::count(repartition.parents, one.partition, &data::Share::id) > 0 &&
+           one.damage == raft::Damage::kState && one.left_at == 0 &&
+           one.applied.index >= std::max<uint64_t>(one.noted, 1);
+  });
+  if (parent == groups->end()) return;
+  for (replica::LogReplay::Stored& one : *groups) {
+    if (std::ranges::count(repartition.children, one.partition, &data::Share::id) == 0 ||
+        one.noted > 0 || one.damage != raft::Damage::kNone)
+      continue;
+    one.start = {data::kInheritedIndex, data::kInheritedTerm};
+    one.first_members = parent->membership;
+  }
 }
 
 std::string StorePath(const storage::DataDirectory& directory, const SlotMap& map,
@@ -242,14 +280,18 @@ Result<StoredGroups> OpenStoredGroups(
   std::vector<replica::LogReplay::Stored> stored;
   for (const SlotMap::Row& row : map.all()) {
     Result<replica::LogReplay::Stored> group =
-        OpenGroup(factory_of(row), StorePath(directory, map, row.id), identity.node_id, row.id,
-                  row.id > map.meta().id, damage, &result.stores.emplace_back());
+        OpenGroup(factory_of(row), StorePath(directory, map, row.id), identity, row.id,
+                  row.id > map.meta().id, &result.stores.emplace_back());
     RETURN_IF_ERROR(group.status());
     const Result<uint64_t> noted =
         storage::ReadNotedApplied(fs, directory.wal_path(), identity.node_id, row.id);
     RETURN_IF_ERROR(noted.status());
     stored.emplace_back(std::move(group).value()).noted = noted.value();
   }
+  const Result<Shape> shape = Shape::Decode(identity.shape, map.founded());
+  RETURN_IF_ERROR(shape.status());
+  for (const Shape::Change& change : shape.value().changes)
+    NoteOrphans(change.repartition, &stored);
   replica::LogReplay replay(stored);
   std::vector<storage::WalDamage> damages;
   const auto take = [&](const storage::WalRecord& record) {
@@ -267,7 +309,7 @@ Result<StoredGroups> OpenStoredGroups(
   }
   for (const auto& [id, state] : needless) result.log.hard_states.erase(id);
   if (!needless.empty()) result.log.old_segments->TakeOver(needless);
-  if (damage != nullptr) RETURN_IF_ERROR(replay.PlanRepairs(identity.node_id));
+  if (identity.cluster_id != 0) RETURN_IF_ERROR(replay.PlanRepairs(identity.node_id));
   if (damages.empty()) {
     Result<std::vector<raft::Restored>> groups = replay.Finish(result.log.hard_states);
     RETURN_IF_ERROR(groups.status());
@@ -276,7 +318,7 @@ Result<StoredGroups> OpenStoredGroups(
   } else {
     RETURN_IF_ERROR(ReplayDamaged(fs, identity, damages, &replay, &result));
   }
-  if (damage != nullptr) RETURN_IF_ERROR(SetDamagedAside(directory, map, damage, &result));
+  RETURN_IF_ERROR(SetDamagedAside(directory, map, damage, &result));
   return result;
 }
 

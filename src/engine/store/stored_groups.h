@@ -14,6 +14,7 @@
 #include "base/status.h"
 #include "engine/store/store_damage.h"
 #include "raft/types.h"
+#include "replica/replay.h"
 #include "request/slot_map.h"
 #include "storage/identity.h"
 #include "storage/store/store.h"
@@ -47,10 +48,13 @@ Result<StoredChange> RecoverChange(const data::Repartition& repartition,
                                    absl::FunctionRef<bool(uint32_t id)> is_damaged);
 
 // The same for each change that the node knows of, and deletes the stores of groups that
-// are gone. `founded`: see Shape. `heeds_marks`: see StoreDamage. REQUIRES: no store is open.
+// are gone. `founded`: see Shape. REQUIRES: no store is open.
 Result<StoredShape> RecoverShape(storage::FileSystem* fs, const storage::DataDirectory& directory,
-                                 uint32_t founded, const storage::LevelStoreOptions& options = {},
-                                 bool heeds_marks = false);
+                                 uint32_t founded, const storage::LevelStoreOptions& options = {});
+
+// Tells the children of a damaged parent where they began, so that they keep their logs and votes.
+void NoteOrphans(const data::Repartition& repartition,
+                 std::vector<replica::LogReplay::Stored>* groups);
 
 // In the order of SlotMap::all.
 struct StoredGroups {
@@ -76,7 +80,8 @@ std::string StorePath(const storage::DataDirectory& directory, const SlotMap& ma
 // opens a partition's store, and outlives the result. The error is that of the first store or
 // segment which can't be read or isn't this node's, or tells what to do when the log has lost
 // acknowledged writes that nobody else can replace.
-// With `damage`, a store that other nodes can replace is marked, and an empty one stands in.
+// In a cluster an empty store stands in for a damaged one. A server passes `damage`, which marks
+// these. Without it the node counts as having left their groups.
 Result<StoredGroups> OpenStoredGroups(
     storage::FileSystem* fs, const storage::DataDirectory& directory, const SlotMap& map,
     absl::FunctionRef<storage::StoreFactory*(const SlotMap::Row& row)> factory_of,
