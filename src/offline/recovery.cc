@@ -348,9 +348,10 @@ class Donors {
   Status Choose(const std::vector<std::string>& directories, const Holdings& held,
                 NodeSummary* node) {
     // After an interruption its logs may be copies of the others'.
-    if (!node->recovering) NoteVotes(*node);
+    if (!node->recovering) NoteGroups(*node);
     for (const std::string& directory : directories) {
-      Result<StoppedNode> opened = StoppedNode::Open(&unchanged_, directory, &held, /*gives=*/true);
+      Result<StoppedNode> opened =
+          StoppedNode::Open(&unchanged_, directory, &held, /*gives=*/true, /*scrubs=*/true);
       RETURN_IF_ERROR(opened.status());
       StoppedNode& other = nodes_.emplace_back(std::move(opened).value());
       const Result<NodeSummary> summary = other.Summarize();
@@ -364,7 +365,7 @@ class Donors {
         return Status::InvalidArgument("the node of " + directory +
                                        " is of another cluster than that of " + node->directory);
       }
-      NoteVotes(summary.value());
+      NoteGroups(summary.value());
       for (const GroupState& group : summary.value().groups) {
         const auto own = std::ranges::find(node->groups, group.id, &GroupState::id);
         const auto is_parent = [&group](const GroupState& one) {
@@ -450,9 +451,12 @@ class Donors {
     }
   }
 
+  decltype(Recovery::damaged) damaged;
+
  private:
-  void NoteVotes(const NodeSummary& node) {
+  void NoteGroups(const NodeSummary& node) {
     for (const GroupState& group : node.groups) {
+      if (group.is_damaged) damaged.emplace_back(node.directory, group);
       if (group.last.index == 0 || raft::HasForgotten(group.hard_state, group.last)) continue;
       votes_.emplace(group.id, node.identity.node_id);
     }
@@ -534,8 +538,10 @@ namespace {
 Result<Holdings> HoldingsOf(storage::FileSystem* fs, const std::string& directory,
                             const std::vector<std::string>& others) {
   Holdings held;
-  const auto add = [&held](storage::FileSystem* in, const std::string& one) {
-    const Result<StoppedNode> node = StoppedNode::Open(in, one);
+  const auto add = [&](storage::FileSystem* in, const std::string& one) {
+    // Without a choice, a bad block that no start reads must not prevent the recovery.
+    const Result<StoppedNode> node =
+        StoppedNode::Open(in, one, nullptr, /*gives=*/false, /*scrubs=*/!others.empty());
     if (node.ok()) node.value().AddHoldings(&held);
     return node.status();
   };
@@ -561,6 +567,7 @@ Result<bool> TryToRecover(storage::FileSystem* fs, const std::string& directory,
   recovery->before = std::move(summary).value();
   Donors donors;
   RETURN_IF_ERROR(donors.Choose(others, held.value(), &recovery->before));
+  if (recovery->damaged.empty()) recovery->damaged = donors.damaged;
   donors.ChooseParents(&node, &recovery->before);
   RETURN_IF_ERROR(CheckNeedsRecovery(recovery->before));
 

@@ -63,6 +63,8 @@ struct Recovery {
   std::set<uint32_t> torn;   // partitions that lose their part of one which others keep
   // Partitions that nobody had received, and that were made of what there was before a split.
   std::vector<uint32_t> inherited;
+  // Groups whose stores are damaged, with their directories. Their logs aren't used either.
+  std::vector<std::pair<std::string, GroupState>> damaged;
   std::vector<data::History> dropped;  // since only some partitions had them
   uint32_t put_on_disk = 0;            // a bit for each database that only some had in memory
 };

@@ -84,13 +84,41 @@ Result<uint64_t> FileBytes(storage::FileSystem* fs, const std::string& directory
   return bytes;
 }
 
+Status ScrubStore(storage::FileSystem* fs, const std::string& path) {
+  const auto factory = storage::NewLevelStoreFactory(fs, {});
+  RETURN_IF_ERROR(storage::SettleSwitch(factory.get(), path));
+  const auto store = factory->Open(path);
+  RETURN_IF_ERROR(store.status());
+  for (const std::string& file : store.value()->Files())
+    RETURN_IF_ERROR(store.value()->Scrub(file).status);
+  return Status::Ok();
+}
+
+Status MarkDamaged(storage::FileSystem* fs, const storage::DataDirectory& directory) {
+  const auto shape =
+      engine::Shape::Decode(directory.identity().shape, directory.identity().partitions);
+  RETURN_IF_ERROR(shape.status());
+  const engine::SlotMap map = engine::SlotMap::Of(shape.value());
+  for (const engine::SlotMap::Row& row : map.all()) {
+    const std::string path = engine::StorePath(directory, map, row.id);
+    if (engine::StoreDamage::IsMarked(path, fs)) continue;
+    const Status status = ScrubStore(fs, path);
+    RETURN_IF_ERROR(status.code() != Code::kCorruption
+                        ? status
+                        : engine::StoreDamage::Mark(path, status.message() + '\n', fs));
+  }
+  return Status::Ok();
+}
+
 }  // namespace
 
 Result<StoppedNode> StoppedNode::Open(storage::FileSystem* fs, const std::string& directory,
-                                      const Holdings* held, bool gives) {
+                                      const Holdings* held, bool gives, bool scrubs) {
   RETURN_IF_ERROR(CheckIsDataDirectory(fs, directory));
   Result<storage::DataDirectory> opened = storage::OpenDataDirectory(fs, directory, 0);
   RETURN_IF_ERROR(opened.status());
+  if (scrubs && opened.value().identity().cluster_id != 0)
+    RETURN_IF_ERROR(MarkDamaged(fs, opened.value()));
   const Result<engine::StoredShape> shape =
       engine::RecoverShape(fs, opened.value(), opened.value().identity().partitions);
   RETURN_IF_ERROR(shape.status());
@@ -265,6 +293,7 @@ Result<NodeSummary> StoppedNode::Summarize() const {
     group.is_meta = group.id == map_.meta().id;
     group.has_left = restored.left_at != 0;
     group.is_damaged = restored.damage != raft::Damage::kNone;
+    if (group.is_damaged) group.damaged_last = restored.applied;
     group.hard_state = restored.hard_state;
     if (!group.has_left) group.applied = restored.applied;
     group.last = LastOf(group.id);
@@ -292,7 +321,8 @@ Result<NodeSummary> StoppedNode::Summarize() const {
 
 Result<NodeSummary> Inspect(const std::string& directory) {
   storage::OverlayFileSystem fs(storage::PosixFileSystem());
-  Result<StoppedNode> node = StoppedNode::Open(&fs, directory);
+  Result<StoppedNode> node =
+      StoppedNode::Open(&fs, directory, nullptr, /*gives=*/false, /*scrubs=*/true);
   RETURN_IF_ERROR(node.status());
   return node.value().Summarize();
 }

@@ -26,6 +26,7 @@ struct GroupState {
   bool is_meta = false;
   bool has_left = false;    // the partition has moved to other nodes, and nothing of it is here
   bool is_damaged = false;  // its store is, so it counts as left
+  raft::LogPosition damaged_last;  // the end of its log then; 0, 0: unknown
   raft::HardState hard_state;
   raft::LogPosition last;     // the end of the log; 0, 0: the node has nothing of the group
   raft::LogPosition applied;  // what the store contains
@@ -59,9 +60,10 @@ class StoppedNode {
   // Opening changes the directory as a start does: a look goes through an OverlayFileSystem.
   // With `held`, a split or merge counts as not done unless one of its children is among those
   // groups. One whose parents are sealed here stays done, unless the node only `gives` to another
-  // one.
+  // one. `scrubs`: the stores of a cluster's node are read first, and damaged ones are marked.
   static Result<StoppedNode> Open(storage::FileSystem* fs, const std::string& directory,
-                                  const Holdings* held = nullptr, bool gives = false);
+                                  const Holdings* held = nullptr, bool gives = false,
+                                  bool scrubs = false);
   void AddHoldings(Holdings* held) const;
   // The end of a group's log; 0, 0: it has nothing of it.
   raft::LogPosition LastOf(uint32_t id) const;

@@ -229,7 +229,8 @@ class Group::Core {
 
   // --- repair.cc
   bool keeps_unread_log() const { return damage_ == Damage::kPosition && left_at_ == UINT64_MAX; }
-  void GiveUpLog();
+  void GiveUpLog(LogPosition committed = {});
+  void TickRemoved();
   void NoteState(Peer* peer, bool is_lacking);
   void ContinueRepair(Peer* peer, const Message& heartbeat_reply);
   // A damaged leader steps down for a voter that can do better. True: it has.

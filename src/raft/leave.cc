@@ -18,6 +18,8 @@ namespace holdfast::raft {
 // That doesn't hold for one that follows a committed entry of a later term: terms never fall along
 // a log, so that membership was replaced, though no leader may ever tell this node.
 bool Group::Core::MayLeave(uint64_t removed_at) const {
+  if (damage_ == Damage::kPosition)
+    return commit_index_ > 0 && durable_sequence_ == issued_sequence_;
   if (has_left() || role_ == Role::kLeader || log_.last_index() == 0) return false;
   const auto is_over = [this, removed_at](const Configuration& one) {
     return one.index <= removed_at ||

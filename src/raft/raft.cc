@@ -235,6 +235,7 @@ void Group::Core::On(const Tick& tick) {
     TickLeader(elapsed_ms);
   } else {
     TickElection(elapsed_ms);
+    TickRemoved();
   }
 }
 

@@ -90,7 +90,8 @@ class Group {
   // followers ask for from now on are answered when that entry is committed. Forgotten when
   // leadership ends.
   void Link(uint64_t index);
-  // The group has committed this entry, as the caller has learned elsewhere. Only MayLeave uses it.
+  // The group has committed this entry, as of which this node is no member, as the caller has
+  // learned elsewhere.
   void NoteCommitted(LogPosition entry);
 
   NodeId self() const;

@@ -1,4 +1,6 @@
 // A node whose state machine is damaged gets a snapshot (README.md, "A damaged state machine").
+#include <algorithm>
+
 #include "raft/core.h"
 #include "raft/loss.h"
 #include "raft/membership.h"
@@ -7,12 +9,20 @@ namespace holdfast::raft {
 
 // The node stays silent until a leader that needs it for its quorum has stepped down: without its
 // log it could never help to elect the next one, while a store may become readable again.
-void Group::Core::GiveUpLog() {
+void Group::Core::GiveUpLog(LogPosition committed) {
   if (lived_ms_ < 3 * config_.election_timeout_ms) return;
-  SetHardState(AfterLoss(hard_state_.term));
+  SetHardState(AfterLoss(std::max(hard_state_.term, committed.term)));
   BecomeFollower(hard_state_.term, kNoNode);
-  out_->reset = log_.base();
+  log_.Reset(committed);
+  out_->reset = committed;
+  commit_index_ = durable_index_ = applied_index_ = committed.index;
   left_at_ = 1;
+}
+
+// No leader will speak to a node that was removed. The news may be old, so it has no vote either.
+void Group::Core::TickRemoved() {
+  if (damage_ != Damage::kPosition || noted_commit_.term == 0 || commit_index_ > 0) return;
+  GiveUpLog(noted_commit_);
 }
 
 // A transfer that was begun without this knowledge runs out. The leadership would come back in a

@@ -109,6 +109,7 @@ void Replica::Freeze() {
 
 void Replica::Install(raft::InstallSnapshot snapshot) {
   installed_index_ = snapshot.last.index;
+  if (group_->is_damaged()) stored_index_ = installed_index_;  // its log has grown without a flush
   Inherit(std::move(snapshot));
 }
 

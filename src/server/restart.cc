@@ -6,6 +6,9 @@
 #include <filesystem>
 
 #include "base/log.h"
+#include "cluster/meta/users.h"
+#include "commands/table.h"
+#include "server/certificates.h"
 #include "server/config_loader.h"
 
 namespace holdfast::server {
@@ -17,7 +20,12 @@ Status CheckRestart(const std::vector<std::string>& arguments, const std::string
   }
   std::vector<const char*> argv;
   for (const std::string& argument : arguments) argv.push_back(argument.c_str());
-  return LoadConfig(static_cast<int>(argv.size()), argv.data(), environ).status();
+  const Result<LoadedConfig> loaded =
+      LoadConfig(static_cast<int>(argv.size()), argv.data(), environ);
+  RETURN_IF_ERROR(loaded.status());
+  RETURN_IF_ERROR(ReadCertificates(loaded.value().config).status());
+  cluster::UserMap users;
+  return cluster::ReadOwnUsers(commands::Table(), loaded.value().config, &users);
 }
 
 Status Restart(std::vector<std::string> arguments) {

@@ -134,6 +134,13 @@ std::string DescribeRecovery(const offline::Recovery& recovery, bool done) {
                         group.is_meta ? "users, functions and settings changed" : "writes",
                         group.last.index, LastChange(group));
   }
+  for (const auto& [directory, group] : recovery.damaged) {
+    text += fmt::format("  {} is damaged in {}, so its log there, up to {}, isn't used\n",
+                        offline::GroupName(group), directory,
+                        group.damaged_last.index == 0
+                            ? "an unknown index"
+                            : "index " + std::to_string(group.damaged_last.index));
+  }
   for (const uint32_t partition : recovery.inherited) {
     text += fmt::format(
         "  partition {} has its keys from before a split, and no part of later transactions\n",

@@ -277,8 +277,9 @@ def a_node_with_a_broken_configuration_leaves_the_restart_to_the_operator():
 
 @test
 def a_recovery_takes_no_damaged_store():
-    nodes = first, second, _ = with_tables(partitions=2)
+    nodes = first, second, _ = with_tables(partitions=3)
     kill_all(nodes)
+    rot(store(first, 2))
     forge(largest(store(first)))
     for folder in (store(first), first.directory / "meta"):
         (folder / "DAMAGED").touch()
@@ -287,10 +288,25 @@ def a_recovery_takes_no_damaged_store():
     def tool(*words):
         return subprocess.run([BINARY, *words], capture_output=True, text=True, check=False)
 
-    equal(tool("--inspect", first.directory, second.directory).stdout.count("damaged here"), 3)
+    equal(tool("--inspect", first.directory, second.directory).stdout.count("damaged here"), 4)
     assert "is damaged: name a node" in tool("--recover", first.directory, "--yes").stderr
     done = tool("--recover", first.directory, "--with", second.directory, "--yes")
     equal(done.returncode, 0, done.stderr)
+    equal(done.stdout.count("isn't used"), 4)
+    has_all(first.start())
+
+
+@test
+def a_recovery_replaces_a_damaged_parent():
+    nodes = first, second, third = with_tables(partitions=2)
+    lead_all(first, 2)
+    for each, partition in zip(nodes, (0, 0, 1)):
+        rot(store(each, partition))
+    with paused(second):
+        ask(first, "CLUSTER", "MERGE", 0)
+        logs(first, "restarts to replace")
+        kill_all(nodes)
+    subprocess.run([BINARY, "--recover", first.directory, "--with", third.directory, "--yes"], check=True, capture_output=True, timeout=30)
     has_all(first.start())
 
 

@@ -49,7 +49,7 @@ std::vector<uint32_t> Repairer::FindDamaged() const {
 
 bool Repairer::AwaitsRestart() const {
   const std::vector<uint32_t> damaged = FindDamaged();
-  return (!damaged.empty() || engine_->damage().has_orphan) &&
+  return (!damaged.empty() || engine_->damage().orphans > 0) &&
          std::ranges::all_of(damaged, [this](uint32_t id) {
            const raft::NodeId leader = engine_->LeaderOf(id);
            return leader != raft::kNoNode && leader != engine_->identity().node_id;
@@ -79,7 +79,9 @@ void Repairer::Tick() {
     followed_since_ms_ = spare_since_ms_ = now_ms;
     return;
   }
-  if (!IsSpare(*core_) && now_ms - followed_since_ms_ < kMostRestartDelayMs)
+  // An orphan's partition is down already.
+  if (!IsSpare(*core_) && engine_->damage().orphans == 0 &&
+      now_ms - followed_since_ms_ < kMostRestartDelayMs)
     spare_since_ms_ = now_ms;
   if (now_ms - spare_since_ms_ < DelayMs()) return;
   spare_since_ms_ = now_ms + kRepairAgainMs;

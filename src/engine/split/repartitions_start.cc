@@ -20,12 +20,12 @@ constexpr int64_t kHopeMs = 5000;
 
 // The child has a log, but its parents were damaged before its store was copied. They are sound
 // again, and other nodes may have no store of the child either.
-void WatchOrphan(Core& there, uint32_t id) {
-  there.RunAfter(kHopeMs, [&there, id] {
-    const Partition* const child = there.FindPartition(id);
-    if (!there.engine().map().Serves(id) || !child->awaits_repair()) return;
-    if (there.snapshots().Receives(id)) return WatchOrphan(there, id);
-    there.engine().damage().has_orphan = true;
+void WatchOrphan(Core& there, uint32_t id, int counted = 0) {
+  there.RunAfter(counted == 0 ? kHopeMs : kElectionMs, [&there, id, counted] {
+    const bool waits = there.engine().map().Serves(id) && there.FindPartition(id)->awaits_repair();
+    const int counts = waits && !there.snapshots().Receives(id) ? 1 : 0;
+    there.engine().damage().orphans += counts - counted;
+    if (waits) WatchOrphan(there, id, counts);
   });
 }
 

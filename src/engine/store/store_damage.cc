@@ -76,20 +76,26 @@ void StoreDamage::Count() {
   Save();
 }
 
-bool StoreDamage::IsMarked(const std::string& store) {
-  const Result<bool> exists = storage::PosixFileSystem()->Exists(MarkPath(store));
+bool StoreDamage::IsMarked(const std::string& store, storage::FileSystem* fs) {
+  const Result<bool> exists = fs->Exists(MarkPath(store));
   return exists.ok() && exists.value();
 }
 
-std::optional<StoreDamage::Position> StoreDamage::PositionInMark(const std::string& store) {
-  const Result<std::string> mark =
-      storage::ReadFile(storage::PosixFileSystem(), MarkPath(store), 1 << 20);
+std::optional<StoreDamage::Position> StoreDamage::PositionInMark(const std::string& store,
+                                                                 storage::FileSystem* fs) {
+  if (!IsMarked(store, fs)) return std::nullopt;
+  const Result<std::string> mark = storage::ReadFile(fs, MarkPath(store), 1 << 20);
   if (!mark.ok()) return std::nullopt;
   const std::string bytes = mark.value().substr(mark.value().find('\n') + 1);
   Position position;
   if (ByteReader in(bytes); !ReadFields(&in, &position) || Checksummed(position) != bytes)
     return std::nullopt;
   return position;
+}
+
+Status StoreDamage::Mark(const std::string& store, std::string_view mark, storage::FileSystem* fs) {
+  RETURN_IF_ERROR(fs->CreateDirectory(store));
+  return storage::WriteFileAtomically(fs, MarkPath(store), mark);
 }
 
 Status StoreDamage::Unmark(const std::string& store) {
@@ -112,9 +118,7 @@ Result<bool> StoreDamage::MarkAll() {
   bool has_new = false;
   for (const auto& [store, mark] : marks) {
     if (IsMarked(store)) continue;
-    RETURN_IF_ERROR(storage::PosixFileSystem()->CreateDirectory(store));
-    RETURN_IF_ERROR(
-        storage::WriteFileAtomically(storage::PosixFileSystem(), MarkPath(store), mark));
+    RETURN_IF_ERROR(Mark(store, mark, storage::PosixFileSystem()));
     has_new = true;
   }
   return has_new;

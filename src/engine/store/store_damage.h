@@ -19,6 +19,7 @@
 #include <tuple>
 
 #include "base/status.h"
+#include "storage/fs/file_system.h"
 
 namespace holdfast::engine {
 
@@ -42,8 +43,8 @@ class StoreDamage {
   // log has to keep its entries nevertheless, since the store is marked with an earlier one.
   bool NoteStored(const std::string& store, Position position);
 
-  // A child waits for a snapshot that doesn't come, and a start would copy it from its parents.
-  std::atomic<bool> has_orphan{false};
+  // Children that wait in vain for a snapshot, and that a start would copy from their parents.
+  std::atomic<int> orphans{0};
 
   struct History {
     int64_t damages = 0;
@@ -58,8 +59,10 @@ class StoreDamage {
   void Note(const std::string& store, const std::string& why);
   // Counts damage for the metrics.
   void Count();
-  static bool IsMarked(const std::string& store);
-  static std::optional<Position> PositionInMark(const std::string& store);
+  static bool IsMarked(const std::string& store,
+                       storage::FileSystem* fs = storage::PosixFileSystem());
+  static std::optional<Position> PositionInMark(const std::string& store, storage::FileSystem* fs);
+  static Status Mark(const std::string& store, std::string_view mark, storage::FileSystem* fs);
   // For a store that is used in spite of its mark.
   static Status Unmark(const std::string& store);
   // Marks the condemned stores, durably. False: there was no new one.

@@ -38,7 +38,8 @@ Result<replica::LogReplay::Stored> ReadStored(storage::Store* store, uint64_t no
 }
 
 // Opens a store, and reads what it says of its group. `*store` may stay null if it is damaged.
-Result<replica::LogReplay::Stored> OpenGroup(storage::StoreFactory* factory,
+Result<replica::LogReplay::Stored> OpenGroup(storage::FileSystem* fs,
+                                             storage::StoreFactory* factory,
                                              const std::string& path,
                                              const storage::Identity& identity, uint32_t id,
                                              bool is_child,
@@ -54,9 +55,9 @@ Result<replica::LogReplay::Stored> OpenGroup(storage::StoreFactory* factory,
   std::string record;
   const bool is_readable = read.ok() && (is_child || read.value().applied.index > 0 ||
                                          (*store)->Get(data::kMembershipRecord, &record).ok());
-  const auto marked = StoreDamage::PositionInMark(path);
+  const auto marked = StoreDamage::PositionInMark(path, fs);
   if (is_readable && (!marked.has_value() || marked->index <= read.value().applied.index)) {
-    if (StoreDamage::IsMarked(path)) read.value().damage = raft::Damage::kState;
+    if (StoreDamage::IsMarked(path, fs)) read.value().damage = raft::Damage::kState;
     return read;
   }
   replica::LogReplay::Stored group{id, {}, MembersOfUnstarted(), 0, raft::Damage::kPosition};
@@ -78,6 +79,8 @@ Status SetDamagedAside(const storage::DataDirectory& directory, const SlotMap& m
     stored->stores[i] = storage::NewEmptyStore();
     if (damage == nullptr) {
       group.left_at = UINT64_MAX;
+      if (!group.entries.empty())
+        group.applied = {group.entries.back().index, group.entries.back().term};
       group.entries.clear();
       continue;
     }
@@ -232,7 +235,7 @@ Result<StoredShape> RecoverShape(storage::FileSystem* fs, const storage::DataDir
   const auto factory = storage::NewLevelStoreFactory(fs, options);
   const auto path_of = [&directory](uint32_t id) { return directory.partition_path(id); };
   const auto is_damaged = [&](uint32_t id) {
-    return directory.identity().cluster_id != 0 && StoreDamage::IsMarked(path_of(id));
+    return directory.identity().cluster_id != 0 && StoreDamage::IsMarked(path_of(id), fs);
   };
   for (const Shape::Change& change : shape.known.changes) {
     const Result<StoredChange> stored = RecoverChange(
@@ -280,7 +283,7 @@ Result<StoredGroups> OpenStoredGroups(
   std::vector<replica::LogReplay::Stored> stored;
   for (const SlotMap::Row& row : map.all()) {
     Result<replica::LogReplay::Stored> group =
-        OpenGroup(factory_of(row), StorePath(directory, map, row.id), identity, row.id,
+        OpenGroup(fs, factory_of(row), StorePath(directory, map, row.id), identity, row.id,
                   row.id > map.meta().id, &result.stores.emplace_back());
     RETURN_IF_ERROR(group.status());
     const Result<uint64_t> noted =

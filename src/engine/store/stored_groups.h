@@ -81,7 +81,7 @@ std::string StorePath(const storage::DataDirectory& directory, const SlotMap& ma
 // segment which can't be read or isn't this node's, or tells what to do when the log has lost
 // acknowledged writes that nobody else can replace.
 // In a cluster an empty store stands in for a damaged one. A server passes `damage`, which marks
-// these. Without it the node counts as having left their groups.
+// these. Without it the node counts as having left their groups, at the ends of their logs.
 Result<StoredGroups> OpenStoredGroups(
     storage::FileSystem* fs, const storage::DataDirectory& directory, const SlotMap& map,
     absl::FunctionRef<storage::StoreFactory*(const SlotMap::Row& row)> factory_of,

@@ -46,7 +46,6 @@ raft::NodeId MakeNode(storage::FileSystem* fs, uint32_t partitions,
                       absl::FunctionRef<void(storage::WalBatch*)> fill) {
   auto directory = storage::OpenDataDirectory(fs, "/data", partitions);
   REQUIRE(directory.ok());
-  REQUIRE(directory.value().JoinCluster(kOldCluster, partitions, 5).ok());
   const storage::Identity& identity = directory.value().identity();
   const auto factory = storage::NewLevelStoreFactory(fs, storage::LevelStoreOptions());
   auto stored =
@@ -58,6 +57,7 @@ raft::NodeId MakeNode(storage::FileSystem* fs, uint32_t partitions,
     batch.Put(data::kMembershipRecord, raft::EncodeMembership({{identity.node_id, kLost}, {}, {}}));
     REQUIRE(store->Write(batch, /*sync=*/true).ok());
   }
+  REQUIRE(directory.value().JoinCluster(kOldCluster, partitions, 5).ok());
   auto log = storage::WalWriter::Create(fs, directory.value().wal_path(),
                                         {identity.node_id, identity.boot, 0}, {}, {});
   REQUIRE(log.ok());
