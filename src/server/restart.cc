@@ -19,6 +19,7 @@ Status CheckRestart(const std::vector<std::string>& arguments, const std::string
     return Status::InvalidArgument(config_file + " can't be read again");
   }
   std::vector<const char*> argv;
+  argv.reserve(arguments.size());
   for (const std::string& argument : arguments) argv.push_back(argument.c_str());
   const Result<LoadedConfig> loaded =
       LoadConfig(static_cast<int>(argv.size()), argv.data(), environ);
@@ -31,6 +32,7 @@ Status CheckRestart(const std::vector<std::string>& arguments, const std::string
 Status Restart(std::vector<std::string> arguments) {
   constexpr const char* kOwnProgram = "/proc/self/exe";
   std::vector<char*> argv;
+  argv.reserve(arguments.size() + 1);
   for (std::string& argument : arguments) argv.push_back(argument.data());
   argv.push_back(nullptr);
   FlushLog();

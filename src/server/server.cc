@@ -203,9 +203,6 @@ Status Server::Start() {
         std::make_unique<cluster::Cluster>(engine_.get(), config, &tls_, commands::SubscribersOn);
     services_.cluster = cluster_.get();
     cluster_->Listen(std::move(cluster_socket_));
-    BeforeFatalExit([this] {
-      if (PrepareRestart()) LogWarning("{}", Restart(arguments_).message());
-    });
   }
   MakeServices(std::move(own_users));
   engine_->Start();
@@ -247,6 +244,11 @@ void Server::TellOfDoors(const engine::Config& config, const std::vector<Door>& 
 }
 
 void Server::MakeServices(cluster::UserMap own_users) {
+  if (cluster_ != nullptr) {
+    BeforeFatalExit([this] {
+      if (PrepareRestart()) LogWarning("{}", Restart(arguments_).message());
+    });
+  }
   users_ = std::make_unique<cluster::Users>(engine_.get(), std::move(own_users),
                                             cluster_ == nullptr ? nullptr : &cluster_->settings());
   services_.users = users_.get();

@@ -1,4 +1,5 @@
 // Stores go bad, and are replaced. A record stands for the mark, since it goes with its store, too.
+#include <algorithm>
 #include <string>
 
 #include "base/check.h"
@@ -54,6 +55,27 @@ Status Node::SetDamagedAside(uint32_t number, raft::Restored* group) {
     group->damage = raft::Damage::kNone;
   }
   return Status::Ok();
+}
+
+// About a quarter of the seeds. Other mutants are caught without.
+void World::MaybeAddRot(NodeOptions* options) {
+  constexpr uint64_t kRemainders[] = {0, 2, 3, 4, 9, 11, 15, 16, 19, 22};
+  options->rots =
+      mutant_ == Mutant::kNone ? std::ranges::count(kRemainders, seed_ % 37) > 0 : IsOfRot(mutant_);
+  if (!options->rots) return;
+  weather_.process += 8;                             // damage is found by a start
+  if (!options->has_moves) weather_.membership = 0;  // which may leave a group with one voter
+}
+
+bool World::Machine::IsWhole() {
+  if (!disks_->damaged && disks_->rotten.empty()) return true;
+  if (node_ == nullptr) return false;
+  for (uint32_t p = 0; p < node_->partitions(); ++p) {
+    if (node_->group(p).standing().forgotten || node_->group(p).is_damaged()) return false;
+  }
+  disks_->damaged = false;
+  disks_->rotten.clear();
+  return true;
 }
 
 // One copy of a group at a time: a second one may be the last that has an entry. A parent's damage

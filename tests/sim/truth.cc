@@ -99,15 +99,16 @@ void Truth::Booted(const Node& node) {
     const bool lacks_position = node.group(p).is_damaged() && node.group(p).has_left();
     if (lacks_position) known.left_at = 0;
     const bool repairs = hard_state.voted_for == raft::kForgotten || lacks_position;
-    // A child's first entry stands for its parents' stores, and every candidate has it.
-    const bool lacks_parent =
+    // A child's first entry is durable as a copy from store to store, which damage to either
+    // prevents. Every candidate has that entry.
+    const auto is_damaged = [&](const data::Share& of) { return node.group(of.id).is_damaged(); };
+    const bool lacks_copy =
         known.durable == data::kInheritedIndex &&
         std::ranges::any_of(lineage_->repartitions(), [&](const data::Repartition& one) {
           return std::ranges::count(one.children, p, &data::Share::id) > 0 &&
-                 std::ranges::any_of(one.parents,
-                                     [&](auto& of) { return node.group(of.id).is_damaged(); });
+                 (node.group(p).is_damaged() || std::ranges::any_of(one.parents, is_damaged));
         });
-    if (!switched && !repairs && !lacks_parent && node.recovered_index(p) < known.durable) {
+    if (!switched && !repairs && !lacks_copy && node.recovered_index(p) < known.durable) {
       Violation(p, id,
                 "was durable up to " + std::to_string(known.durable) + ", recovered up to " +
                     std::to_string(node.recovered_index(p)));

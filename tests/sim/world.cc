@@ -48,12 +48,6 @@ bool RunsDistributed(uint64_t seed, Mutant mutant) {
          (HasSplits(seed, mutant) && seed % 7 > 3);
 }
 
-// About a quarter of the seeds. Other mutants are caught without.
-bool Rots(uint64_t seed, Mutant mutant) {
-  constexpr uint64_t kRemainders[] = {0, 2, 3, 4, 9, 11, 15, 16, 19, 22};
-  return mutant == Mutant::kNone ? std::ranges::count(kRemainders, seed % 37) > 0 : IsOfRot(mutant);
-}
-
 }  // namespace
 
 // ---- MachineClock
@@ -155,17 +149,6 @@ void World::Machine::Crash(bool machine) {
   world_->After(down_us, [this, life = life_] {
     if (life == life_ && node_ == nullptr) Start();
   });
-}
-
-bool World::Machine::IsWhole() {
-  if (!disks_->damaged && disks_->rotten.empty()) return true;
-  if (node_ == nullptr) return false;
-  for (uint32_t p = 0; p < node_->partitions(); ++p) {
-    if (node_->group(p).standing().forgotten || node_->group(p).is_damaged()) return false;
-  }
-  disks_->damaged = false;
-  disks_->rotten.clear();
-  return true;
 }
 
 // One node at a time, and only where members stay: else its vote may be needed before it has one
@@ -344,11 +327,7 @@ World::World(uint64_t seed, Mutant mutant)
   options.runs_distributed = RunsDistributed(seed, mutant);
   options.has_moves = moves;
   if (options.runs_distributed) weather_.transfer += 5;  // which takes leaders apart
-  options.rots = Rots(seed, mutant);
-  if (options.rots) {
-    weather_.process += 8;                // damage is found by a start
-    if (!moves) weather_.membership = 0;  // which may leave a group with one voter
-  }
+  MaybeAddRot(&options);
   options.notes_synced = mutant == Mutant::kNone && weather_.membership == 0 && seed % 4 != 0;
   options.retry_timeout_ms = 100 + static_cast<int64_t>(rng_.Below(1500));
   options.group = RandomGroupConfig();

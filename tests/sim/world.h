@@ -195,6 +195,7 @@ class World final : public HistoryClients::Host {
 
   // ---- moves.cc
   void AddMoves();
+  void MaybeAddRot(NodeOptions* options);
   bool has_moves() const { return !views_.empty(); }
   // A copy of the last one, to be changed.
   cluster::View& NewView();
