@@ -8,6 +8,7 @@ import random
 import shutil
 import struct
 import subprocess
+import time
 from pathlib import Path
 
 from harness import BINARY, Server, equal, long, main, refused_start, temp_dir, test, wait_for
@@ -271,6 +272,21 @@ def a_node_with_a_broken_configuration_leaves_the_restart_to_the_operator():
     logs(one, "can't do that by itself")
     equal(one.terminate(), 0)
     file.write_text("maxclients: 100\n")
+    logs(one.start(), "keeps its vote")
+    whole(nodes)
+
+
+@test
+def the_eleventh_restart_within_an_hour_is_an_exit():
+    nodes = cluster(partitions=1)
+    one = min(nodes, key=node_id)
+    equal(one.terminate(), 0)
+    (one.directory / "damages").write_text(f"0 0 10 {int(time.time()) - 3000}\n")
+    one.start()
+    whole(nodes)
+    equal(ask(one, "CLUSTER", "REPAIR", 0, node_id(one)), "OK")
+    equal(one.wait_exit(), 1)
+    assert "replace its disk" in one.log_text()
     logs(one.start(), "keeps its vote")
     whole(nodes)
 
