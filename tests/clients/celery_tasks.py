@@ -3,10 +3,12 @@ noted in a file, so that it is known how often and in which order they really ra
 
 import os
 import signal
+import threading
 import time
 from pathlib import Path
 
 from celery import Celery
+from celery.signals import worker_ready
 
 URL = os.environ["TASKS_URL"]
 app = Celery("celery_tasks", broker=URL, backend=URL)
@@ -20,6 +22,12 @@ app.conf.update(
         "queue_order_strategy": "priority",
     },
 )
+
+
+@worker_ready.connect
+def stop_between_events(**_) -> None:
+    """With one thread, Celery 5.2 turns SIGTERM into an exception wherever it is. With two, it sets a flag."""
+    threading.Thread(target=threading.Event().wait, daemon=True).start()
 
 
 def note(file: str, text: str) -> int:
