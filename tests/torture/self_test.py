@@ -423,9 +423,9 @@ class FakeClient:
 
 
 class OutcomeTest(unittest.TestCase):
-    def outcome(self, *replies) -> tuple:
+    def outcome(self, *replies, rots=False) -> tuple:
         """With the reply that counts, and the number of faults."""
-        recorder = run.workload.Recorder(0, "t", [], run.workload.Duration(1000, 1, 1))
+        recorder = run.workload.Recorder(0, "t", [], run.workload.Duration(1000, 1, 1), rots)
         recorder._client = FakeClient(*replies)
         outcome, reply, _, _ = recorder.exchange(*[("EXEC",)] * len(replies))
         return outcome, reply, len(recorder.faults)
@@ -439,6 +439,9 @@ class OutcomeTest(unittest.TestCase):
         self.assertEqual(self.outcome(error("LOCKLOST nobody …"))[0], "ok")
         with self.assertRaises(run.workload.Unexpected):
             self.outcome(error("ERR what?"))
+        self.assertEqual(self.outcome(error(run.workload.BAD_BLOCK), rots=True), ("failed", None, 0))
+        with self.assertRaises(run.workload.Unexpected):
+            self.outcome(error(run.workload.BAD_BLOCK))
 
 
 class FakeLists:

@@ -28,6 +28,7 @@ from lock_load import LockUser, SessionUser  # noqa: E402
 from resp import Client, Closed, ReplyError  # noqa: E402
 
 FULL = ("MISCONF", "EXECABORT Transaction discarded because of: MISCONF")
+BAD_BLOCK = "ERR this node can't read the past from its disk"
 NOT_APPLIED = ("TRYAGAIN", "CLUSTERDOWN", "NOTLEADER", "LOADING", "READONLY", "EXECABORT Transaction discarded because of: TRYAGAIN", *FULL)
 ANSWERS = ("NOTOWNER", "LOCKLOST", "NOSESSION", "GONE", FUTURE)  # errors that say how it is
 REPLY_TIMEOUT_S = 5
@@ -58,6 +59,7 @@ class Load:
     kinds: list[str]  # of LOADS
     begins: dict[str, int]  # the first revision of each history
     etcd: Keyspace | None = None
+    rots: bool = False  # blocks of stores go bad
 
 
 class Duration:
@@ -79,7 +81,8 @@ class Duration:
 class Recorder:
     """The connection of one client, and its history."""
 
-    def __init__(self, number: int, prefix: str, addresses: list[tuple[str, int]], duration: Duration):
+    def __init__(self, number: int, prefix: str, addresses: list[tuple[str, int]], duration: Duration, rots: bool = False):
+        self.rots = rots
         self.number = number
         self.name = f"{prefix}{number}"
         self.addresses = addresses
@@ -116,9 +119,8 @@ class Recorder:
             return None
         return client
 
-    @staticmethod
-    def may_fail_with(error) -> bool:
-        return str(error).startswith(NOT_APPLIED)
+    def may_fail_with(self, error) -> bool:
+        return str(error).startswith(NOT_APPLIED) or (self.rots and str(error).startswith(BAD_BLOCK))
 
     def disconnect(self) -> None:
         if self._client is not None:
@@ -363,7 +365,7 @@ def run_threads(numbers, addresses, prefix, seed, load, duration, paths, results
 
     threads = []
     for number in numbers:
-        recorder = Recorder(number, prefix, addresses, duration)
+        recorder = Recorder(number, prefix, addresses, duration, load.rots)
         recorders.append(recorder)
         worker = Worker(recorder, prefix, f"{seed} {recorder.name}", load)
         threads.append(threading.Thread(target=work, args=[worker]))
