@@ -84,7 +84,7 @@ Status Core::AddPartition(std::unique_ptr<Partition> partition, const raft::Grou
   return Status::Ok();
 }
 
-void Core::Run() {
+void Core::PrepareRun() {
   thread_id_ = ::gettid();
   for (uint32_t i = 0; i < engine_->cores(); ++i) {
     outboxes_.push_back(std::make_unique<net::Outbox>(&engine_->core(i).mailbox_));
@@ -92,8 +92,9 @@ void Core::Run() {
   if (config_.io_uring && number_ < engine_->client_cores()) send_ring_ = net::SendRing::Create();
   loop_.OnTurnEnd([this] { return TurnEnd(); });
   ArmTick(clock().MonotonicMs());
-  loop_.Run();
 }
+
+void Core::Run() { loop_.Run(); }
 
 // ---- The turn
 

@@ -67,6 +67,8 @@ class Core final : private CoreLoop,
                       raft::Restored restored, std::unique_ptr<storage::Store> store);
   // Runs the loop until Stop. This core's thread.
   void Run();
+  // On the same thread, before any core runs: a first turn may already lock another core.
+  void PrepareRun();
   // Of that thread, for the kernel.
   int thread_id() const { return thread_id_; }
   // Whether clients may be served. If the node is alone, all partitions lead and have every entry

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <latch>
 #include <utility>
 
 #include "base/log.h"
@@ -68,8 +69,13 @@ void Engine::AbandonRuns() {
 void Engine::Start() {
   started_ = true;
   disk_room_->Started();
+  const auto prepared = std::make_shared<std::latch>(std::ssize(cores_));
   for (auto& core : cores_) {
-    threads_.emplace_back([&core] { core->Run(); });
+    threads_.emplace_back([&core, prepared] {
+      core->PrepareRun();
+      prepared->arrive_and_wait();
+      core->Run();
+    });
   }
   std::unique_lock lock(state_mutex_);
   state_changed_.wait(lock, [this] { return ready_cores_ == cores_.size(); });
