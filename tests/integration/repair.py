@@ -314,7 +314,8 @@ def a_recovery_takes_no_damaged_store():
 
 @test
 def a_recovery_replaces_a_damaged_parent():
-    nodes = first, second, third = with_tables(partitions=2)
+    # The leader of meta comes first: the merge has to begin right after the pause.
+    nodes = first, second, third = sorted(with_tables(partitions=2), key=lambda each: raft(each, "meta")["role"] != "leader")
     lead_all(first, 2)
     for each, partition in zip(nodes, (0, 0, 1)):
         rot(store(each, partition))
