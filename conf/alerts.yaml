@@ -106,6 +106,14 @@ groups:
           summary: "The copies of a partition differ"
           description: "CLUSTER CHECK names the nodes and slots. Nothing is replaced by itself: docs/repair.md."
 
+      - alert: HoldfastStandbyLags
+        expr: holdfast_standby_lag_seconds > 30
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby {{ $labels.instance }} is {{ $value | humanizeDuration }} behind"
+          description: "A disaster may lose the writes of that time. Look at the link between the regions: docs/standby.md."
+
       # For the default scrub-interval. Leave it out where that is 0.
       - alert: HoldfastScrubOverdue
         expr: time() - holdfast_scrub_last_timestamp_seconds > 2 * 86400

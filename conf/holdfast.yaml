@@ -309,6 +309,10 @@ join: ""
 # (bytes; 1mb to 64gb; CONFIG SET)
 cluster-snapshot-rate: 128mb
 
+# How much of each partition's log stays in memory for nodes that lag; one that needs more gets a
+# snapshot. During a snapshot four times as much stays, and at least 256mb. (bytes; 1mb to 64gb)
+cluster-log-retention: 16mb
+
 # A node that hears nothing from a leader for this long asks to become the leader. It doesn't wait
 # if the leader's process has ended. The same on all nodes. (milliseconds; 50 to 60000)
 cluster-election-timeout: 400
@@ -336,6 +340,24 @@ replication-factor: 0
 # A name for the nodes that may fail together with this one, such as a rack or a data center. A
 # partition has no two copies in one zone while there are others. (CONFIG SET)
 zone: ""
+
+# Zones whose nodes have copies of all partitions and no vote, so that no write waits for them.
+# Naming the other zones switches over. The cluster remembers its founder's value; only CONFIG SET
+# changes it. (CONFIG SET, for the whole cluster)
+standby-zones: ""
+
+# How many nodes of the standby zones have each partition. 0: as replication-factor. The cluster
+# remembers its founder's value; only CONFIG SET changes it. (nodes; 0 to 15; CONFIG SET, for the
+# whole cluster)
+standby-copies: 0
+
+# As cluster-snapshot-rate, for what a core sends to the standby zones. (bytes; 1mb to 64gb; CONFIG
+# SET)
+standby-snapshot-rate: 16mb
+
+# Zones whose nodes vote, but lead only while no other voter can. The cluster remembers its
+# founder's value; only CONFIG SET changes it. (CONFIG SET, for the whole cluster)
+no-leader-zones: ""
 
 # This node's share of the partitions: one of weight 2 gets twice as much as one of weight 1. (1 to
 # 100; CONFIG SET)

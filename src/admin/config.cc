@@ -52,6 +52,12 @@ Result<Config> Change(Core& first, engine::Args pairs, const Certificates& certi
   const Config before = first.config();
   Result<Config> after = engine::ChangeOptions(before, pairs);
   if (!after.ok()) return after;
+  const bool has_standbys = !after.value().standby_zones.empty();
+  if (before.cluster_port == 0 && (has_standbys || !after.value().no_leader_zones.empty())) {
+    return Status::InvalidArgument(
+        engine::ConfigSetFailed(has_standbys ? "standby-zones" : "no-leader-zones",
+                                "this node is in no cluster: it needs a cluster-port"));
+  }
   if (after.value().maxclients > before.maxclients) {
     const int64_t fit = engine::ClientsThatFit(after.value());
     if (fit < after.value().maxclients) {

@@ -83,5 +83,7 @@ inline constexpr uint16_t kProtocolWithJournals = 6;
 inline constexpr uint16_t kProtocolWithIndexes = 6;
 // Nodes compare their copies (cluster/repair/copy_checks.h).
 inline constexpr uint16_t kProtocolWithChecks = 6;
+// Zones may be standbys, or never lead (cluster/standby/roles.h).
+inline constexpr uint16_t kProtocolWithStandbys = 6;
 
 }  // namespace holdfast

@@ -73,6 +73,7 @@ Cluster::Cluster(engine::Engine* engine, const engine::Config& config, const net
       credentials_(CredentialsOf(config, engine->identity(), tls)),
       seeds_(config.cluster_nodes),
       rebalancer_(engine),
+      lag_gauge_(engine),
       liveness_(engine->cores(), config.loop_stall_limit_ms) {
   seeds_.insert(seeds_.end(), config.join.begin(), config.join.end());
   credentials_.self.cores = engine->cores();
@@ -228,6 +229,11 @@ void Cluster::TakeView(Side* side, std::shared_ptr<const View> view) {
   });
   rebalancer_.TakeView(*side->core, view);
   side->view = std::move(view);
+  std::vector<raft::NodeId> standbys;
+  for (const auto& [id, record] : side->view->nodes) {
+    if (side->view->plans.IsStandby(id)) standbys.push_back(id);
+  }
+  side->core->snapshots().SetStandbys(std::move(standbys));
   UpdatePeers(side);
   // Before anything is written that these nodes can't read.
   if (raised) side->core->transport()->CloseOlderThan(side->view->version);

@@ -24,6 +24,7 @@
 #include "cluster/placement/remote_groups.h"
 #include "cluster/sentinel.h"
 #include "cluster/shard_channels.h"
+#include "cluster/standby/lag_gauge.h"
 #include "cluster/subscribers.h"
 #include "dispatch/internal_client.h"
 #include "engine/engine.h"
@@ -70,6 +71,7 @@ class Cluster final : private MetaTable {
   // See EngineHost.
   void OnReshaped(engine::Core& core);
   Rebalancer& rebalancer() { return rebalancer_; }
+  const LagGauge& lag_gauge() const { return lag_gauge_; }
   // Notes that the client's program asks every node, and adds the answers up (subscribers.h).
   void NoteAddsUp(const engine::Client& client) { programs_.Note(client); }
   // Notes, at all nodes, that the client's program has asked for the slots.
@@ -176,6 +178,8 @@ class Cluster final : private MetaTable {
   // Core 0: this node's own record, and the states of the others when the meta partition is led
   // here.
   void KeepRecords(Side* side);
+  // Core 0: the records that precede the first node's.
+  void Found(Side* side);
   // Core 0: tells the log of a new node which one had its address before.
   void NameForerunner(Side* side);
   // Core 0: ends the process when this node's data directory is a copy, and its node runs
@@ -204,6 +208,7 @@ class Cluster final : private MetaTable {
   ClusterPrograms slot_programs_;            // that route by slots
   std::atomic<bool> lacks_meta_{false};      // its store is damaged
   Rebalancer rebalancer_;
+  LagGauge lag_gauge_;
   std::vector<std::unique_ptr<Side>> sides_;
   std::unique_ptr<transport::PeerListener> listener_;  // core 0
   transport::Liveness liveness_;

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "cluster/cluster.h"
 #include "cluster/members/join.h"
+#include "cluster/standby/roles.h"
 #include "cluster/topology.h"
 #include "dispatch/removed_node.h"
 
@@ -69,7 +70,12 @@ void Cluster::Tick(Side* side) {
   side->switches.Tick(*side->core, *side->view);
   side->shard_channels.Tick(*side->core);
   side->subscriber_queries.Tick();
+  lag_gauge_.Tick(*side->core, *side->view);
+  const Plans& plans = side->view->plans;
+  const raft::Geography geography{.campaigns_late = !plans.MayLead(node_),
+                                  .has_distant_members = !plans.roles.standby_zones.empty()};
   for (const auto& partition : side->core->partitions()) {
+    partition->replica()->SetGeography(geography);
     if (partition->is_sealed_for_good() || !engine_->map().Serves(partition->id())) continue;
     if (!partition->ready()) {
       HandOn(side, partition.get(), disk_hangs);
@@ -88,6 +94,7 @@ void Cluster::Tick(Side* side) {
     Reconcile(side, partition.get(), disk_hangs || lacks_records);
   }
   if (side->core->number() != 0) return;
+  rebalancer_.ReportLag(lag_gauge_.LagMs());
   LookForOriginal(side);
   LookForRemoval(side);
   KeepRecords(side);
@@ -156,7 +163,7 @@ ReconcileStep Cluster::StepOf(Side* side, engine::Partition* partition) {
   if (!view.plans.Of(id).voters.empty()) {
     step = NextPlannedStep(node_, id, engine_->map(), group.membership(), view, for_plans);
   } else if (partition->is_meta() ||
-             !HasMoreNodesThan(view, FactorOf(view, config.replication_factor))) {
+             !NeedsPlaces(view, FactorOf(view, config.replication_factor))) {
     step = NextStep(node_, id, engine_->map(), group.membership(), view, status_of);
   }
   if (!step.nothing()) return step;
@@ -345,6 +352,22 @@ NodeRecord Cluster::OwnRecord(const Side& side) const {
   return own;
 }
 
+void Cluster::Found(Side* side) {
+  if (!side->view->plans.is_new) {
+    side->self->Call({"CLUSTER", "SETPLACE", "0", std::string(kNewClusterKey), PlaceValue()},
+                     LogRefusal);
+  }
+  std::vector<std::string> call = FoundingOptions(settings_->own(), engine_->meta().keyspace());
+  if (call.empty()) return;
+  // This keeps out nodes that wouldn't go by them.
+  side->self->Call({"CLUSTER", "SETVERSION", std::to_string(kProtocolWithStandbys)}, LogRefusal);
+  call.insert(call.begin(), {"CLUSTER", "SETOPTION"});
+  side->self->Call(std::move(call), [](const resp::Reply& reply) {
+    if (reply.is_error())
+      LogWarning("the zones of the configuration are not used: {}", reply.string);
+  });
+}
+
 void Cluster::KeepRecords(Side* side) {
   if (side->self->pending() > 0) return;
   const View& view = *side->view;
@@ -353,10 +376,7 @@ void Cluster::KeepRecords(Side* side) {
   engine::Partition* meta = &engine_->meta();
   // The founder adds its own record. Every node corrects its address there when it has changed.
   const bool unknown = own == nullptr && meta->ready();
-  if (unknown && view.nodes.empty() && !view.plans.is_new) {
-    side->self->Call({"CLUSTER", "SETPLACE", "0", std::string(kNewClusterKey), PlaceValue()},
-                     LogRefusal);
-  }
+  if (unknown && view.nodes.empty()) Found(side);
   NodeRecord wanted = OwnRecord(*side);
   if (own != nullptr) wanted.state = own->state;
   if (unknown || (own != nullptr && own->present() && *own != wanted)) {

@@ -90,6 +90,8 @@ std::vector<ToldNode> TellNodes(const Cluster* cluster, const engine::Client& cl
     node.myself = id == engine.identity().node_id;
     node.connected = CanReach(core, id);
     node.led = LedBy(engine, id);
+    node.is_distant = node.led.empty() && view.plans.IsStandby(id) &&
+                      !view.plans.IsStandby(engine.identity().node_id);
     nodes.push_back(std::move(node));
   }
   return nodes;

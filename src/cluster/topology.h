@@ -35,6 +35,8 @@ struct ToldNode {
   bool myself = false;         // the node that is asked
   bool connected = false;      // which can reach this one
   std::vector<SlotRange> led;  // slots of the partitions that it leads, as far as is known
+  // A standby, as seen from outside of the standby zones: no replica for that node's clients.
+  bool is_distant = false;
 
   // Whether a client may be sent to it: it has all data, and is there.
   bool serves() const { return connected && state == NodeState::kMember; }

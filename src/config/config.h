@@ -172,6 +172,11 @@ struct Config {
   int64_t cluster_retry_timeout_ms = 0;
   int64_t replication_factor = 0;
   std::string zone;
+  std::vector<std::string> standby_zones;
+  int64_t standby_copies = 0;          // 0: as replication_factor
+  uint64_t standby_snapshot_rate = 0;  // bytes a second, of each core
+  std::vector<std::string> no_leader_zones;
+  uint64_t cluster_log_retention_bytes = 0;
   int64_t weight = 1;
   int64_t replace_after_s = 0;
   uint64_t borrow_max_bytes = 0;
@@ -294,6 +299,7 @@ enum OptionFlags : uint32_t {
   kTls = 1 << 8,        // setting it, to the same value as well, has certificates read anew
   kCapped = 1 << 9,     // kMemory: CapOptions lowers what is above `max`; CONFIG SET refuses it
   kNeeded = 1 << 10,    // fixed, and who wants another value must not be served without it
+  kFounding = 1 << 11,  // kShared, and a node's own value counts only when it founds a cluster
 };
 
 // How a kSpecial option is read and printed. `set` null: the value follows from other options or

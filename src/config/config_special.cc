@@ -221,6 +221,32 @@ Status SetClusterNodes(Config* config, std::string_view value) {
 
 std::string GetClusterNodes(const Config& config) { return JoinWords(config.cluster_nodes); }
 
+// --- standby-zones, no-leader-zones -------------------------------------------------------------
+
+static Status SetZones(std::vector<std::string>* zones, std::string_view value) {
+  const std::vector<std::string_view> words = SplitWords(value);
+  if (value.find(',') != std::string_view::npos) {
+    return Status::InvalidArgument("separate the zones by blanks, not by commas");
+  }
+  if (words.size() > 64 || value.size() > 4096) {
+    return Status::InvalidArgument("at most 64 zones and 4096 bytes are allowed");
+  }
+  zones->assign(words.begin(), words.end());
+  return Status::Ok();
+}
+
+Status SetStandbyZones(Config* config, std::string_view value) {
+  return SetZones(&config->standby_zones, value);
+}
+
+std::string GetStandbyZones(const Config& config) { return JoinWords(config.standby_zones); }
+
+Status SetNoLeaderZones(Config* config, std::string_view value) {
+  return SetZones(&config->no_leader_zones, value);
+}
+
+std::string GetNoLeaderZones(const Config& config) { return JoinWords(config.no_leader_zones); }
+
 // --- client-output-buffer-limit -----------------------------------------------------------------
 
 // Classes that aren't named keep their limits.

@@ -398,6 +398,12 @@ constexpr Option kOptions[] = {
      .meaning = "How much of its data a core sends in a second, at most, to nodes that the log "
                 "can't help any more.",
      .flags = kRuntime, .min = kMiB, .max = 65536 * kMiB, .field = &Config::cluster_snapshot_rate},
+    {.section = kCluster, .name = "cluster-log-retention", .type = OptionType::kMemory,
+     .default_value = "16mb", .unit = "bytes",
+     .meaning = "How much of each partition's log stays in memory for nodes that lag; one that "
+                "needs more gets a snapshot. During a snapshot four times as much stays, and at "
+                "least 256mb.",
+     .min = kMiB, .max = 65536 * kMiB, .field = &Config::cluster_log_retention_bytes},
     {.section = kCluster, .name = "cluster-election-timeout", .type = OptionType::kInteger,
      .default_value = "400", .unit = "milliseconds",
      .meaning = "A node that hears nothing from a leader for this long asks to become the leader. "
@@ -431,6 +437,29 @@ constexpr Option kOptions[] = {
      .meaning = "A name for the nodes that may fail together with this one, such as a rack or a "
                 "data center. A partition has no two copies in one zone while there are others.",
      .flags = kRuntime, .field = &Config::zone},
+    {.section = kCluster, .name = "standby-zones", .type = OptionType::kSpecial,
+     .default_value = "",
+     .meaning = "Zones whose nodes have copies of all partitions and no vote, so that no write waits "
+                "for them. Naming the other zones switches over. The cluster remembers its "
+                "founder's value; only CONFIG SET changes it.",
+     .flags = kRuntime | kShared | kFounding | kList,
+     .field = SpecialField{SetStandbyZones, GetStandbyZones}},
+    {.section = kCluster, .name = "standby-copies", .type = OptionType::kInteger,
+     .default_value = "0", .unit = "nodes",
+     .meaning = "How many nodes of the standby zones have each partition. 0: as "
+                "replication-factor. The cluster remembers its founder's value; only CONFIG SET "
+                "changes it.",
+     .flags = kRuntime | kShared | kFounding, .max = 15, .field = &Config::standby_copies},
+    {.section = kCluster, .name = "standby-snapshot-rate", .type = OptionType::kMemory,
+     .default_value = "16mb", .unit = "bytes",
+     .meaning = "As cluster-snapshot-rate, for what a core sends to the standby zones.",
+     .flags = kRuntime, .min = kMiB, .max = 65536 * kMiB, .field = &Config::standby_snapshot_rate},
+    {.section = kCluster, .name = "no-leader-zones", .type = OptionType::kSpecial,
+     .default_value = "",
+     .meaning = "Zones whose nodes vote, but lead only while no other voter can. The cluster "
+                "remembers its founder's value; only CONFIG SET changes it.",
+     .flags = kRuntime | kShared | kFounding | kList,
+     .field = SpecialField{SetNoLeaderZones, GetNoLeaderZones}},
     {.section = kCluster, .name = "weight", .type = OptionType::kInteger, .default_value = "1",
      .meaning = "This node's share of the partitions: one of weight 2 gets twice as much as one of "
                 "weight 1.",

@@ -40,6 +40,9 @@ raft::GroupConfig Engine::GroupConfigOf(uint32_t id) const {
   group.max_uncommitted_bytes = UINT64_MAX / 2;
   // A node whose disk is full confirms nothing, and still has to hear of changes of users.
   if (id == map().meta().id) group.max_inflight_appends = 4096;
+  group.max_retained_bytes = config_.cluster_log_retention_bytes;
+  group.max_transfer_retained_bytes =
+      std::max(group.max_transfer_retained_bytes, 4 * group.max_retained_bytes);
   group.seed = identity_.node_id ^ (static_cast<uint64_t>(id) << 32);
   return group;
 }

@@ -30,6 +30,7 @@ class Group::Core {
   void Step(const Event& event, Update* out);
   void Link(uint64_t index) { linked_ = std::max(linked_, index); }
   void NoteCommitted(LogPosition entry) { noted_commit_ = entry; }
+  void SetGeography(Geography geography) { geography_ = geography; }
 
   // What Group's accessors read.
   Standing standing() const;
@@ -253,6 +254,7 @@ class Group::Core {
   };
 
   const GroupConfig config_;
+  Geography geography_;
   // The last committed configuration and all behind it; the last one is in force.
   std::vector<Configuration> configurations_;
   Membership membership_;

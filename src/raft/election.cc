@@ -45,7 +45,8 @@ void Group::Core::TickElection(uint64_t elapsed_ms) {
     return;
   }
   // A damaged node can't serve, but its log may be the longest.
-  const uint64_t delay_ms = is_damaged() ? config_.election_timeout_ms : 0;
+  const uint64_t delay_ms =
+      is_damaged() || geography_.campaigns_late ? config_.election_timeout_ms : 0;
   if (election_elapsed_ms_ < timeout_ms + delay_ms || InLease()) return;
   // A candidate waits for its own disk, however long that takes: its requests have not even left,
   // and another campaign would only make the write under way worthless.

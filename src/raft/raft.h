@@ -93,6 +93,7 @@ class Group {
   // The group has committed this entry, as of which this node is no member, as the caller has
   // learned elsewhere.
   void NoteCommitted(LogPosition entry);
+  void SetGeography(Geography geography);
 
   NodeId self() const;
   Role role() const;

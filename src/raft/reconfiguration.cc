@@ -58,8 +58,10 @@ Proposal Group::Core::StartChange(const ChangeMembership& change) {
 
 bool Group::Core::IsPromotable(const Peer& peer) const {
   const uint64_t match = peer.progress.match();
+  const uint64_t most =
+      geography_.has_distant_members ? config_.max_inflight_bytes : config_.max_promotion_lag_bytes;
   return !peer.lacks_state && peer.progress.state() == Progress::State::kPipeline &&
-         match >= log_.base().index && log_.BytesAfter(match) <= config_.max_promotion_lag_bytes;
+         match >= log_.base().index && log_.BytesAfter(match) <= most;
 }
 
 void Group::Core::FinishChange() {

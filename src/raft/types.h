@@ -122,6 +122,15 @@ struct GroupConfig {
   uint64_t seed = 0;
 };
 
+// What the caller knows of where the members are. It may change at any time; safety doesn't depend
+// on it.
+struct Geography {
+  // This node lets the other voters campaign first. It can still win: its log may be the longest.
+  bool campaigns_late = false;
+  // Members may be so distant that they always lack what is in flight. They may be promoted then.
+  bool has_distant_members = false;
+};
+
 // What a node has lost of its state machine, which is empty until a snapshot comes (repair.cc).
 enum class Damage : uint8_t {
   kNone,

@@ -110,6 +110,7 @@ class Replica {
   // The same for a state machine that is empty now; see raft::Leave.
   void Leave(uint64_t removed_at);
 
+  void SetGeography(raft::Geography geography) { group_->SetGeography(geography); }
   // See raft::Group::Link.
   void Link(uint64_t index) { group_->Link(index); }
   // See raft::Group::NoteCommitted. Ignored while frozen, when MayLeave has to keep its answer.

@@ -133,6 +133,9 @@ Status CheckTogether(const engine::Config& config) {
   }
   RETURN_IF_ERROR(CheckPorts(config));
   if (config.cluster_port == 0) {
+    if (!config.standby_zones.empty() || !config.no_leader_zones.empty()) {
+      return Contradiction("standby-zones and no-leader-zones need a cluster-port");
+    }
     if (!config.bootstrap && config.join.empty() && config.cluster_nodes.empty()) {
       return Status::Ok();
     }

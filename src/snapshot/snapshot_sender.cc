@@ -46,10 +46,15 @@ void SnapshotSender::Start(uint32_t partition, raft::NodeId peer, uint64_t term)
 // Called by Tick and not by Start, which the group calls from inside a step: the store is opened in
 // a later turn.
 void SnapshotSender::Activate() {
-  size_t active = 0;
-  for (const auto& transfer : transfers_) active += transfer->active ? 1 : 0;
+  size_t to_standbys = 0;
+  size_t to_others = 0;
+  const auto active_like = [&](const Transfer& transfer) -> size_t& {
+    return host_->StandbyBytesPerSecond(transfer.peer) != 0 ? to_standbys : to_others;
+  };
+  for (const auto& transfer : transfers_) active_like(*transfer) += transfer->active ? 1 : 0;
   for (const auto& transfer : transfers_) {
-    if (active >= kMaxActive && !host_->GoesFirst(transfer->partition)) return;
+    size_t& active = active_like(*transfer);
+    if (active >= kMaxActive && !host_->GoesFirst(transfer->partition)) continue;
     if (transfer->active) continue;
     const Failures* const failures = FailuresOf(transfer->partition, transfer->peer);
     if (failures != nullptr && host_->NowMs() < failures->until_ms) continue;
@@ -142,13 +147,15 @@ void SnapshotSender::Ask(Transfer* transfer) {
 void SnapshotSender::Pump(Transfer* transfer) {
   const int64_t now_ms = host_->NowMs();
   const uint64_t end = transfer->first + transfer->window.size();
-  while (transfer->accepted && transfer->sent < end && now_ms + kBurstMs >= free_at_ms_) {
+  const uint64_t standby_rate = host_->StandbyBytesPerSecond(transfer->peer);
+  const uint64_t rate = standby_rate != 0 ? standby_rate : host_->BytesPerSecond();
+  int64_t& free_at_ms = standby_rate != 0 ? standbys_free_at_ms_ : free_at_ms_;
+  while (transfer->accepted && transfer->sent < end && now_ms + kBurstMs >= free_at_ms) {
     const std::string& item = transfer->window[transfer->sent - transfer->first];
     if (!host_->SendItem(transfer->peer, item)) break;  // Tick tries again
     ++transfer->sent;
     // The part of a millisecond that is lost makes small chunks faster, which doesn't matter.
-    free_at_ms_ = std::max(free_at_ms_, now_ms) +
-                  static_cast<int64_t>(item.size() * 1000 / host_->BytesPerSecond());
+    free_at_ms = std::max(free_at_ms, now_ms) + static_cast<int64_t>(item.size() * 1000 / rate);
   }
   if (transfer->active && !transfer->reading && !transfer->complete &&
       transfer->window.size() < kWindow) {

@@ -56,6 +56,9 @@ class SnapshotSender {
     virtual bool IsNeeded(uint32_t partition, raft::NodeId peer, uint64_t term) const = 0;
     virtual void Ended(uint32_t partition, const raft::SnapshotStatus& status) = 0;
     virtual uint64_t BytesPerSecond() const = 0;
+    // The same for all standbys together; 0: `peer` is none. Their transfers take turns among
+    // themselves, so that a slow link delays no voter's snapshot.
+    virtual uint64_t StandbyBytesPerSecond(raft::NodeId /*peer*/) const { return 0; }
     // Of the pieces that large values may be sent in (data/store/value_pieces.h); 0: they may not.
     virtual size_t PieceBytes() const = 0;
     // Its snapshot is small, and a node lets no client in without it: it waits for no other.
@@ -146,6 +149,7 @@ class SnapshotSender {
   Host* const host_;
   uint64_t next_transfer_;
   int64_t free_at_ms_ = 0;  // what was sent has used up the rate until then
+  int64_t standbys_free_at_ms_ = 0;
   std::vector<std::unique_ptr<Transfer>> transfers_;
   std::vector<Failures> failures_;
 };

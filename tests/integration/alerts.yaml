@@ -79,6 +79,16 @@ tests:
         eval_time: 74h
         exp_samples:
           - {labels: '{job="bad"}', value: 5}
+  - name: One standby is cut off, and one was behind for a moment
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_standby_lag_seconds{instance="cut"}', values: '0+60x5'}
+      - {series: 'holdfast_standby_lag_seconds{instance="near"}', values: '0.3 0.3 0.3 40 0.3'}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples:
+          - {labels: '{alertname="HoldfastStandbyLags", instance="cut"}', value: 1}
   - name: A full disk, and a cache that is as full as it should be
     interval: 1m
     input_series:

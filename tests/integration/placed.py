@@ -11,8 +11,8 @@ def places(server: Server) -> list[dict]:
         rows = [{name.decode(): value for name, value in row.items()} for row in c("CLUSTER", "PARTITIONS")]
     for row in rows:
         row["leader"] = row["leader"] and row["leader"].decode()
-        for name in ("voters", "learners", "planned"):
-            row[name] = {each.decode() for each in row[name]}
+        for name in ("voters", "learners", "planned", "standbys"):
+            row[name] = {each.decode() for each in row.get(name, ())}
     return rows
 
 

@@ -10,6 +10,23 @@
 #include "world.h"
 
 namespace holdfast::sim {
+namespace {
+
+// Four seeds of nineteen among those with moves. Other mutants are caught without.
+bool HasStandbys(uint64_t seed, Mutant mutant) {
+  if (mutant != Mutant::kNone) return mutant == Mutant::kStandbyVotes;
+  return seed % 19 == 1 || seed % 19 == 4 || seed % 19 == 10 || seed % 19 == 11;
+}
+
+cluster::Plan PlanByRoles(const cluster::View& view) {
+  cluster::Plan plan;
+  for (const auto& [id, record] : view.nodes) {
+    (view.plans.IsStandby(id) ? plan.standbys : plan.voters).push_back(id);
+  }
+  return plan;
+}
+
+}  // namespace
 
 // ---- The meta group
 
@@ -23,15 +40,36 @@ void World::AddMoves() {
     view.plans.of_partitions[p].voters = view.partitions[p].voters;
   }
   views_.push_back(std::move(view));
+  if (HasStandbys(seed_, mutant_)) return SwitchStandbys(4, 5);
   for (uint32_t p = 0; p < lineage_.founded(); ++p) Move(p);
   Gather(AnyNode());
 }
 
 cluster::View& World::NewView() { return views_.emplace_back(views_.back()); }
 
+void World::SwitchStandbys(raft::NodeId first, raft::NodeId second) {
+  cluster::View& view = NewView();
+  for (const auto& [id, record] : view.nodes) view.plans.reports[id].zone = std::to_string(id);
+  view.plans.roles.standby_zones = {std::to_string(first), std::to_string(second)};
+  for (auto& [id, plan] : view.plans.of_partitions) plan = PlanByRoles(view);
+  if (view.plans.MayLead(view.plans.gathering.node) && !view.plans.gathering.partitions.empty())
+    return;
+  // As the planner drops a standby's gathering, and the next request makes a new one.
+  view.plans.gathering = {};
+  Gather(AnyNode());
+}
+
+uint64_t World::DistanceUs(raft::NodeId from, raft::NodeId to) const {
+  return has_standbys() && (from <= founders_) != (to <= founders_) ? 5000 : 0;
+}
+
 // No plan waits for the one before it.
 void World::ChangePlans() {
   if (rng_.Chance(1, 6)) return Gather(rng_.Chance(1, 4) ? raft::kNoNode : AnyNode());
+  if (has_standbys()) {
+    const raft::NodeId first = AnyNode();
+    return SwitchStandbys(first, first % machines_.size() + 1);
+  }
   const uint32_t partition = AnyPartition();
   const std::vector<raft::NodeId> before = NewView().plans.of_partitions[partition].voters;
   Move(partition);
@@ -61,6 +99,7 @@ void World::ColocateCopies(uint32_t first, uint32_t second) {
 }
 
 void World::Gather(raft::NodeId node) {
+  while (views_.back().plans.IsStandby(node)) node = AnyNode();
   cluster::Gathering& gathering = NewView().plans.gathering;
   gathering = {node, {}};
   for (uint32_t p = 0; p < partitions_ && node != raft::kNoNode; ++p) {
@@ -68,11 +107,11 @@ void World::Gather(raft::NodeId node) {
   }
 }
 
-// The voters are the planned ones, and no other node has anything of the partition.
+// Voters and standbys are the planned ones, and no other node has anything of the partition.
 bool World::IsPlaced(uint32_t partition) {
   const cluster::Plan plan = views_.back().plans.Of(partition);
   const raft::Membership& members = Leader(partition)->node()->group(partition).membership();
-  if (members != raft::Membership{plan.voters, {}, {}}) return false;
+  if (members != raft::Membership{plan.voters, {}, plan.standbys}) return false;
   return std::ranges::all_of(machines_, [&](const auto& machine) {
     const raft::Group& group = machine->node()->group(partition);
     return raft::IsMemberOf(members, machine->id()) !=
@@ -101,6 +140,7 @@ void World::Machine::FollowPlans() {
     engine::Partition* const partition = node_->partition(p);
     const cluster::PartitionRecord& record = view.RecordOf(p);
     partition->NoteRemoved(record.Has(id_) ? 0 : record.epoch);
+    partition->replica()->SetGeography({!view.plans.MayLead(id_), world_->has_standbys()});
     Machine* const leader = world_->Leader(p);
     const bool is_heard = leader != nullptr && !world_->cut_.contains({leader->id(), id_});
     if (is_heard) node_->map().Get(p).standing->NoteTerm(leader->node()->group(p).term());
@@ -138,6 +178,7 @@ void World::Machine::ReportMembers(uint32_t partition, const cluster::PartitionR
     if (!planned.empty()) return;
     planned = record.voters;
     planned.resize(world->founders_);
+    if (world->has_standbys()) view.plans.of_partitions[partition] = PlanByRoles(view);
   });
 }
 
@@ -149,6 +190,11 @@ void World::Machine::Reconcile(uint32_t partition, const cluster::View& view) {
   const auto status_of = [&group](raft::NodeId id) { return group.StatusOf(id); };
   cluster::ReconcileStep step =
       cluster::NextPlannedStep(id_, partition, node_->map(), group.membership(), view, status_of);
+  const raft::Membership before = group.membership();
+  if (world_->mutant_ == Mutant::kStandbyVotes && step.nothing() && !before.learners.empty()) {
+    step.change = {before.voters, {before.learners.begin() + 1, before.learners.end()}};
+    step.change->voters.push_back(before.learners.front());
+  }
   if (step.nothing() && world_->rng_.Chance(1, 4)) {
     step.transfer_to = cluster::PlannedLeader(id_, partition, group.membership(), view, status_of);
   }
@@ -158,6 +204,12 @@ void World::Machine::Reconcile(uint32_t partition, const cluster::View& view) {
     }
   } else if (step.change.has_value() && replica->ChangeMembership(*step.change).accepted()) {
     ++world_->report_[Count::kMembershipChanges];
+    for (const raft::NodeId id : group.membership().voters) {
+      if (!world_->has_standbys() || cluster::Contains(before.voters, id)) continue;
+      ++world_->report_[Count::kStandbysPromoted];
+      if (view.plans.IsStandby(id))
+        world_->report_.Violation("standby " + std::to_string(id) + " gets a vote");
+    }
   }
 }
 

@@ -87,6 +87,7 @@ enum class Mutant : uint8_t {
   kEpochNotRenewed,    // a leader reports its members only when the meta group knows of others
   kStatusesNotAsked,   // a node doesn't ask what became of parts in partitions that it lacks
   kStatusesToldEarly,  // it is told that they are committed, whether they are or not
+  kStandbyVotes,       // a leader promotes a standby that has caught up, as it would any learner
 
   // ---- Distributed transactions.
   kPreparedEarly,      // a partition says that it is prepared before that is committed
@@ -133,7 +134,7 @@ inline bool IsOfClosedLinks(Mutant mutant) {
   return mutant >= Mutant::kPromiseDropped && mutant <= Mutant::kTimeoutDeducted;
 }
 inline bool IsOfMoves(Mutant mutant) {
-  return (mutant >= Mutant::kLeftVotes && mutant <= Mutant::kStatusesToldEarly) ||
+  return (mutant >= Mutant::kLeftVotes && mutant <= Mutant::kStandbyVotes) ||
          mutant == Mutant::kChildrenOfFounders || mutant == Mutant::kMergesApart;
 }
 inline bool IsOfDistributed(Mutant mutant) {

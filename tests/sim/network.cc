@@ -85,7 +85,8 @@ void World::SendRaft(Frame frame) {
     ++report_[Count::kMessagesRepeated];
     After(Latency(), [this, frame] { Arrive(frame); });
   }
-  After(Latency(), [this, frame = std::move(frame)] { Arrive(frame); });
+  const uint64_t us = Latency() + DistanceUs(frame.link.first, frame.link.second);
+  After(us, [this, frame = std::move(frame)] { Arrive(frame); });
 }
 
 void World::SendSlowly(Link link, uint32_t partition, const raft::Message& message) {
@@ -109,7 +110,8 @@ void World::SendInOrder(Frame frame) {
     return;
   }
   uint64_t& last_us = in_order_us_[frame.link];
-  last_us = std::max(last_us + 1, now_us_ + Latency());
+  last_us =
+      std::max(last_us + 1, now_us_ + Latency() + DistanceUs(frame.link.first, frame.link.second));
   After(last_us - now_us_, [this, frame = std::move(frame)] { Arrive(frame); });
 }
 

@@ -35,6 +35,7 @@ enum class Count : uint8_t {
   kSwitchesInterrupted,
   kGroupsLeft,
   kStatusesHeard,
+  kStandbysPromoted,
   kSplits,
   kMerges,
   kRenewals,

@@ -202,6 +202,13 @@ class World final : public HistoryClients::Host {
   void ChangePlans();
   // Another node is to have the partition in the place of one of its voters.
   void Move(uint32_t partition);
+  bool has_standbys() const {
+    return has_moves() && !views_.back().plans.roles.standby_zones.empty();
+  }
+  // These two nodes are to be the standbys of all partitions, and the others their voters.
+  void SwitchStandbys(raft::NodeId first, raft::NodeId second);
+  // What a message takes longer between the founders' region and the other one.
+  uint64_t DistanceUs(raft::NodeId from, raft::NodeId to) const;
   void ColocateCopies(uint32_t first, uint32_t second);
   // The node is to vote in all partitions and to lead them, so that transactions are local.
   void Gather(raft::NodeId node);

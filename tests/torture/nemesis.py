@@ -7,6 +7,7 @@ import time
 
 from network import between
 from rot import flip_a_byte
+from switches import east_of
 
 # Which faults each choice of --nemesis draws from; the second number is how many nodes they take.
 KINDS = {
@@ -15,6 +16,7 @@ KINDS = {
     "pause": 1,
     "partition": 3,
     "one-way": 3,
+    "cut-region": 6,
     "reset": 3,
     "slow": 3,
     "transfer": 2,
@@ -31,7 +33,7 @@ ALL_THE_TIME = {"narrow"}  # from the beginning of a round to its end
 # Those of which the next one waits until the cluster is whole again, when there is no other kind.
 ONE_BY_ONE = {"wipe", "lost-join", "move"}
 KEEP_WRITING = {"lost-join"}  # a majority of the members is there all the time
-ON_LINKS = {"partition", "one-way", "reset", "slow"}
+ON_LINKS = {"partition", "cut-region", "one-way", "reset", "slow"}
 LONGEST_FAULT_S = 2.5
 SETTLE_DEADLINE_S = 30
 
@@ -152,6 +154,10 @@ class Nemesis:
     def begin_partition(self) -> None:
         side = {node.number for node in self._minority()}
         self.network.cut(between(side, len(self.cluster.nodes)))
+
+    def begin_cut_region(self) -> None:
+        count = len(self.cluster.nodes)
+        self.network.cut(between(east_of(count), count))
 
     def begin_one_way(self) -> None:
         links = between({self._node().number}, len(self.cluster.nodes))

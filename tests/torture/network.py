@@ -90,6 +90,7 @@ class Proxies(Direct):
         super().__init__(count)
         self.shim = shim
         self.delay_s = 0.0
+        self.distances_s: dict[tuple[int, int], float] = {}  # further delays, by link
         self._selector = selectors.DefaultSelector()
         self._lock = threading.Lock()
         self._pipes: list[_Pipe] = []
@@ -176,7 +177,7 @@ class Proxies(Direct):
                 moved = True
                 pipe.ended = pipe.ended or not data
                 if data and not pipe.held:
-                    pipe.ready_at = time.monotonic() + self.delay_s
+                    pipe.ready_at = time.monotonic() + self.delay_s + self.distances_s.get(pipe.link, 0)
                 pipe.held += data
         except BlockingIOError:
             pass

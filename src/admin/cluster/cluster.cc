@@ -16,6 +16,7 @@
 #include "base/numbers.h"
 #include "cluster/cluster.h"
 #include "cluster/meta/users.h"
+#include "cluster/standby/roles.h"
 #include "cluster/topology.h"
 #include "dispatch/session_context.h"
 #include "engine/engine.h"
@@ -135,6 +136,11 @@ void ClusterRemovenode(ExecContext& ctx) {
     }
     if (others == 0) return ctx.Error("ERR The last member can't be removed");
     if (members == 0) return ctx.Error("TRYAGAIN The other nodes have not arrived yet");
+    cluster::View without = all.view();
+    without.nodes.erase(id);
+    if (cluster::CountElectors(without) == 0 && cluster::CountElectors(all.view()) > 0) {
+      return ctx.Error("ERR Only standbys would be left: change standby-zones first");
+    }
     record.state = NodeState::kLeaving;
     PutNode(ctx, &key, record);
   }
@@ -252,6 +258,10 @@ void ForgetOptions(ExecContext& ctx) {
   for (const std::string_view name : ctx.args.subspan(3)) {
     const engine::Option* option = engine::FindOption(name);
     if (option == nullptr) return ctx.Error("ERR Unknown option of the cluster");
+    if ((option->flags & engine::kFounding) != 0) {
+      return ctx.Error("ERR " + std::string(option->name) +
+                       " can't be each node's own: CONFIG SET changes it");
+    }
     const bool is_password = option->name == "requirepass";
     const engine::CommandTable& commands = ctx.partition().host()->core()->engine().commands();
     if (is_password && !MayForgetPassword(ctx, commands)) return;
@@ -271,6 +281,33 @@ void ForgetOptions(ExecContext& ctx) {
 }
 
 namespace {
+
+// Whether the zones may get the roles that `changes` (by key) give them. If not, the error is
+// replied.
+[[nodiscard]] bool MayChangeRoles(ExecContext& ctx, const engine::Config& wanted,
+                                  const std::map<std::string, const engine::Option*>& changes) {
+  cluster::ViewBuilder all;
+  CHECK(all.Reset(ctx.partition().keyspace()).ok());
+  cluster::Roles roles = all.view().plans.roles;
+  std::string_view name;
+  for (const auto& [key, option] : changes) {
+    if ((option->flags & engine::kFounding) == 0) continue;
+    name = option->name;
+    cluster::TakeRole(key, cluster::EncodeSetting(engine::GetOption(wanted, *option)), &roles);
+  }
+  if (name.empty()) return true;
+  const raft::Group& group = ctx.partition().replica()->group();
+  const auto reaches = [&group](raft::NodeId id) {
+    return id == group.self() || group.StatusOf(id).value_or(raft::PeerStatus()).active;
+  };
+  const engine::SlotMap& map = ctx.partition().host()->core()->engine().map();
+  const std::string why =
+      all.view().version < kProtocolWithStandbys
+          ? "a node of an earlier release wouldn't go by it: upgrade all nodes first"
+          : cluster::WhyNotRoles(all.view(), map, roles, reaches);
+  if (!why.empty()) ctx.Error(engine::ConfigSetFailed(name, why));
+  return why.empty();
+}
 
 // CLUSTER SETOPTION name value […]. The reply is the revision of the change, or of the last one
 // when nothing changes.
@@ -295,6 +332,7 @@ void ClusterSetoption(ExecContext& ctx) {
     const Status status = engine::SetOption(&scratch, *option, ctx.args[i + 1]);
     if (!status.ok()) return ctx.Error(engine::ConfigSetFailed(option->name, status.message()));
   }
+  if (!MayChangeRoles(ctx, scratch, changes)) return;
   uint64_t revision = 0;
   for (const auto& [key_name, option] : changes) {
     Key key = ctx.FindForWriteIn(0, key_name);
@@ -316,6 +354,16 @@ void ClusterTransfer(ExecContext& ctx) {
   // The reply doesn't wait for a read round, since leadership may be gone before it is over.
   ctx.TellsNoState();
   if (id == ctx.partition().replica()->group().self()) return ctx.reply.Simple("OK");
+  // This command runs on its partition's own thread, never under a core lock.
+  engine::CoreState& state = *ctx.partition().host()->core();
+  const engine::Core& core = state.engine().core(state.number());
+  if (const cluster::Cluster* const all = ServicesOf(core).cluster) {
+    const cluster::Plans& plans = all->view(core).plans;
+    if (!plans.MayLead(id) && plans.MayLead(core.engine().identity().node_id)) {
+      return ctx.Error("ERR Node " + FormatId(id) + " isn't to lead: its zone is among " +
+                       (plans.IsStandby(id) ? "standby-zones" : "no-leader-zones"));
+    }
+  }
   // An attempt stops the partition's writes for an election timeout, and a request over several
   // partitions asks again and again (Cluster::ColocateLeaders).
   const auto status = ctx.partition().replica()->group().StatusOf(id);

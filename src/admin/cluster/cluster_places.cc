@@ -59,11 +59,11 @@ cluster::PartitionRecord MembersOf(const engine::Core& core, const engine::SlotM
 void ReplyPartition(resp::Writer& reply, const engine::Core& core, const engine::SlotMap::Row& row,
                     const CopyHere* copy, bool tells_keys) {
   const cluster::PartitionRecord record = MembersOf(core, row);
-  std::vector<raft::NodeId> planned;
+  cluster::Plan plan;
   uint64_t bytes = copy == nullptr ? 0 : copy->bytes;
   if (const cluster::Cluster* const all = ServicesOf(core).cluster) {
     const cluster::View& view = all->view(core);
-    planned = view.plans.Of(row.id).voters;
+    plan = view.plans.Of(row.id);
     if (copy == nullptr) bytes = view.plans.BytesOf(row.id);
   }
   const auto number = [&reply](std::string_view name, bool is_known, uint64_t value) {
@@ -71,7 +71,7 @@ void ReplyPartition(resp::Writer& reply, const engine::Core& core, const engine:
     is_known ? reply.Integer(static_cast<int64_t>(value)) : reply.Null();
   };
   const raft::NodeId leader = row.standing->leader();
-  reply.Map(14);
+  reply.Map(15);
   number("id", true, row.number);
   reply.Bulk("slots");
   reply.Array(2);
@@ -84,7 +84,7 @@ void ReplyPartition(resp::Writer& reply, const engine::Core& core, const engine:
   reply.Bulk("learners");
   ReplyIds(reply, record.learners);
   reply.Bulk("planned");
-  ReplyIds(reply, planned.empty() ? record.voters : planned);
+  ReplyIds(reply, plan.voters.empty() ? record.voters : plan.voters);
   number("bytes", true, bytes);
   const CopyHere here = copy == nullptr ? CopyHere() : *copy;
   number("keys", copy != nullptr, here.keys);
@@ -98,6 +98,8 @@ void ReplyPartition(resp::Writer& reply, const engine::Core& core, const engine:
   reply.Bulk("hot-key");
   has_key&& tells_keys ? reply.Bulk(here.heat.hot_key) : reply.Null();
   number("hot-key-percent", has_key, here.heat.of_hot_key);
+  reply.Bulk("standbys");
+  ReplyIds(reply, plan.standbys);
 }
 
 // CLUSTER SETPLACE milliseconds name value […]

@@ -163,13 +163,19 @@ void ClusterSetmove(engine::ExecContext& ctx) {
   if (target == nullptr || !target->present()) {
     return ctx.Error("ERR Unknown node " + cluster::FormatId(to));
   }
-  if (!cluster::Contains(plan.voters, from) || cluster::Contains(plan.voters, to)) {
+  if (view.plans.IsStandby(from) != view.plans.IsStandby(to)) {
+    return ctx.Error(
+        "ERR only one of the two nodes is a standby: move a copy between voters, or between "
+        "standbys");
+  }
+  std::vector<raft::NodeId>& nodes = view.plans.IsStandby(to) ? plan.standbys : plan.voters;
+  if (!cluster::Contains(nodes, from) || cluster::Contains(nodes, to)) {
     return ctx.Error(
         fmt::format("ERR partition {} lives on {}: move it from one of these to another node",
-                    number, cluster::FormatIds(plan.voters)));
+                    number, cluster::FormatIds(nodes)));
   }
-  std::ranges::replace(plan.voters, from, to);
-  std::ranges::sort(plan.voters);
+  std::ranges::replace(nodes, from, to);
+  std::ranges::sort(nodes);
   if (plan.leader == from) plan.leader = to;
   PutRecord(ctx, cluster::PlanKey(share->id), cluster::PlaceValue(plan));
   PutRecord(ctx, cluster::PinKey(share->id),

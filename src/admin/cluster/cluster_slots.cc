@@ -44,7 +44,7 @@ bool IsCutOff(const std::vector<ToldNode>& nodes) {
 std::vector<const ToldNode*> UsableReplicas(const Shard& shard, bool is_cut_off) {
   std::vector<const ToldNode*> replicas = shard.replicas;
   std::erase_if(replicas, [is_cut_off](const ToldNode* node) {
-    return is_cut_off ? node->state != NodeState::kMember : !node->serves();
+    return is_cut_off ? node->state != NodeState::kMember : !node->serves() || node->is_distant;
   });
   return replicas;
 }

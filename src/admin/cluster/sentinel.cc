@@ -23,11 +23,16 @@ using engine::SessionContext;
 
 constexpr std::string_view kNoSuchMaster = "ERR No such master with that name";
 
+std::vector<ToldNode> NearNodes(SessionContext& ctx) {
+  std::vector<ToldNode> nodes = cluster::TellNodes(ServicesOf(ctx.core).cluster, ctx.client);
+  std::erase_if(nodes, [](const ToldNode& node) { return node.is_distant; });
+  return nodes;
+}
+
 // What one request sees of the nodes.
 struct Watched {
   explicit Watched(SessionContext& ctx)
-      : nodes(cluster::TellNodes(ServicesOf(ctx.core).cluster, ctx.client)),
-        master(cluster::MasterOf(ctx.core, nodes)) {}
+      : nodes(NearNodes(ctx)), master(cluster::MasterOf(ctx.core, nodes)) {}
   Watched(const Watched&) = delete;
   Watched& operator=(const Watched&) = delete;
 

@@ -356,6 +356,10 @@ InfoValue NodeId(const InfoContext& info) {
   return fmt::format("{:016x}", info.engine.identity().node_id);
 }
 
+int64_t StandbyLagMs(const InfoContext& info) {
+  return info.services.cluster == nullptr ? 0 : info.services.cluster->lag_gauge().LagMs();
+}
+
 constexpr InfoRow kRaft[] = {
     {"node_id", NodeId},
     {"cluster_id",
@@ -372,6 +376,20 @@ constexpr InfoRow kRaft[] = {
        const cluster::Cluster* cluster = info.services.cluster;
        return Flag(cluster != nullptr && cluster->view(info.core).plans.has_places());
      }},
+    {"standby",
+     [](const InfoContext& info) -> InfoValue {
+       const cluster::Cluster* cluster = info.services.cluster;
+       return Flag(cluster != nullptr &&
+                   cluster->view(info.core).plans.IsStandby(info.engine.identity().node_id));
+     },
+     kGauge, "holdfast_standby", "1 when this node is in one of the standby-zones"},
+    {"standby_lag_ms", [](const InfoContext& info) -> InfoValue { return StandbyLagMs(info); }},
+    {"",
+     [](const InfoContext& info) -> InfoValue {
+       return Decimal{static_cast<double>(StandbyLagMs(info)) / 1000, 3};
+     },
+     kGauge, "holdfast_standby_lag_seconds",
+     "This standby has all writes that were acknowledged so long ago"},
     {"", RaftLines},
 };
 

@@ -1,7 +1,9 @@
 #include "cluster/members/reconcile.h"
 
 #include <algorithm>
+#include <utility>
 
+#include "cluster/standby/roles.h"
 #include "raft/quorum.h"
 
 namespace holdfast::cluster {
@@ -80,19 +82,33 @@ Ids NextVoters(raft::NodeId self, const Ids& planned, const raft::Membership& me
   return HasMajorityUp(self, voters, status_of) ? voters : members.voters;
 }
 
+// Whether the node is to have a standby's copy. One that is moved stays until the new ones are
+// complete, unless its node leaves and is down.
+bool StandsBy(raft::NodeId id, uint32_t partition, const View& view,
+              const PeerStatusOf& status_of) {
+  const Ids planned = view.plans.Lasting(partition).standbys;
+  if (Contains(planned, id) && !HasToGo(view, id)) return true;
+  if (!view.plans.IsStandby(id)) return false;
+  const std::optional<raft::PeerStatus> status = status_of(id);
+  if (!status.has_value() || (HasToGo(view, id) && !status->active)) return false;
+  const auto has_it = [&](raft::NodeId node) { return HasFullCopy(view, node, partition); };
+  return has_it(id) && (Contains(planned, id) || !std::ranges::all_of(planned, has_it));
+}
+
 }  // namespace
 
 raft::NodeId Successor(const raft::Membership& members, const View& view,
                        const PeerStatusOf& status_of) {
   raft::NodeId successor = raft::kNoNode;
-  uint64_t best = 0;
+  std::pair<bool, uint64_t> best;
   for (const raft::NodeId id : members.voters) {
     if (HasToGo(view, id)) continue;
     const std::optional<raft::PeerStatus> status = status_of(id);
     if (!status.has_value() || !status->active || status->snapshot) continue;
-    if (successor != raft::kNoNode && status->match <= best) continue;
+    const std::pair rank(view.plans.MayLead(id), status->match);
+    if (successor != raft::kNoNode && rank <= best) continue;
     successor = id;
-    best = status->match;
+    best = rank;
   }
   return successor;
 }
@@ -155,7 +171,7 @@ ReconcileStep NextStep(raft::NodeId self, uint32_t partition, const engine::Slot
   for (const raft::NodeId id : members.learners) {
     const std::optional<raft::PeerStatus> status = status_of(id);
     if (!status.has_value() || !status->active || !status->promotable) continue;
-    if (HasToGo(view, id) || !view.HasAllData(id, map)) continue;
+    if (HasToGo(view, id) || view.plans.IsStandby(id) || !view.HasAllData(id, map)) continue;
     // It votes in place of the node that it was: else each such return would cost the cluster a
     // vote. Until that one is seen to be gone it has to wait.
     if (const raft::NodeId old = PredecessorOf(id, members.voters, view); old != raft::kNoNode) {
@@ -185,7 +201,7 @@ ReconcileStep NextPlannedStep(raft::NodeId self, uint32_t partition, const engin
             ? record.present() || IsElsewhere(view, id, partition, map)
             : record.present() && (Contains(planned, id) || view.plans.Borrows(id, partition) ||
                                    view.plans.StandsBack(id, partition));
-    if (is_wanted) wanted.learners.push_back(id);
+    if (is_wanted || StandsBy(id, partition, view, status_of)) wanted.learners.push_back(id);
   }
   ReconcileStep step;
   if (wanted.voters != members.voters || wanted.learners != members.learners) {
@@ -205,10 +221,19 @@ ReconcileStep NextPlannedStep(raft::NodeId self, uint32_t partition, const engin
 
 raft::NodeId PlannedLeader(raft::NodeId self, uint32_t partition, const raft::Membership& members,
                            const View& view, const PeerStatusOf& status_of) {
-  const raft::NodeId id = view.plans.Of(partition).leader;
-  const bool can = id != self && Contains(members.voters, id) && !HasToGo(view, id) &&
-                   HasCaughtUp(id, status_of);
-  return can ? id : raft::kNoNode;
+  const Plans& plans = view.plans;
+  const auto can = [&](raft::NodeId id) {
+    return id != self && Contains(members.voters, id) && !HasToGo(view, id) &&
+           HasCaughtUp(id, status_of);
+  };
+  const raft::NodeId planned = plans.Of(partition).leader;
+  // A plan names a node of no-leader-zones only when the others are away, or have no room.
+  if (can(planned)) return planned;
+  if (plans.MayLead(self) || plans.IsStandby(self) || planned == self) return raft::kNoNode;
+  for (const raft::NodeId id : members.voters) {
+    if (can(id) && plans.MayLead(id)) return id;
+  }
+  return raft::kNoNode;
 }
 
 uint64_t RemovedAt(raft::NodeId self, uint32_t partition, const View& view) {
@@ -216,6 +241,7 @@ uint64_t RemovedAt(raft::NodeId self, uint32_t partition, const View& view) {
   // A node that leaves the cluster keeps its data, for whoever has removed it by mistake.
   if (!view.plans.has_places() || record.Has(self) || HasToGo(view, self)) return 0;
   const bool is_wanted = Contains(view.plans.Of(partition).voters, self) ||
+                         Contains(view.plans.Of(partition).standbys, self) ||
                          view.plans.Borrows(self, partition) ||
                          view.plans.StandsBack(self, partition);
   return is_wanted ? 0 : record.epoch;

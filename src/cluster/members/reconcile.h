@@ -25,8 +25,9 @@ struct ReconcileStep {
 using PeerStatusOf = std::function<std::optional<raft::PeerStatus>(raft::NodeId)>;
 
 // The node that a leader hands its leadership to: of the voters that stay in the cluster and are
-// up, the one that has most of the log. kNoNode: there is none. `status_of` gives what the leader
-// knows of another member, and nullopt for the leader itself.
+// up, the one that has most of the log; of no-leader-zones only if there is no other. kNoNode:
+// there is none. `status_of` gives what the leader knows of another member, and nullopt for the
+// leader itself.
 raft::NodeId Successor(const raft::Membership& members, const View& view,
                        const PeerStatusOf& status_of);
 
@@ -54,13 +55,14 @@ ReconcileStep NextStep(raft::NodeId self, uint32_t partition, const engine::Slot
 
 // The same where plans name the voters (cluster/placement/plans.h). A move is a learner that
 // catches up, and then one joint change in which it takes the place of a voter. A leader never
-// removes itself: it hands over first. Nodes that borrow the partition are learners, as are all
-// nodes in the meta group.
+// removes itself: it hands over first. Standbys and nodes that borrow the partition are learners,
+// as are all nodes in the meta group.
 ReconcileStep NextPlannedStep(raft::NodeId self, uint32_t partition, const engine::SlotMap& map,
                               const raft::Membership& members, const View& view,
                               const PeerStatusOf& status_of);
 
-// The node that is to lead the partition instead of `self`, if it can now; else kNoNode.
+// The node that is to lead the partition instead of `self`, if it can now; else kNoNode. A
+// leader in no-leader-zones gives way to any voter outside of them.
 raft::NodeId PlannedLeader(raft::NodeId self, uint32_t partition, const raft::Membership& members,
                            const View& view, const PeerStatusOf& status_of);
 

@@ -78,10 +78,13 @@ void Settings::Take(std::string_view name, std::string_view record, engine::Conf
 void Settings::Forget(std::string_view name, engine::Config* config) const {
   const engine::Option* option = engine::FindOption(name);
   if (option == nullptr) return;
-  const std::string own = engine::GetOption(own_, *option);
+  const bool is_founding = (option->flags & engine::kFounding) != 0;
+  const std::string own =
+      is_founding ? std::string(option->default_value) : engine::GetOption(own_, *option);
   if (engine::GetOption(*config, *option) == own) return;
   const Status status = engine::SetOption(config, *option, own);
   if (!status.ok()) Fatal("the node's own " + std::string(name) + ": " + status.message());
+  if (is_founding) return;
   LogNotice("{} is '{}' again, as this node's configuration says", name, Shown(*option, own));
 }
 
@@ -135,13 +138,15 @@ void Settings::WarnOfOwn(const engine::Option& option, const engine::Config& in_
   const std::string own = engine::GetOption(own_, option);
   const std::string remembered = engine::GetOption(in_force, option);
   if (own == remembered || own == engine::GetOption(engine::Config(), option)) return;
+  // The founder is about to record it.
+  if ((option.flags & engine::kFounding) != 0 && cluster_->view(*core_).nodes.empty()) return;
   const std::string forget =
       fmt::format(", CONFIG FORGET {} lets the configuration count", option.name);
   LogWarning(
       "{} '{}' of the configuration is not used, since the cluster remembers '{}': CONFIG SET {} "
       "gives all nodes another value{}",
       option.name, Shown(option, own), Shown(option, remembered), option.name,
-      option.name == kFactorOption ? "" : forget);
+      option.name == kFactorOption || (option.flags & engine::kFounding) != 0 ? "" : forget);
 }
 
 // ---- Other nodes

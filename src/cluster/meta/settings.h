@@ -40,8 +40,10 @@ namespace holdfast::cluster {
 class Cluster;
 
 inline constexpr std::string_view kSettingPrefix = "setting/";
-// The one option that has a record without CONFIG SET: the first planner writes it.
+// An option that has a record without CONFIG SET: the first planner writes it.
 inline constexpr std::string_view kFactorOption = "replication-factor";
+// To clear it, write an empty value: without a record, a founder's own value would count.
+inline constexpr std::string_view kStandbyZonesOption = "standby-zones";
 // In front of names, CLUSTER SETOPTION deletes their records.
 inline constexpr std::string_view kForget = "FORGET";
 

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/numbers.h"
+#include "cluster/standby/roles.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -261,6 +262,7 @@ Status ViewBuilder::Put(std::string_view key, std::string_view value) {
   }
   if (IsPlaceKey(key)) return view_.plans.Take(key, value);
   if (key == kVersionKey) return DecodeVersion(value, &view_.version);
+  TakeRole(key, value, &view_.plans.roles);
   return Status::Ok();  // of a later version
 }
 
@@ -272,6 +274,7 @@ void ViewBuilder::Erase(std::string_view key) {
     view_.partitions.erase(static_cast<uint32_t>(number));
   }
   if (IsPlaceKey(key)) (void)view_.plans.Take(key, {});
+  TakeRole(key, {}, &view_.plans.roles);
 }
 
 Status ViewBuilder::Take(const MetaChange& change) {

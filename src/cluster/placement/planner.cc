@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/protocol.h"
 #include "cluster/placement/bundles.h"
+#include "cluster/standby/roles.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -126,7 +127,7 @@ bool AreLeadersApart(const View& view, const std::vector<PlacementNode>& nodes) 
 }
 
 // A leader whose disk is full refuses writes. That is right only where no majority has room.
-void ChooseLeadersWithRoom(const std::vector<PlacementNode>& nodes, bool apart,
+void ChooseLeadersWithRoom(const Plans& plans, const std::vector<PlacementNode>& nodes, bool apart,
                            std::vector<PlacedPartition>* partitions) {
   std::set<raft::NodeId> full;
   std::set<raft::NodeId> with_room;
@@ -140,9 +141,83 @@ void ChooseLeadersWithRoom(const std::vector<PlacementNode>& nodes, bool apart,
     if (2 * std::ranges::count_if(partition.voters, has_room) > std::ssize(partition.voters)) {
       std::erase_if(partition.voters, [&full](raft::NodeId id) { return full.contains(id); });
     }
+    const auto leads = [&](raft::NodeId id) {
+      return plans.MayLead(id) && (has_room(id) || full.contains(id));
+    };
+    if (std::ranges::any_of(partition.voters, leads)) {
+      std::erase_if(partition.voters, [&plans](raft::NodeId id) { return !plans.MayLead(id); });
+    }
   }
   ChooseLeaders(nodes, apart, &narrowed);
   for (size_t i = 0; i < narrowed.size(); ++i) (*partitions)[i].leader = narrowed[i].leader;
+}
+
+// Returns the standbys that stay. Among `nodes` they count as gone: they get no vote, and lose one
+// when another node can take it. If all nodes are in standby zones, none is a standby.
+std::vector<PlacementNode> SetStandbysApart(const View& view, std::vector<PlacementNode>* nodes) {
+  std::vector<PlacementNode> standbys;
+  if (CountElectors(view) == 0) return standbys;
+  for (PlacementNode& node : *nodes) {
+    if (!view.plans.IsStandby(node.id) || node.state == PlacementNode::State::kLeaving) continue;
+    standbys.push_back(node);
+    node.state = PlacementNode::State::kGone;
+  }
+  return standbys;
+}
+
+void AddInOrder(raft::NodeId id, std::vector<raft::NodeId>* ids) {
+  if (!Contains(*ids, id)) ids->insert(std::ranges::lower_bound(*ids, id), id);
+}
+
+// In a switch the votes go to the nodes that have the data.
+void PromoteFormerStandbys(const View& view, const std::vector<PlacementNode>& nodes,
+                           std::vector<PlacedPartition>* partitions) {
+  for (PlacedPartition& partition : *partitions) {
+    for (const raft::NodeId id : view.plans.Lasting(partition.id).standbys) {
+      const auto node = std::ranges::find(nodes, id, &PlacementNode::id);
+      if (node != nodes.end() && StaysInCluster(*node)) AddInOrder(id, &partition.voters);
+    }
+  }
+}
+
+// By partition. Voters that have become standbys keep their copies.
+std::map<uint32_t, std::vector<raft::NodeId>> PlaceStandbys(const View& view,
+                                                            const engine::SlotMap& map,
+                                                            const Circumstances& now,
+                                                            std::vector<PlacementNode> nodes) {
+  if (nodes.empty()) return {};
+  std::vector<PlacedPartition> partitions;
+  for (const uint32_t id : map.partition_ids()) {
+    PlacedPartition& partition = partitions.emplace_back(AsPlanned(view, id));
+    const Plan plan = view.plans.Lasting(id);
+    for (const raft::NodeId node :
+         plan.voters.empty() ? view.RecordOf(id).learners : plan.standbys) {
+      AddInOrder(node, &partition.voters);
+    }
+  }
+  FillPlaces(nodes, view.plans.roles.copies != 0 ? view.plans.roles.copies : now.factor,
+             &partitions);
+  for (PlacedPartition& partition : partitions) {
+    for (PlacementNode& node : nodes) {
+      if (Contains(partition.voters, node.id) && !HasFullCopy(view, node.id, partition.id)) {
+        partition.is_moving = node.is_moving = true;
+      }
+    }
+  }
+  EvenOut(nodes, &partitions, /*only_for_zones=*/!now.rebalance);
+  std::map<uint32_t, std::vector<raft::NodeId>> standbys;
+  for (PlacedPartition& one : partitions) standbys[one.id] = std::move(one.voters);
+  return standbys;
+}
+
+// Whether partitions are gathered at a node that isn't to lead, although another one could.
+bool IsGatheredAmiss(const View& view, const std::vector<PlacementNode>& nodes) {
+  const Plans& plans = view.plans;
+  if (plans.MayLead(plans.gathering.node)) return false;
+  return std::ranges::any_of(nodes, [&plans](const PlacementNode& node) {
+    return node.state == PlacementNode::State::kUp && !plans.hanging.contains(node.id) &&
+           plans.MayLead(node.id);
+  });
 }
 
 // Those of nodes that were removed.
@@ -181,6 +256,10 @@ bool HasMoreNodesThan(const View& view, size_t factor) {
   return addresses.size() > factor;
 }
 
+bool NeedsPlaces(const View& view, size_t factor) {
+  return !view.plans.roles.standby_zones.empty() || HasMoreNodesThan(view, factor);
+}
+
 PlaceRecords NextPlans(const View& view, const engine::SlotMap& map, const Circumstances& now) {
   for (const uint32_t id : map.group_ids()) {
     if (view.RecordOf(id).voters.empty()) return {};
@@ -191,15 +270,19 @@ PlaceRecords NextPlans(const View& view, const engine::SlotMap& map, const Circu
     if (is_due && !view.plans.has_places() && !view.plans.reports.contains(id)) return {};
   }
   std::vector<PlacementNode> nodes = NodesToPlan(view, now);
+  const std::vector<PlacementNode> standby_nodes = SetStandbysApart(view, &nodes);
+  const size_t factor =
+      standby_nodes.empty() ? now.factor : std::min(now.factor, CountElectors(view));
   std::vector<PlacedPartition> partitions;
   for (const uint32_t id : map.partition_ids()) partitions.push_back(AsPlanned(view, id));
   std::vector<PlacedPartition> meta = {AsPlanned(view, map.meta().id)};
-  const bool has_places = HasMoreNodesThan(view, now.factor) ||
+  const bool has_places = NeedsPlaces(view, now.factor) ||
                           (view.plans.has_places() && !AllHaveEverything(view, map, nodes));
-  if (now.rebalance) FindBundles(view.plans, nodes, now.factor, &partitions);
+  if (now.rebalance) FindBundles(view.plans, nodes, factor, &partitions);
   if (has_places) {
-    PlaceAsBundles(&partitions, [&](auto* units) { FillPlaces(nodes, now.factor, units); });
-    FillPlaces(nodes, MetaVoters(view, nodes, now.factor), &meta);
+    PromoteFormerStandbys(view, nodes, &partitions);
+    PlaceAsBundles(&partitions, [&](auto* units) { FillPlaces(nodes, factor, units); });
+    FillPlaces(nodes, MetaVoters(view, nodes, factor), &meta);
     EvenOut(nodes, &meta);  // also without `rebalance`: all nodes have its data
     NoteMoves(view, &nodes, &partitions);
     PlaceAsBundles(&partitions,
@@ -217,15 +300,18 @@ PlaceRecords NextPlans(const View& view, const engine::SlotMap& map, const Circu
     const auto former = now.taken_back.find(partition.id);
     if (view.plans.apart && former != now.taken_back.end()) partition.leader = former->second;
   }
-  if (has_leaders) ChooseLeadersWithRoom(nodes, apart, &partitions);
+  if (has_leaders) ChooseLeadersWithRoom(view.plans, nodes, apart, &partitions);
 
   PlaceRecords records;
   if (apart != view.plans.apart) records.emplace_back(kApartKey, apart ? PlaceValue() : "");
+  if (IsGatheredAmiss(view, nodes)) records.emplace_back(kGatherKey, "");
+  auto standbys = PlaceStandbys(view, map, now, standby_nodes);
   partitions.push_back(std::move(meta[0]));
   for (PlacedPartition& partition : partitions) {
     Plan plan;
     if (has_places) plan.voters = std::move(partition.voters);
     if (has_leaders) plan.leader = partition.leader;
+    plan.standbys = std::move(standbys[partition.id]);
     if (plan == view.plans.Lasting(partition.id)) continue;
     records.emplace_back(PlanKey(partition.id), plan == Plan() ? "" : PlaceValue(plan));
   }
@@ -246,6 +332,8 @@ bool HasMovesLeft(const View& view, const engine::SlotMap& map, const Circumstan
   return std::ranges::any_of(map.group_ids(), [&](uint32_t id) {
     const std::vector<raft::NodeId> planned = next.Of(id).voters;
     const std::vector<raft::NodeId>& voters = view.RecordOf(id).voters;
+    const auto has_it = [&](raft::NodeId node) { return HasFullCopy(view, node, id); };
+    if (!std::ranges::all_of(next.Lasting(id).standbys, has_it)) return true;
     return voters.empty() || next.Lasting(id).voters != view.plans.Lasting(id).voters ||
            !(planned.empty() || std::ranges::is_permutation(planned, voters));
   });

@@ -13,6 +13,7 @@ constexpr std::string_view kPlanPrefix = "place/plan/";
 constexpr std::string_view kPinPrefix = "place/pin/";
 constexpr std::string_view kReportPrefix = "place/node/";
 constexpr std::string_view kHangsPrefix = "place/hangs/";
+constexpr std::string_view kLagsPrefix = "place/lags/";
 constexpr std::string_view kBytesPrefix = "place/bytes/";
 constexpr std::string_view kBorrowPrefix = "place/borrow/";
 constexpr std::string_view kNeededPrefix = "place/needed/";
@@ -22,7 +23,7 @@ constexpr std::string_view kPairPrefix = "place/pair/";
 bool Rises(const auto& all) {
   return std::ranges::adjacent_find(all, std::greater_equal<>()) == all.end();
 }
-bool IsSound(const Plan& plan) { return Rises(plan.voters); }
+bool IsSound(const Plan& plan) { return Rises(plan.voters) && Rises(plan.standbys); }
 bool IsSound(const NodeReport& report) { return report.weight > 0 && report.weight <= kMostWeight; }
 bool IsSound(const Gathering& gathering) { return Rises(gathering.partitions); }
 bool IsSound(const std::vector<uint32_t>& partitions) { return Rises(partitions); }
@@ -34,6 +35,14 @@ bool ReadPlace(std::string_view value, Record* record) {
   if (value.empty()) return true;
   ByteReader in(value.substr(1));
   return value[0] == 1 && ReadFields(&in, record) && in.empty() && IsSound(*record);
+}
+
+bool ReadPlace(std::string_view value, Plan* plan) {
+  if (!value.starts_with('\2')) return ReadPlace<Plan>(value, plan);
+  *plan = {};
+  ByteReader in(value.substr(1));
+  return ReadFields(&in, plan) && ReadFields(&in, &plan->standbys) && in.empty() &&
+         !plan->standbys.empty() && IsSound(*plan);
 }
 
 template <typename Key, typename Record>
@@ -53,12 +62,31 @@ Status Plans::Take(std::string_view name, std::string_view value) {
   };
   if (name == kApartKey) apart = !value.empty();
   if (name == kNewClusterKey) is_new = !value.empty();
-  const bool is_sound =
-      take(kPlanPrefix, &of_partitions) && take(kReportPrefix, &reports) &&
-      take(kBytesPrefix, &bytes) && take(kPinPrefix, &pins) && take(kBorrowPrefix, &borrowed) &&
-      take(kHangsPrefix, &hanging) && take(kNeededPrefix, &needed) && take(kRatePrefix, &rates) &&
-      take(kPairPrefix, &pairs) && (name != kGatherKey || ReadPlace(value, &gathering));
+  const bool is_sound = take(kPlanPrefix, &of_partitions) && take(kReportPrefix, &reports) &&
+                        take(kBytesPrefix, &bytes) && take(kPinPrefix, &pins) &&
+                        take(kBorrowPrefix, &borrowed) && take(kHangsPrefix, &hanging) &&
+                        take(kNeededPrefix, &needed) && take(kRatePrefix, &rates) &&
+                        take(kPairPrefix, &pairs) && take(kLagsPrefix, &lagging) &&
+                        (name != kGatherKey || ReadPlace(value, &gathering));
   return is_sound ? Status::Ok() : Status::Corruption("a record of the cluster's plans is damaged");
+}
+
+std::string PlaceValue(const Plan& plan) {
+  if (plan.standbys.empty()) return PlaceValue(plan.voters, plan.leader);
+  return '\2' + PlaceValue(plan, plan.standbys).substr(1);
+}
+
+std::string_view Plans::ZoneOf(raft::NodeId node) const {
+  const auto it = reports.find(node);
+  return it == reports.end() ? std::string_view() : std::string_view(it->second.zone);
+}
+
+bool Plans::IsStandby(raft::NodeId node) const {
+  return std::ranges::count(roles.standby_zones, ZoneOf(node)) > 0;
+}
+
+bool Plans::MayLead(raft::NodeId node) const {
+  return !IsStandby(node) && std::ranges::count(roles.no_leader_zones, ZoneOf(node)) == 0;
 }
 
 Plan Plans::Lasting(uint32_t partition) const {
@@ -72,10 +100,7 @@ Plan Plans::Of(uint32_t partition) const {
   plan.leader = gathering.node;
   if (!plan.voters.empty() && !std::ranges::binary_search(plan.voters, plan.leader)) {
     // With two of four voters in one zone, the partition wouldn't survive that zone.
-    const auto zone_of = [this](raft::NodeId id) {
-      const auto it = reports.find(id);
-      return it == reports.end() ? std::string_view() : std::string_view(it->second.zone);
-    };
+    const auto zone_of = [this](raft::NodeId id) { return ZoneOf(id); };
     const std::string_view zone = zone_of(plan.leader);
     const auto neighbour = std::ranges::find(plan.voters, zone, zone_of);
     if (!zone.empty() && plan.voters.size() > 2 && neighbour != plan.voters.end()) {
@@ -126,6 +151,7 @@ std::string ReportKey(raft::NodeId node) {
   return std::string(kReportPrefix) + std::to_string(node);
 }
 std::string HangsKey(raft::NodeId node) { return std::string(kHangsPrefix) + std::to_string(node); }
+std::string LagsKey(raft::NodeId node) { return std::string(kLagsPrefix) + std::to_string(node); }
 std::string BytesKey(uint32_t partition) {
   return std::string(kBytesPrefix) + std::to_string(partition);
 }

@@ -9,6 +9,7 @@
 //   place/new           -            the founder: replication-factor applies without being set
 //   place/node/<id>     NodeReport   that node
 //   place/hangs/<id>    1            that node, while its log can't be written
+//   place/lags/<id>     1            that standby, while it is seconds behind; expires
 //   place/bytes/<n>     a number     the partition's leader
 //   place/borrow/<id>   partitions   that node, which needs copies of them; expires
 //   place/gather        Gathering    a node with a request that needs one leader; expires
@@ -20,6 +21,8 @@
 // kProtocolWithPlans on. A name with kIfPrefix is a condition: nothing is written unless that
 // record has the given value, so no writer undoes a CLUSTER MOVE that it hasn't seen. Children get
 // their parent's plan, and the pin of a move, in the entry that makes them partitions.
+//
+// A plan with standbys has format(2), and these after its fields (kProtocolWithStandbys).
 #pragma once
 
 #include <cstdint>
@@ -37,8 +40,9 @@
 namespace holdfast::cluster {
 
 struct Plan {
-  std::vector<raft::NodeId> voters;     // in rising order; empty: every node
-  raft::NodeId leader = raft::kNoNode;  // kNoNode: any voter
+  std::vector<raft::NodeId> voters;         // in rising order; empty: every node
+  raft::NodeId leader = raft::kNoNode;      // kNoNode: any voter
+  std::vector<raft::NodeId> standbys = {};  // learners that stay, in rising order
   static auto Fields(auto& self) { return std::tie(self.voters, self.leader); }
   bool operator==(const Plan&) const = default;
 };
@@ -63,12 +67,22 @@ struct Gathering {
   static auto Fields(auto& self) { return std::tie(self.node, self.partitions); }
 };
 
+// See cluster/standby/roles.h.
+struct Roles {
+  std::vector<std::string> standby_zones = {};
+  std::vector<std::string> no_leader_zones = {};
+  size_t copies = 0;  // standby-copies
+  bool operator==(const Roles&) const = default;
+};
+
 struct Plans {
+  Roles roles;
   std::map<uint32_t, Plan> of_partitions;  // including the meta group
   bool apart = false;
   bool is_new = false;
   std::map<raft::NodeId, NodeReport> reports;
   std::map<raft::NodeId, uint64_t> hanging;
+  std::map<raft::NodeId, uint64_t> lagging;
   std::map<uint32_t, uint64_t> bytes;
   std::map<uint32_t, uint64_t> pins;
   std::map<raft::NodeId, std::vector<uint32_t>> borrowed;  // in rising order
@@ -85,6 +99,11 @@ struct Plans {
   bool has_places() const {
     return !of_partitions.empty() && !of_partitions.begin()->second.voters.empty();
   }
+  // Empty: it has none, or hasn't reported yet.
+  std::string_view ZoneOf(raft::NodeId node) const;
+  bool IsStandby(raft::NodeId node) const;
+  // False: only while no other voter can.
+  bool MayLead(raft::NodeId node) const;
   Plan Lasting(uint32_t partition) const;
   // The partition's plan, adjusted for a gathering. Lasting is the plan without that.
   Plan Of(uint32_t partition) const;
@@ -112,6 +131,7 @@ std::string PlanKey(uint32_t partition);
 std::string PinKey(uint32_t partition);
 std::string ReportKey(raft::NodeId node);
 std::string HangsKey(raft::NodeId node);
+std::string LagsKey(raft::NodeId node);
 std::string BytesKey(uint32_t partition);
 std::string BorrowKey(raft::NodeId node);
 std::string NeededKey(uint32_t partition);
@@ -125,5 +145,6 @@ std::string PlaceValue(const auto&... fields) {
   (AppendFields(&value, fields), ...);
   return value;
 }
+std::string PlaceValue(const Plan& plan);
 
 }  // namespace holdfast::cluster

@@ -10,6 +10,7 @@
 #include "base/numbers.h"
 #include "cluster/meta/settings.h"
 #include "cluster/split/shape_policy.h"
+#include "cluster/standby/roles.h"
 #include "engine/route/destination.h"
 #include "engine/route/forwarding.h"
 
@@ -279,6 +280,17 @@ void Rebalancer::ReportDisk(Side* side, int64_t now_ms) {
   Write(side, records);
 }
 
+void Rebalancer::ReportLag(int64_t lag_ms) {
+  constexpr int64_t kMuchLagMs = 5000;
+  constexpr int64_t kAgainMs = 1000;
+  Side* const side = &sides_[0];
+  const int64_t now_ms = side->core->clock().MonotonicMs();
+  if (lag_ms < kMuchLagMs || now_ms - lag_reported_ms_ < kAgainMs || side->self->pending() > 0)
+    return;
+  lag_reported_ms_ = now_ms;
+  Write(side, {{LagsKey(node_), PlaceValue(uint64_t{1})}}, 3 * kAgainMs);
+}
+
 // ---- Copies that are needed
 
 bool Rebalancer::Borrow(const engine::Core& core, const std::vector<uint32_t>& partitions) {
@@ -331,10 +343,17 @@ void Rebalancer::ReportBorrowed(Side* side, int64_t now_ms) {
 bool Rebalancer::Gather(const engine::Core& core, const std::vector<uint32_t>& partitions) {
   Side* const side = &sides_[core.number()];
   const View& view = *side->view;
-  const auto can_lead = [&](raft::NodeId id) {
+  const auto is_up = [&](raft::NodeId id) {
     const NodeRecord* const record = view.Find(id);
     const bool hangs = id == node_ ? side->disk_hangs : view.plans.hanging.contains(id);
     return record != nullptr && record->present() && Reaches(*side, id) && !hangs;
+  };
+  const auto is_fit = [&](const auto& node) {
+    return view.plans.MayLead(node.first) && is_up(node.first);
+  };
+  const auto can_lead = [&](raft::NodeId id) {
+    if (view.plans.IsStandby(id) && CountElectors(view) > 0) return false;
+    return is_up(id) && (view.plans.MayLead(id) || std::ranges::none_of(view.nodes, is_fit));
   };
   Gathering wanted = view.plans.gathering;
   if (!can_lead(wanted.node)) {
@@ -446,11 +465,18 @@ void Rebalancer::MakePlans(Side* side, int64_t now_ms) {
   const engine::Config& config = side->core->config();
   JudgeSpread(*side, now_ms);
   Circumstances now{.rebalance = config.rebalance, .taken_back = trial_.taken_back()};
+  // While the link to their region is cut, no standby is replaced: the first one back would get
+  // all.
+  const Plans& plans = side->view->plans;
+  const bool is_cut = std::ranges::none_of(side->view->nodes, [&](const auto& node) {
+    return plans.IsStandby(node.first) && Reaches(*side, node.first);
+  });
   for (const auto& [id, record] : side->view->nodes) {
     if (!record.present() || Reaches(*side, id)) {
       absent_since_ms_.erase(id);
       continue;
     }
+    if (is_cut && plans.IsStandby(id)) absent_since_ms_.erase(id);
     const int64_t since_ms = absent_since_ms_.try_emplace(id, now_ms).first->second;
     const bool is_gone =
         config.replace_after_s > 0 && now_ms - since_ms >= config.replace_after_s * 1000;

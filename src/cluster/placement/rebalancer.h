@@ -61,6 +61,8 @@ class Rebalancer {
   // maxmemory.
   bool Borrow(const engine::Core& core, const std::vector<uint32_t>& partitions);
   bool Gather(const engine::Core& core, const std::vector<uint32_t>& partitions);
+  // Tells the meta group if this standby is too far behind for a switch. Core 0.
+  void ReportLag(int64_t lag_ms);
   // Whether the cluster is still growing, shrinking or evening out its copies.
   bool IsRebalancing(const engine::Core& core);
 
@@ -92,6 +94,7 @@ class Rebalancer {
   std::map<raft::NodeId, PlacementNode::State> absent_;  // see Circumstances; guarded by mutex_
   // Core 0.
   int64_t disk_reported_ms_ = 0;
+  int64_t lag_reported_ms_ = 0;
   int64_t borrowed_ms_ = 0;
   SpreadTrial trial_;
   std::map<raft::NodeId, int64_t> absent_since_ms_;

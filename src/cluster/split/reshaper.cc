@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/processors.h"
+#include "cluster/standby/roles.h"
 #include "config/descriptors.h"
 #include "request/errors.h"
 
@@ -279,7 +280,8 @@ Status Reshaper::ColocateCopies(const data::Share& first, const data::Share& sec
     return Status::Ok();
   }
   const Plan plan = plans.Lasting(first.id);
-  const bool is_planned = plan.voters == plans.Lasting(second.id).voters &&
+  const bool has_same_standbys = plan.standbys == plans.Lasting(second.id).standbys;
+  const bool is_planned = plan.voters == plans.Lasting(second.id).voters && has_same_standbys &&
                           plans.pins.contains(first.id) && plans.pins.contains(second.id);
   if (!plan.voters.empty() && !is_planned && asker_.pending() == 0) {
     const auto ignore = [](const resp::Reply&) {};
@@ -294,8 +296,10 @@ Status Reshaper::ColocateCopies(const data::Share& first, const data::Share& sec
     }
     asker_.Call(std::move(call), ignore);
   }
+  const auto has_second = [&](raft::NodeId id) { return HasFullCopy(view, id, second.id); };
   const bool is_borrowed =
-      has_same_voters || plans.IsGathered(first.id) != plans.IsGathered(second.id);
+      (has_same_voters && has_same_standbys && std::ranges::all_of(plan.standbys, has_second)) ||
+      plans.IsGathered(first.id) != plans.IsGathered(second.id);
   return Status::NotFound(is_borrowed ? "a node has borrowed a copy of only one of the two"
                                       : "the two are still on their way to the same nodes");
 }

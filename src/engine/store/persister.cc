@@ -72,7 +72,7 @@ void Persister::Add(Partition* partition, data::PersistJob job) {
   // Of many partitions none may have much by itself, and the core stops reading at the limit.
   if (slot->pending.bytes >= core_->config().flush_max_bytes ||
       pending_bytes_ > core_->config().persist_queue_limit_bytes / 2) {
-    Write(slot);
+    WriteAllowed(slot);
   }
 }
 
@@ -108,9 +108,30 @@ bool Persister::WriteIsDue(const Slot& slot) const {
 
 void Persister::Pump(bool force) {
   for (auto& slot : slots_) {
-    if (force || WriteIsDue(*slot)) Write(slot.get());
+    if (force || WriteIsDue(*slot)) WriteAllowed(slot.get());
     Tidy(slot.get());
   }
+}
+
+void Persister::StayBehind(std::optional<int64_t> until_ms) {
+  until_ms_ = until_ms;
+  if (!until_ms.has_value()) return;
+  for (auto& slot : slots_) slot->delay.Mark(slot->pending, core_->clock().MonotonicMs());
+}
+
+bool Persister::StaysBehind(const Slot& slot) const {
+  return until_ms_.has_value() && !slot.partition->is_meta() && !slot.hold.has_value() &&
+         !saturated() && !core_->DiskIsFull();
+}
+
+void Persister::WriteAllowed(Slot* slot) {
+  if (slot->writing || !StaysBehind(*slot)) return Write(slot);
+  const bool needs_room = pending_bytes_ > core_->config().persist_queue_limit_bytes / 2;
+  std::optional<data::PersistJob> job =
+      slot->delay.Take(&slot->pending, slot->stored_index, until_ms_.value_or(0), needs_room);
+  if (!job.has_value()) return;
+  slot->oldest_ms = core_->clock().MonotonicMs();
+  WriteJob(slot, std::move(*job));
 }
 
 void Persister::Write(Slot* slot) {
@@ -184,7 +205,9 @@ void Persister::Written(Slot* slot, const data::PersistJob& job, uint64_t store_
   if (!slot->hold.has_value() && !slot->rebuild.has_value() && RemovalIsDue(*slot)) {
     RemovePast(slot);
   }
-  if (slot->pending.bytes >= core_->config().flush_max_bytes || !waiters_.empty()) Write(slot);
+  if (slot->pending.bytes >= core_->config().flush_max_bytes || !waiters_.empty()) {
+    WriteAllowed(slot);
+  }
   slot->gauge.Written(stats.bytes_written, slot->partition->keyspace().MemoryBytes());
   Tidy(slot);
   if (slot->partition->is_sealed()) core_->RepartitionGoesOn();
@@ -411,7 +434,7 @@ void Persister::RemovePast(Slot* slot) {
           }
           if (measures) slot->partition->histories().TakeFigures(std::move(figures));
           // The next step doesn't wait for a tick.
-          if (WriteIsDue(*slot)) Write(slot);
+          if (WriteIsDue(*slot)) WriteAllowed(slot);
           CheckWaiters();
           Tidy(slot);
         });
@@ -480,7 +503,7 @@ void Persister::Compacted(Slot* slot, bool finished) {
   --writing_;
   if (finished) slot->compactor = nullptr;
   // What has become due meanwhile goes first; the next piece comes with a later tick.
-  if (slot->pending.bytes >= core_->config().flush_max_bytes) Write(slot);
+  if (slot->pending.bytes >= core_->config().flush_max_bytes) WriteAllowed(slot);
   ContinueRebuild(slot);
   CheckWaiters();
 }
@@ -493,7 +516,10 @@ void Persister::CollectDead(Partition* partition) {
 
 void Persister::Flush(absl::AnyInvocable<void()> done) {
   Waiter waiter;
-  for (const auto& slot : slots_) waiter.indexes[slot.get()] = slot->pending.applied_index;
+  for (const auto& slot : slots_) {
+    if (core_->draining() && StaysBehind(*slot)) continue;
+    waiter.indexes[slot.get()] = slot->pending.applied_index;
+  }
   waiter.done = std::move(done);
   waiters_.push_back(std::move(waiter));
   Pump(true);

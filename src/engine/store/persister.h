@@ -19,6 +19,7 @@
 #include "data/store/collect.h"
 #include "data/store/persist.h"
 #include "engine/store/shrink_gauge.h"
+#include "engine/store/store_delay.h"
 #include "partition/partition.h"
 #include "storage/io_thread.h"
 #include "storage/store/store.h"
@@ -39,7 +40,8 @@ class Persister {
 
   // Committed entries that follow the last ones of this partition.
   void Add(Partition* partition, data::PersistJob job);
-  // Starts writing what is due: called at the end of turns and by a timer. `force`: everything.
+  // Starts writing what is due: called at the end of turns and by a timer. `force`: all that
+  // StayBehind allows.
   void Pump(bool force);
   // The same for one partition, whether it is due or not.
   void WriteNow(const Partition* partition) { Write(Find(partition)); }
@@ -48,6 +50,10 @@ class Persister {
   void TellCaughtUp();
   // Everything committed so far is written and synced, then `done` runs on the loop thread.
   void Flush(absl::AnyInvocable<void()> done);
+  // For a standby, a few times a second: stores take only entries that were here by `until_ms`
+  // (monotonic), also at a shutdown; nullopt ends that. It yields to WriteNow, to any other Flush,
+  // and when memory or disk run short.
+  void StayBehind(std::optional<int64_t> until_ms);
 
   // Writes what the partition has handed over and then reads what is asked for; ends with
   // Partition::TakeRebuilt. REQUIRES: nothing more is handed over before that.
@@ -154,6 +160,7 @@ class Persister {
     bool has_store() const { return store != nullptr && !inherits; }
     std::vector<Reading> put_off;  // until it has
     data::PersistJob pending;
+    StoreDelay delay;
     uint64_t stored_index = 0;
     uint64_t store_bytes = 0;    // in LevelDB's tables, roughly, as of the last write
     uint64_t written_bytes = 0;  // since the store was opened
@@ -204,6 +211,9 @@ class Persister {
   void PumpReads();
   bool WriteIsDue(const Slot& slot) const;
   void Write(Slot* slot);
+  bool StaysBehind(const Slot& slot) const;
+  // As Write, but no more than StayBehind allows.
+  void WriteAllowed(Slot* slot);
   void WriteJob(Slot* slot, data::PersistJob job);
   void ShowIfThere(Slot* slot);
   void ShowNothing(Show show);
@@ -231,6 +241,7 @@ class Persister {
   // Of all partitions that were removed: it has no store, and is never free.
   const std::unique_ptr<Slot> removed_ = std::make_unique<Slot>();
   std::vector<Waiter> waiters_;
+  std::optional<int64_t> until_ms_;  // see StayBehind
   uint64_t pending_bytes_ = 0;
   uint64_t pending_load_ = 0;  // the same, but a large value counts less; see saturated()
   uint32_t writing_ = 0;

@@ -189,7 +189,7 @@ void Persister::EndInheriting(const Partition* partition, std::shared_ptr<storag
   slot->has_garbage = true;  // what the parents hadn't collected
   for (Reading& piece : std::exchange(slot->put_off, {})) reads_.push_back(std::move(piece));
   PumpReads();
-  Write(slot);
+  WriteAllowed(slot);
   Tidy(slot);
   CheckWaiters();
 }

@@ -132,6 +132,10 @@ void Snapshots::Ended(uint32_t partition, const raft::SnapshotStatus& status) {
 
 uint64_t Snapshots::BytesPerSecond() const { return core_->config().cluster_snapshot_rate; }
 
+uint64_t Snapshots::StandbyBytesPerSecond(raft::NodeId peer) const {
+  return std::ranges::count(standbys_, peer) > 0 ? core_->config().standby_snapshot_rate : 0;
+}
+
 size_t Snapshots::PieceBytes() const { return core_->persister().piece_bytes(); }
 
 // ---- Receiving

@@ -19,6 +19,8 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "net/event_loop.h"
 #include "snapshot/snapshot_receiver.h"
@@ -37,6 +39,8 @@ class Snapshots final : private SnapshotSender::Host, private SnapshotReceiver::
 
   // `peer` waits for a snapshot of this partition, which is led here.
   void Send(Partition* partition, raft::NodeId peer);
+  // The nodes to which standby-snapshot-rate applies.
+  void SetStandbys(std::vector<raft::NodeId> nodes) { standbys_ = std::move(nodes); }
   // A child has got its store.
   void SendPutOff(Partition* partition);
   // Items and acknowledgements from other nodes, for partitions of this core.
@@ -69,6 +73,7 @@ class Snapshots final : private SnapshotSender::Host, private SnapshotReceiver::
   bool IsNeeded(uint32_t partition, raft::NodeId peer, uint64_t term) const override;
   void Ended(uint32_t partition, const raft::SnapshotStatus& status) override;
   uint64_t BytesPerSecond() const override;
+  uint64_t StandbyBytesPerSecond(raft::NodeId peer) const override;
   size_t PieceBytes() const override;
   bool GoesFirst(uint32_t partition) const override;
   void SendAck(raft::NodeId to, const replica::SnapshotAck& ack) override;
@@ -91,6 +96,7 @@ class Snapshots final : private SnapshotSender::Host, private SnapshotReceiver::
   SnapshotReceiver receiver_;
   net::Timer timer_;
   absl::flat_hash_map<uint32_t, Last> last_;
+  std::vector<raft::NodeId> standbys_;
   // By partition and peer: the term in which it was wanted.
   std::map<uint32_t, std::map<raft::NodeId, uint64_t>> put_off_;
   storage::IoThread thread_;  // last: ends before what it works for

@@ -96,6 +96,7 @@ bool ReadRounds::TakeAnswer(const raft::ReadAnswer& answer) {
     return false;
   }
   confirmed_round_ = std::max(confirmed_round_, answer.round);
+  confirmed_index_ = std::max(confirmed_index_, answer.index);
   follower_reads_.Confirm(answer.round, answer.index);
   return true;
 }

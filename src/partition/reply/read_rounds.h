@@ -29,6 +29,8 @@ class ReadRounds {
   // The round that this turn's reads wait for, and the last one that is confirmed.
   uint64_t open_round() const { return open_round_; }
   uint64_t confirmed_round() const { return confirmed_round_; }
+  // All that was committed before that round began is in the log up to this entry.
+  uint64_t confirmed_index() const { return confirmed_index_; }
   // Has the open round begin at the end of this turn.
   void UseRound();
   bool round_used() const { return round_used_; }
@@ -61,6 +63,7 @@ class ReadRounds {
   PartitionHost* const host_;
   uint64_t open_round_;
   uint64_t confirmed_round_ = 0;
+  uint64_t confirmed_index_ = 0;
   bool round_used_ = false;
   bool round_refused_ = false;  // it came to nothing: Tick begins another one
   FollowerReads follower_reads_;

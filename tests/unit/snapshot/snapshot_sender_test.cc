@@ -31,6 +31,7 @@ class FakeHost final : public SnapshotSender::Host {
   bool IsNeeded(uint32_t, raft::NodeId, uint64_t term) const override { return term == leads_term; }
   void Ended(uint32_t, const raft::SnapshotStatus& status) override { ended.push_back(status); }
   uint64_t BytesPerSecond() const override { return uint64_t{1} << 30; }
+  uint64_t StandbyBytesPerSecond(raft::NodeId peer) const override { return peer > 3 ? 1 : 0; }
   size_t PieceBytes() const override { return 0; }
 
   void DoIo() {
@@ -57,6 +58,21 @@ void Write(storage::Store* store, const data::AppliedState& applied) {
   batch.Put(data::kMembershipRecord, raft::EncodeMembership({{1, 2}, {}, {}}));
   batch.Put(data::kAppliedRecord, data::EncodeApplied(applied));
   REQUIRE(store->Write(batch, true).ok());
+}
+
+TEST_CASE("a voter's snapshot doesn't wait for those of standbys") {
+  storage::MemStoreDisk disk;
+  const std::shared_ptr<storage::Store> store = disk.Open("0").value();
+  Write(store.get(), {10, 1});
+  FakeHost host(store);
+  SnapshotSender sender(&host, 1);
+  for (const raft::NodeId standby : {4, 5, 6, 7}) sender.Start(0, standby, 1);
+  sender.Start(1, 2, 1);
+  sender.Tick();
+  host.DoIo();
+  REQUIRE(host.sent.size() == SnapshotSender::kMaxActive + 1);
+  replica::SnapshotItem begin;
+  CHECK((replica::DecodeSnapshotItem(host.sent.back(), &begin).ok() && begin.partition == 1));
 }
 
 TEST_CASE("P15 a snapshot is announced in the term in which it is sent, or not at all") {
