@@ -26,9 +26,7 @@ def has_all_since(standbys: list[Server]) -> None:
 
 
 def stored(server: Server) -> list[int]:
-    with server.client() as c:
-        lines = c.info("holdfast")
-    return [int(dict(part.split("=") for part in lines[f"partition_{p}"].split(","))["stored"]) for p in range(4)]
+    return [int(raft(server, f"partition_{p}")["stored"]) for p in range(4)]
 
 
 @test
@@ -49,7 +47,7 @@ def a_switch_loses_nothing():
     regions.switch(regions.west)
     for each in regions.east:
         each.kill()
-    with regions.west[0].client(user="ann", password="secret") as c:
+    with regions.west[0].client() as c:
         equal([c("LOCK", "job", "you", 1000), c("LOCK", "held", "you", 1000)], [None, None])
         assert c.ask("SET", "fenced", 2, "FENCE", token - 1) != "OK"
         equal([c("UNLOCK", "job", "me"), c("SESSION", "CLOSE", "s")], [1, 1])
@@ -59,6 +57,7 @@ def a_switch_loses_nothing():
         equal([change[2] for change in c("CHANGES", "{h}:", "AFTER", 0)[1]], [b"old", b"new"])
         equal(c("FT.SEARCH", "index", "@colour:{red}", "NOCONTENT"), [1, b"doc:1"])
         equal(c("CONFIG", "SET", "maxmemory-samples", 7), "OK", "the meta group has moved, too")
+        equal(c("AUTH", "ann", "secret"), "OK")
     equal(Etcd(regions.west[0].options["etcd_port"]).put("k", "w"), revision + 1)
 
 
@@ -146,7 +145,7 @@ def partitions_are_gathered_at_a_voter():
     for voters, standbys in ((regions.east, regions.west), (regions.west, regions.east)):
         regions.switch(voters)
         with standbys[0].client() as c:
-            wait_for("it runs", lambda: c.ask("SWAPDB", 0, 1) == "OK")
+            wait_for("it runs", lambda: c.ask("EVAL", "return #redis.call('KEYS', '*')", 0) == 0)
         equal(len({row["leader"] for row in places(voters[0])}), 1)
         assert all(row["voters"] <= set(map(node_id, voters)) for row in places(voters[0]))
 

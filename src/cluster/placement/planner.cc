@@ -137,7 +137,12 @@ void ChooseLeadersWithRoom(const Plans& plans, const std::vector<PlacementNode>&
   }
   const auto has_room = [&with_room](raft::NodeId id) { return with_room.contains(id); };
   std::vector<PlacedPartition> narrowed = *partitions;
+  // In a switch all partitions move alike, and their leaders stay together.
+  const bool switches = std::ranges::any_of(narrowed, [&plans](const PlacedPartition& partition) {
+    return plans.IsStandby(partition.leader);
+  });
   for (PlacedPartition& partition : narrowed) {
+    partition.is_moving &= !switches;
     if (2 * std::ranges::count_if(partition.voters, has_room) > std::ssize(partition.voters)) {
       std::erase_if(partition.voters, [&full](raft::NodeId id) { return full.contains(id); });
     }

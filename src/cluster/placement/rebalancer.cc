@@ -96,7 +96,13 @@ bool WouldFillDisk(const View& view, raft::NodeId node, uint64_t bytes) {
 uint64_t FamilyOf(const View& view, uint32_t partition) {
   if (view.plans.IsGathered(partition)) return engine::PartitionStanding::kGathered;
   if (!view.plans.has_places()) return 0;
-  return Hash64(FormatIds(view.RecordOf(partition).voters)) | uint64_t{1} << 63;
+  // The steps of a switch are reported one by one. Transactions would be distributed meanwhile,
+  // just when each of their rounds crosses the link.
+  const std::vector<raft::NodeId>& voters = view.RecordOf(partition).voters;
+  const bool switches =
+      std::ranges::any_of(voters, [&view](raft::NodeId id) { return view.plans.IsStandby(id); });
+  return Hash64(FormatIds(switches ? view.plans.Lasting(partition).voters : voters)) | uint64_t{1}
+                                                                                           << 63;
 }
 
 // Each plan among the records replaces only the one that was seen.

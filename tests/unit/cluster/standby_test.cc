@@ -87,6 +87,7 @@ TEST_CASE_FIXTURE(TwoRegions, "the steps of a switch keep all copies, and three 
   Settle();
   Set("standby-zones", "e");
   PlanOnce();
+  for (const uint32_t id : map.partition_ids()) CHECK(plans.Of(id).leader == plans.Of(0).leader);
   raft::NodeId leader = 1;
   for (int count = 0; !Step(leader).nothing(); ++count) {
     REQUIRE(count < 10);
