@@ -81,6 +81,8 @@ inline constexpr uint16_t kProtocolWithHandover = 6;
 inline constexpr uint16_t kProtocolWithJournals = 6;
 // Databases may have search indexes (data/index/definition.h).
 inline constexpr uint16_t kProtocolWithIndexes = 6;
+// Partitions keep traces of distributed transactions (data/txn_records.h).
+inline constexpr uint16_t kProtocolWithTraces = 6;
 // Nodes compare their copies (cluster/repair/copy_checks.h).
 inline constexpr uint16_t kProtocolWithChecks = 6;
 // Zones may be standbys, or never lead (cluster/standby/roles.h).

@@ -47,6 +47,9 @@ class Cluster final : private MetaTable {
 
   // Lets other nodes in. Core 0.
   void Listen(net::Socket socket);
+  // Whether each other node has answered or failed once. A node that was removed, or left out of a
+  // recovery, then sends its clients away. Core 0.
+  bool HasTriedAllNodes();
   // Hands over the leadership of the groups that this core leads, where another node can take it.
   // True when nothing is left that could be handed over; to be called again until then. Each core,
   // before Stop.

@@ -327,6 +327,13 @@ void Cluster::LookForRemoval(Side* side) {
   }
 }
 
+bool Cluster::HasTriedAllNodes() {
+  LookForRemoval(sides_[0].get());
+  return std::ranges::all_of(sides_[0]->core->transport()->Stats(), [](const auto& peer) {
+    return peer.up || !peer.last_error.empty() || peer.id == raft::kNoNode;
+  });
+}
+
 // This node's view is stale, and any of its members may be gone by now. So they take turns.
 std::string Cluster::RedirectOf(const engine::Client& client) const {
   if (!RoutesBySlots(client)) return {};

@@ -17,6 +17,8 @@ constexpr uint8_t kTxnFormat = 1;
 constexpr std::string_view kIntentWord = "prepared";
 constexpr std::string_view kCommitRecordWord = "decided";
 constexpr std::string_view kDependencyWord = "stands on";
+constexpr std::string_view kTraceWord = "trace";
+constexpr size_t kTraceKeyBytes = 256;
 // Late effects that are told apart. More are counted with the last ones.
 constexpr size_t kMostLate = 64;
 
@@ -75,6 +77,30 @@ std::string DependencyName(uint16_t first_slot, uint32_t partition) {
   std::string name = BeginTxnName(first_slot, kDependencyWord);
   AppendFixed32BE(&name, partition);
   return name;
+}
+
+std::string TraceName(uint16_t first_slot, uint32_t partition, uint8_t place) {
+  return BeginTxnName(first_slot, kTraceWord) + static_cast<char>(partition) +
+         static_cast<char>(place);
+}
+
+std::string EncodeTrace(const TxnId& id, const Dependency& other, int64_t at_ms,
+                        const WriteSet& write_set) {
+  Trace trace{id, other, at_ms, {}};
+  size_t room = kTraceKeyBytes;
+  const auto add_key = [&](const Effect& effect) {
+    if (effect.database >= kOwnDatabase || trace.has_more_keys) return Status::Ok();
+    if (effect.kind == EffectKind::kDatabases) {
+      trace.has_more_keys = true;
+    } else if (std::ranges::count(trace.keys, effect.key) == 0) {
+      trace.has_more_keys = effect.key.size() > room;
+      if (trace.has_more_keys && !trace.keys.empty()) return Status::Ok();
+      room -= trace.keys.emplace_back(effect.key.substr(0, room)).size();
+    }
+    return Status::Ok();
+  };
+  CHECK(write_set.effects.empty() || ForEachEffect(write_set.effects, add_key).ok());
+  return EncodeTxnRecord(trace);
 }
 
 std::string EncodeIntent(const Intent& intent, const WriteSet& write_set) {
@@ -180,9 +206,10 @@ Result<OwnRecords> ReadOwnRecords(storage::Store* store) {
   return records;
 }
 
-bool HasCommitRecord(const OwnRecords& records, const TxnId& id) {
-  if (records.empty()) return false;
-  return records.contains(CommitRecordName(LoadFixed16BE(records.begin()->first.data()), id));
+bool IsTraceName(std::string_view name) { return AfterWord(name, kTraceWord, 2) != nullptr; }
+
+Status DamagedTxnRecord() {
+  return Status::Corruption("the record of a far transaction is damaged");
 }
 
 void AppendOwnDeletion(std::string* payload, std::string_view name) {
@@ -196,53 +223,47 @@ void AppendOwnDeletion(std::string* payload, std::string_view name) {
 
 }  // namespace
 
-Result<std::vector<Dependency>> ReadDependencies(storage::Store* store) {
+Result<StoredTxns> ReadTxns(storage::Store* store) {
   const Result<OwnRecords> records = ReadOwnRecords(store);
   RETURN_IF_ERROR(records.status());
-  std::vector<Dependency> dependencies;
+  StoredTxns txns;
   for (const auto& [name, value] : records.value()) {
-    if (const std::optional<Dependency> one = DependencyOf(name, value)) {
-      dependencies.push_back(*one);
-    }
+    if (const auto id = TxnIdIn(name, kIntentWord)) txns.prepared.insert(*id);
+    if (const auto id = TxnIdIn(name, kCommitRecordWord)) txns.committed.insert(*id);
+    if (const auto one = DependencyOf(name, value)) txns.dependencies.push_back(*one);
+    if (!IsTraceName(name)) continue;
+    if (!DecodeTxnRecord(value, &txns.traces.emplace_back())) return DamagedTxnRecord();
+    txns.committed.insert(txns.traces.back().id);
   }
-  return dependencies;
+  return txns;
 }
 
-// Commit records stay, so that this can run again after an interruption.
-Status ResolveIntents(const std::map<uint32_t, storage::Store*>& stores) {
-  std::map<uint32_t, OwnRecords> all;  // a group that is gone had no commit records left
-  for (const auto& [group, store] : stores) {
-    Result<OwnRecords> records = ReadOwnRecords(store);
-    RETURN_IF_ERROR(records.status());
-    all[group] = std::move(records).value();
-  }
-  for (const auto& [group, store] : stores) {
-    PersistJob job;
-    for (const auto& [name, value] : all[group]) {
-      std::string payload;
-      if (const std::optional<TxnId> id = TxnIdIn(name, kIntentWord)) {
-        Intent intent;
-        WriteSet write_set;
-        if (!DecodeIntent(value, &intent, &write_set)) {
-          return Status::Corruption("the record of a far transaction is damaged");
-        }
-        if (HasCommitRecord(all[intent.primary], *id)) payload = std::move(write_set.effects);
-      } else if (!DependencyOf(name, value).has_value()) {
-        continue;
-      }
-      if (payload.empty()) AppendPayloadHeader(&payload);
-      AppendOwnDeletion(&payload, name);
-      job.payloads.push_back(std::make_shared<const std::string>(std::move(payload)));
+Status ResolveIntents(storage::Store* store, const std::set<TxnId>& committed) {
+  const Result<OwnRecords> records = ReadOwnRecords(store);
+  RETURN_IF_ERROR(records.status());
+  PersistJob job;
+  for (const auto& [name, value] : records.value()) {
+    std::string payload;
+    if (const std::optional<TxnId> id = TxnIdIn(name, kIntentWord)) {
+      Intent intent;
+      WriteSet write_set;
+      if (!DecodeIntent(value, &intent, &write_set)) return DamagedTxnRecord();
+      if (committed.contains(*id)) payload = std::move(write_set.effects);
+    } else if (!DependencyOf(name, value) && !TxnIdIn(name, kCommitRecordWord) &&
+               !IsTraceName(name)) {
+      continue;
     }
-    if (job.payloads.empty()) continue;
-    const Result<AppliedState> applied = ReadApplied(store);
-    RETURN_IF_ERROR(applied.status());
-    job.applied_index = applied.value().index;
-    job.applied_term = applied.value().term;
-    job.piece_bytes = kPieceBytes;
-    RETURN_IF_ERROR(PersistEntries(store, job, /*sync=*/true, nullptr));
+    if (payload.empty()) AppendPayloadHeader(&payload);
+    AppendOwnDeletion(&payload, name);
+    job.payloads.push_back(std::make_shared<const std::string>(std::move(payload)));
   }
-  return Status::Ok();
+  if (job.payloads.empty()) return Status::Ok();
+  const Result<AppliedState> applied = ReadApplied(store);
+  RETURN_IF_ERROR(applied.status());
+  job.applied_index = applied.value().index;
+  job.applied_term = applied.value().term;
+  job.piece_bytes = kPieceBytes;
+  return PersistEntries(store, job, /*sync=*/true, nullptr);
 }
 
 }  // namespace holdfast::data

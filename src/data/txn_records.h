@@ -8,9 +8,12 @@
 //   "decided" id(2 u64 BE)          CommitRecord       committed; participants may yet check
 //   "stands on" partition(u32 BE)   index              a dependency: that partition's entry was
 //                                                      final before this record was written
+//   "trace" partition(u8) place(u8) Trace              one of the last kTraces transactions with
+//                                                      the partitions whose ids end in that byte
 //
-// Dependencies serve to find where logs end (txn/log_ends.h). Release 0.2.0 knows none of these
-// records.
+// Dependencies serve to find where logs end (txn/log_ends.h), and traces to name the transactions
+// that a recovery keeps in part (offline/salvage.h). Release 0.2.0 knows none of these records, and
+// 0.3.0 no traces.
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
@@ -19,6 +22,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -94,6 +98,24 @@ struct CommitRecord {
   static auto Fields(auto& self) { return std::tie(self.floor, self.partitions); }
 };
 
+// A committed transaction whose write set this partition has applied. Nothing runs with a partition
+// that is down, so the traces of that pair stay, however late the recovery comes.
+struct Trace {
+  TxnId id;
+  Dependency other;               // has the other partition's intent or commit
+  int64_t at_ms = 0;              // since 1970
+  std::vector<std::string> keys;  // the first ones that it changed here
+  bool has_more_keys = false;     // or the last name is shortened
+  static auto Fields(auto& self) {
+    return std::tie(self.id, self.other, self.at_ms, self.keys, self.has_more_keys);
+  }
+};
+inline constexpr uint8_t kTraces = 64;
+
+std::string TraceName(uint16_t first_slot, uint32_t partition, uint8_t place);
+// Takes the keys from `write_set`.
+std::string EncodeTrace(const TxnId& id, const Dependency& other, int64_t at_ms,
+                        const WriteSet& write_set);
 std::string IntentName(uint16_t first_slot, const TxnId& id);
 std::string CommitRecordName(uint16_t first_slot, const TxnId& id);
 std::string DependencyName(uint16_t first_slot, uint32_t partition);
@@ -142,11 +164,16 @@ class TxnRecords {
   std::deque<Late> late_;
 };
 
-// The store's dependencies: the latest one on each other partition.
-Result<std::vector<Dependency>> ReadDependencies(storage::Store* store);
-// Resolves the intents in the stores of a cluster that will commit nothing more: applies those with
-// a commit record, drops the others, and drops the dependencies. `stores`: those of all groups, by
-// id.
-Status ResolveIntents(const std::map<uint32_t, storage::Store*>& stores);
+// These records, as a store has them.
+struct StoredTxns {
+  std::set<TxnId> prepared;
+  std::set<TxnId> committed;             // by commit records and traces
+  std::vector<Dependency> dependencies;  // the latest one on each other partition
+  std::vector<Trace> traces;
+};
+Result<StoredTxns> ReadTxns(storage::Store* store);
+// For a cluster that will commit nothing more: applies the intents of `committed`, and deletes all
+// of these records.
+Status ResolveIntents(storage::Store* store, const std::set<TxnId>& committed);
 
 }  // namespace holdfast::data

@@ -78,11 +78,7 @@ Status Engine::Load(const EnterCluster& enter) {
   directory_ = std::make_unique<storage::DataDirectory>(std::move(directory).value());
   const Result<bool> recovering = directory_->IsRecovering();
   if (!recovering.ok()) return recovering.status();
-  if (recovering.value()) {
-    return Status::InvalidArgument("the recovery of data directory " + config_.dir +
-                                   " was interrupted: run it again, with holdfast --recover " +
-                                   config_.dir + " --yes, and the same --with");
-  }
+  if (recovering.value()) return storage::InterruptedRecovery(config_.dir);
   RETURN_IF_ERROR(directory_->BeginUse());
   identity_ = directory_->identity();
   directory_path_ = directory_->path();

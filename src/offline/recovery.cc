@@ -2,471 +2,467 @@
 
 #include <algorithm>
 #include <deque>
-#include <map>
 #include <memory>
-#include <optional>
-#include <set>
-#include <tuple>
-#include <utility>
 
 #include "base/hlc.h"
-#include "base/protocol.h"
 #include "base/rng.h"
-#include "cluster/meta/view.h"
-#include "data/effect.h"
+#include "cluster/placement/planner.h"
 #include "data/history/past_renewal.h"
+#include "data/receipt_blocks.h"
 #include "data/split/inheritance.h"
 #include "data/store/persist.h"
-#include "data/txn_records.h"
-#include "offline/recovery_logs.h"
-#include "raft/loss.h"
+#include "offline/closing_entry.h"
+#include "offline/restore.h"
 #include "raft/membership.h"
-#include "raft/quorum.h"
-#include "replica/replay.h"
 #include "storage/fs/overlay_file_system.h"
 #include "storage/wal/wal.h"
 
 namespace holdfast::offline {
 namespace {
 
-constexpr std::string_view kMetaRecords = "m";
-constexpr std::string_view kMetaRecordsEnd = "n";
+using enum RecoveryOptions::Kind;
+using enum RecoveredGroup::Source;
 
-// One key of a store, with its bytes.
-struct StoredKey {
-  uint16_t slot = 0;
-  uint32_t database = 0;  // physical
-  std::string name;
-  data::Meta meta;
-  std::string value;
+// A group of the new cluster.
+struct NewGroup : RecoveredGroup {
+  uint64_t term = data::kInheritedTerm + 1;
+  std::map<size_t, storage::Store*> stores = {};  // equal ones, by survivor
+  data::DatabaseMap databases = {};
+  std::string membership = {};
+
+  storage::Store* store() const { return stores.begin()->second; }
+  data::AppliedState end() const { return {kept.index + 1, term}; }
+  data::AppliedState closing() const { return {kept.index + 2, term}; }
 };
 
-// Visits the keys of all databases that are in use, but for large strings, until `visit` fails.
-Status ForEachKey(storage::Store* store, const data::DatabaseMap& databases,
-                  absl::FunctionRef<Status(const data::Meta&, std::string_view record_key,
-                                           std::string_view value)>
-                      visit) {
-  Status status;
-  RETURN_IF_ERROR(store->Scan(kMetaRecords, kMetaRecordsEnd,
-                              [&](std::string_view record_key, std::string_view record) {
-                                uint16_t slot;
-                                uint32_t database;
-                                std::string_view name;
-                                data::Meta meta;
-                                std::string_view value;
-                                if (!data::ParseMetaKey(record_key, &slot, &database, &name)) {
-                                  status = Status::Corruption("a record with a damaged key");
-                                  return false;
-                                }
-                                if (!databases.IsLive(database)) return true;
-                                std::optional<data::ValuePieces> pieces;
-                                status = data::ParseStoredMeta(record, &meta, &value, &pieces);
-                                if (status.ok() && !pieces.has_value()) {
-                                  status = visit(meta, record_key, value);
-                                }
-                                return status.ok();
-                              }));
-  return status;
+Status CopyStore(storage::Store* from, storage::Store* to) {
+  storage::StoreBatch batch;
+  Status written;
+  RETURN_IF_ERROR(from->Scan("", "", [&](std::string_view key, std::string_view value) {
+    if (key != data::kIdentityRecord) batch.Put(key, value);
+    if (batch.bytes() >= data::kMaxBatchBytes) written = to->Write(std::exchange(batch, {}), false);
+    return written.ok();
+  }));
+  RETURN_IF_ERROR(written);
+  return to->Write(batch, /*sync=*/true);
 }
 
-// The effects of the entry behind the log. Each has a revision of its own.
-class ClosingEntry {
- public:
-  explicit ClosingEntry(uint64_t revision) : revision_(revision) {
-    data::AppendPayloadHeader(&payload_);
-  }
-
-  void Put(StoredKey key) {
-    if (key.meta.version < UINT32_MAX) ++key.meta.version;
-    key.meta.revision = ++revision_;
-    Append(data::EffectKind::kPut, key);
-  }
-  void Delete(StoredKey key) {
-    key.meta.revision = ++revision_;
-    Append(data::EffectKind::kDelete, key);
-  }
-  // Ends the payload. The databases stay what they are, but for where histories begin; the effect
-  // carries a revision also when nothing else changes.
-  std::string Finish(const data::DatabaseMap& databases) {
-    std::string map;
-    data::AppendDatabaseMap(&map, databases);
-    data::Effect effect;
-    effect.kind = data::EffectKind::kDatabases;
-    effect.value = map;
-    effect.meta.revision = ++revision_;
-    data::AppendEffect(&payload_, effect);
-    return std::move(payload_);
-  }
-
- private:
-  void Append(data::EffectKind kind, const StoredKey& key) {
-    data::Effect effect;
-    effect.kind = kind;
-    effect.slot = key.slot;
-    effect.database = key.database;
-    effect.key = key.name;
-    effect.meta = key.meta;
-    effect.value = key.value;
-    data::AppendEffect(&payload_, effect);
-  }
-
-  std::string payload_;
-  uint64_t revision_;
-};
-
-StoredKey KeyOf(std::string_view record_key, const data::Meta& meta, std::string_view value) {
-  StoredKey key;
-  std::string_view name;
-  CHECK(data::ParseMetaKey(record_key, &key.slot, &key.database, &name));
-  key.name = name;
-  key.meta = meta;
-  key.value = value;
-  return key;
+// Fills the child's store, as if the parent had been sealed for it.
+Status InheritSlots(const Copy& parent, const NewGroup& child) {
+  const Result<uint64_t> revision = data::ReadRevision(parent.store);
+  RETURN_IF_ERROR(revision.status());
+  const Result<int64_t> receipts_ms = data::ReadReceiptsMs(parent.store);
+  RETURN_IF_ERROR(receipts_ms.status());
+  // A parent whose time isn't known may have receipts nevertheless, which keep their ends.
+  const data::SealRecord seal{{{parent.share}, {child.share}},
+                              raft::EncodeMembership(engine::MembersOfUnstarted()),
+                              revision.value(),
+                              {std::max<int64_t>(1, receipts_ms.value())}};
+  return data::InheritStore(seal, {&parent.store, 1}, child.share, child.store(),
+                            [] { return true; });
 }
 
-uint32_t LogicalDatabase(const data::DatabaseMap& databases, uint32_t physical) {
-  const auto at = std::find(databases.physical.begin(), databases.physical.end(), physical);
-  return static_cast<uint32_t>(at - databases.physical.begin());
-}
-
-// Sequences leave numbers out.
-Status LeapSequences(storage::Store* store, const data::DatabaseMap& databases, uint64_t leap,
-                     ClosingEntry* entry, std::vector<LeaptSequence>* sequences) {
-  return ForEachKey(
-      store, databases,
-      [&](const data::Meta& meta, std::string_view record_key, std::string_view value) {
-        if (meta.type != data::ObjectType::kSequence) return Status::Ok();
-        StoredKey key = KeyOf(record_key, meta, value);
-        LeaptSequence leapt;
-        if (!data::DecodeSequence(value, &leapt.before)) {
-          return Status::Corruption("the sequence " + key.name + " is damaged");
-        }
-        leapt.database = LogicalDatabase(databases, key.database);
-        leapt.name = key.name;
-        leapt.after = Leap(leapt.before, leap);
-        key.value = data::EncodeSequence(leapt.after);
-        sequences->push_back(std::move(leapt));
-        entry->Put(std::move(key));
-        return Status::Ok();
-      });
-}
-
-// The meta group forgets the old cluster: this node is its only one, and the members of groups are
-// reported anew, from whatever index.
-Status ForgetNodes(storage::Store* store, const data::DatabaseMap& databases, raft::NodeId self,
-                   ClosingEntry* entry, std::vector<raft::NodeId>* removed) {
-  return ForEachKey(
-      store, databases,
-      [&](const data::Meta& meta, std::string_view record_key, std::string_view value) {
-        StoredKey key = KeyOf(record_key, meta, value);
-        if (key.name == cluster::kVersionKey) {
-          uint16_t version;
-          RETURN_IF_ERROR(cluster::DecodeVersion(value, &version));
-          if (version <= kProtocolMax) return Status::Ok();
-          return Status::Unsupported("the cluster has version " + std::to_string(version) +
-                                     ", and this Holdfast reads versions up to " +
-                                     std::to_string(kProtocolMax) +
-                                     ": use the one that the node ran last");
-        }
-        if (cluster::IsPartitionKey(key.name) || key.name == engine::kShapeKey ||
-            (cluster::IsPlaceKey(key.name) && key.name != cluster::kNewClusterKey)) {
-          entry->Delete(std::move(key));
-          return Status::Ok();
-        }
-        raft::NodeId id;
-        if (!cluster::ParseNodeKey(key.name, &id)) return Status::Ok();
-        cluster::NodeRecord record;
-        RETURN_IF_ERROR(cluster::DecodeNode(value, &record));
-        const cluster::NodeState wanted =
-            id == self ? cluster::NodeState::kMember : cluster::NodeState::kRemoved;
-        if (record.state == wanted) return Status::Ok();
-        if (id != self) removed->push_back(id);
-        record.state = wanted;
-        key.value = cluster::EncodeNode(record);
-        entry->Put(std::move(key));
-        return Status::Ok();
-      });
-}
-
-// Up to where each group's log is taken for the cluster's. REQUIRES: the logs aren't ended yet.
-std::vector<uint64_t> CertainIndexes(StoppedNode* node) {
-  std::vector<uint64_t> certain(node->map().groups().size(), UINT64_MAX);
-  for (size_t p = 0; p < certain.size(); ++p) {
-    if (node->MayBeOverruled(node->map().groups()[p].id))
-      certain[p] = node->stored().groups[p].applied.index;
+// A numbered history has all its keys in one partition. If that is complete, the history goes on as
+// it is, whatever the other partitions have heard of it.
+std::vector<data::History> LastingHistories(std::span<const NewGroup> partitions) {
+  std::vector<data::History> lasting;
+  for (const NewGroup& group : partitions) {
+    for (const data::History& history : group.databases.histories.all) {
+      if (group.source == kComplete && history.is_numbered &&
+          group.share.slots().Has(KeySlot(history.prefix))) {
+        lasting.push_back(history);
+      }
+    }
   }
-  return certain;
+  return lasting;
 }
 
-// A log ends before an entry that stands on one which is missing. But a store may have got that
-// entry already, when this node was seconds behind in the other partition. And a dependency has no
-// term, so a deposed leader may have another entry in its place.
-Status FindAhead(StoppedNode* node, const std::vector<raft::LogPosition>& kept,
-                 const std::vector<uint64_t>& certain, std::set<uint32_t>* ahead) {
-  const engine::SlotMap& map = node->map();
-  const auto is_missing = [&](const data::Dependency& dependency) {
-    if (!map.Serves(dependency.first)) return !map.IsSealed(dependency.first);
-    const size_t position = map.PositionOf(dependency.first);
-    return dependency.second > std::min(kept[position].index, certain[position]);
-  };
-  // Parents as well, since children don't inherit dependencies.
-  for (size_t p = 0; p < map.all().size(); ++p) {
-    const auto dependencies = data::ReadDependencies(node->stored().stores[p].get());
-    RETURN_IF_ERROR(dependencies.status());
-    if (std::ranges::none_of(dependencies.value(), is_missing)) continue;
-    for (const auto& row : map.OfSlots(map.all()[p].slots)) ahead->insert(row.number);
+void PutHistory(data::History history, data::DatabaseMap* map) {
+  std::vector<data::History>& all = map->histories.all;
+  const auto same = std::ranges::find_if(all, [&history](const data::History& one) {
+    return one.db == history.db && one.prefix == history.prefix;
+  });
+  history.id = same == all.end() ? map->next++ : same->id;
+  (same == all.end() ? all.emplace_back() : *same) = std::move(history);
+}
+
+// Makes the partitions' maps alike, since their logs may end on different sides of a change.
+Status RenewDatabases(std::span<NewGroup> partitions, Recovery* recovery) {
+  const data::DatabaseMap newest =
+      std::ranges::min_element(partitions, {}, &NewGroup::source)->databases;
+  const std::vector<data::History> lasting = LastingHistories(partitions);
+  std::vector<data::HistoryTable*> tables;
+  uint32_t in_memory = UINT32_MAX;
+  for (NewGroup& group : partitions) {
+    data::DatabaseMap& map = group.databases;
+    if (group.source == kNothing) map = newest;
+    RETURN_IF_ERROR(data::NoteLastNumbers(group.store(), &map.histories));
+    data::BeginAbove(&map.histories, recovery->revision, recovery->clock_ms);
+    for (const data::History& history : lasting) PutHistory(history, &map);
+    tables.push_back(&map.histories);
+    map.indexes = newest.indexes;
+    in_memory &= map.in_memory;
   }
+  recovery->dropped = data::KeepCommonHistories(tables);
+  for (NewGroup& group : partitions)
+    recovery->put_on_disk |= std::exchange(group.databases.in_memory, in_memory) & ~in_memory;
   return Status::Ok();
 }
 
-Status EndDistributed(StoppedNode* node) {
-  std::map<uint32_t, storage::Store*> stores;
-  for (size_t p = 0; p < node->map().groups().size(); ++p) {
-    stores[node->map().groups()[p].id] = node->stored().stores[p].get();
-  }
-  return data::ResolveIntents(stores);
-}
-
-// Leaves only the partitions in the node's shape, and changes for those whose stores are sealed.
-// True: there are such, and the next look at the directory finds their children.
-Result<bool> EndChanges(StoppedNode* node) {
-  engine::Shape shape = node->shape();
-  shape.changes.clear();
-  for (size_t p = 0; p < shape.partitions.size(); ++p) {
-    const auto seal = data::ReadSeal(node->stored().stores[p].get(), shape.partitions[p].first);
-    RETURN_IF_ERROR(seal.status());
-    if (!seal.value().has_value()) continue;
-    const data::Repartition& repartition = seal.value()->repartition;
-    const auto other =
-        data::ReadSeal(node->stored().stores[p + repartition.parents.size() - 1].get(),
-                       repartition.parents.back().first);
-    RETURN_IF_ERROR(other.status());
-    if (repartition.parents.front() != shape.partitions[p] || !other.value().has_value()) {
-      return Status::InvalidArgument("this node has only one half of the merge of partition " +
-                                     std::to_string(repartition.children[0].number) +
-                                     ": name another node by --with");
-    }
-    shape.changes.push_back({repartition});
-    shape.next_id = std::max({shape.next_id, repartition.children[0].id + 1, repartition.id() + 1});
-    p += repartition.parents.size() - 1;
-  }
-  if (shape == node->shape() && shape.changes.empty()) return false;
-  std::ranges::sort(shape.changes, {}, [](const auto& one) { return one.repartition.id(); });
-  ++shape.version;
-  RETURN_IF_ERROR(node->directory().SetShape(shape.Encode()));
-  return !shape.changes.empty();
-}
-
-// The maps that the groups go on with.
-Result<std::vector<data::DatabaseMap>> RenewDatabases(StoppedNode* node, Recovery* recovery) {
-  std::vector<data::DatabaseMap> maps(node->map().groups().size());
-  std::vector<data::HistoryTable*> tables;
-  for (size_t p = 0; p < maps.size(); ++p) {
-    storage::Store* const store = node->stored().stores[p].get();
-    const Result<data::DatabaseMap> read = data::ReadDatabases(store);
-    RETURN_IF_ERROR(read.status());
-    maps[p] = read.value();
-    RETURN_IF_ERROR(data::NoteLastNumbers(store, &maps[p].histories));
-    data::BeginAbove(&maps[p].histories, recovery->revision, recovery->clock_ms);
-    if (p < node->map().partitions().size()) tables.push_back(&maps[p].histories);
-  }
-  recovery->dropped = data::KeepCommonHistories(tables);
-  uint32_t in_memory = UINT32_MAX;
-  for (size_t p = 0; p < tables.size(); ++p) in_memory &= maps[p].in_memory;
-  for (size_t p = 0; p < tables.size(); ++p) {
-    recovery->put_on_disk |= maps[p].in_memory & ~in_memory;
-    maps[p].in_memory = in_memory;
-    maps[p].indexes = maps[0].indexes;  // the logs may end on different sides of a change
-  }
-  return maps;
-}
-
-// Writes the entry behind the log, which makes this node the group's only member. `closing` is for
-// the log, which would have a gap without it: it couldn't be replayed on a backup.
-Status EndGroup(storage::Store* store, const raft::Restored& group, uint32_t partition,
-                const Recovery& recovery, std::string payload, storage::WalBatch* closing) {
-  RETURN_IF_ERROR(data::WriteAhead(store, AheadMs(recovery.revision, recovery.clock_ms)));
-  data::PersistJob job;
-  job.payloads = {std::make_shared<const std::string>(std::move(payload))};
-  job.applied_index = group.entries.back().index + 1;
-  job.applied_term = group.entries.back().term;
-  const raft::NodeId self = recovery.before.identity.node_id;
-  job.membership = std::make_shared<const std::string>(raft::EncodeMembership({{self}, {}, {}}));
-  closing->AddEntry(storage::WalKind::kData, partition, job.applied_term, job.applied_index,
-                    *job.payloads[0]);
-  return data::PersistEntries(store, job, /*sync=*/true, nullptr);
-}
-
-// Puts the log of a group that another node gave in the place of this node's own.
-Status WriteGivenLog(uint32_t id, raft::Restored* group, std::string_view mark,
-                     storage::WalWriter* log) {
-  constexpr size_t kBatchBytes = size_t{8} << 20;
-  const raft::LogPosition& applied = group->applied;
-  storage::WalBatch batch;
-  batch.AddHardState(id, group->hard_state.term, group->hard_state.voted_for);
-  // For those who read the archive: the old cluster's log ends here. The reset takes it back.
-  batch.AddEntry(storage::WalKind::kNoop, id, group->hard_state.term, applied.index + 1, mark);
-  batch.AddReset(id, applied.term, applied.index);
-  group->installed = false;
-  for (const raft::Entry& entry : group->entries) {
-    batch.AddEntry(replica::WalKindOf(entry.kind), id, entry.term, entry.index, entry.payload);
-    if (batch.bytes() >= kBatchBytes) RETURN_IF_ERROR(log->Append(std::exchange(batch, {})));
-  }
-  return log->Append(batch);
-}
-
-// The latest groups that the nodes have of a partition's slots: one, or those that were merged.
-// None unless they have all slots.
-StoppedNode::Parents FindParents(const std::vector<StoppedNode*>& nodes, const GroupState& child) {
-  StoppedNode::Parents found;
-  for (SlotRange rest = child.slots; rest.first <= rest.last;) {
-    std::tuple<bool, uint32_t, uint64_t, uint64_t> best;
-    StoppedNode* owner = nullptr;
-    for (StoppedNode* const one : nodes) {
-      for (const engine::SlotMap::Row& row : one->map().all()) {
-        const raft::LogPosition last = one->LastOf(row.id);
-        const bool fits = found.empty() ? row.slots.Has(rest.first) : row.slots.first == rest.first;
-        const bool is_parent = fits && row.id < child.id && row.id != one->map().meta().id;
-        const auto rank = std::make_tuple(row.slots.Has(rest), row.id, last.term, last.index);
-        if (!is_parent || last.index == 0 || rank <= best) continue;
-        best = rank;
-        owner = one;
-      }
-    }
-    if (owner == nullptr) return {};
-    const uint32_t id = std::get<1>(best);
-    found.emplace_back(owner, id);
-    rest.first = static_cast<uint16_t>(owner->map().Get(id).slots.last + 1);
-  }
-  return found;
-}
-
-// Other nodes of the old cluster, which have more of some groups.
-class Donors {
+class Recoverer {
  public:
-  // `node` gets what they say of those groups.
-  Status Choose(const std::vector<std::string>& directories, const Holdings& held,
-                NodeSummary* node) {
-    // After an interruption its logs may be copies of the others'.
-    if (!node->recovering) NoteGroups(*node);
-    for (const std::string& directory : directories) {
-      Result<StoppedNode> opened =
-          StoppedNode::Open(&unchanged_, directory, &held, /*gives=*/true, /*scrubs=*/true);
-      RETURN_IF_ERROR(opened.status());
-      StoppedNode& other = nodes_.emplace_back(std::move(opened).value());
-      const Result<NodeSummary> summary = other.Summarize();
-      RETURN_IF_ERROR(summary.status());
-      const storage::Identity& identity = summary.value().identity;
-      // After an interruption this node has its new cluster's id. The seed is the old one's still.
-      const bool is_ours = identity.hash_seed == node->identity.hash_seed &&
-                           identity.partitions == node->identity.partitions &&
-                           (node->recovering || identity.cluster_id == node->identity.cluster_id);
-      if (!is_ours || summary.value().recovering) {
-        return Status::InvalidArgument("the node of " + directory +
-                                       " is of another cluster than that of " + node->directory);
-      }
-      NoteGroups(summary.value());
-      for (const GroupState& group : summary.value().groups) {
-        const auto own = std::ranges::find(node->groups, group.id, &GroupState::id);
-        const auto is_parent = [&group](const GroupState& one) {
-          return !one.is_meta && one.id < group.id && one.slots.Has(group.slots.first);
-        };
-        if (!group.is_meta && group.last.index > 0 &&
-            std::ranges::any_of(node->groups, is_parent)) {
-          return Status::InvalidArgument("the node of " + directory +
-                                         " knows of later splits or merges: recover that one, "
-                                         "and name this one by --with");
-        }
-        if (own == node->groups.end() || !IsFurther(group.last, own->last)) continue;
-        *own = group;
-        chosen_[group.id] = &other;
-      }
-    }
-    return Status::Ok();
-  }
+  Recoverer(Drafts drafts, const RecoveryOptions& options, const Clock& clock)
+      : drafts_(drafts),
+        options_(options),
+        clock_(clock),
+        members_(options.kind == kIntoFirst ? 1 : drafts.size()) {}
 
-  // A partition that nobody has received is to be made of the parents that anybody has.
-  void ChooseParents(StoppedNode* own, NodeSummary* node) {
-    std::vector<StoppedNode*> all = {own};
-    for (StoppedNode& other : nodes_) all.push_back(&other);
-    for (GroupState& group : node->groups) {
-      if (group.is_meta || group.has_left || group.last.index > 0) continue;
-      StoppedNode::Parents found = FindParents(all, group);
-      if (found.empty()) continue;
-      parents_[group.id] = std::move(found);
-      group.last = {data::kInheritedIndex, data::kInheritedTerm};
-    }
+  Result<Recovery> Run() {
+    out_.clock_ms = clock_.WallMs();
+    while (out_.cluster_id == 0) out_.cluster_id = RandomSeed();
+    engine::CommitStatuses statuses;
+    for (Draft* const draft : drafts_) RETURN_IF_ERROR(AddNode(draft, &statuses));
+    RETURN_IF_ERROR(CheckHasLostNodes());
+    Result<Salvage> salvage = SalvageGroups(survivors_, meta(), statuses);
+    RETURN_IF_ERROR(salvage.status());
+    salvage_ = std::move(salvage).value();
+    RETURN_IF_ERROR(CheckNothingIsMissing());
+    NoteTorn();
+    RETURN_IF_ERROR(SetStoresAside());
+    for (const auto& [id, group] : salvage_.groups) RETURN_IF_ERROR(AddGroups(group));
+    if (!salvage_.missing.empty()) RETURN_IF_ERROR(AddMissing());
+    RenewShape();
+    RETURN_IF_ERROR(ReadStores());
+    RETURN_IF_ERROR(RenewDatabases(std::span(groups_).first(groups_.size() - 1), &out_));
+    for (NewGroup& group : groups_) RETURN_IF_ERROR(CloseGroup(&group));
+    for (size_t n = 0; n < members_; ++n) RETURN_IF_ERROR(CloseNode(n));
+    out_.groups.assign(groups_.begin(), groups_.end());
+    return std::move(out_);
   }
-
-  // Before Give, which takes stores from the other nodes.
-  Status HandOff(StoppedNode* node, Recovery* recovery) {
-    for (const auto& [id, from] : parents_) {
-      for (const auto& [owner, one] : from) RETURN_IF_ERROR(TakeLogOfParent(owner, one));
-      RETURN_IF_ERROR(node->InheritGroup(id, from));
-      const Result<NodeSummary> summary = node->Summarize();
-      RETURN_IF_ERROR(summary.status());
-      const size_t position = node->map().PositionOf(id);
-      recovery->before.groups[position] = summary.value().groups[position];
-      recovery->inherited.push_back(node->map().Get(id).number);
-    }
-    return Status::Ok();
-  }
-
-  // The groups are the node's own before any log is ended. Taken anew after that, they would find
-  // an entry in the place of one that they lack.
-  Status Give(StoppedNode* node, std::string_view mark, storage::WalWriter* log) {
-    storage::StoreBatch batch;
-    batch.Delete(data::kLeftRecord);
-    for (const auto& [id, other] : chosen_) {
-      RETURN_IF_ERROR(node->TakeGroup(id, other));
-      const size_t position = node->map().PositionOf(id);
-      RETURN_IF_ERROR(WriteGivenLog(id, &node->stored().groups[position], mark, log));
-      RETURN_IF_ERROR(node->stored().stores[position]->Write(batch, /*sync=*/true));
-    }
-    return Status::Ok();
-  }
-
-  // Another node may be the only one to know that a log is a deposed leader's. After Give, which
-  // writes terms with their votes.
-  void TellTerms(StoppedNode* node) {
-    for (StoppedNode& other : nodes_) {
-      for (size_t p = 0; p < other.map().all().size(); ++p) {
-        const uint32_t id = other.map().all()[p].id;
-        if (!node->map().Serves(id)) continue;
-        uint64_t& term = node->stored().groups[node->map().PositionOf(id)].hard_state.term;
-        term = std::max(term, other.stored().groups[p].hard_state.term);
-      }
-    }
-  }
-
-  // The newest log among a quorum would win an election, so no later leader has committed anything.
-  void TellQuorums(const NodeSummary& chosen, StoppedNode* node) const {
-    for (const GroupState& group : chosen.groups) {
-      const auto vote_of = [&](raft::NodeId voter) {
-        return votes_.contains({group.id, voter}) ? raft::Vote::kGranted : raft::Vote::kRejected;
-      };
-      if (raft::TallyOfQuorum(group.members, vote_of) == raft::Tally::kWon) {
-        node->NoteComplete(group.id);
-      }
-    }
-  }
-
-  decltype(Recovery::damaged) damaged;
 
  private:
-  void NoteGroups(const NodeSummary& node) {
-    for (const GroupState& group : node.groups) {
-      if (group.is_damaged) damaged.emplace_back(node.directory, group);
-      if (group.last.index == 0 || raft::HasForgotten(group.hard_state, group.last)) continue;
-      votes_.emplace(group.id, node.identity.node_id);
+  uint32_t meta() const { return shape_.founded; }
+
+  Status AddNode(Draft* draft, engine::CommitStatuses* statuses) {
+    Result<StoppedNode> opened = StoppedNode::Open(draft->files(), draft->facts.path);
+    RETURN_IF_ERROR(opened.status());
+    StoppedNode& node = nodes_.emplace_back(std::move(opened).value());
+    const Result<NodeSummary> summary = node.Summarize();
+    RETURN_IF_ERROR(summary.status());
+    for (const NodeSummary& earlier : out_.nodes)
+      RETURN_IF_ERROR(CheckFits(earlier, summary.value()));
+    out_.nodes.push_back(summary.value());
+    if (nodes_.size() == 1 || node.shape().version > shape_.version) shape_ = node.shape();
+    Survivor survivor{
+        summary.value().identity.node_id, node.shape().next_id, !summary.value().recovering, {}};
+    for (const engine::SlotMap::Row& row : node.map().all())
+      (survivor.copies[row.id] = node.CopyOf(row)).survivor = survivors_.size();
+    next_id_ = std::max(next_id_, survivor.next_id);
+    survivors_.push_back(std::move(survivor));
+    return node.AddCommitStatuses(statuses);
+  }
+
+  Status CheckFits(const NodeSummary& earlier, const NodeSummary& node) const {
+    const storage::Identity& a = earlier.identity;
+    const storage::Identity& b = node.identity;
+    if (options_.kind == kInPlace && a.node_id == b.node_id) {
+      return Status::InvalidArgument(earlier.directory + " and " + node.directory +
+                                     " are copies of one node: leave the older one out");
+    }
+    // A node with the mark `recovering` has a new cluster's id. Its seed is the old one's still.
+    const bool is_same_cluster = a.hash_seed == b.hash_seed && !node.recovering &&
+                                 (earlier.recovering || a.cluster_id == b.cluster_id);
+    if (a.partitions == b.partitions && (is_same_cluster || options_.kind == kRestored))
+      return Status::Ok();
+    return Status::InvalidArgument("the node of " + node.directory +
+                                   " is of another cluster than that of " + earlier.directory);
+  }
+
+  Status CheckHasLostNodes() const {
+    if (options_.kind == kRestored) return Status::Ok();
+    const std::string first = "the node of " + out_.nodes[0].directory;
+    const auto refuse = [](const std::string& why) {
+      return Status::InvalidArgument("there is nothing to recover: " + why + " as ever");
+    };
+    if (out_.nodes[0].identity.cluster_id == 0)
+      return refuse(first + " never was in a cluster: start it");
+    const auto is_lost = [this](raft::NodeId id) {
+      return std::ranges::count(std::span(survivors_).first(members_), id, &Survivor::node) == 0;
+    };
+    for (const NodeSummary& node : out_.nodes) {
+      if (node.recovering || node.awaits_founders) return Status::Ok();
+      for (const GroupState& group : node.groups) {
+        if (group.is_damaged || std::ranges::any_of(group.members.voters, is_lost) ||
+            std::ranges::any_of(group.members.outgoing, is_lost)) {
+          return Status::Ok();
+        }
+      }
+    }
+    return refuse(members_ == 1 ? first + " needs no other one for a majority: start it"
+                                : "these nodes are all voters of their cluster: start them");
+  }
+
+  Status CheckNothingIsMissing() const {
+    const auto is_missing = [this](const GroupState& group, bool is_of_first) {
+      if (group.is_meta) return !salvage_.groups.contains(meta());
+      if (options_.missing_from.has_value()) return false;
+      // Its own parent may be far older than the child that the node has given away.
+      const auto stands_in = [&](const auto& one) {
+        return options_.kind == kIntoFirst && is_of_first && group.has_left &&
+               one.first != meta() && one.first < group.id &&
+               Overlaps(one.second.slots, group.slots);
+      };
+      return Overlaps(salvage_.missing, group.slots) ||
+             std::ranges::any_of(salvage_.groups, stands_in);
+    };
+    std::string why;
+    for (const NodeSummary& node : out_.nodes) {
+      for (const GroupState& group : node.groups) {
+        if (!is_missing(group, &node == &out_.nodes[0]) || !(why.empty() || group.is_damaged))
+          continue;
+        why = group.is_damaged
+                  ? "the store of " + GroupName(group) + " in " + node.directory + " is damaged"
+              : members_ > 1 ? "none of these nodes has " + GroupName(group)
+                             : "the node of " + node.directory + " has received nothing of " +
+                                   GroupName(group) + " yet, or has given it away";
+        why += ": name a node that has it by ";
+        why += options_.kind == kIntoFirst ? "--with" : "--survivors";
+        if (!group.is_meta) why += ", do without it by --missing-from";
+      }
+    }
+    return why.empty() ? Status::Ok() : Status::InvalidArgument(why + ", or restore a backup");
+  }
+
+  void NoteTorn() {
+    for (const uint32_t id : salvage_.torn) out_.torn.insert(salvage_.known.at(id).number);
+    for (const TornPair& pair : salvage_.torn_pairs) {
+      auto& other = out_.torn_pairs.emplace_back(pair, std::nullopt).second;
+      if (salvage_.known.contains(pair.other)) other = salvage_.known.at(pair.other).number;
     }
   }
 
-  storage::OverlayFileSystem unchanged_{storage::PosixFileSystem()};
+  // No store is deleted that may have writes which the recovery drops.
+  Status SetStoresAside() {
+    for (size_t n = 0; n < members_; ++n) {
+      for (const auto& [id, copy] : survivors_[n].copies) {
+        const bool has_more = copy.last().index > 0 && salvage_.groups.contains(id) &&
+                              copy.log->applied.index > salvage_.groups.at(id).kept.index;
+        if (!has_more && copy.log->damage == raft::Damage::kNone) continue;
+        const Result<std::string> path = nodes_[n].SetAside(id);
+        RETURN_IF_ERROR(path.status());
+        out_.set_aside.push_back(path.value());
+      }
+    }
+    return Status::Ok();
+  }
+
+  RecoveredGroup::Source SourceOf(const Salvaged& group) const {
+    // Directories that were brought to one machine may be older copies.
+    if (group.is_complete && options_.kind != kIntoFirst) return kComplete;
+    const auto is_child = [&](const data::Share& one) {
+      return group.share.id != meta() && one.id > group.share.id &&
+             Overlaps(group.slots, one.slots());
+    };
+    return !group.has_all_slots() || std::ranges::any_of(shape_.partitions, is_child) ? kParent
+                                                                                      : kLog;
+  }
+
+  Status AddGroups(const Salvaged& group) {
+    if (group.has_all_slots()) {
+      groups_.push_back({{group.share, SourceOf(group), group.kept}, group.term});
+      for (const Copy& copy : group.copies) groups_.back().stores[copy.survivor] = copy.store;
+      return Status::Ok();
+    }
+    for (const SlotRange slots : group.slots) {
+      RETURN_IF_ERROR(AddEmptyGroup(slots, SourceOf(group), group.copies[0].survivor % members_));
+      RETURN_IF_ERROR(InheritSlots(group.copies[0], groups_.back()));
+    }
+    return Status::Ok();
+  }
+
+  Status AddEmptyGroup(SlotRange slots, RecoveredGroup::Source source, size_t holder) {
+    const uint32_t number = engine::SlotMap::Of(shape_).OfSlot(slots.first).number;
+    const data::Share share{next_id_++, number, slots.first, slots.last};
+    const Result<storage::Store*> store = nodes_[holder].ReplaceStore(share.id);
+    RETURN_IF_ERROR(store.status());
+    groups_.push_back({{share, source, {data::kInheritedIndex, data::kInheritedTerm}}});
+    groups_.back().stores[holder] = store.value();
+    return Status::Ok();
+  }
+
+  // The missing slots of the backup, as a node in `fs`.
+  Result<StoppedNode> RestoreMissing(const backup::Contents& backup,
+                                     storage::FileSystem* fs) const {
+    const backup::Manifest& manifest = backup.manifest();
+    if (manifest.cluster_id != out_.nodes.back().identity.cluster_id) {
+      return Status::InvalidArgument(
+          "the backup of --missing-from is of another cluster, or from before an earlier recovery");
+    }
+    RestoreOptions options;
+    options.directory = drafts_[0]->facts.path + "/missing";
+    options.slots = salvage_.missing;
+    RETURN_IF_ERROR(Restore(backup, options, fs, clock_).status());
+    return StoppedNode::Open(fs, options.directory);
+  }
+
+  Status AddMissing() {
+    storage::OverlayFileSystem scratch(drafts_[0]->files());
+    std::optional<StoppedNode> restored;
+    if (const backup::Contents* const backup = options_.missing_from.value()) {
+      Result<StoppedNode> node = RestoreMissing(*backup, &scratch);
+      RETURN_IF_ERROR(node.status());
+      restored.emplace(std::move(node).value());
+    }
+    const engine::SlotMap map = engine::SlotMap::Of(restored ? restored->shape() : shape_);
+    for (const SlotRange missing : salvage_.missing) {
+      for (const engine::SlotMap::Row& row : map.OfSlots(missing)) {
+        const SlotRange slots{std::max(missing.first, row.slots.first),
+                              std::min(missing.last, row.slots.last)};
+        RETURN_IF_ERROR(AddEmptyGroup(slots, restored ? kBackup : kNothing, next_id_ % members_));
+        if (restored) RETURN_IF_ERROR(InheritSlots(restored->CopyOf(row), groups_.back()));
+      }
+    }
+    return Status::Ok();
+  }
+
+  // Groups of different times may have the same number. The first one keeps it.
+  void RenewShape() {
+    std::set<uint32_t> numbers;
+    std::vector<NewGroup*> doubles;
+    for (NewGroup& group : groups_) {
+      if (!numbers.insert(group.share.number).second) doubles.push_back(&group);
+    }
+    for (NewGroup* const group : doubles) {
+      for (group->share.number = 0; !numbers.insert(group->share.number).second;)
+        ++group->share.number;
+    }
+    std::ranges::sort(groups_, {}, [this](const NewGroup& group) {
+      return std::pair(group.share.id == meta(), group.share.first);
+    });
+    shape_.next_id = next_id_;
+    shape_.changes.clear();
+    shape_.partitions.clear();
+    for (size_t i = 0; i + 1 < groups_.size(); ++i) shape_.partitions.push_back(groups_[i].share);
+    if (shape_ != engine::Shape::Founded(shape_.founded)) ++shape_.version;
+  }
+
+  // Also chooses the revision, which is above those in logs that were cut, too.
+  Status ReadStores() {
+    uint64_t known = 0;
+    int64_t most_ahead_ms = 0;
+    for (const NodeSummary& node : out_.nodes) {
+      for (const GroupState& group : node.groups) known = std::max(known, group.revision);
+    }
+    for (NewGroup& group : groups_) {
+      const Result<uint64_t> revision = data::ReadRevision(group.store());
+      RETURN_IF_ERROR(revision.status());
+      const Result<int64_t> ahead_ms = data::ReadAhead(group.store());
+      RETURN_IF_ERROR(ahead_ms.status());
+      const Result<data::DatabaseMap> databases = data::ReadDatabases(group.store());
+      RETURN_IF_ERROR(databases.status());
+      group.databases = databases.value();
+      if (revision.value() != 0)
+        group.changed_ms = HybridLogicalClock::WallMsOf(revision.value()) - ahead_ms.value();
+      if (group.source == kBackup)
+        group.changed_ms = (*options_.missing_from)->manifest().moment_ms;
+      known = std::max(known, revision.value());
+      most_ahead_ms = std::max(most_ahead_ms, ahead_ms.value());
+    }
+    // A restore has made the leap already.
+    if (options_.kind == kRestored) {
+      out_.revision = std::max(known, HybridLogicalClock::FirstAt(out_.clock_ms + most_ahead_ms));
+    } else {
+      out_.revision = RevisionFloor(known, most_ahead_ms, clock_);
+    }
+    return Status::Ok();
+  }
+
+  // Each node needs the meta group, to find the others.
+  Status ChooseMembers(NewGroup* group) {
+    const bool is_meta = group->share.id == meta();
+    raft::Membership members;
+    for (size_t n = 0; n < members_; ++n) {
+      if (!group->stores.contains(n)) {
+        if (!is_meta && members_ > 1) continue;
+        const Result<storage::Store*> store = nodes_[n].ReplaceStore(group->share.id);
+        RETURN_IF_ERROR(store.status());
+        RETURN_IF_ERROR(CopyStore(group->store(), store.value()));
+        group->stores[n] = store.value();
+      }
+      group->holders.push_back(n);
+      const bool votes = !is_meta || n < cluster::kMostMetaVoters;
+      (votes ? members.voters : members.learners).push_back(survivors_[n].node);
+    }
+    std::ranges::sort(members.voters);
+    std::ranges::sort(members.learners);
+    group->membership = raft::EncodeMembership(members);
+    return Status::Ok();
+  }
+
+  Status CloseGroup(NewGroup* group) {
+    RETURN_IF_ERROR(ChooseMembers(group));
+    std::map<raft::NodeId, std::string> addresses;
+    for (size_t n = 0; n < members_; ++n)
+      addresses[survivors_[n].node] = drafts_[n]->facts.cluster_address;
+    Result<std::string> payload = group->share.id == meta()
+                                      ? CloseMeta(group->store(), addresses, options_, &out_)
+                                      : ClosePartition(group->store(), *group, group->databases,
+                                                       options_.sequence_leap, &out_);
+    RETURN_IF_ERROR(payload.status());
+    data::PersistJob job;
+    job.payloads = {std::make_shared<const std::string>(std::move(payload).value())};
+    job.applied_index = group->closing().index;
+    job.applied_term = group->term;
+    job.membership = std::make_shared<const std::string>(group->membership);
+    for (const size_t n : group->holders) {
+      RETURN_IF_ERROR(data::WriteAhead(group->stores[n], AheadMs(out_.revision, out_.clock_ms)));
+      RETURN_IF_ERROR(data::PersistEntries(group->stores[n], job, /*sync=*/true, nullptr));
+    }
+    const Result<uint64_t> bytes = nodes_[group->holders[0]].StoreBytes(group->share.id);
+    if (bytes.ok()) group->bytes = bytes.value();
+    return bytes.status();
+  }
+
+  Status CloseNode(size_t n) {
+    storage::DataDirectory& directory = nodes_[n].directory();
+    const Result<uint64_t> old_id =
+        directory.ChangeCluster(out_.cluster_id, out_.nodes[0].identity.hash_seed, shape_.Encode());
+    RETURN_IF_ERROR(old_id.status());
+    storage::WalBatch batch;
+    for (const NewGroup& group : groups_) {
+      const uint32_t id = group.share.id;
+      const bool is_member = group.stores.contains(n);
+      batch.AddHardState(id, group.term, raft::kNoNode);
+      // For those who read the archive: the old cluster's log ends here.
+      batch.AddEntry(storage::WalKind::kNoop, id, group.term, group.end().index,
+                     RecoveryMark(old_id.value()));
+      batch.AddReset(id, group.term, (is_member ? group.closing() : group.end()).index);
+      if (is_member) continue;
+      const Result<storage::Store*> store = nodes_[n].ReplaceStore(id);
+      RETURN_IF_ERROR(store.status());
+      RETURN_IF_ERROR(
+          data::WriteLeft(store.value(), group.end(), group.membership, group.closing().index));
+    }
+    storage::FileSystem* const fs = drafts_[n]->files();
+    const auto log = storage::WalWriter::Create(fs, directory.wal_path(),
+                                                {survivors_[n].node, directory.identity().boot, 0},
+                                                {}, nodes_[n].stored().log.hard_states);
+    RETURN_IF_ERROR(log.status());
+    RETURN_IF_ERROR(log.value()->Append(batch));
+    return storage::ForgetNotedApplied(fs, directory.wal_path());
+  }
+
+  const Drafts drafts_;
+  const RecoveryOptions& options_;
+  const Clock& clock_;
+  const size_t members_;  // of the new cluster: the first so many nodes
   std::deque<StoppedNode> nodes_;
-  std::set<std::pair<uint32_t, raft::NodeId>> votes_;  // groups, and who may vote in them
-  std::map<uint32_t, StoppedNode*> chosen_;            // by partition
-  std::map<uint32_t, StoppedNode::Parents> parents_;   // by child
+  std::vector<Survivor> survivors_;
+  engine::Shape shape_;  // the latest one that a node has, until RenewShape
+  uint32_t next_id_ = 0;
+  Salvage salvage_;
+  std::vector<NewGroup> groups_;
+  Recovery out_;
 };
 
 }  // namespace
@@ -501,145 +497,12 @@ bool IsExhausted(const data::SequenceValue& sequence) {
          __builtin_add_overflow(sequence.next, sequence.increment, &behind);
 }
 
-Status CheckNeedsRecovery(const NodeSummary& node) {
-  const std::string start = ": start it as ever";
-  if (node.identity.cluster_id == 0) {
-    return Status::InvalidArgument("there is nothing to recover: the node of " + node.directory +
-                                   " never was in a cluster" + start);
-  }
-  const raft::Membership alone{{node.identity.node_id}, {}, {}};
-  bool is_alone = !node.recovering && !node.awaits_founders;
-  for (const GroupState& group : node.groups) {
-    if (group.is_damaged) {
-      return Status::InvalidArgument(
-          "the store of " + GroupName(group) + " in " + node.directory +
-          " is damaged: name a node that has it by --with, or restore a backup");
-    }
-    if (group.last.index == 0) {
-      return Status::InvalidArgument("the node of " + node.directory + " has received nothing of " +
-                                     GroupName(group) +
-                                     " yet, or has given it away: name a node that has it by "
-                                     "--with, recover another one, or restore a backup");
-    }
-    is_alone &= group.members.voters == alone.voters && group.members.outgoing.empty();
-  }
-  if (!is_alone) return Status::Ok();
-  return Status::InvalidArgument("there is nothing to recover: the node of " + node.directory +
-                                 " needs no other one for a majority" + start);
-}
-
 std::string RecoveryMark(uint64_t old_cluster_id) {
   return "recovered from " + std::to_string(old_cluster_id);
 }
 
-namespace {
-
-// A node may have heard of children without having got them. Then their parents are what there is.
-Result<Holdings> HoldingsOf(storage::FileSystem* fs, const std::string& directory,
-                            const std::vector<std::string>& others) {
-  Holdings held;
-  const auto add = [&](storage::FileSystem* in, const std::string& one) {
-    // Without a choice, a bad block that no start reads must not prevent the recovery.
-    const Result<StoppedNode> node =
-        StoppedNode::Open(in, one, nullptr, /*gives=*/false, /*scrubs=*/!others.empty());
-    if (node.ok()) node.value().AddHoldings(&held);
-    return node.status();
-  };
-  RETURN_IF_ERROR(add(fs, directory));
-  for (const std::string& other : others) {
-    storage::OverlayFileSystem unchanged(storage::PosixFileSystem());
-    RETURN_IF_ERROR(add(&unchanged, other));
-  }
-  return held;
-}
-
-// False: a partition has turned out to have children, with which it has to be done again.
-Result<bool> TryToRecover(storage::FileSystem* fs, const std::string& directory,
-                          uint64_t sequence_leap, const Clock& clock,
-                          const std::vector<std::string>& others, Recovery* recovery) {
-  const Result<Holdings> held = HoldingsOf(fs, directory, others);
-  RETURN_IF_ERROR(held.status());
-  Result<StoppedNode> opened = StoppedNode::Open(fs, directory, &held.value());
-  RETURN_IF_ERROR(opened.status());
-  StoppedNode& node = opened.value();
-  Result<NodeSummary> summary = node.Summarize();
-  RETURN_IF_ERROR(summary.status());
-  recovery->before = std::move(summary).value();
-  Donors donors;
-  RETURN_IF_ERROR(donors.Choose(others, held.value(), &recovery->before));
-  if (recovery->damaged.empty()) recovery->damaged = donors.damaged;
-  donors.ChooseParents(&node, &recovery->before);
-  RETURN_IF_ERROR(CheckNeedsRecovery(recovery->before));
-
-  recovery->cluster_id = 0;
-  while (recovery->cluster_id == 0) recovery->cluster_id = RandomSeed();
-  const Result<uint64_t> old_id = node.directory().BeginRecovery(recovery->cluster_id);
-  RETURN_IF_ERROR(old_id.status());
-  const storage::Identity& identity = node.directory().identity();
-  auto created = storage::WalWriter::Create(fs, node.directory().wal_path(),
-                                            {identity.node_id, identity.boot, 0}, {},
-                                            node.stored().log.hard_states);
-  RETURN_IF_ERROR(created.status());
-  storage::WalWriter* const log = created.value().get();
-  const std::string mark = RecoveryMark(old_id.value());
-  RETURN_IF_ERROR(donors.HandOff(&node, recovery));
-  RETURN_IF_ERROR(donors.Give(&node, mark, log));
-  donors.TellTerms(&node);
-  donors.TellQuorums(recovery->before, &node);
-  recovery->clock_ms = clock.WallMs();
-  uint64_t known = 0;
-  int64_t ahead_ms = 0;
-  for (const GroupState& group : recovery->before.groups) {
-    known = std::max(known, group.revision);
-    ahead_ms = std::max(ahead_ms, group.ahead_ms);
-  }
-  recovery->revision = RevisionFloor(known, ahead_ms, clock);
-  const raft::NodeId self = recovery->before.identity.node_id;
-  const std::vector<uint64_t> certain = CertainIndexes(&node);
-  const Result<std::vector<raft::LogPosition>> kept = EndLogs(&node, mark, log, &recovery->torn);
-  RETURN_IF_ERROR(kept.status());
-  for (size_t p = 0; p < kept.value().size(); ++p)
-    recovery->before.groups[p].last = kept.value()[p];
-  RETURN_IF_ERROR(TakeWholeLogs(&node));
-  RETURN_IF_ERROR(FindAhead(&node, kept.value(), certain, &recovery->ahead));
-  const Result<bool> has_children = EndChanges(&node);
-  RETURN_IF_ERROR(has_children.status());
-  if (has_children.value()) return false;
-  RETURN_IF_ERROR(EndDistributed(&node));
-  const Result<std::vector<data::DatabaseMap>> maps = RenewDatabases(&node, recovery);
-  RETURN_IF_ERROR(maps.status());
-  storage::WalBatch closing;
-  for (const GroupState& group : recovery->before.groups) {
-    const size_t position = node.map().PositionOf(group.id);
-    storage::Store* const store = node.stored().stores[position].get();
-    const data::DatabaseMap& databases = maps.value()[position];
-    ClosingEntry entry(recovery->revision);
-    RETURN_IF_ERROR(group.is_meta ? ForgetNodes(store, databases, self, &entry, &recovery->removed)
-                                  : LeapSequences(store, databases, sequence_leap, &entry,
-                                                  &recovery->sequences));
-    RETURN_IF_ERROR(EndGroup(store, node.stored().groups[position], group.id, *recovery,
-                             entry.Finish(databases), &closing));
-  }
-  RETURN_IF_ERROR(log->Append(closing));
-  RETURN_IF_ERROR(node.directory().EndRecovery());
-  return true;
-}
-
-}  // namespace
-
-Result<Recovery> Recover(storage::FileSystem* fs, const std::string& directory,
-                         uint64_t sequence_leap, const Clock& clock,
-                         const std::vector<std::string>& others) {
-  Recovery recovery;
-  Result<bool> is_done = TryToRecover(fs, directory, sequence_leap, clock, others, &recovery);
-  NodeSummary found = recovery.before;  // later looks see what the first one has written
-  // Each time has later groups, of which the logs have only so many.
-  while (is_done.ok() && !is_done.value()) {
-    is_done = TryToRecover(fs, directory, sequence_leap, clock, others, &recovery);
-  }
-  RETURN_IF_ERROR(is_done.status());
-  recovery.before = std::move(found);
-  return recovery;
+Result<Recovery> Recover(Drafts drafts, const RecoveryOptions& options, const Clock& clock) {
+  return Recoverer(drafts, options, clock).Run();
 }
 
 }  // namespace holdfast::offline

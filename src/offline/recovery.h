@@ -1,37 +1,35 @@
-// Makes the data directory of one node that of the only member of a new cluster, when the majority
-// of the old one is lost for good. Blocks on the disk: tools only, one thread.
+// Makes a new cluster of the nodes that survive, when a majority of the old one is lost for good.
+// Blocks on the disk: tools only, one thread.
 //
-// What the old cluster may have acknowledged without this node is lost. What it may have *given
+// What the old cluster may have acknowledged without these nodes is lost. What it may have *given
 // out* must not come again, so numbers go on above it: revisions, and with them fencing tokens, by
 // kRevisionLeadMs, and sequences by a leap.
 //
-// The order of the writes, each durable before the next:
+//   1. the groups are chosen, and their stores get what is kept of the logs (offline/salvage.h)
+//   2. a parent that is kept for only some of its slots gives these to new groups
+//   3. each store gets the new members, numbers and records as the entry behind the log
+//      (offline/closing_entry.h). To raft that is a snapshot, and the old log is void. A node whose
+//      copy is missing or behind has left the group
+//   4. each node gets the new cluster's id and shape, so nodes of the old cluster are refused
 //
-//   1. the mark `recovering` and the new cluster id (storage/identity.h): nodes of the old cluster
-//      are refused from here on, so a group may change its members by itself. Groups that other
-//      directories have more of are copied, and count as left until their logs are written
-//   2. each log ends with an entry of a new term, all in one write. So it is known of every
-//      transaction over several partitions whether it is final
-//      (docs/design.md#a-local-transaction-is-final-everywhere-or-nowhere)
-//   3. each store gets what is final of its log, committed or not
-//   4. each store gets the new members, numbers and records, as the entry behind the log: to raft
-//      that is a snapshot which was installed, and the old log is void
-//   5. the mark goes
-//
-// After a crash the node doesn't start before the recovery has run again, from whatever is there.
+// All this is done in drafts (offline/draft.h), which the caller commits or drops.
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "backup/files.h"
 #include "base/clock.h"
 #include "base/status.h"
 #include "data/history/history.h"
 #include "data/store/record.h"
+#include "offline/draft.h"
 #include "offline/stopped_node.h"
-#include "storage/fs/file_system.h"
 
 namespace holdfast::offline {
 
@@ -52,19 +50,50 @@ struct LeaptSequence {
   data::SequenceValue after;
 };
 
+struct RecoveryOptions {
+  enum class Kind : uint8_t {
+    kInPlace,    // each node keeps its copies
+    kIntoFirst,  // the first node gets everything, and the others count as lost
+    kRestored,   // as kInPlace, for new nodes that each have a part of a backup
+  };
+  Kind kind = Kind::kInPlace;
+  uint64_t sequence_leap = kDefaultSequenceLeap;
+  // What slots are made of if no node has them; null: nothing. Without a value they are an error.
+  std::optional<const backup::Contents*> missing_from = {};
+  int64_t factor = 0;  // the new replication-factor; 0: the one that is recorded
+};
+
+struct RecoveredGroup {
+  enum class Source : uint8_t {
+    kComplete,  // a majority has survived, and nothing is lost
+    kLog,       // what came after `kept` is lost
+    kParent,    // the same, of a group before a split or merge
+    kBackup,
+    kNothing,
+  };
+  data::Share share;
+  Source source = Source::kLog;
+  raft::LogPosition kept;
+  int64_t changed_ms = 0;            // when the last change that is kept was made; 0: there is none
+  int64_t caught_up_ms = 0;          // a standby had all that was acknowledged before; 0: unknown
+  std::vector<size_t> holders = {};  // positions in Recovery::nodes
+  uint64_t bytes = 0;                // of one store
+};
+
 struct Recovery {
-  NodeSummary before;                 // with the last entry of each log that is kept
-  std::vector<raft::NodeId> removed;  // nodes of the old cluster
-  uint64_t cluster_id = 0;            // the new one
-  int64_t clock_ms = 0;               // the time of the recovery, since 1970
-  uint64_t revision = 0;              // the next ones are above it
+  std::vector<NodeSummary> nodes;               // as they were
+  std::vector<RecoveredGroup> groups;           // in the order of their slots, and then meta
+  std::map<raft::NodeId, std::string> removed;  // nodes of the old cluster, with their addresses
+  uint64_t cluster_id = 0;                      // the new one
+  int64_t clock_ms = 0;                         // the time of the recovery, since 1970
+  uint64_t revision = 0;                        // the next ones are above it
+  size_t factor = 0;                            // see cluster::FactorOf
+  bool ends_standby = false;                    // standby-zones is cleared
   std::vector<LeaptSequence> sequences;
-  std::set<uint32_t> ahead;  // partitions that may have a distributed transaction which others lack
-  std::set<uint32_t> torn;   // partitions that lose their part of one which others keep
-  // Partitions that nobody had received, and that were made of what there was before a split.
-  std::vector<uint32_t> inherited;
-  // Groups whose stores are damaged, with their directories. Their logs aren't used either.
-  std::vector<std::pair<std::string, GroupState>> damaged;
+  std::set<uint32_t> torn;  // partitions that lose their part of a local transaction
+  // Distributed transactions that are kept in part, with the partition that lacks them, if known.
+  std::vector<std::pair<TornPair, std::optional<uint32_t>>> torn_pairs;
+  std::vector<std::string> set_aside;  // stores that are damaged, or have more than is kept
   std::vector<data::History> dropped;  // since only some partitions had them
   uint32_t put_on_disk = 0;            // a bit for each database that only some had in memory
 };
@@ -83,14 +112,8 @@ data::SequenceValue Leap(data::SequenceValue sequence, uint64_t numbers);
 // Whether it has no number left.
 bool IsExhausted(const data::SequenceValue& sequence);
 
-// OK when there is something to recover, and this node has something of each group.
-Status CheckNeedsRecovery(const NodeSummary& node);
-
-// Does it, and returns what was done. Each group is taken from the node that has most of it: this
-// one, or one of the directories `others`, which stay as they are. With an OverlayFileSystem it is
-// a rehearsal that changes nothing. After an error the recovery can be run again.
-Result<Recovery> Recover(storage::FileSystem* fs, const std::string& directory,
-                         uint64_t sequence_leap, const Clock& clock,
-                         const std::vector<std::string>& others = {});
+// Changes the drafts, and returns what was done. With kIntoFirst only the first one is to be
+// committed. InvalidArgument: there is nothing to recover, or something is missing.
+Result<Recovery> Recover(Drafts drafts, const RecoveryOptions& options, const Clock& clock);
 
 }  // namespace holdfast::offline

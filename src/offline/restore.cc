@@ -36,14 +36,21 @@ bool HaveSameSlots(const engine::Shape& a, const engine::Shape& b) {
                                                       &data::Share::first, &data::Share::first);
 }
 
+engine::Shape ShapeToRestore(const backup::Manifest& manifest, uint32_t partitions) {
+  return partitions == 0 ? manifest.Shape() : engine::Shape::Founded(partitions);
+}
+
 // The records of one group on their way into the new stores.
 class Mover {
  public:
-  Mover(const backup::Manifest& manifest, uint32_t group, NewNode* node, Restored* restored)
+  // `is_wanted`: by new store.
+  Mover(const backup::Manifest& manifest, uint32_t group, const std::vector<bool>& is_wanted,
+        NewNode* node, Restored* restored)
       : databases_(manifest.groups[group].databases),
         group_(group),
         is_meta_(group == manifest.partitions()),
         same_partitions_(HaveSameSlots(node->map().ToShape(), manifest.Shape())),
+        is_wanted_(is_wanted),
         node_(node),
         restored_(restored),
         batches_(node->stores().size()),
@@ -129,11 +136,12 @@ class Mover {
     // so is what a partition keeps for itself: the new node follows no Redis.
     const auto& all = databases_.physical;
     const auto database = std::find(all.begin(), all.end(), LoadFixed32BE(key.data() + 3));
-    if (database == all.end()) return Status::Ok();
+    const size_t store = StoreOf(LoadFixed16BE(key.data() + 1));
+    if (database == all.end() || !is_wanted_[store]) return Status::Ok();
     std::string moved(key.substr(0, 3));
     AppendFixed32BE(&moved, static_cast<uint32_t>(database - all.begin()));
     moved.append(key.substr(data::kMetaKeyPrefix));
-    storage::StoreBatch& batch = batches_[StoreOf(LoadFixed16BE(key.data() + 1))];
+    storage::StoreBatch& batch = batches_[store];
     if (key[0] != 'm') {
       batch.Put(moved, value);
       return Status::Ok();
@@ -262,7 +270,7 @@ class Mover {
       storage::Store* const store = node_->stores()[i].get();
       RETURN_IF_ERROR(receipts_[i].Write(store, &batches_[i]));
       if (batches_[i].changes() == 0) continue;
-      RETURN_IF_ERROR(store->Write(batches_[i], /*sync=*/false));
+      if (is_wanted_[i]) RETURN_IF_ERROR(store->Write(batches_[i], /*sync=*/false));
       batches_[i].Clear();
     }
     return Status::Ok();
@@ -272,6 +280,7 @@ class Mover {
   const uint32_t group_;
   const bool is_meta_;
   const bool same_partitions_;
+  const std::vector<bool>& is_wanted_;
   NewNode* const node_;
   Restored* const restored_;
   std::vector<storage::StoreBatch> batches_;  // by new partition
@@ -309,6 +318,23 @@ uint64_t LeapSince(int64_t moment_ms, int64_t now_ms) {
   return kDefaultSequenceLeap * (passed_ms / kHourMs + 1);
 }
 
+std::vector<std::vector<SlotRange>> DealOut(const backup::Manifest& manifest, uint32_t partitions,
+                                            size_t nodes) {
+  const engine::Shape shape = ShapeToRestore(manifest, partitions);
+  std::multimap<uint64_t, SlotRange, std::greater<>> by_size;
+  for (size_t i = 0; i < shape.partitions.size(); ++i)
+    by_size.emplace(partitions == 0 ? manifest.groups[i].blocks + 1 : 1,
+                    shape.partitions[i].slots());
+  std::vector<std::vector<SlotRange>> dealt(nodes);
+  std::vector<uint64_t> sizes(nodes);
+  for (const auto& [size, slots] : by_size) {
+    const auto emptiest = std::ranges::min_element(sizes);
+    *emptiest += size;
+    dealt[static_cast<size_t>(emptiest - sizes.begin())].push_back(slots);
+  }
+  return dealt;
+}
+
 Status Check(const backup::Contents& backup, const TellProgress& tell) {
   const uint64_t all = backup.manifest().keys();
   uint64_t keys = 0;
@@ -335,14 +361,17 @@ Result<Restored> Restore(const backup::Contents& backup, const RestoreOptions& o
   for (const backup::Group& group : manifest.groups) known = std::max(known, group.revision);
   restored.revision = RevisionFloor(known, 0, clock);
 
-  Result<std::unique_ptr<NewNode>> node = NewNode::Begin(
-      fs, options.directory,
-      options.partitions == 0 ? manifest.Shape() : engine::Shape::Founded(options.partitions));
+  Result<std::unique_ptr<NewNode>> node =
+      NewNode::Begin(fs, options.directory, ShapeToRestore(manifest, options.partitions));
   RETURN_IF_ERROR(node.status());
+  std::vector<bool> is_wanted;
+  for (const engine::SlotMap::Row& row : node.value()->map().partitions())
+    is_wanted.push_back(Overlaps(options.slots, row.slots));
+  is_wanted.push_back(true);  // the meta group
   data::DatabaseMap map = data::DatabaseMap::Initial();
   map.in_memory = manifest.groups.front().databases.in_memory;
   for (uint32_t i = 0; i < manifest.groups.size(); ++i) {
-    Mover mover(manifest, i, node.value().get(), &restored);
+    Mover mover(manifest, i, is_wanted, node.value().get(), &restored);
     RETURN_IF_ERROR(backup.ForEachBlock(i, [&](std::string_view records) {
       if (options.progress) options.progress(restored.keys, manifest.keys());
       return mover.Move(records);
@@ -356,11 +385,12 @@ Result<Restored> Restore(const backup::Contents& backup, const RestoreOptions& o
   restored.ahead_ms = AheadMs(restored.revision, now_ms);
   data::BeginAbove(&map.histories, restored.revision, now_ms);
   map.next += static_cast<uint32_t>(map.histories.all.size());
-  for (const std::unique_ptr<storage::Store>& store : node.value()->stores()) {
-    const bool is_meta = store == node.value()->stores().back();
-    RETURN_IF_ERROR(EndStore(store.get(), restored, is_meta ? data::DatabaseMap::Initial() : map));
+  for (size_t i = 0; i < is_wanted.size(); ++i) {
+    if (!is_wanted[i]) continue;
+    RETURN_IF_ERROR(EndStore(node.value()->stores()[i].get(), restored,
+                             i == restored.partitions ? data::DatabaseMap::Initial() : map));
   }
-  RETURN_IF_ERROR(node.value()->Finish());
+  if (!options.stays_marked) RETURN_IF_ERROR(node.value()->Finish());
   return restored;
 }
 

@@ -1,8 +1,10 @@
 // Makes the data directory of a new node of a backup. Blocks on the disk: tools only, one thread.
 //
-// The node is alone, and others may join it. It has nothing of the cluster that the backup was
-// taken from but clients' data, users, functions and settings. What that cluster may have given out
-// since must not come again, so numbers go on above it, as after a recovery (offline/recovery.h).
+// The node is alone, and others may join it; or it has a part of the partitions, and a recovery
+// makes one cluster of it and the nodes with the other parts. It has nothing of the cluster that
+// the backup was taken from but clients' data, users, functions and settings. What that cluster may
+// have given out since must not come again, so numbers go on above it, as after a recovery
+// (offline/recovery.h).
 #pragma once
 
 #include <cstdint>
@@ -28,6 +30,8 @@ struct RestoreOptions {
   // How many numbers of each sequence are left out; without a value LeapSince says it.
   std::optional<uint64_t> sequence_leap;
   TellProgress progress;
+  std::vector<SlotRange> slots = {SlotRange()};  // partitions without any of these stay empty
+  bool stays_marked = false;  // no node starts with the directory; see DraftOptions::is_restored
 };
 
 struct Restored {
@@ -44,6 +48,11 @@ struct Restored {
 
 // A million for each hour that has begun since the backup.
 uint64_t LeapSince(int64_t moment_ms, int64_t now_ms);
+
+// Deals the partitions out to so many nodes, by their sizes, and returns the slots of each node.
+// `partitions`: as in RestoreOptions.
+std::vector<std::vector<SlotRange>> DealOut(const backup::Manifest& manifest, uint32_t partitions,
+                                            size_t nodes);
 
 // Reads all files of the backup, and changes nothing. Corruption names the file that is damaged.
 Status Check(const backup::Contents& backup, const TellProgress& tell);

@@ -363,10 +363,15 @@ Status RolledForward::Write(Part* part) {
 // What restoring has to know of the stores.
 Status RolledForward::Finish() {
   std::map<uint32_t, storage::Store*> stores;
+  std::set<data::TxnId> committed;
   for (const auto& [id, part] : parts_) {
-    if (part.store != nullptr) stores[id] = part.store.get();
+    if (part.store == nullptr) continue;
+    stores[id] = part.store.get();
+    Result<data::StoredTxns> txns = data::ReadTxns(part.store.get());
+    RETURN_IF_ERROR(txns.status());
+    committed.merge(txns.value().committed);
   }
-  RETURN_IF_ERROR(data::ResolveIntents(stores));
+  for (const auto& [id, store] : stores) RETURN_IF_ERROR(data::ResolveIntents(store, committed));
   for (size_t i = 0; i < manifest_.groups.size(); ++i) {
     const Result<data::DatabaseMap> databases = data::ReadDatabases(stores.at(IdAt(shape_, i)));
     RETURN_IF_ERROR(databases.status());

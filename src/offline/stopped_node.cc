@@ -1,40 +1,20 @@
 #include "offline/stopped_node.h"
 
 #include <algorithm>
-#include <tuple>
 #include <utility>
 
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/hlc.h"
 #include "data/effect.h"
-#include "data/receipt_blocks.h"
-#include "data/split/inheritance.h"
 #include "data/store/persist.h"
-#include "raft/membership.h"
 #include "replica/replay.h"
-#include "snapshot/snapshot.h"
 #include "storage/fs/overlay_file_system.h"
 #include "storage/store/store_switch.h"
 
 namespace holdfast::offline {
 namespace {
 
-Status CheckIsDataDirectory(storage::FileSystem* fs, const std::string& directory) {
-  const Result<std::vector<std::string>> names = fs->List(directory);
-  if (names.status().code() == Code::kNotFound) {
-    return Status::NotFound("there is no directory " + directory);
-  }
-  RETURN_IF_ERROR(names.status());
-  const Result<bool> identity = fs->Exists(directory + "/identity");
-  RETURN_IF_ERROR(identity.status());
-  if (identity.value()) return Status::Ok();
-  return Status::InvalidArgument(directory +
-                                 " is not a data directory of Holdfast: it has no file 'identity'. "
-                                 "Name the one that the option dir names");
-}
-
-// The same for entries.
 Result<uint64_t> RevisionOfAll(const std::vector<raft::Entry>& entries) {
   uint64_t largest = 0;
   for (const raft::Entry& entry : entries) {
@@ -112,8 +92,22 @@ Status MarkDamaged(storage::FileSystem* fs, const storage::DataDirectory& direct
 
 }  // namespace
 
+Status CheckIsDataDirectory(storage::FileSystem* fs, const std::string& directory) {
+  const Result<std::vector<std::string>> names = fs->List(directory);
+  if (names.status().code() == Code::kNotFound) {
+    return Status::NotFound("there is no directory " + directory);
+  }
+  RETURN_IF_ERROR(names.status());
+  const Result<bool> identity = fs->Exists(directory + "/identity");
+  RETURN_IF_ERROR(identity.status());
+  if (identity.value()) return Status::Ok();
+  return Status::InvalidArgument(directory +
+                                 " is not a data directory of Holdfast: it has no file 'identity'. "
+                                 "Name the one that the option dir names");
+}
+
 Result<StoppedNode> StoppedNode::Open(storage::FileSystem* fs, const std::string& directory,
-                                      const Holdings* held, bool gives, bool scrubs) {
+                                      bool scrubs) {
   RETURN_IF_ERROR(CheckIsDataDirectory(fs, directory));
   Result<storage::DataDirectory> opened = storage::OpenDataDirectory(fs, directory, 0);
   RETURN_IF_ERROR(opened.status());
@@ -122,29 +116,17 @@ Result<StoppedNode> StoppedNode::Open(storage::FileSystem* fs, const std::string
   const Result<engine::StoredShape> shape =
       engine::RecoverShape(fs, opened.value(), opened.value().identity().partitions);
   RETURN_IF_ERROR(shape.status());
-  engine::Shape effective = shape.value().effective;
-  const auto is_held = [held](const data::Share& child) {
-    return held == nullptr || held->groups.contains(child.id);
-  };
-  for (size_t i = effective.changes.size(); i-- > 0;) {
-    const data::Repartition& repartition = effective.changes[i].repartition;
-    // A sealed store is no partition again, also if its children were given away.
-    if (!gives && shape.value().handed_off.contains(repartition.parents.front().id)) continue;
-    if (std::ranges::none_of(repartition.children, is_held)) effective.Unfinish(repartition.id());
-  }
-  StoppedNode node(fs, std::move(opened).value(), std::move(effective));
+  StoppedNode node(fs, std::move(opened).value(), shape.value().effective);
   node.factory_ = storage::NewLevelStoreFactory(fs, storage::LevelStoreOptions());
   Result<engine::StoredGroups> stored = engine::OpenStoredGroups(
       fs, node.directory_, node.map_,
       [&node](const engine::SlotMap::Row&) { return node.factory_.get(); });
   RETURN_IF_ERROR(stored.status());
   node.stored_ = std::move(stored).value();
-  if (held != nullptr) node.commit_statuses_ = held->commit_statuses;
-  RETURN_IF_ERROR(node.ReadCommitStatuses());
   return node;
 }
 
-Status StoppedNode::ReadCommitStatuses() {
+Status StoppedNode::AddCommitStatuses(engine::CommitStatuses* statuses) const {
   // The directory's own shape is written only when its groups change, and commit statuses may come
   // later.
   const size_t meta = map_.PositionOf(map_.meta().id);
@@ -155,128 +137,46 @@ Status StoppedNode::ReadCommitStatuses() {
   RETURN_IF_ERROR(latest.status());
   for (const engine::Shape* const one : {&shape(), &latest.value()}) {
     for (const auto& change : one->changes) {
-      RETURN_IF_ERROR(engine::AddCommitStatuses(change, &commit_statuses_));
+      RETURN_IF_ERROR(engine::AddCommitStatuses(change, statuses));
     }
-  }
-  for (const engine::SlotMap::Row& row : map_.all()) {
-    if (!commit_statuses_.contains(row.id)) continue;
-    const txn::CommitBoard::Told& told = commit_statuses_.at(row.id);
-    const auto is_lost_part = [&told](const raft::Entry& entry) {
-      return entry.kind == raft::EntryKind::kData && data::HasParts(*entry.payload) &&
-             told.terms.StatusOf(entry.term, entry.index, told.committed) ==
-                 txn::CommitStatus::kLost;
-    };
-    std::vector<raft::Entry>& entries = stored_.groups[map_.PositionOf(row.id)].entries;
-    entries.erase(std::ranges::find_if(entries, is_lost_part), entries.end());
   }
   return Status::Ok();
 }
 
-void StoppedNode::AddHoldings(Holdings* held) const {
-  held->commit_statuses.insert(commit_statuses_.begin(), commit_statuses_.end());
-  for (const engine::SlotMap::Row& row : map_.all()) {
-    if (LastOf(row.id).index > 0) held->groups.insert(row.id);
-  }
+Copy StoppedNode::CopyOf(const engine::SlotMap::Row& row) {
+  const size_t position = map_.PositionOf(row.id);
+  return {.share = {row.id, row.number, row.slots.first, row.slots.last},
+          .store = stored_.stores[position].get(),
+          .log = &stored_.groups[position]};
 }
 
-raft::LogPosition StoppedNode::LastOf(uint32_t id) const {
-  const raft::Restored& group = stored_.groups[map_.PositionOf(id)];
-  if (!group.entries.empty()) return {group.entries.back().index, group.entries.back().term};
-  return group.left_at == 0 ? group.applied : raft::LogPosition{};
-}
-
-bool StoppedNode::MayBeOverruled(uint32_t id) const {
-  return stored_.groups[map_.PositionOf(id)].hard_state.term > LastOf(id).term &&
-         !commit_statuses_.contains(id) && !complete_.contains(id);
-}
-
-Status StoppedNode::InheritGroup(uint32_t id, const Parents& parents) {
-  const auto share_of = [](const engine::SlotMap::Row& row) {
-    return data::Share{row.id, row.number, row.slots.first, row.slots.last};
-  };
-  const size_t here = map_.PositionOf(id);
-  data::SealRecord seal;
-  seal.repartition.children.push_back(share_of(map_.Get(id)));
-  std::vector<storage::Store*> from;
-  std::vector<data::DatabaseMap> maps;
-  for (const auto& [owner, parent] : parents) {
-    from.push_back(owner->stored_.stores[owner->map_.PositionOf(parent)].get());
-    const Result<data::DatabaseMap> databases = data::ReadDatabases(from.back());
-    RETURN_IF_ERROR(databases.status());
-    maps.push_back(databases.value());
-    if (!data::Inheritance::MayMerge(maps.front(), maps.back())) {
-      return Status::InvalidArgument(
-          "partition " + std::to_string(map_.Get(id).number) +
-          " can't be made of earlier ones, which differ in histories or databases in memory: name "
-          "a node that has it by --with, or restore a backup");
-    }
-    const Result<uint64_t> revision = data::ReadRevision(from.back());
-    RETURN_IF_ERROR(revision.status());
-    seal.repartition.parents.push_back(share_of(owner->map_.Get(parent)));
-    seal.revision = std::max(seal.revision, revision.value());
-    const Result<int64_t> receipts_ms = data::ReadReceiptsMs(from.back());
-    RETURN_IF_ERROR(receipts_ms.status());
-    seal.receipts_ms.push_back(receipts_ms.value());
-  }
-  // One whose time isn't known may have receipts nevertheless, which keep their ends.
-  const int64_t latest_ms = std::max<int64_t>(1, std::ranges::max(seal.receipts_ms));
-  std::ranges::replace(seal.receipts_ms, 0, latest_ms);
-  const auto& [holder, first] = parents.front();
-  const Result<raft::Membership> members =
-      replica::LastMembership(holder->stored_.groups[holder->map_.PositionOf(first)]);
-  RETURN_IF_ERROR(members.status());
-  seal.membership = raft::EncodeMembership(members.value());
-  // Whatever an earlier run had copied goes.
+Result<storage::Store*> StoppedNode::ReplaceStore(uint32_t id) {
+  std::unique_ptr<storage::Store>& place = map_.Find(id) != nullptr
+                                               ? stored_.stores[map_.PositionOf(id)]
+                                               : stored_.stores.emplace_back();
+  place = nullptr;
   const std::string path = engine::StorePath(directory_, map_, id);
-  stored_.stores[here] = nullptr;
   RETURN_IF_ERROR(factory_->Destroy(path));
   auto store = engine::OpenStore(factory_.get(), path, directory_.identity().node_id, id);
   RETURN_IF_ERROR(store.status());
-  stored_.stores[here] = std::move(store).value();
-  raft::Restored& group = stored_.groups[here];
-  group.applied = {data::kInheritedIndex, data::kInheritedTerm};
-  group.membership = members.value();
-  group.installed = true;
-  return data::InheritStore(seal, from, seal.repartition.children[0], stored_.stores[here].get(),
-                            [] { return true; });
+  place = std::move(store).value();
+  return place.get();
 }
 
-Status StoppedNode::TakeGroup(uint32_t id, StoppedNode* other) {
-  const size_t here = map_.PositionOf(id);
-  const size_t there = other->map_.PositionOf(id);
-  raft::Restored group = std::move(other->stored_.groups[there]);
-  const std::string path = engine::StorePath(directory_, map_, id);
-  data::SnapshotWriter writer(factory_.get(), storage::IncomingPath(path),
-                              directory_.identity().node_id, id);
-  RETURN_IF_ERROR(writer.Open());
-  if (group.applied.index > 0) {
-    const auto reader = data::SnapshotReader::Open(std::move(other->stored_.stores[there]), 0);
-    RETURN_IF_ERROR(reader.status());
-    for (bool has_more = true; has_more;) {
-      std::string chunk;
-      const Result<bool> read = reader.value()->Next(size_t{1} << 20, &chunk);
-      RETURN_IF_ERROR(read.status());
-      RETURN_IF_ERROR(writer.Add(chunk));
-      has_more = read.value();
-    }
-  }
-  RETURN_IF_ERROR(data::WriteLeft(writer.store(), {group.applied.index, group.applied.term},
-                                  raft::EncodeMembership(group.membership), UINT64_MAX));
-  RETURN_IF_ERROR(writer.store()->Sync());
-  writer.Close();
-  RETURN_IF_ERROR(storage::ForgetNotedApplied(fs_, directory_.wal_path()));
-  stored_.stores[here] = nullptr;
-  RETURN_IF_ERROR(storage::SwitchStores(factory_.get(), path));
-  Result<std::unique_ptr<storage::Store>> store = factory_->Open(path);
-  RETURN_IF_ERROR(store.status());
-  stored_.stores[here] = std::move(store).value();
-  group.installed = true;
-  group.hard_state.term = std::max(group.hard_state.term, stored_.groups[here].hard_state.term);
-  stored_.groups[here] = std::move(group);
-  return Status::Ok();
+Result<std::string> StoppedNode::SetAside(uint32_t id) {
+  stored_.stores[map_.PositionOf(id)] = nullptr;
+  std::string path = directory_.path() + "/set-aside";
+  RETURN_IF_ERROR(fs_->CreateDirectory(path));
+  path += '/' + std::to_string(directory_.identity().boot) + '-' + std::to_string(id);
+  RETURN_IF_ERROR(fs_->Rename(engine::StorePath(directory_, map_, id), path));
+  return path;
 }
 
-Result<NodeSummary> StoppedNode::Summarize() const {
+Result<uint64_t> StoppedNode::StoreBytes(uint32_t id) const {
+  return FileBytes(fs_, engine::StorePath(directory_, map_, id));
+}
+
+Result<NodeSummary> StoppedNode::Summarize() {
   NodeSummary summary;
   summary.directory = directory_.path();
   summary.identity = directory_.identity();
@@ -296,7 +196,7 @@ Result<NodeSummary> StoppedNode::Summarize() const {
     if (group.is_damaged) group.damaged_last = restored.applied;
     group.hard_state = restored.hard_state;
     if (!group.has_left) group.applied = restored.applied;
-    group.last = LastOf(group.id);
+    group.last = CopyOf(map_.groups()[p]).last();
     Result<raft::Membership> members = replica::LastMembership(restored);
     RETURN_IF_ERROR(members.status());
     group.members = std::move(members).value();
@@ -311,7 +211,7 @@ Result<NodeSummary> StoppedNode::Summarize() const {
     if (group.revision != 0) {
       group.changed_ms = HybridLogicalClock::WallMsOf(group.revision) - group.ahead_ms;
     }
-    const Result<uint64_t> bytes = FileBytes(fs_, engine::StorePath(directory_, map_, group.id));
+    const Result<uint64_t> bytes = StoreBytes(group.id);
     RETURN_IF_ERROR(bytes.status());
     group.store_bytes = bytes.value();
     summary.groups.push_back(std::move(group));
@@ -321,14 +221,9 @@ Result<NodeSummary> StoppedNode::Summarize() const {
 
 Result<NodeSummary> Inspect(const std::string& directory) {
   storage::OverlayFileSystem fs(storage::PosixFileSystem());
-  Result<StoppedNode> node =
-      StoppedNode::Open(&fs, directory, nullptr, /*gives=*/false, /*scrubs=*/true);
+  Result<StoppedNode> node = StoppedNode::Open(&fs, directory, /*scrubs=*/true);
   RETURN_IF_ERROR(node.status());
   return node.value().Summarize();
-}
-
-bool IsFurther(const raft::LogPosition& a, const raft::LogPosition& b) {
-  return std::tie(a.term, a.index) > std::tie(b.term, b.index);
 }
 
 std::vector<std::vector<size_t>> NewestByGroup(const std::vector<NodeSummary>& nodes) {

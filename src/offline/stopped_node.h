@@ -4,7 +4,6 @@
 
 #include <cstdint>
 #include <memory>
-#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -12,6 +11,7 @@
 
 #include "base/status.h"
 #include "engine/store/stored_groups.h"
+#include "offline/salvage.h"
 #include "raft/types.h"
 #include "storage/identity.h"
 #include "storage/store/store.h"
@@ -45,11 +45,8 @@ struct NodeSummary {
   std::vector<GroupState> groups;  // those of SlotMap::groups
 };
 
-// What the nodes of a recovery have together.
-struct Holdings {
-  std::set<uint32_t> groups;  // of which they have anything, also parents
-  engine::CommitStatuses commit_statuses;
-};
+// NotFound or InvalidArgument unless it is a node's.
+Status CheckIsDataDirectory(storage::FileSystem* fs, const std::string& directory);
 
 // An open directory with its stores and its log. No other process can use it meanwhile.
 class StoppedNode {
@@ -58,37 +55,26 @@ class StoppedNode {
   //  - kNotFound, kInvalidArgument: no such directory, not one of Holdfast, in use.
   //  - kUnsupported: of a newer Holdfast. kCorruption: damaged.
   // Opening changes the directory as a start does: a look goes through an OverlayFileSystem.
-  // With `held`, a split or merge counts as not done unless one of its children is among those
-  // groups. One whose parents are sealed here stays done, unless the node only `gives` to another
-  // one. `scrubs`: the stores of a cluster's node are read first, and damaged ones are marked.
+  // `scrubs`: the stores of a cluster's node are read first, and damaged ones are marked.
   static Result<StoppedNode> Open(storage::FileSystem* fs, const std::string& directory,
-                                  const Holdings* held = nullptr, bool gives = false,
                                   bool scrubs = false);
-  void AddHoldings(Holdings* held) const;
-  // The end of a group's log; 0, 0: it has nothing of it.
-  raft::LogPosition LastOf(uint32_t id) const;
-  // Whether it knows of a later term than the log's last, whose leader may have replaced entries.
-  bool MayBeOverruled(uint32_t id) const;
-  // The group's log has all that was committed, whatever terms there were.
-  void NoteComplete(uint32_t id) { complete_.insert(id); }
 
-  Result<NodeSummary> Summarize() const;
-  // The other node's store and log of a group take the place of this one's. On the disk the group
-  // counts as left (data::kLeftRecord) until the caller says otherwise: the log is in memory only.
-  Status TakeGroup(uint32_t id, StoppedNode* other);
-  // Each with the node that has it, which may be this one; in the order of their slots.
-  using Parents = std::vector<std::pair<StoppedNode*, uint32_t>>;
-  // A group of which this node has nothing gets its slots' part of the parents' stores, as if these
-  // were sealed there.
-  Status InheritGroup(uint32_t id, const Parents& parents);
+  Result<NodeSummary> Summarize();
+  // Valid until the group's store is replaced.
+  Copy CopyOf(const engine::SlotMap::Row& row);
+  // Adds what its shapes tell, also of groups that its map doesn't have.
+  Status AddCommitStatuses(engine::CommitStatuses* statuses) const;
+  // Deletes the group's store, if there is one, and opens an empty one.
+  Result<storage::Store*> ReplaceStore(uint32_t id);
+  // Moves the group's store to `<dir>/set-aside`, and returns its new path.
+  Result<std::string> SetAside(uint32_t id);
+  Result<uint64_t> StoreBytes(uint32_t id) const;
   storage::DataDirectory& directory() { return directory_; }
   engine::StoredGroups& stored() { return stored_; }
 
   // With the changes done of which its stores tell.
   const engine::Shape& shape() const { return shape_; }
   const engine::SlotMap& map() const { return map_; }
-  // What its shapes tell, and `held`; also of groups that its map doesn't have.
-  const engine::CommitStatuses& commit_statuses() const { return commit_statuses_; }
 
  private:
   StoppedNode(storage::FileSystem* fs, storage::DataDirectory directory, engine::Shape shape)
@@ -97,24 +83,16 @@ class StoppedNode {
         shape_(std::move(shape)),
         map_(engine::SlotMap::Of(shape_)) {}
 
-  // Also ends the logs of parents before a part of a transaction that is known to be lost.
-  Status ReadCommitStatuses();
-
   storage::FileSystem* fs_;
   storage::DataDirectory directory_;
   engine::Shape shape_;
   engine::SlotMap map_;
-  engine::CommitStatuses commit_statuses_;
-  std::set<uint32_t> complete_;
   std::unique_ptr<storage::StoreFactory> factory_;
   engine::StoredGroups stored_;  // closed before its factory goes
 };
 
 // Opens the directory, looks, and closes it, without changing anything there.
 Result<NodeSummary> Inspect(const std::string& directory);
-
-// Whether `a` is further than `b`: the order in which raft prefers logs.
-bool IsFurther(const raft::LogPosition& a, const raft::LogPosition& b);
 
 // For each group the nodes that nobody is further than, as places in `nodes`. REQUIRES: at least
 // one node, and all have the same groups.

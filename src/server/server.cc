@@ -468,9 +468,14 @@ Status Server::AwaitFounders() {
     LogNotice("clients have to wait until {} nodes of the new cluster have a vote", founders);
   }
   net::Timer timer(&loop_);
-  timer.Start(0, kAwaitTickMs, [this, founders] {
+  // Nodes that were given up for lost may be a majority among themselves.
+  constexpr int64_t kTryNodesMs = 1000;
+  const int64_t tried_ms = SystemClock()->MonotonicMs() + kTryNodesMs;
+  timer.Start(0, kAwaitTickMs, [&] {
     bool waits = false;
-    OnEveryCore([this, founders, &waits](engine::Core& core, CoreSide&) {
+    OnEveryCore([&](engine::Core& core, CoreSide&) {
+      waits |= core.number() == 0 && !cluster_->HasTriedAllNodes() &&
+               core.clock().MonotonicMs() < tried_ms;
       const cluster::View& view = cluster_->view(core);
       // Until the founder has set the version, this node would serve as if there were old ones.
       const bool lacks_version = view.nodes.size() < 2 && !core.WhyNoNewRecords().empty();

@@ -47,15 +47,25 @@ constexpr Form kForms[] = {
      "make a new data directory of it, which a node then starts with"},
     {kBackup, "--restore DIR --until TIME --log-archive-dir DIR ...",
      "as of a later time, such as '2026-12-20 23:40:00' (UTC, or with a zone), or latest"},
+    {kBackup, "--restore DIR --config FILE --nodes HOST:PORT...",
+     "share it among several new nodes: run this at each, with the cluster addresses of all"},
     {kBackup, "--backup HOST:PORT - [--user NAME] [--tls]",
      "write a whole backup to standard output, for a pipe"},
     {kBackup, "--restore - ...", "read it from standard input; --dir needs room for it, too"},
     {kBackup, "--restore DIR --check", "only check that a backup is whole; DIR may be -"},
     {kRecover, "--inspect DIR...",
      "print how far each node's data is, and which one is the newest"},
+    {kRecover,
+     "--recover --config FILE --survivors HOST:PORT... [--yes] [--sequence-leap N] [--missing-from "
+     "DIR]",
+     "at each stopped node, with the cluster addresses of all: say what is lost, and with --yes "
+     "make "
+     "a new cluster of them. Sequences that may be behind leave out N numbers (1000000). "
+     "Partitions "
+     "that no node has come from the backup DIR, or from the word empty"},
     {kRecover, "--recover DIR [--yes] [--sequence-leap N] [--with DIR]...",
-     "say what is lost; with --yes make the node the only member of a new cluster. Sequences leave "
-     "out N numbers (1000000). --with: take from another node what it has more of"},
+     "the same, but the node becomes the only member. --with: take from another node what it has "
+     "more of"},
 };
 
 constexpr size_t kTextColumn = 18;

@@ -18,9 +18,7 @@ constexpr uint32_t kFormatWithoutShape = 1;
 constexpr size_t kEncodedBytes = 8 + 4 + 4 + 4 * 8 + 8;
 constexpr const char* kRecoveringFile = "/recovering";
 constexpr const char* kCopiedFile = "/copied";
-constexpr const char* kImportingFile = "/importing";
 constexpr const char* kFoundingFile = "/founding";
-constexpr const char* kLockFile = "/lock";
 constexpr std::string_view kInUse = "in use: file of ";
 
 uint64_t RandomId() {
@@ -225,27 +223,23 @@ Status DataDirectory::EndImport() {
   return fs_->SyncDirectory(path_);
 }
 
-// The mark comes first: a directory with the new id and the old groups would wait for nodes that
-// can't come, without a word why.
-Result<uint64_t> DataDirectory::BeginRecovery(uint64_t cluster_id) {
-  CHECK(cluster_id != 0 && identity_.cluster_id != 0 && identity_.cluster_id != cluster_id);
+Result<uint64_t> DataDirectory::ChangeCluster(uint64_t cluster_id, uint64_t hash_seed,
+                                              std::string shape) {
   const Result<uint64_t> noted = ReadNumberFile(fs_, path_ + kRecoveringFile);
   RETURN_IF_ERROR(noted.status());
-  const uint64_t old_id = noted.value() != 0 ? noted.value() : identity_.cluster_id;
-  RETURN_IF_ERROR(WriteFileAtomically(fs_, path_ + kRecoveringFile, std::to_string(old_id) + "\n"));
-  Identity changed = identity_;
-  changed.cluster_id = cluster_id;
-  RETURN_IF_ERROR(WriteFileAtomically(fs_, path_ + "/identity", EncodeIdentity(changed)));
-  identity_ = changed;
-  return old_id;
+  const Status unmarked = fs_->Remove(path_ + kRecoveringFile);
+  if (unmarked.code() != Code::kNotFound) RETURN_IF_ERROR(unmarked);
+  const uint64_t old_id = std::exchange(identity_.cluster_id, cluster_id);
+  identity_.hash_seed = hash_seed;
+  RETURN_IF_ERROR(SetShape(std::move(shape)));
+  RETURN_IF_ERROR(SetFounders(0));
+  return noted.value() != 0 ? noted.value() : old_id;
 }
 
-Status DataDirectory::EndRecovery() {
-  // Whoever has it recovered means this copy.
-  RETURN_IF_ERROR(fs_->Truncate(path_ + kLockFile, 0));
-  RETURN_IF_ERROR(SetFounders(0));
-  RETURN_IF_ERROR(fs_->Remove(path_ + kRecoveringFile));
-  return fs_->SyncDirectory(path_);
+Status InterruptedRecovery(const std::string& directory) {
+  return Status::InvalidArgument(
+      "the recovery of data directory " + directory +
+      " was interrupted: run holdfast --recover again, with --yes and the same nodes");
 }
 
 Result<bool> DataDirectory::IsRecovering() const { return fs_->Exists(path_ + kRecoveringFile); }
@@ -267,7 +261,9 @@ Status CheckMayBeUsed(FileSystem* fs, const std::string& directory) {
     return Status::InvalidArgument("the import into data directory " + directory +
                                    " was interrupted: delete the directory and import again");
   }
-  return Status::Ok();
+  const Result<bool> staged = fs->Exists(directory + kStagingDirectory);
+  RETURN_IF_ERROR(staged.status());
+  return staged.value() ? InterruptedRecovery(directory) : Status::Ok();
 }
 
 }  // namespace

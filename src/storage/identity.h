@@ -15,9 +15,10 @@
 // `<dir>/importing`, empty, is there while somebody else's data is written into it. One that a
 // crash has left has only a part of them, and is refused.
 //
-// `<dir>/recovering` is there while the directory is being made that of a new cluster's
-// only member. One that a crash has left holds groups of both clusters: it must not be served from,
-// and the recovery has to run again. It has the old cluster's id; up to 0.2.0 it was empty.
+// `<dir>/recovery` has the changes of a recovery until they are applied (offline/draft.h), and the
+// directory is refused meanwhile. Up to 0.3.0 a recovery changed the groups one by one, under the
+// mark `<dir>/recovering`. A directory with that mark holds groups of both clusters, and has to be
+// recovered again. The mark has the old cluster's id; up to 0.2.0 it was empty.
 #pragma once
 
 #include <cstdint>
@@ -28,6 +29,10 @@
 #include "storage/fs/file_system.h"
 
 namespace holdfast::storage {
+
+inline constexpr const char* kLockFile = "/lock";
+inline constexpr const char* kImportingFile = "/importing";
+inline constexpr const char* kStagingDirectory = "/recovery";
 
 // The disk carries the node's id, so that a node with a wiped disk comes back as a new node
 // (docs/pitfalls.md P14).
@@ -82,14 +87,10 @@ class DataDirectory {
   Status BeginImport();
   Status EndImport();
 
-  // The node leaves its cluster for a new one, of which it is to be the only member. Durable at
-  // return: from now on nodes of the old cluster are refused, so that the groups may be changed.
-  // Returns the old cluster's id, also when an interrupted recovery has replaced it.
-  // REQUIRES: the node belongs to a cluster; cluster_id != 0 is new.
-  Result<uint64_t> BeginRecovery(uint64_t cluster_id);
-  // All groups are those of the new cluster, durably.
-  Status EndRecovery();
-  // Whether a recovery was begun and not ended.
+  // The node leaves its cluster, if it has one, for a new one. Returns the old cluster's id, also
+  // when an interrupted recovery has replaced it. Not atomic: for an offline::Draft.
+  Result<uint64_t> ChangeCluster(uint64_t cluster_id, uint64_t hash_seed, std::string shape);
+  // Whether it has the mark `recovering`.
   Result<bool> IsRecovering() const;
 
  private:
@@ -117,6 +118,9 @@ class DataDirectory {
 // `fs` must outlive the result.
 Result<DataDirectory> OpenDataDirectory(FileSystem* fs, const std::string& directory,
                                         uint32_t partitions_wanted, uint32_t new_partitions = 1);
+
+// The refusal of such a directory.
+Status InterruptedRecovery(const std::string& directory);
 
 // The file's bytes and back; public for tests.
 std::string EncodeIdentity(const Identity& identity);

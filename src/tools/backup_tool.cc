@@ -27,6 +27,7 @@
 #include "server/config_loader.h"
 #include "tools/backup_pipe.h"
 #include "tools/import/import_report.h"
+#include "tools/meeting.h"
 #include "tools/recover_text.h"
 #include "tools/tool_flags.h"
 
@@ -49,7 +50,8 @@ struct BackupCall {
   std::string since;                // another one that it goes on from; empty: none
   std::optional<int64_t> until_ms;  // kLatest: the end of the log
   std::optional<uint64_t> sequence_leap;
-  std::vector<const char*> options;  // the server's
+  std::optional<std::vector<std::string>> nodes;  // that share the restore
+  std::vector<const char*> options;               // the server's
 };
 
 bool TakeDirectory(int argc, const char* const* argv, int* i, std::string* directory) {
@@ -103,6 +105,9 @@ Result<BackupCall> ParseBackupCall(int argc, const char* const* argv) {
       }
     } else if (const auto leap = ValueOf("--sequence-leap", argc, argv, &i)) {
       RETURN_IF_ERROR(ParseSequenceLeap(*leap, &call.sequence_leap.emplace()));
+    } else if (const auto nodes = ValuesOf("--nodes", argc, argv, &i)) {
+      if (!call.nodes.has_value()) call.nodes.emplace();
+      call.nodes->insert(call.nodes->end(), nodes->begin(), nodes->end());
     } else if (word == "--check") {
       call.only_checks = true;
     } else if (word == "--tls") {
@@ -116,12 +121,12 @@ Result<BackupCall> ParseBackupCall(int argc, const char* const* argv) {
     return Status::InvalidArgument(
         "--since, --tls and --user go with --backup, not with --restore");
   }
-  if (!call.restores && (call.sequence_leap.has_value() || call.until_ms.has_value())) {
-    return Status::InvalidArgument("--until and --sequence-leap go with --restore");
+  const bool writes = call.sequence_leap || call.until_ms || call.nodes;
+  if (!call.restores && writes) {
+    return Status::InvalidArgument("--nodes, --until and --sequence-leap go with --restore");
   }
   // The first of the options is the program's name.
-  if (call.only_checks && (!call.restores || call.options.size() > 1 ||
-                           call.sequence_leap.has_value() || call.until_ms.has_value())) {
+  if (call.only_checks && (!call.restores || call.options.size() > 1 || writes)) {
     return Status::InvalidArgument(
         "--check only reads a backup: use it with --restore, and without other options");
   }
@@ -350,9 +355,36 @@ Status CheckBackup(const std::string& directory) {
   return passed(files.value().manifest());
 }
 
+// Makes one cluster of the nodes, when each has restored its partitions.
+Status UniteRestored(const BackupCall& call, const engine::Config& config,
+                     const backup::Manifest& manifest) {
+  const auto own = offline::OpenDraft(storage::PosixFileSystem(), config.dir,
+                                      {.may_write = true, .is_restored = true});
+  RETURN_IF_ERROR(own.status());
+  const std::string terms = fmt::format(
+      "--restore (backup {:016x} as of {} UTC) --partitions {} --replication-factor {} --nodes",
+      manifest.id(), UtcTime(manifest.moment_ms), config.partitions, config.replication_factor);
+  const auto unite = [&config](offline::Drafts drafts, SayToAll say) {
+    const Result<offline::Recovery> made = offline::Recover(
+        drafts,
+        {.kind = offline::RecoveryOptions::Kind::kRestored, .factor = config.replication_factor},
+        *SystemClock());
+    RETURN_IF_ERROR(made.status());
+    RETURN_IF_ERROR(offline::Commit(drafts, made.value().cluster_id));
+    return say(DescribeShares(made.value()) + DescribeNewCluster(made.value()) +
+               "Start all of these nodes as ever.\n");
+  };
+  const Status met = Meet(config, *call.nodes, terms, own.value().get(), unite);
+  if (met.ok()) return met;
+  return Status(met.code(), met.message() + ". Delete " + config.dir + ", and restore again");
+}
+
 Status RestoreIt(const BackupCall& call, const engine::Config& config, bool* is_whole) {
   if (call.only_checks) return CheckBackup(call.directory);
   storage::FileSystem* fs = storage::PosixFileSystem();
+  const Result<size_t> place =
+      call.nodes ? PlaceInMeeting(config, "--nodes", *call.nodes) : size_t{0};
+  RETURN_IF_ERROR(place.status());
   Spool spool(config.dir);
   if (call.directory == kPipe) {
     RETURN_IF_ERROR(offline::NewNode::CheckIsNew(fs, config.dir));  // before a long download
@@ -384,14 +416,26 @@ Status RestoreIt(const BackupCall& call, const engine::Config& config, bool* is_
   options.partitions = static_cast<uint32_t>(config.partitions);
   options.sequence_leap = call.sequence_leap;
   options.progress = tell;
+  if (call.nodes) {
+    options.slots = offline::DealOut(contents->manifest(), options.partitions,
+                                     call.nodes->size())[place.value()];
+    options.stays_marked = true;
+  }
   const Result<offline::Restored> restored =
       offline::Restore(*contents, options, fs, *SystemClock());
   progress.End();
   RETURN_IF_ERROR(restored.status());
-  std::printf("%llu keys, as of %s UTC\n", static_cast<unsigned long long>(restored.value().keys),
-              UtcTime(contents->manifest().moment_ms).c_str());
-  std::fputs(DescribeRestored(restored.value(), config.dir).c_str(), stdout);
-  return Status::Ok();
+  std::string text =
+      fmt::format("{} keys{}, as of {} UTC\n", restored.value().keys,
+                  call.nodes ? " at this node" : "", UtcTime(contents->manifest().moment_ms));
+  if (!call.nodes) {
+    text += fmt::format(
+        "{} is the data directory of a new node, with {} partitions. Start it as ever; new nodes "
+        "may\njoin it.\n",
+        config.dir, restored.value().partitions);
+  }
+  RETURN_IF_ERROR(SayHere(text + DescribeRestored(restored.value())));
+  return call.nodes ? UniteRestored(call, config, contents->manifest()) : Status::Ok();
 }
 
 }  // namespace

@@ -60,6 +60,77 @@ std::string DescribeSequences(const std::vector<offline::LeaptSequence>& sequenc
   return text;
 }
 
+std::string LossOf(const offline::RecoveredGroup& group, bool is_meta) {
+  using enum offline::RecoveredGroup::Source;
+  const std::string time = group.changed_ms == 0 ? "-" : UtcTime(group.changed_ms);
+  switch (group.source) {
+    case kComplete:
+      return ": nothing, since a majority of its voters is here";
+    case kParent:
+      return " has its keys from before a split or merge, and no part of later transactions; the "
+             "last change here is of " +
+             time + " UTC";
+    case kBackup:
+      return ": writes after the backup of " + time + " UTC";
+    case kNothing:
+      return fmt::format(": all keys, which had the slots {}-{}", group.share.first,
+                         group.share.last);
+    case kLog:
+      break;
+  }
+  return fmt::format(": {} after index {}; the last change here is of {} UTC",
+                     is_meta ? "users, functions and settings changed" : "writes", group.kept.index,
+                     time);
+}
+
+std::string DescribeGroups(const offline::Recovery& recovery) {
+  std::string text;
+  for (const offline::RecoveredGroup& group : recovery.groups) {
+    const bool is_meta = &group == &recovery.groups.back();
+    text += is_meta ? "  the group meta" : "  partition " + std::to_string(group.share.number);
+    text += LossOf(group, is_meta) + '\n';
+    if (group.caught_up_ms == 0) continue;
+    text += "    its standby has all that was acknowledged before " + UtcTime(group.caught_up_ms) +
+            " UTC\n";
+  }
+  for (const NodeSummary& node : recovery.nodes) {
+    for (const GroupState& group : node.groups) {
+      if (!group.is_damaged) continue;
+      text += fmt::format("  {} is damaged in {}, so its log there, up to {}, isn't used\n",
+                          offline::GroupName(group), node.directory,
+                          group.damaged_last.index == 0
+                              ? "an unknown index"
+                              : "index " + std::to_string(group.damaged_last.index));
+    }
+  }
+  return text;
+}
+
+std::string DescribeTorn(const offline::Recovery& recovery) {
+  std::string text;
+  for (const auto& [pair, other] : recovery.torn_pairs) {
+    text += fmt::format("  partition {} may keep its part of a far transaction that {} has lost\n",
+                        pair.keeper.number,
+                        other ? "partition " + std::to_string(*other) : "another partition");
+    if (pair.may_have_earlier) {
+      text += pair.txns.empty() ? "    which ones isn't known\n"
+                                : "    there may be earlier ones than these\n";
+    }
+    for (const data::Trace& txn : pair.txns) {
+      text += "    at " + UtcTime(txn.at_ms) + " UTC it changed";
+      for (const std::string& key : txn.keys) engine::AppendQuoted(key, &text.append(" "));
+      text += txn.has_more_keys ? " ...\n" : "\n";
+    }
+  }
+  for (const uint32_t partition : recovery.torn) {
+    text += fmt::format(
+        "  partition {} loses its part of a transaction that others keep: another node may have "
+        "what is missing\n",
+        partition);
+  }
+  return text;
+}
+
 }  // namespace
 
 std::string DescribeNode(const NodeSummary& node) {
@@ -103,8 +174,8 @@ std::string CompareNodes(const std::vector<NodeSummary>& nodes) {
     if (std::ranges::equal(node.groups, nodes[0].groups, {}, &GroupState::id, &GroupState::id))
       continue;
     return text +
-           "Not all have heard of the last splits and merges. Try --recover of one, with the "
-           "others named by --with: it says when another one has to be taken.\n";
+           "Not all have heard of the last splits and merges. --recover takes the newest of each "
+           "slot from the nodes that --survivors or --with names.\n";
   }
   const std::vector<std::vector<size_t>> newest = offline::NewestByGroup(nodes);
   for (size_t i = 0; i < nodes.size(); ++i) {
@@ -119,33 +190,46 @@ std::string CompareNodes(const std::vector<NodeSummary>& nodes) {
     text += fmt::format("  {}: {}\n", offline::GroupName(best.groups[group]),
                         best.groups[group].last.index == 0 ? "none has it" : best.directory);
   }
-  return text + "--recover of one takes the newest of each from those that --with names.\n";
+  return text +
+         "--recover takes the newest of each from the nodes that --survivors or --with names.\n";
 }
 
-std::string DescribeRecovery(const offline::Recovery& recovery, bool done) {
-  const NodeSummary& node = recovery.before;
-  std::string text = done ? fmt::format("This node is the only member of the new cluster {} now.\n",
-                                        cluster::FormatId(recovery.cluster_id))
-                          : "With --yes this node becomes the only member of a new cluster.\n";
-  text += "\nWhat the old cluster acknowledged behind the logs that this node keeps is lost:\n";
-  for (const GroupState& group : node.groups) {
-    text += fmt::format("  {}: {} after index {}; the last change here is of {} UTC\n",
-                        offline::GroupName(group),
-                        group.is_meta ? "users, functions and settings changed" : "writes",
-                        group.last.index, LastChange(group));
+std::string DescribeShares(const offline::Recovery& recovery) {
+  constexpr double kMb = 1 << 20;
+  std::vector<std::vector<std::string>> rows = {{"directory", "MB", "partitions"}};
+  const auto partitions = std::span(recovery.groups).first(recovery.groups.size() - 1);
+  for (size_t n = 0; n < recovery.nodes.size(); ++n) {
+    std::string numbers;
+    double bytes = 0;
+    for (const offline::RecoveredGroup& group : partitions) {
+      if (std::ranges::count(group.holders, n) == 0) continue;
+      numbers += (numbers.empty() ? "" : " ") + std::to_string(group.share.number);
+      bytes += static_cast<double>(group.bytes);
+    }
+    rows.push_back({recovery.nodes[n].directory, fmt::format("{:.1f}", bytes / kMb),
+                    numbers.empty() ? "-" : numbers});
   }
-  for (const auto& [directory, group] : recovery.damaged) {
-    text += fmt::format("  {} is damaged in {}, so its log there, up to {}, isn't used\n",
-                        offline::GroupName(group), directory,
-                        group.damaged_last.index == 0
-                            ? "an unknown index"
-                            : "index " + std::to_string(group.damaged_last.index));
-  }
-  for (const uint32_t partition : recovery.inherited) {
-    text += fmt::format(
-        "  partition {} has its keys from before a split, and no part of later transactions\n",
-        partition);
-  }
+  uint64_t all = 0;
+  for (const offline::RecoveredGroup& group : partitions) all += group.bytes;
+  const size_t copies = std::min(recovery.factor, recovery.nodes.size());
+  return fmt::format(
+      "\n{}After the start each partition goes to {} of these nodes, which then have {:.1f} MB of "
+      "stores on\naverage. If that is too much, start new nodes along with them.\n",
+      Table(rows), copies, static_cast<double>(all * copies / recovery.nodes.size()) / kMb);
+}
+
+std::string DescribeNewCluster(const offline::Recovery& recovery) {
+  return fmt::format("\n{} of the new cluster {} now.\n",
+                     recovery.groups.back().holders.size() == 1 ? "This node is the only member"
+                                                                : "These nodes are the members",
+                     cluster::FormatId(recovery.cluster_id));
+}
+
+std::string DescribeRecovery(const offline::Recovery& recovery) {
+  std::string text;
+  for (const NodeSummary& node : recovery.nodes) text += DescribeNode(node) + '\n';
+  text += "What the old cluster acknowledged behind the logs that are kept is lost:\n";
+  text += DescribeGroups(recovery);
   for (const data::History& history : recovery.dropped) {
     std::string prefix;
     engine::AppendQuoted(history.prefix, &prefix);
@@ -159,17 +243,7 @@ std::string DescribeRecovery(const offline::Recovery& recovery, bool done) {
     text += fmt::format(
         "  database {} is put on disk, since only some partitions have it in memory\n", db);
   }
-  for (const uint32_t partition : recovery.ahead) {
-    text += fmt::format(
-        "  partition {} may keep its part of a far transaction whose other parts are lost\n",
-        partition);
-  }
-  for (const uint32_t partition : recovery.torn) {
-    text += fmt::format(
-        "  partition {} loses its part of a transaction that others keep: --with may bring what is "
-        "missing\n",
-        partition);
-  }
+  text += DescribeTorn(recovery);
   text += fmt::format(
       "\nNumbers that the old cluster may have given out don't come again:\n"
       "  revisions and fencing tokens begin above {}, which is {} hours ahead\n"
@@ -178,12 +252,19 @@ std::string DescribeRecovery(const offline::Recovery& recovery, bool done) {
       recovery.revision, offline::kRevisionLeadMs / 3'600'000, UtcTime(recovery.clock_ms));
   text += DescribeSequences(recovery.sequences);
   text +=
-      "  a sequence that this node never heard of begins anew: give it a START above the old ones\n"
-      "\nLocks stay with their owners, and their leases begin anew at full length. A lock that\n"
-      "this node never heard of is free: whoever takes it gets a higher fencing token.\n";
+      "  a sequence whose creation is lost begins anew: give it a START above the old ones\n"
+      "\nLocks stay with their owners, and their leases begin anew at full length. A lock whose\n"
+      "grant is lost is free, and its next owner gets a higher fencing token.\n";
+  if (recovery.ends_standby) text += "\nstandby-zones is cleared, so the standbys vote.\n";
+  if (recovery.groups.back().holders.size() > 1) text += DescribeShares(recovery);
+  if (!recovery.set_aside.empty()) {
+    text += "\nStores that are damaged, or have more than is kept, stay until you delete them:\n";
+    for (const std::string& path : recovery.set_aside) text += "  " + path + '\n';
+  }
   if (!recovery.removed.empty()) {
-    text += "\nThe new cluster refuses the nodes of the old one:\n";
-    for (const raft::NodeId id : recovery.removed) text += "  " + cluster::FormatId(id) + '\n';
+    text += "\nThe new cluster refuses the other nodes of the old one:\n";
+    for (const auto& [id, address] : recovery.removed)
+      text += "  " + cluster::FormatId(id) + " at " + address + '\n';
     text +=
         "None of them may serve clients any more: end those that still run. To use their machines\n"
         "again, delete their data directories and let them join.\n";
@@ -191,15 +272,12 @@ std::string DescribeRecovery(const offline::Recovery& recovery, bool done) {
   return text;
 }
 
-std::string DescribeRestored(const offline::Restored& restored, const std::string& directory) {
+std::string DescribeRestored(const offline::Restored& restored) {
   std::string text = fmt::format(
-      "{} is the data directory of a new node, with {} partitions. Start it as ever; new nodes "
-      "may\n"
-      "join it.\n"
       "\nNumbers that were given out since the backup don't come again:\n"
       "  revisions and fencing tokens begin above {}, which is {} hours ahead\n"
       "  of this machine's clock\n",
-      directory, restored.partitions, restored.revision, restored.ahead_ms / 3'600'000);
+      restored.revision, restored.ahead_ms / 3'600'000);
   if (!restored.sequences.empty()) {
     text +=
         fmt::format("  {} numbers of each sequence are left out; --sequence-leap changes that\n",

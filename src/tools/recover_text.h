@@ -14,9 +14,13 @@ namespace holdfast::server {
 std::string DescribeNode(const offline::NodeSummary& node);
 // How to tell which of several nodes is the newest; for more than one, which it is.
 std::string CompareNodes(const std::vector<offline::NodeSummary>& nodes);
-// What a recovery keeps, loses and changes; `done`: it has happened.
-std::string DescribeRecovery(const offline::Recovery& recovery, bool done);
-// What a restored node in `directory` is like.
-std::string DescribeRestored(const offline::Restored& restored, const std::string& directory);
+// What a recovery keeps, loses and changes.
+std::string DescribeRecovery(const offline::Recovery& recovery);
+// How much each node has, and will have.
+std::string DescribeShares(const offline::Recovery& recovery);
+// That it has happened.
+std::string DescribeNewCluster(const offline::Recovery& recovery);
+// What a restore has changed.
+std::string DescribeRestored(const offline::Restored& restored);
 
 }  // namespace holdfast::server

@@ -34,7 +34,7 @@ int RunHoldfast(int argc, char** argv) {
   // The tools need the types of the modules, too.
   commands::Table();
   if (const std::optional<int> code = RunManualTool(argc, argv)) return *code;
-  if (const std::optional<int> code = RunRecoverTool(argc, argv)) return *code;
+  if (const std::optional<int> code = RunRecoverTool(argc, argv, environ)) return *code;
   if (const std::optional<int> code = RunPingTool(argc, argv, environ)) return *code;
   if (const std::optional<int> code = RunEtcdImportTool(argc, argv)) return *code;
   if (const std::optional<int> code = RunImportTool(argc, argv, environ)) return *code;

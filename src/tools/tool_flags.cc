@@ -3,6 +3,8 @@
 #include <netinet/in.h>
 
 #include <algorithm>
+#include <iterator>
+#include <sstream>
 #include <vector>
 
 #include "base/numbers.h"
@@ -32,6 +34,16 @@ std::optional<std::string> ValueOf(std::string_view flag, int argc, const char* 
   if (word == flag) return *i + 1 < argc ? argv[++*i] : "";
   if (!word.starts_with(flag) || word[flag.size()] != '=') return std::nullopt;
   return std::string(word.substr(flag.size() + 1));
+}
+
+std::optional<std::vector<std::string>> ValuesOf(std::string_view flag, int argc,
+                                                 const char* const* argv, int* i) {
+  std::optional<std::string> words = argv[*i] == flag ? "" : ValueOf(flag, argc, argv, i);
+  if (!words.has_value()) return std::nullopt;
+  while (*i + 1 < argc && argv[*i + 1][0] != '-') words->append(" ").append(argv[++*i]);
+  std::ranges::replace(*words, ',', ' ');
+  std::istringstream in(*words);
+  return std::vector<std::string>(std::istream_iterator<std::string>(in), {});
 }
 
 Status ParseSequenceLeap(std::string_view text, uint64_t* leap) {

@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/status.h"
 #include "config/config.h"
@@ -17,6 +18,10 @@ namespace holdfast::server {
 // The value of a flag, which stands behind it or behind its '='; nullopt for another word.
 std::optional<std::string> ValueOf(std::string_view flag, int argc, const char* const* argv,
                                    int* i);
+
+// The same for a flag that takes all words up to the next flag. Blanks and commas separate, too.
+std::optional<std::vector<std::string>> ValuesOf(std::string_view flag, int argc,
+                                                 const char* const* argv, int* i);
 
 // The value of --sequence-leap: how many numbers of each sequence are left out.
 Status ParseSequenceLeap(std::string_view text, uint64_t* leap);

@@ -43,8 +43,9 @@ enum class ItemKind : uint8_t {
   kBackup = 20,  // a partition's records for a backup, and the question (backup/remote_views.h)
   kSlotProgram = 21,  // the name of a program that has asked for slots (Cluster::NoteRoutesBySlots)
   kCheck = 22,        // a comparison of copies (cluster/repair/copy_checks.h)
+  kMeeting = 23,      // between tools on stopped nodes (tools/meeting.h)
 };
-inline constexpr uint8_t kMaxItemKind = 22;
+inline constexpr uint8_t kMaxItemKind = 23;
 
 // "HFF1": also the version of the format.
 inline constexpr uint32_t kFrameMagic = 0x31464648;

@@ -59,6 +59,15 @@ Status Authorize(const Credentials& credentials, const Hello& own, const Hello& 
   return credentials.authorize ? credentials.authorize(peer) : Status::Ok();
 }
 
+// The acceptor was in the dialer's cluster, and one of them has been recovered since. Only the
+// acceptor knows whether it has removed the dialer, so it has to give the refusal.
+bool AreParted(const Hello& dialer, const Hello& acceptor) {
+  return dialer.expected_node_id == acceptor.node_id && dialer.cluster_id != 0 &&
+         acceptor.cluster_id != 0 && dialer.cluster_id != acceptor.cluster_id &&
+         std::max(dialer.protocol_min, acceptor.protocol_min) <=
+             std::min(dialer.protocol_max, acceptor.protocol_max);
+}
+
 Hello Introduce(const Credentials& credentials) {
   Hello self = credentials.self;
   CHECK(self.node_id != raft::kNoNode && self.core_index < self.cores && self.cores <= kMaxCores);
@@ -207,7 +216,7 @@ Result<std::string> DialerHandshake::OnAnswer(std::string_view answer) {
     secret = &credentials_->previous_secret;
     if (secret->empty() || !proves(*secret)) return WrongSecret();
   }
-  RETURN_IF_ERROR(Authorize(*credentials_, self_, peer_));
+  if (!AreParted(self_, peer_)) RETURN_IF_ERROR(Authorize(*credentials_, self_, peer_));
   return Mac(*secret, Role::kDialer, self_bytes_, peer_bytes);
 }
 
@@ -229,7 +238,10 @@ Status AcceptorHandshake::OnAuth(std::string_view mac) {
   if (!EqualInConstantTime(mac, Mac(secret_, Role::kDialer, peer_bytes_, self_bytes_))) {
     return WrongSecret();
   }
-  return Authorize(*credentials_, self_, peer_);
+  const Status status = Authorize(*credentials_, self_, peer_);
+  if (!AreParted(peer_, self_) || !credentials_->authorize) return status;
+  const Status own = credentials_->authorize(peer_);
+  return own.ok() ? status : Status::Unsupported(own.message() + "; " + status.message());
 }
 
 }  // namespace holdfast::transport

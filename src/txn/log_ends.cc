@@ -77,11 +77,29 @@ const LogEnds::Indexes& LogEnds::Find() {
     }
     for (const auto& [entry, dependency] : dependencies_) {
       if (entry.second > ends_[entry.first] || !Lacks(dependency)) continue;
+      if (complete_.contains(entry.first)) continue;
       ends_[entry.first] = entry.second - 1;
       changed = true;
     }
   }
   return ends_;
+}
+
+uint64_t LogEnds::LastIndex(uint32_t partition) const {
+  return last_.contains(partition) ? last_.at(partition).index : stored_.at(partition);
+}
+
+bool LogEnds::StaysComplete(uint32_t partition) const {
+  const auto is_uncommitted = [this](const data::Place& need) {
+    return complete_.contains(need.partition) &&
+           (need.index > LastIndex(need.partition) || IsOlderThan(need));
+  };
+  const auto was_open = [&](const Part& part) {
+    return part.partition == partition && part.index == ends_.at(partition) + 1 &&
+           std::ranges::any_of(part.needs, is_uncommitted);
+  };
+  return complete_.contains(partition) &&
+         (ends_.at(partition) == LastIndex(partition) || std::ranges::any_of(parts_, was_open));
 }
 
 std::set<uint32_t> LogEnds::Torn() const {

@@ -1,5 +1,5 @@
 // The last usable entry of each log, when nothing more will be committed: for a backup that is
-// rolled forward, and for the last node of a cluster.
+// rolled forward, and for the survivors of a cluster.
 //
 // A log may end with one part of a local transaction whose other part is missing from another log
 // (txn/resolver.h). The commit status can't be learned any more: the transaction may have been
@@ -50,6 +50,10 @@ class LogEnds {
   // the part aborted. REQUIRES: no entry of the partition is added yet.
   void Doubt(uint32_t partition) { certain_[partition] = ends_.at(partition); }
 
+  // Notes that this log has all that its group committed. It doesn't end at a missing dependency,
+  // since the group may have served for hours after it.
+  void NoteComplete(uint32_t partition) { complete_.insert(partition); }
+
   // Adds the next entry of a partition's log. `payload`: its effects; may be empty. Corruption when
   // the payload can't be read.
   Status Add(uint32_t partition, uint64_t index, uint64_t term, std::string_view payload);
@@ -59,6 +63,9 @@ class LogEnds {
   // same transaction. That happens since a store doesn't wait for what holds up other logs.
   // REQUIRES: Find was called.
   std::set<uint32_t> Torn() const;
+  // Whether a complete log keeps all that was final: it isn't cut, or only at a part that needs an
+  // entry which was never committed. REQUIRES: Find was called.
+  bool StaysComplete(uint32_t partition) const;
   // Whether any entry has a part of a local transaction.
   bool has_parts() const { return !parts_.empty(); }
 
@@ -74,6 +81,7 @@ class LogEnds {
   // leader's, and says nothing about the entry.
   bool IsOlderThan(const data::Place& need) const;
   void EndAfterDoubtedParts();
+  uint64_t LastIndex(uint32_t partition) const;
 
   CommitBoard* const board_;
   const Indexes stored_;
@@ -82,6 +90,7 @@ class LogEnds {
   std::map<uint32_t, data::Place> last_;  // the last added entry, by partition
   std::set<data::Dependency> term_begins_;
   Indexes certain_;  // the index up to which each doubted log is committed
+  std::set<uint32_t> complete_;
   std::vector<Part> parts_;
   std::vector<std::pair<data::Dependency, data::Dependency>>
       dependencies_;  // the first entry depends on the second

@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "base/check.h"
+#include "base/protocol.h"
 #include "partition/partition.h"
 #include "partition/reply/gate_waiters.h"
 #include "partition/txn/txn_waiter.h"
@@ -130,6 +131,29 @@ const Latches::Latch* Participant::LatchOf(const TxnId& id, const TxnTicket& tic
 void Participant::AddDependency(const data::Dependency& dependency) {
   partition_->PutOwn(data::DependencyName(partition_->slots().first, dependency.first),
                      data::EncodeDependency(dependency.second), host_->NowMs());
+}
+
+void Participant::NoteApplied(const TxnId& id, const data::WriteSet& write_set,
+                              const data::Dependency& other) {
+  AddDependency(other);
+  if (!host_->AllRead(kProtocolWithTraces)) return;
+  const auto name_at = [&](uint8_t place) {
+    return data::TraceName(partition_->slots().first, other.first, place);
+  };
+  const auto revision_at = [&](uint8_t place) {
+    const data::Keyspace& keyspace = partition_->keyspace();
+    const data::Object* const trace =
+        keyspace.own()->table.Find(keyspace.HashReceipt(name_at(place)));
+    return trace == nullptr ? 0 : trace->revision();
+  };
+  const auto [at, is_unknown] = oldest_traces_.try_emplace(static_cast<uint8_t>(other.first));
+  uint8_t& oldest = at->second;
+  for (uint8_t place = 1; is_unknown && place < data::kTraces; ++place) {
+    if (revision_at(place) < revision_at(oldest)) oldest = place;
+  }
+  const int64_t now_ms = host_->NowMs();
+  partition_->PutOwn(name_at(oldest), data::EncodeTrace(id, other, now_ms, write_set), now_ms);
+  oldest = static_cast<uint8_t>((oldest + 1) % data::kTraces);
 }
 
 // The answer tells of all that is in memory.
@@ -259,7 +283,7 @@ void Participant::Do(const TxnId& id, const TxnCommit& commit, Result* result) {
   data::CommitRecord record{commit.ticket.second, {}};
   for (const data::Dependency& dependency : commit.prepared) {
     record.partitions.push_back(dependency.first);
-    AddDependency(dependency);
+    NoteApplied(id, *write_set, dependency);
   }
   partition_->PutOwn(data::CommitRecordName(partition_->slots().first, id),
                      data::EncodeCommitRecord(record), host_->NowMs());
@@ -280,7 +304,7 @@ void Participant::Do(const TxnId&, const TxnResolve& resolve, Result* result) {
     open_.erase(id);
     unlogged_.erase(id);
     ApplyWriteSet(write_set);
-    if (resolve.committed.has_value()) AddDependency(*resolve.committed);
+    if (resolve.committed.has_value()) NoteApplied(id, write_set, *resolve.committed);
   }
   NoteWritten(result);
 }
@@ -361,6 +385,7 @@ void Participant::Forget() {
   partition_->latches().Clear();
   while (!waiters_.empty()) EndWaiter(waiters_.begin()->first);
   open_.clear();
+  oldest_traces_.clear();
   unlogged_.clear();
   telling_ = nullptr;
 }

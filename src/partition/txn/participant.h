@@ -107,6 +107,8 @@ class Participant {
   // The transaction's latch with this ticket. Null, with the verdict kNo, if the latch has ended.
   const Latches::Latch* LatchOf(const TxnId& id, const TxnTicket& ticket, Result* result) const;
   void AddDependency(const data::Dependency& dependency);
+  // Adds the dependency and a trace, for a write set that was just applied.
+  void NoteApplied(const TxnId& id, const data::WriteSet& write_set, const data::Dependency& other);
   void NoteWritten(Result* result) const;
   uint64_t WaitersOf(const std::vector<TxnKey>& keys) const;
   void EndWaiter(uint64_t request);
@@ -152,6 +154,7 @@ class Participant {
   // When the next batch of commits is resolved, and when waiters are checked next; monotonic.
   int64_t tell_ms_ = 0;
   int64_t mind_ms_ = 0;
+  std::map<uint8_t, uint8_t> oldest_traces_;  // places, by the last byte of the other partition
 };
 
 }  // namespace holdfast::engine

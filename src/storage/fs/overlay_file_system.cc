@@ -263,4 +263,11 @@ Result<std::unique_ptr<FileLock>> OverlayFileSystem::Lock(const std::string& pat
   return std::unique_ptr<FileLock>(new MemoryLock(std::move(memory).value()));
 }
 
+std::vector<OverlayFileSystem::Change> OverlayFileSystem::Changes() {
+  const std::lock_guard lock(mutex_);
+  std::vector<Change> changes;
+  for (const auto& [path, entry] : entries_) changes.push_back({entry.kind, path, entry.base_path});
+  return changes;
+}
+
 }  // namespace holdfast::storage

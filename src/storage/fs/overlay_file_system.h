@@ -7,6 +7,7 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "storage/fs/file_system.h"
@@ -36,6 +37,17 @@ class OverlayFileSystem final : public FileSystem {
   Result<std::unique_ptr<FileLock>> Lock(const std::string& path) override;
   Result<uint64_t> FreeBytes(const std::string& path) override { return base_->FreeBytes(path); }
 
+  // A name that differs from the base.
+  struct Change {
+    enum class Kind : uint8_t { kGone, kDirectory, kMemory, kBase, kLast = kBase };
+    Kind kind = Kind::kGone;
+    std::string path;
+    std::string base_path;  // kBase: which file of the base has this name now
+    static auto Fields(auto& self) { return std::tie(self.kind, self.path, self.base_path); }
+  };
+  // A directory comes before what is in it.
+  std::vector<Change> Changes();
+
  private:
   struct Memory;
   class MemoryFile;
@@ -43,7 +55,7 @@ class OverlayFileSystem final : public FileSystem {
   class MemoryLock;
   // What has become of a name here.
   struct Entry {
-    enum class Kind { kGone, kDirectory, kMemory, kBase };
+    using Kind = Change::Kind;
     Kind kind = Kind::kGone;
     std::shared_ptr<Memory> memory;
     std::string base_path;  // kBase: which file of the base

@@ -1,0 +1,369 @@
+#include "offline/salvage.h"
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <string>
+#include <tuple>
+#include <utility>
+
+#include "data/store/persist.h"
+#include "raft/loss.h"
+#include "raft/quorum.h"
+#include "replica/replay.h"
+#include "txn/log_ends.h"
+#include "txn/resolver.h"
+
+namespace holdfast::offline {
+namespace {
+
+constexpr uint32_t kNoGroup = UINT32_MAX;
+
+raft::LogPosition EndOf(const raft::Restored& log) {
+  if (log.entries.empty()) return log.applied;
+  return {log.entries.back().index, log.entries.back().term};
+}
+
+bool IsGivenUp(const raft::Restored& log) {
+  return log.left_at != 0 || log.damage != raft::Damage::kNone;
+}
+
+Result<txn::TermHistory> StoredTerms(storage::Store* store) {
+  const Result<std::string> record = data::ReadTerms(store);
+  RETURN_IF_ERROR(record.status());
+  txn::TermHistory terms;
+  if (!record.value().empty()) RETURN_IF_ERROR(txn::TermHistory::Decode(record.value(), &terms));
+  return terms;
+}
+
+// Whether `log` leads to the position, and has nothing aborted on the way.
+bool LeadsTo(const raft::Restored& log, const raft::LogPosition& to,
+             const txn::TermHistory& terms) {
+  for (const raft::Entry& entry : log.entries) {
+    // The entry in which an abort begins is aborted in part.
+    if (entry.index > to.index || terms.IsAborted(entry.index + 1, entry.term)) break;
+    if (entry.index == to.index) return entry.term == to.term;
+  }
+  return log.applied == to;
+}
+
+// Brings a copy to the state that `job` makes of the store of `best`. False, with no change, if
+// entries between the two stores are missing or aborted, or the copy has stored what is cut off.
+Result<bool> CatchUp(const Copy& copy, const raft::Restored& best, const txn::TermHistory& terms,
+                     const data::PersistJob& job) {
+  const raft::LogPosition applied = copy.log->applied;
+  const Result<txn::TermHistory> own = StoredTerms(copy.store);
+  RETURN_IF_ERROR(own.status());
+  const bool fits = applied.index < best.applied.index
+                        ? LeadsTo(*copy.log, best.applied, terms)
+                        : LeadsTo(best, applied, terms) && LeadsTo(best, applied, own.value());
+  if (!fits) return false;
+  data::PersistJob rest;
+  for (const raft::Entry& entry : copy.log->entries) {
+    if (entry.index > best.applied.index || entry.kind != raft::EntryKind::kData) continue;
+    rest.payloads.push_back(entry.payload);
+    rest.positions.push_back({entry.index, entry.term});
+  }
+  for (size_t i = 0; i < job.payloads.size(); ++i) {
+    if (job.positions[i].index <= applied.index) continue;
+    rest.payloads.push_back(job.payloads[i]);
+    rest.positions.push_back(job.positions[i]);
+  }
+  rest.applied_index = job.applied_index;
+  rest.applied_term = job.applied_term;
+  // No log refers to the entries so far any more, but an outdated record would mislead.
+  if (!own.value().empty()) rest.terms = std::make_shared<const std::string>(terms.Encode());
+  RETURN_IF_ERROR(data::PersistEntries(copy.store, rest, /*sync=*/true, nullptr));
+  return true;
+}
+
+// REQUIRES: the group's log is ended, and the board knows all logs.
+Status TakeLog(Salvaged* group, txn::CommitBoard* board) {
+  const raft::Restored& best = *group->copies[0].log;
+  txn::Resolver resolver(board, group->share.id);
+  data::PersistJob job;
+  for (const raft::Entry& entry : best.entries) {
+    job.applied_index = entry.index;
+    job.applied_term = entry.term;
+    if (entry.kind != raft::EntryKind::kData) continue;
+    const auto verdict = resolver.Judge(entry.index, entry.term, *entry.payload);
+    RETURN_IF_ERROR(verdict.status());
+    const size_t bytes =
+        verdict.value().is_aborted ? verdict.value().final_bytes : entry.payload->size();
+    if (bytes == 0) continue;
+    job.payloads.push_back(entry.payload.Part(entry.payload->substr(0, bytes)));
+    job.positions.push_back({entry.index, entry.term});
+  }
+  txn::TermHistory terms = board->TermsOf(group->share.id);
+  terms.Add(job.applied_index, job.applied_term);
+  for (const Copy& copy : std::exchange(group->copies, {})) {
+    const Result<bool> is_equal = CatchUp(copy, best, terms, job);
+    RETURN_IF_ERROR(is_equal.status());
+    if (is_equal.value()) group->copies.push_back(copy);
+  }
+  return Status::Ok();
+}
+
+class Salvager {
+ public:
+  Salvager(const std::vector<Survivor>& survivors, uint32_t meta,
+           const engine::CommitStatuses& statuses)
+      : survivors_(survivors), meta_(meta), statuses_(statuses) {}
+
+  Result<Salvage> Run() {
+    FindCopies();
+    ChooseGroups();
+    for (auto& [id, group] : out_.groups) RETURN_IF_ERROR(ChooseLog(&group));
+    RETURN_IF_ERROR(EndLogs());
+    RETURN_IF_ERROR(EndDistributed());
+    return std::move(out_);
+  }
+
+ private:
+  // A parent's log ends before a part that is known to be lost.
+  void FindCopies() {
+    for (const Survivor& survivor : survivors_) {
+      next_id_ = std::max(next_id_, survivor.next_id);
+      for (const auto& [id, copy] : survivor.copies) {
+        const auto is_lost_part = [told = statuses_.find(id), this](const raft::Entry& entry) {
+          return told != statuses_.end() && entry.kind == raft::EntryKind::kData &&
+                 data::HasParts(*entry.payload) &&
+                 told->second.terms.StatusOf(entry.term, entry.index, told->second.committed) ==
+                     txn::CommitStatus::kLost;
+        };
+        std::vector<raft::Entry>& entries = copy.log->entries;
+        entries.erase(std::ranges::find_if(entries, is_lost_part), entries.end());
+        out_.known[id] = copy.share;
+        if (copy.last().index > 0) held_[id].push_back(copy);
+      }
+    }
+  }
+
+  void ChooseGroups() {
+    std::vector<uint32_t> latest(kSlots, kNoGroup);
+    for (const auto& [id, copies] : held_) {
+      const data::Share& share = copies[0].share;
+      if (id != meta_) std::fill(&latest[share.first], &latest[share.last] + 1, id);
+    }
+    for (uint16_t slot = 0; slot < kSlots; ++slot) {
+      auto& ranges = latest[slot] == kNoGroup ? out_.missing : out_.groups[latest[slot]].slots;
+      if (slot == 0 || latest[slot - 1] != latest[slot]) ranges.push_back({slot, slot});
+      ranges.back().last = slot;
+    }
+    if (held_.contains(meta_)) out_.groups[meta_].slots = {out_.known.at(meta_).slots()};
+    for (auto& [id, group] : out_.groups) group.share = out_.known.at(id);
+  }
+
+  // Whether a later group is kept that has inherited from this one.
+  bool IsInherited(uint32_t id) const {
+    if (!out_.known.contains(id)) return id < next_id_;
+    return id != meta_ && std::ranges::any_of(out_.groups, [&](const auto& one) {
+             return one.first > id && one.first != meta_ &&
+                    Overlaps(one.second.slots, out_.known.at(id).slots());
+           });
+  }
+
+  // Whether the survivor would vote for the group's best log, and has confirmed nothing else for
+  // these slots.
+  bool Votes(const Survivor& survivor, const Salvaged& group) const {
+    const uint32_t id = group.share.id;
+    const auto is_lost_child = [&](const auto& one) {
+      return id != meta_ && one.first > id && one.first != meta_ && IsGivenUp(*one.second.log) &&
+             Overlaps(group.slots, one.second.share.slots());
+    };
+    if (!survivor.may_vote || std::ranges::any_of(survivor.copies, is_lost_child)) return false;
+    if (!survivor.copies.contains(id)) return id >= survivor.next_id;
+    const raft::Restored& log = *survivor.copies.at(id).log;
+    return (!IsGivenUp(log) || log.damage == raft::Damage::kState) &&
+           !raft::HasForgotten(log.hard_state, EndOf(log)) &&
+           !IsFurther(EndOf(log), group.copies[0].last());
+  }
+
+  Status ChooseLog(Salvaged* group) {
+    const uint32_t id = group->share.id;
+    std::vector<Copy>& copies = group->copies = held_.at(id);
+    std::ranges::stable_sort(copies, IsFurther, &Copy::last);
+    const raft::LogPosition last = copies[0].last();
+    const Result<raft::Membership> members = replica::LastMembership(*copies[0].log);
+    RETURN_IF_ERROR(members.status());
+    const auto vote_of = [&](raft::NodeId voter) {
+      const auto survivor = std::ranges::find(survivors_, voter, &Survivor::node);
+      const bool votes = survivor != survivors_.end() && Votes(*survivor, *group);
+      return votes ? raft::Vote::kGranted : raft::Vote::kRejected;
+    };
+    group->is_complete = raft::TallyOfQuorum(members.value(), vote_of) == raft::Tally::kWon;
+    // Only a log can be cut. That keeps transactions whole, but a complete group is to lose
+    // nothing.
+    for (Copy& copy : copies) {
+      const bool has_stored_more = copy.log->applied.index > copies[0].log->applied.index;
+      if (copy.last() == last && has_stored_more == group->is_complete) std::swap(copy, copies[0]);
+    }
+    uint64_t term = last.term;
+    for (const Survivor& survivor : survivors_) {
+      if (survivor.copies.contains(id))
+        term = std::max(term, survivor.copies.at(id).log->hard_state.term);
+    }
+    group->term = term + 1;
+    if (term > last.term && !group->is_complete && !statuses_.contains(id))
+      group->certain = copies[0].log->applied.index;
+    return Status::Ok();
+  }
+
+  // The copy that tells most about a group that is held.
+  const Copy& BestOf(uint32_t id) const {
+    if (out_.groups.contains(id)) return out_.groups.at(id).copies[0];
+    return *std::ranges::max_element(held_.at(id), {},
+                                     [](const Copy& one) { return one.log->applied.index; });
+  }
+
+  // Tells the board of all stores. Of parents it so learns which entries were aborted.
+  Status ReadStores(txn::CommitBoard* board) const {
+    board->KnowAll();
+    for (const auto& [id, copies] : held_) {
+      const raft::LogPosition& applied = BestOf(id).log->applied;
+      const Result<std::string> terms = data::ReadTerms(BestOf(id).store);
+      RETURN_IF_ERROR(terms.status());
+      board->Add(id);
+      // The record may know of terms whose entries are cut off.
+      RETURN_IF_ERROR(board->Restore(id, terms.value(), 0, 0));
+      if (out_.groups.contains(id)) board->CutAfter(id, applied.index);
+      if (applied.index > 0) board->AddTerm(id, applied.index, applied.term);
+    }
+    for (const auto& [id, told] : statuses_) {
+      board->Add(id);
+      board->Hear(id, told);
+    }
+    return Status::Ok();
+  }
+
+  // Sets `kept`, but for its term. A parent that is kept for some of its slots ends no other log,
+  // since a child has its transactions. So it gets a run of its own, as `revived`.
+  Status FindEnds(uint32_t revived) {
+    txn::CommitBoard board({});
+    RETURN_IF_ERROR(ReadStores(&board));
+    txn::LogEnds::Indexes applied;
+    for (const auto& [id, share] : out_.known) {
+      if (id != revived && IsInherited(id)) continue;
+      applied[id] = held_.contains(id) ? BestOf(id).log->applied.index : 0;
+    }
+    txn::LogEnds logs(&board, applied);
+    for (const auto& [id, group] : out_.groups) {
+      if (!applied.contains(id)) continue;
+      if (group.certain != UINT64_MAX) logs.Doubt(id);
+      if (group.is_complete) logs.NoteComplete(id);
+      for (const raft::Entry& entry : group.copies[0].log->entries) {
+        const bool has_effects = entry.kind == raft::EntryKind::kData;
+        RETURN_IF_ERROR(logs.Add(id, entry.index, entry.term,
+                                 has_effects ? *entry.payload : std::string_view()));
+      }
+    }
+    const txn::LogEnds::Indexes& ends = logs.Find();
+    for (auto& [id, group] : out_.groups) {
+      if (revived == kNoGroup ? !group.has_all_slots() : id != revived) continue;
+      group.kept.index = ends.at(id);
+      group.is_complete = logs.StaysComplete(id);
+    }
+    if (revived == kNoGroup) out_.torn = logs.Torn();
+    return Status::Ok();
+  }
+
+  // By the entries of the new terms, the commit status of all that is missing is known.
+  Status EndLogs() {
+    for (const auto& [id, group] : out_.groups) {
+      if (!group.has_all_slots()) RETURN_IF_ERROR(FindEnds(id));
+    }
+    RETURN_IF_ERROR(FindEnds(kNoGroup));
+    txn::CommitBoard board({});
+    RETURN_IF_ERROR(ReadStores(&board));
+    for (auto& [id, group] : out_.groups) {
+      raft::Restored& log = *group.copies[0].log;
+      group.is_cut = group.kept.index < EndOf(log).index;
+      log.entries.resize(group.kept.index - log.applied.index);
+      group.kept = EndOf(log);
+      for (const raft::Entry& entry : log.entries) board.AddTerm(id, entry.index, entry.term);
+      raft::Entry& end = log.entries.emplace_back();
+      end.term = group.term;
+      end.index = group.kept.index + 1;
+      end.kind = raft::EntryKind::kNoop;
+      if (group.has_all_slots()) board.AddTerm(id, end.index, end.term);
+    }
+    for (auto& [id, group] : out_.groups) RETURN_IF_ERROR(TakeLog(&group, &board));
+    return Status::Ok();
+  }
+
+  // A dependency has no term, so a deposed leader may have another entry in its place.
+  bool MayLack(const data::Dependency& entry) const {
+    const auto group = out_.groups.find(entry.first);
+    if (group == out_.groups.end()) return !IsInherited(entry.first);
+    return entry.second > std::min(group->second.kept.index, group->second.certain);
+  }
+
+  TornPair FindTorn(uint32_t id, const data::StoredTxns& own, uint32_t other_id,
+                    const data::StoredTxns& other) const {
+    TornPair pair{out_.known.at(id), other_id, {}};
+    size_t in_ring = 0;
+    bool reaches_back = false;
+    for (const data::Trace& trace : own.traces) {
+      in_ring += static_cast<uint8_t>(trace.other.first) == static_cast<uint8_t>(other_id);
+      if (trace.other.first != other_id) continue;
+      const bool is_whole = !MayLack(trace.other) || other.prepared.contains(trace.id) ||
+                            other.committed.contains(trace.id);
+      reaches_back |= is_whole;
+      if (!is_whole && (!trace.keys.empty() || trace.has_more_keys)) pair.txns.push_back(trace);
+    }
+    pair.may_have_earlier = !reaches_back && (in_ring == 0 || in_ring == data::kTraces);
+    std::ranges::sort(pair.txns, {}, &data::Trace::at_ms);
+    return pair;
+  }
+
+  Status EndDistributed() {
+    std::map<uint32_t, data::StoredTxns> txns;  // of parents too: children don't inherit these
+    std::set<data::TxnId> committed;
+    for (const auto& [id, copies] : held_) {
+      Result<data::StoredTxns> read = data::ReadTxns(BestOf(id).store);
+      RETURN_IF_ERROR(read.status());
+      committed.insert(read.value().committed.begin(), read.value().committed.end());
+      txns[id] = std::move(read).value();
+    }
+    for (const auto& [id, copies] : held_) {
+      for (const data::Dependency& dependency : txns[id].dependencies) {
+        if (!MayLack(dependency)) continue;
+        TornPair pair = FindTorn(id, txns[id], dependency.first, txns[dependency.first]);
+        if (!pair.txns.empty() || pair.may_have_earlier) out_.torn_pairs.push_back(std::move(pair));
+      }
+    }
+    for (const auto& [id, group] : out_.groups) {
+      for (const Copy& copy : group.copies)
+        RETURN_IF_ERROR(data::ResolveIntents(copy.store, committed));
+    }
+    return Status::Ok();
+  }
+
+  const std::vector<Survivor>& survivors_;
+  const uint32_t meta_;
+  const engine::CommitStatuses& statuses_;
+  uint32_t next_id_ = 0;
+  std::map<uint32_t, std::vector<Copy>> held_;  // the copies that have anything
+  Salvage out_;
+};
+
+}  // namespace
+
+raft::LogPosition Copy::last() const { return IsGivenUp(*log) ? raft::LogPosition{} : EndOf(*log); }
+
+bool IsFurther(const raft::LogPosition& a, const raft::LogPosition& b) {
+  return std::tie(a.term, a.index) > std::tie(b.term, b.index);
+}
+
+bool Overlaps(const std::vector<SlotRange>& ranges, SlotRange slots) {
+  return std::ranges::any_of(ranges, [slots](SlotRange one) {
+    return one.first <= slots.last && slots.first <= one.last;
+  });
+}
+
+Result<Salvage> SalvageGroups(const std::vector<Survivor>& survivors, uint32_t meta,
+                              const engine::CommitStatuses& statuses) {
+  return Salvager(survivors, meta, statuses).Run();
+}
+
+}  // namespace holdfast::offline
