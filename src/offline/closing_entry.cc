@@ -226,6 +226,12 @@ Result<std::string> CloseMeta(storage::Store* store,
                                ": use the one that the node ran last");
   }
   RenewNodes(members, &records, recovery);
+  const auto is_standby = [&](const auto& one) {
+    return records.view().plans.IsStandby(one.first);
+  };
+  recovery->ends_standby = 2 * std::ranges::count_if(members, is_standby) > std::ssize(members);
+  if (recovery->ends_standby)
+    records.Put(cluster::SettingKey(cluster::kStandbyZonesOption), cluster::EncodeSetting(""));
   if (options.kind == RecoveryOptions::Kind::kRestored) {
     // Without these two, each node would get every partition.
     records.Put(cluster::kVersionKey, cluster::EncodeVersion(kProtocolMax));

@@ -11,8 +11,10 @@
 #include "data/receipt_blocks.h"
 #include "data/split/inheritance.h"
 #include "data/store/persist.h"
+#include "engine/store/caught_up.h"
 #include "offline/closing_entry.h"
 #include "offline/restore.h"
+#include "raft/loss.h"
 #include "raft/membership.h"
 #include "storage/fs/overlay_file_system.h"
 #include "storage/wal/wal.h"
@@ -123,7 +125,8 @@ class Recoverer {
     engine::CommitStatuses statuses;
     for (Draft* const draft : drafts_) RETURN_IF_ERROR(AddNode(draft, &statuses));
     RETURN_IF_ERROR(CheckHasLostNodes());
-    Result<Salvage> salvage = SalvageGroups(survivors_, meta(), statuses);
+    Result<Salvage> salvage = SalvageGroups(survivors_, meta(), statuses,
+                                            /*spares_complete=*/options_.kind != kIntoFirst);
     RETURN_IF_ERROR(salvage.status());
     salvage_ = std::move(salvage).value();
     RETURN_IF_ERROR(CheckNothingIsMissing());
@@ -157,6 +160,16 @@ class Recoverer {
         summary.value().identity.node_id, node.shape().next_id, !summary.value().recovering, {}};
     for (const engine::SlotMap::Row& row : node.map().all())
       (survivor.copies[row.id] = node.CopyOf(row)).survivor = survivors_.size();
+    // The file only serves the report, so damage to it stops nothing.
+    if (const auto times = engine::ReadCaughtUp(draft->files(), draft->facts.path); times.ok()) {
+      for (const auto& [id, ms] : times.value()) {
+        if (!survivor.copies.contains(id)) continue;
+        const Copy& copy = survivor.copies.at(id);
+        if (copy.last().index > 0 && !raft::HasForgotten(copy.log->hard_state, copy.last()))
+          caught_up_ms_[id] = std::max(caught_up_ms_[id], ms);
+      }
+    }
+    RETURN_IF_ERROR(engine::WriteCaughtUp(draft->files(), draft->facts.path, {}));
     next_id_ = std::max(next_id_, survivor.next_id);
     survivors_.push_back(std::move(survivor));
     return node.AddCommitStatuses(statuses);
@@ -257,8 +270,7 @@ class Recoverer {
   }
 
   RecoveredGroup::Source SourceOf(const Salvaged& group) const {
-    // Directories that were brought to one machine may be older copies.
-    if (group.is_complete && options_.kind != kIntoFirst) return kComplete;
+    if (group.is_complete) return kComplete;
     const auto is_child = [&](const data::Share& one) {
       return group.share.id != meta() && one.id > group.share.id &&
              Overlaps(group.slots, one.slots());
@@ -267,9 +279,20 @@ class Recoverer {
                                                                                       : kLog;
   }
 
+  // A log that is cut ends at an entry which needs something that another partition has missed.
+  int64_t CaughtUpMs(const Salvaged& group) {
+    int64_t ms = group.is_complete ? 0 : caught_up_ms_[group.share.id];
+    if (!group.is_cut) return ms;
+    for (const auto& [id, other] : salvage_.groups) {
+      if (!other.is_complete) ms = std::min(ms, caught_up_ms_[id]);
+    }
+    return salvage_.missing.empty() ? ms : 0;
+  }
+
   Status AddGroups(const Salvaged& group) {
     if (group.has_all_slots()) {
       groups_.push_back({{group.share, SourceOf(group), group.kept}, group.term});
+      groups_.back().caught_up_ms = CaughtUpMs(group);
       for (const Copy& copy : group.copies) groups_.back().stores[copy.survivor] = copy.store;
       return Status::Ok();
     }
@@ -460,6 +483,7 @@ class Recoverer {
   std::vector<Survivor> survivors_;
   engine::Shape shape_;  // the latest one that a node has, until RenewShape
   uint32_t next_id_ = 0;
+  std::map<uint32_t, int64_t> caught_up_ms_;  // by id
   Salvage salvage_;
   std::vector<NewGroup> groups_;
   Recovery out_;

@@ -12,6 +12,7 @@
 #include "base/hash.h"
 #include "base/hlc.h"
 #include "base/protocol.h"
+#include "cluster/meta/settings.h"
 #include "cluster/meta/view.h"
 #include "data/effect.h"
 #include "data/history/past_record.h"
@@ -246,7 +247,8 @@ class Mover {
       return Status::Corruption("a record's key is damaged");
     }
     if (cluster::ParseNodeKey(name, &id) || cluster::IsPartitionKey(name) ||
-        cluster::IsPlaceKey(name) || name == engine::kShapeKey) {
+        cluster::IsPlaceKey(name) || name == engine::kShapeKey ||
+        name == cluster::SettingKey(cluster::kStandbyZonesOption)) {
       return Status::Ok();
     }
     if (name == cluster::kVersionKey) {

@@ -110,10 +110,10 @@ class Salvager {
            const engine::CommitStatuses& statuses)
       : survivors_(survivors), meta_(meta), statuses_(statuses) {}
 
-  Result<Salvage> Run() {
+  Result<Salvage> Run(bool spares_complete) {
     FindCopies();
     ChooseGroups();
-    for (auto& [id, group] : out_.groups) RETURN_IF_ERROR(ChooseLog(&group));
+    for (auto& [id, group] : out_.groups) RETURN_IF_ERROR(ChooseLog(&group, spares_complete));
     RETURN_IF_ERROR(EndLogs());
     RETURN_IF_ERROR(EndDistributed());
     return std::move(out_);
@@ -179,7 +179,7 @@ class Salvager {
            !IsFurther(EndOf(log), group.copies[0].last());
   }
 
-  Status ChooseLog(Salvaged* group) {
+  Status ChooseLog(Salvaged* group, bool spares_complete) {
     const uint32_t id = group->share.id;
     std::vector<Copy>& copies = group->copies = held_.at(id);
     std::ranges::stable_sort(copies, IsFurther, &Copy::last);
@@ -191,7 +191,8 @@ class Salvager {
       const bool votes = survivor != survivors_.end() && Votes(*survivor, *group);
       return votes ? raft::Vote::kGranted : raft::Vote::kRejected;
     };
-    group->is_complete = raft::TallyOfQuorum(members.value(), vote_of) == raft::Tally::kWon;
+    const bool has_quorum = raft::TallyOfQuorum(members.value(), vote_of) == raft::Tally::kWon;
+    group->is_complete = has_quorum && spares_complete;
     // Only a log can be cut. That keeps transactions whole, but a complete group is to lose
     // nothing.
     for (Copy& copy : copies) {
@@ -204,7 +205,7 @@ class Salvager {
         term = std::max(term, survivor.copies.at(id).log->hard_state.term);
     }
     group->term = term + 1;
-    if (term > last.term && !group->is_complete && !statuses_.contains(id))
+    if (term > last.term && !has_quorum && !statuses_.contains(id))
       group->certain = copies[0].log->applied.index;
     return Status::Ok();
   }
@@ -362,8 +363,8 @@ bool Overlaps(const std::vector<SlotRange>& ranges, SlotRange slots) {
 }
 
 Result<Salvage> SalvageGroups(const std::vector<Survivor>& survivors, uint32_t meta,
-                              const engine::CommitStatuses& statuses) {
-  return Salvager(survivors, meta, statuses).Run();
+                              const engine::CommitStatuses& statuses, bool spares_complete) {
+  return Salvager(survivors, meta, statuses).Run(spares_complete);
 }
 
 }  // namespace holdfast::offline

@@ -78,8 +78,9 @@ struct Salvage {
 };
 
 // Changes the survivors' stores, and their logs in memory. `meta`: the id of the group that has no
-// slots. `statuses`: what any survivor knows.
+// slots. `statuses`: what any survivor knows. Unless `spares_complete`, no group counts as
+// complete, so any log may be cut to keep a distributed transaction whole.
 Result<Salvage> SalvageGroups(const std::vector<Survivor>& survivors, uint32_t meta,
-                              const engine::CommitStatuses& statuses);
+                              const engine::CommitStatuses& statuses, bool spares_complete);
 
 }  // namespace holdfast::offline

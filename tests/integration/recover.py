@@ -323,8 +323,8 @@ def an_interrupted_recovery_ends_the_archive_of_the_old_cluster():
     lost.kill()
     identity = survivor.directory / "identity"
     cluster_id = identity.read_bytes()[24:32]
-    for sync in range(1, 200):
-        fault = {"LD_PRELOAD": str(SHIM), "SHIM_DIR": str(survivor.directory), "SHIM_FAIL": f"sync:{sync}"}
+    for rename in range(1, 200):
+        fault = {"LD_PRELOAD": str(SHIM), "SHIM_FAIL": f"rename:{rename}"}
         words = [BINARY, "--recover", survivor.directory, "--yes"]
         subprocess.run(words, env=clean_environment() | fault, capture_output=True, timeout=60, check=False)
         if identity.read_bytes()[24:32] != cluster_id:

@@ -366,18 +366,18 @@ def what_an_interrupted_recovery_has_copied_makes_no_majority():
     kill(nodes[1:])
     command = [BINARY, "--recover", survivor.directory, "--with", leader.directory, "--yes"]
     before = shutil.copytree(survivor.directory, temp_dir() / "before", ignore=shutil.ignore_patterns("ballast"))
-    incoming = survivor.directory / "partitions/0002.incoming"
+    staged = survivor.directory / "recovery"
 
     def is_interrupted() -> bool:
         shutil.rmtree(survivor.directory)
         shutil.copytree(before, survivor.directory)
         with subprocess.Popen(command, stdout=subprocess.DEVNULL, env=clean_environment()) as first:
-            while first.poll() is None and not incoming.exists():
+            while first.poll() is None and not staged.exists():
                 pass
             first.kill()
-        return incoming.exists()
+        return staged.exists()
 
-    wait_for("a recovery is killed between two partitions", is_interrupted)
+    wait_for("a recovery is killed while it writes", is_interrupted)
     recovered(survivor, "--with", leader.directory)
     with survivor.client() as c:
         assert (c("STRLEN", A), c("GET", B)) in [(3, b"old and more"), (20_000_009, None)], (c("STRLEN", A), c("GET", B))

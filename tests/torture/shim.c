@@ -6,7 +6,7 @@
 //                           another one, so that each pair of nodes can have a proxy of its own. It is
 //                           read at each connection, and may be replaced
 //   SHIM_DIR       the files below it are those that the following is about
-//   SHIM_FAIL      "sync:N" or "write:N": the Nth such call, and all behind it, fail with EIO
+//   SHIM_FAIL      "sync:N", "write:N" or "rename:N": the Nth such call, and all behind it, fail with EIO
 //   SHIM_DISK      a file that holds a number: the files are alone on a disk of so many bytes. It may
 //                           change at any time, as when others fill the disk
 //   SHIM_HANG      a directory: who moves something there waits for ever, as on a network file system
@@ -64,8 +64,8 @@ static char directory[PATH_MAX];
 static const char* lose_file;
 static const char* disk_file;
 static long long used;  // bytes of the disk, or more
-static long fail_sync_at, fail_write_at;  // 0: never
-static long syncs, writes;
+static long fail_sync_at, fail_write_at, fail_rename_at;  // 0: never
+static long syncs, writes, renames;
 
 static int (*real_connect)(int, const struct sockaddr*, socklen_t);
 static int (*real_fsync)(int);
@@ -217,6 +217,7 @@ __attribute__((constructor)) static void start(void) {
   const char* fail = getenv("SHIM_FAIL");
   if (fail != NULL && strncmp(fail, "sync:", 5) == 0) fail_sync_at = strtol(fail + 5, NULL, 10);
   if (fail != NULL && strncmp(fail, "write:", 6) == 0) fail_write_at = strtol(fail + 6, NULL, 10);
+  if (fail != NULL && strncmp(fail, "rename:", 7) == 0) fail_rename_at = strtol(fail + 7, NULL, 10);
   lose_file = getenv("SHIM_LOSE");
   disk_file = getenv("SHIM_DISK");
   if (disk_file != NULL) count_used();
@@ -337,7 +338,7 @@ int clock_gettime(clockid_t clock, struct timespec* time) {
 int rename(const char* from, const char* to) {
   const char* name = getenv("SHIM_HANG");
   while (name != NULL && strncmp(to, name, strlen(name)) == 0) pause();
-  return real_rename(from, to);
+  return fails(&renames, fail_rename_at, "a rename failed with EIO\n") ? -1 : real_rename(from, to);
 }
 
 static in_port_t proxy_of(in_port_t port) {

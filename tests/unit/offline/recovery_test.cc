@@ -164,6 +164,45 @@ NodeSummary Look(storage::FileSystem* fs) {
   return node.value().Summarize().value();
 }
 
+// As the tool does it. The result has no groups if an interrupted recovery was only finished.
+Result<Recovery> RecoverAlone(storage::FileSystem* fs) {
+  const auto opened = OpenDraft(fs, "/data", {.may_write = true});
+  RETURN_IF_ERROR(opened.status());
+  Draft* const drafts[] = {opened.value().get()};
+  if (drafts[0]->facts.was_finished) return Recovery();
+  Result<Recovery> recovery =
+      Recover(drafts, {RecoveryOptions::Kind::kIntoFirst, 100}, ManualClock(kNowMs));
+  RETURN_IF_ERROR(recovery.status());
+  RETURN_IF_ERROR(Commit(drafts, recovery.value().cluster_id));
+  return recovery;
+}
+
+// Runs a recovery whose nth call fails, crashes, and runs it again. False: it has fewer calls.
+bool RecoverWithFault(storage::SimFileSystem* fs, uint64_t nth, size_t* unfinished) {
+  const raft::LogPosition last = Look(fs).groups[0].last;
+  fs->FailNth(nth, storage::Fault::kIoError);
+  (void)RecoverAlone(fs);
+  const bool has_failed = fs->fault_happened();
+  fs->ClearFaults();
+  Rng rng(nth);
+  nth % 2 == 0 ? fs->Crash(&rng) : fs->CrashLosingAll();
+  // A node that may start has all of the recovery, or nothing.
+  const Status start = storage::OpenDataDirectory(fs, "/data", 0).status();
+  if (!start.ok()) {
+    CHECK(start.message() == storage::InterruptedRecovery("/data").message());
+    ++*unfinished;
+  } else if (const NodeSummary left = Look(fs); left.identity.cluster_id == kOldCluster) {
+    CHECK(left.groups[0].last == last);
+    for (const GroupState& group : left.groups) CHECK(group.members.voters.size() == 2);
+  } else {
+    return has_failed;
+  }
+  const Status again = RecoverAlone(fs).status();
+  CHECK_MESSAGE((again.ok() || again.message().starts_with("there is nothing to recover")),
+                again.message());
+  return has_failed;
+}
+
 void CheckIsAlone(const NodeSummary& node) {
   CHECK_FALSE(node.recovering);
   CHECK(node.identity.cluster_id != kOldCluster);
@@ -204,11 +243,10 @@ TEST_CASE("the newest node is found for each group: by term, then by index") {
 TEST_CASE("a recovery keeps the log and goes on above all numbers") {
   storage::SimFileSystem fs;
   const raft::NodeId self = MakeNode(&fs);
-  const ManualClock clock(kNowMs);
-  const auto recovery = Recover(&fs, "/data", 100, clock);
+  const auto recovery = RecoverAlone(&fs);
   REQUIRE(recovery.status().message() == "");
-  CHECK(recovery.value().before.groups[0].last == raft::LogPosition{2, 3});
-  CHECK(recovery.value().removed == std::vector<raft::NodeId>{kLost});
+  CHECK(recovery.value().groups[0].kept == raft::LogPosition{2, 3});
+  CHECK(recovery.value().removed == std::map<raft::NodeId, std::string>{{kLost, "10.0.0.1:1"}});
   REQUIRE(recovery.value().sequences.size() == 1);
   CHECK(recovery.value().sequences[0].name == "n");
   CHECK(recovery.value().sequences[0].after.next == 121);
@@ -216,37 +254,17 @@ TEST_CASE("a recovery keeps the log and goes on above all numbers") {
   CHECK(after.identity.node_id == self);
   CHECK(after.identity.cluster_id == recovery.value().cluster_id);
   CheckIsAlone(after);
-  CHECK(CheckNeedsRecovery(after).code() == Code::kInvalidArgument);
-  CHECK(Recover(&fs, "/data", 100, clock).status().code() == Code::kInvalidArgument);
+  CHECK(RecoverAlone(&fs).status().code() == Code::kInvalidArgument);
 }
 
 TEST_CASE("whatever call of a recovery fails, and whatever a crash leaves, it can run again") {
-  const ManualClock clock(kNowMs);
   bool failed = true;
   size_t unfinished = 0;
   for (uint64_t nth = 1; failed; ++nth) {
     storage::SimFileSystem fs;
     MakeNode(&fs);
-    fs.FailNth(nth, storage::Fault::kIoError);
-    (void)Recover(&fs, "/data", 100, clock);
-    failed = fs.fault_happened();
-    fs.ClearFaults();
-    Rng rng(nth);
-    nth % 2 == 0 ? fs.Crash(&rng) : fs.CrashLosingAll();
-    const NodeSummary left = Look(&fs);
-    // Groups change only when the old cluster is shut out and a start is refused.
-    if (left.identity.cluster_id == kOldCluster) {
-      for (const GroupState& group : left.groups) {
-        CHECK(group.last == raft::LogPosition{2, 3});
-        CHECK(group.members.voters.size() == 2);
-      }
-    }
-    if (left.recovering) ++unfinished;
-    if (CheckNeedsRecovery(left).ok()) {
-      const auto again = Recover(&fs, "/data", 100, clock);
-      REQUIRE(again.status().message() == "");
-      CHECK(again.value().sequences[0].after.next >= 121);
-    }
+    failed = RecoverWithFault(&fs, nth, &unfinished);
+    CHECK(ValueOf(&fs, 0, "n") == data::EncodeSequence({121, 1, 5000}));
     CheckIsAlone(Look(&fs));
   }
   CHECK(unfinished > 10);
@@ -261,7 +279,7 @@ TEST_CASE("of a transaction that never was, a recovery takes nothing") {
     halves.Append(0, 6, 4, "-two");
     halves.Noop(1, 3, 4);
   });
-  REQUIRE(Recover(&fs, "/data", 100, ManualClock(kNowMs)).status().message() == "");
+  REQUIRE(RecoverAlone(&fs).status().message() == "");
   CHECK(ValueOf(&fs, 0, "k") == "one-two");
   CHECK(ValueOf(&fs, 0, "x") == "-");
   CHECK(ValueOf(&fs, 1, "k") == "one");
@@ -282,7 +300,7 @@ TEST_CASE("nor of one that the shape knows to be lost in a parent") {
   shape.Finish(shape.PlanSplit(0, 100).value());
   shape.changes[0].commit_statuses.emplace_back(4, terms.Encode());
   REQUIRE(storage::OpenDataDirectory(&fs, "/data", 0).value().SetShape(shape.Encode()).ok());
-  REQUIRE(Recover(&fs, "/data", 100, ManualClock(kNowMs)).status().message() == "");
+  REQUIRE(RecoverAlone(&fs).status().message() == "");
   CHECK(ValueOf(&fs, 0, "k") == "one");
   CHECK(ValueOf(&fs, 1, "k") == "one");
 }
@@ -294,7 +312,7 @@ TEST_CASE("of a whole transaction a recovery takes everything") {
     halves.DeletePart();
     halves.PutPart();
   });
-  REQUIRE(Recover(&fs, "/data", 100, ManualClock(kNowMs)).status().message() == "");
+  REQUIRE(RecoverAlone(&fs).status().message() == "");
   CHECK(ValueOf(&fs, 0, "k") == "-");
   CHECK(ValueOf(&fs, 0, "x") == "seen");
   CHECK(ValueOf(&fs, 1, "k") == "two");
@@ -308,21 +326,12 @@ TEST_CASE("a log ends before a part of unknown status, also when a recovery is i
     halves.Noop(1, 4, 4);
     halves.Append(1, 5, 4, "-three");
   };
-  const ManualClock clock(kNowMs);
   bool failed = true;
   for (uint64_t nth = 1; failed; ++nth) {
     storage::SimFileSystem fs;
     MakeNode(&fs, 2, fill);
-    fs.FailNth(nth, storage::Fault::kIoError);
-    (void)Recover(&fs, "/data", 100, clock);
-    failed = fs.fault_happened();
-    fs.ClearFaults();
-    Rng rng(nth);
-    nth % 2 == 0 ? fs.Crash(&rng) : fs.CrashLosingAll();
-    if (CheckNeedsRecovery(Look(&fs)).ok()) {
-      const auto again = Recover(&fs, "/data", 100, clock);
-      REQUIRE(again.status().message() == "");
-    }
+    size_t unfinished = 0;
+    failed = RecoverWithFault(&fs, nth, &unfinished);
     CheckIsAlone(Look(&fs));
     CHECK(ValueOf(&fs, 0, "k") == "one");
     CHECK(ValueOf(&fs, 1, "k") == "one");
