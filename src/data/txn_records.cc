@@ -63,6 +63,23 @@ bool DecodeTxnRecord(std::string_view bytes, auto*... values) {
   return in.ReadByte(&format) && format == kTxnFormat && (ReadFields(&in, values) && ...);
 }
 
+Trace WithKeys(Trace trace, const WriteSet& write_set) {
+  size_t room = kTraceKeyBytes;
+  const auto add_key = [&](const Effect& effect) {
+    if (effect.database >= kOwnDatabase || trace.has_more_keys) return Status::Ok();
+    if (effect.kind == EffectKind::kDatabases) {
+      trace.has_more_keys = true;
+    } else if (std::ranges::count(trace.keys, effect.key) == 0) {
+      trace.has_more_keys = effect.key.size() > room;
+      if (trace.has_more_keys && !trace.keys.empty()) return Status::Ok();
+      room -= trace.keys.emplace_back(effect.key.substr(0, room)).size();
+    }
+    return Status::Ok();
+  };
+  CHECK(write_set.effects.empty() || ForEachEffect(write_set.effects, add_key).ok());
+  return trace;
+}
+
 }  // namespace
 
 std::string IntentName(uint16_t first_slot, const TxnId& id) {
@@ -86,21 +103,7 @@ std::string TraceName(uint16_t first_slot, uint32_t partition, uint8_t place) {
 
 std::string EncodeTrace(const TxnId& id, const Dependency& other, int64_t at_ms,
                         const WriteSet& write_set) {
-  Trace trace{id, other, at_ms, {}};
-  size_t room = kTraceKeyBytes;
-  const auto add_key = [&](const Effect& effect) {
-    if (effect.database >= kOwnDatabase || trace.has_more_keys) return Status::Ok();
-    if (effect.kind == EffectKind::kDatabases) {
-      trace.has_more_keys = true;
-    } else if (std::ranges::count(trace.keys, effect.key) == 0) {
-      trace.has_more_keys = effect.key.size() > room;
-      if (trace.has_more_keys && !trace.keys.empty()) return Status::Ok();
-      room -= trace.keys.emplace_back(effect.key.substr(0, room)).size();
-    }
-    return Status::Ok();
-  };
-  CHECK(write_set.effects.empty() || ForEachEffect(write_set.effects, add_key).ok());
-  return EncodeTxnRecord(trace);
+  return EncodeTxnRecord(WithKeys({id, other, at_ms, {}}, write_set));
 }
 
 std::string EncodeIntent(const Intent& intent, const WriteSet& write_set) {
@@ -228,7 +231,12 @@ Result<StoredTxns> ReadTxns(storage::Store* store) {
   RETURN_IF_ERROR(records.status());
   StoredTxns txns;
   for (const auto& [name, value] : records.value()) {
-    if (const auto id = TxnIdIn(name, kIntentWord)) txns.prepared.insert(*id);
+    if (const auto id = TxnIdIn(name, kIntentWord)) {
+      Intent intent;
+      WriteSet write_set;
+      if (!DecodeIntent(value, &intent, &write_set)) return DamagedTxnRecord();
+      txns.prepared[*id] = WithKeys({*id, {intent.primary, 0}, 0, {}}, write_set);
+    }
     if (const auto id = TxnIdIn(name, kCommitRecordWord)) txns.committed.insert(*id);
     if (const auto one = DependencyOf(name, value)) txns.dependencies.push_back(*one);
     if (!IsTraceName(name)) continue;

@@ -166,7 +166,7 @@ class TxnRecords {
 
 // These records, as a store has them.
 struct StoredTxns {
-  std::set<TxnId> prepared;
+  std::map<TxnId, Trace> prepared;       // each with its primary and its keys
   std::set<TxnId> committed;             // by commit records and traces
   std::vector<Dependency> dependencies;  // the latest one on each other partition
   std::vector<Trace> traces;

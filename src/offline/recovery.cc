@@ -293,6 +293,7 @@ class Recoverer {
     if (group.has_all_slots()) {
       groups_.push_back({{group.share, SourceOf(group), group.kept}, group.term});
       groups_.back().caught_up_ms = CaughtUpMs(group);
+      groups_.back().in_doubt = group.in_doubt;
       for (const Copy& copy : group.copies) groups_.back().stores[copy.survivor] = copy.store;
       return Status::Ok();
     }

@@ -74,10 +74,11 @@ struct RecoveredGroup {
   data::Share share;
   Source source = Source::kLog;
   raft::LogPosition kept;
-  int64_t changed_ms = 0;            // when the last change that is kept was made; 0: there is none
-  int64_t caught_up_ms = 0;          // a standby had all that was acknowledged before; 0: unknown
-  std::vector<size_t> holders = {};  // positions in Recovery::nodes
-  uint64_t bytes = 0;                // of one store
+  int64_t changed_ms = 0;    // when the last change that is kept was made; 0: there is none
+  int64_t caught_up_ms = 0;  // a standby had all that was acknowledged before; 0: unknown
+  std::vector<data::Trace> in_doubt = {};  // see Salvaged
+  std::vector<size_t> holders = {};        // positions in Recovery::nodes
+  uint64_t bytes = 0;                      // of one store
 };
 
 struct Recovery {

@@ -310,7 +310,7 @@ class Salvager {
       const bool is_whole = !MayLack(trace.other) || other.prepared.contains(trace.id) ||
                             other.committed.contains(trace.id);
       reaches_back |= is_whole;
-      if (!is_whole && (!trace.keys.empty() || trace.has_more_keys)) pair.txns.push_back(trace);
+      if (!is_whole) pair.txns.push_back(trace);
     }
     pair.may_have_earlier = !reaches_back && (in_ring == 0 || in_ring == data::kTraces);
     std::ranges::sort(pair.txns, {}, &data::Trace::at_ms);
@@ -333,7 +333,12 @@ class Salvager {
         if (!pair.txns.empty() || pair.may_have_earlier) out_.torn_pairs.push_back(std::move(pair));
       }
     }
-    for (const auto& [id, group] : out_.groups) {
+    for (auto& [id, group] : out_.groups) {
+      for (const auto& [txn, trace] : txns[id].prepared) {
+        const auto primary = out_.groups.find(trace.other.first);
+        const bool is_aborted = primary != out_.groups.end() && primary->second.is_complete;
+        if (!is_aborted && !committed.contains(txn)) group.in_doubt.push_back(trace);
+      }
       for (const Copy& copy : group.copies)
         RETURN_IF_ERROR(data::ResolveIntents(copy.store, committed));
     }

@@ -50,13 +50,14 @@ struct Survivor {
 
 struct Salvaged {
   data::Share share;
-  std::vector<SlotRange> slots;   // those that no later group has
-  std::vector<Copy> copies;       // the one whose log is taken comes first
-  raft::LogPosition kept;         // the last entry that is kept; the stores are one further
-  uint64_t term = 0;              // above all terms that the survivors know
-  uint64_t certain = UINT64_MAX;  // a later leader may have replaced the entries after this one
-  bool is_complete = false;       // it has all that was acknowledged
-  bool is_cut = false;            // its log went on after `kept`
+  std::vector<SlotRange> slots;       // those that no later group has
+  std::vector<Copy> copies;           // the one whose log is taken comes first
+  raft::LogPosition kept;             // the last entry that is kept; the stores are one further
+  uint64_t term = 0;                  // above all terms that the survivors know
+  uint64_t certain = UINT64_MAX;      // a later leader may have replaced the entries after this one
+  bool is_complete = false;           // it has all that was final
+  bool is_cut = false;                // its log went on after `kept`
+  std::vector<data::Trace> in_doubt;  // intents that are dropped, though their commit may be lost
 
   bool has_all_slots() const { return slots.front() == share.slots(); }
 };

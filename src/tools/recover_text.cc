@@ -60,12 +60,19 @@ std::string DescribeSequences(const std::vector<offline::LeaptSequence>& sequenc
   return text;
 }
 
+std::string KeysOf(const data::Trace& txn) {
+  std::string text;
+  for (const std::string& key : txn.keys) engine::AppendQuoted(key, &text.append(" "));
+  return text + (txn.has_more_keys ? " ...\n" : txn.keys.empty() ? " no key here\n" : "\n");
+}
+
 std::string LossOf(const offline::RecoveredGroup& group, bool is_meta) {
   using enum offline::RecoveredGroup::Source;
   const std::string time = group.changed_ms == 0 ? "-" : UtcTime(group.changed_ms);
   switch (group.source) {
     case kComplete:
-      return ": nothing, since a majority of its voters is here";
+      return fmt::format(": nothing{}, since a majority of its voters is here",
+                         group.in_doubt.empty() ? "" : " but the following");
     case kParent:
       return " has its keys from before a split or merge, and no part of later transactions; the "
              "last change here is of " +
@@ -89,6 +96,8 @@ std::string DescribeGroups(const offline::Recovery& recovery) {
     const bool is_meta = &group == &recovery.groups.back();
     text += is_meta ? "  the group meta" : "  partition " + std::to_string(group.share.number);
     text += LossOf(group, is_meta) + '\n';
+    for (const data::Trace& txn : group.in_doubt)
+      text += "    a far transaction whose commit may be lost would have changed" + KeysOf(txn);
     if (group.caught_up_ms == 0) continue;
     text += "    its standby has all that was acknowledged before " + UtcTime(group.caught_up_ms) +
             " UTC\n";
@@ -117,9 +126,7 @@ std::string DescribeTorn(const offline::Recovery& recovery) {
                                 : "    there may be earlier ones than these\n";
     }
     for (const data::Trace& txn : pair.txns) {
-      text += "    at " + UtcTime(txn.at_ms) + " UTC it changed";
-      for (const std::string& key : txn.keys) engine::AppendQuoted(key, &text.append(" "));
-      text += txn.has_more_keys ? " ...\n" : "\n";
+      text += "    at " + UtcTime(txn.at_ms) + " UTC it changed" + KeysOf(txn);
     }
   }
   for (const uint32_t partition : recovery.torn) {

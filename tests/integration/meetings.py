@@ -24,6 +24,16 @@ def meet(nodes: list[Server], *words, environments=None) -> list[tuple[int, str]
         return list(pool.map(lambda each: attend(each, *words, environment=(environments or {}).get(each)), nodes))
 
 
+def kill(nodes: list[Server]) -> None:
+    for each in nodes:
+        each.kill()
+
+
+def are_equal(server: Server) -> None:
+    with server.client(resp=3) as c:
+        wait_for("the copies are equal", lambda: {row[b"status"] for row in c("CLUSTER", "CHECK")} == {b"equal"})
+
+
 def start_all(nodes: list[Server]) -> None:
     for each in nodes:
         each.launch()

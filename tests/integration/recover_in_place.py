@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from backups import ARCHIVE, archived, moment, take
 from encrypted import certificates, flags
 from harness import Server, equal, long, main, ports, refused_start, temp_dir, test, wait_for
-from meetings import address, attend, meet, recover_in_place, start_all
+from meetings import address, are_equal, attend, kill, meet, recover_in_place, start_all
 from nodes import cluster, lead_all, members, node, raft
 from placed import move, placed, places, rests, stay
 from shapes import ready, settled, shape
@@ -18,11 +18,6 @@ from small_disk import SHIM
 
 A, B = key_of(0, 2), key_of(1, 2)
 VALUES = {f"k{i}": random.Random(i).randbytes(2000) for i in range(600)}
-
-
-def kill(nodes: list[Server]) -> None:
-    for each in nodes:
-        each.kill()
 
 
 def fill(server: Server, copies=1) -> None:
@@ -34,11 +29,6 @@ def has_all(nodes: list[Server]) -> None:
     for each in nodes:
         with each.client() as c:
             equal(c.pipeline([("GET", key) for key in VALUES]), list(VALUES.values()))
-
-
-def are_equal(server: Server) -> None:
-    with server.client(resp=3) as c:
-        wait_for("the copies are equal", lambda: {row[b"status"] for row in c("CLUSTER", "CHECK")} == {b"equal"})
 
 
 def five(**options) -> list[Server]:
@@ -99,7 +89,7 @@ def only_groups_without_a_majority_begin_anew():
 
 @test
 def copies_stay_where_they_are_and_one_that_is_behind_is_replaced():
-    nodes = ready(cluster(size=3, partitions=2, cores=1, flush_interval_ms=50, tls_cluster="yes", **flags(certificates())))
+    nodes = ready(cluster(size=3, partitions=2, cores=1, flush_interval_ms=50, tls_cluster="yes", **flags(certificates(), "node")))
     nodes += [node(nodes[0], **{name: value for name, value in nodes[0].options.items() if name.startswith("tls")})]
     wait_for("it is a member", lambda: members(nodes[0], 4))
     late, *fresh = survivors = nodes[:3]
@@ -118,7 +108,7 @@ def copies_stay_where_they_are_and_one_that_is_behind_is_replaced():
         equal(c("GET", "k1"), VALUES["k1"])
     wait_for("it has its copies", lambda: all(len(row["voters"]) == 3 for row in places(late)))
     are_equal(late)
-    assert "installed" in late.log_text() and not any("installed" in each.log_text()[at:] for each, at in zip(fresh, logs))
+    assert "is the snapshot" in late.log_text() and not any("is the snapshot" in each.log_text()[at:] for each, at in zip(fresh, logs))
     kill(survivors)
     start_all(survivors[:2])
     has_all(survivors[:2])
@@ -280,7 +270,8 @@ def a_backup_goes_into_nodes_that_are_too_small_for_all_of_it():
     start_all(nodes)
     wait_for("each has its share", lambda: all(len(row["voters"]) == 2 and not row["learners"] for row in places(nodes[0])))
     has_all(nodes)
-    with nodes[3].client(user="bob", password="secret") as c:
+    with nodes[3].client() as c:
+        assert b"bob" in c("ACL", "USERS")
         equal(c.pipeline([("SEQNEXT", "n"), ("ONCE", "id", "INCR", "count"), ("LOCK", "lock", "you", 1000)]), [1_000_002, 1, None])
         equal(set(c.pipeline([("SET", f"h:{i}", i) for i in range(50)])), {"OK"})
         equal(c("FT.SEARCH", "index", "@n:[10 +inf]", "LIMIT", 0, 0), [20])

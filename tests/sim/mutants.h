@@ -112,6 +112,12 @@ enum class Mutant : uint8_t {
   kSnapshotTooOld,        // it takes a snapshot from before its log
   kLateEntrySkipped,      // a store misses effects when no restart follows: only the digest tells
 
+  // ---- Recoveries.
+  kCutsCompleteGroup,  // a log with all writes is cut to keep a distributed transaction whole
+  kLeftMakesMajority,  // a survivor that has given its copy away counts as a voter
+  kKeepsStaleCopy,     // a copy stays although it can't get to the end of the log
+  kTornNotNamed,       // the report leaves a torn transaction out
+
   // ---- Histories; these are the last ones.
   kClockNotPassed,   // a leader closes a revision, and its clock stays below it
   kUntilNotLogged,   // the log doesn't say how far a leader may have closed revisions
@@ -133,14 +139,18 @@ inline bool IsOfRetries(Mutant mutant) {
 inline bool IsOfClosedLinks(Mutant mutant) {
   return mutant >= Mutant::kPromiseDropped && mutant <= Mutant::kTimeoutDeducted;
 }
+inline bool IsOfDrills(Mutant mutant) {
+  return mutant >= Mutant::kCutsCompleteGroup && mutant <= Mutant::kTornNotNamed;
+}
 inline bool IsOfMoves(Mutant mutant) {
   return (mutant >= Mutant::kLeftVotes && mutant <= Mutant::kStandbyVotes) ||
-         mutant == Mutant::kChildrenOfFounders || mutant == Mutant::kMergesApart;
+         mutant == Mutant::kChildrenOfFounders || mutant == Mutant::kMergesApart ||
+         IsOfDrills(mutant);
 }
 inline bool IsOfDistributed(Mutant mutant) {
   return (mutant >= Mutant::kPreparedEarly && mutant <= Mutant::kReadsNotLatched) ||
          mutant == Mutant::kSealsWithIntents || mutant == Mutant::kLateTransactionRepeated ||
-         mutant == Mutant::kSharedReceiptsNotAsked;
+         mutant == Mutant::kSharedReceiptsNotAsked || IsOfDrills(mutant);
 }
 inline bool IsOfSplits(Mutant mutant) {
   return mutant >= Mutant::kStartsEarly && mutant <= Mutant::kMergesApart;

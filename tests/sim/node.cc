@@ -105,12 +105,16 @@ Node::~Node() {
   }
 }
 
-Status Node::Boot() {
+Result<std::vector<raft::Restored>> Node::ReadDisks(storage::WalRecovery* recovery) {
   ++disks_->boot;
   RETURN_IF_ERROR(children_->Recover());
   RETURN_IF_ERROR(OpenStores());
+  return Replay(recovery);
+}
+
+Status Node::Boot() {
   storage::WalRecovery recovery;
-  Result<std::vector<raft::Restored>> groups = Replay(&recovery);
+  Result<std::vector<raft::Restored>> groups = ReadDisks(&recovery);
   if (!groups.ok()) return groups.status();
   for (uint32_t p = 0; p < partitions(); ++p) {
     raft::Restored& group = groups.value()[p];

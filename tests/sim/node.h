@@ -159,6 +159,8 @@ class Node final : public engine::PartitionHost {
   // Recovers from the disks, a node that is alone until every partition leads. The error names what
   // is wrong.
   Status Boot();
+  // The first step of that: opens the stores, and replays the log.
+  Result<std::vector<raft::Restored>> ReadDisks(storage::WalRecovery* recovery);
 
   // ---- Steps
   void TurnEnd();

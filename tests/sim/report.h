@@ -60,6 +60,9 @@ enum class Count : uint8_t {
   kPagesFromMemory,
   kPagesFromStores,
   kPastGone,
+  kGroupsComplete,
+  kGroupsBegunAnew,
+  kTornNamed,
   kCount,
 };
 

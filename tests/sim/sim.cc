@@ -151,6 +151,10 @@ constexpr MutantRow kMutants[] = {
     {&kGroups, "votes-without-position", Mutant::kVotesWithoutPosition, 11},
     {&kGroups, "snapshot-too-old", Mutant::kSnapshotTooOld, 9},
     {&kGroups, "late-entry-skipped", Mutant::kLateEntrySkipped, 2},
+    {&kGroups, "cuts-complete-group", Mutant::kCutsCompleteGroup, 1},
+    {&kGroups, "left-makes-majority", Mutant::kLeftMakesMajority, 1},
+    {&kGroups, "keeps-stale-copy", Mutant::kKeepsStaleCopy, 1},
+    {&kGroups, "torn-not-named", Mutant::kTornNotNamed, 1},
     {&kGroups, "clock-not-passed", Mutant::kClockNotPassed, 12},
     {&kGroups, "until-not-logged", Mutant::kUntilNotLogged, 265},
     {&kGroups, "until-ignored", Mutant::kUntilIgnored, 51},
@@ -328,6 +332,9 @@ void Print(const Simulation& kind, const Total& total, double seconds) {
       "pages of changes from memory",
       "from stores",
       "gone",
+      "groups recovered complete",
+      "groups begun anew",
+      "torn transactions named",
   };
   static_assert(std::size(kNames) == static_cast<size_t>(Count::kCount));
   std::printf("%s: seeds %llu in %.1f s", kind.name, static_cast<unsigned long long>(total.seeds),

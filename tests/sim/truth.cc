@@ -249,6 +249,7 @@ bool Truth::Advance(uint32_t partition) {
     if (!verdict.ok() || verdict.value().open) return false;
     if (verdict.value().is_aborted) payload = payload.substr(0, verdict.value().final_bytes);
     if (!payload.empty()) {
+      group.payloads[entry.index] = payload;
       if (group.is_sealed) Violation(partition, raft::kNoNode, "goes on after its seal");
       const bool is_distributed = AppliesIntent(payload);
       (*report_)[Count::kDistributed] += is_distributed ? 1 : 0;

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -39,6 +40,18 @@ class Truth {
   const engine::SlotMap& map() const { return map_; }
   uint64_t committed(uint32_t partition) const { return groups_[partition].entries.size(); }
   uint64_t terms() const;
+  uint64_t TermAt(uint32_t partition, uint64_t index) const {
+    return groups_[partition].entries[index - 1].term;
+  }
+  // What is final of each entry, unless that is nothing; by index.
+  const std::map<uint64_t, std::string_view>& FinalPayloads(uint32_t partition) const {
+    return groups_[partition].payloads;
+  }
+  // The hash of the Dump after a final entry.
+  std::optional<uint64_t> StateAt(uint32_t partition, uint64_t index) const {
+    const std::vector<uint64_t>& states = groups_[partition].states;
+    return index < states.size() ? std::optional(states[index]) : std::nullopt;
+  }
 
  private:
   struct Group {
@@ -48,6 +61,7 @@ class Truth {
     std::map<uint64_t, raft::NodeId> leaders;          // by term
     std::unique_ptr<data::Keyspace> keyspace;          // the state behind the last of `states`
     std::unique_ptr<txn::Resolver> resolver;           // what of the entries is final
+    std::map<uint64_t, std::string_view> payloads;
     bool is_sealed = false;
     uint64_t revision = 0;                        // the last one given out
     std::map<std::string, uint64_t> revisions;    // by record key

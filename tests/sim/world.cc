@@ -483,7 +483,7 @@ Report World::Run() {
   if (closes_links_) NextRejection();
   NextFault();
   NextRepartition(0);
-  RunUntil(weather_.run_us);
+  RunWithDrills();
   if (report_.violation.empty()) Repair();
   for (const auto& machine : machines_) {
     if (machine->node() == nullptr) continue;

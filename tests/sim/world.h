@@ -226,6 +226,12 @@ class World final : public HistoryClients::Host {
   // REQUIRES: Converged.
   void CheckDigests();
 
+  // ---- drills.cc
+  // Runs until the faults end.
+  void RunWithDrills();
+  // Leaves the world unusable.
+  void Drill(Report* found);
+
   // ---- faults.cc
   void NextFault();
   void Fault();
@@ -286,6 +292,8 @@ class World::Machine final : public Surroundings {
   void Start();
   // The process ends, and starts again after a while.
   void Crash(bool machine);
+  // Crashes, and returns a node on its disks that isn't booted.
+  std::unique_ptr<Node> StopForGood();
   // Nothing is done for a time. `busy`: only the loops stand still.
   void Pause(uint64_t us, bool busy = false);
   // Whether this node has all that it had confirmed, as far as anybody can tell.
