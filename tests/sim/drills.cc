@@ -196,7 +196,7 @@ class SalvageCheck {
   const Lineage& lineage_;
   const offline::Salvage& salvage_;
   Report* const report_;
-  ManualClock clock_{0};
+  ManualClock clock_{kRevisionEpochMs};
   std::map<data::TxnId, std::map<uint32_t, TxnInGroup>> txns_;
 };
 

@@ -97,16 +97,31 @@ TEST_CASE("at the end of a cluster committed intents are applied, and the others
   WriteOwn(primary.get(), DependencyName(0, 1), EncodeDependency(77));
   WriteOwn(other.get(), IntentName(1, {1, 1}), EncodeIntent({0, 10, {}}, PartThatSets("yes")));
   WriteOwn(other.get(), IntentName(1, {1, 2}), EncodeIntent({0, 10, {}}, PartThatSets("no")));
-  CHECK(ReadDependencies(primary.get()).value() == std::vector<Dependency>{{1, 77}});
-  const std::map<uint32_t, storage::Store*> stores{{0, primary.get()}, {1, other.get()}};
+  const StoredTxns known = ReadTxns(primary.get()).value();
+  CHECK(known.dependencies == std::vector<Dependency>{{1, 77}});
+  CHECK(ReadTxns(other.get()).value().prepared.at({1, 2}).keys == std::vector<std::string>{"no"});
   for (int run = 0; run < 2; ++run) {
-    REQUIRE(ResolveIntents(stores).ok());
+    REQUIRE(ResolveIntents(primary.get(), known.committed).ok());
+    REQUIRE(ResolveIntents(other.get(), known.committed).ok());
     CHECK(StoreHas(other.get(), KeySlot("yes"), 0, "yes"));
     CHECK(!StoreHas(other.get(), KeySlot("no"), 0, "no"));
     CHECK(!StoreHas(other.get(), 1, kOwnDatabase, IntentName(1, {1, 1})));
     CHECK(!StoreHas(other.get(), 1, kOwnDatabase, IntentName(1, {1, 2})));
-    CHECK(ReadDependencies(primary.get()).value().empty());
+    CHECK(ReadTxns(primary.get()).value().dependencies.empty());
   }
+}
+
+TEST_CASE("a trace tells of a commit, and has only the start of a long name") {
+  storage::MemStoreDisk disk;
+  const std::unique_ptr<storage::Store> store = disk.Open("0").value();
+  const std::string name(1000, 'k');
+  WriteOwn(store.get(), TraceName(0, 300, 63),
+           EncodeTrace({1, 1}, {300, 7}, 5, PartThatSets(name)));
+  const StoredTxns known = ReadTxns(store.get()).value();
+  CHECK(known.committed == std::set<TxnId>{{1, 1}});
+  CHECK(known.traces.at(0).other == Dependency(300, 7));
+  CHECK(known.traces[0].keys == std::vector{name.substr(0, 256)});
+  CHECK(known.traces[0].has_more_keys);
 }
 
 }  // namespace

@@ -101,7 +101,7 @@ TEST_CASE("a newer format says so, whatever else it holds") {
   CHECK(Mentions(directory.status(), "newer"));
 }
 
-TEST_CASE("a recovery leaves the cluster for a new one, and is begun until it is ended") {
+TEST_CASE("a recovery leaves the cluster for a new one, also after one of 0.3.0 was interrupted") {
   SimFileSystem fs;
   uint64_t node_id = 0;
   {
@@ -109,7 +109,8 @@ TEST_CASE("a recovery leaves the cluster for a new one, and is begun until it is
     node_id = directory.value().identity().node_id;
     REQUIRE(directory.value().JoinCluster(77, 4, 5).ok());
     CHECK_FALSE(directory.value().IsRecovering().value());
-    REQUIRE(directory.value().BeginRecovery(78).value() == 77);
+    REQUIRE(directory.value().ChangeCluster(78, 5, "").value() == 77);
+    REQUIRE(WriteFileAtomically(&fs, "/data/recovering", "77\n").ok());
   }
   fs.CrashLosingAll();
   {
@@ -117,8 +118,7 @@ TEST_CASE("a recovery leaves the cluster for a new one, and is begun until it is
     CHECK(directory.value().identity().node_id == node_id);
     CHECK(directory.value().identity().cluster_id == 78);
     CHECK(directory.value().IsRecovering().value());
-    REQUIRE(directory.value().BeginRecovery(79).value() == 77);
-    REQUIRE(directory.value().EndRecovery().ok());
+    REQUIRE(directory.value().ChangeCluster(79, 5, "").value() == 77);
   }
   fs.CrashLosingAll();
   const auto directory = OpenDataDirectory(&fs, "/data", 0);

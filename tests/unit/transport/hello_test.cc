@@ -248,5 +248,18 @@ TEST_CASE("either side's rules count, with its own words") {
   CHECK(!a.OnAuth(std::string(kHmacBytes, 'x')).ok());
 }
 
+TEST_CASE("a recovered node tells a lost one that it is removed, and accepts it in no case") {
+  Credentials recovered = Of(2);
+  recovered.self.cluster_id = 78;
+  CHECK(Mentions(Shake(Of(1), recovered, 2), "belongs to cluster"));
+  recovered.authorize = [](const Hello&) { return Status::Ok(); };
+  CHECK(Mentions(Shake(Of(1), recovered, 2), "belongs to cluster"));
+  recovered.authorize = [](const Hello&) { return Status::Unsupported("removed"); };
+  CHECK(Mentions(Shake(Of(1), recovered, 2), "removed"));
+  // The dialer has only come across a node of another cluster.
+  CHECK_FALSE(Mentions(Shake(Of(1), recovered), "removed"));
+  CHECK_FALSE(Mentions(Shake(Of(1), recovered, 3), "removed"));
+}
+
 }  // namespace
 }  // namespace holdfast::transport
