@@ -23,15 +23,17 @@ class Link:
     def __init__(self, round_trip_ms: float):
         self.delay_s = round_trip_ms / 2000
         self.is_cut = False
+        self.cut_off = 0  # the cluster port of a single node for which it is cut
+        self._nodes: dict[socket.socket, tuple[int, int]] = {}  # the cluster ports at both ends
         self._closed = False
         self._selector = selectors.DefaultSelector()
         self._ways: dict[socket.socket, tuple[socket.socket, collections.deque]] = {}  # by source
         self._thread = threading.Thread(target=self._run, daemon=True)
         self._thread.start()
 
-    def port_for(self, target: int) -> int:
+    def port_for(self, origin: int, target: int) -> int:
         port = ports.take()
-        self._selector.register(socket.create_server(("127.0.0.1", port)), selectors.EVENT_READ, target)
+        self._selector.register(socket.create_server(("127.0.0.1", port)), selectors.EVENT_READ, (origin, target))
         return port
 
     def close(self) -> None:
@@ -47,13 +49,13 @@ class Link:
             if self.is_cut:
                 continue
             for key, _ in self._selector.select(0):
-                self._accept(key.fileobj, key.data) if key.data else self._read(key.fileobj)
+                self._accept(key.fileobj, *key.data) if key.data else self._read(key.fileobj)
             now = time.monotonic()
             for source in [source for source, (_, chunks) in self._ways.items() if chunks]:
-                if source in self._ways:
+                if source in self._ways and self.cut_off not in self._nodes[source]:
                     self._write(source, now)
 
-    def _accept(self, listener: socket.socket, target: int) -> None:
+    def _accept(self, listener: socket.socket, origin: int, target: int) -> None:
         near = listener.accept()[0]
         try:
             far = socket.create_connection(("127.0.0.1", target), timeout=1)
@@ -63,6 +65,7 @@ class Link:
             source.setblocking(False)
             source.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             self._ways[source] = (sink, collections.deque())
+            self._nodes[source] = (origin, target)
             self._selector.register(source, selectors.EVENT_READ)
 
     def _read(self, source: socket.socket) -> None:
@@ -87,7 +90,7 @@ class Link:
         except OSError:
             for end in (source, sink):
                 self._selector.unregister(end)
-                del self._ways[end]
+                del self._ways[end], self._nodes[end]
                 end.close()
 
 
@@ -129,11 +132,11 @@ class Regions(contextlib.AbstractContextManager):
         self.all = [Node(start=False, zone=zone, cluster_port=ports.take(), **options, **own()) for zone in f"{EAST} {WEST}".split()]
         self.east, self.west = self.all[:3], self.all[3:]
         self.link = None if round_trip_ms is None else Link(round_trip_ms)
-        for here, there in ((self.east, self.west), (self.west, self.east)) if self.link else ():
+        for each in self.all if self.link else ():
+            distant = [other.options["cluster_port"] for other in (self.west if each in self.east else self.east)]
             routes = temp_dir() / "routes"
-            routes.write_text(",".join(f"{port}={self.link.port_for(port)}" for port in (each.options["cluster_port"] for each in there)))
-            for each in here:
-                each.environment = {"LD_PRELOAD": str(ROOT / "build/release/shim.so"), "SHIM_CONNECT": str(routes)}
+            routes.write_text(",".join(f"{port}={self.link.port_for(each.options['cluster_port'], port)}" for port in distant))
+            each.environment = {"LD_PRELOAD": str(ROOT / "build/release/shim.so"), "SHIM_CONNECT": str(routes)}
         for each in self.all:
             each.options["cluster_nodes"] = " ".join(map(self.address, self.all))
             each.launch()
