@@ -1,15 +1,21 @@
 #!/usr/bin/env python3
 """Standby zones, and zones that never lead (docs/standby.md)."""
 
+import collections
 import contextlib
+import datetime
+import random
+import re
+import shutil
 import time
 
 from etcd_json import Etcd
 from harness import Server, equal, long, main, ports, refused_start, temp_dir, test, wait_for, working
-from nodes import cluster, members, node, node_id, raft
-from placed import copies, places
+from nodes import cluster, members, node, node_id, raft, spread_leaders
+from placed import copies, places, stay
 from regions import EAST, WEST, Regions, is_at_rest, lag_ms
 from slots import key_of
+from meetings import meet, recover_in_place
 
 KEYS = [key_of(p, 4) for p in range(4)]
 
@@ -212,7 +218,6 @@ def a_standby_stores_early_when_memory_is_short():
         assert min(stored(standby)) > 0
 
 
-@long
 @test
 def switches_under_load_give_no_error():
     with Regions(80) as regions, contextlib.ExitStack() as stack:
@@ -232,6 +237,71 @@ def switches_under_load_give_no_error():
             for to in (regions.west, regions.east) * 2:
                 regions.switch(to)
         assert min(sums) > 0
+
+
+def lose_the_east(regions: Regions) -> list[float]:
+    """Under a load of transfers, one leader's link fails before the others'. Returns when each transfer was acknowledged."""
+    times = []
+    spread_leaders(stay(regions.east))
+    with regions.east[0].client() as c:
+
+        def transfer():
+            payer, payee = random.sample(KEYS, 2)
+            moves = [("DECR", payer), ("INCR", payee), *(("SADD", f"{{{key}}}ids", len(times)) for key in (payer, payee))]
+            equal(len(c.pipeline([("MULTI",), *moves, ("EXEC",)])[-1]), 4)
+            times.append(time.time())
+
+        with working(transfer):
+            wait_for("the stores have some", lambda: all(max(stored(each)) > 300 for each in regions.west))
+            regions.link.cut_off = regions.east[1].options["cluster_port"]
+            wait_for("one partition lags", lambda: max(map(lag_ms, regions.west)) > 2000)
+    for each in regions.east:
+        each.kill()
+    equal([each.terminate() for each in regions.west], [0] * 3)
+    regions.link.cut_off = 0
+    return times
+
+
+def disaster_and_way_back(**options):
+    with Regions(20, flush_interval_ms=100, **options) as regions:
+        east, west = regions.east, regions.west
+        token = east[0].client()("LOCK", "job", "me", 600_000)
+        began = time.time()
+        times = lose_the_east(regions)
+        equal([code for code, _ in meet(west, "--recover", "--survivors")], [1] * 3)
+        report = recover_in_place(west)
+        assert "may keep its part" not in report, report
+        told = [datetime.datetime.fromisoformat(text + "+00:00").timestamp() for text in re.findall("acknowledged before (.*) UTC", report)]
+        assert len(told) == 5 and min(told) > began + 5, report
+        with west[0].client() as c:
+            ids = collections.Counter(int(each) for key in KEYS for each in c("SMEMBERS", f"{{{key}}}ids"))
+            equal([sum(map(int, c("MGET", *KEYS))), set(ids.values())], [0, {2}], "no transfer is torn")
+            assert {i for i, at in enumerate(times) if at < min(told)} <= set(ids) < set(range(len(times)))
+            assert c("LOCK", "job", "you", 1000) is None and c("LOCK", "other", "you", 1000) > token
+            equal(c.config("standby-zones"), "")
+            c("CONFIG", "SET", "standby-zones", EAST)
+            c("SET", "written", "in the west")
+        for each in east:
+            shutil.rmtree(each.directory)
+            each.start()
+        wait_for("the east stands by", lambda: members(west[0], 6) and is_at_rest(west, east))
+        regions.switch(east)
+        for each in west:
+            each.kill()
+        with east[0].client() as c:
+            equal([c("GET", "written"), c("UNLOCK", "job", "me"), sum(map(int, c("MGET", *KEYS)))], [b"in the west", 1, 0])
+
+
+@long
+@test
+def a_disaster_tears_no_transaction_and_there_is_a_way_back():
+    disaster_and_way_back()
+
+
+@long
+@test
+def standbys_that_share_the_data_survive_a_disaster():
+    disaster_and_way_back(standby_copies=1)
 
 
 if __name__ == "__main__":
