@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "base/log.h"
 #include "data/store/digest.h"
 #include "offline/salvage.h"
 #include "raft/quorum.h"
@@ -124,7 +125,8 @@ class SalvageCheck {
         continue;
       if (share.id != group.share.id || !Keeps(share.id, payloads.rbegin()->first))
         Fail(group.share.id,
-             "counts as complete, but lacks writes of group " + std::to_string(share.id));
+             fmt::format("counts as complete up to {}, but lacks entry {} of group {}",
+                         group.kept.index, payloads.rbegin()->first, share.id));
     }
   }
 
@@ -200,6 +202,21 @@ class SalvageCheck {
   std::map<data::TxnId, std::map<uint32_t, TxnInGroup>> txns_;
 };
 
+// For the message of a violation.
+std::string DescribeCopies(const std::vector<offline::Survivor>& survivors) {
+  std::string text;
+  for (const offline::Survivor& survivor : survivors) {
+    for (const auto& [id, copy] : survivor.copies) {
+      text += fmt::format(
+          "\n  node {}, group {}: stored {}, last {}/{}, term {}, left at {}, damage {}, voters {}",
+          survivor.node, id, copy.log->applied.index, copy.last().index, copy.last().term,
+          copy.log->hard_state.term, copy.log->left_at, static_cast<int>(copy.log->damage),
+          fmt::join(replica::LastMembership(*copy.log).value().voters, " "));
+    }
+  }
+  return text;
+}
+
 void DistortSalvage(Mutant mutant, const Truth& truth,
                     const std::vector<offline::Survivor>& survivors, offline::Salvage* salvage) {
   for (auto& [id, group] : salvage->groups) {
@@ -221,7 +238,11 @@ void DistortSalvage(Mutant mutant, const Truth& truth,
 }  // namespace
 
 std::unique_ptr<Node> World::Machine::StopForGood() {
-  Crash(/*machine=*/world_->rng_.Chance(1, 2));
+  // A second crash could lose the note by which DamageLog's damage is told from a torn tail.
+  const bool loses_power = world_->rng_.Chance(1, 2);
+  if (node_ != nullptr) Crash(loses_power);
+  disks_->files.ClearFaults();
+  disks_->directories.ClearFaults();
   disks_->files.SetCapacity(UINT64_MAX);
   disks_->stores.FailNth(0, Status::IoError("never"));
   return std::make_unique<Node>(disks_.get(), options_);
@@ -249,15 +270,17 @@ void World::Drill(Report* found) {
     survivors.push_back(std::move(survivor));
     founders += machine->id() <= founders_ && machine->IsWhole() ? 1 : 0;
   }
+  const std::string before = DescribeCopies(survivors);
   auto salvage =
       offline::SalvageGroups(survivors, partitions_, {}, mutant_ != Mutant::kCutsCompleteGroup);
-  if (!salvage.ok()) return found->Violation(salvage.status().message());
+  if (!salvage.ok()) return found->Violation(salvage.status().message() + before);
   DistortSalvage(mutant_, *truth_, survivors, &salvage.value());
   SalvageCheck(*truth_, lineage_, salvage.value(), found).Run();
   if (weather_.membership == 0 && !has_moves() && founders >= raft::MajorityOf(founders_) &&
       salvage.value().missing.empty() && (*found)[Count::kGroupsBegunAnew] > 0) {
     found->Violation("a group with a majority begins anew");
   }
+  if (!found->violation.empty() && mutant_ == Mutant::kNone) found->violation += before;
 }
 
 void World::RunWithDrills() {
@@ -269,7 +292,7 @@ void World::RunWithDrills() {
     int ends[2];
     CHECK(pipe(ends) == 0);
     Report found;
-    char violation[256] = "it has crashed";
+    char violation[8192] = "it has crashed";
     const pid_t process = fork();
     CHECK(process >= 0);
     if (process == 0) {

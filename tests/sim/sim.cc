@@ -152,7 +152,7 @@ constexpr MutantRow kMutants[] = {
     {&kGroups, "snapshot-too-old", Mutant::kSnapshotTooOld, 9},
     {&kGroups, "late-entry-skipped", Mutant::kLateEntrySkipped, 2},
     {&kGroups, "cuts-complete-group", Mutant::kCutsCompleteGroup, 111},
-    {&kGroups, "left-makes-majority", Mutant::kLeftMakesMajority, 1},
+    {&kGroups, "left-makes-majority", Mutant::kLeftMakesMajority, 416},
     {&kGroups, "keeps-stale-copy", Mutant::kKeepsStaleCopy, 1},
     {&kGroups, "torn-not-named", Mutant::kTornNotNamed, 5},
     {&kGroups, "clock-not-passed", Mutant::kClockNotPassed, 12},
