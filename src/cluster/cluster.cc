@@ -307,7 +307,9 @@ std::string Cluster::RemovalOf(raft::NodeId node) {
 
 Status Cluster::Authorize(const Side& side, const transport::Hello& peer) const {
   const NodeRecord* record = side.view->Find(peer.node_id);
-  if (record != nullptr && record->state == NodeState::kRemoved) {
+  // A recovery may never have heard of a lost node.
+  if ((record != nullptr && record->state == NodeState::kRemoved) ||
+      Contains(side.view->former_clusters, peer.cluster_id)) {
     return Status::Unsupported(RemovalOf(peer.node_id) + "; an id is used only once");
   }
   if (peer.protocol_max < side.view->version) return transport::TooOld(peer, side.view->version);

@@ -116,14 +116,16 @@ uint32_t LogicalDatabase(const data::DatabaseMap& databases, uint32_t physical) 
   return static_cast<uint32_t>(at - databases.physical.begin());
 }
 
-// Sequences leave numbers out.
-Status LeapSequences(storage::Store* store, const data::DatabaseMap& databases, uint64_t leap,
-                     ClosingEntry* entry, std::vector<LeaptSequence>* sequences) {
+// Sequences that may be behind leave numbers out.
+Status LeapSequences(storage::Store* store, const RecoveredGroup& group,
+                     const data::DatabaseMap& databases, uint64_t leap, ClosingEntry* entry,
+                     std::vector<LeaptSequence>* sequences) {
   return ForEachKey(
       store, databases,
       [&](const data::Meta& meta, std::string_view record_key, std::string_view value) {
         if (meta.type != data::ObjectType::kSequence) return Status::Ok();
         StoredKey key = KeyOf(record_key, meta, value);
+        if (!group.MayLose(key.slot)) return Status::Ok();
         LeaptSequence leapt;
         if (!data::DecodeSequence(value, &leapt.before)) {
           return Status::Corruption("the sequence " + key.name + " is damaged");
@@ -206,8 +208,8 @@ Result<std::string> ClosePartition(storage::Store* store, const RecoveredGroup& 
   const uint16_t first = group.share.first;
   for (const std::string& name : {data::SealName(first), data::DeclinedName(first)})
     entry.Delete({first, data::kOwnDatabase, name, {}, {}});
-  if (group.source != RecoveredGroup::Source::kComplete)
-    RETURN_IF_ERROR(LeapSequences(store, databases, leap, &entry, &recovery->sequences));
+  if (group.source != RecoveredGroup::Source::kComplete || !group.in_doubt.empty())
+    RETURN_IF_ERROR(LeapSequences(store, group, databases, leap, &entry, &recovery->sequences));
   return entry.Finish(databases);
 }
 
@@ -226,6 +228,7 @@ Result<std::string> CloseMeta(storage::Store* store,
                                ": use the one that the node ran last");
   }
   RenewNodes(members, &records, recovery);
+  if (recovery->old_cluster_id != 0) records.Put(cluster::FormerKey(recovery->old_cluster_id), "1");
   const auto is_standby = [&](const auto& one) {
     return records.view().plans.IsStandby(one.first);
   };

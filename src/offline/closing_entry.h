@@ -13,7 +13,7 @@
 
 namespace holdfast::offline {
 
-// A partition is sealed no more, and goes on with `databases`. Unless it is complete, its sequences
+// A partition is sealed no more, and goes on with `databases`. Sequences that may be behind
 // leave `leap` numbers out.
 Result<std::string> ClosePartition(storage::Store* store, const RecoveredGroup& group,
                                    const data::DatabaseMap& databases, uint64_t leap,

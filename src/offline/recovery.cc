@@ -64,14 +64,14 @@ Status InheritSlots(const Copy& parent, const NewGroup& child) {
                             [] { return true; });
 }
 
-// A numbered history has all its keys in one partition. If that is complete, the history goes on as
+// A numbered history has all its keys in one slot. If that loses nothing, the history goes on as
 // it is, whatever the other partitions have heard of it.
 std::vector<data::History> LastingHistories(std::span<const NewGroup> partitions) {
   std::vector<data::History> lasting;
   for (const NewGroup& group : partitions) {
     for (const data::History& history : group.databases.histories.all) {
-      if (group.source == kComplete && history.is_numbered &&
-          group.share.slots().Has(KeySlot(history.prefix))) {
+      const uint16_t slot = KeySlot(history.prefix);
+      if (history.is_numbered && group.share.slots().Has(slot) && !group.MayLose(slot)) {
         lasting.push_back(history);
       }
     }
@@ -105,6 +105,7 @@ Status RenewDatabases(std::span<NewGroup> partitions, Recovery* recovery) {
     map.indexes = newest.indexes;
     in_memory &= map.in_memory;
   }
+  recovery->in_memory = in_memory;
   recovery->dropped = data::KeepCommonHistories(tables);
   for (NewGroup& group : partitions)
     recovery->put_on_disk |= std::exchange(group.databases.in_memory, in_memory) & ~in_memory;
@@ -135,6 +136,12 @@ class Recoverer {
     for (const auto& [id, group] : salvage_.groups) RETURN_IF_ERROR(AddGroups(group));
     if (!salvage_.missing.empty()) RETURN_IF_ERROR(AddMissing());
     RenewShape();
+    for (size_t n = 0; n < members_; ++n) {
+      const Result<uint64_t> old_id = nodes_[n].directory().ChangeCluster(
+          out_.cluster_id, out_.nodes[0].identity.hash_seed, shape_.Encode());
+      RETURN_IF_ERROR(old_id.status());
+      out_.old_cluster_id = old_id.value();
+    }
     RETURN_IF_ERROR(ReadStores());
     RETURN_IF_ERROR(RenewDatabases(std::span(groups_).first(groups_.size() - 1), &out_));
     for (NewGroup& group : groups_) RETURN_IF_ERROR(CloseGroup(&group));
@@ -181,6 +188,11 @@ class Recoverer {
     if (options_.kind == kInPlace && a.node_id == b.node_id) {
       return Status::InvalidArgument(earlier.directory + " and " + node.directory +
                                      " are copies of one node: leave the older one out");
+    }
+    if (options_.kind == kInPlace && (a.cluster_id == 0 || b.cluster_id == 0)) {
+      return Status::InvalidArgument(
+          "the node of " + (a.cluster_id == 0 ? earlier : node).directory +
+          " has never joined a cluster: leave it out, and start it afterwards");
     }
     // A node with the mark `recovering` has a new cluster's id. Its seed is the old one's still.
     const bool is_same_cluster = a.hash_seed == b.hash_seed && !node.recovering &&
@@ -325,6 +337,7 @@ class Recoverer {
     RestoreOptions options;
     options.directory = drafts_[0]->facts.path + "/missing";
     options.slots = salvage_.missing;
+    options.sequence_leap = 0;  // CloseGroup makes it
     RETURN_IF_ERROR(Restore(backup, options, fs, clock_).status());
     return StoppedNode::Open(fs, options.directory);
   }
@@ -389,15 +402,17 @@ class Recoverer {
         group.changed_ms = HybridLogicalClock::WallMsOf(revision.value()) - ahead_ms.value();
       if (group.source == kBackup)
         group.changed_ms = (*options_.missing_from)->manifest().moment_ms;
+      if (group.source == kBackup || options_.kind == kRestored) {
+        // A restore has made the leap already.
+        const uint64_t now = HybridLogicalClock::FirstAt(out_.clock_ms + ahead_ms.value());
+        out_.revision = std::max({out_.revision, revision.value(), now});
+        continue;
+      }
       known = std::max(known, revision.value());
       most_ahead_ms = std::max(most_ahead_ms, ahead_ms.value());
     }
-    // A restore has made the leap already.
-    if (options_.kind == kRestored) {
-      out_.revision = std::max(known, HybridLogicalClock::FirstAt(out_.clock_ms + most_ahead_ms));
-    } else {
-      out_.revision = RevisionFloor(known, most_ahead_ms, clock_);
-    }
+    if (options_.kind != kRestored)
+      out_.revision = std::max(out_.revision, RevisionFloor(known, most_ahead_ms, clock_));
     return Status::Ok();
   }
 
@@ -428,10 +443,13 @@ class Recoverer {
     std::map<raft::NodeId, std::string> addresses;
     for (size_t n = 0; n < members_; ++n)
       addresses[survivors_[n].node] = drafts_[n]->facts.cluster_address;
-    Result<std::string> payload = group->share.id == meta()
-                                      ? CloseMeta(group->store(), addresses, options_, &out_)
-                                      : ClosePartition(group->store(), *group, group->databases,
-                                                       options_.sequence_leap, &out_);
+    const uint64_t leap = options_.sequence_leap.value_or(
+        group->source == kBackup ? LeapSince(group->changed_ms, out_.clock_ms)
+                                 : kDefaultSequenceLeap);
+    Result<std::string> payload =
+        group->share.id == meta()
+            ? CloseMeta(group->store(), addresses, options_, &out_)
+            : ClosePartition(group->store(), *group, group->databases, leap, &out_);
     RETURN_IF_ERROR(payload.status());
     data::PersistJob job;
     job.payloads = {std::make_shared<const std::string>(std::move(payload).value())};
@@ -449,9 +467,6 @@ class Recoverer {
 
   Status CloseNode(size_t n) {
     storage::DataDirectory& directory = nodes_[n].directory();
-    const Result<uint64_t> old_id =
-        directory.ChangeCluster(out_.cluster_id, out_.nodes[0].identity.hash_seed, shape_.Encode());
-    RETURN_IF_ERROR(old_id.status());
     storage::WalBatch batch;
     for (const NewGroup& group : groups_) {
       const uint32_t id = group.share.id;
@@ -459,7 +474,7 @@ class Recoverer {
       batch.AddHardState(id, group.term, raft::kNoNode);
       // For those who read the archive: the old cluster's log ends here.
       batch.AddEntry(storage::WalKind::kNoop, id, group.term, group.end().index,
-                     RecoveryMark(old_id.value()));
+                     RecoveryMark(out_.old_cluster_id));
       batch.AddReset(id, group.term, (is_member ? group.closing() : group.end()).index);
       if (is_member) continue;
       const Result<storage::Store*> store = nodes_[n].ReplaceStore(id);
@@ -491,6 +506,12 @@ class Recoverer {
 };
 
 }  // namespace
+
+bool RecoveredGroup::MayLose(uint16_t slot) const {
+  return source != kComplete || std::ranges::any_of(in_doubt, [slot](const data::Trace& txn) {
+           return txn.has_more_keys || std::ranges::count(txn.keys, slot, KeySlot) > 0;
+         });
+}
 
 uint64_t RevisionFloor(uint64_t known, int64_t ahead_ms, const Clock& clock) {
   HybridLogicalClock revisions(&clock);

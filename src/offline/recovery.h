@@ -57,7 +57,8 @@ struct RecoveryOptions {
     kRestored,   // as kInPlace, for new nodes that each have a part of a backup
   };
   Kind kind = Kind::kInPlace;
-  uint64_t sequence_leap = kDefaultSequenceLeap;
+  std::optional<uint64_t> sequence_leap =
+      {};  // by default kDefaultSequenceLeap, or as in a restore
   // What slots are made of if no node has them; null: nothing. Without a value they are an error.
   std::optional<const backup::Contents*> missing_from = {};
   int64_t factor = 0;  // the new replication-factor; 0: the one that is recorded
@@ -79,6 +80,9 @@ struct RecoveredGroup {
   std::vector<data::Trace> in_doubt = {};  // see Salvaged
   std::vector<size_t> holders = {};        // positions in Recovery::nodes
   uint64_t bytes = 0;                      // of one store
+
+  // Whether an acknowledged write to the slot may be lost.
+  bool MayLose(uint16_t slot) const;
 };
 
 struct Recovery {
@@ -86,10 +90,11 @@ struct Recovery {
   std::vector<RecoveredGroup> groups;           // in the order of their slots, and then meta
   std::map<raft::NodeId, std::string> removed;  // nodes of the old cluster, with their addresses
   uint64_t cluster_id = 0;                      // the new one
-  int64_t clock_ms = 0;                         // the time of the recovery, since 1970
-  uint64_t revision = 0;                        // the next ones are above it
-  size_t factor = 0;                            // see cluster::FactorOf
-  bool ends_standby = false;                    // standby-zones is cleared
+  uint64_t old_cluster_id = 0;
+  int64_t clock_ms = 0;       // the time of the recovery, since 1970
+  uint64_t revision = 0;      // the next ones are above it
+  size_t factor = 0;          // see cluster::FactorOf
+  bool ends_standby = false;  // standby-zones is cleared
   std::vector<LeaptSequence> sequences;
   std::set<uint32_t> torn;  // partitions that lose their part of a local transaction
   // Distributed transactions that are kept in part, with the partition that lacks them, if known.
@@ -97,6 +102,7 @@ struct Recovery {
   std::vector<std::string> set_aside;  // stores that are damaged, or have more than is kept
   std::vector<data::History> dropped;  // since only some partitions had them
   uint32_t put_on_disk = 0;            // a bit for each database that only some had in memory
+  uint32_t in_memory = 0;              // the same for those that stay in memory, and so are empty
 };
 
 // New revisions begin above this, where `known` is the largest that is known, and the old cluster's

@@ -376,7 +376,8 @@ Status UniteRestored(const BackupCall& call, const engine::Config& config,
   };
   const Status met = Meet(config, *call.nodes, terms, own.value().get(), unite);
   if (met.ok()) return met;
-  return Status(met.code(), met.message() + ". Delete " + config.dir + ", and restore again");
+  return Status(met.code(), met.message() + ". Delete " + config.dir +
+                                ", and restore again; at all nodes, unless the others still wait");
 }
 
 Status RestoreIt(const BackupCall& call, const engine::Config& config, bool* is_whole) {

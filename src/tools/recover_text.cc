@@ -61,6 +61,8 @@ std::string DescribeSequences(const std::vector<offline::LeaptSequence>& sequenc
 }
 
 std::string KeysOf(const data::Trace& txn) {
+  if (txn.keys.empty() && txn.has_more_keys)
+    return " whole databases (a flush, SWAPDB, a history or an index)\n";
   std::string text;
   for (const std::string& key : txn.keys) engine::AppendQuoted(key, &text.append(" "));
   return text + (txn.has_more_keys ? " ...\n" : txn.keys.empty() ? " no key here\n" : "\n");
@@ -68,15 +70,15 @@ std::string KeysOf(const data::Trace& txn) {
 
 std::string LossOf(const offline::RecoveredGroup& group, bool is_meta) {
   using enum offline::RecoveredGroup::Source;
-  const std::string time = group.changed_ms == 0 ? "-" : UtcTime(group.changed_ms);
+  const std::string time = UtcTime(group.changed_ms);
+  const std::string last =
+      group.changed_ms == 0 ? "" : "; the last change here is of " + time + " UTC";
   switch (group.source) {
     case kComplete:
       return fmt::format(": nothing{}, since a majority of its voters is here",
                          group.in_doubt.empty() ? "" : " but the following");
     case kParent:
-      return " has its keys from before a split or merge, and no part of later transactions; the "
-             "last change here is of " +
-             time + " UTC";
+      return " has its keys from before a split or merge, and no part of later transactions" + last;
     case kBackup:
       return ": writes after the backup of " + time + " UTC";
     case kNothing:
@@ -85,9 +87,9 @@ std::string LossOf(const offline::RecoveredGroup& group, bool is_meta) {
     case kLog:
       break;
   }
-  return fmt::format(": {} after index {}; the last change here is of {} UTC",
+  return fmt::format(": {} after index {}{}",
                      is_meta ? "users, functions and settings changed" : "writes", group.kept.index,
-                     time);
+                     last);
 }
 
 std::string DescribeGroups(const offline::Recovery& recovery) {
@@ -221,7 +223,7 @@ std::string DescribeShares(const offline::Recovery& recovery) {
   const size_t copies = std::min(recovery.factor, recovery.nodes.size());
   return fmt::format(
       "\n{}After the start each partition goes to {} of these nodes, which then have {:.1f} MB of "
-      "stores on\naverage. If that is too much, start new nodes along with them.\n",
+      "stores on\naverage. If that is too much, you need more nodes than replication-factor.\n",
       Table(rows), copies, static_cast<double>(all * copies / recovery.nodes.size()) / kMb);
 }
 
@@ -246,6 +248,8 @@ std::string DescribeRecovery(const offline::Recovery& recovery) {
         prefix, history.db);
   }
   for (uint32_t db = 0; db < data::kLogicalDatabases; ++db) {
+    if ((recovery.in_memory >> db & 1) != 0)
+      text += fmt::format("  the keys of database {}, which is in memory\n", db);
     if ((recovery.put_on_disk >> db & 1) == 0) continue;
     text += fmt::format(
         "  database {} is put on disk, since only some partitions have it in memory\n", db);

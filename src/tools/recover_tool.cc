@@ -50,7 +50,7 @@ Result<bool> TakeRecoverFlag(int argc, const char* const* argv, int* i, ToolCall
   if (std::string_view(argv[*i]) == "--yes") {
     call->yes = true;
   } else if (const auto leap = ValueOf("--sequence-leap", argc, argv, i)) {
-    RETURN_IF_ERROR(ParseSequenceLeap(*leap, &call->recovery.sequence_leap));
+    RETURN_IF_ERROR(ParseSequenceLeap(*leap, &call->recovery.sequence_leap.emplace()));
   } else if (const auto other = ValueOf("--with", argc, argv, i)) {
     if (others->emplace_back(*other).empty())
       return Status::InvalidArgument("--with needs the data directory of another stopped node");
@@ -196,8 +196,8 @@ Status RecoverInPlace(const ToolCall& call, const char* const* environment) {
   RETURN_IF_ERROR(own.status());
   const std::string terms =
       fmt::format("--recover{} --sequence-leap {}{}{} --survivors", call.yes ? " --yes" : "",
-                  call.recovery.sequence_leap, call.missing_from.empty() ? "" : " --missing-from ",
-                  call.missing_from);
+                  call.recovery.sequence_leap.value_or(offline::kDefaultSequenceLeap),
+                  call.missing_from.empty() ? "" : " --missing-from ", call.missing_from);
   const Status status = Meet(
       config, call.survivors, terms, own.value().get(),
       [&call](offline::Drafts drafts, SayToAll say) { return ReportAndCommit(call, drafts, say); });

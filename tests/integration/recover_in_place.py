@@ -39,6 +39,10 @@ def five(**options) -> list[Server]:
     return nodes
 
 
+def hours_between(token: int, later: int) -> int:
+    return round(((later - token) >> 12) / 3_600_000)
+
+
 def files(server: Server) -> dict:
     return {path: path.stat().st_mtime_ns for path in server.directory.rglob("*")}
 
@@ -114,6 +118,21 @@ def copies_stay_where_they_are_and_one_that_is_behind_is_replaced():
     has_all(survivors[:2])
 
 
+@test
+def a_lost_node_that_no_survivor_knows_serves_nobody():
+    nodes = ready(cluster(partitions=1, cores=1))
+    nodes[2].kill()
+    lost = [*nodes[:2], node(nodes[0], cores=1)]
+    wait_for("it is a member", lambda: members(lost[2], 4))
+    kill(lost)
+    assert address(lost[2]) not in recover_in_place(nodes[2:])
+    for each in lost:
+        each.launch()
+    lost[2].wait_ready()
+    with lost[2].client() as c:
+        assert "removed" in c.error("SET", A, "of the old cluster")
+
+
 def tear(count: int) -> tuple[list[Server], str]:
     """The survivor of partition 1 misses so many transactions, whose leader of partition 0 changes halfway."""
     nodes = five()
@@ -151,6 +170,7 @@ def a_partition_without_a_copy_comes_from_a_backup_or_is_empty():
     with nodes[0].client() as c:
         c.pipeline([("MSET", A, "old", B, "old"), ("SEQNEXT", f"{{{B}}}n")])
         backup = take(nodes[0])
+        token = c("LOCK", "lock", "me", 1000)
         c("HISTORY", "KEEP", f"{{{A}}}h:", 3_600_000)
         c.pipeline([("SET", A, "new"), ("SET", B, "new"), ("SET", f"{{{A}}}h:k", 1)])
         revision = c("REVISION", f"{{{A}}}h:")
@@ -165,7 +185,8 @@ def a_partition_without_a_copy_comes_from_a_backup_or_is_empty():
         assert f"partition 1: {line}" in recover_in_place(survivors, "--missing-from", source)
         with survivors[1].client() as c:
             equal((c("MGET", A, B), c("REVISION", f"{{{A}}}h:")), ([b"new", value], revision))
-            equal(c("SEQNEXT", f"{{{B}}}n") > 1_000_000, source == backup)
+            equal(c("SEQNEXT", f"{{{B}}}n"), 1_000_002 if source == backup else 1)
+            equal(hours_between(token, c("LOCK", "later", "me", 1000)), 24)
             wait_for("they merge", lambda: c.ask("CLUSTER", "MERGE", 0) == "OK")
         kill(survivors)
 
@@ -275,7 +296,7 @@ def a_backup_goes_into_nodes_that_are_too_small_for_all_of_it():
         equal(c.pipeline([("SEQNEXT", "n"), ("ONCE", "id", "INCR", "count"), ("LOCK", "lock", "you", 1000)]), [1_000_002, 1, None])
         equal(set(c.pipeline([("SET", f"h:{i}", i) for i in range(50)])), {"OK"})
         equal(c("FT.SEARCH", "index", "@n:[10 +inf]", "LIMIT", 0, 0), [20])
-        equal(round((c("LOCK", "other", "you", 1000) - token >> 12) / 3_600_000), 24)
+        equal(hours_between(token, c("LOCK", "other", "you", 1000)), 24)
     are_equal(nodes[0])
     assert all(each.client().info("raft")["partitions_placed"] == "1" for each in nodes)
 

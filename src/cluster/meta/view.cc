@@ -19,6 +19,7 @@ constexpr std::string_view kFormatWithEtcd = "3";
 constexpr std::string_view kFormatWithTerm = "3";
 constexpr std::string_view kNone = "-";
 constexpr std::string_view kNodePrefix = "node/";
+constexpr std::string_view kFormerPrefix = "former/";
 constexpr std::string_view kPartitionPrefix = "partition/";
 constexpr std::array<std::string_view, 4> kStates = {"joining", "member", "leaving", "removed"};
 
@@ -104,6 +105,10 @@ bool ParseIds(std::string_view text, std::vector<raft::NodeId>* ids) {
 }
 
 std::string NodeKey(raft::NodeId id) { return std::string(kNodePrefix) + FormatId(id); }
+
+std::string FormerKey(uint64_t cluster_id) {
+  return std::string(kFormerPrefix) + FormatId(cluster_id);
+}
 
 std::string PartitionKey(uint32_t partition) {
   return std::string(kPartitionPrefix) + std::to_string(partition);
@@ -261,6 +266,8 @@ Status ViewBuilder::Put(std::string_view key, std::string_view value) {
     return DecodePartition(value, &view_.partitions[static_cast<uint32_t>(number)]);
   }
   if (IsPlaceKey(key)) return view_.plans.Take(key, value);
+  if (uint64_t id; key.starts_with(kFormerPrefix) && ParseId(key.substr(kFormerPrefix.size()), &id))
+    view_.former_clusters.push_back(id);
   if (key == kVersionKey) return DecodeVersion(value, &view_.version);
   TakeRole(key, value, &view_.plans.roles);
   return Status::Ok();  // of a later version

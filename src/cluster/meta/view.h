@@ -13,6 +13,7 @@
 //                     2 <epoch> <voters> <learners> <ready>      from kVersionWithReady on
 //                     3 <epoch> <voters> <learners> <ready> <term>      from kVersionWithTerm on
 //   version           1 <number>                         what all members can read
+//   former/<id>       1                                  a cluster that this one was recovered from
 //   place/…           see cluster/placement/plans.h
 //   shape             see request/shape.h; <n> above is the id of a group
 //
@@ -91,6 +92,7 @@ inline constexpr uint16_t kVersionWithEtcd = 5;
 inline constexpr uint16_t kVersionWithTerm = 6;
 
 std::string NodeKey(raft::NodeId id);
+std::string FormerKey(uint64_t cluster_id);
 std::string PartitionKey(uint32_t partition);
 // False unless `key` is what NodeKey makes.
 [[nodiscard]] bool ParseNodeKey(std::string_view key, raft::NodeId* id);
@@ -109,6 +111,7 @@ struct View {
   std::map<uint32_t, PartitionRecord> partitions;
   uint16_t version = kFirstVersion;
   Plans plans;
+  std::vector<uint64_t> former_clusters = {};
 
   // nullptr when the node was never part of the cluster.
   const NodeRecord* Find(raft::NodeId id) const;

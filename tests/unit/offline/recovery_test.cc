@@ -27,11 +27,13 @@ constexpr raft::NodeId kLost = 7;
 constexpr int64_t kNowMs = kRevisionEpochMs + 1'000'000'000;
 constexpr uint64_t kLastRevision = uint64_t{2'000'000'000} << kRevisionLogicalBits;  // ahead of it
 
-std::string PutPayload(const std::string& key, data::ObjectType type, const std::string& value) {
+std::string PutPayload(const std::string& key, data::ObjectType type, const std::string& value,
+                       uint32_t database = 0) {
   std::string payload;
   data::AppendPayloadHeader(&payload);
   data::Effect effect;
   effect.key = key;
+  effect.database = database;
   effect.value = value;
   effect.meta.type = type;
   effect.meta.version = 1;
@@ -165,13 +167,13 @@ NodeSummary Look(storage::FileSystem* fs) {
 }
 
 // As the tool does it. The result has no groups if an interrupted recovery was only finished.
-Result<Recovery> RecoverAlone(storage::FileSystem* fs) {
+Result<Recovery> RecoverAlone(storage::FileSystem* fs,
+                              RecoveryOptions::Kind kind = RecoveryOptions::Kind::kIntoFirst) {
   const auto opened = OpenDraft(fs, "/data", {.may_write = true});
   RETURN_IF_ERROR(opened.status());
   Draft* const drafts[] = {opened.value().get()};
   if (drafts[0]->facts.was_finished) return Recovery();
-  Result<Recovery> recovery =
-      Recover(drafts, {RecoveryOptions::Kind::kIntoFirst, 100}, ManualClock(kNowMs));
+  Result<Recovery> recovery = Recover(drafts, {kind, 100}, ManualClock(kNowMs));
   RETURN_IF_ERROR(recovery.status());
   RETURN_IF_ERROR(Commit(drafts, recovery.value().cluster_id));
   return recovery;
@@ -255,6 +257,31 @@ TEST_CASE("a recovery keeps the log and goes on above all numbers") {
   CHECK(after.identity.cluster_id == recovery.value().cluster_id);
   CheckIsAlone(after);
   CHECK(RecoverAlone(&fs).status().code() == Code::kInvalidArgument);
+}
+
+TEST_CASE("in a complete partition a sequence leaps only if an intent in doubt has used its slot") {
+  // The empty name has slot 0, as all keys of these tests have.
+  for (const std::string key : {"", "other"}) {
+    storage::SimFileSystem fs;
+    const raft::NodeId self =
+        storage::OpenDataDirectory(&fs, "/data", 2).value().identity().node_id;
+    MakeNode(&fs, 2, [&](storage::WalBatch* log) {
+      data::WriteSet write_set;
+      write_set.effects = PutPayload(key, data::ObjectType::kSequence, data::EncodeSequence({22}));
+      log->AddEntry(storage::WalKind::kConfiguration, 0, 3, 2,
+                    raft::EncodeMembership({{self}, {}, {}}));
+      log->AddEntry(storage::WalKind::kData, 0, 3, 3,
+                    PutPayload("", data::ObjectType::kSequence, data::EncodeSequence({21})));
+      log->AddEntry(storage::WalKind::kData, 0, 3, 4,
+                    PutPayload(data::IntentName(0, {1, 1}), data::ObjectType::kString,
+                               data::EncodeIntent({1, 1, {}}, write_set), data::kOwnDatabase));
+    });
+    const auto recovery = RecoverAlone(&fs, RecoveryOptions::Kind::kInPlace);
+    REQUIRE(recovery.status().message() == "");
+    CHECK(recovery.value().groups[0].source == RecoveredGroup::Source::kComplete);
+    CHECK(recovery.value().groups[0].in_doubt.size() == 1);
+    CHECK(ValueOf(&fs, 0, "") == data::EncodeSequence({key.empty() ? 121 : 21}));
+  }
 }
 
 TEST_CASE("whatever call of a recovery fails, and whatever a crash leaves, it can run again") {
