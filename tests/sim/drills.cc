@@ -152,7 +152,8 @@ class SalvageCheck {
     const auto look = [&](const data::Effect& effect) {
       if (effect.database >= data::kOwnDatabase) return Status::Ok();
       has.reset();
-      if (effect.kind == data::EffectKind::kDelete) return Status::Ok();
+      if (effect.kind == data::EffectKind::kDelete || effect.kind == data::EffectKind::kRemove)
+        return Status::Ok();
       has = false;
       ForEachKey(*Load(salvage_.groups.at(id)),
                  [&](uint32_t, const data::Database&, data::Object* key) {
