@@ -100,6 +100,9 @@ std::string DescribeGroups(const offline::Recovery& recovery) {
     text += LossOf(group, is_meta) + '\n';
     for (const data::Trace& txn : group.in_doubt)
       text += "    a far transaction whose commit may be lost would have changed" + KeysOf(txn);
+    if (group.caught_up_ms == 0 && recovery.ends_standby &&
+        group.source != offline::RecoveredGroup::Source::kComplete)
+      text += "    how far its standby was behind isn't known\n";
     if (group.caught_up_ms == 0) continue;
     text += "    its standby has all that was acknowledged before " + UtcTime(group.caught_up_ms) +
             " UTC\n";
@@ -131,6 +134,8 @@ std::string DescribeTorn(const offline::Recovery& recovery) {
       text += "    at " + UtcTime(txn.at_ms) + " UTC it changed" + KeysOf(txn);
     }
   }
+  if (!text.empty())
+    text += "  further partitions of these transactions may keep their parts, too\n";
   for (const uint32_t partition : recovery.torn) {
     text += fmt::format(
         "  partition {} loses its part of a transaction that others keep: another node may have "
@@ -222,7 +227,8 @@ std::string DescribeShares(const offline::Recovery& recovery) {
   for (const offline::RecoveredGroup& group : partitions) all += group.bytes;
   const size_t copies = std::min(recovery.factor, recovery.nodes.size());
   return fmt::format(
-      "\n{}After the start each partition goes to {} of these nodes, which then have {:.1f} MB of "
+      "\n{}After the start each partition goes to up to {} of these nodes, which then have {:.1f} "
+      "MB of "
       "stores on\naverage. If that is too much, you need more nodes than replication-factor.\n",
       Table(rows), copies, static_cast<double>(all * copies / recovery.nodes.size()) / kMb);
 }

@@ -157,7 +157,8 @@ bool Rebalancer::Reaches(const Side& side, raft::NodeId node) const {
 void Rebalancer::Tick(const engine::Core& core, bool disk_hangs) {
   Side* const side = &sides_[core.number()];
   side->disk_hangs = disk_hangs;
-  eviction_.Tick(*side->core, *side->view);
+  // A standby may have more partitions than any voter, and must not cost them their keys.
+  if (!side->view->plans.IsStandby(node_)) eviction_.Tick(*side->core, *side->view);
   if (side->view->version < kProtocolWithPlans || side->self->pending() > 0) return;
   const int64_t now_ms = core.clock().MonotonicMs();
   if (now_ms - side->period_ms >= core.config().rebalance_period_ms) {

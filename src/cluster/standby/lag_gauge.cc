@@ -18,6 +18,14 @@ constexpr int64_t kStoresBehindMs = 10'000;
 
 int64_t WallMinusMonotonicMs() { return SystemClock()->WallMs() - SystemClock()->MonotonicMs(); }
 
+bool AwaitsVote(raft::NodeId self, const View& view, const engine::SlotMap& map) {
+  return std::ranges::any_of(map.partition_ids(), [&](uint32_t id) {
+    const Plan plan = view.plans.Lasting(id);
+    return Contains(view.RecordOf(id).learners, self) &&
+           (Contains(plan.voters, self) || Contains(plan.standbys, self));
+  });
+}
+
 }  // namespace
 
 LagGauge::LagGauge(engine::Engine* engine) : engine_(engine), sides_(engine->cores()) {
@@ -43,7 +51,9 @@ int64_t LagGauge::LagMs() const {
 void LagGauge::Tick(engine::Core& core, const View& view) {
   const raft::NodeId self = engine_->identity().node_id;
   Side& side = sides_[core.number()];
-  const bool is_standby = view.plans.IsStandby(self);
+  // A disaster may interrupt the switch.
+  const bool is_standby = view.plans.IsStandby(self) ||
+                          (side.probed_ms.has_value() && AwaitsVote(self, view, engine_->map()));
   if (core.number() == 0) Save(is_standby);
   if (!is_standby) {
     side = {};
@@ -101,6 +111,15 @@ void LagGauge::Save(bool is_standby) {
   const int64_t now_ms = SystemClock()->MonotonicMs();
   {
     const std::lock_guard lock(mutex_);
+    // Until a child is measured, it lags as its parent did.
+    for (const auto& [id, parent] : copies_) {
+      const engine::SlotMap& map = engine_->map();
+      if (map.Serves(id) || map.Find(id) == nullptr) continue;
+      for (const engine::SlotMap::Row& row : map.OfSlots(map.Get(id).slots)) {
+        Copy& child = copies_.try_emplace(row.id, Copy{now_ms, false}).first->second;
+        if (!child.is_measured) child.at_ms = std::min(child.at_ms, parent.at_ms);
+      }
+    }
     std::erase_if(copies_,
                   [&](auto& one) { return !is_standby || !engine_->map().Serves(one.first); });
     if (now_ms - saved_ms_ < kSaveCaughtUpMs) return;
