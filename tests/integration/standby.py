@@ -11,11 +11,11 @@ import time
 
 from etcd_json import Etcd
 from harness import Server, equal, long, main, ports, refused_start, temp_dir, test, wait_for, working
+from meetings import kill, meet, recover_in_place
 from nodes import cluster, members, node, node_id, raft, spread_leaders
 from placed import copies, places, stay
 from regions import EAST, WEST, Regions, is_at_rest, lag_ms
 from slots import key_of
-from meetings import meet, recover_in_place
 
 KEYS = [key_of(p, 4) for p in range(4)]
 
@@ -302,6 +302,28 @@ def a_disaster_tears_no_transaction_and_there_is_a_way_back():
 @test
 def standbys_that_share_the_data_survive_a_disaster():
     disaster_and_way_back(standby_copies=1)
+
+
+@long
+@test
+def a_disaster_during_a_switch_tears_no_transaction():
+    with Regions(20) as regions:
+        east, west = regions.east, regions.west
+        spread_leaders(stay(east))
+        wait_for("the standbys know their lag", lambda: all((each.directory / "caught-up").exists() and lag_ms(each) < 1000 for each in west))
+        failing = next(each for each in east if raft(each, "meta")["role"] != "leader")
+        regions.link.cut_off = failing.options["cluster_port"]
+        with next(each for each in east if each is not failing).client() as c:
+            c("MSET", *(word for key in KEYS for word in (key, 1)))
+            wait_for("they lag", lambda: lag_ms(west[0]) > 1000)
+            c("CONFIG", "SET", "standby-zones", EAST)
+        kill(east)
+        wait_for("they go on counting", lambda: all(lag_ms(each) > 4000 for each in west))
+        for each in west:
+            each.terminate()
+        report = recover_in_place(west)
+        assert "acknowledged before" in report, report
+        assert len(set(west[0].client()("MGET", *KEYS))) == 1, report
 
 
 if __name__ == "__main__":
