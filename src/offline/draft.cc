@@ -24,7 +24,9 @@ struct StagedList {
 };
 
 // For a step that may have been taken before a crash.
-Status OkIfGone(Status status) { return status.code() == Code::kNotFound ? Status::Ok() : status; }
+Status OkIfGone(const Status& status) {
+  return status.code() == Code::kNotFound ? Status::Ok() : status;
+}
 
 class LocalDraft final : public Draft {
  public:

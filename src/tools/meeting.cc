@@ -12,6 +12,7 @@
 #include "base/fields.h"
 #include "base/rng.h"
 #include "cluster/cluster.h"
+#include "engine/version.h"
 #include "net/listener.h"
 #include "net/mailbox.h"
 #include "server/certificates.h"
