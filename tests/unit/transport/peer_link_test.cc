@@ -208,8 +208,9 @@ TEST_CASE("the handshake between nodes: who is refused, and what the dialer is t
   SUBCASE("another cluster") {
     server.credentials.self.cluster_id = 78;
     expected =
-        "node 0000000000000002 belongs to cluster 000000000000004d, node 0000000000000001 "
-        "to 000000000000004e; a node enters another cluster only with an empty data directory";
+        "refused by the peer: "
+        "node 0000000000000001 belongs to cluster 000000000000004e, node 0000000000000002 "
+        "to 000000000000004d; a node enters another cluster only with an empty data directory";
   }
   SUBCASE("the same node") {
     dialer.credentials.self.node_id = 1;
