@@ -115,6 +115,7 @@ bool Cluster::DiskHangs(Side* side) {
   const storage::Log& log = side->core->log();
   const int64_t now_ms = side->core->clock().MonotonicMs();
   const uint64_t durable = log.durable_ticket();
+  if (side->durable_at_ms == 0) side->durable_at_ms = now_ms;  // the first tick
   if (log.pending_bytes() == 0 || std::exchange(side->durable, durable) != durable) {
     side->durable_at_ms = now_ms;
   }
