@@ -131,6 +131,7 @@ def a_lost_node_that_no_survivor_knows_serves_nobody():
     lost[2].wait_ready()
     with lost[2].client() as c:
         assert "removed" in c.error("SET", A, "of the old cluster")
+    kill(lost)  # the others may still be starting
 
 
 def tear(count: int) -> tuple[list[Server], str]:
