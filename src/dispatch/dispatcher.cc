@@ -272,7 +272,7 @@ bool MustWaitForOthers(const Client& client, const Command& command, Args args) 
   const Engine& engine = client.core->engine();
   if (client.map_epoch != engine.map().epoch()) return true;
   if (client.series_bytes != 0) return !MayJoinSeries(client, command);
-  if (!engine.map().is_divided() || !client.core->WhyNoNewRecords().empty()) return false;
+  if (!engine.map().is_divided()) return false;
   if (command.name != "exec") return RunsScript(command) && !client.in_multi;
   return std::any_of(client.queued.begin(), client.queued.end(),
                      [](const QueuedCommand& queued) { return RunsScript(*queued.command); });

@@ -105,8 +105,7 @@ Operation* Operation::Next() const {
 }
 
 bool Operation::IsExclusive() const {
-  return request.IsMultiPartition() ||
-         (has_scripts_ && host_.map().is_divided() && home_.core().WhyNoNewRecords().empty());
+  return request.IsMultiPartition() || (has_scripts_ && host_.map().is_divided());
 }
 
 // What follows an EXEC runs after it, in whatever partition.

@@ -70,7 +70,10 @@ std::optional<Obstacle> Latches::ObstacleOf(const Request& request, bool in_loca
   const bool is_about_group = command.route == Route::kPartition && command.parent == "cluster" &&
                               !command.needs_every_partition;
   if (is_about_group || command.has(kAllowBusy)) return std::nullopt;
-  if (in_local_txn && RunsScript(command)) return InTheWayOfAll(/*writes=*/true);
+  // A script that meets a latch starts over. Where there is only one partition, as after a merge,
+  // its connection's next requests don't wait for that (Operation::IsExclusive).
+  if (RunsScript(command) && (in_local_txn || partition_->slots().size() == kSlots))
+    return InTheWayOfAll(/*writes=*/true);
   if (command.searches()) {
     const bool writes = heeds_time && partition_->indexes().FindsDueKeys(request);
     if (UsesOtherKeys(command, request.args)) return InTheWayOfAll(writes);
