@@ -192,6 +192,18 @@ def a_partition_without_a_copy_comes_from_a_backup_or_is_empty():
         kill(survivors)
 
 
+@long
+@test(180)
+def lost_nodes_may_have_voted_in_no_group_of_the_survivors():
+    nodes = ready(stay(placed(size=8, factor=1, partitions=2, even=False)))
+    *voters, lost = nodes
+    wait_for("the last one has no vote in meta", lambda: raft(lost, "meta")["learners"] == "1")
+    move(nodes, 0, voters[:1])
+    move(nodes, 1, [lost])
+    kill(nodes)
+    assert "partition 1: all keys" in recover_in_place(voters, "--missing-from", "empty")
+
+
 def save(nodes: list[Server]) -> list:
     return [shutil.copytree(each.directory, temp_dir() / "saved", ignore=shutil.ignore_patterns("ballast")) for each in nodes]
 

@@ -75,13 +75,23 @@ def lose_two(nodes: list[Server], load: Load, reshapes: bool) -> list[Server]:
     return lost
 
 
+def vague_partitions(report: str) -> set[int]:
+    """Those with torn transactions that the report can't name."""
+    forms = (r"may keep its part.*\n.*(?:earlier ones|isn't known)", "loses its part", "has its keys from before a split")
+    return {int(number) for number in re.findall(rf"partition (\d+) (?:{'|'.join(forms)})", report)}
+
+
+def keys_in(ranges: list[tuple[int, int]], keys) -> list[str]:
+    return [key for key in keys if any(first <= crc16(key.encode()) % 16384 <= last for first, last in ranges)]
+
+
 def check(server: Server, load: Load, report: str) -> None:
     complete = [(first, last) for number, first, last in shape(server) if f"partition {number}: nothing" in report]
-    is_vague = re.search(r"earlier ones|isn't known|loses its part|before a split", report)
+    vague = [(first, last) for number, first, last in shape(server) if number in vague_partitions(report)]
     with server.client() as c:
         for (pair, is_acknowledged), values in zip(load.pairs.items(), c.pipeline([("MGET", *pair) for pair in load.pairs])):
             kept = [key for key, value in zip(pair, values) if value == b"1"]
-            safe = [key for key in pair if any(first <= crc16(key.encode()) % 16384 <= last for first, last in complete)]
+            safe, is_vague = keys_in(complete, pair), keys_in(vague, pair)
             is_named = any(f'"{key}"' in report for key in pair)
             assert not is_acknowledged or set(safe) <= set(kept) or (is_named and not kept), f"{pair} is {values}\n{report}"
             assert len(kept) != 1 or is_named or is_vague, f"{pair} is torn\n{report}"
