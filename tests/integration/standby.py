@@ -219,6 +219,18 @@ def a_standby_stores_early_when_memory_is_short():
 
 
 @test
+def a_full_standby_costs_the_voters_no_key():
+    first = node(zone="east", partitions=4, cores=1, standby_zones="west", maxmemory="1gb", maxmemory_policy="allkeys-lru")
+    standby = node(first, zone="west", cores=1, maxmemory="2mb", maxmemory_policy="allkeys-lru")
+    wait_for("it stands by", lambda: is_at_rest([first], [standby]))
+    with first.client() as c:
+        for turn in range(4):
+            c.pipeline([("SET", f"{turn}:{i}", b"x" * 50_000) for i in range(50)])
+            has_all_since([standby])
+        equal(c("DBSIZE"), 200)
+
+
+@test
 def switches_under_load_give_no_error():
     with Regions(80) as regions, contextlib.ExitStack() as stack:
         sums = [0] * 6

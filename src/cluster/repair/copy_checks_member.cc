@@ -1,10 +1,10 @@
 // A member's part in a check of the copies.
 #include <absl/synchronization/notification.h>
-#include <time.h>
 
 #include <algorithm>
 #include <utility>
 
+#include "base/processors.h"
 #include "cluster/repair/copy_checks.h"
 
 namespace holdfast::cluster {
@@ -16,11 +16,7 @@ constexpr int64_t kCheckPatienceMs = 5000;
 // A slow check rests so many times as long as it has computed.
 constexpr int64_t kRestFactor = 100;
 
-absl::Duration ThreadTime() {
-  timespec time{};
-  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
-  return absl::DurationFromTimespec(time);
-}
+absl::Duration ThreadTime() { return absl::Nanoseconds(ThreadCpuNs()); }
 
 }  // namespace
 
