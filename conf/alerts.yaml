@@ -116,7 +116,7 @@ groups:
 
       # For the default scrub-interval. Leave it out where that is 0.
       - alert: HoldfastScrubOverdue
-        expr: time() - holdfast_scrub_last_timestamp_seconds > 2 * 86400
+        expr: time() - holdfast_scrub_last_timestamp_seconds > 2 * 86400 and redis_uptime_in_seconds > 3600
         for: 1d
         labels: {severity: warning}
         annotations:

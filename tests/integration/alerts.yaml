@@ -74,6 +74,8 @@ tests:
       - {series: 'holdfast_check_differing_partitions{job="good"}', values: '0x900'}
       - {series: 'holdfast_scrub_last_timestamp_seconds{job="bad"}', values: '0x900'}
       - {series: 'holdfast_scrub_last_timestamp_seconds{job="good"}', values: '0+300x900'}
+      - {series: 'redis_uptime_in_seconds{job="bad"}', values: '0+300x900'}
+      - {series: 'redis_uptime_in_seconds{job="good"}', values: '0+300x900'}
     promql_expr_test:
       - expr: count by (job) (ALERTS{alertstate="firing"})
         eval_time: 74h
