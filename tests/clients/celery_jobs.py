@@ -96,10 +96,10 @@ def delays() -> None:
     started = time.time()
     file = str(directory / "delayed")
     later = named.apply_async((file, "later"), countdown=1)
-    revoked = named.apply_async((file, "revoked"), countdown=0.7)
-    revoked.revoke()  # by a message to all workers
+    app.control.revoke("unwanted")  # by a message to all workers
     inspect = app.control.inspect(limit=1, timeout=PATIENCE_S)
-    wait_for("it is known to be revoked", lambda: revoked.id in str(inspect.revoked()))
+    wait_for("it is known to be revoked", lambda: "unwanted" in str(inspect.revoked()))
+    revoked = named.apply_async((file, "revoked"), countdown=0.7, task_id="unwanted")
     holds(get(later) - started >= 1, "not before its time")
     wait_for("it is thrown away", lambda: revoked.state == "REVOKED")
     equal(notes("delayed"), ["later"])
