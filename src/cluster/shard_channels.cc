@@ -22,7 +22,8 @@ bool FollowsMasters(const engine::Client& client) {
   return IsIoredis(client) || (client.asked_slots && client.lib_name.empty());
 }
 
-// Before version 6, ioredis looks for the new master only when it loses this connection.
+// Before version 6, ioredis looks for the new master only when it loses this connection. It
+// takes `sunsubscribe` for an error, which ends its process if it is closing the connection.
 bool MustReconnect(const engine::Client& client) {
   return IsIoredis(client) && (client.lib_version.empty() || client.lib_version.starts_with("5."));
 }
@@ -69,8 +70,9 @@ void ShardChannels::EndLostOf(engine::Client* client) const {
     writer.Bulk(name);
     writer.Integer(static_cast<int64_t>(client->subscription_count(kShardChannel)));
   }
-  pubsub.Push(client, messages);
-  if (MustReconnect(*client)) client->close_after_reply = true;
+  if (!MustReconnect(*client)) return pubsub.Push(client, messages);
+  client->close_after_reply = true;
+  client->MarkDirty();
 }
 
 }  // namespace holdfast::cluster

@@ -168,7 +168,7 @@ def only_subscribers_that_follow_masters_lose_a_shard_channel_when_it_moves():
         c("SSUBSCRIBE", stays)
         c("SSUBSCRIBE", moves)
     spread_leaders(nodes)
-    equal([asked.read(), ioredis.read(), ioredis_5.read()], [[b"sunsubscribe", moves.encode(), 1]] * 3)
+    equal([asked.read(), ioredis.read()], [[b"sunsubscribe", moves.encode(), 1]] * 2)
     assert ends(ioredis_5), "only then it looks for the new master"
     with nodes[1].client() as c:
         c("SPUBLISH", moves, 1)
