@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Survivors become a new cluster where they are, and a backup goes into several nodes."""
 
+# also under: asan tsan
+
 import random
 import re
 import shutil

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Standby zones, and zones that never lead (docs/standby.md)."""
 
+# also under: asan tsan
+
 import collections
 import contextlib
 import datetime
