@@ -93,13 +93,13 @@ def failures() -> None:
 
 
 def delays() -> None:
-    started = time.time()
     file = str(directory / "delayed")
-    later = named.apply_async((file, "later"), countdown=1)
     app.control.revoke("unwanted")  # by a message to all workers
     inspect = app.control.inspect(limit=1, timeout=PATIENCE_S)
     wait_for("it is known to be revoked", lambda: "unwanted" in str(inspect.revoked()))
     revoked = named.apply_async((file, "revoked"), countdown=0.7, task_id="unwanted")
+    started = time.time()
+    later = named.apply_async((file, "later"), countdown=1)
     holds(get(later) - started >= 1, "not before its time")
     wait_for("it is thrown away", lambda: revoked.state == "REVOKED")
     equal(notes("delayed"), ["later"])

@@ -143,11 +143,11 @@ def changes() -> None:
 
 
 def locks() -> None:
-    with Lock("jobs", lease_ms=3000, identity="first", client=client) as held:
+    with Lock("jobs", lease_ms=900, identity="first", client=client) as held:
         equal((held.lost, held("SET", "by", "first")), (False, True))
         equal(Lock("jobs", client=client).holder(), "first")
         fails(TimeoutError, "somebody else", Lock("jobs", wait_s=0.05, client=client).acquire)
-        time.sleep(3.3)
+        time.sleep(1.2)
         equal((held.lost, held("INCR", "work")), (False, 1))  # it was renewed
         client("DEL", "jobs")
         fails(LockLost, "is lost", held, "INCR", "work")

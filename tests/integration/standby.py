@@ -15,7 +15,7 @@ from etcd_json import Etcd
 from harness import Server, equal, long, main, ports, refused_start, temp_dir, test, wait_for, working
 from meetings import kill, meet, recover_in_place
 from nodes import cluster, members, node, node_id, raft, spread_leaders
-from placed import copies, places, stay
+from placed import copies, placed, places, stay
 from regions import EAST, WEST, Regions, is_at_rest, lag_ms
 from slots import key_of
 
@@ -222,14 +222,17 @@ def a_standby_stores_early_when_memory_is_short():
 
 @test
 def a_full_standby_costs_the_voters_no_key():
-    first = node(zone="east", partitions=4, cores=1, standby_zones="west", maxmemory="1gb", maxmemory_policy="allkeys-lru")
-    standby = node(first, zone="west", cores=1, maxmemory="2mb", maxmemory_policy="allkeys-lru")
-    wait_for("it stands by", lambda: is_at_rest([first], [standby]))
-    with first.client() as c:
-        for turn in range(4):
-            c.pipeline([("SET", f"{turn}:{i}", b"x" * 50_000) for i in range(50)])
+    options = {"cores": 1, "maxmemory": "9mb", "maxmemory_policy": "allkeys-lru"}
+    voters = placed(size=2, factor=1, zone="east", standby_zones="west", **options)
+    standby = node(voters[0], zone="west", **options)
+    wait_for("it stands by", lambda: is_at_rest(voters, [standby]))
+    with stay(voters)[0].client() as c:
+        for i in range(200):
+            c("SET", f"{{{KEYS[i % 4]}}}{i}", b"x" * 50_000)
+        for _ in range(3):
             has_all_since([standby])
         equal(c("DBSIZE"), 200)
+    assert int(standby.client().info("memory")["used_memory"]) > 9 << 20
 
 
 @test
@@ -320,7 +323,7 @@ def standbys_that_share_the_data_survive_a_disaster():
 
 @long
 @test
-def a_disaster_during_a_switch_tears_nothing_unless_a_partition_has_switched():
+def a_disaster_during_a_switch_tears_no_transaction():
     with Regions(20) as regions:
         east, west = regions.east, regions.west
         spread_leaders(stay(east))
@@ -337,9 +340,7 @@ def a_disaster_during_a_switch_tears_nothing_unless_a_partition_has_switched():
             each.terminate()
         report = recover_in_place(west)
         assert "acknowledged before" in report, report
-        switched = re.findall(r"partition (\d): nothing", report)
-        is_told = any(f"partition {number} may keep its part" in report and f'"{KEYS[int(number)]}"' in report for number in switched)
-        assert len(set(west[0].client()("MGET", *KEYS))) == 1 or is_told, report
+        assert len(set(west[0].client()("MGET", *KEYS))) == 1, report
 
 
 if __name__ == "__main__":
