@@ -23,7 +23,7 @@ class Link:
     def __init__(self, round_trip_ms: float):
         self.delay_s = round_trip_ms / 2000
         self.is_cut = False
-        self.cut_off = 0  # the cluster port of a single node for which it is cut
+        self.cut_off: set[int] = set()  # the cluster ports of single nodes for which it is cut
         self._nodes: dict[socket.socket, tuple[int, int]] = {}  # the cluster ports at both ends
         self._closed = False
         self._selector = selectors.DefaultSelector()
@@ -52,7 +52,7 @@ class Link:
                 self._accept(key.fileobj, *key.data) if key.data else self._read(key.fileobj)
             now = time.monotonic()
             for source in [source for source, (_, chunks) in self._ways.items() if chunks]:
-                if source in self._ways and self.cut_off not in self._nodes[source]:
+                if source in self._ways and self.cut_off.isdisjoint(self._nodes[source]):
                     self._write(source, now)
 
     def _accept(self, listener: socket.socket, origin: int, target: int) -> None:

@@ -14,7 +14,7 @@ import time
 from etcd_json import Etcd
 from harness import Server, equal, long, main, ports, refused_start, temp_dir, test, wait_for, working
 from meetings import kill, meet, recover_in_place
-from nodes import cluster, members, node, node_id, raft, spread_leaders
+from nodes import cluster, lead_meta, members, node, node_id, raft, spread_leaders
 from placed import copies, placed, places, stay
 from regions import EAST, WEST, Regions, is_at_rest, lag_ms
 from slots import key_of
@@ -270,12 +270,12 @@ def lose_the_east(regions: Regions) -> list[float]:
 
         with working(transfer):
             wait_for("the stores have some", lambda: all(max(stored(each)) > 300 for each in regions.west))
-            regions.link.cut_off = regions.east[1].options["cluster_port"]
+            regions.link.cut_off.add(regions.east[1].options["cluster_port"])
             wait_for("one partition lags", lambda: max(map(lag_ms, regions.west)) > 2000)
     for each in regions.east:
         each.kill()
     equal([each.terminate() for each in regions.west], [0] * 3)
-    regions.link.cut_off = 0
+    regions.link.cut_off.clear()
     return times
 
 
@@ -321,26 +321,54 @@ def standbys_that_share_the_data_survive_a_disaster():
     disaster_and_way_back(standby_copies=1)
 
 
+def write_past_the_west(regions: Regions) -> None:
+    """A transaction reaches the west in the even partitions only. east[0] leads those, and east[2] only the meta group."""
+    east, west = regions.east, regions.west
+    spread_leaders(stay(east)[:2])
+    lead_meta(east[2])
+    wait_for("the standbys know their lag", lambda: all((each.directory / "caught-up").exists() and lag_ms(each) < 1000 for each in west))
+    regions.link.cut_off.add(east[1].options["cluster_port"])
+    east[0].client()("MSET", *(word for key in KEYS for word in (key, 1)))
+    wait_for("they lag", lambda: lag_ms(west[0]) > 1000)
+
+
+def begin_switch(regions: Regions) -> None:
+    regions.east[2].client()("CONFIG", "SET", "standby-zones", EAST)
+    wait_for("the west knows of it", lambda: all(each.client().config("standby-zones") == EAST for each in regions.west))
+
+
+def lose_the_east(regions: Regions) -> str:
+    kill(regions.east)
+    wait_for("they go on counting", lambda: all(lag_ms(each) > 4000 for each in regions.west))
+    for each in regions.west:
+        each.terminate()
+    return recover_in_place(regions.west)
+
+
 @long
 @test
-def a_disaster_during_a_switch_tears_no_transaction():
+def a_disaster_before_any_partition_has_switched_tears_no_transaction():
     with Regions(20) as regions:
-        east, west = regions.east, regions.west
-        spread_leaders(stay(east))
-        wait_for("the standbys know their lag", lambda: all((each.directory / "caught-up").exists() and lag_ms(each) < 1000 for each in west))
-        failing = next(each for each in east if raft(each, "meta")["role"] != "leader")
-        regions.link.cut_off = failing.options["cluster_port"]
-        with next(each for each in east if each is not failing).client() as c:
-            c("MSET", *(word for key in KEYS for word in (key, 1)))
-            wait_for("they lag", lambda: lag_ms(west[0]) > 1000)
-            c("CONFIG", "SET", "standby-zones", EAST)
-        kill(east)
-        wait_for("they go on counting", lambda: all(lag_ms(each) > 4000 for each in west))
-        for each in west:
-            each.terminate()
-        report = recover_in_place(west)
+        write_past_the_west(regions)
+        regions.link.cut_off.add(regions.east[0].options["cluster_port"])
+        begin_switch(regions)
+        report = lose_the_east(regions)
         assert "acknowledged before" in report, report
-        assert len(set(west[0].client()("MGET", *KEYS))) == 1, report
+        assert len(set(regions.west[0].client()("MGET", *KEYS))) == 1, report
+
+
+@long
+@test
+def a_partition_that_has_switched_keeps_its_writes_and_the_torn_transaction_is_named():
+    with Regions(20) as regions:
+        write_past_the_west(regions)
+        begin_switch(regions)
+        west = {node_id(each) for each in regions.west}
+        wait_for("the even partitions switch", lambda: all(row["voters"] == west for row in places(regions.west[0])[::2]))
+        regions.west[0].client()("SET", f"{{{KEYS[0]}}}later", 2)
+        report = lose_the_east(regions)
+        equal(regions.west[0].client()("MGET", *KEYS, f"{{{KEYS[0]}}}later"), [b"1", None, b"1", None, b"2"], report)
+        assert any(f"partition {p} may keep its part" in report and f'"{KEYS[p]}"' in report for p in (0, 2)), report
 
 
 if __name__ == "__main__":
