@@ -10,7 +10,7 @@ import sqlite3
 import struct
 
 from distributed_loads import apart
-from harness import Client, Server, equal, main, scaled, test, working
+from harness import Client, Server, equal, main, scaled, test, wait_for, working
 from search_model import distance, floats, found, info
 
 
@@ -126,6 +126,7 @@ def sketches_find_the_same_neighbours_however_keys_are_partitioned():
         hits = 0
         for c in clients:
             c(*f"FT.CREATE {metric} SCHEMA v VECTOR HNSW 6 TYPE FLOAT32 DIM 300 DISTANCE_METRIC {metric}".split())
+            wait_for("the index is built", lambda: not int(info(c, metric)["indexing"]))
         for blob in blobs[:30]:
             exact, ours = nearest(c, metric, blob, "*=>[KNN 10 @v $v HYBRID_POLICY ADHOC_BF AS d]"), nearest(c, metric, blob)
             equal(nearest(clients[0], metric, blob), ours)
