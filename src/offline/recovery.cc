@@ -233,7 +233,7 @@ class Recoverer {
       if (options_.missing_from.has_value()) return false;
       // Its own parent may be far older than the child that the node has given away.
       const auto stands_in = [&](const auto& one) {
-        return options_.kind == kIntoFirst && is_of_first && group.has_left &&
+        return options_.kind == kIntoFirst && is_of_first && group.has_left && !group.is_orphan &&
                one.first != meta() && one.first < group.id &&
                Overlaps(one.second.slots, group.slots);
       };

@@ -194,6 +194,9 @@ Result<NodeSummary> StoppedNode::Summarize() {
     group.has_left = restored.left_at != 0;
     group.is_damaged = restored.damage != raft::Damage::kNone;
     if (group.is_damaged) group.damaged_last = restored.applied;
+    group.is_orphan =
+        restored.damage == raft::Damage::kState &&
+        !engine::StoreDamage::IsMarked(engine::StorePath(directory_, map_, group.id), fs_);
     group.hard_state = restored.hard_state;
     if (!group.has_left) group.applied = restored.applied;
     group.last = CopyOf(map_.groups()[p]).last();

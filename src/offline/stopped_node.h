@@ -26,6 +26,7 @@ struct GroupState {
   bool is_meta = false;
   bool has_left = false;    // the partition has moved to other nodes, and nothing of it is here
   bool is_damaged = false;  // its store is, so it counts as left
+  bool is_orphan = false;   // it counts as damaged, since a damaged parent has given it no store
   raft::LogPosition damaged_last;  // the end of its log then; 0, 0: unknown
   raft::HardState hard_state;
   raft::LogPosition last;     // the end of the log; 0, 0: the node has nothing of the group

@@ -312,8 +312,7 @@ def a_recovery_takes_no_damaged_store():
     has_all(first.start())
 
 
-@test
-def a_recovery_replaces_a_damaged_parent():
+def recover_from_damaged_parents() -> None:
     # The leader of meta comes first: the merge has to begin right after the pause.
     nodes = first, second, third = sorted(with_tables(partitions=2), key=lambda each: raft(each, "meta")["role"] != "leader")
     lead_all(first, 2)
@@ -323,8 +322,23 @@ def a_recovery_replaces_a_damaged_parent():
         ask(first, "CLUSTER", "MERGE", 0)
         logs(first, "restarts to replace")
         kill_all(nodes)
-    subprocess.run([BINARY, "--recover", first.directory, "--with", third.directory, "--yes"], check=True, capture_output=True, timeout=30)
+    done = subprocess.run([BINARY, "--recover", first.directory, "--with", third.directory, "--yes"], capture_output=True, text=True, timeout=30)
+    equal(done.returncode, 0, done.stderr)
     has_all(first.start())
+    first.kill()
+
+
+@test
+def a_recovery_replaces_a_damaged_parent():
+    recover_from_damaged_parents()
+
+
+@long
+@test(300)
+def a_recovery_undoes_a_merge_that_has_no_store():
+    # Only at times has the node recorded the merge as done when it finds the damage.
+    for _ in range(8):
+        recover_from_damaged_parents()
 
 
 @test
