@@ -26,6 +26,15 @@ bool AwaitsVote(raft::NodeId self, const View& view, const engine::SlotMap& map)
   });
 }
 
+// The others may have given the node a vote by an entry that never arrived.
+bool AwaitsVoteInLog(raft::NodeId self, const View& view, engine::Core& core) {
+  return std::ranges::any_of(core.partitions(), [&](const auto& partition) {
+    return partition->has_copy() && !partition->is_sealed() &&
+           Contains(partition->replica()->group().membership().learners, self) &&
+           Contains(view.plans.Lasting(partition->id()).voters, self);
+  });
+}
+
 }  // namespace
 
 LagGauge::LagGauge(engine::Engine* engine) : engine_(engine), sides_(engine->cores()) {
@@ -52,8 +61,13 @@ void LagGauge::Tick(engine::Core& core, const View& view) {
   const raft::NodeId self = engine_->identity().node_id;
   Side& side = sides_[core.number()];
   // A disaster may interrupt the switch.
-  const bool is_standby = view.plans.IsStandby(self) ||
-                          (side.probed_ms.has_value() && AwaitsVote(self, view, engine_->map()));
+  const bool was_standby = side.probed_ms.has_value();
+  const bool awaits_vote = was_standby && AwaitsVoteInLog(self, view, core);
+  if (std::exchange(side.awaits_vote, awaits_vote) != awaits_vote)
+    cores_awaiting_ += awaits_vote ? 1 : -1;
+  const bool is_standby =
+      view.plans.IsStandby(self) ||
+      (was_standby && (cores_awaiting_ > 0 || AwaitsVote(self, view, engine_->map())));
   if (core.number() == 0) Save(is_standby);
   if (!is_standby) {
     side = {};

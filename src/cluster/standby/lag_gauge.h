@@ -9,6 +9,7 @@
 // Constructed and destroyed while the cores don't run. All times in this class are monotonic.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <map>
@@ -42,6 +43,7 @@ class LagGauge {
   struct Side {
     std::optional<int64_t> probed_ms;              // nullopt: the node is no standby
     std::map<uint32_t, std::deque<Probe>> probes;  // by group
+    bool awaits_vote = false;                      // by the log of one of its groups
   };
   struct Copy {
     int64_t at_ms;
@@ -54,6 +56,7 @@ class LagGauge {
 
   engine::Engine* const engine_;
   std::vector<Side> sides_;
+  std::atomic<int> cores_awaiting_{0};  // the sides with awaits_vote
   mutable std::mutex mutex_;
   std::map<uint32_t, Copy> copies_;  // by group; guarded by mutex_
   // Core 0.
