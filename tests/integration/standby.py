@@ -337,7 +337,7 @@ def begin_switch(regions: Regions) -> None:
     wait_for("the west knows of it", lambda: all(each.client().config("standby-zones") == EAST for each in regions.west))
 
 
-def lose_the_east(regions: Regions) -> str:
+def take_over(regions: Regions) -> str:
     kill(regions.east)
     wait_for("they go on counting", lambda: all(lag_ms(each) > 4000 for each in regions.west))
     for each in regions.west:
@@ -352,7 +352,7 @@ def a_disaster_before_any_partition_has_switched_tears_no_transaction():
         write_past_the_west(regions)
         regions.link.cut_off.add(regions.east[0].options["cluster_port"])
         begin_switch(regions)
-        report = lose_the_east(regions)
+        report = take_over(regions)
         assert "acknowledged before" in report, report
         assert len(set(regions.west[0].client()("MGET", *KEYS))) == 1, report
 
@@ -366,7 +366,7 @@ def a_partition_that_has_switched_keeps_its_writes_and_the_torn_transaction_is_n
         west = {node_id(each) for each in regions.west}
         wait_for("the even partitions switch", lambda: all(row["voters"] == west for row in places(regions.west[0])[::2]))
         regions.west[0].client()("SET", f"{{{KEYS[0]}}}later", 2)
-        report = lose_the_east(regions)
+        report = take_over(regions)
         equal(regions.west[0].client()("MGET", *KEYS, f"{{{KEYS[0]}}}later"), [b"1", None, b"1", None, b"2"], report)
         assert any(f"partition {p} may keep its part" in report and f'"{KEYS[p]}"' in report for p in (0, 2)), report
 
