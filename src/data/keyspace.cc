@@ -420,13 +420,13 @@ Object* Keyspace::ApplyElements(Database* database, const Effect& effect, Object
   database->Leave(*object);
   SetMeta(database, object, effect.meta);
   Collection* collection = object->collection();
-  const auto apply = [collection](const ElementChange& change) {
+  const auto apply = [collection, options = collection_options()](const ElementChange& change) {
     if (change.expire_at_ms.has_value()) {
-      collection->SetExpiry(change.element, *change.expire_at_ms);
+      collection->SetExpiry(change.element, *change.expire_at_ms, options);
     } else if (change.is_delete) {
       collection->Delete(change.element);
     } else {
-      collection->Put(change.element, change.value);
+      collection->Put(change.element, change.value, options);
     }
     return Status::Ok();
   };

@@ -116,7 +116,7 @@ Status Keyspace::LoadElement(std::string_view record_key, std::string_view recor
   if (object->cold()) return Status::Ok();
   Database* database = loading->database;
   database->Leave(*object);
-  object->collection()->Put(element, record_value);
+  object->collection()->Put(element, record_value, collection_options());
   database->Enter(*object);
   return Status::Ok();
 }
@@ -143,7 +143,7 @@ Status Keyspace::LoadExpiry(std::string_view record_key, std::string_view record
   }
   Database* database = loading->database;
   database->Leave(*object);
-  object->collection()->SetExpiry(element, at_ms);
+  object->collection()->SetExpiry(element, at_ms, collection_options());
   database->Enter(*object);
   return Status::Ok();
 }

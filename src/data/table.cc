@@ -1,6 +1,7 @@
 #include "data/table.h"
 
 #include <algorithm>
+#include <bit>
 #include <cstdlib>
 #include <cstring>
 #include <utility>
@@ -15,7 +16,7 @@ namespace {
 constexpr int kPositionBits = 48;
 constexpr uint64_t kPositionEnd = 1ULL << kPositionBits;
 constexpr uint64_t kPointerMask = (1ULL << 48) - 1;
-constexpr uint32_t kMinCapacity = 4;
+constexpr uint32_t kMinCapacity = 3;
 // Those that differ. The others are 0, which leaves room in the cursors that clients get
 // (ClientCursor).
 constexpr int kUsedPositionBits = 24;
@@ -44,6 +45,9 @@ uint64_t PositionOf(uint64_t hash) {
   return hash >> (64 - kUsedPositionBits) << kUnusedPositionBits;
 }
 
+// With its header of one word, a segment fills a size class of the allocator: 4, 6, 8, 12 … words.
+uint32_t NextCapacity(uint32_t capacity) { return capacity + std::bit_floor(capacity + 1) / 2; }
+
 // A segment is filled to at most 7/8.
 bool IsFull(uint32_t count, uint32_t capacity) { return count * 8 >= capacity * 7; }
 
@@ -53,9 +57,17 @@ bool IsFull(uint32_t count, uint32_t capacity) { return count * 8 >= capacity * 
 // can be resized and compacted without touching the objects.
 template <typename Node>
 struct alignas(8) BasicTable<Node>::Segment {
-  uint32_t capacity;  // power of two
-  uint32_t count;
+  uint32_t capacity;
+  uint32_t count : 24;
   uint8_t depth;  // how many top bits of the hash all objects here share
+  // The bucket of a hash, or of its tag.
+  uint32_t Home(uint64_t hash) const {
+    return static_cast<uint32_t>((hash & 0xffff) * capacity >> 16);
+  }
+  uint32_t After(uint32_t i) const { return i + 1 == capacity ? 0 : i + 1; }
+  uint32_t Distance(uint32_t from, uint32_t to) const {
+    return to - from + (to < from ? capacity : 0);
+  }
   uint64_t* words() { return reinterpret_cast<uint64_t*>(this + 1); }
   const uint64_t* words() const { return reinterpret_cast<const uint64_t*>(this + 1); }
 };
@@ -194,9 +206,8 @@ Node* BasicTable<Node>::Find(const HashedKey& key) const {
   if (size_ == 0) return nullptr;
   const Segment* segment = FindSegment(slots_[IndexOf(key.slot)], key.hash);
   if (segment == nullptr) return nullptr;
-  const uint32_t mask = segment->capacity - 1;
   const auto tag = static_cast<uint32_t>(key.hash & 0xffff);
-  for (uint32_t i = tag & mask;; i = (i + 1) & mask) {
+  for (uint32_t i = segment->Home(tag);; i = segment->After(i)) {
     const uint64_t word = segment->words()[i];
     if (word == 0) return nullptr;
     if (WordTag(word) == tag) {
@@ -225,15 +236,14 @@ void BasicTable<Node>::Prefetch(std::span<const HashedKey> keys) const {
     }
     for (size_t i = 0; i < some.size(); ++i) {
       if (segments[i] == nullptr) continue;
-      __builtin_prefetch(segments[i]->words() +
-                         (some[i].hash & 0xffff & (segments[i]->capacity - 1)));
+      __builtin_prefetch(segments[i]->words() + segments[i]->Home(some[i].hash));
     }
     for (size_t i = 0; i < some.size(); ++i) {
       if (segments[i] == nullptr) continue;
-      const uint32_t mask = segments[i]->capacity - 1;
       const auto tag = static_cast<uint32_t>(some[i].hash & 0xffff);
       uint64_t word = 0;
-      for (uint32_t at = tag & mask; (word = segments[i]->words()[at]) != 0; at = (at + 1) & mask) {
+      for (uint32_t at = segments[i]->Home(tag); (word = segments[i]->words()[at]) != 0;
+           at = segments[i]->After(at)) {
         if (WordTag(word) == tag) break;
       }
       if (word == 0) continue;
@@ -247,9 +257,8 @@ void BasicTable<Node>::Prefetch(std::span<const HashedKey> keys) const {
 
 template <typename Node>
 void BasicTable<Node>::PutWord(Segment* segment, uint64_t word) const {
-  const uint32_t mask = segment->capacity - 1;
-  uint32_t i = WordTag(word) & mask;
-  while (segment->words()[i] != 0) i = (i + 1) & mask;
+  uint32_t i = segment->Home(WordTag(word));
+  while (segment->words()[i] != 0) i = segment->After(i);
   segment->words()[i] = word;
   ++segment->count;
 }
@@ -336,7 +345,7 @@ void BasicTable<Node>::Insert(const HashedKey& key, Node* object) {
   while (IsFull(segment->count + 1, segment->capacity)) {
     if (segment->capacity < kSegmentCapacity || segment->depth >= kMaxDepth) {
       Segment* old = segment;
-      segment = Resized(segment, segment->capacity * 2);
+      segment = Resized(segment, NextCapacity(segment->capacity));
       ReplaceSegment(slot, old, segment, key.hash);
     } else {
       Split(slot, key.hash);
@@ -352,9 +361,8 @@ void BasicTable<Node>::Replace(const HashedKey& key, Node* old, Node* object) {
   CHECK(size_ > 0 && key.slot >= first_slot_ && key.slot <= last_slot_);
   Segment* segment = FindSegment(slots_[IndexOf(key.slot)], key.hash);
   CHECK(segment != nullptr);
-  const uint32_t mask = segment->capacity - 1;
   const uint64_t word = MakeWord(key.hash, old);
-  for (uint32_t i = static_cast<uint32_t>(key.hash & 0xffff) & mask;; i = (i + 1) & mask) {
+  for (uint32_t i = segment->Home(key.hash);; i = segment->After(i)) {
     CHECK(segment->words()[i] != 0);
     if (segment->words()[i] == word) {
       segment->words()[i] = MakeWord(key.hash, object);
@@ -369,17 +377,16 @@ void BasicTable<Node>::Erase(const HashedKey& key, Node* object) {
   SlotTable* slot = &slots_[IndexOf(key.slot)];
   Segment* segment = FindSegment(*slot, key.hash);
   CHECK(segment != nullptr);
-  const uint32_t mask = segment->capacity - 1;
   const uint64_t word = MakeWord(key.hash, object);
-  uint32_t hole = static_cast<uint32_t>(key.hash & 0xffff) & mask;
+  uint32_t hole = segment->Home(key.hash);
   while (segment->words()[hole] != word) {
     CHECK(segment->words()[hole] != 0);
-    hole = (hole + 1) & mask;
+    hole = segment->After(hole);
   }
   // Close the gap: move back every following word whose probe sequence passes over the hole.
-  for (uint32_t i = (hole + 1) & mask; segment->words()[i] != 0; i = (i + 1) & mask) {
-    const uint32_t home = WordTag(segment->words()[i]) & mask;
-    if (((i - home) & mask) >= ((i - hole) & mask)) {
+  for (uint32_t i = segment->After(hole); segment->words()[i] != 0; i = segment->After(i)) {
+    const uint32_t home = segment->Home(WordTag(segment->words()[i]));
+    if (segment->Distance(home, i) >= segment->Distance(hole, i)) {
       segment->words()[hole] = segment->words()[i];
       hole = i;
     }
@@ -397,7 +404,7 @@ void BasicTable<Node>::MaybeShrink(SlotTable* slot, uint64_t hash) {
   Segment* segment = FindSegment(*slot, hash);
   // Repeated, because an empty segment is merged nowhere else when its buddy was split until now,
   // and after the last object is gone no erase comes any more.
-  while (segment->count * 8 <= segment->capacity && TryMerge(slot, hash)) {
+  while (segment->count * 8u <= segment->capacity && TryMerge(slot, hash)) {
     segment = FindSegment(*slot, hash);
   }
   if (slot->count == 0) {
@@ -406,9 +413,9 @@ void BasicTable<Node>::MaybeShrink(SlotTable* slot, uint64_t hash) {
     slot->only = nullptr;
     return;
   }
-  if (segment->count * 8 <= segment->capacity && segment->capacity > kMinCapacity) {
+  if (segment->count * 8u <= segment->capacity && segment->capacity > kMinCapacity) {
     Segment* old = segment;
-    segment = Resized(segment, segment->capacity / 2);
+    segment = Resized(segment, std::max(kMinCapacity, segment->capacity / 2));
     ReplaceSegment(slot, old, segment, hash);
   }
 }
@@ -423,12 +430,12 @@ bool BasicTable<Node>::TryMerge(SlotTable* slot, uint64_t hash) {
   CHECK(segment->depth > 0);
   const uint64_t buddy_hash = hash ^ (1ULL << (64 - segment->depth));
   Segment* buddy = FindSegment(*slot, buddy_hash);
-  if (buddy->depth != segment->depth || (segment->count + buddy->count) * 2 > kSegmentCapacity) {
+  if (buddy->depth != segment->depth || (segment->count + buddy->count) * 2u > kSegmentCapacity) {
     return false;
   }
   const auto depth = static_cast<uint8_t>(segment->depth - 1);
   uint32_t capacity = kMinCapacity;
-  while (IsFull(segment->count + buddy->count + 1, capacity)) capacity *= 2;
+  while (IsFull(segment->count + buddy->count + 1, capacity)) capacity = NextCapacity(capacity);
   Segment* merged = NewSegment(capacity, depth);
   for (Segment* half : {segment, buddy}) {
     for (uint32_t i = 0; i < half->capacity; ++i) {

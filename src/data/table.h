@@ -81,7 +81,7 @@ class BasicTable {
   Node* Random(Rng* rng) const;
 
   // Largest number of objects in one segment; for tests and statistics.
-  static constexpr uint32_t kSegmentCapacity = 128;
+  static constexpr uint32_t kSegmentCapacity = 127;
 
  private:
   struct Segment;

@@ -196,7 +196,7 @@ void RdbWriter::TakeTimes(ObjectType type, std::string_view name, uint32_t db,
     resp::AppendRequest(&requests_,
                         {is_set ? "SPEXPIREAT" : "HPEXPIREAT", name, std::to_string(at_ms),
                          is_set ? "MEMBERS" : "FIELDS", "1", element});
-    collection->SetExpiry(element, 0);
+    collection->SetExpiry(element, 0, {});
   }
 }
 

@@ -11,7 +11,8 @@ WholeCollection::WholeCollection(engine::ExecContext& ctx, data::ObjectType type
                                  size_t bytes)
     : ctx_(ctx),
       type_(type),
-      collection_(data::NewCollection(type, ctx.partition().keyspace().collection_options())) {
+      options_(ctx.partition().keyspace().collection_options()),
+      collection_(data::NewCollection(type, options_)) {
   changes_.Reserve(elements, bytes);
 }
 
@@ -23,9 +24,9 @@ WholeCollection::WholeCollection(engine::ExecContext& ctx, data::ObjectType type
       data::ForEachChange(changes_.bytes(), [this](const data::ElementChange& change) {
         ctx_.GiveWay();
         if (change.expire_at_ms.has_value()) {
-          collection_->SetExpiry(change.element, *change.expire_at_ms);
+          collection_->SetExpiry(change.element, *change.expire_at_ms, options_);
         } else {
-          collection_->Put(change.element, change.value);
+          collection_->Put(change.element, change.value, options_);
         }
         return Status::Ok();
       });
@@ -34,13 +35,13 @@ WholeCollection::WholeCollection(engine::ExecContext& ctx, data::ObjectType type
 
 void WholeCollection::Put(std::string_view element, std::string_view value) {
   ctx_.GiveWay();
-  collection_->Put(element, value);
+  collection_->Put(element, value, options_);
   changes_.Put(element, value);
   ctx_.CheckChanges(changes_);
 }
 
 void WholeCollection::SetExpiry(std::string_view element, int64_t at_ms) {
-  collection_->SetExpiry(element, at_ms);
+  collection_->SetExpiry(element, at_ms, options_);
   changes_.SetExpiry(element, at_ms);
 }
 

@@ -30,6 +30,7 @@ class WholeCollection {
  private:
   engine::ExecContext& ctx_;
   const data::ObjectType type_;
+  const data::CollectionOptions options_;
   std::unique_ptr<data::Collection> collection_;
   data::ElementChanges changes_;  // that make it
 };

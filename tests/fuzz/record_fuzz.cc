@@ -110,9 +110,9 @@ std::string DumpAgain(const DumpedValue& dumped) {
   if (HasElements(dumped.type)) {
     std::unique_ptr<Collection> collection = NewCollection(dumped.type, {});
     for (const auto& [element, dumped_element] : ElementsOf(dumped)) {
-      collection->Put(element, dumped_element.value);
+      collection->Put(element, dumped_element.value, {});
       if (dumped_element.expire_at_ms == 0) continue;
-      collection->SetExpiry(element, dumped_element.expire_at_ms);
+      collection->SetExpiry(element, dumped_element.expire_at_ms, {});
     }
     CHECK(collection->Head() == dumped.value);
     object = Object::CreateCollection("key", meta, std::move(collection));

@@ -34,7 +34,7 @@ std::unique_ptr<data::Collection> MakeValue(const Schema& schema, const std::str
     return document;
   }
   auto hash = data::NewCollection(schema.key_type, {});
-  for (const Field& field : schema.fields) hash->Put(field.identifier, text);
+  for (const Field& field : schema.fields) hash->Put(field.identifier, text, {});
   return hash;
 }
 

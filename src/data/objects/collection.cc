@@ -32,13 +32,13 @@ bool DecodeCount(std::string_view head, uint64_t* count) {
 std::unique_ptr<Collection> NewCollection(ObjectType type, const CollectionOptions& options) {
   switch (type) {
     case ObjectType::kHash:
-      return std::make_unique<HashObject>(options);
+      return std::make_unique<HashObject>();
     case ObjectType::kSet:
-      return std::make_unique<SetObject>(options);
+      return std::make_unique<SetObject>();
     case ObjectType::kList:
       return std::make_unique<ListObject>();
     case ObjectType::kSortedSet:
-      return std::make_unique<SortedSetObject>(options);
+      return std::make_unique<SortedSetObject>();
     case ObjectType::kStream:
       return std::make_unique<StreamObject>(options);
     case ObjectType::kSharedLock:
@@ -49,7 +49,8 @@ std::unique_ptr<Collection> NewCollection(ObjectType type, const CollectionOptio
   }
 }
 
-void Collection::SetExpiry(std::string_view /*element*/, int64_t /*at_ms*/) {
+void Collection::SetExpiry(std::string_view /*element*/, int64_t /*at_ms*/,
+                           const CollectionOptions& /*options*/) {
   CHECK_MSG(false, "elements of this type don't expire");
 }
 

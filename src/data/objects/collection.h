@@ -40,6 +40,7 @@ struct EncodingLimits {
   std::atomic<uint64_t> stream_entries{100};  // stream-node-max-entries
 };
 
+// Passed to each change, since a copy in a small collection would double its header.
 struct CollectionOptions {
   uint64_t hash_seed = 0;
   const EncodingLimits* limits = nullptr;  // nullptr: the defaults
@@ -66,10 +67,11 @@ class Collection {
   virtual void SetHead(std::string_view head) { static_cast<void>(head); }
 
   // Adds the element or replaces its value. REQUIRES: CheckElement is OK.
-  virtual void Put(std::string_view element, std::string_view value) = 0;
+  virtual void Put(std::string_view element, std::string_view value,
+                   const CollectionOptions& options) = 0;
   // When the element expires, in milliseconds since 1970 UTC; 0: it doesn't. Who deletes one takes
   // its time first. REQUIRES: ElementsMayExpire, and the element is there.
-  virtual void SetExpiry(std::string_view element, int64_t at_ms);
+  virtual void SetExpiry(std::string_view element, int64_t at_ms, const CollectionOptions& options);
   // Those of the elements that expire; nullptr when none does.
   virtual const ElementExpiries* expiries() const { return nullptr; }
   // 0: it doesn't expire, or there is no such element.

@@ -2,52 +2,55 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
-#include "data/objects/tight.h"
 
 namespace holdfast::data {
 
-HashObject::HashObject(const CollectionOptions& options) : options_(options) {}
+HashObject::Extended& HashObject::Extend() {
+  if (form_.extended() == nullptr)
+    form_.Extend(std::make_unique<Extended>(Extended{std::move(form_.packed())}));
+  return *form_.extended();
+}
 
 std::string_view HashObject::encoding() const {
-  if (table_ != nullptr) return "hashtable";
-  return expiries_ != nullptr ? "listpackex" : "listpack";
+  if (table() != nullptr) return "hashtable";
+  return expiries() != nullptr ? "listpackex" : "listpack";
 }
 
 size_t HashObject::MemoryBytes() const {
-  size_t bytes = sizeof *this;
-  if (small_.capacity() > std::string().capacity()) bytes += small_.capacity() + 1;
-  if (table_ != nullptr) bytes += sizeof *table_ + table_->MemoryBytes();
-  if (expiries_ != nullptr) bytes += expiries_->MemoryBytes();
+  size_t bytes = sizeof *this + small().MemoryBytes();
+  if (form_.extended() == nullptr) return bytes;
+  bytes += sizeof(Extended);
+  if (table() != nullptr) bytes += sizeof *table() + table()->MemoryBytes();
+  if (expiries() != nullptr) bytes += expiries()->MemoryBytes();
   return bytes;
 }
 
-HashObject::PackedField HashObject::At(size_t begin) const {
+HashObject::PackedField HashObject::At(std::string_view bytes, size_t begin) {
   PackedField place;
   place.begin = begin;
-  ByteReader in(std::string_view(small_).substr(begin));
+  ByteReader in(bytes.substr(begin));
   CHECK(in.ReadLengthPrefixed(&place.field) && in.ReadLengthPrefixed(&place.value));
-  place.end = static_cast<size_t>(place.value.data() + place.value.size() - small_.data());
+  place.end = static_cast<size_t>(place.value.data() + place.value.size() - bytes.data());
   return place;
 }
 
 bool HashObject::FindSmall(std::string_view field, PackedField* place) const {
-  for (ByteReader in(small_); !in.empty();) {
-    const size_t begin = small_.size() - in.rest().size();
+  const std::string_view bytes = small().bytes();
+  for (ByteReader in(bytes); !in.empty();) {
+    const size_t begin = bytes.size() - in.rest().size();
     std::string_view name;
     std::string_view value;
     CHECK(in.ReadLengthPrefixed(&name) && in.ReadLengthPrefixed(&value));
-    // Names often begin alike, and most are told apart without a call.
-    if (name.size() != field.size() || (!name.empty() && name.back() != field.back())) continue;
-    if (name != field) continue;
-    *place = At(begin);
+    if (!IsSameName(name, field)) continue;
+    *place = At(bytes, begin);
     return true;
   }
   return false;
 }
 
 std::optional<std::string_view> HashObject::Find(std::string_view field) const {
-  if (table_ != nullptr) {
-    const Element* element = table_->Find(field);
+  if (table() != nullptr) {
+    const Element* element = table()->Find(field);
     if (element == nullptr) return std::nullopt;
     return element->value();
   }
@@ -56,57 +59,49 @@ std::optional<std::string_view> HashObject::Find(std::string_view field) const {
   return place.value;
 }
 
-bool HashObject::FitsSmall(std::string_view field, std::string_view value, bool is_new) const {
-  const EncodingLimits& limits = options_.Limits();
-  const uint64_t bytes = limits.hash_bytes.load(std::memory_order_relaxed);
-  return count_ + (is_new ? 1 : 0) <= limits.hash_entries.load(std::memory_order_relaxed) &&
-         field.size() <= bytes && value.size() <= bytes;
-}
-
-void HashObject::Put(std::string_view field, std::string_view value) {
-  if (table_ == nullptr) {
-    PutSmall(field, value);
-  } else {
-    table_->Put(field, value);
+void HashObject::Put(std::string_view field, std::string_view value,
+                     const CollectionOptions& options) {
+  if (table() == nullptr) {
+    if (PutSmall(field, value, options.Limits())) return;
+    BecomeLarge(options.hash_seed);
   }
+  table()->Put(field, value);
 }
 
-void HashObject::PutSmall(std::string_view field, std::string_view value) {
+void HashObject::SetExpiry(std::string_view field, int64_t at_ms,
+                           const CollectionOptions& options) {
+  if (at_ms == 0 && expiries() == nullptr) return;
+  SetExpiryIn(&Extend().expiries, options.hash_seed, field, at_ms);
+}
+
+bool HashObject::PutSmall(std::string_view field, std::string_view value,
+                          const EncodingLimits& limits) {
   PackedField place;
   const bool found = FindSmall(field, &place);
-  if (!FitsSmall(field, value, !found)) {
-    BecomeLarge();
-    table_->Put(field, value);
-    return;
+  if (small().count() + (found ? 0 : 1) > limits.hash_entries.load(std::memory_order_relaxed) ||
+      std::max(field.size(), value.size()) > limits.hash_bytes.load(std::memory_order_relaxed)) {
+    return false;
   }
+  if (!found) place.begin = place.end = small().bytes().size();
   std::string entry;
   AppendLengthPrefixed(&entry, field);
   AppendLengthPrefixed(&entry, value);
-  if (found) {
-    ReplaceTight(&small_, place.begin, place.end - place.begin, entry);
-  } else {
-    ReplaceTight(&small_, small_.size(), 0, entry);
-    ++count_;
-  }
+  small().Replace(place.begin, place.end, entry);
+  return true;
 }
 
-void HashObject::BecomeLarge() {
-  table_ = std::make_unique<ElementTable>(options_.hash_seed);
-  for (size_t i = 0; i < small_.size();) {
-    const PackedField place = At(i);
-    table_->Put(place.field, place.value);
-    i = place.end;
-  }
-  small_ = std::string();
-  count_ = 0;
+void HashObject::BecomeLarge(uint64_t hash_seed) {
+  auto large = std::make_unique<ElementTable>(hash_seed);
+  ForEach([&large](std::string_view field, std::string_view value) { large->Put(field, value); });
+  const PackedEntries freed = std::move(small());
+  Extend().table = std::move(large);
 }
 
 bool HashObject::Delete(std::string_view field) {
-  if (table_ != nullptr) return table_->Delete(field);
+  if (table() != nullptr) return table()->Delete(field);
   PackedField place;
   if (!FindSmall(field, &place)) return false;
-  ReplaceTight(&small_, place.begin, place.end - place.begin, "");
-  --count_;
+  small().Replace(place.begin, place.end, {});
   return true;
 }
 
@@ -119,12 +114,13 @@ void HashObject::ForEach(
 uint64_t HashObject::Scan(
     uint64_t cursor, size_t count,
     const std::function<void(std::string_view field, std::string_view value)>& visit) const {
-  if (table_ != nullptr) {
-    return table_->Scan(
+  if (table() != nullptr) {
+    return table()->Scan(
         cursor, count, [&visit](const Element& element) { visit(element.key(), element.value()); });
   }
-  for (size_t i = 0; i < small_.size();) {
-    const PackedField place = At(i);
+  const std::string_view bytes = small().bytes();
+  for (size_t i = 0; i < bytes.size();) {
+    const PackedField place = At(bytes, i);
     visit(place.field, place.value);
     i = place.end;
   }
@@ -133,12 +129,13 @@ uint64_t HashObject::Scan(
 
 std::pair<std::string_view, std::string_view> HashObject::Random(Rng* rng) const {
   CHECK(size() > 0);
-  if (table_ != nullptr) {
-    const Element& element = table_->Random(rng);
+  if (table() != nullptr) {
+    const Element& element = table()->Random(rng);
     return {element.key(), element.value()};
   }
-  PackedField place = At(0);
-  for (uint64_t left = rng->Below(count_); left > 0; --left) place = At(place.end);
+  const std::string_view bytes = small().bytes();
+  PackedField place = At(bytes, 0);
+  for (uint64_t left = rng->Below(small().count()); left > 0; --left) place = At(bytes, place.end);
   return {place.field, place.value};
 }
 

@@ -17,23 +17,23 @@
 #include "data/objects/collection.h"
 #include "data/objects/element_expiries.h"
 #include "data/objects/element_table.h"
+#include "data/objects/packed_entries.h"
 
 namespace holdfast::data {
 
 class HashObject final : public Collection {
  public:
-  explicit HashObject(const CollectionOptions& options);
-
-  uint64_t size() const override { return table_ != nullptr ? table_->size() : count_; }
+  uint64_t size() const override { return table() != nullptr ? table()->size() : small().count(); }
   size_t MemoryBytes() const override;
   std::string_view encoding() const override;
   std::string Head() const override { return ElementsHeadAfter(expiries(), size(), {}); }
   // The field goes on expiring when it did.
-  void Put(std::string_view field, std::string_view value) override;
-  void SetExpiry(std::string_view field, int64_t at_ms) override {
-    SetExpiryIn(&expiries_, options_.hash_seed, field, at_ms);
+  void Put(std::string_view field, std::string_view value,
+           const CollectionOptions& options) override;
+  void SetExpiry(std::string_view field, int64_t at_ms, const CollectionOptions& options) override;
+  const ElementExpiries* expiries() const override {
+    return form_.extended() ? form_.extended()->expiries.get() : nullptr;
   }
-  const ElementExpiries* expiries() const override { return expiries_.get(); }
   bool Delete(std::string_view field) override;
   bool Contains(std::string_view field) const override { return Find(field).has_value(); }
   void ForEach(const std::function<void(std::string_view field, std::string_view value)>& visit)
@@ -56,18 +56,29 @@ class HashObject final : public Collection {
     std::string_view field;
     std::string_view value;
   };
-  // The field that begins at `begin` of the small form.
-  PackedField At(size_t begin) const;
-  bool FindSmall(std::string_view field, PackedField* place) const;
-  bool FitsSmall(std::string_view field, std::string_view value, bool is_new) const;
-  void PutSmall(std::string_view field, std::string_view value);
-  void BecomeLarge();
+  // A hash that is large, or has had a field that expires.
+  struct Extended {
+    PackedEntries small;
+    std::unique_ptr<ElementTable> table = {};
+    std::unique_ptr<ElementExpiries> expiries = {};
+  };
 
-  const CollectionOptions options_;
-  std::string small_;                    // length field length value, again and again
-  uint64_t count_ = 0;                   // of fields in small_
-  std::unique_ptr<ElementTable> table_;  // the large form
-  std::unique_ptr<ElementExpiries> expiries_;
+  // Each entry: length field length value.
+  const PackedEntries& small() const {
+    return form_.extended() ? form_.extended()->small : form_.packed();
+  }
+  PackedEntries& small() { return form_.extended() ? form_.extended()->small : form_.packed(); }
+  // The large form; null for the small one.
+  ElementTable* table() const { return form_.extended() ? form_.extended()->table.get() : nullptr; }
+  Extended& Extend();
+  // The field that begins at `begin` of the small form.
+  static PackedField At(std::string_view bytes, size_t begin);
+  bool FindSmall(std::string_view field, PackedField* place) const;
+  // False, and nothing changes, if the limits don't allow it.
+  bool PutSmall(std::string_view field, std::string_view value, const EncodingLimits& limits);
+  void BecomeLarge(uint64_t hash_seed);
+
+  PackedOr<Extended> form_;
 };
 
 }  // namespace holdfast::data

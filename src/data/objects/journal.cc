@@ -53,7 +53,8 @@ void Journal::SetHead(std::string_view head) {
   weight_ = decoded.weight;
 }
 
-void Journal::Put(std::string_view element, std::string_view value) {
+void Journal::Put(std::string_view element, std::string_view value,
+                  const CollectionOptions& /*options*/) {
   uint32_t number;
   CHECK(DecodeJournalElement(element, &number));
   const bool fits = number == 0 ? state_ != State::kDamaged && edits_ == 0 && SetBase(value)

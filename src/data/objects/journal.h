@@ -46,7 +46,8 @@ class Journal : public Collection {
   // After an element that didn't fit it equals no valid head, so that loading fails.
   std::string Head() const final;
   void SetHead(std::string_view head) final;
-  void Put(std::string_view element, std::string_view value) final;
+  void Put(std::string_view element, std::string_view value,
+           const CollectionOptions& options) final;
   // Only the last edit can be deleted. The value stays, since a new base follows.
   bool Delete(std::string_view element) final;
   bool Contains(std::string_view element) const final;

@@ -199,7 +199,8 @@ void ListObject::InsertRun(const Item& item) {
   runs_.insert(std::move(run));
 }
 
-void ListObject::Put(std::string_view element, std::string_view value) {
+void ListObject::Put(std::string_view element, std::string_view value,
+                     const CollectionOptions& /*options*/) {
   Item item{0, value};
   CHECK(DecodePosition(element, &item.position));
   if (runs_.empty()) {

@@ -37,7 +37,8 @@ class ListObject final : public Collection {
   size_t MemoryBytes() const override;
   std::string_view encoding() const override { return "quicklist"; }
   std::string Head() const override { return EncodeCount(size_); }
-  void Put(std::string_view element, std::string_view value) override;
+  void Put(std::string_view element, std::string_view value,
+           const CollectionOptions& options) override;
   bool Delete(std::string_view element) override;
   bool Contains(std::string_view element) const override;
   void ForEach(const std::function<void(std::string_view element, std::string_view value)>& visit)

@@ -46,7 +46,8 @@ size_t LockHolders::MemoryBytes() const {
   return sizeof *this + holders_.size() * kHolderBytes + owner_bytes_;
 }
 
-void LockHolders::Put(std::string_view element, std::string_view value) {
+void LockHolders::Put(std::string_view element, std::string_view value,
+                      const CollectionOptions& /*options*/) {
   LockHolder put;
   CHECK(DecodeHolder(element, value, &put));
   Delete(element);

@@ -48,7 +48,8 @@ class LockHolders final : public Collection {
   std::string_view encoding() const override { return "holders"; }
   std::string Head() const override { return EncodeCount(size()); }
   // The lease of a holder that is put, or put again, begins with StartLeases.
-  void Put(std::string_view element, std::string_view value) override;
+  void Put(std::string_view element, std::string_view value,
+           const CollectionOptions& options) override;
   bool Delete(std::string_view element) override;
   bool Contains(std::string_view element) const override;
   void ForEach(const std::function<void(std::string_view element, std::string_view value)>& visit)

@@ -2,6 +2,7 @@
 
 #include <malloc.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <cstring>
 #include <new>
@@ -12,6 +13,8 @@
 
 namespace holdfast::data {
 namespace {
+
+static_assert(sizeof(Object) == 32);
 
 // memmove for views, whose pointer may be null when they are empty.
 void CopyBytes(char* to, std::string_view from) {
@@ -47,11 +50,14 @@ std::string_view TypeName(ObjectType type) {
 
 Object* Object::Allocate(std::string_view key, const Meta& meta, size_t tail, uint8_t flags) {
   const size_t fence_bytes = meta.fence != 0 ? 8 : 0;
-  void* memory = std::malloc(sizeof(Object) + fence_bytes + key.size() + tail);
+  const bool is_wide =
+      std::max(key.size(), tail) >= kWide || (flags & kLarge) != 0 || ElementsMayExpire(meta.type);
+  const size_t header_bytes = sizeof(Object) + (is_wide ? sizeof(Sizes) : 0) + fence_bytes;
+  void* memory = std::malloc(header_bytes + key.size() + tail);
   CHECK_MSG(memory != nullptr, "out of memory");
   auto* object = new (memory) Object();
-  object->key_size_ = static_cast<uint32_t>(key.size());
-  object->value_size_ = 0;
+  object->short_key_size_ = is_wide ? kWide : static_cast<uint8_t>(key.size());
+  if (is_wide) new (object->sizes()) Sizes{static_cast<uint32_t>(key.size()), 0};
   object->flags_ = static_cast<uint8_t>(flags | (fence_bytes != 0 ? kHasFence : 0) |
                                         (meta.in_history ? kInHistory : 0));
   object->SetMeta(meta);
@@ -65,7 +71,7 @@ Object* Object::Create(std::string_view key, const Meta& meta, std::string_view 
   const bool is_large = value.size() > kInlineLimit || value_capacity > kInlineLimit;
   Object* object = Allocate(key, meta, is_large ? kOwnLarge : value.size(),
                             is_large ? static_cast<uint8_t>(kLarge) : uint8_t{0});
-  object->value_size_ = static_cast<uint32_t>(value.size());
+  object->set_value_size(value.size());
   if (is_large) {
     Large large{};
     large.capacity = value.size() > value_capacity ? value.size() : value_capacity;
@@ -82,7 +88,7 @@ Object* Object::Create(std::string_view key, const Meta& meta, std::string_view 
 Object* Object::CreateShared(std::string_view key, const Meta& meta, const SharedBytes& value) {
   CHECK(!HasElements(meta.type) && value->size() > kInlineLimit);
   Object* object = Allocate(key, meta, sizeof(Large), kLarge | kShared);
-  object->value_size_ = static_cast<uint32_t>(value->size());
+  object->set_value_size(value->size());
   // Never written to: see CanHoldValue.
   object->set_large({const_cast<char*>(value->data()), value->size(), new SharedBytes(value)});
   return object;
@@ -111,6 +117,14 @@ void Object::Free(Object* object) {
   std::free(object);
 }
 
+void Object::set_value_size(size_t size) {
+  if (is_wide()) {
+    sizes()->value = static_cast<uint32_t>(size);
+  } else {
+    short_value_size_ = static_cast<uint8_t>(size);
+  }
+}
+
 void Object::set_collection(Collection* collection) {
   std::memcpy(inline_value(), &collection, sizeof collection);
 }
@@ -125,7 +139,7 @@ std::unique_ptr<Collection> Object::TakeCollection() {
 uint64_t Object::fence() const {
   if ((flags_ & kHasFence) == 0) return 0;
   uint64_t fence;
-  std::memcpy(&fence, base() + sizeof(Object), sizeof fence);
+  std::memcpy(&fence, base() + fence_offset(), sizeof fence);
   return fence;
 }
 
@@ -140,7 +154,7 @@ void Object::set_large(Large large) { std::memcpy(inline_value(), &large, large_
 size_t Object::MemoryBytes() const {
   size_t bytes = malloc_usable_size(const_cast<Object*>(this));
   if ((flags_ & kShared) != 0) {
-    bytes += value_size_;
+    bytes += value_size();
   } else if ((flags_ & kLarge) != 0) {
     bytes += malloc_usable_size(large().data);
   }
@@ -161,42 +175,43 @@ void Object::SetMeta(const Meta& meta) {
   flags_ = static_cast<uint8_t>((flags_ & ~(kRaw | kBlessed)) | (meta.raw ? kRaw : 0) |
                                 (meta.blessed ? kBlessed : 0));
   if ((flags_ & kHasFence) != 0) {
-    std::memcpy(base() + sizeof(Object), &meta.fence, sizeof meta.fence);
+    std::memcpy(base() + fence_offset(), &meta.fence, sizeof meta.fence);
   }
 }
 
 size_t Object::value_capacity() const {
   if ((flags_ & kLarge) != 0) return large().capacity;
-  return malloc_usable_size(const_cast<Object*>(this)) - key_offset() - key_size_;
+  const size_t room = malloc_usable_size(const_cast<Object*>(this)) - key_offset() - key_size();
+  return is_wide() ? room : std::min<size_t>(room, UINT8_MAX);
 }
 
 bool Object::CanHoldValue(size_t size) const {
   if (HasElements(type_) || (flags_ & (kCold | kShared)) != 0) return false;
   // What is here now fits, and asking the allocator takes a while.
-  if (size == value_size_) return true;
+  if (size == value_size()) return true;
   const size_t capacity = value_capacity();
   if (size > capacity) return false;
   // A value that shrank a lot gives its memory back, unless the allocator would round a new object
   // up to the same size: it rounds by less than a quarter.
-  const size_t head = (flags_ & kLarge) != 0 ? 0 : key_offset() + key_size_;
+  const size_t head = (flags_ & kLarge) != 0 ? 0 : key_offset() + key_size();
   return capacity <= 64 || size * 2 >= capacity || (capacity - size) * 4 <= head + size;
 }
 
 void Object::SetValue(std::string_view value) {
   CHECK((flags_ & kShared) == 0);
-  CHECK(value.size() <= value_size_ || value.size() <= value_capacity());
+  CHECK(value.size() <= value_size() || value.size() <= value_capacity());
   char* to = (flags_ & kLarge) != 0 ? large().data : inline_value();
   CopyBytes(to, value);
-  value_size_ = static_cast<uint32_t>(value.size());
+  set_value_size(value.size());
 }
 
 void Object::Patch(size_t offset, std::string_view bytes, size_t new_size) {
   CHECK((flags_ & kShared) == 0);
   CHECK(new_size <= value_capacity() && offset + bytes.size() <= new_size);
   char* to = (flags_ & kLarge) != 0 ? large().data : inline_value();
-  if (new_size > value_size_) std::memset(to + value_size_, 0, new_size - value_size_);
+  if (new_size > value_size()) std::memset(to + value_size(), 0, new_size - value_size());
   CopyBytes(to + offset, bytes);
-  value_size_ = static_cast<uint32_t>(new_size);
+  set_value_size(new_size);
 }
 
 }  // namespace holdfast::data

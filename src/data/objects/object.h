@@ -88,8 +88,8 @@ inline constexpr uint32_t kNotInHeap = UINT32_MAX;
 // It ends with a session (data/session_keys.h), and is in no heap.
 inline constexpr uint32_t kInSession = UINT32_MAX - 1;
 
-// Layout: this header, [fence u64], key bytes, then the value bytes or, for a large value, a
-// pointer and a capacity, or, for a collection, a pointer. A value of many megabytes isn't copied
+// Layout: this header, [Sizes], [fence u64], key bytes, then the value bytes or, for a large value,
+// a pointer and a capacity, or, for a collection, a pointer. A value of many megabytes isn't copied
 // out of the payload that brought it: the object holds the payload, which is immutable. A cold
 // object's value is in the store only, and nothing follows its key. Objects are made, changed and
 // freed only by data::Keyspace, which keeps the table, the expiry heap and the memory account in
@@ -140,18 +140,18 @@ class Object {
     flags_ = static_cast<uint8_t>((flags_ & ~kUpperSide) | (side != 0 ? kUpperSide : 0));
   }
   uint64_t fence() const;
-  std::string_view key() const { return {key_data(), key_size_}; }
+  std::string_view key() const { return {key_data(), key_size()}; }
   // REQUIRES: it is no collection; the same for value_size().
-  std::string_view value() const { return {value_data(), value_size_}; }
-  size_t value_size() const { return value_size_; }
+  std::string_view value() const { return {value_data(), value_size()}; }
+  size_t value_size() const { return is_wide() ? sizes()->value : short_value_size_; }
   // Its position in the heap of collections with elements that expire (Database::element_expiries),
   // kNotInHeap when it has none. It lies where other values have their size, which no collection
   // has.
   uint32_t elements_position() const {
-    return ElementsMayExpire(type_) ? value_size_ - 1 : kNotInHeap;
+    return ElementsMayExpire(type_) ? sizes()->value - 1 : kNotInHeap;
   }
   // REQUIRES: ElementsMayExpire(type()).
-  void set_elements_position(uint32_t position) { value_size_ = position + 1; }
+  void set_elements_position(uint32_t position) { sizes()->value = position + 1; }
   // Whether others may hold the value as well.
   bool shares_value() const { return (flags_ & kShared) != 0; }
   // For them. REQUIRES: shares_value().
@@ -195,14 +195,26 @@ class Object {
     const SharedBytes* shared;  // with kShared: the value. Without it this field has no room
   };
   static constexpr size_t kOwnLarge = offsetof(Large, shared);
+  // Follows the header of a wide object: one that needs more than a byte for either number.
+  struct Sizes {
+    uint32_t key;
+    uint32_t value;
+  };
+  static constexpr uint8_t kWide = UINT8_MAX;  // as short_key_size_
 
   Object() = default;
-  size_t key_offset() const { return sizeof(Object) + ((flags_ & kHasFence) != 0 ? 8 : 0); }
+  bool is_wide() const { return short_key_size_ == kWide; }
+  const Sizes* sizes() const { return reinterpret_cast<const Sizes*>(this + 1); }
+  Sizes* sizes() { return reinterpret_cast<Sizes*>(this + 1); }
+  size_t key_size() const { return is_wide() ? sizes()->key : short_key_size_; }
+  void set_value_size(size_t size);
+  size_t fence_offset() const { return sizeof(Object) + (is_wide() ? sizeof(Sizes) : 0); }
+  size_t key_offset() const { return fence_offset() + ((flags_ & kHasFence) != 0 ? 8 : 0); }
   const char* base() const { return reinterpret_cast<const char*>(this); }
   char* base() { return reinterpret_cast<char*>(this); }
   const char* key_data() const { return base() + key_offset(); }
-  char* inline_value() { return base() + key_offset() + key_size_; }
-  const char* inline_value() const { return base() + key_offset() + key_size_; }
+  char* inline_value() { return base() + key_offset() + key_size(); }
+  const char* inline_value() const { return base() + key_offset() + key_size(); }
   static Object* Allocate(std::string_view key, const Meta& meta, size_t tail, uint8_t flags);
   size_t large_bytes() const { return (flags_ & kShared) != 0 ? sizeof(Large) : kOwnLarge; }
   Large large() const;
@@ -214,8 +226,8 @@ class Object {
   uint64_t revision_;
   uint64_t created_;
   uint32_t version_;
-  uint32_t key_size_;
-  uint32_t value_size_;
+  uint8_t short_key_size_;
+  uint8_t short_value_size_;
   ObjectType type_;
   uint8_t flags_;
 };

@@ -1,11 +1,11 @@
 // A set: members without values.
 //
-// One of integers only is a sorted array while it is small; any other is a table. As in Redis a set
-// becomes a table when it gets more members than EncodingLimits say, or one that is no integer, and
-// stays so. A table that has always been small is called a listpack, which it would be in Redis.
+// A small one is a sorted array while all members are integers, and otherwise one run of bytes in
+// the order in which they came. As in Redis a set becomes a table when it has more members, or a
+// longer one, than EncodingLimits say, and stays so.
 //
 // Members may expire. Their times are apart from them (element_expiries.h), and only a table has
-// any: a set of integers becomes one with the first.
+// any: a small set becomes one with the first, but is still called a listpack.
 #pragma once
 
 #include <absl/functional/function_ref.h>
@@ -18,24 +18,26 @@
 #include "data/objects/element_expiries.h"
 #include "data/objects/element_table.h"
 #include "data/objects/integer_array.h"
+#include "data/objects/packed_entries.h"
 
 namespace holdfast::data {
 
 class SetObject final : public Collection {
  public:
-  explicit SetObject(const CollectionOptions& options) : options_(options) {}
-
-  uint64_t size() const override { return table_ != nullptr ? table_->size() : integers_.size(); }
+  uint64_t size() const override {
+    return table() != nullptr ? table()->size() : integers_.size() + form_.packed().count();
+  }
   size_t MemoryBytes() const override;
   std::string_view encoding() const override {
-    if (table_ == nullptr) return "intset";
+    if (is_array_) return "intset";
     return was_large_ ? "hashtable" : expiries() != nullptr ? "listpackex" : "listpack";
   }
   std::string Head() const override { return ElementsHeadAfter(expiries(), size(), {}); }
-  void Put(std::string_view member, std::string_view value) override;
-  void SetExpiry(std::string_view member, int64_t at_ms) override;
+  void Put(std::string_view member, std::string_view value,
+           const CollectionOptions& options) override;
+  void SetExpiry(std::string_view member, int64_t at_ms, const CollectionOptions& options) override;
   const ElementExpiries* expiries() const override {
-    return table_ == nullptr ? nullptr : table_->expiries.get();
+    return table() == nullptr ? nullptr : table()->expiries.get();
   }
   bool Delete(std::string_view member) override;
   bool Contains(std::string_view member) const override;
@@ -55,12 +57,16 @@ class SetObject final : public Collection {
     using ElementTable::ElementTable;
     std::unique_ptr<ElementExpiries> expiries;
   };
-  void BecomeTable();
+  Table* table() const { return form_.extended(); }
+  // The bytes [begin, end) of the member's packed entry; both are at the end if it is missing.
+  std::pair<size_t, size_t> FindPacked(std::string_view member) const;
+  void PutPacked(std::string_view member);
+  void BecomeTable(uint64_t hash_seed);
 
-  const CollectionOptions options_;
-  [[no_unique_address]] IntegerArray integers_;  // the small form
-  bool was_large_ = false;  // set-max-listpack-… were exceeded; takes no room behind the array
-  std::unique_ptr<Table> table_;  // the other one
+  [[no_unique_address]] IntegerArray integers_;  // the two flags fit into its padding
+  bool is_array_ = true;
+  bool was_large_ = false;  // set-max-listpack-… were exceeded
+  PackedOr<Table> form_;    // unless is_array_; each entry: length member
 };
 
 }  // namespace holdfast::data

@@ -6,7 +6,6 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
-#include "data/objects/tight.h"
 
 namespace holdfast::data {
 namespace {
@@ -67,35 +66,32 @@ bool SortedSetObject::DecodeScore(std::string_view bytes, double* score) {
 }
 
 size_t SortedSetObject::MemoryBytes() const {
-  size_t bytes = sizeof *this;
-  if (small_.capacity() > std::string().capacity()) bytes += small_.capacity() + 1;
-  if (large_ != nullptr) {
-    bytes += sizeof *large_ + large_->table.MemoryBytes() + large_->tree.MemoryBytes();
-  }
-  return bytes;
+  if (large() == nullptr) return sizeof *this + small().MemoryBytes();
+  return sizeof *this + sizeof(Large) + large()->table.MemoryBytes() + large()->tree.MemoryBytes();
 }
 
-SortedSetObject::PackedMember SortedSetObject::At(size_t begin) const {
+SortedSetObject::PackedMember SortedSetObject::At(std::string_view bytes, size_t begin) {
   PackedMember place;
   place.begin = begin;
-  ByteReader in(std::string_view(small_).substr(begin));
+  ByteReader in(bytes.substr(begin));
   place.member.score = ReadSmallScore(&in);
   CHECK(in.ReadLengthPrefixed(&place.member.name));
-  place.end = small_.size() - in.rest().size();
+  place.end = bytes.size() - in.rest().size();
   return place;
 }
 
 bool SortedSetObject::FindSmall(std::string_view member, PackedMember* place) const {
-  for (size_t i = 0; i < small_.size(); i = place->end) {
-    *place = At(i);
+  const std::string_view bytes = small().bytes();
+  for (size_t i = 0; i < bytes.size(); i = place->end) {
+    *place = At(bytes, i);
     if (place->member.name == member) return true;
   }
   return false;
 }
 
 std::optional<double> SortedSetObject::Score(std::string_view member) const {
-  if (large_ != nullptr) {
-    const Element* element = large_->table.Find(member);
+  if (large() != nullptr) {
+    const Element* element = large()->table.Find(member);
     if (element == nullptr) return std::nullopt;
     return ScoreOf(*element);
   }
@@ -105,97 +101,100 @@ std::optional<double> SortedSetObject::Score(std::string_view member) const {
 }
 
 std::optional<uint64_t> SortedSetObject::Rank(std::string_view member) const {
-  if (large_ != nullptr) {
-    const Element* element = large_->table.Find(member);
+  if (large() != nullptr) {
+    const Element* element = large()->table.Find(member);
     if (element == nullptr) return std::nullopt;
     const ScoreTree::Entry wanted{ScoreOf(*element), element};
-    return large_->tree.CountBefore(
+    return large()->tree.CountBefore(
         [&](const ScoreTree::Entry& entry) { return ScoreTree::Less(entry, wanted); });
   }
+  const std::string_view bytes = small().bytes();
   uint64_t rank = 0;
-  for (size_t i = 0; i < small_.size(); ++rank) {
-    const PackedMember place = At(i);
+  for (size_t i = 0; i < bytes.size(); ++rank) {
+    const PackedMember place = At(bytes, i);
     if (place.member.name == member) return rank;
     i = place.end;
   }
   return std::nullopt;
 }
 
-void SortedSetObject::Put(std::string_view member, std::string_view score) {
+void SortedSetObject::Put(std::string_view member, std::string_view score,
+                          const CollectionOptions& options) {
   double decoded;
   CHECK(DecodeScore(score, &decoded));
-  if (large_ == nullptr) {
-    PutSmall(member, decoded);
-  } else {
-    PutLarge(member, decoded);
+  if (large() == nullptr) {
+    if (PutSmall(member, decoded, options.Limits())) return;
+    BecomeLarge(options.hash_seed);
   }
+  PutLarge(member, decoded);
 }
 
-void SortedSetObject::PutSmall(std::string_view member, double score) {
+bool SortedSetObject::PutSmall(std::string_view member, double score,
+                               const EncodingLimits& limits) {
+  const std::string_view bytes = small().bytes();
   // One walk finds the old entry, and where the new one belongs.
   PackedMember old;
   bool found = false;
-  size_t at = small_.size();
-  for (size_t i = 0; i < small_.size();) {
-    const PackedMember place = At(i);
+  size_t at = bytes.size();
+  for (size_t i = 0; i < bytes.size();) {
+    const PackedMember place = At(bytes, i);
     if (place.member.name == member) {
       old = place;
       found = true;
-    } else if (at == small_.size() &&
-               (place.member.score > score ||
-                (place.member.score == score && place.member.name > member))) {
+    } else if (at == bytes.size() && (place.member.score > score || (place.member.score == score &&
+                                                                     place.member.name > member))) {
       at = i;
     }
     i = place.end;
   }
-  const EncodingLimits& limits = options_.Limits();
-  if (count_ + (found ? 0 : 1) > limits.sorted_set_entries.load(std::memory_order_relaxed) ||
+  if (small().count() + (found ? 0 : 1) >
+          limits.sorted_set_entries.load(std::memory_order_relaxed) ||
       member.size() > limits.sorted_set_bytes.load(std::memory_order_relaxed)) {
-    BecomeLarge();
-    PutLarge(member, score);
-    return;
+    return false;
   }
   std::string entry;
   AppendSmallScore(&entry, score);
   AppendLengthPrefixed(&entry, member);
-  if (found) {
-    small_.erase(old.begin, old.end - old.begin);
-    if (at > old.begin) at -= old.end - old.begin;
-  } else {
-    ++count_;
+  if (found && at == old.end) {
+    form_.packed().Replace(old.begin, old.end, entry);
+    return true;
   }
-  ReplaceTight(&small_, at, 0, entry);
+  if (found) {
+    form_.packed().Replace(old.begin, old.end, {});
+    if (at > old.begin) at -= old.end - old.begin;
+  }
+  form_.packed().Replace(at, at, entry);
+  return true;
 }
 
 void SortedSetObject::PutLarge(std::string_view member, double score) {
-  const Element* old = large_->table.Find(member);
+  const Element* old = large()->table.Find(member);
   // An element with a new score of the same length stays the same element.
-  if (old != nullptr) large_->tree.Erase({ScoreOf(*old), old});
-  large_->tree.Insert({score, large_->table.Put(member, EncodeScore(score))});
+  if (old != nullptr) large()->tree.Erase({ScoreOf(*old), old});
+  large()->tree.Insert({score, large()->table.Put(member, EncodeScore(score))});
 }
 
-void SortedSetObject::BecomeLarge() {
-  large_ = std::make_unique<Large>(options_.hash_seed);
-  for (size_t i = 0; i < small_.size();) {
-    const PackedMember place = At(i);
+void SortedSetObject::BecomeLarge(uint64_t hash_seed) {
+  const PackedEntries members = std::move(form_.packed());
+  const std::string_view bytes = members.bytes();
+  form_.Extend(std::make_unique<Large>(hash_seed));
+  for (size_t i = 0; i < bytes.size();) {
+    const PackedMember place = At(bytes, i);
     PutLarge(place.member.name, place.member.score);
     i = place.end;
   }
-  small_ = std::string();
-  count_ = 0;
 }
 
 bool SortedSetObject::Delete(std::string_view member) {
-  if (large_ != nullptr) {
-    const Element* element = large_->table.Find(member);
+  if (large() != nullptr) {
+    const Element* element = large()->table.Find(member);
     if (element == nullptr) return false;
-    large_->tree.Erase({ScoreOf(*element), element});
-    return large_->table.Delete(member);
+    large()->tree.Erase({ScoreOf(*element), element});
+    return large()->table.Delete(member);
   }
   PackedMember place;
   if (!FindSmall(member, &place)) return false;
-  ReplaceTight(&small_, place.begin, place.end - place.begin, "");
-  --count_;
+  form_.packed().Replace(place.begin, place.end, {});
   return true;
 }
 
@@ -209,14 +208,15 @@ void SortedSetObject::ForEach(
 
 uint64_t SortedSetObject::CountBefore(
     absl::FunctionRef<bool(const Member& member)> is_before) const {
-  if (large_ != nullptr) {
-    return large_->tree.CountBefore([&](const ScoreTree::Entry& entry) {
+  if (large() != nullptr) {
+    return large()->tree.CountBefore([&](const ScoreTree::Entry& entry) {
       return is_before({entry.member(), entry.score});
     });
   }
+  const std::string_view bytes = small().bytes();
   uint64_t before = 0;
-  for (size_t i = 0; i < small_.size(); ++before) {
-    const PackedMember place = At(i);
+  for (size_t i = 0; i < bytes.size(); ++before) {
+    const PackedMember place = At(bytes, i);
     if (!is_before(place.member)) break;
     i = place.end;
   }
@@ -225,19 +225,20 @@ uint64_t SortedSetObject::CountBefore(
 
 void SortedSetObject::Walk(uint64_t rank, bool backwards,
                            absl::FunctionRef<bool(const Member& member)> visit) const {
-  if (large_ != nullptr) {
-    large_->tree.Walk(rank, backwards, [&visit](const ScoreTree::Entry& entry) {
+  if (large() != nullptr) {
+    large()->tree.Walk(rank, backwards, [&visit](const ScoreTree::Entry& entry) {
       return visit({entry.member(), entry.score});
     });
     return;
   }
-  if (rank >= count_) return;
+  if (rank >= small().count()) return;
   // The small form can only be read forwards.
   std::vector<Member> passed;
   if (backwards) passed.reserve(rank + 1);
+  const std::string_view bytes = small().bytes();
   size_t at = 0;
-  for (uint64_t i = 0; i < count_; ++i) {
-    const PackedMember place = At(at);
+  for (uint64_t i = 0; at < bytes.size(); ++i) {
+    const PackedMember place = At(bytes, at);
     at = place.end;
     if (backwards) {
       passed.push_back(place.member);
@@ -251,8 +252,8 @@ void SortedSetObject::Walk(uint64_t rank, bool backwards,
 
 uint64_t SortedSetObject::Scan(uint64_t cursor, size_t count,
                                absl::FunctionRef<void(const Member& member)> visit) const {
-  if (large_ != nullptr) {
-    return large_->table.Scan(cursor, count, [&visit](const Element& element) {
+  if (large() != nullptr) {
+    return large()->table.Scan(cursor, count, [&visit](const Element& element) {
       visit({element.key(), ScoreOf(element)});
     });
   }

@@ -22,6 +22,7 @@
 #include "base/rng.h"
 #include "data/objects/collection.h"
 #include "data/objects/element_table.h"
+#include "data/objects/packed_entries.h"
 #include "data/objects/score_tree.h"
 
 namespace holdfast::data {
@@ -33,13 +34,14 @@ class SortedSetObject final : public Collection {
     double score = 0;
   };
 
-  explicit SortedSetObject(const CollectionOptions& options) : options_(options) {}
-
-  uint64_t size() const override { return large_ != nullptr ? large_->tree.size() : count_; }
+  uint64_t size() const override {
+    return large() != nullptr ? large()->tree.size() : small().count();
+  }
   size_t MemoryBytes() const override;
-  std::string_view encoding() const override { return large_ ? "skiplist" : "listpack"; }
+  std::string_view encoding() const override { return large() ? "skiplist" : "listpack"; }
   std::string Head() const override { return EncodeCount(size()); }
-  void Put(std::string_view member, std::string_view score) override;
+  void Put(std::string_view member, std::string_view score,
+           const CollectionOptions& options) override;
   bool Delete(std::string_view member) override;
   bool Contains(std::string_view member) const override { return Score(member).has_value(); }
   void ForEach(const std::function<void(std::string_view member, std::string_view score)>& visit)
@@ -79,16 +81,17 @@ class SortedSetObject final : public Collection {
     Member member;
   };
 
-  PackedMember At(size_t begin) const;
+  // Entries in order: score length member, see .cc. REQUIRES: large() == nullptr.
+  const PackedEntries& small() const { return form_.packed(); }
+  Large* large() const { return form_.extended(); }
+  static PackedMember At(std::string_view bytes, size_t begin);
   bool FindSmall(std::string_view member, PackedMember* place) const;
-  void PutSmall(std::string_view member, double score);
+  // False, and nothing changes, if the limits don't allow it.
+  bool PutSmall(std::string_view member, double score, const EncodingLimits& limits);
   void PutLarge(std::string_view member, double score);
-  void BecomeLarge();
+  void BecomeLarge(uint64_t hash_seed);
 
-  const CollectionOptions options_;
-  std::string small_;             // entries in order: score length member, see .cc
-  uint64_t count_ = 0;            // of members in small_
-  std::unique_ptr<Large> large_;  // the large form
+  PackedOr<Large> form_;
 };
 
 }  // namespace holdfast::data

@@ -80,7 +80,8 @@ void StreamObject::SetHead(std::string_view bytes) {
   head_.entries_added = head.entries_added;
 }
 
-void StreamObject::Put(std::string_view bytes, std::string_view value) {
+void StreamObject::Put(std::string_view bytes, std::string_view value,
+                       const CollectionOptions& /*options*/) {
   StreamElement element;
   CHECK(DecodeStreamElement(bytes, &element));
   switch (element.kind) {

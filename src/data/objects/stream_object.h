@@ -74,7 +74,8 @@ class StreamObject final : public Collection {
   // Empty, which no valid head is, when elements contradict each other or the head.
   std::string Head() const override;
   void SetHead(std::string_view head) override;
-  void Put(std::string_view element, std::string_view value) override;
+  void Put(std::string_view element, std::string_view value,
+           const CollectionOptions& options) override;
   bool Delete(std::string_view element) override;
   bool Contains(std::string_view element) const override;
   // Visits groups before their consumers, and consumers before their pending entries.

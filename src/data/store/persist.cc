@@ -217,7 +217,7 @@ namespace {
 
 // Adds when elements of the collection expire. `prefix`: what their expiry records begin with.
 Status ReadExpiries(storage::StoreIterator* records, const std::string& prefix,
-                    Collection* collection) {
+                    const CollectionOptions& options, Collection* collection) {
   for (records->Seek(prefix); records->Valid() && records->key().starts_with(prefix);
        records->Next()) {
     const std::string_view element = records->key().substr(prefix.size());
@@ -225,7 +225,7 @@ Status ReadExpiries(storage::StoreIterator* records, const std::string& prefix,
     if (!DecodeExpiry(records->value(), &at_ms) || !collection->Contains(element)) {
       return Status::Corruption("store holds a damaged expiry of an element");
     }
-    collection->SetExpiry(element, at_ms);
+    collection->SetExpiry(element, at_ms, options);
   }
   return records->status();
 }
@@ -271,13 +271,13 @@ Status ReadElements(storage::Store* store, const CollectionOptions& options, Sto
        records->Next()) {
     const std::string_view element = records->key().substr(prefix.size());
     RETURN_IF_ERROR(CheckElement(meta.type, element, records->value()));
-    collection->Put(element, records->value());
+    collection->Put(element, records->value(), options);
   }
   RETURN_IF_ERROR(records->status());
   if (SomeExpire(meta.type, head)) {
     prefix.clear();
     AppendExpiryPrefix(&prefix, slot, database, meta.created);
-    RETURN_IF_ERROR(ReadExpiries(records.get(), prefix, collection.get()));
+    RETURN_IF_ERROR(ReadExpiries(records.get(), prefix, options, collection.get()));
   }
   if (collection->Head() != head) {
     return Status::Corruption("a collection's elements are not those that it had");

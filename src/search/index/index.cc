@@ -55,9 +55,11 @@ void Index::KeepOldValue(const data::Object& object) {
   if ((old_bytes_ += object.MemoryBytes()) > kMostOldBytes ||
       object.MemoryBytes() > kLargestOldValue)
     return BreakPins();
-  auto copy = data::NewCollection(object.type(), {database_.table.seed()});
-  object.collection()->ForEach(
-      [&copy](std::string_view element, std::string_view value) { copy->Put(element, value); });
+  const data::CollectionOptions options{database_.table.seed()};
+  auto copy = data::NewCollection(object.type(), options);
+  object.collection()->ForEach([&](std::string_view element, std::string_view value) {
+    copy->Put(element, value, options);
+  });
   old_values_.emplace(object.key(), std::move(copy));
 }
 

@@ -143,9 +143,9 @@ std::string PayloadWithTimesPutOff(uint8_t type, uint16_t version, std::string_v
   const Status read =
       data::ForEachChange(value.elements.bytes(), [&all](const data::ElementChange& change) {
         if (change.expire_at_ms.has_value()) {
-          all->SetExpiry(change.element, PutOff(*change.expire_at_ms));
+          all->SetExpiry(change.element, PutOff(*change.expire_at_ms), {});
         } else {
-          all->Put(change.element, change.value);
+          all->Put(change.element, change.value, {});
         }
         return Status::Ok();
       });

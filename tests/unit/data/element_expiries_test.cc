@@ -90,14 +90,15 @@ TEST_CASE("a visit of times ends when it is told to") {
 }
 
 TEST_CASE("what times of fields take is what the allocator gave, and comes back") {
-  HashObject hash({1, nullptr});
-  for (int i = 0; i < 5000; ++i) hash.Put("field:" + std::to_string(i), "v");
+  const CollectionOptions options{1, nullptr};
+  HashObject hash;
+  for (int i = 0; i < 5000; ++i) hash.Put("field:" + std::to_string(i), "v", options);
   const size_t before = hash.MemoryBytes();
-  for (int i = 0; i < 5000; ++i) hash.SetExpiry("field:" + std::to_string(i), 1000 + i);
+  for (int i = 0; i < 5000; ++i) hash.SetExpiry("field:" + std::to_string(i), 1000 + i, options);
   const size_t with_times = hash.MemoryBytes() - before;
   CHECK(with_times > 5000 * 40);
   CHECK(with_times < 5000 * 90);
-  for (int i = 0; i < 5000; ++i) hash.SetExpiry("field:" + std::to_string(i), 0);
+  for (int i = 0; i < 5000; ++i) hash.SetExpiry("field:" + std::to_string(i), 0, options);
   CHECK(hash.MemoryBytes() == before);
   CHECK(hash.expiries() == nullptr);
 }
@@ -106,7 +107,8 @@ TEST_CASE("a hash knows the head that changes will give it") {
   for (uint64_t seed = 1; seed <= 20; ++seed) {
     CAPTURE(seed);
     Rng rng(seed);
-    HashObject hash({seed, nullptr});
+    const CollectionOptions options{seed, nullptr};
+    HashObject hash;
     for (int step = 0; step < 300; ++step) {
       std::map<std::string, int64_t> changed;
       for (uint64_t n = rng.Below(5); n > 0; --n) {
@@ -121,8 +123,8 @@ TEST_CASE("a hash knows the head that changes will give it") {
       }
       const std::string head = ElementsHeadAfter(hash.expiries(), size, views);
       for (const auto& [field, at_ms] : changed) {
-        hash.Put(field, "v");
-        hash.SetExpiry(field, at_ms);
+        hash.Put(field, "v", options);
+        hash.SetExpiry(field, at_ms, options);
       }
       REQUIRE(hash.Head() == head);
       ElementsHead decoded;
@@ -135,32 +137,34 @@ TEST_CASE("a hash knows the head that changes will give it") {
 }
 
 TEST_CASE("a field has its time until that is changed") {
-  HashObject hash({1, nullptr});
-  hash.Put("a", "1");
+  const CollectionOptions options{1, nullptr};
+  HashObject hash;
+  hash.Put("a", "1", options);
   CHECK(hash.encoding() == "listpack");
-  hash.SetExpiry("a", 5);
-  hash.Put("a", "2");
+  hash.SetExpiry("a", 5, options);
+  hash.Put("a", "2", options);
   CHECK(hash.ExpiryOf("a") == 5);
   CHECK(hash.encoding() == "listpackex");
-  hash.SetExpiry("a", 0);
+  hash.SetExpiry("a", 0, options);
   CHECK(hash.ExpiryOf("a") == 0);
   CHECK(hash.expiries() == nullptr);
 }
 
 TEST_CASE("a set of integers becomes a table when one of them expires") {
-  SetObject set({1, nullptr});
-  for (const char* member : {"1", "2", "3"}) set.Put(member, {});
-  set.SetExpiry("2", 0);
+  const CollectionOptions options{1, nullptr};
+  SetObject set;
+  for (const char* member : {"1", "2", "3"}) set.Put(member, {}, options);
+  set.SetExpiry("2", 0, options);
   CHECK(set.encoding() == "intset");
-  set.SetExpiry("2", 5);
+  set.SetExpiry("2", 5, options);
   CHECK(set.encoding() == "listpackex");
   CHECK(set.size() == 3);
   CHECK(set.Contains("3"));
   CHECK(set.ExpiryOf("2") == 5);
   CHECK(set.Head() == EncodeElementsHead({3, 1, 5}));
-  set.Put("2", {});
+  set.Put("2", {}, options);
   CHECK(set.ExpiryOf("2") == 5);
-  set.SetExpiry("2", 0);
+  set.SetExpiry("2", 0, options);
   CHECK(set.expiries() == nullptr);
   CHECK(set.Head() == EncodeCount(3));
 }

@@ -28,7 +28,8 @@ TEST_CASE("a hash behaves like a map, small and large, however it got there") {
     EncodingLimits limits;
     limits.hash_entries = 20;
     limits.hash_bytes = 16;
-    HashObject hash({seed, &limits});
+    const CollectionOptions options{seed, &limits};
+    HashObject hash;
     HashModel model;
     bool large = false;
     for (int step = 0; step < 3000; ++step) {
@@ -38,7 +39,7 @@ TEST_CASE("a hash behaves like a map, small and large, however it got there") {
         REQUIRE(hash.Delete(field) == (model.erase(field) == 1));
       } else {
         const std::string value(rng.Below(rng.Chance(1, 200) ? 200 : 12), 'v');
-        hash.Put(field, value);
+        hash.Put(field, value, options);
         model[field] = value;
         large |= model.size() > 20 || value.size() > 16;
       }
@@ -62,8 +63,9 @@ TEST_CASE("a hash behaves like a map, small and large, however it got there") {
 }
 
 TEST_CASE("a scan of a large hash returns what is there all along, while it grows and shrinks") {
-  HashObject hash({77, nullptr});
-  for (int i = 0; i < 5000; ++i) hash.Put("stays:" + std::to_string(i), "v");
+  const CollectionOptions options{77, nullptr};
+  HashObject hash;
+  for (int i = 0; i < 5000; ++i) hash.Put("stays:" + std::to_string(i), "v", options);
   Rng rng(3);
   std::set<std::string> seen;
   uint64_t cursor = 0;
@@ -71,16 +73,18 @@ TEST_CASE("a scan of a large hash returns what is there all along, while it grow
   do {
     cursor = hash.Scan(cursor, 10,
                        [&seen](std::string_view field, std::string_view) { seen.emplace(field); });
-    for (int i = 0; i < 20; ++i) hash.Put("comes:" + std::to_string(n++), "v");
+    for (int i = 0; i < 20; ++i) hash.Put("comes:" + std::to_string(n++), "v", options);
     for (int i = 0; i < 19; ++i) hash.Delete("comes:" + std::to_string(rng.Below(n)));
   } while (cursor != 0);
   for (int i = 0; i < 5000; ++i) REQUIRE(seen.contains("stays:" + std::to_string(i)));
 }
 
 TEST_CASE("the memory of a hash is what the allocator gave") {
-  HashObject hash({1, nullptr});
+  const CollectionOptions options{1, nullptr};
+  HashObject hash;
   const size_t empty = hash.MemoryBytes();
-  for (int i = 0; i < 2000; ++i) hash.Put("field:" + std::to_string(i), std::string(100, 'v'));
+  for (int i = 0; i < 2000; ++i)
+    hash.Put("field:" + std::to_string(i), std::string(100, 'v'), options);
   CHECK(hash.MemoryBytes() > empty + 2000 * 110);
   CHECK(hash.MemoryBytes() < empty + 2000 * 200);
   for (int i = 0; i < 2000; ++i) REQUIRE(hash.Delete("field:" + std::to_string(i)));
@@ -90,8 +94,9 @@ TEST_CASE("the memory of a hash is what the allocator gave") {
 TEST_CASE("every field is chosen at random, small and large") {
   for (const int fields : {1, 7, 600}) {
     CAPTURE(fields);
-    HashObject hash({9, nullptr});
-    for (int i = 0; i < fields; ++i) hash.Put(std::to_string(i), "v");
+    const CollectionOptions options{9, nullptr};
+    HashObject hash;
+    for (int i = 0; i < fields; ++i) hash.Put(std::to_string(i), "v", options);
     Rng rng(4);
     std::set<std::string> seen;
     for (int i = 0; i < fields * 30; ++i) seen.emplace(hash.Random(&rng).first);

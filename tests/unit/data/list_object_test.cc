@@ -73,7 +73,7 @@ TEST_CASE("a list behaves like a map of positions, however items come and go") {
         const uint64_t usual = seed % 3 == 0 && !rng.Chance(1, 10) ? seed - 3 : rng.Below(40);
         const std::string value(rng.Below(100) == 0 ? 9000 : usual,
                                 static_cast<char>('a' + step % 26));
-        list.Put(element, value);
+        list.Put(element, value, {});
         model[position] = value;
       }
       REQUIRE(list.Contains(element) == model.contains(position));
@@ -99,7 +99,7 @@ size_t Apply(const ElementChanges& changes, ListObject* list) {
               REQUIRE(list->Delete(change.element));
             } else {
               REQUIRE_FALSE(list->Contains(change.element));
-              list->Put(change.element, change.value);
+              list->Put(change.element, change.value, {});
               ++written;
             }
             return Status::Ok();
@@ -115,7 +115,7 @@ TEST_CASE("items that are inserted at one place move few others") {
     std::vector<std::string> expected;
     for (int i = 0; i < 1000; ++i) {
       expected.push_back("old " + std::to_string(i));
-      list.Put(ListObject::EncodePosition(i * ListObject::kGap), expected.back());
+      list.Put(ListObject::EncodePosition(i * ListObject::kGap), expected.back(), {});
     }
     size_t written = 0;
     for (size_t i = 0; i < kInserts; ++i) {
@@ -140,7 +140,7 @@ TEST_CASE("a long list of large items loses them in front as quickly as a short 
   const auto seconds = [](int items) {
     ListObject list;
     const std::string value(4200, 'v');
-    for (int i = 0; i < items; ++i) list.Put(ListObject::EncodePosition(i), value);
+    for (int i = 0; i < items; ++i) list.Put(ListObject::EncodePosition(i), value, {});
     const auto began = std::chrono::steady_clock::now();
     for (int i = 0; i < 2000; ++i) REQUIRE(list.Delete(ListObject::EncodePosition(i)));
     return std::chrono::duration<double>(std::chrono::steady_clock::now() - began).count();
@@ -174,7 +174,7 @@ TEST_CASE("what a list takes returns when items go, from whichever end or betwee
     std::vector<int64_t> left;
     for (int64_t i = 0; i < 20'000; ++i) {
       left.push_back(i * ListObject::kGap);
-      list.Put(ListObject::EncodePosition(left.back()), std::string(100, 'v'));
+      list.Put(ListObject::EncodePosition(left.back()), std::string(100, 'v'), {});
     }
     const size_t full = list.MemoryBytes();
     CHECK(full > 20'000 * 100);

@@ -8,7 +8,7 @@ namespace holdfast::data {
 namespace {
 
 void Join(LockHolders* holders, const LockHolder& holder) {
-  holders->Put(EncodeToken(holder.token), EncodeHolder(holder));
+  holders->Put(EncodeToken(holder.token), EncodeHolder(holder), {});
 }
 
 TEST_CASE("holders are found by owner and token, in the order of their grants") {

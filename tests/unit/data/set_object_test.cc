@@ -27,7 +27,8 @@ TEST_CASE("a set behaves like a set, of integers and of anything") {
     limits.set_integers = 16;
     limits.set_entries = 20;
     limits.set_bytes = 19;
-    SetObject set({seed, &limits});
+    const CollectionOptions options{seed, &limits};
+    SetObject set;
     std::set<std::string> model;
     bool table = false;  // a member was no integer, or there were too many
     bool large = false;
@@ -40,7 +41,7 @@ TEST_CASE("a set behaves like a set, of integers and of anything") {
       if (rng.Chance(2, 5)) {
         REQUIRE(set.Delete(member) == (model.erase(member) == 1));
       } else {
-        set.Put(member, {});
+        set.Put(member, {}, options);
         model.insert(member);
         const bool integer = member[0] != 't' && (member[0] != '0' || member.size() == 1);
         large |= !table && integer ? model.size() > 16 : model.size() > 20 || member.size() > 19;
@@ -61,8 +62,9 @@ TEST_CASE("a set behaves like a set, of integers and of anything") {
 TEST_CASE("every member is chosen at random, and found by a scan") {
   for (const int members : {1, 300, 700}) {
     CAPTURE(members);
-    SetObject set({3, nullptr});
-    for (int i = 0; i < members; ++i) set.Put(std::to_string(i), {});
+    const CollectionOptions options{3, nullptr};
+    SetObject set;
+    for (int i = 0; i < members; ++i) set.Put(std::to_string(i), {}, options);
     Rng rng(4);
     std::set<std::string> seen;
     for (int i = 0; i < members * 30; ++i) seen.insert(set.Random(&rng));
@@ -77,18 +79,19 @@ TEST_CASE("every member is chosen at random, and found by a scan") {
 }
 
 TEST_CASE("integers take two, four or eight bytes each, and give them back") {
-  SetObject set({3, nullptr});
+  const CollectionOptions options{3, nullptr};
+  SetObject set;
   const size_t empty = set.MemoryBytes();
-  for (int i = 0; i < 512; ++i) set.Put(std::to_string(i), {});
+  for (int i = 0; i < 512; ++i) set.Put(std::to_string(i), {}, options);
   CHECK(set.MemoryBytes() == empty + 512 * 2);
   for (const int64_t large : {int64_t{1} << 15, int64_t{1} << 31}) {
     REQUIRE(set.Delete("511"));
-    set.Put(std::to_string(large), {});
+    set.Put(std::to_string(large), {}, options);
     CHECK(set.MemoryBytes() == empty + 512 * (large == int64_t{1} << 15 ? 4 : 8));
     for (int i = 0; i < 511; ++i) REQUIRE(set.Contains(std::to_string(i)));
     REQUIRE(set.Contains(std::to_string(large)));
     REQUIRE(set.Delete(std::to_string(large)));
-    set.Put("511", {});
+    set.Put("511", {}, options);
   }
   for (int i = 0; i < 512; ++i) REQUIRE(set.Delete(std::to_string(i)));
   CHECK(set.MemoryBytes() <= empty + 64);

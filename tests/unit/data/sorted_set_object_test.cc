@@ -63,7 +63,8 @@ TEST_CASE("a sorted set behaves like a map in the order of its values, small and
     EncodingLimits limits;
     limits.sorted_set_entries = 20;
     limits.sorted_set_bytes = 16;
-    SortedSetObject set({seed, &limits});
+    const CollectionOptions options{seed, &limits};
+    SortedSetObject set;
     Scores model;
     bool large = false;
     for (int step = 0; step < 3000; ++step) {
@@ -75,7 +76,7 @@ TEST_CASE("a sorted set behaves like a map in the order of its values, small and
       } else {
         const double score = rng.Chance(1, 2) ? static_cast<double>(rng.Below(10)) - 5
                                               : static_cast<double>(rng.Below(1000)) / 7;
-        set.Put(member, SortedSetObject::EncodeScore(score));
+        set.Put(member, SortedSetObject::EncodeScore(score), options);
         model[member] = score;
         large |= model.size() > 20 || member.size() > 16;
       }
@@ -122,9 +123,10 @@ TEST_CASE("scores keep every bit, small and large") {
   for (const size_t entries : {size_t{100}, size_t{0}}) {
     EncodingLimits limits;
     limits.sorted_set_entries = entries;
-    SortedSetObject set({1, &limits});
+    const CollectionOptions options{1, &limits};
+    SortedSetObject set;
     for (size_t i = 0; i < scores.size(); ++i) {
-      set.Put("m" + std::to_string(i), SortedSetObject::EncodeScore(scores[i]));
+      set.Put("m" + std::to_string(i), SortedSetObject::EncodeScore(scores[i]), options);
     }
     for (size_t i = 0; i < scores.size(); ++i) {
       const std::optional<double> score = set.Score("m" + std::to_string(i));
@@ -150,9 +152,10 @@ TEST_CASE("a record without a score is no member of a sorted set") {
 }
 
 TEST_CASE("a scan of a large sorted set returns what is there all along") {
-  SortedSetObject set({77, nullptr});
+  const CollectionOptions options{77, nullptr};
+  SortedSetObject set;
   const auto put = [&set](const std::string& member, double score) {
-    set.Put(member, SortedSetObject::EncodeScore(score));
+    set.Put(member, SortedSetObject::EncodeScore(score), options);
   };
   for (int i = 0; i < 5000; ++i) put("stays:" + std::to_string(i), i);
   Rng rng(3);

@@ -85,7 +85,7 @@ class Changer {
                   const std::string& value) {
     REQUIRE(CheckStreamElement(element, value).ok());
     REQUIRE(stream->Contains(element) == records->contains(element));
-    stream->Put(element, value);
+    stream->Put(element, value, {});
     (*records)[element] = value;
   }
   static void Delete(StreamObject* stream, Records* records, const std::string& element) {
@@ -153,22 +153,22 @@ TEST_CASE("a stream whose records contradict each other has no head") {
   const std::string group = EncodeStreamGroup({{1, 0}, 0});
   SUBCASE("a consumer without its group") {
     StreamObject stream{CollectionOptions()};
-    stream.Put(ConsumerName("g", "c"), EncodeStreamConsumer({1}));
+    stream.Put(ConsumerName("g", "c"), EncodeStreamConsumer({1}), {});
     CHECK(stream.Head().empty());
   }
   SUBCASE("a pending entry without its consumer") {
     StreamObject stream{CollectionOptions()};
-    stream.Put(GroupName("g"), group);
+    stream.Put(GroupName("g"), group, {});
     CHECK_FALSE(stream.Head().empty());
-    stream.Put(PendingName("g", {1, 1}), EncodeStreamPending({1, 1, "c"}));
+    stream.Put(PendingName("g", {1, 1}), EncodeStreamPending({1, 1, "c"}), {});
     CHECK(stream.Head().empty());
     CHECK_FALSE(stream.Contains(PendingName("g", {1, 1})));
   }
   SUBCASE("a group that ends before its consumers, a consumer before what it owns") {
     StreamObject stream{CollectionOptions()};
-    stream.Put(GroupName("g"), group);
-    stream.Put(ConsumerName("g", "c"), EncodeStreamConsumer({1}));
-    stream.Put(PendingName("g", {1, 1}), EncodeStreamPending({1, 1, "c"}));
+    stream.Put(GroupName("g"), group, {});
+    stream.Put(ConsumerName("g", "c"), EncodeStreamConsumer({1}), {});
+    stream.Put(PendingName("g", {1, 1}), EncodeStreamPending({1, 1, "c"}), {});
     CHECK_FALSE(stream.Delete(ConsumerName("g", "c")));
     CHECK(stream.Head().empty());
     CHECK_FALSE(stream.Delete(GroupName("g")));
@@ -177,9 +177,9 @@ TEST_CASE("a stream whose records contradict each other has no head") {
   SUBCASE("an entry behind the last id") {
     StreamObject stream{CollectionOptions()};
     stream.SetHead(EncodeStreamHead(head));
-    stream.Put(EntryName({5, 0}), OneField("v"));
+    stream.Put(EntryName({5, 0}), OneField("v"), {});
     CHECK_FALSE(stream.Head().empty());
-    stream.Put(EntryName({5, 1}), OneField("v"));
+    stream.Put(EntryName({5, 1}), OneField("v"), {});
     CHECK(stream.Head().empty());
   }
 }
@@ -257,7 +257,7 @@ TEST_CASE("how far a group has read is told when it can be told") {
   const auto set_head = [&] { stream.SetHead(EncodeStreamHead(head)); };
   StreamGroup group;
   CHECK(stream.Lag(group) == 0);
-  for (uint64_t i = 1; i <= 5; ++i) stream.Put(EntryName({i, 0}), OneField("v"));
+  for (uint64_t i = 1; i <= 5; ++i) stream.Put(EntryName({i, 0}), OneField("v"), {});
   head.entries = 5;
   head.entries_added = 8;
   head.last_id = {5, 0};

@@ -39,7 +39,7 @@ struct Stored {
         REQUIRE(document.Delete(one.element));
         records.erase(std::string(one.element));
       } else {
-        document.Put(one.element, records[std::string(one.element)] = one.value);
+        document.Put(one.element, records[std::string(one.element)] = one.value, {});
       }
       return Status::Ok();
     };

@@ -244,7 +244,7 @@ TEST_CASE("collections come back as they were, large and small, and as Redis wri
         if (type == ObjectType::kSortedSet) {
           expected[element] = SortedSetObject::EncodeScore(score += 0.75);
         }
-        collection->Put(element, expected[element]);
+        collection->Put(element, expected[element], {});
       }
       Meta meta;
       meta.type = type;

@@ -128,11 +128,11 @@ TEST_CASE("hashes and sets come back with their times, small and large") {
       for (int i = 0; i < size; ++i) {
         const std::string element = std::to_string(i);
         const std::string value = is_hash ? "v" + element : "";
-        all->Put(element, value);
+        all->Put(element, value, {});
         expected[element] = value;
         if (i % 3 != 0) continue;
         const int64_t at_ms = kFirst + int64_t{i} * 1'000'000;
-        all->SetExpiry(element, at_ms);
+        all->SetExpiry(element, at_ms, {});
         expected[element] += " " + std::to_string(at_ms);
       }
       const std::string head = all->Head();

@@ -36,7 +36,7 @@ std::unique_ptr<StreamObject> Restored(std::string_view payload) {
   REQUIRE(CheckHead(dumped.type, dumped.value).ok());
   REQUIRE(ForEachChange(dumped.elements.bytes(), [&stream](const ElementChange& change) {
             RETURN_IF_ERROR(CheckElement(ObjectType::kStream, change.element, change.value));
-            stream->Put(change.element, change.value);
+            stream->Put(change.element, change.value, {});
             return Status::Ok();
           }).ok());
   stream->SetHead(dumped.value);
@@ -118,7 +118,7 @@ TEST_CASE("a stream of Redis 7.0 is read and written as it is") {
   CHECK(stream->Lag(*stream->Find("g2")) == 0);
 
   auto copy = std::make_unique<StreamObject>(CollectionOptions());
-  for (const auto& [element, value] : RecordsOf(*stream)) copy->Put(element, value);
+  for (const auto& [element, value] : RecordsOf(*stream)) copy->Put(element, value, {});
   copy->SetHead(stream->Head());
   const std::unique_ptr<StreamObject> again = Restored(Dumped(std::move(copy)));
   REQUIRE(again != nullptr);
@@ -156,7 +156,7 @@ TEST_CASE("any stream comes back from its payload") {
         AppendStreamField(&value, rng.Below(3) == 0 ? std::to_string(rng.Next()) : "field",
                           std::string(rng.Below(rng.Below(20) == 0 ? 20'000 : 70), 'x'));
       }
-      stream->Put(EncodeStreamElement({StreamKind::kEntry, id, {}, {}}), value);
+      stream->Put(EncodeStreamElement({StreamKind::kEntry, id, {}, {}}), value, {});
     }
     head.entries_added = count + rng.Below(100);
     head.last_id = id;

@@ -50,7 +50,7 @@ class IndexedKeys {
       return;
     }
     auto hash = data::NewCollection(data::ObjectType::kHash, {});
-    hash->Put("n", values[name] = std::to_string(rng.Below(5)));
+    hash->Put("n", values[name] = std::to_string(rng.Below(5)), {});
     std::string record;
     ++revision_;
     data::AppendMeta(&record, {.type = data::ObjectType::kHash,
