@@ -5,11 +5,22 @@
 #include "admin/client/client_list.h"
 #include "backup/backups.h"
 #include "cluster/cluster.h"
+#include "cluster/meta/settings.h"
 #include "cluster/repair/repairer.h"
+#include "engine/store/stored_groups.h"
 #include "history/readers.h"
 #include "redis/replica_feed.h"
 
 namespace holdfast::commands {
+
+// What can't be read here is reported when the meta partition is loaded.
+void Services::TakeSharedOption(std::string_view name, const engine::StoredGroups& stored,
+                                size_t meta, engine::Config* config) {
+  const Result<std::string> record = stored.LastRecord(meta, cluster::SettingKey(name));
+  std::string_view value;
+  if (!record.ok() || !cluster::DecodeSetting(record.value(), &value).ok()) return;
+  (void)engine::SetOption(config, *engine::FindOption(name), value);
+}
 
 void Services::OnReshaped(engine::Core& core) {
   (*history_readers)[core.number()]->OnReshaped();

@@ -95,6 +95,8 @@ class Services final : public engine::EngineHost {
   bool IsRebalancing(const engine::Core& core) const;
 
   // ---- engine::EngineHost
+  void TakeSharedOption(std::string_view name, const engine::StoredGroups& stored, size_t meta,
+                        engine::Config* config) override;
   void OnReshaped(engine::Core& core) override;
   engine::Colocation ColocateLeaders(engine::Core& core, const std::vector<uint32_t>& partitions,
                                      bool required) override;

@@ -28,7 +28,8 @@ using MakeIndex = std::unique_ptr<Index> (*)(const Database&, const IndexDefinit
 // What is counted of keys.
 struct Tally {
   uint64_t object_bytes = 0;   // memory of the objects
-  uint64_t cold_keys = 0;      // keys whose values are in the store only
+  uint64_t cold_keys = 0;      // keys whose values are in the store only, also in part
+  uint64_t middle_bytes = 0;   // see ListMiddle
   uint64_t kept_keys = 0;      // keys that are never evicted
   uint64_t kept_expiries = 0;  // those of them that are in Database::expiries
   uint64_t blessed_keys = 0;

@@ -7,6 +7,7 @@
 #include "base/hlc.h"
 #include "data/index/indexes.h"
 #include "data/objects/element_expiries.h"
+#include "data/objects/list_object.h"
 #include "data/objects/lock_holders.h"
 #include "data/receipt_blocks.h"
 #include "data/source_record.h"
@@ -246,8 +247,18 @@ void Keyspace::Uncount(Database* database, Object* object) {
   AddToTally(database, *object, -1);
 }
 
+void Keyspace::Enter(Database* database, const Object& object) {
+  database->Enter(object);
+  if (const ListMiddle* const middle = MiddleOf(object)) CountMiddle(database, *middle, object, 1);
+}
+
+void Keyspace::Leave(Database* database, const Object& object) {
+  database->Leave(object);
+  if (const ListMiddle* const middle = MiddleOf(object)) CountMiddle(database, *middle, object, -1);
+}
+
 void Keyspace::AddToTally(Database* database, const Object& object, int by) {
-  by > 0 ? database->Enter(object) : database->Leave(object);
+  by > 0 ? Enter(database, object) : Leave(database, object);
   Tally& tally = database->TallyOf(object);
   if (!object.may_be_evicted()) tally.kept_keys += by;
   if (object.blessed()) tally.blessed_keys += by;
@@ -321,9 +332,9 @@ Object* Keyspace::ApplyInPlace(Database* database, const Effect& effect, Object*
   Object* object = existing;
   if (existing->collection() != nullptr && !existing->CanHoldMeta(effect.meta)) {
     // The elements stay where they are.
-    database->Leave(*existing);
+    Leave(database, *existing);
     object = Object::CreateCollection(existing->key(), effect.meta, existing->TakeCollection());
-    database->Enter(*existing);
+    Enter(database, *existing);
     Swap(database, {effect.key, effect.hash, effect.slot}, existing, object);
   } else if (!existing->CanHoldMeta(effect.meta) || (patch && !existing->CanHoldValue(size))) {
     // What grows is likely to grow again, but not what was made for this patch.
@@ -379,9 +390,9 @@ Object* Keyspace::ApplyCopy(Database* database, const Effect& effect, Object* ex
   if (!effect.moves || source->cold()) return InsertCold(database, effect);
   const Meta meta = MetaOf(*from, source);
   Object* emptied = Object::CreateCold(source->key(), meta);
-  from->Leave(*source);
+  Leave(from, *source);
   std::unique_ptr<Collection> collection = source->TakeCollection();
-  from->Enter(*source);
+  Enter(from, *source);
   Swap(from, key, source, emptied);
   SetDeadline(from, emptied, meta);
   Object* object = Object::CreateCollection(effect.key, effect.meta, std::move(collection));
@@ -417,9 +428,12 @@ Object* Keyspace::ApplyElements(Database* database, const Effect& effect, Object
     Insert(database, effect, object);
   }
   CHECK(object->type() == effect.meta.type);
-  database->Leave(*object);
+  Leave(database, *object);
   SetMeta(database, object, effect.meta);
   Collection* collection = object->collection();
+  ListObject* const list = ListOf(*object);
+  const size_t list_bytes = list == nullptr || is_made ? 0 : list->MemoryBytes();
+  if (list != nullptr) list->set_revision(effect.meta.revision);
   const auto apply = [collection, options = collection_options()](const ElementChange& change) {
     if (change.expire_at_ms.has_value()) {
       collection->SetExpiry(change.element, *change.expire_at_ms, options);
@@ -432,7 +446,9 @@ Object* Keyspace::ApplyElements(Database* database, const Effect& effect, Object
   };
   if (!is_made) CHECK(ForEachChange(effect.changes, apply).ok());
   collection->SetHead(effect.value);
-  database->Enter(*object);
+  if (list != nullptr && list->MemoryBytes() / kLargeListBytes > list_bytes / kLargeListBytes)
+    NoteIfLargeList(*database, *object);
+  Enter(database, *object);
   SetDeadline(database, object, effect.meta);
   SetElementExpiry(database, object, effect.value);
   return object;

@@ -12,6 +12,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <tuple>
 #include <vector>
@@ -22,6 +23,7 @@
 #include "data/database.h"
 #include "data/effect.h"
 #include "data/objects/collection.h"
+#include "data/objects/list_middle.h"
 #include "data/receipt_clock.h"
 #include "data/txn_records.h"
 
@@ -128,12 +130,13 @@ class Keyspace {
   // REQUIRES: no record with this key was loaded before.
   Status Load(std::string_view record_key, std::string_view record_value, bool* dead = nullptr);
   // The same for an element record, or a piece of a value. Elements of collections that were
-  // deleted are ignored, and set found_garbage(), as garbage records do. REQUIRES: all meta records
-  // are loaded; pieces come in their order.
+  // deleted are ignored, and set found_garbage(), as garbage records do. REQUIRES: the meta records
+  // of its slot are loaded; records come in their order.
   Status LoadElement(std::string_view record_key, std::string_view record_value);
-  // The same for an expiry record. REQUIRES: all elements are loaded.
+  // The same for an expiry record. REQUIRES: the elements of its slot are loaded.
   Status LoadExpiry(std::string_view record_key, std::string_view record_value);
-  // Everything is loaded. Corruption: a collection lacks elements, or a value pieces.
+  // The keys so far have all their records. Corruption: a collection lacks elements, or a value
+  // pieces.
   Status FinishLoad();
   // Makes one key what a record of the store says it is, or removes it (`record_value` null): its
   // present state was never committed (docs/design.md#a-leader-that-steps-down-forgets).
@@ -160,7 +163,7 @@ class Keyspace {
 
   // ---- Cold keys: their values are in the store only. A follower applies changes to them by their
   // metas alone, since the store gets the changes anyway.
-  // Whether there are any.
+  // Whether there are any, or lists without their middles.
   bool has_cold() const { return cold_keys_ > 0; }
   uint64_t cold_keys() const { return cold_keys_; }
   // Takes the value out of memory. REQUIRES: MayBeCold(object->type()), it isn't cold, and the
@@ -168,13 +171,24 @@ class Keyspace {
   Object* Drop(Database* database, Object* object);
   // Adds a missing key without its value. REQUIRES: MayBeCold(meta.type).
   void AddCold(Database* database, const HashedKey& key, const Meta& meta);
-  // Whether there is a key of this generation whose value isn't in memory.
-  bool IsCold(std::string_view record_key, uint64_t created) const;
   // Gives a cold key the value that the store holds; its meta stays what memory says it is. Does
   // nothing when the key is not cold (any more), or is another generation than `created`.
   // Corruption when the store doesn't hold what it should.
   Status Fill(std::string_view record_key, uint64_t created, const std::string* record_value,
               std::unique_ptr<Collection> collection);
+
+  // ---- Lists whose middles are in the store only.
+  // The record keys of lists that have reached kLargeListBytes. The caller removes those of which
+  // it needs to hear no more; a list that grows is added again.
+  std::set<std::string>& large_lists() { return large_lists_; }
+  // Adds the object if it is such a list.
+  void NoteIfLargeList(const Database& database, const Object& object);
+  // The object of a meta record's key; nullptr without one.
+  Object* FindRecord(std::string_view record_key, Database** database) const;
+  // Runs ListObject::DropMiddle or FillMiddle, and keeps the account.
+  void ChangeMiddle(Database* database, Object* object, absl::FunctionRef<void()> change);
+  // The memory that all middles would take, roughly.
+  uint64_t MiddleBytes() const;
 
   // Takes in the "databases" system record; before any Load.
   Status LoadDatabases(std::string_view record_value);
@@ -233,12 +247,14 @@ class Keyspace {
   Object* InsertCold(Database* database, const Effect& effect);
   // A string that is filled later; it has room for `capacity` bytes.
   Object* InsertEmpty(Database* database, const Effect& effect, size_t capacity);
-  // The cold key of this generation; nullptr without one.
-  Object* FindCold(std::string_view record_key, uint64_t created, Database** database,
-                   HashedKey* key) const;
-  bool IsFull() const {
-    return options_.resident_bytes != 0 && MemoryBytes() >= options_.resident_bytes;
+  // When loading: whether memory lacks room for so many bytes more.
+  bool IsFull(uint64_t more = 0) const {
+    return options_.resident_bytes != 0 && MemoryBytes() + more >= options_.resident_bytes;
   }
+  // Database::Enter and Leave, which also count a list's middle.
+  void Enter(Database* database, const Object& object);
+  void Leave(Database* database, const Object& object);
+  void CountMiddle(Database* database, const ListMiddle& middle, const Object& object, int by);
   // Updates the database's numbers when `object` comes into it, or leaves it.
   void Count(Database* database, Object* object);
   // The part of that which concerns its tally; `by` is 1 or -1.
@@ -288,6 +304,7 @@ class Keyspace {
   uint64_t max_revision_ = 0;
   int64_t ahead_ms_ = 0;
   uint64_t cold_keys_ = 0;  // of all databases
+  std::set<std::string> large_lists_;
   bool is_divided_ = true;
   bool found_dead_records_ = false;
   bool found_garbage_ = false;

@@ -6,8 +6,16 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "data/keyspace.h"
+#include "data/objects/list_object.h"
 
 namespace holdfast::data {
+namespace {
+
+bool MayBeLeftCold(const Database& database, ObjectType type, std::string_view name) {
+  return MayBeCold(type) && !database.IsIndexed(type, name);
+}
+
+}  // namespace
 
 Status Keyspace::LoadDatabases(std::string_view record_value) {
   DatabaseMap map;
@@ -36,8 +44,9 @@ Status Keyspace::Load(std::string_view record_key, std::string_view record_value
   if (HasElements(effect.meta.type)) {
     effect.kind = EffectKind::kElements;
     RETURN_IF_ERROR(CheckHead(effect.meta.type, effect.value));
-    const bool cold = MayBeCold(effect.meta.type) && IsFull() &&
-                      !database->IsIndexed(effect.meta.type, effect.key);
+    // Whether a list is a backlog shows only at its end.
+    const bool cold = effect.meta.type != ObjectType::kList && IsFull() &&
+                      MayBeLeftCold(*database, effect.meta.type, effect.key);
     Object* object = cold ? InsertCold(database, effect) : Apply(effect, nullptr);
     loading_[{effect.slot, effect.database, effect.meta.created}] = {database, object,
                                                                      std::string(effect.value)};
@@ -45,8 +54,8 @@ Status Keyspace::Load(std::string_view record_key, std::string_view record_value
   }
   RETURN_IF_ERROR(CheckEffect(effect, nullptr));
   if (pieces.has_value()) {
-    Object* const object =
-        IsFull() ? InsertCold(database, effect) : InsertEmpty(database, effect, pieces->size);
+    Object* const object = IsFull(pieces->size) ? InsertCold(database, effect)
+                                                : InsertEmpty(database, effect, pieces->size);
     loading_[{effect.slot, effect.database, pieces->generation}] = {
         database, object, {}, pieces->size};
     return Status::Ok();
@@ -115,9 +124,19 @@ Status Keyspace::LoadElement(std::string_view record_key, std::string_view recor
   RETURN_IF_ERROR(CheckElement(object->type(), element, record_value));
   if (object->cold()) return Status::Ok();
   Database* database = loading->database;
-  database->Leave(*object);
-  object->collection()->Put(element, record_value, collection_options());
-  database->Enter(*object);
+  const bool is_full = IsFull(record_value.size());
+  ListObject* const list = ListOf(*object);
+  if (is_full && list == nullptr && MayBeLeftCold(*database, object->type(), object->key())) {
+    loading->object = Drop(database, object);
+    return Status::Ok();
+  }
+  Leave(database, *object);
+  if (list != nullptr && (is_full || list->middle() != nullptr)) {
+    list->PutCold(element, record_value.size());
+  } else {
+    object->collection()->Put(element, record_value, collection_options());
+  }
+  Enter(database, *object);
   return Status::Ok();
 }
 
@@ -142,9 +161,9 @@ Status Keyspace::LoadExpiry(std::string_view record_key, std::string_view record
     return Status::Corruption("store holds the expiry of an element that isn't there");
   }
   Database* database = loading->database;
-  database->Leave(*object);
+  Leave(database, *object);
   object->collection()->SetExpiry(element, at_ms, collection_options());
-  database->Enter(*object);
+  Enter(database, *object);
   return Status::Ok();
 }
 
@@ -157,6 +176,11 @@ Status Keyspace::FinishLoad() {
     }
     if (loading.object->collection()->Head() != loading.head) {
       return Status::Corruption("a collection's elements are not those that it had");
+    }
+    NoteIfLargeList(*loading.database, *loading.object);
+    if (MiddleOf(*loading.object) != nullptr &&
+        ListOf(*loading.object)->WholeBytes() < kBacklogBytes) {
+      Drop(loading.database, loading.object);
     }
   }
   loading_.clear();
@@ -222,32 +246,21 @@ void Keyspace::AddCold(Database* database, const HashedKey& key, const Meta& met
   InsertCold(database, effect);
 }
 
-Object* Keyspace::FindCold(std::string_view record_key, uint64_t created, Database** database,
-                           HashedKey* key) const {
+Object* Keyspace::FindRecord(std::string_view record_key, Database** database) const {
   uint16_t slot;
   uint32_t physical;
   std::string_view name;
   CHECK(ParseMetaKey(record_key, &slot, &physical, &name));
   *database = Physical(physical);
-  if (*database == nullptr) return nullptr;
-  *key = Hash(name);
-  Object* object = (*database)->table.Find(*key);
-  const bool is_meant = object != nullptr && object->cold() && object->created() == created;
-  return is_meant ? object : nullptr;
-}
-
-bool Keyspace::IsCold(std::string_view record_key, uint64_t created) const {
-  Database* database;
-  HashedKey key;
-  return FindCold(record_key, created, &database, &key) != nullptr;
+  if (*database == nullptr || !(*database)->table.HasSlot(slot)) return nullptr;
+  return (*database)->table.Find(Hash(name));
 }
 
 Status Keyspace::Fill(std::string_view record_key, uint64_t created,
                       const std::string* record_value, std::unique_ptr<Collection> collection) {
   Database* database;
-  HashedKey key;
-  Object* cold = FindCold(record_key, created, &database, &key);
-  if (cold == nullptr) return Status::Ok();
+  Object* cold = FindRecord(record_key, &database);
+  if (cold == nullptr || !cold->cold() || cold->created() != created) return Status::Ok();
   if (record_value == nullptr) return Status::Corruption("a key's value is not in the store");
   Meta stored;
   std::string_view value;
@@ -260,10 +273,41 @@ Status Keyspace::Fill(std::string_view record_key, uint64_t created,
   Object* object = collection != nullptr
                        ? Object::CreateCollection(cold->key(), meta, std::move(collection))
                        : Object::Create(cold->key(), meta, value);
-  Swap(database, key, cold, object);
+  Swap(database, Hash(object->key()), cold, object);
   SetDeadline(database, object, meta);
   SetElementExpiry(database, object, value);
+  NoteIfLargeList(*database, *object);
   return Status::Ok();
+}
+
+void Keyspace::NoteIfLargeList(const Database& database, const Object& object) {
+  const ListObject* const list = ListOf(object);
+  if (list == nullptr || list->MemoryBytes() < kLargeListBytes || database.in_memory) return;
+  std::string record_key;
+  AppendMetaKey(&record_key, KeySlot(object.key()), database.physical, object.key());
+  large_lists_.insert(std::move(record_key));
+}
+
+void Keyspace::ChangeMiddle(Database* database, Object* object, absl::FunctionRef<void()> change) {
+  Leave(database, *object);
+  change();
+  Enter(database, *object);
+  NoteIfLargeList(*database, *object);
+}
+
+void Keyspace::CountMiddle(Database* database, const ListMiddle& middle, const Object& object,
+                           int by) {
+  Tally& tally = database->TallyOf(object);
+  tally.middle_bytes += middle.bytes * by;
+  tally.cold_keys += by;
+  cold_keys_ += by;
+}
+
+uint64_t Keyspace::MiddleBytes() const {
+  uint64_t bytes = 0;
+  for (uint32_t i = 0; i < used_databases_; ++i)
+    bytes += databases_[i]->Total(&Tally::middle_bytes);
+  return bytes;
 }
 
 }  // namespace holdfast::data

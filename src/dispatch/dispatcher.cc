@@ -176,11 +176,13 @@ namespace {
 // Notes which partition the transaction runs on. False when it would need several that can't run it
 // together.
 bool NotePartition(Client* client, const Destination& where) {
-  int64_t* const all = &client->multi_partition;
-  if (!where.is_multi_partition() && where.of_keys.empty()) return true;
-  const bool same = !where.is_multi_partition() && (*all == -1 || *all == where.of_keys.front());
+  if (!where.any_key && where.of_keys.empty()) return true;
+  Destination& all = client->queued_at;
+  const bool same = !where.is_multi_partition() && !all.is_multi_partition() &&
+                    (all.of_keys.empty() || all.of_keys[0] == where.of_keys[0]);
   if (!same && !client->core->WhyNoNewRecords().empty()) return false;
-  *all = same ? int64_t{where.of_keys.front()} : -2;
+  all.any_key |= where.any_key;
+  for (const uint32_t id : where.of_keys) all.Add(id);
   return true;
 }
 
@@ -221,8 +223,9 @@ void Queue(Client* client, const Command& command, Args args, const Destination&
 bool MustWait(const Client& client, const Command& command, Args args, const Destination& where) {
   Router& router = client.core->router();
   if (command.name == "exec") {
-    return client.multi_partition >= 0 &&
-           router.Full(static_cast<uint32_t>(client.multi_partition), client.queued_bytes);
+    const Destination& all = client.queued_at;
+    return !all.any_key && all.of_keys.size() == 1 &&
+           router.Full(all.of_keys[0], client.queued_bytes);
   }
   if (command.route == Route::kSession) return false;
   size_t bytes = 0;
@@ -430,7 +433,7 @@ Dispatched DispatchTo(Client* client, const Command& row, Args args) {
 void ResetTransaction(Client* client) {
   client->in_multi = false;
   client->multi_failed = false;
-  client->multi_partition = -1;
+  client->queued_at = {};
   client->queued.clear();
   client->queued_bytes = 0;
   client->queued_may_write = false;

@@ -176,15 +176,14 @@ void ReplyOutcome(Client* client, const TransactionRequest& transaction, size_t 
 
 // MULTI, ONCE id, commands: the name under which the transaction runs once. False without ONCE, and
 // when it changes nothing.
-bool NameTransaction(const Client& client, const TransactionRequest& transaction,
-                     std::span<const Request> requests, Once* once) {
+bool NameTransaction(const Client& client, const TransactionRequest& transaction, Once* once) {
   if (transaction.queued.empty() || !transaction.queued[0].command->has(kPrefix)) return false;
   OncePrefix prefix;
   if (!ParseOnce(transaction.queued[0].args.args(), &prefix).empty()) return false;
   OnceNamer namer(prefix, UserOfOnce(client));
   bool may_write = false;
   std::vector<int> keys;
-  for (const Request& request : requests) {
+  for (const Request& request : transaction.DataRequests()) {
     may_write |= request.command->may_write();
     keys.clear();
     // Arguments that make no sense are for the handler to refuse.
@@ -347,7 +346,7 @@ void AnswerMultiPartitionExec(Client* client,
 // What is queued, or watched, is in several partitions.
 void RunMultiPartitionExec(Client* client, const Command& exec,
                            const std::shared_ptr<TransactionRequest>& transaction,
-                           const Once* once) {
+                           const Destination& where, const Once* once) {
   if (!client->core->WhyNoNewRecords().empty()) {
     client->core->forwarding().Unwatch(std::move(transaction->watched));
     Reject(client, &exec, kCrossSlot);
@@ -355,6 +354,13 @@ void RunMultiPartitionExec(Client* client, const Command& exec,
   }
   const auto operation =
       OperationOf(*client, transaction, 0, PeerRequestType::kMultiPartitionExec, once);
+  // If one of these partitions has split since, the operation looks at the keys again.
+  const auto keeps_to_keys = [](const QueuedCommand& one) {
+    return one.refusal.empty() && !RunsScript(*one.command) && !one.command->needs_every_partition;
+  };
+  if (!where.any_key && std::ranges::all_of(transaction->queued, keeps_to_keys)) {
+    operation->partitions.assign(where.of_keys.begin(), where.of_keys.end());
+  }
   operation->answer_gated = [home = client->core, id = client->id, transaction](
                                 Partition* first, const ExecResult& result,
                                 std::vector<std::string> replies) {
@@ -374,38 +380,32 @@ void RunTransaction(Client* client, const Command& exec) {
   transaction->dbs = DatabasesOf(*client, transaction->queued);
   transaction->watched = std::move(client->watched);
   client->watched.clear();
-  int64_t number = client->multi_partition;
+  Destination where = std::move(client->queued_at);
   ResetTransaction(client);
   if (!JudgeQueued(client, transaction.get())) return;
-  for (const WatchedKey& watch : transaction->watched) {
-    const bool same = number == -1 || number == int64_t{watch.partition};
-    number = same ? int64_t{watch.partition} : -2;
+  for (const WatchedKey& watch : transaction->watched) where.Add(watch.partition);
+  Once name;
+  const Once* const once = NameTransaction(*client, *transaction, &name) ? &name : nullptr;
+  const SlotMap& map = client->core->engine().map();
+  // Commands without keys run on any partition.
+  const uint32_t number = where.of_keys.empty() ? map.first().id : where.of_keys[0];
+  if (where.is_multi_partition() || !map.Serves(number)) {
+    return RunMultiPartitionExec(client, exec, transaction, where, once);
   }
   const std::vector<Request> requests = transaction->DataRequests();
-  Once name;
-  const Once* const once =
-      NameTransaction(*client, *transaction, requests, &name) ? &name : nullptr;
-  const SlotMap& map = client->core->engine().map();
-  if (number == -2 || (number >= 0 && !map.Serves(static_cast<uint32_t>(number)))) {
-    RunMultiPartitionExec(client, exec, transaction, once);
-    return;
-  }
-  if (number < 0) {
-    // Nothing to compare; commands without keys run on any partition.
-    if (requests.empty()) return ReplyTransaction(client, *transaction, nullptr, nullptr, {});
-    number = map.first().id;
-  }
-  Partition* partition = FindFreePartition(*client, static_cast<uint32_t>(number), requests,
+  if (where.of_keys.empty() && requests.empty())
+    return ReplyTransaction(client, *transaction, nullptr, nullptr, {});
+  Partition* partition = FindFreePartition(*client, number, requests,
                                            /*passes_script=*/false);
   const bool locks_core = partition == nullptr;
   if (locks_core) {
-    partition = LockCoreOfPartition(client, static_cast<uint32_t>(number), requests,
+    partition = LockCoreOfPartition(client, number, requests,
                                     /*passes_script=*/false);
   }
   if (partition == nullptr ||
       partition->latches().ObstacleOfWatches(transaction->watched).has_value()) {
-    const auto operation = OperationOf(*client, transaction, static_cast<uint32_t>(number),
-                                       PeerRequestType::kTransaction, once);
+    const auto operation =
+        OperationOf(*client, transaction, number, PeerRequestType::kTransaction, once);
     return StartExec(client, transaction.get(), operation.get());
   }
   NoteRunHere(client, partition->id(), MayWrite(requests));

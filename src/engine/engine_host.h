@@ -11,6 +11,8 @@ namespace holdfast::engine {
 
 class Client;
 class Core;
+struct Config;
+struct StoredGroups;
 
 enum class Colocation : uint8_t {
   kSoon,      // the leaders are moving; the request waits
@@ -21,6 +23,10 @@ enum class Colocation : uint8_t {
 class EngineHost {
  public:
   virtual ~EngineHost() = default;
+  // At the start, before any core runs: gives an option the value that CONFIG SET has given it in
+  // the cluster, if there is one. `meta`: the meta group's place in `stored`.
+  virtual void TakeSharedOption(std::string_view name, const StoredGroups& stored, size_t meta,
+                                Config* config) = 0;
   // Called on each core when the map's partitions have changed.
   virtual void OnReshaped(Core& core) = 0;
   // Starts to move the leaders of these partitions to one node; call again until done. Unless

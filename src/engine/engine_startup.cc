@@ -101,6 +101,7 @@ Status Engine::Load(const EnterCluster& enter) {
 Status Engine::LoadGroups(const std::optional<ClusterEntry>& entry) {
   storage::FileSystem* fs = disk_room_->files();
   storage::LevelStoreOptions store_options;
+  store_options.unfiltered_prefix = data::kElementRecords;
   store_options.on_damage = [this](const std::string& store, const Status& damage) {
     // A snapshot that is damaged on arrival is sent again.
     if (!store.ends_with(storage::IncomingPath(""))) damage_.Note(store, damage.message());
@@ -140,6 +141,8 @@ Status Engine::LoadGroups(const std::optional<ClusterEntry>& entry) {
   // memory of their own.
   PurgeAllocator();
   StoredGroups& groups = stored.value();
+  host_->TakeSharedOption("resident-memory", groups, map().partitions().size(), &config);
+  ShareOptions(config);
   recovery_ = std::move(groups.log);
   if (entry.has_value()) RETURN_IF_ERROR(Enter(*entry, groups.stores, &groups.groups));
   RETURN_IF_ERROR(OpenLog());
@@ -300,6 +303,7 @@ Status Engine::LoadPartitions(std::vector<std::unique_ptr<storage::Store>> store
   }
   for (std::thread& loader : loaders) loader.join();
   for (const Status& outcome : outcomes) RETURN_IF_ERROR(outcome);
+  PurgeAllocator();
   LogNotice("loaded {} records of {} partitions in {} ms",
             std::accumulate(records.begin(), records.end(), uint64_t{0}), map().partitions().size(),
             SystemClock()->MonotonicMs() - begin_ms);

@@ -26,30 +26,6 @@ Result<uint64_t> RevisionOfAll(const std::vector<raft::Entry>& entries) {
   return largest;
 }
 
-// As of the end of the meta group's log; empty without one.
-Result<std::string> LastShapeRecord(storage::Store* store,
-                                    const std::vector<raft::Entry>& entries) {
-  std::string key;
-  data::AppendMetaKey(&key, KeySlot(engine::kShapeKey), 0, engine::kShapeKey);
-  std::vector<data::StoredRecord> records;
-  RETURN_IF_ERROR(data::ReadRecords(store, {key}, {}, &records));
-  data::Meta meta;
-  std::string_view stored;
-  if (records[0].value.has_value())
-    RETURN_IF_ERROR(data::ParseMeta(*records[0].value, &meta, &stored));
-  std::string shape(stored);
-  const auto take = [&shape](const data::Effect& effect) {
-    if (effect.kind == data::EffectKind::kPut && effect.key == engine::kShapeKey)
-      shape = effect.value;
-    return Status::Ok();
-  };
-  for (const raft::Entry& entry : entries) {
-    if (entry.kind != raft::EntryKind::kData) continue;
-    RETURN_IF_ERROR(data::ForEachEffect(*entry.payload, take));
-  }
-  return shape;
-}
-
 Result<uint64_t> FileBytes(storage::FileSystem* fs, const std::string& directory) {
   const Result<std::vector<std::string>> names = fs->List(directory);
   RETURN_IF_ERROR(names.status());
@@ -130,8 +106,7 @@ Status StoppedNode::AddCommitStatuses(engine::CommitStatuses* statuses) const {
   // The directory's own shape is written only when its groups change, and commit statuses may come
   // later.
   const size_t meta = map_.PositionOf(map_.meta().id);
-  const Result<std::string> record =
-      LastShapeRecord(stored_.stores[meta].get(), stored_.groups[meta].entries);
+  const Result<std::string> record = stored_.LastRecord(meta, engine::kShapeKey);
   RETURN_IF_ERROR(record.status());
   const Result<engine::Shape> latest = engine::Shape::Decode(record.value(), shape_.founded);
   RETURN_IF_ERROR(latest.status());

@@ -14,6 +14,7 @@
 #include "partition/partition.h"
 #include "partition/txn/local_txn.h"
 #include "partition/txn/workspace.h"
+#include "request/key_part.h"
 
 namespace holdfast::engine {
 namespace {
@@ -191,8 +192,9 @@ Key ExecContext::Find(std::string_view name, uint32_t db, bool count, bool touch
   key.database = partition_->keyspace_->Logical(db);
   key.object = key.database->table.Find(key.hashed);
   if (key.object != nullptr && !StillThere(key)) key.object = nullptr;
-  if (key.object != nullptr && key.object->cold() && !may_be_cold && command.NeedsValues(args)) {
-    WantValue(&key);
+  if ((partition_->keyspace_->has_cold() || partition_->values_.keeps_any()) &&
+      key.object != nullptr && !may_be_cold && command.NeedsValues(args)) {
+    UseValue(&key);
   }
   const uint64_t touched = partition_->touched_.Find(key.hashed.hash, partition_->commit_index_);
   if (touched > gate_index_) gate_index_ = touched;
@@ -272,8 +274,12 @@ bool ExecContext::StillThere(const Key& key) {
   return false;
 }
 
-void ExecContext::WantValue(Key* key) {
-  wanted_.push_back(ColdValues::ColdValueOf(*key->database, *key->object));
+void ExecContext::UseValue(Key* key) {
+  ColdValues& values = partition_->values_;
+  const uint64_t ends = EndsUsedBy(command, args);
+  if (!ColdValues::Lacks(*key->object, ends))
+    return values.NoteUse(key->hashed.hash, *key->object, ends);
+  wanted_.push_back(values.Lacking(*key->database, *key->object, ends));
   key->object = nullptr;
 }
 

@@ -401,8 +401,8 @@ class ExecContext {
   Key Find(std::string_view name, uint32_t db, bool count, bool touch, bool may_be_cold = false);
   // Whether a key that was found hasn't expired. The leader deletes it if it has.
   bool StillThere(const Key& key);
-  // The key's value is in the store only: for this run it is missing.
-  void WantValue(Key* key);
+  // If memory lacks what the command needs of the value, the key is missing for this run.
+  void UseValue(Key* key);
   void Prefetch(size_t i, size_t step);
   data::HashedKey Hash(std::string_view name);
   void LetOthersIn();

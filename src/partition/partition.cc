@@ -40,7 +40,8 @@ Partition::Partition(Options options)
       apply_queue_(this, host_, options.board),
       reads_(this, host_, options.first_round),
       sessions_(this, host_, options.founded),
-      values_(this, host_, keyspace_->max_revision(), options.smallest_dropped),
+      values_(this, host_, keyspace_->max_revision(), options.smallest_dropped,
+              options.list_end_bytes),
       runs_(this, options.long_elements, options.long_slice_ns) {
   histories_.recent().Reset(*keyspace_);
   revisions_->RunAhead(keyspace_->ahead_ms());

@@ -32,6 +32,7 @@ namespace holdfast::engine {
 struct RebuildRequest {
   bool whole = false;             // everything, not only `keys`
   std::vector<std::string> keys;  // of meta records, each once
+  data::ListRead lists = {};      // what to read of those that are lists
 };
 struct Rebuilt {
   std::unique_ptr<data::Keyspace> keyspace;  // set when everything was asked for
@@ -48,9 +49,12 @@ struct ValueRequest {
 };
 struct LoadedValues {
   uint64_t period = 0;
-  std::vector<uint64_t> created;            // as requested
+  std::vector<ColdValue> values;            // as requested
   std::vector<data::StoredRecord> records;  // in the order of the request
 };
+// Answers a request, on a thread that may block. Fails as data::ReadRecords does.
+Status ReadValues(storage::Store* store, ValueRequest request,
+                  const data::CollectionOptions& options, LoadedValues* loaded);
 
 // Called by the thread that holds the partition's core lock: the core's own thread, or another
 // core's.

@@ -180,6 +180,7 @@ void Partition::ForgetUncommitted() {
 
 void Partition::ReadAgain(RebuildRequest request) {
   memory_ = Memory::kReadAgain;
+  if (host_->config().resident_memory_bytes != 0) request.lists = values_.ReadOfEnds(1);
   host_->Rebuild(this, std::move(request));
 }
 

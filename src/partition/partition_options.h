@@ -35,6 +35,8 @@ struct PartitionOptions {
   uint64_t seed = 0;
   // Smaller values than this never leave memory: there is little to win.
   size_t smallest_dropped = 64;
+  // So much of a list's end is loaded at once, and twice as much stays in memory.
+  size_t list_end_bytes = size_t{128} << 10;
   // A command that looks at so many elements may give way, each time after so long.
   uint64_t long_elements = 4000;
   int64_t long_slice_ns = 1'000'000;

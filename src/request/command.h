@@ -42,6 +42,10 @@ using ReadsPastHandler = bool (*)(const Client& client, Args args);
 // partitions in several steps. False: it has done nothing, and the request goes the usual way.
 using SendHandler = bool (*)(Client* client, const Command& command, Args args);
 
+// How many items at either end of a list a request uses, where its row's ElementUse can't say that;
+// see EndsUsedBy in request/key_part.h.
+using EndsHandler = uint64_t (*)(Args args);
+
 // The flags that COMMAND reports, under Redis's names.
 enum CommandFlag : uint32_t {
   kWrite = 1u << 0,
@@ -213,6 +217,7 @@ struct Command {
   WritesHandler writes = nullptr;
   ReadsPastHandler reads_past = nullptr;
   SendHandler send = nullptr;
+  EndsHandler ends = nullptr;
   uint32_t acl = 0;
   std::string_view since = {};
   std::string_view group = {};

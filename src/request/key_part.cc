@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/numbers.h"
+#include "data/objects/list_middle.h"
 
 namespace holdfast::engine {
 namespace {
@@ -17,6 +18,14 @@ std::string_view CountIn(const Command& command, Args args) {
   return {};
 }
 
+// REQUIRES: the command's ElementUse is kEnd or kCountedEnd.
+uint64_t EndsTakenBy(const Command& command, Args args) {
+  int64_t count = 0;
+  const bool has_count =
+      command.elements == ElementUse::kCountedEnd && ParseInt64(CountIn(command, args), &count);
+  return has_count ? static_cast<uint64_t>(std::max<int64_t>(1, count)) : 1;
+}
+
 }  // namespace
 
 std::optional<KeyPart> PartUsedBy(const Command& command, Args args) {
@@ -24,16 +33,25 @@ std::optional<KeyPart> PartUsedBy(const Command& command, Args args) {
   if (use == ElementUse::kAny || args.size() > kMostInKeyPart) return std::nullopt;
   KeyPart part;
   if (use == ElementUse::kEnd || use == ElementUse::kCountedEnd) {
-    int64_t count = 0;
-    const bool has_count =
-        use == ElementUse::kCountedEnd && ParseInt64(CountIn(command, args), &count);
-    part.ends = has_count ? static_cast<uint64_t>(std::max<int64_t>(1, count)) : 1;
+    part.ends = EndsTakenBy(command, args);
     if (part.ends > kMostInKeyPart) return std::nullopt;
   } else if (use != ElementUse::kNone) {
     const size_t step = use == ElementUse::kNamedInPairs ? 2 : 1;
     for (size_t i = 2; i < args.size(); i += step) part.elements.emplace_back(args[i]);
   }
   return part;
+}
+
+uint64_t EndsUsedBy(const Command& command, Args args) {
+  constexpr uint32_t kOtherTypes = kAclString | kAclBitmap | kAclHash | kAclSet | kAclSortedSet |
+                                   kAclGeo | kAclHyperloglog | kAclStream | kAclLock |
+                                   kAclSequence | ~(kAclFirstModule - 1);
+  if (command.ends != nullptr) return command.ends(args);
+  // A script's commands ask for themselves.
+  if (RunsScript(command) || command.parent == "object" || command.parent == "memory") return 0;
+  if ((command.acl & kAclList) == 0) return (command.acl & kOtherTypes) != 0 ? 0 : data::kAllItems;
+  if (command.elements == ElementUse::kAny) return data::kAllItems;
+  return command.elements == ElementUse::kNone ? 0 : EndsTakenBy(command, args);
 }
 
 void AddToPart(const std::optional<KeyPart>& more, std::optional<KeyPart>* part) {

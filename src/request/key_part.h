@@ -25,6 +25,8 @@ inline constexpr uint64_t kMostInKeyPart = 100'000;
 
 // What the request uses of each of its keys; nullopt: any element.
 std::optional<KeyPart> PartUsedBy(const Command& command, Args args);
+// How many items at either end the request uses of each key that is a list; data::kAllItems: any.
+uint64_t EndsUsedBy(const Command& command, Args args);
 // Makes `part` enough for another command as well. Nullopt is the whole collection.
 void AddToPart(const std::optional<KeyPart>& more, std::optional<KeyPart>* part);
 

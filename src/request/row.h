@@ -134,6 +134,7 @@ class Row {
   constexpr Row& Writes(engine::WritesHandler handler) { return Set(command_.writes, handler); }
   constexpr Row& Values(ValueUse values) { return Set(command_.values, values); }
   constexpr Row& Elements(ElementUse use) { return Set(command_.elements, use); }
+  constexpr Row& Ends(engine::EndsHandler handler) { return Set(command_.ends, handler); }
   constexpr Row& ReadsOtherKeys() { return Set(command_.reads_other_keys, true); }
   constexpr Row& NeedsEveryPartition() { return Set(command_.needs_every_partition, true); }
   constexpr Row& RunsInEach() { return Set(command_.runs_in_each, true); }

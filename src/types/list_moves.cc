@@ -249,6 +249,12 @@ void Blmpop(ExecContext& ctx) {
   }
 }
 
+// Of LMOVEM and BLMOVEM.
+uint64_t EndsOfMany(engine::Args args) {
+  int64_t count;
+  return ParseInt64(args[args.size() - 2], &count) && count > 0 ? static_cast<uint64_t>(count) : 1;
+}
+
 constexpr Row kListMoveRows[] = {
     Row("lmove", Lmove, 5, kWrite | kDenyOom, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "6.2.0",
         "source destination <LEFT | RIGHT> <LEFT | RIGHT>",
@@ -261,6 +267,7 @@ constexpr Row kListMoveRows[] = {
         "BULK>]",
         "Moves several elements from an end of one list to an end of another",
         "O(N) for N elements moved")
+        .Ends(EndsOfMany)
         .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert)),
     Row("rpoplpush", Rpoplpush, 3, kWrite | kDenyOom, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete),
         "1.2.0", "source destination", "Moves the tail of one list to the head of another", "O(1)")
@@ -291,6 +298,7 @@ constexpr Row kListMoveRows[] = {
         "source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout [<COUNT count | EXACTLY exactly> "
         "<OBO | BULK>]",
         "Does LMOVEM, and waits until the source has enough", "O(N) for N elements moved")
+        .Ends(EndsOfMany)
         .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert)),
     Row("brpoplpush", Brpoplpush, 4, kWrite | kDenyOom | kBlocking,
         KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete), "2.2.0", "source destination timeout",

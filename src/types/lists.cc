@@ -225,9 +225,10 @@ void Lrange(ExecContext& ctx) {
   ctx.reply.Array(end - first);
   if (first == end) return;
   uint64_t left = end - first;
-  list->Walk(first, false, [&ctx, &left](const ListObject::Item& item) {
+  list->Walk(first, false, [&](const ListObject::Item& item) {
     ctx.reply.Bulk(item.value);
-    ctx.GiveWay();
+    // Meanwhile items of the middle could come in, which the walk wouldn't survive.
+    if (list->middle() == nullptr) ctx.GiveWay();
     return --left > 0;
   });
 }
@@ -349,6 +350,16 @@ void Lpos(ExecContext& ctx) {
   for (const uint64_t index : found) ctx.reply.Integer(static_cast<int64_t>(index));
 }
 
+// Of LINDEX and LRANGE, by which monitors look at the next jobs of a queue.
+uint64_t EndsOfRange(engine::Args args) {
+  constexpr int64_t kMostItems = 10'000;
+  int64_t start;
+  int64_t stop;
+  if (!ParseInt64(args[2], &start) || !ParseInt64(args.back(), &stop)) return 0;
+  if (start < 0 && start >= -kMostItems) return static_cast<uint64_t>(-start);
+  return stop >= 0 && stop < kMostItems ? static_cast<uint64_t>(stop) + 1 : data::kAllItems;
+}
+
 constexpr Row kListRows[] = {
     Row("lpush", Lpush, -3, kWrite | kDenyOom | kFast, KeyAt(1, kKeyRw | kKeyInsert), "1.0.0",
         "key element [element ...]", "Puts elements at the head of a list",
@@ -374,13 +385,15 @@ constexpr Row kListRows[] = {
         "Counts the elements of a list", "O(1)")
         .Elements(ElementUse::kNone),
     Row("lindex", Lindex, 3, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "1.0.0", "key index",
-        "Reads the element at an index of a list", "O(N) for N elements from the nearer end"),
+        "Reads the element at an index of a list", "O(N) for N elements from the nearer end")
+        .Ends(EndsOfRange),
     Row("lset", Lset, 4, kWrite | kDenyOom, KeyAt(1, kKeyRw | kKeyUpdate), "1.0.0",
         "key index element", "Replaces the element at an index of a list",
         "O(N) for N elements from the nearer end"),
     Row("lrange", Lrange, 4, kReadonly, KeyAt(1, kKeyRo | kKeyAccess), "1.0.0", "key start stop",
         "Reads the elements of a list between two indexes",
-        "O(S + N) for S elements skipped and N read"),
+        "O(S + N) for S elements skipped and N read")
+        .Ends(EndsOfRange),
     Row("ltrim", Ltrim, 4, kWrite, KeyAt(1, kKeyRw | kKeyDelete), "1.0.0", "key start stop",
         "Keeps only the elements of a list between two indexes", "O(N) for N elements deleted"),
     Row("lrem", Lrem, 4, kWrite, KeyAt(1, kKeyRw | kKeyDelete), "1.0.0", "key count element",

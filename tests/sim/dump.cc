@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "data/objects/list_object.h"
 #include "data/receipt_blocks.h"
 #include "node.h"
 
@@ -44,7 +45,7 @@ std::string DumpKeyWith(uint32_t db, const data::Database& database, data::Objec
                         const ColdReader& read_cold) {
   std::string dump = std::to_string(db) + " " + std::string(object->key()) + " ";
   data::AppendMeta(&dump, data::Keyspace::MetaOf(database, object));
-  if (object->cold()) {
+  if (object->cold() || data::MiddleOf(*object) != nullptr) {
     dump += read_cold(database, *object);
   } else if (object->collection() != nullptr) {
     dump += DumpCollection(*object->collection());

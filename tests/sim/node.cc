@@ -260,7 +260,7 @@ Status Node::MakePartitions(std::vector<raft::Restored> groups) {
       const Clock* const clock = late_clock_ != nullptr ? late_clock_.get() : options_.clock;
       return EmptyKeyspace(slots, clock, options_.drops_values ? 1 : 0);
     };
-    partition.smallest_dropped = 1;
+    partition.smallest_dropped = partition.list_end_bytes = 1;
     if (options_.gives_way) {
       partition.long_elements = 1;
       partition.long_slice_ns = 0;
@@ -421,14 +421,9 @@ bool Node::ReadValues(Slot* slot, Rng* rng) {
   }
   slot->wanted.pop_front();
   engine::LoadedValues loaded;
-  loaded.period = request.period;
-  std::vector<std::string> keys;
-  for (const engine::ColdValue& value : request.values) {
-    keys.push_back(value.record_key);
-    loaded.created.push_back(value.created);
-  }
-  const Status status = data::ReadRecords(
-      slot->store.get(), keys, slot->partition->keyspace().collection_options(), &loaded.records);
+  const Status status =
+      engine::ReadValues(slot->store.get(), std::move(request),
+                         slot->partition->keyspace().collection_options(), &loaded);
   if (!status.ok()) dead_ = true;
   if (!dead_) slot->loaded.push_back(std::move(loaded));
   return true;
@@ -492,7 +487,7 @@ void Node::ReadForRebuild(Slot* slot) {
   } else {
     status = data::ReadRecords(slot->store.get(), slot->rebuild->keys,
                                slot->partition->keyspace().collection_options(),
-                               &slot->rebuilt->records);
+                               &slot->rebuilt->records, slot->rebuild->lists);
   }
   slot->rebuild.reset();
   if (!status.ok()) dead_ = true;

@@ -282,7 +282,7 @@ constexpr InfoRow kMemory[] = {
      "holdfast_resident_memory_bytes", "The option resident-memory; 0: every value is in memory"},
     {"resident_memory_human", Human<SettingBytes<&Config::resident_memory_bytes>>},
     {"cold_keys", KeysOfAll<&DatabaseReport::cold_keys>, kGauge, "holdfast_cold_keys",
-     "Keys whose values are on disk only"},
+     "Keys whose values are on disk only, or the middles of whose lists are"},
     {"blessed_keys", KeysOfAll<&DatabaseReport::blessed_keys>, kGauge, "holdfast_blessed_keys",
      "Keys that are never evicted, since BLESS says so"},
     {"once_max_memory", Setting<&Config::once_max_memory_bytes>},

@@ -182,6 +182,16 @@ bool ListObject::HasRoom(const Run& run, size_t value_bytes) {
   return run.count < kRunItems && run.bytes.size() + value_bytes + kMostOfVarints <= kRunBytes;
 }
 
+bool ListObject::IsRegular(const Run& run) {
+  Packed packed;
+  packed.item.position = run.first;
+  while (packed.end < run.bytes.size()) {
+    packed = Read(run, packed.end, packed.item.position);
+    if (packed.item.position % kGap != 0) return false;
+  }
+  return true;
+}
+
 // ---- Among runs
 
 ListObject::Runs::const_iterator ListObject::RunOf(int64_t position) const {
@@ -192,8 +202,14 @@ ListObject::Runs::const_iterator ListObject::RunOf(int64_t position) const {
   return after == runs_.begin() ? after : std::prev(after);
 }
 
+void ListObject::Count(int64_t position, int by) {
+  size_ += by;
+  if (gap_ != nullptr && position < gap_->middle.first) gap_->before += by;
+}
+
 void ListObject::InsertRun(const Item& item) {
   auto run = std::make_unique<Run>();
+  run->revision = revision_;
   Append(run.get(), item);
   run_bytes_ += run->MemoryBytes();
   runs_.insert(std::move(run));
@@ -203,13 +219,18 @@ void ListObject::Put(std::string_view element, std::string_view value,
                      const CollectionOptions& /*options*/) {
   Item item{0, value};
   CHECK(DecodePosition(element, &item.position));
-  if (runs_.empty()) {
-    InsertRun(item);
-    ++size_;
+  if (gap_ != nullptr && gap_->middle.Has(item.position)) {
+    gap_->middle.is_regular &= item.position % kGap == 0;
     return;
   }
-  const auto at = RunOf(item.position);
+  auto at = runs_.empty() ? runs_.cend() : RunOf(item.position);
+  if (at != runs_.cend() && IsAcross(**at, item.position)) ++at;
+  if (at == runs_.cend() || IsAcross(**at, item.position)) {
+    InsertRun(item);
+    return Count(item.position, 1);
+  }
   Run* run = at->get();
+  run->revision = revision_;
   const Packed next = Seek(*run, item.position);
   const bool at_end = next.begin == run->bytes.size();
   if (!at_end && next.item.position == item.position) {
@@ -217,16 +238,18 @@ void ListObject::Put(std::string_view element, std::string_view value,
     Overwrite(run, next, value);
     run_bytes_ += run->MemoryBytes();
   } else {
-    ++size_;
+    Count(item.position, 1);
     // At an end of a full run another one takes it: runs of a list that only grows stay full, and a
     // queue moves nothing.
     if (!HasRoom(*run, value.size()) && (at_end || next.begin == 0)) {
       const auto next_run = std::next(at);
-      if (!at_end || next_run == runs_.end() || !HasRoom(**next_run, value.size())) {
+      if (!at_end || next_run == runs_.end() || IsAcross(**next_run, item.position) ||
+          !HasRoom(**next_run, value.size())) {
         InsertRun(item);
         return;
       }
       run = next_run->get();
+      run->revision = revision_;
       run_bytes_ -= run->MemoryBytes();
       Splice(run, Seek(*run, item.position), item);
       run_bytes_ += run->MemoryBytes();
@@ -254,6 +277,7 @@ void ListObject::Split(Run* run) {
   const int64_t last = at.item.position;
   const Packed next = Read(*run, cut, last);
   second->first = next.item.position;
+  second->revision = revision_;
   second->last = run->last;
   second->count = run->count - kept;
   AppendVarint(&second->bytes, 0);
@@ -273,16 +297,24 @@ void ListObject::Split(Run* run) {
 
 bool ListObject::Delete(std::string_view element) {
   int64_t position;
-  if (!DecodePosition(element, &position) || runs_.empty()) return false;
+  if (!DecodePosition(element, &position)) return false;
+  if (gap_ != nullptr && gap_->middle.Has(position)) {
+    NarrowMiddle(position);
+    return true;
+  }
+  if (runs_.empty()) return false;
   const auto at = RunOf(position);
   Run* run = at->get();
   const Packed old = Seek(*run, position);
   if (old.begin == run->bytes.size() || old.item.position != position) return false;
   run_bytes_ -= run->MemoryBytes();
   Erase(run, old);
-  --size_;
+  run->revision = revision_;
+  Count(position, -1);
   if (run->count == 0) {
-    runs_.erase(at);
+    const auto next = runs_.erase(at);
+    if (next != runs_.end()) (*next)->revision = revision_;
+    if (next != runs_.begin()) (*std::prev(next))->revision = revision_;
     return true;
   }
   run_bytes_ += run->MemoryBytes();
@@ -296,7 +328,7 @@ bool ListObject::TryJoin(Runs::const_iterator at) {
   Run* run = at->get();
   if (++at == runs_.end()) return false;
   const Run& next = **at;
-  if (run->count + next.count > kRunItems / 2) return false;
+  if (run->count + next.count > kRunItems / 2 || IsAcross(next, run->first)) return false;
   if (run->bytes.size() + next.bytes.size() > kRunBytes / 2) return false;
   run_bytes_ -= run->MemoryBytes() + next.MemoryBytes();
   const Packed first = Read(next, 0, next.first);
@@ -305,6 +337,7 @@ bool ListObject::TryJoin(Runs::const_iterator at) {
   run->last_begin = static_cast<uint32_t>(
       next.last_begin == 0 ? seam : run->bytes.size() + next.last_begin - first.length_at);
   run->bytes.append(next.bytes, first.length_at);
+  run->revision = revision_;
   run->last = next.last;
   run->count += next.count;
   run_bytes_ += run->MemoryBytes();
@@ -329,8 +362,8 @@ void ListObject::ForEach(
 }
 
 ListObject::Item ListObject::At(uint64_t index) const {
-  CHECK(index < size_);
-  if (index + 1 == size_) return ReadLast(**runs_.rbegin()).item;
+  CHECK(index < size() && HasEnds(1));
+  if (index + 1 == size()) return ReadLast(**runs_.rbegin()).item;
   Item found;
   Walk(index, false, [&found](const Item& item) {
     found = item;
@@ -341,7 +374,11 @@ ListObject::Item ListObject::At(uint64_t index) const {
 
 void ListObject::Walk(uint64_t index, bool backwards,
                       absl::FunctionRef<bool(const Item& item)> visit) const {
-  if (index >= size_) return;
+  if (index >= size()) return;
+  if (gap_ != nullptr && index >= gap_->before) {
+    CHECK(index >= gap_->before + gap_->middle.count);
+    index -= gap_->middle.count;
+  }
   // The run, and which of its items; from the nearer end.
   auto at = runs_.begin();
   if (index < size_ / 2) {
@@ -373,9 +410,12 @@ void ListObject::Walk(uint64_t index, bool backwards,
     for (size_t i = behind.size(); i > 0; --i) {
       if (!visit(behind[i - 1])) return;
     }
-    if (backwards && at == runs_.begin()) return;
+    if (backwards ? at == runs_.begin() : std::next(at) == runs_.end()) {
+      CHECK(!IsAcross(run, backwards ? INT64_MIN : INT64_MAX));
+      return;
+    }
     backwards ? --at : ++at;
-    if (at == runs_.end()) return;
+    CHECK(!IsAcross(run, (*at)->first));
     index = backwards ? (*at)->count - 1 : 0;
   }
 }

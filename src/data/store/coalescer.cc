@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <functional>
-#include <map>
 #include <span>
 #include <tuple>
 #include <utility>
@@ -111,9 +110,15 @@ void Coalescer::CarryOut() {
   for (const Change& change : changes) {
     bool fresh;
     Pending* pending = Touch(change.hash, change.record_key, change.database, &fresh);
-    // The key that stands beside the value: both are read when the batch is built.
-    pending->record_key = change.record_key;
-    if (fresh) memory_bytes_ += change.record.size();
+    if (change.collection == 0) {
+      // The key that stands beside the value: both are read when the batch is built.
+      pending->record_key = change.record_key;
+    } else if (fresh) {
+      pending->record_key = Keep(change.record_key);
+      pending->collection = change.collection;
+      pending->is_new = change.is_new;
+    }
+    memory_bytes_ += change.record.size() - pending->record.size();
     pending->record = change.record;
     pending->merged.reset();
     pending->deleted = change.deleted;
@@ -138,7 +143,8 @@ Status Coalescer::Add(const Effect& effect) {
     case EffectKind::kPut:
     case EffectKind::kDelete:
       // `record` is empty for a deletion.
-      Add(effect.record_key, effect.record, effect.database, effect.kind == EffectKind::kDelete);
+      Add(Change{effect.record_key, effect.record, effect.database,
+                 effect.kind == EffectKind::kDelete});
       return Status::Ok();
     case EffectKind::kElements:
       return AddElements(effect);
@@ -157,129 +163,16 @@ Status Coalescer::Add(const Effect& effect) {
   return Merge(effect, pending, fresh);
 }
 
-void Coalescer::Add(std::string_view record_key, std::string_view record, uint32_t database,
-                    bool deleted) {
-  const uint32_t hash = places_.Hash(record_key);
-  places_.Prefetch(hash);
-  waiting_[waiting_count_++] = {record_key, record, database, hash, deleted};
+void Coalescer::Add(const Change& change) {
+  Change& waiting = waiting_[waiting_count_++] = change;
+  waiting.hash = places_.Hash(change.record_key);
+  places_.Prefetch(waiting.hash);
   if (waiting_count_ == waiting_.size()) CarryOut();
 }
 
-std::string_view Coalescer::Keep(std::string_view front, std::string_view back) {
-  const size_t size = front.size() + back.size();
-  char* const place = static_cast<char*>(kept_.allocate(size, /*alignment=*/1));
-  back.copy(place + front.copy(place, front.size()), back.size());
-  memory_bytes_ += size;
-  return {place, size};
-}
-
-void Coalescer::AddHead(const Effect& effect) {
-  char meta[kMostMetaBytes];
-  Add(effect.record_key, Keep({meta, PutMeta(meta, effect.meta)}, effect.value), effect.database,
-      /*deleted=*/false);
-}
-
-Status Coalescer::AddElements(const Effect& effect) {
-  AddHead(effect);
-  std::string prefix;
-  AppendElementPrefix(&prefix, effect.slot, effect.database, effect.meta.created);
-  return ForEachChange(effect.changes, [&](const ElementChange& change) {
-    if (change.expire_at_ms.has_value()) {
-      AddExpiry(effect, change);
-      return Status::Ok();
-    }
-    Add(Keep(prefix, change.element), change.value, effect.database, change.is_delete);
-    return Status::Ok();
-  });
-}
-
-void Coalescer::AddExpiry(const Effect& effect, const ElementChange& change) {
-  std::string prefix;
-  AppendExpiryPrefix(&prefix, effect.slot, effect.database, effect.meta.created);
-  const bool ends = *change.expire_at_ms != 0;
-  Add(Keep(prefix, change.element),
-      ends ? Keep(EncodeExpiry(*change.expire_at_ms)) : std::string_view(), effect.database,
-      /*deleted=*/!ends);
-}
-
-void Coalescer::AddRemoved(const Effect& effect) {
-  ++stats_.removed;
-  Add(effect.record_key, {}, effect.database, /*deleted=*/true);
-  std::string key;
-  AppendGarbageKey(&key, effect.slot, effect.database, effect.meta.created);
-  Add(Keep(key), effect.has_expiries ? kGarbageWithExpiries : kGarbageValue, effect.database,
-      /*deleted=*/false);
-}
-
-const std::vector<uint32_t>& Coalescer::ElementsOf(const std::string& prefix) {
-  for (; listed_ < records_.size(); ++listed_) {
-    const std::string_view key = records_[listed_].record_key;
-    if (!key.starts_with('e') && !key.starts_with('x')) continue;
-    elements_[std::string(key.substr(0, prefix.size()))].push_back(static_cast<uint32_t>(listed_));
-  }
-  return elements_[prefix];
-}
-
-// The elements of the copy go to the store at once, since there may be any number of them. They
-// belong to no key until the meta record follows with the rest of the job. After a crash before
-// that, the entry is replayed, and they are written again.
-Status Coalescer::AddCopied(const Effect& effect) {
-  CarryOut();
-  uint16_t slot;
-  uint32_t database;
-  std::string_view name;
-  if (!ParseMetaKey(effect.source, &slot, &database, &name)) {
-    return Status::Corruption("a copy of a key that can't be");
-  }
-  std::string from;
-  AppendElementPrefix(&from, slot, database, effect.generation);
-  std::string to;
-  AppendElementPrefix(&to, effect.slot, effect.database, effect.meta.created);
-  storage::StoreBatch batch;
-  RETURN_IF_ERROR(CopyRecords(from, to, &batch));
-  if (SomeExpire(effect.meta.type, effect.value)) {
-    from.clear();
-    to.clear();
-    AppendExpiryPrefix(&from, slot, database, effect.generation);
-    AppendExpiryPrefix(&to, effect.slot, effect.database, effect.meta.created);
-    RETURN_IF_ERROR(CopyRecords(from, to, &batch));
-  }
-  RETURN_IF_ERROR(store_->Write(batch, /*sync=*/false));
-  AddHead(effect);
-  return Status::Ok();
-}
-
-Status Coalescer::CopyRecords(const std::string& from, const std::string& to,
-                              storage::StoreBatch* batch) {
-  // What this job has done to the source.
-  std::map<std::string_view, const Pending*> changed;
-  for (const uint32_t i : ElementsOf(from)) changed[records_[i].record_key] = &records_[i];
-  Status status;
-  const auto copy = [&](std::string_view record_key, std::string_view value) {
-    batch->Put(to + std::string(record_key.substr(from.size())), value);
-    ++stats_.records_written;
-    stats_.bytes_written += record_key.size() + value.size();
-    if (batch->bytes() < kMaxBatchBytes || !status.ok()) return;
-    status = store_->Write(*batch, /*sync=*/false);
-    batch->Clear();
-  };
-  auto next_changed = changed.begin();
-  const auto copy_changed = [&] {
-    const auto& [record_key, pending] = *next_changed++;
-    if (!pending->deleted) copy(record_key, pending->record);
-  };
-  const std::unique_ptr<storage::StoreIterator> stored = store_->NewIterator();
-  for (stored->Seek(from); stored->Valid() && stored->key().starts_with(from); stored->Next()) {
-    while (next_changed != changed.end() && next_changed->first < stored->key()) copy_changed();
-    if (next_changed != changed.end() && next_changed->first == stored->key()) {
-      copy_changed();
-    } else {
-      copy(stored->key(), stored->value());
-    }
-  }
-  RETURN_IF_ERROR(stored->status());
-  while (next_changed != changed.end()) copy_changed();
-  return status;
+std::string_view Coalescer::Keep(std::string_view bytes) {
+  char* const place = static_cast<char*>(kept_.allocate(bytes.size(), /*alignment=*/1));
+  return {place, bytes.copy(place, bytes.size())};
 }
 
 Status Coalescer::ReadBase(Pending* pending, Merged* merged) {
@@ -418,6 +311,8 @@ Status Coalescer::Write(const AppliedState& position, const PersistJob& job, boo
   batch_.Put(kAppliedRecord, EncodeApplied(position));
   pieces_.clear();
   records_.clear();
+  collections_.clear();
+  collection_places_.clear();
   places_.Clear();
   elements_.clear();
   listed_ = 0;
@@ -573,7 +468,16 @@ Status Coalescer::Build(storage::StoreBatch* batch) {
   }
   std::vector<Ordered> order;
   order.reserve(records_.size());
-  for (const Pending& pending : records_) order.push_back({0, 0, &pending});
+  for (const Pending& pending : records_) {
+    const bool is_garbage =
+        pending.collection != 0 && collections_[pending.collection - 1].is_removed;
+    if (is_garbage || (pending.is_new && pending.deleted) ||
+        (remapped && !live.IsLive(pending.database))) {
+      ++stats_.records_skipped;
+    } else {
+      order.push_back({0, 0, &pending});
+    }
+  }
   SortBackwards(order, 0);
   for (size_t i = 0; i < order.size(); ++i) {
     // The payloads of a job are larger than any cache.
@@ -583,10 +487,6 @@ Status Coalescer::Build(storage::StoreBatch* batch) {
       __builtin_prefetch(order[i + 8].pending->record_key.data() + 64);
     }
     const Pending& pending = *order[i].pending;
-    if (remapped && !live.IsLive(pending.database)) {
-      ++stats_.records_skipped;
-      continue;
-    }
     if (pending.deleted) {
       DropPieces(pending, /*replaced=*/false, batch);
       batch->Delete(pending.record_key);

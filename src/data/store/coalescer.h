@@ -13,6 +13,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <vector>
 
 #include "base/hash.h"
@@ -46,7 +47,10 @@ struct Pending {
   std::string_view record;  // the whole record's value; unused when merged is set
   std::unique_ptr<Merged> merged;
   uint32_t database = 0;
-  bool deleted = false;
+  // Of an element or its expiry: the place of its collection in Coalescer::collections_, and 1.
+  uint32_t collection : 30 = 0;
+  bool deleted : 1 = false;
+  bool is_new : 1 = false;  // the store is known to lack it
 };
 
 // Where each record's Pending stands, by the record's key. Lookups take the hash and the list apart
@@ -100,7 +104,7 @@ class Coalescer {
   // `job`: has the records besides those of keys.
   Status Write(const AppliedState& position, const PersistJob& job, bool sync);
 
-  // Roughly the memory that the batch takes: records, their order, and values that were read or
+  // Roughly the memory that the batch takes in the store's buffer, with values that were read or
   // rebuilt.
   size_t memory_bytes() const { return memory_bytes_; }
   const PersistStats& stats() const { return stats_; }
@@ -111,8 +115,18 @@ class Coalescer {
     std::string_view record_key;
     std::string_view record;
     uint32_t database;
-    uint32_t hash;
-    bool deleted;
+    bool deleted = false;
+    uint32_t collection = 0;  // see Pending; then record_key is in waiting_keys_
+    bool is_new = false;
+    uint32_t hash = 0;
+  };
+  // A collection that the batch changes.
+  struct Changed {
+    std::span<char> head;          // room for its meta record
+    std::optional<uint64_t> size;  // after the last effect, if its head tells
+    bool is_new = false;           // the store has no record of it
+    bool has_expiries = false;     // the batch changes expiry records
+    bool is_removed = false;
   };
   // A record while it is sorted, with sixteen bytes of its key as numbers: the keys are spread over
   // more memory than a cache has.
@@ -121,22 +135,26 @@ class Coalescer {
     uint64_t next;
     const Pending* pending;
   };
-  // What a record takes here besides its key and value.
-  static constexpr size_t kRecordBytes = sizeof(Pending) + sizeof(Ordered) + 24;
+  // What a record takes in the store's buffer besides its key and value. Here it is three times
+  // that.
+  static constexpr size_t kRecordBytes = 32;
 
   void CarryOut();
-  void Add(std::string_view record_key, std::string_view record, uint32_t database, bool deleted);
+  void Add(const Change& change);
+  // ---- Collections (coalescer_collections.cc).
+  // See Pending::collection.
+  uint32_t CollectionOf(const Effect& effect);
   Status AddElements(const Effect& effect);
-  void AddExpiry(const Effect& effect, const ElementChange& change);
   void AddRemoved(const Effect& effect);
   Status AddCopied(const Effect& effect);
   // Copies records in the store, as this job leaves them: those whose keys begin with `from`. The
   // last ones are in the batch then.
   Status CopyRecords(const std::string& from, const std::string& to, storage::StoreBatch* batch);
-  // A copy of both in a row, which lives as long as the batch that is being made.
-  std::string_view Keep(std::string_view front, std::string_view back = {});
   // The meta record of a collection that the effect leaves.
-  void AddHead(const Effect& effect);
+  void AddHead(const Effect& effect, Changed* collection);
+
+  // A copy, which lives as long as the batch that is being made.
+  std::string_view Keep(std::string_view bytes);
   Pending* Touch(uint32_t hash, std::string_view record_key, uint32_t database, bool* fresh);
   Status Merge(const Effect& effect, Pending* pending, bool fresh);
   Status ReadBase(Pending* pending, Merged* merged);
@@ -163,7 +181,11 @@ class Coalescer {
   std::vector<Pending> records_;
   PlaceByKey places_;
   std::array<Change, 16> waiting_{};
+  std::array<std::string, 16> waiting_keys_;
   size_t waiting_count_ = 0;
+  std::vector<Changed> collections_;
+  // Pending::collection, by slot, database and generation.
+  absl::flat_hash_map<std::tuple<uint16_t, uint32_t, uint64_t>, uint32_t> collection_places_;
   // For ElementsOf: places by prefix, of the first listed_ records. Made for copy effects only.
   absl::flat_hash_map<std::string, std::vector<uint32_t>> elements_;
   size_t listed_ = 0;

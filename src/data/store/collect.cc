@@ -1,5 +1,6 @@
 #include "data/store/collect.h"
 
+#include <algorithm>
 #include <memory>
 #include <string_view>
 
@@ -29,6 +30,32 @@ std::string SlotBegin(char kind, uint32_t slot) {
   std::string key = PlaceBegin(kind, slot, 0);
   if (key.size() > 1) key.resize(key.size() - sizeof(uint32_t));
   return key;
+}
+
+// The first key at which the records from `begin` on exceed `max_bytes`, or `limit`. It is long
+// enough to divide the items of one list.
+std::string EndOfPiece(storage::Store* store, const std::string& begin, const std::string& limit,
+                       uint64_t max_bytes) {
+  constexpr size_t kKeyBytes = 24;
+  const auto is_enough = [&](const std::string& end) {
+    return end >= limit || (end > begin && store->ApproximateBytes(begin, end) > max_bytes);
+  };
+  std::string end(kKeyBytes, '\xff');
+  for (char& byte : end) {
+    for (int bit = 0x80; bit > 0; bit >>= 1) {
+      byte = static_cast<char>(byte ^ bit);
+      if (!is_enough(end)) byte = static_cast<char>(byte ^ bit);
+    }
+  }
+  return std::min(end, limit);
+}
+
+// Moves a bound on until it is no record's key, as Store::CompactRange requires.
+Status AvoidRecords(storage::Store* store, std::string* bound) {
+  std::string value;
+  Status status;
+  while ((status = store->Get(*bound, &value)).ok()) bound->push_back('\0');
+  return status.code() == Code::kNotFound ? Status::Ok() : status;
 }
 
 }  // namespace
@@ -150,36 +177,22 @@ Result<bool> GarbageCollector::Step(storage::Store* store, size_t max_records) {
 }
 
 StoreCompactor::StoreCompactor(uint16_t first_slot, uint16_t last_slot)
-    : first_slot_(first_slot), end_slot_(uint32_t{last_slot} + 1), next_slot_(first_slot) {
+    : first_slot_(first_slot),
+      end_slot_(uint32_t{last_slot} + 1),
+      position_(SlotBegin(kLargeKinds[0], first_slot)) {
   CHECK(first_slot <= last_slot);
-}
-
-uint32_t StoreCompactor::EndOfPiece(storage::Store* store, uint64_t max_bytes) const {
-  const char kind = kLargeKinds[kind_];
-  const std::string begin = SlotBegin(kind, next_slot_);
-  uint32_t fits = next_slot_ + 1;
-  uint32_t too_many = end_slot_ + 1;
-  while (too_many - fits > 1) {
-    const uint32_t middle = fits + (too_many - fits) / 2;
-    if (store->ApproximateBytes(begin, SlotBegin(kind, middle)) <= max_bytes) {
-      fits = middle;
-    } else {
-      too_many = middle;
-    }
-  }
-  return fits;
 }
 
 Result<bool> StoreCompactor::Step(storage::Store* store, uint64_t max_bytes) {
   CHECK(max_bytes > 0 && kind_ < kLargeKinds.size());
-  const uint32_t end = EndOfPiece(store, max_bytes);
-  const char kind = kLargeKinds[kind_];
-  RETURN_IF_ERROR(store->CompactRange(SlotBegin(kind, next_slot_), SlotBegin(kind, end)));
-  next_slot_ = end;
-  if (next_slot_ == end_slot_) {
-    next_slot_ = first_slot_;
-    ++kind_;
-  }
+  const std::string limit = SlotBegin(kLargeKinds[kind_], end_slot_);
+  RETURN_IF_ERROR(AvoidRecords(store, &position_));
+  std::string end = EndOfPiece(store, position_, limit, max_bytes);
+  RETURN_IF_ERROR(AvoidRecords(store, &end));
+  RETURN_IF_ERROR(store->CompactRange(position_, end));
+  position_ = end;
+  if (end >= limit && ++kind_ < kLargeKinds.size())
+    position_ = SlotBegin(kLargeKinds[kind_], first_slot_);
   return kind_ == kLargeKinds.size();
 }
 

@@ -74,18 +74,15 @@ class StoreCompactor {
  public:
   StoreCompactor(uint16_t first_slot, uint16_t last_slot);
 
-  // Compacts the next slots that hold some `max_bytes` (> 0) together, but at least one slot. True
-  // when the pass is complete; then Step must not be called again.
+  // Compacts the next records, some `max_bytes` (> 0) of them. True when the pass is complete; then
+  // Step must not be called again. REQUIRES: no other thread writes to the store meanwhile.
   Result<bool> Step(storage::Store* store, uint64_t max_bytes);
 
  private:
-  // One past the last slot that goes into a piece of `max_bytes`.
-  uint32_t EndOfPiece(storage::Store* store, uint64_t max_bytes) const;
-
   const uint32_t first_slot_;
   const uint32_t end_slot_;  // one past the last
   size_t kind_ = 0;          // the kind of records; elements and keys are apart in the store
-  uint32_t next_slot_;
+  std::string position_;
 };
 
 }  // namespace holdfast::data

@@ -7,6 +7,7 @@
 #include "data/history/past_record.h"
 #include "data/receipt_blocks.h"
 #include "data/store/coalescer.h"
+#include "data/store/list_items.h"
 #include "data/store/value_pieces.h"
 
 namespace holdfast::data {
@@ -15,11 +16,7 @@ namespace {
 // Every meta record's key is in [kMetaBegin, kMetaEnd).
 constexpr std::string_view kMetaBegin = "m";
 constexpr std::string_view kMetaEnd = "n";
-// The same for the records of elements and of garbage.
-constexpr std::string_view kElementsBegin = "e";
-constexpr std::string_view kElementsEnd = "f";
-constexpr std::string_view kExpiriesBegin = "x";
-constexpr std::string_view kExpiriesEnd = "y";
+// The same for garbage records.
 constexpr std::string_view kGarbageBegin = "g";
 constexpr std::string_view kGarbageEnd = "h";
 
@@ -230,10 +227,31 @@ Status ReadExpiries(storage::StoreIterator* records, const std::string& prefix,
   return records->status();
 }
 
+Status ReadList(storage::StoreIterator* records, const std::string& prefix, const ListRead& read,
+                StoredRecord* record) {
+  auto list = std::make_unique<ListObject>();
+  RETURN_IF_ERROR(ReadListEnds(records, prefix, read, list.get()));
+  record->collection = std::move(list);
+  return Status::Ok();
+}
+
+StoredRecord ReadMiddle(storage::Store* store, const std::string& key, const ListRead& read) {
+  uint16_t slot;
+  uint32_t database;
+  std::string_view name;
+  CHECK(ParseMetaKey(key, &slot, &database, &name));
+  std::string prefix;
+  AppendElementPrefix(&prefix, slot, database, read.generation);
+  StoredRecord record{key, std::nullopt, nullptr, {}};
+  record.status = ReadList(store->NewIterator().get(), prefix, read, &record);
+  return record;
+}
+
 // The elements of the collection whose meta record this is, or the whole record of a value in
 // pieces; nothing when it is another value. The meta record is read again, with the elements, from
 // one state of the store: the persister may write to the store meanwhile.
-Status ReadElements(storage::Store* store, const CollectionOptions& options, StoredRecord* record) {
+Status ReadElements(storage::Store* store, const CollectionOptions& options, const ListRead& list,
+                    StoredRecord* record) {
   uint16_t slot;
   uint32_t database;
   std::string_view name;
@@ -267,6 +285,11 @@ Status ReadElements(storage::Store* store, const CollectionOptions& options, Sto
   collection->SetHead(head);
   std::string prefix;
   AppendElementPrefix(&prefix, slot, database, meta.created);
+  if (meta.type == ObjectType::kList && list.front < kAllItems) {
+    ListRead ends = list;
+    CHECK(DecodeCount(head, &ends.middle.count));
+    return ReadList(records.get(), prefix, ends, record);
+  }
   for (records->Seek(prefix); records->Valid() && records->key().starts_with(prefix);
        records->Next()) {
     const std::string_view element = records->key().substr(prefix.size());
@@ -289,8 +312,13 @@ Status ReadElements(storage::Store* store, const CollectionOptions& options, Sto
 }  // namespace
 
 Status ReadRecords(storage::Store* store, const std::vector<std::string>& keys,
-                   const CollectionOptions& options, std::vector<StoredRecord>* records) {
+                   const CollectionOptions& options, std::vector<StoredRecord>* records,
+                   const ListRead& lists) {
   for (const std::string& key : keys) {
+    if (lists.middle.count > 0) {
+      records->push_back(ReadMiddle(store, key, lists));
+      continue;
+    }
     StoredRecord record{key, std::string(), nullptr, {}};
     const Status status = store->Get(key, &*record.value);
     if (status.code() == Code::kNotFound) {
@@ -298,7 +326,7 @@ Status ReadRecords(storage::Store* store, const std::vector<std::string>& keys,
     } else if (!status.ok()) {
       return status;
     } else {
-      record.status = ReadElements(store, options, &record);
+      record.status = ReadElements(store, options, lists, &record);
     }
     records->push_back(std::move(record));
   }
@@ -366,30 +394,50 @@ Result<DatabaseMap> ReadDatabases(storage::Store* store) {
 
 namespace {
 
-Status LoadElements(storage::Store* store, Keyspace* keyspace, LoadStats* loaded) {
-  Status element_status;
-  RETURN_IF_ERROR(store->Scan(kElementsBegin, kElementsEnd,
-                              [&](std::string_view record_key, std::string_view record_value) {
-                                ++loaded->records;
-                                loaded->bytes += record_key.size() + record_value.size();
-                                element_status = keyspace->LoadElement(record_key, record_value);
-                                return element_status.ok();
-                              }));
-  RETURN_IF_ERROR(element_status);
-  RETURN_IF_ERROR(store->Scan(kExpiriesBegin, kExpiriesEnd,
-                              [&](std::string_view record_key, std::string_view record_value) {
-                                ++loaded->records;
-                                loaded->bytes += record_key.size() + record_value.size();
-                                element_status = keyspace->LoadExpiry(record_key, record_value);
-                                return element_status.ok();
-                              }));
-  RETURN_IF_ERROR(element_status);
+// Slot by slot, so that the keyspace knows how full it is before it takes the next keys, and needs
+// to find only few of them by their generations.
+Status LoadKeys(storage::Store* store, Keyspace* keyspace, LoadStats* loaded) {
+  using Records = std::unique_ptr<storage::StoreIterator>;
+  const Records elements = store->NewIterator();
+  const Records expiries = store->NewIterator();
+  elements->Seek(kElementRecords);
+  expiries->Seek("x");
+  const auto count = [loaded](std::string_view key, std::string_view value) {
+    ++loaded->records;
+    loaded->bytes += key.size() + value.size();
+  };
+  const auto load = [&](const Records& records, const std::string& end, auto take) {
+    for (; records->Valid() && records->key() < end; records->Next()) {
+      count(records->key(), records->value());
+      RETURN_IF_ERROR((keyspace->*take)(records->key(), records->value()));
+    }
+    return records->status();
+  };
+  const auto finish = [&](const std::string& elements_end, const std::string& expiries_end) {
+    RETURN_IF_ERROR(load(elements, elements_end, &Keyspace::LoadElement));
+    RETURN_IF_ERROR(load(expiries, expiries_end, &Keyspace::LoadExpiry));
+    return keyspace->FinishLoad();
+  };
+  std::string slot;  // as the keys of records have it
+  Status status;
   RETURN_IF_ERROR(
-      store->Scan(kGarbageBegin, kGarbageEnd, [keyspace](std::string_view, std::string_view) {
-        keyspace->LoadGarbage();
-        return false;
+      store->Scan(kMetaBegin, kMetaEnd, [&](std::string_view key, std::string_view value) {
+        if (const std::string_view next = key.substr(1, sizeof(uint16_t)); next != slot) {
+          slot = next;
+          status = finish('e' + slot, 'x' + slot);
+        }
+        count(key, value);
+        bool dead = false;
+        if (status.ok()) status = keyspace->Load(key, value, &dead);
+        if (dead) ++loaded->dead_records;
+        return status.ok();
       }));
-  return keyspace->FinishLoad();
+  RETURN_IF_ERROR(status);
+  RETURN_IF_ERROR(finish("f", "y"));
+  return store->Scan(kGarbageBegin, kGarbageEnd, [keyspace](std::string_view, std::string_view) {
+    keyspace->LoadGarbage();
+    return false;
+  });
 }
 
 }  // namespace
@@ -406,18 +454,7 @@ Status LoadKeyspace(storage::Store* store, Keyspace* keyspace, LoadStats* stats)
   RETURN_IF_ERROR(ahead_ms.status());
   keyspace->set_ahead_ms(ahead_ms.value());
   LoadStats loaded;
-  Status record_status;
-  RETURN_IF_ERROR(store->Scan(kMetaBegin, kMetaEnd,
-                              [&](std::string_view record_key, std::string_view record_value) {
-                                ++loaded.records;
-                                loaded.bytes += record_key.size() + record_value.size();
-                                bool dead = false;
-                                record_status = keyspace->Load(record_key, record_value, &dead);
-                                if (dead) ++loaded.dead_records;
-                                return record_status.ok();
-                              }));
-  RETURN_IF_ERROR(record_status);
-  RETURN_IF_ERROR(LoadElements(store, keyspace, &loaded));
+  RETURN_IF_ERROR(LoadKeys(store, keyspace, &loaded));
   RETURN_IF_ERROR(LoadReceipts(store, keyspace));
   for (const History& history : keyspace->map().histories.all) {
     const Result<Stamp> end = ReadEnd(store->NewIterator().get(), history.id);

@@ -56,10 +56,9 @@ struct PersistJob {
   size_t piece_bytes = 0;
 };
 
-// How much memory PersistEntries takes, roughly, before it writes what it has collected, when the
-// job says which entries that belongs to. A small EXPIRE may rewrite a large value, an element's
-// record is several times its effect, and the store takes a batch as a whole, however small its
-// buffer is.
+// How much of the store's buffer a batch of PersistEntries takes, roughly, when the job says which
+// entries that belongs to. A small EXPIRE may rewrite a large value, an element's record is several
+// times its effect, and the store takes a batch as a whole, however small its buffer is.
 inline constexpr size_t kMaxBatchBytes = size_t{16} << 20;
 
 // Added to by each PersistEntries that succeeds.
@@ -69,7 +68,7 @@ struct PersistStats {
   uint64_t effects = 0;
   uint64_t records_written = 0;
   uint64_t records_deleted = 0;
-  uint64_t records_skipped = 0;  // of databases that were flushed later in the same job
+  uint64_t records_skipped = 0;  // that ended in the same batch, or whose database did
   uint64_t removed = 0;          // collections whose elements are garbage now
   uint64_t base_reads = 0;       // records read because only a part of them changed
   uint64_t bytes_written = 0;    // keys and values
@@ -150,8 +149,9 @@ struct StoredRecord {
 };
 
 // Looks the keys up, in order. Whatever Store::Get returns, except that a missing record is an
-// answer.
+// answer. For the middle of a list, the record has no value, and its collection is that middle.
 Status ReadRecords(storage::Store* store, const std::vector<std::string>& keys,
-                   const CollectionOptions& options, std::vector<StoredRecord>* records);
+                   const CollectionOptions& options, std::vector<StoredRecord>* records,
+                   const ListRead& lists = {});
 
 }  // namespace holdfast::data

@@ -58,10 +58,11 @@ constexpr size_t kGenerationPrefix = kMetaKeyPrefix + 8;
 
 void AppendGeneration(std::string* out, char type, uint16_t slot, uint32_t database,
                       uint64_t generation) {
-  out->push_back(type);
-  AppendFixed16BE(out, slot);
-  AppendFixed32BE(out, database);
-  AppendFixed64BE(out, generation);
+  char bytes[kGenerationPrefix];
+  const uint64_t generation_bytes = __builtin_bswap64(generation);
+  std::memcpy(PutMetaKeyPrefix(bytes, slot, database), &generation_bytes, sizeof generation_bytes);
+  bytes[0] = type;
+  out->append(bytes, sizeof bytes);
 }
 
 bool ParseGeneration(std::string_view record_key, char type, uint16_t* slot, uint32_t* database,

@@ -79,6 +79,9 @@ uint32_t SlotIn(uint32_t database, std::string_view key);
 // Names a collection of a database for good: its slot and created revision.
 using Generation = std::pair<uint16_t, uint64_t>;
 
+// What the keys of all element records begin with.
+inline constexpr std::string_view kElementRecords = "e";
+
 // Names of the system records of a partition.
 inline constexpr std::string_view kAppliedRecord = "sapplied";      // AppliedState
 inline constexpr std::string_view kIdentityRecord = "sidentity";    // format, node, partition

@@ -16,6 +16,7 @@
 #include "engine/client/reply_queue.h"
 #include "engine/client/subscriptions.h"
 #include "engine/notify/tracking.h"
+#include "engine/route/destination.h"
 #include "request/caller.h"
 #include "request/command.h"
 #include "request/owned_args.h"
@@ -111,8 +112,7 @@ class Client {
     watched_bytes = (watched.empty() ? 0 : watched_bytes) + 2 * key.key.size() + kAround;
     watched.push_back(std::move(key));
   }
-  // The partition of the keys queued so far; -1: there are none; -2: there are several.
-  int64_t multi_partition = -1;
+  Destination queued_at;  // of all commands that are queued
 
   // ---- Holds: a client takes no further request while an earlier one has a hold on it.
   bool is_held() const { return holds_ > 0; }

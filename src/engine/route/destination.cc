@@ -14,6 +14,16 @@ void AddPartitions(const std::vector<uint32_t>& more, std::vector<uint32_t>* par
   partitions->swap(all);
 }
 
+void Destination::Add(uint32_t id) {
+  if (of_keys.empty() || of_keys.back() < id) return of_keys.push_back(id);
+  const auto behind = std::lower_bound(of_keys.begin(), of_keys.end(), id);
+  if (*behind == id) return;
+  const auto place = behind - of_keys.begin();
+  of_keys.push_back(id);
+  std::move_backward(of_keys.begin() + place, of_keys.end() - 1, of_keys.end());
+  of_keys[static_cast<size_t>(place)] = id;
+}
+
 Destination FindDestination(const SlotMap& map, const WideScripts& wide_scripts,
                             const Command& command, Args args, std::vector<int>* positions) {
   Destination where;
@@ -26,15 +36,7 @@ Destination FindDestination(const SlotMap& map, const WideScripts& wide_scripts,
                   command.route == Route::kSlot ||
                   (command.names_prefix() && UsesOtherKeys(command, args));
   if (where.any_key || !FindKeys(command, args, positions)) return where;
-  for (const int i : *positions) {
-    const uint32_t id = map.OfKey(args[static_cast<size_t>(i)]).id;
-    if (where.of_keys.empty() || where.of_keys.back() < id) {
-      where.of_keys.push_back(id);
-      continue;
-    }
-    const auto behind = std::lower_bound(where.of_keys.begin(), where.of_keys.end(), id);
-    if (*behind != id) where.of_keys.insert(behind, id);
-  }
+  for (const int i : *positions) where.Add(map.OfKey(args[static_cast<size_t>(i)]).id);
   // A script that has several partitions may want them all, and so may one that did before.
   where.any_key = RunsScript(command) ? where.of_keys.size() > 1 || wide_scripts.Has(args[1])
                                       : UsesOtherKeys(command, args);

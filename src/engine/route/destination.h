@@ -23,6 +23,8 @@ struct Destination {
   bool any_key = false;
 
   bool is_multi_partition() const { return any_key || of_keys.size() > 1; }
+  // To of_keys.
+  void Add(uint32_t id);
   // All that it needs, in rising order.
   std::vector<uint32_t> Partitions(const SlotMap& map) const {
     return any_key ? map.partition_ids() : std::vector<uint32_t>(of_keys.begin(), of_keys.end());

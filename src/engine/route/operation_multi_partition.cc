@@ -84,6 +84,7 @@ void Operation::FindPartitions() {
   cores_.clear();
   fenced_epochs_ = 0;
   members_.reserve(partitions.size());
+  cores_.reserve(partitions.size());
   const SlotMap& map = host_.map();
   for (const uint32_t id : partitions) {
     const uint32_t core = map.Get(id).core;

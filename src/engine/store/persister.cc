@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/memory.h"
 #include "data/store/value_pieces.h"
 #include "engine/core.h"
 #include "engine/engine.h"
@@ -30,6 +31,11 @@ constexpr size_t kMaxReads = 64;
 // What one entry counts at most of persist-queue-limit: others still have room beside a value that
 // is larger than all of it.
 uint64_t MostLoad(uint64_t limit) { return limit / 4 * 3; }
+
+// For the ShrinkGauge.
+uint64_t LiveBytes(const Partition& partition) {
+  return partition.keyspace().MemoryBytes() + partition.keyspace().MiddleBytes();
+}
 
 }  // namespace
 
@@ -65,24 +71,37 @@ void Persister::Add(Partition* partition, data::PersistJob job) {
   Slot* slot = Find(partition);
   if (slot->oldest_ms == 0) slot->oldest_ms = core_->clock().MonotonicMs();
   pending_bytes_ += job.bytes;
-  const uint64_t most = MostLoad(core_->config().persist_queue_limit_bytes);
+  const uint64_t most = MostLoad(QueueLimit());
   for (const auto& payload : job.payloads) job.load += std::min<uint64_t>(payload->size(), most);
   pending_load_ += job.load;
   data::AppendJob(&slot->pending, std::move(job));
-  // Of many partitions none may have much by itself, and the core stops reading at the limit.
-  if (slot->pending.bytes >= core_->config().flush_max_bytes ||
-      pending_bytes_ > core_->config().persist_queue_limit_bytes / 2) {
-    WriteAllowed(slot);
-  }
+  if (HasMuch(*slot)) WriteAllowed(slot);
+}
+
+// A value can leave memory only when the store has it, so the queues of all cores together get half
+// of the room that there is above resident-memory.
+uint64_t Persister::QueueLimit() const {
+  constexpr uint64_t kLeastRoom = uint64_t{64} << 20;
+  constexpr uint64_t kLeastLimit = uint64_t{1} << 20;
+  const Config& config = core_->config();
+  const uint64_t resident = config.resident_memory_bytes;
+  if (resident == 0) return config.persist_queue_limit_bytes;
+  uint64_t room = std::max(resident, kLeastRoom);
+  if (config.maxmemory_bytes > resident) room = std::min(room, config.maxmemory_bytes - resident);
+  return std::min(config.persist_queue_limit_bytes,
+                  std::max(kLeastLimit, room / 2 / core_->engine().cores()));
+}
+
+// Of many partitions none may have much by itself, and the core stops reading at the limit.
+bool Persister::HasMuch(const Slot& slot) const {
+  return slot.pending.bytes >= core_->config().flush_max_bytes || pending_bytes_ > QueueLimit() / 2;
 }
 
 size_t Persister::piece_bytes() const {
   return core_->WhyNoNewRecords().empty() ? data::kPieceBytes : 0;
 }
 
-bool Persister::saturated() const {
-  return pending_load_ > core_->config().persist_queue_limit_bytes;
-}
+bool Persister::saturated() const { return pending_load_ > QueueLimit(); }
 
 bool Persister::TakesMore(Partition* partition) const {
   const Slot* slot = Find(partition);
@@ -126,7 +145,7 @@ bool Persister::StaysBehind(const Slot& slot) const {
 
 void Persister::WriteAllowed(Slot* slot) {
   if (slot->writing || !StaysBehind(*slot)) return Write(slot);
-  const bool needs_room = pending_bytes_ > core_->config().persist_queue_limit_bytes / 2;
+  const bool needs_room = pending_bytes_ > QueueLimit() / 2;
   std::optional<data::PersistJob> job =
       slot->delay.Take(&slot->pending, slot->stored_index, until_ms_.value_or(0), needs_room);
   if (!job.has_value()) return;
@@ -174,6 +193,7 @@ void Persister::Written(Slot* slot, const data::PersistJob& job, uint64_t store_
   slot->stored_index = index;
   slot->store_bytes = store_bytes;
   slot->written_bytes += stats.bytes_written;
+  slot->written_ms = core_->clock().MonotonicMs();
   CHECK(pending_bytes_ >= job.bytes && pending_load_ >= job.load);
   pending_bytes_ -= job.bytes;
   pending_load_ -= job.load;
@@ -205,10 +225,10 @@ void Persister::Written(Slot* slot, const data::PersistJob& job, uint64_t store_
   if (!slot->hold.has_value() && !slot->rebuild.has_value() && RemovalIsDue(*slot)) {
     RemovePast(slot);
   }
-  if (slot->pending.bytes >= core_->config().flush_max_bytes || !waiters_.empty()) {
+  if (HasMuch(*slot) || !waiters_.empty()) {
     WriteAllowed(slot);
   }
-  slot->gauge.Written(stats.bytes_written, slot->partition->keyspace().MemoryBytes());
+  slot->gauge.Written(stats.bytes_written, LiveBytes(*slot->partition));
   Tidy(slot);
   if (slot->partition->is_sealed()) core_->RepartitionGoesOn();
   TellCaughtUp();
@@ -227,7 +247,32 @@ void Persister::Tidy(Slot* slot) {
     CollectGarbage(slot);
   } else if (CompactIsDue(slot)) {
     Compact(slot);
+  } else if (HasIdleBuffer(*slot)) {
+    FreeBuffer(slot);
   }
+}
+
+bool Persister::HasIdleBuffer(const Slot& slot) const {
+  constexpr uint64_t kWorthBytes = uint64_t{2} << 20;
+  constexpr int64_t kIdleMs = 2000;
+  return slot.written_bytes >= kWorthBytes && slot.oldest_ms == 0 && !slot.writing &&
+         !compacting_ && core_->clock().MonotonicMs() - slot.written_ms >= kIdleMs &&
+         !core_->draining() && !core_->DiskIsFull();
+}
+
+void Persister::FreeBuffer(Slot* slot) {
+  slot->writing = compacting_ = true;
+  ++writing_;
+  const bool posted = thread_.TryPost([this, slot] {
+    slot->store->WriteBufferOut();
+    PurgeAllocator();
+    core_->PostFromAnyThread([this, slot, store_bytes = slot->store->ApproximateBytes("", "")] {
+      slot->written_bytes = 0;
+      slot->store_bytes = store_bytes;
+      Compacted(slot, /*finished=*/false);
+    });
+  });
+  CHECK_MSG(posted, "the persister's queue is bounded by its partitions");
 }
 
 namespace {
@@ -241,7 +286,7 @@ Rebuilt ReadForRebuild(const Partition& partition, storage::Store* store,
     status = data::LoadKeyspace(store, rebuilt.keyspace.get(), nullptr);
   } else {
     status = data::ReadRecords(store, request.keys, partition.keyspace().collection_options(),
-                               &rebuilt.records);
+                               &rebuilt.records, request.lists);
   }
   if (!status.ok()) Fatal("LevelDB read failed, ending: " + status.message());
   return rebuilt;
@@ -314,13 +359,8 @@ void Persister::PumpReads() {
     const bool posted =
         reader_.TryPost([this, piece, options, store = piece->slot->store]() mutable {
           auto loaded = std::make_shared<LoadedValues>();
-          loaded->period = piece->request.period;
-          std::vector<std::string> keys;
-          for (const ColdValue& value : piece->request.values) {
-            keys.push_back(value.record_key);
-            loaded->created.push_back(value.created);
-          }
-          const Status status = data::ReadRecords(store.get(), keys, options, &loaded->records);
+          const Status status =
+              ReadValues(store.get(), std::move(piece->request), options, loaded.get());
           if (!status.ok()) Fatal("LevelDB read failed, ending: " + status.message());
           store.reset();  // from then on the loop may lend it
           core_->PostFromAnyThread([this, slot = piece->slot, loaded] {
@@ -469,7 +509,7 @@ bool Persister::CompactIsDue(Slot* slot) {
   if (core_->log().free_bytes() < RoomForPiece(*slot)) return false;
   if (slot->compactor != nullptr) return true;
   const Partition& partition = *slot->partition;
-  const uint64_t live = partition.keyspace().MemoryBytes();
+  const uint64_t live = LiveBytes(partition);
   if (!slot->shrunk.has_value()) {
     const bool helps = core_->DiskIsFull() && slot->gauge.DueOnFullDisk(live);
     if (!slot->gauge.Due(live) && !helps) return false;
@@ -503,7 +543,7 @@ void Persister::Compacted(Slot* slot, bool finished) {
   --writing_;
   if (finished) slot->compactor = nullptr;
   // What has become due meanwhile goes first; the next piece comes with a later tick.
-  if (slot->pending.bytes >= core_->config().flush_max_bytes) WriteAllowed(slot);
+  if (HasMuch(*slot)) WriteAllowed(slot);
   ContinueRebuild(slot);
   CheckWaiters();
 }

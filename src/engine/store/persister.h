@@ -163,7 +163,8 @@ class Persister {
     StoreDelay delay;
     uint64_t stored_index = 0;
     uint64_t store_bytes = 0;    // in LevelDB's tables, roughly, as of the last write
-    uint64_t written_bytes = 0;  // since the store was opened
+    uint64_t written_bytes = 0;  // since the store's buffer was empty
+    int64_t written_ms = 0;      // monotonic; when the last write ended
     // What LevelDB has in memory and its log at most, and has yet to write to a table.
     uint64_t BufferedBytes() const;
     int64_t oldest_ms = 0;  // monotonic; when the oldest pending entry came; 0: there is none
@@ -208,6 +209,10 @@ class Persister {
     absl::AnyInvocable<void()> done;
   };
 
+  // persist-queue-limit, or less with resident-memory.
+  uint64_t QueueLimit() const;
+  // Whether so much waits that it is written before its time.
+  bool HasMuch(const Slot& slot) const;
   void PumpReads();
   bool WriteIsDue(const Slot& slot) const;
   void Write(Slot* slot);
@@ -231,6 +236,8 @@ class Persister {
   static uint64_t RoomForPiece(const Slot& slot);
   bool CompactIsDue(Slot* slot);
   void Compacted(Slot* slot, bool finished);
+  bool HasIdleBuffer(const Slot& slot) const;
+  void FreeBuffer(Slot* slot);
   void FreeGarbage();
   // Background work on a store that isn't being written.
   void Tidy(Slot* slot);

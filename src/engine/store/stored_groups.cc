@@ -163,6 +163,28 @@ Status RemoveStoresOfGone(storage::FileSystem* fs, const storage::DataDirectory&
 
 }  // namespace
 
+Result<std::string> StoredGroups::LastRecord(size_t meta, std::string_view name) const {
+  std::string key;
+  data::AppendMetaKey(&key, KeySlot(name), 0, name);
+  std::vector<data::StoredRecord> records;
+  RETURN_IF_ERROR(data::ReadRecords(stores[meta].get(), {key}, {}, &records));
+  data::Meta unused;
+  std::string_view value;
+  if (const auto& stored = records[0].value)
+    RETURN_IF_ERROR(data::ParseMeta(*stored, &unused, &value));
+  const auto take = [&](const data::Effect& effect) {
+    const bool replaces =
+        effect.kind == data::EffectKind::kPut || effect.kind == data::EffectKind::kDelete;
+    if (replaces && effect.key == name) value = effect.value;
+    return Status::Ok();
+  };
+  for (const raft::Entry& entry : groups[meta].entries) {
+    if (entry.kind != raft::EntryKind::kData) continue;
+    RETURN_IF_ERROR(data::ForEachEffect(*entry.payload, take));
+  }
+  return std::string(value);
+}
+
 raft::Membership MembersOfUnstarted() { return {{raft::kUnknownNode}, {}, {}}; }
 
 Result<std::unique_ptr<storage::Store>> OpenStore(storage::StoreFactory* factory,

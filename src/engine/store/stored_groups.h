@@ -62,6 +62,9 @@ struct StoredGroups {
   std::vector<raft::Restored> groups;
   storage::WalRecovery log;
   storage::AppliedIndexes gone;  // groups of which only the log has something
+
+  // A string of the meta group, which is at `meta`, as of the end of its log; empty without one.
+  Result<std::string> LastRecord(size_t meta, std::string_view name) const;
 };
 
 // The members that a child assumes until its start: not this node, so that it never campaigns.

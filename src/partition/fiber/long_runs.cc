@@ -252,6 +252,7 @@ std::string_view LongRuns::AwaitValues(const Request& request) {
   if (run_->failed()) return run_->end_reason;
   std::vector<Partition*> owners{partition_};
   if (run_->local_txn != nullptr) owners = run_->local_txn->partitions();
+  std::vector<ValuePin> pins;
   for (size_t i = 0; i < owners.size();) {
     std::vector<ColdValue> missing;
     if (owners[i]->keyspace_->has_cold()) owners[i]->values().AddMissing(request, &missing);
@@ -259,6 +260,7 @@ std::string_view LongRuns::AwaitValues(const Request& request) {
       ++i;
       continue;
     }
+    owners[i]->values().Pin(missing, &pins);
     const std::string_view end = AwaitValues(owners[i], missing);
     if (!end.empty()) return end;
     i = 0;  // others may have gone meanwhile

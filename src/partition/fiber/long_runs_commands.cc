@@ -19,6 +19,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "data/objects/list_object.h"
 #include "partition/fiber/fiber_run.h"
 #include "partition/partition.h"
 #include "partition/txn/local_txn.h"
@@ -201,6 +202,9 @@ bool LongRuns::MayRunBeside(const Origin& origin, std::span<const Request> reque
           all->records() >= long_elements_) {
         return false;
       }
+      // Nor could it wait for more items when its earlier commands have taken those in memory.
+      if (requests.size() > 1 && object != nullptr && data::MiddleOf(*object) != nullptr)
+        return false;
       if (!may_write) continue;
       // In a transaction it would have to be suspended to ask for the session.
       const bool locks = command.name == "lock" || command.name == "lockm";

@@ -5,28 +5,51 @@
 
 #include "base/check.h"
 #include "base/log.h"
-#include "partition/memory/key_use.h"
+#include "data/objects/list_object.h"
 #include "partition/partition.h"
+#include "request/key_part.h"
 
 namespace holdfast::engine {
 namespace {
 
-// Keys are looked at in windows of so many, in the order of SCAN. Of those whose values may go, the
-// half that wasn't used for longest loses them.
-constexpr size_t kDropWindow = 256;
-constexpr size_t kDropWindowsPerTick = 16;
-// Freeing so many elements takes about a millisecond.
-constexpr uint64_t kDroppedPerTick = 10'000;
-// A core's timer may tick every millisecond, and for dozens of partitions.
-constexpr int64_t kRestAfterVainLookMs = 90;
+// A request that empties an end has to know the position of the next item.
+uint64_t EndsNeededFor(uint64_t used_ends) { return std::min(used_ends + 1, data::kAllItems); }
 
 }  // namespace
+
+Status ReadValues(storage::Store* store, ValueRequest request,
+                  const data::CollectionOptions& options, LoadedValues* loaded) {
+  loaded->period = request.period;
+  loaded->values = std::move(request.values);
+  for (const ColdValue& value : loaded->values) {
+    RETURN_IF_ERROR(
+        data::ReadRecords(store, {value.record_key}, options, &loaded->records, value.list));
+  }
+  return Status::Ok();
+}
 
 ColdValue ColdValues::ColdValueOf(const data::Database& database, const data::Object& object) {
   ColdValue value;
   data::AppendMetaKey(&value.record_key, KeySlot(object.key()), database.physical, object.key());
   value.created = object.created();
   value.revision = object.revision();
+  return value;
+}
+
+bool ColdValues::Lacks(const data::Object& object, uint64_t used_ends) {
+  const data::ListObject* const list = data::ListOf(object);
+  return list == nullptr ? object.cold() : !list->HasEnds(EndsNeededFor(used_ends));
+}
+
+ColdValue ColdValues::Lacking(const data::Database& database, const data::Object& object,
+                              uint64_t used_ends) const {
+  ColdValue value = ColdValueOf(database, object);
+  if (object.type() != data::ObjectType::kList) return value;
+  if (host_->config().resident_memory_bytes != 0) value.ends = EndsNeededFor(used_ends);
+  value.list =
+      object.cold() ? ReadOfEnds(value.ends) : data::ListOf(object)->MissingEnds(value.ends);
+  value.list.least_bytes = list_end_bytes_;
+  value.list.generation = object.created();
   return value;
 }
 
@@ -39,15 +62,16 @@ void ColdValues::AddMissing(const Request& request, std::vector<ColdValue>* miss
   const size_t needed = !needs_values                                      ? 0
                         : request.command->values == ValueUse::kOfFirstKey ? 1
                                                                            : positions.size();
+  const uint64_t ends = EndsUsedBy(*request.command, request.args);
   for (size_t i = 0; i < positions.size(); ++i) {
     const data::HashedKey key =
         partition_->keyspace().Hash(request.args[static_cast<size_t>(positions[i])]);
     if (!partition_->Owns(key.slot)) continue;
     const data::Object* object = database->table.Find(key);
-    if (object == nullptr || !object->cold()) continue;
+    if (object == nullptr || !Lacks(*object, ends)) continue;
     // A collection whose elements have expired may not be there any more: its value tells.
     if (i < needed || Expirer::HasExpiredElements(*database, object, host_->NowMs())) {
-      missing->push_back(ColdValueOf(*database, *object));
+      missing->push_back(Lacking(*database, *object, ends));
     }
   }
 }
@@ -105,7 +129,7 @@ void ColdValues::RequestValues(std::vector<ColdValue> values) {
   // keys went to the store alone, and may still be on their way there. (As a leader it changes at
   // most their metas, so `revision` alone doesn't tell.) And a copy is made in the store, when its
   // entry gets there.
-  const uint64_t stored = partition_->keyspace().txn_records().StoredUpTo(stored_revision_);
+  const uint64_t stored = StoredUpTo();
   const bool may_be_older = stored < followed_revision_;
   for (const ColdValue& value : values) {
     request.after_flush |= may_be_older && value.revision > stored;
@@ -122,10 +146,16 @@ void ColdValues::NoteCopy(const Key& copy, bool moves, uint64_t bytes) {
   WantValues({ColdValueOf(*copy.database, *copy.object)}, nullptr);
 }
 
+uint64_t ColdValues::StoredUpTo() const {
+  return partition_->keyspace().txn_records().StoredUpTo(stored_revision_);
+}
+
 void ColdValues::Stored(uint64_t revision) {
   stored_revision_ = std::max(stored_revision_, revision);
   partition_->keyspace().txn_records().ForgetStored(stored_revision_);
   copies_.Stored(stored_revision_);
+  next_drop_ms_ = 0;
+  if (host_->config().resident_memory_bytes != 0) host_->TickSoon();
   copies_.Serve([this](uint64_t ticket) { Wake(awaited::Copy{ticket}); });
   FlushForCopies();
 }
@@ -152,25 +182,42 @@ void ColdValues::FlushForCopies() {
   host_->LoadValues(partition_, std::move(request));
 }
 
+void ColdValues::Fill(const ColdValue& value, data::StoredRecord* record) {
+  data::Keyspace& keyspace = partition_->keyspace();
+  data::Database* database;
+  data::Object* const object = keyspace.FindRecord(value.record_key, &database);
+  if (object == nullptr || object->created() != value.created) return;
+  const data::ListMiddle* const middle = data::MiddleOf(*object);
+  const bool is_middle = value.list.middle.count > 0;
+  if (is_middle ? middle == nullptr || *middle != value.list.middle : !object->cold()) return;
+  Status status = record->status;
+  if (status.ok() && is_middle) {
+    keyspace.ChangeMiddle(database, object, [object, record] {
+      data::ListOf(*object)->FillMiddle(static_cast<data::ListObject&&>(*record->collection));
+    });
+  } else if (status.ok()) {
+    status = keyspace.Fill(value.record_key, value.created,
+                           record->value.has_value() ? &*record->value : nullptr,
+                           std::move(record->collection));
+  }
+  if (!status.ok()) Fatal("a value that was dropped can't be read: " + status.message());
+  ++host_->stats()->values_loaded;
+  if (value.ends == data::kAllItems) Keep(*keyspace.FindRecord(value.record_key, &database));
+}
+
 void ColdValues::TakeValues(LoadedValues loaded) {
   if (loaded.period != load_period_) return;
   for (size_t i = 0; i < loaded.records.size(); ++i) {
     data::StoredRecord& record = loaded.records[i];
-    copies_.Loaded(loaded.created[i]);
-    if (partition_->keyspace().IsCold(record.key, loaded.created[i])) {
-      Status status = record.status;
-      if (status.ok()) {
-        status = partition_->keyspace().Fill(record.key, loaded.created[i],
-                                             record.value.has_value() ? &*record.value : nullptr,
-                                             std::move(record.collection));
-      }
-      if (!status.ok()) Fatal("a value that was dropped can't be read: " + status.message());
-      ++host_->stats()->values_loaded;
-    }
+    const ColdValue& value = loaded.values[i];
+    copies_.Loaded(value.created);
+    Fill(value, &record);
     const auto load = loads_.find(record.key);
-    if (load == loads_.end() || load->second.created != loaded.created[i]) continue;
+    if (load == loads_.end() || load->second.created != value.created) continue;
     for (const auto& [db, key] : load->second.waited) partition_->waits().Wake(db, key);
     loads_.erase(load);
+    // One end may be loading at every tick, while the other grows.
+    if (value.list.middle.count > 0 && IsAboveLimit()) DropMiddle(record.key);
     partition_->queue().Wake(awaited::Value{record.key});
   }
   partition_->indexes().Schedule();
@@ -236,7 +283,7 @@ void ColdValues::Hold(Admission admission, HeldRequest request) {
 
 void ColdValues::Pin(const std::vector<ColdValue>& values, std::vector<ValuePin>* pins) {
   for (const ColdValue& value : values) {
-    std::weak_ptr<char>& known = pins_[value.record_key];
+    std::weak_ptr<char>& known = pins_[{value.record_key, value.ends}];
     ValuePin pin = known.lock();
     if (pin == nullptr) known = pin = std::make_shared<char>();
     pins->push_back(std::move(pin));
@@ -249,77 +296,5 @@ void ColdValues::NoteApplied() {
 }
 
 void ColdValues::StoreCaughtUp() { Wake(awaited::Store()); }
-
-// ---- Dropping
-
-bool ColdValues::DropValues() {
-  absl::erase_if(pins_, [](const auto& one) { return one.second.expired(); });
-  const uint64_t limit = host_->config().resident_memory_bytes;
-  if (limit == 0 || partition_->is_meta() || partition_->memory_ != Partition::Memory::kWhole ||
-      partition_->runs().suspended())
-    return false;
-  const int64_t now_ms = host_->clock().MonotonicMs();
-  if (now_ms < next_drop_ms_) return false;
-  uint64_t dropped = 0;
-  for (size_t i = 0; i < kDropWindowsPerTick && dropped < kDroppedPerTick; ++i) {
-    if (host_->UsedMemory() <= limit) return false;
-    dropped += DropSome();
-  }
-  // When nothing could go, the store has to take something first.
-  if (dropped == 0) next_drop_ms_ = now_ms + kRestAfterVainLookMs;
-  return dropped > 0;
-}
-
-uint64_t ColdValues::DropSome() {
-  // The next database that has keys.
-  for (uint32_t i = 0; i < data::kLogicalDatabases && drop_cursor_ == 0; ++i) {
-    drop_db_ = (drop_db_ + 1) % data::kLogicalDatabases;
-    if (partition_->keyspace().Logical(drop_db_)->table.size() > 0) break;
-  }
-  data::Database* database = partition_->keyspace().Logical(drop_db_);
-  std::vector<data::Object*> candidates;
-  drop_cursor_ = database->table.Scan(drop_cursor_, kDropWindow, [&](data::Object* object) {
-    if (MayBeDropped(*database, *object)) candidates.push_back(object);
-  });
-  const Config& config = host_->config();
-  const int64_t now_ns = host_->clock().MonotonicNs();
-  // The smaller, the sooner it goes.
-  const auto worth = [&config, now_ns,
-                      lfu = IsLfu(config.maxmemory_policy)](const data::Object* object) -> int64_t {
-    if (lfu) return LfuCounter(object->accessed, now_ns, config);
-    return -static_cast<int64_t>(LruClockAt(now_ns) - object->accessed);
-  };
-  const auto half = static_cast<std::ptrdiff_t>((candidates.size() + 1) / 2);
-  std::nth_element(
-      candidates.begin(), candidates.begin() + half, candidates.end(),
-      [&worth](const data::Object* a, const data::Object* b) { return worth(a) < worth(b); });
-  uint64_t records = 0;
-  for (auto it = candidates.begin(); it != candidates.begin() + half; ++it) {
-    const data::Collection* collection = (*it)->collection();
-    records += collection == nullptr ? 1 : collection->records();
-    partition_->keyspace().Drop(database, *it);
-    ++host_->stats()->values_dropped;
-  }
-  return records;
-}
-
-bool ColdValues::MayBeDropped(const data::Database& database, const data::Object& object) const {
-  if (!data::MayBeCold(object.type()) || object.cold() || database.in_memory) return false;
-  const uint64_t released = partition_->keyspace().released_revision();
-  const uint64_t stored = partition_->keyspace().txn_records().StoredUpTo(stored_revision_);
-  if (object.in_history() || std::max(object.revision(), released) > stored) return false;
-  const data::Collection* collection = object.collection();
-  const size_t bytes = collection != nullptr ? collection->MemoryBytes() : object.value_size();
-  if (bytes < smallest_dropped_ || database.IsIndexed(object.type(), object.key())) return false;
-  // Its expired elements are about to be deleted, and it may have been loaded for that.
-  if (object.elements_position() != data::kNotInHeap &&
-      Expirer::HasExpiredElements(database, &object, host_->NowMs())) {
-    return false;
-  }
-  // A value that is dropped while it is being loaded would come back as it was when it was read.
-  if (loads_.empty() && pins_.empty()) return true;
-  const std::string record_key = ColdValueOf(database, object).record_key;
-  return !loads_.contains(record_key) && !pins_.contains(record_key);
-}
 
 }  // namespace holdfast::engine

@@ -32,18 +32,26 @@ class Partition;
 
 class ColdValues {
  public:
-  // `stored_revision`: see Stored. `smallest_dropped`: see PartitionOptions.
+  // `stored_revision`: see Stored. The sizes: see PartitionOptions.
   ColdValues(Partition* partition, PartitionHost* host, uint64_t stored_revision,
-             size_t smallest_dropped)
+             size_t smallest_dropped, size_t list_end_bytes)
       : partition_(partition),
         host_(host),
         smallest_dropped_(smallest_dropped),
+        list_end_bytes_(list_end_bytes),
         stored_revision_(stored_revision) {}
 
   const StoreCopies& copies() const { return copies_; }
 
   // ---- Into memory.
   static ColdValue ColdValueOf(const data::Database& database, const data::Object& object);
+  // Whether memory lacks the value, or of a list some of the items that EndsUsedBy has counted.
+  static bool Lacks(const data::Object& object, uint64_t used_ends);
+  // What has to be loaded then.
+  ColdValue Lacking(const data::Database& database, const data::Object& object,
+                    uint64_t used_ends) const;
+  // For a cold list.
+  data::ListRead ReadOfEnds(uint64_t items) const { return {items, items, list_end_bytes_}; }
   // Adds the values that the request needs and that aren't in memory.
   void AddMissing(const Request& request, std::vector<ColdValue>* missing) const;
   // Adds the request's collections that have more elements due than a lookup may delete in one go.
@@ -86,6 +94,11 @@ class ColdValues {
   // What isn't committed is forgotten.
   void ForgetCopies() { copies_.Clear(); }
 
+  // ---- Out of memory (cold_values_dropping.cc).
+  // A large value that had to be loaded is kept while it is in use, even above the limit.
+  bool keeps_any() const { return !kept_.empty(); }
+  // `hash`: of its key. `used_ends`: see Lacks.
+  void NoteUse(uint64_t hash, const data::Object& object, uint64_t used_ends);
   // Takes values out of memory while it is above resident-memory; bounded work. Whether there is
   // more to do.
   bool DropValues();
@@ -95,18 +108,36 @@ class ColdValues {
   // Has the store written at once if a request waits for that.
   void FlushForCopies();
   void Wake(const WaitReason& reason);
+  // Gives the key what was loaded, unless it has become another one.
+  void Fill(const ColdValue& value, data::StoredRecord* record);
+  void Keep(const data::Object& object);
+  bool IsAboveLimit() const;
+  uint64_t StoredUpTo() const;
+  // How many items at each end of a list requests need to stay; not 0 if any other value has to.
+  uint64_t EndsInUse(const std::string& record_key, const data::Object& object) const;
+  // These two return the number of runs that they have freed.
+  uint64_t DropMiddles();
+  uint64_t DropMiddle(const std::string& record_key);
   uint64_t DropSome();  // how many records less memory holds
   bool MayBeDropped(const data::Database& database, const data::Object& object) const;
 
   Partition* const partition_;
   PartitionHost* const host_;
   const size_t smallest_dropped_;
+  const size_t list_end_bytes_;
   struct Load {
     uint64_t created = 0;           // the generation that was asked for
     std::vector<WaitedKey> waited;  // see WantValues
   };
-  std::map<std::string, Load> loads_;                           // by record key
-  absl::flat_hash_map<std::string, std::weak_ptr<char>> pins_;  // by record key
+  std::map<std::string, Load> loads_;  // by record key
+  // By record key and ColdValue::ends.
+  std::map<std::pair<std::string, uint64_t>, std::weak_ptr<char>> pins_;
+  struct Kept {
+    size_t bytes = 0;
+    int64_t used_ms = 0;  // monotonic
+  };
+  absl::flat_hash_map<uint64_t, Kept> kept_;  // by the hash of the key
+  std::string last_list_;                     // the record key after which DropMiddles goes on
   uint64_t load_period_ = 1;  // changes when what is being loaded isn't wanted any more
   uint64_t stored_revision_;
   // Cold values up to this revision may exist only in the persister's jobs that aren't written yet.

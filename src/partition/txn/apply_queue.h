@@ -53,6 +53,8 @@ class ApplyQueue {
   // The needs of the unresolved transactions, which a new transaction inherits; null if there are
   // none.
   const data::Needs* OpenNeeds() const;
+  // The same, to share it. REQUIRES: OpenNeeds() != nullptr.
+  const std::shared_ptr<const data::Needs>& shared_needs() const { return open_needs_; }
   // Starts a part with these needs at the position `begin` of the open batch.
   void NameNeeds(const OpenBatch::Extent& begin, std::shared_ptr<const data::Needs> needs);
   // Notes the needs of the last part of the proposed entry `index`.

@@ -123,6 +123,7 @@ std::string CopyElements(const data::Collection& collection) {
 bool HasPartialCopies(const data::Object& object) {
   using Type = data::ObjectType;
   const Type type = object.type();
+  if (data::MiddleOf(object) != nullptr) return true;
   return (type == Type::kList || type == Type::kSortedSet || type == Type::kHash ||
           type == Type::kSet) &&
          object.collection()->expiries() == nullptr &&

@@ -119,9 +119,24 @@ bool LocalTxn::NeedsEntries() const {
   return logs_ || (changes_ && used_count() > 1 && std::ranges::any_of(members_, may_be_wrong));
 }
 
-// The request has changed something.
-void LocalTxn::NameNeeds() {
-  if (used_count() < 2) return;
+// The needs of the last transaction, if it had parts in just the same entries; otherwise null.
+std::shared_ptr<const data::Needs> LocalTxn::SameNeedsAsLast() const {
+  const ApplyQueue& first = std::ranges::find_if(members_, &Member::used)->partition->apply_queue();
+  const data::Needs* const last = first.OpenNeeds();
+  if (last == nullptr) return nullptr;
+  auto joined = std::ranges::count_if(last->places, &data::Place::joined);
+  for (const Member& member : members_) {
+    if (!member.used) continue;
+    const ApplyQueue& queue = member.partition->apply_queue();
+    if (queue.OpenNeeds() != last || std::ranges::count(last->places, queue.NextPlace()) == 0)
+      return nullptr;
+    --joined;
+  }
+  return joined == 0 ? first.shared_needs() : nullptr;
+}
+
+std::shared_ptr<const data::Needs> LocalTxn::FindNeeds() const {
+  if (auto same = SameNeedsAsLast()) return same;
   std::vector<data::Place> places;
   places.reserve(members_.size());
   // Many partitions had their last transaction in common.
@@ -137,7 +152,13 @@ void LocalTxn::NameNeeds() {
       AddPlace(place, &places);
     }
   }
-  const auto needs = std::make_shared<const data::Needs>(std::move(places));
+  return std::make_shared<const data::Needs>(std::move(places));
+}
+
+// The request has changed something.
+void LocalTxn::NameNeeds() {
+  if (used_count() < 2) return;
+  const std::shared_ptr<const data::Needs> needs = FindNeeds();
   for (const Member& member : members_) {
     if (member.used) member.partition->apply_queue().NameNeeds(member.begin.effects, needs);
   }

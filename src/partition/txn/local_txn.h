@@ -8,7 +8,10 @@
 // The changes become final in all partitions or in none (txn/resolver.h).
 #pragma once
 
+#include <absl/container/inlined_vector.h>
+
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -92,11 +95,13 @@ class LocalTxn {
   std::string Scan(const Request& request, const Caller& caller, Outcome* outcome);
   void PassOnEvents();
   bool NeedsEntries() const;
+  std::shared_ptr<const data::Needs> SameNeedsAsLast() const;
+  std::shared_ptr<const data::Needs> FindNeeds() const;
   void NameNeeds();
 
   std::vector<Partition*> partitions_;
   Partition* const home_;
-  std::vector<Member> members_;  // in the order of partitions_
+  absl::InlinedVector<Member, 4> members_;  // in the order of partitions_
   bool changes_ = false;
   bool logs_ = false;
   bool waits_at_home_ = false;

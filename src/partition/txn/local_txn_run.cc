@@ -26,6 +26,7 @@ ExecResult LocalTxn::Finish(Outcome* outcome, bool unconfirmed) {
   PassOnEvents();
   ExecResult result;
   result.is_write = changes_;
+  result.others.reserve(members_.size() - 1);
   const bool needs_entries = NeedsEntries();
   if (needs_entries) NameNeeds();
   for (const Member& member : members_) {

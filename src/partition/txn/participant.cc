@@ -59,15 +59,7 @@ Admission Participant::Admit(const Origin& origin, const TxnMessage& message) co
       return latch->may_wait && !latches.IsStuck(obstacle->id) ? after(*obstacle) : Admission();
     }
     if (latch->writes && host_->StoreIsBehind()) return {Verdict::kStore, origin.Name()};
-    for (const TxnKey& key : latch->keys) {
-      if (!keyspace.has_cold()) break;
-      const data::HashedKey hashed = keyspace.Hash(key.name);
-      if (!partition_->Owns(hashed.slot)) continue;
-      const data::Database& database = *keyspace.Logical(key.db);
-      const data::Object* const object = database.table.Find(hashed);
-      if (object == nullptr || !object->cold() || !SendsValue(key, *object)) continue;
-      admission.missing.push_back(ColdValues::ColdValueOf(database, *object));
-    }
+    if (keyspace.has_cold()) AddMissing(*latch, &admission.missing);
   } else if (std::holds_alternative<TxnSessionKeys>(message.step)) {
     // An intent may give the session a key, and may be acknowledged. The step waits for no latch.
     const auto& intents = keyspace.txn_records().intents();

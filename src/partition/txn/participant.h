@@ -123,6 +123,8 @@ class Participant {
   Latches::Latch LatchFor(const TxnLatch& latch) const;
   // Whether the transaction gets the key's value, or only its meta.
   bool SendsValue(const TxnKey& key, const data::Object& object) const;
+  // Adds the values that it gets, and that aren't in memory.
+  void AddMissing(const TxnLatch& latch, std::vector<ColdValue>* missing) const;
   // Adds the keys' values to the answer. False: they are too large. REQUIRES: they are in memory.
   bool AddValues(const TxnLatch& latch, TxnAnswer* answer);
   // Adds what has become of the watched keys, and the receipts. Returns the last entry that this

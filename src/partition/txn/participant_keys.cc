@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/protocol.h"
+#include "data/objects/list_object.h"
 #include "data/objects/lock_holders.h"
 #include "data/receipt_blocks.h"
 #include "partition/memory/key_use.h"
@@ -28,8 +29,9 @@ std::string_view LastingName(const std::string& name) {
   return *names->insert(name).first;
 }
 
-// As it counts for kMostTxnValueBytes. REQUIRES: the value is in memory.
+// As it counts for kMostTxnValueBytes. REQUIRES: it isn't cold.
 size_t BytesToSend(const data::Object& object) {
+  if (const data::ListObject* const list = data::ListOf(object)) return list->WholeBytes();
   const data::Collection* const collection = object.collection();
   return collection != nullptr ? collection->MemoryBytes() : object.value_size();
 }
@@ -40,6 +42,28 @@ const KeyPart* PartAt(const TxnLatch& latch, uint64_t position) {
   const auto it =
       std::ranges::lower_bound(parts, position, {}, &std::pair<uint64_t, KeyPart>::first);
   return it != parts.end() && it->first == position ? &it->second : nullptr;
+}
+
+// A list that is too large to be sent needn't be loaded to find that out.
+uint64_t EndsToSend(const data::Object& object, const KeyPart* part) {
+  if (part != nullptr) return std::min(part->ends, data::kAllItems);
+  const bool is_too_large =
+      data::MiddleOf(object) != nullptr && BytesToSend(object) > kMostTxnValueBytes;
+  return is_too_large ? 0 : data::kAllItems;
+}
+
+// How many items at each end a list needs in memory, so that the changes leave its middle alone.
+uint64_t EndsChangedBy(const data::Effect& effect, const data::Object& object) {
+  const data::ListMiddle* const middle = data::MiddleOf(object);
+  uint64_t changes = 0;
+  (void)data::ForEachChange(effect.changes, [&](const data::ElementChange& change) {
+    int64_t position;
+    changes += middle != nullptr && data::ListObject::DecodePosition(change.element, &position) &&
+               middle->Has(position);
+    return Status::Ok();
+  });
+  // Enough if they are pops. Otherwise it is asked again, and doubles what memory has each time.
+  return changes == 0 ? 0 : object.collection()->size() - middle->count + changes;
 }
 
 int64_t KeepMsOf(const data::Effect& receipt) {
@@ -67,6 +91,20 @@ bool Participant::SendsValue(const TxnKey& key, const data::Object& object) cons
          Expirer::HasExpiredElements(database, &object, host_->NowMs());
 }
 
+void Participant::AddMissing(const TxnLatch& latch, std::vector<ColdValue>* missing) const {
+  for (size_t i = 0; i < latch.keys.size(); ++i) {
+    const TxnKey& key = latch.keys[i];
+    const data::HashedKey hashed = partition_->keyspace().Hash(key.name);
+    if (!partition_->Owns(hashed.slot)) continue;
+    const data::Database& database = *partition_->keyspace().Logical(key.db);
+    const data::Object* const object = database.table.Find(hashed);
+    if (object == nullptr || !SendsValue(key, *object)) continue;
+    const uint64_t ends = EndsToSend(*object, PartAt(latch, i));
+    if (!ColdValues::Lacks(*object, ends)) continue;
+    missing->push_back(partition_->values().Lacking(database, *object, ends));
+  }
+}
+
 bool Participant::AddValues(const TxnLatch& latch, TxnAnswer* answer) {
   const BlockedRequests& blocked = partition_->waits().blocked();
   const int64_t now_ns = host_->clock().MonotonicNs();
@@ -79,16 +117,19 @@ bool Participant::AddValues(const TxnLatch& latch, TxnAnswer* answer) {
     value.is_due = due_ms != 0 && due_ms <= host_->NowMs();
     AddHistory(key, answer);
     const data::Database& database = *partition_->keyspace().Logical(key.db);
-    data::Object* const object = database.table.Find(partition_->keyspace().Hash(key.name));
+    const data::HashedKey hashed = partition_->keyspace().Hash(key.name);
+    data::Object* const object = database.table.Find(hashed);
     if (object == nullptr) continue;
     if (!latch.no_touch) partition_->NoteUse(key.db, object, /*is_new=*/false, now_ns);
     data::AppendMeta(&value.record, data::Keyspace::MetaOf(database, object));
     AddLeases(database, object, &value);
-    // Its elements may have expired since it was admitted.
-    value.is_cold = object->cold() || !SendsValue(key, *object);
-    if (value.is_cold) continue;
-    const data::Collection* const collection = object->collection();
     const KeyPart* const part = PartAt(latch, answer->values.size() - 1);
+    const uint64_t ends = EndsToSend(*object, part);
+    // Its elements may have expired since it was admitted.
+    value.is_cold = ColdValues::Lacks(*object, ends) || !SendsValue(key, *object);
+    if (value.is_cold) continue;
+    partition_->values().NoteUse(hashed.hash, *object, ends);
+    const data::Collection* const collection = object->collection();
     if (part != nullptr && HasPartialCopies(*object)) {
       std::optional<std::string> elements = CopyPart(*object, *part, kMostTxnValueBytes - bytes);
       if (!elements.has_value()) return false;
@@ -141,7 +182,8 @@ bool Participant::IsTooLarge(const Request& request) const {
     const data::HashedKey key = keyspace.Hash(request.args[static_cast<size_t>(i)]);
     if (!partition_->Owns(key.slot)) continue;
     const data::Object* const object = keyspace.Logical(request.db)->table.Find(key);
-    if (object == nullptr || object->cold()) continue;
+    if (object == nullptr || ColdValues::Lacks(*object, part.has_value() ? part->ends : 0))
+      continue;
     std::optional<std::string> copy;
     if (part.has_value() && HasPartialCopies(*object)) {
       copy = CopyPart(*object, *part, kMostTxnValueBytes);
@@ -280,8 +322,9 @@ void Participant::AddMissing(const data::WriteSet& write_set, bool is_translated
         is_translated ? keyspace.Physical(effect.database)
                       : keyspace.Logical(effect.database % data::kLogicalDatabases);
     const data::Object* const object = database->table.Find(keyspace.Hash(effect.key));
-    if (object != nullptr && object->cold() && object->created() == effect.meta.created) {
-      missing->push_back(ColdValues::ColdValueOf(*database, *object));
+    if (object == nullptr || object->created() != effect.meta.created) return Status::Ok();
+    if (const uint64_t ends = EndsChangedBy(effect, *object); ColdValues::Lacks(*object, ends)) {
+      missing->push_back(partition_->values().Lacking(*database, *object, ends));
     }
     return Status::Ok();
   });

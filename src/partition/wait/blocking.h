@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "partition/context.h"
+#include "partition/wait/wait_queue.h"
 #include "request/caller.h"
 #include "request/once.h"
 #include "request/owned_args.h"
@@ -55,6 +56,8 @@ struct BlockedRequest {
   int64_t began_ms = 0;     // when it began to wait here; monotonic. See caller.waited_ms
   int64_t deadline_ms = 0;  // monotonic; 0 = none
   std::shared_ptr<KeyWaiter> key_waiter;  // null: all of its keys are in this partition
+  // The value of one of its keys stays while that of the next is loaded.
+  mutable std::vector<ValuePin> pins;
 
   Request request() const { return {command, args.args(), db}; }
 };

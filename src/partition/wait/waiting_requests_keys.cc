@@ -149,9 +149,11 @@ void WaitingRequests::ServeReadyKey(uint32_t db, const std::string& key, const R
     if (!context.wanted().empty()) {
       CHECK(!context.emitted());
       const WaitedKey again{db, key};
+      partition_->values().Pin(context.wanted(), &request.pins);
       partition_->values().WantValues(context.wanted(), &again);
       return Served::kInTurn;
     }
+    request.pins.clear();
     if (context.blocked()) {
       if (!context.wait_.due.empty()) {
         NoteDue(db, context.wait_.due);

@@ -23,8 +23,8 @@ using wal_internal::FrameHeader;
 using wal_internal::FrameReader;
 
 constexpr size_t kBufferBytes = 64 << 10;
-// A table is synced in such steps, since the syncs of the log wait behind each.
-constexpr size_t kTableStepBytes = 2 << 20;
+// Files are synced in such steps, since the syncs of the write-ahead log wait behind each.
+constexpr size_t kSyncStepBytes = 2 << 20;
 
 leveldb::Status ToLevel(const Status& status) {
   switch (status.code()) {
@@ -313,14 +313,10 @@ class LevelWritableFile final : public leveldb::WritableFile {
     if (buffer_.empty()) return Status::Ok();
     synced_ = false;
     if (!guarded_) return WriteLikeLevelDb();
-    if (framed_) {
-      RETURN_IF_ERROR(WriteFrame());
-    } else {
-      RETURN_IF_ERROR(file_->Append(buffer_));
-      step_bytes_ += buffer_.size();
-    }
+    RETURN_IF_ERROR(framed_ ? WriteFrame() : file_->Append(buffer_));
+    step_bytes_ += buffer_.size();
     buffer_.clear();
-    if (step_bytes_ < kTableStepBytes) return Status::Ok();
+    if (step_bytes_ < kSyncStepBytes) return Status::Ok();
     step_bytes_ = 0;
     return file_->Sync();
   }
@@ -360,6 +356,7 @@ class LevelWritableFile final : public leveldb::WritableFile {
       directory_synced_ = true;
     }
     RETURN_IF_ERROR(file_->Sync());
+    step_bytes_ = 0;
     synced_ = true;
     durable_ = end_;
     const std::lock_guard lock(frames_->mutex);
@@ -377,7 +374,7 @@ class LevelWritableFile final : public leveldb::WritableFile {
   bool framed_ = false;
   uint64_t seed_ = 0;
   std::string buffer_;
-  size_t step_bytes_ = 0;  // of a table, since its last sync
+  size_t step_bytes_ = 0;  // since the last sync
   uint64_t end_ = 0;       // of the frames written
   uint64_t durable_ = 0;   // of the frames synced
   bool synced_ = false;    // what was written is durable

@@ -75,13 +75,37 @@ class ByteOrder final : public leveldb::Comparator {
   const leveldb::Comparator* const usual_ = leveldb::BytewiseComparator();
 };
 
+// LevelDB's Bloom filter, under its name. A block with only unfiltered keys gets one of two bytes,
+// with all bits set, which any release reads as "may match".
+class SparingFilter final : public leveldb::FilterPolicy {
+ public:
+  explicit SparingFilter(const LevelStoreOptions& options)
+      : bloom_(leveldb::NewBloomFilterPolicy(options.bloom_bits_per_key)),
+        prefix_(options.unfiltered_prefix) {}
+  const char* Name() const override { return bloom_->Name(); }
+  void CreateFilter(const leveldb::Slice* keys, int n, std::string* filter) const override {
+    if (prefix_.empty() || n == 0 || !keys[0].starts_with(prefix_) ||
+        !keys[n - 1].starts_with(prefix_)) {
+      return bloom_->CreateFilter(keys, n, filter);
+    }
+    filter->append("\xff\x01");  // the bits, and the number of probes
+  }
+  bool KeyMayMatch(const leveldb::Slice& key, const leveldb::Slice& filter) const override {
+    return bloom_->KeyMayMatch(key, filter);
+  }
+
+ private:
+  const std::unique_ptr<const leveldb::FilterPolicy> bloom_;
+  const std::string prefix_;
+};
+
 // What the stores of a factory share.
 struct Shared {
   Shared(FileSystem* files, const LevelStoreOptions& wanted)
       : fs(files),
         options(wanted),
         cache(leveldb::NewLRUCache(wanted.block_cache_bytes)),
-        filter(leveldb::NewBloomFilterPolicy(wanted.bloom_bits_per_key)),
+        filter(wanted),
         background("leveldb", kMaxBackgroundTasks) {}
 
   // REQUIRES: !failure.ok().
@@ -98,7 +122,7 @@ struct Shared {
   FileSystem* const fs;
   const LevelStoreOptions options;
   const std::unique_ptr<leveldb::Cache> cache;
-  const std::unique_ptr<const leveldb::FilterPolicy> filter;
+  const SparingFilter filter;
   DebugLogger logger;
   const ByteOrder order;
   IoThread background;
@@ -168,6 +192,12 @@ class LevelStore final : public Store {
     return status();
   }
 
+  // Compacting a range before all keys does nothing else. The buffer's log is removed then.
+  void WriteBufferOut() override {
+    const leveldb::Slice before("", 0);
+    db_->CompactRange(&before, &before);
+  }
+
   std::vector<std::string> Files() override {
     std::vector<std::string> files;
     for (const auto& [file, bytes] : FileSizes()) files.push_back(file);
@@ -209,6 +239,11 @@ class LevelStore final : public Store {
       it_->Valid() ? it_->Prev() : it_->SeekToLast();
       NoteStatus();
     }
+    void Prev() override {
+      CHECK(it_->Valid());
+      it_->Prev();
+      NoteStatus();
+    }
     void Next() override {
       CHECK(it_->Valid());
       it_->Next();
@@ -240,12 +275,6 @@ class LevelStore final : public Store {
     leveldb::ReadOptions options = Reading();
     options.fill_cache = false;
     return options;
-  }
-
-  // Compacting a range before all keys does nothing else. The buffer's log is removed then.
-  void WriteBufferOut() {
-    const leveldb::Slice before("", 0);
-    db_->CompactRange(&before, &before);
   }
 
   // The directory also has tables that are being written, or are about to go.
@@ -325,7 +354,7 @@ class LevelStoreFactory final : public StoreFactory {
     options.max_open_files = shared_->options.max_open_files;
     options.block_cache = shared_->cache.get();
     options.max_file_size = shared_->options.max_file_bytes;
-    options.filter_policy = shared_->filter.get();
+    options.filter_policy = &shared_->filter;
     options.compression =
         shared_->options.compress ? leveldb::kSnappyCompression : leveldb::kNoCompression;
     leveldb::DB* db = nullptr;

@@ -63,6 +63,8 @@ class StoreIterator {
   virtual void Seek(std::string_view key) = 0;
   // Goes to the last key < `key`.
   virtual void SeekBefore(std::string_view key) = 0;
+  // REQUIRES: Valid().
+  virtual void Prev() { SeekBefore(std::string(key())); }
   virtual void Next() = 0;                     // REQUIRES: Valid()
   virtual bool Valid() const = 0;              // false at the end and after an error
   virtual std::string_view key() const = 0;    // REQUIRES: Valid()
@@ -99,8 +101,11 @@ class Store {
   virtual uint64_t ApproximateBytes(std::string_view start, std::string_view end) = 0;
 
   // Rewrites the files of [start, end), so that deleted bytes return to the disk. Slow; writes of
-  // other threads go on. REQUIRES: neither `start` nor `end` is or will be the key of a record.
+  // other threads go on. REQUIRES: neither `start` nor `end` is the key of a record, or
+  // becomes one meanwhile.
   virtual Status CompactRange(std::string_view start, std::string_view end) = 0;
+  // Writes the buffer of recent changes to a file, and frees its memory. Slow.
+  virtual void WriteBufferOut() {}
 
   // The paths of the files that have its records now.
   virtual std::vector<std::string> Files() { return {}; }
@@ -140,6 +145,8 @@ struct LevelStoreOptions {
   size_t write_buffer_bytes = size_t{32} << 20;  // per store; two of them may be in use
   size_t block_cache_bytes = size_t{32} << 20;   // shared by the stores of one factory
   int bloom_bits_per_key = 10;
+  // Keys that begin with this are hardly ever looked up by Get, and take no room in Bloom filters.
+  std::string unfiltered_prefix = {};
   int max_open_files = 256;  // per store; what LevelDB remembers of tables, and takes memory
   std::shared_ptr<TableFiles>
       tables;  // descriptors, for the stores of all factories; null: no bound
