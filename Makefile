@@ -2,7 +2,8 @@
 # `make help` lists everything else.
 #
 #   MODE=release|asan|ubsan|tsan   what to build; each has its own folder build/<mode>
-#   TUNED=yes                      a quicker server, build/tuned/holdfast: for run, install, deb, bench
+#   TUNED=yes                      a quicker server, build/tuned/holdfast: for run, install, bench
+#   TUNED=no                       deb with the usual server, which is built in under half the time
 #   ARGS=…                         handed to the program that a target runs
 #   BUILD=folder                   instead of build/, for several builds at a time
 #   DEBUG_FLAGS=-g                 variables for a debugger, not only lines for a backtrace
@@ -107,11 +108,17 @@ LIBS := $(LEVELDB_LIBS) -lhttp_parser -lroaring -lstemmer $(PACKAGE_LIBS) $(if $
 O := $(BUILD)/$(MODE)
 BIN := $(if $(filter release,$(MODE)),$(BUILD)/holdfast,$(O)/holdfast)
 TUNED_GOALS := build run cluster install deb bench bench-cluster torture torture-soak
+ifeq ($(MAKECMDGOALS)-$(MODE),deb-release)
+  TUNED ?= yes
+endif
+ifeq ($(TUNED),no)
+  override TUNED :=
+endif
 ifeq ($(TUNED)-$(MODE)$(filter-out $(TUNED_GOALS),$(MAKECMDGOALS)),yes-release)
   BIN := $(BUILD)/tuned/holdfast
   export HOLDFAST := $(abspath $(BIN))
 else ifneq ($(TUNED),)
-$(error TUNED takes only yes, with MODE=release and these targets: $(TUNED_GOALS))
+$(error TUNED takes no, or yes with MODE=release and these targets: $(TUNED_GOALS))
 endif
 LAYERS := $(shell sed '/^\#/d' utils/layers.txt)
 
@@ -420,7 +427,7 @@ install: build
 # build/deb/holdfast_….deb and holdfast-tools_….deb, for the release of Debian that this runs on.
 deb:
 	@deps/install.sh deb
-	@$(MAKE) build
+	@$(MAKE) TUNED=$(TUNED) build
 	utils/debian/build $(BIN) $(BUILD)/deb
 
 client-packages:
@@ -441,7 +448,7 @@ print-flags:
 
 help:
 	@echo 'make              build/holdfast'
-	@echo 'make TUNED=yes    build/tuned/holdfast, optimized by a profile; also with run, install, deb, bench'
+	@echo 'make TUNED=yes    build/tuned/holdfast, optimized by a profile; also with run, install, bench'
 	@echo 'make run          install what is missing, build, serve on 127.0.0.1:6379 from ./data'
 	@echo 'make test         install what is missing, build, run what CI runs'
 	@echo 'make test-long    the rest with new seeds: sanitizers, fuzzers, long torture; goes on where it stopped'
@@ -462,7 +469,7 @@ help:
 	@echo 'make bench        side by side with redis-server'
 	@echo 'make bench-cluster three nodes beside three of Redis and of etcd'
 	@echo 'make install      PREFIX=/usr/local SYSCONFDIR=/etc/holdfast DESTDIR='
-	@echo 'make deb          Debian packages of the server and of its tools, in build/deb'
+	@echo 'make deb          Debian packages of the tuned server and of its tools, in build/deb; or TUNED=no'
 	@echo 'make client-packages  the libraries for Python, Node.js, Go and Java, in build/client-packages'
 	@echo 'make conf         write conf/holdfast.yaml from the table of options'
 	@echo 'make clean        remove build/'

@@ -4,11 +4,13 @@
 FROM debian:12-slim AS build
 WORKDIR /holdfast
 COPY deps deps
-RUN deps/install.sh run && apt-get install -y --no-install-recommends busybox redis-tools
+RUN deps/install.sh tuned && apt-get install -y --no-install-recommends busybox
 COPY Makefile LICENSE ./
 COPY utils utils
 COPY src src
-RUN make && utils/image-files build/holdfast /image
+COPY tests/bench/train tests/bench/
+COPY tests/integration tests/integration
+RUN make TUNED=yes && utils/image-files build/tuned/holdfast /image
 
 FROM scratch
 COPY --from=build /image /

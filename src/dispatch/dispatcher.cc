@@ -212,6 +212,8 @@ void Queue(Client* client, const Command& command, Args args, const Destination&
     Reject(client, &command, kCrossSlot);
     return;
   }
+  constexpr size_t kUsualCommands = 4;
+  client->queued.reserve(kUsualCommands);
   client->queued.push_back({&command, OwnedArgs(args)});
   client->queued_bytes += client->queued.back().args.MemoryBytes();
   client->queued_may_write |= RequestMayWrite(client->core, command, args);
@@ -433,7 +435,8 @@ Dispatched DispatchTo(Client* client, const Command& row, Args args) {
 void ResetTransaction(Client* client) {
   client->in_multi = false;
   client->multi_failed = false;
-  client->queued_at = {};
+  client->queued_at.of_keys.clear();
+  client->queued_at.any_key = false;
   client->queued.clear();
   client->queued_bytes = 0;
   client->queued_may_write = false;

@@ -36,6 +36,7 @@ struct TransactionRequest {
   }
   std::vector<Request> DataRequests() const {
     std::vector<Request> requests;
+    requests.reserve(queued.size());
     for (size_t i = 0; i < queued.size(); ++i) {
       if (!RunsOnPartition(queued[i])) continue;
       requests.push_back({queued[i].command, queued[i].args.args(), dbs[i]});
@@ -53,6 +54,7 @@ bool MayRun(const Client& client, const QueuedCommand& queued) {
 // The database that each queued command runs in: SELECT changes it for those behind it.
 std::vector<uint32_t> DatabasesOf(const Client& client, const std::vector<QueuedCommand>& queued) {
   std::vector<uint32_t> dbs;
+  dbs.reserve(queued.size());
   uint32_t db = client.db;
   for (const QueuedCommand& command : queued) {
     dbs.push_back(db);

@@ -48,8 +48,9 @@ def test_certificates():
 class Server:
     """One server process on a directory of its own. With `certificates`, a folder, the load is encrypted."""
 
-    def __init__(self, kind, extra=(), certificates=None):
+    def __init__(self, kind, extra=(), certificates=None, program=None):
         self.kind = kind
+        self.program = [program] if program else [HOLDFAST] if kind == "holdfast" else REDIS
         self.extra = list(extra)
         self.load_flags = []
         self.tls_port = None
@@ -67,10 +68,10 @@ class Server:
 
     def start(self):
         if self.kind == "holdfast":
-            command = [HOLDFAST, "--port", str(self.port), "--dir", self.directory,
+            command = [*self.program, "--port", str(self.port), "--dir", self.directory,
                        "--log-level", "warning"]
         else:
-            command = [*REDIS, "--port", str(self.port), "--dir", self.directory.removeprefix(self.root),
+            command = [*self.program, "--port", str(self.port), "--dir", self.directory.removeprefix(self.root),
                        "--appendonly", "yes", "--appendfsync", "always", "--save", "",
                        "--auto-aof-rewrite-percentage", "0", "--loglevel", "warning"]
         began = time.monotonic()
@@ -148,6 +149,10 @@ class Server:
     def rss_bytes(self):
         with open(f"/proc/{self.process.pid}/statm") as f:
             return int(f.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
+
+    def peak_bytes(self):
+        with open(f"/proc/{self.process.pid}/status") as f:
+            return next(int(line.split()[1]) for line in f if line.startswith("VmHWM")) * 1024
 
     def info(self, section, field):
         for line in self.command(b"INFO", section).split(b"\r\n"):

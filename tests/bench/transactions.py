@@ -14,8 +14,9 @@ QUEUED = b"".join(encode(*words) for words in (
 END_OF_EXEC = b"*3\r\n"
 
 
-def transactions(port, pipeline, seconds):
-    """Transactions per second, each connection with so many under way."""
+def transactions(server, pipeline, seconds):
+    """As load(), of transactions; each connection has so many under way."""
+    port, before = server.port, server.cpu_s()
     selector = selectors.DefaultSelector()
     tails = {}
     for _ in range(CONNECTIONS):
@@ -41,7 +42,8 @@ def transactions(port, pipeline, seconds):
     with socket.create_connection(("127.0.0.1", port), timeout=60) as s:
         s.sendall(encode(b"DEL", b"queue"))
         s.recv(16)
-    return done / took
+    server.write_out()
+    return done / took, (server.cpu_s() - before) / done * 1e6
 
 
 def multi_partition(options):
@@ -52,23 +54,27 @@ def multi_partition(options):
     }
     mset = ("-t", "mset", "-r", str(KEYS), "-d", str(VALUE_BYTES))
     rows = [
-        ("MSET of 10, P=1", lambda s: load(s, options.requests, CONNECTIONS, 1, *mset)[0]),
-        ("MSET of 10, P=16", lambda s: load(s, options.requests * 2, CONNECTIONS, 16, *mset)[0]),
-        ("EXEC, hot, P=1", lambda s: transactions(s.port, 1, 1 if options.smoke else 4)),
-        ("EXEC, hot, P=16", lambda s: transactions(s.port, 16, 1 if options.smoke else 4)),
+        ("MSET of 10, P=1", lambda s: load(s, options.requests, CONNECTIONS, 1, *mset)),
+        ("MSET of 10, P=16", lambda s: load(s, options.requests * 2, CONNECTIONS, 16, *mset)),
+        ("EXEC, hot, P=1", lambda s: transactions(s, 1, 1 if options.smoke else 5)),
+        ("EXEC, hot, P=16", lambda s: transactions(s, 16, 1 if options.smoke else 5)),
     ]
     try:
         for server in servers.values():
             server.start()
-        print(f"{'':18}" + "".join(f"{name + '/s':>16}" for name in servers) + f"{'to 1':>8}{'to redis':>10}")
+        print(f"{'':18}" + "".join(f"{name + '/s':>16}" for name in servers) + f"{'to 1':>8}{'to redis':>10}{'CPU to 1':>10}")
         for title, measure in rows:
             rates = {name: [] for name in servers}
+            cpus = {name: [] for name in servers}
             for _ in range(options.repeat):
                 for name, server in servers.items():
-                    rates[name].append(measure(server))
+                    rate, cpu = measure(server)
+                    rates[name].append(rate)
+                    cpus[name].append(cpu)
             ours = rates["8 partitions"]
             print(f"{title:18}" + "".join(f"{statistics.median(rate):16.0f}" for rate in rates.values())
-                  + f"{median_ratio(ours, rates['1 partition']):8.2f}{median_ratio(ours, rates['redis']):10.2f}",
+                  + f"{median_ratio(ours, rates['1 partition']):8.2f}{median_ratio(ours, rates['redis']):10.2f}"
+                  + f"{median_ratio(cpus['8 partitions'], cpus['1 partition']):10.2f}",
                   flush=True)
     finally:
         for server in servers.values():

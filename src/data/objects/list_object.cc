@@ -111,6 +111,7 @@ ListObject::Packed ListObject::Seek(const Run& run, int64_t position) {
 
 void ListObject::Splice(Run* run, const Packed& next, const Item& item) {
   std::string bytes;
+  if (item.value.size() > bytes.capacity()) bytes.reserve(item.value.size() + 3 * kMostVarintBytes);
   const bool is_first = next.begin == 0;
   const bool is_last = next.begin == run->bytes.size();
   if (is_first) {
@@ -210,6 +211,12 @@ void ListObject::Count(int64_t position, int by) {
 void ListObject::InsertRun(const Item& item) {
   auto run = std::make_unique<Run>();
   run->revision = revision_;
+  // A long list of small items will fill it, and would copy it at each of some twenty size classes.
+  constexpr size_t kManyRuns = 32;
+  if (runs_.size() >= kManyRuns && size_ >= runs_.size() * kRunItems / 2 &&
+      (item.position < FirstPosition() || item.position > LastPosition())) {
+    run->bytes.reserve(SizeClass(std::min(kRunBytes, (item.value.size() + 2) * kRunItems + 1)) - 1);
+  }
   Append(run.get(), item);
   run_bytes_ += run->MemoryBytes();
   runs_.insert(std::move(run));

@@ -22,8 +22,8 @@ inline size_t SizeClass(size_t bytes) {
 inline void ReplaceTight(std::string* bytes, size_t at, size_t removed, std::string_view added) {
   constexpr size_t kNotWorthIt = 64;
   const size_t size = bytes->size() - removed + added.size();
-  if (size <= bytes->capacity() &&
-      (size >= bytes->capacity() / 2 || bytes->capacity() <= kNotWorthIt)) {
+  if (size <= bytes->capacity() && (added.size() >= removed || size >= bytes->capacity() / 2 ||
+                                    bytes->capacity() <= kNotWorthIt)) {
     bytes->replace(at, removed, added);
     return;
   }

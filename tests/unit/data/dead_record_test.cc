@@ -203,7 +203,32 @@ TEST_CASE("P35 a compactor gives back what was deleted, in pieces, wherever it l
   }
   // How much LevelDB's own thread has merged by then, is a matter of its speed.
   SUBCASE("in files, of several levels") { CheckCompactor(size_t{256} << 10, 1 << 18, 2, 0); }
-  SUBCASE("a piece is at least one slot") { CheckCompactor(size_t{1} << 20, 100'000, 5, 0); }
+  SUBCASE("in small pieces") { CheckCompactor(size_t{1} << 20, 100'000, 5, 0); }
+}
+
+TEST_CASE("a compactor divides one collection, and its bounds delete no element") {
+  const TemporaryDirectory directory;
+  const auto store =
+      storage::OpenLevelStore(storage::PosixFileSystem(), directory.path() + "/store",
+                              {.unfiltered_prefix = "e", .tables = {}, .on_damage = {}})
+          .value();
+  Rng rng(7);
+  storage::StoreBatch batch;
+  for (uint64_t i = 0; i < 2000; ++i) {
+    // As long as the bounds, and without gaps: each bound is a record's key at first.
+    std::string key;
+    AppendElementPrefix(&key, 5, 0, 1);
+    AppendFixed64BE(&key.append("f"), i);
+    batch.Put(key, RandomValue(&rng));
+  }
+  REQUIRE(store->Write(batch, false).ok());
+  store->WriteBufferOut();
+  const Contents before = ReadAll(store.get());
+  StoreCompactor compactor(0, kSlots - 1);
+  int pieces = 1;
+  while (!compactor.Step(store.get(), 300'000).value()) REQUIRE(++pieces < 20);
+  CHECK(pieces > 6);
+  CHECK(ReadAll(store.get()) == before);
 }
 
 TEST_CASE("a compactor stops at the first error") {

@@ -161,5 +161,20 @@ TEST_CASE("type names are Redis's where Redis has the type") {
   CHECK(TypeName(ObjectType::kSequence) == "sequence");
 }
 
+TEST_CASE("sizes around the largest that a header's byte holds") {
+  for (const uint64_t fence : {0, 7}) {
+    for (const size_t key_size : {0, 254, 255, 256}) {
+      for (size_t size = 240; size < 260; ++size) {
+        const std::string key(key_size, 'k');
+        std::string value(size, 'v');
+        Object* const object = Object::Create(key, {.fence = fence}, value);
+        while (object->CanHoldValue(value.size() + 1)) object->SetValue(value += 'w');
+        CHECK((object->key() == key && object->value() == value && object->fence() == fence));
+        Object::Free(object);
+      }
+    }
+  }
+}
+
 }  // namespace
 }  // namespace holdfast::data
