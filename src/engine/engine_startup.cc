@@ -247,7 +247,9 @@ Partition::Options Engine::OptionsOf(const SlotMap::Row& row) {
   keyspace.limits = &encoding_limits_;
   options.new_keyspace = [this, keyspace, is_meta = options.is_meta] {
     data::Keyspace::Options own = keyspace;  // several threads may be here
-    own.resident_bytes = is_meta ? 0 : resident_memory_bytes_ / map().partitions().size();
+    const size_t shares = map().partitions().size();
+    // Rounded up, since 0 is no limit.
+    own.resident_bytes = is_meta ? 0 : (resident_memory_bytes_ + shares - 1) / shares;
     return std::make_unique<data::Keyspace>(std::move(own));
   };
   options.keyspace = options.new_keyspace();

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "data/objects/element_expiries.h"
+#include "data/objects/list_object.h"
 #include "data/objects/lock_holders.h"
 #include "rdb/dump.h"
 #include "rdb/dump_types.h"
@@ -104,6 +105,7 @@ void RdbWriter::Rewind(bool element_times) {
   for (const Part& part : parts_) part.keys_at_->Seek("m");
   part_ = 0;
   begun_ = false;
+  list_ = {};
   sum_ = keys_ = plain_keys_ = 0;
   db_ = requests_db_ = UINT32_MAX;
   requests_.clear();
@@ -136,7 +138,8 @@ Result<bool> RdbWriter::Next(size_t bytes, std::string* out) {
   if (!std::exchange(begun_, true)) AppendBeginning(out);
   Result<bool> more = FindKey();
   while (more.ok() && more.value() && out->size() - begin < bytes) {
-    RETURN_IF_ERROR(AppendKey(parts_[part_], out));
+    RETURN_IF_ERROR(list_.is_open() ? AppendItem(out) : AppendKey(parts_[part_], out));
+    if (list_.is_open()) continue;
     parts_[part_].keys_at_->Next();
     more = FindKey();
   }
@@ -157,11 +160,38 @@ Status RdbWriter::AppendKey(const Part& part, std::string* out) {
   const auto& all = part.databases_.physical;
   const auto db = std::find(all.begin(), all.end(), physical);
   if (db == all.end()) return Status::Ok();  // of a database that was flushed, or no client's
+  Meta meta;
+  std::string_view head;
+  if (ParseMeta(part.keys_at_->value(), &meta, &head).ok() && meta.type == ObjectType::kList) {
+    RETURN_IF_ERROR(CheckHead(meta.type, head));
+    list_ = {part.view_->NewIterator(), {}, {slot, meta.created}};
+    CHECK(DecodeCount(head, &list_.size));
+    AppendElementPrefix(&list_.prefix, slot, physical, meta.created);
+    losses_ |= LossesOf(meta);
+    AppendHead(static_cast<uint32_t>(db - all.begin()), meta.expire_at_ms, kDumpList, name, out);
+    AppendRdbLength(out, list_.size);
+    return Status::Ok();
+  }
   std::vector<StoredRecord> records;
   RETURN_IF_ERROR(ReadRecords(part.view_.get(), {std::string(part.keys_at_->key())}, {}, &records));
   RETURN_IF_ERROR(records[0].status);
   if (!records[0].value.has_value()) return Status::Corruption("a record has vanished");
   return AppendValue(std::move(records[0]), name, static_cast<uint32_t>(db - all.begin()), out);
+}
+
+Status RdbWriter::AppendItem(std::string* out) {
+  storage::StoreIterator& items = *list_.items;
+  const bool is_first = list_.written++ == 0;
+  is_first ? items.Seek(list_.prefix) : items.Next();
+  int64_t position;
+  if (!items.Valid() || !items.key().starts_with(list_.prefix) ||
+      !ListObject::DecodePosition(items.key().substr(list_.prefix.size()), &position)) {
+    RETURN_IF_ERROR(items.status());
+    return Status::Corruption("a list's items are not those that it had");
+  }
+  if (options_.see_item) options_.see_item(part_, db_, list_.generation, position, is_first);
+  AppendRdbString(out, items.value());
+  return Status::Ok();
 }
 
 void RdbWriter::AppendHead(uint32_t db, int64_t expire_at_ms, uint8_t type, std::string_view name,
@@ -229,10 +259,6 @@ Status RdbWriter::AppendValue(StoredRecord record, std::string_view name, uint32
     AppendHead(db, meta.expire_at_ms, kDumpString, name, out);
     AppendRdbString(out, value);
     return Status::Ok();
-  }
-  if (meta.type == ObjectType::kList && options_.see_list) {
-    options_.see_list(part_, db, {KeySlot(name), meta.created},
-                      static_cast<const ListObject&>(*record.collection));
   }
   std::unique_ptr<Collection> collection = std::move(record.collection);
   if (!element_times_) TakeTimes(meta.type, name, db, collection.get());

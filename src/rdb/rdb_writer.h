@@ -16,7 +16,6 @@
 #include <vector>
 
 #include "base/status.h"
-#include "data/objects/list_object.h"
 #include "data/store/persist.h"
 #include "data/store/record.h"
 #include "storage/store/store.h"
@@ -29,9 +28,10 @@ class RdbWriter {
     std::vector<std::pair<std::string, std::string>> about;  // what the file says of itself
     std::string libraries;                                   // of functions, as parts of the file
     int64_t now_ms = 0;                                      // since 1970 UTC
-    // Told of each list, by its store and its database.
-    std::function<void(size_t store, uint32_t db, Generation generation, const ListObject& list)>
-        see_list;
+    // Told of the position of each item of a list, by its store and its database.
+    std::function<void(size_t store, uint32_t db, Generation generation, int64_t position,
+                       bool is_first)>
+        see_item;
   };
   // A store as it was when it was seen. It is kept until this goes.
   class Part {
@@ -82,6 +82,8 @@ class RdbWriter {
   void AppendBeginning(std::string* out) const;
   // The key that the store's iterator is at.
   Status AppendKey(const Part& part, std::string* out);
+  // The next one of list_.
+  Status AppendItem(std::string* out);
   Status AppendValue(StoredRecord record, std::string_view name, uint32_t db, std::string* out);
   void TakeTimes(ObjectType type, std::string_view name, uint32_t db, Collection* collection);
   void AppendHead(uint32_t db, int64_t expire_at_ms, uint8_t type, std::string_view name,
@@ -92,6 +94,16 @@ class RdbWriter {
   bool element_times_ = false;
   size_t part_ = 0;  // whose keys come now
   bool begun_ = false;
+  // A list may be larger than memory, so it is written item by item.
+  struct OpenList {
+    std::unique_ptr<storage::StoreIterator> items;  // at the last one that was written
+    std::string prefix;                             // of their records' keys
+    Generation generation;
+    uint64_t size = 0;
+    uint64_t written = 0;
+    bool is_open() const { return written < size; }
+  };
+  OpenList list_;
   uint64_t sum_ = 0;
   uint32_t db_ = UINT32_MAX;
   uint32_t requests_db_ = UINT32_MAX;

@@ -87,15 +87,12 @@ EffectRequests::EffectRequests(const std::map<uint32_t, data::DatabaseMap>& data
   for (const auto& [id, map] : databases) partitions_[id].databases = map;
 }
 
-void EffectRequests::NoteList(uint32_t partition, uint32_t db, data::Generation generation,
-                              const data::ListObject& list) {
+void EffectRequests::NoteItem(uint32_t partition, uint32_t db, data::Generation generation,
+                              int64_t position, bool is_first) {
   Partition& there = partitions_.at(partition);
-  ListPositions& positions = there.lists[there.databases.physical[db]][generation] = {};
-  if (list.size() == 0) return;
-  list.Walk(0, false, [&positions](const data::ListObject::Item& item) {
-    positions.Insert(item.position);
-    return true;
-  });
+  ListPositions& positions = there.lists[there.databases.physical[db]][generation];
+  if (is_first) positions = {};
+  positions.Insert(position);
 }
 
 Status EffectRequests::Append(const txn::MergedLog::Step& step, int64_t now_ms, std::string* out) {

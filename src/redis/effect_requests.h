@@ -33,9 +33,9 @@ class EffectRequests {
  public:
   // Which databases each partition has where the stream begins.
   explicit EffectRequests(const std::map<uint32_t, data::DatabaseMap>& databases);
-  // A list that is there where the stream begins, by the database's number.
-  void NoteList(uint32_t partition, uint32_t db, data::Generation generation,
-                const data::ListObject& list);
+  // An item of a list that is there where the stream begins, by the database's number.
+  void NoteItem(uint32_t partition, uint32_t db, data::Generation generation, int64_t position,
+                bool is_first);
 
   // Appends the requests for a step; none when it changes no client's data. Corruption when a
   // payload can't be read. Unsupported, and the stream can't go on, when databases are emptied or

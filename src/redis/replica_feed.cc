@@ -251,10 +251,10 @@ void ReplicaFeeds::Open(const FeedPtr& feed, SnapshotParts parts) {
       parts.options.about.end(),
       {{"repl-stream-db", "0"}, {"repl-id", feed->history}, {"repl-offset", "0"}});
   // The lists are known before the first entry behind the snapshot comes.
-  parts.options.see_list = [source = feed->source.get(), map = parts.map](
+  parts.options.see_item = [source = feed->source.get(), map = parts.map](
                                size_t store, uint32_t db, data::Generation generation,
-                               const data::ListObject& list) {
-    source->requests->NoteList(map->partitions()[store].id, db, generation, list);
+                               int64_t position, bool is_first) {
+    source->requests->NoteItem(map->partitions()[store].id, db, generation, position, is_first);
   };
   feed->source->writer =
       std::make_unique<data::RdbWriter>(std::move(parts.stores), std::move(parts.options));

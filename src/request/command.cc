@@ -192,9 +192,10 @@ bool MayComeFromFirst(const Command& command, std::string_view reply) {
 }
 
 bool FindKeys(const Command& command, Args args, std::vector<int>* positions) {
-  return AppendKeys(command, command.keys, args, positions) &&
-         AppendKeys(command, command.more_keys, args, positions) &&
-         AppendKeys(command, command.last_keys, args, positions);
+  const auto append = [&](const KeySpec& spec) {
+    return spec.kind == KeySpec::Kind::kNone || AppendKeys(command, spec, args, positions);
+  };
+  return append(command.keys) && append(command.more_keys) && append(command.last_keys);
 }
 
 bool FindKeyUses(const Command& command, Args args, std::vector<KeyUse>* keys) {

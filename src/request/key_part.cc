@@ -20,6 +20,7 @@ std::string_view CountIn(const Command& command, Args args) {
 
 // REQUIRES: the command's ElementUse is kEnd or kCountedEnd.
 uint64_t EndsTakenBy(const Command& command, Args args) {
+  if (command.ends != nullptr) return command.ends(args);
   int64_t count = 0;
   const bool has_count =
       command.elements == ElementUse::kCountedEnd && ParseInt64(CountIn(command, args), &count);

@@ -267,6 +267,7 @@ constexpr Row kListMoveRows[] = {
         "BULK>]",
         "Moves several elements from an end of one list to an end of another",
         "O(N) for N elements moved")
+        .Elements(ElementUse::kCountedEnd)
         .Ends(EndsOfMany)
         .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert)),
     Row("rpoplpush", Rpoplpush, 3, kWrite | kDenyOom, KeyAt(1, kKeyRw | kKeyAccess | kKeyDelete),
@@ -298,6 +299,7 @@ constexpr Row kListMoveRows[] = {
         "source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout [<COUNT count | EXACTLY exactly> "
         "<OBO | BULK>]",
         "Does LMOVEM, and waits until the source has enough", "O(N) for N elements moved")
+        .Elements(ElementUse::kCountedEnd)
         .Ends(EndsOfMany)
         .MoreKeys(KeyAt(2, kKeyRw | kKeyInsert)),
     Row("brpoplpush", Brpoplpush, 4, kWrite | kDenyOom | kBlocking,

@@ -78,6 +78,10 @@ def random_step(c: Client, lists: dict[str, list], rng: random.Random) -> None:
         equal(c("LPOP", key, count), [own.pop(0) for _ in fresh])
     elif kind < 40:
         equal(c("RPOP", key, count), [own.pop() for _ in fresh])
+    elif kind < 45:
+        moved = [own.pop(0) for _ in fresh]
+        lists[other] += moved
+        equal(c("LMOVEM", key, other, "LEFT", "RIGHT", "EXACTLY", count, "BULK"), moved)
     elif kind < 59:
         moved = [own.pop(0) for _ in fresh]
         lists[other] += moved
@@ -206,6 +210,19 @@ def a_start_and_a_new_node_keep_to_the_limit_of_the_cluster():
     assert SANITIZER or max(started_kb, second.peak_kb()) - empty_kb < 200_000, (started_kb, second.peak_kb())
     with second.client() as c:
         equal(c("HGET", "{small}7", "7 3"), item(3))
+
+
+@test(120)
+def a_snapshot_file_takes_a_queue_in_pieces():
+    server = Server(dbfilename="dump.rdb", **COLD)
+    with server.client() as c:
+        for _ in range(4):
+            fill(c, "q")
+    with server.restart().client() as c:
+        before_kb = server.peak_kb()
+        c("SAVE")
+        assert SANITIZER or server.peak_kb() - before_kb < 50_000
+    equal((server.directory / "dump.rdb").read_bytes().count(item(BACKLOG - 1)), 4)
 
 
 @test

@@ -22,9 +22,9 @@ uint64_t Distance(int64_t from, int64_t to) {
 }
 
 // How far an item that isn't a run's first is behind the one before it.
-void AppendDistance(std::string* out, int64_t from, int64_t to) {
+uint64_t PackedDistance(int64_t from, int64_t to) {
   const uint64_t distance = Distance(from, to);
-  AppendVarint(out, distance == ListObject::kGap ? 0 : distance);
+  return distance == ListObject::kGap ? 0 : distance;
 }
 
 }  // namespace
@@ -110,28 +110,28 @@ ListObject::Packed ListObject::Seek(const Run& run, int64_t position) {
 }
 
 void ListObject::Splice(Run* run, const Packed& next, const Item& item) {
-  std::string bytes;
-  if (item.value.size() > bytes.capacity()) bytes.reserve(item.value.size() + 3 * kMostVarintBytes);
   const bool is_first = next.begin == 0;
   const bool is_last = next.begin == run->bytes.size();
-  if (is_first) {
-    AppendVarint(&bytes, 0);
-  } else {
-    AppendDistance(&bytes, next.before, item.position);
-  }
-  AppendLengthPrefixed(&bytes, item.value);
-  size_t replaced = 0;
+  // The item's distance and length, and the new distance of the next one.
+  char varints[3 * kMostVarintBytes];
+  char* const own_end =
+      PutVarint(PutVarint(varints, is_first ? 0 : PackedDistance(next.before, item.position)),
+                item.value.size());
+  char* const end =
+      is_last ? own_end : PutVarint(own_end, PackedDistance(item.position, next.item.position));
+  const size_t added = static_cast<size_t>(end - varints) + item.value.size();
+  const size_t replaced = is_last ? 0 : next.length_at - next.begin;
   if (is_last) {
     run->last_begin = static_cast<uint32_t>(next.begin);
   } else {
-    const size_t item_bytes = bytes.size();
-    AppendDistance(&bytes, item.position, next.item.position);
-    replaced = next.length_at - next.begin;
     // The last item begins behind what is put in front of it.
+    const size_t item_bytes = added - static_cast<size_t>(end - own_end);
     run->last_begin +=
-        static_cast<uint32_t>(next.begin == run->last_begin ? item_bytes : bytes.size() - replaced);
+        static_cast<uint32_t>(next.begin == run->last_begin ? item_bytes : added - replaced);
   }
-  ReplaceTight(&run->bytes, next.begin, replaced, bytes);
+  char* const value =
+      std::copy(varints, own_end, SpliceTight(&run->bytes, next.begin, replaced, added));
+  std::copy(own_end, end, std::ranges::copy(item.value, value).out);
   if (is_first) run->first = item.position;
   if (is_last) run->last = item.position;
   ++run->count;
@@ -162,7 +162,7 @@ void ListObject::Erase(Run* run, const Packed& old) {
       AppendVarint(&bytes, 0);
       run->first = next.item.position;
     } else {
-      AppendDistance(&bytes, old.before, next.item.position);
+      AppendVarint(&bytes, PackedDistance(old.before, next.item.position));
     }
     end = next.length_at;
     if (next.begin == run->last_begin) {
@@ -340,7 +340,7 @@ bool ListObject::TryJoin(Runs::const_iterator at) {
   run_bytes_ -= run->MemoryBytes() + next.MemoryBytes();
   const Packed first = Read(next, 0, next.first);
   const size_t seam = run->bytes.size();
-  AppendDistance(&run->bytes, run->last, next.first);
+  AppendVarint(&run->bytes, PackedDistance(run->last, next.first));
   run->last_begin = static_cast<uint32_t>(
       next.last_begin == 0 ? seam : run->bytes.size() + next.last_begin - first.length_at);
   run->bytes.append(next.bytes, first.length_at);

@@ -17,20 +17,25 @@ inline size_t SizeClass(size_t bytes) {
   return (bytes + step - 1) / step * step;
 }
 
-// As bytes->replace(at, removed, added); memory that is not needed any more is given back. `added`
-// is not a part of `*bytes`.
-inline void ReplaceTight(std::string* bytes, size_t at, size_t removed, std::string_view added) {
+// Replaces `removed` bytes at `at` by `added` others, which the caller writes to the place
+// returned. Memory that is not needed any more is given back.
+inline char* SpliceTight(std::string* bytes, size_t at, size_t removed, size_t added) {
   constexpr size_t kNotWorthIt = 64;
-  const size_t size = bytes->size() - removed + added.size();
-  if (size <= bytes->capacity() && (added.size() >= removed || size >= bytes->capacity() / 2 ||
-                                    bytes->capacity() <= kNotWorthIt)) {
-    bytes->replace(at, removed, added);
-    return;
+  const size_t size = bytes->size() - removed + added;
+  if (size <= bytes->capacity() &&
+      (added >= removed || size >= bytes->capacity() / 2 || bytes->capacity() <= kNotWorthIt)) {
+    return bytes->replace(at, removed, added, '\0').data() + at;
   }
   std::string fresh;
   fresh.reserve(SizeClass(size + 1) - 1);
-  fresh.append(*bytes, 0, at).append(added).append(*bytes, at + removed);
+  fresh.append(*bytes, 0, at).append(added, '\0').append(*bytes, at + removed);
   bytes->swap(fresh);
+  return bytes->data() + at;
+}
+
+// `added` is not a part of `*bytes`.
+inline void ReplaceTight(std::string* bytes, size_t at, size_t removed, std::string_view added) {
+  added.copy(SpliceTight(bytes, at, removed, added.size()), added.size());
 }
 
 }  // namespace holdfast::data

@@ -343,7 +343,8 @@ void Coalescer::SortBackwards(std::span<Ordered> order, size_t known) {
   const auto is_behind = [](const Ordered& a, const Ordered& b) {
     return a.head != b.head ? a.head > b.head : a.next > b.next;
   };
-  // The elements of one collection are all alike at first.
+  // The elements of one collection are all alike at first, and a queue's come in either order.
+  if (!order.empty() && is_behind(order.back(), order.front())) std::ranges::reverse(order);
   if (!std::ranges::is_sorted(order, is_behind)) std::ranges::sort(order, is_behind);
   for (auto first = order.begin(); first != order.end();) {
     const auto end = std::find_if(first + 1, order.end(),

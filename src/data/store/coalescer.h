@@ -72,7 +72,7 @@ class PlaceByKey {
   size_t Place(uint32_t hash, std::string_view key, const std::vector<Pending>& records);
   // The key's place; kNone when it has none.
   size_t Find(std::string_view key, const std::vector<Pending>& records) const;
-  void Clear() { cells_.assign(kMinCells, Cell()); }
+  void Clear() { cells_.assign(cells_.size(), Cell()); }
 
   static constexpr size_t kNone = SIZE_MAX;
 

@@ -225,11 +225,13 @@ void Persister::Written(Slot* slot, const data::PersistJob& job, uint64_t store_
   if (!slot->hold.has_value() && !slot->rebuild.has_value() && RemovalIsDue(*slot)) {
     RemovePast(slot);
   }
-  if (HasMuch(*slot) || !waiters_.empty()) {
+  if (slot->pending.bytes >= core_->config().flush_max_bytes || !waiters_.empty()) {
     WriteAllowed(slot);
   }
   slot->gauge.Written(stats.bytes_written, LiveBytes(*slot->partition));
   Tidy(slot);
+  // After Tidy, or a short queue would leave it no turn.
+  if (HasMuch(*slot)) WriteAllowed(slot);
   if (slot->partition->is_sealed()) core_->RepartitionGoesOn();
   TellCaughtUp();
 }

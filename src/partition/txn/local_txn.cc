@@ -67,11 +67,11 @@ bool LocalTxn::HasAll() const {
 }
 
 const LocalTxn::Member* LocalTxn::Find(const Partition* partition) const {
-  const auto it = std::find_if(members_.begin(), members_.end(), [partition](const Member& member) {
-    return member.partition == partition;
-  });
-  CHECK(it != members_.end());
-  return &*it;
+  for (const Member& member : members_) {
+    if (member.partition == partition) return &member;
+  }
+  CHECK_MSG(false, "a partition outside the transaction");
+  return nullptr;
 }
 
 void LocalTxn::NoteSeen(const Partition* partition, uint64_t index) {

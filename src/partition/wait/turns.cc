@@ -28,7 +28,7 @@ void Turns::GiveWay(const Origin& origin) {
 }
 
 void Turns::NoteCame(const Origin& origin) {
-  called_.erase(ClientOf(origin.place));
+  if (!called_.empty()) called_.erase(ClientOf(origin.place));
   GiveWay(origin);
 }
 

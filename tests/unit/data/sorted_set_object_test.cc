@@ -154,7 +154,7 @@ TEST_CASE("a record without a score is no member of a sorted set") {
 TEST_CASE("a scan of a large sorted set returns what is there all along") {
   const CollectionOptions options{77, nullptr};
   SortedSetObject set;
-  const auto put = [&set](const std::string& member, double score) {
+  const auto put = [&](const std::string& member, double score) {
     set.Put(member, SortedSetObject::EncodeScore(score), options);
   };
   for (int i = 0; i < 5000; ++i) put("stays:" + std::to_string(i), i);

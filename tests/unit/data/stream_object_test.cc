@@ -132,7 +132,7 @@ TEST_CASE("a stream is what its records are") {
     // Loaded in the order of the store.
     StreamObject loaded{CollectionOptions()};
     loaded.SetHead(stream.Head());
-    for (const auto& [element, value] : records) loaded.Put(element, value);
+    for (const auto& [element, value] : records) loaded.Put(element, value, {});
     Compare(loaded, records);
     CHECK_FALSE(stream.Head().empty());
     CHECK(loaded.Head() == stream.Head());

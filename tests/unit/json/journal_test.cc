@@ -52,7 +52,7 @@ struct Stored {
   std::string Load() const {
     Document loaded;
     loaded.SetHead(head);
-    for (const auto& [element, value] : records) loaded.Put(element, value);
+    for (const auto& [element, value] : records) loaded.Put(element, value, {});
     return loaded.Head() == head ? loaded.Base() : "";
   }
 };
