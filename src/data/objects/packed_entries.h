@@ -51,7 +51,7 @@ class PackedOr {
   PackedEntries& packed() { return packed_; }
   Extended* extended() const {
     uintptr_t word;
-    std::memcpy(&word, this, sizeof word);
+    std::memcpy(&word, &tagged_, sizeof word);
     return (word & kTag) != 0 ? reinterpret_cast<Extended*>(word - kTag) : nullptr;
   }
   // Frees the packed entries. REQUIRES: extended() == nullptr.

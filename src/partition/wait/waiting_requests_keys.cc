@@ -21,6 +21,13 @@ constexpr size_t kMaxDuePerTick = 500;
 // others.
 constexpr size_t kMostServedWhenDue = 500;
 
+struct ServedAnswer {
+  Gate gate;
+  bool is_write;
+  ReplyAddress address;
+  std::string reply;
+};
+
 }  // namespace
 
 void WaitingRequests::WakeDatabases(uint32_t databases) {
@@ -107,14 +114,8 @@ void WaitingRequests::ServeBehind(const ReplyAddress& address, InLine in_line) {
 void WaitingRequests::ServeReadyKey(uint32_t db, const std::string& key, const ReplyAddress* behind,
                                     size_t* due_budget) {
   using Served = BlockedRequests::Outcome;
-  struct Answer {
-    Gate gate;
-    bool is_write;
-    ReplyAddress address;
-    std::string reply;
-  };
   // Delivered after the line was served: a delivery may end a client, which takes requests out.
-  std::vector<Answer> answers;
+  std::vector<ServedAnswer> answers;
   blocked_.Serve(db, key, behind, [&](const BlockedRequest& request) {
     if (partition_->runs().suspended()) {
       // One before it has failed, and is taken back first.
@@ -182,7 +183,7 @@ void WaitingRequests::ServeReadyKey(uint32_t db, const std::string& key, const R
     if (request.keys.size() > 1) LeftLine(request);
     return Served::kDone;
   });
-  for (Answer& answer : answers) {
+  for (ServedAnswer& answer : answers) {
     partition_->DeliverAt(answer.gate, answer.is_write, answer.address, std::move(answer.reply));
   }
 }

@@ -47,8 +47,7 @@ TEST_CASE("an object keeps key, value and meta at every size around the limits")
         CHECK(!object->raw());
         CHECK(object->heap_position == kNotInHeap);
         CHECK(object->MemoryBytes() >= sizeof(Object) + key_size + value_size);
-        CHECK(object->MemoryBytes() <=
-              sizeof(Object) + key_size + value_size + 40 + (key_size + value_size) / 4);
+        CHECK(object->MemoryBytes() <= 80 + key_size + value_size + (key_size + value_size) / 4);
         CHECK(object->CanHoldValue(value_size));
       }
     }
