@@ -428,7 +428,7 @@ install: build
 deb:
 	@deps/install.sh deb
 	@$(MAKE) TUNED=$(TUNED) build
-	utils/debian/build $(BIN) $(BUILD)/deb
+	TUNED=$(TUNED) utils/debian/build $(BIN) $(BUILD)/deb
 
 client-packages:
 	utils/clients/build-packages $(BUILD)/client-packages
