@@ -45,7 +45,9 @@ def rest(server, seconds):
     server.write_out()
     deadline = time.monotonic() + 120
     busy_at = time.monotonic()
-    while server.kind == "holdfast" and time.monotonic() < min(busy_at + seconds, deadline):
+    while server.kind == "holdfast" and time.monotonic() < busy_at + seconds:
+        if time.monotonic() > deadline:
+            raise SystemExit("holdfast is still busy two minutes after the load")
         before = server.cpu_s()
         time.sleep(0.2)
         if server.cpu_s() - before > 0.02:

@@ -17,11 +17,7 @@ void AddPartitions(const std::vector<uint32_t>& more, std::vector<uint32_t>* par
 void Destination::Add(uint32_t id) {
   if (of_keys.empty() || of_keys.back() < id) return of_keys.push_back(id);
   const auto behind = std::lower_bound(of_keys.begin(), of_keys.end(), id);
-  if (*behind == id) return;
-  const auto place = behind - of_keys.begin();
-  of_keys.push_back(id);
-  std::move_backward(of_keys.begin() + place, of_keys.end() - 1, of_keys.end());
-  of_keys[static_cast<size_t>(place)] = id;
+  if (*behind != id) of_keys.insert(behind, id);
 }
 
 Destination FindDestination(const SlotMap& map, const WideScripts& wide_scripts,
